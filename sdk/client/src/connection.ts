@@ -1,0 +1,131 @@
+import { WeirError, backoff, networkError, parseProblem, responseError, transient } from "./error.js";
+import { EventParser } from "./events.js";
+import type { Subscriber } from "./subscription.js";
+import { type Transport, silenceLimit } from "./transport.js";
+
+/** Keeps the Weir-Subscriptions header below the 8 KiB that common proxies allow for one header. */
+const maxHeaderBytes = 7500;
+/** Room for a subscription's event ID and separators. It also keeps their number below the server's limit. */
+const idBytes = 60;
+/** Milliseconds in which changes to the set of subscriptions are collected. */
+const batchDelay = 5;
+/** A token source whose clock is behind may return the expired token again at first. */
+const maxRefusedTokens = 4;
+
+/**
+ * Carries several subscriptions in one event stream, because browsers open at most 6 HTTP/1.1
+ * connections to a server. A change to the set replaces the stream. Event IDs keep the server from
+ * repeating values.
+ */
+export class Connection {
+  readonly #subscribers = new Set<Subscriber>();
+  #stream?: AbortController;
+  #timer?: ReturnType<typeof setTimeout>;
+  #restartAt = Infinity;
+  #refresh = false;
+  /** Selects the subscription whose URL is requested. Its job answers the CORS preflight, which fails if it has none. */
+  #anchor = 0;
+
+  constructor(
+    private readonly transport: Transport,
+    private readonly headers: Headers,
+  ) {
+    if (!transport.options.keepWhenHidden) globalThis.document?.addEventListener("visibilitychange", this.restart);
+  }
+
+  /** Reports whether another subscription fits. */
+  accepts(target: string, headers: Headers): boolean {
+    const bytes = [...this.#subscribers, { target }].reduce((sum, s) => sum + s.target.length + idBytes, 0);
+    return bytes <= maxHeaderBytes && JSON.stringify([...headers]) === JSON.stringify([...this.headers]);
+  }
+
+  add(subscriber: Subscriber): void {
+    this.#subscribers.add(subscriber);
+    this.#restartIn(batchDelay);
+  }
+
+  /** Removes a subscription. It returns true if that was the last one, which closes the connection for good. */
+  remove(subscriber: Subscriber): boolean {
+    this.#subscribers.delete(subscriber);
+    if (this.#subscribers.size > 0) {
+      this.#restartIn(batchDelay);
+      return false;
+    }
+    clearTimeout(this.#timer);
+    this.#stream?.abort();
+    globalThis.document?.removeEventListener("visibilitychange", this.restart);
+    return true;
+  }
+
+  /** Replaces the stream now. */
+  readonly restart = (): void => {
+    clearTimeout(this.#timer);
+    this.#restartAt = Infinity;
+    this.#stream?.abort();
+    if (globalThis.document?.hidden && !this.transport.options.keepWhenHidden) {
+      for (const s of this.#subscribers) s.setStatus("connecting");
+    } else {
+      void this.#run((this.#stream = new AbortController()));
+    }
+  };
+
+  #restartIn(millis: number): void {
+    if (performance.now() + millis >= this.#restartAt) return;
+    clearTimeout(this.#timer);
+    this.#restartAt = performance.now() + millis;
+    this.#timer = setTimeout(this.restart, millis);
+  }
+
+  async #run(stream: AbortController): Promise<void> {
+    const open = new Map([...this.#subscribers].entries());
+    const end = (error: WeirError, response?: Response) => {
+      if (stream.signal.aborted) return;
+      stream.abort();
+      for (const s of open.values()) this.#ended(s, error, response);
+    };
+    const watch = () => setTimeout(() => end(networkError(this.transport.url, "no heartbeat")), silenceLimit);
+    let watchdog = watch();
+    let response: Response | undefined;
+    try {
+      response = await this.#request([...open.values()], stream.signal);
+      if (!response.ok) return end(await responseError(response), response);
+      if (!response.body || !response.headers.get("content-type")?.startsWith("text/event-stream")) {
+        return end(new WeirError(503, "subscriptions-unsupported", `${this.transport.url} did not respond with an event stream; check the URL and the server's release`));
+      }
+      const [reader, parser] = [response.body.getReader(), new EventParser()];
+      for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+        clearTimeout(watchdog);
+        watchdog = watch();
+        for (const event of parser.push(chunk.value)) {
+          const s = open.get(event.subscription);
+          if (stream.signal.aborted) return;
+          if (event.name !== "end") s?.receive(event);
+          else if (s && open.delete(event.subscription)) this.#ended(s, parseProblem(503, event.data));
+        }
+      }
+      end(networkError(this.transport.url, "the stream ended"));
+    } catch (cause) {
+      if (!response && !stream.signal.aborted) this.#anchor++;
+      end(networkError(this.transport.url, cause));
+    } finally {
+      clearTimeout(watchdog);
+    }
+  }
+
+  async #request(subscribers: Subscriber[], signal: AbortSignal): Promise<Response> {
+    const headers = await this.transport.authorize(this.headers, this.#refresh);
+    this.#refresh = false;
+    headers.set("accept", "text/event-stream");
+    headers.set("weir-subscriptions", subscribers.map((s) => `${s.target} ${s.lastId}`.trim()).join(","));
+    return this.transport.fetch(subscribers[this.#anchor % subscribers.length]?.target ?? "", { headers, signal });
+  }
+
+  #ended(s: Subscriber, error: WeirError, response?: Response): void {
+    if (s.status === "closed") return;
+    const refresh = error.status === 401 && this.transport.canRefresh && s.refusedTokens++ < maxRefusedTokens;
+    if (!refresh && !transient(error)) return s.fail(error);
+    this.#refresh ||= refresh;
+    this.#restartIn(backoff(s.failures++, response));
+    s.setStatus("connecting", error);
+  }
+}

@@ -1,0 +1,58 @@
+import { Connection } from "./connection.js";
+import { type SubscribeOptions, type Subscription, Subscriber } from "./subscription.js";
+import { type ClientOptions, type InvokeOptions, type ReadOptions, Transport } from "./transport.js";
+import { WorkflowRun } from "./workflow.js";
+
+export { type Decoder, bytes, json, text } from "./codec.js";
+export { WeirError } from "./error.js";
+export type { Status, SubscribeOptions, Subscription } from "./subscription.js";
+export type { ClientOptions, InvokeOptions, ReadOptions, TokenSource } from "./transport.js";
+export type { CommandOptions, WorkflowRun, WorkflowStatus } from "./workflow.js";
+
+/** Calls the functions and workflows of a Weir server. Use one per page, so that subscriptions share a connection. */
+export class Client {
+  readonly #transport: Transport;
+  readonly #connections = new Set<Connection>();
+
+  constructor(options: ClientOptions) {
+    this.#transport = new Transport(options);
+  }
+
+  /**
+   * Invokes a handler, or the default one for "", and returns its reply after the commit. Retries
+   * use the same idempotency key, so the invocation takes effect at most once.
+   */
+  async invoke<T = unknown>(type: string, key: string, handler = "", body?: unknown, options: InvokeOptions<T> = {}): Promise<T> {
+    return this.#transport.write(this.#transport.target(type, key, handler, options.query), body, options);
+  }
+
+  /** Returns the result of a read-only handler. */
+  async read<T = unknown>(type: string, key: string, handler: string, options: ReadOptions<T> = {}): Promise<T> {
+    return this.#transport.read(this.#transport.target(type, key, handler, options.query), options);
+  }
+
+  /** Follows the result of a read-only handler, and reconnects until it is closed or refused. */
+  subscribe<T = unknown>(type: string, key: string, handler: string, listener: SubscribeOptions<T> | ((value: T) => void)): Subscription {
+    const options: SubscribeOptions<T> = typeof listener === "function" ? { onValue: listener } : listener;
+    const target = this.#transport.target(type, key, handler, options.query);
+    const headers = new Headers(options.headers);
+    const connection = [...this.#connections].find((c) => c.accepts(target, headers)) ?? new Connection(this.#transport, headers);
+    const subscriber: Subscriber = new Subscriber(target, options, () => {
+      if (connection.remove(subscriber)) this.#connections.delete(connection);
+    });
+    this.#connections.add(connection);
+    connection.add(subscriber);
+    if (options.signal?.aborted) subscriber.close();
+    return subscriber;
+  }
+
+  /** Makes open subscriptions use the current token. Call it after a user signs in or out. */
+  reconnect(): void {
+    for (const connection of this.#connections) connection.restart();
+  }
+
+  /** Returns a handle for the run with the given ID. It sends no request. */
+  workflow<Input = unknown, Output = unknown>(type: string, key: string): WorkflowRun<Input, Output> {
+    return new WorkflowRun(this.#transport, type, key);
+  }
+}

@@ -1,0 +1,93 @@
+import { bytes } from "./codec.js";
+import { type InvokeOptions, type ReadOptions, type Transport, sleep } from "./transport.js";
+
+export type CommandOptions = Omit<InvokeOptions<never>, "decode" | "method">;
+
+/** The result of a workflow's status handler. */
+export interface WorkflowStatus {
+  status: string;
+  version: number;
+  steps: number;
+  waitingFor?: { step: number; kind: string; name?: string }[];
+}
+
+/** One run of a workflow. Its key is the run's ID. */
+export class WorkflowRun<Input = unknown, Output = unknown> {
+  constructor(
+    private readonly transport: Transport,
+    readonly type: string,
+    readonly key: string,
+  ) {}
+
+  /** Starts the run unless it exists, and resolves after the start is committed. */
+  start(input: Input, options: CommandOptions = {}): Promise<void> {
+    return this.#send("", input, { ...options, headers: { ...options.headers, prefer: "respond-async" } });
+  }
+
+  /** Starts the run unless it exists, and waits for its result. */
+  async run(input: Input, options: ReadOptions<Output> = {}): Promise<Output> {
+    // Repeating the start while waiting would begin a second run if the first had expired meanwhile.
+    await this.start(input, options);
+    return this.result(options);
+  }
+
+  /** Sends a signal exactly once. The run keeps a signal that arrives early. */
+  signal(name: string, value?: unknown, options: CommandOptions = {}): Promise<void> {
+    return this.#send(`signal.${name}`, value, options);
+  }
+
+  /** Requests cancellation, which lets the run compensate. */
+  cancel(reason?: string, options: CommandOptions = {}): Promise<void> {
+    return this.#send("cancel", reason, options);
+  }
+
+  async status(options: ReadOptions<WorkflowStatus> = {}): Promise<WorkflowStatus> {
+    return this.transport.read(this.transport.target(this.type, this.key, "status", options.query), options);
+  }
+
+  /** Waits for as long as the run takes. It rejects with "workflow-failed" or "workflow-cancelled" if there is no result. */
+  async result(options: ReadOptions<Output> = {}): Promise<Output> {
+    const target = this.transport.target(this.type, this.key, "result", options.query);
+    for (;;) {
+      const turn = await takeTurn(options.signal);
+      try {
+        return await this.transport.read(target, { ...options, signal: turn.signal }, true);
+      } catch (error) {
+        if (!turn.signal.aborted) throw error;
+      } finally {
+        turn.abort();
+      }
+    }
+  }
+
+  async #send(handler: string, value: unknown, options: CommandOptions): Promise<void> {
+    await this.transport.write(this.transport.target(this.type, this.key, handler, options.query), value, { ...options, decode: bytes });
+  }
+}
+
+// A wait occupies one of a browser's 6 connections, so further waits take turns with the first two.
+const maxBrowserWaits = 2;
+const turnMillis = 2000;
+const queued = new Set<AbortController>();
+let active = 0;
+
+/** Waits for a free connection. The returned controller aborts when the turn is over, and aborting it ends the turn. */
+async function takeTurn(signal?: AbortSignal): Promise<AbortController> {
+  const turn = new AbortController();
+  queued.add(turn);
+  while ("document" in globalThis && (active >= maxBrowserWaits || [...queued][0] !== turn) && !signal?.aborted) {
+    await sleep(turnMillis / 20, signal);
+  }
+  queued.delete(turn);
+  signal?.throwIfAborted();
+  active++;
+  const abort = () => turn.abort();
+  const timer = setInterval(() => queued.size > 0 && abort(), turnMillis);
+  signal?.addEventListener("abort", abort);
+  turn.signal.addEventListener("abort", () => {
+    active--;
+    clearInterval(timer);
+    signal?.removeEventListener("abort", abort);
+  });
+  return turn;
+}
