@@ -19,6 +19,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/weir-run/weir/internal/access"
 )
 
 // Config is what an API needs besides its Controller.
@@ -34,6 +36,8 @@ type Config struct {
 	// Access protects everything but Invoke, which must authenticate its own requests. If it is nil,
 	// every request is allowed.
 	Access *Access
+	// TestIssuer is nil except in weir dev.
+	TestIssuer *access.TestIssuer
 	// Reserve, if set, lets cleanup operations run on a full disk.
 	Reserve Reserve
 	// QualifyNames gives every new job and savepoint the ID NAME@NAMESPACE, even if no other
@@ -124,6 +128,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	registerSQL(api, extension[querier](c)) // its POST requests change nothing
 	api.UseMiddleware(refuseShadowChanges)
 	a.registerModules(api)
+	a.registerTestTokens(api, c.Versions)
 	jobRoutes{a, c, extension[moduleKeeper](c)}.register(api)
 	a.registerVerbs(api, c)
 	registerRollbackTo(api, extension[versionSwitcher](c))

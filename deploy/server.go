@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"syscall"
 	"time"
 
@@ -171,11 +172,16 @@ func sameOrigin(next http.Handler) http.Handler {
 		if r.Header.Get("Origin") != "" {
 			checked.Method = http.MethodPost // Check accepts every GET, HEAD and OPTIONS
 		}
-		if protection.Check(&checked) != nil && !fromEventSender(r) {
+		if protection.Check(&checked) != nil && !fromEventSender(r) && !corsByJob(r) {
 			newProblem(http.StatusForbidden, "foreign-origin", "request from another site",
 				"cross-origin browser requests are not allowed; send the request without an Origin header").write(w)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// corsByJob reports whether a request has an Origin that Config.Invoke checks against a job's settings.
+func corsByJob(r *http.Request) bool {
+	return r.Header.Get("Origin") != "" && (strings.HasPrefix(r.URL.Path, "/in/") || strings.HasPrefix(r.URL.Path, "/n/"))
 }

@@ -22,6 +22,8 @@ type Schedule struct {
 	Missed    MissedPolicy  `json:"missed"`
 	MaxMissed int           `json:"maxMissed"` // of MissedAll; 100
 	Overlap   OverlapPolicy `json:"overlap"`
+	// Handler is a named handler of Target, or empty for the default one.
+	Handler string `json:"handler,omitempty"`
 }
 
 // MissedPolicy says what becomes of runs that were due while the job did not run.
@@ -59,8 +61,8 @@ func (p *parsing) schedule(o *object) {
 		Schedule: o.required("schedule", scheduleForms).doc("A cron expression or an interval.").text(""),
 		TimeZone: o.field("timeZone").doc("An IANA name. The database is built in.").text(defaultTimeZone),
 	}
-	target := o.required("target", "set the function to invoke, such as reports/nightly").doc("The function type.")
-	s.Target = convert(target, TypeName{}, ParseTypeName)
+	target := o.required("target", "set the function to invoke, such as reports/nightly").doc("The function type, with an optional `#handler`.")
+	s.Target, s.Handler = target.receiver()
 	s.Key = o.field("key").doc("The key. Default: `id`.").text(s.ID)
 	s.Value = o.field("value").doc("The message, up to 64 KiB. Default: JSON with the schedule and the time.").text("")
 	s.ValueType = o.field("valueType").doc("The type name of `value`.").text("")

@@ -20,6 +20,8 @@ const (
 type Webhook struct {
 	ID     string   `json:"id"`
 	Target TypeName `json:"target"`
+	// Handler is a named handler of Target, or empty for the default one.
+	Handler string `json:"handler,omitempty"`
 	// Secret refers to one or more secrets, each on its own line.
 	Secret string `json:"secret,omitempty"`
 	// Signature is the sender's signature scheme. The default is SignatureStandard.
@@ -36,8 +38,8 @@ func (p *parsing) webhook(o *object) {
 	w.Decoding = decoding(o)
 	w.Signature = o.field("signature").
 		doc("The sender's scheme. Default: `standard`.", SignatureStandard, SignatureSvix, SignatureGitHub, SignatureStripe).text("")
-	target := o.required("target", "set the function to invoke, such as shop/payment").doc("The function type.")
-	w.Target = convert(target, TypeName{}, ParseTypeName)
+	target := o.required("target", "set the function to invoke, such as shop/payment").doc("The function type, with an optional `#handler`.")
+	w.Target, w.Handler = target.receiver()
 	w.Unsigned = o.field("unsigned").doc("`true` accepts requests without a signature, and replaces `secret`.").flag(false)
 	o.done()
 	p.job.Webhooks = append(p.job.Webhooks, w)

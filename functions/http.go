@@ -21,6 +21,7 @@ type HTTPSettings struct {
 	RequestHeaders []string `json:"requestHeaders,omitempty"`
 	// CallsDisabled makes every service call fail without sending a request.
 	CallsDisabled bool `json:"callsDisabled,omitempty"`
+	HTTPPolicy
 }
 
 // HandlerSpec is a named handler of a function type.
@@ -34,11 +35,13 @@ func (p *parsing) httpSettings(o *object) (s HTTPSettings) {
 		s.RequestHeaders = append(s.RequestHeaders, strings.ToLower(name))
 	}
 	s.CallsDisabled = !o.field("calls").flag(true)
+	s.HTTPPolicy = p.httpPolicy(o)
 	o.done()
 	return s
 }
 
 func (j *Job) checkHTTP(f *findings) {
+	j.HTTP.check(f)
 	tooMany(f, "http.requestHeaders", len(j.HTTP.RequestHeaders))
 	for i, name := range j.HTTP.RequestHeaders {
 		path := fmt.Sprintf("http.requestHeaders[%d]", i)
@@ -48,7 +51,7 @@ func (j *Job) checkHTTP(f *findings) {
 		case name != strings.ToLower(name) || strings.Contains(name, "*"):
 			f.add(path, "", "%q must be the full name of a header, in lower case", name)
 		case name == "authorization":
-			f.add(path, "pass the caller's identity in another header", "functions cannot read Authorization, because it carries credentials for Weir")
+			f.add(path, "set http.auth, and read the user's verified claims instead", "functions cannot read Authorization, because it carries credentials for Weir")
 		}
 	}
 }

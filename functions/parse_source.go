@@ -92,18 +92,18 @@ func (p *parsing) routing(o *object) IngressTopic {
 	}
 	t.Steps = parseSteps(o.field("steps").doc("Stateless steps that run before the targets."))
 	t.Distribution = o.field("distribution").doc("How the output of steps reaches the targets. Default: `key`.").text("")
-	targets := o.field("targets").doc("Function types, each of which receives every record. Required without `steps`.")
+	targets := o.field("targets").doc("Function types, with an optional `#handler`. Each receives every record. Required without `steps`.")
 	for _, element := range targets.list() {
 		text, ok := element.scalar()
 		if !ok {
 			continue
 		}
-		target, err := ParseTypeName(text)
+		target, err := parseReceiver(text)
 		if err != nil {
 			element.problem("use the namespace/name that the module registers", "target: %v", err)
 			continue
 		}
-		t.Targets = append(t.Targets, target)
+		t.addTarget(target)
 	}
 	if !targets.present() && len(t.Steps) == 0 {
 		targets.problem("list the functions that receive the records, such as [ads/impression]", "targets is missing")

@@ -179,6 +179,13 @@ type Call struct {
 	Header   []byte // request headers with lower-case names; see functions.HTTPHeaders
 	// Anonymous marks a webhook request without a valid token, on a server that requires tokens.
 	Anonymous bool
+
+	Method string // PUT, PATCH, DELETE or MethodProbe; otherwise empty
+	Policy string // the digest of the policy that admitted the call, or Trusted; see PolicyCheck
+	Claims string // the verified claims of an end user, as JSON
+	// Subject and Expires are from Claims, and are set only in the process that verified them.
+	Subject string
+	Expires time.Time
 }
 
 // Answer is the response to a Call. It is sent after the effects of the call are committed.

@@ -21,6 +21,7 @@ import (
 
 func invokeCommand(s *shell) *cobra.Command {
 	var in apiclient.Invocation
+	var caller callerFlags
 	cmd := &cobra.Command{
 		Use:   "invoke NAMESPACE/FUNCTION KEY [BODY]",
 		Short: "Call a function and print its reply",
@@ -55,6 +56,9 @@ is read from standard input. If the job is starting or recovering, the command r
 			if err != nil {
 				return err
 			}
+			if err := caller.apply(ctx, api, &in); err != nil {
+				return err
+			}
 			var got apiclient.Reply
 			err = s.withProgress("waiting for the reply of "+args[0], func() error {
 				got, err = invokeInOwnNamespace(ctx, api, s.timeout, in)
@@ -71,8 +75,45 @@ is read from standard input. If the job is starting or recovering, the command r
 	cmd.Flags().StringVar(&in.ValueType, "type", "", "value type of BODY for a remote function, such as example/GreetRequest")
 	cmd.Flags().BoolVar(&in.Async, "async", false, "return when the call is durable, without waiting for the reply")
 	cmd.Flags().BoolVarP(&in.ExactFuel, "verbose", "v", false, "also print the commit epoch and the fuel used")
+	caller.register(cmd)
 	acceptKeys(cmd)
 	return cmd
+}
+
+// callerFlags set the method, headers and end user of an invocation.
+type callerFlags struct {
+	method, user    string
+	headers, claims []string
+}
+
+func (f *callerFlags) register(cmd *cobra.Command) {
+	cmd.Flags().StringVarP(&f.method, "method", "X", http.MethodPost, "POST, PUT, PATCH, DELETE or GET")
+	cmd.Flags().StringArrayVarP(&f.headers, "header", "H", nil, "request header as `'NAME: VALUE'`; repeatable")
+	cmd.Flags().StringVar(&f.user, "user", "", "call as the end user with this subject, with a test token from weir dev")
+	cmd.Flags().StringArrayVar(&f.claims, "claim", nil, claimUsage)
+}
+
+func (f *callerFlags) apply(ctx context.Context, api *apiclient.Client, in *apiclient.Invocation) error {
+	in.Method, in.Header = strings.ToUpper(f.method), http.Header{}
+	for _, header := range f.headers {
+		name, value, ok := strings.Cut(header, ":")
+		if !ok { // not quoted, because it may be a token
+			return usererr.Usagef("--header needs a colon, as in 'X-User: ann'")
+		}
+		if err := functions.CheckHeader(name, value); err != nil {
+			return usererr.Usagef("--header: %v", err)
+		}
+		in.Header.Add(name, strings.TrimSpace(value))
+	}
+	switch {
+	case f.user == "" && len(f.claims) > 0:
+		return usererr.Usagef("--claim needs --user")
+	case f.user == "":
+		return nil
+	case in.Header["Authorization"] != nil:
+		return usererr.Usagef("pass either --user or an Authorization header")
+	}
+	return signInTestUser(ctx, *api, in, f.user, f.claims)
 }
 
 // invokeInOwnNamespace makes a call. If the call names no namespace and the token may not use the
@@ -80,7 +121,7 @@ is read from standard input. If the job is starting or recovering, the command r
 func invokeInOwnNamespace(ctx context.Context, api *apiclient.Client, timeout time.Duration, in apiclient.Invocation) (apiclient.Reply, error) {
 	reply, err := api.Invoke(ctx, timeout, &in)
 	refused, ok := errors.AsType[*router.Problem](err)
-	if !ok || refused.Type != "forbidden" || in.Tenant != "" {
+	if !ok || refused.Type != "forbidden" || in.Tenant != "" || in.Header["Authorization"] != nil {
 		return reply, err
 	}
 	var caller access.Principal

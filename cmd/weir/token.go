@@ -17,7 +17,7 @@ import (
 
 func tokenCommand(s *shell) *cobra.Command {
 	return parentCommand("token", "Create, list and revoke API tokens", "A token has one role in one namespace, or in all (*). See weir help security.",
-		"  weir token create ci --role deployer --namespace ads", createTokenCommand(s), listTokensCommand(s), revokeTokenCommand(s))
+		"  weir token create ci --role deployer --namespace ads", createTokenCommand(s), listTokensCommand(s), revokeTokenCommand(s), testTokenCommand(s))
 }
 
 func createTokenCommand(s *shell) *cobra.Command {

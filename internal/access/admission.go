@@ -35,6 +35,8 @@ type Environment struct {
 	KafkaPrefix          string
 	// OwnTopics hold checkpoints and elections. No policy allows them.
 	OwnTopics []string
+	// Operators is the OIDC provider of the control API, if any.
+	Operators functions.EndUserAuth
 }
 
 // Admission decides whether a version of a job may run.

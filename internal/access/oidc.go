@@ -32,6 +32,9 @@ type OIDCConfig struct {
 	// CA and TokenFile are optional paths: the provider's CA, and a bearer token for its documents.
 	CA        string `json:"ca,omitempty"`
 	TokenFile string `json:"tokenFile,omitempty"`
+
+	checkURL   func(*url.URL) error // if set, approves each request to the provider
+	algorithms []string             // accepted in addition to those that the provider lists
 }
 
 func (c OIDCConfig) validate() error {

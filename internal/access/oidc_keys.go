@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -62,7 +63,7 @@ func newKeyCache(config OIDCConfig, log *slog.Logger) *keyCache {
 // verify checks a JWT, and returns until when the result may be cached. The error is ErrUnavailable
 // or the library's.
 func (c *keyCache) verify(ctx context.Context, raw string) (*oidc.IDToken, time.Time, error) {
-	if keys := c.current.Load(); c.now().Before(keys.refreshAt) {
+	if keys := c.current.Load(); c.now().Before(keys.refreshAt) || c.beingRefreshed(keys) {
 		if token, err := keys.verifier.Verify(ctx, raw); err == nil || failedCheck(err) != badSignature {
 			return token, keys.refreshAt, err
 		}
@@ -74,6 +75,12 @@ func (c *keyCache) verify(ctx context.Context, raw string) (*oidc.IDToken, time.
 		}
 	}
 	return nil, time.Time{}, fmt.Errorf("%w: cannot fetch the OIDC provider's keys; try again, and see the server's log", ErrUnavailable)
+}
+
+// beingRefreshed reports whether keys have just become due, and another request is fetching new ones.
+// A provider that hangs then delays only that request.
+func (c *keyCache) beingRefreshed(keys *keySet) bool {
+	return c.refresher.waiters.Load() > 0 && c.now().Before(keys.refreshAt.Add(providerTimeout))
 }
 
 func (c *keyCache) reload(ctx context.Context) error {
@@ -98,11 +105,11 @@ func (c *keyCache) fetch(ctx context.Context) (keySet, error) {
 	if c.provider.KeysURL == "" {
 		provider, err := oidc.NewProvider(oidc.ClientContext(ctx, client), c.config.Issuer)
 		if err == nil {
-			c.provider.Algorithms = nil // the current verifier shares the slice
+			c.provider.Algorithms = nil
 			err = provider.Claims(&c.provider)
 		}
 		if err != nil {
-			return keySet{}, fmt.Errorf("discovery: %w", err)
+			return keySet{}, fmt.Errorf("discovery: %.1000w", err)
 		}
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.provider.KeysURL, nil)
@@ -120,7 +127,7 @@ func (c *keyCache) fetch(ctx context.Context) (keySet, error) {
 		return keySet{}, fmt.Errorf("%s: %w", request.URL.Redacted(), err)
 	}
 	return keySet{
-		verifier:  oidc.NewVerifier(c.config.Issuer, keys, &oidc.Config{ClientID: c.config.Audience, SupportedSigningAlgs: c.provider.Algorithms}),
+		verifier:  oidc.NewVerifier(c.config.Issuer, keys, &oidc.Config{ClientID: c.config.Audience, SupportedSigningAlgs: slices.Concat(c.provider.Algorithms, c.config.algorithms)}),
 		refreshAt: c.now().Add(keyAge(response.Header)), expires: c.now().Add(maxOutageKeyAge),
 	}, nil
 }

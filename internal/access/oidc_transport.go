@@ -25,7 +25,7 @@ func (c *OIDCConfig) ResolveFiles(dir string) error {
 
 // client reads the files on each call, because Kubernetes rotates them.
 func (c OIDCConfig) client() (*http.Client, error) {
-	t := providerTransport{next: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: providerTimeout}}
+	t := providerTransport{checkURL: c.checkURL, next: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: providerTimeout}}
 	if c.CA != "" {
 		pem, err := os.ReadFile(c.CA)
 		if err != nil {
@@ -51,16 +51,26 @@ func (c OIDCConfig) client() (*http.Client, error) {
 
 // providerTransport adds a bearer token, except after a redirect or on an unencrypted network.
 type providerTransport struct {
-	next  *http.Transport
-	token string
+	next     *http.Transport
+	token    string
+	checkURL func(*url.URL) error // optional
 }
 
 func (t providerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if t.checkURL != nil {
+		if err := t.checkURL(r.URL); err != nil {
+			return nil, err
+		}
+	}
 	if t.token != "" && r.Response == nil && confidential(r.URL) {
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+t.token)
 	}
-	return t.next.RoundTrip(r)
+	response, err := t.next.RoundTrip(r)
+	if err == nil { // the library reads a discovery document of any size
+		response.Body = http.MaxBytesReader(nil, response.Body, maxKeySetBytes)
+	}
+	return response, err
 }
 
 // confidential reports whether a URL uses TLS or loopback.

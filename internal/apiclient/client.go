@@ -112,7 +112,7 @@ func (c *Client) Open(ctx context.Context, method, path string, header http.Head
 		return nil, fmt.Errorf("create request: %w", err)
 	}
 	maps.Copy(request.Header, header)
-	if c.token != "" {
+	if c.token != "" && request.Header["Authorization"] == nil {
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	response, err := c.http.Do(request)

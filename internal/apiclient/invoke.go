@@ -2,9 +2,11 @@ package apiclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -24,6 +26,8 @@ type Invocation struct {
 	Tenant         string
 	IdempotencyKey string
 	Async          bool
+	Method         string      // empty is POST
+	Header         http.Header // Authorization replaces the client's token
 	ExactFuel      bool
 }
 
@@ -79,13 +83,14 @@ func (c *Client) invokeOnce(ctx context.Context, in *Invocation) (Reply, error) 
 		path = Path("n", in.Tenant) + path
 	}
 	header := http.Header{}
+	maps.Copy(header, in.Header)
 	if in.IdempotencyKey != "" {
 		header.Set("Idempotency-Key", in.IdempotencyKey)
 	}
 	if in.ValueType != "" {
 		header.Set("Content-Type", "application/vnd."+in.ValueType)
 	}
-	var preferences []string
+	preferences := header.Values("Prefer")
 	if in.Async {
 		preferences = append(preferences, "respond-async")
 	}
@@ -95,7 +100,7 @@ func (c *Client) invokeOnce(ctx context.Context, in *Invocation) (Reply, error) 
 	if preferences != nil {
 		header.Set("Prefer", strings.Join(preferences, ", "))
 	}
-	response, err := c.withoutRedirects().Open(ctx, http.MethodPost, path, header, bytes.NewReader(in.Body))
+	response, err := c.withoutRedirects().Open(ctx, cmp.Or(in.Method, http.MethodPost), path, header, bytes.NewReader(in.Body))
 	if err != nil {
 		return Reply{}, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"strings"
 
@@ -12,8 +13,10 @@ import (
 	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/certs"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/internal/yamlfile"
+	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -24,6 +27,8 @@ type security struct {
 	certs        *certs.Files   // nil without TLS
 	access       *deploy.Access // nil without authentication
 	closeStorage func() error   // nil if the storage belongs to the roles
+
+	testIssuer *access.TestIssuer // nil except in weir dev
 }
 
 // open applies the settings. storage is nil if the roles of the process have opened none.
@@ -32,6 +37,11 @@ func (s *security) open(ctx context.Context, w *Resources, storage checkpoint.St
 	if c.Security.Cert != "" {
 		if s.certs, err = certs.Open(&functions.TLS{CA: c.Security.CA, Cert: c.Security.Cert, Key: c.Security.Key}, w.Log); err != nil {
 			return usererr.New("configuration: "+err.Error(), "check --tls-cert and --tls-key")
+		}
+	}
+	if w.Dev {
+		if s.testIssuer, err = access.OpenTestIssuer(filepath.Join(c.Data, datadir.TestTokenKey)); err != nil {
+			return err
 		}
 	}
 	if !c.Security.Authenticated() {
@@ -55,6 +65,7 @@ func (s *security) open(ctx context.Context, w *Resources, storage checkpoint.St
 	}
 	s.access = &deploy.Access{Authenticator: authenticator, Admission: &access.Admission{Store: store, Environment: access.Environment{
 		SecretsDir: c.SecretsDir, InputDir: filepath.Join(c.Data, "input"), KafkaPrefix: c.KafkaPrefix, OwnTopics: c.OwnTopics(),
+		Operators: authenticator.Provider(),
 	}}}
 	return nil
 }
@@ -85,6 +96,15 @@ func openAuthenticator(w *Resources, store *access.Store) (_ *access.Authenticat
 		provider = access.NewOIDC(settings, w.Log)
 	}
 	return access.NewAuthenticator(string(token), store, provider)
+}
+
+// endUsers returns the end-user authentication that both listeners share.
+func (s *security) endUsers(log *slog.Logger) *httpio.EndUsers {
+	config := access.EndUserConfig{Test: s.testIssuer, Log: log}
+	if s.access != nil {
+		config.Admission = s.access.Admission
+	}
+	return httpio.NewEndUsers(config)
 }
 
 // tls returns the configuration of both listeners, or nil.

@@ -135,6 +135,7 @@ func (s *Server) openControl() error {
 	front := httpio.Config{Address: c.DataPlane, InsecureListen: c.InsecureListen, Log: log, Meter: s.telemetry.Meter, Tracing: s.telemetry.Tracing}
 	listener := deploy.ListenConfig{Insecure: c.InsecureListen, Authenticated: s.security.access != nil, TLS: s.security.tls()}
 	front.AllowedHosts, listener.AllowedHosts = c.Security.AllowedHosts, c.Security.AllowedHosts
+	front.EndUsers = s.security.endUsers(log)
 	if front.TLS = listener.TLS; listener.Authenticated {
 		front.Authenticator = s.security.access.Authenticator
 	}
@@ -149,7 +150,7 @@ func (s *Server) openControl() error {
 		s.release.DataPlane = s.dataPlane.Addr().String()
 	}
 	apiConfig := deploy.Config{Modules: s.node.Modules, Release: s.release, Metrics: s.telemetry.MetricsHandler, Access: s.security.access, Log: log}
-	apiConfig.QualifyNames = c.QualifyNames
+	apiConfig.QualifyNames, apiConfig.TestIssuer = c.QualifyNames, s.security.testIssuer
 	if s.managesJobs() && !s.release.Dev {
 		apiConfig.Reserve = openReserve(c, log)
 	}

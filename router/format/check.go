@@ -33,7 +33,7 @@ func Check(job *functions.Job) error {
 	for i := range job.Webhooks {
 		err = cmp.Or(err, check(fmt.Sprintf("webhooks[%d]", i), false, &functions.IngressTopic{Decoding: job.Webhooks[i].Decoding}))
 	}
-	return cmp.Or(err, checkColumns(job))
+	return cmp.Or(err, checkColumns(job), checkRules(job))
 }
 
 func checkSchemaSettings(d *functions.Decoding, hasRegistry bool) error {

@@ -7,6 +7,6 @@
 // request until dispatch returns; it keeps nothing about a call: replays of an Idempotency-Key are answered by the owner
 // of the key.
 //
-// It is not an authenticated front. Without Config.InsecureListen it binds to loopback only. There it refuses requests for another host, and
-// everywhere those that a page of another site makes in a browser.
+// Without Config.Authenticator or Config.InsecureListen it binds only to loopback. A job's own policy
+// decides which end users and origins may call it; see gate.admitted.
 package httpio

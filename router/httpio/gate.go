@@ -31,6 +31,9 @@ type response struct {
 	answer  router.Answer
 	problem *router.Problem
 	async   bool
+	cors    cors
+
+	retryAfter time.Duration // 0 is retryAfterSeconds
 }
 
 // gate admits calls and waits for their answers, for both fronts.
@@ -43,6 +46,8 @@ type gate struct {
 	observer *observer // nil: nothing is measured or traced
 
 	authenticator *access.Authenticator // nil admits everyone
+	users         *EndUsers
+	probes        chan struct{} // one token per probe in flight
 }
 
 func newGate(cfg Config, dispatch router.Dispatch) *gate {
@@ -55,6 +60,8 @@ func newGate(cfg Config, dispatch router.Dispatch) *gate {
 		observer: newObserver(&cfg),
 
 		authenticator: cfg.Authenticator,
+		users:         cfg.EndUsers,
+		probes:        make(chan struct{}, maxProbes),
 	}
 }
 
@@ -71,14 +78,14 @@ func (g *gate) serve(ctx context.Context, r *request) response {
 
 // answer admits a request, and brings it to its function; ext travels with it.
 func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
-	if problem := r.fromElsewhere(g.loopback && !access.HostAllowed(g.hosts, r.host)); problem != nil {
-		return response{status: problem.Status, problem: problem}
-	}
-	call, problem := g.authorized(ctx, r)
-	if problem != nil {
-		return response{status: problem.Status, problem: problem}
-	}
-	call.Ext = ext
+	return g.admitted(ctx, r, func(call *router.Call) response {
+		call.Ext = ext
+		return g.invoke(ctx, r, call)
+	})
+}
+
+// invoke dispatches an admitted call and waits for its response.
+func (g *gate) invoke(ctx context.Context, r *request, call *router.Call) response {
 	select {
 	case g.slots <- struct{}{}:
 		defer func() { <-g.slots }()
@@ -87,7 +94,7 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 	}
 	bounded, cancel := context.WithTimeout(ctx, g.timeout)
 	defer cancel()
-	answer, err := g.dispatch(bounded, &call)
+	answer, err := g.dispatch(bounded, call)
 	switch {
 	case err == nil && answer.Problem != nil:
 		return response{status: answer.Problem.Status, problem: answer.Problem, answer: answer}
@@ -108,6 +115,7 @@ func unavailable(kind, title, detail string) response {
 // headers hands every header of the response but its length to set.
 func (r *response) headers(set func(name, value string)) {
 	set("X-Content-Type-Options", "nosniff") // a reply is the bytes of a user, never a page
+	r.cors.headers(set)
 	if r.answer.Epoch > 0 {
 		set("Weir-Epoch", strconv.FormatUint(r.answer.Epoch, 10))
 	}
@@ -127,6 +135,8 @@ func (r *response) headers(set func(name, value string)) {
 		set("WWW-Authenticate", access.Challenge)
 	case r.status == http.StatusMethodNotAllowed:
 		set("Allow", http.MethodPost)
+	case r.retryAfter > 0:
+		set("Retry-After", strconv.Itoa(int((r.retryAfter+time.Second-1)/time.Second)))
 	case r.problem.Type == "job-at-rest": // until it is resumed
 	case r.status == http.StatusServiceUnavailable || r.status == http.StatusTooManyRequests:
 		set("Retry-After", retryAfterSeconds)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/netip"
 	"os"
 	"strings"
 	"time"
@@ -49,7 +50,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			problem = tooSlow()
 		}
-		writeTo(w, response{status: problem.Status, problem: problem})
+		writeTo(w, unreadable(problem))
 		return
 	}
 	_ = connection.SetReadDeadline(time.Time{}) // one that passed would count as the end of the client, and of its call
@@ -68,6 +69,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 		body:        body,
 	}
 	r.authorization = []byte(incoming.Header.Get("Authorization"))
+	if from, err := netip.ParseAddrPort(incoming.RemoteAddr); err == nil {
+		r.client = from.Addr()
+	}
 	r.addHeaders(incoming.Header)
 	writeTo(w, h.gate.serve(incoming.Context(), &r))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
 
@@ -37,6 +38,13 @@ type request struct {
 	body        []byte
 
 	authorization []byte // borrowed, like body
+	readmitted    bool   // an open stream is being checked again, which the rate limit does not count
+	client        netip.Addr
+}
+
+// extraMethod reports whether the method invokes a function as POST does.
+func (r *request) extraMethod() bool {
+	return r.method == http.MethodPut || r.method == http.MethodPatch || r.method == http.MethodDelete
 }
 
 // call makes a router.Call of the request, or says what is wrong with it.
@@ -48,8 +56,10 @@ func (r *request) call() (router.Call, *router.Problem) {
 	call.ReadOnly = call.Handler != "" && (r.method == http.MethodGet || r.method == http.MethodHead)
 	if _, _, webhook := call.Webhook(); webhook && r.handshake() {
 		call.ReadOnly, call.Async = true, false
+	} else if !webhook && r.extraMethod() {
+		call.Method = r.method
 	}
-	if r.method != http.MethodPost && !call.ReadOnly {
+	if r.method != http.MethodPost && !call.ReadOnly && call.Method == "" {
 		return call, refuse(http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed",
 			"use POST to invoke a function, GET with the name of a read-only handler, or GET /v1/jobs/{job}/state/{namespace}/{name}/{key} to read its state")
 	}
@@ -115,7 +125,7 @@ func parsePath(path string) (router.Call, *router.Problem) {
 	}
 	call.Type = parts[0] + "/" + parts[1]
 	if _, err := functions.ParseTypeName(call.Type); err != nil || strings.Contains(parts[1], "/") {
-		return call, refuse(http.StatusNotFound, "no-such-function", "no such function",
+		return router.Call{}, refuse(http.StatusNotFound, "no-such-function", "no such function",
 			fmt.Sprintf("%.512q is not a function type; use only letters, digits, '.', '_' and '-'", call.Type))
 	}
 	if parts[2] == "" {
@@ -151,21 +161,26 @@ func prefers(header, wanted string) bool {
 	return false
 }
 
-// fromElsewhere refuses what a browser sends for a page of another site: a request with a foreign Origin or, on a loopback listener, with a
-// Host whose name was made to resolve to this machine. Behind a proxy that changes Host, a browser's own word for it counts.
-func (r *request) fromElsewhere(loopback bool) *router.Problem {
+// foreignHost protects a loopback listener from DNS rebinding.
+func (r *request) foreignHost(loopback bool) *router.Problem {
 	name := hostname(r.host)
 	if loopback && name != "localhost" && net.ParseIP(name) == nil {
 		return refuse(http.StatusForbidden, "foreign-host", "request for another host",
 			"this listener is local; use localhost or an IP address as the host")
 	}
+	return nil
+}
+
+// foreignOrigin refuses a request from a page of another origin. Behind a proxy that changes Host, it
+// relies on Sec-Fetch-Site.
+func (r *request) foreignOrigin() *router.Problem {
 	if r.origin == "" || r.site == "same-origin" || r.fromEventSender() {
 		return nil
 	}
 	origin, err := url.Parse(r.origin)
 	if err != nil || origin.Host != r.host {
 		return refuse(http.StatusForbidden, "foreign-origin", "request from another site",
-			"cross-origin browser requests are not allowed; send the request without an Origin header")
+			"this origin may not call this path; check the path, and list the origin in the job's http.cors.origins")
 	}
 	return nil
 }

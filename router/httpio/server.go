@@ -52,6 +52,8 @@ type Config struct {
 	TLS            *tls.Config        // nil serves plain HTTP; not used by NewHandler
 	// Authenticator, if set, requires tokens with the invoker role and allows any address.
 	Authenticator *access.Authenticator
+	// EndUsers applies the HTTP policies of jobs. If it is nil, a job with a policy refuses all requests.
+	EndUsers *EndUsers
 	// AllowedHosts, if set, lists the names that requests may use in addition to localhost and IP
 	// addresses, separated by commas. It applies on any address.
 	AllowedHosts string
@@ -211,8 +213,9 @@ func (s *Server) handle(calls context.Context, ctx *fasthttp.RequestCtx) {
 	for name, value := range header.All() {
 		r.addHeader(name, value)
 	}
-	if s.gate.authenticator != nil {
-		r.authorization = header.Peek("Authorization")
+	r.authorization = header.Peek("Authorization")
+	if from, ok := ctx.RemoteAddr().(*net.TCPAddr); ok {
+		r.client = from.AddrPort().Addr()
 	}
 	if r.origin != "" {
 		r.site = string(header.Peek("Sec-Fetch-Site"))
@@ -278,7 +281,7 @@ func (s *Server) refuseDamaged(ctx *fasthttp.RequestCtx, err error) {
 	case errors.As(err, &network) && network.Timeout():
 		problem = tooSlow()
 	}
-	write(&ctx.Response, response{status: problem.Status, problem: problem})
+	write(&ctx.Response, unreadable(problem))
 }
 
 func tooSlow() *router.Problem {

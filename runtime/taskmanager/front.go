@@ -223,6 +223,9 @@ func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router
 	id, runs := g.callee(call.Type)
 	p := g.plan.Load()
 	if runs {
+		if refused := g.checkPolicy(p, call); refused != nil {
+			return refused
+		}
 		if refused := checkHandler(&p.Functions[id], call); refused != nil {
 			return refused
 		}

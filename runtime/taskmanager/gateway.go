@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -19,6 +20,7 @@ type gateway struct {
 	places  []wire.Place // by task
 	tenant  *quota.Tenant
 	front   *front
+	policy  router.PolicyCheck
 	send    func(wire.Message) // to the JobManager
 
 	plan    atomic.Pointer[plan.Plan] // the version that receives calls

@@ -177,6 +177,7 @@ func (s *startup) openSchedules(t *task, positions map[string][]router.Position)
 			continue
 		}
 		spec := &functions.Ingress{ID: schedule.ID, Topics: []functions.IngressTopic{{Topic: schedule.ID, ValueType: schedule.ValueType, Targets: []functions.TypeName{schedule.Target}}}}
+		spec.Topics[0].Handlers = map[string]string{schedule.Target.String(): schedule.Handler}
 		source, err := s.config.Ingress(&IngressRequest{
 			Job: s.plan.Job.Name, Spec: spec, Schedule: schedule, Task: t.scope.ID, Tasks: t.scope.Tasks, Positions: positions[schedule.ID], Started: len(positions[schedule.ID]) > 0, Log: t.scope.Log,
 		})

@@ -11,9 +11,17 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
+// checkPolicy returns the response to a call that was not admitted under the policy of p, or nil.
+func (g *gateway) checkPolicy(p *plan.Plan, call *router.Call) *router.Answer {
+	return g.policy.Intercept(p.Job, call)
+}
+
 // checkHandler returns the refusal for a request that names no public handler, or nil.
 func checkHandler(f *plan.Function, call *router.Call) *router.Answer {
 	switch access := f.Access(call.Handler); {
+	case access == abi.AccessRead && call.Method != "":
+		return new(refusal(http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed",
+			fmt.Sprintf("handler %s of %s is read-only; use GET or POST", call.Handler, f.Name)))
 	case call.Handler == "" || access == abi.AccessRead:
 	case access != abi.AccessWrite:
 		return new(refusal(http.StatusNotFound, "not-found", "no such handler",
@@ -38,6 +46,12 @@ func addRequest(m *functions.Message, p *plan.Plan, call *router.Call) *function
 	}
 	if call.Query != "" {
 		m.Ext = abi.AppendHeader(m.Ext, abi.HeaderQuery, call.Query)
+	}
+	if call.Method != "" {
+		m.Ext = abi.AppendHeader(m.Ext, abi.HeaderMethod, call.Method)
+	}
+	if call.Claims != "" {
+		m.Ext = abi.AppendHeader(m.Ext, abi.HeaderClaims, call.Claims)
 	}
 	if call.Async {
 		m.Ext = functions.AppendExt(m.Ext, functions.TagAsync, nil)

@@ -19,6 +19,9 @@ const (
 	HeaderStatus  = ":status"  // a response's status in decimal
 	HeaderError   = ":error"   // why Weir gave up on a service call
 	HeaderTag     = ":tag"     // copied from a service call to its response
+	HeaderClaims  = ":claims"  // an end user's verified claims as JSON; a guest cannot set it
+	HeaderMethod  = ":method"  // a request's method, if it is PUT, PATCH or DELETE
+	HeaderSource  = ":source"  // replaces TagCoordinates in a record for a named handler
 )
 
 // Access levels of a named handler.
@@ -63,4 +66,34 @@ func PseudoHeader(ext []byte, name string) (value []byte) {
 		}
 		ext = rest
 	}
+}
+
+// AppendForHandler appends the extensions of an input record, addressed to a named handler. The
+// coordinates would disable pseudo-headers, so they move to HeaderSource, and the pseudo-headers
+// that the record's producer may have forged are dropped.
+func AppendForHandler(b, ext []byte, handler string) []byte {
+	for tag, value, rest, ok := NextExt(ext); ok; tag, value, rest, ok = NextExt(rest) {
+		if name, _, _ := SplitHeader(value); tag == TagCoordinates {
+			b = AppendHeader(b, HeaderSource, value)
+		} else if tag != TagHeader || len(name) == 0 || name[0] != ':' {
+			b = AppendExt(b, tag, value)
+		}
+	}
+	return AppendHeader(b, HeaderHandler, handler)
+}
+
+// Coordinates returns the position of an input record in the format of TagCoordinates, or nil.
+func Coordinates(ext []byte) []byte {
+	for tag, value, rest, ok := NextExt(ext); ok; tag, value, rest, ok = NextExt(rest) {
+		if tag == TagCoordinates {
+			return value
+		}
+	}
+	return PseudoHeader(ext, HeaderSource)
+}
+
+// IsClaims reports whether the value of a TagHeader extension is HeaderClaims.
+func IsClaims(header []byte) bool {
+	name, _, _ := SplitHeader(header)
+	return string(name) == HeaderClaims
 }

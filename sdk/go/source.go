@@ -17,7 +17,7 @@ type Source struct {
 // letter. For a schedule, Topic is the schedule's ID and Offset is the planned time in Unix
 // milliseconds. ok is false for requests and for messages from other functions.
 func (c *Call) Source() (s Source, ok bool) {
-	v, _ := extension(c, abi.TagCoordinates)
+	v := abi.Coordinates(c.pass.Ext())
 	if len(v) < 12 {
 		return Source{}, false
 	}

@@ -220,6 +220,7 @@ type jobLetter struct {
 	partition int32
 	offset    int64
 	targets   []functions.TypeName // see letterDecoder
+	handlers  map[string]string    // by target
 }
 
 func (l *jobLetter) size() int { return len(l.Value) + len(l.Ext) + len(l.Key) + len(l.Cause) }

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router/format"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // letterDecoder runs the dead letters of invalid records through a job's current formats and
@@ -68,7 +69,7 @@ func (d *letterDecoder) resolve(ctx context.Context, l *jobLetter) {
 	case decoded.Value == nil && in.Invalid.Tombstone != functions.InvalidDeliver:
 		return
 	}
-	l.Key, l.Value, l.targets = string(decoded.Key), bytes.Clone(decoded.Value), topic.Targets
+	l.Key, l.Value, l.targets, l.handlers = string(decoded.Key), bytes.Clone(decoded.Value), topic.Targets, topic.Handlers
 	if len(topic.Steps) > 0 {
 		l.Key, l.targets = cmp.Or(l.Key, functions.KeylessAddress), topic.Steps[:1]
 	}
@@ -136,6 +137,9 @@ func (l *jobLetter) perTarget() []jobmanager.Letter {
 	letters := slices.Repeat([]jobmanager.Letter{l.Letter}, max(len(l.targets), 1))
 	for i, target := range l.targets {
 		letters[i].Function = target.String()
+		if handler := l.handlers[target.String()]; handler != "" {
+			letters[i].Ext = abi.AppendForHandler(nil, l.Ext, handler)
+		}
 	}
 	return letters
 }

@@ -10,4 +10,6 @@ const (
 	TaskManagers = "taskmanagers" // data directories of TaskManagers that the process driver starts
 	// State is emptied at startup, so it has a name that users are unlikely to choose.
 	State = "state-on-disk"
+	// TestTokenKey is the file with which weir dev signs test tokens.
+	TestTokenKey = "test-token-key"
 )

@@ -38,9 +38,12 @@ type language struct {
 }
 
 var environment = sync.OnceValues(func() (*language, error) {
-	options := append(mixedOverloads(),
-		cel.Variable("value", cel.DynType), cel.Variable("key", cel.StringType),
-		cel.Variable("headers", cel.MapType(cel.StringType, cel.StringType)),
+	return newLanguage(cel.Variable("value", cel.DynType), cel.Variable("key", cel.StringType),
+		cel.Variable("headers", cel.MapType(cel.StringType, cel.StringType)))
+})
+
+func newLanguage(variables ...cel.EnvOption) (*language, error) {
+	options := append(append(mixedOverloads(), variables...),
 		cel.CrossTypeNumericComparisons(true), cel.OptionalTypes(), ext.Strings(), cel.ExpressionNodeLimit(maxNodes),
 		cel.ASTValidators(cel.ValidateTimestampLiterals(), cel.ValidateDurationLiterals()))
 	for _, name := range []string{rangeFunction, keyFunction} {
@@ -62,7 +65,12 @@ var environment = sync.OnceValues(func() (*language, error) {
 		}
 	}
 	return l, nil
-})
+}
+
+// program plans a checked expression whose calls are charged to b.
+func (l *language) program(tree *cel.Ast, b *budget) (cel.Program, error) {
+	return l.Program(tree, cel.CostLimit(maxSteps), cel.EvalOptions(cel.OptOptimize), cel.CustomDecoratorV2(l.intercept(b)))
+}
 
 // mixedOverloads declares the arithmetic that calculate adds to CEL.
 func mixedOverloads() (options []cel.EnvOption) {

@@ -1,4 +1,5 @@
-// Package expr evaluates CEL expressions over the value, key and headers of a record.
+// Package expr evaluates CEL expressions over the value, key and headers of a record, and the
+// access rules of HTTP requests.
 //
 // cel-go interprets expressions. Each function call passes through calls.go, which charges its work
 // in advance (budget.go) and extends CEL's rules for numbers (number.go, compare.go).
@@ -80,7 +81,7 @@ func (s *Scope) Compile(source string, want Result) (*Expr, error) {
 		return nil, err
 	}
 	s.budget = maxWork // for constants
-	program, err := env.Program(tree, cel.CostLimit(maxSteps), cel.EvalOptions(cel.OptOptimize), cel.CustomDecoratorV2(env.intercept(&s.budget)))
+	program, err := env.program(tree, &s.budget)
 	if err != nil {
 		return nil, fmt.Errorf("%.200q: %w", source, err)
 	}

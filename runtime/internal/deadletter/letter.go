@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // Headers of a letter. The message's own come first. Next is HeaderEventTime, or for an undecoded
@@ -29,6 +30,7 @@ const (
 	HeaderOrigin      = "weir-origin"
 	HeaderCaller      = "weir-caller"
 	HeaderCallerKey   = "weir-caller-key"
+	HeaderHandler     = "weir-handler" // of an input record, whose own headers cannot be trusted
 )
 
 // HeaderKept is the pseudo-header with the ID of a firing that is kept in the window state.
@@ -89,6 +91,9 @@ func (l *Letter) Ext() []byte {
 	}
 	for _, h := range l.Record.Headers {
 		ext = functions.AppendHeader(ext, []byte(h.Key), h.Value)
+	}
+	if handler := l.Fields[HeaderHandler]; handler != "" {
+		return abi.AppendForHandler(nil, ext, handler)
 	}
 	return ext
 }

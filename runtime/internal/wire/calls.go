@@ -26,6 +26,8 @@ type (
 		ReadOnly    bool   `json:"readOnly,omitempty"`
 		Async       bool   `json:"async,omitempty"`
 		Anonymous   bool   `json:"anonymous,omitempty"`
+		Method      string `json:"method,omitempty"`
+		Policy      string `json:"policy,omitempty"`
 		// Parts are the body and the extensions, as they are.
 		Parts map[string][]byte `json:"-"`
 	}
@@ -49,20 +51,30 @@ const (
 	partExt    = "ext"
 	partQuery  = "query"
 	partHeader = "header"
+	partClaims = "claims"
 )
 
 // handlerSeparator appends a handler to Call.Type. A release without named handlers then refuses the
 // call; it would ignore a new field and invoke the default handler.
 const handlerSeparator = "#"
 
+// policyMark ends the handler of a call that depends on Method or Policy, for the same reason. No
+// handler's name contains it.
+const policyMark = "\t"
+
 // NewCall is a call as it travels.
 func NewCall(call *router.Call, id uint64, replyTo string) *Call {
 	c := &Call{
 		ID: id, ReplyTo: replyTo, Namespace: call.Namespace, Type: call.Type, Key: call.Key, ContentType: call.ContentType,
 		Idempotency: call.Idempotency, Alone: call.Alone, Redrive: call.Redrive, Parts: parts(call.Body, call.Ext),
-		ReadOnly: call.ReadOnly, Async: call.Async, Anonymous: call.Anonymous,
+		ReadOnly: call.ReadOnly, Async: call.Async, Anonymous: call.Anonymous, Method: call.Method, Policy: call.Policy,
 	}
-	if call.Handler != "" {
+	if call.Claims != "" {
+		c.Parts[partClaims] = []byte(call.Claims)
+	}
+	if call.Method != "" || call.Policy != "" && call.Policy != router.Trusted {
+		c.Type += handlerSeparator + call.Handler + policyMark
+	} else if call.Handler != "" {
 		c.Type += handlerSeparator + call.Handler
 	}
 	if call.Query != "" {
@@ -76,10 +88,10 @@ func NewCall(call *router.Call, id uint64, replyTo string) *Call {
 
 // Call is what NewCall was given.
 func (c *Call) Call() *router.Call {
-	function, handler, _ := strings.Cut(c.Type, handlerSeparator)
+	function, handler, _ := strings.Cut(strings.TrimSuffix(c.Type, policyMark), handlerSeparator)
 	return &router.Call{
 		Namespace: c.Namespace, Type: function, Key: c.Key, ContentType: c.ContentType, Idempotency: c.Idempotency, Alone: c.Alone, Redrive: c.Redrive,
-		Body: c.Parts[partBody], Ext: c.Parts[partExt],
+		Body: c.Parts[partBody], Ext: c.Parts[partExt], Method: c.Method, Policy: c.Policy, Claims: string(c.Parts[partClaims]),
 		Handler: handler, ReadOnly: c.ReadOnly, Async: c.Async, Anonymous: c.Anonymous, Query: string(c.Parts[partQuery]), Header: c.Parts[partHeader],
 	}
 }

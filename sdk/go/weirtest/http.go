@@ -1,6 +1,7 @@
 package weirtest
 
 import (
+	"encoding/binary"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,6 +89,15 @@ func (c *ServiceCall) finish(status int, body any, headers []Header) *Outcome {
 	return h.call(c.From.Type+"#"+c.handler, c.From.Key, abi.KindSend, "", body, ext)
 }
 
+// DeliverTo is like [Harness.Deliver] for one target of an ingress or schedule in module.yaml, such
+// as "shop/order#paid".
+func (h *Harness) DeliverTo(target, topic, key string, value any, headers ...Header) *Outcome {
+	h.t.Helper()
+	source := append(binary.LittleEndian.AppendUint64(make([]byte, 4), h.offsets[topic]), topic...)
+	h.offsets[topic]++
+	return h.call(target, key, abi.KindIngress, "", value, abi.AppendExt(appendHeaders(nil, headers), abi.TagCoordinates, source))
+}
+
 // route splits a target such as "shop/order#get?full=1", and adds its handler and query to ext. It
 // fails the test if the handler does not accept that kind of message.
 func (h *Harness) route(target string, kind uint8, ext []byte) (function string, _ []byte) {
@@ -107,6 +117,8 @@ func (h *Harness) route(target string, kind uint8, ext []byte) (function string,
 		h.t.Fatalf("weirtest: %s is internal and accepts no requests", target)
 	case access == abi.AccessRead && kind != abi.KindRequest:
 		h.t.Fatalf("weirtest: %s is read-only and accepts only requests", target)
+	case kind == abi.KindIngress:
+		return function, abi.AppendForHandler(nil, ext, handler)
 	}
 	return function, abi.AppendHeader(ext, abi.HeaderHandler, handler)
 }

@@ -1,13 +1,11 @@
 package dispatch
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -172,6 +170,9 @@ func (d *Dispatcher) Wrap(next router.Dispatch) router.Dispatch {
 			return starting(), nil
 		}
 		if h := d.Jobs.Owner(call); h != nil {
+			if answer := h.Policy.Intercept(h.Spec(), call); answer != nil {
+				return *answer, nil
+			}
 			return notRunning(h, call.Type), nil
 		}
 		return answer, nil
@@ -195,10 +196,16 @@ func (d *Dispatcher) submit(call *router.Call, respond func(router.Answer)) (id 
 			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
 		return 0
 	}
-	if h.Holding() {
+	holding, r := h.Holding(), h.Tasks.Route()
+	if holding || r == nil { // otherwise the task checks, against the version that it runs
+		if answer := h.Policy.Intercept(h.Spec(), call); answer != nil {
+			respond(*answer)
+			return 0
+		}
+	}
+	if holding {
 		return d.hold(h, call, respond)
 	}
-	r := h.Tasks.Route()
 	if r == nil {
 		respond(notRunning(h, call.Type))
 		return 0
@@ -221,12 +228,8 @@ type heldCall struct {
 
 // hold keeps a call until the job runs, and wakes the job. It has the contract of submit.
 func (d *Dispatcher) hold(h *master.Handle, call *router.Call, respond func(router.Answer)) (id uint64) {
-	c := *call // a deep copy, because a caller that times out reuses its buffers
-	c.Key, c.Body, c.Ext, c.Header = bytes.Clone(c.Key), bytes.Clone(c.Body), bytes.Clone(c.Ext), bytes.Clone(c.Header)
-	for _, text := range []*string{&c.Namespace, &c.Type, &c.ContentType, &c.Idempotency, &c.Handler, &c.Query} {
-		*text = strings.Clone(*text)
-	}
-	id, ok := d.calls.add(&waitingCall{held: &heldCall{h, c}, bytes: len(c.Body) + len(c.Ext) + len(c.Header), respond: respond})
+	c := *call.Clone() // a caller that times out reuses its buffers
+	id, ok := d.calls.add(&waitingCall{held: &heldCall{h, c}, bytes: len(c.Body) + len(c.Ext) + len(c.Header) + len(c.Claims), respond: respond})
 	if !ok {
 		respond(status.Rejection(status.Unavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // findWebhook finds a webhook in the current version of a job.
@@ -55,6 +56,9 @@ func (d *Dispatcher) submitWebhook(request router.Call, name, id string, respond
 			}
 			respond(answer)
 		default:
+			if call.Policy = router.Trusted; spec.Handler != "" { // Call.Handler could not be internal
+				call.Ext = abi.AppendHeader(call.Ext, abi.HeaderHandler, spec.Handler)
+			}
 			d.submit(call, respond)
 		}
 	})

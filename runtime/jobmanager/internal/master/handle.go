@@ -39,6 +39,7 @@ type Handle struct {
 	Lookups   *checkpoint.Lookups
 	Tasks     *tasklink.Link
 	Metrics   *metrics.Job
+	Policy    router.PolicyCheck
 
 	Namespaced bool // see registry.Record
 

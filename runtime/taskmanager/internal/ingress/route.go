@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // Route converts a fetch to messages and sends each to its task. If direct is set, local messages
@@ -20,7 +21,7 @@ func (rd *Reader) Route(in *Source, fetch *router.Fetch, direct bool) error {
 	route := &in.routes[fetch.Topic]
 	in.origin = appendOrigin(in.origin[:0], route, &fetch.Partition)
 	module := -1 // the target's module, if the fast path applies
-	if direct && !in.skipOverlap && route.KeyHeader == "" && len(route.Targets) == 1 && route.RemoteNames == nil {
+	if direct && !in.skipOverlap && route.KeyHeader == "" && len(route.Targets) == 1 && route.RemoteNames == nil && route.Handlers == nil {
 		module = rd.scope.Plan.Functions[route.Targets[0]].Module
 		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batch.MaxMessages))
 	}
@@ -107,13 +108,19 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 	return rd.send(route, &message, direct)
 }
 
+// handlerOverhead is what abi.AppendForHandler adds, apart from the handler's name.
+const handlerOverhead = 12 + len(abi.HeaderHandler) + len(abi.HeaderSource)
+
 // send sends a message to each target of a route. It overwrites the message's target and key.
 func (rd *Reader) send(route *plan.Route, message *functions.Message, direct bool) error {
-	key := message.Key
+	key, ext := message.Key, message.Ext
 	hash := functions.Hash(key)
 	owner := functions.Owner(functions.GroupOf(hash, rd.scope.Groups), rd.scope.Groups, rd.scope.Tasks)
 	for i, target := range route.Targets {
-		message.Target = target
+		message.Target, message.Ext = target, ext
+		if route.Handlers != nil && route.Handlers[i] != "" {
+			message.Ext = abi.AppendForHandler(make([]byte, 0, len(ext)+handlerOverhead+len(route.Handlers[i])), ext, route.Handlers[i])
+		}
 		if route.RemoteNames != nil {
 			message.Key = route.Key(i, key)
 			hash = functions.Hash(message.Key)
@@ -130,6 +137,7 @@ func (rd *Reader) send(route *plan.Route, message *functions.Message, direct boo
 			}
 		}
 	}
+	message.Ext = ext
 	return nil
 }
 

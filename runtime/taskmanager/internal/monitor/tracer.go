@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 const (
@@ -148,7 +149,7 @@ func (s *Tracer) invocation(m *functions.Message, batchSize int, parent function
 	attributes = append(attributes, JobKey.String(s.scope.Job), TaskKey.Int(s.scope.ID), functionKey.String(function),
 		attemptKey.Int(int(m.Attempts)+1), waitKey.Float64(time.Since(since).Seconds()), batchKey.Int(batchSize))
 	name, kind := "invoke "+function, trace.SpanKindInternal
-	if v := functions.Ext(m.Ext, functions.TagCoordinates); m.Kind == functions.KindIngress && len(v) >= 12 {
+	if v := abi.Coordinates(m.Ext); m.Kind == functions.KindIngress && len(v) >= 12 {
 		le, topic := binary.LittleEndian, string(v[12:])
 		name, kind = "process "+topic, trace.SpanKindConsumer
 		attributes = append(attributes, systemKey.String("kafka"), operationKey.String("process"), topicKey.String(topic),

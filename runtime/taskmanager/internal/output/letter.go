@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // Headers that are added to a dead letter.
@@ -133,7 +134,7 @@ func (o *Buffer) letterRecord(l *Letter, ref deadletter.Ref) (router.EgressRecor
 	for _, h := range [][2]string{{LetterCause, l.Cause}, {LetterFunction, l.Function}, {LetterKey, l.Address}, {LetterWhere, l.Where},
 		{LetterAttempts, strconv.Itoa(l.Attempts)}, {LetterTime, time.UnixMilli(o.scope.Now).UTC().Format(time.RFC3339Nano)},
 		{LetterJob, o.scope.Job}, {LetterIdempotency, l.Idempotency}, {LetterType, l.ValueType},
-		{deadletter.HeaderUID, o.scope.Plan.UID}, {deadletter.HeaderRef, ref.String()},
+		{deadletter.HeaderUID, o.scope.Plan.UID}, {deadletter.HeaderRef, ref.String()}, {deadletter.HeaderHandler, recordHandler(l.Message)},
 		{deadletter.HeaderOrigin, origin}, {deadletter.HeaderCaller, caller}, {deadletter.HeaderCallerKey, callerKey}} {
 		if h[1] != "" {
 			ext = functions.AppendHeader(ext, []byte(h[0]), []byte(h[1]))
@@ -169,7 +170,7 @@ func Coordinates(topic string, partition int32, offset int64) string {
 
 // Origin returns the Coordinates in a message's extensions, or "" if it did not come from a record.
 func Origin(ext []byte) string {
-	v := functions.Ext(ext, functions.TagCoordinates)
+	v := abi.Coordinates(ext)
 	if len(v) < 12 {
 		return ""
 	}
@@ -179,6 +180,14 @@ func Origin(ext []byte) string {
 
 // OriginTopic returns the source topic in a message's extensions, or "".
 func OriginTopic(ext []byte) string {
-	v := functions.Ext(ext, functions.TagCoordinates)
+	v := abi.Coordinates(ext)
 	return string(v[min(12, len(v)):])
+}
+
+// recordHandler returns the named handler of an input record, or "". m may be nil.
+func recordHandler(m *functions.Message) string {
+	if m == nil || abi.PseudoHeader(m.Ext, abi.HeaderSource) == nil {
+		return ""
+	}
+	return string(abi.PseudoHeader(m.Ext, abi.HeaderHandler))
 }

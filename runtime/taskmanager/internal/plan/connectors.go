@@ -117,6 +117,7 @@ type Route struct {
 	KeyHeader string
 
 	RemoteNames map[int]string // names of the remote functions, by index in Targets
+	Handlers    []string       // by index in Targets; nil if all use the default handler
 
 	Steps        []uint16
 	Distribution string
@@ -142,6 +143,9 @@ func (p *Plan) Routes(spec *functions.Ingress) []Route {
 		}
 		for _, target := range topic.Targets {
 			p.addTarget(&r, target)
+			if len(topic.Handlers) > 0 {
+				r.Handlers = append(r.Handlers, topic.Handlers[target.String()])
+			}
 		}
 		routes = append(routes, r)
 	}

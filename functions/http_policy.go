@@ -1,0 +1,210 @@
+package functions
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/internal/yamlfile"
+)
+
+// HTTPPolicy says who may invoke a job's functions over HTTP. The zero value leaves that to the
+// server's own authentication.
+type HTTPPolicy struct {
+	Auth EndUserAuth `json:"auth,omitzero"`
+	// Rules are keyed by "namespace/name" or "namespace/name#handler".
+	Rules map[string]AccessRule `json:"rules,omitempty"`
+	// Private lists the functions that accept no requests, even from operators.
+	Private   []string  `json:"private,omitempty"`
+	CORS      CORS      `json:"cors,omitzero"`
+	RateLimit RateLimit `json:"rateLimit,omitzero"`
+}
+
+// EndUserAuth names the OpenID Connect provider of a job's end users.
+type EndUserAuth struct {
+	Issuer   string `json:"issuer"`
+	Audience string `json:"audience"`
+}
+
+// AccessRule opens a handler to end users.
+type AccessRule struct {
+	Allow     string `json:"allow"`               // a CEL condition
+	Anonymous bool   `json:"anonymous,omitempty"` // requests need no token
+}
+
+// AnySignal is the handler name of the rule for a workflow's signals that have no rule of their own.
+const AnySignal = "signal"
+
+// CORS lists the origins whose pages may call a job.
+type CORS struct {
+	Origins []string `json:"origins"`
+}
+
+// RateLimit is a token bucket that holds Requests, and refills completely in Per.
+type RateLimit struct {
+	Requests  int           `json:"requests"`  // for each user
+	Anonymous int           `json:"anonymous"` // for each client address
+	Per       time.Duration `json:"per"`
+}
+
+const (
+	maxRateRequests = 1_000_000
+	maxRatePeriod   = 24 * time.Hour
+)
+
+// Restricted reports whether handlers without a rule are closed to everyone but operators.
+func (p *HTTPPolicy) Restricted() bool { return p.Auth != EndUserAuth{} || len(p.Rules) > 0 }
+
+// Empty reports whether nothing is set.
+func (p *HTTPPolicy) Empty() bool {
+	return !p.Restricted() && len(p.Private)+len(p.CORS.Origins) == 0 && p.RateLimit == RateLimit{}
+}
+
+func (p *parsing) httpPolicy(o *object) (s HTTPPolicy) {
+	if v := o.field("auth"); v.present() {
+		auth := v.object()
+		s.Auth.Issuer = auth.required("issuer", "set it to the iss claim of your users' tokens").text("")
+		s.Auth.Audience = auth.required("audience", "set it to the aud claim of your users' tokens").text("")
+		auth.done()
+	}
+	if rules := o.field("rules").object(); len(rules.order) > 0 {
+		s.Rules = map[string]AccessRule{}
+		for _, name := range rules.order {
+			s.Rules[name] = accessRule(rules.entry(name))
+		}
+	}
+	for _, name := range []string{"auth", "rules"} {
+		if _, written := o.fields[name]; written && !s.Restricted() {
+			o.field(name).problem("fill it in, or remove it", "%s is empty, which would leave the job open", name)
+		}
+	}
+	s.Private = o.field("private").texts()
+	cors := o.field("cors").object()
+	s.CORS.Origins = cors.field("origins").texts()
+	cors.done()
+	if v := o.field("rateLimit"); v.present() {
+		limit := v.object()
+		s.RateLimit.Requests = limit.required("requests", "set the number of requests per user, such as 20").integer(0)
+		s.RateLimit.Anonymous = limit.field("anonymous").integer(s.RateLimit.Requests)
+		s.RateLimit.Per = limit.field("per").duration(time.Second)
+		limit.done()
+	}
+	return s
+}
+
+// accessRule reads a condition, the word anonymous, or a mapping with both.
+func accessRule(v value) (rule AccessRule) {
+	if v.kind() != yamlfile.Mapping {
+		if rule.Allow = condition(v); rule.Allow == "anonymous" {
+			rule = AccessRule{Allow: "true", Anonymous: true}
+		}
+	}
+	if v.kind() == yamlfile.Mapping || v.shape != nil {
+		o := v.object()
+		rule.Allow = condition(o.required("allow", "set a condition, such as claims.sub == key, or true"))
+		rule.Anonymous = o.field("anonymous").flag(false)
+		o.done()
+	}
+	return rule
+}
+
+func condition(v value) string {
+	if v.shape.accepts("boolean"); v.kind() == yamlfile.Bool {
+		return strings.ToLower(v.node.Text)
+	}
+	return v.text("")
+}
+
+// originPattern matches an origin as browsers serialize it, with an optional wildcard subdomain.
+var originPattern = regexp.MustCompile(`^[a-z][a-z0-9+.-]*://((\*\.)?[a-z0-9_.-]+|\[[0-9a-f:]+\])(:[1-9][0-9]{0,4})?$`)
+
+func (p *HTTPPolicy) check(f *findings) {
+	if p.Auth != (EndUserAuth{}) {
+		p.Auth.check(f)
+	}
+	tooMany(f, "http.rules", len(p.Rules))
+	for _, name := range slices.Sorted(maps.Keys(p.Rules)) {
+		function, _, _ := strings.Cut(name, "#")
+		switch path, rule := "http.rules["+name+"]", p.Rules[name]; {
+		case strings.TrimSpace(rule.Allow) == "":
+			f.add(path, "write a condition such as claims.sub == key, true for every signed-in user, or anonymous", "the rule for %q is empty", name)
+		case !rule.Anonymous && p.Auth.Issuer == "":
+			f.add(path, "add http.auth with an issuer and an audience, or make the rule anonymous", "the rule for %q needs a signed-in user, but the job names no issuer", name)
+		case slices.Contains(p.Private, function):
+			f.add(path, "remove the rule, or remove the function from http.private", "%q has a rule, but is private", name)
+		}
+	}
+	tooMany(f, "http.private", len(p.Private))
+	tooMany(f, "http.cors.origins", len(p.CORS.Origins))
+	for i, origin := range p.CORS.Origins {
+		defaultPort := strings.HasPrefix(origin, "http:") && strings.HasSuffix(origin, ":80") || strings.HasPrefix(origin, "https:") && strings.HasSuffix(origin, ":443")
+		if origin != "*" && (defaultPort || !originPattern.MatchString(origin)) {
+			f.add(fmt.Sprintf("http.cors.origins[%d]", i), "write it like https://app.example.com: in lower case, without a path, a trailing slash or a default port",
+				"%.256q is not an origin as browsers send it", origin)
+		}
+	}
+	if limit := p.RateLimit; limit != (RateLimit{}) {
+		within(f, "http.rateLimit.requests", int64(limit.Requests), 1, maxRateRequests)
+		if limit.Anonymous != limit.Requests {
+			within(f, "http.rateLimit.anonymous", int64(limit.Anonymous), 1, maxRateRequests)
+		}
+		if limit.Per < time.Second || limit.Per > maxRatePeriod {
+			f.add("http.rateLimit.per", "", "per is %v; it must be between 1s and 24h", limit.Per)
+		}
+	}
+}
+
+func (a EndUserAuth) check(f *findings) {
+	const path, fix = "http.auth.issuer", "copy the iss claim of a token, such as https://login.example.com"
+	if a.Audience == "" {
+		f.add("http.auth.audience", "set it to the aud claim of your users' tokens", "audience is empty")
+	}
+	u, err := url.Parse(a.Issuer)
+	if err != nil || u.Hostname() == "" || u.User != nil || strings.ContainsAny(a.Issuer, "?# ") || strings.Contains(u.Path, "/.well-known/") {
+		f.add(path, fix, "issuer must be a URL without credentials, a query or a /.well-known/ path")
+		return
+	}
+	ip, _ := netip.ParseAddr(u.Hostname()) // a name gives the zero address, which is not loopback
+	if u.Scheme != "https" && (u.Scheme != "http" || u.Hostname() != "localhost" && !ip.IsLoopback()) {
+		f.add(path, fix, "issuer must use https, unless it is on loopback")
+	}
+}
+
+// checkPolicyTargets refuses names that match nothing. A misspelled private function would stay open.
+func (j *Job) checkPolicyTargets(f *findings, specs map[TypeName]*FunctionSpec, names []string) {
+	find := func(path, name string) (spec *FunctionSpec, ok bool) {
+		t, err := ParseTypeName(name)
+		if ok = err == nil && (specs[t] != nil || j.EndpointFor(t) != nil); !ok {
+			f.add(path, didYouMean(name, names), "no module has function %.512q", name)
+		}
+		return specs[t], ok
+	}
+	for i, name := range j.HTTP.Private {
+		if path := fmt.Sprintf("http.private[%d]", i); strings.Contains(name, "#") {
+			f.add(path, "list the whole function, or register the handler as internal", "%.512q is a handler, not a function", name)
+		} else {
+			find(path, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(j.HTTP.Rules)) {
+		path := "http.rules[" + name + "]"
+		function, handler, named := strings.Cut(name, "#")
+		if spec, ok := find(path, function); ok && named {
+			public := spec.handlersExcept("internal")
+			if spec != nil && spec.Workflow != nil {
+				if WorkflowAccess(handler) != "" {
+					continue
+				}
+				public = []string{WorkflowResult, WorkflowStatus, WorkflowCancel, AnySignal}
+			}
+			if !slices.Contains(public, handler) {
+				f.add(path, didYouMean(handler, public), "%s has no handler %.255q that accepts requests", function, handler)
+			}
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package httpio
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/internal/enduser"
+)
+
+const (
+	// maxAdmissions bounds the tries of one request while a deployment changes its job's policy.
+	maxAdmissions = 4
+	// maxProbes and probeTimeout bound the work that refused requests cause in the cluster.
+	maxProbes    = 1024
+	probeTimeout = 2 * time.Second
+)
+
+// EndUsers caches the policies of jobs, with their verified tokens and rate limits. The listeners of
+// one process share it.
+type EndUsers = enduser.Cache
+
+// NewEndUsers returns a value for Config.EndUsers.
+func NewEndUsers(config access.EndUserConfig) *EndUsers { return enduser.NewCache(config) }
+
+// admitted passes a request to run if its job's policy allows it, and adds the CORS headers to the
+// response. If the cached policy turns out to be outdated, it starts again; see router.PolicyCheck.
+func (g *gate) admitted(ctx context.Context, r *request, run func(*router.Call) response) (done response) {
+	if problem := r.foreignHost(g.loopback && !access.HostAllowed(g.hosts, r.host)); problem != nil {
+		return refused(problem)
+	}
+	parsed, malformed := r.call()
+	_, _, webhook := parsed.Webhook()
+	policy := g.users.Get(&parsed)
+	for range maxAdmissions {
+		call, current := parsed, policy
+		done = g.screen(ctx, r, policy, &call, malformed)
+		local := done.status != 0
+		if !local {
+			done = run(&call)
+		}
+		var err error
+		switch {
+		case g.users == nil || webhook || parsed.Type == "":
+		case policyChanged(&done.answer):
+			current, err = g.users.Learn(&parsed, done.answer.Body)
+		case local && (policy != nil || r.mayNeedPolicy(done.status)),
+			policy != nil && done.status == http.StatusNotFound && done.answer.Epoch == 0: // the job may be gone
+			current, err = g.probe(ctx, &parsed, policy)
+		}
+		if err != nil && policy == nil { // a 401 would sign a valid user out
+			return unavailable("unreachable", "the job's access rules are unavailable", "the request had no effect; try again")
+		}
+		if err != nil || current == policy || !local && !policyChanged(&done.answer) {
+			break
+		}
+		policy = current
+	}
+	done.allowOrigin(policy, r)
+	return done
+}
+
+// mayNeedPolicy reports whether a policy could change a refusal.
+func (r *request) mayNeedPolicy(status int) bool {
+	if r.origin != "" || status == http.StatusMethodNotAllowed && r.extraMethod() {
+		return true
+	}
+	byToken := status == http.StatusUnauthorized || status == http.StatusForbidden || status == http.StatusServiceUnavailable
+	return byToken && (len(r.authorization) == 0 || r.hasJWT())
+}
+
+func policyChanged(answer *router.Answer) bool {
+	return answer.Problem != nil && answer.Problem.Type == router.ProblemPolicyChanged
+}
+
+// probe returns the current policy for the function of a call, given the cached one.
+func (g *gate) probe(ctx context.Context, call *router.Call, cached *enduser.Policy) (*enduser.Policy, error) {
+	select {
+	case g.probes <- struct{}{}:
+		defer func() { <-g.probes }()
+	default:
+		return nil, access.ErrUnavailable
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	answer, err := g.dispatch(ctx, &router.Call{Namespace: call.Namespace, Type: call.Type, Key: call.Key, Method: router.MethodProbe, Policy: cached.Digest()})
+	switch {
+	case err != nil:
+		return nil, err
+	case answer.Problem == nil:
+		return cached, nil
+	case policyChanged(&answer) || answer.Problem.Status == http.StatusNotFound:
+		return g.users.Learn(call, answer.Body)
+	}
+	return nil, answer.Problem
+}
+
+func refused(problem *router.Problem) response {
+	return response{status: problem.Status, problem: problem}
+}

@@ -1,0 +1,28 @@
+import type { Host, Source } from "./host.ts";
+
+/** The verified claims of an end user's token. */
+export interface Claims {
+  /** The user's ID at the issuer. */
+  sub: string;
+  [name: string]: unknown;
+}
+
+export type Method = "POST" | "PUT" | "PATCH" | "DELETE";
+
+/** A record for a named handler has its position in a pseudo-header: partition, offset and topic. */
+export function sourceOf(host: Host): Source | undefined {
+  const source = host.source();
+  const bytes = source ? undefined : host.headers().find(([name]) => name === ":source")?.[1];
+  if (!bytes) return source;
+  const view = new DataView(bytes.buffer, bytes.byteOffset);
+  const topic = new TextDecoder().decode(bytes.subarray(12));
+  return { topic, partition: view.getInt32(0, true), offset: Number(view.getBigInt64(4, true)) };
+}
+
+export function encodeSource({ topic, partition, offset }: Source): Uint8Array {
+  const bytes = new TextEncoder().encode("\0".repeat(12) + topic);
+  const view = new DataView(bytes.buffer, bytes.byteOffset);
+  view.setInt32(0, partition, true);
+  view.setBigInt64(4, BigInt(offset), true);
+  return bytes;
+}
