@@ -162,6 +162,8 @@ type IngressTopic struct {
 
 	Steps        []TypeName `json:"steps,omitempty"` // run in order, before Targets
 	Distribution string     `json:"distribution,omitempty"`
+	// Handlers maps a target to the named handler that receives its records, if any.
+	Handlers map[string]string `json:"handlers,omitempty"`
 }
 
 // Start is where an ingress begins when no checkpoint says so.

@@ -43,6 +43,8 @@ func (j *Job) checkDescriptions(f *findings) {
 	}
 	specs := j.functionSpecs()
 	j.checkTargets(f, specs, names)
+	j.checkNamedTargets(f, specs)
+	j.checkPolicyTargets(f, specs, names)
 	j.checkSteps(f, specs)
 	j.checkEventTimeOrder(f, specs)
 	j.checkShared(f)

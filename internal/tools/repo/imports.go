@@ -31,7 +31,8 @@ var table = []row{
 	{"router/fileio", []string{"router/connector", "router", "router/internal/...", "functions"}},
 	{"router/webhook", []string{"router/connector", "router", "router/format", "router/internal/...", "functions"}},
 	{"router/cronio", []string{"router/connector", "router", "functions"}},
-	{"router/httpio", []string{"internal/access", "router", "functions", "internal/telemetry"}},
+	{"router/internal/enduser", []string{"internal/access", "router/internal/expr", "router", "functions"}},
+	{"router/httpio", []string{"router/internal/enduser", "internal/access", "router", "functions", "internal/telemetry"}},
 
 	{"statestore", []string{"functions", "internal/short"}},
 	{"statestore/statestoretest", []string{"statestore", "functions"}},
@@ -44,7 +45,7 @@ var table = []row{
 	{"statestore/checkpoint/checkpointtest", []string{"statestore/checkpoint", "statestore", "functions"}},
 
 	{"runtime", []string{"runtime/internal/wire"}},
-	{"runtime/internal/deadletter", []string{"functions", "router", "statestore/checkpoint"}},
+	{"runtime/internal/deadletter", []string{"sdk/abi", "functions", "router", "statestore/checkpoint"}},
 	{"runtime/internal/delayed", []string{"functions"}},
 	{"runtime/internal/held", []string{"functions", "router"}},
 	{"runtime/internal/offsets", []string{"functions", "router"}},
@@ -71,7 +72,7 @@ var table = []row{
 	{"deploy", []string{"internal/access", "deploy/console", "runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
 	{"cmd/weir", []string{"internal/sqlquery/...", "runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk", "sdk/abi", "internal/failpoint", "internal/flagfile", "internal/telemetry", "docs",
 		"internal/access", "internal/stacktrace", "internal/statefun/playground", "internal/apiclient", "internal/cgroup", "internal/hostenv", "internal/project/...", "internal/recordtext", "internal/server/...", "internal/usererr"}},
-	{"internal/server", []string{"internal/sqlquery", "internal/access", "runtime/...", "deploy", "statestore/...", "router/...", "functions", "internal/cgroup", "internal/flagfile", "internal/hostenv",
+	{"internal/server", []string{"sdk/abi", "internal/sqlquery", "internal/access", "runtime/...", "deploy", "statestore/...", "router/...", "functions", "internal/cgroup", "internal/flagfile", "internal/hostenv",
 		"internal/certs", "internal/kubeapi", "internal/statefun/...", "internal/modulecache", "internal/stacktrace", "internal/telemetry", "internal/usererr", "internal/yamlfile"}},
 	{"internal/modulecache", []string{"deploy", "runtime/taskmanager", "statestore/checkpoint", "router", "functions/...", "internal/stacktrace"}},
 	{"internal/apiclient", []string{"internal/hostenv", "deploy", "runtime/jobmanager", "router", "functions", "internal/usererr"}},

@@ -30,6 +30,8 @@ var features = []feature{
 	{name: "aligned-checkpoints", used: func(v *Version) bool { return v.Job.Checkpoints.AlignedTimeout > 0 }},
 	{name: "at-most-once", used: anyEgress(func(e functions.Egress) bool { return e.Delivery == functions.AtMostOnce })},
 	{name: FeatureRangeCompaction},
+	{name: "http-policy", used: func(v *Version) bool { return !v.Job.HTTP.Empty() }},
+	{name: "handler-targets", used: func(v *Version) bool { return v.Job.TargetsHandlers() }},
 	{name: "time-unit", used: usesEventTimeUnit},
 	{name: "csv-options", used: anyIngress(usesCSVOptions)},
 	{name: "signatures", used: usesSignatureScheme},

@@ -107,8 +107,9 @@ impl<'a> Context<'a> {
 
     /// Returns the position of the input record, if the message is one.
     pub fn source(&self) -> Option<Source<'a>> {
-        let mut value =
-            Reader(wire::extensions(self.payload().extensions, wire::TAG_COORDINATES).next()?);
+        let all = self.payload().extensions;
+        let position = wire::extensions(all, wire::TAG_COORDINATES).next();
+        let mut value = Reader(position.or_else(|| wire::header(all, ":source"))?);
         let header = value.header::<12>()?;
         Some(Source {
             topic: from_utf8(value.0).ok()?,
@@ -119,7 +120,8 @@ impl<'a> Context<'a> {
 
     /// Returns the names and values of the message's headers, in order.
     pub fn headers(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
-        let is_record = self.source().is_some();
+        let is_record =
+            wire::extensions(self.payload().extensions, wire::TAG_COORDINATES).next().is_some();
         wire::headers(self.payload().extensions)
             .filter(move |(name, _)| is_record || !name.starts_with(b":"))
     }

@@ -31,6 +31,7 @@
 mod allocator;
 #[cfg(target_arch = "wasm32")]
 mod batch;
+mod claims;
 mod codec;
 mod collections;
 mod context;

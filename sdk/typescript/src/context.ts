@@ -1,3 +1,4 @@
+import { type Claims, type Method, sourceOf } from "./caller.ts";
 import { duration, endOfTime, eventMillis } from "./duration.ts";
 import { Effect, Format } from "./host.ts";
 import type { Address, Details, Header, Host, Key, Payload, Source } from "./host.ts";
@@ -83,7 +84,7 @@ export class Context {
 
   /** The input record's position, if the message comes from an ingress. */
   get source(): Source | undefined {
-    return this.host.source();
+    return sourceOf(this.host);
   }
 
   /** Whether the input is a Kafka record with a null value. See weir.nullable. */
@@ -99,7 +100,21 @@ export class Context {
   /** All headers of the message, in order. */
   get headers(): Header[] {
     const all = this.host.headers();
-    return this.host.kind() === 1 || this.source ? all : all.filter(([name]) => !name.startsWith(":"));
+    return this.host.source() ? all : all.filter(([name]) => !name.startsWith(":"));
+  }
+
+  /**
+   * The verified claims of the end user who sent the request. There are none for anonymous requests,
+   * operators, input records and messages from functions. Only Weir can set them.
+   */
+  get claims(): Claims | undefined {
+    const json = pseudoHeader(this.host, ":claims");
+    return json ? (JSON.parse(json) as Claims) : undefined;
+  }
+
+  /** PUT, PATCH or DELETE for a request with that method, and otherwise POST. */
+  get method(): Method {
+    return (pseudoHeader(this.host, ":method") ?? "POST") as Method;
   }
 
   /** The request's query string as it was sent, without the "?". */

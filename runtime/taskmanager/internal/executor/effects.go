@@ -206,7 +206,7 @@ func appendSentExt(ext []byte, op *effect) []byte {
 		ext = abi.AppendHeader(ext, abi.HeaderHandler, op.handler)
 	}
 	for tag, value := range functions.Exts(op.Ext) {
-		if tag == functions.TagType || tag == functions.TagHeader || tag == functions.TagCoordinates {
+		if tag == functions.TagType || tag == functions.TagHeader && !abi.IsClaims(value) || tag == functions.TagCoordinates {
 			ext = functions.AppendExt(ext, tag, value)
 		}
 	}

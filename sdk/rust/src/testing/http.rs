@@ -81,12 +81,16 @@ impl Harness {
             return Ok(false);
         };
         delivery.to.0 = name.to_owned();
+        let mut is_request = delivery.from.0.is_empty();
+        if let Some(record) = delivery.input.record_for_handler().filter(|_| !handler.is_empty()) {
+            (delivery.input, is_request) = (record, false);
+        }
         for (header, value) in [(":query", query), (":handler", handler)] {
             if !value.is_empty() {
                 delivery.input = std::mem::take(&mut delivery.input).header(header, value);
             }
         }
-        match (function.access.get(handler).copied(), delivery.from.0.is_empty()) {
+        match (function.access.get(handler).copied(), is_request) {
             (None, _) | (Some(INTERNAL), true) | (Some(READ), false) => {
                 Err(Error::terminal(404, format_args!("{target} has no handler for this message")))
             }

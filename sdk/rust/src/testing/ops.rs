@@ -29,6 +29,16 @@ impl Input {
         self.extend(wire::TAG_HEADER, &[&length.to_le_bytes(), name.as_bytes(), value.as_ref()])
     }
 
+    /// Returns an input record as Weir passes it to a named handler, or `None` for another message.
+    pub(super) fn record_for_handler(&self) -> Option<Self> {
+        let position = wire::extensions(&self.extensions, wire::TAG_COORDINATES).next()?;
+        let bare = Self { extensions: Vec::new(), ..self.clone() };
+        let record = wire::extensions(&self.extensions, wire::TAG_HEADER)
+            .filter(|header| header.get(2) != Some(&b':'))
+            .fold(bare, |record, header| record.extend(wire::TAG_HEADER, &[header]));
+        Some(record.copy(&self.extensions, &[wire::TAG_TOMBSTONE]).header(":source", position))
+    }
+
     /// Sets the result of [`Context::source`](crate::Context::source).
     pub fn source(self, topic: &str, partition: i32, offset: i64) -> Self {
         self.extend(

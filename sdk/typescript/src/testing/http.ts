@@ -1,4 +1,5 @@
 // Named handlers, held replies and service calls in the harness.
+import { encodeSource } from "../caller.ts";
 import { Effect, type Header, type Payload } from "../host.ts";
 import { TerminalError } from "../http.ts";
 import { definitions } from "../registry.ts";
@@ -51,8 +52,13 @@ export function route(message: Message): Message & { readOnly: boolean } {
   const headers = [...(message.headers ?? [])];
   if (query) headers.push([":query", encodeKey(query)]);
   if (handler !== undefined) {
-    if (!access || message.source || access === (message.sender ? "read" : "internal")) {
+    if (!access || access === (message.sender || message.source ? "read" : "internal")) {
       throw new TerminalError(404, `${type} has no handler "${handler}" for this message`);
+    }
+    if (message.source) {
+      const own = headers.filter(([name]) => !name.startsWith(":"));
+      own.push([":source", encodeSource(message.source)], [":handler", encodeKey(handler)]);
+      return { ...message, type, source: undefined, headers: own, readOnly: false };
     }
     headers.push([":handler", encodeKey(handler)]);
   }

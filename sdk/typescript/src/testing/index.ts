@@ -1,4 +1,5 @@
 // Runs functions in the test's own JavaScript runtime, without a server or a build.
+import type { Claims, Method } from "../caller.ts";
 import type { Context } from "../context.ts";
 import { endOfTime, eventMillis } from "../duration.ts";
 import { Effect, type Header, type Key, type Payload, type Source } from "../host.ts";
@@ -24,6 +25,9 @@ export interface HarnessOptions {
 
 export interface MessageOptions {
   headers?: Record<string, Key>;
+  /** Makes a request come from an end user. The harness does not apply the rules of module.yaml. */
+  claims?: Claims;
+  method?: Method;
   /** Unix milliseconds. The default is the harness's time. */
   eventTime?: number;
   valueType?: string;
@@ -151,6 +155,8 @@ export class Harness {
   private message(type: string, key: Key, value: Payload, options: MessageOptions = {}): Message {
     const { eventTime = this.time, valueType } = options;
     const headers = Object.entries(options.headers ?? {}).map(([name, data]): Header => [name, encodeKey(data)]);
+    if (options.claims) headers.push([":claims", encodeKey(JSON.stringify(options.claims))]);
+    if (options.method) headers.push([":method", encodeKey(options.method)]);
     return { type, key: encodeKey(key), value: encodePayload(value), eventTime, valueType, headers };
   }
 

@@ -1,3 +1,4 @@
+import { sourceOf } from "../caller.ts";
 import { configMap, Effect, wholeMap } from "../host.ts";
 import type { Address, Details, EntryKey, Format, Header, Host, Key, Payload, Source } from "../host.ts";
 import type { Window } from "../window.ts";
@@ -58,7 +59,7 @@ export class Invocation implements Host {
   now = () => this.time;
   eventTime = () => this.message.eventTime;
   watermark = () => this.message.watermark;
-  kind = () => (this.message.sender ? 0 : this.message.source ? 1 : 2);
+  kind = (): 0 | 1 | 2 => (this.message.sender ? 0 : sourceOf(this) ? 1 : 2);
   valueType = () => this.message.valueType ?? "";
   sender = () => this.message.sender;
   source = () => this.message.source;
