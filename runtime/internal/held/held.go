@@ -31,6 +31,7 @@ type Waiter struct {
 	Handler     *string `json:"handler,omitempty"`     // scope of the placeholder
 	Retries     string  `json:"retries,omitempty"`     // Idempotency of the request that this one repeats
 	Correlation uint64  `json:"correlation,omitempty"` // matches no client after a restart
+	Caller      []byte  `json:"caller,omitempty"`      // return address of a workflow's call
 	Expires     int64   `json:"expires"`
 
 	Request uint64          `json:"request,omitempty"` // matches Link.Request

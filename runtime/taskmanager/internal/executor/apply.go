@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 )
@@ -82,6 +82,9 @@ func (x *Executor) applyAll(b *invocation) error {
 // messages run again one by one.
 func (x *Executor) applyGroup(b *invocation, i int) error {
 	g := &b.Groups[i]
+	if x.scope.Plan.HasWorkflows && hasReadOnlyCall(x, b, g) {
+		return applyReadOnlyCall(x, b, g)
+	}
 	before := len(x.applier.writes)
 	bad, err := x.applier.stage(b, g)
 	if err == nil && x.maps.NeedsStage() {
@@ -115,7 +118,7 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 	at := g.First
 	for range b.result.Done() {
 		m := &b.Messages[at]
-		if m.Kind == functions.KindRequest && answered&(1<<at) == 0 {
+		if answered&(1<<at) == 0 && held.AwaitsReply(m) {
 			if err := x.applier.answer(m, router.Answer{Status: http.StatusNoContent, Fuel: x.applier.fuel}); err != nil {
 				return err
 			}

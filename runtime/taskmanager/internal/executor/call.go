@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/internal/backoff"
 	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
@@ -45,6 +46,11 @@ type response struct {
 // callModule runs all messages in a module's batch.
 func (x *Executor) callModule(i int) error {
 	x.scope.Worked = true
+	if x.scope.Plan.HasWorkflows {
+		if err := workflowsOf(x).extract(i); err != nil || x.batches[i].Len == 0 {
+			return err
+		}
+	}
 	if x.scope.Plan.HasWindows {
 		return x.Windows().Run(i)
 	}
@@ -179,6 +185,10 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 	}
 	x.applier.reportDeadLetter(m, cause)
 	name, key := functions.UserAddress(function.Name, m.Key)
+	if held.Caller(m) != nil { // no dead letter: a redrive could run after the workflow has compensated
+		x.logFailure(abi.LogError, m, "failed, error returned to the calling workflow", cause)
+		return x.applier.answer(m, failureAnswer(name.String(), m.Attempts, cause))
+	}
 	if m.Kind == functions.KindRequest {
 		answer := failureAnswer(name.String(), m.Attempts, cause)
 		answer.Fuel = x.applier.fuel

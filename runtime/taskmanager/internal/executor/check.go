@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
@@ -132,6 +133,9 @@ func (a *applier) checkSend(op *effect) error {
 		return fmt.Errorf("send to %s: %s", op.Target, longType)
 	}
 	if op.handler != nil {
+		if functions.Ext(op.link, held.TagCaller) != nil && a.targets.function.Access(string(op.handler)) == abi.AccessRead {
+			return nil
+		}
 		return a.targets.function.CheckReceiver(op.handler)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
@@ -51,7 +52,7 @@ type effect struct {
 	target  uint16       // of Send and Later
 	handler []byte       // of Send and Later; nil for the default handler
 	egress  *plan.Egress // of Egress
-	link    []byte       // a held.Link as an extension, or nil
+	link    []byte       // an extension of package held, or nil
 }
 
 // applyOps carries out a group's staged ops. It returns a bit for each message that was answered.
@@ -80,17 +81,13 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 		case abi.Egress:
 			a.emit(m, op)
 		case abi.Request:
-			if a.output.DryRun != nil {
-				a.output.DryRun.Call(m, &op.Op)
-				continue
-			}
-			a.writes = append(a.writes, a.calls.Add(m, &op.Op, op.link))
+			a.request(m, op)
 		case abi.Complete:
 			if err := a.complete(m, &op.Op); err != nil {
 				return answered, err
 			}
 		case abi.Reply, abi.Respond, abi.Hold:
-			if m.Kind == functions.KindRequest {
+			if held.AwaitsReply(m) {
 				answered |= 1 << at
 				if err := a.respond(m, op); err != nil {
 					return answered, err
@@ -123,6 +120,15 @@ func (a *applier) send(m *functions.Message, op *effect, eventTime int64) {
 		return
 	}
 	a.deliver(&out)
+}
+
+// request makes a service call that m caused.
+func (a *applier) request(m *functions.Message, op *effect) {
+	if a.output.DryRun != nil {
+		a.output.DryRun.Call(m, &op.Op)
+		return
+	}
+	a.writes = append(a.writes, a.calls.Add(m, &op.Op, op.link))
 }
 
 // emit writes an egress record that m caused.
@@ -163,8 +169,12 @@ func (a *applier) cancelDelayed(function uint16, key, token []byte) {
 }
 
 // answer responds to a request at the next commit, and stores the response if the request has an
-// Idempotency-Key.
+// Idempotency-Key. A workflow's call gets its response at once.
 func (a *applier) answer(m *functions.Message, answer router.Answer) error {
+	if caller := held.Caller(m); caller != nil {
+		a.answerCaller(m, caller, answer)
+		return nil
+	}
 	a.reportLateOutput(m, &answer)
 	if key := functions.Ext(m.Ext, functions.TagIdempotency); key != nil {
 		if err := a.state.SaveAnswer(m, key, &answer); err != nil {

@@ -79,6 +79,8 @@ type Executor struct {
 	maps    collections.Buffer
 	windows *windows.Driver // nil until needed
 
+	workflows *workflowHost // nil until needed
+
 	batches    []invocation        // by module
 	part       *invocation         // scratch for callParts
 	single     *invocation         // scratch for callPerFunction
@@ -102,6 +104,7 @@ func New(c Config) *Executor {
 	}
 	x.applier = applier{scope: c.Scope, state: c.State, exchange: c.Exchange, timers: c.Timers, output: c.Output, calls: c.Calls, tracer: c.Tracer}
 	x.applier.lastRequest = 1e19 + c.Seed%8e18 // stored in decimal; a fixed length lets simulated runs replay
+	c.State.AnswerCaller = x.applier.answerCaller
 	x.maps = collections.New(c.Scope, c.State, c.Seed, &x.applier.writes)
 	x.runner = runner{
 		scope: c.Scope, account: c.Account, state: c.State, maps: &x.maps, log: &functionLog{plan: c.Scope.Plan, write: c.GuestLog},
@@ -135,7 +138,7 @@ func (x *Executor) Release() {
 	x.runner.closeInstances()
 	clear(x.batches)
 	x.Remote.Shrink()
-	x.timerBytes, x.fired, x.chain, x.windows = nil, nil, nil, nil
+	x.timerBytes, x.fired, x.chain, x.windows, x.workflows = nil, nil, nil, nil, nil
 	x.applier.writes, x.applier.effects, x.applier.ext, x.applier.links = nil, nil, nil, nil
 	x.maps.Shrink()
 	x.scope.Stats.Warm.Store(false)
@@ -275,7 +278,7 @@ func (x *Executor) collect() error {
 		}
 		if refused := function.Rejects(&m); refused != "" {
 			x.scope.Worked = true
-			if err := x.fail(&m, refused); err != nil {
+			if err := x.reject(&m, refused); err != nil {
 				return err
 			}
 			continue

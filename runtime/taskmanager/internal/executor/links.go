@@ -22,9 +22,13 @@ const awaitedDelay = 30_000
 // maxFailureBytes limits the detail of a failure, which is stored in its token's list of waiters.
 const maxFailureBytes = 1 << 10
 
-// mayLink reports whether m is a request, or was caused by a held one.
+// mayLink reports whether m awaits a reply, or was caused by a held request.
 func mayLink(m *functions.Message) bool {
-	return m.Kind == functions.KindRequest || m.Kind == functions.KindSend && functions.Ext(m.Ext, held.TagLink) != nil
+	return m.Kind == functions.KindRequest || m.Kind == functions.KindSend && len(m.Ext) > 0 && isLinked(m.Ext)
+}
+
+func isLinked(ext []byte) bool {
+	return functions.Ext(ext, held.TagLink) != nil || functions.Ext(ext, held.TagCaller) != nil
 }
 
 // awaited reports whether an effect gets credit. A timer with a token gets none, because cancelling
@@ -57,10 +61,10 @@ func (a *applier) link(m *functions.Message, effects []effect) {
 		switch e := &effects[i]; {
 		case e.awaited():
 			shares++
-		case e.Kind == abi.Hold && m.Kind == functions.KindRequest && !keyed.Redriven(m):
+		case e.Kind == abi.Hold && held.AwaitsReply(m) && !keyed.Redriven(m):
 			a.lastRequest++
 			link, linked = held.Link{Request: a.lastRequest, Credit: held.FullCredit, Function: m.Target, Key: m.Key, Token: e.Topic}, true
-		case e.Kind == abi.Complete && m.Target == link.Function && bytes.Equal(m.Key, link.Key) && bytes.Equal(e.Topic, link.Token) && m.Kind != functions.KindRequest:
+		case e.Kind == abi.Complete && m.Target == link.Function && bytes.Equal(m.Key, link.Key) && bytes.Equal(e.Topic, link.Token) && !held.AwaitsReply(m):
 			return
 		}
 	}
@@ -68,7 +72,7 @@ func (a *applier) link(m *functions.Message, effects []effect) {
 		return
 	}
 	if shares == 0 {
-		if link.Credit > 0 && m.Kind != functions.KindRequest {
+		if link.Credit > 0 && !held.AwaitsReply(m) {
 			a.report(m, link, nil)
 		}
 		link.Credit = 0

@@ -26,6 +26,9 @@ func (x *Executor) RunReadOnly(m *functions.Message) (router.Answer, error) {
 	if refused := function.Rejects(m); refused != "" {
 		return x.failRead(m, refused), nil
 	}
+	if function.Workflow != nil {
+		return workflowsOf(x).driver.Status(m)
+	}
 	b := &x.batches[function.Module]
 	b.Reset()
 	defer b.Reset()
@@ -51,6 +54,7 @@ func (x *Executor) RunReadOnly(m *functions.Message) (router.Answer, error) {
 	if res.err != nil {
 		return x.failRead(m, res.err.Error()), x.runner.replace(function.Module)
 	}
+	b.result.Next()
 	answer, err := x.readResponse(&b.result, function.Migrates())
 	if err != nil {
 		answer = x.failRead(m, err.Error())
@@ -62,7 +66,6 @@ func (x *Executor) RunReadOnly(m *functions.Message) (router.Answer, error) {
 // readResponse extracts the response from a read-only handler's result. Migrations and TTL renewals
 // write on every invocation, so writes that may be theirs are discarded without an error.
 func (x *Executor) readResponse(r *abi.Result, migrates bool) (router.Answer, error) {
-	r.Next()
 	answer := router.Answer{Status: http.StatusNoContent}
 	switch code, text, failed := r.Failure(); {
 	case abi.TerminalStatus(code) != 0:

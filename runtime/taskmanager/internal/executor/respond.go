@@ -84,6 +84,9 @@ func (a *applier) respond(m *functions.Message, op *effect) error {
 	switch ok, err := a.state.Hold(m, link); {
 	case err != nil:
 		return err
+	case !ok && held.Caller(m) != nil:
+		return a.answer(m, router.Answer{Status: http.StatusTooManyRequests, Body: fmt.Appendf(nil,
+			"the handler ran, but its reply cannot be held: too many workflow runs wait for the token %q (at most %d)", op.Topic, keyed.MaxCallers)})
 	case !ok:
 		return a.answer(m, accepted)
 	case !waits(m):
@@ -117,7 +120,7 @@ func (x *Executor) failWithCode(m *functions.Message, code uint16, cause string)
 	if abi.TerminalStatus(code) == 0 {
 		return x.fail(m, cause)
 	}
-	if m.Kind != functions.KindRequest || keyed.Redriven(m) {
+	if !held.AwaitsReply(m) || keyed.Redriven(m) {
 		if code != abi.CodeValue { // the client did not write the message that cannot be decoded
 			x.applier.reportFailure(m, *rejection(code, cause).Problem)
 		}
@@ -128,7 +131,7 @@ func (x *Executor) failWithCode(m *functions.Message, code uint16, cause string)
 	x.logFailure(abi.LogInfo, m, "request rejected", cause)
 	answer := rejection(code, cause)
 	answer.Fuel = x.applier.fuel
-	if code != abi.CodeValue {
+	if code != abi.CodeValue || held.Caller(m) != nil {
 		return x.applier.answer(m, answer)
 	}
 	// This depends on no state. It is not stored, so the client can correct the body and retry.

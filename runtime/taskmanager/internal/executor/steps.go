@@ -24,27 +24,38 @@ type stepHost struct {
 }
 
 func (h *stepHost) Call(module int, memory *scratch.Arena) (r *abi.Result, cause string, err error) {
-	x, b := h.x, &h.call
+	if _, cause, err = h.x.callStateless(module, &h.call, memory); cause != "" || err != nil {
+		return nil, cause, err
+	}
+	return &h.call.result, "", nil
+}
+
+// callStateless runs a batch of functions without states, and opens its result. If memory is nil,
+// the result is valid until the next call. cause says why the whole call failed.
+func (x *Executor) callStateless(module int, b *invocation, memory *scratch.Arena) (fuel int64, cause string, err error) {
 	if cause := x.encode(b); cause != "" {
-		return nil, cause, nil
+		return 0, cause, nil
 	}
 	x.scope.Stats.Invocations.Add(uint64(b.Len))
 	res, err := x.runner.invoke(&b.Batch, request{module: module, input: b.encoder.Bytes(), now: x.scope.Now, seed: x.seed()})
 	if err != nil {
-		return nil, "", err
+		return 0, "", err
 	}
 	x.scope.Load.Called(&b.Batch, res.fuel)
 	if x.meter != nil {
 		x.meter.Called(module, &b.Batch, res.fuel)
 	}
 	if res.err == nil {
-		res.err = b.result.Open(memory.Keep(res.output), b.NumGroups, b.encoder.Counts())
+		if memory != nil {
+			res.output = memory.Keep(res.output)
+		}
+		res.err = b.result.Open(res.output, b.NumGroups, b.encoder.Counts())
 	}
 	if res.err != nil {
-		return nil, res.err.Error(), x.runner.replace(module)
+		return 0, res.err.Error(), x.runner.replace(module)
 	}
 	x.applier.targets = targetCache{}
-	return &b.result, "", nil
+	return res.fuel, "", nil
 }
 
 func (h *stepHost) Stage(step uint16, op *abi.Op) (id int, err error) {

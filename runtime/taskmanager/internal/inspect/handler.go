@@ -19,6 +19,9 @@ func (s *Server) RespondToRead(m *functions.Message, answer router.Answer) {
 	}
 	function := &s.scope.Plan.Functions[m.Target]
 	places, untracked := s.places(function, m.Key), len(function.Maps) > 0
+	if function.Workflow != nil {
+		places = append(places, statestore.Entry{Group: s.scope.GroupOf(m.Key), State: function.RunState, Hash: functions.Hash(m.Key), Key: m.Key})
+	}
 	var held bool
 	switch {
 	case untracked && s.scope.Dirty, slices.ContainsFunc(places, func(e statestore.Entry) bool { return s.state.Changed(&e) }):

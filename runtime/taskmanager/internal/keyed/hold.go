@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -23,6 +24,8 @@ const (
 	// MaxWaiters limits the Idempotency-Keys that wait for one token, and separately the
 	// connections in its entry.
 	MaxWaiters = 256
+	// MaxCallers and maxCallerBytes limit the workflow calls that wait for one token.
+	MaxCallers, maxCallerBytes = 4096, 1 << 20
 	// maxOverflow limits the connections that a task keeps in memory. Beyond it, the oldest times
 	// out. A port admits a quarter as many at once.
 	maxOverflow = 16384
@@ -74,10 +77,11 @@ func (st *Store) trimOverflow() {
 
 // writeWaiters writes a list together with other entries.
 func (st *Store) writeWaiters(list waitList, others []statestore.Entry) (err error) {
-	entry, excess := list.entry, len(list.waiters)-list.keys()-MaxWaiters
+	callers, _ := list.callers()
+	entry, excess := list.entry, len(list.waiters)-list.keys()-callers-MaxWaiters
 	stored := list.waiters[:0]
 	for _, w := range list.waiters {
-		if excess > 0 && w.Idempotency == "" {
+		if excess > 0 && w.Idempotency == "" && w.Caller == nil {
 			st.overflow = append(st.overflow, &overflowWaiter{w, sha256.Sum256(entry.Key)})
 			excess--
 			continue
@@ -104,6 +108,16 @@ func (l *waitList) keys() (n int) {
 	return n
 }
 
+// callers returns the number of waiting workflow calls, and the size of their return addresses.
+func (l *waitList) callers() (n, size int) {
+	for i := range l.waiters {
+		if caller := l.waiters[i].Caller; caller != nil {
+			n, size = n+1, size+len(caller)
+		}
+	}
+	return n, size
+}
+
 func (st *Store) newWaiter(m *functions.Message) held.Waiter {
 	w := held.Waiter{Expires: st.scope.Now + ConnectionTTL.Milliseconds()}
 	if c := functions.Ext(m.Ext, functions.TagCorrelation); len(c) == 8 {
@@ -120,7 +134,7 @@ func (st *Store) responseEntry(m *functions.Message, w *held.Waiter, answer rout
 }
 
 // Hold makes the request m wait for the link's token and credit. It returns false if m has an
-// Idempotency-Key and the token already has MaxWaiters of them.
+// Idempotency-Key and the token already has MaxWaiters of them, and likewise for a workflow's call.
 func (st *Store) Hold(m *functions.Message, link held.Link) (bool, error) {
 	list, err := st.readWaiters(m, link.Token)
 	if err != nil {
@@ -130,6 +144,12 @@ func (st *Store) Hold(m *functions.Message, link held.Link) (bool, error) {
 	list.waiters = slices.DeleteFunc(list.waiters, func(w held.Waiter) bool { return w.Failed() })
 	w := st.newWaiter(m)
 	w.Request, w.Credit = link.Request, link.Credit
+	if w.Caller = held.Caller(m); w.Caller != nil {
+		if n, size := list.callers(); n >= MaxCallers || size >= maxCallerBytes {
+			return false, nil
+		}
+		w.Expires = st.scope.Now + abi.MaxDelay
+	}
 	var writes []statestore.Entry
 	if key := functions.Ext(m.Ext, functions.TagIdempotency); key != nil {
 		name, _, err := st.findAnswer(m, key)
@@ -172,7 +192,9 @@ func (st *Store) Complete(m *functions.Message, token []byte, answer router.Answ
 	cause, linked := held.LinkOf(m.Ext)
 	var writes []statestore.Entry
 	for _, w := range list.waiters {
-		if !w.Failed() {
+		if w.Caller != nil {
+			st.AnswerCaller(m, w.Caller, answer)
+		} else if !w.Failed() {
 			clients = append(clients, w.Correlation)
 		} else if linked && cause.Request != w.Request {
 			continue
@@ -206,6 +228,10 @@ func (st *Store) Settle(link held.Link, failure *router.Problem) (answer router.
 		return answer, nil, st.writeWaiters(list, nil)
 	}
 	answer, clients = router.Answer{Status: w.Failure.Status, Problem: w.Failure}, []uint64{w.Correlation}
+	if w.Caller != nil {
+		m.Time, clients = st.scope.Now, nil
+		st.AnswerCaller(m, w.Caller, answer)
+	}
 	name := w.Idempotency
 	if name == "" {
 		list.waiters = slices.Delete(list.waiters, i, i+1)

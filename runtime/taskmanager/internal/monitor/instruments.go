@@ -98,6 +98,7 @@ func (i *Instruments) observe(o metric.Observer) {
 		for _, m := range w.Meters {
 			i.observeTask(o, m)
 			i.observeServices(o, m)
+			i.observeWorkflows(o, m)
 		}
 	}
 }

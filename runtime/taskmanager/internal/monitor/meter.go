@@ -49,6 +49,7 @@ type counts struct {
 type functionCounts struct {
 	messages, failures uint64
 	keys, bytes, fuel  int64
+	runs               [len(runEvents)]int64
 }
 
 // NewMeter returns a meter for a task, or nil if i is nil.
@@ -155,6 +156,11 @@ func (m *Meter) MeasureState(backend statestore.Backend) {
 			panes := backend.State(function.States[function.WindowState] | functions.MapEntries)
 			f.keys += panes.Keys
 			f.bytes += panes.Bytes
+		}
+		if function := &m.scope.Plan.Functions[id]; function.HasRuns {
+			heads := backend.State(function.RunState)
+			f.keys += heads.Keys
+			f.bytes += heads.Bytes + backend.State(function.RunState|functions.MapEntries).Bytes
 		}
 		for _, c := range m.scope.Plan.Functions[id].Maps {
 			if m.scope.Plan.Shared(c.State) {

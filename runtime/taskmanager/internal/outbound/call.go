@@ -58,6 +58,9 @@ func check(service *functions.Service, caller *plan.Function, op *abi.Op) error 
 			return fmt.Errorf("a function cannot set header %s", name)
 		}
 	}
+	if caller.Workflow != nil { // the result goes to the step
+		return nil
+	}
 	return caller.CheckReceiver(op.Topic)
 }
 
@@ -69,7 +72,7 @@ type call struct {
 	functions.PendingCall
 	timer   timers.Delayed
 	headers []byte // as extensions
-	link    []byte // a held.Link as an extension, or nil
+	link    []byte // an extension of package held, or nil
 }
 
 func newCall(m *functions.Message, op *abi.Op, idempotencyKey string, now int64) *call {
@@ -107,6 +110,8 @@ func decodeCall(e *statestore.Entry) (*call, error) {
 	c.headers = output.Headers(c.timer.Message.Ext)
 	if link, ok := held.LinkOf(c.timer.Message.Ext); ok {
 		c.link = link.Append(nil)
+	} else if step := functions.Ext(c.timer.Message.Ext, held.TagStep); step != nil {
+		c.link = functions.AppendExt(nil, held.TagStep, step)
 	}
 	return c, nil
 }
@@ -125,8 +130,9 @@ func (c *call) request(namespace string, service *functions.Service) *router.Ser
 // resultMessage returns the message that brings the last attempt's outcome to the call's handler.
 func (c *call) resultMessage(response *router.ServiceResponse) *functions.Message {
 	m := c.timer.Message
-	m.Value = response.Body
-	m.Ext = abi.AppendHeader(nil, abi.HeaderHandler, c.Handler)
+	if m.Value, m.Ext = response.Body, nil; c.Handler != "" {
+		m.Ext = abi.AppendHeader(nil, abi.HeaderHandler, c.Handler)
+	}
 	m.Ext = abi.AppendHeader(m.Ext, abi.HeaderStatus, strconv.Itoa(response.Status))
 	if tag := abi.PseudoHeader(c.headers, abi.HeaderTag); tag != nil {
 		m.Ext = abi.AppendHeader(m.Ext, abi.HeaderTag, tag)

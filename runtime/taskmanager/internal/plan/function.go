@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/sdk/window"
 )
 
@@ -34,6 +35,10 @@ type Function struct {
 
 	EventTime *functions.EventTimeSpec // nil unless the function has a watermark
 	Step      bool
+
+	Workflow *functions.WorkflowSpec // nil unless it is a workflow in this version
+	HasRuns  bool                    // it is or was a workflow
+	RunState uint16                  // the state of its runs
 }
 
 // Collection is a state that a guest accesses through host calls: a map, a list or an aggregate.
@@ -58,6 +63,8 @@ func (f *Function) Rejects(m *functions.Message) string {
 		return "a step cannot receive messages; send them to a function"
 	case m.Kind == functions.KindMigrate && !f.migrates: // the module might treat it as a call
 		return "the job's current version has no migration for this function"
+	case f.HasRuns && f.Workflow == nil && held.ForRun(m):
+		return "the function is no longer a workflow"
 	case m.Kind != functions.KindIngress && len(m.Ext) > 0:
 		return f.rejectsHandler(m.Ext)
 	}
@@ -66,6 +73,17 @@ func (f *Function) Rejects(m *functions.Message) string {
 
 // Migrates reports whether the function migrates states before each invocation.
 func (f *Function) Migrates() bool { return f.migrates }
+
+// linkRuns finds the states of workflows, including those that only earlier versions have.
+func (p *Plan) linkRuns(dictionary *functions.Dictionary) {
+	for id, state := range dictionary.States {
+		if state.State == functions.WorkflowState {
+			f := &p.Functions[p.IDs[state.Function.String()]]
+			f.HasRuns, f.RunState, p.HasWorkflows = true, uint16(id), true
+			p.Expiring = append(p.Expiring, f.RunState, f.RunState|functions.MapEntries)
+		}
+	}
+}
 
 func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions.Dictionary) error {
 	if module.Description == nil {
@@ -80,7 +98,7 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 		f := &p.Functions[id]
 		f.Module, f.Index, f.migrates, f.Retry, f.DeadLetter = i, uint16(index), len(spec.Moves) > 0, module.Retry, module.DeadLetter
 		f.handlers = spec.Handlers
-		f.EventTime, f.Step = spec.EventTime, spec.Step
+		f.EventTime, f.Step, f.Workflow = spec.EventTime, spec.Step, spec.Workflow
 		if override, ok := module.Overrides[spec.Type.String()]; ok {
 			f.Retry = override
 		}

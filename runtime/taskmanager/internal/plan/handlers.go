@@ -3,11 +3,15 @@ package plan
 import (
 	"fmt"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
 // Access returns the access level of a named handler, or "" if the function has no such handler.
 func (f *Function) Access(handler string) string {
+	if f.Workflow != nil {
+		return functions.WorkflowAccess(handler)
+	}
 	for _, h := range f.handlers {
 		if h.Name == handler {
 			return h.Access
@@ -18,6 +22,12 @@ func (f *Function) Access(handler string) string {
 
 // PublicHandlers returns the names of the handlers that accept HTTP requests.
 func (f *Function) PublicHandlers() (names []string) {
+	if f.Workflow != nil {
+		return []string{
+			functions.WorkflowResult, functions.WorkflowStatus, functions.WorkflowSignal + "NAME",
+			functions.WorkflowCancel, functions.WorkflowInterrupt, functions.WorkflowKill, functions.WorkflowResume,
+		}
+	}
 	for _, h := range f.handlers {
 		if h.Access != abi.AccessInternal {
 			names = append(names, h.Name)

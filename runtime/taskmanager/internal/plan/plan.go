@@ -48,6 +48,7 @@ type Plan struct {
 	shared            []uint16 // broadcast states and operator lists
 	HasOperatorLists  bool
 	HasWindows        bool
+	HasWorkflows      bool // in this version or an earlier one
 	HasRemote         bool // the job has endpoints
 
 	EventTime []Stage // the event-time functions, upstream first
@@ -97,6 +98,7 @@ func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan,
 			p.Functions[i].DeadLetter = p.DefaultDeadLetter()
 		}
 	}
+	p.linkRuns(&v.Dictionary)
 	p.linkEventTime()
 	return p, nil
 }

@@ -1,0 +1,275 @@
+// Package workflows connects the journal of sdk/workflow to a task; see Driver.
+package workflows
+
+import (
+	"cmp"
+	secure "crypto/rand"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/workflow"
+	"github.com/weir-run/weir/statestore"
+)
+
+const (
+	// maxEvents limits the events of one guest call.
+	maxEvents = 4 * batch.MaxMessages
+	// maxTurns is the number of turns after which a run with a backlog lets other work go first.
+	maxTurns = 2 * batch.MaxMessages
+)
+
+// Executor is what a Driver needs from the task's executor.
+type Executor interface {
+	// Call runs Config.Batch. It returns the cause of a trap instead of a result. used is the
+	// approximate fraction of the fuel limit that the call spent.
+	Call(module int) (result *abi.Result, used float64, trap string, err error)
+	// Stage validates an op, whose message also gets the extensions ext. ApplyNext carries out the
+	// oldest staged op as an effect of m, and Discard forgets all of them.
+	Stage(caller *plan.Function, op abi.Op, ext []byte) error
+	ApplyNext(m *functions.Message)
+	Discard()
+	Deliver(m functions.Message)
+	// Resolve sends a result from the address of m to a return address.
+	Resolve(m *functions.Message, caller []byte, result *abi.Record)
+	Answer(m *functions.Message, answer router.Answer) error
+	DeadLetter(m *functions.Message, cause string) error
+}
+
+// Config connects a Driver to the other components of its task.
+type Config struct {
+	Executor Executor
+	Batch    *batch.Batch // the activations of one call
+	Scope    *scope.Scope
+	State    *keyed.Store
+	Timers   *timers.Index
+	Output   *output.Buffer
+	Meter    *monitor.Meter
+	Writes   *[]statestore.Entry // the executor's staged writes
+}
+
+// Driver runs the workflows of one task, on the task's goroutine.
+//
+// Messages for a workflow never reach the guest, and are never parked for a retry. They become inputs
+// of the run's machine, and the Driver then calls the guest with the activations of all runs that can
+// advance. Between batches a run exists only as keyed state, timers and messages, so checkpoints,
+// rollbacks and rescaling need nothing from the Driver.
+type Driver struct {
+	Config
+	runs   [batch.MaxMessages]run
+	active []*run // those that may be able to advance
+	called []*run // by group of Batch
+	budget int    // events per call, adapted to their fuel
+	random *rand.ChaCha8
+	err    error // a backend failure, which ends the attempt
+
+	memory      scratch.Arena // lives for one Run
+	activations scratch.Arena // lives for one call
+	entries     []statestore.Entry
+	ext         []byte
+}
+
+// New returns a Driver.
+func New(c Config) *Driver {
+	var seed [32]byte
+	_, _ = secure.Read(seed[:]) // never fails
+	return &Driver{Config: c, budget: batch.MaxMessages, random: rand.NewChaCha8(seed)}
+}
+
+// Run handles a batch of messages for the workflows of one module, and writes their state.
+func (d *Driver) Run(module int, b *batch.Batch) error {
+	*d.Writes = (*d.Writes)[:0]
+	d.Timers.Recycle()
+	d.memory.Recycle()
+	d.Scope.Changed()
+	if err := d.load(b); err != nil {
+		return err
+	}
+	for i, r := range d.active {
+		for at := b.Groups[i].First; at >= 0; at = b.Next[at] {
+			if err := r.receive(&b.Messages[at]); err != nil {
+				return err
+			}
+		}
+	}
+	if err := d.advance(module); err != nil {
+		return err
+	}
+	for i := range b.NumGroups {
+		r := &d.runs[i]
+		d.err = errors.Join(d.err, r.respond())
+		r.machine.Save()
+		r.reportEnd()
+		if r.machine.Run = (workflow.Run{}); len(r.values) > readAhead {
+			r.values = nil // clearing a large map stays slow
+		}
+		clear(r.values)
+	}
+	if d.err != nil {
+		return d.err
+	}
+	return d.State.Write(*d.Writes)
+}
+
+// load reads the heads of a batch's runs in one backend call.
+func (d *Driver) load(b *batch.Batch) error {
+	p := d.Scope.Plan
+	d.active, d.entries = d.active[:0], d.entries[:0]
+	for i := range b.NumGroups {
+		g, r := &b.Groups[i], &d.runs[i]
+		r.driver, r.function, r.message, r.hash, r.group = d, &p.Functions[g.Target], *b.First(g), g.Hash, functions.GroupOf(g.Hash, d.Scope.Groups)
+		r.waiting, r.resuming, r.turns = r.waiting[:0], r.resuming[:0], 0
+		r.machine.Host, r.machine.Now, r.machine.Config = r, d.Scope.Now, configOf(p, r.function)
+		if r.values == nil {
+			r.values = map[workflow.ID][]byte{}
+		}
+		r.locate(scratch.Extend(&d.entries), workflow.ID{})
+		d.active = append(d.active, r)
+	}
+	if err := d.State.Read(d.Scope.Now, d.entries); err != nil {
+		return err
+	}
+	for i, r := range d.active {
+		r.remember(workflow.ID{}, &d.entries[i])
+		if err := r.machine.Load(); err != nil {
+			return fmt.Errorf("workflow %s, key %.255q: %w", r.function.Name, r.message.Key, err)
+		}
+		r.finished = r.machine.Run.Status.Finished()
+	}
+	return nil
+}
+
+func configOf(p *plan.Plan, f *plan.Function) workflow.Config {
+	limits := &p.Job.Workflows
+	c := workflow.Config{
+		MaxSteps: limits.MaxSteps, MaxBytes: limits.MaxJournal, Retention: limits.Retention.Milliseconds(),
+		Attempts: f.Retry.Attempts, Backoff: cmp.Or(f.Retry.Backoff, f.Retry.MaxBackoff).Milliseconds(), MaxBackoff: f.Retry.MaxBackoff.Milliseconds(),
+	}
+	if f.Workflow != nil {
+		c.Versions = f.Workflow.Versions
+	}
+	return c
+}
+
+// advance calls the guest until no run can advance. A trap counts against a run only if the call had
+// a single event; otherwise the events run again in smaller calls.
+func (d *Driver) advance(module int) error {
+	for ceiling := maxEvents; d.err == nil; {
+		events := d.activate()
+		if events == 0 {
+			return nil
+		}
+		result, used, trap, err := d.Executor.Call(module)
+		switch {
+		case err != nil:
+			return err
+		case trap == "":
+			d.budget = max(1, min(ceiling, 2*d.budget, int(float64(events)/max(3*used, 1e-3))))
+			for _, r := range d.called {
+				r.accept(workflow.NextReply(result))
+			}
+		case events == 1:
+			d.called[0].accept(nil, errors.New(trap))
+		default:
+			d.budget = max(1, events/4)
+			ceiling = d.budget
+			for _, r := range d.active {
+				r.machine.Forget()
+			}
+		}
+	}
+	return d.err
+}
+
+// activate fills Batch, and returns the number of events in it.
+func (d *Driver) activate() (events int) {
+	d.Batch.Reset()
+	d.activations.Recycle()
+	d.called = d.called[:0]
+	alone := false
+	d.active = slices.DeleteFunc(d.active, func(r *run) bool {
+		crowded := r.machine.Misses() > 1 // other runs may be evicting it during its replay
+		if alone || events >= d.budget || d.Batch.Full() || crowded && events > 0 {
+			return false
+		}
+		if !r.ready() {
+			return true
+		}
+		at := len(d.activations)
+		d.activations = r.machine.Activate(d.activations, d.budget-events)
+		replayed, fresh := r.machine.Sent()
+		events, r.turns, alone = events+max(replayed+fresh, 1), r.turns+fresh, crowded
+		d.Batch.Add(&functions.Message{
+			Target: r.message.Target, Sender: functions.NoSender, Kind: functions.KindRequest, Time: d.Scope.Now, Key: r.message.Key, Value: d.activations[at:],
+		}, r.hash)
+		d.called = append(d.called, r)
+		return false
+	})
+	return events
+}
+
+func (r *run) ready() bool {
+	switch {
+	case r.machine.Run.Status != workflow.Running:
+	case !r.machine.Ready():
+		r.reportPause()
+	case r.turns >= maxTurns:
+		r.machine.Suspend(0)
+	default:
+		return true
+	}
+	return false
+}
+
+// accept passes the outcome of an activation to the machine.
+func (r *run) accept(reply []byte, failure error) {
+	d, machine := r.driver, &r.machine
+	if failure == nil {
+		misses := machine.Misses()
+		d.Executor.Discard()
+		if machine.Accept(reply); machine.Misses() > misses {
+			d.Meter.Workflow(r.message.Target, monitor.RunReplayed)
+		}
+	} else {
+		d.Scope.Stats.Failures.Add(1)
+		d.Meter.Failed(r.message.Target)
+		if machine.Fail(failure.Error()); machine.Run.Status == workflow.Running {
+			r.log(abi.LogWarn, "failed, will retry", failure.Error())
+		}
+	}
+	r.reportPause()
+}
+
+func (r *run) reportPause() {
+	if d, head := r.driver, &r.machine.Run; head.Status == workflow.Paused {
+		d.Meter.Workflow(r.message.Target, monitor.RunPaused)
+		r.log(abi.LogError, "run paused", head.Cause)
+		d.Output.LogFailure("workflow run paused", "address", output.Truncate(r.function.Name.String()+"/"+string(r.message.Key)), "cause", output.Truncate(stacktrace.Strip(head.Cause)))
+	}
+}
+
+func (r *run) reportEnd() {
+	switch meter, head := r.driver.Meter, &r.machine.Run; {
+	case r.finished:
+	case head.Status == workflow.Completed:
+		meter.Workflow(r.message.Target, monitor.RunCompleted)
+	case head.Status == workflow.Cancelled:
+		meter.Workflow(r.message.Target, monitor.RunCancelled)
+	case head.Status == workflow.Failed:
+		meter.Workflow(r.message.Target, monitor.RunFailed)
+		r.log(abi.LogWarn, "run failed", string(head.Result.Aux))
+	}
+}

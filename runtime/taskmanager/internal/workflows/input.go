@@ -1,0 +1,193 @@
+package workflows
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/workflow"
+	"github.com/weir-run/weir/statestore"
+)
+
+var (
+	accepted    = router.Answer{Status: http.StatusAccepted}
+	resultToken = []byte("result") // under which requests wait for a run
+)
+
+// receive passes one message to the machine.
+func (r *run) receive(m *functions.Message) (err error) {
+	d, machine := r.driver, &r.machine
+	r.message = *m
+	r.message.Kind = functions.KindSend
+	if step := functions.Ext(m.Ext, held.TagStep); len(step) == resultBytes {
+		machine.Resolve(parseResult(m, step))
+		return nil
+	}
+	if caller := functions.Ext(m.Ext, held.TagCancel); caller != nil {
+		machine.CancelFrom(caller)
+		return nil
+	}
+	d.ext = appendVisible(d.ext[:0], m.Ext)
+	switch handler := string(abi.PseudoHeader(m.Ext, abi.HeaderHandler)); handler {
+	case "":
+		started, err := machine.Start(m.Value, d.ext, held.Caller(m))
+		if started {
+			d.Meter.Workflow(m.Target, monitor.RunStarted)
+		} else if err == nil {
+			r.noteDuplicate(m)
+		}
+		return r.await(m, err)
+	case functions.WorkflowResult:
+		return r.await(m, machine.Attach(held.Caller(m)))
+	case functions.WorkflowStatus:
+		return d.Executor.Answer(m, d.status(m, &machine.Run))
+	case functions.WorkflowCancel, functions.WorkflowInterrupt:
+		err = machine.Cancel(string(m.Value), handler == functions.WorkflowInterrupt)
+	case functions.WorkflowKill:
+		err = machine.Kill(string(m.Value))
+	case functions.WorkflowResume:
+		if err = machine.Resume(); err == nil && held.AwaitsReply(m) && !keyed.Redriven(m) {
+			r.resuming = append(r.resuming, m)
+			return nil
+		}
+	default:
+		return r.acknowledge(m, machine.Signal(strings.TrimPrefix(handler, functions.WorkflowSignal), m.Value, d.ext))
+	}
+	if errors.Is(err, workflow.ErrFinished) && !held.AwaitsReply(m) {
+		return nil // unlike a late signal, this loses no data
+	}
+	return r.acknowledge(m, err)
+}
+
+func (r *run) noteDuplicate(m *functions.Message) {
+	r.driver.Meter.Workflow(m.Target, monitor.RunDuplicate)
+	if !held.AwaitsReply(m) {
+		r.log(abi.LogWarn, "start ignored", "this key already has a run; use a different key for each run")
+	}
+}
+
+func (r *run) log(level int, outcome, cause string) {
+	r.driver.Output.LogToJob(level, r.function.Name.String(), string(r.message.Key), outcome, cause)
+}
+
+// acknowledge responds to m. A refused message whose sender cannot learn that becomes a dead letter.
+func (r *run) acknowledge(m *functions.Message, refused error) error {
+	d := r.driver
+	switch {
+	case refused == nil && held.AwaitsReply(m):
+		return d.Executor.Answer(m, accepted)
+	case refused == nil:
+		return nil
+	case !held.AwaitsReply(m) || keyed.Redriven(m):
+		return d.Executor.DeadLetter(m, refused.Error())
+	}
+	return d.reply(m, d.refusal(m, refused))
+}
+
+// reply responds without storing the response, so a retry sees the run's later state.
+func (d *Driver) reply(m *functions.Message, answer router.Answer) error {
+	if m.Kind != functions.KindRequest {
+		return d.Executor.Answer(m, answer)
+	}
+	d.Output.Reply(m, answer)
+	return nil
+}
+
+func (d *Driver) refusal(m *functions.Message, err error) router.Answer {
+	detail := fmt.Sprintf("%s, key %.255q: %v", d.Scope.Plan.Functions[m.Target].Name, m.Key, err)
+	switch {
+	case errors.Is(err, workflow.ErrNotFound):
+		return problem(http.StatusNotFound, "workflow-not-found", "no such workflow run", detail)
+	case errors.Is(err, workflow.ErrFinished):
+		return problem(http.StatusConflict, "workflow-finished", "the workflow run has finished", detail)
+	case errors.Is(err, workflow.ErrFull):
+		return problem(http.StatusTooManyRequests, "workflow-full", "the workflow run cannot accept more", detail)
+	}
+	return problem(http.StatusBadRequest, "request-rejected", "the workflow rejected the request", detail)
+}
+
+// await handles a message that starts or attaches to the run. The key makes it idempotent, so only
+// redrives and webhooks, whose retries can outlast the run, get a stored response.
+func (r *run) await(m *functions.Message, refused error) error {
+	switch {
+	case refused != nil, keyed.Redriven(m), bytes.HasPrefix(functions.Ext(m.Ext, functions.TagIdempotency), []byte(router.WebhookPrefix)):
+		return r.acknowledge(m, refused)
+	case functions.Ext(m.Ext, functions.TagAsync) != nil:
+		return r.driver.reply(m, accepted)
+	case m.Kind == functions.KindRequest:
+		r.waiting = append(r.waiting, m)
+	}
+	return nil
+}
+
+// respond answers or holds the requests that depend on the turns of this batch.
+func (r *run) respond() (err error) {
+	d, head := r.driver, &r.machine.Run
+	for _, m := range r.resuming {
+		answer := accepted
+		if head.Status == workflow.Paused {
+			answer = problem(http.StatusConflict, "workflow-paused", "the workflow run paused again", head.Cause)
+		}
+		err = errors.Join(err, d.reply(m, answer))
+	}
+	for _, m := range r.waiting {
+		if head.Status.Finished() {
+			answer := answerOf(&head.Result)
+			answer.Replayed = r.finished
+			d.Output.Reply(m, answer)
+			continue
+		}
+		r.machine.Await()
+		d.ext = functions.AppendExt(d.ext[:0], functions.TagCorrelation, functions.Ext(m.Ext, functions.TagCorrelation))
+		_, failed := d.State.Hold(&functions.Message{Target: m.Target, Key: m.Key, Ext: d.ext}, held.Link{Token: resultToken})
+		err = errors.Join(err, failed)
+	}
+	if r.finished || !head.Status.Finished() || !head.Awaited {
+		return err
+	}
+	answer := answerOf(&head.Result)
+	clients, failed := d.State.Complete(&r.message, resultToken, answer)
+	for _, correlation := range clients {
+		d.Output.ReplyAtCommit(output.Reply{Correlation: correlation, Answer: answer})
+	}
+	return errors.Join(err, failed)
+}
+
+// Status answers a read-only request for a run's status.
+func (d *Driver) Status(m *functions.Message) (router.Answer, error) {
+	entries := []statestore.Entry{{Group: d.Scope.GroupOf(m.Key), State: d.Scope.Plan.Functions[m.Target].RunState, Hash: functions.Hash(m.Key), Key: m.Key}}
+	var head workflow.Run
+	err := d.State.Read(d.Scope.Now, entries)
+	if err == nil && entries[0].Present {
+		head, err = workflow.ParseRun(entries[0].Value)
+	}
+	return d.status(m, &head), err
+}
+
+// status omits payloads and causes, because end users may read it.
+func (d *Driver) status(m *functions.Message, head *workflow.Run) router.Answer {
+	if head.Status == workflow.NotStarted {
+		return d.refusal(m, workflow.ErrNotFound)
+	}
+	open := make([]map[string]any, len(head.Open))
+	for i, p := range head.Open {
+		open[i] = map[string]any{"step": p.Step, "kind": p.KindName(), "name": string(p.Name)}
+	}
+	body, err := json.Marshal(map[string]any{
+		"status": head.Status.String(), "version": head.Version, "steps": head.Steps, "started": head.Started, "updated": head.Updated, "waitingFor": open,
+	})
+	if err != nil {
+		panic("workflows: encode status: " + err.Error()) // only strings and numbers
+	}
+	return router.Answer{Status: http.StatusOK, Body: body, Header: [][2]string{{"content-type", "application/json"}}}
+}

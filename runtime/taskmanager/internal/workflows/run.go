@@ -1,0 +1,175 @@
+package workflows
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/workflow"
+	"github.com/weir-run/weir/statestore"
+)
+
+// readAhead is the number of journal entries in one read, which may be a round trip.
+const readAhead = 64
+
+// run is one address of a batch, and the workflow.Host of its machine.
+type run struct {
+	driver   *Driver
+	machine  workflow.Machine
+	function *plan.Function
+	message  functions.Message // the last input, which gives effects their sender, event time and trace
+	hash     uint64
+	group    functions.KeyGroup
+
+	values   map[workflow.ID][]byte // read or written during this batch
+	waiting  []*functions.Message   // requests for the result
+	resuming []*functions.Message   // requests that learn whether the run pauses again
+	finished bool                   // before this batch
+	turns    int                    // in this batch
+}
+
+func (r *run) locate(e *statestore.Entry, id workflow.ID) {
+	*e = statestore.Entry{Group: r.group, State: r.function.RunState, Hash: r.hash, Key: r.message.Key}
+	if id == (workflow.ID{}) {
+		return
+	}
+	d, at := r.driver, len(r.driver.memory)
+	d.memory = id.Append(functions.AppendMapEntry(d.memory, e.Key, nil))
+	e.State, e.Key = e.State|functions.MapEntries, d.memory[at:]
+	e.Hash = functions.Hash(e.Key)
+}
+
+// remember copies a value that was read, because the next write to the backend invalidates it.
+func (r *run) remember(id workflow.ID, e *statestore.Entry) {
+	if _, known := r.values[id]; known {
+		return
+	}
+	var value []byte
+	if e.Present {
+		value = r.driver.memory.Keep(e.Value)
+	}
+	r.values[id] = value
+}
+
+func (r *run) Get(id workflow.ID) []byte {
+	if value, known := r.values[id]; known {
+		return value
+	}
+	d, n := r.driver, uint32(1)
+	if id.Kind == workflow.Journal {
+		n = min(r.machine.Run.Entries-id.Number, readAhead)
+	}
+	d.entries = d.entries[:0]
+	for i := range n {
+		r.locate(scratch.Extend(&d.entries), workflow.ID{Kind: id.Kind, Number: id.Number + i})
+	}
+	d.err = errors.Join(d.err, d.State.Read(d.Scope.Now, d.entries))
+	for i := range n {
+		r.remember(workflow.ID{Kind: id.Kind, Number: id.Number + i}, &d.entries[i])
+	}
+	return r.values[id]
+}
+
+func (r *run) Put(id workflow.ID, value []byte, expires int64) {
+	e := scratch.Extend(r.driver.Writes)
+	r.locate(e, id)
+	r.values[id], e.Value, e.Present, e.Expires = value, value, value != nil, expires
+}
+
+// Check translates a command to the op that a function would use, and stages that.
+func (r *run) Check(c *abi.Record) (child bool, err error) {
+	d, id := r.driver, r.machine.Run.ID
+	op, at := abi.Op{Kind: abi.Send, Target: c.Name, Key: c.Key, Value: c.Value, Ext: c.Ext}, len(d.memory)
+	switch c.Kind {
+	case abi.RecordCall:
+		if child, err = r.checkCallee(c); err != nil {
+			return false, fmt.Errorf("call to %.600s: %w", c.Name, err)
+		}
+		d.memory = appendCaller(d.memory, held.TagCaller, &r.message, id, c.Step)
+	case abi.RecordRequest:
+		op.Kind, op.Type = abi.Request, c.Aux
+		d.memory = appendStep(d.memory, id, c.Step, 0, 0)
+	case abi.RecordEmit:
+		op.Kind, op.Topic, op.NoKey, op.NoValue = abi.Egress, c.Aux, c.Flags&abi.NoKey != 0, c.Flags&abi.NoValue != 0
+	case abi.RecordReturn:
+		op.Kind = abi.Reply
+	default:
+		if c.Time > 0 {
+			op.Kind, op.Delay = abi.Later, c.Time
+		}
+	}
+	return child, d.Executor.Stage(r.function, op, d.memory[at:])
+}
+
+func (r *run) checkCallee(c *abi.Record) (child bool, err error) {
+	p := r.driver.Scope.Plan
+	name, handler, _ := bytes.Cut(c.Name, []byte("#"))
+	id, known := p.IDs[string(name)]
+	f := &p.Functions[id]
+	child = f.Workflow != nil && (len(handler) == 0 || string(handler) == functions.WorkflowResult)
+	switch missing := !known || f.Module < 0 || f.Remote(); {
+	case missing && p.HasRemote:
+		err = errors.New("no WASM module of the job has this function type; a remote function cannot reply, so send it a message and wait for a signal")
+	case missing:
+		err = errors.New("no module of the job has this function type")
+	case f.Step || f.Windows != nil && len(handler) == 0:
+		err = errors.New("steps and windows do not reply; call a function instead")
+	case child && id == r.message.Target && bytes.Equal(c.Key, r.message.Key):
+		err = errors.New("a run cannot wait for its own result; give the child another key")
+	}
+	return child, err
+}
+
+func (r *run) Apply(uint64, *abi.Record) { r.driver.Executor.ApplyNext(&r.message) }
+
+func (r *run) SetTimer(run uint64, step uint32, due int64) {
+	d, m := r.driver, &r.message
+	d.ext = appendStep(d.ext[:0], run, step, 0, 0)
+	*d.Writes = append(*d.Writes, d.Timers.Schedule(r.group, &timers.Delayed{Due: due, Token: timerToken(step), Message: functions.Message{
+		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: d.ext,
+	}}))
+}
+
+func (r *run) CancelTimer(step uint32) {
+	d := r.driver
+	*d.Writes = append(*d.Writes, d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(step)))
+}
+
+func timerToken(step uint32) []byte {
+	return strconv.AppendUint(append(make([]byte, 0, 16), "step "...), uint64(step), 10)
+}
+
+func (r *run) CancelChild(run uint64, p *workflow.Pending) {
+	d, m := r.driver, &r.message
+	name, _, _ := bytes.Cut(p.Name, []byte("#"))
+	d.Executor.Deliver(functions.Message{
+		Target: d.Scope.Plan.IDs[string(name)], Key: p.Key, Sender: m.Target, SenderKey: m.Key, Kind: functions.KindSend, Time: m.Time,
+		Ext: appendCaller(nil, held.TagCancel, m, run, p.Step),
+	})
+}
+
+func (r *run) Notify(caller []byte, result *abi.Record) {
+	r.driver.Executor.Resolve(&r.message, caller, result)
+}
+
+// Random fills b. In a shadow, anything longer than a token is a run's ID and seed, on which the two
+// forks must agree.
+func (r *run) Random(b []byte) {
+	source := r.driver.random
+	if r.driver.Scope.Plan.Shadow != nil && len(b) > 8 {
+		var seed [32]byte
+		le.PutUint64(seed[:], r.hash)
+		le.PutUint64(seed[8:], functions.Hash(r.function.NameBytes))
+		le.PutUint64(seed[16:], r.machine.Run.ID)
+		source = rand.NewChaCha8(seed)
+	}
+	_, _ = source.Read(b) // never fails
+}
