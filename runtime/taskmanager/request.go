@@ -23,6 +23,7 @@ func checkHandler(f *plan.Function, call *router.Call) *router.Answer {
 		return new(refusal(http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed",
 			fmt.Sprintf("handler %s of %s is read-only; use GET or POST", call.Handler, f.Name)))
 	case call.Handler == "" || access == abi.AccessRead:
+	case f.Workflow != nil && call.Handler == functions.WorkflowResult:
 	case access != abi.AccessWrite:
 		return new(refusal(http.StatusNotFound, "not-found", "no such handler",
 			fmt.Sprintf("%s has no handler %.255q for requests; it has %v. If this is part of the key, encode / as %%2F", f.Name, call.Handler, f.PublicHandlers())))

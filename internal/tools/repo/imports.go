@@ -66,7 +66,7 @@ var table = []row{
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/kubernetes", []string{"runtime/resourcemanager", "internal/kubeapi"}},
-	{"runtime/taskmanager", []string{"runtime/internal/deadletter", "runtime/internal/shadow", "sdk/window", "runtime/internal/delayed", "runtime/internal/held", "runtime/internal/mapindex", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager", []string{"runtime/internal/deadletter", "runtime/internal/shadow", "sdk/window", "sdk/workflow", "runtime/internal/delayed", "runtime/internal/held", "runtime/internal/mapindex", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
 	{"deploy/console", nil},
 	{"deploy", []string{"internal/access", "deploy/console", "runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
@@ -83,8 +83,9 @@ var table = []row{
 	{"sdk/abi", nil},
 	{"sdk/go", []string{"sdk/abi"}},
 	{"sdk/window", []string{"sdk/abi", "sdk/zoneinfo"}},
+	{"sdk/workflow", []string{"sdk/abi"}},
 	{"sdk/zoneinfo", nil},
-	{"sdk/go/weirtest", []string{"sdk/window", "sdk/go", "sdk/abi"}},
+	{"sdk/go/weirtest", []string{"sdk/window", "sdk/workflow", "sdk/go", "sdk/abi"}},
 	{"examples", []string{"sdk/go"}},
 
 	{"internal/access", []string{"internal/yamlfile", "router", "functions", "statestore/checkpoint"}},

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/statestore"
 )
@@ -23,6 +24,9 @@ const (
 type Store struct {
 	statestore.Backend
 	scope *scope.Scope
+
+	// AnswerCaller sends the held response of the address of m to a workflow's call.
+	AnswerCaller func(m *functions.Message, caller []byte, answer router.Answer)
 
 	overflow     []*overflowWaiter  // oldest first
 	copies       [][]byte           // see copyKeys
