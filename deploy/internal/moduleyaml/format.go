@@ -1,0 +1,176 @@
+// Package moduleyaml writes a stored job as module.yaml. The original file is not stored, and would
+// not reflect later changes such as a rescale.
+//
+// Most settings have the same name in JSON and in module.yaml, so this package lists only the
+// exceptions. Format checks its result with the parser.
+package moduleyaml
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/weir-run/weir/functions"
+)
+
+// minimalJob is parsed to find the defaults for a job's name.
+const minimalJob = `{kind: weir.v1/job, spec: {name: %q}}
+---
+{kind: weir.v1/module, spec: {file: m.wasm}}
+---
+{kind: io.statefun.kafka.v1/ingress, spec: {id: in, address: embedded, topics: [{topic: in, targets: [a/b]}]}}
+`
+
+// Format returns a job's module.yaml, without most defaults. exact reports whether parsing it gives
+// the same settings.
+func Format(job *functions.Job) (text string, exact bool, err error) {
+	defaults, err := functions.ParseJob(fmt.Appendf(nil, minimalJob, job.Name), "defaults", nil)
+	if err != nil {
+		return "", false, fmt.Errorf("find the default settings: %w", err)
+	}
+	var parts []string
+	written := documents(job, defaults)
+	for _, d := range written {
+		part, err := yaml.MarshalWithOptions(encodable(d), yaml.IndentSequence(true))
+		if err != nil {
+			return "", false, fmt.Errorf("write %s: %w", d["kind"], err)
+		}
+		parts = append(parts, string(part))
+	}
+	text = strings.Join(parts, "---\n")
+	parsed, invalid := functions.ParseJob([]byte(text), "module.yaml", nil)
+	return text, invalid == nil && reflect.DeepEqual(written, documents(parsed, defaults)), nil
+}
+
+func documents(job, defaults *functions.Job) (all []mapping) {
+	add := func(kind string, spec mapping) { all = append(all, mapping{"kind": kind, "spec": spec}) }
+	spec := jobSpec(job).without(jobSpec(defaults))
+	spec["name"] = job.Name
+	add("weir.v1/job", spec)
+	for _, m := range job.Modules {
+		if !m.Remote() {
+			spec := moduleSpec(m).without(moduleSpec(defaults.Modules[0]))
+			spec["file"] = m.File
+			add("weir.v1/module", spec)
+		}
+		for _, e := range m.Endpoints {
+			add("io.statefun.endpoints.v2/http", endpointSpec(&e))
+		}
+	}
+	for _, c := range job.Connectors() {
+		switch {
+		case c.Ingress != nil:
+			add(c.Kind, ingressSpec(c.Ingress).without(mapping{"invalid": fieldsOf(defaults.Ingresses[0].Invalid), "consumerGroupId": job.Name}))
+		case c.Egress != nil:
+			add(c.Kind, egressSpec(c.Egress))
+		case c.Schedule != nil:
+			add(c.Kind, fieldsOf(c.Schedule))
+		default:
+			add(c.Kind, fieldsOf(c.Webhook))
+		}
+	}
+	for _, s := range job.Services {
+		add("weir.v1/service", fieldsOf(s))
+	}
+	return all
+}
+
+func jobSpec(job *functions.Job) mapping {
+	m := fieldsOf(job)
+	m.remove("modules", "ingresses", "schedules", "webhooks", "egresses", "services", "storeDeadLetters")
+	m.move("placement.perTask.memoryBytes", "placement.perTask.memory")
+	if m.take("http.callsDisabled") != nil {
+		m.set("http.calls", false)
+	}
+	if job.Checkpoints.AlignedTimeout > 0 {
+		m.set("checkpoints.aligned", true)
+	}
+	return m
+}
+
+func moduleSpec(module functions.Module) mapping {
+	m := fieldsOf(module)
+	m.remove("digest", "description")
+	m.move("memory", "limits.memory")
+	m.move("time", "limits.time")
+	return m
+}
+
+func endpointSpec(e *functions.Endpoint) mapping {
+	m := fieldsOf(e)
+	m.move("url", "urlPathTemplate")
+	m.move("maxBatch", "maxNumBatchRequests")
+	timeouts := "transport."
+	if e.ReadTimeout > 0 || e.WriteTimeout > 0 {
+		timeouts += "timeouts."
+		m.set("transport.type", "io.statefun.transports.v1/okhttp")
+		m.remove("idleTimeout", "connections", "maxBytes")
+	}
+	for _, name := range []string{"call", "connect", "read", "write"} {
+		m.move(name+"Timeout", timeouts+name)
+	}
+	m.move("idleTimeout", "transport.pool_ttl")
+	m.move("connections", "transport.pool_size")
+	m.move("maxBytes", "transport.payload_max_bytes")
+	m.move("tls.ca", "transport.trust_cacerts")
+	m.move("tls.cert", "transport.client_cert")
+	m.move("tls.key", "transport.client_key")
+	if reference, ok := m.take("tls.keyPassword").(string); ok {
+		m.set("transport.client_key_password", strings.TrimSuffix(strings.TrimPrefix(reference, "${file:"), "}"))
+	}
+	return m
+}
+
+func ingressSpec(in *functions.Ingress) mapping {
+	m := fieldsOf(in)
+	m.remove("explicitId", "awaitTopics")
+	m.move("start.reset", "autoOffsetResetPosition")
+	m.move("start", "startupPosition")
+	if in.Kafka() {
+		m.inline("cluster")
+		m.move("group", "consumerGroupId")
+		return m
+	}
+	m.remove("cluster", "group", "connector.kind")
+	m.inline("file", "redis", "connector", "values")
+	topics, _ := m.take("topics").([]any)
+	if in.Redis != nil {
+		for _, t := range topics {
+			t.(mapping).move("topic", "stream")
+		}
+		m["streams"] = topics
+		return m
+	}
+	m.remove("startupPosition", "bounded")
+	for _, t := range topics { // there is one
+		t.(mapping).remove("topic")
+		maps.Copy(m, t.(mapping))
+	}
+	if m.take("untrimmed") != nil {
+		m["trim"] = false
+	}
+	return m
+}
+
+func egressSpec(e *functions.Egress) mapping {
+	if s := e.Cluster.Settings; s != nil {
+		m := fieldsOf(s)
+		m.remove("kind")
+		m.inline("values")
+		m["delivery"] = string(e.Delivery)
+		return m
+	}
+	m := fieldsOf(e)
+	m.inline("cluster")
+	m.move("delivery", "deliverySemantic.type")
+	m.move("transactionTimeout", "deliverySemantic.transactionTimeout")
+	if e.AnyTopic {
+		m.remove("anyTopic", "topic", "topics")
+	} else if len(e.Topics) == 1 {
+		m.remove("topics")
+	}
+	return m
+}
