@@ -93,7 +93,7 @@ func historyOutlives(t *testing.T) {
 1 starting created
 1 restored created
 1 running running
-2 created created
+2 interrupted created
 2 starting created
 2 restored created
 2 running running

@@ -36,7 +36,8 @@ const (
 	Waiting          = "waiting"  // for slots, or for a broker
 	Starting         = "starting" // slots were granted, and tasks are restoring
 	Restored         = "restored"
-	Failed           = "failed" // the attempt
+	Failed           = "failed"      // the attempt
+	Interrupted      = "interrupted" // the attempt ended with its JobManager
 	GaveUp           = "gave-up"
 	Overtaken        = "overtaken" // another JobManager has written, and the job is read again
 	Drained          = "drained"   // the JobManager is shutting down
@@ -68,6 +69,10 @@ type Event struct {
 	Result  *Result            `json:"result,omitempty"`
 
 	Tasks []TaskChange `json:"tasks,omitempty" doc:"Task state changes since the previous event, oldest first."`
+
+	Restarts int `json:"restarts,omitempty" doc:"Restarts after a failure or a server crash, up to and including this event."`
+	// IsRestart makes the log count the event in Restarts.
+	IsRestart bool `json:"-"`
 }
 
 // bytes estimates the encoded size of the event.
@@ -113,9 +118,12 @@ func Detail(text string) string {
 // extend appends e unless it repeats the last event, and evicts old events to stay within the
 // limits. It may modify events.
 func extend(events []Event, e Event) []Event {
+	if e.Restarts = lastRestarts(events); e.IsRestart {
+		e.Restarts++
+	}
 	if n := len(events); n > 0 {
 		last := &events[n-1]
-		counts := e.Kind == StateSet || e.Kind == StateDeleted || len(e.Tasks) > 0
+		counts := e.Kind == StateSet || e.Kind == StateDeleted || len(e.Tasks) > 0 || e.IsRestart
 		if e.State == last.State && !counts && (e.Kind == string(e.State) || e.Kind == last.Kind && e.Detail == last.Detail) {
 			return events
 		}
@@ -171,4 +179,11 @@ func lastNumber(events []Event) uint64 {
 		return 0
 	}
 	return events[len(events)-1].Number
+}
+
+func lastRestarts(events []Event) int {
+	if len(events) == 0 {
+		return 0
+	}
+	return events[len(events)-1].Restarts
 }

@@ -322,3 +322,10 @@ func (l *Log) LastTransition() Event {
 	}
 	return l.events[stateSince(l.events)]
 }
+
+// Restarts returns the number of restarts under all JobManagers, including those of evicted events.
+func (l *Log) Restarts() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return lastRestarts(l.events)
+}

@@ -129,7 +129,7 @@ func (j *master) restartLater(ctx context.Context) {
 	}
 	j.status.restarts++
 	j.notify(ctx, lifecycle.RestartScheduled)
-	j.events.note(string(lifecycle.Restarting), fmt.Sprintf("the next attempt starts in %v", delay.Round(time.Millisecond)))
+	j.events.restarted(string(lifecycle.Restarting), fmt.Sprintf("the next attempt starts in %v", delay.Round(time.Millisecond)))
 	j.alarm.delay(delay)
 }
 

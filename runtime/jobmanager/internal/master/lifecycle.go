@@ -112,7 +112,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 		j.openAttempt()
 		r := j.tasks.restored
 		j.epochs.coordinator.Recovered(r.Outboxes)
-		j.events.note(eventlog.Restored, fmt.Sprintf("from checkpoint %d in %.1f ms; keys: %d, messages: %d, outboxes: %d",
+		j.events.note(eventlog.Restored, fmt.Sprintf("from checkpoint %d in %.1f ms; state values: %d, messages: %d, outboxes: %d",
 			r.Checkpoint, r.Millis, r.Keys, r.Messages, r.Outboxes))
 	case lifecycle.AwaitTasks:
 		j.takeover = &takeover{reports: map[string]*wire.Running{}, published: map[string]uint64{}}
@@ -162,9 +162,11 @@ func (j *master) recordAttempt(ctx context.Context) error {
 	if j.life.Phase() == lifecycle.Idle { // else tasks that have just ended would go from running to scheduled
 		j.events.updateTasks("the next attempt is starting")
 	}
+	previous := j.store.manifest
 	if err := j.append(ctx, j.store.nextAttempt(), lifecycle.WriteFailed); err != nil {
 		return err
 	}
+	j.events.attemptRecorded(previous)
 	j.status.waitingFor = ""
 	return j.fire(ctx, lifecycle.AttemptRecorded)
 }
@@ -177,7 +179,7 @@ func (j *master) requestSlots() {
 
 // openAttempt starts routing calls to the tasks and coordinating their checkpoints.
 func (j *master) openAttempt() {
-	j.epochs.aligner = aligner{}
+	j.epochs.aligner, j.events.witnessed = aligner{}, true
 	j.status.waitingFor, j.tasks.since = "", time.Now()
 	j.epochs.assignCompaction()
 	j.handle.latest.Store(j.store.manifest)

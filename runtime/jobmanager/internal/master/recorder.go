@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // recorder collects the events and task state changes of one turn of the master, and adds them to
@@ -27,6 +28,7 @@ type recorder struct {
 	taskChanges     []eventlog.TaskChange // attached to the next event, because each event costs a storage write
 	failedIn        []string              // TaskManagers in which the attempt failed, or that were lost afterwards
 	deleted         map[string]uint64     // by topic, the last attempt that reported its deletion
+	witnessed       bool                  // this JobManager has run an attempt, or recorded the failure of one
 	finishedCleanly bool                  // the tasks published a final checkpoint; Manifest.Final is also set by a cancel
 }
 
@@ -41,6 +43,22 @@ type turn struct {
 func (r *recorder) note(kind, detail string) {
 	detail = eventlog.Detail(detail)
 	r.pending = append(r.pending, eventlog.Event{Time: time.Now(), State: r.last.state, Attempt: r.store.attempt.Attempt, Version: r.store.record.Current, Kind: kind, Detail: detail})
+}
+
+// restarted records an event that counts as a restart.
+func (r *recorder) restarted(kind, detail string) {
+	r.note(kind, detail)
+	e := &r.pending[len(r.pending)-1]
+	e.State, e.IsRestart, r.witnessed = r.life.State(), true, true
+}
+
+// attemptRecorded reports the previous attempt if it ended with its JobManager, which could not
+// record that.
+func (r *recorder) attemptRecorded(previous *checkpoint.Manifest) {
+	if !r.witnessed && previous.Attempt > 0 && !previous.Final {
+		r.restarted(eventlog.Interrupted, fmt.Sprintf("the server or JobManager stopped before attempt %d took a final checkpoint", previous.Attempt))
+	}
+	r.witnessed = true
 }
 
 // created records the first event of a new job.
@@ -135,6 +153,7 @@ func (r *recorder) updateTasks(cause string) {
 			t.State, t.TaskManager = api.TaskDeploying, r.tasks.placeOf[i].Endpoint
 		case lifecycle.Active:
 			t.State, t.TaskManager = api.TaskRunning, r.tasks.placeOf[i].Endpoint
+			t.Cause = "" // the event has the totals of the whole job
 		default:
 			t.State = r.endOf(t)
 		}
@@ -169,6 +188,7 @@ func (r *recorder) endOf(t api.TaskView) eventlog.TaskState {
 // job.
 func (r *recorder) showHistory(view *api.JobView) {
 	view.TaskStates = slices.Clone(r.taskViews)
+	view.Restarts = max(view.Restarts, r.handle.History.Restarts())
 	e := r.handle.History.LastTransition()
 	if e.State != r.life.State() {
 		return
