@@ -78,10 +78,15 @@ func (r *registry) require(feature string) {
 // describeHandlers appends the handlers field of the function's description, if it needs one.
 func (f *function) describeHandlers(b []byte) []byte {
 	var list []byte
+	named := 0
 	for _, h := range f.handlers {
 		if h.name != "" {
+			named++
 			list = append(comma(list, len(list)), `{"name":"`+h.name+`","access":"`+h.access+`"}`...)
 		}
+	}
+	if named > 0 && named == len(f.handlers) {
+		b = append(b, `,"namedOnly":true`...)
 	}
 	return appendList(b, "handlers", list)
 }

@@ -16,8 +16,8 @@ type home struct {
 // libraries lists every third-party module that this one imports, and packages of the standard library that cost too much
 // to be everywhere. The longest matching module counts.
 var libraries = []home{
-	{"github.com/goccy/go-yaml", []string{"internal/yamlfile", "cmd/weir"}, false}, // module.yaml; and `-o yaml`
-	{"github.com/netresearch/go-cron", []string{"functions"}, false},               // schedules
+	{"github.com/goccy/go-yaml", []string{"internal/yamlfile", "deploy/internal/moduleyaml", "cmd/weir"}, false}, // module.yaml; and `-o yaml`
+	{"github.com/netresearch/go-cron", []string{"functions"}, false},                                             // schedules
 	{"github.com/tetratelabs/wazero", []string{"functions/wasm"}, false},
 	{"github.com/twmb/franz-go", []string{"router/kafkaio/...", "internal/testenv/kafkabroker", "internal/tools/e2e/...", "internal/tools/bench/..."}, true}, // checks look from outside
 	{"github.com/valyala/fasthttp", []string{"router/httpio", "internal/statefun/transport"}, false},

@@ -47,6 +47,9 @@ type Edge struct {
 	From  Node   `json:"from"`
 	To    Node   `json:"to"`
 	Count uint64 `json:"count"`
+	// On an edge to a service: the attempts that failed, and the calls whose last attempt did.
+	Failed uint64 `json:"failed,omitempty"`
+	GaveUp uint64 `json:"gaveUp,omitempty"`
 }
 
 // Node identifies a node of the job graph.

@@ -23,6 +23,7 @@ type DeadLetterView struct {
 	ID       string    `json:"id" doc:"Identifies the letter for a redrive or deletion: topic[partition]@offset, or stored-GROUP-NUMBER if it is stored with the checkpoint."`
 	Time     time.Time `json:"time"`
 	Function string    `json:"function,omitempty" doc:"Target function. Absent if the record was rejected before it was routed."`
+	Handler  string    `json:"handler,omitempty" doc:"Named handler that the message was for."`
 	Key      string    `json:"key"`
 	KeyBytes []byte    `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
 	Source   string    `json:"source,omitempty" doc:"Position of the original record as topic[partition]@offset, or the egress that refused it."`
@@ -56,7 +57,6 @@ type Letter struct {
 	Ingress string
 
 	redrive deadletter.Redrive
-	handler string
 	egress  string // see refusedBy
 	piece   bool   // an earlier release split an oversized window into several letters
 }
@@ -85,7 +85,7 @@ func newLetter(id string, from *deadletter.Letter) Letter {
 		},
 	}
 	l.Attempts, _ = strconv.Atoi(f[deadletter.HeaderAttempts]) // written by Weir
-	l.Bytes, l.handler = len(l.Value)+len(l.Ext)+len(l.Key)+len(l.Cause), string(abi.PseudoHeader(l.Ext, abi.HeaderHandler))
+	l.Bytes, l.Handler = len(l.Value)+len(l.Ext)+len(l.Key)+len(l.Cause), string(abi.PseudoHeader(l.Ext, abi.HeaderHandler))
 	if l.redrive.Origin == "" && l.Source != "" {
 		l.redrive.Origin = deadletter.OriginName(functions.KindIngress)
 	}
@@ -115,7 +115,7 @@ func (l *Letter) redriveKey() string {
 // message identifies a failed message. Each failed redrive adds a letter for it to the topic.
 type message struct{ function, key, handler, redrive string }
 
-func (l *Letter) message() message { return message{l.Function, l.Key, l.handler, l.redriveKey()} }
+func (l *Letter) message() message { return message{l.Function, l.Key, l.Handler, l.redriveKey()} }
 
 // ref returns the letter's Ref, or derives one if it was written without.
 func (l *Letter) ref() deadletter.Ref {
@@ -124,7 +124,7 @@ func (l *Letter) ref() deadletter.Ref {
 	}
 	name := l.redriveKey()
 	if !strings.HasPrefix(name, deadletter.RedriveKeyPrefix) {
-		name = fmt.Sprintf("%q %q %q %q", l.Function, l.Key, l.handler, name)
+		name = fmt.Sprintf("%q %q %q %q", l.Function, l.Key, l.Handler, name)
 	}
 	sum := sha256.Sum256([]byte(name))
 	return deadletter.Ref{Place: deadletter.Uncounted, Number: binary.LittleEndian.Uint64(sum[:])}

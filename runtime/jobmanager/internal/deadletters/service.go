@@ -224,7 +224,7 @@ func (r *jobLetters) markRedriven(ctx context.Context, letters []Letter) {
 	for i := range letters {
 		l := &letters[i]
 		if function, err := functions.ParseTypeName(l.Function); err == nil {
-			query.Letters = append(query.Letters, wire.Letter{Function: function, Key: []byte(l.Key), Idempotency: l.redriveKey(), Handler: l.handler})
+			query.Letters = append(query.Letters, wire.Letter{Function: function, Key: []byte(l.Key), Idempotency: l.redriveKey(), Handler: l.Handler})
 			asked = append(asked, l)
 		} else if l.egress != "" {
 			if l.Redriven = new(Redriven); r.marks[l.ref()] == deadletter.Redriven {

@@ -26,6 +26,8 @@ func Build(v *wire.Version, now, before []wire.TaskLoad) GraphView {
 		for _, e := range now[i].Edges {
 			if edge := b.edge(e.From, e.To); edge != nil {
 				edge.Count += e.Count
+				target := &b.view.Nodes[b.nodes[e.To]]
+				target.Failures, target.GaveUp = target.Failures+e.Failed, target.GaveUp+e.GaveUp
 			}
 		}
 		if len(before) == len(now) && now[i].Elapsed() > before[i].Elapsed() {
@@ -52,6 +54,8 @@ func (b *builder) declare(v *wire.Version) {
 			kind := "function"
 			if f.Step {
 				kind = "step"
+			} else if f.Workflow != nil {
+				kind = "workflow"
 			}
 			b.node(function(f.Type), kind, f.Type.String())
 		}

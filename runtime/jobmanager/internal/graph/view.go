@@ -16,13 +16,16 @@ type GraphView struct {
 // GraphNode is a source, a processing stage or an egress.
 type GraphNode struct {
 	ID           string   `json:"id" doc:"Kind and name, separated by a colon. It is stable across versions."`
-	Kind         string   `json:"kind" enum:"ingress,schedule,http,step,function,egress,service"`
+	Kind         string   `json:"kind" enum:"ingress,schedule,http,step,function,workflow,egress,service"`
 	Name         string   `json:"name"`
 	Topics       []string `json:"topics,omitempty" doc:"Topics or patterns of an ingress or egress."`
 	InRate       float64  `json:"inRate" doc:"Sum of the rates of the incoming edges."`
 	OutRate      float64  `json:"outRate" doc:"Sum of the rates of the outgoing edges."`
 	Busy         float64  `json:"busy" doc:"Highest share of any task's time, from 0 to 1, spent on this function or step. It is estimated from fuel."`
 	Backpressure float64  `json:"backpressure" doc:"Highest share of any task's time, from 0 to 1, spent waiting with this ingress or schedule paused."`
+
+	Failures uint64 `json:"failures,omitempty" doc:"Failed requests to a service in this attempt of the job, including those that were retried."`
+	GaveUp   uint64 `json:"gaveUp,omitempty" doc:"Calls to a service that failed and were not retried again."`
 }
 
 // GraphEdge is a declared route, or a pair of nodes between which messages were observed.

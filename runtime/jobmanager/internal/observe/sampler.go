@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	// historyBytes limits the metric history of all jobs together. It holds about 800 busy jobs at
+	// historyBytes limits the metric history of all jobs together. It holds about 700 busy jobs at
 	// full resolution.
 	historyBytes = 32 << 20
-	// sleepingEntries limits the history of a sleeping job to 1.7 KB.
+	// sleepingEntries limits the history of a sleeping job to 1.9 KB.
 	sleepingEntries = 30
 	// idlePoll is how often the tasks of an idle job are asked. A checkpoint ends the pause.
 	idlePoll = 30 * time.Second
@@ -118,6 +118,16 @@ type reading struct {
 	polled     time.Time // earlier than the sample's time if the job has been idle since
 	checkpoint uint64
 	tasks      map[int]wire.TaskLoad // only the times
+
+	requests, callFailures uint64
+}
+
+func (last *reading) addEdges(edges []wire.Edge) {
+	for _, e := range edges {
+		if last.callFailures += e.Failed; e.From.Kind == wire.NodeHTTP {
+			last.requests += e.Count
+		}
+	}
 }
 
 // stillIdle reports whether a job had no work at this reading, and has none to commit since. With a
@@ -146,6 +156,7 @@ func takeReading(ctx context.Context, h *master.Handle, r *tasklink.Route, befor
 			continue
 		}
 		for _, t := range a.Stats.Load.Tasks {
+			now.addEdges(t.Edges)
 			now.tasks[t.Task], uptime = wire.TaskLoad{Busy: t.Busy, Backpressured: t.Backpressured, Idle: t.Idle}, max(uptime, t.Elapsed())
 		}
 	}
@@ -169,6 +180,7 @@ func (last *reading) since(before *reading, period time.Duration) series.Gauges 
 	g := series.Gauges{
 		InRate: rate(s.In, b.In), OutRate: rate(s.Out, b.Out), InvocationRate: rate(s.Invocations, b.Invocations),
 		FailureRate: rate(s.Failures, b.Failures), Lag: float32(s.Lag),
+		RequestRate: rate(last.requests, before.requests), CallFailureRate: rate(last.callFailures, before.callFailures),
 	}
 	if g.InvocationRate > 0 || len(last.tasks) > 0 { // an older TaskManager repeats its last value
 		g.P99Millis = float32(s.P99Millis)

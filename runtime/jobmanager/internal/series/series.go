@@ -13,7 +13,7 @@ const (
 	// Steps is the number of samples in a full series.
 	Steps = int(time.Hour / Step)
 	// EntryBytes is the memory of one entry.
-	EntryBytes = 56
+	EntryBytes = 64
 )
 
 // Gauges are a job's measurements over one step.
@@ -26,6 +26,9 @@ type Gauges struct {
 	P99Millis      float32 `json:"p99Millis" doc:"99th percentile of the time from arrival to commit, or 0 without traffic."`
 	Busy           float32 `json:"busy" doc:"Highest share of any task's time spent working, from 0 to 1."`
 	Backpressure   float32 `json:"backpressure" doc:"Highest share of any task's time spent under backpressure, from 0 to 1."`
+
+	RequestRate     float32 `json:"requestRate" doc:"HTTP requests, webhooks and redrives per second."`
+	CallFailureRate float32 `json:"callFailureRate" doc:"Failed requests to services per second, including those that are retried."`
 }
 
 // Sample is what a series stores for a step.
@@ -93,6 +96,7 @@ func (s *Series) mergeShortest() {
 	a.Gauges = Gauges{
 		InRate: mean(a.InRate, b.InRate), OutRate: mean(a.OutRate, b.OutRate),
 		InvocationRate: mean(a.InvocationRate, b.InvocationRate), FailureRate: mean(a.FailureRate, b.FailureRate),
+		RequestRate: mean(a.RequestRate, b.RequestRate), CallFailureRate: mean(a.CallFailureRate, b.CallFailureRate),
 		Lag: max(a.Lag, b.Lag), P99Millis: max(a.P99Millis, b.P99Millis), Busy: max(a.Busy, b.Busy), Backpressure: max(a.Backpressure, b.Backpressure),
 	}
 	a.last, a.Watermark, a.Running = b.last, max(a.Watermark, b.Watermark), a.Running || b.Running

@@ -32,7 +32,7 @@ type ShadowDifference struct {
 	KeyBytes []byte `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
 	Kind     string `json:"kind" enum:"state,output,dead-letters,calls"`
 	State    string `json:"state,omitempty" doc:"Name of the state, if the kind is state."`
-	Live     string `json:"live,omitempty" doc:"Result of the live version, as up to 1 KiB of text for display. Absent if there is none."`
+	Live     string `json:"live,omitempty" doc:"Result of the live version, as up to 1 KiB of text around the first difference. Absent if there is none."`
 	Shadow   string `json:"shadow,omitempty" doc:"Result of the new version, in the same form."`
 }
 
@@ -55,6 +55,7 @@ func DiffForks(ctx context.Context, baseline, candidate *Snapshot, types map[fun
 			diff.DifferingKeys++
 		}
 		if diff.Truncated = len(diff.Differences) == maxDifferences; !diff.Truncated {
+			d.Live, d.Shadow = excerpts(d.Live, d.Shadow)
 			diff.Differences = append(diff.Differences, d)
 		}
 		return true
@@ -102,8 +103,30 @@ func valueText(value any) string {
 	if err := encoder.Encode(value); err != nil {
 		return err.Error()
 	}
-	if text.Len() > maxShownBytes {
-		return strings.ToValidUTF8(text.String()[:maxShownBytes], "") + "…"
-	}
 	return strings.TrimSpace(text.String())
+}
+
+// excerpts shortens two texts to the part in which they first differ.
+func excerpts(a, b string) (string, string) {
+	if max(len(a), len(b)) <= maxShownBytes {
+		return a, b
+	}
+	common := 0
+	for common < min(len(a), len(b)) && a[common] == b[common] {
+		common++
+	}
+	const leadBytes = 128
+	start := max(common-leadBytes, 0)
+	cut := func(text string) string {
+		end := min(start+maxShownBytes, len(text))
+		part := strings.ToValidUTF8(text[start:end], "")
+		if start > 0 {
+			part = "…" + part
+		}
+		if end < len(text) {
+			part += "…"
+		}
+		return part
+	}
+	return cut(a), cut(b)
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
+// maxKeptRunes limits how much of a key's last effect is kept for display. All of it is compared.
+const maxKeptRunes = 4096
+
 // Recorder collects the effects of one task. It belongs to the task's goroutine.
 type Recorder struct {
 	scope   *scope.Scope
@@ -55,13 +58,13 @@ func (r *Recorder) Emit(m *functions.Message, record *router.EgressRecord) {
 		nulls[1] = 1
 	}
 	sum := r.hash(record.Ext, record.Topic, record.Key, record.Value, nulls[:], functions.Ext(record.Ext, functions.TagTimestamp))
-	r.add(r.sourceOf(m, shadow.Output), m.Key, sum, fmt.Sprintf("%s %.64s=%.160s", record.Topic, record.Key, record.Value))
+	r.add(r.sourceOf(m, shadow.Output), m.Key, sum, fmt.Sprintf("%s %.64s=%.*s", record.Topic, record.Key, maxKeptRunes, record.Value))
 }
 
 // Call records a service call that m caused. The call gets no result.
 func (r *Recorder) Call(m *functions.Message, op *abi.Op) {
 	sum := r.hash(op.Ext, op.Target, op.Type, op.Key, op.Value)
-	r.add(r.sourceOf(m, shadow.Calls), m.Key, sum, fmt.Sprintf("%s %s %.64s %.160s", op.Target, op.Type, op.Key, op.Value))
+	r.add(r.sourceOf(m, shadow.Calls), m.Key, sum, fmt.Sprintf("%s %s %.64s %.*s", op.Target, op.Type, op.Key, maxKeptRunes, op.Value))
 }
 
 // DeadLetter records a failed message, or an invalid record if function is empty. The cause is not

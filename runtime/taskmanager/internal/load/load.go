@@ -42,17 +42,28 @@ func (r *Recorder) TrackGroups(task, tasks, groups int) {
 }
 
 // Sent counts n messages on an edge.
-func (r *Recorder) Sent(from, to wire.Node, n int) {
+func (r *Recorder) Sent(from, to wire.Node, n int) { r.edge(from, to).Count += uint64(n) }
+
+// Failed counts a failed attempt of a service call.
+func (r *Recorder) Failed(from, to wire.Node, gaveUp bool) {
+	e := r.edge(from, to)
+	if e.Failed++; gaveUp {
+		e.GaveUp++
+	}
+}
+
+// edge finds or adds an edge that the caller will change.
+func (r *Recorder) edge(from, to wire.Node) *wire.Edge {
 	r.changed = true
 	edges := element(&r.outgoing[from.Kind], from.Index)
 	for _, i := range *edges {
 		if e := &r.counted.Edges[i]; e.To == to {
-			e.Count += uint64(n)
-			return
+			return e
 		}
 	}
 	*edges = append(*edges, len(r.counted.Edges))
-	r.counted.Edges = append(r.counted.Edges, wire.Edge{From: from, To: to, Count: uint64(n)})
+	r.counted.Edges = append(r.counted.Edges, wire.Edge{From: from, To: to})
+	return &r.counted.Edges[len(r.counted.Edges)-1]
 }
 
 // Edges returns the edges counted so far. The caller must not modify them.

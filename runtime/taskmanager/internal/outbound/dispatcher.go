@@ -281,6 +281,7 @@ func (d *Dispatcher) finish(r *attempt) error {
 	d.health.attempted(t, c.LastError)
 	if c.LastError != "" {
 		d.reportFailure(c, retry)
+		d.countFailure(c, !retry)
 	}
 	if !retry {
 		d.forget(t)
