@@ -247,6 +247,8 @@ type FunctionSpec struct {
 
 	EventTime *EventTimeSpec `json:"eventTime,omitempty"`
 	Step      bool           `json:"step,omitempty"` // a stateless step; see IngressTopic.Steps
+	// NamedOnly is set if the function has no default handler. Older SDKs do not report it.
+	NamedOnly bool `json:"namedOnly,omitempty"`
 
 	Workflow *WorkflowSpec `json:"workflow,omitempty"`
 }
