@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the TypeScript checks that need Node.js 20.19 or later: tsc, ESLint, the SDK's and the
-# scaffold's unit tests, and zod in the engine. `make test` covers the rest.
+# scaffold's unit tests, and npm packages in the engine. `make test` covers the rest.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 cd "$root/sdk/typescript"
@@ -16,8 +16,9 @@ cp "$root/deploy/console/web/test/shop/main.ts" copies/shop.ts
 	cd copies
 	go run "$root/cmd/weir" new app --lang typescript >/dev/null
 	cd app
-	# The two examples of the documentation.
-	awk '/^```/ { file = /^```ts/ ? (n++ ? "cart.test.ts" : "cart.ts") : ""; next } file { print >file }' "$root/docs/typescript.md"
+	# The examples of the documentation. The first is cart.ts, which the test imports.
+	awk '/^```ts/ { getline; n++; file = n == 1 ? "cart.ts" : "example" n (/node:assert/ ? ".test.ts" : ".ts") }
+		/^```/ { file = "" } file { print >file }' "$root"/docs/{typescript,typescript-runtime,state-migration}.md
 	npm test
 	npm run check
 	rm -r weir-sdk tsconfig.json
@@ -25,4 +26,4 @@ cp "$root/deploy/console/web/test/shop/main.ts" copies/shop.ts
 
 npm run lint
 npm test
-go -C "$root" test -tags typescript -run Zod -timeout 2m ./internal/tsbuild
+go -C "$root" test -tags typescript -run 'Zod|AgreeWithNode' -timeout 2m ./internal/tsbuild

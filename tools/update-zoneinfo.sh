@@ -1,6 +1,7 @@
 #!/bin/sh
-# Replaces the time zones of calendar windows by the latest IANA release, as compiled in Python's
-# tzdata package. The data is in the public domain. Needs Python 3 with pip.
+# Replaces the time zones of calendar windows and TypeScript functions by the latest IANA release, as compiled in Python's
+# tzdata package. The data is in the public domain. Needs Python 3 with pip, and Node.js, from
+# which it takes the English names of the zones.
 set -eu
 cd "$(dirname "$0")/../sdk/zoneinfo"
 work=$(mktemp -d)
@@ -16,3 +17,8 @@ with zipfile.ZipFile(work / "zoneinfo.zip", "w") as archive:
 pathlib.Path("VERSION").write_text(tzdata.IANA_VERSION + "\n")
 PYTHON
 gzip -9n <"$work/zoneinfo.zip" >zoneinfo.zip.gz
+
+cd ../typescript
+[ -d node_modules ] || npm ci --ignore-scripts
+LC_ALL=C sort "$work/tzdata/zones" | npx tsx tools/zone-names.ts >"$work/names.json"
+gzip -9n <"$work/names.json" >../../internal/stdhost/zonenames.json.gz

@@ -29,6 +29,7 @@ func testConformance(t *testing.T, language, source string) {
 	t.Run("profile", a.conformProfile)
 	t.Run("failures", a.conformFailures)
 	t.Run("sql", a.conformSQL)
+	t.Run("migration and broadcast", a.conformMigration)
 }
 
 func (a *app) conformValues(t *testing.T) {
@@ -84,6 +85,8 @@ func (a *app) conformMessages(t *testing.T) {
 	a.emitted(t, "n  test/script/m 2 1 2")
 	a.script(t, "m", "after 10 push replaced; after 10 push kept; after 20 push cancelled; cancel 20; after 30 queue, emit", "")
 	a.emitted(t, "m  1 kept")
+	a.script(t, "due", "after 0 count, emit", "")
+	a.emitted(t, "due  0")
 	a.script(t, "m", "remember x; recall x; after 200 recall x, emit", "true true 1")
 	a.emitted(t, "m  false false 0")
 }
@@ -95,7 +98,7 @@ func (a *app) conformFailures(t *testing.T) {
 	wantParts(t, a.fails(t, "invoke", "test/script", "f", effects+"fail out of stock"), "out of stock")
 	wantParts(t, a.fails(t, "invoke", "test/script", "f", effects+"panic lost my way"), "lost my way")
 	wantParts(t, a.fails(t, "invoke", "test/script", "f", effects+"put "+strings.Repeat("k", 256)+" 1"), "255")
-	a.fails(t, "invoke", "test/script", "f", effects+"after 0 count")
+	a.fails(t, "invoke", "test/script", "f", effects+"after 400000000000 count")
 	a.fails(t, "invoke", "test/negate", "f", "seven")
 	a.fails(t, "invoke", "test/profile", "f", `{"name":`)
 	a.script(t, "f", report, "")

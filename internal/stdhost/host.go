@@ -1,6 +1,7 @@
 // Package stdhost does expensive work of Go's standard library for guests that package stdpatch built.
+// It also provides the cryptography and time zones of TypeScript guests.
 //
-// Any operation may be declined, and the guest then does the work itself. The result and the fuel of
+// Any operation may be declined, and a Go guest then does the work itself. The result and the fuel of
 // an operation depend only on its arguments, so memory images need nothing from the host.
 package stdhost
 
@@ -54,6 +55,12 @@ var operations = [...]operation{
 	16: {3, (*Host).verifyEd25519},
 	17: {4, (*Host).verifyECDSA},
 	18: {4, (*Host).montgomery},
+
+	20:     {2, (*Host).digest},
+	21:     {3, (*Host).hmac},
+	22:     {2, (*Host).describeKey},
+	23:     {3, (*Host).verify},
+	opZone: {3, (*Host).zone},
 }
 
 const (
@@ -78,7 +85,7 @@ type Host struct {
 // Call runs an operation on the count slices at an address in memory.
 func (h *Host) Call(memory []byte, op uint32, n int32, at, count uint32) (int, error) {
 	// In FIPS mode, the host's library may refuse algorithms that the guest's accepts.
-	if op >= uint32(len(operations)) || int(count) != operations[op].buffers || fips140.Enabled() {
+	if op >= uint32(len(operations)) || op == HeapRoom || int(count) != operations[op].buffers || fips140.Enabled() && op != opZone {
 		return Declined, nil
 	}
 	size := uint64(len(memory))

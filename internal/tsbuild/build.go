@@ -15,24 +15,36 @@ import (
 // Entry is the file that a project starts from.
 const Entry = "main.ts"
 
-// polyfills take time to initialise, so a module only gets those that its bundle mentions.
-var polyfills = []struct {
+type optional struct {
 	file    string
 	mention *regexp.Regexp
-}{
+}
+
+// polyfills take time to initialise, so a module only gets those that its bundle mentions.
+var polyfills = []optional{
 	{"url.js", regexp.MustCompile(`URL(SearchParams)?\b`)},
 	{"clone.js", regexp.MustCompile(`structuredClone\b`)},
 }
 
-// localeMethods are replaced only in bundles that mention them, for the same reason.
-var localeMethods = regexp.MustCompile(`toLocale|localeCompare`)
+// optionalAPIs are files of the SDK's runtime that are also added only if the bundle mentions them.
+var optionalAPIs = []optional{
+	{"locale.ts", regexp.MustCompile(`toLocale|localeCompare`)},
+	{"intl.ts", regexp.MustCompile(`\bIntl\b|toLocale(Date|Time)?String`)},
+	{"subtle.ts", regexp.MustCompile(`\b(subtle|CryptoKey)\b`)},
+}
 
 // Build returns the module for the project in folder. The same sources give the same bytes in any
 // folder. It does not check types. If the sources do not compile, the error has esbuild's report.
 func Build(ctx context.Context, folder string) ([]byte, error) {
 	code, sourceMap, err := bundle(ctx, folder, entryCode)
-	if err == nil && localeMethods.Match(code) {
-		code, sourceMap, err = bundle(ctx, folder, localeCode+entryCode)
+	var imports string
+	for _, api := range optionalAPIs {
+		if api.mention.Match(code) {
+			imports += `import "weir:runtime/` + api.file + `"; `
+		}
+	}
+	if imports != "" {
+		code, sourceMap, err = bundle(ctx, folder, imports+entryCode)
 	}
 	if err != nil {
 		return nil, err

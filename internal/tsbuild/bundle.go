@@ -18,8 +18,7 @@ const (
 	// namespace is the esbuild namespace of embedded files.
 	namespace = "weir"
 
-	entryCode  = `import "weir:runtime/setup.ts"; import "./` + Entry + `"; import "weir:runtime/start.ts";`
-	localeCode = `import "weir:runtime/locale.ts"; `
+	entryCode = `import "weir:runtime/setup.ts"; import "./` + Entry + `"; import "weir:runtime/start.ts";`
 )
 
 // fatalWarnings fail a build. esbuild does not report them for code in node_modules.

@@ -16,7 +16,7 @@ func TestChecksThatAlsoPassInNode(t *testing.T) {
 	g.send(t, "test/checks", "").want(t, "passed")
 	g.send(t, "test/values", "").want(t, "passed=a+b")
 	g.send(t, "test/apis", "").want(t, "[]")
-	for api, want := range map[string]string{"subtle": "functions have no crypto.subtle", "Intl": "functions have no locale"} {
+	for api, want := range map[string]string{"subtle": "does not support the hash MD5", "Intl": "functions have no Intl.PluralRules"} {
 		if o := g.send(t, "test/apis", api); !strings.Contains(o.failure, want) {
 			t.Errorf("%s: got %+v, want %s", api, o, want)
 		}

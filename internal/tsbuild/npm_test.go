@@ -3,6 +3,9 @@
 package tsbuild_test
 
 import (
+	"encoding/json"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -16,5 +19,23 @@ func TestZod(t *testing.T) {
 	o := g.send(t, "test/visit", `{"page":"nowhere","email":"ann@example.com"}`)
 	if o.code != abi.CodeValue || !strings.Contains(o.failure, "Invalid URL") {
 		t.Errorf("got %+v, want an invalid message", o)
+	}
+}
+
+func TestPackagesAgreeWithNode(t *testing.T) {
+	node := exec.CommandContext(t.Context(), "node", "--import", "tsx", "test/web/reference.ts")
+	node.Dir, node.Stderr = sdkFolder, os.Stderr
+	out, err := node.Output()
+	check(t, err)
+	var results []struct{ Call, Want string }
+	check(t, json.Unmarshal(out, &results))
+	if len(results) == 0 {
+		t.Fatal("Node.js made no calls")
+	}
+	g := start(t, "test/web", wasm.Limits{})
+	for _, r := range results {
+		if o := g.send(t, "test/web", r.Call); strings.Join(o.outputs, "") != r.Want {
+			t.Errorf("%.200s:\n got %s %s\nwant [%s]", r.Call, o.outputs, o.failure, r.Want)
+		}
 	}
 }

@@ -20,15 +20,15 @@ type Later struct {
 var errToken = errors.New("a delayed message token must have 1 to " + strconv.Itoa(abi.MaxToken) + " bytes")
 
 // After starts a message that is delayed by d, counted from [Call.Now] and rounded up to a
-// millisecond. It is delivered once, at or soon after that time, and survives restarts. The
-// invocation fails if d is not positive or exceeds 10 years.
+// millisecond. It is delivered once, at or soon after that time, and survives restarts. If d is
+// not positive, the delay is 1 ms. The invocation fails if d exceeds 10 years.
 //
 // To set a timer, send a delayed message to the current address:
 //
 //	c.After(30*time.Minute).Token("close").SendString(c.Function(), c.Key(), "close")
 func (c *Call) After(d time.Duration) Later {
-	if d <= 0 || d > abi.MaxDelay*time.Millisecond {
-		c.fail(errors.New("invalid message delay " + d.String() + ": want more than 0 and at most ten years, 87600h"))
+	if d = max(d, time.Millisecond); d > abi.MaxDelay*time.Millisecond {
+		c.fail(errors.New("invalid message delay " + d.String() + ": want at most ten years, 87600h"))
 	}
 	return Later{call: c, kind: abi.Later, delay: int64((d + time.Millisecond - 1) / time.Millisecond)}
 }

@@ -72,8 +72,8 @@ func TestADelayedMessageComesWhenItIsDueUnlessItIsTakenBack(t *testing.T) {
 func TestADelayOrTokenOutOfBoundsFailsTheInvocation(t *testing.T) {
 	h := weirtest.New(t)
 	for text, want := range map[string]string{
-		"after 0s - a":                                "delay 0s: want more than 0 and at most ten years",
-		"after -1s - a":                               "delay -1s",
+		"after 0s - a":                                "",
+		"after -1s - a":                               "",
 		"after 87600h - a":                            "",
 		"after 87601h - a":                            "delay 87601h0m0s",
 		"cancel ":                                     "a delayed message token must have 1 to 255 bytes",

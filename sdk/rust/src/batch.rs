@@ -6,6 +6,9 @@ use std::{cell::Cell, mem::take};
 
 pub const VERSION: usize = 1;
 
+const KIND_MIGRATE: u8 = 5;
+const KIND_CHECK: u8 = 12;
+
 /// A dead letter carries the failure's text in a header, so its length is limited.
 const MAX_FAILURE_BYTES: usize = 4096;
 
@@ -77,10 +80,11 @@ impl<'a> Runner<'a> {
             if ctx.output.get_mut().bytes.len() > self.limit {
                 return Err(Abort::Full);
             }
+            let kind = *body.0.get(4).ok_or(Abort::Corrupt)?;
             ctx.message = read_message(&mut body, seed).ok_or(Abort::Corrupt)?;
             if failure.is_none() {
                 self.position.set((group, index));
-                failure = invoke(ctx).err();
+                failure = invoke(ctx, kind).err();
             }
         }
         finish_group(ctx, start, failure);
@@ -89,15 +93,19 @@ impl<'a> Runner<'a> {
 }
 
 /// Calls the handler, and then keeps or discards its effects. The host does the same for maps.
-fn invoke(ctx: &mut Context) -> Result<(), Error> {
+fn invoke(ctx: &mut Context, kind: u8) -> Result<(), Error> {
     let out = ctx.output.get_mut();
     let (length, ops) = (out.bytes.len(), out.ops);
     out.replied = false;
-    let result = (ctx.function.handler)(ctx);
+    let result = ctx.function.run_migrations(ctx).and_then(|()| match kind {
+        KIND_MIGRATE => Ok(()),
+        KIND_CHECK => ctx.function.check_state(ctx),
+        _ => (ctx.function.handler)(ctx),
+    });
     let out = ctx.output.get_mut();
     if result.is_ok() {
         out.message += 1;
-        ctx.slots.get_mut().iter_mut().for_each(Slot::commit);
+        ctx.slots.get_mut().iter_mut().for_each(|slot| _ = slot.commit());
     } else {
         out.bytes.truncate(length);
         out.ops = ops;

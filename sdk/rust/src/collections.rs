@@ -49,6 +49,13 @@ impl<K: MapKey, C: Codec> MapState<K, C> {
         Self(Spec::new::<C>(name, Kind::Map(K::NAME)), PhantomData)
     }
 
+    /// Declares a map that all keys and functions of the job share, of up to 1 MiB and without a
+    /// TTL. Changes become visible asynchronously after the invocation succeeds, even to the
+    /// writer, and in the same order for all keys.
+    pub const fn broadcast(name: &'static str) -> Self {
+        Self(Spec::new::<C>(name, Kind::Broadcast(K::NAME)), PhantomData)
+    }
+
     /// Makes each entry expire this long after it was last set.
     pub const fn ttl(self, ttl: Duration) -> Self {
         Self(self.0.expire(ttl, false), PhantomData)

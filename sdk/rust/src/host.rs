@@ -6,6 +6,7 @@ pub const UNKNOWN: i32 = -2;
 pub const KEY_TOO_LONG: i32 = -3;
 pub const VALUE_TOO_LONG: i32 = -4;
 pub const FULL: i32 = -5;
+const BROADCAST_FULL: i32 = -6;
 
 /// Added to a map's index, addresses it as a whole. If the host refuses, work entry by entry.
 pub const WHOLE: usize = 1 << 16;
@@ -32,6 +33,10 @@ pub fn error(code: i32) -> Error {
         FULL => Error::new(
             "too many writes to maps and lists: the limit is 32 MiB per invocation, \
              counting 128 extra bytes per entry",
+        ),
+        BROADCAST_FULL => Error::new(
+            "a broadcast state is full: keys and values are limited to 1 MiB in total \
+             (less with more than 128 key groups); delete unused entries",
         ),
         _ => Error::new(format_args!("the host rejected a map call with code {code}")),
     }

@@ -15,7 +15,19 @@ pub enum Kind {
     Value,
     /// Holds the name of the key type.
     Map(&'static str),
+    Broadcast(&'static str),
     List,
+}
+
+/// Decodes a stored value and discards it. It is not part of a state's identity.
+#[derive(Clone, Copy)]
+#[cfg_attr(not(target_arch = "wasm32"), allow(dead_code))]
+pub struct Check(pub fn(&[u8]) -> Result<()>);
+
+impl PartialEq for Check {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -26,29 +38,38 @@ pub struct Spec {
     pub ttl_millis: Option<i64>,
     /// The TTL counts from the last use instead of the last write.
     pub idle: bool,
+    pub check: Check,
 }
 
 impl Spec {
     pub const fn new<C: Codec>(name: &'static str, kind: Kind) -> Self {
-        Self { name, kind, codec: C::NAME, ttl_millis: None, idle: false }
+        let check = Check(|bytes| C::load(bytes).map(drop));
+        Self { name, kind, codec: C::NAME, ttl_millis: None, idle: false, check }
+    }
+
+    /// Returns the name and the codec. During a migration, two states can have the same name.
+    pub fn id(&self) -> (&'static str, &'static str) {
+        (self.name, self.codec)
     }
 
     pub const fn expire(self, ttl: Duration, idle: bool) -> Self {
+        assert!(!matches!(self.kind, Kind::Broadcast(_)), "a broadcast state cannot have a TTL");
         assert!(self.ttl_millis.is_none(), "a state can have only one TTL");
         let ttl_millis = crate::effects::delay_millis(ttl);
         assert!(ttl_millis.is_some(), "a TTL must be more than 0 and at most 10 years");
         Self { ttl_millis, idle, ..self }
     }
 
-    pub fn describe(&self) -> Value {
+    pub fn describe(&self, name: &str) -> Value {
         let type_name = match self.kind {
             Kind::Value => self.codec.to_owned(),
             Kind::Map(key) => format!("map[{key}]{}", self.codec),
+            Kind::Broadcast(key) => format!("broadcast[{key}]{}", self.codec),
             Kind::List => format!("list[{}]", self.codec),
         };
         let after = if self.idle { "use" } else { "write" };
         let expires = self.ttl_millis.map(|millis| json!({"after": after, "millis": millis}));
-        json!({"name": self.name, "type": type_name, "expires": expires})
+        json!({"name": name, "type": type_name, "expires": expires})
     }
 
     #[inline(always)]
@@ -94,6 +115,11 @@ impl<C: Codec> ValueState<C> {
         slots[ctx.function.index(&self.0)?].get().map(|bytes| self.0.load::<C>(bytes)).transpose()
     }
 
+    /// Reports whether the value is set, without decoding it.
+    pub fn exists(&self, ctx: &Context) -> Result<bool> {
+        Ok(ctx.slots.borrow()[ctx.function.index(&self.0)?].get().is_some())
+    }
+
     /// Stores the value.
     #[inline]
     pub fn set(&self, ctx: &Context, value: &C::Ref) -> Result<()> {
@@ -134,7 +160,7 @@ impl<'a> Slot<'a> {
     }
 
     #[inline]
-    fn get(&self) -> Option<&[u8]> {
+    pub fn get(&self) -> Option<&[u8]> {
         self.pending.or(self.committed).map_or(self.stored, |write| self.value(write))
     }
 
@@ -156,8 +182,11 @@ impl<'a> Slot<'a> {
         Ok(())
     }
 
-    pub fn commit(&mut self) {
+    /// Keeps the pending write, and reports whether there was one.
+    pub fn commit(&mut self) -> bool {
+        let wrote = self.pending.is_some();
         self.committed = self.pending.take().or(self.committed);
+        wrote
     }
 
     /// Returns the committed write, if any. `Some(None)` is a deletion.

@@ -5,7 +5,7 @@ IMPORT(map_set) int weir_map_set(u32 group, u32 message, u32 map, u8 *key, u32 k
 IMPORT(map_delete) int weir_map_delete(u32 group, u32 message, u32 map, u8 *key, u32 key_length);
 IMPORT(map_next) int weir_map_next(u32 group, u32 map, u8 *from, u32 length, int after, u8 *out, u32 capacity);
 
-enum { MAP_ABSENT = -1, MAP_KEY = -3, MAP_VALUE = -4, MAP_FULL = -5, MAP_SHORT = -8 };
+enum { MAP_ABSENT = -1, MAP_KEY = -3, MAP_VALUE = -4, MAP_FULL = -5, MAP_SHARED = -6, MAP_SHORT = -8 };
 
 // MAP_READ_BYTES is how much a read asks for at first.
 enum { MAP_READ_BYTES = 1024 };
@@ -19,6 +19,9 @@ static JSValue map_status(JSContext *ctx, int status) {
     case MAP_FULL:
         return JS_ThrowRangeError(ctx, "too many writes to maps and lists: the limit is 32 MiB "
                                        "per invocation, counting 128 extra bytes per entry");
+    case MAP_SHARED:
+        return JS_ThrowRangeError(ctx, "a broadcast state is full: keys and values are limited to 1 MiB in total "
+                                       "(less with more than 128 key groups); delete unused entries");
     default: return JS_ThrowInternalError(ctx, "the host refused a map operation with status %d", status);
     }
 }

@@ -1,17 +1,7 @@
-import { readSubtle } from "../src/missing.ts";
-import { bytesOf } from "./encoding.ts";
+import { bytesOf } from "../src/web/bytes.ts";
 import { engine } from "./engine.ts";
 
 export const crypto = {
-  get subtle(): undefined {
-    return readSubtle();
-  },
-
-  /** Lets a polyfill take its place. */
-  set subtle(value: unknown) {
-    Object.defineProperty(this, "subtle", { value, writable: true });
-  },
-
   getRandomValues<T extends ArrayBufferView>(array: T): T {
     engine.random(bytesOf(array));
     return array;

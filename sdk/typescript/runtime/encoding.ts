@@ -1,11 +1,6 @@
 // TextEncoder and TextDecoder for UTF-8. The engine does the conversion.
+import { bytesOf } from "../src/web/bytes.ts";
 import { engine } from "./engine.ts";
-
-export function bytesOf(data: ArrayBuffer | ArrayBufferView): Uint8Array {
-  if (ArrayBuffer.isView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
-  if (data instanceof ArrayBuffer) return new Uint8Array(data);
-  throw new TypeError("expected an ArrayBuffer or a view of one");
-}
 
 /** Returns the length of data without a character that is cut off at its end. */
 function completeLength(data: Uint8Array): number {

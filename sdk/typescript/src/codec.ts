@@ -1,5 +1,5 @@
 import { Format, type Host } from "./host.ts";
-import { stringify } from "./json.ts";
+import { pathOf, stringify } from "./json.ts";
 import { pack, unpack } from "./rich.ts";
 import { unwrapInteger, unwrapString } from "./statefun.ts";
 
@@ -24,6 +24,13 @@ export interface Codec<T> extends Input<T> {
 /** A validator such as a zod schema. parse throws if the value is invalid. */
 export interface Schema<T> {
   parse(value: unknown): T;
+}
+
+/** Returns an error's message. That of a validator such as zod is reduced to its first issue. */
+export function reasonOf(error: unknown): string {
+  const issue = (error as { issues?: { path?: unknown; message: string }[] } | undefined)?.issues?.[0];
+  if (Array.isArray(issue?.path)) return `${pathOf(issue.path as string[])}: ${issue.message}`;
+  return error instanceof Error ? error.message : String(error);
 }
 
 /** Raw bytes. */

@@ -74,7 +74,7 @@ export class Context {
   }
 
   get origin(): "function" | "ingress" | "request" {
-    return origins[this.host.kind()];
+    return origins[this.host.kind() as 0 | 1 | 2];
   }
 
   /** The function that sent the message, if any. */
@@ -138,10 +138,10 @@ export class Context {
     this.host.effect(Effect.Send, type, key, value, options && ["", options.valueType ?? "", 0, undefined]);
   }
 
-  /** Sends a message after delayMs, even if Weir restarts meanwhile. For a timer, use ctx.type and ctx.key. */
+  /** Sends a message after delayMs (at least 1), even if Weir restarts meanwhile. For a timer, use ctx.type and ctx.key. */
   sendAfter(delayMs: number, type: string, key: Key, value: Payload, options?: TimerOptions): void {
     const token = options?.token === undefined ? "" : checkToken(options.token);
-    const delay = duration("the delay", delayMs);
+    const delay = duration("the delay", Number.isFinite(delayMs) ? Math.max(delayMs, 1) : delayMs);
     this.host.effect(Effect.Later, type, key, value, [token, options?.valueType ?? "", delay, undefined]);
   }
 

@@ -1,22 +1,34 @@
 // The locale-sensitive methods of the sandbox and the harness. The engine has no locale data and
 // would ignore their arguments, so these either honour them or throw.
+import type { Defaults } from "./web/date-pattern.ts";
+import type { Options } from "./web/options.ts";
 
 /** A property to replace. */
 export type Patch = [owner: object, name: string, value: unknown];
 
-type Method = (this: never, ...args: never[]) => unknown;
+export function applyPatches(patches: Patch[]): void {
+  for (const [owner, name, value] of patches) Object.defineProperty(owner, name, { value, writable: true, configurable: true });
+}
+
+type Format<T> = (value: T, locales: unknown, options?: Options) => string;
+
+export interface Formatters {
+  date(date: Date, defaults: Defaults, locales: unknown, options?: Options): string;
+  number: Format<number | bigint>;
+}
 
 function unsupported(method: string, advice: string): never {
-  throw new RangeError(`${method} does not support this locale or these options, because functions have no Intl; ${advice}`);
+  throw new RangeError(`${method} does not support this locale or these options; ${advice}`);
 }
 
 function isEmpty(argument: unknown): boolean {
   return argument === undefined || (typeof argument === "object" && Object.values(argument ?? [0]).every((v) => v === undefined));
 }
 
-function withoutArguments(owner: object, name: string, advice: string, format: Method): Patch {
-  function method(this: never, locales?: unknown, options?: unknown) {
-    return isEmpty(locales) && isEmpty(options) ? format.call(this) : unsupported(name, advice);
+/** Without arguments, a method keeps the engine's format, which existing keys and state may contain. */
+function formatPatch<T>(owner: object, name: string, plain: (value: T) => string, localized: Format<T>): Patch {
+  function method(this: T, locales?: unknown, options?: Options) {
+    return isEmpty(locales) && isEmpty(options) ? plain(this) : localized(this, locales, options);
   }
   return [owner, name, method];
 }
@@ -26,10 +38,28 @@ const day = (d: Date) => `${pad(d.getUTCMonth() + 1)}/${pad(d.getUTCDate())}/${p
 const time = (d: Date) =>
   `${pad(d.getUTCHours() % 12 || 12)}:${pad(d.getUTCMinutes())}:${pad(d.getUTCSeconds())} ${d.getUTCHours() < 12 ? "AM" : "PM"}`;
 
-function datePatch(name: string, format: (date: Date) => string): Patch {
-  return withoutArguments(Date.prototype, name, "use toISOString or the getUTC methods", function (this: Date) {
-    return Number.isNaN(this.getTime()) ? "Invalid Date" : format(this);
-  });
+/** Returns the replacements of the methods that format dates, numbers and lists. */
+export function formatPatches(formatters: Formatters): Patch[] {
+  const datePatch = (name: string, defaults: Defaults, plain: (date: Date) => string) =>
+    formatPatch<Date>(
+      Date.prototype,
+      name,
+      (date) => (Number.isNaN(date.getTime()) ? "Invalid Date" : plain(date)),
+      (date, locales, options) => (Number.isNaN(date.getTime()) ? "Invalid Date" : formatters.date(date, defaults, locales, options)),
+    );
+  const listPatch = (owner: { toLocaleString: () => string }) => {
+    const plain = owner.toLocaleString;
+    return formatPatch(owner, "toLocaleString", (list) => plain.call(list), () => unsupported("toLocaleString", "use join"));
+  };
+  return [
+    datePatch("toLocaleDateString", "date", day),
+    datePatch("toLocaleTimeString", "time", time),
+    datePatch("toLocaleString", "both", (date) => `${day(date)}, ${time(date)}`),
+    formatPatch(Number.prototype, "toLocaleString", String, formatters.number),
+    formatPatch(BigInt.prototype, "toLocaleString", String, formatters.number),
+    listPatch(Array.prototype),
+    listPatch(Object.getPrototypeOf(Uint8Array.prototype) as Uint8Array),
+  ];
 }
 
 function casePatch(name: string, convert: (text: string) => string): Patch {
@@ -84,19 +114,9 @@ function comparePatch(commonPrefix: (a: string, b: string) => number): Patch {
   return [String.prototype, "localeCompare", localeCompare];
 }
 
-/** Returns the replacements. commonPrefix may return less than the length of the common prefix. */
-export function localePatches(commonPrefix: (a: string, b: string) => number): Patch[] {
-  const lists = [Array.prototype, Object.getPrototypeOf(Uint8Array.prototype)] as { toLocaleString: Method }[];
-  function digits(this: number | bigint) {
-    return this.toString();
-  }
+/** Returns the replacements of String's methods. commonPrefix may return less than the true length. */
+export function textPatches(commonPrefix: (a: string, b: string) => number): Patch[] {
   return [
-    datePatch("toLocaleDateString", day),
-    datePatch("toLocaleTimeString", time),
-    datePatch("toLocaleString", (date) => `${day(date)}, ${time(date)}`),
-    withoutArguments(Number.prototype, "toLocaleString", "use toFixed", digits),
-    withoutArguments(BigInt.prototype, "toLocaleString", "use toString", digits),
-    ...lists.map((owner) => withoutArguments(owner, "toLocaleString", "use join", owner.toLocaleString)),
     casePatch("toLocaleLowerCase", (text) => text.toLowerCase()),
     casePatch("toLocaleUpperCase", (text) => text.toUpperCase()),
     comparePatch(commonPrefix),

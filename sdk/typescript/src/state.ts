@@ -1,4 +1,4 @@
-import type { Codec } from "./codec.ts";
+import { type Codec, reasonOf } from "./codec.ts";
 import type { Context } from "./context.ts";
 import { duration } from "./duration.ts";
 import { type EntryKey, Format, wholeMap, type Windows } from "./host.ts";
@@ -29,6 +29,8 @@ export abstract class State {
   constructor(
     readonly name: string,
     readonly type: string,
+    /** @internal The codec of the value, or of each entry. */
+    readonly stored: { format: Format; load?(this: void, stored: unknown): unknown; store?(this: void, value: unknown): unknown },
     { ttlMs, idleTtlMs }: Expiry = {},
   ) {
     if (!name) throw new TypeError("a state needs a name");
@@ -40,6 +42,11 @@ export abstract class State {
       this.expires = { after: ttlMs ? "write" : "use", millis: duration(`the TTL of state "${name}"`, ttl) };
     }
     this.id = declaredStates.push(this) - 1;
+  }
+
+  /** @internal Returns an error of one line that names the state. */
+  error(cause: unknown, subject = "state"): Error {
+    return new Error(`${subject} "${this.name}": ${reasonOf(cause)}`, { cause });
   }
 
   protected slot(ctx: Context): number {
@@ -84,7 +91,7 @@ export class ValueState<T> extends State {
     private readonly codec: Codec<T>,
     expiry?: Expiry,
   ) {
-    super(name, codec.name, expiry);
+    super(name, codec.name, codec, expiry);
   }
 
   // get and set inline slot, load and store, because calls are slow in the engine (BenchmarkOrders).
@@ -99,6 +106,11 @@ export class ValueState<T> extends State {
   set(ctx: Context, value: T): void {
     const codec = this.codec;
     ctx.host.set(ctx.slots[this.id] ?? this.slot(ctx), codec.format, codec.store ? codec.store(value) : value);
+  }
+
+  /** Reports whether the value is set, without decoding it. */
+  has(ctx: Context): boolean {
+    return ctx.host.get(this.slot(ctx), Format.Bytes) !== undefined;
   }
 
   clear(ctx: Context): void {
@@ -125,11 +137,12 @@ export class MapState<K extends string | number, V> extends State {
     keys: Codec<K>,
     private readonly codec: Codec<V>,
     expiry?: Expiry,
+    kind: "map" | "broadcast" = "map",
   ) {
     if (keys.format !== Format.String && keys.format !== Format.Int) {
       throw new TypeError(`the keys of map "${name}" must be weir.string or weir.int`);
     }
-    super(name, `map[${keys.name}]${codec.name}`, expiry);
+    super(name, `${kind}[${keys.name}]${codec.name}`, codec, expiry);
     this.keyType = keys.format === Format.Int ? "number" : "string";
   }
 
@@ -190,7 +203,7 @@ export class ListState<T> extends State {
     private readonly codec: Codec<T>,
     expiry?: Pick<Expiry, "ttlMs">,
   ) {
-    super(name, `list[${codec.name}]`, expiry);
+    super(name, `list[${codec.name}]`, codec, expiry);
   }
 
   length(ctx: Context): number {
@@ -238,6 +251,14 @@ export function map<K extends string | number, V>(
   expiry?: Expiry,
 ): MapState<K, V> {
   return new MapState(name, keys, values, expiry);
+}
+
+/**
+ * Declares a map that all keys and functions of the job share, of up to 1 MiB. Changes become visible
+ * asynchronously after the invocation succeeds, even to the writer, and in the same order for all keys.
+ */
+export function broadcast<K extends string | number, V>(name: string, keys: Codec<K>, values: Codec<V>): MapState<K, V> {
+  return new MapState(name, keys, values, undefined, "broadcast");
 }
 
 /** Declares a list: `weir.list("visits", weir.string)`. A TTL applies to each entry. */

@@ -57,9 +57,9 @@ test("localeCompare agrees with ICU on Latin text", async () => {
 });
 
 test("a handler has only the APIs of the sandbox", async () => {
-  await assert.rejects(new Harness().invoke("test/apis", "k", "subtle"), /functions have no crypto.subtle/);
-  await assert.rejects(new Harness().invoke("test/apis", "k", "Intl"), /Intl is not defined; functions have no locale/);
-  const kept = new Intl.NumberFormat();
+  await assert.rejects(new Harness().invoke("test/apis", "k", "subtle"), /does not support the hash MD5/);
+  await assert.rejects(new Harness().invoke("test/apis", "k", "Intl"), /functions have no Intl.PluralRules/);
+  const kept = new Intl.PluralRules();
   for (const use of [
     () => Buffer.from("a"),
     () => setTimeout(() => {}),
@@ -69,7 +69,7 @@ test("a handler has only the APIs of the sandbox", async () => {
     () => new TextDecoder("latin1"),
     () => performance.mark("a"),
     () => console.groupEnd(),
-    () => kept.format(1),
+    () => kept.select(1),
   ]) {
     await assert.rejects(run(use), /is not (defined|supported|a function)|have no Intl/);
     await run(use, new Harness({ nodeApis: true }));

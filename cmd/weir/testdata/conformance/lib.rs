@@ -21,6 +21,9 @@ static QUEUE: ListState<String> = ListState::new("queue");
 static BRIEF: ValueState<String> = ValueState::new("brief").ttl(TTL);
 static BRIEF_MAP: MapState<String, String> = MapState::new("brief-map").ttl(TTL);
 static BRIEF_LIST: ListState<String> = ListState::new("brief-list").ttl(TTL);
+static OLD: ValueState<String> = ValueState::new("total");
+static TOTAL: ValueState<i64> = ValueState::new("total");
+static RULES: MapState<String, String> = MapState::broadcast("rules");
 static PROFILE: ValueState<Json<Profile>> =
     ValueState::new("profile").idle_ttl(Duration::from_secs(3600));
 
@@ -31,9 +34,18 @@ pub fn register(module: &mut Module) {
     script.state(&BRIEF).state(&BRIEF_MAP).state(&BRIEF_LIST);
     module.function("test/negate", |ctx, n: i64| ctx.reply(-n));
     module.function("test/profile", merge_profile).state(&PROFILE);
+    module.function("test/bill", bill).state(&RULES).migrate(&TOTAL, &OLD, |s| Ok(s.parse()?));
 }
 
 weir::export!(register);
+
+fn bill(ctx: &Context, text: String) -> Result<()> {
+    if text != "get" {
+        OLD.set(ctx, &text)?;
+        RULES.insert(ctx, ctx.key_str()?, &text)?;
+    }
+    ctx.reply(format!("{} {}", TOTAL.get(ctx)?.unwrap_or(0), RULES.len(ctx)?))
+}
 
 fn merge_profile(ctx: &Context, Json(mut profile): Json<Profile>) -> Result<()> {
     profile.tags.splice(..0, PROFILE.get(ctx)?.unwrap_or_default().tags);

@@ -161,3 +161,16 @@ func number(s string) int64 {
 }
 
 func main() {}
+
+// test/bill stores its message in the former type of a state, and broadcasts it.
+func init() {
+	old, rules := weir.String("total"), weir.Broadcast[string, string]("rules")
+	total := weir.Migrate(weir.Int64("total"), old, func(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) })
+	weir.Handle("test/bill", func(c *weir.Call, text string) error {
+		if text != "get" {
+			old.Set(c, text)
+			rules.Set(c, c.Key(), text)
+		}
+		return c.ReplyString(fmt.Sprint(total.Get(c), rules.Len(c)))
+	}, total, rules)
+}

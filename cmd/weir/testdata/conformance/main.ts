@@ -73,3 +73,15 @@ weir.handle("test/profile", { input: Profile, states: [profile] }, (ctx, { name,
   profile.set(ctx, merged);
   ctx.reply(merged);
 });
+
+const oldTotal = weir.value("total", weir.string);
+const total = weir.migrate(weir.value("total", weir.int), oldTotal, Number);
+const rules = weir.broadcast("rules", weir.string, weir.string);
+
+weir.handle("test/bill", { input: weir.string, states: [total, rules] }, (ctx, text) => {
+  if (text !== "get") {
+    oldTotal.set(ctx, text);
+    rules.set(ctx, ctx.key, text);
+  }
+  ctx.reply(`${total.get(ctx) ?? 0} ${rules.size(ctx)}`);
+});

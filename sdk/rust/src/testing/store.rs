@@ -24,17 +24,17 @@ type Entries = BTreeMap<Vec<u8>, Stored>;
 /// The states of one address.
 #[derive(Clone, Default)]
 pub struct Store {
-    states: HashMap<&'static str, Entries>,
+    states: HashMap<(&'static str, &'static str), Entries>,
     /// The last transaction set or deleted something.
     pub written: bool,
 }
 
 impl Store {
-    /// Replaces a value state that has no TTL, and returns its old value.
+    /// Replaces a JSON value state that has no TTL, and returns its old value.
     pub fn replace(&mut self, state: &'static str, value: Option<Vec<u8>>) -> Option<Vec<u8>> {
         let entries =
             Entries::from_iter(value.map(|bytes| (Vec::new(), Stored { bytes, since: 0 })));
-        self.states.insert(state, entries)?.pop_first().map(|(_, old)| old.bytes)
+        self.states.insert((state, "json"), entries)?.pop_first().map(|(_, old)| old.bytes)
     }
 }
 
@@ -44,16 +44,36 @@ pub struct Transaction<'a> {
     /// Reads renew idle TTLs.
     renews: bool,
     store: RefCell<Store>,
+    /// The broadcast states with this transaction's changes, which it does not see itself.
+    pub broadcasts: RefCell<Store>,
     pub config: Option<&'a HashMap<String, String>>,
     pub logs: RefCell<Vec<String>>,
 }
 
 impl<'a> Transaction<'a> {
-    pub fn begin(function: &'a Function, store: Option<&Store>, now: i64, renews: bool) -> Self {
+    pub fn begin(
+        function: &'a Function,
+        store: Option<&Store>,
+        shared: &Store,
+        now: i64,
+        renews: bool,
+    ) -> Self {
         let store = RefCell::new(Store { written: false, ..store.cloned().unwrap_or_default() });
-        let this = Self { function, now, renews, store, config: None, logs: RefCell::default() };
+        let broadcasts = RefCell::new(shared.clone());
+        let this = Self {
+            function,
+            now,
+            renews,
+            store,
+            broadcasts,
+            config: None,
+            logs: RefCell::default(),
+        };
         for spec in function.values.iter().chain(&function.maps) {
             let mut entries = this.entries(spec);
+            if let Kind::Broadcast(_) = spec.kind {
+                *entries = this.changed(spec).clone();
+            }
             entries.retain(|_, entry| spec.ttl_millis.is_none_or(|ttl| now < entry.since + ttl));
             if spec.kind == Kind::List {
                 renumber(&mut entries);
@@ -68,8 +88,7 @@ impl<'a> Transaction<'a> {
 
     pub fn commit(&self, slots: &mut [Slot]) -> Store {
         for (spec, slot) in self.function.values.iter().zip(slots) {
-            slot.commit();
-            self.store.borrow_mut().written |= slot.change().is_some();
+            self.store.borrow_mut().written |= slot.commit();
             match slot.change() {
                 Some(Some(value)) => self.write(spec, Vec::new(), value),
                 Some(None) => self.entries(spec).clear(),
@@ -80,7 +99,13 @@ impl<'a> Transaction<'a> {
     }
 
     fn entries(&self, spec: &Spec) -> RefMut<'_, Entries> {
-        RefMut::map(self.store.borrow_mut(), |store| store.states.entry(spec.name).or_default())
+        RefMut::map(self.store.borrow_mut(), |store| store.states.entry(spec.id()).or_default())
+    }
+
+    /// Returns the entries that a write changes.
+    fn changed(&self, spec: &Spec) -> RefMut<'_, Entries> {
+        let Kind::Broadcast(_) = spec.kind else { return self.entries(spec) };
+        RefMut::map(self.broadcasts.borrow_mut(), |all| all.states.entry(spec.id()).or_default())
     }
 
     fn read(&self, spec: &Spec, key: &[u8]) -> Option<Vec<u8>> {
@@ -93,7 +118,7 @@ impl<'a> Transaction<'a> {
     }
 
     fn write(&self, spec: &Spec, key: Vec<u8>, value: &[u8]) {
-        self.entries(spec).insert(key, Stored { bytes: value.to_vec(), since: self.now });
+        self.changed(spec).insert(key, Stored { bytes: value.to_vec(), since: self.now });
     }
 
     fn map(&self, map: usize, key: &[u8]) -> Result<&Spec> {
@@ -144,7 +169,7 @@ impl Host for Transaction<'_> {
     fn delete(&self, map: usize, key: &[u8]) -> Result<()> {
         let spec = self.map(map, key)?;
         self.store.borrow_mut().written = true;
-        let mut entries = self.entries(spec);
+        let mut entries = self.changed(spec);
         if spec.kind == Kind::List {
             entries.pop_first();
             renumber(&mut entries);

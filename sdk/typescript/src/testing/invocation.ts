@@ -1,5 +1,5 @@
 import { sourceOf } from "../caller.ts";
-import { configMap, Effect, wholeMap } from "../host.ts";
+import { configMap, Effect, Kind, wholeMap } from "../host.ts";
 import type { Address, Details, EntryKey, Format, Header, Host, Key, Payload, Source } from "../host.ts";
 import type { Window } from "../window.ts";
 import { decode, encode, encodeKey, encodePayload } from "./formats.ts";
@@ -16,6 +16,7 @@ export interface Message {
   source?: Source;
   headers?: Header[];
   watermark?: number;
+  migration?: true;
   /** Set on the timer of a window. */
   firing?: Pick<Window, "end" | "timing">;
 }
@@ -59,7 +60,7 @@ export class Invocation implements Host {
   now = () => this.time;
   eventTime = () => this.message.eventTime;
   watermark = () => this.message.watermark;
-  kind = (): 0 | 1 | 2 => (this.message.sender ? 0 : sourceOf(this) ? 1 : 2);
+  kind: Host["kind"] = () => (this.message.migration ? Kind.migrate : this.message.sender ? 0 : sourceOf(this) ? 1 : 2);
   valueType = () => this.message.valueType ?? "";
   sender = () => this.message.sender;
   source = () => this.message.source;
@@ -96,6 +97,10 @@ export class Invocation implements Host {
   clear(slot: number) {
     this.wrote = true;
     this.values[slot]!.delete("");
+  }
+
+  migrated() {
+    this.wrote = false;
   }
 
   mapGet(slot: number, key: EntryKey, format: Format) {

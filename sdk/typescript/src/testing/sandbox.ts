@@ -2,9 +2,13 @@
 // while the handler or one of its continuations runs, so the test around it keeps all of Node.js.
 import { createHook, executionAsyncResource } from "node:async_hooks";
 import process from "node:process";
-import { localePatches, type Patch } from "../locale.ts";
-import { explainMissing, readSubtle } from "../missing.ts";
+import { classOf } from "../json.ts";
+import { formatPatches, type Patch, textPatches } from "../locale.ts";
+import { explainMissing } from "../missing.ts";
+import { createFormatters, createIntl } from "../web/intl.ts";
+import { createSubtle } from "../web/subtle.ts";
 import { consoleMethods, sandboxGlobals } from "./globals.ts";
+import { nodeCryptography, nodeZones } from "./primitives.ts";
 
 const node = { console, crypto, performance, TextDecoder };
 
@@ -43,40 +47,43 @@ function logger(name: (typeof consoleMethods)[number]) {
   return (...args: unknown[]) => outside(() => void Reflect.apply(Reflect.get(node.console, name), node.console, args));
 }
 
+const subtle = createSubtle(nodeCryptography);
+
 const replacements = {
   self: globalThis,
   process: partOfProcess(process, { env: partOfProcess(process.env, { NODE_ENV: "production" }) }),
   console: Object.fromEntries(consoleMethods.map((name) => [name, logger(name)])),
   performance: { now: () => node.performance.now(), timeOrigin: node.performance.timeOrigin },
+  Intl: createIntl(nodeZones),
+  CryptoKey: { [Symbol.hasInstance]: (value: unknown) => classOf(value) === "CryptoKey" },
   TextDecoder: Utf8Decoder,
   crypto: {
     getRandomValues: (array: Uint8Array) => node.crypto.getRandomValues(array),
     randomUUID: () => node.crypto.randomUUID(),
-    get subtle() {
-      return readSubtle();
-    },
+    subtle,
   },
 };
 
 /** Disables the methods of an object that top-level code may have kept. */
 function disable(prototype: object, api: string): Patch[] {
   const fail = () => {
-    throw new TypeError(`functions have no ${api}; weir help typescript lists the APIs that they have`);
+    throw new TypeError(`functions have no ${api}; weir help typescript-runtime lists the APIs that they have`);
   };
   return Object.getOwnPropertyNames(prototype).flatMap((name): Patch[] => (name === "constructor" ? [] : [[prototype, name, fail]]));
 }
 
 const remove = (owner: object, names: string[]) => names.map((name): Patch => [owner, name, undefined]);
-const formatters = [Intl.Collator, Intl.DateTimeFormat, Intl.NumberFormat, Intl.PluralRules, Intl.RelativeTimeFormat, Intl.ListFormat, Intl.Segmenter];
+const formatters = [Intl.PluralRules, Intl.RelativeTimeFormat, Intl.Segmenter];
 
 const patches: Patch[] = [
   ...remove(globalThis, nodeGlobals()),
   ...remove(URL, ["createObjectURL", "revokeObjectURL"]),
   ...remove(RegExp, Object.getOwnPropertyNames(RegExp).filter((name) => /^(\$|input|last)|Context$/.test(name))),
   ...Object.entries(replacements).map(([name, value]): Patch => [globalThis, name, value]),
-  ...disable(Object.getPrototypeOf(node.crypto.subtle) as object, "crypto.subtle"),
-  ...formatters.flatMap((formatter) => disable(formatter.prototype as object, "Intl")),
-  ...localePatches(() => 0),
+  ...Object.entries(subtle).map(([name, method]): Patch => [node.crypto.subtle, name, method]),
+  ...formatters.flatMap((formatter) => disable(formatter.prototype as object, `Intl.${formatter.name}`)),
+  ...formatPatches(createFormatters(nodeZones)),
+  ...textPatches(() => 0),
 ];
 
 /** What enter has replaced, while a handler runs. */

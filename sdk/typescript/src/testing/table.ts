@@ -60,3 +60,28 @@ export function entryId(key: EntryKey): string {
   if (id.length > 255) throw new RangeError("a map key is longer than 255 bytes");
   return id;
 }
+
+/** A broadcast state. The invocation reads the old entries, and its changes go to the next ones. */
+export class BroadcastTable extends Table {
+  private readonly next: Table;
+
+  constructor(
+    state: State,
+    private readonly shared: Map<string, Entry[]>,
+  ) {
+    super(state, shared.get(state.name) ?? [], 0);
+    this.next = new Table(state, this.sorted(), 0);
+  }
+
+  override set(key: EntryKey, value: Uint8Array): void {
+    this.next.set(key, value);
+  }
+
+  override delete(key: EntryKey): void {
+    this.next.delete(key);
+  }
+
+  publish(): void {
+    this.shared.set(this.state.name, this.next.sorted());
+  }
+}

@@ -96,7 +96,7 @@ function valueStates(ctx: weir.Context): void {
 }
 
 function invalidEffects(ctx: weir.Context): void {
-  for (const delay of [0, NaN, 1e12]) throws(() => ctx.sendAfter(delay, ctx.type, "k", ""), /the delay is/);
+  for (const delay of [-Infinity, NaN, 1e12]) throws(() => ctx.sendAfter(delay, ctx.type, "k", ""), /the delay is/);
   for (const token of ["", "€".repeat(86)]) throws(() => ctx.cancel(token), /1 to 255 bytes/);
   throws(() => ctx.emit("out", "k", "", { timestamp: new Date("never") }), /timestamp/);
   throws(() => ctx.emit("out", undefined as never, ""), /expected a string/);

@@ -48,9 +48,8 @@ function locales(): void {
   const date = new Date("2024-07-01T23:30:00Z");
   for (const call of [
     () => date.toLocaleDateString("en-GB"),
-    () => date.toLocaleTimeString(undefined, { timeZone: "Asia/Tokyo" }),
     () => date.toLocaleString(["de"]),
-    () => (1234.5).toLocaleString("en-US"),
+    () => (1234.5).toLocaleString("en-IN"),
     () => 1234n.toLocaleString("de"),
     () => [1234].toLocaleString("de"),
     () => Int32Array.of(1234).toLocaleString("de"),
@@ -59,7 +58,7 @@ function locales(): void {
     () => "ø".localeCompare("z", "en"),
     () => "10".localeCompare("9", undefined, { numeric: true }),
   ]) {
-    throws(call, /does not support this locale or these options/);
+    throws(call, /does not support (this locale or these options|the locale)/);
   }
   equal([date.toLocaleString([]), [1234.5].toLocaleString(), date.getHours()], ["07/01/2024, 11:30:00 PM", "1234.5", 23]);
   equal("i".toLocaleUpperCase("en-US"), "I");
@@ -73,7 +72,7 @@ weir.handle("test/values", { input: weir.bytes, states: [plain, rich] }, (ctx) =
 
 weir.handle("test/apis", { input: weir.string, states: [] }, async (ctx, api) => {
   await Promise.resolve();
-  if (api === "subtle") await crypto.subtle.digest("SHA-256", new Uint8Array());
-  if (api === "Intl") new Intl.NumberFormat();
+  if (api === "subtle") await crypto.subtle.digest("MD5", new Uint8Array());
+  if (api === "Intl") new Intl.PluralRules();
   ctx.reply([...sandboxGlobals.filter((name) => !(name in globalThis)), ...consoleMethods.filter((name) => !(name in console))]);
 });

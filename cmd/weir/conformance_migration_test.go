@@ -1,0 +1,22 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/weir-run/weir/internal/apiclient"
+)
+
+func (a *app) conformMigration(t *testing.T) {
+	a.want(t, "0 0", "invoke", "test/bill", "ann", "12")
+	a.weir(t, "invoke", "test/bill", "bob", "5")
+	a.weir(t, "invoke", "test/bill", "eve", "many")
+	arrived := func() (bool, error) { return a.weir(t, "invoke", "test/bill", "ann", "get") == "12 3", nil }
+	if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, arrived); err != nil {
+		t.Fatalf("ann did not get its converted value and 3 broadcast entries: %v", err)
+	}
+	a.want(t, "value\nmany", "sql", "app", `SELECT value FROM "weir/broadcast.rules" WHERE map_key = 'eve'`)
+	wantParts(t, a.fails(t, "invoke", "test/bill", "eve", "get"), "migration of state")
+	wantParts(t, a.fails(t, "state", "migrate", "app", "test/bill"), "1 key")
+	wantParts(t, a.weir(t, "state", "export", "test/bill"),
+		`"ann","states":{"total":12}`, `"bob","states":{"total":5}`, `"eve","states":{"total:string":"many"}`)
+}

@@ -1,0 +1,108 @@
+//! Migrations of value states, with the stored form of the Go SDK, and checks of stored values.
+
+use crate::state::Spec;
+use crate::{Codec, Context, Function, Result, State, ValueState, module::Handler};
+use std::borrow::Borrow;
+
+pub struct Migration {
+    to: &'static Spec,
+    from: &'static Spec,
+    run: Handler,
+}
+
+impl Function {
+    /// Lets the function use the state `to`, which earlier versions stored as `from`. The two must
+    /// differ in name or type. Neither needs [`state`](Self::state).
+    ///
+    /// A key's value is converted before its next invocation, or by `weir state migrate`. If
+    /// `convert` fails, so does the invocation, and the old value is kept.
+    ///
+    /// # Panics
+    ///
+    /// If the states have the same name and type, or the migrations do not form a chain.
+    #[track_caller]
+    pub fn migrate<New: Codec<Value: Borrow<New::Ref>>, Old: Codec>(
+        &mut self,
+        to: &'static ValueState<New>,
+        from: &'static ValueState<Old>,
+        convert: impl Fn(Old::Value) -> Result<New::Value> + 'static,
+    ) -> &mut Self {
+        let (new, old) = (to.spec(), from.spec());
+        assert!(
+            new.id() != old.id(),
+            "both states {:?} have the same type; give the new one another name",
+            new.name
+        );
+        assert!(
+            self.migrations.iter().all(|m| m.to != new && m.from != old)
+                && self.sources(old).all(|source| source != new),
+            "cannot migrate state {:?} to {:?}: migrations must form a chain, without forks or cycles",
+            old.name,
+            new.name
+        );
+        for spec in [new, old] {
+            if !self.values.contains(&spec) {
+                self.values.push(spec);
+            }
+        }
+        let run: Handler = Box::new(move |ctx| {
+            if !from.exists(ctx)? {
+                return Ok(());
+            }
+            if !to.exists(ctx)? {
+                let value = from.get(ctx)?.map(&convert).transpose();
+                let value = value.map_err(|e| format!("migration of {}", old.error(e)))?;
+                value.iter().try_for_each(|value| to.set(ctx, value.borrow()))?;
+            }
+            from.clear(ctx)
+        });
+        self.migrations.push(Migration { to: new, from: old, run });
+        self
+    }
+
+    /// Iterates over the earlier forms of a state, newest first.
+    fn sources(&self, state: &Spec) -> impl Iterator<Item = &'static Spec> {
+        let source = |of: &Spec| self.migrations.iter().find(|m| m.to == of).map(|m| m.from);
+        std::iter::successors(source(state), move |state| source(state))
+    }
+
+    pub(crate) fn migrates(&self, state: &Spec) -> bool {
+        self.migrations.iter().any(|m| m.to == state || m.from == state)
+    }
+
+    /// Returns the name under which the host keeps a state. A former type is `NAME:TYPE`.
+    pub(crate) fn stored_name(&self, state: &Spec) -> String {
+        let (name, codec) = state.id();
+        let retyped = self.migrations.iter().any(|m| m.from == state && m.to.name == name);
+        if retyped { format!("{name}:{codec}") } else { name.to_owned() }
+    }
+
+    pub(crate) fn moves(&self) -> Vec<String> {
+        self.migrations.iter().map(|m| self.stored_name(m.from)).collect()
+    }
+
+    #[inline]
+    pub(crate) fn run_migrations(&self, ctx: &Context) -> Result<()> {
+        self.migrations.iter().try_for_each(|m| self.run_chain(ctx, m))
+    }
+
+    /// Runs a migration after those that lead to it, which may have been declared later.
+    fn run_chain(&self, ctx: &Context, last: &Migration) -> Result<()> {
+        if let Some(earlier) = self.migrations.iter().find(|m| m.to == last.from) {
+            self.run_chain(ctx, earlier)?;
+        }
+        (last.run)(ctx)
+    }
+
+    /// Decodes the key's values, and the message if its type names a collection.
+    #[cfg(target_arch = "wasm32")]
+    #[cold]
+    pub(crate) fn check_state(&self, ctx: &Context) -> Result<()> {
+        let (entry, slots) = (ctx.payload(), ctx.slots.borrow());
+        let maps = self.maps.iter().filter(|map| map.name == entry.value_type());
+        let values = self.values.iter().zip(slots.iter());
+        maps.map(|map| (map, entry.bytes()))
+            .chain(values.filter_map(|(state, slot)| Some((state, slot.get()?))))
+            .try_for_each(|(state, bytes)| (state.check.0)(bytes).map_err(|e| state.error(e)))
+    }
+}
