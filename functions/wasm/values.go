@@ -10,7 +10,7 @@ import (
 )
 
 // features are the optional parts of the ABI that this host provides.
-var features = []string{abi.FeatureValues, abi.FeatureHTTP, abi.FeatureEventTime, abi.FeatureSteps, abi.FeatureWindows, abi.FeatureCalendarWindows, abi.FeatureWorkflows}
+var features = []string{abi.FeatureValues, abi.FeatureWebAPIs, abi.FeatureHTTP, abi.FeatureEventTime, abi.FeatureSteps, abi.FeatureWindows, abi.FeatureCalendarWindows, abi.FeatureWorkflows}
 
 // checkFeatures refuses a module that requires a feature of a later release.
 func checkFeatures(required []string) error {

@@ -113,7 +113,7 @@ var table = []row{
 	{"internal/stacktrace", nil},
 	{"internal/usererr", nil},
 	{"internal/yamlfile", nil},
-	{"internal/stdhost", nil},
+	{"internal/stdhost", []string{"sdk/zoneinfo"}},
 	{"internal/stdpatch", nil},
 	{"internal/testenv/guest", []string{"internal/stdpatch"}},
 	{"internal/testenv/guest/guesttest", []string{"internal/testenv/guest", "functions/wasm"}},

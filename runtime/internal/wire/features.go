@@ -38,6 +38,7 @@ var features = []feature{
 	{name: "oauth-audience", used: usesOAuthAudience},
 	{name: "follow-clock", used: anyIngress(func(in functions.Ingress) bool { return in.Watermark.FollowClock })},
 	abiFeature(abi.FeatureCalendarWindows),
+	abiFeature(abi.FeatureWebAPIs),
 	{name: "wide-sessions", used: anyFunction(func(f functions.FunctionSpec) bool {
 		return slices.ContainsFunc(f.States, func(s functions.StateSpec) bool { return s.Windows != nil && s.Windows.Kind == abi.WindowSession })
 	})},

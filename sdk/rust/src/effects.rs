@@ -100,7 +100,7 @@ impl<'a> Context<'a> {
         Op { kind: wire::REPLY, extensions, ..Op::default() }.emit_reply(self, value)
     }
 
-    /// Starts a message that is delayed by more than 0 and at most 10 years, and survives restarts.
+    /// Starts a message that is delayed by at least 1 ms and at most 10 years, and survives restarts.
     /// To set a timer, send it to the current address.
     pub fn after(&self, delay: Duration) -> Delayed<'_, 'a> {
         Delayed { ctx: self, due: Due::After(delay), token: None }
@@ -157,8 +157,8 @@ impl<'c> Delayed<'c, '_> {
             Due::At(time) => (wire::AT, self.ctx.watermark_millis().and(event_millis(time))?),
             Due::After(delay) => (
                 wire::LATER,
-                delay_millis(delay)
-                    .ok_or("a message delay must be more than 0 and at most 10 years")?,
+                delay_millis(delay.max(Duration::from_millis(1)))
+                    .ok_or("a message delay must be at most 10 years")?,
             ),
         };
         let topic = self.token.map_or(Ok(""), check_token)?;

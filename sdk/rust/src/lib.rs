@@ -44,6 +44,7 @@ pub mod guest;
 mod host;
 mod http;
 mod json;
+mod migrate;
 mod module;
 mod named;
 mod state;

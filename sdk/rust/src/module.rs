@@ -27,6 +27,7 @@ pub struct Function {
     pub(crate) values: Vec<&'static Spec>,
     /// Maps and lists, which the ABI numbers separately.
     pub(crate) maps: Vec<&'static Spec>,
+    pub(crate) migrations: Vec<crate::migrate::Migration>,
     topics: BTreeSet<String>,
     /// The functions whose timers the watermark waits for, or `None` if there is no watermark.
     pub(crate) upstream: Option<Vec<String>>,
@@ -77,6 +78,7 @@ impl Module {
             settings: self.settings.clone(),
             values: Vec::new(),
             maps: Vec::new(),
+            migrations: Vec::new(),
             topics: BTreeSet::new(),
             upstream: None,
             step: false,
@@ -97,6 +99,7 @@ impl Module {
         let features = BTreeSet::from_iter(self.functions.iter().flat_map(Function::features));
         self.describe_http(json!({
             "abi": 1,
+            "checksState": true,
             "sdk": concat!("rust/", env!("CARGO_PKG_VERSION")),
             "functions": Value::from_iter(self.functions.iter().map(Function::describe)),
             "features": features,
@@ -121,11 +124,14 @@ impl Function {
     #[track_caller]
     pub fn state(&mut self, state: &'static impl State) -> &mut Self {
         let spec = state.spec();
+        if self.migrates(spec) {
+            return self;
+        }
         let unique = self.states().all(|other| other.name != spec.name);
         assert!(unique, "{} has two states called {:?}", self.name, spec.name);
         match spec.kind {
             Kind::Value => self.values.push(spec),
-            Kind::Map(_) | Kind::List => self.maps.push(spec),
+            Kind::Map(_) | Kind::Broadcast(_) | Kind::List => self.maps.push(spec),
         }
         self
     }
@@ -141,8 +147,11 @@ impl Function {
     }
 
     fn describe(&self) -> Value {
-        let states = Value::from_iter(self.states().map(Spec::describe));
+        let states = Value::from_iter(self.states().map(|s| s.describe(&self.stored_name(s))));
         let mut description = json!({"type": self.name, "states": states, "ingress": self.topics});
+        if !self.migrations.is_empty() {
+            description["moves"] = self.moves().into();
+        }
         if let Some(upstream) = &self.upstream {
             description["eventTime"] = json!({"after": upstream});
         }

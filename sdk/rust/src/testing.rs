@@ -36,6 +36,7 @@ pub struct Harness {
     now: i64,
     invocations: u64,
     stores: HashMap<Address, Store>,
+    broadcasts: Store,
     /// Ordered by due time, and then by creation.
     timers: VecDeque<Timer>,
     http: http::Http,
@@ -103,6 +104,7 @@ impl Harness {
             now: START_MILLIS,
             invocations: 0,
             stores: HashMap::new(),
+            broadcasts: Store::default(),
             timers: VecDeque::new(),
             http: http::Http::default(),
         }
@@ -153,6 +155,14 @@ impl Harness {
     ) -> Result<T> {
         let address = (function.to_owned(), key.as_ref().to_vec());
         self.transact(&address, None, &mut Vec::new(), access)
+    }
+
+    /// Runs the migrations of one key, as `weir state migrate` does for all keys.
+    pub fn migrate(&mut self, function: &str, key: impl AsRef<[u8]>) -> Result<()> {
+        self.with_state(function, key, |ctx| match ctx.function.migrations.is_empty() {
+            true => Err(format!("{function} has no migration").into()),
+            false => ctx.function.run_migrations(ctx),
+        })
     }
 
     fn find(&self, function: &str) -> Option<&Function> {
@@ -217,9 +227,11 @@ impl Harness {
         let message =
             Message { time, seed, payload, sender_type: from.0.as_bytes(), sender_key: &from.1 };
         let call = |ctx: &Context| (ctx.function.handler)(ctx).map(|()| ctx.output.take().bytes);
-        let before = read_only.then(|| self.stores.get(&to).cloned().unwrap_or_default());
+        let before = read_only
+            .then(|| (self.stores.get(&to).cloned().unwrap_or_default(), self.broadcasts.clone()));
         let ops = self.transact(&to, Some(message), &mut outcome.logs, call)?;
-        if let Some(before) = before {
+        if let Some((before, broadcasts)) = before {
+            self.broadcasts = broadcasts;
             let changed = self.stores.insert(to.clone(), before).is_some_and(|after| after.written);
             http::check_read_only(&ops, changed)?;
         }
@@ -258,8 +270,14 @@ impl Harness {
     ) -> Result<T> {
         let function = self.module.functions.iter().find(|f| f.name == address.0);
         let function = function.ok_or_else(|| format!("{} is not registered", address.0))?;
-        let mut transaction =
-            Transaction::begin(function, self.stores.get(address), self.now, message.is_some());
+        let invoked = message.is_some();
+        let mut transaction = Transaction::begin(
+            function,
+            self.stores.get(address),
+            &self.broadcasts,
+            self.now,
+            invoked,
+        );
         transaction.config = Some(&self.http.config);
         let values = transaction.values();
         let mut ctx = Context::new(function, &transaction, self.now);
@@ -268,7 +286,13 @@ impl Harness {
         for (slot, value) in ctx.slots.get_mut().iter_mut().zip(&values) {
             slot.reset(value.as_deref());
         }
+        if invoked {
+            function.run_migrations(&ctx)?;
+            // These writes do not count against a read-only handler.
+            ctx.slots.get_mut().iter_mut().for_each(|slot| _ = slot.commit());
+        }
         let result = code(&ctx)?;
+        self.broadcasts = transaction.broadcasts.take();
         logs.extend(transaction.logs.take());
         self.stores.insert(address.clone(), transaction.commit(ctx.slots.get_mut()));
         Ok(result)

@@ -1,7 +1,7 @@
 // The batch loop and value state. The structs are the blocks of docs/abi.md. The host is trusted to
 // send well-formed batches.
 
-enum { ABI_VERSION = 1, MAX_STATES = 1024 };
+enum { ABI_VERSION = 1, MAX_STATES = 1024, KIND_CHECK = 12 };
 enum { GUEST_FULL = -1, GUEST_VERSION = -2, GUEST_BATCH = -3, GUEST_FUNCTION = -4 };
 
 typedef struct {
@@ -55,7 +55,7 @@ typedef struct {
 static struct { Version committed, pending; } states[MAX_STATES];
 
 static Batch *batch;
-static JSValue handlers; // an array, in the order of the description
+static JSValue handlers, checks; // arrays, in the order of the description
 
 static struct {
     u8 *data;
@@ -153,6 +153,7 @@ static bool invoke(JSContext *ctx, JSValueConst handler, Message *message) {
     call.message = message;
     call.ops = call.replied = 0;
     ctx->random_state = mix(ctx->random_state + message->id);
+    if (unlikely(message->kind == KIND_CHECK)) handler = JS_VALUE_GET_OBJ(checks)->u.array.u.values[call.group->function];
     JSValue typed = js_bool(message->type != 0);
     bool ok = settle(ctx, JS_Call(ctx, handler, JS_UNDEFINED, 1, &typed));
     call.message = NULL;

@@ -29,6 +29,7 @@ static JSValue bridge; // globalThis.__weir
 #include "message.h"
 #include "effects.h"
 #include "maps.h"
+#include "stdhost.h"
 #include "profile.h"
 
 IMPORT(log) void weir_log(int level, const u8 *text, u32 length);
@@ -93,6 +94,7 @@ static const JSCFunctionListEntry natives[] = {
     JS_CFUNC_DEF("mapSet", 4, host_map_set),
     JS_CFUNC_DEF("mapDelete", 2, host_map_delete),
     JS_CFUNC_DEF("mapPage", 6, host_map_page),
+    JS_CFUNC_DEF("library", 2, host_library),
     JS_CFUNC_DEF("log", 2, host_log),
     JS_CFUNC_DEF("encodeText", 1, host_encode_text),
     JS_CFUNC_DEF("decodeText", 2, host_decode_text),
@@ -151,6 +153,7 @@ __attribute__((constructor)) static void start(void) {
     description.data = (u8 *)JS_ToCStringLen(ctx, &length, JS_GetPropertyStr(ctx, bridge, "description"));
     description.length = length;
     handlers = JS_GetPropertyStr(ctx, bridge, "handlers");
+    checks = JS_GetPropertyStr(ctx, bridge, "checks");
 
     // A collection writes to every object, which makes an instance copy the shared image. Leave
     // room so that only handlers that create cycles cause one.

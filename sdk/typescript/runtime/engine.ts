@@ -3,6 +3,8 @@ import type { Host } from "../src/host.ts";
 /** The object that engine/engine.c shares with the bundle. */
 interface Engine extends Host {
   log(level: number, line: string): void;
+  /** Runs an operation of internal/stdhost. A negative result means that the server declined it. */
+  library(operation: number, n: number, ...buffers: Uint8Array[]): number;
   encodeText(text: string): Uint8Array;
   decodeText(data: Uint8Array, fatal: boolean): string;
   random(data: Uint8Array): void;
@@ -14,6 +16,7 @@ interface Engine extends Host {
   // The bundle sets these for the engine.
   explain(error: unknown): { code: number; text: string };
   checkMember(member: unknown, root: unknown): void;
+  checks: ((typed: boolean) => unknown)[];
   description: string;
   handlers: ((typed: boolean) => unknown)[];
 }
@@ -21,3 +24,6 @@ interface Engine extends Host {
 declare const __weir: Engine;
 
 export const engine = __weir;
+
+/** The ABI features that the module requires. */
+export const features: string[] = [];

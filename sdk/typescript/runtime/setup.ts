@@ -1,4 +1,5 @@
 // Runs before the user's code.
+import { StateMismatch } from "../src/check.ts";
 import { TerminalError } from "../src/http.ts";
 import { checkMember } from "../src/json.ts";
 import { explainMissing } from "../src/missing.ts";
@@ -21,6 +22,7 @@ const codeTerminal = 100; // for status 400
 engine.checkMember = checkMember;
 engine.explain = (error) => {
   if (error instanceof TerminalError) return { code: codeTerminal + error.status - 400, text: error.message };
+  if (error instanceof StateMismatch) return { code: codeError, text: error.message };
   explainMissing(error);
   return { code: error instanceof InvalidMessageError ? codeValue : codeError, text: inspect(error) };
 };

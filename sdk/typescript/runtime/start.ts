@@ -1,13 +1,14 @@
 // Runs after the user's code, and hands its functions to the engine.
+import { stateCheck } from "../src/check.ts";
+import { sourcesOf } from "../src/migrate.ts";
 import { type Definition, definitions } from "../src/registry.ts";
 import { declaredServices, declaredSettings } from "../src/service.ts";
-import { engine } from "./engine.ts";
+import { engine, features } from "./engine.ts";
 
 const all = [...definitions.values()];
 if (all.length === 0) throw new Error("main.ts registers no function; call weir.handle at its top level");
 
 const named = ({ handlers }: Definition) => [...handlers].flatMap(([name, { access }]) => (name ? { name, access } : []));
-const features: string[] = [];
 if (all.flatMap(named).length + declaredServices.length + declaredSettings.length > 0) features.push("http");
 if (all.some(({ eventTime }) => eventTime)) features.push("event-time");
 if (all.some(({ step }) => step)) features.push("steps");
@@ -15,10 +16,12 @@ if (all.some(({ window }) => window)) features.push("windows");
 if (all.some(({ window }) => window?.windows.kind === "calendar")) features.push("calendar-windows");
 
 engine.handlers = Array.from(all, (definition) => definition.bind(engine));
+engine.checks = Array.from(all, (definition) => stateCheck(definition.context(engine), definition.layout()));
 engine.description = JSON.stringify({
   abi: 1,
   sdk: "typescript/0.1",
   features,
+  checksState: true,
   services: declaredServices,
   config: declaredSettings,
   functions: all.map((definition) => {
@@ -29,6 +32,7 @@ engine.description = JSON.stringify({
         const { name, type, expires } = state;
         return { name, type, expires, windows: state === definition.window ? definition.window.windows : undefined };
       }),
+      moves: sourcesOf(values).map(({ name }) => name),
       eventTime: definition.eventTime,
       step: definition.step,
       handlers: named(definition),

@@ -61,6 +61,9 @@ export enum Effect {
   Request,
 }
 
+/** The kinds of message. A handler never sees a migration. */
+export const Kind = { send: 0, ingress: 1, request: 2, migrate: 5 } as const;
+
 /** The slot under which mapGet reads the job's settings. */
 export const configMap = 0xffff;
 
@@ -86,7 +89,7 @@ export interface Host {
   now(): number;
   eventTime(): number;
   watermark(): number | undefined;
-  kind(): 0 | 1 | 2;
+  kind(): (typeof Kind)[keyof typeof Kind];
   valueType(): string;
   sender(): Address | undefined;
   source(): Source | undefined;
@@ -98,6 +101,8 @@ export interface Host {
   get(slot: number, format: Format): unknown;
   set(slot: number, format: Format, value: unknown): void;
   clear(slot: number): void;
+  /** Tells the harness that the writes so far were migrations, which a read-only handler may cause. */
+  migrated?(): void;
 
   mapGet(slot: number, key: EntryKey, format: Format): unknown;
   mapSet(slot: number, key: EntryKey, format: Format, value: unknown): void;

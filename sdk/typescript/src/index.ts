@@ -6,13 +6,15 @@ export type { Context, EmitOptions, SendOptions, TimerOptions } from "./context.
 export type { Address, Header, Key, Payload, Source, Windows } from "./host.ts";
 export { TerminalError } from "./http.ts";
 export type { HttpHeaders, ResponseOptions } from "./http.ts";
+export { migrate } from "./migrate.ts";
 export { handleInternal, handleRead, handleResult } from "./named.ts";
 export type { HandlerOptions } from "./named.ts";
 export { handle, InvalidMessageError } from "./registry.ts";
 export type { FunctionOptions, Handler } from "./registry.ts";
+export { replying } from "./returning.ts";
 export { config, service } from "./service.ts";
 export type { CallResult, Service, ServiceRequest, Setting } from "./service.ts";
-export { list, map, value } from "./state.ts";
+export { broadcast, list, map, value } from "./state.ts";
 export type { Expiry, KeyRange, ListState, MapState, State, ValueState } from "./state.ts";
 export { filterStep, flatMapStep, mapStep, step } from "./step.ts";
 export type { Collector, StepOptions } from "./step.ts";

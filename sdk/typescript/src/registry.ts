@@ -1,7 +1,9 @@
 import type { Input } from "./codec.ts";
 import { Context } from "./context.ts";
-import type { Host, Windows } from "./host.ts";
+import { type Host, Kind, type Windows } from "./host.ts";
 import { pseudoHeader, TerminalError } from "./http.ts";
+import { migrating, sourcesOf } from "./migrate.ts";
+import { warnIfDropped } from "./returning.ts";
 import { declaredStates, type State, ValueState, WindowState } from "./state.ts";
 
 /** Handles one message. It may be async, but there is no I/O or timer to wait for. */
@@ -62,7 +64,8 @@ export class Definition {
 
   /** Returns the function's states in slot order. States may be declared after the function. */
   layout(): { values: State[]; collections: State[] } {
-    const states = [...new Set(this.options.states ?? declaredStates)].filter((s) => !(s instanceof WindowState));
+    const listed = this.options.states ?? declaredStates;
+    const states = [...new Set([...listed, ...sourcesOf(listed)])].filter((s) => !(s instanceof WindowState));
     if (this.window) states.unshift(this.window);
     const names = new Set<string>();
     for (const { name } of states) {
@@ -84,6 +87,10 @@ export class Definition {
 
   /** Returns a function that handles the host's current message. */
   bind(host: Host): Bound {
+    return migrating(this.context(host), this.layout().values, this.bindHandlers(host));
+  }
+
+  private bindHandlers(host: Host): Bound {
     const bound = new Map(Array.from(this.handlers.keys(), (name) => [name, this.bindHandler(host, name)]));
     if (bound.size === 1 && bound.has("")) return bound.get("")!;
     return (typed) => {
@@ -106,7 +113,9 @@ export class Definition {
       } catch (error) {
         throw new InvalidMessageError(error instanceof Error ? error.message : String(error));
       }
-      return handler(ctx, message);
+      const result = handler(ctx, message);
+      if (result === undefined || host.kind() !== Kind.request) return result;
+      return warnIfDropped(name ? `${type}#${name}` : type, result);
     };
   }
 }

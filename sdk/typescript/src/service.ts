@@ -52,6 +52,9 @@ export function service(id: string): Service {
   declaredServices.push(id);
   return {
     call(ctx, { method = "POST", path = "", headers, body = "", handler, tag }) {
+      if (typeof handler !== "string") {
+        throw new TypeError(`a call to service "${id}" needs a handler for its result: add handler: "done" and weir.handleResult("${ctx.type}#done", ...)`);
+      }
       const details = httpDetails(handler, method, body, headers);
       if (tag) details.push(":tag", tag);
       ctx.host.effect(Effect.Request, id, path, httpBody(body), details);

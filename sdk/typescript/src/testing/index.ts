@@ -3,6 +3,7 @@ import type { Claims, Method } from "../caller.ts";
 import type { Context } from "../context.ts";
 import { endOfTime, eventMillis } from "../duration.ts";
 import { Effect, type Header, type Key, type Payload, type Source } from "../host.ts";
+import { sourcesOf } from "../migrate.ts";
 import { type Definition, definitions } from "../registry.ts";
 import type { State } from "../state.ts";
 import { Body, encodeKey, encodePayload, sortable, text } from "./formats.ts";
@@ -10,7 +11,7 @@ import { Exchanges, type Reply, route, type ServiceCall } from "./http.ts";
 import { Invocation, type Message, type PendingEffect } from "./invocation.ts";
 import { inSandbox } from "./sandbox.ts";
 import { type Route, runChain, type StepOutput } from "./steps.ts";
-import { type Entry, Table } from "./table.ts";
+import { BroadcastTable, type Entry, Table } from "./table.ts";
 import { Timers } from "./timers.ts";
 import { KeyWindows } from "./windows.ts";
 
@@ -53,6 +54,7 @@ const maxMessages = 100_000;
 export class Harness {
   private time: number;
   private readonly stored = new Map<string, Map<State, Entry[]>>();
+  private readonly broadcasts = new Map<string, Entry[]>();
   private readonly output: { egress: string; record: EgressRecord }[] = [];
   private readonly queue: Message[] = [];
   private readonly timers = new Timers();
@@ -152,6 +154,16 @@ export class Harness {
     this.commit(invocation);
   }
 
+  /** Runs the migrations of one key, as `weir state migrate` does for all keys. */
+  async migrate(type: string, key: Key): Promise<void> {
+    if (sourcesOf(definition(type).layout().values).length === 0) throw new Error(`${type} has no state from weir.migrate`);
+    await this.settle(async () => {
+      const invocation = this.begin({ ...this.message(type, key, ""), migration: true });
+      await this.execute(() => definition(type).bind(invocation)(false));
+      this.commit(invocation);
+    });
+  }
+
   private message(type: string, key: Key, value: Payload, options: MessageOptions = {}): Message {
     const { eventTime = this.time, valueType } = options;
     const headers = Object.entries(options.headers ?? {}).map(([name, data]): Header => [name, encodeKey(data)]);
@@ -222,7 +234,8 @@ export class Harness {
     if (eventTime) message = { ...message, watermark: this.timers.watermark(message.type) };
     const stored = this.stored.get(addressOf(message));
     if (window) stored?.delete(window); // it belongs to a pane, not to the key
-    const open = (state: State) => new Table(state, stored?.get(state) ?? [], this.time);
+    const open = (state: State) =>
+      state.type.startsWith("broadcast[") ? new BroadcastTable(state, this.broadcasts) : new Table(state, stored?.get(state) ?? [], this.time);
     return new Invocation(message, this.time, values.map(open), collections.map(open), this.config);
   }
 
@@ -230,7 +243,8 @@ export class Harness {
     for (const { kind, target } of effects) {
       if ([Effect.Send, Effect.Later, Effect.At].includes(kind)) definition(target.split("#")[0]!); // throws if unknown
     }
-    for (const table of values) table.get(""); // any invocation renews the idle TTL of a value
+    if (!message.migration) for (const table of values) table.get(""); // any invocation renews the idle TTL of a value
+    for (const table of collections) if (table instanceof BroadcastTable) table.publish();
     const tables = [...values, ...collections];
     this.stored.set(addressOf(message), new Map(tables.map((table) => [table.state, table.sorted()])));
     for (const effect of effects) {
