@@ -55,7 +55,7 @@ func patchAll(src fs.FS) (files map[string]string, skipped []string) {
 
 func addedFile(pkg, source string) string {
 	text, _ := added.ReadFile("patches/" + source + ".go.txt") // a patch may have only edits
-	return "package " + path.Base(pkg) + "; " + string(text)
+	return "package " + path.Base(strings.TrimSuffix(pkg, "/v2")) + "; " + string(text)
 }
 
 func (p *patch) apply(src fs.FS) (map[string]string, error) {

@@ -7,9 +7,10 @@ const fips = "crypto/internal/fips140/"
 // patches lists the changes to the standard library. BenchmarkEveryday measures them.
 var patches = []patch{
 	{
-		pkg: "runtime", digest: "9153a70ce99c", source: "malloc", files: "malloc.go mbitmap.go mcache.go mgc.go mgcmark.go mgcpacer.go mheap.go",
+		pkg: "runtime", digest: "9153a70ce99c", source: "malloc", files: "malloc.go mbitmap.go mcache.go mgc.go mgcmark.go mgcpacer.go mheap.go time.go",
 		assumes: "mallocgcTiny mallocgcSmallNoscan mallocgcSmallScanNoHeader nextFreeFast mcache.nextFree mcache.refill mcache.releaseAll " +
 			"mspan mspan.nextFreeIndex mspan.writeHeapBitsSmall spanHeapBitsRange makeSpanClass",
+		edits: []edit{{"func timeSleep(ns int64) {", "func timeSleep(ns int64) { if weirSleep != nil { weirSleep() }"}},
 	},
 	{
 		pkg: "internal/runtime/atomic", digest: "e3b0c44298fc", files: "atomic_wasm.go",
@@ -68,6 +69,16 @@ var patches = []patch{
 	{pkg: fips + "ed25519", digest: "c46f0e642d36", source: "ed25519", files: "ed25519.go", assumes: "PrivateKey PublicKey"},
 	{pkg: fips + "ecdsa", digest: "aaad6d7a79b8", source: "ecdsa", files: "ecdsa.go ecdsa_noasm.go", assumes: "PublicKey Signature"},
 	{pkg: fips + "bigmod", digest: "986774575070", source: "bigmod", files: "nat.go", assumes: "Nat Modulus"},
+
+	// These make a workflow's time, random numbers and output stable on replay.
+	{
+		pkg: "time", digest: "437f60e15f31", source: "time", files: "time.go sleep.go", assumes: "Now Since Until",
+		edits: []edit{{"mono := runtimeNow()", "mono := weirClock()"}},
+	},
+	{pkg: "math/rand", digest: "86b6f4278d77", source: "rand", files: "rand.go"},
+	{pkg: "math/rand/v2", digest: "eb31434348e0", source: "randv2", files: "rand.go"},
+	{pkg: "crypto/internal/sysrand", digest: "f865ba466e87", source: "sysrand", files: "rand.go"},
+	{pkg: "syscall", digest: "c266f58ab49f", source: "syscall", files: "fs_wasip1.go"},
 }
 
 // allowInlining removes the noinline directives of functions. With one thread and no signals, an
