@@ -36,6 +36,8 @@ type Call struct {
 	rand     *rand.Rand
 	refused  bool     // the host has not taken one of sets
 	sets     abi.Sets // see sets.go
+
+	runs interface{ close() } // a *runCache; the interface keeps it out of modules without workflows
 }
 
 // Origin is the kind of source that a message came from.

@@ -42,6 +42,7 @@ type function struct {
 	moves  []int                             // those of states that call moves to others
 
 	handlers []namedHandler
+	versions []byte // JSON elements; nil unless it is a workflow
 
 	step, eventTime bool
 	after           []byte // JSON elements; see EventTime
@@ -145,6 +146,9 @@ func (r *registry) handle(name string, handle func(*Call, []byte) error, states 
 		fault = checkTypeName("handler/" + handler)
 		r.require(abi.FeatureHTTP)
 	}
+	if fault == "" && r.function(functionType).versions != nil {
+		fault = "a workflow with this name is already registered; use signals instead of handlers"
+	}
 	if fault != "" {
 		panic("weir: Handle(" + quoted(name) + "): " + fault)
 	}
@@ -236,6 +240,9 @@ func (r *registry) describe() []byte {
 	for i, f := range r.functions {
 		b = comma(b, i)
 		b = appendQuoted(append(b, `{"type":`...), f.name)
+		if f.versions != nil {
+			b = append(append(append(b, `,"workflow":{"versions":[`...), f.versions...), `]}`...)
+		}
 		b = append(f.describeHandlers(f.describeRole(b)), `,"states":[`...)
 		for j, s := range f.all() {
 			b = appendQuoted(append(comma(b, j), `{"name":`...), r.states[s].name)

@@ -35,7 +35,7 @@ func panicText(cause any) string {
 			shown++
 		}
 		inPanic = inPanic && f.Function != "runtime.gopanic"
-		if !more || strings.HasSuffix(f.Function, "(*Call).run") {
+		if !more || strings.HasSuffix(f.Function, "(*Call).run") || !inPanic && strings.Contains(f.Function, "(*workflowRun).fork") {
 			break
 		}
 	}

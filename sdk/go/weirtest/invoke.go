@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"time"
 
 	"github.com/weir-run/weir/sdk/abi"
@@ -27,7 +28,20 @@ func (h *Harness) invoke(m *message) {
 		h.batch.State(value, ok)
 	}
 	h.batch.Message(h.events.annotate(m.abi, &h.functions[index]))
-	in := h.batch.Bytes()
+	var r abi.Result
+	out, err := h.runBatch(h.batch.Bytes())
+	if err == nil {
+		err = r.Open(out, h.batch.Groups(), h.batch.Counts())
+	}
+	if err != nil {
+		h.t.Fatalf("weirtest: %s/%s: %v", m.function, m.key, err)
+	}
+	r.Next()
+	h.apply(m, index, &r)
+}
+
+// runBatch passes an encoded batch to the guest, and returns a copy of its result.
+func (h *Harness) runBatch(in []byte) ([]byte, error) {
 	size := abi.GuestFull
 	for size == abi.GuestFull && h.output <= maxOutput {
 		h.guest.Out(h.output)
@@ -38,14 +52,9 @@ func (h *Harness) invoke(m *message) {
 		}
 	}
 	if size < 0 {
-		h.t.Fatalf("weirtest: %s/%s: the batch failed with code %d", m.function, m.key, size)
+		return nil, fmt.Errorf("the batch failed with code %d", size)
 	}
-	var r abi.Result
-	if err := r.Open(bytes.Clone(h.guest.Out(0)[:size]), h.batch.Groups(), h.batch.Counts()); err != nil {
-		h.t.Fatalf("weirtest: %s/%s: %v", m.function, m.key, err)
-	}
-	r.Next()
-	h.apply(m, index, &r)
+	return bytes.Clone(h.guest.Out(0)[:size]), nil
 }
 
 func (h *Harness) apply(m *message, index int, r *abi.Result) {
@@ -118,10 +127,10 @@ func (h *Harness) send(m *message, op *abi.Op) {
 	if h.index(target) < 0 || h.held[target] {
 		return
 	}
-	h.queue = append(h.queue, message{target, string(op.Key), abi.Message{
+	h.queue = append(h.queue, message{function: target, key: string(op.Key), abi: abi.Message{
 		Kind: abi.KindSend, Time: m.abi.Time, Type: op.Type, SenderType: []byte(m.function), SenderKey: []byte(m.key),
 		Value: op.Value, Ext: ext,
-	}, nil})
+	}})
 }
 
 func sent(m *message, op *abi.Op) Sent {

@@ -24,14 +24,16 @@ type Delayed struct {
 
 // Delayed returns the pending delayed messages, ordered by due time.
 func (h *Harness) Delayed() []Delayed {
-	waiting := make([]Delayed, len(h.delayed))
+	waiting := make([]Delayed, 0, len(h.delayed))
 	for i := range h.delayed {
-		waiting[i] = h.delayed[i].Delayed
+		if d := &h.delayed[i]; d.Type != windowTimerType && d.from.event == nil {
+			waiting = append(waiting, d.Delayed)
+		}
 	}
-	return slices.DeleteFunc(waiting, func(d Delayed) bool { return d.Type == windowTimerType })
+	return waiting
 }
 
-// Advance moves the clock forward and delivers each delayed message at its due time.
+// Advance moves the clock forward, and fires each delayed message and workflow timer at its due time.
 func (h *Harness) Advance(d time.Duration) {
 	h.t.Helper()
 	until := h.now.Add(d)
@@ -41,7 +43,11 @@ func (h *Harness) Advance(d time.Duration) {
 		if next.Due.After(h.now) {
 			h.now = next.Due
 		}
-		h.send(&next.from, &next.op)
+		if next.from.event != nil {
+			h.queue = append(h.queue, next.from)
+		} else {
+			h.send(&next.from, &next.op)
+		}
 		if n = h.deliver(n); n == maxDeliveries {
 			h.t.Fatalf("weirtest: %d invocations in one Advance: use smaller steps, or check for an endless loop of delayed messages", n)
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/weir-run/weir/sdk/abi"
 	weir "github.com/weir-run/weir/sdk/go"
+	"github.com/weir-run/weir/sdk/workflow"
 )
 
 // Epoch is the initial time of a Harness.
@@ -56,6 +57,7 @@ type Harness struct {
 	logs      []string
 	web       web
 	events    eventClock
+	workflows workflows
 	chain     *chain // nil unless RunSteps is running
 }
 
@@ -69,6 +71,8 @@ type description struct {
 
 	Step      bool                      `json:"step"`
 	EventTime *struct{ After []string } `json:"eventTime"`
+
+	Workflow *struct{ Versions []uint32 } `json:"workflow"`
 }
 
 type declared struct {
@@ -94,6 +98,9 @@ type message struct {
 	function, key string
 	abi           abi.Message
 	root          *Outcome // of the call that it is, or nil
+
+	caller string                  // the return address, if a workflow's step waits for root
+	event  func(*workflow.Machine) // replaces abi in a message from the harness to a run
 }
 
 // Record is a record written to an egress.
@@ -154,7 +161,8 @@ func (h *Harness) Now() time.Time { return h.now }
 func (h *Harness) Seed(seed uint64) { h.seed = seed }
 
 // Hold stops the delivery of messages to these functions. The messages still appear in Sent.
-// Messages to functions outside the module are always held.
+// Messages to functions outside the module are always held. A workflow's calls to held functions
+// appear in Calls, with the function as Service and the key as Path, so that a test can answer them.
 func (h *Harness) Hold(functions ...string) {
 	for _, f := range functions {
 		h.held[f] = true
@@ -232,13 +240,19 @@ func (h *Harness) call(function, key string, kind uint8, valueType string, value
 		h.t.Fatalf("weirtest: no function %q is registered", function)
 	}
 	out := &Outcome{Status: 204}
-	h.queue = append(h.queue, message{function, key, abi.Message{
+	h.queue = append(h.queue, message{function: function, key: key, root: out, abi: abi.Message{
 		Kind: kind, Time: h.eventTime(), Type: []byte(valueType), Value: h.encode(value), Ext: ext,
-	}, out})
+	}})
+	h.drain(function)
+	return out
+}
+
+// drain delivers all messages that result from a call of function.
+func (h *Harness) drain(function string) {
+	h.t.Helper()
 	if n := h.deliver(0); n == maxDeliveries {
 		h.t.Fatalf("weirtest: %d invocations after one call of %s: check for an endless loop of messages", n, function)
 	}
-	return out
 }
 
 // deliver runs what is queued, and what that sets off, up to the limit. It counts on from n.
@@ -247,7 +261,12 @@ func (h *Harness) deliver(n int) int {
 	for ; h.refill() && n < maxDeliveries; n++ {
 		m := h.queue[0]
 		h.queue = h.queue[1:]
-		h.dispatch(&m)
+		if h.isWorkflow(m.function) {
+			h.advanceRun(&m)
+		} else {
+			h.dispatch(&m)
+		}
+		h.workflows.resolveCalls(&m)
 	}
 	return n
 }

@@ -18,6 +18,7 @@ var turns = weir.Int64("turns")
 func TestMain(m *testing.M) {
 	register()
 	registerRows()
+	registerWorkflows()
 	os.Exit(m.Run())
 }
 
@@ -123,7 +124,7 @@ func TestMistakesOfATestEndItWithAReason(t *testing.T) {
 		{func(h *weirtest.Harness) { h.Deliver("none", "k", 1) }, `no function has topic "none" as ingress: add weir.Ingress("none", `},
 		{func(h *weirtest.Harness) { h.Invoke("game/ping", "k", func() {}) }, "unsupported type"},
 		{func(h *weirtest.Harness) { h.Invoke("game/ping", "k", 1_000_000) }, "endless loop of messages"},
-		{func(h *weirtest.Harness) { h.Invoke("game/ping", "k", 14) }, "game/pong/k: panic: broke the racket (weirtest_test.go:39)\n  github.com/"},
+		{func(h *weirtest.Harness) { h.Invoke("game/ping", "k", 14) }, "game/pong/k: panic: broke the racket (weirtest_test.go:40)\n  github.com/"},
 		{func(h *weirtest.Harness) { h.Invoke("game/again", "k", 0); h.Advance(time.Hour) }, "endless loop of delayed messages"},
 	} {
 		tb := &fatal{TB: t}

@@ -1,0 +1,148 @@
+package weir
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// ErrCancelled matches the error of a step that was cancelled; test for it with [errors.Is]. Steps
+// that the run makes in response work normally, so it can compensate before it returns the error.
+var ErrCancelled = errors.New("the run was cancelled")
+
+// CallError is the failure of a workflow's step.
+type CallError struct {
+	Target string // the function, workflow, service or signal
+	// Status is that of a Terminal error, or 500 if a function failed after its retries. For a
+	// service, it is that of the last attempt, or 0 if there was no response.
+	Status  int
+	Message string
+
+	cancelled bool
+}
+
+func (e *CallError) Error() string { return e.Target + ": " + e.Message }
+
+// Is reports whether target is [ErrCancelled] and the step was cancelled.
+func (e *CallError) Is(target error) bool { return e.cancelled && target == ErrCancelled }
+
+// Future is the result of a step or branch, which starts when the Future is created.
+type Future[T any] struct {
+	pending
+	value   T
+	decoded bool
+}
+
+// Awaitable is a [Future] of any type.
+type Awaitable interface{ state() *pending }
+
+// pending is the part of a Future that does not depend on its type.
+type pending struct {
+	run     *workflowRun
+	name    string
+	result  payload
+	err     error
+	waiters []*branch
+	at      int64  // when it completed; before that, when a timer is due
+	order   uint32 // position among the run's completions, or 0 if incomplete
+	step    uint32
+	status  uint16
+	kind    abi.RecordKind // 0 for a branch
+	dropped bool           // the host was told to forget the step
+	reused  bool           // it was awaited again after it was dropped
+}
+
+func (p *pending) state() *pending { return p }
+
+// before reports whether p is complete, and completed before other, which may be nil.
+func (p *pending) before(other *pending) bool {
+	return p.order != 0 && (other == nil || p.at < other.at || p.at == other.at && p.order < other.order)
+}
+
+// Get waits for the result. Later calls return the same result. The error is a [*CallError] if the
+// step failed, and an ordinary error if its value is not a T.
+func (f *Future[T]) Get() (T, error) {
+	if !f.run.enter() {
+		return f.value, errGoroutine
+	}
+	f.run.await(&f.pending)
+	if !f.decoded {
+		f.decoded = true
+		f.decode()
+	}
+	return f.value, f.err
+}
+
+func (f *Future[T]) decode() {
+	if f.kind == abi.RecordRequest {
+		r := any(&f.value).(*Result)
+		r.Status, r.Body, r.Err = int(f.status), f.result.value, f.err
+	} else if f.err == nil {
+		if f.value, f.err = decodeValue[T](f.result.value, f.result.ext); f.err != nil {
+			f.err = errors.New("decode the value of " + quoted(f.name) + ": " + f.err.Error())
+		}
+	}
+}
+
+// Header waits for the result, and returns its first header with this lower-case name.
+func (f *Future[T]) Header(name string) (value []byte, ok bool) {
+	_, _ = f.Get() // a failure has headers too
+	return f.result.header(name)
+}
+
+// RawClaims waits for a signal, and returns the claims of the end user who sent it; see [Claims].
+func (f *Future[T]) RawClaims() []byte {
+	_, _ = f.Get() // a wait that failed has no claims
+	if f.kind != abi.RecordWait {
+		return nil
+	}
+	return abi.PseudoHeader(f.result.ext, abi.HeaderClaims)
+}
+
+// All waits for every future, even if one fails, so that the caller knows what to compensate. It
+// returns the values in argument order, and the error of the future that failed first.
+func All[T any](futures ...*Future[T]) (values []T, err error) {
+	values = make([]T, len(futures))
+	var failed *pending
+	for i, f := range futures {
+		var cause error
+		if values[i], cause = f.Get(); cause != nil && f.before(failed) {
+			failed, err = &f.pending, cause
+		}
+	}
+	return values, err
+}
+
+// Race waits for the first future to complete, and returns its index and its error. The others can
+// still be awaited. Their calls and branches continue, but a [Signal] that is still waiting takes
+// no signal until it is awaited again. Race panics if there are no futures.
+func Race(futures ...Awaitable) (int, error) {
+	if len(futures) == 0 {
+		panic("weir: Race needs at least one future")
+	}
+	run, all := futures[0].state().run, make([]*pending, len(futures))
+	if !run.enter() {
+		return 0, errGoroutine
+	}
+	for i, f := range futures {
+		all[i] = f.state()
+	}
+	winner := run.await(all...)
+	run.raced = append(run.raced, all...)
+	return slices.Index(all, winner), winner.err
+}
+
+// Go starts fn as a concurrent branch of the run. Branches take turns in a fixed order, and switch
+// only when one waits, so they can share variables without locks. If the body returns first, the
+// branch makes no further steps.
+func Go[T any](wf *Workflow, fn func() (T, error)) *Future[T] {
+	f := &Future[T]{pending: pending{run: &wf.run}, decoded: true}
+	if wf.run.enter() {
+		wf.run.fork(func() {
+			f.value, f.err = fn()
+			wf.run.complete(&f.pending, wf.run.now)
+		})
+	}
+	return f
+}
