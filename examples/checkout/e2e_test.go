@@ -32,14 +32,31 @@ const (
 	clients = 32
 )
 
-// Each kill comes at the worst time for one order: after its charge, and before Weir has the response.
+// saga is one implementation of the checkout.
+type saga struct {
+	source, path string
+	paid         int // the status of a paid order
+}
+
+var (
+	asWorkflow = saga{".", "/in/shop/checkout/%d", http.StatusOK}
+	asHandlers = saga{"./testdata/handlers", "/in/shop/order/%d/place", http.StatusCreated}
+)
+
 func TestEveryOrderIsChargedOnceAcrossKills(t *testing.T) {
+	t.Run("workflow", func(t *testing.T) { testKills(t, asWorkflow) })
+	t.Run("held replies", func(t *testing.T) { testKills(t, asHandlers) })
+}
+
+// Each kill comes at the worst time for one order: after its charge, and before Weir has the response.
+func testKills(t *testing.T, code saga) {
+	t.Parallel()
 	const orders, kills = 600, 5
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	service, crash := payments.New(token), make(chan struct{}, kills)
 	var requests atomic.Int64
-	s := openShop(t, func(w http.ResponseWriter, r *http.Request) {
+	s := openShop(t, code, func(w http.ResponseWriter, r *http.Request) {
 		service.ServeHTTP(w, r) // the response is buffered until this function returns
 		if n := requests.Add(1); n%100 == 0 && n <= 100*kills {
 			crash <- struct{}{}
@@ -50,7 +67,7 @@ func TestEveryOrderIsChargedOnceAcrossKills(t *testing.T) {
 		if i%10 == 0 {
 			return s.place(ctx, i, "declined", "", http.StatusPaymentRequired)
 		}
-		return s.place(ctx, i, "visa", "", http.StatusCreated)
+		return s.place(ctx, i, "visa", "", code.paid)
 	}
 	done := make(chan error, 1)
 	go func() { done <- forEach(orders, placeOrder) }()
@@ -89,7 +106,7 @@ func TestEveryOrderIsChargedOnceAcrossKills(t *testing.T) {
 func BenchmarkPendingCalls(b *testing.B) {
 	const orders = 10_000
 	service, resume, served := payments.New(token), make(chan struct{}), make(chan struct{}, 2*orders)
-	s := openShop(b, func(w http.ResponseWriter, r *http.Request) {
+	s := openShop(b, asHandlers, func(w http.ResponseWriter, r *http.Request) {
 		service.ServeHTTP(w, r)
 		select {
 		case <-resume:
@@ -116,12 +133,13 @@ func BenchmarkPendingCalls(b *testing.B) {
 type shop struct {
 	*binary.Server
 	client *http.Client
+	path   string
 }
 
-func openShop(t testing.TB, service http.HandlerFunc) *shop {
+func openShop(t testing.TB, code saga, service http.HandlerFunc) *shop {
 	mock, dir := httptest.NewServer(service), t.TempDir()
 	t.Cleanup(mock.Close)
-	build := exec.CommandContext(t.Context(), "go", "build", "-buildmode=c-shared", "-o", filepath.Join(dir, "checkout.wasm"))
+	build := exec.CommandContext(t.Context(), "go", "build", "-buildmode=c-shared", "-o", filepath.Join(dir, "checkout.wasm"), code.source)
 	build.Env, build.Stderr = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm"), t.Output()
 	must(t, build.Run())
 	yaml, err := os.ReadFile("module.yaml")
@@ -137,12 +155,12 @@ func openShop(t testing.TB, service http.HandlerFunc) *shop {
 	must(t, server.WaitRunning(t.Context(), "checkout"))
 	_, err = server.Invoke(t.Context(), "shop/item", "mug/restock", fmt.Appendf(nil, `{"stock":%d,"price":%d}`, stock, price))
 	must(t, err)
-	return &shop{server, &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}}
+	return &shop{server, &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}, code.path}
 }
 
 // place repeats an order with its Idempotency-Key until the outcome is known.
 func (s *shop) place(ctx context.Context, order int, card, prefer string, want int) error {
-	url, cart := fmt.Sprintf("%s/in/shop/order/%d/place", s.DataPlane, order), `{"item":"mug","quantity":1,"card":"`+card+`"}`
+	url, cart := s.DataPlane+fmt.Sprintf(s.path, order), `{"item":"mug","quantity":1,"card":"`+card+`"}`
 	for again := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-again {
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(cart))
 		if err != nil {

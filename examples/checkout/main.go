@@ -1,20 +1,86 @@
 // Checkout is an order saga: it reserves stock, charges a card, and undoes both if a step fails.
 package main
 
-import weir "github.com/weir-run/weir/sdk/go"
+import (
+	"time"
+
+	weir "github.com/weir-run/weir/sdk/go"
+)
+
+// Item is a product's stock and its price in cents.
+type Item struct {
+	Stock int64 `json:"stock"`
+	Price int64 `json:"price"`
+}
+
+// Order is the input of a checkout and, with its total, the result.
+type Order struct {
+	Item     string `json:"item"`
+	Quantity int64  `json:"quantity"`
+	Card     string `json:"card"` // a token of the payment service
+	Total    int64  `json:"total"`
+}
+
+var (
+	item     = weir.JSON[Item]("item")
+	provider = weir.Service("payments")
+	currency = weir.Config("currency")
+)
 
 func init() {
-	weir.Handle("shop/order#place", place, order)
-	weir.Handle("shop/order#cancel", cancel, order)
-	weir.HandleRead("shop/order#get", getOrder, order)
-	weir.HandleInternal("shop/order#reserved", reserved, order)
-	weir.HandleResult("shop/order#charged", charged, order)
-	weir.HandleResult("shop/order#refunded", refunded, order)
+	weir.HandleWorkflow("shop/checkout", checkout)
+	weir.Handle("shop/item#restock", restock)
+	weir.HandleRead("shop/item#get", func(c *weir.Call) error { return c.ReplyJSON(item.Get(c)) })
+	weir.HandleInternal("shop/item#reserve", reserve)
+	weir.HandleInternal("shop/item#release", func(c *weir.Call, n int64) error { return reserve(c, -n) })
+}
 
-	weir.Handle("shop/item#restock", restock, item)
-	weir.HandleRead("shop/item#get", getItem, item)
-	weir.HandleInternal("shop/item#reserve", reserve, item)
-	weir.HandleInternal("shop/item#release", release, item)
+func checkout(wf *weir.Workflow, o Order) (_ Order, err error) {
+	if o.Item == "" || o.Card == "" || o.Quantity < 1 {
+		return o, weir.Terminal(422, "an order needs an item, a card and a positive quantity")
+	}
+	if o.Total, err = weir.Invoke[int64](wf, "shop/item#reserve", o.Item, o.Quantity).Get(); err != nil {
+		return o, err
+	}
+	payment := map[string]any{"order": wf.Key(), "card": o.Card, "amount": o.Total, "currency": wf.Setting(currency)}
+	charge, _ := wf.Request(provider, weir.Request{Path: "/charges", JSON: payment}).Get() // OK covers the error
+	if charge.OK() && !wf.Cancelled() {
+		return o, nil
+	}
+	wf.Send("shop/item#release", o.Item, o.Quantity)
+	if charge.Status == 402 {
+		return o, weir.Terminal(402, "the card was declined")
+	}
+	for { // the card may have been charged
+		if refund, _ := wf.Request(provider, weir.Request{Path: "/refunds", JSON: payment}).Get(); refund.OK() {
+			break
+		}
+		_ = wf.Sleep(time.Hour) // a cancellation must not stop the refund
+	}
+	if wf.Cancelled() {
+		return o, weir.ErrCancelled
+	}
+	return o, weir.Terminal(424, "the payment failed, and any charge was refunded")
+}
+
+func restock(c *weir.Call, delivery Item) error {
+	if delivery.Stock < 0 || delivery.Price < 1 {
+		return weir.Terminal(422, "price must be positive, and stock must not be negative")
+	}
+	delivery.Stock += item.Get(c).Stock
+	item.Set(c, delivery)
+	return c.ReplyJSON(delivery)
+}
+
+// reserve takes items from the stock, and replies with their price.
+func reserve(c *weir.Call, quantity int64) error {
+	it := item.Get(c)
+	if it.Stock < quantity {
+		return weir.Terminal(409, "out of stock")
+	}
+	it.Stock -= quantity
+	item.Set(c, it)
+	return c.Reply(quantity * it.Price)
 }
 
 func main() {}
