@@ -101,8 +101,10 @@ func encodeHTTP(c *Call, header Header, body []byte, json any) (value, ext []byt
 func (c *Call) RawQuery() string { return string(abi.PseudoHeader(c.pass.Ext(), abi.HeaderQuery)) }
 
 // Query returns the first value of a query parameter, or "" if there is none.
-func (c *Call) Query(name string) string {
-	for _, pair := range strings.Split(c.RawQuery(), "&") {
+func (c *Call) Query(name string) string { return queryValue(c.RawQuery(), name) }
+
+func queryValue(query, name string) string {
+	for _, pair := range strings.Split(query, "&") {
 		if key, value, _ := strings.Cut(pair, "="); unescape(key) == name {
 			return unescape(value)
 		}

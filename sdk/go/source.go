@@ -16,8 +16,10 @@ type Source struct {
 // Source returns the topic, partition and offset of the input record, also for a redriven dead
 // letter. For a schedule, Topic is the schedule's ID and Offset is the planned time in Unix
 // milliseconds. ok is false for requests and for messages from other functions.
-func (c *Call) Source() (s Source, ok bool) {
-	v := abi.Coordinates(c.pass.Ext())
+func (c *Call) Source() (s Source, ok bool) { return sourceOf(c.pass.Ext()) }
+
+func sourceOf(ext []byte) (Source, bool) {
+	v := abi.Coordinates(ext)
 	if len(v) < 12 {
 		return Source{}, false
 	}

@@ -57,6 +57,7 @@ type ServiceCall struct {
 
 	harness *Harness
 	handler string
+	resolve func(abi.Record) // replaces handler in a workflow's call
 }
 
 // Calls returns the service calls that have no result yet, oldest first.
@@ -82,6 +83,9 @@ func (c *ServiceCall) finish(status int, body any, headers []Header) *Outcome {
 		h.t.Fatalf("weirtest: the call %s %s already has a result", c.Method, c.Path)
 	}
 	h.web.calls = slices.Delete(h.web.calls, at, at+1)
+	if c.resolve != nil {
+		return c.finishStep(status, body, headers)
+	}
 	ext := appendHeaders(nil, []Header{{abi.HeaderStatus, strconv.Itoa(status)}, {abi.HeaderTag, c.Tag}})
 	for _, header := range headers {
 		ext = abi.AppendHeader(ext, strings.ToLower(header.Name), header.Value)
@@ -124,6 +128,9 @@ func (h *Harness) route(target string, kind uint8, ext []byte) (function string,
 }
 
 func (h *Harness) access(function, handler string) string {
+	if h.isWorkflow(function) {
+		return workflowAccess(handler)
+	}
 	for _, other := range h.functions[h.index(function)].Handlers {
 		if other.Name == handler {
 			return other.Access
@@ -173,7 +180,7 @@ func (h *Harness) applyHTTP(m *message, op *abi.Op) {
 	case m.root == nil:
 	case op.Kind != abi.Hold:
 		m.root.respond(op)
-	case m.abi.Kind == abi.KindRequest:
+	case m.abi.Kind == abi.KindRequest || m.caller != "":
 		m.root.Held, m.root.Status = true, 0
 		h.web.holds = append(h.web.holds, hold{from, string(op.Topic), m.root})
 	}
