@@ -35,7 +35,7 @@ type divertInput struct {
 }
 
 type rollbackInput struct {
-	JobPath
+	SwitchQuery
 	Version int `query:"version" required:"true" minimum:"1" doc:"A version from GET /v1/jobs/{job}/versions."`
 }
 
@@ -63,7 +63,6 @@ func (a *API) registerVerbs(api huma.API, c jobChanger) {
 		{"cancel", "Cancel a job without a final checkpoint", c.Cancel},
 		{"discard-output", "Cancel a job and discard its committed but unpublished output", c.CancelDiscarding},
 		{"restart", "Restart a job, taking a final checkpoint first if it is running", a.guard.withinPolicy(c.Restart)},
-		{"rollback", "Roll back to the previous version, keeping the current state", c.Rollback},
 		{"pause", "Take a final checkpoint, pause the job and release its slots", c.Pause},
 		{"resume", "Resume a job from its last checkpoint", a.guard.withinPolicy(c.Resume)},
 	} {
@@ -72,6 +71,13 @@ func (a *API) registerVerbs(api huma.API, c jobChanger) {
 				return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) { return verb.call(ctx, in.Job) })
 			})
 	}
+	huma.Register(api, verbOperation("rollback", "Roll back to the previous version, keeping the current state"),
+		func(ctx context.Context, in *SwitchQuery) (*body[jobmanager.JobView], error) {
+			if checked, ok := c.(checkedSwitcher); ok {
+				return rollBack(ctx, checked, in, 0)
+			}
+			return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) { return c.Rollback(ctx, in.Job) })
+		})
 	scale := verbOperation("scale", "Change the parallelism of a running job")
 	scale.Errors = append(scale.Errors, http.StatusUnprocessableEntity, http.StatusTooManyRequests)
 	huma.Register(api, scale, func(ctx context.Context, in *scaleInput) (*body[jobmanager.DeployedView], error) {
@@ -101,6 +107,9 @@ func (a *API) registerVerbs(api huma.API, c jobChanger) {
 func registerRollbackTo(api huma.API, c versionSwitcher) {
 	op := verbOperation("rollback-to", "Switch to a retained version, keeping the current state")
 	huma.Register(api, op, func(ctx context.Context, in *rollbackInput) (*body[jobmanager.JobView], error) {
+		if checked, ok := c.(checkedSwitcher); ok {
+			return rollBack(ctx, checked, &in.SwitchQuery, in.Version)
+		}
 		if c == nil {
 			return nil, newProblem(http.StatusConflict, "no-older-version", "cannot roll back to that version", "this controller can only return to the previous version")
 		}

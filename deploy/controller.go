@@ -104,6 +104,7 @@ func extension[T any](c Controller) T {
 
 // The JobManager has every extension.
 var _ interface {
+	checkedSwitcher
 	directory
 	grapher
 	letterDeleter
@@ -111,4 +112,5 @@ var _ interface {
 	observer
 	shadower
 	versionSwitcher
+	workflowOperator
 } = (*jobmanager.Manager)(nil)

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,7 +44,7 @@ type jobRoutes struct {
 
 // deployInput is PUT /v1/jobs/{job}: a job as JSON, or the text of a module.yaml.
 type deployInput struct {
-	JobPath
+	SwitchQuery
 	ContentType string `header:"Content-Type"`
 	DryRun      bool   `query:"dryRun" doc:"Validate the request without changing anything."`
 	Savepoint   string `query:"savepoint" maxLength:"250" doc:"Name of the savepoint from which to start a new job. It is looked up in the job's namespace first."`
@@ -72,7 +73,7 @@ func (a jobRoutes) register(api huma.API) {
 			http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
 		},
 	}, func(ctx context.Context, in *deployInput) (*body[jobmanager.DeployedView], error) {
-		return bounded(ctx, func(ctx context.Context) (jobmanager.DeployedView, error) { return a.deploy(ctx, in) })
+		return unbounded(ctx, func(ctx context.Context) (jobmanager.DeployedView, error) { return a.deploy(ctx, in) })
 	})
 	huma.Register(api, huma.Operation{
 		OperationID: "list-jobs",
@@ -101,7 +102,9 @@ func (a jobRoutes) register(api huma.API) {
 	})
 }
 
-func (a jobRoutes) deploy(ctx context.Context, in *deployInput) (none jobmanager.DeployedView, _ error) {
+func (a jobRoutes) deploy(request context.Context, in *deployInput) (none jobmanager.DeployedView, _ error) {
+	ctx, cancel := context.WithTimeout(request, callTimeout)
+	defer cancel()
 	job, err := decodeJob(in.ContentType, in.RawBody)
 	if err == nil && in.Savepoint != "" {
 		in.Savepoint, err = viewOf(ctx, &a.names.savepoints).Resolve(ctx, in.Savepoint, job.Namespace)
@@ -124,8 +127,13 @@ func (a jobRoutes) deploy(ctx context.Context, in *deployInput) (none jobmanager
 	if err != nil {
 		return none, err
 	}
+	if len(jobmanager.WorkflowTypes(job)) > 0 {
+		ctx, cancel = context.WithTimeout(request, replayTimeout)
+		defer cancel()
+	}
 	view, err := a.controller.Deploy(ctx, job, jobmanager.DeployOptions{
 		DryRun: in.DryRun, Savepoint: in.Savepoint, AllowNonRestoredState: in.AllowLost,
+		AllowIncompatibleWorkflows: in.AllowIncompatibleWorkflows,
 	})
 	if view.Version == 1 {
 		view.Checked = slices.Concat(view.Checked, notes)
@@ -134,7 +142,7 @@ func (a jobRoutes) deploy(ctx context.Context, in *deployInput) (none jobmanager
 		a.guard.recordDeployment(ctx, job, view.Version)
 		a.sweep(ctx)
 	}
-	return view, err
+	return view, cmp.Or(err, ctx.Err())
 }
 
 // unusedAge is how long a module that no version names is kept: a client uploads, and deploys in a later request.

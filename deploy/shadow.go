@@ -49,7 +49,7 @@ func (a shadowRoutes) register(api huma.API) {
 		Summary: "Describe a job's shadow and its last comparison", Errors: []int{http.StatusNotFound},
 	}, shadowHandler(a, shadower.Shadow))
 	huma.Register(api, verbOperation("compare-shadow", "Start comparing the shadow at the job's current offsets"), shadowHandler(a, shadower.CompareShadow))
-	huma.Register(api, verbOperation("promote-shadow", "Deploy the shadow's version and discard the shadow"), shadowHandler(a, shadower.PromoteShadow))
+	huma.Register(api, verbOperation("promote-shadow", "Deploy the shadow's version and discard the shadow"), a.promote)
 	huma.Register(api, huma.Operation{
 		OperationID: "discard-shadow", Method: http.MethodDelete, Path: path, Tags: []string{"jobs"},
 		Summary: "Delete a job's shadow", DefaultStatus: http.StatusNoContent, Errors: []int{http.StatusNotFound},
@@ -81,6 +81,16 @@ func (a shadowRoutes) startShadow(ctx context.Context, in *shadowInput) (*body[j
 			return jobmanager.ShadowView{}, err
 		}
 		return s.StartShadow(ctx, job)
+	})
+}
+
+func (a shadowRoutes) promote(ctx context.Context, in *SwitchQuery) (*body[jobmanager.DeployedView], error) {
+	c, ok := a.controller.(checkedSwitcher)
+	if !ok {
+		return shadowHandler(a, shadower.PromoteShadow)(ctx, &in.JobPath)
+	}
+	return within(ctx, switchTimeout(c.HasWorkflows(in.Job)), func(ctx context.Context) (jobmanager.DeployedView, error) {
+		return c.PromoteShadowWith(ctx, in.Job, in.options())
 	})
 }
 

@@ -62,7 +62,7 @@ checkpoint and keeps its state.`,
 				return err
 			}
 			if shadow && options != (jobmanager.DeployOptions{}) {
-				return usererr.Usagef("--shadow cannot be combined with --dry-run, --savepoint or --allow-non-restored-state")
+				return usererr.Usagef("--shadow cannot be combined with --dry-run, --savepoint or an --allow flag")
 			}
 			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
@@ -91,6 +91,7 @@ checkpoint and keeps its state.`,
 			if err != nil {
 				return err
 			}
+			s.warn(d.Warnings...)
 			if err := s.show(d, func(t *table) { deployedRows(t, &d) }); err != nil {
 				return err
 			}
@@ -104,6 +105,7 @@ checkpoint and keeps its state.`,
 	cmd.Flags().StringVar(&options.Savepoint, "savepoint", "", "savepoint to start a new job from")
 	cmd.Flags().BoolVar(&options.AllowNonRestoredState, "allow-non-restored-state", false,
 		"start even if the savepoint has functions or ingresses that the job lacks")
+	incompatibleWorkflowsFlag(cmd, &options.AllowIncompatibleWorkflows)
 	return cmd
 }
 
@@ -156,19 +158,27 @@ func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, opt
 		query.Set("savepoint", options.Savepoint)
 		query.Set("allowNonRestoredState", strconv.FormatBool(options.AllowNonRestoredState))
 	}
-	query.Set("dryRun", "true")
-	if err := api.Call(ctx, http.MethodPut, path+"?"+query.Encode(), job, &d.DeployedView); err != nil {
-		return d, placed(job, err)
+	if options.AllowIncompatibleWorkflows {
+		query.Set("allowIncompatibleWorkflows", "true")
 	}
-	if options.DryRun {
-		return d, nil
+	put := func() error {
+		return placed(job, api.Call(ctx, http.MethodPut, path+"?"+query.Encode(), job, &d.DeployedView))
 	}
-	checked := d.Checked
-	query.Del("dryRun")
-	if err := api.Call(ctx, http.MethodPut, path+"?"+query.Encode(), job, &d.DeployedView); err != nil {
+	// The deployment repeats every check, and replaying all workflow runs is too slow to do twice.
+	if options.DryRun || len(jobmanager.WorkflowTypes(job)) == 0 {
+		query.Set("dryRun", "true")
+		if err := put(); err != nil || options.DryRun {
+			return d, err
+		}
+		query.Del("dryRun")
+	}
+	checked := slices.Clone(d.Checked)
+	if err := put(); err != nil {
 		return d, err
 	}
-	d.Checked = checked
+	if checked != nil {
+		d.Checked = checked
+	}
 	err = d.await(ctx, api, stopOnError)
 	return d, err
 }

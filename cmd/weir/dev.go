@@ -211,6 +211,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	if err != nil {
 		return d.renamed(p, err)
 	}
+	defer d.warn(done.Warnings...)
 	before := d.job
 	d.job = done.Job
 	if before == done.Job {

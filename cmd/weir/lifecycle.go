@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -70,17 +69,20 @@ func resumeCommand(s *shell) *cobra.Command {
 
 func rollbackCommand(s *shell) *cobra.Command {
 	var to int
+	var allow bool
 	cmd := jobActionAt(s, "rollback", "Roll a job back to its previous version",
 		`Switches to the version that ran before the current one was deployed. Repeat it to go further back.
 State is not rolled back.`,
 		"rolled back", func(job string) string {
+			query := apiclient.Query("version", ifSet(to), "allowIncompatibleWorkflows", ifSet(allow))
 			if to == 0 {
-				return apiclient.JobAction(job, "rollback")
+				return apiclient.JobAction(job, "rollback") + query
 			}
-			return apiclient.JobAction(job, "rollback-to") + apiclient.Query("version", strconv.Itoa(to))
+			return apiclient.JobAction(job, "rollback-to") + query
 		})
 	cmd.Example += "\n  weir rollback ad-billing --to 3"
 	cmd.Flags().IntVar(&to, "to", 0, "switch to this version instead; weir jobs JOB lists the versions")
+	incompatibleWorkflowsFlag(cmd, &allow)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Flags().Changed("to") && to < 1 {
 			return usererr.Usagef("--to %d: want a version number of 1 or more", to)
@@ -128,10 +130,12 @@ func jobActionAt(s *shell, verb, short, long, done string, path func(job string)
 					return err
 				}
 				savepoint = job.Savepoint
+				warnings := job.Warnings
 				settled, err := api.WaitForJob(ctx, settleTimeout, args[0], false)
-				job, job.Savepoint = settled, savepoint
+				job, job.Savepoint, job.Warnings = settled, savepoint, warnings
 				return err
 			})
+			s.warn(job.Warnings...)
 			if errors.Is(err, context.DeadlineExceeded) {
 				return pending(verb, &jobmanager.JobView{Name: args[0]})
 			}

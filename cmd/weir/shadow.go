@@ -125,21 +125,26 @@ func compareShadow(ctx context.Context, api *apiclient.Client, job string, limit
 }
 
 func shadowPromoteCommand(s *shell) *cobra.Command {
-	return &cobra.Command{
+	var allow bool
+	cmd := &cobra.Command{
 		Use:   "promote JOB",
 		Short: "Deploy the shadow's version",
 		Long:  "Deploys the version as weir deploy would, and discards the shadow. The job keeps its own state.",
 		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var d deployed
-			if err := api.Post(ctx, apiclient.JobAction(args[0], "promote-shadow"), nil, &d.DeployedView); err != nil {
+			path := apiclient.JobAction(args[0], "promote-shadow") + apiclient.Query("allowIncompatibleWorkflows", ifSet(allow))
+			if err := api.Post(ctx, path, nil, &d.DeployedView); err != nil {
 				return err
 			}
+			s.warn(d.Warnings...)
 			if err := d.await(ctx, api, false); err != nil {
 				return err
 			}
 			return cmp.Or(s.show(d, func(t *table) { deployedRows(t, &d) }), d.checkOutcome())
 		}),
 	}
+	incompatibleWorkflowsFlag(cmd, &allow)
+	return cmd
 }
 
 func shadowDiscardCommand(s *shell) *cobra.Command {

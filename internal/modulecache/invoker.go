@@ -38,7 +38,10 @@ type invoker struct {
 	instance *wasm.Instance
 	profile  *atomic.Pointer[wasm.Profile]
 	maps     *taskmanager.Maps
+	settings *settings // replaces maps outside a task
 }
+
+func (i *invoker) serveSettings(s *settings) { i.settings = s }
 
 // ServeMaps sets who keeps the maps of functions.
 func (i *invoker) ServeMaps(m *taskmanager.Maps) { i.maps = m }
@@ -47,6 +50,8 @@ func (i *invoker) Call(in []byte, now int64, seed uint64) ([]byte, error) {
 	i.instance.SetTime(now, seed)
 	if i.maps != nil {
 		i.instance.ServeMaps(i.maps)
+	} else if i.settings != nil {
+		i.instance.ServeMaps(i.settings)
 	}
 	out, err := i.call(in)
 	if failure, ok := errors.AsType[*wasm.Failure](err); ok {

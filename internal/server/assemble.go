@@ -61,6 +61,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 		Admit:       w.security.admit,
 		AwaitInput:  a.AwaitInput(),
 		SQL:         w.Config.SQLLimits(),
+		Sandbox:     cache.Instance,
 		Sample:      true,
 		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})

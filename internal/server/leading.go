@@ -141,6 +141,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 		Admit:       l.security.admit,
 		AwaitInput:  a.AwaitInput(),
 		SQL:         l.Config.SQLLimits(),
+		Sandbox:     l.member.cache.Instance,
 		Sample:      true,
 		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
 		Meter: meter, Tracing: l.Telemetry.Tracing,

@@ -28,6 +28,9 @@ type Rows struct {
 	room   *semaphore.Weighted // in full
 }
 
+// Uses reports whether the query uses a column.
+func (r *Rows) Uses(column int) bool { return r.used[column] }
+
 // skip adds NULL and returns true if the next column is not used.
 func (r *Rows) skip() bool {
 	if r.used[r.column] {

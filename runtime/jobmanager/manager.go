@@ -29,6 +29,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/shadows"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statesql"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/workflows"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -51,6 +52,9 @@ type Config struct {
 	// Check verifies a job's external dependencies, such as topics. An error refuses the
 	// deployment.
 	Check func(ctx context.Context, job *functions.Job) (checked []string, err error)
+	// Sandbox creates an instance of a module. If it is set, a deployment first replays the job's
+	// workflow runs and decodes a sample of its state with the new modules.
+	Sandbox func(ctx context.Context, m *functions.Module, settings map[string]string) (Guest, error)
 	// Reach blocks until a broker of the cluster responds or ctx ends. If it is set, tasks move off
 	// a TaskManager that is the only one unable to reach Kafka.
 	Reach func(ctx context.Context, cluster functions.Cluster) error
@@ -62,7 +66,7 @@ type Config struct {
 	// AwaitInput blocks until an ingress of a sleeping job has records after the given positions. An
 	// error also wakes the job. If it is nil, jobs with ingresses never sleep.
 	AwaitInput func(ctx context.Context, job *functions.Job, in *functions.Ingress, positions []router.Position) error
-	// Dispatch delivers redriven dead letters. The default is Manager.Call.
+	// Dispatch delivers redriven dead letters and commands for workflow runs. The default is Manager.Call.
 	Dispatch router.Dispatch
 	// Webhook verifies a request and returns the call that delivers its event, or nil to drop it.
 	Webhook func(*functions.Job, *functions.Webhook, *router.Call) (*router.Call, *router.Problem)
@@ -118,6 +122,7 @@ type Manager struct {
 	letters    *deadletters.Service
 	shadows    *shadows.Supervisor
 	sql        *statesql.Service
+	workflows  *workflows.Service
 }
 
 // New returns a Manager for an endpoint. Nothing runs until Run is called.
@@ -152,6 +157,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Masters: m.masters, Quotas: m.quotas, Savepoints: m.savepoints, Registry: m.registry,
 		Storage: storage, Leader: lead, Policy: config.Admit, Log: log, Survey: m.dispatcher.Survey,
 		Check: config.Check, ClusterID: config.ClusterID, KafkaPrefix: config.KafkaPrefix, NoBroker: config.NoBroker,
+		Snapshots: m.snapshots, Sandbox: config.Sandbox,
 	}
 	m.masters.Scale = m.deployer.Autoscale
 	m.letters = &deadletters.Service{
@@ -166,6 +172,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Storage: storage, Leader: lead, Policy: config.Admit, Log: log,
 	})
 	m.sql = newSQL(m)
+	m.workflows = workflows.NewService(m.jobs.Find, m.snapshots, m.letters.Dispatch)
 	return m
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/workflows"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -28,7 +29,7 @@ type StateRead struct {
 // State reads the state of a key. By default the read is linearizable: it goes through the key's
 // mailbox, and may wait for a commit.
 func (m *Manager) State(ctx context.Context, name string, function functions.TypeName, key string, read StateRead) (StateView, error) {
-	h, err := m.jobs.Find(name)
+	h, err := m.findState(name, function)
 	if err != nil {
 		return StateView{}, err
 	}
@@ -76,6 +77,15 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 			fmt.Sprintf("%s has no %s for key %q, as of checkpoint %d", function, what, key, view.Checkpoint))
 	}
 	return view, nil
+}
+
+// findState finds a job for a request that reads or changes the state of a function.
+func (m *Manager) findState(job string, function functions.TypeName) (*master.Handle, error) {
+	h, err := m.jobs.Find(job)
+	if err != nil {
+		return nil, err
+	}
+	return h, workflows.RefuseState(h, function)
 }
 
 // declared is the place of a state in the function's declaration.

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/workflows"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -33,7 +34,7 @@ type StateEdit struct {
 // EditState changes the state of a key through its mailbox, and returns the committed result. It
 // first records the request in the job's events, and changes nothing if that fails.
 func (m *Manager) EditState(ctx context.Context, name string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
-	h, err := m.jobs.Find(name)
+	h, err := m.findState(name, function)
 	if err != nil {
 		return StateView{}, err
 	}
@@ -167,6 +168,9 @@ type TimerEdit struct {
 // EditTimer changes a delayed message of a key, with the same guarantees as Manager.EditState.
 func (m Manager) EditTimer(ctx context.Context, job string, function functions.TypeName, key string, edit TimerEdit) error {
 	a, err := m.address(job, function, key)
+	if err == nil {
+		err = workflows.RefuseState(a.job, function)
+	}
 	if err != nil {
 		return err
 	}
@@ -207,6 +211,9 @@ type DroppedState struct {
 func (m *Manager) DropState(ctx context.Context, name string, function functions.TypeName, state, by string) (DroppedState, error) {
 	dropped := DroppedState{Function: function.String(), State: state}
 	h, err := m.jobs.Find(name)
+	if err == nil && state == functions.WorkflowState {
+		err = workflows.RefuseState(h, function)
+	}
 	if err != nil {
 		return dropped, err
 	}

@@ -34,7 +34,7 @@ func (m *Manager) EachKey(ctx context.Context, name string, function functions.T
 }
 
 func (m *Manager) readKeys(ctx context.Context, name string, function functions.TypeName, r KeyRange) (keys *statequery.KeyReader, release func(), err error) {
-	h, err := m.jobs.Find(name)
+	h, err := m.findState(name, function)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -29,7 +29,18 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 // RollbackTo is Rollback to any retained version, or to the previous one if version is 0.
 // It changes nothing if the version is already current.
 func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (JobView, error) {
-	return m.verb(ctx, name, func(h *master.Handle) error { return m.deployer.Rollback(ctx, h, version) })
+	return m.RollbackWith(ctx, name, version, SwitchOptions{})
+}
+
+// RollbackWith is RollbackTo with options.
+func (m Manager) RollbackWith(ctx context.Context, name string, version int, options SwitchOptions) (JobView, error) {
+	var warnings []string
+	view, err := m.verb(ctx, name, func(h *master.Handle) (err error) {
+		warnings, err = m.deployer.Rollback(ctx, h, version, options)
+		return err
+	})
+	view.Warnings = warnings
+	return view, err
 }
 
 // StartShadow forks a job and runs next on its input, replacing any earlier shadow. It returns when
@@ -51,7 +62,12 @@ func (m Manager) CompareShadow(ctx context.Context, job string) (ShadowView, err
 
 // PromoteShadow deploys the shadow's version and discards the shadow. The job keeps its own state.
 func (m Manager) PromoteShadow(ctx context.Context, job string) (DeployedView, error) {
-	return m.shadows.PromoteShadow(ctx, job)
+	return m.PromoteShadowWith(ctx, job, SwitchOptions{})
+}
+
+// PromoteShadowWith is PromoteShadow with options.
+func (m Manager) PromoteShadowWith(ctx context.Context, job string, options SwitchOptions) (DeployedView, error) {
+	return m.shadows.PromoteShadow(ctx, job, options)
 }
 
 // DiscardShadow deletes a job's shadow. The deletion continues if ctx ends.

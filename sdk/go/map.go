@@ -67,6 +67,7 @@ func newEntries[K MapKey, V any](name, before, behind string, other Codec[V]) *M
 	_, m.numbers = any(&zero).(*int64)
 	m.slot = declare(name, before+m.codec.Name()+behind, false)
 	registered.states[m.slot-1].mapped = true
+	checkWith(m.slot, m.codec)
 	return m
 }
 

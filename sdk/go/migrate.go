@@ -98,7 +98,7 @@ func (r *registry) migrating(f *function) func(c *Call, value []byte) error {
 				return err
 			}
 		}
-		if c.pass.Kind() == abi.KindMigrate {
+		if kind := c.pass.Kind(); kind == abi.KindMigrate || kind == abi.KindCheck {
 			return nil
 		}
 		return f.handle(c, value)

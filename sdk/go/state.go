@@ -58,7 +58,9 @@ func State[T any](name string, codec Codec[T]) *Value[T] {
 	if strings.Contains(codec.Name(), "[") {
 		panic("weir: state " + quoted(name) + " has a codec with [ in its name")
 	}
-	return &Value[T]{slot: declare(name, codec.Name(), false), name: name, codec: codec, views: !copies(codec)}
+	v := &Value[T]{slot: declare(name, codec.Name(), false), name: name, codec: codec, views: !copies(codec)}
+	checkWith(v.slot, codec)
+	return v
 }
 
 // declare returns the index of the state's slot.

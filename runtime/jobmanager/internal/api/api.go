@@ -53,6 +53,8 @@ type JobView struct {
 	ProgressView
 
 	DeadLettersWritten uint64 `json:"deadLettersWritten,omitempty" doc:"Dead letters written in this attempt."`
+
+	Warnings []string `json:"warnings,omitempty" doc:"Warnings as for a deployment. Present only in the response to a rollback."`
 }
 
 // ProgressView reports how a job is advancing, and what holds it back.
@@ -189,6 +191,7 @@ type DeployedView struct {
 	Functions   []string             `json:"functions"`
 	Reread      []RereadView         `json:"reread,omitempty" doc:"Topics that the job has read before and now reads again from the start position."`
 	Dropped     []functions.StateKey `json:"dropped,omitempty" doc:"States that the previous version declares and this one does not. Their values are kept but are inaccessible."`
+	Warnings    []string             `json:"warnings,omitempty" doc:"Stored values that this version does not decode, and workflow runs that it cannot replay."`
 }
 
 // PlanView tells where the state of a job would go if its tasks began anew now.

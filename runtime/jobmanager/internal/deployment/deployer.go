@@ -19,9 +19,11 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/preflight"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -38,6 +40,7 @@ type Deployer struct {
 	Masters    *master.Factory
 	Quotas     *quotas.Ledger
 	Savepoints *savepoints.Catalog
+	Snapshots  *snapshots.Reader
 	Registry   *registry.Registry
 	Storage    checkpoint.Storage
 	Leader     admission.Leader
@@ -48,6 +51,7 @@ type Deployer struct {
 	// These fields are described in jobmanager.Config.
 	Check       func(context.Context, *functions.Job) ([]string, error)
 	ClusterID   func(context.Context, functions.Cluster) (string, error)
+	Sandbox     preflight.Sandbox
 	KafkaPrefix string
 	NoBroker    bool
 }
@@ -84,12 +88,24 @@ type DeployOptions struct {
 	// AllowNonRestoredState starts it although it lacks functions or ingresses that the savepoint has (Flink's
 	// --allowNonRestoredState).
 	AllowNonRestoredState bool
+	// AllowIncompatibleWorkflows deploys a version even if it cannot replay unfinished workflow runs.
+	AllowIncompatibleWorkflows bool
+	// shadow is set if the version only runs as a shadow, so it cannot harm the job's state.
+	shadow bool
 	// scales is the version being rescaled, or 0.
 	scales int
 	// automatic is set if the autoscaler requests the change.
 	automatic bool
 	// promotes is the shadow whose version this is, or nil.
 	promotes *registry.Shadow
+}
+
+// ForShadow returns the options of the dry run that precedes a shadow.
+func ForShadow() DeployOptions { return DeployOptions{DryRun: true, shadow: true} }
+
+// SwitchOptions changes what a rollback or the promotion of a shadow does.
+type SwitchOptions struct {
+	AllowIncompatibleWorkflows bool // as in DeployOptions
 }
 
 // Deploy creates a job or a new version of one.
@@ -115,6 +131,9 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		return api.DeployedView{}, err
 	}
 	plan, err := d.plan(ctx, job, current, &options)
+	if err == nil {
+		err = checkPlan(ctx, d, plan, current, &options)
+	}
 	if err != nil {
 		return api.DeployedView{}, err
 	}
@@ -242,8 +261,8 @@ func newUID() string {
 }
 
 // Promote deploys a shadow's version, provided that the job still runs the one that was forked.
-func (d *Deployer) Promote(ctx context.Context, spec *registry.Shadow) (api.DeployedView, error) {
-	return d.Deploy(ctx, &spec.Next, DeployOptions{promotes: spec})
+func (d *Deployer) Promote(ctx context.Context, spec *registry.Shadow, options SwitchOptions) (api.DeployedView, error) {
+	return d.Deploy(ctx, &spec.Next, DeployOptions{promotes: spec, AllowIncompatibleWorkflows: options.AllowIncompatibleWorkflows})
 }
 
 // CheckBase returns an error unless a job still has the version that was forked, at any parallelism.

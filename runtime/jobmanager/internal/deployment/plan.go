@@ -110,7 +110,7 @@ func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		case len(retyped) > 0:
 			p.view.Checked = append(p.view.Checked, fmt.Sprintf("rollback will not be possible: changed type of %s", strings.Join(retyped, ", ")))
 		case len(p.view.Dropped) == 0:
-			p.view.Checked = append(p.view.Checked, "states unchanged")
+			p.view.Checked = append(p.view.Checked, statesUnchanged)
 		}
 	}
 	if err := dictionary.Room(job); err != nil {

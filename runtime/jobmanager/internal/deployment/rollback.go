@@ -15,21 +15,21 @@ import (
 )
 
 // Rollback deploys a retained version again, or the previous one if version is 0.
-func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int) error {
+func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, options SwitchOptions) (warnings []string, _ error) {
 	if err := d.Leader.Check(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	info, err := h.Inspect(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	planned := info.Record
 	if version == planned.Current {
-		return nil
+		return nil, nil
 	}
 	if version == 0 {
 		if version, err = previousVersion(ctx, planned, h.History); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	older, err := rollbackTarget(planned, version)
@@ -37,7 +37,11 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int) 
 		err = d.Policy.Admit(&older.Job, planned)
 	}
 	if err != nil {
-		return err
+		return nil, err
+	}
+	report, err := inheritance{deployer: d, job: planned}.check(ctx, older, options.AllowIncompatibleWorkflows)
+	if err != nil {
+		return nil, err
 	}
 	carry, _ := d.planOffsets(ctx, planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
 	_, err = h.Deploy(ctx, api.DeployedView{}, func(r *registry.Record) (*registry.Version, error) {
@@ -51,7 +55,7 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int) 
 		target.Offsets = carry
 		return target, nil
 	})
-	return err
+	return report.Warnings, err
 }
 
 // previousVersion returns the default target of a rollback.

@@ -75,7 +75,7 @@ func New(config Config) *Supervisor {
 
 // StartShadow forks a job and runs next on its input, replacing any earlier shadow.
 func (s *Supervisor) StartShadow(ctx context.Context, next *functions.Job) (ShadowView, error) {
-	if _, err := s.Deployer.Deploy(ctx, next, deployment.DeployOptions{DryRun: true}); err != nil {
+	if _, err := s.Deployer.Deploy(ctx, next, deployment.ForShadow()); err != nil {
 		return ShadowView{}, err
 	}
 	live, err := s.Jobs.Find(next.Name)
@@ -130,13 +130,13 @@ func (s *Supervisor) CompareShadow(ctx context.Context, job string) (ShadowView,
 }
 
 // PromoteShadow deploys the shadow's version and discards the shadow.
-func (s *Supervisor) PromoteShadow(ctx context.Context, job string) (api.DeployedView, error) {
+func (s *Supervisor) PromoteShadow(ctx context.Context, job string, options deployment.SwitchOptions) (api.DeployedView, error) {
 	r, err := s.find(job)
 	if err != nil {
 		return api.DeployedView{}, err
 	}
 	spec := r.spec.Load()
-	view, err := s.Deployer.Promote(ctx, spec)
+	view, err := s.Deployer.Promote(ctx, spec, options)
 	if err != nil {
 		return view, err
 	}

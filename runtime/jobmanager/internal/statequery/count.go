@@ -43,6 +43,9 @@ func (c *Snapshot) Count(ctx context.Context) (StateCounts, error) {
 			}
 			f := &counts.Functions[of[id]]
 			f.Bytes += int64(len(e.Key) + len(e.Value))
+			if e.State&functions.MapEntries != 0 && c.Dictionary.States[id].State == functions.WorkflowState {
+				continue // a run counts once, by its head
+			}
 			key, whole := maps.whole(&e, c.Dictionary.Types)
 			if !whole {
 				continue

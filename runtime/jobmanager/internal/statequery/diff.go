@@ -75,6 +75,9 @@ func Diff(ctx context.Context, from, to *Snapshot, types map[functions.StateKey]
 // valueDiff describes one difference. shown is false for a map's key list, because its entries are
 // shown.
 func valueDiff(d *checkpoint.Difference, state functions.StateKey, kind string, groups int) (v ValueDiff, shown bool) {
+	if state.State == functions.WorkflowState {
+		return runDiff(d, state)
+	}
 	name := d.Key
 	if _, value, mapped := functions.MapType(kind); mapped || d.State&functions.MapEntries != 0 {
 		address, key, ok := functions.SplitMapEntry([]byte(d.Key))

@@ -39,6 +39,9 @@ func tables(s *source, remote remoteSchema) []sqlquery.Table {
 			continue
 		}
 		for _, f := range s.job.Modules[i].Description.Functions {
+			if f.Workflow != nil {
+				continue
+			}
 			all = append(all, functionTable(s, &f))
 			for _, state := range f.States {
 				key := functions.StateKey{Function: state.Owner(f.Type), State: state.Name}
@@ -51,6 +54,7 @@ func tables(s *source, remote remoteSchema) []sqlquery.Table {
 	}
 	slices.SortStableFunc(all, func(a, b sqlquery.Table) int { return strings.Compare(a.Name, b.Name) })
 	all = append(all, lettersTable(s), holdsTable(s), callsTable(s), timersTable(s), windowsTable(s))
+	all = append(all, workflowTables(s)...)
 	sqlquery.Disambiguate(all)
 	return all
 }

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+// runCellWidth limits the characters of a value or an error in a table of runs or steps.
+const runCellWidth = 120
+
+func runListRows(t *table, runs []jobmanager.WorkflowRun) {
+	t.row("WORKFLOW", "KEY", "VERSION", "STATUS", "STARTED", "STEPS", "DETAIL")
+	for i := range runs {
+		r := &runs[i]
+		t.row(r.Workflow, runKey(r), cmp.Or(ifSet(r.Version), "-"), runStatus(r), clock(r.Started), count(r.StepCount), runCell(cmp.Or(r.Error, waitingText(r))))
+	}
+}
+
+// runStatusRows shows where a run stands. label precedes its name.
+func runStatusRows(t *table, label string, r *jobmanager.WorkflowRunDetail) {
+	t.row(label, r.Workflow+" "+runKey(&r.WorkflowRun))
+	t.row("status", runStatus(&r.WorkflowRun))
+	for _, row := range [][2]string{{"waiting for", waitingText(&r.WorkflowRun)}, {"error", r.Error}, {"where", r.Where}, {"result", runValue(r.Result)}} {
+		if row[1] != "" {
+			t.row(row[0], row[1])
+		}
+	}
+}
+
+func runDetailRows(t *table, r *jobmanager.WorkflowRunDetail) {
+	runStatusRows(t, "run", r)
+	if r.Status != "pending" {
+		t.row("version", r.Version)
+		t.row("input", cmp.Or(runValue(r.Input), "(empty)"))
+		t.row("started", clock(r.Started))
+		t.row("updated", clock(r.Updated))
+		t.row("journal", plural(r.StepCount, "step")+", "+size(r.JournalBytes))
+	}
+	if r.Generation > 0 {
+		t.row("continued", plural(r.Generation, "time"))
+	}
+	for _, signal := range r.Signals {
+		t.row("kept signal", strings.TrimSpace(signal.Name+" "+runValue(signal.Value)))
+	}
+	if len(r.Steps) == 0 {
+		return
+	}
+	t.row()
+	t.row("STEP", "ACTION", "STATUS", "STARTED", "TOOK", "RESULT")
+	for i := range r.Steps {
+		step, took := &r.Steps[i], "-"
+		if !step.Ended.IsZero() {
+			took = span(step.Ended.Sub(step.Started))
+		}
+		status := step.Status
+		if step.Kind == "request" && step.Code != 0 {
+			status += fmt.Sprintf(" (%d)", step.Code)
+		}
+		t.row(step.Number, stepText(step), status, clock(step.Started), took, cmp.Or(runCell(step.Error), runValue(step.Result)))
+	}
+}
+
+func runKey(r *jobmanager.WorkflowRun) string {
+	return recordtext.FormatKey(cmp.Or(string(r.KeyBytes), r.Key))
+}
+
+func runStatus(r *jobmanager.WorkflowRun) string {
+	status := r.Status
+	if r.Status == "running" && r.Attempts > 0 {
+		status += ", retrying"
+	}
+	if r.Cancelling {
+		status += ", cancelling"
+	}
+	return status
+}
+
+func waitingText(r *jobmanager.WorkflowRun) string {
+	steps := make([]string, len(r.Waiting))
+	for i := range r.Waiting {
+		steps[i] = stepText(&r.Waiting[i])
+	}
+	return strings.Join(steps, ", ")
+}
+
+func stepText(step *jobmanager.WorkflowStep) string {
+	if step.Kind == "sleep" && !step.Due.IsZero() {
+		return "sleep until " + clock(step.Due)
+	}
+	return runCell(strings.TrimSpace(step.Kind + " " + step.Target + " " + step.Key))
+}
+
+func runValue(v *jobmanager.WorkflowValue) string {
+	switch {
+	case v == nil:
+		return ""
+	case v.Bytes != nil:
+		return runCell("base64:" + base64.StdEncoding.EncodeToString(v.Bytes))
+	}
+	return runCell(v.Text)
+}
+
+func runCell(text string) string {
+	if short := fmt.Sprintf("%.*s", runCellWidth, text); len(short) < len(text) {
+		return short + "…"
+	}
+	return text
+}

@@ -1,0 +1,150 @@
+package main
+
+import (
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/testenv/guest"
+	"github.com/weir-run/weir/internal/usererr"
+)
+
+// upgradeApp runs the old edition of testdata/upgrade. old and next are the documents of both editions.
+type upgradeApp struct {
+	app
+	old, next string
+}
+
+func TestOperateAndUpgradeWorkflows(t *testing.T) {
+	dir := t.TempDir()
+	a := &upgradeApp{app: app{dir: t.TempDir()}, old: filepath.Join(dir, "old.yaml"), next: filepath.Join(dir, "new.yaml")}
+	for _, edition := range []string{"old", "new"} {
+		module := filepath.Join(dir, edition+".wasm")
+		if err := guest.Build(t.Context(), module, "./testdata/upgrade", "-ldflags=-X main.edition="+edition); err != nil {
+			t.Fatal(err)
+		}
+		write(t, dir, edition+".yaml", "kind: weir.v1/job\nspec: {name: app, config: {step: approved}}\n---\n"+
+			"kind: weir.v1/module\nspec: {file: '"+module+"', retry: {attempts: 1}}\n")
+	}
+	write(t, a.dir, "module.yaml", string(readFile(t, a.old)))
+	a.startDev(t)
+	go func() { // weir dev blocks unless its output is read
+		for a.dev.lines.Scan() {
+		}
+	}()
+	for _, run := range []string{"order/early", "order/late", "order/done", "buggy/b1", "buggy/b2", "versioned/v", "removed/r"} {
+		err := apiclient.New(a.server).Do(t.Context(), http.MethodPost, "/in/test/"+run, http.Header{"Prefer": {"respond-async"}}, strings.NewReader("tea"), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Run("inspect", a.inspect)
+	t.Run("refuse", a.refuse)
+	t.Run("override", a.override)
+	t.Run("stopped", a.stopped)
+}
+
+// says checks the exit code of a command line, and parts of its output with single spaces.
+func (a *upgradeApp) says(t *testing.T, code int, line string, parts ...string) {
+	t.Helper()
+	stdout, stderr := a.run(t, code, words(t, line))
+	t.Logf("weir %s\n%s\n%s", line, stdout, stderr)
+	output := strings.Join(strings.Fields(stdout+" "+stderr), " ")
+	wantParts(t, output, parts...)
+}
+
+func (a *upgradeApp) query(t *testing.T, statement, rows string) {
+	t.Helper()
+	wantParts(t, strings.Join(strings.Fields(a.weir(t, "sql", "app", statement)), " "), rows)
+}
+
+func (a *upgradeApp) inspect(t *testing.T) {
+	a.says(t, 0, "workflows signal test/order late approved ann", "waiting for signal old")
+	for range 2 {
+		a.says(t, 0, "workflows signal test/order done old --idempotency-key once")
+	}
+	a.says(t, 0, "workflows describe test/order done", "input tea", "B kept signal old STEP", "1 signal approved waiting")
+	a.says(t, 0, "workflows signal test/order done approved bob", "status completed", "result tea for bob")
+	a.says(t, 0, "workflows signal test/order 'a/../&?' approved x", "a/../&? status pending", "no run with this key has started")
+	a.says(t, 0, "workflows list --status paused --prefix b1", "DETAIL test/buggy b1 1 paused", "a bug")
+	a.says(t, 0, "workflows list test/order --status unfinished -n 2", "2 of 3 runs; for the next page")
+	a.query(t, "SELECT key, status, waiting_for, input, result FROM workflow_runs WHERE key IN ('b1', 'done', 'late') ORDER BY 1",
+		"b1 paused NULL tea NULL done completed NULL tea tea for bob late running signal old tea NULL")
+	a.query(t, "SELECT step, kind, target, status, result FROM workflow_steps WHERE key = 'late'",
+		"1 signal approved completed ann 2 signal old waiting NULL")
+	a.says(t, 0, "state count app", "test/order 4 4")
+	for line, want := range map[string]string{
+		"workflows describe test/order none":    "no such run",
+		"workflows describe test/person 1":      "no such workflow",
+		"workflows cancel test/person 1":        "no such workflow",
+		"workflows cancel test/order done":      "finished",
+		"workflows signal test/order late a/b":  "invalid signal name",
+		"workflows list --status stuck":         "invalid run status",
+		"workflows list --cursor x":             "invalid cursor",
+		"workflows resume test/buggy --all":     "2 runs paused again",
+		"state get test/order late":             "is a workflow",
+		"state list test/order":                 "is a workflow",
+		"state delete test/order late":          "is a workflow",
+		"state drop app test/order '$workflow'": "is a workflow",
+	} {
+		a.says(t, usererr.ExitFailed, line, want)
+	}
+}
+
+func (a *upgradeApp) refuse(t *testing.T) {
+	a.says(t, 0, "savepoints create app --name before")
+	for _, flags := range []string{"--dry-run", ""} {
+		a.says(t, usererr.ExitFailed, "deploy "+a.next+" "+flags, "cannot continue 3 unfinished runs",
+			`test/order "late": diverged at step 2`, `test/versioned "v": version 1 of the workflow is missing`, `test/removed "r": the workflow is missing`)
+	}
+	a.says(t, 0, "workflows cancel test/removed r --reason obsolete", "status cancelled")
+}
+
+func (a *upgradeApp) override(t *testing.T) {
+	a.says(t, 0, "invoke test/person 1 30")
+	a.says(t, 0, "invoke test/person ann true")
+	a.says(t, 0, "deploy --allow-incompatible-workflows "+a.next, "version 2 (was 1)", "cannot continue 2 unfinished runs", "3 workflow runs replayed (2 paused",
+		`1 of 2 sampled values correctly; key "ann": state "age":`, `1 of 2 sampled values correctly; key "ann": state "ages":`,
+		`1 of 2 sampled values correctly; key "ann": migration of state "size"`)
+	a.says(t, 0, "workflows resume test/buggy --all", "resumed 2 runs")
+	a.says(t, 0, "state diff app before", "b1", "completed at step 0: fixed")
+	a.says(t, 0, "workflows signal test/order late old", "status paused", "diverged at step 2")
+
+	// Neither the paused run nor the one whose version is already gone blocks the next deployment.
+	write(t, filepath.Dir(a.next), "larger.yaml", strings.Replace(string(readFile(t, a.next)), "retry:", "limits: {time: 60ms}, retry:", 1))
+	a.says(t, 0, "deploy --dry-run "+filepath.Join(filepath.Dir(a.next), "larger.yaml"), "can continue 2 runs")
+	a.says(t, usererr.ExitFailed, "workflows cancel test/versioned v", "--force")
+	a.says(t, 0, "workflows cancel test/versioned v --force", "status cancelled")
+
+	a.says(t, 0, "workflows signal test/order early approved cy", "waiting for signal new")
+	a.says(t, usererr.ExitFailed, "rollback app", `test/order "early": diverged at step 2`)
+	a.says(t, 0, "rollback app --allow-incompatible-workflows", "cannot continue 1 unfinished run")
+	a.says(t, 0, "workflows resume test/order late", "result tea for ann")
+}
+
+func (a *upgradeApp) stopped(t *testing.T) {
+	a.says(t, 0, "stop app")
+	a.says(t, 0, "workflows list app --status running", "early")
+	a.says(t, 0, "workflows describe test/order late --at before", "waiting for signal old")
+	a.says(t, usererr.ExitFailed, "workflows signal test/order early old", "weir resume")
+	a.says(t, 0, "deploy --dry-run "+a.next, "1 workflow run replayed")
+	a.says(t, 0, "delete app")
+	a.says(t, usererr.ExitFailed, "deploy --savepoint before --allow-non-restored-state "+a.next, `test/order "late": diverged at step 2`)
+}
+
+func TestWorkflowRoutesNeedRolesAndAreAudited(t *testing.T) {
+	s := newSecured(t)
+	s.startServer("")
+	s.weir(firstToken, "deploy", "billing")
+	viewer, deployer, outsider := s.token("viewer", "ads"), s.token("deployer", "ads"), s.token("admin", "shop")
+	s.weir(viewer, "workflows list billing --namespace ads", "^WORKFLOW")
+	s.weir(outsider, "workflows list billing", "error: no such job")
+	for _, command := range []string{"signal a/b k go", "cancel a/b k --force", "resume a/b k", "resume a/b --all"} {
+		for token, want := range map[string]string{viewer: "error: forbidden", outsider: "error: no such job", deployer: "error: no such workflow"} {
+			s.weir(token, "workflows "+command+" --job billing", want)
+		}
+	}
+	s.weir(firstToken, "audit", "cancel-workflow-run.*force=true&key=k")
+}

@@ -1,0 +1,99 @@
+package preflight
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/sdk/workflow"
+)
+
+const (
+	// maxBroken ends a replay early, because further runs cannot change its outcome.
+	maxBroken = 1000
+	// maxExamples is the number of runs that a refusal or warning names.
+	maxExamples = 5
+
+	overrideFlag = "--allow-incompatible-workflows"
+)
+
+// findings collects the results of replays. It is safe for concurrent use.
+type findings struct {
+	mu             sync.Mutex
+	passed, paused int     // paused counts those of passed that are paused
+	broken         runList // healthy now, but not with the next version
+	stuck          runList // healthy with neither version
+}
+
+// runList counts runs, and keeps the first descriptions in sorted order.
+type runList struct {
+	count    int
+	examples []string
+}
+
+func (l *runList) String() string {
+	if l.count > len(l.examples) {
+		return fmt.Sprintf("%s\nand %d more", strings.Join(l.examples, "\n"), l.count-len(l.examples))
+	}
+	return strings.Join(l.examples, "\n")
+}
+
+func (f *findings) replayed(run *statequery.Run) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.passed++; run.Status == workflow.Paused {
+		f.paused++
+	}
+}
+
+// add records a run that the next version cannot continue. It returns errEnough after maxBroken.
+func (f *findings) add(run *statequery.Run, cause string, stuck bool) error {
+	example := fmt.Sprintf("%s %.200q: %s", run.Workflow, run.Key, oneLine(cause))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.broken.count == maxBroken {
+		return errEnough
+	}
+	list := &f.broken
+	if stuck {
+		list = &f.stuck
+	}
+	list.count++
+	at, _ := slices.BinarySearch(list.examples, example)
+	list.examples = slices.Insert(list.examples, at, example)[:min(list.count, maxExamples)]
+	return nil
+}
+
+// report adds the findings to a report, or returns the refusal. All replays must have ended.
+func (f *findings) report(override bool, report *Report) error {
+	broken := count(f.broken.count, "unfinished run")
+	if f.broken.count == maxBroken {
+		broken = "at least " + broken
+	}
+	switch {
+	case f.broken.count == 0:
+	case override:
+		report.Warnings = append(report.Warnings, fmt.Sprintf("this version cannot continue %s; each pauses at its next event\n%s", broken, &f.broken))
+	default:
+		return status.Error(status.Conflict, "workflow-incompatible", "incompatible workflow change", fmt.Sprintf(
+			"this version cannot continue %s; nothing was changed\n%s\n"+
+				"keep the code that these runs use, and add the change as a new workflow version; or let the runs finish, or cancel them\n"+
+				"to switch anyway and have these runs pause, use %s", broken, &f.broken, overrideFlag))
+	}
+	if f.stuck.count > 0 {
+		report.Warnings = append(report.Warnings, fmt.Sprintf(
+			"neither this version nor the one that it replaces can continue %s\n%s\n"+
+				"deploy code that matches and run weir workflows resume, or end a run with weir workflows cancel --force", count(f.stuck.count, "run"), &f.stuck))
+	}
+	if f.passed > 0 {
+		checked := count(f.passed, "workflow run") + " replayed"
+		if f.paused > 0 {
+			checked += fmt.Sprintf(" (%d paused until weir workflows resume)", f.paused)
+		}
+		report.Checked = append(report.Checked, checked)
+	}
+	return nil
+}

@@ -1,0 +1,86 @@
+// Package preflight tests a job's next version against its committed state, before the version is
+// deployed. See [Change].
+package preflight
+
+import (
+	"context"
+	"strings"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+)
+
+// Change is a switch from one version of a job to another.
+//
+// Its checks read a checkpoint or savepoint, and run the next version's modules in the JobManager's
+// own sandbox, where all effects are discarded. They need no task, so they also work for sleeping and
+// stopped jobs. A running job moves on meanwhile. If a workflow run diverges only in its later steps,
+// its task pauses it after the switch.
+type Change struct {
+	Current, Next *functions.Job
+	// Open returns the state, with the dictionary of Next, or nil if the job has none yet. It is
+	// called only if there is something to check.
+	Open    func(context.Context) (state *statequery.Snapshot, release func(), err error)
+	Sandbox Sandbox
+	// Override turns a refusal into warnings.
+	Override bool
+}
+
+// Report is the result of checks that did not refuse a version.
+type Report struct {
+	Checked  []string
+	Warnings []string
+}
+
+// Check replays all unfinished workflow runs, and decodes a sample of the other state. It returns an
+// error if the next version would break a run.
+func (c *Change) Check(ctx context.Context) (Report, error) {
+	var report Report
+	if c.Sandbox == nil {
+		return report, nil
+	}
+	if err := checkRuns(ctx, c, &report); err != nil {
+		return report, err
+	}
+	if err := checkState(ctx, c, &report); err != nil {
+		report.Warnings = append(report.Warnings, "cannot check whether the stored state decodes: "+err.Error())
+	}
+	return report, ctx.Err()
+}
+
+// function is a function type in the module that implements it.
+type function struct {
+	*functions.FunctionSpec
+	module *functions.Module
+	index  uint16 // in the module's description
+}
+
+func functionsOf(job *functions.Job) map[functions.TypeName]*function {
+	all := map[functions.TypeName]*function{}
+	for m := range job.Modules {
+		module := &job.Modules[m]
+		for i := range module.Description.Functions {
+			spec := &module.Description.Functions[i]
+			all[spec.Type] = &function{spec, module, uint16(i)}
+		}
+	}
+	return all
+}
+
+// sameCode reports whether two functions exist and have the same module and limits.
+func sameCode(a, b *function) bool {
+	return a != nil && b != nil && a.module.Digest == b.module.Digest && a.module.Memory == b.module.Memory && a.module.Time == b.module.Time
+}
+
+// maxCause limits the bytes of a guest's error in a report.
+const maxCause = 600
+
+// oneLine shortens a guest's error to one line without its stack.
+func oneLine(cause string) string {
+	cause = strings.Join(strings.Fields(stacktrace.Strip(cause)), " ")
+	if len(cause) > maxCause {
+		return strings.ToValidUTF8(cause[:maxCause], "") + "…"
+	}
+	return cause
+}

@@ -1,0 +1,141 @@
+package preflight
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/sdk/workflow"
+)
+
+// maxReplayers limits the goroutines, and so the instances, of one check.
+const maxReplayers = 8
+
+// checkRuns replays every unfinished run of the workflows whose code changes.
+func checkRuns(ctx context.Context, c *Change, report *Report) error {
+	r := &replayer{current: functionsOf(c.Current), next: functionsOf(c.Next)}
+	changed := slices.DeleteFunc(slices.Concat(jobspec.Workflows(c.Current), jobspec.Workflows(c.Next)), func(t functions.TypeName) bool {
+		return sameCode(r.current[t], r.next[t])
+	})
+	if len(changed) == 0 {
+		return nil
+	}
+	switch err := r.scan(ctx, c, changed); {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err == nil || errors.Is(err, errEnough):
+	case c.Override:
+		report.Warnings = append(report.Warnings, "cannot replay the workflow runs: "+err.Error())
+	default:
+		return status.Error(status.Unavailable, "workflow-unchecked", "cannot replay the workflow runs",
+			fmt.Sprintf("%v; nothing was changed\ntry again, or switch without the check with %s", err, overrideFlag))
+	}
+	return r.findings.report(c.Override, report)
+}
+
+// replayer replays runs concurrently.
+type replayer struct {
+	current, next map[functions.TypeName]*function
+	findings      findings
+}
+
+// worker holds one goroutine's instances of both versions.
+type worker struct{ current, next *guests }
+
+func (r *replayer) scan(ctx context.Context, c *Change, types []functions.TypeName) error {
+	state, release, err := c.Open(ctx)
+	if state == nil {
+		return err
+	}
+	defer release()
+	workers := make([]worker, min(runtime.GOMAXPROCS(0), maxReplayers))
+	for i := range workers {
+		workers[i] = worker{newGuests(c.Sandbox, c.Current), newGuests(c.Sandbox, c.Next)}
+		defer workers[i].current.close()
+		defer workers[i].next.close()
+	}
+	scan := statequery.RunScan{Workflows: types, Journals: true, Now: time.Now().UnixMilli()}
+	return state.Runs(ctx, scan, func(runs []statequery.Run) error {
+		var taken atomic.Int64
+		group, ctx := errgroup.WithContext(ctx)
+		for _, w := range workers[:min(len(workers), len(runs))] {
+			group.Go(func() (err error) {
+				for i := taken.Add(1); i <= int64(len(runs)) && err == nil; i = taken.Add(1) {
+					err = r.check(ctx, w, &runs[i-1])
+				}
+				return err
+			})
+		}
+		return group.Wait()
+	})
+}
+
+// check records how the next version treats a run. A run that the current version cannot continue
+// either does not count against the next one, because it would block every deployment, including fixes
+// for other runs.
+func (r *replayer) check(ctx context.Context, w worker, run *statequery.Run) error {
+	if run.Status != workflow.Running && run.Status != workflow.Paused {
+		return nil
+	}
+	current, next := r.current[run.Workflow], r.next[run.Workflow]
+	if !implements(next, run) {
+		cause := fmt.Sprintf("version %d of the workflow is missing", run.Version)
+		if next == nil || next.Workflow == nil {
+			cause = "the workflow is missing"
+		}
+		return r.findings.add(run, fmt.Sprintf("%s, and the run is at step %d", cause, run.Steps), !implements(current, run))
+	}
+	failure, err := replay(ctx, w.next, next, run)
+	if err != nil {
+		return err
+	}
+	if failure == nil {
+		r.findings.replayed(run)
+		return nil
+	}
+	stuck := run.Status == workflow.Paused || !implements(current, run)
+	if !stuck {
+		// The module of a copied savepoint may be missing. The run then counts as healthy.
+		before, err := replay(ctx, w.current, current, run)
+		stuck = err == nil && before != nil
+	}
+	return r.findings.add(run, failure.Error(), stuck)
+}
+
+func implements(f *function, run *statequery.Run) bool {
+	return f != nil && f.Workflow != nil && slices.Contains(f.Workflow.Versions, run.Version)
+}
+
+// replay runs a journal. failure is a divergence or a failure of the guest, and err is one of the server.
+func replay(ctx context.Context, g *guests, f *function, run *statequery.Run) (failure, err error) {
+	journal, err := run.Journal()
+	if err != nil {
+		return nil, err
+	}
+	now, trapped := time.Now(), false
+	call := func(batch []byte) ([]byte, error) {
+		out, trap, failed := g.call(ctx, f.module, batch, now.UnixMilli(), uint64(now.UnixNano()))
+		if failed != nil {
+			err = failed
+			return nil, failed
+		}
+		trapped = trap != nil
+		return out, trap
+	}
+	guest := workflow.Invoke(call, f.index, run.Key, now.UnixMilli())
+	if failure = workflow.Replay(&run.Run, journal, guest); trapped {
+		// The instance may have spent its memory or fuel on earlier runs. Now there is a new one.
+		failure = workflow.Replay(&run.Run, journal, guest)
+	}
+	return failure, err
+}

@@ -1,0 +1,175 @@
+package statequery
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/workflow"
+	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Run is a workflow run in a snapshot.
+type Run struct {
+	workflow.Run
+	Workflow functions.TypeName
+	Key      []byte
+
+	entries map[string][]byte // of the workflow's runs in the key group, by stored key
+}
+
+func (r *Run) stored(id workflow.ID) []byte {
+	var room [128]byte
+	return r.entries[string(id.Append(functions.AppendMapEntry(room[:0], r.Key, nil)))]
+}
+
+// Journal decodes the run's journal. It needs RunScan.Journals.
+func (r *Run) Journal() ([]workflow.Entry, error) {
+	journal, err := workflow.ReadJournal(&r.Run, r.stored)
+	if err != nil {
+		return nil, fmt.Errorf("read journal of %s %.200q: %w", r.Workflow, r.Key, err)
+	}
+	return journal, nil
+}
+
+// Event returns the event of a journal or inbox entry. It needs RunScan.Journals.
+func (r *Run) Event(id workflow.ID) (abi.Record, error) {
+	e, err := workflow.ParseEntry(r.stored(id))
+	if err != nil {
+		return e.Event, fmt.Errorf("read event of %s %.200q: %w", r.Workflow, r.Key, err)
+	}
+	return e.Event, nil
+}
+
+// Input returns the value that started the run, or nil. It needs RunScan.Journals.
+func (r *Run) Input() ([]byte, error) {
+	if r.Entries > 0 {
+		start, err := r.Event(workflow.ID{Kind: workflow.Journal})
+		return start.Value, err
+	}
+	for _, queued := range r.Inbox { // the first turn has not succeeded yet
+		if event, err := r.Event(workflow.ID{Kind: workflow.Inbox, Number: queued.Number}); err != nil || event.Kind == abi.RecordStart {
+			return event.Value, err
+		}
+	}
+	return nil, nil
+}
+
+// Waiting returns the open steps, without their inputs.
+func (r *Run) Waiting() []workflow.Step {
+	steps := make([]workflow.Step, len(r.Open))
+	for i := range r.Open {
+		p := &r.Open[i]
+		steps[i] = workflow.Step{Number: p.Step, Kind: p.KindName(), Name: string(p.Name), Key: string(p.Key), Status: "waiting", Started: p.Since, Due: p.Due}
+	}
+	return steps
+}
+
+// Failure returns why the run has failed, is paused, or is retrying.
+func (r *Run) Failure() string {
+	if r.Status.Finished() {
+		return string(r.Result.Aux)
+	}
+	return r.Cause
+}
+
+// Workflows returns the sorted workflow types that may have runs, including those of earlier versions.
+func (c *Snapshot) Workflows() (types []functions.TypeName) {
+	for _, state := range c.Dictionary.States {
+		if state.State == functions.WorkflowState {
+			types = append(types, state.Function)
+		}
+	}
+	slices.SortFunc(types, func(a, b functions.TypeName) int { return strings.Compare(a.String(), b.String()) })
+	return types
+}
+
+// RunScan selects workflow runs.
+type RunScan struct {
+	Workflows []functions.TypeName
+	Key       []byte // nil selects all keys
+	Journals  bool   // also read the journals and inboxes
+	Now       int64  // Unix ms; runs that have expired by then are omitted
+}
+
+// Runs calls yield with the selected runs of each key group. They are valid only during the call. Like
+// Groups, it runs at full speed.
+func (c *Snapshot) Runs(ctx context.Context, scan RunScan, yield func([]Run) error) error {
+	entries := map[uint16]map[string][]byte{} // by state ID
+	for _, t := range scan.Workflows {
+		if id, known := c.Dictionary.StateID(t, functions.WorkflowState); known {
+			entries[id] = map[string][]byte{}
+		}
+	}
+	if len(entries) == 0 {
+		return nil
+	}
+	wanted := func(e *statestore.Entry) bool {
+		if e.State&functions.MapEntries == 0 {
+			return entries[e.State] != nil && (scan.Key == nil || string(e.Key) == string(scan.Key))
+		}
+		return scan.Journals && entries[e.State&^functions.MapEntries] != nil && (scan.Key == nil || string(addressOf(e)) == string(scan.Key))
+	}
+	var runs []Run
+	return c.Groups(ctx, Filter{Key: scan.Key, Wanted: wanted, Now: scan.Now}, func(block []byte) error {
+		runs = runs[:0]
+		for _, ofWorkflow := range entries {
+			clear(ofWorkflow)
+		}
+		for e, err := range statestore.EntriesThat(block, wanted) {
+			if err != nil {
+				return err
+			}
+			if e.State&functions.MapEntries != 0 {
+				entries[e.State&^functions.MapEntries][string(e.Key)] = e.Value
+				continue
+			}
+			r := Run{Workflow: c.Dictionary.States[e.State].Function, Key: e.Key, entries: entries[e.State]}
+			if r.Run, err = workflow.ParseRun(e.Value); err != nil {
+				return fmt.Errorf("read run %s %.200q: %w", r.Workflow, r.Key, err)
+			}
+			runs = append(runs, r)
+		}
+		return yield(runs)
+	})
+}
+
+// runDiff describes how a run differs between two snapshots. It ignores journals, IDs and times, which
+// differ between the forks of a shadow even if their code is the same.
+func runDiff(d *checkpoint.Difference, state functions.StateKey) (v ValueDiff, shown bool) {
+	if d.State&functions.MapEntries != 0 {
+		return v, false
+	}
+	v = ValueDiff{
+		Function: state.Function.String(), KeyView: keyView(d.Key), State: state.State, group: d.Group,
+		Before: runSummary(d.Before), After: runSummary(d.After),
+	}
+	return v, v.Before != v.After
+}
+
+// runSummary returns a string, or nil if there is no run.
+func runSummary(stored []byte) any {
+	if stored == nil {
+		return nil
+	}
+	head, err := workflow.ParseRun(stored)
+	if err != nil {
+		return err.Error()
+	}
+	r := Run{Run: head}
+	text := fmt.Sprintf("%s at step %d", r.Status, r.Steps)
+	if r.Generation > 0 {
+		text += fmt.Sprintf(" of generation %d", r.Generation)
+	}
+	if len(r.Inbox) > 0 {
+		text += fmt.Sprintf(", %d queued", len(r.Inbox))
+	}
+	if outcome := r.Failure() + string(r.Result.Value); outcome != "" {
+		text += ": " + outcome
+	}
+	return text
+}

@@ -1,0 +1,159 @@
+package workflows
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/workflow"
+	"github.com/weir-run/weir/statestore"
+)
+
+const (
+	// commandLimit bounds one command, in addition to the job's checkpoint interval.
+	commandLimit = time.Minute
+	// concurrentResumes is the number of runs that are resumed at once, and so share a commit.
+	concurrentResumes = 256
+)
+
+// Signal is a signal to send to a run.
+type Signal struct {
+	Name        string
+	Value       []byte
+	Idempotency string // optional; a repeated signal with the same one is dropped
+}
+
+// Signal sends a signal. If the run has not started, the signal is kept and the run is pending.
+func (s *Service) Signal(ctx context.Context, id RunID, signal Signal) (WorkflowRunDetail, error) {
+	if !abi.ValidSignal(signal.Name) {
+		return WorkflowRunDetail{}, status.Error(status.Malformed, "bad-signal", "invalid signal name",
+			fmt.Sprintf("%.256q: use 1 to 200 letters, digits, '.', '_' and '-'", signal.Name))
+	}
+	return s.command(ctx, id, router.Call{Handler: functions.WorkflowSignal + signal.Name, Body: signal.Value, Idempotency: signal.Idempotency})
+}
+
+// Cancellation describes how a run is cancelled.
+type Cancellation struct {
+	Reason    string
+	Interrupt bool // also fail the function and service calls in flight
+	Force     bool // end the run without running its code; takes precedence over Interrupt
+}
+
+// Cancel cancels a run. The run may still be compensating when Cancel returns.
+func (s *Service) Cancel(ctx context.Context, id RunID, how Cancellation) (WorkflowRunDetail, error) {
+	call := router.Call{Handler: functions.WorkflowCancel, Body: []byte(how.Reason)}
+	if how.Force {
+		call.Handler = functions.WorkflowKill
+	} else if how.Interrupt {
+		call.Handler = functions.WorkflowInterrupt
+	}
+	return s.command(ctx, id, call)
+}
+
+// Resume continues a paused run. It returns an error if the run pauses again at once.
+func (s *Service) Resume(ctx context.Context, id RunID) (WorkflowRunDetail, error) {
+	return s.command(ctx, id, router.Call{Handler: functions.WorkflowResume})
+}
+
+// ResumeAll resumes the runs of a workflow that are paused in the latest checkpoint. If it is
+// interrupted, it can be repeated.
+func (s *Service) ResumeAll(ctx context.Context, job string, workflowType functions.TypeName) (ResumedRuns, error) {
+	h, release, err := s.reach(ctx, RunID{Job: job, Workflow: workflowType})
+	if err != nil {
+		return ResumedRuns{}, err
+	}
+	defer release()
+	state, err := s.snapshots.Open(ctx, h, "")
+	if err != nil {
+		return ResumedRuns{}, err
+	}
+	defer state.Release()
+	var resumed, paused atomic.Int64
+	senders, ctx := errgroup.WithContext(ctx)
+	senders.SetLimit(concurrentResumes)
+	resume := func(key string) error {
+		switch err := s.send(ctx, h, RunID{job, workflowType, key}, router.Call{Handler: functions.WorkflowResume}); {
+		case status.Is(err, "workflow-finished") || status.Is(err, "workflow-not-found"): // since the checkpoint
+			return nil
+		case status.Is(err, "workflow-paused"):
+			paused.Add(1)
+		case err != nil:
+			return err
+		}
+		resumed.Add(1)
+		return nil
+	}
+	scan := statequery.RunScan{Workflows: []functions.TypeName{workflowType}, Now: time.Now().UnixMilli()}
+	err = state.Runs(ctx, scan, func(runs []statequery.Run) error {
+		for i := 0; i < len(runs) && ctx.Err() == nil; i++ {
+			if runs[i].Status == workflow.Paused {
+				key := string(runs[i].Key)
+				senders.Go(func() error { return resume(key) })
+			}
+		}
+		return ctx.Err()
+	})
+	err = cmp.Or(senders.Wait(), err)
+	return ResumedRuns{Resumed: int(resumed.Load()), Paused: int(paused.Load())}, err
+}
+
+// command sends a call to a run, and describes the run after the commit.
+func (s *Service) command(ctx context.Context, id RunID, call router.Call) (WorkflowRunDetail, error) {
+	if len(id.Key) == 0 || len(id.Key) > statestore.MaxKeyBytes {
+		return WorkflowRunDetail{}, status.Error(status.Malformed, "bad-key", "invalid key length",
+			fmt.Sprintf("the key has %d bytes; it must have 1 to %d", len(id.Key), statestore.MaxKeyBytes))
+	}
+	h, release, err := s.reach(ctx, id)
+	if err != nil {
+		return WorkflowRunDetail{}, err
+	}
+	defer release()
+	if err := s.send(ctx, h, id, call); err != nil {
+		return WorkflowRunDetail{}, err
+	}
+	detail, err := s.Describe(ctx, id, "")
+	if err != nil { // not wrapped, because its code would suggest that nothing has happened
+		return detail, fmt.Errorf("the request is committed, but the run cannot be read: %v", err)
+	}
+	return detail, nil
+}
+
+// reach finds the job of a workflow, and keeps a bounded job running until release is called.
+func (s *Service) reach(ctx context.Context, id RunID) (h *master.Handle, release func(), err error) {
+	if h, err = s.find(id.Job); err != nil {
+		return nil, nil, err
+	}
+	if err := checkDeployed(h, id.Workflow); err != nil {
+		return nil, nil, err
+	}
+	if release, err = h.HoldOpen(ctx); err != nil {
+		release()
+		return nil, nil, err
+	}
+	return h, release, nil
+}
+
+func (s *Service) send(ctx context.Context, h *master.Handle, id RunID, call router.Call) error {
+	if stopped := h.StoppedProblem(); stopped != nil && !h.Holding() {
+		return stopped
+	}
+	job := h.Spec()
+	ctx, cancel := context.WithTimeout(ctx, commandLimit+job.Checkpoints.Interval)
+	defer cancel()
+	call.Namespace, call.Type, call.Key, call.Policy = job.Namespace, id.Workflow.String(), []byte(id.Key), router.Trusted
+	answer, err := s.dispatch(ctx, &call)
+	if err == nil && answer.Problem != nil {
+		return answer.Problem
+	}
+	return err
+}

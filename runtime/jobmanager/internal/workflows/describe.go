@@ -1,0 +1,90 @@
+package workflows
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/sdk/workflow"
+)
+
+const (
+	// maxWaiting limits the open steps in a summary.
+	maxWaiting = 8
+	// maxSummaryError limits the characters of an error in a summary.
+	maxSummaryError = 1000
+)
+
+// summaryOf and detailOf return copies, because a run refers to the buffer of a scan.
+func summaryOf(r *statequery.Run) WorkflowRun {
+	waiting := r.Waiting()
+	return WorkflowRun{
+		Workflow: r.Workflow.String(), Key: string(r.Key), KeyBytes: statequery.BinaryKey(string(r.Key)),
+		Version: int(r.Version), Status: r.Status.String(), Started: timeOf(cmp.Or(r.Started, r.Updated)), Updated: timeOf(r.Updated),
+		Cancelling: r.Cancelled && !r.Status.Finished(), Attempts: int(r.Attempts), Generation: int(r.Generation),
+		Error:     fmt.Sprintf("%.*s", maxSummaryError, stacktrace.Strip(r.Failure())),
+		StepCount: int(r.Steps), JournalBytes: r.Bytes, Waiting: stepsOf(waiting[:min(len(waiting), maxWaiting)]),
+	}
+}
+
+func detailOf(r *statequery.Run) (WorkflowRunDetail, error) {
+	journal, err := r.Journal()
+	if err != nil {
+		return WorkflowRunDetail{}, err
+	}
+	input, err := r.Input()
+	if err != nil {
+		return WorkflowRunDetail{}, err
+	}
+	d := WorkflowRunDetail{
+		WorkflowRun: summaryOf(r), Input: valueOf(input), Result: valueOf(r.Result.Value), Where: stacktrace.Source(r.Failure()),
+		Steps: stepsOf(workflow.Steps(&r.Run, journal)), Signals: []WorkflowSignal{},
+	}
+	d.Error = stacktrace.Strip(r.Failure())
+	for _, queued := range r.Inbox {
+		if len(queued.Signal) == 0 {
+			continue
+		}
+		event, err := r.Event(workflow.ID{Kind: workflow.Inbox, Number: queued.Number})
+		if err != nil {
+			return d, err
+		}
+		d.Signals = append(d.Signals, WorkflowSignal{Name: string(queued.Signal), Time: timeOf(event.Time), Value: valueOf(event.Value)})
+	}
+	return d, nil
+}
+
+func stepsOf(steps []workflow.Step) []WorkflowStep {
+	views := make([]WorkflowStep, len(steps))
+	for i, s := range steps {
+		views[i] = WorkflowStep{
+			Number: int(s.Number), Kind: s.Kind, Target: s.Name, Key: s.Key, Status: s.Status, Code: s.Code, Error: s.Error,
+			Started: timeOf(s.Started), Ended: timeOf(s.Finished), Due: timeOf(s.Due), Result: valueOf(s.Result),
+		}
+		if s.Kind != "request" { // its body may hold credentials, which a viewer must not see
+			views[i].Input = valueOf(s.Input)
+		}
+	}
+	return views
+}
+
+func valueOf(b []byte) *WorkflowValue {
+	switch {
+	case len(b) == 0:
+		return nil
+	case utf8.Valid(b):
+		return &WorkflowValue{Text: string(b)}
+	}
+	return &WorkflowValue{Bytes: bytes.Clone(b)}
+}
+
+func timeOf(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms).UTC()
+}

@@ -1,0 +1,85 @@
+package workflows
+
+import "time"
+
+// WorkflowRuns is one page of runs, the most recently started first.
+type WorkflowRuns struct {
+	Checkpoint uint64          `json:"checkpoint" doc:"Checkpoint that the page was read from."`
+	Age        float64         `json:"ageMillis" doc:"Milliseconds since the checkpoint was committed."`
+	Workflows  []WorkflowCount `json:"workflows" doc:"The job's workflows with the numbers of their runs, regardless of the filters."`
+	Total      int64           `json:"total" doc:"Number of runs that match the filters, on all pages."`
+	Runs       []WorkflowRun   `json:"runs"`
+	Cursor     string          `json:"cursor,omitempty" doc:"Requests the next page. Absent on the last page."`
+}
+
+// WorkflowCount counts the runs of a workflow.
+type WorkflowCount struct {
+	Workflow string           `json:"workflow"`
+	Runs     map[string]int64 `json:"runs" doc:"Number of runs by status. A status without runs is absent."`
+}
+
+// WorkflowRun summarizes a run.
+type WorkflowRun struct {
+	Workflow string    `json:"workflow"`
+	Key      string    `json:"key"`
+	KeyBytes []byte    `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
+	Version  int       `json:"version" doc:"Version of the workflow that the run uses."`
+	Status   string    `json:"status" enum:"pending,running,paused,completed,failed,cancelled" doc:"A pending run has received signals but has not started."`
+	Started  time.Time `json:"started"`
+	Updated  time.Time `json:"updated" doc:"Time of the last change. For a finished run, when it ended."`
+
+	Cancelling   bool           `json:"cancelling,omitempty" doc:"True if the run was asked to cancel and has not ended yet."`
+	Error        string         `json:"error,omitempty" doc:"Why the run has failed, is paused or is retrying."`
+	Attempts     int            `json:"attempts,omitempty" doc:"Consecutive failures of the run's code."`
+	Generation   int            `json:"generation,omitempty" doc:"Number of times that the run has continued as new."`
+	StepCount    int            `json:"stepCount"`
+	JournalBytes int64          `json:"journalBytes"`
+	Waiting      []WorkflowStep `json:"waiting" doc:"The first 8 open steps, without their values."`
+}
+
+// WorkflowRunDetail is a run with its steps.
+type WorkflowRunDetail struct {
+	WorkflowRun
+	Checkpoint uint64           `json:"checkpoint"`
+	Where      string           `json:"where,omitempty" doc:"Location of the error in the workflow's source code, if known."`
+	Input      *WorkflowValue   `json:"input,omitempty"`
+	Result     *WorkflowValue   `json:"result,omitempty"`
+	Steps      []WorkflowStep   `json:"steps"`
+	Signals    []WorkflowSignal `json:"signals" doc:"Signals that have arrived and that no step has received yet."`
+}
+
+// WorkflowStep is one step of a run.
+type WorkflowStep struct {
+	Number  int       `json:"number"`
+	Kind    string    `json:"kind" enum:"call,child,request,sleep,signal,send,emit"`
+	Target  string    `json:"target,omitempty" doc:"Name of the function, workflow, service, signal or egress."`
+	Key     string    `json:"key,omitempty" doc:"Key of the target, or the path of a request."`
+	Status  string    `json:"status" enum:"waiting,completed,failed,cancelled,abandoned" doc:"An abandoned step lost a race, or was open when the run ended."`
+	Started time.Time `json:"started"`
+	Ended   time.Time `json:"ended,omitzero"`
+	Due     time.Time `json:"due,omitzero" doc:"When a sleep ends."`
+	Code    int       `json:"code,omitempty" doc:"HTTP status of the result."`
+	Error   string    `json:"error,omitempty"`
+
+	Input  *WorkflowValue `json:"input,omitempty" doc:"The first 64 bytes of the value sent. Absent for a request."`
+	Result *WorkflowValue `json:"result,omitempty"`
+}
+
+// WorkflowSignal is a signal that a run has not received yet.
+type WorkflowSignal struct {
+	Name  string         `json:"name"`
+	Time  time.Time      `json:"time"`
+	Value *WorkflowValue `json:"value,omitempty"`
+}
+
+// WorkflowValue is a non-empty payload. Exactly one field is set.
+type WorkflowValue struct {
+	Text  string `json:"text,omitempty" doc:"The value, if it is valid UTF-8."`
+	Bytes []byte `json:"bytes,omitempty" doc:"The value in base64, otherwise."`
+}
+
+// ResumedRuns is the result of resuming all paused runs of a workflow.
+type ResumedRuns struct {
+	Resumed int `json:"resumed" doc:"Number of runs resumed, including those that paused again."`
+	Paused  int `json:"paused" doc:"Number of runs that paused again at once."`
+}
