@@ -133,6 +133,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	a.registerVerbs(api, c)
 	registerRollbackTo(api, extension[versionSwitcher](c))
 	registerDeleteLetters(api, extension[letterDeleter](c))
+	registerWorkflows(api, extension[workflowOperator](c))
 	shadowRoutes{a, extension[shadower](c)}.register(api)
 	a.registerSavepoints(api, c)
 	registerCheckpoints(api, c)
@@ -174,16 +175,7 @@ func notFound(w http.ResponseWriter, r *http.Request) {
 // bounded runs one call of the controller within callTimeout and makes its error a problem. A call that lasts longer has not done what
 // was asked for, even where it says how far it has come.
 func bounded[V any](ctx context.Context, call func(context.Context) (V, error)) (*body[V], error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	v, err := call(ctx)
-	if err == nil {
-		err = ctx.Err()
-	}
-	if err != nil {
-		return nil, answer(err)
-	}
-	return &body[V]{Body: v}, nil
+	return within(ctx, callTimeout, call)
 }
 
 // unbounded is bounded for a call that reads as much as there is: it lasts as long as the client waits.

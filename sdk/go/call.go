@@ -38,6 +38,8 @@ type Call struct {
 	sets     abi.Sets // see sets.go
 
 	runs interface{ close() } // a *runCache; the interface keeps it out of modules without workflows
+
+	serving bool // see checkOrServe
 }
 
 // Origin is the kind of source that a message came from.

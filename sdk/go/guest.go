@@ -157,6 +157,9 @@ func (c *Call) enter() (code int) {
 		c.endSets()
 	}
 	c.function, c.handle, c.states, c.cells = f, f.call, c.states[:0], c.cells[:0]
+	if !c.serving {
+		c.handle = checkOrServe
+	}
 	for _, state := range f.states {
 		s := &c.slots[1+state]
 		s.usable = true

@@ -55,6 +55,8 @@ type declared struct {
 	expires     string // what its time to live is counted from; empty: it has none
 	ttl         int64  // ms
 	windows     string // see describeWindows; empty unless it belongs to a window function
+
+	decode func(stored []byte) error // see checkWith; nil if every stored value is valid
 }
 
 type ingress struct {
@@ -235,7 +237,7 @@ func (r *registry) has(name string) bool {
 // describe is the JSON document of weir_describe, in the form of functions.Description.
 func (r *registry) describe() []byte {
 	b := append([]byte(`{"abi":`), strconv.Itoa(abi.Version)...)
-	b = appendList(appendList(b, "services", r.services), "config", r.config)
+	b = appendList(appendList(r.describeChecks(b), "services", r.services), "config", r.config)
 	b = append(b, `,"sdk":"`+sdkName+`","functions":[`...)
 	for i, f := range r.functions {
 		b = comma(b, i)

@@ -74,7 +74,7 @@ var table = []row{
 		"internal/access", "internal/stacktrace", "internal/statefun/playground", "internal/apiclient", "internal/cgroup", "internal/hostenv", "internal/project/...", "internal/recordtext", "internal/server/...", "internal/usererr"}},
 	{"internal/server", []string{"sdk/abi", "internal/sqlquery", "internal/access", "runtime/...", "deploy", "statestore/...", "router/...", "functions", "internal/cgroup", "internal/flagfile", "internal/hostenv",
 		"internal/certs", "internal/kubeapi", "internal/statefun/...", "internal/modulecache", "internal/stacktrace", "internal/telemetry", "internal/usererr", "internal/yamlfile"}},
-	{"internal/modulecache", []string{"deploy", "runtime/taskmanager", "statestore/checkpoint", "router", "functions/...", "internal/stacktrace"}},
+	{"internal/modulecache", []string{"sdk/abi", "deploy", "runtime/taskmanager", "statestore/checkpoint", "router", "functions/...", "internal/stacktrace"}},
 	{"internal/apiclient", []string{"internal/hostenv", "deploy", "runtime/jobmanager", "router", "functions", "internal/usererr"}},
 	{"internal/project", []string{"router/format", "deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/stdpatch", "internal/tsbuild", "internal/usererr", "internal/yamlfile"}},
 	{"docs", nil}, // the pages, for weir help
