@@ -3,6 +3,14 @@
 // It is one translation unit because json_*.h use QuickJS's internal object layout. QuickJS itself
 // is unmodified. This file loads the program that weir build appends to the engine.
 
+// QuickJS reads its clocks through workflow.h, so that a workflow sees the time of its event.
+#include <sys/time.h>
+#include "cutils.h"
+static int64_t wall_clock_us(void);
+static uint64_t monotonic_clock_ns(void);
+#define js__gettimeofday_us() wall_clock_us()
+#define js__hrtime_ns() monotonic_clock_ns()
+
 #include "quickjs.c"
 
 #include <malloc.h>
@@ -28,6 +36,7 @@ static JSValue bridge; // globalThis.__weir
 #include "batch.h"
 #include "message.h"
 #include "effects.h"
+#include "workflow.h"
 #include "maps.h"
 #include "stdhost.h"
 #include "profile.h"
@@ -61,7 +70,8 @@ NATIVE(host_random) {
     size_t length;
     u8 *data = JS_GetUint8Array(ctx, &length, argv[0]);
     if (!data) return JS_EXCEPTION;
-    if (__wasi_random_get(data, length)) abort();
+    if (activation.event) workflow_random(data, length);
+    else if (__wasi_random_get(data, length)) abort();
     return JS_UNDEFINED;
 }
 
@@ -90,6 +100,13 @@ static const JSCFunctionListEntry natives[] = {
     JS_CFUNC_DEF("set", 3, host_set),
     JS_CFUNC_DEF("clear", 1, host_clear),
     JS_CFUNC_DEF("effect", 5, host_effect),
+    JS_CFUNC_DEF("activate", 0, host_activate),
+    JS_CFUNC_DEF("nextEvent", 0, host_next_event),
+    JS_CFUNC_DEF("seed", 2, host_seed),
+    JS_CFUNC_DEF("drain", 0, host_drain),
+    JS_CFUNC_DEF("command", 6, host_command),
+    JS_CFUNC_DEF("deactivate", 0, host_deactivate),
+    JS_CFUNC_DEF("heapBytes", 0, host_heap_bytes),
     JS_CFUNC_DEF("mapGet", 3, host_map_get),
     JS_CFUNC_DEF("mapSet", 4, host_map_set),
     JS_CFUNC_DEF("mapDelete", 2, host_map_delete),

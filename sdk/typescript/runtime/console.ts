@@ -25,8 +25,15 @@ function context(): string {
   return `\x1e${running} ${key} ${source}\x1e`;
 }
 
+let muted = false;
+
+/** Discards log lines while a workflow is replayed. */
+export function mute(on: boolean): void {
+  muted = on;
+}
+
 function logger(level: number) {
-  return (...args: unknown[]) => engine.log(level, context() + format(args));
+  return (...args: unknown[]) => (muted ? undefined : engine.log(level, context() + format(args)));
 }
 
 // The levels are those of the ABI.

@@ -1,4 +1,5 @@
 import type { Host } from "../src/host.ts";
+import type { Command, Event } from "../src/workflow/protocol.ts";
 
 /** The object that engine/engine.c shares with the bundle. */
 interface Engine extends Host {
@@ -12,6 +13,18 @@ interface Engine extends Host {
   /** The line table of internal/tsbuild/lines.go. The SDK's own files have empty names. */
   readonly files: string[];
   readonly lines: ArrayBuffer;
+
+  // Workflows; see engine/workflow.h.
+  activate(): [from: number, to: number, version: number];
+  /** Makes the next event the current message. */
+  nextEvent(): (Event & { seed?: Uint8Array }) | undefined;
+  /** Seeds Math.random and crypto for one event. */
+  seed(seed: Uint8Array, turn: number): void;
+  /** Runs all microtasks, and returns the reasons of unhandled rejections. */
+  drain(): unknown[];
+  readonly command: Command;
+  deactivate(): void;
+  heapBytes(): number;
 
   // The bundle sets these for the engine.
   explain(error: unknown): { code: number; text: string };

@@ -4,6 +4,7 @@ import { sourcesOf } from "../src/migrate.ts";
 import { type Definition, definitions } from "../src/registry.ts";
 import { declaredServices, declaredSettings } from "../src/service.ts";
 import { engine, features } from "./engine.ts";
+import { activate } from "./workflow.ts";
 
 const all = [...definitions.values()];
 if (all.length === 0) throw new Error("main.ts registers no function; call weir.handle at its top level");
@@ -11,11 +12,12 @@ if (all.length === 0) throw new Error("main.ts registers no function; call weir.
 const named = ({ handlers }: Definition) => [...handlers].flatMap(([name, { access }]) => (name ? { name, access } : []));
 if (all.flatMap(named).length + declaredServices.length + declaredSettings.length > 0) features.push("http");
 if (all.some(({ eventTime }) => eventTime)) features.push("event-time");
+if (all.some(({ workflow }) => workflow)) features.push("workflows");
 if (all.some(({ step }) => step)) features.push("steps");
 if (all.some(({ window }) => window)) features.push("windows");
 if (all.some(({ window }) => window?.windows.kind === "calendar")) features.push("calendar-windows");
 
-engine.handlers = Array.from(all, (definition) => definition.bind(engine));
+engine.handlers = Array.from(all, (definition) => (definition.workflow ? () => activate(definition) : definition.bind(engine)));
 engine.checks = Array.from(all, (definition) => stateCheck(definition.context(engine), definition.layout()));
 engine.description = JSON.stringify({
   abi: 1,
@@ -35,6 +37,8 @@ engine.description = JSON.stringify({
       moves: sourcesOf(values).map(({ name }) => name),
       eventTime: definition.eventTime,
       step: definition.step,
+      workflow: definition.workflow && { versions: [...definition.workflow.keys()].sort((a, b) => a - b) },
+      namedOnly: !definition.handlers.has("") || undefined,
       handlers: named(definition),
       ingress: definition.options.ingresses,
     };

@@ -5,6 +5,7 @@ import { pseudoHeader, TerminalError } from "./http.ts";
 import { migrating, sourcesOf } from "./migrate.ts";
 import { warnIfDropped } from "./returning.ts";
 import { declaredStates, type State, ValueState, WindowState } from "./state.ts";
+import type { Program } from "./workflow/run.ts";
 
 /** Handles one message. It may be async, but there is no I/O or timer to wait for. */
 export type Handler<T> = (ctx: Context, message: T) => void | Promise<void>;
@@ -38,6 +39,8 @@ export class Definition {
   /** By name. The default handler's is "". */
   readonly handlers = new Map<string, { access: Access; input: Input<unknown>; handler: Handler<unknown> }>();
   step?: true;
+  /** By version. */
+  workflow?: Map<number, Program>;
   window?: State & { windows: Windows };
 
   constructor(
@@ -123,6 +126,10 @@ export class Definition {
 /** The type of the function that was invoked last, for log lines. */
 export let running = "";
 
+export function setRunning(type: string): void {
+  running = type;
+}
+
 export const definitions = new Map<string, Definition>();
 
 /**
@@ -143,6 +150,7 @@ export function register<T>(type: string, access: Access, options: FunctionOptio
   const [base = "", name = ""] = type.split("#");
   if (!name && access !== "write") throw new TypeError(`${type} needs a handler name, as in "${type}#name"`);
   const definition = definitions.get(base) ?? new Definition(base, options);
+  if (definition.workflow) throw new Error(`${base} is registered as both a function and a workflow; rename one`);
   if (definition.handlers.has(name)) throw new Error(`function ${type} is registered twice`);
   if (definitions.has(base)) definition.merge(options);
   definition.handlers.set(name, { access, input: options.input, handler: handler as Handler<unknown> });

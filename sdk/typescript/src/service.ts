@@ -18,6 +18,8 @@ export interface ServiceRequest {
 }
 
 export interface Service {
+  /** @internal */
+  readonly id?: string;
   /**
    * Sends a request after the invocation commits. The service may receive it more than once, always
    * with the same Idempotency-Key. The current address receives exactly one result.
@@ -40,8 +42,8 @@ export interface CallResult {
 }
 
 export interface Setting {
-  /** Returns the value in the running version of the job. */
-  get(ctx: Context): string;
+  /** Returns the value in the running version of the job. A workflow run keeps the first value that it reads. */
+  get(ctx: Pick<Context, "host">): string;
 }
 
 export const declaredServices: string[] = [];
@@ -51,6 +53,7 @@ export const declaredSettings: { name: string; optional: boolean }[] = [];
 export function service(id: string): Service {
   declaredServices.push(id);
   return {
+    id,
     call(ctx, { method = "POST", path = "", headers, body = "", handler, tag }) {
       if (typeof handler !== "string") {
         throw new TypeError(`a call to service "${id}" needs a handler for its result: add handler: "done" and weir.handleResult("${ctx.type}#done", ...)`);

@@ -36,23 +36,37 @@ export interface ServiceCall {
   fail(cause: string): Promise<void>;
 }
 
-function headersOf(effect: PendingEffect): Record<string, string> {
+function headersOf(effect: Pick<PendingEffect, "headers">): Record<string, string> {
   return Object.fromEntries(effect.headers.map(([name, value]) => [name, text(value)]));
 }
 
-export function fill(reply: Reply, effect: PendingEffect): void {
+const watchers = new WeakMap<Reply, () => void>();
+
+/** Calls the watcher as soon as the reply is not held. */
+export function onFill(reply: Reply, watcher: () => void): void {
+  if (reply.held) watchers.set(reply, watcher);
+  else watcher();
+}
+
+export function fill(reply: Reply, effect: Pick<PendingEffect, "headers" | "value">): void {
   const { ":status": status = "200", ...headers } = headersOf(effect);
   Object.assign(reply, { status: Number(status), headers, bytes: effect.value });
+  watchers.get(reply)?.();
+}
+
+export function splitTarget(target: string): { type: string; handler?: string; query?: string } {
+  const [, type = "", handler, query] = /^([^#?]*)(?:#([^?]*))?(?:\?(.*))?$/s.exec(target)!;
+  return { type, handler, query };
 }
 
 /** Moves the handler and query of a type like "shop/order#get?full=1" into the message's headers. */
 export function route(message: Message): Message & { readOnly: boolean } {
-  const [, type = "", handler, query] = /^([^#?]*)(?:#([^?]*))?(?:\?(.*))?$/s.exec(message.type)!;
+  const { type, handler, query } = splitTarget(message.type);
   const access = definitions.get(type)?.handlers.get(handler ?? "")?.access;
   const headers = [...(message.headers ?? [])];
   if (query) headers.push([":query", encodeKey(query)]);
   if (handler !== undefined) {
-    if (!access || access === (message.sender || message.source ? "read" : "internal")) {
+    if (!access || (!message.awaited && access === (message.sender || message.source ? "read" : "internal"))) {
       throw new TerminalError(404, `${type} has no handler "${handler}" for this message`);
     }
     if (message.source) {
@@ -82,16 +96,17 @@ export class Exchanges {
       for (const other of waiting) fill(other, effect);
       this.held.delete(token);
     } else if (effect.kind === Effect.Request) {
-      this.addCall(cause, effect);
+      const { type, key, eventTime } = cause;
+      const result = { type: `${type}#${effect.topicOrToken}`, key, eventTime, sender: { type, key: text(key) } };
+      this.addCall(effect, (value, headers) => ({ ...result, value, headers }));
     } else {
       return false;
     }
     return true;
   }
 
-  private addCall({ type, key, eventTime }: Message, effect: PendingEffect): void {
+  addCall(effect: PendingEffect, result: (body: Uint8Array, headers: Header[]) => Message): void {
     const { ":tag": tag = "", ...headers } = headersOf(effect);
-    const result = { type: `${type}#${effect.topicOrToken}`, key, eventTime, sender: { type, key: text(key) } };
     const call: ServiceCall = {
       service: effect.target,
       method: effect.valueType,
@@ -103,7 +118,7 @@ export class Exchanges {
         if (!this.calls.delete(call)) throw new Error(`the call to ${call.service} already has a result`);
         const all = Object.entries({ ...more, ":status": String(status), ":tag": tag });
         const encoded = all.map(([name, value]): Header => [name.toLowerCase(), encodeKey(value)]);
-        await this.deliver({ ...result, value: encodePayload(body), headers: encoded });
+        await this.deliver(result(encodePayload(body), encoded));
       },
       fail: (cause) => call.respond(0, "", { ":error": cause }),
     };

@@ -14,8 +14,9 @@ import { type Route, runChain, type StepOutput } from "./steps.ts";
 import { BroadcastTable, type Entry, Table } from "./table.ts";
 import { Timers } from "./timers.ts";
 import { KeyWindows } from "./windows.ts";
+import { isWorkflow, type WorkflowRun, Workflows } from "./workflows.ts";
 
-export type { Body, Reply, Route, ServiceCall, StepOutput };
+export type { Body, Reply, Route, ServiceCall, StepOutput, WorkflowRun };
 
 export interface HarnessOptions {
   /** The initial value of ctx.now. */
@@ -63,10 +64,14 @@ export class Harness {
   private readonly config = new Map<string, string>();
   private readonly exchanges = new Exchanges((message) => this.deliver(message));
   private readonly execute: typeof inSandbox;
+  private readonly workflows: Workflows;
 
   constructor({ now = Date.UTC(2026, 0, 1), nodeApis = false }: HarnessOptions = {}) {
     this.execute = nodeApis ? async (handler) => handler() : inSandbox;
     this.time = now;
+    const { config, timers, exchanges, queue } = this;
+    const callbacks = { now: () => this.time, dispatch: this.dispatch.bind(this), apply: this.apply.bind(this) };
+    this.workflows = new Workflows({ config, nodeApis, timers, exchanges, queue, ...callbacks });
   }
 
   /** The value of ctx.now. Only advance changes it. */
@@ -114,6 +119,26 @@ export class Harness {
       for (const output of outputs) this.queue.push(...targets.map((type) => ({ ...output, type })));
       return outputs.map((o) => ({ key: text(o.key), value: new Body(o.value!), eventTime: o.eventTime }));
     });
+  }
+
+  /** Returns the state of a workflow run. invoke and produce start one. A call that pauses a run rejects. */
+  workflow(type: string, key: Key): WorkflowRun {
+    return this.workflows.describe(type, encodeKey(key));
+  }
+
+  /** Sends a signal to a run, which keeps it until it waits for one with that name. */
+  async signal(type: string, key: Key, name: string, value: Payload = "", options?: MessageOptions): Promise<void> {
+    await this.invoke(`${type}#signal.${name}`, key, value, options);
+  }
+
+  /** Cancels a run, and lets it compensate. */
+  async cancel(type: string, key: Key): Promise<void> {
+    await this.invoke(`${type}#cancel`, key, "");
+  }
+
+  /** Makes a paused run try again. */
+  async resume(type: string, key: Key): Promise<void> {
+    await this.invoke(`${type}#resume`, key, "");
   }
 
   /** Moves the watermark forward, which fires event-time timers and windows. */
@@ -203,6 +228,8 @@ export class Harness {
 
   /** Runs a message, through its windows if its function has any. */
   private async dispatch(message: Message): Promise<Reply | undefined> {
+    if (message.action) return void (await message.action());
+    if (isWorkflow(message.type)) return this.workflows.receive(message);
     const spec = definitions.get(message.type)?.window?.windows;
     if (!spec) return (await this.run(message)).reply;
     const owner = addressOf(message);

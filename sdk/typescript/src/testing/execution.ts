@@ -1,0 +1,144 @@
+// Runs a workflow's code in Node.js, with the clock, random numbers and microtasks of the engine.
+import { createHash } from "node:crypto";
+import process from "node:process";
+import { setImmediate } from "node:timers";
+import { Effect, type Header, type Source } from "../host.ts";
+import type { Patch } from "../locale.ts";
+import { ignore } from "../workflow/promise.ts";
+import { type Event, Flag, Kind } from "../workflow/protocol.ts";
+import { type Program, reportUnhandled, Run } from "../workflow/run.ts";
+import { text } from "./formats.ts";
+import { consoleMethods } from "./globals.ts";
+import { Invocation, type PendingEffect } from "./invocation.ts";
+import { holdSandbox } from "./sandbox.ts";
+
+export interface JournalEvent extends Event {
+  time: number;
+  value: Uint8Array | null;
+  valueType?: string;
+  headers?: Header[];
+  source?: Source;
+}
+
+export interface Command extends Pick<Event, "kind" | "flags" | "status" | "step"> {
+  /** The arguments. */
+  effect: PendingEffect;
+}
+
+/** What all executions of one run have in common. */
+export interface RunSetup {
+  type: string;
+  key: Uint8Array;
+  program: Program;
+  seed: string;
+  config: ReadonlyMap<string, string>;
+  nodeApis: boolean;
+}
+
+// Kept here, because a test may install fake timers.
+const nextTick = process.nextTick.bind(process);
+const nextTask = () => new Promise((resolve) => setImmediate(resolve));
+
+/** Executions change globals, so those of concurrent tests take turns. */
+let previous: Promise<unknown> = Promise.resolve();
+
+export class Execution {
+  private readonly run: Run;
+  private invocation!: Invocation;
+  private commands: Command[] = [];
+  private draws = 0;
+
+  constructor(
+    private readonly setup: RunSetup,
+    /** The settings that the run has read. The execution adds to them. */
+    readonly settings: Map<string, string | undefined>,
+  ) {
+    this.run = new Run(setup.program, (head, step, ...parts) => {
+      const kind: Kind = head & 0xff;
+      const flags = (head >> 8) & 0xff;
+      this.invocation.effect(kind === Kind.Emit ? Effect.Egress : Effect.Send, ...parts);
+      const effect = this.invocation.effects.pop()!;
+      if (kind === Kind.Setting) settings.set(effect.target, flags & Flag.Failed ? undefined : text(effect.value!));
+      else this.commands.push({ kind, flags, status: head >> 16, step, effect });
+    });
+    for (const [name, value] of settings) this.run.remember(name, value);
+  }
+
+  /** Returns the commands that follow each event. */
+  deliver(events: JournalEvent[], replaying: boolean): Promise<Command[][]> {
+    const result = previous.then(async () => {
+      await nextTask(); // after this, the only microtasks are the workflow's
+      const turns = () => this.turns(events, replaying);
+      const [commands, rejections] = await catchRejections(this.setup.nodeApis ? turns : () => holdSandbox(turns));
+      if (!replaying) rejections.forEach(reportUnhandled);
+      return commands;
+    });
+    previous = result.catch(ignore);
+    return result;
+  }
+
+  private async turns(events: JournalEvent[], replaying: boolean): Promise<Command[][]> {
+    const { type, key, config } = this.setup;
+    const restore = patch([...this.stableApis(), ...(replaying ? consoleMethods.map((name): Patch => [console, name, ignore]) : [])]);
+    const turns = [];
+    this.run.enter();
+    try {
+      for (const event of events) {
+        turns.push((this.commands = []));
+        if (this.run.finished) continue;
+        this.invocation = new Invocation({ ...event, type, key, eventTime: event.time }, event.time, [], [], config);
+        this.run.deliver(event, this.invocation);
+        await new Promise((resolve) => nextTick(resolve)); // a tick that a microtask requests follows all microtasks
+        this.run.endTurn();
+      }
+      return turns;
+    } finally {
+      this.run.leave();
+      restore();
+    }
+  }
+
+  private stableApis(): Patch[] {
+    const now = () => this.run.now;
+    const draw = (outputLength: number) => createHash("shake256", { outputLength }).update(`${this.setup.seed} ${this.draws++}`).digest();
+    const getRandomValues = (array: ArrayBufferView) => {
+      new Uint8Array(array.buffer, array.byteOffset, array.byteLength).set(draw(array.byteLength));
+      return array;
+    };
+    const pinnedDate = new Proxy(Date, {
+      apply: (real) => new real(now()).toString(),
+      construct: (real, args, target) => Reflect.construct(real, args.length > 0 ? args : [now()], target) as Date,
+    });
+    return [
+      [Date, "now", now],
+      [globalThis, "Date", pinnedDate],
+      [performance, "now", now],
+      [Math, "random", () => draw(6).readUIntBE(0, 6) / 2 ** 48],
+      [crypto, "getRandomValues", getRandomValues],
+      [crypto, "randomUUID", () => draw(15).toString("hex").replace(/(.{8})(.{4})(.{3})(.{3})/, "$1-$2-4$3-8$4-")],
+    ];
+  }
+}
+
+/** Replaces properties, and returns a function that restores them. */
+function patch(patches: Patch[]): () => void {
+  const originals = patches.map(([owner, name]): Patch => [owner, name, Reflect.get(owner, name)]);
+  const assign = (list: Patch[]) => list.forEach(([owner, name, value]) => Reflect.set(owner, name, value));
+  assign(patches);
+  return () => assign(originals);
+}
+
+/** Keeps the unhandled rejections of an action from the test framework, and returns their reasons. */
+async function catchRejections<T>(action: () => Promise<T>): Promise<[T, unknown[]]> {
+  const reasons: unknown[] = [];
+  const collect = (reason: unknown) => reasons.push(reason);
+  const listeners = process.listeners("unhandledRejection");
+  process.removeAllListeners("unhandledRejection").on("unhandledRejection", collect).on("rejectionHandled", ignore);
+  try {
+    return [await action(), reasons];
+  } finally {
+    await nextTask();
+    process.off("unhandledRejection", collect).off("rejectionHandled", ignore);
+    for (const listener of listeners) process.on("unhandledRejection", listener);
+  }
+}

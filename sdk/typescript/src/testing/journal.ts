@@ -1,0 +1,60 @@
+// The journal of a run in the harness, which checks that the workflow's code repeats it.
+import { isDeepStrictEqual } from "node:util";
+import { Kind } from "../workflow/protocol.ts";
+import { type Command, Execution, type JournalEvent, type RunSetup } from "./execution.ts";
+import { text } from "./formats.ts";
+
+/** A longer journal is only replayed each time that it doubles, and at its end. */
+const alwaysReplayed = 64;
+
+export const isStep = ({ kind }: Command): boolean => kind >= Kind.Call && kind <= Kind.Emit;
+export const isEnd = ({ kind }: Command): boolean => kind >= Kind.Return;
+
+export class Journal {
+  private readonly events: JournalEvent[] = [];
+  private readonly turns: Command[][] = [];
+  private settings = new Map<string, string | undefined>();
+  private execution?: Execution;
+
+  constructor(private readonly setup: RunSetup) {}
+
+  /** Runs and records one turn. If the code, `check` or the replay throws, nothing is recorded. */
+  async append(event: JournalEvent, check: (commands: Command[]) => void): Promise<Command[]> {
+    const execution = this.execution ?? (await this.replay(this.events, this.turns));
+    this.execution = undefined;
+    const [commands = []] = await execution.deliver([event], false);
+    check(commands);
+    const { length } = this.events;
+    if (length < alwaysReplayed || (length & (length - 1)) === 0 || commands.some(isEnd)) {
+      await this.replay([...this.events, event], [...this.turns, commands]);
+    }
+    this.events.push(event);
+    this.turns.push(commands);
+    this.settings = new Map(execution.settings);
+    this.execution = execution;
+    return commands;
+  }
+
+  private async replay(events: JournalEvent[], turns: Command[][]): Promise<Execution> {
+    const execution = new Execution(this.setup, new Map(this.settings));
+    let step = 1;
+    for (const [turn, got] of (await execution.deliver(events, true)).entries()) {
+      const recorded = turns[turn]!;
+      for (let i = 0; i < Math.max(recorded.length, got.length); i++) {
+        if (!isDeepStrictEqual(recorded[i], got[i])) {
+          const difference = `the journal has [${describe(recorded[i])}], but a replay has [${describe(got[i])}]`;
+          throw new Error(`diverged at step ${step}: ${difference}; a workflow must not depend on global variables`);
+        }
+        if (isStep(got[i]!)) step++;
+      }
+    }
+    return execution;
+  }
+}
+
+function describe(command: Command | undefined): string {
+  if (!command) return "wait for an earlier step";
+  const { target, key, value, topicOrToken, delay, headers } = command.effect;
+  const quoted = [key, value, ...headers.map((header) => header[1])].map((part) => part?.length && JSON.stringify(text(part).slice(0, 200)));
+  return [Kind[command.kind].toLowerCase(), target, topicOrToken, ...quoted, delay && `${delay} ms`].filter(Boolean).join(" ");
+}

@@ -1,0 +1,44 @@
+// The records that a run exchanges with its host. docs/abi.md defines them.
+import type { Details, Key, Payload } from "../host.ts";
+
+export enum Kind {
+  Start = 1,
+  Result,
+  Cancel,
+  Setting,
+  Call = 16,
+  Request,
+  Sleep,
+  Wait,
+  Send,
+  Emit,
+  Drop,
+  Return,
+  Fail,
+  Continue,
+  Yield,
+  Miss,
+}
+
+export enum Flag {
+  Replayed = 1,
+  Failed = 2,
+  Cancelled = 4,
+}
+
+/** An entry of the journal. Its time, value and headers are those of the host's current message. */
+export interface Event {
+  kind: Kind;
+  flags: number;
+  status: number;
+  step: number;
+  /** The text of a failure, or the name of a setting. */
+  text: string;
+}
+
+/** Passes a command to the host. `head` is its kind, or the result of packHead. */
+export type Command = (head: number, step: number, name: string, key: Key, value: Payload, details?: Details) => void;
+
+export function packHead(kind: Kind, flags: number, status = 0): number {
+  return kind | (flags << 8) | (status << 16);
+}

@@ -1,0 +1,87 @@
+// The results and failures of a workflow's steps.
+import type { Claims } from "../caller.ts";
+import type { Schema } from "../codec.ts";
+import type { Header } from "../host.ts";
+import { TerminalError } from "../http.ts";
+
+/** The reply of a function, the result of a child workflow, the response of a service, or a signal. */
+export class StepResult {
+  constructor(
+    private readonly subject: string,
+    /** The HTTP status of a response or reply. */
+    readonly status: number,
+    readonly bytes: Uint8Array,
+    private readonly headers: Header[],
+  ) {}
+
+  /** Whether the status is 2xx. */
+  get ok(): boolean {
+    return this.status >= 200 && this.status < 300;
+  }
+
+  /** The verified claims of the end user who sent a signal, if one did. */
+  get claims(): Claims | undefined {
+    const claims = this.header(":claims");
+    return claims ? (JSON.parse(claims) as Claims) : undefined;
+  }
+
+  /** Returns the first header with that name, as text. HTTP headers have lower-case names. */
+  header(name: string): string | undefined {
+    const found = this.headers.find((header) => header[0] === name);
+    return found && new TextDecoder().decode(found[1]);
+  }
+
+  text(): string {
+    return new TextDecoder().decode(this.bytes);
+  }
+
+  json<T = unknown>(schema?: Schema<T>): T {
+    let value: unknown;
+    try {
+      value = JSON.parse(this.text());
+    } catch (cause) {
+      throw new SyntaxError(`the value of ${this.subject} is not JSON: ${JSON.stringify(this.text().slice(0, 64))}`, { cause });
+    }
+    return schema ? schema.parse(value) : (value as T);
+  }
+
+  /** Makes a result that is passed on stand for its value: JSON if it parses, and otherwise text. */
+  toJSON(): unknown {
+    const text = new TextDecoder("utf-8", { fatal: true }).decode(this.bytes);
+    try {
+      return JSON.parse(text);
+    } catch {
+      return text;
+    }
+  }
+}
+
+/** The final failure of a step. If the workflow does not catch it, the run fails with its status. */
+export class CallError extends Error {
+  override name = "CallError";
+
+  constructor(
+    /** The status of a terminal error, or 500 after the last retry. For a service, its last status or 0. */
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+/** The failure of a step that a cancellation has ended. Catch it to compensate, and then throw it again. */
+export class CancelledError extends CallError {
+  override name = "CancelledError";
+
+  constructor(message = "the run was cancelled") {
+    super(499, message);
+  }
+}
+
+/** Returns the failure that an error ends a run with. Any other error is a bug, which pauses the run. */
+export function failureOf(error: unknown): CallError | TerminalError | undefined {
+  if (error instanceof CallError || error instanceof TerminalError) return error;
+  if (!(error instanceof AggregateError)) return undefined;
+  const failures = error.errors.map(failureOf); // from Promise.any
+  return failures.includes(undefined) ? undefined : (failures.find((f) => f instanceof CancelledError) ?? failures[0]);
+}
