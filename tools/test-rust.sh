@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 # All test projects share one folder, so that serde is compiled once.
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$PWD/.cache/cargo}"
 
-for crate in sdk/rust sdk/rust/examples/orders; do
+for crate in sdk/rust sdk/rust/examples/*; do
 	cargo fmt --manifest-path $crate/Cargo.toml --check
 	cargo clippy --manifest-path $crate/Cargo.toml --quiet --target wasm32-unknown-unknown -- -D warnings
 done

@@ -15,12 +15,13 @@ import (
 	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/internal/testenv/processor"
+	"github.com/weir-run/weir/internal/testenv/workflowtrace"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-func rustOrders(t testing.TB) *wasm.Instance {
+func rustExample(t testing.TB, name string) *wasm.Module {
 	t.Helper()
-	plan := project.LoadForBuild(hostenv.Env{}, "../../sdk/rust/examples/orders", filepath.Join(t.TempDir(), "orders.wasm"))
+	plan := project.LoadForBuild(hostenv.Env{}, "../../sdk/rust/examples/"+name, filepath.Join(t.TempDir(), name+".wasm"))
 	if _, err := plan.Build(t.Context(), os.Environ()); err != nil {
 		t.Fatalf("%#v", err)
 	}
@@ -28,7 +29,25 @@ func rustOrders(t testing.TB) *wasm.Instance {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return instance(t, load(t, newEngine(t), module, wasm.Limits{}), nil)
+	return load(t, newEngine(t), module, wasm.Limits{})
+}
+
+func rustOrders(t testing.TB) *wasm.Instance { return instance(t, rustExample(t, "orders"), nil) }
+
+func TestRustWorkflows(t *testing.T) {
+	module := rustExample(t, "traces")
+	workflowtrace.Run(t, module)
+
+	// Together, these runs exceed an instance's memory.
+	d, input := workflowtrace.NewDriver(t, module), strings.Repeat("x", 200_000)
+	first := d.NewRun(t, "trace/collect", "first")
+	if first.Play([]string{"start i"}, []string{"signal item 1", "emit 1"}); d.Batches != 2 {
+		t.Errorf("2 events of an active run took %d batches", d.Batches)
+	}
+	for i := range 400 {
+		d.NewRun(t, "trace/collect", fmt.Sprint(i)).Play([]string{"start " + input})
+	}
+	first.Play([]string{"signal item end", "completed i"})
 }
 
 // rustOrderBatches returns the input of BenchmarkOrders.

@@ -1,5 +1,6 @@
 //! Messages, timers, records and replies, which are encoded straight into the batch's result.
 
+use crate::workflow::{Workflow, record};
 use crate::{Context, Encode, Error, Result, event_time::event_millis, wire};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -120,7 +121,7 @@ impl<'a> Context<'a> {
     /// Starts a record for the egress with this ID.
     #[inline]
     pub fn egress<'c>(&'c self, id: &'c str) -> Record<'c, 'a> {
-        Record { ctx: self, id, topic: "", extensions: Vec::new(), error: None }
+        Record::new(Sink::Invocation(self), id)
     }
 }
 
@@ -167,17 +168,28 @@ impl<'c> Delayed<'c, '_> {
     }
 }
 
+/// Where a record goes.
+pub enum Sink<'c, 'a> {
+    Invocation(&'c Context<'a>),
+    Workflow(&'c Workflow),
+}
+
 /// Builds an output record. See [`Context::egress`].
 #[must_use = "call put or put_tombstone to write the record"]
 pub struct Record<'c, 'a> {
-    ctx: &'c Context<'a>,
+    sink: Sink<'c, 'a>,
     id: &'c str,
     topic: &'c str,
     extensions: Vec<u8>,
     error: Option<&'static str>,
 }
 
-impl<'c> Record<'c, '_> {
+impl<'c, 'a> Record<'c, 'a> {
+    #[inline]
+    pub(crate) fn new(sink: Sink<'c, 'a>, id: &'c str) -> Self {
+        Self { sink, id, topic: "", extensions: Vec::new(), error: None }
+    }
+
     /// Selects a topic other than the egress's default one.
     pub fn topic(self, topic: &'c str) -> Self {
         Self { topic, ..self }
@@ -219,11 +231,15 @@ impl<'c> Record<'c, '_> {
 
     #[inline]
     fn emit(self, key: &[u8], flags: u8, value: impl Encode) -> Result<()> {
-        let Self { ctx, id: target, topic, ref extensions, error } = self;
+        let Self { sink, id: target, topic, ref extensions, error } = self;
         if let Some(error) = error {
             return Err(Error::new(error));
         }
         let flags = if key.is_empty() { flags | wire::NO_KEY } else { flags };
-        Op { kind: wire::EGRESS, flags, target, key, topic, extensions, delay: 0 }.emit(ctx, value)
+        let op = Op { kind: wire::EGRESS, flags, target, key, topic, extensions, delay: 0 };
+        match sink {
+            Sink::Invocation(ctx) => op.emit(ctx, value),
+            Sink::Workflow(workflow) => workflow.issue(Op { kind: record::EMIT, ..op }, &value),
+        }
     }
 }

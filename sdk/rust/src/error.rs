@@ -1,3 +1,4 @@
+use crate::workflow::record::{self, Record};
 use std::fmt;
 
 const CODE_ERROR: u16 = 1;
@@ -14,13 +15,20 @@ pub struct Error(Box<Failure>);
 struct Failure {
     message: String,
     code: u16,
+    /// Set if a step of a workflow has failed.
+    step_status: Option<u16>,
+    cancelled: bool,
 }
 
 impl Error {
+    fn with_code(code: u16, message: String) -> Self {
+        Self(Box::new(Failure { message, code, step_status: None, cancelled: false }))
+    }
+
     /// Returns an error that Weir retries before it dead-letters the message.
     #[cold]
     pub fn new(message: impl fmt::Display) -> Self {
-        Self(Box::new(Failure { message: message.to_string(), code: CODE_ERROR }))
+        Self::with_code(CODE_ERROR, message.to_string())
     }
 
     /// Returns an error that is not retried. An HTTP client gets the status and the message; any
@@ -33,22 +41,47 @@ impl Error {
     #[track_caller]
     pub fn terminal(status: u16, message: impl fmt::Display) -> Self {
         assert!((400..500).contains(&status), "status {status} is not between 400 and 499");
-        Self(Box::new(Failure { message: message.to_string(), code: CODE_TERMINAL + status - 400 }))
+        Self::with_code(CODE_TERMINAL + status - 400, message.to_string())
     }
 
-    /// Returns the status that an HTTP client gets for this error.
+    /// Returns the error that ends a workflow run as cancelled.
+    pub fn cancelled() -> Self {
+        let mut error = Self::terminal(499, "the run was cancelled");
+        error.0.cancelled = true;
+        error
+    }
+
+    /// Reports whether a cancellation has ended a step of a workflow.
+    pub fn is_cancelled(&self) -> bool {
+        self.0.cancelled
+    }
+
+    pub(crate) fn of_step(result: &Record) -> Self {
+        let mut error = Self::new(&result.aux);
+        error.0.step_status = Some(result.status);
+        error.0.cancelled = result.flags & record::CANCELLED != 0;
+        error
+    }
+
+    /// Reports whether the error ends a workflow run, instead of pausing it.
+    pub(crate) fn is_final(&self) -> bool {
+        self.0.step_status.is_some() || self.0.code >= CODE_TERMINAL
+    }
+
+    /// Returns the status that an HTTP client gets for this error. For a service call of a
+    /// workflow, it is the status of the last attempt, or 0 if that got no response.
     pub fn status(&self) -> u16 {
         match self.0.code {
             CODE_VALUE => 400,
             code @ CODE_TERMINAL.. => code - CODE_TERMINAL + 400,
-            _ => 500,
+            _ => self.0.step_status.unwrap_or(500),
         }
     }
 
     /// Returns an error for a message that cannot be decoded.
     #[cold]
     pub(crate) fn invalid(message: impl fmt::Display) -> Self {
-        Self(Box::new(Failure { message: message.to_string(), code: CODE_VALUE }))
+        Self::with_code(CODE_VALUE, message.to_string())
     }
 
     /// Returns the failure code: 3 if the message could not be decoded, 100 to 199 for a terminal

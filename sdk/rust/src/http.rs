@@ -7,7 +7,7 @@ use std::str::from_utf8;
 
 /// The headers of a response or a request, as extensions.
 #[derive(Default)]
-struct Headers {
+pub struct Headers {
     extensions: Vec<u8>,
     has_content_type: bool,
     invalid: bool,
@@ -19,13 +19,13 @@ impl Headers {
         wire::push_extension(&mut self.extensions, wire::TAG_HEADER, &parts);
     }
 
-    fn add(&mut self, name: &str, value: &str) {
+    pub fn add(&mut self, name: &str, value: &str) {
         self.invalid |= name.len() > 255 || name.starts_with(':');
         self.has_content_type |= name.eq_ignore_ascii_case("content-type");
         self.push(&name.to_ascii_lowercase(), value);
     }
 
-    fn finish(mut self, body: &impl Encode) -> Result<Vec<u8>> {
+    pub fn finish(mut self, body: &impl Encode) -> Result<Vec<u8>> {
         if self.invalid {
             return Err(Error::new("a header name starts with ':' or is longer than 255 bytes"));
         }
@@ -63,20 +63,25 @@ impl<'a> Context<'a> {
 
     /// Returns the first value of a query parameter.
     pub fn query(&self, name: &str) -> Option<String> {
-        self.raw_query().split(|&b| b == b'&').find_map(|pair| {
-            let mut parts = pair.splitn(2, |&b| b == b'=');
-            (unescape(parts.next()?) == name).then(|| unescape(parts.next().unwrap_or_default()))
-        })
+        query_value(self.raw_query(), name)
     }
 
     /// Returns a setting that the module declares with [`Module::config`](crate::Module::config) or
     /// [`Module::config_or`](crate::Module::config_or).
     pub fn config(&self, name: &str) -> Result<String> {
+        self.config_from(name, || self.host.get(wire::CONFIG_MAP, name.as_bytes()))
+    }
+
+    pub(crate) fn config_from(
+        &self,
+        name: &str,
+        read: impl FnOnce() -> Result<Option<Vec<u8>>>,
+    ) -> Result<String> {
         let settings = self.function.settings.borrow();
         let default = settings.get(name).ok_or_else(|| {
             format!("setting {name:?} is not declared; register it with module.config()")
         })?;
-        match self.host.get(wire::CONFIG_MAP, name.as_bytes())? {
+        match read()? {
             Some(value) => Ok(String::from_utf8(value)?),
             None => Ok(default.clone().ok_or_else(|| format!("setting {name:?} is not set"))?),
         }
@@ -94,6 +99,13 @@ fn check_token(token: &str) -> Result<&str> {
         1..=255 => Ok(token),
         _ => Err(Error::new("the token of a held reply must have 1 to 255 bytes")),
     }
+}
+
+pub fn query_value(query: &[u8], name: &str) -> Option<String> {
+    query.split(|&b| b == b'&').find_map(|pair| {
+        let mut parts = pair.splitn(2, |&b| b == b'=');
+        (unescape(parts.next()?) == name).then(|| unescape(parts.next().unwrap_or_default()))
+    })
 }
 
 /// Decodes a query component and keeps malformed escapes, as browsers do.
@@ -185,9 +197,15 @@ pub struct CallResult {
     pub tag: String,
     /// Why Weir gave up, if it did. The service may still have carried out the request.
     pub error: Option<String>,
+    extensions: Vec<u8>,
 }
 
 impl CallResult {
+    /// Returns the first header of the response with this lower-case name.
+    pub fn header(&self, name: &str) -> Option<&[u8]> {
+        wire::header(&self.extensions, name)
+    }
+
     /// Reports whether the service returned a complete response with a 2xx status.
     pub fn is_ok(&self) -> bool {
         self.error.is_none() && self.status / 100 == 2
@@ -209,6 +227,7 @@ impl Decode for CallResult {
             body: payload.bytes.to_vec(),
             tag: text(":tag").unwrap_or_default(),
             error: text(":error"),
+            extensions: payload.extensions.to_vec(),
         })
     }
 }

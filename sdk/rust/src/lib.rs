@@ -53,6 +53,7 @@ mod step;
 pub mod testing;
 mod window;
 mod wire;
+pub mod workflow;
 
 pub use codec::{Codec, Decode, Encode, Json, Payload, Typed};
 pub use collections::{ListState, MapKey, MapState};
@@ -64,6 +65,7 @@ pub use module::{Function, Module};
 pub use state::{State, ValueState};
 pub use step::Collector;
 pub use window::{CalendarUnit, Timing, Window, Windows};
+pub use workflow::Workflow;
 
 /// Makes the crate a Weir module. The argument is a `fn(&mut Module)` that registers its functions.
 #[macro_export]

@@ -33,6 +33,7 @@ pub struct Function {
     pub(crate) upstream: Option<Vec<String>>,
     pub(crate) step: bool,
     pub(crate) windows: Option<Windows>,
+    pub(crate) workflow: Option<crate::workflow::Versions>,
 }
 
 impl Module {
@@ -59,6 +60,11 @@ impl Module {
             "function {name:?}: want namespace/name, each of 1 to 255 letters, digits, '.', '_' and '-'"
         );
         let function = self.find_or_add(function);
+        assert!(
+            function.workflow.is_none(),
+            "{} is already registered as a workflow",
+            function.name
+        );
         assert!(!function.access.contains_key(named), "{name} is already registered");
         function.add(
             named,
@@ -66,7 +72,7 @@ impl Module {
         )
     }
 
-    fn find_or_add(&mut self, name: &str) -> &mut Function {
+    pub(crate) fn find_or_add(&mut self, name: &str) -> &mut Function {
         if let Some(index) = self.functions.iter().position(|f| f.name == name) {
             return &mut self.functions[index];
         }
@@ -83,6 +89,7 @@ impl Module {
             upstream: None,
             step: false,
             windows: None,
+            workflow: None,
         });
         &mut self.functions[index]
     }
@@ -110,7 +117,7 @@ impl Module {
     }
 }
 
-fn is_name(name: &str) -> bool {
+pub fn is_name(name: &str) -> bool {
     (1..=255).contains(&name.len())
         && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
 }
@@ -155,6 +162,12 @@ impl Function {
         if let Some(upstream) = &self.upstream {
             description["eventTime"] = json!({"after": upstream});
         }
+        if let Some(workflow) = &self.workflow {
+            description["workflow"] = json!({"versions": Vec::from_iter(workflow.programs.keys())});
+        }
+        if !self.access.contains_key("") {
+            description["namedOnly"] = true.into();
+        }
         if self.step {
             description["step"] = true.into();
         }
@@ -169,6 +182,7 @@ impl Function {
     fn features(&self) -> impl Iterator<Item = &'static str> {
         [
             self.upstream.as_ref().map(|_| "event-time"),
+            self.workflow.as_ref().map(|_| "workflows"),
             self.step.then_some("steps"),
             self.windows.map(|_| "windows"),
             self.windows.and_then(|windows| windows.calendar).map(|_| "calendar-windows"),

@@ -6,13 +6,17 @@
 mod calendar;
 mod event_time;
 mod http;
+mod journal;
+mod machine;
 mod ops;
 mod steps;
 mod store;
 mod windows;
+mod workflows;
 
 pub use http::ServiceCall;
 pub use ops::{Input, Output};
+pub use workflows::{RunStatus, WorkflowRun};
 
 use crate::context::{Message, system_time};
 use crate::{Context, Decode, Encode, Error, Function, Module, Result, Timing, wire};
@@ -21,6 +25,7 @@ use ops::Op;
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, SystemTime};
 use store::{Store, Transaction};
+use workflows::Role;
 
 /// Stops functions that send messages to each other forever.
 const MAX_DELIVERIES: usize = 1_000_000;
@@ -42,6 +47,7 @@ pub struct Harness {
     http: http::Http,
     events: EventClock,
     windows: HashMap<Address, windows::KeyWindows>,
+    runs: HashMap<Address, machine::Machine>,
 }
 
 #[derive(Default)]
@@ -52,12 +58,17 @@ struct Delivery {
     input: Input,
     /// Set on the timer of a window: its end, and why it fires.
     firing: Option<(i64, Timing)>,
+    role: Role,
 }
 
 impl Delivery {
     fn sent(from: &Address, output: Output, time: i64) -> Self {
         let (to, input) = ((output.target, output.key), output.content);
-        Self { from: from.clone(), to, time, input, firing: None }
+        Self { from: from.clone(), to, time, input, ..Self::default() }
+    }
+
+    fn caller(&self) -> Option<machine::Caller> {
+        if let Role::Call(caller) = &self.role { Some(caller.clone()) } else { None }
     }
 }
 
@@ -83,6 +94,8 @@ pub struct Outcome {
     /// The outputs of the last step of [`Harness::run_steps`].
     pub collected: Vec<Output>,
     reply: Option<Output>,
+    /// The workflow run whose result is the reply.
+    requested: Option<Address>,
 }
 
 impl Outcome {
@@ -100,6 +113,7 @@ impl Harness {
         Self {
             events: EventClock::new(&module),
             windows: HashMap::new(),
+            runs: HashMap::new(),
             module,
             now: START_MILLIS,
             invocations: 0,
@@ -186,7 +200,7 @@ impl Harness {
                 self.now = until;
                 return result.map(|()| outcome);
             };
-            result = result.and(self.dispatch(delivery, &mut queue, &mut outcome));
+            result = result.and(self.receive(delivery, &mut queue, &mut outcome));
         }
         Err(Error::new(format_args!(
             "the functions are still sending after {MAX_DELIVERIES} messages"
@@ -205,6 +219,7 @@ impl Harness {
         outcome: &mut Outcome,
     ) -> Result<()> {
         let read_only = self.route(&mut delivery)?;
+        let mut caller = delivery.caller();
         let Delivery { from, to, mut time, mut input, .. } = delivery;
         if self.find(&to.0).is_some_and(|function| function.step) {
             return Err(format!("{} is a step; use run_steps", to.0).into());
@@ -244,8 +259,13 @@ impl Harness {
             match kind {
                 wire::EGRESS => outcome.records.push(output),
                 wire::REPLY | wire::RESPOND if is_request => outcome.reply = Some(output),
-                wire::HOLD if is_request => self.http.hold(&to, output),
-                wire::COMPLETE => outcome.completed.extend(self.http.complete(&to, output)),
+                wire::REPLY | wire::RESPOND => {
+                    queue.extend(caller.take().map(|c| workflows::answer_with(c, &output)))
+                }
+                wire::HOLD if is_request || caller.is_some() => {
+                    self.http.hold(&to, output, caller.take())
+                }
+                wire::COMPLETE => self.http.complete(&to, &output, queue, outcome),
                 wire::REQUEST => outcome.calls.push(http::call(&to, output)),
                 wire::SEND => queue.push_back(Delivery::sent(&to, output, time)),
                 wire::LATER => {
@@ -257,6 +277,7 @@ impl Harness {
                 _ => {}
             }
         }
+        queue.extend(caller.map(|c| workflows::answer(c, Input::default().to_record(204))));
         Ok(())
     }
 

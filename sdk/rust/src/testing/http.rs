@@ -1,15 +1,16 @@
 //! Named handlers, held replies, service calls and settings in the harness.
 
-use super::{Address, Delivery, Harness, Input, Outcome, Output};
+use super::machine::{Caller, failure};
+use super::{Address, Delivery, Harness, Input, Outcome, Output, workflows};
 use crate::named::{INTERNAL, READ};
 use crate::{Encode, Error, Result, wire};
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
 #[derive(Default)]
 pub struct Http {
     pub config: HashMap<String, String>,
-    /// The address and token of each held request.
-    holds: Vec<(Address, String)>,
+    /// The address and token of each held request, and its step if a workflow made it.
+    holds: Vec<(Address, String, Option<Caller>)>,
 }
 
 /// A call to a service. Pass it to [`Harness::respond`] or [`Harness::fail`].
@@ -24,6 +25,7 @@ pub struct ServiceCall {
     /// The body, and the headers with lower-case names.
     pub request: Output,
     from: Address,
+    caller: Option<Caller>,
 }
 
 impl Output {
@@ -59,11 +61,21 @@ impl Harness {
 
     /// Like [`respond`](Self::respond), for a response with headers.
     pub fn respond_with(&mut self, call: ServiceCall, status: u16, body: Input) -> Result<Outcome> {
-        let ServiceCall { from, request, .. } = call;
+        let ServiceCall { from, request, caller, .. } = call;
+        if let Some(caller) = caller {
+            let result = match wire::header(body.payload().extensions, ":error") {
+                Some(cause) => failure(status, String::from_utf8_lossy(cause)),
+                None => body.to_record(status),
+            };
+            return self.run([workflows::answer(caller, result)].into(), self.now);
+        }
         let tag = request.header(":tag").unwrap_or_default();
         let input = body.header(":status", status.to_string()).header(":tag", tag);
         let to = (format!("{}#{}", from.0, request.topic), from.1.clone());
-        self.run([Delivery { from, to, time: self.now, input, firing: None }].into(), self.now)
+        self.run(
+            [Delivery { from, to, time: self.now, input, ..Delivery::default() }].into(),
+            self.now,
+        )
     }
 
     /// Delivers the result of a call whose attempts all went unanswered.
@@ -75,8 +87,7 @@ impl Harness {
     /// reports whether the handler is read-only.
     pub(super) fn route(&self, delivery: &mut Delivery) -> Result<bool> {
         let full = delivery.to.0.clone();
-        let (target, query) = full.split_once('?').unwrap_or((&full, ""));
-        let (name, handler) = target.split_once('#').unwrap_or((target, ""));
+        let (name, handler, query) = split_target(&full);
         let Some(function) = self.module.functions.iter().find(|f| f.name == name) else {
             return Ok(false);
         };
@@ -91,25 +102,49 @@ impl Harness {
             }
         }
         match (function.access.get(handler).copied(), is_request) {
+            (Some(READ), _) if delivery.caller().is_some() => Ok(true),
             (None, _) | (Some(INTERNAL), true) | (Some(READ), false) => {
-                Err(Error::terminal(404, format_args!("{target} has no handler for this message")))
+                Err(Error::terminal(404, format_args!("{full} has no handler for this message")))
             }
             (access, _) => Ok(access == Some(READ)),
         }
     }
 }
 
+/// Splits `shop/order#get?full=1` into a function type, a handler and a query.
+pub fn split_target(target: &str) -> (&str, &str, &str) {
+    let (target, query) = target.split_once('?').unwrap_or((target, ""));
+    let (name, handler) = target.split_once('#').unwrap_or((target, ""));
+    (name, handler, query)
+}
+
 impl Http {
-    pub fn hold(&mut self, from: &Address, op: Output) {
-        self.holds.push((from.clone(), op.topic));
+    pub fn hold(&mut self, from: &Address, op: Output, caller: Option<Caller>) {
+        self.holds.push((from.clone(), op.topic, caller));
     }
 
-    /// Returns the response once for each request that waits for it.
-    pub fn complete(&mut self, from: &Address, op: Output) -> Vec<Output> {
-        let before = self.holds.len();
-        self.holds.retain(|(address, token)| address != from || *token != op.topic);
-        vec![op; before - self.holds.len()]
+    /// Passes the response to each request and step that waits for it.
+    pub(super) fn complete(
+        &mut self,
+        from: &Address,
+        op: &Output,
+        queue: &mut VecDeque<Delivery>,
+        outcome: &mut Outcome,
+    ) {
+        self.holds.retain(|(address, token, caller)| {
+            match caller {
+                _ if address != from || *token != op.topic => return true,
+                Some(caller) => queue.push_back(workflows::answer_with(caller.clone(), op)),
+                None => outcome.completed.push(op.clone()),
+            }
+            false
+        });
     }
+}
+
+pub fn step_call(caller: Caller, mut request: Output) -> ServiceCall {
+    let method = std::mem::take(&mut request.topic);
+    ServiceCall { method, caller: Some(caller.clone()), ..call(&caller.run, request) }
 }
 
 pub fn call(from: &Address, request: Output) -> ServiceCall {
@@ -118,6 +153,7 @@ pub fn call(from: &Address, request: Output) -> ServiceCall {
         method: request.content.payload().value_type().to_owned(),
         path: String::from_utf8_lossy(&request.key).into_owned(),
         from: from.clone(),
+        caller: None,
         request,
     }
 }

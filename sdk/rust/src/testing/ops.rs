@@ -1,6 +1,7 @@
 //! The harness's inputs and outputs.
 
 use crate::wire::{self, Reader};
+use crate::workflow::record::{self, Record};
 use crate::{Decode, Encode, Payload, Result};
 
 /// A message for [`Harness::deliver`](super::Harness::deliver).
@@ -68,6 +69,24 @@ impl Input {
     pub(super) fn extend(mut self, tag: u8, parts: &[&[u8]]) -> Self {
         wire::push_extension(&mut self.extensions, tag, parts);
         self
+    }
+
+    /// Returns the value as the result of a workflow's step.
+    pub(super) fn to_record(&self, status: u16) -> Record {
+        let Self { bytes: value, extensions, .. } =
+            self.clone().extend(record::TAG_TYPE, &[&self.value_type]);
+        Record { status, value, extensions, ..Record::new(record::RESULT) }
+    }
+
+    pub(super) fn from_record(record: &Record) -> Self {
+        let Payload { bytes, value_type, extensions } = record.payload();
+        let input = Self {
+            bytes: bytes.into(),
+            value_type: value_type.into(),
+            extensions: extensions.into(),
+        };
+        let tombstone = record.kind == record::EMIT && record.flags & wire::NO_VALUE != 0;
+        if tombstone { input.extend(wire::TAG_TOMBSTONE, &[]) } else { input }
     }
 
     pub(super) fn payload(&self) -> Payload<'_> {

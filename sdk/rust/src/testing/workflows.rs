@@ -1,0 +1,307 @@
+//! Connects workflow runs to the rest of the harness: requests, functions, services and timers.
+
+use super::machine::{Action, Caller, Machine, failure};
+use super::{Address, Clock, Delivery, Harness, Input, Outcome, Output, Timer, http, journal};
+use crate::workflow::record::{self, Record};
+use crate::{Decode, Encode, Error, Result};
+use std::collections::VecDeque;
+
+type Queue = VecDeque<Delivery>;
+
+/// What a delivery means to a workflow.
+#[derive(Default)]
+pub enum Role {
+    #[default]
+    Message,
+    /// A step waits for the message's reply.
+    Call(Caller),
+    Result(Caller, Record),
+    CancelChild(Caller),
+    /// The run may have another event to handle.
+    Turn,
+}
+
+/// The status of a workflow run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs)]
+pub enum RunStatus {
+    /// The run has not started.
+    Pending,
+    Running,
+    Paused,
+    Completed,
+    Failed,
+    Cancelled,
+}
+
+/// The state of a run at one moment. See [`Harness::workflow`].
+#[derive(Debug)]
+pub struct WorkflowRun {
+    /// The run's status.
+    pub status: RunStatus,
+    /// Its unfinished steps, such as `sleep` and `signal approved`.
+    pub waiting_for: Vec<String>,
+    outcome: Record,
+}
+
+impl WorkflowRun {
+    /// Decodes the result of a completed run. For any other run, the error says why it has none.
+    pub fn result<T: Decode>(&self) -> Result<T> {
+        match self.status {
+            RunStatus::Completed => T::decode(&self.outcome.payload()),
+            _ => Err(Error::of_step(&self.outcome)),
+        }
+    }
+}
+
+/// Returns the delivery of a step's result.
+pub fn answer(caller: Caller, result: Record) -> Delivery {
+    Delivery { to: caller.run.clone(), role: Role::Result(caller, result), ..Delivery::default() }
+}
+
+/// Like `answer`, for the reply of a function.
+pub fn answer_with(caller: Caller, reply: &Output) -> Delivery {
+    let result = reply.content.to_record(reply.status());
+    let failed = (result.status >= 400)
+        .then(|| failure(result.status, String::from_utf8_lossy(&result.value)));
+    answer(caller, failed.unwrap_or(result))
+}
+
+fn output(record: Record) -> Output {
+    let content = Input::from_record(&record);
+    Output { target: record.name, key: record.key, topic: record.aux, content }
+}
+
+impl Harness {
+    /// Returns the state of a run. [`invoke`](Self::invoke) starts one.
+    pub fn workflow(&self, workflow: &str, key: impl AsRef<[u8]>) -> Result<WorkflowRun> {
+        if !self.is_workflow(workflow) {
+            return Err(format!("workflow {workflow} is not registered").into());
+        }
+        let absent = Machine::default();
+        let run = self.runs.get(&(workflow.into(), key.as_ref().into())).unwrap_or(&absent);
+        let name = |step: &Record| {
+            format!("{} {}", journal::kind_name(step), step.name).trim_end().to_owned()
+        };
+        let waiting_for = Vec::from_iter(run.open.values().map(|step| name(&step.command)));
+        let (status, outcome) = match (run.result.clone(), &run.cause) {
+            (Some(result @ Record { flags: 0, .. }), _) => (RunStatus::Completed, result),
+            (Some(result @ Record { flags: record::FAILED, .. }), _) => (RunStatus::Failed, result),
+            (Some(result), _) => (RunStatus::Cancelled, result),
+            (None, Some(cause)) => (RunStatus::Paused, failure(409, cause)),
+            _ if run.generation == 0 => {
+                (RunStatus::Pending, failure(404, "the run has not started"))
+            }
+            _ => (
+                RunStatus::Running,
+                failure(409, format_args!("the run still waits for {waiting_for:?}")),
+            ),
+        };
+        Ok(WorkflowRun { status, waiting_for, outcome })
+    }
+
+    /// Sends a signal to a run, which keeps it until it waits for one with that name.
+    pub fn signal(
+        &mut self,
+        workflow: &str,
+        key: impl AsRef<[u8]>,
+        name: &str,
+        value: impl Encode,
+    ) -> Result<Outcome> {
+        self.invoke(&format!("{workflow}#signal.{name}"), key, value)
+    }
+
+    /// Cancels a run, and lets it compensate.
+    pub fn cancel_workflow(&mut self, workflow: &str, key: impl AsRef<[u8]>) -> Result<Outcome> {
+        self.invoke(&format!("{workflow}#cancel"), key, ())
+    }
+
+    /// Makes a paused run try again.
+    pub fn resume_workflow(&mut self, workflow: &str, key: impl AsRef<[u8]>) -> Result<Outcome> {
+        self.invoke(&format!("{workflow}#resume"), key, ())
+    }
+
+    fn is_workflow(&self, target: &str) -> bool {
+        self.find(http::split_target(target).0).is_some_and(|f| f.workflow.is_some())
+    }
+
+    /// Delivers a message to a function or a workflow. The failure of a call goes to its step.
+    pub(super) fn receive(
+        &mut self,
+        delivery: Delivery,
+        queue: &mut Queue,
+        outcome: &mut Outcome,
+    ) -> Result<()> {
+        let caller = delivery.caller();
+        let result = if self.is_workflow(&delivery.to.0) {
+            let address = (http::split_target(&delivery.to.0).0.to_owned(), delivery.to.1.clone());
+            let mut run = self.runs.remove(&address).unwrap_or_default();
+            let result = self.update(&mut run, &address, delivery, outcome);
+            for action in run.actions.drain(..) {
+                self.carry_out(&address, action, queue, outcome);
+            }
+            if run.next_event().is_some() {
+                queue.push_back(Delivery {
+                    to: address.clone(),
+                    role: Role::Turn,
+                    ..Delivery::default()
+                });
+            }
+            self.runs.insert(address, run);
+            result
+        } else {
+            self.dispatch(delivery, queue, outcome)
+        };
+        let (Some(caller), Err(error)) = (caller, &result) else { return result };
+        queue.push_back(answer(caller, failure(error.status(), error)));
+        Ok(())
+    }
+
+    fn update(
+        &mut self,
+        run: &mut Machine,
+        address: &Address,
+        delivery: Delivery,
+        outcome: &mut Outcome,
+    ) -> Result<()> {
+        match delivery.role {
+            Role::Message | Role::Call(_) => handle(run, delivery, outcome)?,
+            Role::Result(caller, result) => run.resolve(caller.generation, caller.step, result),
+            Role::CancelChild(caller) => run.cancel_from(Some(caller)),
+            Role::Turn => self.turn(run, address, outcome).map_err(|cause| {
+                (run.cause, run.journal.live) = (Some(cause.to_string()), None);
+                format!("run {} of {} is paused: {cause}", address.1.escape_ascii(), address.0)
+            })?,
+        }
+        Ok(())
+    }
+
+    fn turn(&mut self, run: &mut Machine, address: &Address, outcome: &mut Outcome) -> Result<()> {
+        let Some((position, mut event)) = run.next_event() else { return Ok(()) };
+        self.invocations += 1;
+        event.time = self.now;
+        if event.kind == record::START {
+            event.key = u128::from(self.invocations).to_le_bytes().into(); // the seed
+        }
+        let commands = self
+            .transact(address, None, &mut outcome.logs, |ctx| run.journal.execute(ctx, &event))?;
+        run.check(&event, &commands)?;
+        for Record { step, name, .. } in commands.iter().filter(|c| c.kind == record::CALL) {
+            let (function, handler, _) = http::split_target(name);
+            if !self
+                .find(function)
+                .is_some_and(|f| f.workflow.is_some() || f.access.contains_key(handler))
+            {
+                return Err(format!("step {step}: function {name} is not registered").into());
+            }
+        }
+        let is_child = |name: &str| {
+            self.is_workflow(name) && matches!(http::split_target(name).1, "" | "result")
+        };
+        run.commit(position, event, commands, is_child);
+        Ok(())
+    }
+
+    fn carry_out(
+        &mut self,
+        from: &Address,
+        action: Action,
+        queue: &mut Queue,
+        outcome: &mut Outcome,
+    ) {
+        let caller = |generation, step| Caller { run: from.clone(), generation, step };
+        match action {
+            Action::Start(generation, command) => {
+                self.start_step(caller(generation, command.step), command, queue, outcome)
+            }
+            Action::CancelChild(generation, call) => {
+                let role = Role::CancelChild(caller(generation, call.step));
+                queue.push_back(Delivery {
+                    to: (call.name, call.key),
+                    role,
+                    ..Delivery::default()
+                });
+            }
+            Action::Notify(Some(caller), result) => queue.push_back(answer(caller, result)),
+            Action::Notify(None, mut result) => {
+                let status =
+                    if result.flags & record::CANCELLED != 0 { 409 } else { result.status };
+                result.value.extend(std::mem::take(&mut result.aux).bytes());
+                let mut response = output(result);
+                response.content = response.content.header(":status", status.to_string());
+                match outcome.requested.take_if(|run| run == from) {
+                    Some(_) => outcome.reply = Some(response),
+                    None => outcome.completed.push(response),
+                }
+            }
+        }
+    }
+
+    fn start_step(
+        &mut self,
+        caller: Caller,
+        command: Record,
+        queue: &mut Queue,
+        outcome: &mut Outcome,
+    ) {
+        let (kind, due, output) = (command.kind, self.now + command.time, output(command));
+        let delivery = match kind {
+            record::CALL => Delivery {
+                role: Role::Call(caller.clone()),
+                ..Delivery::sent(&caller.run, output, self.now)
+            },
+            record::SEND => Delivery::sent(&caller.run, output, self.now),
+            record::SLEEP => answer(caller, Record::new(record::RESULT)),
+            record::REQUEST => return outcome.calls.push(http::step_call(caller, output)),
+            record::EMIT => return outcome.records.push(output),
+            _ => return,
+        };
+        if due == self.now {
+            queue.push_back(delivery);
+        } else {
+            self.schedule(Clock::Processing, Timer { due, token: String::new(), delivery });
+        }
+    }
+}
+
+/// Implements the handlers of a workflow type.
+fn handle(run: &mut Machine, delivery: Delivery, outcome: &mut Outcome) -> Result<()> {
+    let (caller, Delivery { from, to, input, .. }) = (delivery.caller(), delivery);
+    let (workflow, handler, query) = http::split_target(&to.0);
+    let content =
+        if query.is_empty() { input } else { input.header(":query", query) }.to_record(200);
+    let refuse = |status, why| {
+        Err(Error::terminal(
+            status,
+            format_args!("run {} of {workflow} {why}", to.1.escape_ascii()),
+        ))
+    };
+    match (handler, handler.strip_prefix("signal.")) {
+        ("", _) => run.start(content, caller.clone()),
+        (_, None) if run.generation == 0 => return refuse(404, "has not started"),
+        ("result", _) => {}
+        _ if run.result.is_some() => return refuse(409, "has finished"),
+        (_, Some(name)) => run.signal(crate::workflow::check_signal(name)?, content),
+        ("cancel" | "interrupt", _) => run.cancel(handler == "interrupt"),
+        ("kill", _) => run.kill(&String::from_utf8_lossy(&content.value)),
+        ("resume", _) => run.cause = None,
+        _ => {
+            return refuse(
+                404,
+                "has no such handler in the harness; to send a signal, use signal.NAME",
+            );
+        }
+    }
+    match (matches!(handler, "" | "result"), caller) {
+        (true, None) if from.0.is_empty() => {
+            outcome.requested = Some((workflow.into(), to.1));
+            run.attach(None);
+        }
+        (_, None) => {}
+        (true, caller) => run.attach(caller),
+        (false, caller) => {
+            run.actions.push(Action::Notify(caller, Input::default().to_record(202)))
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,163 @@
+#[path = "../examples/traces/src/lib.rs"]
+mod traces;
+
+use std::{cell::Cell, time::Duration};
+use weir::testing::{Harness, Outcome, RunStatus, ServiceCall};
+use weir::{Error, Json, Result};
+
+#[derive(serde::Deserialize)]
+struct Trace {
+    name: String,
+    workflow: String,
+    script: Vec<Vec<String>>,
+}
+
+struct Player<'a> {
+    h: Harness,
+    workflow: &'a str,
+    requests: Vec<ServiceCall>,
+}
+
+impl<'a> Player<'a> {
+    fn new(workflow: &'a str) -> Self {
+        let h = Harness::new(|module| {
+            traces::register(module);
+            // It reports each message as an effect, and holds its reply for the script.
+            module.function("trace/fn", |ctx, value: String| {
+                ctx.egress("out").put(ctx.key(), value)?;
+                ctx.hold("reply")
+            });
+            module.function("trace/fn#finish", |ctx, Json((status, body)): Json<(u16, String)>| {
+                ctx.complete("reply", status).send(body)
+            });
+        });
+        Self { h, workflow, requests: Vec::new() }
+    }
+
+    fn act(&mut self, action: &str) -> Result<Outcome> {
+        let Self { h, workflow, requests } = self;
+        let mut words = action.splitn(4, ' ');
+        let [verb, first, second, rest] = [(); 4].map(|()| words.next().unwrap_or_default());
+        match (verb, requests.iter().position(|call| call.path == first)) {
+            ("start", _) => h.invoke(workflow, "run", first),
+            ("signal", _) => h.signal(workflow, "run", first, second),
+            ("advance", _) => h.advance(Duration::from_millis(first.parse()?)),
+            ("reply", Some(i)) => h.respond(requests.remove(i), second.parse()?, rest),
+            ("fail", Some(i)) => h.fail(requests.remove(i), rest),
+            ("reply" | "fail", None) => {
+                h.invoke("trace/fn#finish", first, Json((second.parse::<u16>()?, rest)))
+            }
+            ("set", _) => {
+                h.set_config("mode", first);
+                Ok(Outcome::default())
+            }
+            ("versions", _) => Ok(Outcome::default()),
+            _ => h.invoke(&format!("{workflow}#{verb}"), "run", ()),
+        }
+    }
+
+    fn status(&self) -> Result<String> {
+        let run = self.h.workflow(self.workflow, "run")?;
+        Ok(match (run.status, run.result::<String>()) {
+            (_, Ok(value)) => format!("completed {value}"),
+            (RunStatus::Failed, Err(error)) => format!("failed {}", error.status()),
+            (status, _) => format!("{status:?}").to_lowercase(),
+        })
+    }
+
+    fn effects(&mut self, action: &str) -> Result<Vec<String>> {
+        let before = self.status()?;
+        let outcome = match self.act(action) {
+            Err(_) if self.status()? == "paused" => Outcome::default(),
+            outcome => outcome?,
+        };
+        let mut effects = vec!["log".to_owned(); outcome.logs.len()];
+        for record in outcome.records {
+            let verb = if record.key.is_empty() { "emit" } else { "call " };
+            effects.push(format!(
+                "{verb}{} {}",
+                record.key.escape_ascii(),
+                record.decode::<String>()?
+            ));
+        }
+        for call in outcome.calls {
+            effects.push(format!(
+                "request {} {} {}",
+                call.method,
+                call.path,
+                call.request.decode::<String>()?
+            ));
+            self.requests.push(call);
+        }
+        effects.extend(Some(self.status()?).filter(|now| *now != before && now != "running"));
+        Ok(effects)
+    }
+}
+
+#[test]
+fn shared_traces() -> Result<()> {
+    let mut traces: Vec<Trace> =
+        serde_json::from_str(include_str!("../../testdata/workflow-traces/traces.json"))?;
+    // The harness runs real children, and has no deployments.
+    traces.retain(|t| t.workflow != "trace/parent" && t.name != "a run keeps its version");
+    let matches = |(got, want): (&String, &String)| match want.strip_suffix('*') {
+        Some(prefix) => got.starts_with(prefix),
+        None => got.trim() == want.replace("send ", "call "),
+    };
+    for Trace { name, workflow, script } in traces {
+        let mut player = Player::new(&workflow);
+        for line in script {
+            let (got, want) = (player.effects(&line[0])?, &line[1..]);
+            assert!(
+                got.len() == want.len() && got.iter().zip(want).all(matches),
+                "{name}: {line:?}: got {got:?}"
+            );
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn cancelling_a_parent_compensates_its_child() -> Result<()> {
+    let mut player = Player::new("trace/parent");
+    for action in ["start", "reply reserve 200", "cancel", "advance 10"] {
+        player.act(action)?;
+    }
+    assert_eq!(player.h.workflow("trace/parent", "run")?.waiting_for, ["call trace/saga"]);
+    assert_eq!(player.act("reply release 200")?.completed[0].status(), 409);
+    assert_eq!(player.h.workflow("trace/saga", "child")?.status, RunStatus::Cancelled);
+    Ok(())
+}
+
+#[test]
+fn a_call_returns_the_reply_or_the_failure() -> Result<()> {
+    let mut h = Harness::new(|module| {
+        module.function("t/half", |ctx, n: i64| {
+            if n % 2 == 0 { ctx.reply(n / 2) } else { Err(Error::terminal(422, "odd")) }
+        });
+        module.workflow("t/run", async |wf, n: i64| wf.call::<i64>("t/half", "k", n).await);
+    });
+    assert_eq!(h.invoke("t/run", "a", 8)?.reply::<i64>()?, 4);
+    assert_eq!(h.invoke("t/run", "a", 2)?.reply::<i64>()?, 4);
+    assert_eq!(h.invoke("t/run", "b", 3)?.response().unwrap().status(), 422);
+    assert_eq!(h.invoke("t/run", "c", "x")?.response().unwrap().status(), 400);
+    Ok(())
+}
+
+#[test]
+fn a_mistake_pauses_the_run() {
+    let mut h = Harness::new(|module| {
+        let runs = Cell::new(0);
+        module.workflow("t/global", async move |wf, ()| wf.send("t/x", "k", runs.replace(1)));
+        module.workflow("t/foreign", async |_, ()| std::future::pending::<Result<()>>().await);
+        module.workflow("t/typo", async |wf, ()| wf.call::<()>("t/none", "k", ()).await);
+    });
+    for (name, want) in [
+        ("t/global", "diverged at step 1"),
+        ("t/foreign", "deadlock"),
+        ("t/typo", "not registered"),
+    ] {
+        let error = h.invoke(name, "run", ()).unwrap_err().to_string();
+        assert!(error.contains("is paused") && error.contains(want), "{error}");
+    }
+}
