@@ -13,15 +13,22 @@ impl<'a> Context<'a> {
     /// Decodes [`raw_claims`](Self::raw_claims). Its errors are terminal: 401 if there is no end
     /// user, and 403 if the claims do not fit `T`.
     pub fn claims<T: Deserialize<'a>>(&self) -> Result<T> {
-        let missing = || Error::terminal(401, "this handler needs a signed-in user");
-        json::parse(self.raw_claims().ok_or_else(missing)?)
-            .map_err(|cause| Error::terminal(403, format_args!("unexpected claims: {cause}")))
+        self.payload().claims()
     }
 
     /// Returns `PUT`, `PATCH` or `DELETE` for a request with that method, and otherwise `POST`.
     pub fn method(&self) -> &'a str {
         let method = wire::pseudo_header(self.payload().extensions, ":method");
         method.and_then(|name| std::str::from_utf8(name).ok()).unwrap_or("POST")
+    }
+}
+
+impl<'a> crate::Payload<'a> {
+    /// Like [`Context::claims`]. A [`Decode`](crate::Decode) type can use it to learn who sent a signal.
+    pub fn claims<T: Deserialize<'a>>(&self) -> Result<T> {
+        let missing = || Error::terminal(401, "this handler needs a signed-in user");
+        json::parse(wire::pseudo_header(self.extensions, ":claims").ok_or_else(missing)?)
+            .map_err(|cause| Error::terminal(403, format_args!("unexpected claims: {cause}")))
     }
 }
 

@@ -107,15 +107,7 @@ impl<'a> Context<'a> {
 
     /// Returns the position of the input record, if the message is one.
     pub fn source(&self) -> Option<Source<'a>> {
-        let all = self.payload().extensions;
-        let position = wire::extensions(all, wire::TAG_COORDINATES).next();
-        let mut value = Reader(position.or_else(|| wire::header(all, ":source"))?);
-        let header = value.header::<12>()?;
-        Some(Source {
-            topic: from_utf8(value.0).ok()?,
-            partition: header.u32(0) as i32,
-            offset: header.i64(4),
-        })
+        source(self.payload().extensions)
     }
 
     /// Returns the names and values of the message's headers, in order.
@@ -143,6 +135,18 @@ impl<'a> Context<'a> {
         let address = Address { function: self.function(), key: self.key };
         self.host.log(level, address, std::panic::Location::caller(), &line.to_string());
     }
+}
+
+/// Finds the position of an input record among a message's extensions.
+pub fn source(all: &[u8]) -> Option<Source<'_>> {
+    let position = wire::extensions(all, wire::TAG_COORDINATES).next();
+    let mut value = Reader(position.or_else(|| wire::header(all, ":source"))?);
+    let header = value.header::<12>()?;
+    Some(Source {
+        topic: from_utf8(value.0).ok()?,
+        partition: header.u32(0) as i32,
+        offset: header.i64(4),
+    })
 }
 
 /// Converts Unix milliseconds. In WASM, a `SystemTime` cannot be before 1970.

@@ -199,7 +199,7 @@ function checkToken(token: string, kind = "timer"): string {
   return token;
 }
 
-function recordDetails({ topic = "", headers = [], timestamp }: EmitOptions): Details {
+export function recordDetails({ topic = "", headers = [], timestamp }: EmitOptions): Details {
   const millis = timestamp === undefined ? undefined : Math.floor(+timestamp);
   if (millis !== undefined && !(millis >= 0 && Number.isSafeInteger(millis))) {
     throw new RangeError("the record timestamp is invalid or before 1970; omit it to use the current time");

@@ -19,6 +19,10 @@ export interface Message {
   migration?: true;
   /** Set on the timer of a window. */
   firing?: Pick<Window, "end" | "timing">;
+  /** Set if a workflow waits for the reply. */
+  awaited?: true;
+  /** Runs instead of a handler, to advance a workflow. */
+  action?: () => void | Promise<void>;
 }
 
 export interface PendingEffect {

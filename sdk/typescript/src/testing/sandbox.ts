@@ -129,9 +129,26 @@ function outside<T>(action: () => T): T {
 
 const continuations = new WeakSet<object>();
 
+let held = false;
+
+/** Like inSandbox, without a swap for each continuation. The action must only wait for microtasks and ticks. */
+export async function holdSandbox<T>(action: () => Promise<T>): Promise<T> {
+  held = true;
+  enter();
+  try {
+    return await action();
+  } catch (error) {
+    explainMissing(error);
+    throw error;
+  } finally {
+    leave();
+    held = false;
+  }
+}
+
 const hook = createHook({
   init(_id, type, _trigger, resource) {
-    if (saved && (type === "PROMISE" || type === "Microtask")) continuations.add(resource);
+    if (saved && !held && (type === "PROMISE" || type === "Microtask")) continuations.add(resource);
   },
   before() {
     if (continuations.has(executionAsyncResource())) enter();
