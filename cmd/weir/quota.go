@@ -32,6 +32,7 @@ func allLimited() []limited {
 		{"fuel", "fuel/s", "maximum fuel per second; a busy core uses about 4000000000", false, func(q *functions.Quota) *int64 { return &q.Fuel }},
 		{"ingress", "ingress/s", "maximum input bytes per second, such as 20MB", true, func(q *functions.Quota) *int64 { return &q.In }},
 		{"egress", "egress/s", "maximum output bytes per second, such as 20MB", true, func(q *functions.Quota) *int64 { return &q.Out }},
+		{"subscriptions", "subscriptions", "maximum open subscriptions to read-only handlers", false, func(q *functions.Quota) *int64 { return &q.Subscriptions }},
 	}
 }
 

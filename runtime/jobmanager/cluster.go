@@ -43,6 +43,7 @@ func (m *Manager) Quota(ctx context.Context, namespace string) (QuotaView, error
 			view.Used.Fuel += u.Fuel
 			view.Used.In += u.In
 			view.Used.Out += u.Out
+			view.Used.Subscriptions += u.Subscriptions
 			view.Held = quotas.MergeHeld(view.Held, u.Held)
 		}
 	}

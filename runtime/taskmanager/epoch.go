@@ -76,6 +76,9 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	for _, s := range e.Snapshots {
 		w.taskAt(s.Task).ingress.Committed(s.Positions)
 	}
+	for _, t := range w.tasks {
+		t.subscribers.Commit(c.Trigger, c.Number)
+	}
 	if w.versions.commit() {
 		w.manager.front.settle(w.gateway)
 	}

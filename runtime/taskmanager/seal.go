@@ -52,10 +52,11 @@ func (f *wantFilter) first(trigger uint64, want wire.Want) bool {
 // requestCheckpoint tells the JobManager whenever the open epoch's urgency rises.
 func (t *task) requestCheckpoint() {
 	level, canWait := unchanged, t.outputCanWait()
+	awaited := t.calls.AwaitsCommit() || t.views.AwaitsCommit()
 	switch {
-	case (t.output.HasReplies() || t.calls.AwaitsCommit()) && t.worker.lanes.PacesEpochs(t.scope.Plan.Job):
+	case (t.output.HasReplies() || awaited) && t.worker.lanes.PacesEpochs(t.scope.Plan.Job):
 		level = callerWaits
-	case t.output.AwaitsCommit() && !canWait || t.calls.AwaitsCommit():
+	case t.output.AwaitsCommit() && !canWait || awaited:
 		level = outputWaits
 	case t.scope.Dirty && t.clock.Enabled(): // timers may be waiting for the watermark
 		level = outputWaits
@@ -115,6 +116,9 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.requested, t.scope.Dirty = unchanged, false
 	t.reportedFull = false
 	t.exchange.SendBarrier(barrier)
+	if err := t.views.Sealed(barrier.Final || t.paused); err != nil {
+		t.worker.fail(err)
+	}
 	if barrier.Switch != 0 {
 		t.switchModules(barrier.Switch)
 	}
@@ -166,6 +170,7 @@ func (t *task) switchModules(version int) {
 	default:
 		t.executor.Switch(t.upcoming)
 		t.clock.Refresh()
+		t.views.Switched()
 		t.upcoming = nil
 	}
 }

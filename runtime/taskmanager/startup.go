@@ -246,5 +246,6 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 		Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor,
 		Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
 	})
+	t.serveSubscriptions(max(w.epochs.Last.Number, s.deploy.Manifest.Number))
 	return t
 }

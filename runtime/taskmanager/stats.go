@@ -44,6 +44,7 @@ func (w *worker) stats() *wire.Stats {
 		s.Out += t.scope.Stats.Out.Load()
 		s.Invocations += t.scope.Stats.Invocations.Load()
 		s.Fuel += t.scope.Stats.Fuel.Load()
+		s.Subscriptions += t.scope.Stats.Subscriptions.Load()
 		s.Failures += t.scope.Stats.Failures.Load()
 		s.DeadLetters += t.scope.Stats.DeadLetters.Load()
 		s.Skipped += t.scope.Stats.Skipped.Load()

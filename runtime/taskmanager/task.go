@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/live"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -62,6 +63,9 @@ type task struct {
 	tracer     *monitor.Tracer
 	reclaiming reclaiming
 	yielder    yielder
+
+	views       *live.Evaluator
+	subscribers *live.Board
 
 	upcoming       *executor.Instances // of the version that a barrier will switch to
 	committedReads []*wire.Query
@@ -122,6 +126,7 @@ func (t *task) run(ctx context.Context) error {
 	defer func() { t.account.Close(time.Now().UnixMilli()) }()
 	t.yielder.resume(0)
 	defer t.yielder.close()
+	defer t.subscribers.Close()
 	defer t.calls.Close()
 	defer t.executor.Remote.Close()
 	if err := t.output.Letters.Open(t.state.Backend); err != nil {
@@ -165,7 +170,7 @@ func (t *task) wait() time.Duration {
 		return idleWait
 	}
 	wait := t.queue.Wait(t.scope.Steady, t.reclaiming.wait(t.scope.Steady))
-	wait = t.clock.Wait(t.executor.Remote.Wait(wait))
+	wait = t.views.Wait(t.clock.Wait(t.executor.Remote.Wait(wait)))
 	switch {
 	case t.takesMessages():
 		wait = t.timers.Wait(t.scope.Now, wait)
@@ -298,6 +303,9 @@ func (t *task) receive() error {
 // process runs at most one batch per module: timers first, then retries, then the queue.
 func (t *task) process() error {
 	if err := t.checkSpillLimit(); err != nil || t.blocked() {
+		return err
+	}
+	if err := t.views.Turn(); err != nil { // first, while the state is still that of the last seal
 		return err
 	}
 	if err := t.calls.Turn(); err != nil {

@@ -70,6 +70,10 @@ func (p *Peer) refuse(message Message) Message {
 		if cause := p.cannotRun(&m.Version, nil); cause != "" {
 			return &Prepared{Attempt: m.Attempt, ID: m.ID, Error: cause}
 		}
+	case *Call:
+		if m.Watch != nil && !slices.Contains(p.Features, featureSubscriptions) {
+			return refuseWatch(m)
+		}
 	case *Follow:
 		if !slices.Contains(p.Features, featureStandby) { // it was downgraded after its offer
 			return &Followed{Attempt: m.Attempt, ID: m.ID, Error: "it runs an older release of Weir"}

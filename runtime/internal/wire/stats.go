@@ -36,6 +36,8 @@ type Stats struct {
 	UnsentOnceFor time.Duration `json:"unsentOnceFor,omitempty"`
 	// RemoteError is the error of a remote function endpoint whose last call failed.
 	RemoteError string `json:"remoteError,omitempty"`
+
+	Subscriptions int64 `json:"subscriptions,omitempty"`
 }
 
 // Usage is what all tasks of a job's namespace in one TaskManager use: the state they keep, and what they spent in the last second.
@@ -51,6 +53,7 @@ func (s *Stats) Add(t *Stats) {
 	s.Out += t.Out
 	s.Invocations += t.Invocations
 	s.Fuel += t.Fuel
+	s.Subscriptions += t.Subscriptions
 	s.Failures += t.Failures
 	s.DeadLetters += t.DeadLetters
 	s.Skipped += t.Skipped

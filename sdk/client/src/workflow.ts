@@ -8,7 +8,10 @@ export interface WorkflowStatus {
   status: string;
   version: number;
   steps: number;
-  waitingFor?: { step: number; kind: string; name?: string }[];
+  /** Unix milliseconds. */
+  started: number;
+  updated: number;
+  waitingFor: { step: number; kind: string; name: string }[];
 }
 
 /** One run of a workflow. Its key is the run's ID. */

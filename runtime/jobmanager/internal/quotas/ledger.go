@@ -251,7 +251,7 @@ func shareOf(q *functions.Quota, tasks, all int64) functions.Quota {
 	part := func(whole int64) int64 { // rounded up, so that a limit never becomes none
 		return whole/all*tasks + (whole%all*tasks+all-1)/all
 	}
-	return functions.Quota{State: part(q.State), Fuel: part(q.Fuel), In: part(q.In), Out: part(q.Out)}
+	return functions.Quota{State: part(q.State), Fuel: part(q.Fuel), In: part(q.In), Out: part(q.Out), Subscriptions: part(q.Subscriptions)}
 }
 
 // apply switches to a table if it is newer, and sends the shares that have changed.

@@ -23,7 +23,8 @@ const (
 // to test for a backend's optional interfaces.
 type Store struct {
 	statestore.Backend
-	scope *scope.Scope
+	Observer Observer // optional
+	scope    *scope.Scope
 
 	// AnswerCaller sends the held response of the address of m to a workflow's call.
 	AnswerCaller func(m *functions.Message, caller []byte, answer router.Answer)

@@ -52,6 +52,9 @@ type amounts [resources]int64
 type Tenant struct {
 	limited atomic.Bool // any limit is set
 
+	subscriptions    atomic.Int64
+	maxSubscriptions atomic.Int64 // 0 means unlimited
+
 	mu         sync.Mutex // guards the fields below
 	at         int64      // time up to which the buckets are filled
 	buckets    [resources]bucket
@@ -76,7 +79,20 @@ func (n *Tenant) SetQuota(now int64, part *functions.Quota) {
 	}
 	n.stateLimit = part.State
 	n.limited.Store(limited)
+	n.maxSubscriptions.Store(part.Subscriptions)
 }
+
+// Subscribe counts one more subscription, or returns false if the limit is reached.
+func (n *Tenant) Subscribe() bool {
+	if open, limit := n.subscriptions.Add(1), n.maxSubscriptions.Load(); limit > 0 && open > limit {
+		n.Unsubscribe()
+		return false
+	}
+	return true
+}
+
+// Unsubscribe reverses a successful Subscribe.
+func (n *Tenant) Unsubscribe() { n.subscriptions.Add(-1) }
 
 // advance refills the buckets up to now. The caller holds mu.
 func (n *Tenant) advance(now int64) {
@@ -167,6 +183,7 @@ func (n *Tenant) Usage(now int64) wire.Usage {
 	defer n.mu.Unlock()
 	n.advance(now)
 	u := wire.Usage{Quota: functions.Quota{State: n.state, Fuel: n.before[Fuel], In: n.before[IngressBytes], Out: n.before[EgressBytes]}}
+	u.Subscriptions = n.subscriptions.Load()
 	for cause, at := range n.throttled {
 		if at > 0 && now-at < throttledMillis {
 			u.Held = append(u.Held, limitNames[cause])

@@ -50,6 +50,9 @@ type Scope struct {
 type Stats struct {
 	In, Out, Invocations, Fuel, Failures, DeadLetters, Skipped, Stale atomic.Uint64
 
+	Subscriptions atomic.Int64  // open ones
+	Evaluations   atomic.Uint64 // runs of handlers for them
+
 	Keys, StateBytes, Lag atomic.Int64
 	Held                  atomic.Int64 // bytes of pending messages and output
 	Warm                  atomic.Bool  // the task has module instances

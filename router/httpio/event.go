@@ -1,0 +1,56 @@
+package httpio
+
+import (
+	"bytes"
+	"encoding/base64"
+	"net/http"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/weir-run/weir/router"
+)
+
+// event is a server-sent event. Only data can contain a user's text.
+type event struct {
+	name, id string
+	data     []byte // UTF-8 without carriage returns
+}
+
+// resultEvent returns the event for a handler's result. Parsers turn a carriage return into a line
+// break and replace invalid UTF-8, so a body that has either is sent as base64.
+func resultEvent(result *router.Answer) event {
+	e := event{data: result.Body}
+	switch {
+	case result.Problem != nil:
+		e = problemEvent("failure", result.Problem)
+	case result.Status >= http.StatusMultipleChoices:
+		e = problemEvent("failure", refuse(result.Status, "handler-status", "the handler responded with an error", string(result.Body)))
+	case !utf8.Valid(result.Body) || bytes.IndexByte(result.Body, '\r') >= 0:
+		e = event{name: "binary", data: base64.StdEncoding.AppendEncode(nil, result.Body)}
+	}
+	e.id = result.Cursor.String()
+	return e
+}
+
+func problemEvent(name string, problem *router.Problem) event {
+	return event{name: name, data: (&response{problem: problem}).body()}
+}
+
+// encode returns the event as the subscription with the given index sends it.
+func (e event) encode(index int) []byte {
+	b := make([]byte, 0, len(e.data)+128)
+	field := func(name, value string) {
+		if value != "" {
+			b = append(append(append(b, name...), value...), '\n')
+		}
+	}
+	if index != unlisted {
+		field("subscription: ", strconv.Itoa(index))
+	}
+	field("event: ", e.name)
+	field("id: ", e.id)
+	for line := range bytes.SplitSeq(e.data, []byte("\n")) {
+		b = append(append(append(b, "data: "...), line...), '\n')
+	}
+	return append(b, '\n')
+}

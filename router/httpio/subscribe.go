@@ -1,0 +1,118 @@
+package httpio
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+)
+
+const (
+	eventStream = "text/event-stream"
+	// listHeader has the subscriptions of a stream that carries several: "TARGET [EVENT-ID], ...".
+	listHeader = "weir-subscriptions"
+	// maxListed limits them.
+	maxListed = 128
+)
+
+// joinedHeader returns all values of a request header, separated by commas.
+func (r *request) joinedHeader(name string) string {
+	var values []string
+	for n, value := range functions.HTTPHeaders(r.header) {
+		if string(n) == name {
+			values = append(values, string(value))
+		}
+	}
+	return strings.Join(values, ",")
+}
+
+// subscribes reports whether the request asks for an event stream.
+func (r *request) subscribes() bool {
+	if r.method != http.MethodGet {
+		return false
+	}
+	for accepted := range strings.SplitSeq(r.joinedHeader("accept"), ",") {
+		if !prefers(accepted, eventStream) {
+			continue
+		}
+		_, weight, _ := strings.Cut(accepted, "q=")
+		q, err := strconv.ParseFloat(strings.TrimSpace(weight), 64)
+		call, _ := parsePath(r.path)
+		return (err != nil || q > 0) && !strings.HasPrefix(call.Type, router.WebhookPrefix)
+	}
+	return false
+}
+
+// retained returns a copy of a request that its subscriptions can repeat.
+func (r *request) retained() request {
+	kept := *r
+	kept.body, kept.idempotency, kept.prefer, kept.header = nil, nil, "", nil
+	kept.authorization = bytes.Clone(r.authorization)
+	for name, value := range functions.HTTPHeaders(r.header) {
+		if string(name) != listHeader && string(name) != "last-event-id" {
+			kept.header = functions.AppendHeader(kept.header, name, value)
+		}
+	}
+	return kept
+}
+
+// subscribe responds to a request for an event stream. If the response has a stream, the caller must
+// run it.
+func (g *gate) subscribe(ctx context.Context, r *request) response {
+	if list := r.joinedHeader(listHeader); list != "" {
+		return g.subscribeAll(ctx, r, list)
+	}
+	lastID := r.joinedHeader("last-event-id")
+	s := newSubscription(g, r.retained(), unlisted, lastID)
+	first := s.poll(ctx)
+	// EventSource stops for good at any status but 200, so a client that resumes gets a temporary
+	// refusal as an event.
+	temporary := first.status == http.StatusServiceUnavailable || first.status == http.StatusTooManyRequests
+	if ends(&first) && (lastID == "" || !temporary) {
+		s.close(ctx)
+		return first
+	}
+	s.first = &first
+	return response{status: http.StatusOK, cors: first.cors, stream: &stream{subscriptions: []*subscription{s}}}
+}
+
+// subscribeAll opens a stream for several subscriptions. Each is admitted, and can end, by itself. The
+// request's own path only selects the CORS headers.
+func (g *gate) subscribeAll(ctx context.Context, r *request, list string) response {
+	admit := func(r request, readmitted bool) response {
+		r.readmitted = readmitted
+		return g.admitted(ctx, &r, func(*router.Call) response { return response{status: http.StatusOK} })
+	}
+	cors := admit(*r, true).cors
+	if n := strings.Count(list, ",") + 1; n > maxListed {
+		done := refused(badSubscription(fmt.Sprintf("Weir-Subscriptions has %d entries, and the limit is %d; open another stream", n, maxListed)))
+		done.cors = cors
+		return done
+	}
+	all, each, counted := &stream{}, r.retained(), map[[2]string]bool{}
+	each.readmitted = true
+	for i, entry := range strings.Split(list, ",") {
+		target, lastID, _ := strings.Cut(strings.TrimSpace(entry), " ")
+		each.path, each.query, _ = strings.Cut(target, "?")
+		all.subscriptions = append(all.subscriptions, newSubscription(g, each, i, strings.TrimSpace(lastID)))
+		// A client repeats the whole list to change it, so the rate limit counts each function once.
+		call, malformed := each.call()
+		if function := [2]string{call.Namespace, call.Type}; malformed == nil && !counted[function] {
+			counted[function] = true
+			if done := admit(each, false); done.status == http.StatusTooManyRequests {
+				done.cors = cors
+				return done
+			}
+		}
+	}
+	return response{status: http.StatusOK, cors: cors, stream: all}
+}
+
+func badSubscription(detail string) *router.Problem {
+	return refuse(http.StatusBadRequest, "bad-subscription", "malformed subscription", detail)
+}

@@ -1,0 +1,53 @@
+package router
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// WatchWait is the longest time that a task holds a call with a Watch.
+const WatchWait = 20 * time.Second
+
+// Watch turns a call of a read-only handler into one poll of a subscription.
+//
+// The first poll that a task receives returns the handler's committed result. Later polls wait until
+// the result differs from After. An answer that is a result, including a handler's failure, has a
+// Cursor. Status 304 without a Cursor means that nothing changed within WatchWait.
+type Watch struct {
+	ID      uint64 `json:"id"`                // identifies the subscription; random
+	After   Cursor `json:"after,omitzero"`    // the last result that the subscriber has
+	Confirm bool   `json:"confirm,omitempty"` // return the result even if it equals After
+	Close   bool   `json:"close,omitempty"`   // end the subscription instead of polling
+}
+
+// ProblemWatchUnsupported is the type of WatchUnsupported.
+const ProblemWatchUnsupported = "subscriptions-unsupported"
+
+// WatchUnsupported refuses a Watch on behalf of a process that would ignore it.
+func WatchUnsupported() *Problem {
+	return &Problem{
+		Type: ProblemWatchUnsupported, Title: "subscriptions are not available yet", Status: http.StatusServiceUnavailable,
+		Detail: "a server of this cluster runs a release without subscriptions; finish the upgrade, or send a plain GET",
+	}
+}
+
+// Cursor identifies a result of a subscription, and orders it among others. It means the same on
+// every server.
+type Cursor struct {
+	Job    uint64 `json:"job"`    // hash of the job's UID, because a re-created job restarts its epochs
+	Epoch  uint64 `json:"epoch"`  // a checkpoint that includes the state that the handler read
+	Time   int64  `json:"time"`   // when the handler ran, in Unix milliseconds
+	Digest uint64 `json:"digest"` // of the result
+}
+
+const cursorFormat = "%x.%x.%x.%x"
+
+// String returns the form that clients see as an event ID.
+func (c Cursor) String() string { return fmt.Sprintf(cursorFormat, c.Job, c.Epoch, c.Time, c.Digest) }
+
+// ParseCursor is the inverse of Cursor.String.
+func ParseCursor(text string) (c Cursor, ok bool) {
+	_, err := fmt.Sscanf(text, cursorFormat, &c.Job, &c.Epoch, &c.Time, &c.Digest)
+	return c, err == nil && c.String() == text
+}

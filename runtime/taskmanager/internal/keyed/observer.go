@@ -1,0 +1,26 @@
+package keyed
+
+import "github.com/weir-run/weir/statestore"
+
+// Observer sees the entries that pass through a Store. It must not keep or change them.
+type Observer interface {
+	Read([]statestore.Entry)
+	Wrote([]statestore.Entry)
+}
+
+// Read is Backend.Read, and notifies the Observer.
+func (st *Store) Read(now int64, entries []statestore.Entry) error {
+	err := st.Backend.Read(now, entries)
+	if st.Observer != nil && err == nil {
+		st.Observer.Read(entries)
+	}
+	return err
+}
+
+// Write is Backend.Write, and notifies the Observer.
+func (st *Store) Write(entries []statestore.Entry) error {
+	if st.Observer != nil {
+		st.Observer.Wrote(entries) // first, because a write invalidates keys that are views
+	}
+	return st.Backend.Write(entries)
+}
