@@ -157,7 +157,12 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // EndStreams ends every stream that follows something, so that a server that stops need not wait for their clients.
-func (a *API) EndStreams() { a.endStreams.Do(func() { close(a.ended) }) }
+func (a *API) EndStreams() {
+	a.endStreams.Do(func() { close(a.ended) })
+	if subscriptions, ok := a.cfg.Invoke.(interface{ EndStreams() }); ok {
+		subscriptions.EndStreams()
+	}
+}
 
 func (a *API) serveDocument(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/openapi+json")

@@ -186,6 +186,8 @@ type Call struct {
 	// Subject and Expires are from Claims, and are set only in the process that verified them.
 	Subject string
 	Expires time.Time
+
+	Watch *Watch // set if the call is a poll of a subscription
 }
 
 // Answer is the response to a Call. It is sent after the effects of the call are committed.
@@ -205,6 +207,8 @@ type Answer struct {
 	Header [][2]string `json:",omitempty"`
 	// Held is set in a stored answer whose request still waits for this token.
 	Held []byte `json:",omitempty"`
+	// Cursor is set in the result of a Watch.
+	Cursor *Cursor `json:"-"`
 }
 
 // Problem is an error in the format of RFC 9457.

@@ -32,6 +32,7 @@ type response struct {
 	problem *router.Problem
 	async   bool
 	cors    cors
+	stream  *stream // replaces the body
 
 	retryAfter time.Duration // 0 is retryAfterSeconds
 }
@@ -48,6 +49,7 @@ type gate struct {
 	authenticator *access.Authenticator // nil admits everyone
 	users         *EndUsers
 	probes        chan struct{} // one token per probe in flight
+	streams       *streams
 }
 
 func newGate(cfg Config, dispatch router.Dispatch) *gate {
@@ -62,6 +64,7 @@ func newGate(cfg Config, dispatch router.Dispatch) *gate {
 		authenticator: cfg.Authenticator,
 		users:         cfg.EndUsers,
 		probes:        make(chan struct{}, maxProbes),
+		streams:       newStreams(),
 	}
 }
 
@@ -78,6 +81,9 @@ func (g *gate) serve(ctx context.Context, r *request) response {
 
 // answer admits a request, and brings it to its function; ext travels with it.
 func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
+	if r.subscribes() {
+		return g.subscribe(ctx, r)
+	}
 	return g.admitted(ctx, r, func(call *router.Call) response {
 		call.Ext = ext
 		return g.invoke(ctx, r, call)
@@ -116,6 +122,10 @@ func unavailable(kind, title, detail string) response {
 func (r *response) headers(set func(name, value string)) {
 	set("X-Content-Type-Options", "nosniff") // a reply is the bytes of a user, never a page
 	r.cors.headers(set)
+	if r.stream != nil {
+		streamHeaders(set)
+		return
+	}
 	if r.answer.Epoch > 0 {
 		set("Weir-Epoch", strconv.FormatUint(r.answer.Epoch, 10))
 	}

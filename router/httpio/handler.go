@@ -73,7 +73,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 		r.client = from.Addr()
 	}
 	r.addHeaders(incoming.Header)
-	writeTo(w, h.gate.serve(incoming.Context(), &r))
+	done := h.gate.serve(incoming.Context(), &r)
+	if writeTo(w, done); done.stream != nil {
+		done.stream.run(incoming.Context(), h.gate.streams, flusher{connection, w}, nil)
+	}
 }
 
 func writeTo(w http.ResponseWriter, r response) {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -84,6 +85,7 @@ type Server struct {
 	listener net.Listener
 	http     *fasthttp.Server
 	log      *slog.Logger
+	detached sync.WaitGroup // the goroutines of event streams
 }
 
 // New binds the address; Run serves it. The dispatch gets a call whose bytes are valid until it returns. An address that
@@ -114,6 +116,7 @@ func New(cfg Config, dispatch router.Dispatch) (*Server, error) {
 		WriteTimeout:                 writeTimeout,
 		IdleTimeout:                  idleTimeout,
 		SecureErrorLogMessage:        true, // a malformed request may contain a token
+		KeepHijackedConns:            true,
 		CloseOnShutdown:              true,
 		NoDefaultServerHeader:        true,
 		NoDefaultContentType:         true,
@@ -150,6 +153,7 @@ func (s *Server) Close() error { return s.listener.Close() }
 // Run serves until ctx is done. It then accepts nothing more, waits for the calls in flight, and returns nil; calls that
 // are not committed within drainTimeout are answered with 503.
 func (s *Server) Run(ctx context.Context) error {
+	defer s.detached.Wait()
 	calls, abandon := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx, for the drain
 	defer abandon()
 	s.http.Handler = func(ctx *fasthttp.RequestCtx) { s.handle(calls, ctx) }
@@ -177,6 +181,7 @@ func (s *Server) Run(ctx context.Context) error {
 // comes before its Serve has no effect.
 func (s *Server) drain(served <-chan struct{}, calls context.Context, abandon context.CancelFunc) error {
 	s.listener.Close() // that it fails means that it is closed
+	s.gate.streams.end()
 	<-served
 	late := time.AfterFunc(drainTimeout, func() {
 		s.log.Warn("shutdown timed out with uncommitted calls", "waited", drainTimeout)
@@ -226,7 +231,10 @@ func (s *Server) handle(calls context.Context, ctx *fasthttp.RequestCtx) {
 	if o := s.gate.observer; o != nil && o.tracing != nil {
 		r.traceparent, r.tracestate = string(header.Peek(functions.HeaderTraceparent)), string(bytes.Join(header.PeekAll(functions.HeaderTracestate), []byte(",")))
 	}
-	write(&ctx.Response, s.gate.serve(calls, &r))
+	done := s.gate.serve(calls, &r)
+	if write(&ctx.Response, done); done.stream != nil {
+		s.detach(calls, ctx, done.stream)
+	}
 }
 
 var errAmbiguous = errors.New("both Content-Length and Transfer-Encoding")

@@ -220,6 +220,9 @@ func (f *front) take(g *gateway, call *router.Call, tell func(router.Answer)) (c
 func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router.Answer {
 	var refused router.Answer
 	call = g.storedCall(call)
+	if call.Watch != nil && call.Watch.Close {
+		return g.unsubscribe(call)
+	}
 	id, runs := g.callee(call.Type)
 	p := g.plan.Load()
 	if runs {
@@ -247,6 +250,8 @@ func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router
 	case len(call.Idempotency) > keyed.MaxIdempotencyBytes:
 		refused = refusal(http.StatusBadRequest, "bad-idempotency-key", "malformed Idempotency-Key",
 			fmt.Sprintf("the Idempotency-Key has %d bytes; the limit is %d", len(call.Idempotency), keyed.MaxIdempotencyBytes))
+	case call.Watch != nil:
+		return g.poll(p, id, call, correlation)
 	case !g.enqueue(addRequest(callMessage(call, id, correlation), p, call)):
 		refused = recovering()
 	default:

@@ -28,6 +28,8 @@ type (
 		Anonymous   bool   `json:"anonymous,omitempty"`
 		Method      string `json:"method,omitempty"`
 		Policy      string `json:"policy,omitempty"`
+
+		Watch *router.Watch `json:"watch,omitempty"`
 		// Parts are the body and the extensions, as they are.
 		Parts map[string][]byte `json:"-"`
 	}
@@ -41,6 +43,7 @@ type (
 		Replayed bool              `json:"replayed,omitempty"`
 		Problem  *router.Problem   `json:"problem,omitempty"`
 		Header   [][2]string       `json:"header,omitempty"`
+		Cursor   *router.Cursor    `json:"cursor,omitempty"`
 		Parts    map[string][]byte `json:"-"`
 	}
 )
@@ -67,7 +70,7 @@ func NewCall(call *router.Call, id uint64, replyTo string) *Call {
 	c := &Call{
 		ID: id, ReplyTo: replyTo, Namespace: call.Namespace, Type: call.Type, Key: call.Key, ContentType: call.ContentType,
 		Idempotency: call.Idempotency, Alone: call.Alone, Redrive: call.Redrive, Parts: parts(call.Body, call.Ext),
-		ReadOnly: call.ReadOnly, Async: call.Async, Anonymous: call.Anonymous, Method: call.Method, Policy: call.Policy,
+		ReadOnly: call.ReadOnly, Async: call.Async, Anonymous: call.Anonymous, Method: call.Method, Policy: call.Policy, Watch: call.Watch,
 	}
 	if call.Claims != "" {
 		c.Parts[partClaims] = []byte(call.Claims)
@@ -91,19 +94,19 @@ func (c *Call) Call() *router.Call {
 	function, handler, _ := strings.Cut(strings.TrimSuffix(c.Type, policyMark), handlerSeparator)
 	return &router.Call{
 		Namespace: c.Namespace, Type: function, Key: c.Key, ContentType: c.ContentType, Idempotency: c.Idempotency, Alone: c.Alone, Redrive: c.Redrive,
-		Body: c.Parts[partBody], Ext: c.Parts[partExt], Method: c.Method, Policy: c.Policy, Claims: string(c.Parts[partClaims]),
+		Body: c.Parts[partBody], Ext: c.Parts[partExt], Method: c.Method, Policy: c.Policy, Watch: c.Watch, Claims: string(c.Parts[partClaims]),
 		Handler: handler, ReadOnly: c.ReadOnly, Async: c.Async, Anonymous: c.Anonymous, Query: string(c.Parts[partQuery]), Header: c.Parts[partHeader],
 	}
 }
 
 // NewReply is the answer to a call as it travels.
 func NewReply(id uint64, answer *router.Answer) *Reply {
-	return &Reply{ID: id, Status: answer.Status, Epoch: answer.Epoch, Fuel: answer.Fuel, Redriven: answer.Redriven, Replayed: answer.Replayed, Problem: answer.Problem, Header: answer.Header, Parts: parts(answer.Body, nil)}
+	return &Reply{ID: id, Status: answer.Status, Epoch: answer.Epoch, Fuel: answer.Fuel, Redriven: answer.Redriven, Replayed: answer.Replayed, Problem: answer.Problem, Header: answer.Header, Cursor: answer.Cursor, Parts: parts(answer.Body, nil)}
 }
 
 // Answer is what NewReply was given.
 func (r *Reply) Answer() router.Answer {
-	return router.Answer{Status: r.Status, Epoch: r.Epoch, Fuel: r.Fuel, Redriven: r.Redriven, Replayed: r.Replayed, Problem: r.Problem, Header: r.Header, Body: r.Parts[partBody]}
+	return router.Answer{Status: r.Status, Epoch: r.Epoch, Fuel: r.Fuel, Redriven: r.Redriven, Replayed: r.Replayed, Problem: r.Problem, Header: r.Header, Cursor: r.Cursor, Body: r.Parts[partBody]}
 }
 
 // parts leaves out what is empty.

@@ -47,6 +47,7 @@ var features = []feature{
 			anyFunction(func(f functions.FunctionSpec) bool { return f.Workflow != nil })(v)
 	}},
 	{name: FeatureTrunks},
+	{name: featureSubscriptions},
 	{name: FeatureRegrouped, stored: deadletter.Displaced},
 	{name: "paged-maps", stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},
 	{name: "stored-letters", used: func(v *Version) bool { return v.Job.StoreDeadLetters }},

@@ -54,7 +54,8 @@ type JobView struct {
 
 	DeadLettersWritten uint64 `json:"deadLettersWritten,omitempty" doc:"Dead letters written in this attempt."`
 
-	Warnings []string `json:"warnings,omitempty" doc:"Warnings as for a deployment. Present only in the response to a rollback."`
+	Warnings      []string `json:"warnings,omitempty" doc:"Warnings as for a deployment. Present only in the response to a rollback."`
+	Subscriptions int64    `json:"subscriptions,omitempty" doc:"Open subscriptions to the job's read-only handlers."`
 }
 
 // ProgressView reports how a job is advancing, and what holds it back.

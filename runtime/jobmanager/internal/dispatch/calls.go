@@ -19,6 +19,8 @@ import (
 const (
 	// maxCalls equals the limit of a TaskManager's data plane.
 	maxCalls = 4096
+	// maxPolls is separate, because each subscription keeps one call waiting.
+	maxPolls = 1 << 17
 	// maxCallBytes is small, because most calls go directly to a TaskManager.
 	maxCallBytes = 64 << 20
 	// expireAfter is the age at which a call may be failed to make room.
@@ -32,6 +34,7 @@ type callTable struct {
 	mu         sync.Mutex // guards the fields below; no other lock is taken under it
 	next       uint64
 	bytes      int
+	polls      int // waiting calls that belong to subscriptions
 	waiting    map[uint64]*waitingCall
 	lastExpiry time.Time // time of the last scan
 }
@@ -40,6 +43,7 @@ type waitingCall struct {
 	attempt wire.Attempt
 	held    *heldCall // nil once the call has been sent
 	bytes   int
+	poll    bool
 	since   time.Time
 	respond func(router.Answer)
 }
@@ -62,8 +66,11 @@ func (c *callTable) add(w *waitingCall) (id uint64, ok bool) {
 func (c *callTable) tryAdd(w *waitingCall) (id uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.waiting) >= maxCalls || c.bytes+w.bytes > maxCallBytes {
+	if w.poll && c.polls >= maxPolls || !w.poll && len(c.waiting)-c.polls >= maxCalls || c.bytes+w.bytes > maxCallBytes {
 		return 0, false
+	}
+	if w.poll {
+		c.polls++
 	}
 	c.next++
 	c.bytes += w.bytes
@@ -75,6 +82,9 @@ func (c *callTable) tryAdd(w *waitingCall) (id uint64, ok bool) {
 func (c *callTable) remove(id uint64) *waitingCall {
 	w := c.waiting[id]
 	if w != nil {
+		if w.poll {
+			c.polls--
+		}
 		c.bytes -= w.bytes
 		delete(c.waiting, id)
 	}
@@ -210,7 +220,7 @@ func (d *Dispatcher) submit(call *router.Call, respond func(router.Answer)) (id 
 		respond(notRunning(h, call.Type))
 		return 0
 	}
-	id, ok := d.calls.add(&waitingCall{attempt: r.Attempt, bytes: len(call.Body) + len(call.Ext), respond: respond})
+	id, ok := d.calls.add(&waitingCall{attempt: r.Attempt, poll: call.Watch != nil, bytes: len(call.Body) + len(call.Ext), respond: respond})
 	if !ok {
 		respond(status.Rejection(status.Unavailable, "overloaded", "the JobManager has too many calls to forward",
 			"the request was not sent: try again, preferably on a TaskManager's data plane"))
@@ -229,7 +239,7 @@ type heldCall struct {
 // hold keeps a call until the job runs, and wakes the job. It has the contract of submit.
 func (d *Dispatcher) hold(h *master.Handle, call *router.Call, respond func(router.Answer)) (id uint64) {
 	c := *call.Clone() // a caller that times out reuses its buffers
-	id, ok := d.calls.add(&waitingCall{held: &heldCall{h, c}, bytes: len(c.Body) + len(c.Ext) + len(c.Header) + len(c.Claims), respond: respond})
+	id, ok := d.calls.add(&waitingCall{held: &heldCall{h, c}, poll: c.Watch != nil, bytes: len(c.Body) + len(c.Ext) + len(c.Header) + len(c.Claims), respond: respond})
 	if !ok {
 		respond(status.Rejection(status.Unavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
 	}

@@ -123,6 +123,8 @@ func (i *Instruments) observeTask(o metric.Observer, m *Meter) {
 	}
 	i.gauge(o, "weir.task.held", float64(m.scope.Stats.Held.Load()), job, number)
 	i.gauge(o, "weir.task.state.size", float64(m.scope.Stats.StateBytes.Load()), job, number)
+	i.gauge(o, "weir.task.subscriptions", float64(m.scope.Stats.Subscriptions.Load()), job, number)
+	i.count(o, "weir.task.subscriptions.evaluations", int64(m.scope.Stats.Evaluations.Load()), job, number)
 	for _, in := range shown.ingresses {
 		pending, age := in.Read(now)
 		i.gauge(o, "weir.ingress.pendingRecords", float64(pending), job, number, telemetry.Ingress.String(in.Ingress))

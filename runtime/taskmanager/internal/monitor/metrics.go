@@ -25,6 +25,8 @@ func Metrics() []telemetry.Metric {
 		{Name: "weir.task.accumulateIdleTimeMs", Kind: telemetry.Counter, Attributes: task, Help: "Total milliseconds that the task was idle.", Known: "Flink's accumulateIdleTimeMs"},
 		{Name: "weir.task.held", Kind: telemetry.Gauge, Unit: "By", Attributes: task, Help: "Bytes of pending messages and output in the task."},
 		{Name: "weir.task.state.size", Kind: telemetry.Gauge, Unit: "By", Attributes: task, Help: "Memory used by the task's keyed state, as of its last checkpoint."},
+		{Name: "weir.task.subscriptions", Kind: telemetry.Gauge, Attributes: task, Help: "Open subscriptions to the task's keys."},
+		{Name: "weir.task.subscriptions.evaluations", Kind: telemetry.Counter, Attributes: task, Help: "Runs of read-only handlers for subscriptions. Identical requests share one run."},
 		{Name: "weir.ingress.pendingRecords", Kind: telemetry.Gauge, Attributes: ingress, Help: "Unread records in the task's partitions.", Known: "Flink's pendingRecords"},
 		{Name: "weir.ingress.lag", Kind: telemetry.Gauge, Unit: "s", Attributes: ingress, Help: "Age of the last record read from the partition with the most lag, or of its first unread record after a restart. It is 0 if no record is pending.", Known: "Flink's currentEmitEventTimeLag, in seconds"},
 		{Name: "weir.function.in", Kind: telemetry.Counter, Attributes: function, Help: "Messages delivered to a function, including retries.", Known: "StateFun's in"},
