@@ -67,9 +67,9 @@ func documents(job, defaults *functions.Job) (all []mapping) {
 		case c.Egress != nil:
 			add(c.Kind, egressSpec(c.Egress))
 		case c.Schedule != nil:
-			add(c.Kind, fieldsOf(c.Schedule))
+			add(c.Kind, withHandler(fieldsOf(c.Schedule)))
 		default:
-			add(c.Kind, fieldsOf(c.Webhook))
+			add(c.Kind, withHandler(fieldsOf(c.Webhook)))
 		}
 	}
 	for _, s := range job.Services {
@@ -124,8 +124,28 @@ func endpointSpec(e *functions.Endpoint) mapping {
 	return m
 }
 
+func joinHandler(target, handler any) any {
+	if handler == nil {
+		return target
+	}
+	return fmt.Sprintf("%s#%s", target, handler)
+}
+
+func withHandler(m mapping) mapping {
+	m["target"] = joinHandler(m["target"], m.take("handler"))
+	return m
+}
+
 func ingressSpec(in *functions.Ingress) mapping {
 	m := fieldsOf(in)
+	topics, _ := m["topics"].([]any)
+	for _, t := range topics {
+		handlers, _ := t.(mapping).take("handlers").(mapping)
+		targets, _ := t.(mapping)["targets"].([]any)
+		for i, target := range targets {
+			targets[i] = joinHandler(target, handlers[fmt.Sprint(target)])
+		}
+	}
 	m.remove("explicitId", "awaitTopics")
 	m.move("start.reset", "autoOffsetResetPosition")
 	m.move("start", "startupPosition")
@@ -134,9 +154,8 @@ func ingressSpec(in *functions.Ingress) mapping {
 		m.move("group", "consumerGroupId")
 		return m
 	}
-	m.remove("cluster", "group", "connector.kind")
+	m.remove("cluster", "group", "topics", "connector.kind")
 	m.inline("file", "redis", "connector", "values")
-	topics, _ := m.take("topics").([]any)
 	if in.Redis != nil {
 		for _, t := range topics {
 			t.(mapping).move("topic", "stream")

@@ -4,7 +4,11 @@ spec:
   name: shop
   delivery: at-least-once
   checkpoints: {aligned: true, interval: 90s}
-  http: {calls: false}
+  http:
+    calls: false
+    auth: {issuer: "https://login.example.com", audience: shop}
+    rules: {"shop/cart#add": claims.sub == key, shop/price: anonymous}
+    rateLimit: {requests: 5}
   placement: {perTask: {memory: 1GiB, cores: 0.5}}
   workflows: {retention: 7d, maxJournal: 1MiB}
 ---
@@ -29,7 +33,10 @@ spec:
   consumerGroupId: readers
   startupPosition: {type: specific-offsets, offsets: {orders/0: 42}}
   bounded: {type: timestamp, time: "2026-11-21T07:14:00Z"}
-  topics: [{topic: orders, targets: [shop/cart]}]
+  topics: [{topic: orders, targets: ["shop/cart#add", shop/price]}]
+---
+kind: weir.v1/schedule
+spec: {id: nightly, schedule: "0 3 * * *", target: "shop/cart#expire"}
 ---
 kind: weir.v1/file
 spec: {id: prices, path: /data/*.csv, format: csv, trim: false, key: value.sku, targets: [shop/price]}
