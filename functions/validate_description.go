@@ -46,6 +46,7 @@ func (j *Job) checkDescriptions(f *findings) {
 	j.checkNamedTargets(f, specs)
 	j.checkPolicyTargets(f, specs, names)
 	j.checkSteps(f, specs)
+	j.checkScheduledRuns(f, specs)
 	j.checkEventTimeOrder(f, specs)
 	j.checkShared(f)
 	for i := range j.Modules {

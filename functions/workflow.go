@@ -1,6 +1,7 @@
 package functions
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -98,4 +99,15 @@ func (s *FunctionSpec) storedStates() []StateSpec {
 		return []StateSpec{{Name: WorkflowState, Type: "workflow"}}
 	}
 	return s.States
+}
+
+// checkScheduledRuns refuses an overlap policy that would have no effect.
+func (j *Job) checkScheduledRuns(f *findings, specs map[TypeName]*FunctionSpec) {
+	for i := range j.Schedules {
+		s := &j.Schedules[i]
+		if spec := specs[s.Target]; spec != nil && spec.Workflow != nil && s.Handler == "" && s.Overlap == OverlapSkip {
+			f.add(fmt.Sprintf("schedules[%d].overlap", i), "remove it, or use one run that sleeps in a loop",
+				"overlap: skip does not apply to workflow %s, because each firing starts an independent run", s.Target)
+		}
+	}
 }

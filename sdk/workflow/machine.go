@@ -35,6 +35,9 @@ const (
 	maxCauseBytes  = 4 << 10
 )
 
+// pinStep names the timer of Config.Pin. No run has this many steps.
+const pinStep = 1<<32 - 1
+
 // Reasons why a run refuses an input.
 var (
 	ErrNotFound = errors.New("the run has not started, or has expired")
@@ -78,6 +81,8 @@ type Config struct {
 	Attempts   int   // of a failing turn, before the run pauses
 	Backoff    int64 // before the second attempt; it then doubles
 	MaxBackoff int64
+	// Pin gives each unfinished run a distant timer, which keeps a bounded job from finishing.
+	Pin bool
 }
 
 // Machine advances the run of one key. Call Load, then the methods that add inputs, then Drive, and
@@ -130,6 +135,13 @@ func (m *Machine) Save() {
 			q.unsaved = nil
 		}
 	}
+	if pin := m.Config.Pin && (r.Status == Running || r.Status == Paused); pin != r.pinned {
+		if r.pinned = pin; pin {
+			m.Host.SetTimer(r.ID, pinStep, m.Now+abi.MaxDelay)
+		} else {
+			m.Host.CancelTimer(pinStep)
+		}
+	}
 	if m.changed = false; r.Status == NotStarted && len(r.Inbox) == 0 {
 		m.Host.Put(ID{}, nil, 0)
 		return
@@ -140,13 +152,17 @@ func (m *Machine) Save() {
 // Start starts the run unless it exists. If caller is not nil, it receives the result either way.
 func (m *Machine) Start(value, ext, caller []byte) (started bool, err error) {
 	r := &m.Run
+	input := hash(&abi.Record{Value: value})
 	switch started = r.Status == NotStarted; {
 	case !started:
 		r.Duplicates, m.changed = r.Duplicates+1, true
+		if input != r.input {
+			r.Conflicts++
+		}
 	case len(value)+len(ext) > MaxPayload:
 		return false, ErrTooLarge
 	default:
-		r.Status, r.Started, r.hasParent = Running, m.Now, caller != nil
+		r.Status, r.Started, r.hasParent, r.input = Running, m.Now, caller != nil, input
 		m.begin(value, ext)
 	}
 	return started, m.Attach(caller)

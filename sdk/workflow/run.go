@@ -65,12 +65,14 @@ type Run struct {
 	Steps      uint32
 	Attempts   uint32 // consecutive failures of the current turn
 	Duplicates uint32 // starts that found this run
+	Conflicts  uint32 // those of them with a different input
 	Started    int64
 	Updated    int64
 	Expires    int64  // 0 until the run finishes
 	Cause      string // why the run is paused or being retried
 	Cancelled  bool   // cancellation was requested
 	Awaited    bool   // see Machine.Await
+	Link       []byte // belongs to the host: identifies a request that caused the run
 
 	Open     []Pending    // sorted by step
 	Inbox    []Queued     // in order of arrival
@@ -78,6 +80,8 @@ type Run struct {
 	Result   abi.Record   // of a finished run
 
 	token        uint64   // of the suspended run in the guest, or 0
+	input        uint64   // hash of the first generation's input
+	pinned       bool     // see Config.Pin
 	arrivals     uint32   // the last Queued.Number
 	callers      [][]byte // return addresses that wait for the result
 	hasParent    bool     // callers[0] started the run
@@ -132,16 +136,18 @@ func (r *Run) fields(c *codec) {
 	number(c, &r.Status)
 	c.fixed(&r.ID)
 	c.fixed(&r.token)
-	for _, n := range [...]*uint32{&r.Version, &r.Generation, &r.Entries, &r.Steps, &r.Attempts, &r.Duplicates, &r.arrivals} {
+	c.fixed(&r.input)
+	for _, n := range [...]*uint32{&r.Version, &r.Generation, &r.Entries, &r.Steps, &r.Attempts, &r.Duplicates, &r.Conflicts, &r.arrivals} {
 		number(c, n)
 	}
 	for _, n := range [...]*int64{&r.Bytes, &r.Started, &r.Updated, &r.Expires} {
 		number(c, n)
 	}
-	c.flags(&r.Cancelled, &r.Awaited, &r.hasParent, &r.asleep, &r.cancelling, &r.interrupting)
+	c.flags(&r.Cancelled, &r.Awaited, &r.hasParent, &r.asleep, &r.cancelling, &r.interrupting, &r.pinned)
 	cause := []byte(r.Cause)
 	c.bytes(&cause)
 	r.Cause = string(cause)
+	c.bytes(&r.Link)
 	for i := range list(c, &r.Open) {
 		p := &r.Open[i]
 		number(c, &p.Step)

@@ -141,5 +141,8 @@ func first(in []byte) string {
 	if err := reader.Open(in); err != nil || !reader.Next() || !reader.NextMessage() {
 		return "empty"
 	}
+	if isActivation(reader.Value) {
+		return string(reader.Key)
+	}
 	return fmt.Sprintf("%s %s", reader.Key, reader.Value)
 }

@@ -144,7 +144,9 @@ func (w *world) inputParcel(eventTime int64) parcel {
 }
 
 // mayBeLate reports whether the route has a stop for which the watermark does not wait.
-func (p parcel) mayBeLate() bool { return strings.ContainsRune(p.Route, stopDelay) }
+func (p parcel) mayBeLate() bool {
+	return strings.ContainsAny(p.Route, string([]byte{stopDelay, stopWorkflow}))
+}
 
 // closeWindows ends each partition with a parcel that moves its watermark past all windows.
 func (w *world) closeWindows() {

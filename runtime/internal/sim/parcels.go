@@ -55,10 +55,11 @@ type parcelPlan struct {
 	holds   int // requests whose reply is held
 	lulls   int // pauses in which the job can go to sleep
 
-	services, remotes, steps, windows, redrives int // 0 or 1, so that Reduce can omit them
+	services, remotes, steps, windows, redrives, workflows int // 0 or 1, so that Reduce can omit them
 
 	externalFaults int // per thousand requests to the service or the endpoint
 	connections    int // to each of them
+	evictEvery     int // see workflowguest.Guest
 	distribution   string
 	invalid        functions.InvalidPolicy
 	window         functions.Windows
@@ -111,6 +112,8 @@ func (p parcel) address() (function, key string) {
 	switch p.stop() {
 	case stopRemote, stopBrokenRemote:
 		function = porterType
+	case stopWorkflow:
+		return courierType, fmt.Sprint("p", p.ID, ".", p.Hop)
 	case stopWindow:
 		function, n = windowType, p.ID%2
 	case stopHold, stopComplete:
@@ -133,6 +136,7 @@ func (w *world) newParcel(route ...byte) parcel {
 	plan := &w.plan.parcels
 	stops := slices.Concat([]byte{stopDelay},
 		slices.Repeat([]byte{stopService, stopService, stopService, stopBrokenCall}, plan.services),
+		slices.Repeat([]byte{stopWorkflow}, 5*plan.workflows),
 		slices.Repeat([]byte{stopRemote}, 4*plan.remotes))
 	for range w.random.IntN(min(len(stops)+1, 4)) {
 		route = append(route, pick(w.random, stops...))
@@ -194,6 +198,9 @@ func (w *world) parcelFunctions() runtimetest.Module {
 	}
 	if w.plan.parcels.windows > 0 {
 		m = append(m, runtimetest.Function{Type: windowType, States: []string{"parcels:json"}, Run: w.window})
+	}
+	if w.plan.parcels.workflows > 0 {
+		m = append(m, w.workflowFunctions()...)
 	}
 	return m
 }

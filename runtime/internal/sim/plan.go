@@ -132,6 +132,9 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 	if options.Generation == RegroupGeneration {
 		p.drawRegroups(rand.New(rand.NewPCG(seed, 0x3d87)))
 	}
+	if options.Generation == WorkflowGeneration {
+		p.drawWorkflows(rand.New(rand.NewPCG(seed, 0x3e91)))
+	}
 	if options.Generation == CombinedGeneration {
 		p.drawCombined(rand.New(rand.NewPCG(seed, 0x3e13)))
 	}

@@ -30,6 +30,8 @@ func (p parcel) check() string {
 		return "services"
 	case stopRemote, stopBrokenRemote:
 		return "remote"
+	case stopWorkflow:
+		return "workflows"
 	case stopDelay:
 		return "timers"
 	case stopWindow:

@@ -12,7 +12,8 @@ func (p *plan) parts() map[string]*int {
 		"inputs": &p.inputs, "calls": &p.calls, "orders": &p.orders, "reads": &p.reads, "samples": &p.samples,
 		"parcels": &p.parcels.rounds, "holds": &p.parcels.holds, "lulls": &p.parcels.lulls, "externalFaults": &p.parcels.externalFaults,
 		"services": &p.parcels.services, "remotes": &p.parcels.remotes, "steps": &p.parcels.steps, "windows": &p.parcels.windows, "redrives": &p.parcels.redrives,
-		"kills": &p.kills, "pauses": &p.pauses, "takeovers": &p.takeovers, "losses": &p.losses,
+		"workflows": &p.parcels.workflows,
+		"kills":     &p.kills, "pauses": &p.pauses, "takeovers": &p.takeovers, "losses": &p.losses,
 		"deploys": &p.deploys, "redeploys": &p.redeploys, "scales": &p.scales, "misfits": &p.misfits, "cancels": &p.cancels, "saves": &p.saves, "moves": &p.moves,
 		"blinks": &p.blinks, "full": &p.full, "tears": &p.tears, "storageFaults": &p.storageFaults, "brokerFaults": &p.brokerFaults,
 	}

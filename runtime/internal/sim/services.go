@@ -115,7 +115,7 @@ func (p *process) callService(ctx context.Context, r *router.ServiceRequest) (ro
 	switch {
 	case said == died:
 		return router.ServiceResponse{}, errDied
-	case said == proceed && sent.stop() == stopService:
+	case said == proceed && sent.stop() != stopBrokenCall:
 		return router.ServiceResponse{Status: http.StatusOK, Body: []byte(r.IdempotencyKey)}, nil
 	}
 	s.mu.Lock()

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -81,8 +82,11 @@ func (h *workflowHost) Stage(caller *plan.Function, op abi.Op, ext []byte) error
 	return h.applier.checkOp(caller, &h.staged[len(h.staged)-1])
 }
 
-func (h *workflowHost) ApplyNext(m *functions.Message) {
+func (h *workflowHost) ApplyNext(m *functions.Message, link []byte) {
 	op := &h.staged[h.applied]
+	if link != nil {
+		op.link = link
+	}
 	switch h.applied++; op.Kind {
 	case abi.Egress:
 		h.applier.emit(m, op)
@@ -94,6 +98,14 @@ func (h *workflowHost) ApplyNext(m *functions.Message) {
 }
 
 func (h *workflowHost) Discard() { h.staged, h.applied = h.staged[:0], 0 }
+
+func (h *workflowHost) Report(m functions.Message, failure *router.Problem) {
+	if failure != nil {
+		h.applier.reportFailure(&m, *failure)
+	} else {
+		h.applier.link(&m, nil)
+	}
+}
 
 func (h *workflowHost) Resolve(m *functions.Message, caller []byte, result *abi.Record) {
 	h.applier.resolve(m, caller, result)

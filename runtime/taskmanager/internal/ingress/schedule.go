@@ -2,10 +2,12 @@ package ingress
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
 // AddSchedule adds a schedule, whose runs spec routes like the records of a topic.
@@ -39,4 +41,13 @@ func containsRun(in *Source, key []byte, queued [][]byte) bool {
 		}
 	}
 	return false
+}
+
+// firingKey returns the key for one firing of a schedule. A workflow runs once per key, so a
+// schedule that starts one appends the time.
+func firingKey(p *plan.Plan, route *plan.Route, record *router.Record) []byte {
+	if p.Functions[route.Targets[0]].Workflow == nil || route.Handlers != nil && route.Handlers[0] != "" {
+		return record.Key
+	}
+	return time.UnixMilli(record.Time).UTC().AppendFormat(append(bytes.Clone(record.Key), '-'), time.RFC3339Nano)
 }

@@ -40,7 +40,7 @@ func Metrics() []telemetry.Metric {
 		{Name: "weir.service.calls.pending", Kind: telemetry.Gauge, Attributes: service, Help: "Service calls without a result. After a restart, a call counts once its next attempt is due."},
 		{Name: "weir.service.calls.failed", Kind: telemetry.Counter, Attributes: service, Help: "Service calls whose last attempt failed."},
 		{Name: "weir.workflow.runs", Kind: telemetry.Counter, Attributes: append(function[:3:3], string(eventKey)),
-			Help: "Events of workflow runs: started, duplicate (a start for an existing key), completed, failed, cancelled, paused, and replayed (a cache miss)."},
+			Help: "Events of workflow runs: started, duplicate (a start for an existing key), conflict (a duplicate with a different input), unconsumed-signal, completed, failed, cancelled, paused, and replayed (a cache miss)."},
 		{Name: "weir.module.fuel", Kind: telemetry.Counter, Unit: "{unit}", Help: "Fuel used by a WASM module.",
 			Attributes: append(task[:2:2], string(telemetry.Tenant), string(telemetry.Module))},
 		{Name: "weir.job.latency", Kind: telemetry.Histogram, Unit: "s", Attributes: task[:1], Help: "Time from a record's timestamp or a request's arrival to the commit of its effects, sampled for up to 16 messages per task and epoch.",

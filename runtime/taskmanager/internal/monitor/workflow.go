@@ -19,11 +19,13 @@ const (
 	RunCancelled
 	RunPaused
 	RunReplayed
+	RunConflict
+	RunUnconsumed
 )
 
 const eventKey = attribute.Key("event")
 
-var runEvents = [...]string{"started", "duplicate", "completed", "failed", "cancelled", "paused", "replayed"}
+var runEvents = [...]string{"started", "duplicate", "completed", "failed", "cancelled", "paused", "replayed", "conflict", "unconsumed-signal"}
 
 // Workflow counts an event of a run.
 func (m *Meter) Workflow(function uint16, event RunEvent) {

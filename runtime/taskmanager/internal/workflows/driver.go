@@ -40,11 +40,13 @@ type Executor interface {
 	// Stage validates an op, whose message also gets the extensions ext. ApplyNext carries out the
 	// oldest staged op as an effect of m, and Discard forgets all of them.
 	Stage(caller *plan.Function, op abi.Op, ext []byte) error
-	ApplyNext(m *functions.Message)
+	ApplyNext(m *functions.Message, link []byte)
 	Discard()
 	Deliver(m functions.Message)
 	// Resolve sends a result from the address of m to a return address.
 	Resolve(m *functions.Message, caller []byte, result *abi.Record)
+	// Report returns the credit of m to a held request, with a failure or nil.
+	Report(m functions.Message, failure *router.Problem)
 	Answer(m *functions.Message, answer router.Answer) error
 	DeadLetter(m *functions.Message, cause string) error
 }
@@ -100,7 +102,7 @@ func (d *Driver) Run(module int, b *batch.Batch) error {
 	}
 	for i, r := range d.active {
 		for at := b.Groups[i].First; at >= 0; at = b.Next[at] {
-			if err := r.receive(&b.Messages[at]); err != nil {
+			if err := r.receiveLinked(&b.Messages[at]); err != nil {
 				return err
 			}
 		}
@@ -111,6 +113,7 @@ func (d *Driver) Run(module int, b *batch.Batch) error {
 	for i := range b.NumGroups {
 		r := &d.runs[i]
 		d.err = errors.Join(d.err, r.respond())
+		r.returnLink()
 		r.machine.Save()
 		r.reportEnd()
 		if r.machine.Run = (workflow.Run{}); len(r.values) > readAhead {
@@ -157,6 +160,7 @@ func configOf(p *plan.Plan, f *plan.Function) workflow.Config {
 	c := workflow.Config{
 		MaxSteps: limits.MaxSteps, MaxBytes: limits.MaxJournal, Retention: limits.Retention.Milliseconds(),
 		Attempts: f.Retry.Attempts, Backoff: cmp.Or(f.Retry.Backoff, f.Retry.MaxBackoff).Milliseconds(), MaxBackoff: f.Retry.MaxBackoff.Milliseconds(),
+		Pin: p.Shadow == nil && p.Job.Bounded(),
 	}
 	if f.Workflow != nil {
 		c.Versions = f.Workflow.Versions
@@ -262,13 +266,22 @@ func (r *run) reportPause() {
 }
 
 func (r *run) reportEnd() {
-	switch meter, head := r.driver.Meter, &r.machine.Run; {
-	case r.finished:
-	case head.Status == workflow.Completed:
+	meter, head := r.driver.Meter, &r.machine.Run
+	if r.finished || !head.Status.Finished() {
+		return
+	}
+	for range head.Inbox {
+		meter.Workflow(r.message.Target, monitor.RunUnconsumed)
+	}
+	if len(head.Inbox) > 0 {
+		r.log(abi.LogWarn, "run finished", fmt.Sprintf("it did not consume %d signal(s), starting with %q", len(head.Inbox), head.Inbox[0].Signal))
+	}
+	switch head.Status {
+	case workflow.Completed:
 		meter.Workflow(r.message.Target, monitor.RunCompleted)
-	case head.Status == workflow.Cancelled:
+	case workflow.Cancelled:
 		meter.Workflow(r.message.Target, monitor.RunCancelled)
-	case head.Status == workflow.Failed:
+	case workflow.Failed:
 		meter.Workflow(r.message.Target, monitor.RunFailed)
 		r.log(abi.LogWarn, "run failed", string(head.Result.Aux))
 	}

@@ -40,11 +40,12 @@ func (r *run) receive(m *functions.Message) (err error) {
 	d.ext = appendVisible(d.ext[:0], m.Ext)
 	switch handler := string(abi.PseudoHeader(m.Ext, abi.HeaderHandler)); handler {
 	case "":
+		conflicts := machine.Run.Conflicts
 		started, err := machine.Start(m.Value, d.ext, held.Caller(m))
 		if started {
 			d.Meter.Workflow(m.Target, monitor.RunStarted)
 		} else if err == nil {
-			r.noteDuplicate(m)
+			r.noteDuplicate(machine.Run.Conflicts > conflicts)
 		}
 		return r.await(m, err)
 	case functions.WorkflowResult:
@@ -69,10 +70,11 @@ func (r *run) receive(m *functions.Message) (err error) {
 	return r.acknowledge(m, err)
 }
 
-func (r *run) noteDuplicate(m *functions.Message) {
-	r.driver.Meter.Workflow(m.Target, monitor.RunDuplicate)
-	if !held.AwaitsReply(m) {
-		r.log(abi.LogWarn, "start ignored", "this key already has a run; use a different key for each run")
+func (r *run) noteDuplicate(conflict bool) {
+	r.driver.Meter.Workflow(r.message.Target, monitor.RunDuplicate)
+	if conflict {
+		r.driver.Meter.Workflow(r.message.Target, monitor.RunConflict)
+		r.log(abi.LogWarn, "start ignored", "this key already has a run with a different input; use a new key for each run")
 	}
 }
 

@@ -128,7 +128,7 @@ func (r *run) checkCallee(c *abi.Record) (child bool, err error) {
 	return child, err
 }
 
-func (r *run) Apply(uint64, *abi.Record) { r.driver.Executor.ApplyNext(&r.message) }
+func (r *run) Apply(_ uint64, c *abi.Record) { r.driver.Executor.ApplyNext(&r.message, r.shareLink(c)) }
 
 func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	d, m := r.driver, &r.message

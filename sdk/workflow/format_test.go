@@ -1,0 +1,104 @@
+package workflow_test
+
+import (
+	"encoding/hex"
+	"flag"
+	"fmt"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	guests "github.com/weir-run/weir/internal/testenv/workflowguest"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/workflow"
+)
+
+var update = flag.Bool("update", false, "write the golden files; never change those of a released format")
+
+func everyField(r *guests.Run) abi.Record {
+	if len(r.Settings) == 0 {
+		r.Write(guests.Command(abi.RecordSetting, "rate", "", "7"))
+	}
+	r.Step(guests.Sleep(9))
+	return sequence(guests.Command(abi.RecordRequest, "pay", "/", "body"), call("child"), guests.Wait("a"))(r)
+}
+
+func halfway(t testing.TB) *host {
+	h := newHost(t, everyField).start()
+	h.then(h.Attach([]byte("caller")))
+	h.signal("a", "early")
+	h.resolve(2, "paid")
+	return h
+}
+
+// golden compares the stored values with a file, and returns a new host that has the file's values.
+func golden(h *host, file string) *host {
+	var lines []string
+	for id, value := range h.values {
+		lines = append(lines, fmt.Sprintf("%x%x\n", id.Append(nil), value))
+	}
+	slices.Sort(lines)
+	if *update {
+		if err := os.WriteFile(file, []byte(strings.Join(lines, "")), 0o644); err != nil {
+			h.t.Fatal(err)
+		}
+	}
+	text, err := os.ReadFile(file)
+	if err != nil || string(text) != strings.Join(lines, "") {
+		h.t.Errorf("the stored form differs from %s (%v): %s", file, err, lines)
+	}
+	loaded := newHost(h.t, everyField)
+	for line := range strings.FieldsSeq(string(text)) {
+		b, _ := hex.DecodeString(line)
+		id, _ := workflow.ParseID(b[:5])
+		loaded.values[id] = b[5:]
+	}
+	loaded.then(loaded.Load())
+	return loaded
+}
+
+func TestAStoredRunOfFormat1Continues(t *testing.T) {
+	h := golden(halfway(t), "testdata/running-v1.hex")
+	h.resolve(3, "shipped")
+	h.expect("completed: paid;shipped;early;", "caller<-200")
+	golden(h, "testdata/completed-v1.hex").expect("completed: paid;shipped;early;", "")
+}
+
+func FuzzStoredValues(f *testing.F) {
+	for _, value := range halfway(f).values {
+		f.Add(value)
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if run, err := workflow.ParseRun(b); err == nil {
+			if again, err := workflow.ParseRun(run.Encode()); err != nil || !reflect.DeepEqual(run, again) {
+				t.Errorf("%+v became %+v (%v)", run, again, err)
+			}
+		}
+		if e, err := workflow.ParseEntry(b); err == nil {
+			workflow.Steps(&workflow.Run{Status: workflow.Failed}, []workflow.Entry{e, e})
+			if again, err := workflow.ParseEntry(e.Encode()); err != nil || !reflect.DeepEqual(e, again) {
+				t.Errorf("%+v became %+v (%v)", e, again, err)
+			}
+		}
+	})
+}
+
+// Whatever a guest replies, the event is either journaled, or kept without any effect.
+func FuzzGuestReply(f *testing.F) {
+	for kind := abi.RecordCall; kind <= abi.RecordMiss; kind++ {
+		for _, step := range []uint32{0, 1, 4} {
+			f.Add((&abi.Record{Kind: abi.RecordYield}).Append((&abi.Record{Kind: kind, Step: step, Name: []byte("b")}).Append(nil)))
+		}
+	}
+	f.Fuzz(func(t *testing.T, reply []byte) {
+		h := halfway(t)
+		h.Resolve(h.Run.ID, abi.Record{Step: 3})
+		h.Drive(func([]byte) ([]byte, error) { return reply, nil })
+		h.then(nil)
+		if len(h.journal()) == 2 && (h.Run.Status != workflow.Paused || len(h.Run.Inbox) != 2 || len(h.effects) != 2) {
+			t.Errorf("%+v with effects %v", h.Run, h.effects)
+		}
+	})
+}
