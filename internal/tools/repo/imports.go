@@ -53,8 +53,9 @@ var table = []row{
 	{"runtime/internal/shadow", []string{"functions", "router"}},
 	{"runtime/internal/wire", []string{"runtime/internal/deadletter", "sdk/abi", "runtime/internal/shadow", "runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
 	// The simulation is judged by the checker of the e2e proof.
-	{"runtime/internal/sim", []string{"runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
+	{"runtime/internal/sim", []string{"internal/testenv/workflowguest", "runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
 		"internal/statefun", "internal/tools/e2e/history", "internal/tools/e2e/workload"}},
+	{"internal/testenv/workflowguest", []string{"sdk/abi"}},
 	{"runtime/runtimetest", []string{"internal/testenv/loopback", "internal/telemetry", "runtime/...", "statestore/...", "router/...", "functions/...", "sdk/abi"}},
 	{"runtime/jobmanager", []string{"internal/sqlquery", "sdk/window", "runtime/internal/deadletter", "internal/stacktrace", "runtime/internal/shadow", "runtime/internal/delayed", "runtime/internal/held", "runtime/internal/mapindex", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 	{"runtime/election", nil},

@@ -21,7 +21,7 @@ func (rd *Reader) Route(in *Source, fetch *router.Fetch, direct bool) error {
 	route := &in.routes[fetch.Topic]
 	in.origin = appendOrigin(in.origin[:0], route, &fetch.Partition)
 	module := -1 // the target's module, if the fast path applies
-	if direct && !in.skipOverlap && route.KeyHeader == "" && len(route.Targets) == 1 && route.RemoteNames == nil && route.Handlers == nil {
+	if direct && !in.scheduled && route.KeyHeader == "" && len(route.Targets) == 1 && route.RemoteNames == nil && route.Handlers == nil {
 		module = rd.scope.Plan.Functions[route.Targets[0]].Module
 		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batch.MaxMessages))
 	}
@@ -84,6 +84,9 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 	}
 	rd.account.Charge(quota.IngressBytes, int64(len(record.Key)+len(record.Value)))
 	route := &in.routes[fetch.Topic]
+	if in.scheduled {
+		record.Key = firingKey(rd.scope.Plan, route, record)
+	}
 	key, bad, policy := admit(in.spec, route, record)
 	if bad != "" {
 		if bad == noKey || undecoded(in.spec, record) { // a later version may accept it
