@@ -3,6 +3,8 @@ use std::io::Read;
 
 use restate_sdk::prelude::*;
 
+mod workflows;
+
 struct KeyedCounter;
 
 #[restate_sdk::object]
@@ -23,6 +25,10 @@ async fn main() {
         let _ = std::io::stdin().read_to_end(&mut Vec::new());
         std::process::exit(0);
     });
-    let endpoint = Endpoint::builder().bind(KeyedCounter).build();
-    HttpServer::new(endpoint).listen_and_serve(address.parse().expect("an address is host:port")).await;
+    let mut endpoint = Endpoint::builder().bind(KeyedCounter);
+    if let Some(service) = std::env::args().nth(2) {
+        let requests = workflows::Requests::new(service.parse().expect("the second argument is a URL"));
+        endpoint = endpoint.bind(workflows::Functions).bind(requests);
+    }
+    HttpServer::new(endpoint.build()).listen_and_serve(address.parse().expect("an address is host:port")).await;
 }

@@ -30,6 +30,7 @@ type results struct {
 	Six, Extras    MixRun
 	Recovery       RecoveryRun
 	Postgres       PostgresRun
+	Workflows      WorkflowRun
 	Peers          peerRuns
 	Sweeps         []struct {
 		Name, Cost, Taken string
@@ -58,6 +59,7 @@ func Render(root string) (page, headline string, err error) {
 	for name, into := range map[string]any{
 		"results": &r.Default, "large": &r.Large, "peers-json": &r.JSON, "peers": &r.Peers, "sweep": &r.Sweeps,
 		"peers-six": &r.Six, "peers-extras": &r.Extras, "peers-recovery": &r.Recovery, "peers-postgres": &r.Postgres,
+		"peers-workflows": &r.Workflows,
 	} {
 		text, err := os.ReadFile(filepath.Join(root, "bench", name+".json"))
 		if err == nil {

@@ -90,6 +90,10 @@ func (c *contest) called(ctx context.Context, name, dir string) (rows []callRow,
 	if err := c.unfit[name]; err != nil {
 		return nil, err
 	}
+	if r, ok := c.answer[name].(*restateSystem); ok && checkIsolated() != nil {
+		err := isolatedTask{Dir: dir, Restate: r.server, Handler: r.counter, Seconds: c.seconds, Tasks: c.tasks}.run(ctx, &rows)
+		return rows, err
+	}
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("make work directory: %w", err)
 	}

@@ -41,11 +41,12 @@ func (r *restateSystem) prepare(ctx context.Context) (string, error) {
 	if err := r.build(ctx, source); err != nil {
 		return "", fmt.Errorf("build the counter of restate: %w", err)
 	}
-	out, err := exec.CommandContext(ctx, r.server, "--version").Output()
-	if err != nil {
-		return "", fmt.Errorf("ask restate for its version: %w", err)
+	var manifest struct{ Version string } // the server itself must not run outside its namespace
+	text, err := os.ReadFile(filepath.Join(r.server, "..", "..", "package.json"))
+	if err := errors.Join(err, json.Unmarshal(text, &manifest)); err != nil {
+		return "", fmt.Errorf("read the version of restate: %w", err)
 	}
-	return strings.TrimPrefix(strings.TrimSpace(string(out)), "restate-server "), nil
+	return manifest.Version, nil
 }
 
 // fetch brings the server into the cache, whole or not at all.
@@ -117,13 +118,21 @@ type restateServer struct {
 }
 
 func (r *restateSystem) serve(ctx context.Context, dir string, _ int) (callee, error) {
+	return r.start(ctx, dir)
+}
+
+// start passes args to the function's process, after its address.
+func (r *restateSystem) start(ctx context.Context, dir string, args ...string) (*restateServer, error) {
+	if err := checkIsolated(); err != nil {
+		return nil, err
+	}
 	free, err := loopback.Free(4)
 	if err != nil {
 		return nil, err
 	}
 	function := free[3]
 	s := &restateServer{ingress: "http://" + free[1], admin: "http://" + free[2]}
-	if s.counter, err = launch(exec.Command(r.counter, function), filepath.Join(dir, "counter.log")); err != nil {
+	if s.counter, err = launch(exec.Command(r.counter, append([]string{function}, args...)...), filepath.Join(dir, "counter.log")); err != nil {
 		return nil, err
 	}
 	server := exec.Command(r.server, "--no-logo", "--base-dir", filepath.Join(dir, "data"), "--node-name", "peer")
