@@ -128,7 +128,7 @@ func (a *upgradeApp) stopped(t *testing.T) {
 	a.says(t, 0, "stop app")
 	a.says(t, 0, "workflows list app --status running", "early")
 	a.says(t, 0, "workflows describe test/order late --at before", "waiting for signal old")
-	a.says(t, usererr.ExitFailed, "workflows signal test/order early old", "weir resume")
+	a.says(t, usererr.ExitFailed, "workflows signal test/order early old", "the job is stopped")
 	a.says(t, 0, "deploy --dry-run "+a.next, "1 workflow run replayed")
 	a.says(t, 0, "delete app")
 	a.says(t, usererr.ExitFailed, "deploy --savepoint before --allow-non-restored-state "+a.next, `test/order "late": diverged at step 2`)
