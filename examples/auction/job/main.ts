@@ -1,0 +1,3 @@
+import "./catalog.ts";
+import "./lot.ts";
+import "./payment.ts";
