@@ -52,6 +52,8 @@ func testHTTPConformance(t *testing.T, language, source string) {
 		{"GET", "/add", "", []string{"405 <"}},
 		{"GET", "/cheat", "", []string{"500 <", "read-only handler can only respond"}},
 		{"GET", "/get?x&n%61me=%C3%A4+b=%zz&name=2", "", []string{"203 <hello ä b=%zz! 2 x-user=ann>", "Link:[a b]", "[text/html]", "Policy:[sandbox]"}},
+		{"PATCH", "/add", `{"n":0}`, []string{`200 <{"n":2}>`}},
+		{"DELETE", "/get", "", []string{"405 <"}},
 		{"HEAD", "/get", "", []string{"203 <>"}},
 		{"POST", "", "", []string{"404 <", "no default handler"}},
 		{"POST", "/start", "/x", []string{"404 <", "no such handler"}},
@@ -65,6 +67,7 @@ func testHTTPConformance(t *testing.T, language, source string) {
 	write(t, a.dir, "module.yaml", fmt.Sprintf(httpModuleYAML, long+", mark: true", mock.URL))
 	a.await(t, "reloaded")
 	a.want(t, long+" true 2", "invoke", "test/api#get", "k")
+	a.conformEndUsers(t, mock.URL)
 }
 
 // request returns the status, body and headers of a response.

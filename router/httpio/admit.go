@@ -51,15 +51,27 @@ func (g *gate) admitted(ctx context.Context, r *request, run func(*router.Call) 
 			current, err = g.probe(ctx, &parsed, policy)
 		}
 		if err != nil && policy == nil { // a 401 would sign a valid user out
-			return unavailable("unreachable", "the job's access rules are unavailable", "the request had no effect; try again")
+			return unreadable(refuse(http.StatusServiceUnavailable, "job-not-running", "the job's access rules are unavailable", "the request had no effect; try again"))
 		}
 		if err != nil || current == policy || !local && !policyChanged(&done.answer) {
 			break
 		}
 		policy = current
 	}
+	if r.public {
+		done.hideCause()
+	}
 	done.allowOrigin(policy, r)
 	return done
+}
+
+// hideCause removes the error text of a failed function, which can contain other users' data.
+func (r *response) hideCause() {
+	if r.problem != nil && r.problem.Type == "invocation-failed" {
+		hidden := *r.problem
+		hidden.Detail = "the cause is shown only to the job's operators"
+		r.problem, r.answer.Problem = &hidden, &hidden
+	}
 }
 
 // mayNeedPolicy reports whether a policy could change a refusal.

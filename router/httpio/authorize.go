@@ -42,7 +42,7 @@ func (g *gate) screen(ctx context.Context, r *request, policy *enduser.Policy, c
 		if done := enforce(policy, r, call, user, operator); done.status != 0 {
 			return done
 		}
-		call.Policy = policy.Digest()
+		call.Policy, r.public = policy.Digest(), policy.Restricted() && !operator && !policy.Dev
 	}
 	if user != nil {
 		call.Subject, call.Claims, call.Expires = user.Subject, user.Claims, user.Expires

@@ -39,6 +39,7 @@ type request struct {
 
 	authorization []byte // borrowed, like body
 	readmitted    bool   // an open stream is being checked again, which the rate limit does not count
+	public        bool   // set by screen: the caller must not see why a function failed
 	client        netip.Addr
 }
 

@@ -13,7 +13,7 @@ func TestWebhookSendersPassTheOriginCheckButBrowsersDoNot(t *testing.T) {
 		{"/in/hooks/job/h", "events.example", false},
 	} {
 		r := request{host: "localhost", path: c.path, origin: c.origin}
-		if problem := r.fromElsewhere(true); (problem == nil) != c.allowed {
+		if problem := r.foreignOrigin(); (problem == nil) != c.allowed {
 			t.Errorf("%+v: %v", c, problem)
 		}
 	}

@@ -26,6 +26,7 @@ type job struct {
 	guest       string   // file of the module in the work directory; empty is that of the Go SDK
 	backend     string   // of its state; empty is memory
 	sleeps      bool     // scales to zero
+	http        string   // the http section, as a flow mapping
 	env         []string // of its server
 }
 
@@ -50,6 +51,9 @@ spec: {file: guest.wasm}
 `, j.name, j.parallelism, j.interval, cmp.Or(j.backend, functions.MemoryState))
 	if j.sleeps {
 		text = strings.Replace(text, "spec:\n", "spec:\n  autoscale: {min: 0, max: 1, idleAfter: 2s}\n", 1)
+	}
+	if j.http != "" {
+		text = strings.Replace(text, "spec:\n", "spec:\n  http: "+j.http+"\n", 1)
 	}
 	if j.kafka {
 		text += fmt.Sprintf(`---

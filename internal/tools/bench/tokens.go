@@ -40,6 +40,11 @@ func (b *bench) tokens(ctx context.Context) error {
 			return err
 		}
 	}
+	return b.throughputLoss(ctx, loads, "token authentication", "<= 5")
+}
+
+// throughputLoss alternates between two loads, and reports how much slower the second is.
+func (b *bench) throughputLoss(ctx context.Context, loads [2]*calls.Load, name, target string) error {
 	var costs []float64
 	for round := range tokenRounds {
 		var rates [2]float64
@@ -54,7 +59,7 @@ func (b *bench) tokens(ctx context.Context) error {
 		costs = append(costs, 100*(1-rates[1]/rates[0]))
 	}
 	slices.Sort(costs)
-	b.add("token authentication, median loss of HTTP throughput", costs[len(costs)/2], "%", "<= 5")
+	b.add(name+", median loss of HTTP throughput", costs[len(costs)/2], "%", target)
 	return errors.Join(loads[0].Verify(ctx), loads[1].Verify(ctx))
 }
 

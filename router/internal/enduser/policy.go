@@ -21,7 +21,7 @@ var errNoToken = fmt.Errorf("%w: sign in, and send the header Authorization: Bea
 type Policy struct {
 	router.Policy
 	digest string
-	dev    bool // errors may quote rules
+	Dev    bool // in weir dev, errors may quote rules and failures
 	rules  map[endpoint]*rule
 
 	users     *users
@@ -41,7 +41,7 @@ type rule struct {
 // newPolicy keeps the signing keys and rate limits of last, which may be nil, if they still apply.
 func newPolicy(config access.EndUserConfig, spec router.Policy, digest string, last *Policy) *Policy {
 	p := &Policy{
-		Policy: spec, digest: digest, dev: config.Test != nil, rules: map[endpoint]*rule{},
+		Policy: spec, digest: digest, Dev: config.Test != nil, rules: map[endpoint]*rule{},
 		users:     &users{verifier: config.Verifier(spec.Namespace, spec.Job, spec.Auth), byHeader: map[string]*User{}},
 		bySubject: newLimiter[string](spec.RateLimit.Requests, spec.RateLimit.Per),
 		byAddress: newLimiter[netip.Addr](spec.RateLimit.Anonymous, spec.RateLimit.Per),
@@ -109,15 +109,15 @@ func (p *Policy) apply(at endpoint, user *User, key []byte, method string) error
 	switch {
 	case allowed:
 		return nil
-	case user == nil && p.Auth.Issuer != "" && p.dev:
+	case user == nil && p.Auth.Issuer != "" && p.Dev:
 		return fmt.Errorf("%w; for a test user, run weir token test, or weir invoke --user", errNoToken)
 	case user == nil && p.Auth.Issuer != "":
 		return errNoToken
 	case r == nil:
 		return fmt.Errorf("%w: %.512q is closed to end users, because http.rules has no rule for it", access.ErrForbidden, at)
-	case p.dev && err != nil:
+	case p.Dev && err != nil:
 		return fmt.Errorf("%w: the rule for %s, %q, failed: %.400s", access.ErrForbidden, at, r.Allow, err.Error())
-	case p.dev:
+	case p.Dev:
 		return fmt.Errorf("%w: the rule for %s, %q, is false", access.ErrForbidden, at, r.Allow)
 	}
 	return fmt.Errorf("%w: the rule for %s does not allow this request", access.ErrForbidden, at)

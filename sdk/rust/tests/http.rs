@@ -36,3 +36,15 @@ fn results_complete_held_replies() -> Result<()> {
     assert_eq!(done[0].decode::<String>()?, "true 200 m ok");
     Ok(())
 }
+
+#[test]
+fn only_requests_have_claims() -> Result<()> {
+    let mut h = Harness::new(register);
+    h.set_config("greeting", "hi");
+    let input = Input::new("")?.claims(User { sub: "ann" })?.method("PUT");
+    let request = h.deliver("test/who", "k", input.clone())?;
+    assert_eq!(request.records[0].decode::<String>()?, "default PUT ann -");
+    let record = h.deliver("test/who#feed", "k", input.source("t", 0, 7))?;
+    assert_eq!(record.records[0].decode::<String>()?, "feed POST - t@7");
+    Ok(())
+}

@@ -27,3 +27,11 @@ await test("results complete held replies", async () => {
   await first?.respond(200, "ok", { "X-Mock": "m" });
   assert.deepEqual([a?.status, a?.text(), h.calls()], [201, "true 200 m ok", []]);
 });
+
+await test("only requests have claims", async () => {
+  const h = new Harness();
+  h.setConfig("greeting", "hi");
+  await h.invoke("test/who", "k", "", { claims: { sub: "ann" }, method: "PUT" });
+  await h.produce("test/who#feed", "k", "", { claims: { sub: "eve" }, topic: "t", offset: 7 });
+  assert.deepEqual(h.records("out").map((r) => r.value?.text()), ["default PUT ann -", "feed POST - t@7"]);
+});

@@ -45,7 +45,23 @@ fn fetched(ctx: &Context, result: CallResult) -> Result<()> {
     ctx.complete(&result.tag, 201).send(body + &result.error.unwrap_or_default())
 }
 
+#[derive(Deserialize, Serialize)]
+struct User<'a> {
+    sub: &'a str,
+}
+
+fn who(ctx: &Context, handler: &str) -> Result<()> {
+    if ctx.config("greeting")? == "fail" {
+        return Err(Error::new("failed"));
+    }
+    let user = ctx.claims::<User>().map_or("-", |user| user.sub);
+    let from = ctx.source().map_or("-".into(), |s| format!("{}@{}", s.topic, s.offset));
+    ctx.egress("out").put(ctx.key(), format!("{handler} {} {user} {from}", ctx.method()))
+}
+
 fn register(module: &mut Module) {
+    module.function("test/who", |ctx, _: String| who(ctx, "default"));
+    module.internal_handler("test/who#feed", |ctx, _: String| who(ctx, "feed"));
     module.service("mock").config("greeting").config_or("mark", "!");
     module.function("test/api#add", add).state(&COUNT);
     module.read_handler("test/api#get", get);

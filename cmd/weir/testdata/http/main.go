@@ -2,6 +2,8 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 
 	weir "github.com/weir-run/weir/sdk/go"
@@ -18,7 +20,24 @@ type number struct {
 	N int64 `json:"n"`
 }
 
+func who(handler string) func(*weir.Call, []byte) error {
+	return func(c *weir.Call, _ []byte) error {
+		if greeting.Get(c) == "fail" {
+			return errors.New("failed")
+		}
+		user, _ := weir.Claims[struct{ Sub string }](c)
+		from := "-"
+		if source, ok := c.Source(); ok {
+			from = fmt.Sprintf("%s@%d", source.Topic, source.Offset)
+		}
+		c.Egress("out").PutString(c.Key(), fmt.Sprintf("%s %s %s %s", handler, c.Method(), cmp.Or(user.Sub, "-"), from))
+		return nil
+	}
+}
+
 func init() {
+	weir.Handle("test/who", who("default"))
+	weir.HandleInternal("test/who#feed", who("feed"))
 	weir.Handle("test/api#add", func(c *weir.Call, add number) error {
 		count.Set(c, count.Get(c)+add.N)
 		if add.N < 0 {

@@ -32,3 +32,11 @@ weir.handleResult("test/api#fetched", {}, (ctx, result) => {
   const body = `${result.ok} ${result.status} ${ctx.header("x-mock") ?? ""} ${result.text()}${result.error ?? ""}`;
   ctx.complete(result.tag, body, { status: 201 });
 });
+
+const who = (handler: string) => (ctx: weir.Context) => {
+  if (greeting.get(ctx) === "fail") throw new Error("failed");
+  const from = ctx.source ? `${ctx.source.topic}@${ctx.source.offset}` : "-";
+  ctx.emit("out", ctx.key, `${handler} ${ctx.method} ${ctx.claims?.sub ?? "-"} ${from}`);
+};
+weir.handle("test/who", { input: weir.bytes }, who("default"));
+weir.handleInternal("test/who#feed", { input: weir.bytes }, who("feed"));

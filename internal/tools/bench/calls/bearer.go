@@ -1,6 +1,9 @@
 package calls
 
-import "net/http"
+import (
+	"fmt"
+	"net/http"
+)
 
 // Bearer is a transport that sends a token.
 type Bearer struct {
@@ -15,8 +18,11 @@ func (b Bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // Authorize sends a token with every later call. Call it at most once.
-func (l *Load) Authorize(token string) {
-	for _, c := range l.connections {
-		c.client.Transport = Bearer{c.client.Transport.(*http.Transport), token}
+func (l *Load) Authorize(token string) { l.AuthorizeEach(func(string) string { return token }) }
+
+// AuthorizeEach is like Authorize with a token per connection, given the prefix of its keys.
+func (l *Load) AuthorizeEach(token func(keyPrefix string) string) {
+	for i, c := range l.connections {
+		c.client.Transport = Bearer{c.client.Transport.(*http.Transport), token(fmt.Sprintf("%s-%d-", l.name, i))}
 	}
 }
