@@ -63,6 +63,10 @@ console: build ## regenerate the web console's API types and rebuild its embedde
 test-console: build ## check that the console's assets are current, lint it, and test it in a browser; needs Node.js and Chromium
 	sh tools/console.sh test
 
+.PHONY: test-auction
+test-auction: build ## lint examples/auction, and test it in a browser; needs Node.js and Chromium
+	cd examples/auction && npm ci --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel=error && npm run -s lint && npm test
+
 .PHONY: check
 check: rules vet staticcheck apidiff ## repository rules, gofmt, vet, staticcheck and API compatibility
 

@@ -59,7 +59,7 @@ var libraries = []home{
 	{"github.com/standard-webhooks/standard-webhooks", []string{"router/webhook"}, true},
 	{"github.com/apache/flink-statefun/statefun-sdk-go/v3", []string{"internal/tools/bench/peers"}, true},
 	{"github.com/go-jose/go-jose/v4", []string{"internal/access"}, true},
-	{"github.com/coreos/go-oidc/v3", []string{"internal/access"}, true},
+	{"github.com/coreos/go-oidc/v3", []string{"internal/access", "internal/testenv/issuer"}, true},
 	{"golang.org/x/term", []string{"cmd/weir"}, false},
 	{"github.com/alicebob/miniredis/v2", nil, true},
 	{"github.com/santhosh-tekuri/jsonschema/v6", nil, true},
