@@ -35,6 +35,7 @@ func (p *parsing) config(o *object) map[string]string {
 
 func (j *Job) checkConfig(f *findings) {
 	tooMany(f, "config", len(j.Config))
+	j.checkSecretConfig(f)
 	size := 0
 	for _, name := range slices.Sorted(maps.Keys(j.Config)) {
 		if err := checkName(name); err != nil {
@@ -50,7 +51,7 @@ func (j *Job) checkConfig(f *findings) {
 // checkRequirements refuses a module that needs a setting or a service that the job lacks.
 func (j *Job) checkRequirements(f *findings, path string, m *Module) {
 	for _, setting := range m.Description.Config {
-		if _, set := j.Config[setting.Name]; !set && !setting.Optional {
+		if _, set := j.Config[setting.Name]; !set && j.Secrets[setting.Name] == "" && !setting.Optional {
 			f.add(path, "add it to spec.config of the "+kindJob+" document", "module %s reads setting %q, which is not set", m.File, setting.Name)
 		}
 	}

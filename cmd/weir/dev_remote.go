@@ -3,12 +3,14 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
@@ -37,15 +39,30 @@ func (b *background) stop() {
 	b.Wait()
 }
 
-// restartServices starts the commands of a job's endpoints, and its playground ports.
+// serviceStartTimeout limits the wait for a command to listen, during which saves are not deployed.
+const serviceStartTimeout = 2 * time.Minute
+
+// restartServices starts the commands of a job's endpoints, and its playground ports. It returns after
+// each command listens or has exited, because one may install packages first.
 func (d *developer) restartServices(ctx context.Context, job *functions.Job) error {
+	deadline, cancel := context.WithTimeout(ctx, serviceStartTimeout)
+	defer cancel()
+	var starting sync.WaitGroup
+	defer starting.Wait()
 	ctx = d.services.restart(ctx)
 	for _, e := range job.Endpoints() {
 		if e.Command == "" {
 			continue
 		}
 		d.line("started", e.Command+" for "+e.URL)
+		running, exited := context.WithCancel(deadline)
+		starting.Go(func() {
+			if errors.Is(project.AwaitService(running, e), context.DeadlineExceeded) {
+				d.print("waiting", "nothing listens at "+e.URL+" yet; messages wait until the command does")
+			}
+		})
 		d.services.Go(func() {
+			defer exited()
 			print := func(line string) { d.print("service", strings.ReplaceAll(line, "\t", "    ")) }
 			if err := project.RunService(ctx, d.environ, d.folder, e, print); err != nil {
 				d.print("broken", err.Error()+"; save a file to start it again")

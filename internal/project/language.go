@@ -18,6 +18,8 @@ type language struct {
 	// importsSDK, if set, looks for the SDK beyond the marker file.
 	importsSDK func(folder string) bool
 	generated  string // a folder next to the marker that holds no source
+	// egressOptions are more lines for the scaffold's Kafka egress, each after a newline.
+	egressOptions string
 	// copySDK writes the SDK into a folder that does not exist yet.
 	copySDK func(folder string) error
 	// build compiles the project in folder to file. Both paths are absolute.

@@ -91,7 +91,7 @@ func (p *Scaffold) fill(folder string) error {
 // expand writes a tree of templates to folder. It avoids text/template; see
 // internal/tools/repo/homes.go.
 func (p *Scaffold) expand(templates, folder string) error {
-	values := strings.NewReplacer("{{.Name}}", p.Name, "{{.Function}}", p.Function, "{{.GoVersion}}", p.GoVersion)
+	values := strings.NewReplacer("{{.Name}}", p.Name, "{{.Function}}", p.Function, "{{.EgressOptions}}", p.language.egressOptions, "{{.GoVersion}}", p.GoVersion)
 	names := strings.NewReplacer(templates, "", ".tmpl", "", "gitignore", ".gitignore")
 	return fs.WalkDir(scaffold, templates, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {

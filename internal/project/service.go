@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/url"
 	"os/exec"
 	"slices"
@@ -52,4 +53,23 @@ func RunService(ctx context.Context, environ []string, folder string, e *functio
 		return fmt.Errorf("%s: %w", e.Command, err)
 	}
 	return nil
+}
+
+// AwaitService waits until the local port of an endpoint accepts connections, or ctx is done. It
+// returns at once if the URL has no loopback port, because the command may not be what serves it.
+func AwaitService(ctx context.Context, e *functions.Endpoint) error {
+	u, err := url.Parse(e.URL)
+	if err != nil || u.Port() == "" || u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
+		return nil
+	}
+	for {
+		if connection, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host); err == nil {
+			return connection.Close()
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
 }

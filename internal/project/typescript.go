@@ -12,6 +12,7 @@ import (
 var typescript = language{
 	name: "typescript", marker: tsbuild.Entry, sdkName: "@weir/sdk", generated: "node_modules",
 	copySDK: copyTypeScriptSDK, build: withoutWarning(buildTypeScript), importsSDK: tsbuild.UsesSDK,
+	egressOptions: "\n  compression: gzip # KafkaJS needs a plugin for the faster default, lz4",
 }
 
 func copyTypeScriptSDK(folder string) error {

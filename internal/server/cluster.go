@@ -98,7 +98,8 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 	a := w.adapters(space)
 	tasks := taskmanager.New(m.host.Join(w.Config.Member.Name), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: m.storage, Log: w.Log,
-		State: a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: a.Services().Call, Reach: a.Reach, Watch: a.Watch, Modules: m.cache.Load,
+		Secrets: a.JobSecrets,
+		State:   a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: a.Services().Call, Reach: a.Reach, Watch: a.Watch, Modules: m.cache.Load,
 		Precompile: m.cache.Precompile, LowMemory: func() bool { return cgroup.LowMemory(os.DirFS("/")) },
 		Host: m.host, Address: m.address, Labels: w.Config.Member.Labels, Offers: w.Config.Member.Offered(1),
 		Resources: w.Config.Member.ResourceEndpoint(), Hung: func() { w.Exit(usererr.ExitFailed) },

@@ -99,9 +99,13 @@ func (g *guest) batch(function, valueType string, values ...string) *abi.Batch {
 	return &b
 }
 
-func (g *guest) sendTyped(t testing.TB, function, valueType string, values ...string) (o outcome) {
+func (g *guest) sendTyped(t testing.TB, function, valueType string, values ...string) outcome {
 	t.Helper()
-	b := g.batch(function, valueType, values...)
+	return g.run(t, g.batch(function, valueType, values...))
+}
+
+func (g *guest) run(t testing.TB, b *abi.Batch) (o outcome) {
+	t.Helper()
 	out, err := g.Call(b.Bytes())
 	check(t, err)
 	var r abi.Result

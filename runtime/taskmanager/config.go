@@ -30,6 +30,8 @@ type Config struct {
 	Precompile func(context.Context, *functions.Module) error
 	// LowMemory, if set, reports whether standbys must give up their memory.
 	LowMemory func() bool
+	// Secrets resolves the references in a job's secret settings.
+	Secrets func(reference string) (string, error)
 	// CallService sends functions' calls to HTTP services. If it is nil, they fail.
 	CallService router.CallService
 	// Encoder loads the schemas of an egress. It is required for egresses that have a format.

@@ -37,7 +37,7 @@ func (w *worker) prepare(ctx context.Context, group *errgroup.Group, c *wire.Pre
 // prepareSwitch loads a version and creates every task's instances, so that the switch at the
 // barrier is only a swap.
 func (w *worker) prepareSwitch(ctx context.Context, c *wire.Prepare) {
-	p, err := plan.Link(ctx, w.attempt.Job, &c.Version, w.manager.config.Modules)
+	p, err := w.manager.config.linkPlan(ctx, w.attempt.Job, &c.Version)
 	instances := make([]*executor.Instances, len(w.tasks))
 	for i, t := range w.tasks {
 		if err == nil {
@@ -89,7 +89,7 @@ func (w *worker) prepareLanes(ctx context.Context, c *wire.Prepare, clusters []*
 // its brokers respond.
 func (w *worker) checkVersion(ctx context.Context, c *wire.Prepare) {
 	answer := &wire.Prepared{Attempt: w.attempt, ID: c.ID}
-	p, err := plan.Link(ctx, w.attempt.Job, &c.Version, w.manager.config.Modules)
+	p, err := w.manager.config.linkPlan(ctx, w.attempt.Job, &c.Version)
 	if err != nil {
 		answer.Error = err.Error()
 	} else if err := w.reach(ctx, p); err != nil {
@@ -124,4 +124,13 @@ func (w *worker) reach(ctx context.Context, p *plan.Plan) error {
 		})
 	}
 	return group.Wait()
+}
+
+// linkPlan is plan.Link with the job's secrets resolved.
+func (c *Config) linkPlan(ctx context.Context, uid string, v *wire.Version) (*plan.Plan, error) {
+	p, err := plan.Link(ctx, uid, v, c.Modules)
+	if err == nil {
+		p.Settings, err = v.Job.ResolveConfig(c.Secrets)
+	}
+	return p, err
 }

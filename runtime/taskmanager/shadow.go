@@ -25,7 +25,7 @@ func (c *Config) grantedTo(v *wire.Version) *Config {
 		return c
 	}
 	return &Config{
-		Storage: c.Storage, State: c.State, Modules: c.Modules, Host: c.Host, Link: c.Link, Log: c.Log,
+		Storage: c.Storage, State: c.State, Modules: c.Modules, Host: c.Host, Link: c.Link, Log: c.Log, Secrets: c.Secrets,
 		Offers: c.Offers, Tracing: c.Tracing, Spill: c.Spill, LittleBytes: c.LittleBytes, QuietFailures: c.QuietFailures,
 
 		Egress: func(*EgressRequest) (router.Egress, error) { return dryrun.Egress{}, nil },

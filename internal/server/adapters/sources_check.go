@@ -22,6 +22,10 @@ func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 	if err := a.checkEndpoints(job); err != nil {
 		return nil, err
 	}
+	if _, err := job.ResolveConfig(a.JobSecrets); err != nil {
+		return nil, &router.Problem{Type: "secret-unavailable", Title: "cannot resolve a secret setting", Status: http.StatusUnprocessableEntity,
+			Detail: err.Error(), Docs: "docs/errors.md#secret-unavailable"}
+	}
 	if err := a.checkServices(job); err != nil {
 		return nil, err
 	}

@@ -211,7 +211,15 @@ func TestPythonScaffoldInDev(t *testing.T) {
 	w.check(os.Symlink(*sdks+"/venv", w.dir+"/.venv"))
 	w.rewrite(w.dir+"/module.yaml", "127.0.0.1:8000", at[0])
 	w.start(binary.Config{Dev: w.dir, Kafka: at[1]})
-	w.await("Running on", w.output)
+	w.await("  deployed ", w.output)
+	if got := request(http.MethodGet, at[0], ""); strings.Contains(got, "refused") {
+		t.Errorf("the job was reported as deployed before its service listened: %s", got)
+	}
+	unit := exec.Command("sh", "run.sh", "-m", "unittest")
+	unit.Dir = w.dir
+	if out, err := unit.CombinedOutput(); err != nil || !strings.Contains(string(out), "Ran 1 test") {
+		t.Errorf("the scaffold's test: %v: %s", err, out)
+	}
 	w.weir("invoke", "example/counter", "ann", "3")
 	w.weir("produce", "clicks", "ann", "three")
 	w.await("example/counter ann  main.py:24  failed, dead letter", w.output)

@@ -285,7 +285,7 @@ func (m *Maps) readAll(entries []statestore.Entry) bool {
 
 // setting is MapGet for a value of the job's config.
 func (m *Maps) setting(name, out []byte) int {
-	value, ok := m.scope.Plan.Job.Config[string(name)]
+	value, ok := m.scope.Plan.Settings[string(name)]
 	if !ok {
 		return abi.MapAbsent
 	}

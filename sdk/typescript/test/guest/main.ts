@@ -47,3 +47,5 @@ weir.handle("test/reference-json", { input: weir.string, states: [] }, (ctx, tex
   const value: unknown = JSON.parse(text);
   ctx.reply(stringify([value, exact(value)]));
 });
+
+import "./stored.ts";

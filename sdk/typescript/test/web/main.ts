@@ -25,12 +25,12 @@ const cases = {
   secret: async (alg: string) => (await jose.exportJWK(await jose.generateSecret(alg, { extractable: true }))).k?.length,
   jwks: async (token: string, key: jose.JWK) => (await jose.jwtVerify(token, key.k ? key : jose.createLocalJWKSet({ keys: [key] }))).payload,
 
-  async pem(token: string, pem: string, alg: string) {
+  async pem(this: void, token: string, pem: string, alg: string) {
     const key = await jose.importSPKI(pem, alg);
     return [(await jose.jwtVerify(token, key)).payload, await jose.exportSPKI(key), await jose.calculateJwkThumbprint(key)];
   },
 
-  async convert(jwk: jose.JWK, algorithm: KeyAlgorithm, format: "raw" | "spki") {
+  async convert(this: void, jwk: jose.JWK, algorithm: KeyAlgorithm, format: "raw" | "spki") {
     const bytes = await crypto.subtle.exportKey(format, await crypto.subtle.importKey("jwk", jwk, algorithm, true, ["verify"]));
     const key = await crypto.subtle.importKey(format, bytes, algorithm, true, ["verify"]);
     const exported = { ...(await crypto.subtle.exportKey("jwk", key)), ...(jwk.kty === "OKP" && { alg: "varies by version" }) };
@@ -43,7 +43,7 @@ const cases = {
       return [format.resolvedOptions().timeZone, ...times.map((time) => format.format(time))];
     }),
 
-  luxon(zone: string, local: string) {
+  luxon(this: void, zone: string, local: string) {
     const t = DateTime.fromISO(local, { zone });
     const length = t.plus({ days: 1, minutes: 1 }).diff(t, ["hours", "minutes"]);
     return [
