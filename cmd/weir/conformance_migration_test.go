@@ -1,9 +1,11 @@
 package main
 
 import (
+	"path/filepath"
 	"testing"
 
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 func (a *app) conformMigration(t *testing.T) {
@@ -19,4 +21,18 @@ func (a *app) conformMigration(t *testing.T) {
 	wantParts(t, a.fails(t, "state", "migrate", "app", "test/bill"), "1 key")
 	wantParts(t, a.weir(t, "state", "export", "test/bill"),
 		`"ann","states":{"total":12}`, `"bob","states":{"total":5}`, `"eve","states":{"total:string":"many"}`)
+}
+
+// conformStateCheck deploys over the value that conformMigration could not convert.
+func (a *app) conformStateCheck(t *testing.T, language string) {
+	const customSection = "\x00\x02\x01x" // makes it another module
+	next := t.TempDir()
+	write(t, next, "app.wasm", string(readFile(t, filepath.Join(a.dir, "app.wasm")))+customSection)
+	write(t, next, "module.yaml", string(readFile(t, filepath.Join(a.dir, "module.yaml"))))
+	a.weir(t, "state", "set", "test/profile", "odd", "profile", `{"name":5}`)
+	_, warnings := a.run(t, usererr.ExitOK, []string{"deploy", next, "--dry-run"})
+	wantParts(t, warnings, "eve", `migration of state "total`)
+	if language == "rust" { // the TypeScript guest has no schema
+		wantParts(t, warnings, "odd", `state "profile"`)
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/weir-run/weir/internal/apiclient"
 )
 
 const signingFunctions = `import * as weir from "@weir/sdk";
@@ -14,6 +16,12 @@ async function sign(text) {
   return new Uint8Array(await crypto.subtle.sign("HMAC", key, utf8("what do ya want for nothing?"))).toHex();
 }
 weir.handle("test/sign", { input: weir.string }, weir.replying((ctx) => sign(secret.get(ctx))));
+weir.workflow("test/flow", { input: weir.string }, async (wf, key) => {
+  const mac = await sign(key === "secret" ? secret.get(wf) : key);
+  await wf.sleep(1);
+  return mac + " " + new Date(0).toLocaleTimeString("en-US", { timeZone: "Asia/Kathmandu" });
+});
+weir.handle("test/start", { input: weir.string }, (ctx, key) => ctx.send("test/flow", ctx.key, key));
 `
 
 func TestFunctionsReadSecretsThatTheAPIDoesNotShow(t *testing.T) {
@@ -28,6 +36,15 @@ func TestFunctionsReadSecretsThatTheAPIDoesNotShow(t *testing.T) {
 	if job := a.weir(t, "jobs", "app", "-o", "json"); strings.Contains(job, "Jefe") || !strings.Contains(job, "KEY_READABLE") {
 		t.Errorf("want the reference without its value: %s", job)
 	}
+	wantParts(t, a.weir(t, "invoke", "test/flow", "given", "Jefe"), mac+" 5:30:00 AM")
+	a.weir(t, "invoke", "test/start", "read", "secret")
+	paused := func() (bool, error) {
+		return strings.Contains(a.weir(t, "workflows", "list", "app", "-o", "json"), "cannot read the secret"), nil
+	}
+	if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, paused); err != nil {
+		t.Errorf("a run that read the secret was not paused: %v", err)
+	}
+
 	next := t.TempDir()
 	write(t, next, "app.wasm", string(readFile(t, a.dir+"/app.wasm")))
 	write(t, next, "module.yaml", strings.Replace(fmt.Sprintf(moduleYAML, "UNSET"), "{secrets", "{name: app, secrets", 1))

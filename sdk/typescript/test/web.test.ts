@@ -99,3 +99,9 @@ test("unsupported cryptography is refused, even with keys that Node.js made", as
     await assert.rejects(inSandbox(async () => void (await use())), { name: "NotSupportedError", message });
   }
 });
+
+test("packages replay in a workflow", async () => {
+  for (const call of new Map(calls.toReversed().map((call) => [call[0], call])).values()) {
+    assert.equal((await new Harness().invoke("test/flow", "k", call))?.text(), await run(call));
+  }
+});

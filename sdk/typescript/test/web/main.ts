@@ -70,4 +70,11 @@ export async function run([name, ...args]: Call): Promise<string> {
   }
 }
 
+weir.workflow("test/flow", { input: weir.json<Call>() }, async (wf, call) => {
+  const result = await run(call);
+  await wf.call("test/echo", wf.key, result); // a replay must send the same
+  return result;
+});
+
+weir.handle("test/echo", { input: weir.string }, (ctx, text) => ctx.reply(text));
 weir.handle("test/web", { input: weir.json<Call>() }, weir.replying((_ctx, call) => run(call)));
