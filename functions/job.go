@@ -46,7 +46,8 @@ type Job struct {
 
 	Services []Service         `json:"services,omitempty"`
 	HTTP     HTTPSettings      `json:"http,omitzero"`
-	Config   map[string]string `json:"config,omitempty"` // settings that functions read
+	Config   map[string]string `json:"config,omitempty"`  // settings that functions read
+	Secrets  map[string]string `json:"secrets,omitempty"` // more settings, as unresolved references
 
 	Workflows Workflows `json:"workflows,omitzero"`
 

@@ -56,6 +56,7 @@ func (p *parsing) parseJobSpec(o *object) {
 	state.done()
 	j.HTTP = p.httpSettings(o.field("http").object())
 	j.Config = p.config(o.field("config").object())
+	j.Secrets = p.secretConfig(o.field("secrets").object())
 	j.Workflows = parseWorkflows(o.field("workflows").object())
 	j.Restart = p.restart(o.field("restart").object())
 	j.Placement = p.placement(o.field("placement").object())

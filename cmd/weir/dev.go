@@ -223,6 +223,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	for i := range all {
 		d.line("built", buildSummary(all[i])+"; ready "+ready+" later")
 	}
+	err = d.restartServices(ctx, done.job)
 	d.line("deployed", "job "+flow(done.job))
 	for _, change := range done.changes() {
 		d.line(change[0], change[1])
@@ -232,7 +233,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	}
 	d.tellRest(&done)
 	d.followLogs(ctx, done.Job)
-	return d.restartServices(ctx, done.job)
+	return err
 }
 
 // tellRest says why a job does not run, or not yet.

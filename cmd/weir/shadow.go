@@ -180,9 +180,11 @@ func comparisonRows(t *table, c *jobmanager.ShadowComparison) {
 	if len(c.Differences) == 0 {
 		return
 	}
+	t.row("baseline", "the live version on the same input, without HTTP requests or service responses")
 	t.row()
-	t.row("FUNCTION", "KEY", "WHAT", "LIVE", "SHADOW")
+	t.row("FUNCTION", "KEY", "WHAT", "BASELINE", "SHADOW")
 	for _, d := range c.Differences {
-		t.row(d.Function, recordtext.FormatKey(cmp.Or(string(d.KeyBytes), d.Key)), strings.TrimSpace(d.Kind+" "+d.State), cmp.Or(d.Live, "(none)"), cmp.Or(d.Shadow, "(none)"))
+		baseline, shadow := excerpts(d.Live, d.Shadow)
+		t.row(d.Function, recordtext.FormatKey(cmp.Or(string(d.KeyBytes), d.Key)), strings.TrimSpace(d.Kind+" "+d.State), cmp.Or(baseline, "(none)"), cmp.Or(shadow, "(none)"))
 	}
 }

@@ -55,6 +55,9 @@ func (p Policy) CheckJob(job *functions.Job, env Environment) error {
 		c.report(fmt.Errorf("%w: http.auth has the issuer and audience of the control API; give the job its own audience", ErrForbidden))
 	}
 	c.url(job.HTTP.Auth.Issuer) // EndUserConfig.Verifier checks the URLs that the issuer leads to
+	for _, reference := range job.Secrets {
+		c.secrets(reference)
+	}
 	for _, service := range job.Services {
 		c.url(service.URL)
 		for _, value := range service.Headers {

@@ -35,6 +35,7 @@ func TestCheckJob(t *testing.T) {
 			"dead letter":  {Modules: []f.Module{{DeadLetter: owner + "-dead"}}, Egresses: []f.Egress{{}}},
 			"service":      {Services: []f.Service{{URL: "https://a.test@" + host}}},
 			"header":       {Services: []f.Service{{Headers: map[string]string{"X-Key": secret}}}},
+			"setting":      {Secrets: map[string]string{"key": secret}},
 			"webhook":      {Webhooks: []f.Webhook{{Secret: secret}}},
 			"group":        in(f.Ingress{Group: owner + "-group"}),
 			"prefix":       {KafkaPrefix: owner + "-"},

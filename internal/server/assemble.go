@@ -51,7 +51,8 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 	a := w.adapters(space)
 	tasks := taskmanager.New(network.Join("taskmanager-1"), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: storage, Log: w.Log,
-		State: a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: a.Services().Call, Reach: a.Reach, Watch: a.Watch, Modules: cache.Load, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
+		Secrets: a.JobSecrets,
+		State:   a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: a.Services().Call, Reach: a.Reach, Watch: a.Watch, Modules: cache.Load, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 		Rested: freeMemory, QuietFailures: w.Dev,
 	})
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})

@@ -86,7 +86,7 @@ func (s *startup) run(ctx context.Context) (*wire.Deployed, error) {
 // link loads the deployed version.
 func (s *startup) link(ctx context.Context) (err error) {
 	w := s.worker
-	s.plan, err = plan.Link(ctx, w.attempt.Job, &s.deploy.Version, s.config.Modules)
+	s.plan, err = s.config.linkPlan(ctx, w.attempt.Job, &s.deploy.Version)
 	w.versions.current = s.plan
 	w.versions.hold(s.plan)
 	if err != nil {

@@ -83,6 +83,8 @@ type Config struct {
 	MaxBackoff int64
 	// Pin gives each unfinished run a distant timer, which keeps a bounded job from finishing.
 	Pin bool
+
+	Secrets map[string]string // the settings that a run must not store, with their references
 }
 
 // Machine advances the run of one key. Call Load, then the methods that add inputs, then Drive, and

@@ -113,6 +113,9 @@ func (m *Machine) Accept(reply []byte) {
 			err = errReply
 		}
 		if err == nil {
+			err = m.checkSecrets()
+		}
+		if err == nil {
 			err = m.commit(m.cursor.commands)
 		}
 	}

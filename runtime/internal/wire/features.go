@@ -60,6 +60,7 @@ var levelOne = []feature{
 	{name: "upstream-jobs", used: func(v *Version) bool { return len(v.Job.After) > 0 }},
 	{name: "webhooks", used: func(v *Version) bool { return len(v.Job.Webhooks) > 0 }},
 	{name: "services", used: func(v *Version) bool { return len(v.Job.Services) > 0 }},
+	{name: "secrets", used: func(v *Version) bool { return len(v.Job.Secrets) > 0 }},
 	{name: "config", used: func(v *Version) bool { return len(v.Job.Config) > 0 }},
 	{name: "request-headers", used: func(v *Version) bool { return len(v.Job.HTTP.RequestHeaders) > 0 }},
 	{name: "egress-formats", used: anyEgress(func(e functions.Egress) bool { return e.Encoding != functions.Encoding{} })},

@@ -51,6 +51,8 @@ type Plan struct {
 	HasWorkflows      bool // in this version or an earlier one
 	HasRemote         bool // the job has endpoints
 
+	Settings map[string]string // the job's config and its resolved secrets
+
 	EventTime []Stage // the event-time functions, upstream first
 
 	Shadow *shadow.Target // nil unless the job is a fork of a shadow

@@ -158,7 +158,7 @@ func (d *Driver) load(b *batch.Batch) error {
 func configOf(p *plan.Plan, f *plan.Function) workflow.Config {
 	limits := &p.Job.Workflows
 	c := workflow.Config{
-		MaxSteps: limits.MaxSteps, MaxBytes: limits.MaxJournal, Retention: limits.Retention.Milliseconds(),
+		MaxSteps: limits.MaxSteps, MaxBytes: limits.MaxJournal, Retention: limits.Retention.Milliseconds(), Secrets: p.Job.Secrets,
 		Attempts: f.Retry.Attempts, Backoff: cmp.Or(f.Retry.Backoff, f.Retry.MaxBackoff).Milliseconds(), MaxBackoff: f.Retry.MaxBackoff.Milliseconds(),
 		Pin: p.Shadow == nil && p.Job.Bounded(),
 	}
