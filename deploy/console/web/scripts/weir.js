@@ -23,9 +23,9 @@ export class Server {
   }
 
   /** Starts `weir dev` on free ports, with nothing to deploy. @param {string} cwd */
-  static dev(cwd) {
+  static dev(cwd, listen = anyPort) {
     writeFileSync(`${cwd}/module.yaml`, "");
-    return new Server(cwd, ["dev", "--listen", anyPort, "--data-plane", anyPort, "--kafka", anyPort]);
+    return new Server(cwd, ["dev", "--listen", listen, "--data-plane", anyPort, "--kafka", anyPort]);
   }
 
   /**

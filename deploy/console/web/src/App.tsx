@@ -1,7 +1,7 @@
 import { LogOut, Moon, Sun, WifiOff } from "lucide-preact";
 import { Link, Route, Switch, useRoute } from "wouter-preact";
-import { api, hasStatus, token } from "./api/client";
-import { every, useIdentity, usePoll } from "./api/queries";
+import { hasStatus, token } from "./api/client";
+import { every, useIdentity, useRelease } from "./api/queries";
 import { Toasts } from "./components/Action";
 import { Empty, useLastError } from "./components/Panel";
 import { time } from "./format";
@@ -55,7 +55,7 @@ function signOut() {
 function Header({ theme, toggleTheme }: { theme: string; toggleTheme: () => void }) {
   const [onCluster] = useRoute("/cluster");
   const identity = useIdentity().data;
-  const release = usePoll(["version"], false, (signal) => api.GET("/v1/version", { signal })).data;
+  const release = useRelease();
   return (
     <header class="top">
       <Link href="/" class="brand">

@@ -36,3 +36,10 @@ export function time(at: string | number): string {
   if (date.toDateString() === now.toDateString()) return clock;
   return `${dateFormat.format(date)}${date.getFullYear() === now.getFullYear() ? "" : ` ${date.getFullYear()}`}, ${clock}`;
 }
+
+/** Summarizes an error or a value. The message of a validation error, for one, spans many lines. */
+export function oneLine(text: string, limit = 200): string {
+  const [message = ""] = text.slice(0, 20 * limit).split(/\n\s*(?:at |goroutine \d|wasm stack trace|Traceback )/);
+  const characters = [...message.replace(/\s+/g, " ").trim()];
+  return characters.slice(0, limit).join("") + (characters.length > limit ? "…" : "");
+}

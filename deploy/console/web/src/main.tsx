@@ -9,6 +9,7 @@ import "./styles/layout.css";
 import "./styles/components.css";
 import "./styles/figures.css";
 import "./styles/sql.css";
+import "./styles/workflows.css";
 
 addEventListener("keydown", (event) => {
   if (event.key !== "/" || document.activeElement?.matches("input, textarea, select")) return;

@@ -1,5 +1,6 @@
 import { test as base, expect, type Locator, type Page } from "@playwright/test";
 import { Cluster } from "./cluster";
+import { Market } from "./market";
 
 /** The steps that a user takes. Tests use the keyboard where a refresh can move an element during a click. */
 class Console {
@@ -56,7 +57,19 @@ class Console {
 export const cart = (key: string, page = "key"): string =>
   `/jobs/shop/${page}?function=shop/cart&key=${encodeURIComponent(key)}`;
 
-export const test = base.extend<{ ui: Console }, { cluster: Cluster }>({
+export const test = base.extend<{ ui: Console }, { cluster: Cluster; market: Market }>({
+  market: [
+    async ({ cluster }, use) => {
+      const market = new Market(cluster.servers);
+      try {
+        await market.start();
+        await use(market);
+      } finally {
+        await market.stop();
+      }
+    },
+    { scope: "worker" },
+  ],
   cluster: [
     // eslint-disable-next-line no-empty-pattern -- Playwright requires a destructuring pattern
     async ({}, use) => {
@@ -73,10 +86,10 @@ export const test = base.extend<{ ui: Console }, { cluster: Cluster }>({
   // Every test also fails on an uncaught exception, a CSP violation or a request to another server.
   ui: async ({ page, cluster }, use, info) => {
     const faults: string[] = [];
-    const origins = [cluster.url, new URL(cluster.devConsole).origin];
+    const isOurs = (host: string) => [...cluster.servers.values()].some((server) => server.output.includes(host));
     page.on("pageerror", (error) => faults.push(error.message));
     page.on("console", (line) => /Content Security Policy|Trusted/.test(line.text()) && faults.push(line.text()));
-    page.on("request", (request) => origins.includes(new URL(request.url()).origin) || faults.push(request.url()));
+    page.on("request", (request) => isOurs(new URL(request.url()).host) || faults.push(request.url()));
     await use(new Console(page, cluster));
     if (info.status !== "passed") {
       for (const [name, server] of cluster.servers) console.log(`--- ${name}\n${server.output.slice(-1500)}`);

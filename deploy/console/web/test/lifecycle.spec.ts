@@ -34,6 +34,9 @@ test("a job is deployed, upgraded, rolled back, scaled, saved, paused and resume
   await ui.confirm("Scaled outlet to 1 task");
   await expect(current.nth(2)).toHaveText("1");
   await expect(state).toHaveText("running");
+  await current.getByText("module.yaml").press("Enter");
+  await expect(current.locator("del, ins")).toHaveText(["-  parallelism: 2", "+  parallelism: 1"]);
+  await expect(current.locator("pre").last()).toContainText("memory: 256MiB time: 5s");
   await ui.screenshot("versions");
 
   await ui.link("Checkpoints").press("Enter");
@@ -72,6 +75,7 @@ test("a shadow shows the key that differs, and is discarded or promoted", async 
   await ui.button("Compare now").click();
   await ui.confirm("Started a comparison");
   await expect(ui.panel("Differences").locator("td")).toHaveText(["shop/cart", "eve", "state items", "1", "9"]);
+  await expect(ui.panel("Differences").locator("del, ins")).toHaveText(["1", "9"]);
   await ui.screenshot("shadow");
   await ui.button("Promote").click();
   await ui.confirm("Promoted the shadow to version 2");

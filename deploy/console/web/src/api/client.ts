@@ -25,43 +25,43 @@ export const token = {
   clear: () => sessionStorage.removeItem("weir.token"),
 };
 
-const keyParameters = ["key", "contains"];
+const keyParameters = ["key", "contains", "prefix"];
 const encode = (name: string, value: unknown): string =>
   (keyParameters.includes(name) ? encodeKey : encodeURIComponent)(String(value));
 
+export function pathSegment(name: string, value: unknown): string {
+  const segment = encode(name, value);
+  // A browser would remove the segment, and send the request to another route.
+  if (/^(\.|%2e){0,2}$/i.test(segment)) throw new Error(`A browser cannot send the ${name} "${segment}". Use the CLI.`);
+  return segment;
+}
+
+/** Sends a request with a bearer token, unless it has its own credentials. */
+export async function send(request: Request, secret: string | null): Promise<Response> {
+  if (secret && !request.headers.has("Authorization")) request.headers.set("Authorization", `Bearer ${secret}`);
+  try {
+    return await fetch(request);
+  } catch {
+    const outcome = request.method === "GET" ? "" : " The request may still have taken effect.";
+    throw new ApiError(0, { title: "No response", detail: `The server did not respond.${outcome}` });
+  }
+}
+
 /** The control API. Its routes, parameters and responses are typed by the OpenAPI document. */
 export const api = createClient<paths>({
-  pathSerializer: (path, values) =>
-    path.replace(/\{(\w+)\}/g, (_, name: string) => {
-      const segment = encode(name, values[name]);
-      // A browser would remove the segment, and send the request to another route.
-      if (/^(\.|%2e){0,2}$/i.test(segment))
-        throw new Error(`A browser cannot send the ${name} "${segment}". Use the CLI.`);
-      return segment;
-    }),
+  pathSerializer: (path, values) => path.replace(/\{(\w+)\}/g, (_, name: string) => pathSegment(name, values[name])),
   querySerializer: (query) =>
     Object.entries(query)
       .filter(([, value]) => value !== undefined)
       .map(([name, value]) => `${name}=${encode(name, value)}`)
       .join("&"),
-  fetch: async (request) => {
-    const secret = token.get();
-    if (secret) request.headers.set("Authorization", `Bearer ${secret}`);
-    try {
-      return await fetch(request);
-    } catch {
-      const outcome = request.method === "GET" ? "" : " The request may still have taken effect.";
-      throw new ApiError(0, { title: "No response", detail: `The server did not respond.${outcome}` });
-    }
-  },
+  fetch: (request) => send(request, token.get()),
 });
 
 export type Result<T> = Promise<{ data?: T; error?: unknown; response: Response }>;
 
-/** Functions and proxies can respond with any body, which is then shown as the detail. */
+/** A proxy can respond with any body, which is then shown as the detail. */
 function asProblem(response: Response, body: unknown): ApiError["problem"] {
-  if (response.type === "opaqueredirect")
-    return { title: "Redirect", detail: "The console does not follow redirects." };
   if (body && typeof body === "object" && "title" in body && typeof body.title === "string")
     return body as ApiError["problem"];
   return {

@@ -1,4 +1,5 @@
 import { QueryClient, useQuery, type UseQueryResult } from "@tanstack/preact-query";
+import { useRef } from "preact/hooks";
 import { time } from "../format";
 import { api, unwrap, type Result, type Schemas } from "./client";
 
@@ -44,6 +45,34 @@ export function usePoll<T>(
   });
 }
 
+const scanTimeout = 100_000;
+/** A scan is repeated after at least this many times its duration, but at least once in `maxScanPause`. */
+const scanPause = 10;
+const maxScanPause = 120_000;
+
+/** Like usePoll, for a route whose cost grows with the job's state. A slow one is polled less often. */
+export function useScan<T>(
+  key: unknown[],
+  interval: number | false,
+  request: (signal: AbortSignal) => Result<T>,
+  enabled = true,
+): UseQueryResult<T> {
+  const took = useRef(0);
+  return useQuery({
+    queryKey: key,
+    enabled,
+    refetchInterval: () => interval && Math.max(interval, Math.min(scanPause * took.current, maxScanPause)),
+    queryFn: ({ signal }) => {
+      const start = performance.now();
+      return unwrap(request(withTimeout(signal, scanTimeout))).finally(
+        () => (took.current = performance.now() - start),
+      );
+    },
+  });
+}
+
+export const useRelease = () => usePoll(["version"], false, (signal) => api.GET("/v1/version", { signal })).data;
+
 /** Request options for a route whose only parameter is the job. */
 export const ofJob = (job: string, signal?: AbortSignal) => ({ params: { path: { job } }, signal });
 
@@ -63,9 +92,18 @@ export const useVersions = (job: { name: string; version: number }) =>
     api.GET("/v1/jobs/{job}/versions", ofJob(job.name, signal)),
   );
 
+/** Returns the settings of a job's current version. Those of the previous one remain while they load. */
+export function useSpec(job: { name: string; version: number }): Schemas["Job"] | undefined {
+  const last = useRef<Schemas["Job"]>();
+  return (last.current = useVersions(job).data?.find((v) => v.current)?.spec ?? last.current);
+}
+
+export const useWorkflowTypes = (job: { name: string; version: number }): string[] =>
+  useFunctions(job).flatMap((f) => (f.workflow ? f.type : []));
+
 /** Returns a job's keyed functions. */
 export function useFunctions(job: { name: string; version: number }): Schemas["FunctionSpec"][] {
-  const modules = useVersions(job).data?.find((v) => v.current)?.spec.modules ?? [];
+  const modules = useSpec(job)?.modules ?? [];
   return modules.flatMap((m) => m.description?.functions ?? []).filter((f) => !f.step);
 }
 

@@ -5,10 +5,18 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { refresh, useRole } from "../api/queries";
 import { Failure, Notice } from "./Panel";
 
+/** The outcome of a change. Warnings stay on the screen until the user dismisses them. */
+interface Report {
+  message: string;
+  warnings?: string[] | null;
+}
+
 interface Props {
   label: string;
   /** The text of the confirming button, if it is not the label. */
   confirm?: string;
+  /** The text of the button that makes no change, if it is not "Cancel". */
+  dismiss?: string;
   icon?: LucideIcon;
   /** The namespace in which the user must be a deployer. */
   namespace?: string;
@@ -17,7 +25,9 @@ interface Props {
   /** The consequences, and any form fields. */
   children: ComponentChildren;
   /** Makes the change and returns a message that reports it. */
-  run: (form: FormData) => Promise<string>;
+  run: (form: FormData) => Promise<string | Report>;
+  /** Form fields that let the user override a refusal. */
+  override?: (error: Error) => ComponentChildren;
   primary?: boolean;
   destructive?: boolean;
   /** Why the action is not possible now. */
@@ -51,8 +61,10 @@ function Confirmation({
   title,
   label,
   confirm = label,
+  dismiss = "Cancel",
   children,
   run,
+  override,
   destructive,
   onClose,
 }: Props & { onClose: () => void }) {
@@ -60,9 +72,9 @@ function Confirmation({
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const change = useMutation({
     mutationFn: run,
-    onSuccess: (message) => {
+    onSuccess: (outcome) => {
       dialog.current?.close();
-      toast(message);
+      toast(typeof outcome === "string" ? { message: outcome } : outcome);
     },
     onError: (error) => {
       if (!dialog.current) toast(error);
@@ -81,9 +93,10 @@ function Confirmation({
         <h2>{title}</h2>
         {children}
         {change.error && <Failure error={change.error} />}
+        {change.error && override?.(change.error)}
         <div class="row end">
           <button type="button" onClick={() => dialog.current?.close()}>
-            {change.isPending ? "Close" : "Cancel"}
+            {change.isPending ? "Close" : dismiss}
           </button>
           <button class={destructive ? "danger" : "primary"} disabled={change.isPending}>
             {change.isPending ? "Working…" : confirm}
@@ -94,7 +107,8 @@ function Confirmation({
   );
 }
 
-type Outcome = string | Error;
+type Outcome = Report | Error;
+const warningsOf = (outcome?: Outcome) => (outcome && "warnings" in outcome && outcome.warnings?.join("\n")) || "";
 const toastMillis = 8000;
 const toast = (detail: Outcome) => dispatchEvent(new CustomEvent("toast", { detail }));
 
@@ -104,16 +118,27 @@ export function Toasts() {
   useEffect(() => {
     let timer: number;
     const show = (event: Event) => {
-      setOutcome((event as CustomEvent<Outcome>).detail);
+      const { detail } = event as CustomEvent<Outcome>;
+      setOutcome(detail);
       clearTimeout(timer);
-      timer = window.setTimeout(() => setOutcome(undefined), toastMillis);
+      if (!warningsOf(detail)) timer = window.setTimeout(() => setOutcome(undefined), toastMillis);
     };
     addEventListener("toast", show);
     return () => removeEventListener("toast", show);
   }, []);
+  const warnings = warningsOf(outcome);
   return (
-    <div class="toast" role="status">
-      {outcome instanceof Error ? <Failure error={outcome} /> : outcome && <Notice tone="good" title={outcome} />}
+    <div class={warnings ? "toast lasting" : "toast"} role="status">
+      {outcome instanceof Error ? (
+        <Failure error={outcome} />
+      ) : (
+        outcome && (
+          <Notice tone={warnings ? "warning" : "good"} title={outcome.message}>
+            {warnings}
+          </Notice>
+        )
+      )}
+      {warnings && <button onClick={() => setOutcome(undefined)}>Dismiss</button>}
     </div>
   );
 }

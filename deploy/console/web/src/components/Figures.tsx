@@ -8,6 +8,10 @@ export function Badge({ tone, children }: { tone?: Tone; children: ComponentChil
 const stateTones: Record<string, Tone> = {
   running: "good",
   complete: "good",
+  completed: "good",
+  waiting: "info",
+  pending: "info",
+  paused: "error",
   ready: "good",
   loading: "info",
   lagging: "warning",
@@ -21,7 +25,7 @@ const stateTones: Record<string, Tone> = {
   damaged: "error",
 };
 
-/** The state of a job, task or savepoint. */
+/** The state of a job, task, savepoint, run or step. */
 export function State({ state }: { state: string }) {
   return (
     <Badge tone={stateTones[state]}>

@@ -5,7 +5,7 @@ import { Empty } from "./Panel";
 
 export interface Column<T> {
   title: string;
-  cell: (row: T) => ComponentChildren;
+  cell: (row: T, page: T[]) => ComponentChildren;
   /** A "number" is aligned right. A "wide" column takes the remaining width and wraps. */
   kind?: "number" | "wide";
   /** Makes the column sortable, with the highest value first. */
@@ -56,7 +56,7 @@ export function Table<T>({ rows, columns, empty, rowKey, note, pageSize = 50 }: 
                 <tr>
                   {columns.map((c, column) => (
                     <td key={column} class={c.kind}>
-                      {c.cell(row)}
+                      {c.cell(row, shown)}
                     </td>
                   ))}
                 </tr>

@@ -51,7 +51,7 @@ export function Value({ value }: { value: string | Uint8Array<ArrayBuffer> }) {
 interface KeyLinkProps {
   job: string;
   to: { function?: string; key: string; keyBytes?: string };
-  tab?: "key" | "timeline";
+  tab?: "key" | "timeline" | "run";
 }
 
 export function KeyLink({ job, to, tab }: KeyLinkProps) {

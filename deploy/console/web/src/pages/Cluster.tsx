@@ -60,6 +60,7 @@ const quotaColumns: Column<Schemas["QuotaView"]>[] = [
   quota("Modules", "modules", count),
   quota("Memory", "memoryBytes", bytes),
   quota("State", "stateBytes", bytes),
+  quota("Subscriptions", "subscriptions", count),
   quota("Fuel/s", "fuelPerSecond", compact),
   quota("Input/s", "ingressBytesPerSecond", bytes),
   quota("Output/s", "egressBytesPerSecond", bytes),

@@ -76,7 +76,8 @@ function Jobs({ jobs }: { jobs: Summary[] }) {
         <Stat label="Need attention" value={count(problems)} alarm={problems > 0} />
         <Stat label="Invocations" value={rate(sum(jobs, (job) => job.invocationRate))} />
         <Stat label="Lag of running jobs" value={compact(sum(jobs, (job) => job.lag))} />
-        <Stat label="Failures" value={rate(sum(jobs, (job) => job.failureRate))} />
+        <Stat label="Failed invocations" value={rate(sum(jobs, (job) => job.failureRate))} />
+        <Stat label="Failed service calls" value={rate(sum(jobs, (job) => job.callFailureRate))} />
       </dl>
       <Panel
         title="All jobs"

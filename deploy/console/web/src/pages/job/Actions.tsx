@@ -3,7 +3,7 @@ import { api, unwrap, type JobProps } from "../../api/client";
 import { ofJob } from "../../api/queries";
 import { Action, field } from "../../components/Action";
 import { plural } from "../../format";
-import { Deploy } from "./Deploy";
+import { Deploy, offerOverride, overrides } from "./Deploy";
 
 export function Actions({ job }: JobProps) {
   const { name, namespace } = job;
@@ -16,10 +16,12 @@ export function Actions({ job }: JobProps) {
     const version = Number(field(form, "version"));
     const result = await unwrap(
       version
-        ? api.POST("/v1/jobs/{job}:rollback-to", { params: { path: { job: name }, query: { version } } })
-        : api.POST("/v1/jobs/{job}:rollback", ofJob(name)),
+        ? api.POST("/v1/jobs/{job}:rollback-to", {
+            params: { path: { job: name }, query: { version, ...overrides(form) } },
+          })
+        : api.POST("/v1/jobs/{job}:rollback", { params: { path: { job: name }, query: overrides(form) } }),
     );
-    return `Rolled back ${name} to version ${String(result.version)}`;
+    return { message: `Rolled back ${name} to version ${String(result.version)}`, warnings: result.warnings };
   };
   const scale = async (form: FormData) => {
     const parallelism = Number(field(form, "parallelism"));
@@ -89,6 +91,7 @@ export function Actions({ job }: JobProps) {
         namespace={namespace}
         title={`Roll back ${name}?`}
         run={rollback}
+        override={offerOverride}
         unavailable={job.version === 1 && "There is no earlier version"}
         destructive
       >

@@ -58,9 +58,18 @@ export function Charts({ job }: JobProps) {
               format={rate}
               series={[
                 line("Invoked", "--blue", (p) => p.invocationRate),
-                line("In", "--violet", (p) => p.inRate),
-                line("Out", "--green", (p) => p.outRate),
-                line("Failed", "--red", (p) => p.failureRate),
+                line("Ingress", "--violet", (p) => p.inRate),
+                line("HTTP", "--heat", (p) => p.requestRate),
+                line("Egress", "--green", (p) => p.outRate),
+              ]}
+            />
+            <Chart
+              title="Failures"
+              times={times}
+              format={rate}
+              series={[
+                line("Invocations", "--red", (p) => p.failureRate),
+                line("Service calls", "--amber", (p) => p.callFailureRate),
               ]}
             />
             <Chart title="Lag" times={times} format={compact} series={[line("Records", "--heat", (p) => p.lag)]} />

@@ -1,9 +1,12 @@
+import { Link } from "wouter-preact";
 import { api, type JobProps } from "../../api/client";
 import { every, ofJob, usePoll, useSummary } from "../../api/queries";
 import { Legend, Meter, Stat, State } from "../../components/Figures";
-import { Loaded, Panel } from "../../components/Panel";
+import { Loaded, Notice, Panel } from "../../components/Panel";
 import { Table } from "../../components/Table";
-import { bytes, compact, count, duration, percent, plural, rate, time } from "../../format";
+import { bytes, compact, count, duration, oneLine, percent, plural, rate, time } from "../../format";
+import { jobPath } from "../../routes";
+import { runCount, useRuns } from "../workflows/runs";
 import { Charts } from "./Charts";
 import { Graph, loadColors } from "./Graph";
 import { Standbys } from "./Standbys";
@@ -14,6 +17,8 @@ export function Dashboard({ job }: JobProps) {
   const graph = usePoll(["graph", job.name], every.fast, (signal) =>
     api.GET("/v1/jobs/{job}/graph", ofJob(job.name, signal)),
   );
+  const paused = useRuns(job, { status: ["paused"], limit: 1 }, every.slow).data;
+  const runs = paused?.workflows ?? [];
   const load = (task: number, kind: "busy" | "backpressure") =>
     graph.data?.tasks?.find((t) => t.task === task)?.[kind] ?? 0;
   const meter = (title: string, kind: "busy" | "backpressure") => ({
@@ -24,6 +29,12 @@ export function Dashboard({ job }: JobProps) {
   });
   return (
     <>
+      {!!paused?.total && (
+        <Notice tone="warning" title={plural(paused.total, "paused workflow run")}>
+          {oneLine(paused.runs?.[0]?.error ?? "")}{" "}
+          <Link href={jobPath(job.name, "workflows", { status: "paused" })}>Show paused runs</Link>
+        </Notice>
+      )}
       <Loaded query={summary}>
         {(list) =>
           list?.map((s) => (
@@ -47,17 +58,27 @@ export function Dashboard({ job }: JobProps) {
                 note="to redrive or delete"
                 alarm={job.deadLetters > 0}
               />
+              {paused && (
+                <Stat
+                  label="Running workflows"
+                  value={compact(runCount(runs, "running"))}
+                  note={`${compact(paused.total)} paused`}
+                />
+              )}
+              {!!job.subscriptions && (
+                <Stat label="Subscriptions" value={compact(job.subscriptions)} note="open streams" />
+              )}
               {!!job.dropped && <Stat label="Dropped" value={compact(job.dropped)} note="at-most-once records" alarm />}
             </dl>
           ))
         }
       </Loaded>
       <Panel title="Dataflow" tools={<Legend items={Object.values(loadColors)} />}>
-        <Loaded query={graph}>{(view) => <Graph view={view} />}</Loaded>
+        <Loaded query={graph}>{(view) => <Graph view={view} runs={runs} />}</Loaded>
       </Panel>
       <Charts job={job} />
       <Totals job={job} />
-      <Panel title="Tasks" hint={`Attempt ${job.attempt}`}>
+      <Panel title="Tasks" hint={`Attempt ${job.attempt} · ${plural(job.restarts, "restart")}`}>
         <Table
           rows={job.taskStates}
           pageSize={16}

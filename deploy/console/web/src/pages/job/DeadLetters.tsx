@@ -8,7 +8,7 @@ import { Badge } from "../../components/Figures";
 import { Loaded, Panel } from "../../components/Panel";
 import { Table } from "../../components/Table";
 import { KeyLink, Value } from "../../components/Value";
-import { plural, time } from "../../format";
+import { oneLine, plural, time } from "../../format";
 
 type Letter = Schemas["DeadLetterView"];
 
@@ -122,7 +122,7 @@ export function DeadLetters({ job }: JobProps) {
             empty="No dead letters"
             columns={[
               { title: "Time", cell: (l) => time(l.time) },
-              { title: "Function", cell: (l) => l.function ?? "–" },
+              { title: "Function", cell: (l) => (l.function ?? "–") + (l.handler ? `#${l.handler}` : "") },
               { title: "Key", cell: (l) => <KeyLink job={job.name} to={l} /> },
               { title: "Cause", kind: "wide", cell: (l) => <Cause letter={l} /> },
               { title: "Attempts", kind: "number", cell: (l) => l.attempts },
@@ -141,7 +141,7 @@ function Cause({ letter }: { letter: Letter }) {
   const payload = useMemo(() => open && fromBase64(letter.value ?? ""), [open, letter.value]);
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>{letter.cause.slice(0, 200).split("\n")[0]}</summary>
+      <summary>{oneLine(letter.cause)}</summary>
       {payload && (
         <dl class="stack">
           <div>

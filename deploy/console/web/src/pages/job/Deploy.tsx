@@ -1,5 +1,5 @@
 import { Upload } from "lucide-preact";
-import { api, unwrap, type JobProps } from "../../api/client";
+import { api, ApiError, unwrap, type JobProps, type Schemas } from "../../api/client";
 import { prepareDeployment } from "../../api/deployment";
 import { Action } from "../../components/Action";
 
@@ -14,18 +14,35 @@ export function Files() {
   );
 }
 
+export const deploymentWarnings = (result: Schemas["DeployedView"]): string[] => [
+  ...(result.warnings ?? []),
+  ...(result.reread ?? []).map((r) => `It reads ${r.topic} again from ${r.start}.`),
+  ...(result.dropped ?? []).map((s) => `State ${s.state} of ${s.function} is no longer declared. Its values are kept.`),
+];
+
+/** Offers to change the version although the replay check has refused it. */
+export const offerOverride = (error: Error) =>
+  error instanceof ApiError &&
+  error.problem.type === "workflow-incompatible" && (
+    <label class="row">
+      <input name="incompatible" type="checkbox" />
+      Continue anyway. Runs that do not match the code will pause.
+    </label>
+  );
+
+export const overrides = (form: FormData) => ({ allowIncompatibleWorkflows: form.has("incompatible") || undefined });
+
 /** Deploys a version of the given job, or of the job that the selected module.yaml names. */
 export function Deploy({ job }: Partial<JobProps>) {
   const deploy = async (form: FormData) => {
     // With the namespace, the server refuses a module.yaml that describes a namesake of this job.
     const name = job && (job.name.includes("@") ? job.name : `${job.name}@${job.namespace}`);
-    const result = await unwrap(api.PUT("/v1/jobs/{job}", await prepareDeployment(selectedFiles(form), name)));
+    const request = await prepareDeployment(selectedFiles(form), name);
+    const result = await unwrap(
+      api.PUT("/v1/jobs/{job}", { ...request, params: { ...request.params, query: overrides(form) } }),
+    );
     if (result.unchanged) return `${result.job} is unchanged`;
-    return [
-      `Deployed ${result.job} version ${result.version}`,
-      ...(result.reread ?? []).map((r) => `It reads ${r.topic} again from ${r.start}`),
-      ...(result.dropped?.length ? ["Some states are no longer declared; their values are kept"] : []),
-    ].join(". ");
+    return { message: `Deployed ${result.job} version ${result.version}`, warnings: deploymentWarnings(result) };
   };
   return (
     <Action
@@ -34,6 +51,7 @@ export function Deploy({ job }: Partial<JobProps>) {
       namespace={job?.namespace}
       title={job ? `Deploy a new version of ${job.name}` : "Deploy a job"}
       run={deploy}
+      override={offerOverride}
       primary
     >
       <p>

@@ -13,7 +13,7 @@ function recoveries(events: JobEvent[]) {
   for (const event of events) {
     const open = found[0]?.end ? undefined : found[0];
     if (open && event.state === "running") open.end = event;
-    else if (!open && event.kind === "failed") found.unshift({ failure: event });
+    else if (!open && ["failed", "interrupted"].includes(event.kind)) found.unshift({ failure: event });
   }
   return found;
 }
@@ -37,7 +37,7 @@ export function Events({ job }: JobProps) {
               pageSize={5}
               empty="No failures"
               columns={[
-                { title: "Failed", cell: (r) => time(r.failure.time) },
+                { title: "Detected", cell: (r) => time(r.failure.time) },
                 { title: "Cause", kind: "wide", cell: (r) => r.failure.detail },
                 {
                   title: "Outcome",
@@ -45,6 +45,7 @@ export function Events({ job }: JobProps) {
                     end ? (
                       <Badge tone="good">
                         recovered in {duration(Date.parse(end.time) - Date.parse(failure.time))}
+                        {failure.kind === "interrupted" && " after the server's return"}
                       </Badge>
                     ) : (
                       <Badge tone="warning">not recovered</Badge>

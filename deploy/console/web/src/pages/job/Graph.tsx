@@ -1,11 +1,13 @@
-import { Graph as Layout, layout, type EdgeLabel, type GraphLabel, type NodeLabel, type Point } from "@dagrejs/dagre";
-import { Clock, Funnel, Globe, LogIn, LogOut, SquareFunction, type LucideIcon } from "lucide-preact";
+import type { Point } from "@dagrejs/dagre";
+import { Clock, Funnel, Globe, LogIn, LogOut, SquareFunction, Workflow, type LucideIcon } from "lucide-preact";
 import { useMemo } from "preact/hooks";
 import { Link } from "wouter-preact";
 import type { Schemas } from "../../api/client";
 import { Empty } from "../../components/Panel";
-import { percent, rate } from "../../format";
+import { compact, percent, plural, rate } from "../../format";
 import { jobPath } from "../../routes";
+import { runCount, type Counts } from "../workflows/runs";
+import { arrange, box, route } from "./layout";
 
 type View = Schemas["GraphView"];
 
@@ -14,70 +16,45 @@ export const loadColors = {
   backpressure: { label: "Backpressured", color: "--violet" },
 };
 
-const box = { width: 184, height: 78 };
-const loopHeight = 26;
 const icons: Record<string, LucideIcon> = {
   ingress: LogIn,
   egress: LogOut,
   schedule: Clock,
   step: Funnel,
+  workflow: Workflow,
   function: SquareFunction,
 };
 
-function arrange({ nodes, edges }: View) {
-  const graph = new Layout<GraphLabel, NodeLabel, EdgeLabel>();
-  const room = edges?.some((e) => e.from === e.to) ? loopHeight + 18 : 24;
-  graph.setGraph({ rankdir: "LR", ranksep: 60, nodesep: room, marginx: 24, marginy: room });
-  for (const node of nodes ?? []) graph.setNode(node.id, { ...box });
-  for (const { from, to } of edges ?? [])
-    if (from !== to) graph.setEdge(from, to, { width: 44, height: 20, labelpos: "c" });
-  layout(graph);
-  return graph;
+interface Props {
+  view: View;
+  runs: Counts;
 }
 
-/** Returns the path of an edge and the position of its label. */
-function route(graph: ReturnType<typeof arrange>, { from, to }: Schemas["GraphEdge"]): { path: string; label: Point } {
-  const source = graph.node(from) as Point,
-    target = graph.node(to) as Point;
-  if (from === to) {
-    const top = source.y - box.height / 2;
-    return {
-      path: `M${source.x + 24},${top} c0,-${loopHeight} -48,-${loopHeight} -48,-2`,
-      label: { x: source.x, y: top - loopHeight },
-    };
-  }
-  const edge = graph.edge(from, to);
-  const side = (Math.sign(target.x - source.x) * box.width) / 2;
-  // Opposite edges attach at different heights, so that their arrows stay apart.
-  const shift = graph.hasEdge(to, from) ? Math.sign(edge.y! - graph.edge(to, from).y!) * 18 : 0;
-  const points = [
-    { x: source.x + side, y: source.y + shift },
-    ...(edge.points ?? []).slice(1, -1),
-    { x: target.x - side * 1.12, y: target.y + shift },
-  ];
-  const curves = points.map(({ x, y }, i) => {
-    const previous = points[i - 1];
-    if (!previous) return `M${x},${y}`;
-    const middle = (previous.x + x) / 2;
-    return `C${middle},${previous.y} ${middle},${y} ${x},${y}`;
-  });
-  const { x, y } = edge as Point;
-  // The label goes on the outside of the bend.
-  const label = { x, y: y > (source.y + target.y) / 2 + 1 ? y + 16 : y - 8 };
-  return { path: `${curves.join(" ")} h${Math.sign(side) * 4}`, label };
+/** Nodes without an edge are listed in a grid, because the layout would put them all in one column. */
+export function Graph({ view, runs }: Props) {
+  const ends = new Set(view.edges?.flatMap((e) => [e.from, e.to]));
+  const connected = (view.nodes ?? []).filter((n) => ends.has(n.id));
+  // Every job has an HTTP source. It is shown after its first use.
+  const others = (view.nodes ?? []).filter((n) => !ends.has(n.id) && n.kind !== "http");
+  if (!connected.length && !others.length) return <Empty title="The job has no dataflow yet" />;
+  return (
+    <>
+      {connected.length > 0 && <Flow view={{ ...view, nodes: connected }} runs={runs} />}
+      {others.length > 0 && (
+        <div class="unconnected">
+          <p class="muted">No messages since the job last started</p>
+          {others.map((node) => (
+            <Node key={node.id} node={node} view={view} runs={runs} />
+          ))}
+        </div>
+      )}
+    </>
+  );
 }
 
-/** Every job has an HTTP source. It is shown after its first use. */
-const withoutUnused = (view: View): View => ({
-  ...view,
-  nodes: (view.nodes ?? []).filter((n) => n.kind !== "http" || view.edges?.some((e) => e.from === n.id)),
-});
-
-export function Graph(props: { view: View }) {
-  const view = withoutUnused(props.view);
-  const shape = JSON.stringify([view.nodes?.map((n) => n.id), view.edges?.map((e) => [e.from, e.to])]);
-  const graph = useMemo(() => arrange(view), [shape]);
-  if (!view.nodes?.length) return <Empty title="The job has no dataflow yet" />;
+function Flow({ view, runs }: Props) {
+  const shape = JSON.stringify(view.edges?.map((e) => [e.from, e.to]));
+  const graph = useMemo(() => arrange(view.edges ?? []), [shape]);
   const { width = 0, height = 0 } = graph.graph();
   const highest = Math.max(1, ...(view.edges ?? []).map((e) => e.rate));
   return (
@@ -102,6 +79,7 @@ export function Graph(props: { view: View }) {
           const { path, label } = route(graph, edge);
           return (
             <g key={`${edge.from} ${edge.to}`}>
+              <title>{`${edge.from} → ${edge.to}: ${plural(edge.count, "message")}`}</title>
               <path
                 class={edge.rate ? "edge" : "edge idle"}
                 d={path}
@@ -116,11 +94,11 @@ export function Graph(props: { view: View }) {
             </g>
           );
         })}
-        {view.nodes.map((node) => {
+        {view.nodes?.map((node) => {
           const { x, y } = graph.node(node.id) as Point;
           return (
             <foreignObject key={node.id} x={x - box.width / 2} y={y - box.height / 2} {...box}>
-              <Node node={node} view={view} />
+              <Node node={node} view={view} runs={runs} />
             </foreignObject>
           );
         })}
@@ -129,10 +107,22 @@ export function Graph(props: { view: View }) {
   );
 }
 
-function Node({ node, view }: { node: Schemas["GraphNode"]; view: View }) {
+function pageOf(job: string, { kind, name }: Schemas["GraphNode"]): string | undefined {
+  if (kind === "function") return jobPath(job, "keys", { function: name });
+  if (kind === "workflow") return jobPath(job, "workflows", { workflow: name });
+  return kind === "service" ? jobPath(job, "pending") : undefined;
+}
+
+function Node({ node, view, runs }: Props & { node: Schemas["GraphNode"] }) {
   const Icon = icons[node.kind] ?? Globe;
+  const page = pageOf(view.job, node);
   const load = node.backpressure > node.busy ? "backpressure" : "busy";
+  const counts = node.kind === "workflow" ? runs.filter((c) => c.workflow === node.name) : [];
+  const paused = runCount(counts, "paused");
+  const alarm = paused ? `${compact(paused)} paused` : node.failures && `${compact(node.failures)} failed`;
   const figures = [rate(node.inRate || node.outRate)];
+  if (node.gaveUp) figures.push(`${compact(node.gaveUp)} gave up`);
+  if (counts.length) figures.push(`${compact(runCount(counts, "running"))} running`);
   if (node[load] > 0) figures.push(`${percent(node[load])} ${load}`);
   return (
     <div
@@ -141,16 +131,11 @@ function Node({ node, view }: { node: Schemas["GraphNode"]; view: View }) {
       title={[node.name, ...(node.topics ?? []), ...figures].join("\n")}
     >
       <span class="muted">
+        {!!alarm && <span class="alarm">{alarm}</span>}
         <Icon />
         {node.kind}
       </span>
-      <strong>
-        {node.kind === "function" ? (
-          <Link href={jobPath(view.job, "keys", { function: node.name })}>{node.name}</Link>
-        ) : (
-          node.name
-        )}
-      </strong>
+      <strong>{page ? <Link href={page}>{node.name}</Link> : node.name}</strong>
       <span class="muted">{view.seconds ? figures.join(" · ") : "not measured"}</span>
     </div>
   );

@@ -2,12 +2,13 @@ import { api, unwrap, type JobProps, type Schemas } from "../../api/client";
 import { prepareDeployment } from "../../api/deployment";
 import { every, ofJob, usePoll } from "../../api/queries";
 import { Action } from "../../components/Action";
+import { Marked } from "../../components/Changes";
 import { Badge, Stat } from "../../components/Figures";
 import { Empty, Loaded, Notice, Panel, type Tone } from "../../components/Panel";
 import { Table } from "../../components/Table";
-import { KeyLink, Value } from "../../components/Value";
+import { KeyLink } from "../../components/Value";
 import { count, plural, time } from "../../format";
-import { Files, selectedFiles } from "./Deploy";
+import { deploymentWarnings, Files, offerOverride, overrides, selectedFiles } from "./Deploy";
 
 const tones: Record<string, Tone> = { running: "info", compared: "good", failed: "error", outdated: "warning" };
 
@@ -53,9 +54,9 @@ function Started({ job: { name, namespace }, shadow }: JobProps & { shadow: Sche
   const compare = () =>
     unwrap(api.POST("/v1/jobs/{job}:compare-shadow", ofJob(name))).then(() => "Started a comparison");
   const discard = () => unwrap(api.DELETE("/v1/jobs/{job}/shadow", ofJob(name))).then(() => "Discarded the shadow");
-  const promote = () =>
-    unwrap(api.POST("/v1/jobs/{job}:promote-shadow", ofJob(name))).then(
-      (d) => `Promoted the shadow to version ${d.version}`,
+  const promote = (form: FormData) =>
+    unwrap(api.POST("/v1/jobs/{job}:promote-shadow", { params: { path: { job: name }, query: overrides(form) } })).then(
+      (d) => ({ message: `Promoted the shadow to version ${d.version}`, warnings: deploymentWarnings(d) }),
     );
   const outdated = shadow.state === "outdated" && "The job has changed since the shadow started";
   return (
@@ -75,6 +76,7 @@ function Started({ job: { name, namespace }, shadow }: JobProps & { shadow: Sche
           namespace={namespace}
           title="Promote the shadow?"
           run={promote}
+          override={offerOverride}
           unavailable={outdated}
           primary
         >
@@ -97,8 +99,16 @@ function Started({ job: { name, namespace }, shadow }: JobProps & { shadow: Sche
   );
 }
 
-const side = (text?: string) => (
-  <div class="difference">{text === undefined ? <span class="muted">none</span> : <Value value={text} />}</div>
+const side = ({ live = "", shadow = "" }: Schemas["ShadowDifference"], which: "before" | "after") => (
+  <div class="difference">
+    {(which === "before" ? live : shadow) ? (
+      <pre>
+        <Marked before={live} after={shadow} side={which} />
+      </pre>
+    ) : (
+      <span class="muted">none</span>
+    )}
+  </div>
 );
 
 function Comparison({ job, comparison: c }: { job: string; comparison: Schemas["ShadowComparison"] }) {
@@ -115,7 +125,11 @@ function Comparison({ job, comparison: c }: { job: string; comparison: Schemas["
       </dl>
       <Panel
         title="Differences"
-        hint={c.truncated ? `The first ${count(c.differences?.length ?? 0)}` : "At equal offsets"}
+        hint={
+          c.truncated
+            ? `The first ${count(c.differences?.length ?? 0)}`
+            : "The baseline is the live version on the same input, without HTTP requests or service results"
+        }
       >
         <Table
           rows={c.differences}
@@ -132,8 +146,8 @@ function Comparison({ job, comparison: c }: { job: string; comparison: Schemas["
                 </>
               ),
             },
-            { title: "Live", cell: (d) => side(d.live) },
-            { title: "Shadow", cell: (d) => side(d.shadow) },
+            { title: "Baseline", cell: (d) => side(d, "before") },
+            { title: "Shadow", cell: (d) => side(d, "after") },
           ]}
         />
       </Panel>

@@ -1,5 +1,7 @@
-import type { JobProps } from "../../api/client";
-import { useVersions } from "../../api/queries";
+import { api, type JobProps } from "../../api/client";
+import { usePoll, useVersions } from "../../api/queries";
+import { ChangedLines } from "../../components/Changes";
+import { Disclosure } from "../../components/Disclosure";
 import { Badge } from "../../components/Figures";
 import { Loaded, Panel } from "../../components/Panel";
 import { Table } from "../../components/Table";
@@ -42,10 +44,13 @@ export function Versions({ job }: JobProps) {
                 title: "Settings",
                 kind: "wide",
                 cell: (v) => (
-                  <details>
-                    <summary>Specification</summary>
-                    <Value value={JSON.stringify(v.spec, null, 2)} />
-                  </details>
+                  <Disclosure summary="module.yaml">
+                    <Settings
+                      job={job}
+                      version={v.version}
+                      previous={versions?.findLast((p) => p.version < v.version)?.version}
+                    />
+                  </Disclosure>
                 ),
               },
             ]}
@@ -53,5 +58,39 @@ export function Versions({ job }: JobProps) {
         )}
       </Loaded>
     </Panel>
+  );
+}
+
+const useSettings = ({ name, uid }: JobProps["job"], version: number) =>
+  usePoll(["settings", uid, version], false, (signal) =>
+    api.GET("/v1/jobs/{job}/settings", { params: { path: { job: name }, query: { version } }, signal }),
+  );
+
+function Settings({ job, version, previous }: JobProps & { version: number; previous?: number }) {
+  const before = useSettings(job, previous ?? version).data;
+  return (
+    <Loaded query={useSettings(job, version)}>
+      {({ yaml, exact }) => (
+        <dl class="stack">
+          {previous && before && (
+            <div>
+              <dt>Changes from version {previous}</dt>
+              <dd>
+                <ChangedLines before={before.yaml} after={yaml} />
+              </dd>
+            </div>
+          )}
+          <div>
+            <dt>
+              Generated from the stored settings
+              {!exact && ". Some have no exact form in module.yaml, so check it before you deploy it."}
+            </dt>
+            <dd>
+              <Value value={yaml} />
+            </dd>
+          </div>
+        </dl>
+      )}
+    </Loaded>
   );
 }

@@ -1,6 +1,8 @@
 import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
 import type { Schemas } from "../../api/client";
 import { fromBase64 } from "../../api/keys";
+import { Marked, mayShorten } from "../../components/Changes";
 import { Badge } from "../../components/Figures";
 import { KeyLink, preview } from "../../components/Value";
 import { bytes, count, sentence, time } from "../../format";
@@ -37,15 +39,7 @@ export function Invocation({ job, invocation: i }: { job: string; invocation: Sc
                 </>
               )}{" "}
               {s.changed ? (
-                <>
-                  <del>
-                    <Payload of={s.before} />
-                  </del>{" "}
-                  →{" "}
-                  <ins>
-                    <Payload of={s.after} />
-                  </ins>
-                </>
+                <Change before={s.before} after={s.after} />
               ) : (
                 <>
                   <Payload of={s.before} /> <span class="muted">unchanged</span>
@@ -87,6 +81,40 @@ export function Invocation({ job, invocation: i }: { job: string; invocation: Sc
         {!!i.omitted && <Line label="Omitted">{i.omitted} more, over the capture limit</Line>}
       </dl>
     </article>
+  );
+}
+
+function Change({ before, after }: Partial<Record<"before" | "after", Schemas["Payload"]>>) {
+  const [whole, setWhole] = useState(false);
+  if (!before?.text || !after?.text)
+    return (
+      <>
+        <del>
+          <Payload of={before} />
+        </del>{" "}
+        →{" "}
+        <ins>
+          <Payload of={after} />
+        </ins>
+      </>
+    );
+  const texts = { before: before.text, after: after.text, whole };
+  return (
+    <>
+      {(before.truncated || after.truncated) && <Badge>start of {bytes(Math.max(before.size, after.size))}</Badge>}
+      <code>
+        <Marked {...texts} side="before" />
+      </code>{" "}
+      →{" "}
+      <code>
+        <Marked {...texts} side="after" />
+      </code>
+      {mayShorten(after.text) && (
+        <button class="quiet" onClick={() => setWhole(!whole)}>
+          {whole ? "Show changes" : "Show all"}
+        </button>
+      )}
+    </>
   );
 }
 

@@ -2,6 +2,7 @@ import { Activity, Database } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { Link, Redirect } from "wouter-preact";
 import type { Address, JobProps } from "../../api/client";
+import { useWorkflowTypes } from "../../api/queries";
 import { jobPath, keyPath, useParam } from "../../routes";
 import { Invoke } from "./Invoke";
 
@@ -16,6 +17,8 @@ export function KeyFrame({
   children,
 }: JobProps & { watching?: boolean; children: (address: Address) => ComponentChildren }) {
   const address = { job: job.name, function: useParam("function")[0], key: useParam("key")[0] };
+  const isRun = useWorkflowTypes(job).includes(address.function);
+  if (isRun) return <Redirect href={keyPath(address, "run")} replace />;
   if (!address.function || !address.key) return <Redirect href={jobPath(job.name, "keys")} replace />;
   return (
     <div class="stack" key={keyPath(address)}>

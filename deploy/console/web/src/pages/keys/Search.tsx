@@ -11,7 +11,9 @@ import { jobPath, keyPath, useParam } from "../../routes";
 
 export function Search({ job }: JobProps) {
   const [, navigate] = useLocation();
-  const types = useFunctions(job).map((f) => f.type);
+  const types = useFunctions(job)
+    .filter((f) => !f.workflow)
+    .map((f) => f.type);
   const [selected] = useParam("function");
   const [contains] = useParam("contains");
   const submit = (event: SubmitEvent) => {
