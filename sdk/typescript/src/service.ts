@@ -56,7 +56,7 @@ export function service(id: string): Service {
     id,
     call(ctx, { method = "POST", path = "", headers, body = "", handler, tag }) {
       if (typeof handler !== "string") {
-        throw new TypeError(`a call to service "${id}" needs a handler for its result: add handler: "done" and weir.handleResult("${ctx.type}#done", ...)`);
+        throw new TypeError(`a call to service "${id}" needs a handler for its result: add handler: "done" and weir.handleResult("${ctx.type}#done", ...), or use wf.request in a workflow`);
       }
       const details = httpDetails(handler, method, body, headers);
       if (tag) details.push(":tag", tag);

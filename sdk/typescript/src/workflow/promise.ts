@@ -7,7 +7,7 @@ export interface Producer {
   reconsider(): void;
 }
 
-/** The promise of a workflow's step, or one that is derived from it with then or a combinator. */
+/** The promise of a sleep or signal, or one that is derived from it with then or a combinator. */
 export class Tracked<T> implements Promise<T>, Producer {
   static readonly [Symbol.species] = Promise; // for finally
   declare readonly catch: Promise<T>["catch"];
@@ -86,6 +86,9 @@ export function trackingCombinators(loserFinished: () => void): Combinators {
   const wrap = (combinator: Combinator): Combinator =>
     function (iterable) {
       const inputs = [...iterable];
+      const tracked = inputs.filter((input) => input instanceof Tracked);
+      const racing = combinator === race || combinator === any;
+      if (tracked.length === 0 && !racing) return combinator.call(this, inputs);
       const combined = combinator.call(this, inputs.map((input) => (input instanceof Tracked ? input.native : input)));
       let decided = false;
       const decide = () => {
@@ -94,10 +97,10 @@ export function trackingCombinators(loserFinished: () => void): Combinators {
         result.close();
         return combined;
       };
-      const result = new Tracked(combined.then(decide, decide), inputs.filter((input) => input instanceof Tracked));
+      const result = new Tracked(combined.then(decide, decide), tracked);
       for (const input of inputs) {
         if (input instanceof Tracked) input.feed(result);
-        else if (input instanceof Promise) input.then((value) => decided && value !== undefined && loserFinished(), ignore);
+        else if (racing && input instanceof Promise) input.then((value) => decided && value !== undefined && loserFinished(), ignore);
       }
       return result;
     };

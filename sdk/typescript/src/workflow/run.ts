@@ -21,7 +21,9 @@ class Step implements Producer {
   number = 0;
   resolve!: (result: StepResult | undefined) => void;
   reject!: (error: Error) => void;
-  readonly promise: Tracked<StepResult | undefined>;
+  readonly native: Promise<StepResult | undefined>;
+  /** Only for a step that can be dropped. */
+  readonly tracked?: Tracked<StepResult | undefined>;
 
   constructor(
     private readonly run: Run,
@@ -30,11 +32,11 @@ class Step implements Producer {
     /** When a sleep ends. */
     readonly due: number,
   ) {
-    const native = new Promise<StepResult | undefined>((resolve, reject) => {
+    this.native = new Promise<StepResult | undefined>((resolve, reject) => {
       this.resolve = resolve;
       this.reject = reject;
     });
-    this.promise = new Tracked(native, kind === Kind.Wait || kind === Kind.Sleep ? [this] : undefined);
+    if (kind === Kind.Wait || kind === Kind.Sleep) this.tracked = new Tracked(this.native, [this]);
   }
 
   reconsider(): void {
@@ -42,7 +44,7 @@ class Step implements Producer {
   }
 
   wanted(): boolean {
-    return this.promise.wanted(this.kind === Kind.Sleep);
+    return this.tracked!.wanted(this.kind === Kind.Sleep);
   }
 }
 
@@ -124,6 +126,9 @@ export class Run {
   /** Makes a step, and returns its number. */
   issue(kind: Kind, name: string, key: Key, value: Payload, details?: Details): number {
     if (current !== this) throw new Error("wf can only be used by its own run; do not share it or its promises through global variables");
+    if (typeof key !== "string" && !(key instanceof Uint8Array)) {
+      throw new TypeError(`the key or path for ${name} must be a string or a Uint8Array, not ${typeof key}`);
+    }
     this.command(kind, this.steps + 1, name, key, unwrap(value), details);
     return ++this.steps;
   }
@@ -132,7 +137,7 @@ export class Run {
   begin(kind: Kind, name: string, key: Key, value: Payload, details?: Details): Promise<StepResult | undefined> {
     const step = new Step(this, kind, name, this.now + (details?.[2] ?? 0));
     this.open.set((step.number = this.issue(kind, name, key, value, details)), step);
-    return step.promise;
+    return step.tracked ?? step.native;
   }
 
   setting(name: string): string | undefined {
@@ -149,7 +154,7 @@ export class Run {
     if (step.number !== 0 || !step.wanted()) return;
     const remaining = Math.max(step.due - this.now, 0);
     if (step.kind === Kind.Sleep && remaining === 0) {
-      step.promise.close();
+      step.tracked!.close();
       step.resolve(undefined);
     } else {
       this.open.set((step.number = this.issue(step.kind, step.name, "", "", ["", "", remaining, undefined])), step);
@@ -164,9 +169,9 @@ export class Run {
     const step = this.open.get(number);
     if (!step) return;
     this.open.delete(number);
-    step.promise.close();
+    step.tracked?.close();
     if (flags & Flag.Failed) {
-      step.promise.native.catch(ignore); // the code may await it later, or never
+      step.native.catch(ignore); // the code may await it later, or never
       return step.reject(flags & Flag.Cancelled ? new CancelledError(text || undefined) : new CallError(status, text));
     }
     if (step.kind === Kind.Sleep) return step.resolve(undefined);
@@ -190,7 +195,8 @@ export class Run {
     const { value = "" } = outcome as { value?: Payload };
     if (value instanceof Continuation) return this.command(Kind.Continue, 0, "", "", unwrap(value.input));
     if (this.continuation) throw new Error("the workflow must return the value of wf.continueAsNew");
-    this.command(Kind.Return, 0, "", "", httpBody(unwrap(value)), httpDetails("", "", unwrap(value)));
+    const type = value instanceof StepResult && value.header("content-type");
+    this.command(Kind.Return, 0, "", "", httpBody(unwrap(value)), httpDetails("", "", unwrap(value), type ? { "content-type": type } : []));
   }
 }
 

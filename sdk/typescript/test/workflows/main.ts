@@ -46,6 +46,7 @@ const mistakes: Record<string, (wf: weir.Workflow) => unknown> = {
   rejection: (wf) => [Promise.reject(new TypeError("a bug")), wf.sleep(1)][1],
   unawaited: (wf) => ({ total: wf.call("trace/fn", "a") }),
   continuation: (wf) => void wf.continueAsNew(""),
+  key: (wf) => wf.call("trace/fn", 5 as never),
   sleep: (wf) => wf.sleep(NaN),
   state: (wf) => count.get(wf as never),
 };
