@@ -1,2 +1,2 @@
-// Package lifecycle tests shadows, sleeping and autoscaling with the weir binary and Apache Kafka.
+// Package lifecycle tests shadows, sleeping, autoscaling and workflows with the weir binary and Apache Kafka.
 package lifecycle

@@ -77,6 +77,7 @@ func TestLifecycleOnKafka(t *testing.T) {
 	run("AtMostOnce", func(w *world) { atMostOnce(w, broker) })
 	run("WakeTriggers", wakeTriggers)
 	run("LoadDrivenRescale", loadDrivenRescale)
+	t.Run("Workflows", func(t *testing.T) { workflowsUnderFaults(t, broker.Address()) })
 }
 
 func (w *world) check(err error) {
