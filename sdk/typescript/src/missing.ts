@@ -2,8 +2,8 @@
 // that libraries can detect their absence.
 
 const hints = new Map([
-  ["setTimeout", "use ctx.sendAfter"],
-  ["setInterval", "use ctx.sendAfter"],
+  ["setTimeout", "use ctx.sendAfter, or wf.sleep in a workflow"],
+  ["setInterval", "use ctx.sendAfter, or wf.sleep in a workflow"],
   ["fetch", "functions have no network access, so call HTTP services with weir.service (see weir help services)"],
   ["Buffer", "use Uint8Array, TextEncoder and TextDecoder"],
   ["process", "functions do not run in Node.js and have no environment variables"],
