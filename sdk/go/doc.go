@@ -34,6 +34,10 @@
 // Prefer [Call.Now] and [Call.Rand], which tests can control. time.Now, math/rand and crypto/rand
 // also work. A replayed invocation sees a different time and different random numbers.
 //
+// # Workflows
+//
+// A workflow is a function that can wait for calls, timers and signals; see [HandleWorkflow].
+//
 // # Values
 //
 // A handler's argument is an int64, a string, a []byte, or any other type decoded from JSON. An

@@ -30,6 +30,9 @@ type runCache struct {
 	reply       []byte
 	runs        map[runID]*Workflow
 	short, long runList
+
+	limit          int // of the estimate; see adapt
+	heap, baseHeap int // the live heap when it was last seen, and without suspended runs
 }
 
 type runID struct {
@@ -82,7 +85,8 @@ func (e *cacheEntry) unlink() {
 // activateWorkflow is the handler of every workflow.
 func activateWorkflow(c *Call, message []byte) error {
 	if c.runs == nil {
-		c.runs = &runCache{call: c, runs: map[runID]*Workflow{}}
+		c.runs = &runCache{call: c, limit: maxCachedBytes, baseHeap: liveHeap(), runs: map[runID]*Workflow{}}
+		warnIfUnpatched(c)
 	}
 	cache := c.runs.(*runCache)
 	if cache.reply = cache.reply[:0]; cap(cache.reply) > maxKeptBuffer {
@@ -128,7 +132,7 @@ func (c *runCache) activate(id runID, message []byte) error {
 }
 
 func (c *runCache) advance(wf *Workflow, events []byte, body workflowBody) (err error) {
-	others := otherGoroutines(&c.routines)
+	before := readRuntimeState(&c.routines)
 	setActiveWorkflow(wf)
 	var event abi.Record
 	for ok := true; len(events) > 0 && err == nil && !wf.run.ended; {
@@ -143,8 +147,8 @@ func (c *runCache) advance(wf *Workflow, events []byte, body workflowBody) (err 
 		}
 	}
 	setActiveWorkflow(nil)
-	if err == nil && otherGoroutines(&c.routines) > others {
-		return errGoroutine
+	if err == nil {
+		err = before.check(&c.routines)
 	}
 	if err == nil {
 		return c.call.err
@@ -156,7 +160,8 @@ func (c *runCache) advance(wf *Workflow, events []byte, body workflowBody) (err 
 func (c *runCache) keep(wf *Workflow) {
 	wf.run.unlink()
 	wf.run.bytes = wf.run.payloadBytes + len(wf.run.branches)*branchBytes
-	for c.short.bytes+c.long.bytes > max(maxCachedBytes-wf.run.bytes, 0) {
+	c.adapt()
+	for c.short.bytes+c.long.bytes > max(c.limit-wf.run.bytes, 0) {
 		if c.short.bytes >= c.long.bytes {
 			c.evict(c.short.oldest)
 		} else {
@@ -167,6 +172,22 @@ func (c *runCache) keep(wf *Workflow) {
 		c.short.push(wf)
 	} else {
 		c.long.push(wf)
+	}
+}
+
+// adapt corrects the limit after a garbage collection, because the estimate misses what runs allocate.
+func (c *runCache) adapt() {
+	heap, estimate := liveHeap(), c.short.bytes+c.long.bytes
+	if heap == c.heap {
+		return
+	}
+	if c.heap = heap; heap < c.baseHeap || estimate <= branchBytes {
+		c.baseHeap = heap
+	}
+	if heap-c.baseHeap > maxCachedBytes {
+		c.limit = estimate / 2
+	} else {
+		c.limit = min(2*c.limit+branchBytes, maxCachedBytes)
 	}
 }
 

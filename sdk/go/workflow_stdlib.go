@@ -3,9 +3,12 @@
 package weir
 
 import (
+	"errors"
 	"runtime"
+	"time"
 	_ "unsafe" // for go:linkname
 
+	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/go/internal/coroutine"
 )
 
@@ -28,13 +31,60 @@ var (
 	mutedHook func() bool
 )
 
+//go:linkname liveHeapBytes runtime.weirLiveHeap
+var liveHeapBytes *uint64
+
+// liveHeap returns the size of the heap after the last collection, or 0 without the patches.
+func liveHeap() int {
+	if liveHeapBytes == nil {
+		return 0
+	}
+	return int(*liveHeapBytes)
+}
+
 // activeWorkflow is the run whose code is executing, if any. A module has one thread.
 var activeWorkflow *Workflow
 
 func setActiveWorkflow(wf *Workflow) { activeWorkflow = wf }
 
-// otherGoroutines counts the goroutines that do not belong to runs.
-func otherGoroutines(p *coroutine.Pool) int { return runtime.NumGoroutine() - p.Size() }
+const sleepMisuse = "time.Sleep and the timers of package time are not durable; use Workflow.Sleep or Workflow.Timer"
+
+// minSleep is the shortest sleep that is detected without the patches. The sandbox's monotonic
+// clock advances by each sleep, and otherwise only by a microsecond per reading.
+const minSleep = 100 * time.Millisecond
+
+//go:linkname nanotime runtime.nanotime
+func nanotime() int64
+
+// runtimeState is what a workflow's code must leave unchanged.
+type runtimeState struct {
+	goroutines int // that do not belong to runs
+	clock      time.Duration
+}
+
+func readRuntimeState(p *coroutine.Pool) runtimeState {
+	return runtimeState{runtime.NumGoroutine() - p.Size(), time.Duration(nanotime())}
+}
+
+func (before runtimeState) check(p *coroutine.Pool) error {
+	switch after := readRuntimeState(p); {
+	case after.goroutines > before.goroutines:
+		return errGoroutine
+	case after.clock-before.clock >= minSleep:
+		return errors.New(sleepMisuse)
+	}
+	return nil
+}
+
+// warnIfUnpatched logs a warning if time.Now ignores the active run.
+func warnIfUnpatched(c *Call) {
+	activeWorkflow = new(Workflow)
+	patched := time.Now().UnixMilli() == 0
+	if activeWorkflow = nil; !patched {
+		c.log(abi.LogWarn, "this module has Go's stock standard library, so time.Now and random numbers change when a workflow replays; "+
+			"use Workflow.Now, Rand and UUID, or build with weir build")
+	}
+}
 
 // hookStandardLibrary makes time, random numbers and standard output follow the active run.
 func hookStandardLibrary() {
@@ -52,7 +102,7 @@ func hookStandardLibrary() {
 	}
 	sleepHook = func() {
 		if activeWorkflow != nil {
-			activeWorkflow.run.misuse("time.Sleep and the timers of package time are not durable; use Workflow.Sleep or Workflow.Timer")
+			activeWorkflow.run.misuse(sleepMisuse)
 		}
 	}
 	mutedHook = func() bool { return activeWorkflow != nil && activeWorkflow.run.muted }

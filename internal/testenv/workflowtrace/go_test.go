@@ -32,6 +32,23 @@ func TestGoSDK(t *testing.T) {
 	)
 	t.Run("misuse", func(t *testing.T) { testMisuse(t, module) })
 	t.Run("cache", func(t *testing.T) { testCache(t, module) })
+	t.Run("large runs do not exhaust the memory", func(t *testing.T) {
+		d := NewDriver(t, module)
+		for i := range 400 {
+			d.NewRun(t, "go/large", strconv.Itoa(i)).Play([]string{"start 1000000"})
+		}
+	})
+}
+
+func TestOtherModulesDoNotLinkWorkflows(t *testing.T) {
+	for source, want := range map[string]bool{"sdk/go/testdata/traces": true, "functions/wasm/testdata/counter": false} {
+		code := string(guesttest.Build(t, "../../../"+source))
+		for _, name := range []string{"(*workflowRun).turn", "runCache", "iter.Pull["} {
+			if strings.Contains(code, name) != want {
+				t.Errorf("%s links %s: %t", source, name, !want)
+			}
+		}
+	}
 }
 
 func testMisuse(t *testing.T, module *wasm.Module) {

@@ -17,6 +17,10 @@ func init() {
 	weir.HandleWorkflow("go/stdlib", stdlib)
 	weir.HandleWorkflow("go/misuse", misuse)
 	weir.HandleWorkflow("go/nested", nested)
+	weir.HandleWorkflow("go/large", func(wf *weir.Workflow, size int) ([]byte, error) {
+		kept := make([]byte, size)
+		return kept, wf.Sleep(time.Hour)
+	})
 }
 
 func stdlib(wf *weir.Workflow, _ string) (string, error) {
