@@ -276,3 +276,26 @@ func TestTheForksOfAShadowAgreeOnRandomSeeds(t *testing.T) {
 		differsIn(t, c.Cluster, 1)
 	})
 }
+
+func TestABacklogStartsNoMoreRunsThanAGuestCanCache(t *testing.T) {
+	withFlows(t, nil, func(t *testing.T, c flows) {
+		const runs = 2000
+		active, peak := map[string]bool{}, 0
+		c.Modules["v1"][1] = runtimetest.Workflow("t/flow", (&guests.Guest{Body: func(r *guests.Run) abi.Record {
+			active[r.Key], peak = true, max(peak, len(active))
+			end := scriptedRun(r)
+			delete(active, r.Key)
+			return end
+		}}).Activate)
+		for i := range runs {
+			c.Broker.Produce("in", strconv.Itoa(i), []byte(strings.Repeat("call t/f k; ", 5)+"emit"))
+		}
+		job := c.job("v1", "t/flow")
+		job.Parallelism = 1
+		c.Deploy(job)
+		time.Sleep(time.Minute)
+		if n := c.Broker.Count("out"); n != runs || peak > 1000 {
+			t.Errorf("%d of %d runs finished, with up to %d at once", n, runs, peak)
+		}
+	})
+}

@@ -35,6 +35,11 @@ func workflowsOf(x *Executor) *workflowHost {
 	return x.workflows
 }
 
+// Crowded reports whether more input would evict active workflow runs from the guest's cache.
+func (x *Executor) Crowded() bool {
+	return x.workflows != nil && x.queue.Ready() > 0 && x.workflows.driver.Crowded()
+}
+
 // extract removes the messages for workflows from a module's batch, and handles them.
 func (h *workflowHost) extract(module int) error {
 	b := &h.batches[module]

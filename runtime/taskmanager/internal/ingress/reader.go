@@ -115,7 +115,7 @@ func (rd *Reader) Add(spec *functions.Ingress, source router.Ingress, started bo
 // task cannot run queued messages at present, so waiting for them is pointless.
 func (rd *Reader) Poll(blocked bool) error {
 	rd.pace.observe(rd.scope.Stats.Fuel.Load(), rd.scope.Stats.Invocations.Load())
-	wait := rd.drainsFirst(blocked)
+	wait := rd.drainsFirst(blocked) || rd.executor.Crowded()
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; in.scheduled || !wait && !in.watermarks.Paused() {
 			if err := rd.poll(in); err != nil {
@@ -197,10 +197,11 @@ func (rd *Reader) deliver(in *Source, fetch *router.Fetch) error {
 }
 
 // fetchLimit is the number of records to poll at once. Under a quota it is one batch, which keeps
-// the overdraft small.
+// the overdraft small. The same applies to a busy task with workflows, because Executor.Crowded cannot
+// count the runs that queued records will start.
 func (rd *Reader) fetchLimit() int {
 	limit := cmp.Or(rd.pace.records, PollRecords)
-	if rd.account.Limited() {
+	if rd.account.Limited() || rd.scope.Plan.HasWorkflows && rd.queue.Ready() > 0 {
 		return min(limit, batch.MaxMessages)
 	}
 	return limit

@@ -78,6 +78,8 @@ type Driver struct {
 	random *rand.ChaCha8
 	err    error // a backend failure, which ends the attempt
 
+	admission admission
+
 	memory      scratch.Arena // lives for one Run
 	activations scratch.Arena // lives for one call
 	entries     []statestore.Entry
@@ -88,7 +90,7 @@ type Driver struct {
 func New(c Config) *Driver {
 	var seed [32]byte
 	_, _ = secure.Read(seed[:]) // never fails
-	return &Driver{Config: c, budget: batch.MaxMessages, random: rand.NewChaCha8(seed)}
+	return &Driver{Config: c, budget: batch.MaxMessages, random: rand.NewChaCha8(seed), admission: admission{calling: map[uint64]int64{}}}
 }
 
 // Run handles a batch of messages for the workflows of one module, and writes their state.
@@ -116,6 +118,7 @@ func (d *Driver) Run(module int, b *batch.Batch) error {
 		r.returnLink()
 		r.machine.Save()
 		r.reportEnd()
+		d.admission.note(r, d.Scope.Steady)
 		if r.machine.Run = (workflow.Run{}); len(r.values) > readAhead {
 			r.values = nil // clearing a large map stays slow
 		}
