@@ -53,7 +53,10 @@ func documents(job, defaults *functions.Job) (all []mapping) {
 	for _, m := range job.Modules {
 		if !m.Remote() {
 			spec := moduleSpec(m).without(moduleSpec(defaults.Modules[0]))
-			spec["file"] = m.File
+			// A client that replaces only the module leaves the previous digest as the file.
+			if spec["file"] = m.File; strings.HasPrefix(m.File, "sha256:") && m.Digest != "" {
+				spec["file"] = m.Digest
+			}
 			add("weir.v1/module", spec)
 		}
 		for _, e := range m.Endpoints {

@@ -102,6 +102,10 @@ func TestFormatUsesUnitsAndOmitsDefaults(t *testing.T) {
 	if got, exact, err := Format(job); got != want || !exact || err != nil {
 		t.Errorf("exact %v, error %v:\n%s", exact, err, got)
 	}
+	job.Modules[0].File, job.Modules[0].Digest = "sha256:old", "sha256:new"
+	if got, _, err := Format(job); err != nil || !strings.Contains(got, "sha256:new") {
+		t.Errorf("a replaced module: error %v:\n%s", err, got)
+	}
 	job.Restart.Strategy = "unknown"
 	if got, exact, err := Format(job); exact || err != nil || !strings.Contains(got, "strategy: unknown") {
 		t.Errorf("a job that does not parse: exact %v, error %v:\n%s", exact, err, got)

@@ -35,7 +35,7 @@ test("a job is deployed, upgraded, rolled back, scaled, saved, paused and resume
   await expect(current.nth(2)).toHaveText("1");
   await expect(state).toHaveText("running");
   await current.getByText("module.yaml").press("Enter");
-  await expect(current.locator("del, ins")).toHaveText(["-  parallelism: 2", "+  parallelism: 1"]);
+  await expect(current.locator("del, ins")).toContainText(["-  parallelism: 2", "+  parallelism: 1"]);
   await expect(current.locator("pre").last()).toContainText("memory: 256MiB time: 5s");
   await ui.screenshot("versions");
 

@@ -29,7 +29,9 @@ test("a run is started, signalled and followed to its child", async ({ page, ui,
 
 test("a run of 1,000 steps is searched and cancelled", async ({ page, ui, market }) => {
   await market.post("checkout/long", { items: 998 });
+  await market.post("checkout/long", { items: 1 });
   await page.goto(market.page(run("long")));
+  await expect(page.getByText("Ignored 1 later start with a different input")).toBeVisible();
   await expect(ui.panel("Steps")).toContainText("1–50 of 1,000");
   await expect(ui.row("Steps", "").first()).toContainText(/1000.*sleep/);
   await ui.screenshot("long-run");
@@ -73,6 +75,11 @@ test("runs are listed, a diverging version is refused, and a paused run resumes 
   await expect(page.getByRole("dialog")).toContainText("no tax rate");
   await page.keyboard.press("Escape");
   await ui.button("Deploy").click();
+  await page.getByLabel("Files").setInputFiles(fixed);
+  await page.getByLabel("Dry run").check();
+  await ui.submit();
+  await expect(page.getByRole("status")).toContainText(/nothing was deployed.*no longer declared/);
+  await ui.button("Deploy").click();
   await page.getByLabel("Files").setInputFiles(diverging);
   await ui.submit();
   await expect(page.getByRole("dialog")).toContainText(/bulk-.*accepted/s);
@@ -83,7 +90,7 @@ test("runs are listed, a diverging version is refused, and a paused run resumes 
   await ui.button("Deploy").click();
   await page.getByLabel("Files").setInputFiles(fixed);
   await ui.submit();
-  await expect(page.getByRole("status")).toContainText("State lot of market/lot is no longer declared");
+  await expect(page.getByRole("status")).toContainText(/version 3.*State lot of market\/lot is no longer declared/s);
   await ui.screenshot("paused");
   await ui.button("Dismiss").click();
   await ui.link("Workflows").press("Enter");

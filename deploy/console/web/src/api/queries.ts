@@ -98,8 +98,12 @@ export function useSpec(job: { name: string; version: number }): Schemas["Job"] 
   return (last.current = useVersions(job).data?.find((v) => v.current)?.spec ?? last.current);
 }
 
-export const useWorkflowTypes = (job: { name: string; version: number }): string[] =>
-  useFunctions(job).flatMap((f) => (f.workflow ? f.type : []));
+/** Returns a job's workflows, including removed ones, whose runs may remain. */
+export function useWorkflowTypes(job: { name: string; version: number }): string[] {
+  const modules = useVersions(job).data?.flatMap((v) => v.spec.modules ?? []) ?? [];
+  const all = [...modules.flatMap((m) => m.description?.functions ?? []), ...useFunctions(job)];
+  return [...new Map(all.map((f) => [f.type, f])).values()].flatMap((f) => (f.workflow ? f.type : []));
+}
 
 /** Returns a job's keyed functions. */
 export function useFunctions(job: { name: string; version: number }): Schemas["FunctionSpec"][] {

@@ -39,10 +39,18 @@ export function Deploy({ job }: Partial<JobProps>) {
     const name = job && (job.name.includes("@") ? job.name : `${job.name}@${job.namespace}`);
     const request = await prepareDeployment(selectedFiles(form), name);
     const result = await unwrap(
-      api.PUT("/v1/jobs/{job}", { ...request, params: { ...request.params, query: overrides(form) } }),
+      api.PUT("/v1/jobs/{job}", {
+        ...request,
+        params: { ...request.params, query: { ...overrides(form), dryRun: form.has("dryRun") } },
+      }),
     );
     if (result.unchanged) return `${result.job} is unchanged`;
-    return { message: `Deployed ${result.job} version ${result.version}`, warnings: deploymentWarnings(result) };
+    return {
+      message: result.dryRun
+        ? `Checked ${result.job}; nothing was deployed`
+        : `Deployed ${result.job} version ${result.version}`,
+      warnings: deploymentWarnings(result),
+    };
   };
   return (
     <Action
@@ -61,6 +69,10 @@ export function Deploy({ job }: Partial<JobProps>) {
           : ". If the job already exists, it is upgraded."}
       </p>
       <Files />
+      <label class="row">
+        <input name="dryRun" type="checkbox" />
+        Dry run: only check it against the live state and workflow runs
+      </label>
     </Action>
   );
 }

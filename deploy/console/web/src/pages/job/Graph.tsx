@@ -42,7 +42,7 @@ export function Graph({ view, runs }: Props) {
       {connected.length > 0 && <Flow view={{ ...view, nodes: connected }} runs={runs} />}
       {others.length > 0 && (
         <div class="unconnected">
-          <p class="muted">No messages since the job last started</p>
+          <p class="muted">Connections appear after a message has used them</p>
           {others.map((node) => (
             <Node key={node.id} node={node} view={view} runs={runs} />
           ))}

@@ -22,14 +22,20 @@ function publicHandlers(type: string, spec?: Schemas["FunctionSpec"], closed: st
 export function Invoke({ job, address }: KeyProps) {
   const spec = useSpec(job);
   const declared = useFunctions(job).find((f) => f.type === address.function);
-  const handlers = publicHandlers(address.function, declared, spec?.http?.private ?? []);
+  // A server without authentication has no operators, so it serves only the handlers with a rule.
+  const ruledOnly = !useIdentity().data?.authentication && (spec?.http?.auth ?? spec?.http?.rules);
+  const handlers = publicHandlers(address.function, declared, spec?.http?.private ?? []).filter(
+    (h) => !ruledOnly || !declared || spec?.http?.rules?.[address.function + (h.name && `#${h.name}`)],
+  );
   return (
     <Panel title={declared?.workflow ? "Start the run" : "Invoke"}>
       {spec &&
         (handlers.length ? (
           <Form job={job} address={address} handlers={handlers} starts={!!declared?.workflow} />
         ) : (
-          <Empty title="Closed to HTTP">The function is private, or has only internal handlers.</Empty>
+          <Empty title="Closed to HTTP">
+            The function is private, has only internal handlers, or has no rule in http.rules.
+          </Empty>
         ))}
     </Panel>
   );

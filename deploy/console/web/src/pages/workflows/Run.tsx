@@ -75,7 +75,6 @@ const errorTitles: Partial<Record<Detail["status"], string>> = {
   paused: "The run is paused. Fix the cause, then resume it.",
   running: "The run's code failed and will be retried",
   failed: "The run failed",
-  cancelled: "The run was cancelled",
 };
 
 function Started({ job, run, now }: { job: string; run: Detail; now: number }) {
@@ -83,11 +82,24 @@ function Started({ job, run, now }: { job: string; run: Detail; now: number }) {
   const end = Math.max(Date.parse(run.updated), isFinished(run) ? 0 : now);
   return (
     <>
-      {run.error && (
-        <Notice tone={run.status === "cancelled" ? "info" : "error"} title={errorTitles[run.status] ?? run.status}>
+      {(run.cancelReason || run.status === "cancelled") && (
+        <Notice
+          tone="info"
+          title={run.status === "cancelled" ? "The run was cancelled" : "The run was asked to cancel"}
+        >
+          {run.cancelReason ?? run.error}
+        </Notice>
+      )}
+      {!!run.conflictingStarts && (
+        <Notice tone="warning" title={`Ignored ${plural(run.conflictingStarts, "later start")} with a different input`}>
+          A key has one run. Give each run its own key.
+        </Notice>
+      )}
+      {run.error && run.status !== "cancelled" && (
+        <Notice tone="error" title={errorTitles[run.status] ?? run.status}>
           <code>
             {run.error}
-            {run.where && `\nin ${run.where}`}
+            {run.where && !run.error.includes(run.where) && `\nin ${run.where}`}
           </code>
         </Notice>
       )}

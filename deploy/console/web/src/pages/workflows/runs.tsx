@@ -36,6 +36,7 @@ export function RunStatus({ run }: { run: Run }) {
   return (
     <>
       <State state={run.status} /> {run.cancelling && <Badge tone="warning">cancelling</Badge>}
+      {!!run.conflictingStarts && <Badge tone="warning">input ignored</Badge>}
     </>
   );
 }
