@@ -9,7 +9,8 @@ export default defineConfig({
   timeout: 180_000,
   expect: { timeout: 45_000 },
   use: {
-    viewport: { width: 1280, height: 900 },
+    viewport: { width: 1280, height: 780 },
+    actionTimeout: 45_000,
     screenshot: "only-on-failure",
     launchOptions: {
       executablePath: process.env.CHROMIUM ?? execSync(findChromium).toString().trim(),

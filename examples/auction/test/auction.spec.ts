@@ -1,7 +1,7 @@
 import { type Browser, expect, type Page, test } from "@playwright/test";
 import { Stack } from "../dev/stack.ts";
 
-const title = "Brass <b>telescope</b>";
+const title = "Brass telescope";
 const log: string[] = [];
 const pageErrors: Error[] = [];
 let stack: Stack;
@@ -102,4 +102,14 @@ test("two users complete an auction while Weir crashes", async ({ browser }) => 
   await ann.setViewportSize({ width: 390, height: 844 });
   await ann.emulateMedia({ colorScheme: "dark" });
   await screenshot(ann, "phone");
+
+  await test.step("the page renews a refused token, and can switch users", async () => {
+    await ann.evaluate((token) => {
+      for (const [name, value] of Object.entries(sessionStorage)) sessionStorage.setItem(name, value.replace(token, "stale"));
+    }, annToken);
+    await ann.getByRole("article", { name: "chair" }).getByRole("button").click();
+    await expect(bob.getByRole("article", { name: "chair" }).getByRole("listitem")).toHaveText(["Ann $95"]);
+    await ann.getByRole("button", { name: "Sign out" }).click();
+    await signIn(ann, "<b>Cy</b>");
+  });
 });
