@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -74,24 +75,45 @@ func (c *PolicyCheck) Intercept(job *functions.Job, call *Call) *Answer {
 }
 
 func encodePolicy(job *functions.Job) *encodedPolicy {
-	if job.HTTP.Empty() {
-		return &encodedPolicy{job: job}
-	}
 	policy := Policy{HTTPPolicy: job.HTTP.HTTPPolicy, Job: job.Name, Namespace: job.Namespace}
+	handlers := map[functions.TypeName][]functions.HandlerSpec{}
 	for i := range job.Modules {
 		if description := job.Modules[i].Description; description != nil {
 			for _, f := range description.Functions {
-				if f.Workflow != nil {
+				if handlers[f.Type] = f.Handlers; f.Workflow != nil {
 					policy.Workflows = append(policy.Workflows, f.Type.String())
 				}
 			}
 		}
+	}
+	if policy.Private = slices.Concat(policy.Private, privateSteps(job, handlers)); policy.Empty() {
+		return &encodedPolicy{job: job}
 	}
 	encoded, err := json.Marshal(policy)
 	if err != nil {
 		panic("router: encode policy: " + err.Error()) // it has only strings and numbers
 	}
 	return &encodedPolicy{job, encoded, PolicyDigest(encoded)}
+}
+
+// privateSteps returns the steps through which a request would reach a private function or an internal
+// handler, except those that a rule opens.
+func privateSteps(job *functions.Job, handlers map[functions.TypeName][]functions.HandlerSpec) (steps []string) {
+	for i := range job.Ingresses {
+		for _, topic := range job.Ingresses[i].Topics {
+			closed := func(t functions.TypeName) bool {
+				internal := functions.HandlerSpec{Name: topic.Handlers[t.String()], Access: "internal"}
+				return slices.Contains(job.HTTP.Private, t.String()) || slices.Contains(handlers[t], internal)
+			}
+			if len(topic.Steps) == 0 || !slices.ContainsFunc(slices.Concat(topic.Steps, topic.Targets), closed) {
+				continue
+			}
+			if _, opened := job.HTTP.Rules[topic.Steps[0].String()]; !opened {
+				steps = append(steps, topic.Steps[0].String())
+			}
+		}
+	}
+	return steps
 }
 
 // Clone returns a copy that remains valid after the caller has reused its buffers.

@@ -22,6 +22,7 @@ func TestAGuestCannotSetClaims(t *testing.T) {
 		}},
 	}
 	c.Start()
+	c.Ready()
 	c.Deploy(c.Job("job", "v1", 1))
 	if answer := c.Call("t/sender", "k", ""); answer.Problem != nil {
 		t.Fatal(answer.Problem)

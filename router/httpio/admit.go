@@ -67,7 +67,7 @@ func (g *gate) admitted(ctx context.Context, r *request, run func(*router.Call) 
 
 // hideCause removes the error text of a failed function, which can contain other users' data.
 func (r *response) hideCause() {
-	if r.problem != nil && r.problem.Type == "invocation-failed" {
+	if p := r.problem; p != nil && (p.Type == "invocation-failed" || p.Type == "workflow-paused" || p.Type == "workflow-failed" && p.Status >= http.StatusInternalServerError) {
 		hidden := *r.problem
 		hidden.Detail = "the cause is shown only to the job's operators"
 		r.problem, r.answer.Problem = &hidden, &hidden

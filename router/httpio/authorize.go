@@ -71,7 +71,7 @@ func servesBrowsers(policy *enduser.Policy, call *router.Call) bool {
 // enforce applies the private list to everyone, and the rate limit and rules to all but operators.
 func enforce(policy *enduser.Policy, r *request, call *router.Call, user *enduser.User, operator bool) response {
 	if slices.Contains(policy.Private, call.Type) {
-		return refused(access.Problem(fmt.Errorf("%w: %s accepts no requests, because http.private lists it", access.ErrForbidden, call.Type)))
+		return refused(access.Problem(fmt.Errorf("%w: %s is private, and accepts no requests; see http.private in module.yaml", access.ErrForbidden, call.Type)))
 	}
 	if operator {
 		return response{}

@@ -200,3 +200,18 @@ func TestPreflight(t *testing.T) {
 		}
 	})
 }
+
+func TestStepsBeforeClosedTargetsAreClosed(t *testing.T) {
+	s := newShop(t, "private: [s/ledger]")
+	job, named := s.job.Load(), func(name string) []functions.TypeName { return []functions.TypeName{{Namespace: "s", Name: name}} }
+	job.Modules[0].Description.Functions[0] = functions.FunctionSpec{Type: named("cart")[0], Handlers: []functions.HandlerSpec{{Name: "feed", Access: "internal"}}}
+	job.Ingresses = []functions.Ingress{{Topics: []functions.IngressTopic{
+		{Steps: named("a"), Targets: named("ledger")},
+		{Steps: named("b"), Targets: named("cart"), Handlers: map[string]string{"s/cart": "feed"}},
+		{Steps: named("c"), Targets: named("cart")},
+	}}}
+	url, _ := start(t, withEndUsers(), s.dispatch)
+	for step, want := range map[string]int{"a": 403, "b": 403, "c": 200} {
+		s.want(t, want, url, "POST "+step+"/k", "")
+	}
+}

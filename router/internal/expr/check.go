@@ -68,8 +68,8 @@ func newLanguage(variables ...cel.EnvOption) (*language, error) {
 }
 
 // program plans a checked expression whose calls are charged to b.
-func (l *language) program(tree *cel.Ast, b *budget) (cel.Program, error) {
-	return l.Program(tree, cel.CostLimit(maxSteps), cel.EvalOptions(cel.OptOptimize), cel.CustomDecoratorV2(l.intercept(b)))
+func (l *language) program(tree *cel.Ast, b *budget, options ...cel.ProgramOption) (cel.Program, error) {
+	return l.Program(tree, append(options, cel.EvalOptions(cel.OptOptimize), cel.CustomDecoratorV2(l.intercept(b)))...)
 }
 
 // mixedOverloads declares the arithmetic that calculate adds to CEL.

@@ -81,7 +81,7 @@ func (s *Scope) Compile(source string, want Result) (*Expr, error) {
 		return nil, err
 	}
 	s.budget = maxWork // for constants
-	program, err := env.program(tree, &s.budget)
+	program, err := env.program(tree, &s.budget, cel.CostLimit(maxSteps))
 	if err != nil {
 		return nil, fmt.Errorf("%.200q: %w", source, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"cel.dev/cel-go/cel"
+	"cel.dev/cel-go/common/ast"
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/interpreter"
 )
@@ -62,7 +63,12 @@ func (r *Rule) take() (e *evaluation, err error) {
 		return e, nil
 	}
 	e = &evaluation{budget: maxWork} // for constants
-	e.program, err = r.env.program(r.tree, &e.budget)
+	// Counting steps costs more than a usual rule (benchmark endusers). Without a loop, maxNodes bounds them.
+	var limit []cel.ProgramOption
+	if len(ast.MatchDescendants(ast.NavigateAST(r.tree.NativeRep()), ast.KindMatcher(ast.ComprehensionKind))) > 0 {
+		limit = append(limit, cel.CostLimit(maxSteps))
+	}
+	e.program, err = r.env.program(r.tree, &e.budget, limit...)
 	return e, err
 }
 
