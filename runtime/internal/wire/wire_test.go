@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -57,6 +58,10 @@ func fill(v reflect.Value) {
 			} else {
 				f.SetBytes([]byte(v.Type().Field(i).Name))
 			}
+		case reflect.Struct:
+			if f.Type() != reflect.TypeFor[time.Time]() {
+				fill(f)
+			}
 		case reflect.Pointer:
 			f.Set(reflect.New(f.Type().Elem()))
 			fill(f.Elem())
@@ -69,6 +74,7 @@ func fill(v reflect.Value) {
 func TestCallsAndTheirAnswersTravelWhole(t *testing.T) {
 	var call router.Call
 	fill(reflect.ValueOf(&call).Elem())
+	call.Subject = "" // like Expires, it stays in the listener
 	got, err := wire.Decode(wire.Encode(wire.NewCall(&call, 7, "here")))
 	if err != nil {
 		t.Fatal(err)
