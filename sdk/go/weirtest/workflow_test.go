@@ -164,3 +164,18 @@ func TestNondeterminismFailsTheTest(t *testing.T) {
 		}
 	}
 }
+
+func TestLostWaitTakesNoSignalWhileTheRunIsBusy(t *testing.T) {
+	h, out := startScript(t, func(wf *weir.Workflow) (any, error) {
+		_, err := weir.Race(weir.Signal[string](wf, "s"), wf.Timer(time.Second), wf.Timer(time.Hour))
+		if err := errors.Join(err, wf.Sleep(time.Minute)); err != nil {
+			return nil, err
+		}
+		return weir.Signal[string](wf, "s").Get()
+	})
+	h.Advance(time.Second)
+	equal(t, h.Run("flow/test", "k").WaitingFor, []string{"sleep"})
+	h.Signal("flow/test", "k", "s", "kept")
+	h.Advance(time.Minute)
+	equal(t, out.String(), "kept")
+}
