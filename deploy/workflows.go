@@ -79,7 +79,7 @@ type signalInput struct {
 
 type cancelRunInput struct {
 	RunQuery
-	Reason    string `query:"reason" maxLength:"1024" doc:"Text of the cancellation error."`
+	Reason    string `query:"reason" maxLength:"1024" doc:"Reason to record in the run."`
 	Interrupt bool   `query:"interrupt" doc:"Also stop waiting for function and service calls in flight."`
 	Force     bool   `query:"force" doc:"End the run without running its code, and therefore without compensation."`
 }

@@ -208,6 +208,9 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 		done, err = deployPlan(ctx, d.api, p, &jobmanager.DeployOptions{}, true)
 		return err
 	})
+	if problem, ok := errors.AsType[*router.Problem](err); ok && problem.Type == "workflow-incompatible" {
+		problem.Detail += " with weir deploy in another terminal" // continues the advice to use that flag
+	}
 	if err != nil {
 		return d.renamed(p, err)
 	}

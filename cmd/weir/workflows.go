@@ -188,7 +188,7 @@ service calls in flight complete first. Use --force for a run whose code can no 
 		Example: "  weir workflows cancel shop/checkout order-17 --reason 'duplicate order'",
 		Args:    arguments(2, 2),
 	}
-	reason := cmd.Flags().String("reason", "", "text of the cancellation error")
+	reason := cmd.Flags().String("reason", "", "reason to record in the run")
 	interrupt := cmd.Flags().Bool("interrupt", false, "also stop waiting for calls in flight, which may still take effect")
 	force := cmd.Flags().Bool("force", false, "end the run at once, without compensation")
 	acceptKeys(cmd)

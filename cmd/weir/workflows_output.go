@@ -16,8 +16,11 @@ const runCellWidth = 120
 func runListRows(t *table, runs []jobmanager.WorkflowRun) {
 	t.row("WORKFLOW", "KEY", "VERSION", "STATUS", "STARTED", "STEPS", "DETAIL")
 	for i := range runs {
-		r := &runs[i]
-		t.row(r.Workflow, runKey(r), cmp.Or(ifSet(r.Version), "-"), runStatus(r), clock(r.Started), count(r.StepCount), runCell(cmp.Or(r.Error, waitingText(r))))
+		r, unread := &runs[i], ""
+		if r.Unread > 0 {
+			unread = plural(r.Unread, "unread signal")
+		}
+		t.row(r.Workflow, runKey(r), cmp.Or(ifSet(r.Version), "-"), runStatus(r), clock(r.Started), count(r.StepCount), runCell(cmp.Or(r.Error, waitingText(r), unread)))
 	}
 }
 
@@ -25,7 +28,9 @@ func runListRows(t *table, runs []jobmanager.WorkflowRun) {
 func runStatusRows(t *table, label string, r *jobmanager.WorkflowRunDetail) {
 	t.row(label, r.Workflow+" "+runKey(&r.WorkflowRun))
 	t.row("status", runStatus(&r.WorkflowRun))
-	for _, row := range [][2]string{{"waiting for", waitingText(&r.WorkflowRun)}, {"error", r.Error}, {"where", r.Where}, {"result", runValue(r.Result)}} {
+	for _, row := range [][2]string{
+		{"waiting for", waitingText(&r.WorkflowRun)}, {"reason", r.CancelReason}, {"error", r.Error}, {"where", r.Where}, {"result", runValue(r.Result)},
+	} {
 		if row[1] != "" {
 			t.row(row[0], row[1])
 		}
@@ -44,8 +49,11 @@ func runDetailRows(t *table, r *jobmanager.WorkflowRunDetail) {
 	if r.Generation > 0 {
 		t.row("continued", plural(r.Generation, "time"))
 	}
+	if r.Duplicates > 0 {
+		t.row("ignored", fmt.Sprintf("%s, %s with a different input", plural(r.Duplicates, "duplicate start"), count(r.Conflicts)))
+	}
 	for _, signal := range r.Signals {
-		t.row("kept signal", strings.TrimSpace(signal.Name+" "+runValue(signal.Value)))
+		t.row("unread signal", strings.TrimSpace(signal.Name+" "+runValue(signal.Value)))
 	}
 	if len(r.Steps) == 0 {
 		return

@@ -25,8 +25,9 @@ func TestOperateAndUpgradeWorkflows(t *testing.T) {
 		if err := guest.Build(t.Context(), module, "./testdata/upgrade", "-ldflags=-X main.edition="+edition); err != nil {
 			t.Fatal(err)
 		}
-		write(t, dir, edition+".yaml", "kind: weir.v1/job\nspec: {name: app, config: {step: approved}}\n---\n"+
-			"kind: weir.v1/module\nspec: {file: '"+module+"', retry: {attempts: 1}}\n")
+		write(t, dir, edition+".yaml", "kind: weir.v1/job\nspec: {name: app, autoscale: {min: 0, max: 1, idleAfter: 1s}, config: {step: approved}}\n---\n"+
+			"kind: weir.v1/module\nspec: {file: '"+module+"', retry: {attempts: 1}}\n---\n"+
+			"kind: io.statefun.kafka.v1/ingress\nspec: {id: test/in, address: embedded, topics: [{topic: in, create: 1, targets: [test/order]}]}\n")
 	}
 	write(t, a.dir, "module.yaml", string(readFile(t, a.old)))
 	a.startDev(t)
@@ -34,7 +35,7 @@ func TestOperateAndUpgradeWorkflows(t *testing.T) {
 		for a.dev.lines.Scan() {
 		}
 	}()
-	for _, run := range []string{"order/early", "order/late", "order/done", "buggy/b1", "buggy/b2", "versioned/v", "removed/r"} {
+	for _, run := range []string{"order/early", "order/late", "order/done", "order/done", "buggy/b1", "buggy/b2", "versioned/v", "removed/r"} {
 		err := apiclient.New(a.server).Do(t.Context(), http.MethodPost, "/in/test/"+run, http.Header{"Prefer": {"respond-async"}}, strings.NewReader("tea"), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -50,7 +51,6 @@ func TestOperateAndUpgradeWorkflows(t *testing.T) {
 func (a *upgradeApp) says(t *testing.T, code int, line string, parts ...string) {
 	t.Helper()
 	stdout, stderr := a.run(t, code, words(t, line))
-	t.Logf("weir %s\n%s\n%s", line, stdout, stderr)
 	output := strings.Join(strings.Fields(stdout+" "+stderr), " ")
 	wantParts(t, output, parts...)
 }
@@ -65,8 +65,10 @@ func (a *upgradeApp) inspect(t *testing.T) {
 	for range 2 {
 		a.says(t, 0, "workflows signal test/order done old --idempotency-key once")
 	}
-	a.says(t, 0, "workflows describe test/order done", "input tea", "B kept signal old STEP", "1 signal approved waiting")
+	a.says(t, 0, "workflows describe test/order done", "input tea", "1 duplicate start, 0 with a different input unread signal old STEP", "1 signal approved waiting")
+	a.says(t, 0, "workflows signal test/order done extra 7")
 	a.says(t, 0, "workflows signal test/order done approved bob", "status completed", "result tea for bob")
+	a.says(t, 0, "workflows describe test/order done", "unread signal extra 7")
 	a.says(t, 0, "workflows signal test/order 'a/../&?' approved x", "a/../&? status pending", "no run with this key has started")
 	a.says(t, 0, "workflows list --status paused --prefix b1", "DETAIL test/buggy b1 1 paused", "a bug")
 	a.says(t, 0, "workflows list test/order --status unfinished -n 2", "2 of 3 runs; for the next page")
@@ -95,11 +97,20 @@ func (a *upgradeApp) inspect(t *testing.T) {
 
 func (a *upgradeApp) refuse(t *testing.T) {
 	a.says(t, 0, "savepoints create app --name before")
+	a.says(t, 0, "deploy --shadow "+a.next)
+	a.says(t, usererr.ExitFailed, "shadow promote app", "cannot continue 3 unfinished runs")
+	a.says(t, 0, "shadow discard app")
+	asleep := func() (bool, error) { return strings.Contains(a.weir(t, "jobs"), "sleeping"), nil }
+	if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, asleep); err != nil {
+		t.Fatal(err)
+	}
 	for _, flags := range []string{"--dry-run", ""} {
 		a.says(t, usererr.ExitFailed, "deploy "+a.next+" "+flags, "cannot continue 3 unfinished runs",
 			`test/order "late": diverged at step 2`, `test/versioned "v": version 1 of the workflow is missing`, `test/removed "r": the workflow is missing`)
 	}
-	a.says(t, 0, "workflows cancel test/removed r --reason obsolete", "status cancelled")
+	a.says(t, 0, "workflows list", "late")
+	a.says(t, 0, "jobs", "sleeping")
+	a.says(t, 0, "workflows cancel test/removed r --reason obsolete", "status cancelled reason obsolete")
 }
 
 func (a *upgradeApp) override(t *testing.T) {
@@ -114,7 +125,7 @@ func (a *upgradeApp) override(t *testing.T) {
 
 	// Neither the paused run nor the one whose version is already gone blocks the next deployment.
 	write(t, filepath.Dir(a.next), "larger.yaml", strings.Replace(string(readFile(t, a.next)), "retry:", "limits: {time: 60ms}, retry:", 1))
-	a.says(t, 0, "deploy --dry-run "+filepath.Join(filepath.Dir(a.next), "larger.yaml"), "can continue 2 runs")
+	a.says(t, 0, "deploy --dry-run "+filepath.Join(filepath.Dir(a.next), "larger.yaml"), "2 runs that had already paused or diverged")
 	a.says(t, usererr.ExitFailed, "workflows cancel test/versioned v", "--force")
 	a.says(t, 0, "workflows cancel test/versioned v --force", "status cancelled")
 

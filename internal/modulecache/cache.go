@@ -61,7 +61,8 @@ type Cache struct {
 	loaded   []*loadedModule
 	released map[string]bool // digests released since the last call of inUse
 	drafts   []*wasm.Draft
-	swept    bool // interpreted code was closed, and its memory is not yet returned to the OS
+	checked  map[*loadedModule]*time.Timer // each entry is one user; see linger
+	swept    bool                          // interpreted code was closed, and its memory is not yet returned to the OS
 }
 
 // Open opens the module store and the WASM engine.
@@ -190,6 +191,10 @@ func (c *Cache) find(key moduleKey) *loadedModule {
 func (c *Cache) release(l *loadedModule) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.releaseLocked(l)
+}
+
+func (c *Cache) releaseLocked(l *loadedModule) {
 	l.users--
 	c.released[l.key.digest] = true
 	if l.users == 0 && l.compiled.Load() == nil {
@@ -240,6 +245,9 @@ func (c *Cache) trim(keep int) error {
 func (c *Cache) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	for l := range c.checked {
+		c.endLinger(l)
+	}
 	return errors.Join(c.trim(0), c.engine.Close())
 }
 

@@ -2,6 +2,7 @@ package modulecache
 
 import (
 	"context"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -26,18 +27,54 @@ func (c *Cache) Instance(ctx context.Context, m *functions.Module, config map[st
 		return nil, err
 	}
 	instance.(interface{ serveSettings(*settings) }).serveSettings(&settings{config})
-	return soleInvoker{instance, module}, nil
+	return soleInvoker{instance, module.(*usedModule)}, nil
 }
 
 // soleInvoker releases its module when it is closed.
 type soleInvoker struct {
 	taskmanager.Invoker
-	module taskmanager.Module
+	module *usedModule
 }
 
 func (i soleInvoker) Close() {
 	i.Invoker.Close()
+	i.module.cache.linger(i.module.loaded)
 	i.module.Close()
+}
+
+// lingerTime covers the gaps between a dry run, its deployment and the start of the tasks.
+const lingerTime = 5 * time.Second
+
+// linger keeps an interpreted module loaded after a check. Otherwise it would be closed with its last
+// user, and weir dev would load it three times per reload, and again after each trap.
+func (c *Cache) linger(l *loadedModule) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l.compiled.Load() != nil {
+		return
+	}
+	if timer := c.checked[l]; timer != nil {
+		timer.Reset(lingerTime)
+		return
+	}
+	if c.checked == nil {
+		c.checked = map[*loadedModule]*time.Timer{}
+	}
+	l.users++
+	c.checked[l] = time.AfterFunc(lingerTime, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.endLinger(l)
+	})
+}
+
+// endLinger is called with the lock held.
+func (c *Cache) endLinger(l *loadedModule) {
+	if timer := c.checked[l]; timer != nil {
+		timer.Stop()
+		delete(c.checked, l)
+		c.releaseLocked(l)
+	}
 }
 
 // settings is a wasm.Maps that has only the config section of a job.

@@ -20,7 +20,7 @@ func Suffix(trace string) string { return separator + trace }
 // Strip returns cause without its stack trace.
 func Strip(cause string) string {
 	message, _, _ := strings.Cut(cause, separator)
-	if strings.HasPrefix(message, "panic: ") {
+	if strings.HasPrefix(message, "panic: ") || strings.Contains(message, ": panic: ") {
 		return panicFrames.ReplaceAllString(message, "")
 	}
 	return message

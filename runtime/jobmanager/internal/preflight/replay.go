@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -102,6 +103,9 @@ func (r *replayer) check(ctx context.Context, w worker, run *statequery.Run) err
 	if failure == nil {
 		r.findings.replayed(run)
 		return nil
+	}
+	if d, ok := errors.AsType[*workflow.Divergence](failure); ok {
+		d.Got = stacktrace.Strip(d.Got)
 	}
 	stuck := run.Status == workflow.Paused || !implements(current, run)
 	if !stuck {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore"
@@ -67,6 +68,16 @@ func (r *Run) Waiting() []workflow.Step {
 		steps[i] = workflow.Step{Number: p.Step, Kind: p.KindName(), Name: string(p.Name), Key: string(p.Key), Status: "waiting", Started: p.Since, Due: p.Due}
 	}
 	return steps
+}
+
+// UnreadSignals counts the signals that no step has received.
+func (r *Run) UnreadSignals() (n int) {
+	for i := range r.Inbox {
+		if len(r.Inbox[i].Signal) > 0 {
+			n++
+		}
+	}
+	return n
 }
 
 // Failure returns why the run has failed, is paused, or is retrying.
@@ -168,7 +179,7 @@ func runSummary(stored []byte) any {
 	if len(r.Inbox) > 0 {
 		text += fmt.Sprintf(", %d queued", len(r.Inbox))
 	}
-	if outcome := r.Failure() + string(r.Result.Value); outcome != "" {
+	if outcome := stacktrace.Strip(r.Failure()) + string(r.Result.Value); outcome != "" {
 		text += ": " + outcome
 	}
 	return text

@@ -24,7 +24,8 @@ func workflowTables(s *source) []sqlquery.Table {
 		text("status", "pending, running, paused, completed, failed or cancelled"), integer("version", "of the workflow"),
 		text("started", ""), text("updated", ""), text("ended", ""), text("waiting_for", "the open steps"),
 		integer("steps", ""), integer("journal_bytes", ""), integer("generation", "times that the run continued as new"),
-		integer("attempts", "consecutive failures"), text("error", "why it failed, is paused or is retrying"), text("input", ""), text("result", ""))
+		integer("attempts", "consecutive failures"), text("error", "why it failed, is paused or is retrying"), text("input", ""), text("result", ""),
+		integer("unread_signals", ""), integer("duplicate_starts", ""), integer("conflicting_starts", "duplicate starts with another input"))
 	steps := runTable(s, "workflow_steps", "The steps of workflow runs.", addSteps,
 		func(*sqlquery.Rows) bool { return true },
 		integer("step", "from 1"), text("kind", "call, child, request, sleep, signal, send or emit"), text("target", ""), text("target_key", "or the path of a request"),
@@ -83,6 +84,9 @@ func addRun(rows *sqlquery.Rows, r *statequery.Run) (err error) {
 	rows.Optional(stacktrace.Strip(r.Failure()))
 	rows.Optional(string(input))
 	rows.Optional(string(r.Result.Value))
+	rows.Int(int64(r.UnreadSignals()))
+	rows.Int(int64(r.Duplicates))
+	rows.Int(int64(r.Conflicts))
 	return rows.End()
 }
 

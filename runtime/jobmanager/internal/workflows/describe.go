@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 )
 
@@ -26,7 +27,8 @@ func summaryOf(r *statequery.Run) WorkflowRun {
 		Workflow: r.Workflow.String(), Key: string(r.Key), KeyBytes: statequery.BinaryKey(string(r.Key)),
 		Version: int(r.Version), Status: r.Status.String(), Started: timeOf(cmp.Or(r.Started, r.Updated)), Updated: timeOf(r.Updated),
 		Cancelling: r.Cancelled && !r.Status.Finished(), Attempts: int(r.Attempts), Generation: int(r.Generation),
-		Error:     fmt.Sprintf("%.*s", maxSummaryError, stacktrace.Strip(r.Failure())),
+		Error:      fmt.Sprintf("%.*s", maxSummaryError, stacktrace.Strip(r.Failure())),
+		Duplicates: int(r.Duplicates), Conflicts: int(r.Conflicts), Unread: r.UnreadSignals(),
 		StepCount: int(r.Steps), JournalBytes: r.Bytes, Waiting: stepsOf(waiting[:min(len(waiting), maxWaiting)]),
 	}
 }
@@ -45,6 +47,11 @@ func detailOf(r *statequery.Run) (WorkflowRunDetail, error) {
 		Steps: stepsOf(workflow.Steps(&r.Run, journal)), Signals: []WorkflowSignal{},
 	}
 	d.Error = stacktrace.Strip(r.Failure())
+	for i := range journal {
+		if event := &journal[i].Event; event.Kind == abi.RecordCancel {
+			d.CancelReason = cmp.Or(d.CancelReason, string(event.Aux))
+		}
+	}
 	for _, queued := range r.Inbox {
 		if len(queued.Signal) == 0 {
 			continue

@@ -32,6 +32,9 @@ type WorkflowRun struct {
 	Error        string         `json:"error,omitempty" doc:"Why the run has failed, is paused or is retrying."`
 	Attempts     int            `json:"attempts,omitempty" doc:"Consecutive failures of the run's code."`
 	Generation   int            `json:"generation,omitempty" doc:"Number of times that the run has continued as new."`
+	Duplicates   int            `json:"duplicateStarts,omitempty" doc:"Number of later starts that found this run and started nothing."`
+	Conflicts    int            `json:"conflictingStarts,omitempty" doc:"Number of duplicate starts whose input differed, and was ignored."`
+	Unread       int            `json:"unreadSignals,omitempty" doc:"Number of signals that no step has received."`
 	StepCount    int            `json:"stepCount"`
 	JournalBytes int64          `json:"journalBytes"`
 	Waiting      []WorkflowStep `json:"waiting" doc:"The first 8 open steps, without their values."`
@@ -40,12 +43,13 @@ type WorkflowRun struct {
 // WorkflowRunDetail is a run with its steps.
 type WorkflowRunDetail struct {
 	WorkflowRun
-	Checkpoint uint64           `json:"checkpoint"`
-	Where      string           `json:"where,omitempty" doc:"Location of the error in the workflow's source code, if known."`
-	Input      *WorkflowValue   `json:"input,omitempty"`
-	Result     *WorkflowValue   `json:"result,omitempty"`
-	Steps      []WorkflowStep   `json:"steps"`
-	Signals    []WorkflowSignal `json:"signals" doc:"Signals that have arrived and that no step has received yet."`
+	Checkpoint   uint64           `json:"checkpoint"`
+	CancelReason string           `json:"cancelReason,omitempty"`
+	Where        string           `json:"where,omitempty" doc:"Location of the error in the workflow's source code, if known."`
+	Input        *WorkflowValue   `json:"input,omitempty"`
+	Result       *WorkflowValue   `json:"result,omitempty"`
+	Steps        []WorkflowStep   `json:"steps"`
+	Signals      []WorkflowSignal `json:"signals" doc:"Signals that have arrived and that no step has received yet."`
 }
 
 // WorkflowStep is one step of a run.
