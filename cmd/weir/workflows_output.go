@@ -100,7 +100,7 @@ func stepText(step *jobmanager.WorkflowStep) string {
 	if step.Kind == "sleep" && !step.Due.IsZero() {
 		return "sleep until " + clock(step.Due)
 	}
-	return runCell(strings.TrimSpace(step.Kind + " " + step.Target + " " + step.Key))
+	return runCell(strings.TrimSpace(step.Kind + " " + step.Target + " " + cmp.Or(string(step.KeyBytes), step.Key)))
 }
 
 func runValue(v *jobmanager.WorkflowValue) string {

@@ -126,7 +126,7 @@ func (a *upgradeApp) override(t *testing.T) {
 	// Neither the paused run nor the one whose version is already gone blocks the next deployment.
 	write(t, filepath.Dir(a.next), "larger.yaml", strings.Replace(string(readFile(t, a.next)), "retry:", "limits: {time: 60ms}, retry:", 1))
 	a.says(t, 0, "deploy --dry-run "+filepath.Join(filepath.Dir(a.next), "larger.yaml"), "2 runs that had already paused or diverged")
-	a.says(t, usererr.ExitFailed, "workflows cancel test/versioned v", "--force")
+	a.says(t, usererr.ExitFailed, "workflows cancel test/versioned v --reason unwanted", "reason unwanted", "--force")
 	a.says(t, 0, "workflows cancel test/versioned v --force", "status cancelled")
 
 	a.says(t, 0, "workflows signal test/order early approved cy", "waiting for signal new")

@@ -37,6 +37,21 @@ func (r *Run) Journal() ([]workflow.Entry, error) {
 	return journal, nil
 }
 
+// History returns the journal, followed by the results and cancellations that have arrived but that
+// the run has not handled. For a paused run, the first of those is often the cause. It needs
+// RunScan.Journals.
+func (r *Run) History() ([]workflow.Entry, error) {
+	history, err := r.Journal()
+	for i := 0; i < len(r.Inbox) && err == nil; i++ {
+		if len(r.Inbox[i].Signal) == 0 {
+			var e workflow.Entry
+			e.Event, err = r.Event(workflow.ID{Kind: workflow.Inbox, Number: r.Inbox[i].Number})
+			history = append(history, e)
+		}
+	}
+	return history, err
+}
+
 // Event returns the event of a journal or inbox entry. It needs RunScan.Journals.
 func (r *Run) Event(id workflow.ID) (abi.Record, error) {
 	e, err := workflow.ParseEntry(r.stored(id))

@@ -91,7 +91,7 @@ func addRun(rows *sqlquery.Rows, r *statequery.Run) (err error) {
 }
 
 func addSteps(rows *sqlquery.Rows, r *statequery.Run) error {
-	journal, err := r.Journal()
+	journal, err := r.History()
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -34,7 +35,7 @@ func summaryOf(r *statequery.Run) WorkflowRun {
 }
 
 func detailOf(r *statequery.Run) (WorkflowRunDetail, error) {
-	journal, err := r.Journal()
+	journal, err := r.History()
 	if err != nil {
 		return WorkflowRunDetail{}, err
 	}
@@ -47,6 +48,9 @@ func detailOf(r *statequery.Run) (WorkflowRunDetail, error) {
 		Steps: stepsOf(workflow.Steps(&r.Run, journal)), Signals: []WorkflowSignal{},
 	}
 	d.Error = stacktrace.Strip(r.Failure())
+	d.Waiting = slices.DeleteFunc(d.Waiting, func(open WorkflowStep) bool {
+		return slices.ContainsFunc(d.Steps, func(s WorkflowStep) bool { return s.Number == open.Number && s.Status != open.Status })
+	})
 	for i := range journal {
 		if event := &journal[i].Event; event.Kind == abi.RecordCancel {
 			d.CancelReason = cmp.Or(d.CancelReason, string(event.Aux))
@@ -69,7 +73,7 @@ func stepsOf(steps []workflow.Step) []WorkflowStep {
 	views := make([]WorkflowStep, len(steps))
 	for i, s := range steps {
 		views[i] = WorkflowStep{
-			Number: int(s.Number), Kind: s.Kind, Target: s.Name, Key: s.Key, Status: s.Status, Code: s.Code, Error: s.Error,
+			Number: int(s.Number), Kind: s.Kind, Target: s.Name, Key: s.Key, KeyBytes: statequery.BinaryKey(s.Key), Status: s.Status, Code: s.Code, Error: s.Error,
 			Started: timeOf(s.Started), Ended: timeOf(s.Finished), Due: timeOf(s.Due), Result: valueOf(s.Result),
 		}
 		if s.Kind != "request" { // its body may hold credentials, which a viewer must not see

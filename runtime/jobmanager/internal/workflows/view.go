@@ -54,16 +54,17 @@ type WorkflowRunDetail struct {
 
 // WorkflowStep is one step of a run.
 type WorkflowStep struct {
-	Number  int       `json:"number"`
-	Kind    string    `json:"kind" enum:"call,child,request,sleep,signal,send,emit"`
-	Target  string    `json:"target,omitempty" doc:"Name of the function, workflow, service, signal or egress."`
-	Key     string    `json:"key,omitempty" doc:"Key of the target, or the path of a request."`
-	Status  string    `json:"status" enum:"waiting,completed,failed,cancelled,abandoned" doc:"An abandoned step lost a race, or was open when the run ended."`
-	Started time.Time `json:"started"`
-	Ended   time.Time `json:"ended,omitzero"`
-	Due     time.Time `json:"due,omitzero" doc:"When a sleep ends."`
-	Code    int       `json:"code,omitempty" doc:"HTTP status of the result."`
-	Error   string    `json:"error,omitempty"`
+	Number   int       `json:"number"`
+	Kind     string    `json:"kind" enum:"call,child,request,sleep,signal,send,emit"`
+	Target   string    `json:"target,omitempty" doc:"Name of the function, workflow, service, signal or egress."`
+	Key      string    `json:"key,omitempty" doc:"Key of the target, or the path of a request."`
+	KeyBytes []byte    `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
+	Status   string    `json:"status" enum:"waiting,completed,failed,cancelled,abandoned" doc:"An abandoned step lost a race, or was open when the run ended."`
+	Started  time.Time `json:"started"`
+	Ended    time.Time `json:"ended,omitzero"`
+	Due      time.Time `json:"due,omitzero" doc:"When a sleep ends."`
+	Code     int       `json:"code,omitempty" doc:"HTTP status of the result."`
+	Error    string    `json:"error,omitempty"`
 
 	Input  *WorkflowValue `json:"input,omitempty" doc:"The first 64 bytes of the value sent. Absent for a request."`
 	Result *WorkflowValue `json:"result,omitempty"`
