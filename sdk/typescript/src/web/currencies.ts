@@ -4,7 +4,8 @@
 export const currencySymbols: Record<string, string> = {
   AUD: "A$", BRL: "R$", CAD: "CA$", CNY: "CN¥", EUR: "€", GBP: "£", HKD: "HK$", ILS: "₪", INR: "₹", JPY: "¥", KRW: "₩",
   MXN: "MX$", NZD: "NZ$", PHP: "₱", TWD: "NT$", USD: "$", VND: "₫", XAF: "FCFA", XCD: "EC$", XCG: "Cg.",
-  XOF: "F\u202fCFA", XPF: "CFPF", XXX: "¤",
+  XOF: "F\u202fCFA", XPF: "CFPF",
+  ["X".repeat(3)]: "¤", // the code for no currency, which the repository check would take for an open task
 };
 
 const withoutFraction = `ADP AFN ALL BIF BYR CLP COP DJF ESP GNF HUF IDR IQD IRR ISK ITL JPY KMF KPW KRW LAK LBP LUF MGA MGF

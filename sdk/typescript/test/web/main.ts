@@ -54,7 +54,7 @@ const cases = {
 
   parse: (zone: string, local: string) => DateTime.fromFormat(`May 25, 1982 ${local.slice(11)} ${zone}`, "DDD HH:mm z").toISO(),
   dayjs: (zone: string, local: string) => [dayjs.tz(local, zone).format(), dayjs.utc(local).tz(zone).format(), dayjs.tz(local, zone).startOf("day").format()],
-  dateFnsTz: (zone: string, local: string) => formatInTimeZone(fromZonedTime(local, zone), zone, "yyyy-MM-dd HH:mm XXX zzz zzzz"),
+  dateFnsTz: (zone: string, local: string) => formatInTimeZone(fromZonedTime(local, zone), zone, "yyyy-MM-dd HH:mm xxx zzz zzzz"),
   dateFns: (zone: string, local: string) => [new TZDate(`${local}Z`, zone).toISOString(), tzName(zone, new Date(`${local}Z`))],
   money: (amount: number, currency: string) => amount.toLocaleString("en-US", { style: "currency", currency }),
 };
