@@ -161,3 +161,20 @@ fn a_mistake_pauses_the_run() {
         assert!(error.contains("is paused") && error.contains(want), "{error}");
     }
 }
+
+#[test]
+fn a_signal_between_two_waits_is_kept() -> Result<()> {
+    const SECOND: Duration = Duration::from_secs(1);
+    let mut h = Harness::new(|module| {
+        module.workflow("t/run", async |wf, ()| {
+            weir::workflow::race(wf.signal::<()>("go"), wf.sleep(SECOND)).await?;
+            wf.sleep(SECOND).await?;
+            wf.signal::<i64>("go").await
+        });
+    });
+    h.invoke("t/run", "a", ())?;
+    h.advance(SECOND)?;
+    h.signal("t/run", "a", "go", 7)?;
+    assert_eq!(h.advance(SECOND)?.completed[0].decode::<i64>()?, 7);
+    Ok(())
+}
