@@ -7,7 +7,7 @@ import (
 )
 
 // WatchWait is the longest time that a task holds a call with a Watch.
-const WatchWait = 20 * time.Second
+const WatchWait = 40 * time.Second
 
 // Watch turns a call of a read-only handler into one poll of a subscription.
 //
@@ -19,6 +19,9 @@ type Watch struct {
 	After   Cursor `json:"after,omitzero"`    // the last result that the subscriber has
 	Confirm bool   `json:"confirm,omitempty"` // return the result even if it equals After
 	Close   bool   `json:"close,omitempty"`   // end the subscription instead of polling
+	// Detach lets the Dispatch return Answer.Pending instead of waiting. The stack of a waiting
+	// goroutine would be half of an idle subscription's memory; see the subscriptions benchmark.
+	Detach bool `json:"-"`
 }
 
 // ProblemWatchUnsupported is the type of WatchUnsupported.

@@ -11,7 +11,7 @@ names=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' $files | sort -u | paste 
 [ -n "$names" ] || { echo "e2e: no test found" >&2; exit 1; }
 short=
 # Each of these takes a minute or more; make ci-full runs them.
-slow='TestJobSurvivesS3Outages|TestBrokerComesBackWithItsData|TestAWriteThatIsLostIsUnclear|TestAJobLeavesATaskManagerWithoutAWay|/ProducerEpochWrap|/WakeTriggers|/LoadDrivenRescale'
+slow='TestSubscriptionsSurviveKills|TestJobSurvivesS3Outages|TestBrokerComesBackWithItsData|TestAWriteThatIsLostIsUnclear|TestAJobLeavesATaskManagerWithoutAWay|/ProducerEpochWrap|/WakeTriggers|/LoadDrivenRescale'
 [ "${1-}" != -ci ] || short=-skip=$slow
 # Two packages at a time, each with a broker on ports of its own: most of the time is waiting for one to start.
 go test $short -tags e2e -count=1 -p 2 -timeout 15m -run "^($names)\$" $(dirname $files | sort -u)

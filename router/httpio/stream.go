@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -14,8 +15,8 @@ import (
 
 const (
 	// heartbeatAfter is the silence after which the end of a poll causes a heartbeat. Together with
-	// router.WatchWait it stays well below the 60 s at which proxies close idle connections.
-	heartbeatAfter = 10 * time.Second
+	// router.WatchWait it stays below the 60 s at which proxies close idle connections.
+	heartbeatAfter = 5 * time.Second
 	// stallTimeout disconnects a client that reads nothing.
 	stallTimeout = time.Minute
 	// partingTimeout replaces it after the stream has ended.
@@ -83,29 +84,35 @@ func (w *eventWriter) heartbeat() {
 	}
 }
 
-// run writes head and then events, until all subscriptions have ended, ctx ends or the listener stops.
-func (s *stream) run(ctx context.Context, all *streams, conn connection, head []byte) {
+// start writes head, and then writes events in the background until all subscriptions have ended, ctx
+// ends or the listener stops. It calls finished after its last use of conn.
+func (s *stream) start(ctx context.Context, all *streams, conn connection, head []byte, finished func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	out := &eventWriter{conn: conn, ended: ctx.Done(), cancel: cancel}
 	hurried := make(chan struct{})
 	context.AfterFunc(ctx, func() { out.hurry(); close(hurried) })
-	defer func() { cancel(); <-hurried }()
-	defer all.track(s, cancel)()
+	untrack := all.track(s, cancel)
 	out.write(append(head, preamble...))
-	follow := func(sub *subscription) {
-		problem := sub.follow(ctx, out)
-		sub.close(ctx)
-		if problem == nil {
-			problem = refuse(http.StatusServiceUnavailable, "shutting-down", "the server is closing the stream", "subscribe again")
+	var count atomic.Int64
+	ended := func() {
+		if int(count.Add(1)) == len(s.subscriptions) {
+			untrack()
+			cancel()
+			<-hurried
+			finished()
 		}
-		out.write(problemEvent("end", problem).encode(sub.index))
 	}
-	var others sync.WaitGroup
-	for _, sub := range s.subscriptions[1:] {
-		others.Go(func() { follow(sub) })
+	for _, sub := range s.subscriptions {
+		sub.out = out
+		go sub.follow(ctx, ended)
 	}
-	follow(s.subscriptions[0])
-	others.Wait()
+}
+
+// run is start, and waits for the end.
+func (s *stream) run(ctx context.Context, all *streams, conn connection, head []byte) {
+	finished := make(chan struct{})
+	s.start(ctx, all, conn, head, func() { close(finished) })
+	<-finished
 }
 
 // flusher is a connection on net/http.
@@ -142,13 +149,11 @@ func (s *Server) detach(ctx context.Context, request *fasthttp.RequestCtx, body 
 		case <-time.After(2 * writeTimeout): // fasthttp has closed the connection instead
 		}
 		ctx, cancel := context.WithCancel(ctx)
-		s.detached.Go(func() {
-			defer cancel()
-			_, _ = conn.Read(make([]byte, 1)) // a client sends nothing more, so this returns when it leaves
-		})
-		defer conn.Close()
+		defer cancel()
 		prepareSocket(conn)
-		body.run(ctx, s.gate.streams, conn, append(head, "\r\n"...))
+		s.detached.Add(1)
+		body.start(ctx, s.gate.streams, conn, append(head, "\r\n"...), func() { conn.Close(); s.detached.Done() })
+		_, _ = conn.Read(make([]byte, 1)) // a client sends nothing more, so this returns when it leaves
 	})
 }
 

@@ -62,7 +62,7 @@ func (r *request) retained() request {
 }
 
 // subscribe responds to a request for an event stream. If the response has a stream, the caller must
-// run it.
+// start it.
 func (g *gate) subscribe(ctx context.Context, r *request) response {
 	if list := r.joinedHeader(listHeader); list != "" {
 		return g.subscribeAll(ctx, r, list)
@@ -77,7 +77,11 @@ func (g *gate) subscribe(ctx context.Context, r *request) response {
 		s.close(ctx)
 		return first
 	}
-	s.first = &first
+	if first.answer.Cursor != nil {
+		s.received = new(first.answer)
+	} else if ends(&first) {
+		s.invalid = first.problem
+	}
 	return response{status: http.StatusOK, cors: first.cors, stream: &stream{subscriptions: []*subscription{s}}}
 }
 

@@ -14,6 +14,8 @@ import (
 const (
 	// pollTimeout detects a poll or an answer that was lost between two processes.
 	pollTimeout = router.WatchWait + 5*time.Second
+	// firstPollTimeout limits the wait for a refusal. After it, the stream opens without a result.
+	firstPollTimeout = 10 * time.Second
 	// closeTimeout limits the wait for a task to release a subscription. It also does so unasked, later.
 	closeTimeout = time.Second
 	// After outageNotice without a task, the client is notified. After outageLimit its subscription ends,
@@ -32,18 +34,24 @@ const (
 // Each poll is admitted and routed like a new request, so the subscription follows its key to another
 // task, and ends when its token or a rule no longer allows it. The next poll starts only after an
 // event is written, so a slow client skips results and nothing is queued for it.
+// One goroutine at a time owns a subscription, and none while its poll is pending.
 type subscription struct {
 	gate    *gate
 	request request
 	index   int // in the listHeader, or unlisted
 	id      uint64
-	invalid *router.Problem
+	invalid *router.Problem // ends it at the next poll
 
-	after   router.Cursor // of the last result
-	live    bool          // the client knows that this result is current
-	first   *response     // of a poll that preceded the stream
-	closing *router.Call  // ends it at the task; nil until it is admitted and counted
-	user    string        // as counted
+	closing *router.Call // ends it at the task; nil until it is admitted and counted
+	user    string       // as counted
+
+	out      *eventWriter   // nil until the stream is open
+	endPoll  func()         // releases the timeout of the pending poll
+	received *router.Answer // to a poll, and not handled yet
+	after    router.Cursor  // of the last result
+	live     bool           // the client knows that this result is current
+	outage   time.Time      // when the polls began to fail
+	notified bool           // the client knows of the outage
 }
 
 func newSubscription(g *gate, r request, index int, lastID string) *subscription {
@@ -58,13 +66,24 @@ func newSubscription(g *gate, r request, index int, lastID string) *subscription
 	return s
 }
 
-// poll waits for the next result.
+// poll starts a poll, or returns the answer that was received. That passes admission too, because the
+// token may have been revoked during the wait.
 func (s *subscription) poll(ctx context.Context) response {
 	done := s.gate.admitted(ctx, &s.request, func(call *router.Call) response {
+		if !call.Expires.IsZero() && !time.Now().Before(call.Expires) {
+			return refused(access.Problem(fmt.Errorf("%w: the token has expired; subscribe again with a new one", access.ErrUnauthenticated)))
+		}
 		if problem := s.register(call); problem != nil {
 			return refused(problem)
 		}
-		return s.dispatch(ctx, call)
+		if s.received == nil {
+			s.dispatch(ctx, call)
+		}
+		done := response{status: http.StatusOK, answer: *s.received}
+		if s.received = nil; done.answer.Cursor == nil && done.answer.Problem != nil {
+			done.status, done.problem = done.answer.Problem.Status, done.answer.Problem
+		}
+		return done
 	})
 	s.request.readmitted = true
 	return done
@@ -88,46 +107,28 @@ func (s *subscription) register(call *router.Call) *router.Problem {
 	return nil
 }
 
-func (s *subscription) dispatch(ctx context.Context, call *router.Call) response {
+func (s *subscription) dispatch(ctx context.Context, call *router.Call) {
 	wait := pollTimeout
+	if s.out == nil {
+		wait = firstPollTimeout
+	}
 	if !call.Expires.IsZero() {
 		wait = min(wait, time.Until(call.Expires))
 	}
-	if wait <= 0 {
-		return refused(tokenExpired())
+	ctx, s.endPoll = context.WithTimeout(ctx, wait)
+	call.Watch = &router.Watch{ID: s.id, After: s.after, Confirm: !s.live, Detach: s.out != nil}
+	s.receive(s.gate.dispatch(ctx, call))
+}
+
+func (s *subscription) receive(answer router.Answer, err error) {
+	if s.received = &answer; answer.Pending != nil {
+		return
 	}
-	bounded, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	call.Watch = &router.Watch{ID: s.id, After: s.after, Confirm: !s.live}
-	answer, err := s.gate.dispatch(bounded, call)
-	switch lapsed := s.checkToken(ctx, call); {
-	case lapsed != nil:
-		return refused(lapsed)
-	case err != nil:
+	if s.endPoll(); err != nil {
 		answer.Problem = refuse(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now", "it did not respond; subscribe again")
-	case answer.Cursor != nil || answer.Status == http.StatusNotModified:
-		return response{status: http.StatusOK, answer: answer}
-	case answer.Problem == nil: // the dispatch ignored the Watch
+	} else if answer.Cursor == nil && answer.Problem == nil && answer.Status != http.StatusNotModified {
 		answer.Problem = router.WatchUnsupported()
 	}
-	return response{status: answer.Problem.Status, problem: answer.Problem, answer: answer}
-}
-
-// checkToken returns a problem if the token has expired, or was revoked, during a poll.
-func (s *subscription) checkToken(ctx context.Context, call *router.Call) *router.Problem {
-	if !call.Expires.IsZero() && !time.Now().Before(call.Expires) {
-		return tokenExpired()
-	}
-	if operators := s.gate.authenticator; operators != nil && call.Claims == "" && len(s.request.authorization) > 0 {
-		if _, err := operators.Authenticate(ctx, s.request.authorization); err != nil {
-			return access.Problem(err)
-		}
-	}
-	return nil
-}
-
-func tokenExpired() *router.Problem {
-	return access.Problem(fmt.Errorf("%w: the token has expired; subscribe again with a new one", access.ErrUnauthenticated))
 }
 
 // ends reports whether the response to a poll ends its subscription. Other problems are retried.
@@ -144,50 +145,66 @@ func ends(r *response) bool {
 	return r.status != http.StatusServiceUnavailable && r.status != http.StatusGatewayTimeout
 }
 
-// follow writes events until ctx ends, or returns the problem that ends the subscription.
-func (s *subscription) follow(ctx context.Context, out *eventWriter) *router.Problem {
-	var outage time.Time // when the polls began to fail
-	notified := false
-	for {
-		var done response
-		if s.first != nil {
-			done, s.first = *s.first, nil
-		} else {
-			done = s.poll(ctx)
+// follow writes events until the subscription or ctx ends, and then calls ended. It returns early if a
+// poll has to wait, and continues in another goroutine.
+func (s *subscription) follow(ctx context.Context, ended func()) {
+	var problem *router.Problem
+	for problem == nil && ctx.Err() == nil {
+		done := s.poll(ctx)
+		if pending := done.answer.Pending; pending != nil {
+			pending(func(answer router.Answer, err error) {
+				if s.receive(answer, err); answer.Status == http.StatusNotModified && answer.Cursor == nil {
+					s.received, s.outage = nil, time.Time{} // it has no result to admit
+					s.out.heartbeat()
+				}
+				s.follow(ctx, ended)
+			})
+			return
 		}
-		if done.problem == nil {
-			outage = time.Time{}
-		} else if outage.IsZero() {
-			outage = time.Now()
-		}
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case done.answer.Cursor != nil:
-			s.deliver(out, &done.answer)
-			notified = false
-		case done.problem == nil:
-		case ends(&done) || time.Since(outage) > outageLimit:
-			return done.problem
-		default:
-			if !notified && time.Since(outage) > outageNotice {
-				out.write(problemEvent("waiting", done.problem).encode(s.index))
-				s.live, notified = false, true
-			}
-			pause(ctx, min(minRetry+time.Since(outage)/2, maxRetry))
-		}
-		out.heartbeat()
+		problem = s.handle(ctx, &done)
 	}
+	if problem == nil {
+		problem = refuse(http.StatusServiceUnavailable, "shutting-down", "the server is closing the stream", "subscribe again")
+	}
+	s.close(ctx)
+	s.send(problemEvent("end", problem))
+	ended()
 }
 
-func (s *subscription) deliver(out *eventWriter, result *router.Answer) {
-	if result.Cursor.Digest != s.after.Digest {
-		out.write(resultEvent(result).encode(s.index))
-	} else if !s.live {
-		out.write(event{name: "unchanged", id: result.Cursor.String()}.encode(s.index))
+// handle writes the event for a finished poll, or returns the problem that ends the subscription.
+func (s *subscription) handle(ctx context.Context, done *response) *router.Problem {
+	if done.problem == nil {
+		s.outage = time.Time{}
+	} else if s.outage.IsZero() {
+		s.outage = time.Now()
 	}
-	s.after, s.live = *result.Cursor, true
+	switch {
+	case done.answer.Cursor != nil:
+		s.deliver(&done.answer)
+	case done.problem == nil:
+	case ends(done) || time.Since(s.outage) > outageLimit:
+		return done.problem
+	default:
+		if !s.notified && time.Since(s.outage) > outageNotice {
+			s.send(problemEvent("waiting", done.problem))
+			s.live, s.notified = false, true
+		}
+		pause(ctx, min(minRetry+time.Since(s.outage)/2, maxRetry))
+	}
+	s.out.heartbeat()
+	return nil
 }
+
+func (s *subscription) deliver(result *router.Answer) {
+	if result.Cursor.Digest != s.after.Digest {
+		s.send(resultEvent(result))
+	} else if !s.live {
+		s.send(event{name: "unchanged", id: result.Cursor.String()})
+	}
+	s.after, s.live, s.notified = *result.Cursor, true, false
+}
+
+func (s *subscription) send(e event) { s.out.write(e.encode(s.index)) }
 
 // pause waits for at least half of the given time, so that subscriptions do not retry together.
 func pause(ctx context.Context, most time.Duration) {

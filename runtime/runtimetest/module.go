@@ -131,6 +131,7 @@ type Function struct {
 	EventTime *functions.EventTimeSpec
 	Step      bool
 	Workflow  *functions.WorkflowSpec
+	Handlers  []functions.HandlerSpec
 }
 
 // Module is a module of functions written in Go; it implements taskmanager.Module.
@@ -144,7 +145,7 @@ func (m Module) Description() *functions.Description {
 		if err != nil {
 			panic(fmt.Sprintf("runtimetest: %v", err))
 		}
-		spec := functions.FunctionSpec{Type: name, Moves: f.Moves, EventTime: f.EventTime, Step: f.Step, Workflow: f.Workflow}
+		spec := functions.FunctionSpec{Type: name, Moves: f.Moves, EventTime: f.EventTime, Step: f.Step, Workflow: f.Workflow, Handlers: f.Handlers}
 		for _, s := range f.States {
 			name, kind := s, "bytes"
 			if at := strings.LastIndex(s, ":"); at > 0 {

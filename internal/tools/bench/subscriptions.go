@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/internal/testenv/sse"
 	"github.com/weir-run/weir/internal/tools/bench/calls"
 	"github.com/weir-run/weir/internal/tools/bench/machine"
+	"github.com/weir-run/weir/router"
 )
 
 const (
@@ -175,8 +176,8 @@ func feedCounters(ctx context.Context, s *binary.Server) error {
 	return err
 }
 
-// idleCost gives both servers work in turns. It counts all of their CPU time, including the heartbeats
-// that fall into the other's turn.
+// idleCost gives both servers work in turns, for one period of heartbeats. It counts all of their CPU
+// time, including the heartbeats that fall into the other's turn.
 func (b *bench) idleCost(unit string, servers [2]*binary.Server, work func(server int) (int, error)) error {
 	usage := func() ([2]machine.Usage, error) {
 		unwatched, err := machine.Used(servers[0].PID())
@@ -185,7 +186,7 @@ func (b *bench) idleCost(unit string, servers [2]*binary.Server, work func(serve
 	}
 	before, err := usage()
 	var done [2]float64
-	for round, began := 0, time.Now(); err == nil && (round%4 != 0 || time.Since(began) < b.measured()); round++ {
+	for round, began := 0, time.Now(); err == nil && (round%4 != 0 || time.Since(began) < router.WatchWait); round++ {
 		i, n := (round+1)/2%2, 0
 		n, err = work(i)
 		done[i] += float64(n)

@@ -39,6 +39,9 @@ func (w *world) module() runtimetest.Module {
 	if w.plan.copies {
 		m = copying
 	}
+	if w.plan.subscribes {
+		m = withCountHandler(m)
+	}
 	if w.plan.orders > 0 {
 		m = append(slices.Clip(m), runtimetest.Function{Type: clerkType, States: []string{"count"}, Run: w.clerk})
 	}

@@ -74,6 +74,8 @@ type plan struct {
 
 	standbys int // of each task, in StandbyGeneration
 
+	subscribes bool // in SubscriptionGeneration
+
 	remoteStorage bool // the storage counts requests and reports outages, as S3 does
 
 	// Of EventTimeGeneration.
@@ -134,6 +136,9 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 	}
 	if options.Generation == WorkflowGeneration {
 		p.drawWorkflows(rand.New(rand.NewPCG(seed, 0x3e91)))
+	}
+	if options.Generation == SubscriptionGeneration {
+		p.drawSubscriber(rand.New(rand.NewPCG(seed, 0x3e96)))
 	}
 	if options.Generation == CombinedGeneration {
 		p.drawCombined(rand.New(rand.NewPCG(seed, 0x3e13)))

@@ -21,6 +21,10 @@ func (w *world) read() {
 	r := reading{source: uint16(w.random.IntN(w.plan.sources))}
 	r.committed = w.manifests.counted[r.source]
 	w.scheduler.note("read source %d", r.source)
+	if w.plan.subscribes {
+		w.clients.Go(func() { w.subscribe(r) })
+		return
+	}
 	leader := w.front.Load().leader.Load()
 	w.clients.Go(func() {
 		view, err := leader.jobs.State(leader.ctx, jobName, typeName(workload.Source), workload.SourceKey(r.source), jobmanager.StateRead{State: "count"})

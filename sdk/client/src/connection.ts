@@ -31,6 +31,7 @@ export class Connection {
     private readonly headers: Headers,
   ) {
     if (!transport.options.keepWhenHidden) globalThis.document?.addEventListener("visibilitychange", this.restart);
+    globalThis.addEventListener?.("online", this.restart); // the old connection may be dead without an error
   }
 
   /** Reports whether another subscription fits. */
@@ -54,6 +55,7 @@ export class Connection {
     clearTimeout(this.#timer);
     this.#stream?.abort();
     globalThis.document?.removeEventListener("visibilitychange", this.restart);
+    globalThis.removeEventListener?.("online", this.restart);
     return true;
   }
 

@@ -34,7 +34,7 @@ export interface InvokeOptions<T> extends ReadOptions<T> {
 }
 
 /** Longer than the 30 s after which a server responds in any case, and than the interval of heartbeats. */
-export const silenceLimit = 45_000;
+export const silenceLimit = 60_000;
 
 /** Sends requests with the caller's token, and retries them. */
 export class Transport {

@@ -22,6 +22,8 @@ import (
 const (
 	// lease is how long a subscriber is kept between an answer and its next poll.
 	lease = 10 * time.Second
+	// timerStep groups the timers of idle subscribers, so that each does not wake the process by itself.
+	timerStep = 100 * time.Millisecond
 	// maxPending limits a view's uncommitted results. A further one replaces the newest.
 	maxPending = 3
 )
@@ -160,7 +162,9 @@ func (b *Board) join(id uint64, r request) *subscriber {
 }
 
 func (s *subscriber) expireIn(d time.Duration) {
-	s.deadline = time.Now().Add(d)
+	now := time.Now()
+	d -= now.Sub(now.Truncate(timerStep))
+	s.deadline = now.Add(d)
 	s.timer.Reset(d)
 }
 

@@ -139,7 +139,7 @@ func (e *Evaluator) Wait(limit time.Duration) time.Duration {
 	if len(e.queue) > 0 {
 		limit = min(limit, time.Until(e.resumeAt))
 	}
-	if millis := e.nextExpiry - e.config.Scope.Now; millis <= limit.Milliseconds() {
+	if millis := e.nextExpiry - e.config.Scope.Now; e.nextExpiry != never && millis <= limit.Milliseconds() {
 		limit = time.Duration(millis) * time.Millisecond
 	}
 	return limit

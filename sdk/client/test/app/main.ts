@@ -1,0 +1,26 @@
+import * as weir from "@weir/sdk";
+
+const count = weir.value("count", weir.int);
+const note = weir.value("note", weir.bytes);
+const greeting = weir.config("greeting");
+
+weir.handle("t/item#add", { input: weir.int }, (ctx, n) => {
+  count.set(ctx, (count.get(ctx) ?? 0) + n);
+  ctx.reply(count.get(ctx) ?? 0);
+});
+weir.handle("t/item#save", { input: weir.bytes }, (ctx, body) => note.set(ctx, body));
+weir.handle("t/item#busy", { input: weir.bytes }, (ctx) => ctx.reply("later", { status: 503 }));
+weir.handleRead("t/item#count", {}, (ctx) => ctx.reply(count.get(ctx) ?? 0));
+weir.handleRead("t/item#note", {}, (ctx) => {
+  const body = note.get(ctx);
+  if (!body) throw new weir.TerminalError(404, "no note");
+  if (ctx.key === "huge") return ctx.reply(new Uint8Array(2 ** 20 + 1));
+  ctx.reply(body);
+});
+weir.handleRead("t/item#greet", {}, (ctx) => {
+  ctx.reply(`${greeting.get(ctx)} ${ctx.claims?.sub} ${count.get(ctx) ?? 0}`);
+});
+
+weir.workflow("t/order", { input: weir.json<{ total: number }>() }, async (wf, order) => {
+  return { total: order.total, approval: (await wf.signal("approved")).json() };
+});

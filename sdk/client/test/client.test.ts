@@ -1,0 +1,126 @@
+import assert from "node:assert/strict";
+import { EventEmitter, on } from "node:events";
+import { type TestContext, after, before, test } from "node:test";
+import { Client, type ClientOptions, type Decoder, type WorkflowStatus, bytes, json, text } from "../src/index.js";
+import { DevServer } from "./server.js";
+
+const server = await DevServer.create();
+before(() => server.start());
+after(() => server.remove());
+
+const client = (options: Partial<ClientOptions> = {}) => new Client({ url: server.url, ...options });
+const weir = client();
+
+/** Subscribes for the length of a test. Errors arrive as "STATUS TYPE". */
+function follow(t: TestContext, from: Client, key: string, handler: string, decode?: Decoder<unknown>, type = "t/item") {
+  const emitter = new EventEmitter();
+  const events = on(emitter, "event");
+  const subscription = from.subscribe(type, key, handler, {
+    decode,
+    onValue: (value) => emitter.emit("event", value),
+    onError: (error) => emitter.emit("event", `${error.status} ${error.type}`),
+  });
+  t.after(() => subscription.close());
+  return { subscription, expect: async (want: unknown) => assert.deepEqual((await events.next()).value, [want]) };
+}
+
+test("an invocation whose response is lost takes effect once", async () => {
+  let sent = 0;
+  const lossy = client({ fetch: (url, init) => fetch(url, init).then((r) => (++sent < 3 ? Promise.reject(new Error("reset")) : r)) });
+  const key = "a/b c,?#%é";
+  assert.equal(await lossy.invoke("t/item", key, "add", 5), 5);
+  assert.equal(await lossy.invoke("t/item", key, "add", 5), 10);
+  assert.equal(await weir.read("t/item", key, "count"), 10);
+  await assert.rejects(lossy.invoke("t/item", key, "busy"), { status: 503, type: "handler-status", detail: "later" });
+  assert.equal(sent, 5, "the function's own 503 is not retried");
+});
+
+test("errors name their cause", async () => {
+  await assert.rejects(weir.read("t/item", "none", "note"), { status: 404, type: "request-rejected", detail: /no note/ });
+  await assert.rejects(weir.read("t/item", "..", "note"), /cannot be a key/);
+  await assert.rejects(weir.invoke("t/item#add", "k"), /pass the handler separately/);
+  await assert.rejects(weir.invoke("t/item", "k", "save", { tags: new Set() }), /"tags" is a Set/);
+  const offline = client({ retryFor: 0, fetch: () => Promise.reject(new Error("offline")) });
+  await assert.rejects(offline.invoke("t/item", "k", "add", 1), { type: "network", idempotencyKey: /^\w{32}$/ });
+  await weir.invoke("t/item", "big", "save", '{"text":"9007199254740995","id":9007199254740993}');
+  await assert.rejects(weir.read("t/item", "big", "note"), { type: "bad-result", detail: /9007199254740993 does not fit/ });
+});
+
+test("any bytes arrive unchanged, after a failure of the handler", async (t) => {
+  const f = follow(t, weir, "bytes", "note", bytes);
+  await f.expect("404 request-rejected");
+  const texts = ["a\n\nevent: end\ndata: {}\n\n", "b\r\rdata: c", "\ufeff d ", "é".repeat(200_000)];
+  for (const body of [...texts.map((s) => new TextEncoder().encode(s)), Uint8Array.of(255, 0)]) {
+    await weir.invoke("t/item", "bytes", "save", body);
+    await f.expect(body);
+  }
+});
+
+test("an oversized result is a failure", async (t) => {
+  await weir.invoke("t/item", "huge", "save", "x");
+  await follow(t, weir, "huge", "note").expect("500 result-too-large");
+});
+
+test("subscriptions share connections, and end separately", async (t) => {
+  let requests = 0;
+  const shared = client({ fetch: (url, init) => (requests++, fetch(url, init)) });
+  const all = Array.from({ length: 150 }, (_, i) => follow(t, shared, `m, ${i}`, "count"));
+  for (const f of all) await f.expect(0);
+  assert.equal(requests, 2);
+  const refused = follow(t, shared, "k", "add");
+  await refused.expect("405 method-not-allowed");
+  assert.equal(refused.subscription.status, "closed");
+  await Promise.all(all.map((_, i) => weir.invoke("t/item", `m, ${i}`, "add", i + 1)));
+  for (const [i, f] of all.entries()) await f.expect(i + 1);
+});
+
+test("a stream ends when its token expires, and a token source renews it", async (t) => {
+  const brief = await server.token("ann", 3000);
+  const fresh = await server.token("bob");
+  const fixed = follow(t, client({ token: brief }), "expiry", "greet", text);
+  const renewed = follow(t, client({ token: ({ refresh }) => (refresh ? fresh : brief) }), "expiry", "greet", text);
+  await fixed.expect("hello ann 0");
+  await renewed.expect("hello ann 0");
+  await fixed.expect("401 unauthenticated");
+  await renewed.expect("hello bob 0");
+  const stale = client({ token: ({ refresh }) => (refresh ? fresh : "invalid") });
+  assert.equal(await stale.read("t/item", "expiry", "greet", { decode: text }), "hello bob 0");
+});
+
+test("each user gets their own result, under the current settings and rules", async (t) => {
+  const as = async (user: string) => follow(t, client({ token: await server.token(user) }), "users", "greet", text);
+  const [ann, bob, eve] = [await as("ann"), await as("bob"), await as("eve")];
+  await ann.expect("hello ann 0");
+  await bob.expect("hello bob 0");
+  await eve.expect("403 forbidden");
+  server.edit('"eve"', '"bob"');
+  await bob.expect("403 forbidden");
+  server.edit("hello", "welcome");
+  await ann.expect("welcome ann 0");
+});
+
+test("a workflow can be cancelled, and a wait can be aborted", async () => {
+  const run = weir.workflow("t/order", "cancelled");
+  await assert.rejects(run.result(), { type: "workflow-not-found" });
+  await run.start({ total: 1 });
+  await assert.rejects(run.result({ signal: AbortSignal.timeout(20) }), { name: "TimeoutError" });
+  await run.cancel("no longer needed");
+  await assert.rejects(run.result(), { type: "workflow-cancelled" });
+});
+
+test("subscriptions, invocations and workflows continue after kill -9", async (t) => {
+  const count = follow(t, weir, "crash", "count");
+  const waits = follow(t, weir, "crash", "status", (body) => json<WorkflowStatus>(body).waitingFor.map((w) => w.name), "t/order");
+  await count.expect(0);
+  await waits.expect("404 workflow-not-found");
+  const run = weir.workflow("t/order", "crash");
+  const result = run.run({ total: 7 });
+  await waits.expect(["approved"]);
+  await server.kill();
+  const [sum] = await Promise.all([weir.invoke("t/item", "crash", "add", 2), server.start()]);
+  assert.equal(sum, 2);
+  await count.expect(2);
+  await run.signal("approved", { by: "ann" });
+  assert.deepEqual(await result, { total: 7, approval: { by: "ann" } });
+  await waits.expect([]);
+});
