@@ -48,11 +48,13 @@ test: ## every test that needs no server
 	overlay=$$(go run ./internal/tools/plant) && \
 		go test -timeout $(TESTTIMEOUT) -tags planted -overlay $$overlay -run '^TestEverySeedThatFoundABug' ./runtime/internal/sim
 
-.PHONY: test-rust test-typescript typescript-engine
+.PHONY: test-rust test-typescript test-client typescript-engine
 test-rust: ## tests and clippy of the Rust SDK; needs Rust with the wasm32-unknown-unknown target
 	sh tools/test-rust.sh
 test-typescript: ## tests, ESLint and tsc of the TypeScript SDK; needs Node.js 20.19 or later
 	bash tools/test-typescript.sh
+test-client: build ## ESLint, tsc and tests of the TypeScript client against a real server; needs Node.js 20.19 or later
+	sh tools/test-client.sh
 typescript-engine: ## rebuild the embedded QuickJS engine; the script lists what it needs
 	bash tools/build-typescript-engine.sh
 
