@@ -67,10 +67,12 @@ func (g *gate) admitted(ctx context.Context, r *request, run func(*router.Call) 
 
 // hideCause removes the error text of a failed function, which can contain other users' data.
 func (r *response) hideCause() {
-	if p := r.problem; p != nil && (p.Type == "invocation-failed" || p.Type == "workflow-paused" || p.Type == "workflow-failed" && p.Status >= http.StatusInternalServerError) {
-		hidden := *r.problem
+	if p := r.answer.Problem; p != nil && (p.Type == "invocation-failed" || p.Type == "workflow-paused" || p.Type == "workflow-failed" && p.Status >= http.StatusInternalServerError) {
+		hidden := *p
 		hidden.Detail = "the cause is shown only to the job's operators"
-		r.problem, r.answer.Problem = &hidden, &hidden
+		if r.answer.Problem = &hidden; r.problem != nil { // it is nil for the result of a subscription
+			r.problem = &hidden
+		}
 	}
 }
 
