@@ -2,7 +2,7 @@ import { expect } from "@playwright/test";
 import { test } from "./fixtures";
 
 const run = (key: string) => `run?function=market/checkout&key=${encodeURIComponent(key)}`;
-const status = "h2.key + span";
+const status = "h2.key + span > :first-child";
 
 test("a run is started, signalled and followed to its child", async ({ page, ui, market }) => {
   const key = "order/7 é&#";
