@@ -31,6 +31,7 @@ var optionalAPIs = []optional{
 	{"locale.ts", regexp.MustCompile(`toLocale|localeCompare`)},
 	{"intl.ts", regexp.MustCompile(`\bIntl\b|toLocale(Date|Time)?String`)},
 	{"subtle.ts", regexp.MustCompile(`\b(subtle|CryptoKey)\b`)},
+	{"with-workflows.ts", regexp.MustCompile(`// weir:src/workflow/index\.ts`)},
 }
 
 // Build returns the module for the project in folder. The same sources give the same bytes in any

@@ -79,7 +79,11 @@ func bundle(ctx context.Context, folder, entry string) (code, sourceMap []byte, 
 func serveSDK(build api.PluginBuild) {
 	resolve := func(options api.OnResolveOptions, file func(api.OnResolveArgs) string) {
 		build.OnResolve(options, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
-			return api.OnResolveResult{Namespace: namespace, Path: file(args)}, nil
+			result := api.OnResolveResult{Namespace: namespace, Path: file(args)}
+			if strings.HasPrefix(result.Path, "src/workflow/") {
+				result.SideEffects = api.SideEffectsFalse // omitted unless the project uses it
+			}
+			return result, nil
 		})
 	}
 	resolve(api.OnResolveOptions{Filter: `^@weir/sdk$`}, func(api.OnResolveArgs) string { return "src/index.ts" })

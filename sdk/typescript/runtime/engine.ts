@@ -1,4 +1,5 @@
 import type { Host } from "../src/host.ts";
+import type { Definition } from "../src/registry.ts";
 import type { Command, Event } from "../src/workflow/protocol.ts";
 
 /** The object that engine/engine.c shares with the bundle. */
@@ -40,3 +41,6 @@ export const engine = __weir;
 
 /** The ABI features that the module requires. */
 export const features: string[] = [];
+
+/** Set by the parts of the runtime that a module gets only if it uses them. */
+export const optional: { activate?: (definition: Definition) => void } = {};

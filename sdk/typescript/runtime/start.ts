@@ -3,8 +3,7 @@ import { stateCheck } from "../src/check.ts";
 import { sourcesOf } from "../src/migrate.ts";
 import { type Definition, definitions } from "../src/registry.ts";
 import { declaredServices, declaredSettings } from "../src/service.ts";
-import { engine, features } from "./engine.ts";
-import { activate } from "./workflow.ts";
+import { engine, features, optional } from "./engine.ts";
 
 const all = [...definitions.values()];
 if (all.length === 0) throw new Error("main.ts registers no function; call weir.handle at its top level");
@@ -17,7 +16,7 @@ if (all.some(({ step }) => step)) features.push("steps");
 if (all.some(({ window }) => window)) features.push("windows");
 if (all.some(({ window }) => window?.windows.kind === "calendar")) features.push("calendar-windows");
 
-engine.handlers = Array.from(all, (definition) => (definition.workflow ? () => activate(definition) : definition.bind(engine)));
+engine.handlers = Array.from(all, (definition) => (definition.workflow ? () => optional.activate!(definition) : definition.bind(engine)));
 engine.checks = Array.from(all, (definition) => stateCheck(definition.context(engine), definition.layout()));
 engine.description = JSON.stringify({
   abi: 1,
