@@ -30,7 +30,7 @@ func repository(t *testing.T, results map[string]string) string {
 	root := t.TempDir()
 	err := errors.Join(os.Mkdir(root+"/bench", 0o755), os.Mkdir(root+"/docs", 0o755),
 		os.WriteFile(root+"/README.md", []byte(page.FiguresBegin+page.FiguresEnd), 0o644))
-	for _, name := range []string{"results", "large", "peers-json", "peers", "sweep", "peers-six", "peers-extras", "peers-recovery", "peers-postgres"} {
+	for _, name := range []string{"results", "large", "peers-json", "peers", "sweep", "peers-six", "peers-extras", "peers-recovery", "peers-postgres", "peers-workflows"} {
 		err = errors.Join(err, os.WriteFile(root+"/bench/"+name+".json", []byte(cmp.Or(results[name], "null")), 0o644))
 	}
 	if err != nil {
