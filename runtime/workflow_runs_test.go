@@ -214,7 +214,7 @@ func (m weakModule) NewInvoker(log func(int, []byte)) (taskmanager.Invoker, erro
 func (i weakInvoker) Call(in []byte, now int64, seed uint64) ([]byte, error) {
 	out, err := i.Invoker.Call(in, now, seed)
 	if len(out) > 600 || strings.Contains(string(in), "trap") {
-		return nil, errors.New("out of fuel")
+		return nil, errors.New("fuel spent")
 	}
 	return out, err
 }
@@ -235,7 +235,7 @@ func TestATrapPausesOnlyTheRunThatCausesIt(t *testing.T) {
 		job.Modules[0].Retry.Attempts = 1
 		c.Deploy(job)
 		time.Sleep(time.Minute)
-		c.post("bad/resume", "", "409 workflow-paused failed 1 time(s) after step 0: out of fuel")
+		c.post("bad/resume", "", "409 workflow-paused failed 1 time(s) after step 0: the code between two waits exceeded the time limit")
 		if n := c.Broker.Count("out"); n != 10 {
 			t.Errorf("%d of the other 10 runs finished", n)
 		}
@@ -296,6 +296,96 @@ func TestABacklogStartsNoMoreRunsThanAGuestCanCache(t *testing.T) {
 		time.Sleep(time.Minute)
 		if n := c.Broker.Count("out"); n != runs || peak > 1000 {
 			t.Errorf("%d of %d runs finished, with up to %d at once", n, runs, peak)
+		}
+	})
+}
+
+func TestActiveRunsBeyondTheCacheDoNotReplayAtEveryStep(t *testing.T) {
+	for _, test := range []struct {
+		runs, capacity int
+		last           string
+	}{{1200, 1000, ""}, {400, 100, ""}, {400, 100, "; call t/f lock hold"}} {
+		withFlows(t, nil, func(t *testing.T, c flows) {
+			const steps = 30
+			guest := &guests.Guest{Capacity: test.capacity, Body: func(r *guests.Run) abi.Record {
+				if r.Key != "parent" {
+					return scriptedRun(r)
+				}
+				for i := range test.runs {
+					r.Step(guests.Command(abi.RecordSend, "t/flow", strconv.Itoa(i), strings.Repeat("call t/f k; ", steps)+"emit"+test.last))
+				}
+				return guests.Return("")
+			}}
+			c.Modules["v1"][1] = runtimetest.Workflow("t/flow", guest.Activate)
+			job := c.job("v1")
+			job.Parallelism = 1
+			c.Deploy(job)
+			c.post("parent", "", "200")
+			time.Sleep(10 * time.Second)
+			if n, events := c.Broker.Count("out"), guest.Events()/test.runs; n != test.runs || events > 2*steps {
+				t.Errorf("%+v: %d runs made their %d calls, with %d events each", test, n, steps, events)
+			}
+		})
+	}
+}
+
+var flowType = functions.TypeName{Namespace: "t", Name: "flow"}
+
+func TestARunOfARemovedWorkflowCanBeKilled(t *testing.T) {
+	for _, next := range []string{"none", "function"} {
+		withFlows(t, nil, func(t *testing.T, c flows) {
+			c.Modules["function"] = append(scriptedModule(0)[:1], runtimetest.Function{Type: "t/flow", Run: scriptedCallee})
+			c.Deploy(c.job("v1"))
+			c.post("k", "sleep", "202")
+			c.Deploy(c.job(next))
+			id := jobmanager.RunID{Job: "job", Workflow: flowType, Key: "k"}
+			_, err := c.Jobs.Workflows().Cancel(t.Context(), id, jobmanager.Cancellation{})
+			refused(t, err, "unknown-workflow", "cancel --force")
+			if run, err := c.Jobs.Workflows().Cancel(t.Context(), id, jobmanager.Cancellation{Force: true}); err != nil || run.Status != "cancelled" {
+				t.Errorf("%s: the run is %q (%v)", next, run.Status, err)
+			}
+		})
+	}
+}
+
+func TestRaisingAWorkflowLimitLetsAPausedRunFinish(t *testing.T) {
+	for setting, limits := range map[string]functions.Workflows{"maxSteps": {MaxSteps: 3}, "maxJournal": {MaxJournal: 1 << 10}} {
+		withFlows(t, nil, func(_ *testing.T, c flows) {
+			job := c.job("v1")
+			job.Workflows = limits
+			c.Deploy(job)
+			c.post("k", strings.Repeat("call t/f k; ", 40)+"emit", "202")
+			time.Sleep(time.Minute)
+			c.post("k/resume", "", "raise workflows."+setting)
+			c.Deploy(c.job("v1"))
+			c.post("k/resume", "", "202")
+			c.post("k/result", "", "200 [200=0")
+		})
+	}
+}
+
+func TestTheTimelineShowsTheTurnsOfARun(t *testing.T) {
+	withFlows(t, nil, func(t *testing.T, c flows) {
+		c.Deploy(c.job("v2"))
+		read := func() (turns []string) {
+			page, err := c.Jobs.Timeline(t.Context(), "job", flowType, "k", "", false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, i := range page.Invocations {
+				if !i.Downstream {
+					turns = append(turns, fmt.Sprintf("%s(%.4s) %d %.10s", i.Handler, i.Input.Text, len(i.Effects), i.Error))
+				}
+			}
+			return turns
+		}
+		read()
+		c.post("k", "call t/f k; emit; emit; wait a; call t/absent k", "202")
+		time.Sleep(5 * time.Second)
+		c.post("k/signal.a", "yes", "202")
+		time.Sleep(5 * time.Second)
+		if got, want := strings.Join(read(), "|"), "(call) 1 |(0) 2 |signal.a(yes) 0 run paused"; got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	})
 }

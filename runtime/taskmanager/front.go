@@ -225,7 +225,9 @@ func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router
 	}
 	id, runs := g.callee(call.Type)
 	p := g.plan.Load()
-	if runs {
+	if killsOrphan(p, call) {
+		runs = true
+	} else if runs {
 		if refused := g.checkPolicy(p, call); refused != nil {
 			return refused
 		}

@@ -16,6 +16,15 @@ func (g *gateway) checkPolicy(p *plan.Plan, call *router.Call) *router.Answer {
 	return g.policy.Intercept(p.Job, call)
 }
 
+// killsOrphan reports whether an operator ends a run of a workflow that p, which may be nil, no longer has.
+func killsOrphan(p *plan.Plan, call *router.Call) bool {
+	if p == nil || call.Handler != functions.WorkflowKill || call.Policy != router.Trusted {
+		return false
+	}
+	id, known := p.IDs[call.Type]
+	return known && p.Functions[id].HasRuns && p.Functions[id].Access(call.Handler) == ""
+}
+
 // checkHandler returns the refusal for a request that names no public handler, or nil.
 func checkHandler(f *plan.Function, call *router.Call) *router.Answer {
 	switch access := f.Access(call.Handler); {

@@ -99,6 +99,15 @@ func (m *Machine) Sent() (replayed, fresh int) {
 	return len(m.cursor.sent), fresh
 }
 
+// ReplaysFor returns the step whose result is the next event, if a replay must start before that event.
+// Otherwise it returns nil. Ready must have returned true.
+func (m *Machine) ReplaysFor() *Pending {
+	if i, open := m.Run.find(m.event.Step); open && m.cursor.token == 0 {
+		return &m.Run.Open[i]
+	}
+	return nil
+}
+
 // Misses returns how often the guest has lost the run during the current turn.
 func (m *Machine) Misses() int { return m.misses }
 

@@ -16,15 +16,19 @@ type Guest struct {
 	Body func(*Run) abi.Record
 	// EvictEvery, if it is not 0, evicts a run after every so many of its events.
 	EvictEvery int
+	// Capacity, if it is not 0, evicts a run after so many activations of other runs.
+	Capacity int
 
 	mu     sync.Mutex // guards the fields below
 	cache  map[string]suspended
 	events int
+	stored int
 }
 
 type suspended struct {
 	token  uint64
 	events []abi.Record
+	stored int // Guest.stored at that time
 }
 
 // Events returns the number of events that the guest has received, including replayed ones.
@@ -43,7 +47,7 @@ func (g *Guest) Activate(key string, activation []byte) ([]byte, error) {
 	s := g.cache[key]
 	if delete(g.cache, key); header.From == 0 {
 		s = suspended{}
-	} else if s.token != header.From {
+	} else if s.token != header.From || g.Capacity > 0 && g.stored-s.stored >= g.Capacity {
 		return (&abi.Record{Kind: abi.RecordMiss}).Append(nil), nil
 	}
 	r := &Run{Key: key, Version: header.Version, seen: len(s.events), events: s.events, results: map[uint32]abi.Record{}}
@@ -57,7 +61,8 @@ func (g *Guest) Activate(key string, activation []byte) ([]byte, error) {
 		g.cache = map[string]suspended{}
 	}
 	if err == nil && (g.EvictEvery == 0 || event.Flags&abi.FlagReplayed != 0 || len(r.events)%g.EvictEvery != 0) {
-		g.cache[key] = suspended{header.To, r.events}
+		g.stored++
+		g.cache[key] = suspended{header.To, r.events, g.stored}
 	}
 	return r.reply, err
 }

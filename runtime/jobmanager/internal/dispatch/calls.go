@@ -155,6 +155,11 @@ func (d *Dispatcher) Call(ctx context.Context, call *router.Call) (router.Answer
 	return wire.Await(ctx, call, func(respond func(router.Answer)) uint64 { return d.submit(call, respond) }, d.calls.forget)
 }
 
+// CallJob is Call for a given job, whose current version need not have the function.
+func (d *Dispatcher) CallJob(ctx context.Context, h *master.Handle, call *router.Call) (router.Answer, error) {
+	return wire.Await(ctx, call, func(respond func(router.Answer)) uint64 { return d.submitTo(h, call, respond) }, d.calls.forget)
+}
+
 // notRunning returns the response to a call of a job without tasks.
 func notRunning(h *master.Handle, function string) router.Answer {
 	if rests := h.StoppedProblem(); rests != nil {
@@ -206,6 +211,11 @@ func (d *Dispatcher) submit(call *router.Call, respond func(router.Answer)) (id 
 			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
 		return 0
 	}
+	return d.submitTo(h, call, respond)
+}
+
+// submitTo is submit for a given job.
+func (d *Dispatcher) submitTo(h *master.Handle, call *router.Call, respond func(router.Answer)) (id uint64) {
 	holding, r := h.Holding(), h.Tasks.Route()
 	if holding || r == nil { // otherwise the task checks, against the version that it runs
 		if answer := h.Policy.Intercept(h.Spec(), call); answer != nil {

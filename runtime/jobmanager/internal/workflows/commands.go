@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -68,7 +69,7 @@ func (s *Service) Resume(ctx context.Context, id RunID) (WorkflowRunDetail, erro
 // ResumeAll resumes the runs of a workflow that are paused in the latest checkpoint. If it is
 // interrupted, it can be repeated.
 func (s *Service) ResumeAll(ctx context.Context, job string, workflowType functions.TypeName) (ResumedRuns, error) {
-	h, release, err := s.reach(ctx, RunID{Job: job, Workflow: workflowType})
+	h, release, err := s.reach(ctx, RunID{Job: job, Workflow: workflowType}, functions.WorkflowResume)
 	if err != nil {
 		return ResumedRuns{}, err
 	}
@@ -113,7 +114,7 @@ func (s *Service) command(ctx context.Context, id RunID, call router.Call) (Work
 		return WorkflowRunDetail{}, status.Error(status.Malformed, "bad-key", "invalid key length",
 			fmt.Sprintf("the key has %d bytes; it must have 1 to %d", len(id.Key), statestore.MaxKeyBytes))
 	}
-	h, release, err := s.reach(ctx, id)
+	h, release, err := s.reach(ctx, id, call.Handler)
 	if err != nil {
 		return WorkflowRunDetail{}, err
 	}
@@ -129,11 +130,11 @@ func (s *Service) command(ctx context.Context, id RunID, call router.Call) (Work
 }
 
 // reach finds the job of a workflow, and keeps a bounded job running until release is called.
-func (s *Service) reach(ctx context.Context, id RunID) (h *master.Handle, release func(), err error) {
+func (s *Service) reach(ctx context.Context, id RunID, handler string) (h *master.Handle, release func(), err error) {
 	if h, err = s.find(id.Job); err != nil {
 		return nil, nil, err
 	}
-	if err := checkDeployed(h, id.Workflow); err != nil {
+	if err := s.checkCommand(ctx, h, id, handler); err != nil {
 		return nil, nil, err
 	}
 	if release, err = h.HoldOpen(ctx); err != nil {
@@ -141,6 +142,26 @@ func (s *Service) reach(ctx context.Context, id RunID) (h *master.Handle, releas
 		return nil, nil, err
 	}
 	return h, release, nil
+}
+
+// checkCommand refuses commands for a workflow that is not deployed, except for killing one of its runs.
+func (s *Service) checkCommand(ctx context.Context, h *master.Handle, id RunID, handler string) error {
+	err := checkDeployed(h, id.Workflow)
+	if err == nil || id.Key == "" {
+		return err
+	}
+	if _, err := s.Describe(ctx, id, ""); err != nil {
+		return err
+	}
+	if handler != functions.WorkflowKill {
+		return status.Error(status.NotFound, "unknown-workflow", "no such workflow", fmt.Sprintf(
+			"job %s no longer has workflow %s; deploy it again, or end the run with weir workflows cancel --force", h.Name, id.Workflow))
+	}
+	successor, _ := h.Function(id.Workflow) // zero unless a function has taken the name
+	if successor.Step || slices.ContainsFunc(successor.Handlers, func(s functions.HandlerSpec) bool { return s.Name == handler }) {
+		return err // that function would get the call
+	}
+	return nil
 }
 
 func (s *Service) send(ctx context.Context, h *master.Handle, id RunID, call router.Call) error {
@@ -151,7 +172,7 @@ func (s *Service) send(ctx context.Context, h *master.Handle, id RunID, call rou
 	ctx, cancel := context.WithTimeout(ctx, commandLimit+job.Checkpoints.Interval)
 	defer cancel()
 	call.Namespace, call.Type, call.Key, call.Policy = job.Namespace, id.Workflow.String(), []byte(id.Key), router.Trusted
-	answer, err := s.dispatch(ctx, &call)
+	answer, err := s.dispatch(ctx, h, &call)
 	if err == nil && answer.Problem != nil {
 		return answer.Problem
 	}

@@ -28,12 +28,15 @@ const concurrentReads = 4
 type Service struct {
 	find           func(job string) (*master.Handle, error)
 	snapshots      *snapshots.Reader
-	dispatch       router.Dispatch
+	dispatch       Dispatch
 	scans, lookups *semaphore.Weighted
 }
 
-// NewService returns a Service. dispatch must wake a sleeping job.
-func NewService(find func(job string) (*master.Handle, error), reader *snapshots.Reader, dispatch router.Dispatch) *Service {
+// Dispatch sends a call to a task of a job, which it wakes if necessary.
+type Dispatch func(context.Context, *master.Handle, *router.Call) (router.Answer, error)
+
+// NewService returns a Service.
+func NewService(find func(job string) (*master.Handle, error), reader *snapshots.Reader, dispatch Dispatch) *Service {
 	return &Service{find, reader, dispatch, semaphore.NewWeighted(concurrentReads), semaphore.NewWeighted(concurrentReads)}
 }
 

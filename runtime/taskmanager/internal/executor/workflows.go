@@ -18,6 +18,7 @@ type workflowHost struct {
 	windowHost
 	driver      *workflows.Driver
 	inputs      batch.Batch
+	input       batch.Batch // scratch for runCaptured
 	activations invocation
 	staged      []effect
 	applied     int
@@ -28,7 +29,8 @@ func workflowsOf(x *Executor) *workflowHost {
 	if x.workflows == nil {
 		h := &workflowHost{windowHost: windowHost{x}}
 		h.driver = workflows.New(workflows.Config{
-			Executor: h, Batch: &h.activations.Batch, Scope: x.scope, State: x.state, Timers: x.timers, Output: x.output, Meter: x.meter, Writes: &x.applier.writes,
+			Executor: h, Batch: &h.activations.Batch, Scope: x.scope, State: x.state, Queue: x.queue,
+			Timers: x.timers, Output: x.output, Meter: x.meter, Writes: &x.applier.writes,
 		})
 		x.workflows = h
 	}
@@ -61,8 +63,28 @@ func (h *workflowHost) extract(module int) error {
 		h.tracer.Begin(&h.inputs)
 		defer h.tracer.End()
 	}
+	if h.Capture.Active() && h.Capture.Wants(&h.inputs, h.scope.Steady) {
+		return h.runCaptured(module)
+	}
 	return h.driver.Run(module, &h.inputs)
 }
+
+// runCaptured handles the inputs one by one, and records each watched one with the turns that it causes.
+func (h *workflowHost) runCaptured(module int) (err error) {
+	run := func() error { return h.driver.Run(module, &h.input) }
+	for i := 0; i < h.inputs.Len && err == nil; i++ {
+		m := &h.inputs.Messages[i]
+		h.input.Reset()
+		if h.input.Add(m, functions.Hash(m.Key)); h.Capture.Wants(&h.input, h.scope.Steady) {
+			err = recordCall(h.Executor, m, 0, run)
+		} else {
+			err = run()
+		}
+	}
+	return err
+}
+
+func (h *workflowHost) TurnFailed(cause string) { h.applier.captured.Failed(cause) }
 
 // reject fails a message that its function cannot run. A run whose workflow was removed still
 // receives its results and signals, and pauses with them.
@@ -91,6 +113,9 @@ func (h *workflowHost) ApplyNext(m *functions.Message, link []byte) {
 	op := &h.staged[h.applied]
 	if link != nil {
 		op.link = link
+	}
+	if record := h.applier.captured; record != nil {
+		record.Effect(&op.Op, op.target, op.handler, op.egress)
 	}
 	switch h.applied++; op.Kind {
 	case abi.Egress:

@@ -18,16 +18,20 @@ const (
 )
 
 // admission tracks the runs that wait for a function's reply. They advance in turns, so if a backlog
-// starts more of them than the guest can cache, every step of every run replays its journal.
+// starts more of them than the guest can cache, they evict each other; see replayGate.
 type admission struct {
 	calling map[uint64]int64 // by key hash: the Scope.Steady of the run's last input
 	swept   int64
 }
 
+func isCall(p workflow.Pending) bool { return p.Kind == abi.RecordCall && !p.Child }
+
+func isCalling(head *workflow.Run) bool {
+	return head.Status == workflow.Running && slices.ContainsFunc(head.Open, isCall)
+}
+
 func (a *admission) note(r *run, now int64) {
-	head := &r.machine.Run
-	isCall := func(p workflow.Pending) bool { return p.Kind == abi.RecordCall && !p.Child }
-	if head.Status != workflow.Running || !slices.ContainsFunc(head.Open, isCall) {
+	if !isCalling(&r.machine.Run) {
 		delete(a.calling, r.hash)
 	} else if len(a.calling) < maxTracked {
 		a.calling[r.hash] = now

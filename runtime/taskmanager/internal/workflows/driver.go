@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/stacktrace"
@@ -17,6 +18,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -49,6 +51,8 @@ type Executor interface {
 	Report(m functions.Message, failure *router.Problem)
 	Answer(m *functions.Message, answer router.Answer) error
 	DeadLetter(m *functions.Message, cause string) error
+	// TurnFailed reports a retry or a pause to the key timeline.
+	TurnFailed(cause string)
 }
 
 // Config connects a Driver to the other components of its task.
@@ -57,6 +61,7 @@ type Config struct {
 	Batch    *batch.Batch // the activations of one call
 	Scope    *scope.Scope
 	State    *keyed.Store
+	Queue    *queue.Queue
 	Timers   *timers.Index
 	Output   *output.Buffer
 	Meter    *monitor.Meter
@@ -79,6 +84,7 @@ type Driver struct {
 	err    error // a backend failure, which ends the attempt
 
 	admission admission
+	replays   replayGate
 
 	memory      scratch.Arena // lives for one Run
 	activations scratch.Arena // lives for one call
@@ -90,7 +96,10 @@ type Driver struct {
 func New(c Config) *Driver {
 	var seed [32]byte
 	_, _ = secure.Read(seed[:]) // never fails
-	return &Driver{Config: c, budget: batch.MaxMessages, random: rand.NewChaCha8(seed), admission: admission{calling: map[uint64]int64{}}}
+	return &Driver{
+		Config: c, budget: batch.MaxMessages, random: rand.NewChaCha8(seed),
+		admission: admission{calling: map[uint64]int64{}}, replays: replayGate{slots: map[uint64]slot{}, limit: maxCalling},
+	}
 }
 
 // Run handles a batch of messages for the workflows of one module, and writes their state.
@@ -119,6 +128,7 @@ func (d *Driver) Run(module int, b *batch.Batch) error {
 		r.machine.Save()
 		r.reportEnd()
 		d.admission.note(r, d.Scope.Steady)
+		d.replays.note(&r.machine.Run)
 		if r.machine.Run = (workflow.Run{}); len(r.values) > readAhead {
 			r.values = nil // clearing a large map stays slow
 		}
@@ -189,7 +199,7 @@ func (d *Driver) advance(module int) error {
 				r.accept(workflow.NextReply(result))
 			}
 		case events == 1:
-			d.called[0].accept(nil, errors.New(trap))
+			d.called[0].accept(nil, explainTrap(trap))
 		default:
 			d.budget = max(1, events/4)
 			ceiling = d.budget
@@ -199,6 +209,14 @@ func (d *Driver) advance(module int) error {
 		}
 	}
 	return d.err
+}
+
+// explainTrap adds advice for a turn that ran out of fuel.
+func explainTrap(trap string) error {
+	if strings.Contains(stacktrace.Strip(trap), "fuel spent") {
+		trap = "the code between two waits exceeded the time limit (if it starts many steps, await them in groups of at most 1,000): " + trap
+	}
+	return errors.New(trap)
 }
 
 // activate fills Batch, and returns the number of events in it.
@@ -236,7 +254,11 @@ func (r *run) ready() bool {
 	case r.turns >= maxTurns:
 		r.machine.Suspend(0)
 	default:
-		return true
+		delay := r.replayDelay()
+		if delay == 0 {
+			return true
+		}
+		r.machine.Suspend(delay)
 	}
 	return false
 }
@@ -253,6 +275,7 @@ func (r *run) accept(reply []byte, failure error) {
 	} else {
 		d.Scope.Stats.Failures.Add(1)
 		d.Meter.Failed(r.message.Target)
+		d.Executor.TurnFailed(failure.Error())
 		if machine.Fail(failure.Error()); machine.Run.Status == workflow.Running {
 			r.log(abi.LogWarn, "failed, will retry", failure.Error())
 		}
@@ -263,6 +286,7 @@ func (r *run) accept(reply []byte, failure error) {
 func (r *run) reportPause() {
 	if d, head := r.driver, &r.machine.Run; head.Status == workflow.Paused {
 		d.Meter.Workflow(r.message.Target, monitor.RunPaused)
+		d.Executor.TurnFailed("run paused: " + head.Cause)
 		r.log(abi.LogError, "run paused", head.Cause)
 		d.Output.LogFailure("workflow run paused", "address", output.Truncate(r.function.Name.String()+"/"+string(r.message.Key)), "cause", output.Truncate(stacktrace.Strip(head.Cause)))
 	}
