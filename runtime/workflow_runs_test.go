@@ -348,6 +348,19 @@ func TestARunOfARemovedWorkflowCanBeKilled(t *testing.T) {
 	}
 }
 
+func TestKillingAPendingWorkflowRunDeletesItsSignals(t *testing.T) {
+	withFlows(t, nil, func(t *testing.T, c flows) {
+		c.Deploy(c.job("v1"))
+		c.post("k/signal.a", "stale", "202")
+		id := jobmanager.RunID{Job: "job", Workflow: flowType, Key: "k"}
+		if run, err := c.Jobs.Workflows().Cancel(t.Context(), id, jobmanager.Cancellation{Force: true}); err != nil || run.Status != "cancelled" {
+			t.Errorf("the run is %q (%v)", run.Status, err)
+		}
+		c.post("k/signal.a", "fresh", "202")
+		c.post("k", "wait a", "[200=fresh]")
+	})
+}
+
 func TestRaisingAWorkflowLimitLetsAPausedRunFinish(t *testing.T) {
 	for setting, limits := range map[string]functions.Workflows{"maxSteps": {MaxSteps: 3}, "maxJournal": {MaxJournal: 1 << 10}} {
 		withFlows(t, nil, func(_ *testing.T, c flows) {

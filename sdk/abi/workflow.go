@@ -23,12 +23,14 @@ const (
 	RecordWait     RecordKind = 19 // waits for the signal Name
 	RecordSend     RecordKind = 20 // sends a message after Time milliseconds
 	RecordEmit     RecordKind = 21 // writes to the egress Name: Aux is the topic; flags as in an op
-	RecordDrop     RecordKind = 22 // abandons the result of Step
+	RecordDrop     RecordKind = 22 // abandons the result of Step; with a Name, puts back its unread signal
 	RecordReturn   RecordKind = 23 // completes the run with Value
 	RecordFail     RecordKind = 24 // fails the run with Status and the text Aux
 	RecordContinue RecordKind = 25 // restarts the run with an empty journal and the input Value
 	RecordYield    RecordKind = 26 // ends the commands of one event
 	RecordMiss     RecordKind = 27 // the whole reply if the guest does not have the suspended run
+	RecordShield   RecordKind = 28 // postpones cancellation while Status is 1
+	RecordNotice   RecordKind = 29 // the code has seen the cancellation, so later steps are spared
 )
 
 // Flags of events, and of RecordFail.

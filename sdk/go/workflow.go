@@ -147,10 +147,6 @@ func (wf *Workflow) Source() (s Source, ok bool) { return sourceOf(wf.run.start.
 // RawClaims returns the claims of the end user who started the run, if any; see [Claims].
 func (wf *Workflow) RawClaims() []byte { return abi.PseudoHeader(wf.run.start.ext, abi.HeaderClaims) }
 
-// Cancelled reports whether the run was asked to cancel. Cancellation does not interrupt function
-// and service calls, so check it between them.
-func (wf *Workflow) Cancelled() bool { return wf.run.cancelled }
-
 // Log is like [Call.Log], but logs nothing during a replay.
 func (wf *Workflow) Log(line string) {
 	if !wf.run.muted {

@@ -50,6 +50,7 @@ type pending struct {
 	status  uint16
 	kind    abi.RecordKind // 0 for a branch
 	dropped bool           // the host was told to forget the step
+	raced   bool           // it has been passed to Race
 	reused  bool           // it was awaited again after it was dropped
 }
 
@@ -104,6 +105,11 @@ func (f *Future[T]) RawClaims() []byte {
 // returns the values in argument order, and the error of the future that failed first.
 func All[T any](futures ...*Future[T]) (values []T, err error) {
 	values = make([]T, len(futures))
+	for _, f := range futures {
+		if f.kind == abi.RecordWait && f.run.enter() && f.run.running.future != nil {
+			defer f.run.notePartial(&f.pending)()
+		}
+	}
 	var failed *pending
 	for i, f := range futures {
 		var cause error
@@ -115,7 +121,7 @@ func All[T any](futures ...*Future[T]) (values []T, err error) {
 }
 
 // Race waits for the first future to complete, and returns its index and its error. The others can
-// still be awaited. Their calls and branches continue, but a [Signal] that is still waiting takes
+// still be awaited. Their calls and branches continue, but a [Signal] that has lost takes
 // no signal until it is awaited again. Race panics if there are no futures.
 func Race(futures ...Awaitable) (int, error) {
 	if len(futures) == 0 {
@@ -127,6 +133,7 @@ func Race(futures ...Awaitable) (int, error) {
 	}
 	for i, f := range futures {
 		all[i] = f.state()
+		all[i].raced = true
 	}
 	winner := run.await(all...)
 	run.raced = append(run.raced, all...)
@@ -135,12 +142,13 @@ func Race(futures ...Awaitable) (int, error) {
 
 // Go starts fn as a concurrent branch of the run. Branches take turns in a fixed order, and switch
 // only when one waits, so they can share variables without locks. If the body returns first, the
-// branch makes no further steps.
+// branch makes no further steps, unless it is in a [Workflow.Shield] or handles a cancellation.
 func Go[T any](wf *Workflow, fn func() (T, error)) *Future[T] {
 	f := &Future[T]{pending: pending{run: &wf.run}, decoded: true}
 	if wf.run.enter() {
-		wf.run.fork(func() {
+		wf.run.fork(&f.pending, func() {
 			f.value, f.err = fn()
+			wf.run.noteReturn(&f.pending, f.value)
 			wf.run.complete(&f.pending, wf.run.now)
 		})
 	}

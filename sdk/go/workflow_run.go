@@ -36,6 +36,14 @@ type workflowRun struct {
 	open     []*pending // ordered by step
 	raced    []*pending // contenders of this turn's races
 
+	unseen       []*pending // signals that have arrived and branches that have failed, until they are awaited
+	ending       []byte     // the last command, after the body has returned
+	shields      int
+	compensation uint32 // the first step after the code learned of its cancellation, or 0
+
+	unread       []unreadSignal
+	unusedSignal string // the name of this turn's signal, until the turn makes a step
+
 	steps, completions           uint32
 	cancelled, continuing, ended bool
 	muted, evicted               bool
@@ -45,6 +53,7 @@ type workflowRun struct {
 
 type branch struct {
 	routine *coroutine.Routine
+	future  *pending // nil for the body
 	blocked bool
 }
 
@@ -70,7 +79,7 @@ func (r *workflowRun) misuse(text string) {
 func (r *workflowRun) write(command *abi.Record) { r.cache.reply = command.Append(r.cache.reply) }
 
 func (r *workflowRun) step(command *abi.Record) {
-	r.steps++
+	r.steps, r.unusedSignal = r.steps+1, ""
 	command.Step = r.steps
 	r.write(command)
 }
@@ -108,12 +117,14 @@ func (r *workflowRun) take(step uint32) *pending {
 
 // await suspends the running branch until one of all is complete, and returns the earliest.
 func (r *workflowRun) await(all ...*pending) *pending {
+	r.unread = slices.DeleteFunc(r.unread, func(u unreadSignal) bool { return u.wait == nil && slices.Contains(all, u.branch) })
 	for _, p := range all {
 		if p.dropped {
 			r.arm(p)
 		}
 	}
 	if p := earliest(all); p != nil {
+		r.forget(p)
 		return p
 	}
 	b := r.running
@@ -127,7 +138,18 @@ func (r *workflowRun) await(all ...*pending) *pending {
 			p.waiters = slices.Delete(p.waiters, i, i+1)
 		}
 	}
-	return earliest(all)
+	first := earliest(all)
+	r.forget(first)
+	return first
+}
+
+// forget removes p from unseen, and reports whether it was there.
+func (r *workflowRun) forget(p *pending) bool {
+	i := slices.Index(r.unseen, p)
+	if i >= 0 {
+		r.unseen = slices.Delete(r.unseen, i, i+1)
+	}
+	return i >= 0
 }
 
 func earliest(all []*pending) (first *pending) {
@@ -151,8 +173,8 @@ func (r *workflowRun) complete(p *pending, at int64) {
 }
 
 // fork runs body as a new branch until it first waits, like a call of an async function.
-func (r *workflowRun) fork(body func()) {
-	b := &branch{routine: r.cache.routines.New(func() {
+func (r *workflowRun) fork(future *pending, body func()) {
+	b := &branch{future: future, routine: r.cache.routines.New(func() {
 		defer func() {
 			if cause := recover(); cause != nil {
 				r.fault = &terminalError{abi.CodePanic, panicText(cause)}
@@ -181,7 +203,7 @@ func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) e
 	case abi.RecordStart:
 		r.start = copyPayload(event)
 		copy(r.seed[:], event.Key)
-		r.fork(func() { r.finish(body(wf)) })
+		r.fork(nil, func() { r.finish(body(wf)) })
 	case abi.RecordCancel:
 		r.cancelled = true
 	case abi.RecordResult:
@@ -190,12 +212,16 @@ func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) e
 	for i := 0; i < len(r.ready) && !r.ended && r.fault == nil; i++ {
 		r.resume(r.ready[i])
 	}
-	r.ready = r.ready[:0]
+	r.ready, r.unusedSignal = r.ready[:0], ""
 	if r.foreign.Load() {
 		return errGoroutine
 	}
 	if !r.ended {
 		r.dropLosers()
+		r.ended = r.ending != nil && !r.compensating()
+	}
+	if r.checkUnread(); r.ended && r.fault == nil {
+		r.end()
 	}
 	r.write(&abi.Record{Kind: abi.RecordYield})
 	return r.fault
@@ -209,6 +235,11 @@ func (r *workflowRun) deliver(result *abi.Record) {
 	p.result, p.status = copyPayload(result), result.Status
 	if result.Flags&abi.FlagFailed != 0 {
 		p.err = &CallError{p.name, int(result.Status), string(result.Aux), result.Flags&abi.FlagCancelled != 0}
+	} else if p.kind == abi.RecordWait {
+		r.unusedSignal, r.unseen = p.name, append(r.unseen, p)
+	}
+	if r.cancelled && r.compensation == 0 && result.Flags&abi.FlagCancelled != 0 {
+		r.compensation = r.steps + 1
 	}
 	r.complete(p, r.now)
 }
@@ -222,14 +253,43 @@ func (r *workflowRun) dropLosers() {
 		if droppable && len(p.waiters) == 0 && r.take(p.step) != nil {
 			p.dropped = true
 			r.write(&abi.Record{Kind: abi.RecordDrop, Step: p.step})
+		} else if p.kind == abi.RecordWait && r.forget(p) {
+			r.putBack(p)
 		}
 	}
 	r.raced = r.raced[:0]
 }
 
-// finish ends the run with what its body returned, or fails the turn.
+// putBack returns a signal that no code has seen to the host.
+func (r *workflowRun) putBack(p *pending) {
+	p.dropped, p.order, p.result = true, 0, payload{}
+	r.write(&abi.Record{Kind: abi.RecordDrop, Step: p.step, Name: bytesOf(p.name)})
+}
+
+// end writes the last commands, and reports what the run leaves behind.
+func (r *workflowRun) end() {
+	for _, p := range r.unseen {
+		if p.kind == abi.RecordWait {
+			r.putBack(p)
+		} else {
+			r.warn("a weir.Go branch failed, and nothing awaited it: " + p.err.Error())
+		}
+	}
+	if r.compensation > 0 && len(r.branches) > 0 {
+		r.warn("the cancelled run ended while a branch was waiting; if that branch compensates, use wf.Shield")
+	}
+	r.cache.reply = append(r.cache.reply, r.ending...)
+}
+
+func (r *workflowRun) warn(text string) {
+	if !r.muted {
+		r.cache.call.log(abi.LogWarn, text)
+	}
+}
+
+// finish sets the run's ending to what its body returned, or fails the turn.
 func (r *workflowRun) finish(value any, err error) {
-	r.ended = true
+	r.ended = r.shields == 0 && r.compensation == 0
 	command := abi.Record{Kind: abi.RecordReturn}
 	if next, ok := errors.AsType[*continuation](err); ok {
 		command.Kind = abi.RecordContinue
@@ -243,7 +303,7 @@ func (r *workflowRun) finish(value any, err error) {
 	} else if command.Value, ok = encodeValue(r.cache.call, value); ok {
 		command.Ext = bytesOf(jsonContentType)
 	}
-	r.write(&command)
+	r.ending = command.Append(nil)
 }
 
 // failure returns the command for an error. Its status is 0 if the error does not end the run.

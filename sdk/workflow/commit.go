@@ -7,12 +7,6 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-const cancelledText = "the run was cancelled"
-
-func cancellation(step uint32, text string) abi.Record {
-	return abi.Record{Kind: abi.RecordResult, Flags: abi.FlagFailed | abi.FlagCancelled, Status: abi.StatusCancelled, Step: step, Aux: []byte(text)}
-}
-
 // commit journals a turn and applies its commands. After an error, nothing has changed.
 func (m *Machine) commit(commands []abi.Record) error {
 	e, err := m.check(commands)
@@ -30,28 +24,46 @@ func (m *Machine) commit(commands []abi.Record) error {
 	r.token, r.Settings = m.cursor.token, append(r.Settings, m.cursor.settings...)
 	m.cursor.position, m.cursor.settings, m.misses = r.Entries, nil, 0
 	m.consume(slices.ContainsFunc(commands, func(c abi.Record) bool { return isStep(c.Kind) }))
+	m.putBack(commands)
 	for i := range commands {
 		m.apply(&commands[i], e.Commands[i].Child)
 	}
-	if r.cancelling {
-		m.cancelSteps()
-	}
+	m.offerCancel()
 	return nil
 }
 
-// consume removes the turn's event from the inbox, and closes its step. A cancellation stays in
-// force unless the run reacts to it, because the cancelled step may be one that nothing awaits.
+// putBack returns the signals that the code has dropped unread to the front of the inbox, in order.
+func (m *Machine) putBack(commands []abi.Record) {
+	r, names := &m.Run, map[uint32][]byte{}
+	for i := range commands {
+		if c := &commands[i]; c.Kind == abi.RecordDrop && len(c.Name) > 0 {
+			names[c.Step] = c.Name
+		}
+	}
+	for n := r.Entries - 1; n > 0 && len(names) > 0; n-- {
+		if e, err := ParseEntry(m.Host.Get(ID{Journal, n})); err == nil && names[e.Event.Step] != nil {
+			last, step := len(r.Inbox), e.Event.Step
+			e.Event.Step = 0
+			m.enqueue(names[step], e.Event)
+			r.Inbox = slices.Insert(r.Inbox[:last], 0, r.Inbox[last])
+			delete(names, step)
+		}
+	}
+}
+
+// consume removes the turn's event from the inbox, and closes its step. reacted is true if the turn
+// makes a step.
 func (m *Machine) consume(reacted bool) {
 	r := &m.Run
 	number := r.Inbox[m.queued].Number
 	m.discard(func(q Queued) bool { return q.Number == number })
 	r.cancelling = r.cancelling || m.event.Kind == abi.RecordCancel
 	if i, open := r.find(m.event.Step); open {
-		status := outcome(&m.event)
-		if r.cancelling && reacted && (status == Cancelled || status == Failed && r.Open[i].forwarded) {
-			r.cancelling, r.interrupting = false, false
-		}
+		status, forwarded := outcome(&m.event), r.Open[i].forwarded
 		r.Open = slices.Delete(r.Open, i, i+1)
+		if reacted && status == Cancelled || forwarded && status != Completed {
+			m.deliverCancel(true)
+		}
 	}
 }
 
@@ -64,6 +76,10 @@ func (m *Machine) apply(c *abi.Record, child bool) {
 			m.discard(func(q Queued) bool { return q.step == c.Step })
 			r.Open = slices.Delete(r.Open, i, i+1)
 		}
+	case abi.RecordShield:
+		r.shielded = c.Status != 0
+	case abi.RecordNotice:
+		m.deliverCancel(true)
 	case abi.RecordReturn:
 		m.finish(abi.Record{Kind: abi.RecordResult, Status: 200, Value: c.Value, Ext: c.Ext})
 	case abi.RecordFail:
@@ -105,24 +121,6 @@ func (m *Machine) stopTimer(p *Pending) {
 	}
 }
 
-func (m *Machine) cancelChild(p *Pending) {
-	if p.Child && !p.forwarded && !p.resolved {
-		p.forwarded = true
-		m.Host.CancelChild(m.Run.ID, p)
-	}
-}
-
-func (m *Machine) cancelSteps() {
-	r := &m.Run
-	for i := range r.Open {
-		p := &r.Open[i]
-		if m.cancelChild(p); !p.resolved && (p.Kind == abi.RecordSleep || p.Kind == abi.RecordWait || r.interrupting) {
-			m.stopTimer(p)
-			m.Resolve(r.ID, cancellation(p.Step, cancelledText))
-		}
-	}
-}
-
 // closeSteps abandons all steps. Calls and children keep running.
 func (m *Machine) closeSteps() {
 	r := &m.Run
@@ -131,7 +129,7 @@ func (m *Machine) closeSteps() {
 	}
 	m.discard(func(q Queued) bool { return q.Signal == nil })
 	m.Forget()
-	r.Open, r.cancelling = nil, false
+	r.Open, r.cancelling, r.shielded = nil, false, false
 }
 
 // finish stores the result and gives all of the run's values one expiry time, so that a finished
@@ -154,10 +152,9 @@ func (m *Machine) finish(result abi.Record) {
 }
 
 // continueAsNew starts the next generation with the signals, callers and request headers of this
-// one, and with a cancellation to which it has not reacted.
+// one, and with its cancellation.
 func (m *Machine) continueAsNew(c *abi.Record) {
 	r := &m.Run
-	r.Cancelled = r.cancelling || slices.ContainsFunc(r.Inbox, func(q Queued) bool { return q.Signal == nil && q.step == 0 })
 	m.closeSteps()
 	var ext []byte
 	if first, err := ParseEntry(m.Host.Get(ID{Journal, 0})); err == nil {

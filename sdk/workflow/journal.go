@@ -109,6 +109,10 @@ func (c Command) String() string {
 		return fmt.Sprintf("wait for signal %.255q", c.Name)
 	case abi.RecordDrop:
 		return fmt.Sprintf("abandon step %d", c.Step)
+	case abi.RecordShield:
+		return "enter or leave a shield"
+	case abi.RecordNotice:
+		return "check for cancellation"
 	case abi.RecordReturn:
 		return fmt.Sprintf("return %q", c.Value)
 	case abi.RecordFail:

@@ -221,6 +221,7 @@ func (m *Machine) Signal(name string, value, ext []byte) error {
 		return fmt.Errorf("%w: it has %d unconsumed signals, and the limit is %d or %d MiB", ErrFull, count, MaxSignals, MaxSignalBytes>>20)
 	}
 	m.enqueue([]byte(name), abi.Record{Kind: abi.RecordResult, Status: 200, Value: value, Ext: ext})
+	m.offerCancel()
 	return nil
 }
 
@@ -236,13 +237,16 @@ func (m *Machine) Resolve(run uint64, result abi.Record) {
 	case result.Step == 0 && r.asleep:
 		r.asleep, m.changed = false, true
 	case open && !r.Open[i].resolved:
+		if r.Open[i].Kind == abi.RecordSleep && r.cancelDue() {
+			result = cancellation(result.Step, cancelledText)
+		}
 		r.Open[i].resolved, result.Kind = true, abi.RecordResult
 		m.enqueue(nil, result)
 	}
 }
 
 // Cancel requests cancellation, and resumes the run if it is paused. Sleeps, signal waits and
-// children are cancelled until the run reacts with a step. Calls are left to finish, unless interrupt
+// children are cancelled once, after the calls in flight. Calls are left to finish, unless interrupt
 // is set, so that the run knows what to compensate. Only interrupt has an effect if it is repeated.
 func (m *Machine) Cancel(reason string, interrupt bool) error {
 	if err := m.Resume(); err != nil {

@@ -86,7 +86,8 @@ type Run struct {
 	callers      [][]byte // return addresses that wait for the result
 	hasParent    bool     // callers[0] started the run
 	asleep       bool     // no turn runs until the timer of step 0 fires
-	cancelling   bool     // the run has seen the cancel event, but has not reacted to a cancelled step
+	cancelling   bool     // the run has seen the cancel event, but no step has been cancelled; see offerCancel
+	shielded     bool     // see abi.RecordShield
 	interrupting bool     // the cancellation also fails calls
 }
 
@@ -143,7 +144,7 @@ func (r *Run) fields(c *codec) {
 	for _, n := range [...]*int64{&r.Bytes, &r.Started, &r.Updated, &r.Expires} {
 		number(c, n)
 	}
-	c.flags(&r.Cancelled, &r.Awaited, &r.hasParent, &r.asleep, &r.cancelling, &r.interrupting, &r.pinned)
+	c.flags(&r.Cancelled, &r.Awaited, &r.hasParent, &r.asleep, &r.cancelling, &r.interrupting, &r.pinned, &r.shielded)
 	cause := []byte(r.Cause)
 	c.bytes(&cause)
 	r.Cause = string(cause)

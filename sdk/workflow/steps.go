@@ -45,7 +45,9 @@ func Steps(run *Run, journal []Entry) (steps []Step) {
 			s.Result, s.Error, s.Code = event.Value, string(event.Aux), int(event.Status)
 		}
 		for _, c := range journal[i].Commands {
-			if c.Kind == abi.RecordDrop {
+			if c.Kind == abi.RecordDrop && len(c.Name) > 0 && c.Step-1 < uint32(len(steps)) {
+				steps[c.Step-1].Status, steps[c.Step-1].Result = "abandoned", nil
+			} else if c.Kind == abi.RecordDrop {
 				finish(c.Step, "abandoned", event.Time)
 			} else if isStep(c.Kind) {
 				steps = append(steps, newStep(&c, event.Time))

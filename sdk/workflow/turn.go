@@ -179,7 +179,7 @@ func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
 			steps++
 		}
 		switch {
-		case c.Kind < abi.RecordCall || c.Kind > abi.RecordContinue, isEnd(c.Kind) && i != len(commands)-1,
+		case c.Kind < abi.RecordCall || c.Kind > abi.RecordNotice, isEnd(c.Kind) && i != len(commands)-1,
 			isStep(c.Kind) && c.Step != steps, c.Step > steps:
 			err = errReply
 		case isStep(c.Kind) && int(steps) > limit:
@@ -188,7 +188,7 @@ func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
 			err = ErrTooLarge
 		case c.Time > abi.MaxDelay:
 			err = fmt.Errorf("the delay of %d ms exceeds the limit of 10 years", c.Time)
-		case c.Kind == abi.RecordWait && !abi.ValidSignal(string(c.Name)):
+		case (c.Kind == abi.RecordWait || c.Kind == abi.RecordDrop && len(c.Name) > 0) && !abi.ValidSignal(string(c.Name)):
 			err = badSignal(string(c.Name))
 		case isStep(c.Kind) && c.Kind != abi.RecordSleep && c.Kind != abi.RecordWait, c.Kind == abi.RecordReturn:
 			e.Commands[i].Child, err = m.Host.Check(c)

@@ -179,3 +179,41 @@ func TestLostWaitTakesNoSignalWhileTheRunIsBusy(t *testing.T) {
 	h.Advance(time.Minute)
 	equal(t, out.String(), "kept")
 }
+
+func TestRunCannotSkipTheSignalOfALosingBranch(t *testing.T) {
+	for _, read := range []bool{false, true} {
+		h, _ := startScript(t, func(wf *weir.Workflow) (any, error) {
+			next := func() (string, error) { return weir.Signal[string](wf, "s").Get() }
+			first := weir.Go(wf, next)
+			_, _ = weir.Race(first, wf.Timer(time.Second))
+			if _ = wf.Sleep(time.Minute); read {
+				_, _ = first.Get()
+			}
+			return next()
+		})
+		h.Advance(time.Second)
+		h.Signal("flow/test", "k", "s", "late")
+		h.Advance(time.Hour)
+		equal(t, strings.Contains(h.Run("flow/test", "k").Error, `signal "s" went to a weir.Go branch`), !read)
+	}
+}
+
+func TestRunCannotSkipTheSignalsOfALosingAll(t *testing.T) {
+	h, _ := startScript(t, func(wf *weir.Workflow) (any, error) {
+		both := func() ([]string, error) { return weir.All(weir.Signal[string](wf, "a"), weir.Signal[string](wf, "b")) }
+		_, _ = weir.Race(weir.Go(wf, both), wf.Timer(time.Second))
+		return both()
+	})
+	h.Signal("flow/test", "k", "b", "")
+	h.Advance(time.Hour)
+	equal(t, strings.Contains(h.Run("flow/test", "k").Error, `signal "b" went to a weir.Go branch`), true)
+}
+
+func TestErrorOfAForgottenBranchIsLogged(t *testing.T) {
+	h, _ := startScript(t, func(wf *weir.Workflow) (any, error) {
+		weir.Go(wf, func() (any, error) { return nil, errors.New("forgotten") })
+		_, _ = weir.Go(wf, func() (any, error) { return nil, errors.New("handled") }).Get()
+		return nil, nil
+	})
+	equal(t, h.Logs(), []string{"a weir.Go branch failed, and nothing awaited it: forgotten"})
+}

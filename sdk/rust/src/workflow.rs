@@ -23,6 +23,7 @@
 
 mod activation;
 mod future;
+mod partial;
 pub(crate) mod record;
 pub(crate) mod run;
 
@@ -62,9 +63,21 @@ impl Workflow {
     }
 
     /// Reports whether the run has been cancelled. Calls are not interrupted, so check it between
-    /// them.
+    /// them. After it has returned true outside a shield, later steps are not cancelled.
     pub fn is_cancelled(&self) -> bool {
-        self.0.state.borrow().cancelled
+        let state = &mut *self.0.state.borrow_mut();
+        if state.cancelled && state.shields == 0 && !std::mem::replace(&mut state.noticed, true) {
+            record::Record::new(record::NOTICE).write(&mut state.commands);
+        }
+        state.cancelled
+    }
+
+    /// Postpones the run's cancellation while it awaits `body`. Use it for a compensation.
+    pub async fn shield<T>(&self, body: impl Future<Output = T>) -> T {
+        let mut shield = run::Shield::new(&self.0);
+        let output = body.await;
+        shield.finished = true;
+        output
     }
 
     /// Returns a header of the request or record that started the run.

@@ -150,11 +150,13 @@ fn a_mistake_pauses_the_run() {
         let runs = Cell::new(0);
         module.workflow("t/global", async move |wf, ()| wf.send("t/x", "k", runs.replace(1)));
         module.workflow("t/foreign", async |_, ()| std::future::pending::<Result<()>>().await);
+        module.workflow("t/self", async |wf, ()| wf.call::<()>("t/self", "run", ()).await);
         module.workflow("t/typo", async |wf, ()| wf.call::<()>("t/none", "k", ()).await);
     });
     for (name, want) in [
         ("t/global", "diverged at step 1"),
         ("t/foreign", "deadlock"),
+        ("t/self", "its own result"),
         ("t/typo", "not registered"),
     ] {
         let error = h.invoke(name, "run", ()).unwrap_err().to_string();
@@ -176,5 +178,21 @@ fn a_signal_between_two_waits_is_kept() -> Result<()> {
     h.advance(SECOND)?;
     h.signal("t/run", "a", "go", 7)?;
     assert_eq!(h.advance(SECOND)?.completed[0].decode::<i64>()?, 7);
+    Ok(())
+}
+
+#[test]
+fn a_join_that_is_dropped_with_a_signal_is_logged() -> Result<()> {
+    let mut h = Harness::new(|module| {
+        module.workflow("t/run", async |wf, ()| {
+            let both = weir::workflow::all(["a", "b"].map(|name| wf.signal::<()>(name)));
+            weir::workflow::race(both, wf.signal::<()>("stop")).await.map(drop)
+        });
+    });
+    for (last, warnings) in [("b", 0), ("stop", 1)] {
+        h.invoke("t/run", last, ())?;
+        h.signal("t/run", last, "a", ())?;
+        assert_eq!(h.signal("t/run", last, last, ())?.logs.len(), warnings);
+    }
     Ok(())
 }

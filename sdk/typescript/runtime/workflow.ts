@@ -52,7 +52,8 @@ function deliverEvents(suspended: Suspended): void {
     mute((event.flags & Flag.Replayed) !== 0);
     engine.seed((suspended.seed ??= event.seed!), suspended.turns++);
     run.deliver(event, engine);
-    engine.drain().forEach(reportUnhandled);
+    do engine.drain().forEach(reportUnhandled);
+    while (run.proceed());
     run.endTurn();
     engine.command(Kind.Yield, 0, "", "", "");
   }

@@ -1,4 +1,4 @@
-const tenYears = 10 * 365 * 24 * 3600 * 1000;
+export const tenYears = 10 * 365 * 24 * 3600 * 1000;
 
 /** Checks a delay or TTL and rounds it up to a whole millisecond. */
 export function duration(what: string, ms: number): number {

@@ -77,9 +77,16 @@ await test("a replay finds a global variable", async () => {
 });
 
 await test("a signal that goes to a losing async function is reported", async (t) => {
-  const h = new Harness();
   const warn = t.mock.method(console, "warn", () => undefined);
-  for (const action of ["start async", "advance 1000", "signal item 1"]) await act(h, "trace/remind", action);
+  const play = async (input: string) => {
+    const h = new Harness();
+    for (const action of [`start ${input}`, "advance 1000", "signal item 1", "advance 1000"]) await act(h, "trace/loser", action);
+  };
+  await play("await");
+  await play("race");
+  await assert.rejects(play("forget"), /signal "item" went to an async function/);
+  assert.equal(warn.mock.callCount(), 0);
+  await play("return");
   assert.match(String(warn.mock.calls[0]?.arguments[0]), /signal "item" went to an async function/);
 });
 
@@ -90,4 +97,15 @@ await test("concurrent harnesses keep their own clocks, and restore the globals"
   const replies = await Promise.all([1, 2].map((now) => new Harness({ now, nodeApis: now === 1 }).invoke("trace/clock", "run", "")));
   assert.deepEqual(replies.map((reply) => reply!.text()), ["1", "2"]);
   assert.deepEqual(globals(), before);
+});
+
+await test("a reference to Math.random from before the run replays", async () => {
+  const { random } = Math;
+  trace("library", () => random());
+  assert.equal((await new Harness().invoke("trace/library", "run", ""))!.status, 200);
+});
+
+await test("a run that calls itself pauses", async () => {
+  trace("self", (wf) => wf.call("trace/self", wf.key));
+  await assert.rejects(new Harness().invoke("trace/self", "run", ""), /its own result/);
 });

@@ -123,6 +123,9 @@ func (s *Service) command(ctx context.Context, id RunID, call router.Call) (Work
 		return WorkflowRunDetail{}, err
 	}
 	detail, err := s.Describe(ctx, id, "")
+	if call.Handler == functions.WorkflowKill && status.Is(err, "workflow-not-found") { // it was pending, so nothing is kept
+		detail, err = detailOf(&statequery.Run{Workflow: id.Workflow, Key: []byte(id.Key), Run: workflow.Run{Status: workflow.Cancelled}})
+	}
 	if err != nil { // not wrapped, because its code would suggest that nothing has happened
 		return detail, fmt.Errorf("the request is committed, but the run cannot be read: %v", err)
 	}

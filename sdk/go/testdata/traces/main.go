@@ -29,6 +29,12 @@ func init() {
 	weir.HandleWorkflow("trace/stable", stable)
 	weir.HandleWorkflow("trace/parent", parent)
 	weir.HandleWorkflow("trace/broken", broken)
+	weir.HandleWorkflow("trace/checked", checked)
+	weir.HandleWorkflow("trace/joined", joined)
+	weir.HandleWorkflow("trace/shielded", shielded)
+	weir.HandleWorkflow("trace/parallel", parallel)
+	weir.HandleWorkflow("trace/busy", busy)
+	weir.HandleWorkflow("trace/early", early)
 	for _, version := range []int{1, 2} {
 		weir.HandleWorkflowVersion("trace/versions", version, func(wf *weir.Workflow, _ string) (string, error) {
 			_, err := call(wf, "a", nil).Get()
@@ -199,6 +205,66 @@ func broken(wf *weir.Workflow, input string) (string, error) {
 		return "", errors.New("not fixed")
 	}
 	return "ok", nil
+}
+
+func undo(wf *weir.Workflow) (string, error) {
+	if err := wf.Sleep(10 * time.Millisecond); err != nil {
+		return "", err
+	}
+	return call(wf, "undo", nil).Get()
+}
+
+func checked(wf *weir.Workflow, _ string) (string, error) {
+	if _, err := call(wf, "a", nil).Get(); !wf.Cancelled() {
+		return "", err
+	}
+	return undo(wf)
+}
+
+func joined(wf *weir.Workflow, _ string) (string, error) {
+	_, _ = join(call(wf, "a", nil), weir.Signal[string](wf, "go"))
+	return undo(wf)
+}
+
+func shielded(wf *weir.Workflow, _ string) (string, error) {
+	if err := wf.Shield(func() error { _, err := undo(wf); return err }); err != nil {
+		return "", err
+	}
+	return weir.Signal[string](wf, "go").Get()
+}
+
+func parallel(wf *weir.Workflow, _ string) (string, error) {
+	branch := func(key string) *weir.Future[string] {
+		return weir.Go(wf, func() (string, error) {
+			err := wf.Sleep(time.Second)
+			_, _ = call(wf, key, nil).Get()
+			wf.Emit("out", "", key)
+			return "", err
+		})
+	}
+	return first(branch("a"), branch("b"))
+}
+
+func busy(wf *weir.Workflow, _ string) (string, error) {
+	a := call(wf, "a", nil)
+	if _, err := weir.Race(weir.Signal[string](wf, "go"), wf.Timer(time.Second)); err != nil {
+		wf.Emit("out", "", "cancelled")
+	}
+	return a.Get()
+}
+
+func early(wf *weir.Workflow, input string) (string, error) {
+	for {
+		a, b := weir.Signal[string](wf, "a"), weir.Signal[string](wf, "b")
+		if _, _ = call(wf, "x", nil).Get(); input != "" {
+			return "", wf.ContinueAsNew("")
+		}
+		value, err := first(a, b)
+		if err != nil {
+			return "", err
+		}
+		wf.Emit("out", "", value)
+	}
 }
 
 func main() {}

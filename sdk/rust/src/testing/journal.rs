@@ -86,7 +86,8 @@ fn deliver(
 
 pub fn kind_name(command: &Record) -> &'static str {
     ["call", "request", "sleep", "signal", "send", "emit", "abandon", "return", "fail", "continue"]
-        [usize::from(command.kind - record::CALL)]
+        .get(usize::from(command.kind - record::CALL))
+        .unwrap_or(&"shield or check for cancellation")
 }
 
 fn describe(command: Option<&Record>) -> String {

@@ -50,9 +50,10 @@ pub struct Machine {
     callers: Vec<Option<Caller>>,
     parent: Option<Caller>,
     cancelled: bool,
-    /// Set from the cancellation until the run reacts to it with a step.
+    /// Set from the cancellation until it is delivered.
     cancelling: bool,
     interrupting: bool,
+    shielded: bool,
 }
 
 pub fn failure(status: u16, text: impl ToString) -> Record {
@@ -80,14 +81,19 @@ impl Machine {
 
     pub fn signal(&mut self, name: &str, content: Record) {
         self.inbox.push(Record { name: name.into(), ..content });
+        self.offer_cancel();
     }
 
     /// Ignores a result for an earlier generation or a closed step.
-    pub fn resolve(&mut self, generation: usize, step: usize, result: Record) {
+    pub fn resolve(&mut self, generation: usize, step: usize, mut result: Record) {
+        let due = self.cancel_due();
         if let Some(open) =
             self.open.get_mut(&step).filter(|open| !open.resolved && generation == self.generation)
         {
             open.resolved = true;
+            if due && open.command.kind == record::SLEEP {
+                result = cancellation(crate::Error::cancelled());
+            }
             self.inbox.push(Record { step, ..result });
         }
     }
@@ -139,8 +145,8 @@ impl Machine {
         let count = |kinds: std::ops::RangeInclusive<u8>| {
             commands.iter().filter(|c| kinds.contains(&c.kind)).count()
         };
-        let closed =
-            usize::from(self.open.contains_key(&event.step)) + count(record::DROP..=record::DROP);
+        let closed = usize::from(self.open.contains_key(&event.step))
+            + commands.iter().filter(|c| c.kind == record::DROP && c.name.is_empty()).count();
         if self.open.len()
             + count(record::CALL..=record::WAIT)
             + count(record::RETURN..=record::CONTINUE)
@@ -172,16 +178,15 @@ impl Machine {
         let forwarded = self.open.remove(&event.step).is_some_and(|step| step.forwarded);
         let cancelled =
             event.flags & if forwarded { record::FAILED } else { record::CANCELLED } != 0;
-        if self.cancelling && cancelled && commands.iter().any(|c| c.kind <= record::EMIT) {
-            (self.cancelling, self.interrupting) = (false, false);
+        if cancelled && (forwarded || commands.iter().any(|c| c.kind <= record::EMIT)) {
+            self.deliver_cancel(true);
         }
         self.journal.turns.push((event, commands.clone()));
+        self.put_back(&commands);
         for command in commands {
             self.apply(command.kind == record::CALL && is_child(&command.name), command);
         }
-        if self.cancelling {
-            self.cancel_steps();
-        }
+        self.offer_cancel();
     }
 
     fn apply(&mut self, child: bool, command: Record) {
@@ -190,6 +195,8 @@ impl Machine {
                 self.open.remove(&command.step);
                 self.inbox.retain(|event| event.step != command.step);
             }
+            record::SHIELD => self.shielded = command.status != 0,
+            record::NOTICE => self.deliver_cancel(true),
             record::RETURN => self.finish(Record { kind: record::RESULT, status: 200, ..command }),
             record::FAIL if command.flags != 0 && self.cancelled => {
                 self.finish(cancellation(command.aux))
@@ -209,6 +216,47 @@ impl Machine {
         }
     }
 
+    /// Returns the signals that the code has dropped unread to the front of the inbox.
+    fn put_back(&mut self, commands: &[Record]) {
+        let drops = commands.iter().filter(|c| c.kind == record::DROP && !c.name.is_empty());
+        let names = BTreeMap::from_iter(drops.map(|c| (c.step, &c.name)));
+        for (event, _) in self.journal.turns.iter().rev().take_while(|_| !names.is_empty()) {
+            if let Some(&name) = names.get(&event.step) {
+                self.inbox.insert(0, Record { step: 0, name: name.clone(), ..event.clone() });
+            }
+        }
+    }
+
+    fn cancel_due(&self) -> bool {
+        self.cancelling && (!self.shielded || self.interrupting)
+    }
+
+    fn offer_cancel(&mut self) {
+        if !self.cancel_due() {
+            return;
+        }
+        let busy = |s: &OpenStep| {
+            s.resolved || s.command.kind < record::SLEEP && !s.child && !self.interrupting
+        };
+        if !self.open.values().any(busy) {
+            return self.deliver_cancel(false);
+        }
+        while let Some(step) = self.inbox.iter().find_map(|event| self.wait_for(&event.name)) {
+            self.resolve(self.generation, step, cancellation(crate::Error::cancelled()));
+        }
+    }
+
+    fn deliver_cancel(&mut self, noticed: bool) {
+        if !self.cancel_due() {
+            return;
+        }
+        let before = self.inbox.len();
+        self.cancel_steps();
+        if noticed || self.inbox.len() > before {
+            (self.cancelling, self.interrupting) = (false, false);
+        }
+    }
+
     fn cancel_steps(&mut self) {
         for (&step, open) in self.open.iter_mut().filter(|(_, open)| !open.resolved) {
             if open.child && !std::mem::replace(&mut open.forwarded, true) {
@@ -222,7 +270,6 @@ impl Machine {
     }
 
     fn continue_as_new(&mut self, mut input: Record) {
-        self.cancelled = self.cancelling || self.inbox.iter().any(|e| e.kind == record::CANCEL);
         let (first, _) = &std::mem::take(&mut self.journal).turns[0];
         for tag in [wire::TAG_HEADER, wire::TAG_COORDINATES] {
             wire::extensions(&first.extensions, tag)

@@ -198,6 +198,10 @@ impl Harness {
         let is_child = |name: &str| {
             self.is_workflow(name) && matches!(http::split_target(name).1, "" | "result")
         };
+        let is_self = |c: &Record| http::split_target(&c.name).0 == address.0 && c.key == address.1;
+        if commands.iter().any(|c| c.kind == record::CALL && is_child(&c.name) && is_self(c)) {
+            return Err("a run cannot wait for its own result; give the child another key".into());
+        }
         run.commit(position, event, commands, is_child);
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! The futures of steps, and their combinators.
 
 use super::Workflow;
+use super::partial::{Partial, TAKEN};
 use super::record::{self, Record};
 use crate::{Decode, Encode, Error, Result, effects::Op, wire};
 use std::future::poll_fn;
@@ -75,17 +76,31 @@ impl<T: Decode> Future for Step<T> {
             return Poll::Pending;
         };
         state.open.remove(&self.number);
+        TAKEN.set(
+            TAKEN.get()
+                + u64::from(self.kind == record::WAIT && result.flags & record::FAILED == 0),
+        );
         Poll::Ready(self.decode(result))
     }
 }
 
 impl<T> Drop for Step<T> {
     fn drop(&mut self) {
-        let state = &mut *self.workflow.0.state.borrow_mut();
-        let waiting = state.open.remove(&self.number).is_some_and(|slot| slot.result.is_none());
-        if waiting && matches!(self.kind, record::SLEEP | record::WAIT) {
-            Record { step: self.number, ..Record::new(record::DROP) }.write(&mut state.commands);
-        }
+        let mut state = self.workflow.0.state.borrow_mut();
+        let Some(slot) = state.open.remove(&self.number) else { return };
+        let name = match (self.kind, slot.result) {
+            (record::SLEEP | record::WAIT, None) => String::new(),
+            // The name makes the host put the signal back.
+            (record::WAIT, Some(signal)) if signal.flags & record::FAILED == 0 => {
+                std::mem::take(&mut self.name)
+            }
+            (_, None) if state.cancelled && slot.waker.is_some() => {
+                drop(state);
+                return self.workflow.0.warn("the cancelled run dropped a future during a call; if it compensates, race it as &mut and then await it");
+            }
+            _ => return,
+        };
+        Record { step: self.number, name, ..Record::new(record::DROP) }.write(&mut state.commands);
     }
 }
 
@@ -133,17 +148,22 @@ pub async fn race_all<T>(
 /// Waits for two futures, and returns both outputs even if one is an error.
 pub async fn join<A, B>(left: impl Future<Output = A>, right: impl Future<Output = B>) -> (A, B) {
     let (mut left, mut right) = (pin!(left), pin!(right));
-    let first = poll_fn(|cx| match left.as_mut().poll(cx) {
-        Poll::Pending => right.as_mut().poll(cx).map(Either::Right),
-        ready => ready.map(Either::Left),
+    let mut partial = Partial::default();
+    let first = poll_fn(|cx| {
+        partial.watch(|| match left.as_mut().poll(cx) {
+            Poll::Pending => right.as_mut().poll(cx).map(Either::Right),
+            ready => ready.map(Either::Left),
+        })
     });
-    match first.await {
+    let both = match first.await {
         Either::Left(a) => (a, right.await),
         Either::Right(b) => (left.await, b),
-    }
+    };
+    partial.finish(both)
 }
 
-/// Returns the results of all futures in order. After the first error, it drops the others.
+/// Returns the results of all futures in order. After the first error, it drops the others,
+/// unless that error is a cancellation, for which they may have to compensate.
 pub async fn all<T>(
     futures: impl IntoIterator<Item: Future<Output = Result<T>>>,
 ) -> Result<Vec<T>> {
@@ -155,22 +175,27 @@ pub async fn all<T>(
         (Box::pin(future), waker, None)
     }));
     let mut remaining = slots.len();
-    poll_fn(|cx| {
+    let (mut partial, mut cancelled) = (Partial::default(), false);
+    let results = poll_fn(|cx| {
         let next = Group { woken: Vec::new(), parent: Some(cx.waker().clone()) };
         let woken = std::mem::replace(&mut *lock(&group), next).woken;
         for index in woken {
             let Some((future, waker, result @ None)) = slots.get_mut(index) else { continue };
-            if let Poll::Ready(value) = future.as_mut().poll(&mut Context::from_waker(waker)) {
-                *result = Some(value?);
+            if let Poll::Ready(value) =
+                partial.watch(|| future.as_mut().poll(&mut Context::from_waker(waker)))
+            {
+                cancelled |= value.as_ref().is_err_and(Error::is_cancelled);
+                *result = Some(if cancelled { value } else { Ok(value?) });
                 remaining -= 1;
             }
         }
         if remaining > 0 {
             return Poll::Pending;
         }
-        Poll::Ready(Ok(slots.drain(..).filter_map(|(.., result)| result).collect()))
+        Poll::Ready(slots.drain(..).filter_map(|(.., result)| result).collect::<Result<Vec<T>>>())
     })
-    .await
+    .await;
+    partial.finish(results)
 }
 
 /// The futures of one call to `all` that need a poll.

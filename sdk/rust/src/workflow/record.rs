@@ -19,6 +19,8 @@ pub const FAIL: u8 = 24;
 pub const CONTINUE: u8 = 25;
 pub const YIELD: u8 = 26;
 pub const MISS: u8 = 27;
+pub const SHIELD: u8 = 28;
+pub const NOTICE: u8 = 29;
 
 pub const REPLAYED: u8 = 1;
 pub const FAILED: u8 = 2;

@@ -1,7 +1,7 @@
 //! One execution of a workflow's code, which turns the events of a journal into commands.
 
-use super::Workflow;
 use super::record::{self, Record};
+use super::{Workflow, partial};
 use crate::{Address, Context, Encode, Error, Level, Payload, Result, effects::Op, wire};
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -33,6 +33,9 @@ pub struct Shared {
 pub struct State {
     pub now: i64,
     pub cancelled: bool,
+    /// The code has checked for the cancellation.
+    pub noticed: bool,
+    pub shields: usize,
     /// The steps whose futures exist.
     pub open: BTreeMap<usize, Slot>,
     /// The commands of the current turn. Those that destructors add after an eviction go nowhere.
@@ -119,10 +122,46 @@ impl Shared {
         }
     }
 
+    #[track_caller]
+    pub fn warn(&self, line: &str) {
+        self.log(Level::Warn, Location::caller(), &line);
+    }
+
     fn with_context<T>(&self, access: impl FnOnce(&Context) -> T) -> Option<T> {
         // SAFETY: the pointer is set only while a Loan borrows the context, and `access` cannot
         // keep a reference, because it must accept any lifetime.
         self.context.get().map(|ctx| access(unsafe { &*ctx }))
+    }
+}
+
+/// Postpones a run's cancellation until it is dropped.
+pub struct Shield<'a> {
+    run: &'a Shared,
+    pub finished: bool,
+}
+
+impl<'a> Shield<'a> {
+    pub fn new(run: &'a Shared) -> Self {
+        let shield = Self { run, finished: false };
+        shield.count(1);
+        shield
+    }
+
+    fn count(&self, change: isize) {
+        let state = &mut *self.run.state.borrow_mut();
+        state.shields = state.shields.saturating_add_signed(change);
+        Record { status: (state.shields > 0).into(), ..Record::new(record::SHIELD) }
+            .write(&mut state.commands);
+    }
+}
+
+impl Drop for Shield<'_> {
+    fn drop(&mut self) {
+        self.count(-1);
+        if !self.finished {
+            self.run
+                .warn("a shield was dropped before it finished; use join instead of race or all");
+        }
     }
 }
 
@@ -132,12 +171,16 @@ struct Loan<'a>(&'a Shared);
 impl<'a> Loan<'a> {
     fn new(shared: &'a Shared, ctx: &'a Context) -> Self {
         shared.context.set(Some(std::ptr::from_ref(ctx).cast()));
+        partial::LOST.set(false);
         Self(shared)
     }
 }
 
 impl Drop for Loan<'_> {
     fn drop(&mut self) {
+        if partial::LOST.take() {
+            self.0.warn("a join or all was dropped after it took a signal; to keep the signal, pin the future and race it as &mut");
+        }
         self.0.context.set(None);
     }
 }

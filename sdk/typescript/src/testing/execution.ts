@@ -39,6 +39,10 @@ export interface RunSetup {
 const nextTick = process.nextTick.bind(process);
 const nextTask = () => new Promise((resolve) => setImmediate(resolve));
 
+// Libraries such as lodash keep the function that they find on import, so it must follow later patches.
+const generator = { random: Math.random };
+Math.random = () => generator.random();
+
 /** Executions change globals, so those of concurrent tests take turns. */
 let previous: Promise<unknown> = Promise.resolve();
 
@@ -88,7 +92,8 @@ export class Execution {
         if (this.run.finished) continue;
         this.invocation = new Invocation({ ...event, type, key, eventTime: event.time }, event.time, [], [], config);
         this.run.deliver(event, this.invocation);
-        await new Promise((resolve) => nextTick(resolve)); // a tick that a microtask requests follows all microtasks
+        do await new Promise((resolve) => nextTick(resolve)); // a tick that a microtask requests follows all microtasks
+        while (this.run.proceed());
         this.run.endTurn();
       }
       return turns;
@@ -113,7 +118,7 @@ export class Execution {
       [Date, "now", now],
       [globalThis, "Date", pinnedDate],
       [performance, "now", now],
-      [Math, "random", () => draw(6).readUIntBE(0, 6) / 2 ** 48],
+      [generator, "random", () => draw(6).readUIntBE(0, 6) / 2 ** 48],
       [crypto, "getRandomValues", getRandomValues],
       [crypto, "randomUUID", () => draw(15).toString("hex").replace(/(.{8})(.{4})(.{3})(.{3})/, "$1-$2-4$3-8$4-")],
     ];

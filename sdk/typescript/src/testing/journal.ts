@@ -8,7 +8,7 @@ import { text } from "./formats.ts";
 const alwaysReplayed = 64;
 
 export const isStep = ({ kind }: Command): boolean => kind >= Kind.Call && kind <= Kind.Emit;
-export const isEnd = ({ kind }: Command): boolean => kind >= Kind.Return;
+export const isEnd = ({ kind }: Command): boolean => kind >= Kind.Return && kind <= Kind.Continue;
 
 export class Journal {
   private readonly events: JournalEvent[] = [];
@@ -43,7 +43,7 @@ export class Journal {
       for (let i = 0; i < Math.max(recorded.length, got.length); i++) {
         if (!isDeepStrictEqual(recorded[i], got[i])) {
           const difference = `the journal has [${describe(recorded[i])}], but a replay has [${describe(got[i])}]`;
-          throw new Error(`diverged at step ${step}: ${difference}; a workflow must not depend on global variables`);
+          throw new Error(`diverged at step ${step}: ${difference}; a workflow must not depend on global variables (and a test must import @weir/sdk/testing before libraries that use Math.random)`);
         }
         if (isStep(got[i]!)) step++;
       }

@@ -49,9 +49,12 @@ export class Machine {
   private readonly callers = new Set<Caller>();
   private parent?: Caller;
   private cancelled = false;
-  /** Set from the cancellation until the run reacts to it with a step. */
+  /** Set from the cancellation until it is delivered. */
   private cancelling = false;
   private interrupting = false;
+  private shielded = false;
+  /** The signals that waits have taken, the latest first. */
+  private taken: JournalEvent[] = [];
 
   constructor(private readonly host: RunHost) {}
 
@@ -70,6 +73,7 @@ export class Machine {
 
   signal(name: string, content: Result): void {
     this.enqueue({ ...content, status: 200 }, name);
+    this.offerCancel();
   }
 
   resume(): void {
@@ -115,11 +119,13 @@ export class Machine {
     this.inbox.splice(this.inbox.indexOf(queued), 1);
     this.turns++;
     this.cancelling ||= event.kind === Kind.Cancel;
-    const wasCancelled = event.flags & (this.open.get(step)?.forwarded ? Flag.Failed : Flag.Cancelled);
-    if (this.cancelling && wasCancelled && commands.some(isStep)) this.cancelling = this.interrupting = false;
+    const noticed = this.open.get(step)?.forwarded ? event.flags & Flag.Failed : event.flags & Flag.Cancelled && commands.some(isStep);
     this.open.delete(step);
+    if (noticed) this.deliverCancel(true);
+    if (queued.signal !== undefined) this.taken.unshift(event);
+    this.putBack(commands);
     for (const command of commands) this.apply(command);
-    if (this.cancelling) this.cancelSteps();
+    this.offerCancel();
     this.host.wake();
   }
 
@@ -147,7 +153,7 @@ export class Machine {
     for (const command of commands) {
       if (command.step > maxSteps) throw new Error(`the run exceeds the limit of ${maxSteps} steps; use continue-as-new in long runs`);
       this.host.check(command);
-      waiting += Number(command.kind <= Kind.Wait) - Number(command.kind === Kind.Drop);
+      waiting += Number(command.kind <= Kind.Wait) - Number(command.kind === Kind.Drop && !command.effect.target);
     }
     if (waiting === 0 && !commands.some(isEnd)) {
       throw new Error(`deadlock after step ${this.steps}: the workflow is blocked, but waits for no call, sleep or signal`);
@@ -158,13 +164,17 @@ export class Machine {
     const { value, valueType, headers, topicOrToken: text } = command.effect;
     switch (command.kind) {
       case Kind.Drop:
-        return this.close(this.open.get(command.step)!);
+        return command.effect.target ? undefined : this.close(this.open.get(command.step)!);
+      case Kind.Shield:
+        this.shielded = command.status !== 0;
+        return;
+      case Kind.Notice:
+        return this.deliverCancel(true);
       case Kind.Return:
         return this.finish({ status: 200, value, headers });
       case Kind.Fail: // a child's cancellation fails its parent
         return this.finish(command.flags && this.cancelled ? cancellation(text) : { flags: Flag.Failed, status: command.status, text });
       case Kind.Continue:
-        this.cancelled = this.cancelling || this.inbox.some(({ event }) => event.kind === Kind.Cancel);
         this.closeAll();
         this.begin({ ...this.input, value, valueType });
         if (this.cancelled) this.enqueue({ kind: Kind.Cancel });
@@ -179,18 +189,43 @@ export class Machine {
   private resolve(step: OpenStep, result: Result): void {
     if (step.resolved) return;
     step.resolved = true;
-    this.enqueue({ ...result, step: step.command.step });
+    this.enqueue({ ...(step.command.kind === Kind.Sleep && this.cancelDue ? cancellation() : result), step: step.command.step });
   }
 
-  private cancelSteps(): void {
+  /** Returns the signals that the code has dropped unread to the front of the inbox. */
+  private putBack(commands: Command[]): void {
+    const names = new Map(commands.filter((c) => c.kind === Kind.Drop && c.effect.target).map((c) => [c.step, c.effect.target]));
+    for (const event of names.size > 0 ? this.taken : []) {
+      if (names.has(event.step)) this.inbox.unshift({ event: { ...event, step: 0 }, signal: names.get(event.step) });
+    }
+  }
+
+  private get cancelDue(): boolean {
+    return this.cancelling && (!this.shielded || this.interrupting);
+  }
+
+  private offerCancel(): void {
+    if (!this.cancelDue) return;
+    const steps = [...this.open.values()];
+    if (!steps.some((s) => s.resolved ?? (s.command.kind < Kind.Sleep && !s.stop && !this.interrupting))) return this.deliverCancel(false);
+    for (const step of steps) {
+      if (step.command.kind === Kind.Wait && this.inbox.some(({ signal }) => signal === step.command.effect.target)) this.resolve(step, cancellation());
+    }
+  }
+
+  private deliverCancel(noticed: boolean): void {
+    if (!this.cancelDue) return;
     for (const step of this.open.values()) {
       if (step.resolved) continue;
       if (step.stop && !step.forwarded) {
         step.forwarded = true;
         step.stop();
       }
-      if (step.command.kind >= Kind.Sleep || this.interrupting) this.resolve(step, cancellation());
+      if (step.command.kind < Kind.Sleep && !this.interrupting) continue;
+      this.resolve(step, cancellation());
+      noticed = true;
     }
+    if (noticed) this.cancelling = this.interrupting = false;
   }
 
   /** Abandons a step. A call or child keeps running. */
@@ -204,7 +239,8 @@ export class Machine {
   private closeAll(): void {
     for (const step of this.open.values()) this.close(step);
     this.inbox = this.inbox.filter(({ signal }) => signal !== undefined);
-    this.cancelling = false;
+    this.cancelling = this.shielded = false;
+    this.taken = [];
   }
 
   private finish(result: Result): void {

@@ -97,7 +97,7 @@ export class Workflows {
     };
     const run: Machine = new Machine({
       now,
-      check,
+      check: (command) => check(command, self),
       newJournal: () => {
         const program = versions.get(Math.max(...versions.keys()))!;
         return new Journal({ type, key, program, seed: `${id} ${this.generations++}`, config, nodeApis });
@@ -147,7 +147,10 @@ export class Workflows {
   }
 }
 
-function check({ kind, step, effect: { target } }: Command): void {
+function check({ kind, step, effect: { target, key } }: Command, self: Message): void {
+  if (kind === Kind.Call && isChild(target) && splitTarget(target).type === self.type && sortable(key) === sortable(self.key)) {
+    throw new Error(`step ${step}: a run cannot wait for its own result; give the child another key`);
+  }
   if ((kind !== Kind.Call && kind !== Kind.Send) || isWorkflow(target)) return;
   const { type, handler = "" } = splitTarget(target);
   if (!definitions.get(type)?.handlers.has(handler)) throw new Error(`step ${step}: function ${target} is not registered`);

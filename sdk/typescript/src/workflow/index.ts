@@ -1,7 +1,7 @@
 // Durable workflows. Run `weir help workflows` for a guide.
 import type { Claims } from "../caller.ts";
 import { Context, type EmitOptions, recordDetails, type SendOptions } from "../context.ts";
-import { duration } from "../duration.ts";
+import { duration, tenYears } from "../duration.ts";
 import { Format, type Header, type Host, type Key, type Payload, type Source } from "../host.ts";
 import { httpBody, httpDetails, TerminalError } from "../http.ts";
 import { definitions, type FunctionOptions, register } from "../registry.ts";
@@ -44,9 +44,22 @@ export class Workflow {
     return this.run.now;
   }
 
-  /** Whether the run has been cancelled. Calls are not interrupted, so check it between them. */
+  /**
+   * Whether the run has been cancelled. Calls are not interrupted, so check it between them. After it has
+   * been true outside a shield, later steps are not cancelled, so that they can compensate.
+   */
   get cancelled(): boolean {
-    return this.run.cancelled;
+    return this.run.checkCancelled();
+  }
+
+  /** Postpones the run's cancellation and its end until `body` has finished. Use it for a compensation. */
+  async shield<T>(body: () => Promise<T>): Promise<T> {
+    this.run.addShield(1);
+    try {
+      return await body();
+    } finally {
+      this.run.addShield(-1);
+    }
   }
 
   /** The position of the record that started the run, if one did. */
@@ -90,7 +103,8 @@ export class Workflow {
   /** Waits for a number of milliseconds, or until a date. It rejects with a CancelledError on cancellation. */
   sleep(time: number | Date): Promise<undefined> {
     const ms = time instanceof Date ? time.getTime() - this.now : time;
-    const delay = typeof ms === "number" && ms <= 0 ? 0 : duration("the sleep", ms);
+    if (typeof ms !== "number" || !(ms <= tenYears)) throw new RangeError(`the sleep is ${ms} ms; it must be a number, and at most 10 years`);
+    const delay = Math.max(Math.ceil(ms), 0);
     return this.run.begin(Kind.Sleep, "", "", "", ["", "", delay, undefined]) as Promise<undefined>;
   }
 

@@ -18,6 +18,8 @@ export enum Kind {
   Continue,
   Yield,
   Miss,
+  Shield,
+  Notice,
 }
 
 export enum Flag {

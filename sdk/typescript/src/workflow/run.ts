@@ -1,9 +1,11 @@
 // One execution of a workflow's code, which turns the events of a journal into commands.
 import { configMap, type Details, Format, type Host, type Key, type Payload } from "../host.ts";
 import { httpBody, httpDetails } from "../http.ts";
-import { ignore, nativeCombinators, type Producer, Tracked, trackingCombinators } from "./promise.ts";
+import { Losers } from "./losers.ts";
+import { ignore, nativeCombinators, trackingCombinators } from "./promise.ts";
 import { type Command, type Event, Flag, Kind, packHead } from "./protocol.ts";
 import { CallError, CancelledError, failureOf, StepResult } from "./result.ts";
+import { Step } from "./step.ts";
 
 /** Starts a workflow's code. The host's current message is the input. */
 export type Program = (run: Run, host: Host) => Promise<unknown>;
@@ -15,67 +17,41 @@ export class Continuation {
 
 const maxFailureLength = 4096;
 
-/** A step that has a result. */
-class Step implements Producer {
-  /** 0 while the step is dropped. */
-  number = 0;
-  resolve!: (result: StepResult | undefined) => void;
-  reject!: (error: Error) => void;
-  readonly native: Promise<StepResult | undefined>;
-  /** Only for a step that can be dropped. */
-  readonly tracked?: Tracked<StepResult | undefined>;
-
-  constructor(
-    private readonly run: Run,
-    readonly kind: Kind,
-    readonly name: string,
-    /** When a sleep ends. */
-    readonly due: number,
-  ) {
-    this.native = new Promise<StepResult | undefined>((resolve, reject) => {
-      this.resolve = resolve;
-      this.reject = reject;
-    });
-    if (kind === Kind.Wait || kind === Kind.Sleep) this.tracked = new Tracked(this.native, [this]);
-  }
-
-  reconsider(): void {
-    this.run.reconsider(this);
-  }
-
-  wanted(): boolean {
-    return this.tracked!.wanted(this.kind === Kind.Sleep);
-  }
-}
-
 /** The run whose code is executing. */
 let current: Run | undefined;
 
-const combinators = /* @__PURE__ */ trackingCombinators(() => current?.loserFinished());
+const combinators = /* @__PURE__ */ trackingCombinators(() => current?.watchLosers());
 
 /**
  * A run lives in memory between events, as pending promises. For each event, its host calls deliver, runs
- * all microtasks, and calls endTurn. If either throws, the host discards the run.
+ * all microtasks until proceed returns false, and calls endTurn. If one throws, the host discards the run.
  *
  * A signal or sleep that has lost a race is dropped at the end of the turn, so that the host keeps later
  * signals and deletes the timer. If the code awaits it again, it continues as a new step.
  */
 export class Run {
   now = 0;
-  cancelled = false;
   finished = false;
   continuation?: Continuation;
+  private cancelled = false;
+  /** The first step after the code learned of its cancellation, or 0. */
+  private compensation = 0;
+  private shields = 0;
   private steps = 0;
+  private arrivals = 0;
+  /** The waits whose signals no code has asked for, in order of arrival. They can still be put back. */
+  private held: Step[] = [];
   private readonly open = new Map<number, Step>();
   private readonly settings = new Map<string, string | undefined>();
+  private losers?: Losers;
   private outcome?: { value: unknown } | { error: unknown };
 
   // These describe the current turn.
   private host!: Host;
   private candidates: Step[] = [];
+  private postponed?: (() => void)[];
   private stepsBefore = 0;
   private signal?: string;
-  private signalMayBeLost = false;
 
   constructor(
     private readonly program: Program,
@@ -103,24 +79,45 @@ export class Run {
     this.now = host.eventTime();
     this.stepsBefore = this.steps;
     this.signal = undefined;
-    this.signalMayBeLost = false;
     if (event.kind === Kind.Result) this.settle(event);
     else if (event.kind === Kind.Cancel) this.cancelled = true;
     else this.program(this, host).then((value) => (this.outcome = { value }), (error: unknown) => (this.outcome = { error }));
   }
 
+  /** Lets the code see one more signal, so that a race is decided before its losers get theirs. */
+  proceed(): boolean {
+    const resume = this.postponed?.shift();
+    resume?.();
+    if (resume || this.held.length === 0) return resume !== undefined;
+    const step = this.outcome && !this.shields ? undefined : this.held.find(({ tracked }) => tracked!.demanded());
+    if (step) this.release(step);
+    return step !== undefined;
+  }
+
+  expedite(step: Step): Promise<void> {
+    this.release(step);
+    return new Promise((resolve) => (this.postponed ??= []).push(resolve));
+  }
+
   endTurn(): void {
-    if (this.outcome) return this.finish(this.outcome);
-    for (const step of this.candidates) {
-      if (!this.open.has(step.number) || step.wanted()) continue;
-      this.open.delete(step.number);
-      this.command(Kind.Drop, step.number, "", "", "");
-      step.number = 0;
-    }
+    this.losers?.check((signal) => this.waitsAgain(signal), this.outcome !== undefined);
+    for (const step of this.candidates) if ((step.held || this.open.has(step.number)) && !step.wanted()) this.drop(step);
     this.candidates = [];
-    if (this.signalMayBeLost && this.steps === this.stepsBefore) {
-      console.warn(`signal "${this.signal}" went to an async function that has lost a race; pass wf.signal itself to the race`);
+    if (this.outcome && !this.compensating(this.outcome)) this.finish(this.outcome);
+  }
+
+  /** Returns whether the run is cancelled, and if so spares its later steps. */
+  checkCancelled(): boolean {
+    if (this.cancelled && !this.compensation && !this.shields && current === this) {
+      this.compensation = this.steps + 1;
+      this.command(Kind.Notice, 0, "", "", "");
     }
+    return this.cancelled;
+  }
+
+  addShield(n: number): void {
+    this.shields += n;
+    this.command(packHead(Kind.Shield, 0, Math.min(this.shields, 1)), 0, "", "", "");
   }
 
   /** Makes a step, and returns its number. */
@@ -154,6 +151,7 @@ export class Run {
     if (step.number !== 0 || !step.wanted()) return;
     const remaining = Math.max(step.due - this.now, 0);
     if (step.kind === Kind.Sleep && remaining === 0) {
+      step.arrival = ++this.arrivals;
       step.tracked!.close();
       step.resolve(undefined);
     } else {
@@ -161,30 +159,74 @@ export class Run {
     }
   }
 
-  loserFinished(): void {
-    this.signalMayBeLost = this.signal !== undefined;
+  watchLosers(): Losers {
+    return (this.losers ??= new Losers(() => (this.steps === this.stepsBefore ? this.signal : undefined)));
+  }
+
+  /** Whether this turn has started a wait for the signal, or a new generation that could start one. */
+  private waitsAgain(signal: string): boolean {
+    if (this.outcome) return this.continuation !== undefined;
+    return [...this.open.values()].some(({ number, kind, name }) => number > this.stepsBefore && kind === Kind.Wait && name === signal);
   }
 
   private settle({ step: number, flags, status, text }: Event): void {
     const step = this.open.get(number);
     if (!step) return;
     this.open.delete(number);
-    step.tracked?.close();
+    step.arrival = ++this.arrivals;
+    if (this.cancelled && flags & Flag.Cancelled) this.compensation ||= this.steps + 1;
+    if (step.kind !== Kind.Wait || flags & Flag.Failed) step.tracked?.close();
     if (flags & Flag.Failed) {
       step.native.catch(ignore); // the code may await it later, or never
       return step.reject(flags & Flag.Cancelled ? new CancelledError(text || undefined) : new CallError(status, text));
     }
     if (step.kind === Kind.Sleep) return step.resolve(undefined);
     const { host } = this;
-    if (step.kind === Kind.Wait) this.signal = step.name;
     // A Kafka producer must not be able to forge claims.
     const headers = host.source() ? host.headers().filter(([name]) => !name.startsWith(":")) : host.headers();
-    const subject = `${this.signal ? "signal" : "the call to"} ${step.name}`;
-    step.resolve(new StepResult(subject, status || 200, host.input(Format.Bytes) as Uint8Array, headers));
+    const subject = `${step.kind === Kind.Wait ? "signal" : "the call to"} ${step.name}`;
+    const result = new StepResult(subject, status || 200, host.input(Format.Bytes) as Uint8Array, headers);
+    if (step.kind !== Kind.Wait) return step.resolve(result);
+    step.held = result;
+    this.held.push(step);
+  }
+
+  private release(step: Step): void {
+    this.signal = step.name;
+    step.tracked!.close();
+    step.resolve(this.unhold(step));
+  }
+
+  private unhold(step: Step): StepResult | undefined {
+    const { held } = step;
+    if (held) this.held.splice(this.held.indexOf(step), 1);
+    step.held = undefined;
+    return held;
+  }
+
+  /** Closes a step, and puts back its signal if it holds one. */
+  private drop(step: Step): void {
+    this.open.delete(step.number);
+    this.command(Kind.Drop, step.number, this.unhold(step) ? step.name : "", "", "");
+    step.number = step.arrival = 0;
+  }
+
+  /**
+   * Whether async functions must continue although the body has returned. Later sleeps and waits do not count,
+   * because a loop that ignores errors would never end.
+   */
+  private compensating({ error }: { error?: unknown; value?: unknown }): boolean {
+    if (error !== undefined && !failureOf(error)) return false; // a bug must fail the turn that has it
+    const { shields, compensation, open } = this;
+    return shields > 0 || (compensation > 0 && [...open.values()].some(({ number, kind }) => number < compensation || kind < Kind.Sleep));
   }
 
   private finish(outcome: NonNullable<Run["outcome"]>): void {
     this.finished = true;
+    while (this.held.length > 0) this.drop(this.held[0]!);
+    if (this.compensation > 0 && this.open.size > 0) {
+      console.warn("the cancelled run ended while an async function was waiting; if that function compensates, use wf.shield");
+    }
     if ("error" in outcome) {
       const failure = failureOf(outcome.error);
       if (!failure) throw outcome.error;

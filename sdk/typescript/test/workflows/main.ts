@@ -7,6 +7,7 @@ const text = (result: weir.StepResult) => result.text();
 const races: Record<string, (wf: weir.Workflow) => Promise<string | undefined>> = {
   then: (wf) => Promise.race([wf.signal("item").then(text).finally(String), wf.sleep(1000)]),
   nested: (wf) => Promise.any([Promise.all([wf.signal("item")]).then(([item]) => item.text()), wf.sleep(1000)]),
+  pair: (wf) => Promise.race([Promise.all([wf.signal("item"), wf.signal("item")]).then((items) => items.map(text).join("")), wf.sleep(1000)]),
   async: (wf) => Promise.race([(async () => text(await wf.signal("item")))(), wf.sleep(1000)]),
 };
 
@@ -16,6 +17,12 @@ trace("remind", async (wf, race) => {
     if (item) return item;
     await call(wf, "remind");
   }
+});
+
+trace("order", async (wf) => {
+  const [signal, timer] = [wf.signal("go"), wf.sleep(1000).then(() => "late")];
+  await call(wf, "a");
+  return Promise.race([signal.then(text), timer]);
 });
 
 trace("quorum", async (wf) => ({ votes: await Promise.all([wf.signal("vote"), wf.signal("vote")]) }));
@@ -69,4 +76,14 @@ trace("large", async (wf, size) => {
   const data = new Uint8Array(Number(size));
   await Promise.race([wf.signal("end"), wf.sleep(1000)]);
   return data.length;
+});
+
+trace("loser", async (wf, input) => {
+  const next = async () => (await wf.signal("item")).text();
+  const first = next();
+  await Promise.race([first, wf.sleep(1000)]);
+  await wf.sleep(1000);
+  if (input === "await") emit(wf, await first);
+  if (input === "race") emit(wf, await Promise.race([first]));
+  return input === "return" ? "" : next();
 });

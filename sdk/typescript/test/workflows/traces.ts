@@ -98,3 +98,38 @@ trace("broken", (wf, input) => {
   if (mode.get(wf) !== "fixed") throw new Error("a bug");
   return "ok";
 });
+
+const undo = (wf: weir.Workflow) => wf.sleep(10).then(() => call(wf, "undo"));
+
+trace("checked", (wf) => call(wf, "a").then(() => (wf.cancelled ? undo(wf) : "")));
+
+trace("joined", (wf) => Promise.allSettled([call(wf, "a"), wf.signal("go")]).then(() => undo(wf)));
+
+trace("shielded", (wf) => wf.shield(() => undo(wf)).then(() => wf.signal("go")));
+
+trace("parallel", (wf) => {
+  const branch = async (key: string) => {
+    try {
+      await wf.sleep(1000);
+    } finally {
+      await call(wf, key);
+      emit(wf, key);
+    }
+  };
+  return Promise.all(["a", "b"].map(branch));
+});
+
+trace("busy", async (wf) => {
+  const a = call(wf, "a");
+  await Promise.race([wf.signal("go"), wf.sleep(1000)]).catch(() => emit(wf, "cancelled"));
+  return a;
+});
+
+trace("early", async (wf, input) => {
+  for (;;) {
+    const waits = [wf.signal("a"), wf.signal("b")];
+    await call(wf, "x");
+    if (input) return wf.continueAsNew("");
+    emit(wf, (await Promise.race(waits)).text());
+  }
+});

@@ -113,6 +113,54 @@ async fn broken(wf: Workflow, input: String) -> Result<&'static str> {
     if wf.config("mode")? == "fixed" { Ok("ok") } else { Err("a bug".into()) }
 }
 
+async fn undo(wf: &Workflow) -> Result<String> {
+    wf.sleep(Duration::from_millis(10)).await?;
+    call(wf, "undo", ()).await
+}
+
+async fn checked(wf: Workflow, (): ()) -> Result<String> {
+    call(&wf, "a", ()).await?;
+    if wf.is_cancelled() { undo(&wf).await } else { Ok(String::new()) }
+}
+
+async fn joined(wf: Workflow, (): ()) -> Result<String> {
+    let _ = join(call(&wf, "a", ()), wf.signal::<()>("go")).await;
+    undo(&wf).await
+}
+
+async fn shielded(wf: Workflow, (): ()) -> Result<String> {
+    wf.shield(undo(&wf)).await?;
+    wf.signal("go").await
+}
+
+async fn parallel(wf: Workflow, (): ()) -> Result<()> {
+    let branch = async |key| {
+        let slept = wf.sleep(SECOND).await;
+        call(&wf, key, ()).await?;
+        emit(&wf, key).and(slept)
+    };
+    all([branch("a"), branch("b")]).await.map(drop)
+}
+
+async fn busy(wf: Workflow, (): ()) -> Result<String> {
+    let a = call(&wf, "a", ());
+    if race(wf.signal::<()>("go"), wf.sleep(SECOND)).await.is_err() {
+        emit(&wf, "cancelled")?;
+    }
+    a.await
+}
+
+async fn early(wf: Workflow, input: String) -> Result<()> {
+    loop {
+        let waits = [wf.signal::<String>("a"), wf.signal("b")];
+        call(&wf, "x", ()).await?;
+        if !input.is_empty() {
+            return wf.continue_as_new("").await;
+        }
+        emit(&wf, &race_all(waits).await?.1)?;
+    }
+}
+
 pub fn register(module: &mut Module) {
     module.egress("out").service("svc").config_or("mode", "none");
     module.workflow("trace/sequence", sequence);
@@ -137,6 +185,12 @@ pub fn register(module: &mut Module) {
         });
     }
     module.workflow("trace/broken", broken);
+    module.workflow("trace/checked", checked);
+    module.workflow("trace/joined", joined);
+    module.workflow("trace/shielded", shielded);
+    module.workflow("trace/parallel", parallel);
+    module.workflow("trace/busy", busy);
+    module.workflow("trace/early", early);
 }
 
 weir::export!(register);

@@ -1,0 +1,59 @@
+package weir
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// unreadSignal is a signal that a branch took after it lost a race. The branch made no step with it,
+// and returned while nothing waited for it. The branch may have changed variables, so the signal can
+// be neither withheld nor delivered again.
+type unreadSignal struct {
+	branch   *pending
+	wait     *pending // set if the branch has not returned, but holds the signal in All
+	name     string
+	steps    uint32 // of the run, at that time
+	hasValue bool   // a branch without a result has probably stored the signal
+}
+
+// noteReturn must be called before a branch completes.
+func (r *workflowRun) noteReturn(branch *pending, value any) {
+	if branch.err != nil && !errors.Is(branch.err, ErrCancelled) {
+		r.unseen = append(r.unseen, branch)
+	}
+	if branch.raced && len(branch.waiters) == 0 && r.unusedSignal != "" {
+		r.unread = append(r.unread, unreadSignal{branch, nil, r.unusedSignal, r.steps, branch.err != nil || value != nil && value != struct{}{}})
+	}
+}
+
+// notePartial watches a wait that the running branch has passed to All, until done is called.
+func (r *workflowRun) notePartial(wait *pending) (done func()) {
+	u := unreadSignal{r.running.future, wait, wait.name, r.steps, true}
+	r.unread = append(r.unread, u)
+	return func() { r.unread = slices.DeleteFunc(r.unread, func(other unreadSignal) bool { return other == u }) }
+}
+
+// checkUnread reports the unread signals that the run waits for again, and all others if it has ended.
+func (r *workflowRun) checkUnread() {
+	r.unread = slices.DeleteFunc(r.unread, func(u unreadSignal) bool {
+		if u.wait != nil && (u.wait.order == 0 || u.wait.err != nil || !u.branch.raced || len(u.branch.waiters) > 0) {
+			return false
+		}
+		again := r.continuing || !r.ended && slices.ContainsFunc(r.open, func(p *pending) bool {
+			return p.kind == abi.RecordWait && p.step > u.steps && p.name == u.name
+		})
+		if !again && !r.ended {
+			return false
+		}
+		text := "signal " + quoted(u.name) + " went to a weir.Go branch that had lost a race, and nothing has read its result; " +
+			"await that future again instead of starting another wait, or pass weir.Signal itself to Race"
+		if again && u.hasValue && r.fault == nil {
+			r.fault = errors.New(text)
+		} else {
+			r.warn(text)
+		}
+		return true
+	})
+}

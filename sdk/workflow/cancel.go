@@ -1,0 +1,66 @@
+package workflow
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// A cancellation is delivered once, to all open sleeps, waits and children together, and later steps
+// work normally. It is pending while a call is in flight: a branch that is in a call would miss it, and
+// a second delivery could hit a compensation. Meanwhile, a sleep or wait fails instead of completing.
+
+const cancelledText = "the run was cancelled"
+
+func cancellation(step uint32, text string) abi.Record {
+	return abi.Record{Kind: abi.RecordResult, Flags: abi.FlagFailed | abi.FlagCancelled, Status: abi.StatusCancelled, Step: step, Aux: []byte(text)}
+}
+
+// cancelDue reports whether a cancellation is pending, and no shield postpones it.
+func (r *Run) cancelDue() bool { return r.cancelling && (!r.shielded || r.interrupting) }
+
+// offerCancel delivers a pending cancellation if the run only waits.
+func (m *Machine) offerCancel() {
+	r := &m.Run
+	if !r.cancelDue() {
+		return
+	}
+	busy := func(p Pending) bool { return p.resolved || p.Kind < abi.RecordSleep && !p.Child && !r.interrupting }
+	if !slices.ContainsFunc(r.Open, busy) {
+		m.deliverCancel(false)
+		return
+	}
+	for _, p := range r.Open {
+		if p.Kind == abi.RecordWait && slices.ContainsFunc(r.Inbox, func(q Queued) bool { return bytes.Equal(q.Signal, p.Name) }) {
+			m.Resolve(r.ID, cancellation(p.Step, cancelledText))
+		}
+	}
+}
+
+// deliverCancel cancels the open steps. If they are all children, which may still succeed, the
+// cancellation stays pending unless the run has noticed it.
+func (m *Machine) deliverCancel(noticed bool) {
+	r := &m.Run
+	if !r.cancelDue() {
+		return
+	}
+	for i := range r.Open {
+		p := &r.Open[i]
+		if m.cancelChild(p); !p.resolved && (p.Kind >= abi.RecordSleep || r.interrupting) {
+			m.stopTimer(p)
+			m.Resolve(r.ID, cancellation(p.Step, cancelledText))
+			noticed = true
+		}
+	}
+	if noticed {
+		r.cancelling, r.interrupting = false, false
+	}
+}
+
+func (m *Machine) cancelChild(p *Pending) {
+	if p.Child && !p.forwarded && !p.resolved {
+		p.forwarded = true
+		m.Host.CancelChild(m.Run.ID, p)
+	}
+}
