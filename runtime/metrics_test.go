@@ -166,6 +166,9 @@ func TestEveryMetricIsDeclaredWithItsAttributes(t *testing.T) {
 			if m.Name == "weir.checkpoint.numStorageRequests" || strings.Contains(m.Name, "requestBudget") { // see TestS3RequestsAreCountedAndLimited
 				continue
 			}
+			if m.Name == "weir.workflow.runs" { // see TestWorkflowRunsAreCounted
+				continue
+			}
 			if m.Name == "weir.job.numLateRecordsDropped" { // appears with a window's first late record
 				continue
 			}
