@@ -31,7 +31,8 @@ type letterJob struct {
 
 	mu    sync.Mutex
 	topic []jobmanager.Letter
-	seen  []string // what t/flaky received
+	last  router.Record // in the topic
+	seen  []string      // what t/flaky received
 }
 
 // module has t/flaky, which fails until it is fixed, and t/fan, which sends it N messages.
@@ -69,8 +70,8 @@ func startLetters(t *testing.T) *letterJob {
 		}
 	}
 	j.Broker.Refuse = func(r *router.EgressRecord) error {
-		record := router.Record{Key: r.Key, Value: r.Value, Time: r.Time}
-		for name, value := range router.Headers(r.Ext) {
+		record := router.Record{Key: slices.Clone(r.Key), Value: slices.Clone(r.Value), Time: r.Time}
+		for name, value := range router.Headers(slices.Clone(r.Ext)) {
 			record.Headers = append(record.Headers, router.Header{Key: string(name), Value: value})
 		}
 		if string(r.Topic) == "dead" {
@@ -86,6 +87,7 @@ func startLetters(t *testing.T) *letterJob {
 func (j *letterJob) publish(r router.Record) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.last = r
 	j.topic = append(j.topic, jobmanager.ParseLetter(fmt.Sprintf("dead[0]@%d", len(j.topic)), r))
 }
 

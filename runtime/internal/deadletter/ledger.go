@@ -82,6 +82,8 @@ type Ledger struct {
 	Owner string `json:"owner"` // namespace/name of the job
 	// Inherited has Next as of the savepoint, for the UID of each job that this one continues.
 	Inherited map[string]uint64 `json:"inherited,omitempty"`
+	// SigningKey is the secret for HeaderSignature.
+	SigningKey string `json:"signingKey,omitempty"`
 }
 
 // Adopt assigns the ledger to a job, and reports whether it belonged to another. A job that starts

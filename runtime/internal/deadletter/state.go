@@ -63,11 +63,16 @@ func Decode(encoded []byte) (Letter, error) {
 	if _, err := router.ParseEgress(encoded, &out); err != nil {
 		return Letter{}, err
 	}
+	return ParseOutput(&out), nil
+}
+
+// ParseOutput is Parse for an output record.
+func ParseOutput(out *router.EgressRecord) Letter {
 	r := router.Record{Key: out.Key, Value: out.Value, Time: out.Time}
 	for tag, v := range functions.Exts(out.Ext) {
 		if key, value, ok := functions.SplitHeader(v); ok && tag == functions.TagHeader {
 			r.Headers = append(r.Headers, router.Header{Key: string(key), Value: value})
 		}
 	}
-	return Parse(r), nil
+	return Parse(r)
 }

@@ -59,6 +59,8 @@ type Letter struct {
 	redrive deadletter.Redrive
 	egress  string // see refusedBy
 	piece   bool   // an earlier release split an oversized window into several letters
+
+	unverified *signedDigest // prevents a redrive; see verifyClaims
 }
 
 // Parse returns a copy of the dead letter in a record of a dead-letter topic.
@@ -96,7 +98,9 @@ func newLetter(id string, from *deadletter.Letter) Letter {
 		l.Record = new(from.Record)
 		l.Record.Time, _ = strconv.ParseInt(f[router.LetterTimestamp], 10, 64) // written by Weir
 	}
-	l.egress = refusedBy(&l)
+	if l.egress = refusedBy(&l); l.egress == "" {
+		l.unverified = claimsToVerify(&l, from)
+	}
 	return l
 }
 

@@ -33,7 +33,7 @@ type RedriveView struct {
 	Redriven   int  `json:"redriven" doc:"Number of messages redriven, including those that failed or were dropped."`
 	Failed     int  `json:"failed" doc:"Number of redriven messages that failed again. They remain dead letters."`
 	Skipped    int  `json:"skipped" doc:"Number of messages skipped because they were already redriven."`
-	Unfit      int  `json:"unfit" doc:"Number of dead letters that cannot be redriven, because the record is still invalid, its value was not kept, or its function no longer exists."`
+	Unfit      int  `json:"unfit" doc:"Number of dead letters that cannot be redriven, because the record is still invalid, its value was not kept, its claims are not signed, or its function no longer exists."`
 	Late       int  `json:"late,omitempty" doc:"Number of redriven messages that a window dropped as late, or whose output it dropped. They remain dead letters."`
 	Filtered   int  `json:"filtered,omitempty" doc:"Number of redriven records that a filter or step dropped."`
 	Superseded int  `json:"superseded,omitempty" doc:"Number of window firings that did not run, because a later firing had replaced them."`
@@ -112,7 +112,7 @@ func (r *redriver) sendBatch(ctx context.Context, batch []*Letter) error {
 	var refused []*Letter
 	var queues [concurrentRedrives][]*Letter
 	for i := range letters {
-		if l := &letters[i]; wanted[l.message()] { // another cluster may have the same IDs
+		if l := &letters[i]; wanted[l.message()] && l.unverified == nil { // another cluster may have the same IDs
 			delete(wanted, l.message())
 			if l.egress != "" {
 				refused = append(refused, l)
@@ -201,12 +201,12 @@ func (r *redriver) send(ctx context.Context, l *Letter) (err error) {
 func (r *redriver) finished(letters []Letter) map[deadletter.Ref]bool {
 	refs := map[deadletter.Ref]bool{}
 	for i := range letters {
-		if l := &letters[i]; r.done[l.message()] && r.marks[l.ref()] == "" {
+		if l := &letters[i]; l.unverified == nil && r.done[l.message()] && r.marks[l.ref()] == "" {
 			refs[l.ref()] = true
 		}
 	}
 	for i := range letters {
-		if l := &letters[i]; l.Function != "" && !r.done[l.message()] {
+		if l := &letters[i]; l.Function != "" && l.unverified == nil && !r.done[l.message()] {
 			delete(refs, l.ref())
 		}
 	}
@@ -228,6 +228,11 @@ func choose(name string, letters []Letter, ids []string) (chosen []*Letter, unfi
 		l := &letters[i]
 		switch named := slices.Contains(ids, l.ID); {
 		case len(ids) > 0 && !named:
+		case l.unverified != nil && named:
+			return nil, 0, status.Error(status.Conflict, "letter-unfit", "a dead letter cannot be redriven",
+				l.ID+" "+unsignedClaims+"; nothing was redriven\ncheck who can write to the dead-letter topic")
+		case l.unverified != nil:
+			unfit++
 		case l.Function != "" || l.Filtered || l.egress != "":
 			if m := l.message(); !seen[m] {
 				seen[m] = true

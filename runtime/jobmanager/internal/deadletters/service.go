@@ -167,6 +167,8 @@ func (r *jobLetters) read(ctx context.Context, which Selection) ([]Letter, error
 	if r.service.Decode != nil {
 		stored = r.service.Decode(ctx, &r.job, stored, which.Bare)
 	}
+	verifyClaims(letters, r.ledgers)
+	verifyClaims(stored, r.ledgers)
 	if len(stored) == 0 {
 		return letters, nil
 	}
@@ -223,7 +225,7 @@ func (r *jobLetters) markRedriven(ctx context.Context, letters []Letter) {
 	var asked []*Letter // in the order of the query
 	for i := range letters {
 		l := &letters[i]
-		if function, err := functions.ParseTypeName(l.Function); err == nil {
+		if function, err := functions.ParseTypeName(l.Function); err == nil && l.unverified == nil {
 			query.Letters = append(query.Letters, wire.Letter{Function: function, Key: []byte(l.Key), Idempotency: l.redriveKey(), Handler: l.Handler})
 			asked = append(asked, l)
 		} else if l.egress != "" {

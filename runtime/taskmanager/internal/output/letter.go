@@ -141,6 +141,12 @@ func (o *Buffer) letterRecord(l *Letter, ref deadletter.Ref) (router.EgressRecor
 		}
 	}
 	record := router.EgressRecord{Topic: []byte(l.Topic), Key: l.Key, Value: l.Value, Time: o.scope.Now, Ext: ext}
+	if l.Message != nil && !l.bare && abi.PseudoHeader(l.Message.Ext, abi.HeaderClaims) != nil {
+		if l.Idempotency == "" { // otherwise a copy of the letter at another offset would run again
+			record.Ext = abi.AppendHeader(record.Ext, LetterIdempotency, deadletter.RedriveKey(ref.String(), record.Time))
+		}
+		o.Letters.sign(&record)
+	}
 	if l.Cluster < 0 {
 		return record, nil
 	}

@@ -114,6 +114,14 @@ func (s *LetterStore) add(ref deadletter.Ref, record *router.EgressRecord) {
 	}
 }
 
+// sign adds deadletter.HeaderSignature to a letter.
+func (s *LetterStore) sign(record *router.EgressRecord) {
+	first, _ := s.scope.Range()
+	letter := deadletter.ParseOutput(record)
+	signature := s.edit(functions.KeyGroup(first)).Sign(letter.Digest())
+	record.Ext = functions.AppendHeader(record.Ext, []byte(deadletter.HeaderSignature), []byte(signature))
+}
+
 func (s *LetterStore) counts() (counts []checkpoint.LetterCount) {
 	for _, l := range s.ledgers {
 		counts = append(counts, l.LetterCount)
