@@ -74,7 +74,8 @@ func (c *PolicyCheck) Intercept(job *functions.Job, call *Call) *Answer {
 	return nil
 }
 
-func encodePolicy(job *functions.Job) *encodedPolicy {
+// PolicyOf returns the policy of a job. Its Private is a copy, and includes the steps that are private.
+func PolicyOf(job *functions.Job) Policy {
 	policy := Policy{HTTPPolicy: job.HTTP.HTTPPolicy, Job: job.Name, Namespace: job.Namespace}
 	handlers := map[functions.TypeName][]functions.HandlerSpec{}
 	for i := range job.Modules {
@@ -86,7 +87,13 @@ func encodePolicy(job *functions.Job) *encodedPolicy {
 			}
 		}
 	}
-	if policy.Private = slices.Concat(policy.Private, privateSteps(job, handlers)); policy.Empty() {
+	policy.Private = slices.Concat(policy.Private, privateSteps(job, handlers))
+	return policy
+}
+
+func encodePolicy(job *functions.Job) *encodedPolicy {
+	policy := PolicyOf(job)
+	if policy.Empty() {
 		return &encodedPolicy{job: job}
 	}
 	encoded, err := json.Marshal(policy)

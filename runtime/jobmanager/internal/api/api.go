@@ -192,7 +192,7 @@ type DeployedView struct {
 	Functions   []string             `json:"functions"`
 	Reread      []RereadView         `json:"reread,omitempty" doc:"Topics that the job has read before and now reads again from the start position."`
 	Dropped     []functions.StateKey `json:"dropped,omitempty" doc:"States that the previous version declares and this one does not. Their values are kept but are inaccessible."`
-	Warnings    []string             `json:"warnings,omitempty" doc:"Stored values that this version does not decode, and workflow runs that it cannot replay."`
+	Warnings    []string             `json:"warnings,omitempty" doc:"Access restrictions that this version removes, stored values that it does not decode, and workflow runs that it cannot replay."`
 }
 
 // PlanView tells where the state of a job would go if its tasks began anew now.

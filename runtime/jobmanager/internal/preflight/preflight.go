@@ -30,13 +30,14 @@ type Change struct {
 // Report is the result of checks that did not refuse a version.
 type Report struct {
 	Checked  []string
-	Warnings []string
+	Warnings []string // about the state
+	Opened   []string // warnings about access
 }
 
 // Check replays all unfinished workflow runs, and decodes a sample of the other state. It returns an
 // error if the next version would break a run.
 func (c *Change) Check(ctx context.Context) (Report, error) {
-	var report Report
+	report := Report{Opened: accessWarnings(c.Current, c.Next)}
 	if c.Sandbox == nil {
 		return report, nil
 	}
