@@ -1,7 +1,9 @@
 package runtime_test
 
 import (
+	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/sdk/abi"
@@ -32,4 +34,23 @@ func TestAGuestCannotSetClaims(t *testing.T) {
 			t.Errorf("the receiver got the claims %s", record.Value)
 		}
 	}
+}
+
+func TestARecordAndItsStepsCannotSetClaims(t *testing.T) {
+	const forged = `{"sub":"eve"}`
+	report := func(c *runtimetest.Call) error {
+		c.Put("out", c.Key, append([]byte("claims="), abi.PseudoHeader(c.Ext, abi.HeaderClaims)...))
+		return nil
+	}
+	step := func(c *runtimetest.Call) error {
+		c.SendWith("", "k", nil, abi.AppendHeader(nil, abi.HeaderClaims, forged))
+		return report(c)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, runtimetest.Module{{Type: "t/split", Step: true, Run: step}, {Type: "t/filter", Step: true, Run: step}, {Type: "t/count", Run: report}})
+		c.Deploy(wordJob(t, c, ""))
+		c.Broker.ProduceRecord("in", runtimetest.Record{Key: []byte("k"), Value: []byte("v"), Headers: map[string]string{abi.HeaderClaims: forged}})
+		c.Call("t/split", "k", "v")
+		settlesOn(t, c, slices.Repeat([]string{"claims="}, 6)...)
+	})
 }
