@@ -43,11 +43,18 @@ export function encode(value: unknown): { body?: BodyInit; type?: string } {
   return { body: JSON.stringify(value, refuseLoss), type: "application/json" };
 }
 
-function refuseLoss(key: string, value: unknown): unknown {
+function refuseLoss(this: Record<string, unknown>, key: string, value: unknown): unknown {
+  const where = key ? `field "${key}"` : "the body";
+  if (value === null && this[key] instanceof Date) throw new TypeError(`${where} is an invalid Date`);
+  const kind = Object.prototype.toString.call(value).slice(8, -1);
+  const opaque = typeof value === "object" && value !== null && !/^(Object|Array|Number|Boolean)$/.test(kind) && Object.keys(value).length === 0;
+  if (opaque || /^(Promise|Error)$/.test(kind) || (!key && typeof value === "function")) {
+    throw new TypeError(`${where} is ${/^[AEIO]/.test(kind) ? "an" : "a"} ${kind}, which JSON cannot represent`);
+  }
   const collection = typeof value === "object" && value !== null && Symbol.iterator in value && !Array.isArray(value);
   if (collection || (typeof value === "number" && !Number.isFinite(value))) {
     const what = typeof value === "number" ? value : `a ${value.constructor.name}`;
-    throw new TypeError(`${key ? `field "${key}"` : "the body"} is ${what}, which JSON cannot represent`);
+    throw new TypeError(`${where} is ${what}, which JSON cannot represent`);
   }
   return value;
 }

@@ -12,6 +12,8 @@ const batchDelay = 5;
 /** A token source whose clock is behind may return the expired token again at first. */
 const maxRefusedTokens = 4;
 
+const listBytes = (list: { target: string }[]) => list.reduce((sum, s) => sum + s.target.length + idBytes, 0);
+
 /**
  * Carries several subscriptions in one event stream, because browsers open at most 6 HTTP/1.1
  * connections to a server. A change to the set replaces the stream. Event IDs keep the server from
@@ -23,12 +25,15 @@ export class Connection {
   #timer?: ReturnType<typeof setTimeout>;
   #restartAt = Infinity;
   #refresh = false;
+  #maxBytes = maxHeaderBytes;
   /** Selects the subscription whose URL is requested. Its job answers the CORS preflight, which fails if it has none. */
   #anchor = 0;
 
   constructor(
     private readonly transport: Transport,
     private readonly headers: Headers,
+    /** Finds another connection for a subscription that no longer fits. */
+    private readonly move: (subscriber: Subscriber) => void,
   ) {
     if (!transport.options.keepWhenHidden) globalThis.document?.addEventListener("visibilitychange", this.restart);
     globalThis.addEventListener?.("online", this.restart); // the old connection may be dead without an error
@@ -36,8 +41,7 @@ export class Connection {
 
   /** Reports whether another subscription fits. */
   accepts(target: string, headers: Headers): boolean {
-    const bytes = [...this.#subscribers, { target }].reduce((sum, s) => sum + s.target.length + idBytes, 0);
-    return bytes <= maxHeaderBytes && JSON.stringify([...headers]) === JSON.stringify([...this.headers]);
+    return listBytes([...this.#subscribers, { target }]) <= this.#maxBytes && JSON.stringify([...headers]) === JSON.stringify([...this.headers]);
   }
 
   add(subscriber: Subscriber): void {
@@ -47,7 +51,7 @@ export class Connection {
 
   /** Removes a subscription. It returns true if that was the last one, which closes the connection for good. */
   remove(subscriber: Subscriber): boolean {
-    this.#subscribers.delete(subscriber);
+    if (!this.#subscribers.delete(subscriber)) return false;
     if (this.#subscribers.size > 0) {
       this.#restartIn(batchDelay);
       return false;
@@ -90,6 +94,7 @@ export class Connection {
     let response: Response | undefined;
     try {
       response = await this.#request([...open.values()], stream.signal);
+      if (response.status === 431 && open.size > 1 && !stream.signal.aborted) return this.#split();
       if (!response.ok) return end(await responseError(response), response);
       if (!response.body || !response.headers.get("content-type")?.startsWith("text/event-stream")) {
         return end(new WeirError(503, "subscriptions-unsupported", `${this.transport.url} did not respond with an event stream; check the URL and the server's release`));
@@ -114,20 +119,38 @@ export class Connection {
     }
   }
 
+  /** Gives up half of the subscriptions, because a large token leaves too little room for their list. */
+  #split(): void {
+    const kept = [...this.#subscribers];
+    const moved = kept.splice(Math.ceil(kept.length / 2));
+    this.#maxBytes = listBytes(kept);
+    this.#restartIn(batchDelay);
+    for (const s of moved) if (this.#subscribers.delete(s)) this.move(s);
+  }
+
   async #request(subscribers: Subscriber[], signal: AbortSignal): Promise<Response> {
     const headers = await this.transport.authorize(this.headers, this.#refresh);
     this.#refresh = false;
     headers.set("accept", "text/event-stream");
     headers.set("weir-subscriptions", subscribers.map((s) => `${s.target} ${s.lastId}`.trim()).join(","));
-    return this.transport.fetch(subscribers[this.#anchor % subscribers.length]?.target ?? "", { headers, signal });
+    const anchor = subscribers[this.#anchor % subscribers.length]?.target ?? "";
+    // Only the anchor's function matters, so a long key or query is not sent twice.
+    return this.transport.fetch(anchor.replace(/\?.*/, "").replace(/[^/]{256,}/, "-"), { headers, signal });
   }
 
   #ended(s: Subscriber, error: WeirError, response?: Response): void {
     if (s.status === "closed") return;
-    const refresh = error.status === 401 && this.transport.canRefresh && s.refusedTokens++ < maxRefusedTokens;
+    const refresh = error.status === 401 && this.transport.canRefresh;
     if (!refresh && !transient(error)) return s.fail(error);
-    this.#refresh ||= refresh;
-    this.#restartIn(backoff(s.failures++, response));
+    const signedOut = refresh && s.refusedTokens++ >= maxRefusedTokens; // it waits for Client.reconnect
+    if (!signedOut) {
+      this.#refresh ||= refresh;
+      this.#restartIn(backoff(s.failures++, response));
+    }
     s.setStatus("connecting", error);
+    if ((signedOut || error.status === 429) && s.refusal !== error.status) {
+      s.refusal = error.status;
+      s.report(error);
+    }
   }
 }

@@ -1,4 +1,5 @@
 import { Connection } from "./connection.js";
+import { WeirError } from "./error.js";
 import { type SubscribeOptions, type Subscription, Subscriber } from "./subscription.js";
 import { type ClientOptions, type InvokeOptions, type ReadOptions, Transport } from "./transport.js";
 import { WorkflowRun } from "./workflow.js";
@@ -8,6 +9,9 @@ export { WeirError } from "./error.js";
 export type { Status, SubscribeOptions, Subscription } from "./subscription.js";
 export type { ClientOptions, InvokeOptions, ReadOptions, TokenSource } from "./transport.js";
 export type { CommandOptions, WorkflowRun, WorkflowStatus } from "./workflow.js";
+
+/** Of a browser's 6 connections, workflow results take 2, and one must stay free for invocations. */
+const maxBrowserStreams = 3;
 
 /** Calls the functions and workflows of a Weir server. Use one per page, so that subscriptions share a connection. */
 export class Client {
@@ -36,14 +40,24 @@ export class Client {
     const options: SubscribeOptions<T> = typeof listener === "function" ? { onValue: listener } : listener;
     const target = this.#transport.target(type, key, handler, options.query);
     const headers = new Headers(options.headers);
-    const connection = [...this.#connections].find((c) => c.accepts(target, headers)) ?? new Connection(this.#transport, headers);
     const subscriber: Subscriber = new Subscriber(target, options, () => {
-      if (connection.remove(subscriber)) this.#connections.delete(connection);
+      for (const connection of this.#connections) if (connection.remove(subscriber)) this.#connections.delete(connection);
     });
-    this.#connections.add(connection);
-    connection.add(subscriber);
+    this.#place(subscriber, headers);
     if (options.signal?.aborted) subscriber.close();
     return subscriber;
+  }
+
+  #place(subscriber: Subscriber, headers: Headers): void {
+    let connection = [...this.#connections].find((c) => c.accepts(subscriber.target, headers));
+    const { maxStreams = "document" in globalThis ? maxBrowserStreams : Infinity } = this.#transport.options;
+    if (!connection && this.#connections.size >= maxStreams) {
+      const detail = `the client's ${maxStreams} streams are full; close other subscriptions, or raise maxStreams behind an HTTP/2 proxy`;
+      return queueMicrotask(() => subscriber.fail(new WeirError(0, "too-many-streams", detail)));
+    }
+    connection ??= new Connection(this.#transport, headers, (moved) => this.#place(moved, headers));
+    this.#connections.add(connection);
+    connection.add(subscriber);
   }
 
   /** Makes open subscriptions use the current token. Call it after a user signs in or out. */

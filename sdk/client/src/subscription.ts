@@ -10,8 +10,8 @@ export interface SubscribeOptions<T> extends ReadOptions<T> {
   /** Receives the current result, and then each new one. */
   onValue(value: T): void;
   /**
-   * Receives a failure of the handler, after which the subscription continues, or the error that
-   * has closed it. The default is console.error.
+   * Receives a failure of the handler or a temporary refusal, after which the subscription continues,
+   * or the error that has closed it. The default is console.error.
    */
   onError?(error: WeirError): void;
   /** Receives changes of the status, and the cause of each failed attempt to connect. */
@@ -30,6 +30,8 @@ export class Subscriber implements Subscription {
   /** Failed attempts since it was last live, and how many of them had a refused token. */
   failures = 0;
   refusedTokens = 0;
+  /** The status of the refusal that was reported since it was last live. */
+  refusal = 0;
 
   constructor(
     readonly target: string,
@@ -44,7 +46,7 @@ export class Subscriber implements Subscription {
   /** Closes the subscription because of an error. */
   fail(error: WeirError): void {
     this.setStatus("closed", error);
-    this.#report(error);
+    this.report(error);
   }
 
   setStatus(status: Status, cause?: WeirError): void {
@@ -61,21 +63,21 @@ export class Subscriber implements Subscription {
   receive({ name, id, data }: ServerEvent): void {
     if (name === "waiting") return this.setStatus("connecting", parseProblem(503, data));
     this.lastId = id ?? this.lastId;
-    this.failures = this.refusedTokens = 0;
+    this.failures = this.refusedTokens = this.refusal = 0;
     this.setStatus("live");
     if (this.status === "closed") return;
-    if (name === "failure") this.#report(parseProblem(500, data));
+    if (name === "failure") this.report(parseProblem(500, data));
     if (name !== "message" && name !== "binary") return;
     const body = name === "binary" ? Uint8Array.from(atob(data), (c) => c.charCodeAt(0)) : new TextEncoder().encode(data);
     try {
       const value = decode(body, this.options.decode);
       isolate(() => this.options.onValue(value));
     } catch (error) {
-      this.#report(error as WeirError);
+      this.report(error as WeirError);
     }
   }
 
-  #report(error: WeirError): void {
+  report(error: WeirError): void {
     isolate(() => (this.options.onError ? this.options.onError(error) : console.error("subscription to %s:", this.target, error)));
   }
 }

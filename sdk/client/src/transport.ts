@@ -14,12 +14,14 @@ export interface ClientOptions {
   retryFor?: number;
   /** Keeps subscriptions connected while the page is hidden. Browsers share 6 HTTP/1.1 connections among all tabs. */
   keepWhenHidden?: boolean;
+  /** Limits the connections for subscriptions. The default is 3 in a page, and no limit elsewhere. Raise it behind an HTTP/2 proxy. */
+  maxStreams?: number;
   /** Replaces the global fetch. */
   fetch?: typeof fetch;
 }
 
 export interface ReadOptions<T> {
-  query?: Record<string, string | number | boolean | undefined>;
+  query?: Record<string, string | number | boolean | null | undefined> | URLSearchParams;
   headers?: Record<string, string>;
   /** The default is json. */
   decode?: Decoder<T>;
@@ -59,7 +61,8 @@ export class Transport {
     const parts = [...(namespace ? ["n", namespace] : []), "in", ...type.split("/"), key, ...(handler ? [handler] : [])];
     const dropped = parts.find((part) => /^\.{0,2}$/.test(part)); // fetch resolves these, even if they are escaped
     if (dropped !== undefined) throw new TypeError(`"${dropped}" cannot be a key or a name in a URL`);
-    const pairs = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]]));
+    const entries = query instanceof URLSearchParams ? [...query] : Object.entries(query);
+    const pairs = entries.flatMap(([name, value]) => (value === undefined || value === null ? [] : [[name, String(value)]]));
     return `/${parts.map(encodeURIComponent).join("/")}${pairs.length ? `?${new URLSearchParams(pairs)}` : ""}`;
   }
 
@@ -97,6 +100,7 @@ export class Transport {
   async #retry(target: string, init: RequestInit & { headers: Headers }, waits = false): Promise<Uint8Array> {
     let deadline: number | undefined;
     for (let failures = 0, refresh = false; ; failures++) {
+      const sent = performance.now();
       const outcome = await this.#attempt(target, { ...init, headers: await this.authorize(init.headers, refresh) });
       if (outcome instanceof Uint8Array) return outcome;
       const { error, response } = outcome;
@@ -104,11 +108,13 @@ export class Transport {
       if (response?.headers.has("weir-epoch")) throw error; // the function's own response, which a retry would repeat
       refresh = error.status === 401 && this.canRefresh && !refresh;
       if (refresh) continue;
-      if (waits && error.status === 504 && transient(error)) {
+      // These responses show that the job was available during the wait.
+      if (waits && (error.status === 504 || error.type === "attempt-ended") && transient(error)) {
         [deadline, failures] = [undefined, 0];
         await sleep(backoff(0), init.signal);
         continue;
       }
+      if (waits && deadline !== undefined) deadline += performance.now() - sent; // the wait may have been healthy
       deadline ??= performance.now() + (this.options.retryFor ?? 30_000);
       const delay = backoff(failures, response);
       if (!transient(error) || error.type === "job-at-rest" || performance.now() + delay > deadline) throw error;

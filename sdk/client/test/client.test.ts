@@ -35,6 +35,20 @@ test("an invocation whose response is lost takes effect once", async () => {
   assert.equal(sent, 5, "the function's own 503 is not retried");
 });
 
+test("a standby's refusal is retried, even if the browser hides it", async (t) => {
+  const headers = { "content-type": "application/problem+json" };
+  const behindStandby = (sent = 0) =>
+    client({
+      fetch: async (url, init) => {
+        if (++sent === 1) throw new TypeError("Failed to fetch"); // a response without CORS headers
+        return sent === 2 ? new Response('{"type":"not-leader"}', { status: 503, headers }) : fetch(url, init);
+      },
+    });
+  assert.equal(await behindStandby().invoke("t/item", "standby", "add", 1), 1);
+  assert.equal(await behindStandby().read("t/item", "standby", "count"), 1);
+  await follow(t, behindStandby(), "standby", "count").expect(1);
+});
+
 test("errors name their cause", async () => {
   await assert.rejects(weir.read("t/item", "none", "note"), { status: 404, type: "request-rejected", detail: /no note/ });
   await assert.rejects(weir.read("t/item", "..", "note"), /cannot be a key/);
@@ -97,6 +111,43 @@ test("each user gets their own result, under the current settings and rules", as
   await bob.expect("403 forbidden");
   server.edit("hello", "welcome");
   await ann.expect("welcome ann 0");
+});
+
+test("values that JSON would lose are refused, and queries are kept", async () => {
+  for (const x of [Promise.resolve(1), new Error("x"), new Date("x"), new Blob(["a"])]) {
+    await assert.rejects(weir.invoke("t/item", "k", "save", { x }), /field "x" is a/);
+  }
+  const echo = client({ fetch: (url) => Promise.resolve(Response.json(url)) });
+  for (const query of [new URLSearchParams("q=1"), { q: 1, none: null }]) assert.match(await echo.read("t/item", "k", "note", { query }), /note\?q=1$/);
+});
+
+test("a subscription waits for a sign-in", async (t) => {
+  let token = "";
+  const page = client({ token: () => token });
+  const f = follow(t, page, "sign-in", "greet", (body) => text(body).split(" ")[1]);
+  await f.expect("401 unauthenticated");
+  token = await server.token("ann");
+  page.reconnect();
+  await f.expect("ann");
+});
+
+test("subscriptions fit beside large headers, and report limits", async (t) => {
+  const padded = client({ fetch: (url, init) => fetch(url, { ...init, headers: [...new Headers(init?.headers), ["x-pad", "x".repeat(14_000)]] }) });
+  for (const f of Array.from({ length: 30 }, (_, i) => follow(t, padded, `${i}`.padEnd(100, "k"), "count"))) await f.expect(0);
+  const single = client({ maxStreams: 1 });
+  await follow(t, single, "é".repeat(2000), "count").expect(0);
+  await follow(t, single, "k", "count").expect("0 too-many-streams");
+  let sent = 0;
+  const limited = follow(t, client({ fetch: async (url, init) => (++sent < 3 ? new Response("", { status: 429 }) : fetch(url, init)) }), "limited", "count");
+  await limited.expect("429 handler-status");
+  await limited.expect(0);
+});
+
+test("restarts of a job do not use up the retries of a wait", async () => {
+  let sent = 0;
+  const ended = () => new Response('{"type":"attempt-ended"}', { status: 503, headers: { "content-type": "application/problem+json" } });
+  const restarting = client({ retryFor: 0, fetch: () => Promise.resolve(++sent < 3 ? ended() : Response.json(7)) });
+  assert.equal(await restarting.workflow("t/order", "k").result(), 7);
 });
 
 test("a workflow can be cancelled, and a wait can be aborted", async () => {
