@@ -19,6 +19,7 @@ func TestAStateCheckNamesTheStateThatDoesNotFit(t *testing.T) {
 		{collection: "removed"},
 		{value: `{}`, want: `state "user": cannot read`},
 		{value: `{"name":"a","age":1}`, want: `state "user": the next write erases $.age`},
+		{value: `{"name":{"$weir":"Set","value":[]}}`, want: `state "user": weir.richJson wrote`},
 		{former: "a", want: `migration of state "user:string": `},
 		{collection: "friends", want: `state "friends": cannot read`},
 	} {

@@ -7,6 +7,12 @@ export interface Claims {
   [name: string]: unknown;
 }
 
+/** An integer that a number cannot hold becomes a string, because rounding could make two IDs equal. */
+export function parseClaims(json: string): Claims {
+  const exact = (token: string) => (/^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${token}"` : token);
+  return JSON.parse(/[:,[]\s*-?\d{16}/.test(json) ? json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g, exact) : json) as Claims;
+}
+
 export type Method = "POST" | "PUT" | "PATCH" | "DELETE";
 
 /** A record for a named handler has its position in a pseudo-header: partition, offset and topic. */

@@ -24,6 +24,9 @@ function check(state: State, read: (format: Format) => unknown): void {
   const { format, load, store } = state.stored;
   try {
     const stored = read(format);
+    if (format === Format.Json && !("encode" in state.stored) && JSON.stringify(stored ?? null).includes('{"$weir":')) {
+      throw new Error("weir.richJson wrote the value, so weir.json would return its encoded form");
+    }
     if (stored === undefined || !load) return;
     const value = load(stored);
     const lost = format === Format.Json && store && findLost(read(format), JSON.parse(JSON.stringify(store(value))));

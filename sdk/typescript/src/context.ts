@@ -1,4 +1,4 @@
-import { type Claims, type Method, sourceOf } from "./caller.ts";
+import { type Claims, type Method, parseClaims, sourceOf } from "./caller.ts";
 import { duration, endOfTime, eventMillis } from "./duration.ts";
 import { Effect, Format } from "./host.ts";
 import type { Address, Details, Header, Host, Key, Payload, Source } from "./host.ts";
@@ -109,7 +109,7 @@ export class Context {
    */
   get claims(): Claims | undefined {
     const json = pseudoHeader(this.host, ":claims");
-    return json ? (JSON.parse(json) as Claims) : undefined;
+    return json ? parseClaims(json) : undefined;
   }
 
   /** PUT, PATCH or DELETE for a request with that method, and otherwise POST. */

@@ -73,7 +73,10 @@ function casePatch(name: string, convert: (text: string) => string): Patch {
 
 // ASCII and the common accents, in the order of Unicode's default collation.
 const ascii = "\t\n\v\f\r _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz";
-const accents = "\u0301\u0300\u0306\u0302\u030c\u030a\u0308\u030b\u0303\u0307\u0327\u0328\u0304";
+const accents = "\u0301\u0300\u0306\u0302\u030c\u030a\u0308\u030b\u0303\u0307\u0338\u0327\u0328\u0304\u0361";
+/** Letters that Unicode does not decompose, but sorts as if it did. The tie stands for a ligature. */
+const expansions: Record<string, string> = { ø: "o\u0338", ł: "l\u0338", đ: "d\u0338", ħ: "h\u0338", æ: "a\u0361e", œ: "o\u0361e", ß: "s\u0361s" };
+const expand = (char: string) => expansions[char] ?? expansions[char.toLowerCase()]!.toUpperCase();
 const weights = Array.from({ length: 128 }, (_, code) => ascii.indexOf(String.fromCharCode(code).toLowerCase()) + 1);
 
 /** Returns a text that sorts by letters, then accents, then case. Other characters sort last, by code. */
@@ -81,7 +84,7 @@ function sortKey(text: string, exact: boolean): string {
   let letters = "";
   let marks = "";
   let cases = "";
-  for (const char of text.normalize("NFD")) {
+  for (const char of text.normalize("NFD").replace(/[øłđħæœßØŁĐĦÆŒ]/g, expand)) {
     const accent = accents.indexOf(char);
     marks += String.fromCharCode(accent + 2);
     if (accent >= 0) continue;

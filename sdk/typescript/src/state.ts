@@ -164,7 +164,7 @@ export class MapState<K extends string | number, V> extends State {
 
   clear(ctx: Context): void {
     const slot = this.slot(ctx);
-    if (deleteWhole(ctx, slot, "")) return;
+    if (this.type.startsWith("map[") && deleteWhole(ctx, slot, "")) return;
     for (const { key } of scan(ctx, slot, Format.Bytes, Format.Bytes)) ctx.host.mapDelete(slot, key);
   }
 

@@ -1,5 +1,5 @@
 // The results and failures of a workflow's steps.
-import type { Claims } from "../caller.ts";
+import { type Claims, parseClaims } from "../caller.ts";
 import type { Schema } from "../codec.ts";
 import type { Header } from "../host.ts";
 import { TerminalError } from "../http.ts";
@@ -22,7 +22,7 @@ export class StepResult {
   /** The verified claims of the end user who sent a signal, if one did. */
   get claims(): Claims | undefined {
     const claims = this.header(":claims");
-    return claims ? (JSON.parse(claims) as Claims) : undefined;
+    return claims ? parseClaims(claims) : undefined;
   }
 
   /** Returns the first header with that name, as text. HTTP headers have lower-case names. */

@@ -55,7 +55,7 @@ function locales(): void {
     () => Int32Array.of(1234).toLocaleString("de"),
     () => "i".toLocaleUpperCase("tr-TR"),
     () => "ä".localeCompare("z", "sv"),
-    () => "ø".localeCompare("z", "en"),
+    () => "þ".localeCompare("z", "en"),
     () => "10".localeCompare("9", undefined, { numeric: true }),
   ]) {
     throws(call, /does not support (this locale or these options|the locale)/);
