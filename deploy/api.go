@@ -149,11 +149,15 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 
 // ServeHTTP serves one request. Invocations go past the mux, which would redirect keys that look like unclean paths.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if a.cfg.Invoke != nil && (strings.HasPrefix(r.URL.Path, "/in/") || strings.HasPrefix(r.URL.Path, "/n/") || strings.HasPrefix(r.URL.Path, "/hooks/")) {
+	if a.cfg.Invoke != nil && isInvocation(r) {
 		a.cfg.Invoke.ServeHTTP(w, r)
 		return
 	}
 	a.cfg.Access.serve(w, guardKey(r), a.mux)
+}
+
+func isInvocation(r *http.Request) bool {
+	return strings.HasPrefix(r.URL.Path, "/in/") || strings.HasPrefix(r.URL.Path, "/n/") || strings.HasPrefix(r.URL.Path, "/hooks/")
 }
 
 // EndStreams ends every stream that follows something, so that a server that stops need not wait for their clients.

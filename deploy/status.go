@@ -30,8 +30,19 @@ func Standby(cfg Config, leader func(context.Context) (*jobmanager.Leadership, e
 			l.Number, l.Since.Format(time.RFC3339), l.Control, l.RPC)
 	}
 	ready := func(ctx context.Context) error { return errors.New("this JobManager is a standby, " + who(ctx)) }
-	return status(cfg, ready, func(w http.ResponseWriter, r *http.Request) {
-		newProblem(http.StatusServiceUnavailable, "not-leader", "this JobManager is not the leader", "it is a standby, "+who(r.Context())).write(w)
+	refuse := func(w http.ResponseWriter, detail string) {
+		newProblem(http.StatusServiceUnavailable, "not-leader", "this JobManager is not the leader", "it is a standby, "+detail).write(w)
+	}
+	guarded := status(cfg, ready, func(w http.ResponseWriter, r *http.Request) { refuse(w, who(r.Context())) })
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if cfg.Access == nil || !isInvocation(r) {
+			guarded.ServeHTTP(w, r)
+			return
+		}
+		// A standby cannot verify end users or webhooks, and they would not retry after a 401. This
+		// response reveals nothing, so any page may read it.
+		w.Header().Set("Access-Control-Allow-Origin", "*")
+		refuse(w, "and the request had no effect; retry shortly")
 	})
 }
 

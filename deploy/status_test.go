@@ -63,3 +63,16 @@ func TestAJobManagerThatStandsBySaysWhoLeads(t *testing.T) {
 		}
 	}
 }
+
+func TestAStandbyTellsEndUsersToRetry(t *testing.T) {
+	h := deploy.Standby(deploy.Config{Access: &deploy.Access{}}, func(context.Context) (*jobmanager.Leadership, error) {
+		return &jobmanager.Leadership{Control: "host-2:8088"}, nil
+	})
+	for _, path := range []string{"/in/a/b/k", "/n/ads/in/a/b/k", "/hooks/job/id"} {
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequest(http.MethodPost, path, nil))
+		if w.Code != 503 || w.Header().Get("Access-Control-Allow-Origin") != "*" || strings.Contains(w.Body.String(), "host-2") {
+			t.Errorf("%s: %d %v %s", path, w.Code, w.Header(), w.Body)
+		}
+	}
+}
