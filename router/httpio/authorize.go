@@ -35,7 +35,7 @@ func (g *gate) screen(ctx context.Context, r *request, policy *enduser.Policy, c
 		return refused(malformed)
 	case r.extraMethod() && call.Handler == "" && !servesBrowsers(policy, call):
 		return refused(refuse(http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed",
-			"use POST; "+r.method+" needs a named handler, or a function of a job with http.cors or http.rules"))
+			"use POST; "+r.method+" needs a named handler, or a function of a job with http.cors or http.rules, and cannot start a workflow"))
 	}
 	scope := call.Method
 	if policy != nil {
@@ -120,6 +120,8 @@ func (g *gate) identify(ctx context.Context, r *request, policy *enduser.Policy,
 	case strings.HasPrefix(call.Type, router.WebhookPrefix): // the JobManager then requires a signature
 		call.Anonymous = true
 		return nil, false, nil
+	case errors.Is(err, access.ErrUnauthenticated) && r.hasJWT():
+		err = fmt.Errorf("%w; if it is an end user's token, check the function's name and its job's http.auth", err)
 	}
 	return nil, err == nil, err
 }

@@ -114,3 +114,18 @@ func TestStreamEndsAtShutdown(t *testing.T) {
 		t.Errorf("got %q and then %v", e, err)
 	}
 }
+
+func TestAListCountsOnceAgainstTheRateLimit(t *testing.T) {
+	s := newShop(t, "AUTH, rateLimit: {requests: 1, per: 1h}, rules: {s/a#get: true, s/b#get: true}")
+	url, _ := start(t, withEndUsers(), s.dispatch)
+	s.want(t, 200, url, "GET a/k/get", s.Token("bob", nil)) // these fill the cache of policies
+	s.want(t, 200, url, "GET b/k/get", s.Token("cy", nil))
+	header := http.Header{
+		"Accept": {"text/event-stream"}, "Weir-Subscriptions": {"/in/s/a/k/get, /in/s/b/k/get"}, "Authorization": {"Bearer " + s.Token("ann", nil)},
+	}
+	for _, want := range []int{200, 429} {
+		if got := send(t, "GET", url+"/in/s/a/k/get", "", header); got.status != want {
+			t.Errorf("got %d %s, want %d", got.status, got.body, want)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/internal/enduser"
 )
 
 const (
@@ -100,14 +101,21 @@ func (g *gate) subscribeAll(ctx context.Context, r *request, list string) respon
 	}
 	all, each, counted := &stream{}, r.retained(), map[[2]string]bool{}
 	each.readmitted = true
+	charged := map[*enduser.Policy]bool{}
 	for i, entry := range strings.Split(list, ",") {
 		target, lastID, _ := strings.Cut(strings.TrimSpace(entry), " ")
 		each.path, each.query, _ = strings.Cut(target, "?")
 		all.subscriptions = append(all.subscriptions, newSubscription(g, each, i, strings.TrimSpace(lastID)))
-		// A client repeats the whole list to change it, so the rate limit counts each function once.
+		// A client repeats the whole list to change it, so the rate limit counts each job once.
 		call, malformed := each.call()
 		if function := [2]string{call.Namespace, call.Type}; malformed == nil && !counted[function] {
 			counted[function] = true
+			admit(each, true) // learns the policy
+			policy := g.users.Get(&call)
+			if charged[policy] {
+				continue
+			}
+			charged[policy] = true
 			if done := admit(each, false); done.status == http.StatusTooManyRequests {
 				done.cors = cors
 				return done

@@ -2,10 +2,12 @@ package expr
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"cel.dev/cel-go/cel"
 	"cel.dev/cel-go/common/ast"
+	"cel.dev/cel-go/common/operators"
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/interpreter"
 )
@@ -52,10 +54,37 @@ func CompileRule(source string) (_ *Rule, err error) {
 	if r.tree, err = r.env.check(source, Condition); err != nil {
 		return nil, err
 	}
+	if err := checkMethods(r.tree); err != nil {
+		return nil, fmt.Errorf("%.200q: %w", source, err)
+	}
 	if _, err := r.take(); err != nil {
 		return nil, fmt.Errorf("%.200q: %w", source, err)
 	}
 	return r, nil
+}
+
+// checkMethods refuses a comparison of method with a value that it never has. A rule such as
+// method != "delete" would allow everything.
+func checkMethods(tree *cel.Ast) error {
+	methods := []types.String{"GET", "POST", "PUT", "PATCH", "DELETE"}
+	isMethod := func(e ast.Expr) bool { return e.AsIdent() == "method" }
+	for _, operator := range []string{operators.Equals, operators.NotEquals, operators.In} {
+		for _, call := range ast.MatchDescendants(ast.NavigateAST(tree.NativeRep()), ast.FunctionMatcher(operator)) {
+			operands := call.AsCall().Args()
+			if !slices.ContainsFunc(operands, isMethod) {
+				continue
+			}
+			if operands[1].Kind() == ast.ListKind {
+				operands = operands[1].AsList().Elements()
+			}
+			for _, operand := range operands {
+				if name, ok := operand.AsLiteral().(types.String); ok && !slices.Contains(methods, name) {
+					return fmt.Errorf("method is never %.40q; use GET (which includes HEAD), POST, PUT, PATCH or DELETE", string(name))
+				}
+			}
+		}
+	}
+	return nil
 }
 
 func (r *Rule) take() (e *evaluation, err error) {
