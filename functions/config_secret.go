@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // readableSuffix ends the name of a secret that functions may read, by reference scheme. Whoever can
@@ -58,6 +59,9 @@ func (j *Job) ResolveConfig(resolve func(reference string) (string, error)) (map
 		err := checkReadable(j.Secrets[name])
 		if err == nil {
 			all[name], err = resolve(j.Secrets[name])
+		}
+		if err == nil && (all[name] == "" || !utf8.ValidString(all[name])) { // SDKs read settings as text
+			return nil, fmt.Errorf("secret %q is empty or not UTF-8 text; store a binary key in base64 or hex", name)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("secret %q: %w", name, err)

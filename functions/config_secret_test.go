@@ -24,3 +24,12 @@ func TestSecretsMustBeReadableReferences(t *testing.T) {
 		}
 	}
 }
+
+func TestASecretMustBeText(t *testing.T) {
+	job := functions.Job{Secrets: map[string]string{"key": "${file:key.readable}"}}
+	for value, valid := range map[string]bool{"é": true, "": false, "\xff\xfe": false} {
+		if _, err := job.ResolveConfig(func(string) (string, error) { return value, nil }); (err == nil) != valid {
+			t.Errorf("%q: %v", value, err)
+		}
+	}
+}

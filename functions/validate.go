@@ -233,7 +233,7 @@ func checkIngressTopic(f *findings, path string, in *Ingress, i int) {
 		where := fmt.Sprintf("%s.targets[%d]", at, k)
 		checkType(f, where, target)
 		if slices.Contains(t.Targets[:k], target) {
-			f.add(where, "remove one of the two", "target %s is listed twice", target)
+			f.add(where, "remove one of the two; a topic can target only one handler of a function", "target %s is listed twice", target)
 		}
 	}
 }
