@@ -40,7 +40,9 @@ pub fn register(module: &mut Module) {
 weir::export!(register);
 
 fn bill(ctx: &Context, text: String) -> Result<()> {
-    if text != "get" {
+    if text == "clear" {
+        RULES.clear(ctx)?;
+    } else if text != "get" {
         OLD.set(ctx, &text)?;
         RULES.insert(ctx, ctx.key_str()?, &text)?;
     }

@@ -167,7 +167,9 @@ func init() {
 	old, rules := weir.String("total"), weir.Broadcast[string, string]("rules")
 	total := weir.Migrate(weir.Int64("total"), old, func(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) })
 	weir.Handle("test/bill", func(c *weir.Call, text string) error {
-		if text != "get" {
+		if text == "clear" {
+			rules.Clear(c)
+		} else if text != "get" {
 			old.Set(c, text)
 			rules.Set(c, c.Key(), text)
 		}

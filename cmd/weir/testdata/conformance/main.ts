@@ -79,7 +79,9 @@ const total = weir.migrate(weir.value("total", weir.int), oldTotal, Number);
 const rules = weir.broadcast("rules", weir.string, weir.string);
 
 weir.handle("test/bill", { input: weir.string, states: [total, rules] }, (ctx, text) => {
-  if (text !== "get") {
+  if (text === "clear") {
+    rules.clear(ctx);
+  } else if (text !== "get") {
     oldTotal.set(ctx, text);
     rules.set(ctx, ctx.key, text);
   }
