@@ -21,6 +21,11 @@ func (a *app) conformMigration(t *testing.T) {
 	wantParts(t, a.fails(t, "state", "migrate", "app", "test/bill"), "1 key")
 	wantParts(t, a.weir(t, "state", "export", "test/bill"),
 		`"ann","states":{"total":12}`, `"bob","states":{"total":5}`, `"eve","states":{"total:string":"many"}`)
+	a.weir(t, "invoke", "test/bill", "ann", "clear")
+	cleared := func() (bool, error) { return a.weir(t, "invoke", "test/bill", "bob", "get") == "5 0", nil }
+	if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, cleared); err != nil {
+		t.Errorf("the broadcast state was not cleared: %v", err)
+	}
 }
 
 // conformStateCheck deploys over the value that conformMigration could not convert.
