@@ -240,7 +240,7 @@ func (i *Instance) Call(in []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	for {
+	for runs := 1; ; runs++ {
 		if !i.memory.Write(i.in.At, in) {
 			return nil, i.broken("the guest's input buffer is out of bounds")
 		}
@@ -249,7 +249,7 @@ func (i *Instance) Call(in []byte) ([]byte, error) {
 		}
 		i.stack[0] = uint64(len(in))
 		if err := i.run(i.batch); err != nil {
-			return nil, err
+			return nil, explainRuns(err, runs)
 		}
 		n := int32(i.stack[0])
 		if n > 0 {
@@ -268,6 +268,14 @@ func (i *Instance) Call(in []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
+}
+
+// explainRuns adds the replays to a fuel error, because the code may fit the limit when it runs once.
+func explainRuns(err error, runs int) error {
+	if f, ok := errors.AsType[*Failure](err); ok && runs > 1 && errors.Is(f, ErrFuel) {
+		f.Text += fmt.Sprintf(" (the call ran %d times on one limit, because its large output needed a larger buffer)", runs)
+	}
+	return err
 }
 
 // enough doubles size until n bytes fit.

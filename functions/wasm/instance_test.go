@@ -236,6 +236,16 @@ func TestResultsAndBatchesGrowTheirBuffers(t *testing.T) {
 	}
 }
 
+func TestFuelErrorCountsReplays(t *testing.T) {
+	engine, batch := newEngine(t), "f"+strings.Repeat("x", 300)
+	i := instance(t, load(t, engine, standardGuest(t), wasm.Limits{}), nil)
+	call(t, i, batch)
+	i = instance(t, load(t, engine, standardGuest(t), wasm.Limits{Fuel: i.Fuel() - 30_000}), nil)
+	if _, err := i.Call([]byte(batch)); !errors.Is(err, wasm.ErrFuel) || !strings.Contains(err.Error(), "ran 4 times") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestAResultAboveTheLimitEndsTheCall(t *testing.T) {
 	i := instance(t, load(t, newEngine(t), standardGuest(t), wasm.Limits{Memory: 256 << 20}), nil)
 	_, err := i.Call([]byte("f" + strings.Repeat("x", wasm.MaxOutputBytes/1000+1)))
