@@ -43,12 +43,12 @@ func TestAFailedMessageIsRolledBackAndExplained(t *testing.T) {
 }
 
 func TestHandlers(t *testing.T) {
-	g := start(t, "test/guest", wasm.Limits{})
+	g := start(t, "test/guest", wasm.Limits{Fuel: wasm.FuelFor(50 * time.Millisecond)}) // the default of a job
 	t.Run("promises settle before the next message", func(t *testing.T) {
 		g.send(t, "test/act", "await", "caught", "ok").want(t, "await", "later", "caught", "ok")
 	})
 	t.Run("output can exceed the initial buffer", func(t *testing.T) {
-		g.send(t, "test/act", "ok", "large", "ok").want(t, "ok", "large", strings.Repeat("x", 300_000), "ok")
+		g.send(t, "test/act", "ok", "large", "ok").want(t, "ok", "large", strings.Repeat("x", 1<<21)+"y", "ok")
 	})
 	t.Run("console writes to the log", func(t *testing.T) {
 		g.send(t, "test/act", "log")

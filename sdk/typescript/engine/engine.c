@@ -156,6 +156,7 @@ __attribute__((constructor)) static void start(void) {
     JS_SetHostPromiseRejectionTracker(rt, track_rejection, NULL);
     JSContext *ctx = context = JS_NewContext(rt);
     reserve(4096);
+    JS_SetPropertyStr(ctx, ctx->class_proto[JS_CLASS_STRING], "repeat", JS_NewCFunction(ctx, string_repeat, "repeat", 1));
     bridge = JS_NewObject(ctx);
     JS_SetPropertyFunctionList(ctx, bridge, natives, countof(natives));
     JS_SetPropertyStr(ctx, bridge, "files", must(JS_ParseJSON(ctx, (char *)files.data, files.length, "files")));

@@ -62,7 +62,12 @@ static bool append_text(JSContext *ctx, JSValueConst value) {
             scratch.length += s->len;
             return true;
         }
-    } else if (!JS_IsString(value)) {
+    } else if (JS_VALUE_GET_TAG(value) == JS_TAG_STRING_ROPE) { // a long concatenation
+        JSValue flat = JS_ToString(ctx, value);
+        bool ok = !JS_IsException(flat) && append_text(ctx, flat);
+        JS_FreeValue(ctx, flat);
+        return ok;
+    } else {
         JS_ThrowTypeError(ctx, "expected a string");
         return false;
     }
@@ -75,6 +80,26 @@ static bool append_text(JSContext *ctx, JSValueConst value) {
         if (p[1] >= 0xA0) memcpy(p, replacement_character, 3); // an unpaired surrogate
     }
     return true;
+}
+
+// string_repeat is String.prototype.repeat by doubling. QuickJS's own, which still handles the
+// unusual arguments, spends 66 units of fuel on each character.
+NATIVE(string_repeat) {
+    double count = 0;
+    if (JS_IsNumber(argv[0])) JS_ToFloat64(ctx, &count, argv[0]);
+    JSString *part = JS_VALUE_GET_TAG(self) == JS_TAG_STRING ? JS_VALUE_GET_STRING(self) : NULL;
+    if (!(part && part->len > 0 && count >= 2 && count * part->len <= JS_STRING_LEN_MAX)) {
+        return js_string_repeat(ctx, self, argc, argv);
+    }
+    int length = (int)count * part->len;
+    StringBuffer text;
+    if (string_buffer_init2(ctx, &text, length, part->is_wide_char)) return JS_EXCEPTION;
+    string_buffer_concat(&text, part, 0, part->len);
+    u8 *data = part->is_wide_char ? (u8 *)str16(text.str) : str8(text.str);
+    for (int n; (n = min_int(text.len, length - text.len)) > 0; text.len += n) {
+        memcpy(data + (text.len << part->is_wide_char), data, n << part->is_wide_char);
+    }
+    return string_buffer_end(&text);
 }
 
 // plain_length counts the leading bytes at p that are ASCII and need no escape in JSON. It stops at

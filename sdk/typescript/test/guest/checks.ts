@@ -26,6 +26,15 @@ function urls(): void {
   throws(() => new URL("http://"), /TypeError/);
 }
 
+function strings(): void {
+  for (const part of ["", "a", "äbc", "€😀"]) {
+    for (const count of [NaN, 0, 1, 2, 3.9, 8, 37]) equal(part.repeat(count), Array.from({ length: count }, () => part).join(""));
+  }
+  for (const count of [-1, Infinity, 2 ** 31]) throws(() => "ab".repeat(count), /RangeError/);
+  equal([String.prototype.repeat.call(1, 2), Object.keys(String.prototype)], ["11", []]);
+  equal([...new TextEncoder().encode("a".repeat(10_000) + "\ud800").slice(9999)], [97, 239, 191, 189]);
+}
+
 function encodings(): void {
   const encoder = new TextEncoder();
   equal([...encoder.encode("aä😀\ud800\0")], [97, 195, 164, 240, 159, 152, 128, 239, 191, 189, 0]);
@@ -105,5 +114,5 @@ function invalidEffects(ctx: weir.Context): void {
 }
 
 weir.handle("test/checks", { input: weir.bytes, states: [anything, small, large, raw, flag] }, (ctx) => {
-  for (const check of [urls, encodings, unusualJson, valueStates, invalidEffects]) check(ctx);
+  for (const check of [urls, strings, encodings, unusualJson, valueStates, invalidEffects]) check(ctx);
 });

@@ -19,7 +19,7 @@ const actions: Record<string, (ctx: weir.Context) => unknown> = {
   hang: () => new Promise(() => {}),
   timeout: () => setTimeout(() => {}),
   random: (ctx) => ctx.reply(Math.random()),
-  large: (ctx) => ctx.reply("x".repeat(300_000)),
+  large: (ctx) => ctx.reply("x".repeat(2 ** 21) + "y"),
   allocate: () => new ArrayBuffer(1 << 30),
   log: () => console.warn("%s has %d", "ann", 3, { a: [1n, "b"], m: new Map([[1, null]]) }),
   cycle: () => {
