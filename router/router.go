@@ -209,9 +209,8 @@ type Answer struct {
 	Held []byte `json:",omitempty"`
 	// Cursor is set in the result of a Watch.
 	Cursor *Cursor `json:"-"`
-	// Pending replaces all other fields if a Watch with Detach has to wait. It arranges for done to get
-	// the outcome of the Dispatch, in a new goroutine. Call it once.
-	Pending func(done func(Answer, error)) `json:"-"`
+	// Pending replaces all other fields if a Watch with Detach has to wait.
+	Pending PendingPoll `json:"-"`
 }
 
 // Problem is an error in the format of RFC 9457.

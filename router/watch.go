@@ -24,6 +24,15 @@ type Watch struct {
 	Detach bool `json:"-"`
 }
 
+// PendingPoll is a poll that outlives its Dispatch and that call's context. Keeping contexts would nearly
+// double the objects that the garbage collector marks for an idle subscription.
+type PendingPoll interface {
+	// Then arranges for done to get the outcome, in a new goroutine. Call it once.
+	Then(done func(Answer, error))
+	// Cancel makes the outcome an error, unless there already is one. Any goroutine may call it.
+	Cancel()
+}
+
 // ProblemWatchUnsupported is the type of WatchUnsupported.
 const ProblemWatchUnsupported = "subscriptions-unsupported"
 

@@ -85,12 +85,18 @@ func (w *eventWriter) heartbeat() {
 }
 
 // start writes head, and then writes events in the background until all subscriptions have ended, ctx
-// ends or the listener stops. It calls finished after its last use of conn.
-func (s *stream) start(ctx context.Context, all *streams, conn connection, head []byte, finished func()) {
-	ctx, cancel := context.WithCancel(ctx)
+// ends, cancel is called or the listener stops. It calls finished after its last use of conn.
+func (s *stream) start(ctx context.Context, all *streams, conn connection, head []byte, finished func()) (cancel func()) {
+	ctx, cancel = context.WithCancel(ctx)
 	out := &eventWriter{conn: conn, ended: ctx.Done(), cancel: cancel}
 	hurried := make(chan struct{})
-	context.AfterFunc(ctx, func() { out.hurry(); close(hurried) })
+	context.AfterFunc(ctx, func() {
+		out.hurry()
+		close(hurried)
+		for _, sub := range s.subscriptions {
+			sub.interrupt()
+		}
+	})
 	untrack := all.track(s, cancel)
 	out.write(append(head, preamble...))
 	var count atomic.Int64
@@ -106,6 +112,7 @@ func (s *stream) start(ctx context.Context, all *streams, conn connection, head 
 		sub.out = out
 		go sub.follow(ctx, ended)
 	}
+	return cancel
 }
 
 // run is start, and waits for the end.
@@ -148,11 +155,10 @@ func (s *Server) detach(ctx context.Context, request *fasthttp.RequestCtx, body 
 		case <-released:
 		case <-time.After(2 * writeTimeout): // fasthttp has closed the connection instead
 		}
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
 		prepareSocket(conn)
 		s.detached.Add(1)
-		body.start(ctx, s.gate.streams, conn, append(head, "\r\n"...), func() { conn.Close(); s.detached.Done() })
+		cancel := body.start(ctx, s.gate.streams, conn, append(head, "\r\n"...), func() { conn.Close(); s.detached.Done() })
+		defer cancel()
 		_, _ = conn.Read(make([]byte, 1)) // a client sends nothing more, so this returns when it leaves
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/weir-run/weir/internal/gcroom"
 	"github.com/weir-run/weir/router"
 )
 
@@ -14,6 +15,9 @@ const (
 	maxSubscriptions = 65536
 	// maxUserSubscriptions keeps one end user from taking them all.
 	maxUserSubscriptions = 1024
+	// garbageBytes of additional garbage per subscription make up for the time that it adds to each
+	// collection; see the subscriptions benchmark.
+	garbageBytes = 16 << 10
 )
 
 // streams limits a listener's subscriptions, and ends them when it stops.
@@ -57,6 +61,7 @@ func (s *streams) add(user string) *router.Problem {
 		detail = fmt.Sprintf("one user can have %d; close those that you no longer need", maxUserSubscriptions)
 	default:
 		s.total++
+		gcroom.Add(garbageBytes)
 		s.byUser[user]++
 		return nil
 	}
@@ -67,6 +72,7 @@ func (s *streams) remove(user string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.total--
+	gcroom.Add(-garbageBytes)
 	if s.byUser[user]--; s.byUser[user] == 0 {
 		delete(s.byUser, user)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/internal/access"
@@ -46,12 +47,14 @@ type subscription struct {
 	user    string       // as counted
 
 	out      *eventWriter   // nil until the stream is open
-	endPoll  func()         // releases the timeout of the pending poll
+	deadline time.Time      // of the last poll
 	received *router.Answer // to a poll, and not handled yet
 	after    router.Cursor  // of the last result
 	live     bool           // the client knows that this result is current
 	outage   time.Time      // when the polls began to fail
 	notified bool           // the client knows of the outage
+
+	pending atomic.Pointer[router.PendingPoll] // the last poll that had to wait
 }
 
 func newSubscription(g *gate, r request, index int, lastID string) *subscription {
@@ -115,7 +118,9 @@ func (s *subscription) dispatch(ctx context.Context, call *router.Call) {
 	if !call.Expires.IsZero() {
 		wait = min(wait, time.Until(call.Expires))
 	}
-	ctx, s.endPoll = context.WithTimeout(ctx, wait)
+	s.deadline = time.Now().Add(wait)
+	ctx, cancel := context.WithDeadline(ctx, s.deadline)
+	defer cancel()
 	call.Watch = &router.Watch{ID: s.id, After: s.after, Confirm: !s.live, Detach: s.out != nil}
 	s.receive(s.gate.dispatch(ctx, call))
 }
@@ -124,7 +129,7 @@ func (s *subscription) receive(answer router.Answer, err error) {
 	if s.received = &answer; answer.Pending != nil {
 		return
 	}
-	if s.endPoll(); err != nil {
+	if err != nil {
 		answer.Problem = refuse(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now", "it did not respond; subscribe again")
 	} else if answer.Cursor == nil && answer.Problem == nil && answer.Status != http.StatusNotModified {
 		answer.Problem = router.WatchUnsupported()
@@ -151,14 +156,8 @@ func (s *subscription) follow(ctx context.Context, ended func()) {
 	var problem *router.Problem
 	for problem == nil && ctx.Err() == nil {
 		done := s.poll(ctx)
-		if pending := done.answer.Pending; pending != nil {
-			pending(func(answer router.Answer, err error) {
-				if s.receive(answer, err); answer.Status == http.StatusNotModified && answer.Cursor == nil {
-					s.received, s.outage = nil, time.Time{} // it has no result to admit
-					s.out.heartbeat()
-				}
-				s.follow(ctx, ended)
-			})
+		if done.answer.Pending != nil {
+			s.await(ctx, done.answer.Pending, ended)
 			return
 		}
 		problem = s.handle(ctx, &done)
@@ -169,6 +168,30 @@ func (s *subscription) follow(ctx context.Context, ended func()) {
 	s.close(ctx)
 	s.send(problemEvent("end", problem))
 	ended()
+}
+
+// await continues to follow after a pending poll has ended.
+func (s *subscription) await(ctx context.Context, poll router.PendingPoll, ended func()) {
+	s.pending.Store(&poll)
+	if ctx.Err() != nil { // the stream may have interrupted the previous poll instead
+		poll.Cancel()
+	}
+	timeout := time.AfterFunc(time.Until(s.deadline), poll.Cancel)
+	poll.Then(func(answer router.Answer, err error) {
+		timeout.Stop()
+		if s.receive(answer, err); answer.Status == http.StatusNotModified && answer.Cursor == nil {
+			s.received, s.outage = nil, time.Time{} // it has no result to admit
+			s.out.heartbeat()
+		}
+		s.follow(ctx, ended)
+	})
+}
+
+// interrupt ends a pending poll after the stream's context has ended. Any goroutine may call it.
+func (s *subscription) interrupt() {
+	if poll := s.pending.Load(); poll != nil {
+		(*poll).Cancel()
+	}
 }
 
 // handle writes the event for a finished poll, or returns the problem that ends the subscription.

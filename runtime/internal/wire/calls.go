@@ -129,7 +129,7 @@ func (r *Reply) files() *map[string][]byte { return &r.Parts }
 // before. A caller that asked for no answer gets 202.
 func Await(ctx context.Context, call *router.Call, send func(tell func(router.Answer)) (id uint64), forget func(id uint64)) (router.Answer, error) {
 	if call.Watch != nil && call.Watch.Detach {
-		return awaitDetached(ctx, send, forget), nil
+		return awaitDetached(send, forget), nil
 	}
 	answered := make(chan router.Answer, 1)
 	id := send(func(a router.Answer) { answered <- a })
