@@ -32,7 +32,7 @@ var table = []row{
 	{"router/webhook", []string{"router/connector", "router", "router/format", "router/internal/...", "functions"}},
 	{"router/cronio", []string{"router/connector", "router", "functions"}},
 	{"router/internal/enduser", []string{"internal/access", "router/internal/expr", "router", "functions"}},
-	{"router/httpio", []string{"router/internal/enduser", "internal/access", "router", "functions", "internal/telemetry"}},
+	{"router/httpio", []string{"internal/gcroom", "router/internal/enduser", "internal/access", "router", "functions", "internal/telemetry"}},
 
 	{"statestore", []string{"functions", "internal/short"}},
 	{"statestore/statestoretest", []string{"statestore", "functions"}},
@@ -107,6 +107,7 @@ var table = []row{
 	{"internal/values", []string{"sdk/abi"}},
 	{"internal/statefun", []string{"functions", "router", "sdk/abi"}},
 	{"internal/cgroup", nil},
+	{"internal/gcroom", nil},
 	{"internal/sqlquery", []string{"internal/cgroup"}},
 	{"internal/kubeapi", nil},
 	{"internal/recordtext", nil},
