@@ -358,7 +358,8 @@ func unmoved(m *jobmanager.MigratedState) error {
 	if m.Left == 0 {
 		return nil
 	}
-	return usererr.New("state of "+plural(int64(m.Left), "key")+" of "+m.Function+" was not migrated", "check the server log; a key is also skipped while one of its messages is being retried")
+	return usererr.New("state of "+plural(int64(m.Left), "key")+" of "+m.Function+" was not migrated", "check the server log; a key is also skipped while one of its messages is being retried",
+		"a key that has both the old and the new form keeps both; weir logs names it")
 }
 
 func stateDropCommand(s *shell) *cobra.Command {

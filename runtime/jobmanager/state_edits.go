@@ -89,14 +89,13 @@ func (e *StateEdit) values(function functions.TypeName, specs []functions.StateS
 		return nil, status.Error(status.Invalid, "state-value", "only functions can change shared state", fmt.Sprintf(
 			"state %q of %s is shared between keys, so change it from a function; nothing was changed", e.State, function))
 	}
-	if e.Delete {
-		edits = []wire.Value{{Name: e.State, Type: specs[at].Type}}
-		for _, s := range specs {
-			if of, former := s.Former(); former && of == e.State { // the next call would bring it back
-				edits = append(edits, wire.Value{Name: s.Name, Type: s.Type})
-			}
+	for _, s := range specs {
+		if of, former := s.Former(); former && of == e.State { // the edit also replaces an unconverted value
+			edits = append(edits, wire.Value{Name: s.Name, Type: s.Type})
 		}
-		return edits, nil
+	}
+	if e.Delete {
+		return slices.Insert(edits, 0, wire.Value{Name: e.State, Type: specs[at].Type}), nil
 	}
 	if statequery.IsCollection(specs[at].Type) {
 		return nil, unsettable(function, specs[at])
@@ -106,7 +105,7 @@ func (e *StateEdit) values(function functions.TypeName, specs []functions.StateS
 		return nil, status.Error(status.Invalid, "state-value", "invalid value for this state",
 			fmt.Sprintf("state %q of %s is %s: %v; nothing was changed", e.State, function, specs[at].Type, err))
 	}
-	return []wire.Value{{Name: e.State, Type: specs[at].Type, Present: true, Bytes: stored}}, nil
+	return slices.Insert(edits, 0, wire.Value{Name: e.State, Type: specs[at].Type, Present: true, Bytes: stored}), nil
 }
 
 // event is what the job's events are to say of it: not the value, which may be nobody's business.

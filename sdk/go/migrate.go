@@ -24,18 +24,16 @@ type Kept[T any] interface {
 //
 // The value gets the TTL of the new declaration. If convert returns an error, the invocation fails
 // and the old value is kept. convert must be deterministic, because a retry runs it again.
+//
+// After a rollback, a key can have both forms. Its invocations then use the new one and log a
+// warning. The old one is kept, unless a handler deletes the state.
 func Migrate[S Kept[New], New, Old any](to S, from Kept[Old], convert func(Old) (New, error)) S {
 	registered.migrate(to.position(), from.position(), func(c *Call) error {
-		if !from.Exists(c) {
-			return nil
+		x, err := convert(from.Get(c))
+		if err != nil {
+			return errors.New("migration of state " + quoted(registered.states[from.position()].name) + ": " + err.Error())
 		}
-		if !to.Exists(c) { // else somebody has set it since
-			x, err := convert(from.Get(c))
-			if err != nil {
-				return errors.New("migration of state " + quoted(registered.states[from.position()].name) + ": " + err.Error())
-			}
-			to.Set(c, x)
-		}
+		to.Set(c, x)
 		from.Delete(c)
 		return nil
 	})
@@ -66,7 +64,7 @@ func (r *registry) migrate(to, from int, run func(c *Call) error) {
 
 // migrating is the handler of a function that moves what its states were before ahead of each call. The function gets those states too.
 func (r *registry) migrating(f *function) func(c *Call, value []byte) error {
-	var steps []func(c *Call) error
+	var steps []migration
 	f.moves = f.moves[:0]
 	for i := 0; i < len(f.states); i++ {
 		for _, m := range r.migrations {
@@ -82,7 +80,7 @@ func (r *registry) migrating(f *function) func(c *Call, value []byte) error {
 			if m.to == to && !taken[i] {
 				taken[i] = true
 				take(m.from)
-				steps, f.moves = append(steps, m.run), append(f.moves, m.from)
+				steps, f.moves = append(steps, m), append(f.moves, m.from)
 			}
 		}
 	}
@@ -93,14 +91,40 @@ func (r *registry) migrating(f *function) func(c *Call, value []byte) error {
 		return f.handle
 	}
 	return func(c *Call, value []byte) error {
+		var kept []migration
 		for _, step := range steps {
-			if err := step(c); err != nil {
+			if !c.slot(1 + step.from).Present {
+				continue
+			}
+			if later, ok := laterForm(c, steps, step.from); ok {
+				kept = append(kept, step)
+				c.log(abi.LogWarn, "state "+quoted(r.states[step.from].name)+" is not migrated, because "+quoted(r.states[later].name)+
+					" has a value too; both are kept unless the function deletes the state; see weir help state-migration")
+			} else if err := step.run(c); err != nil {
 				return err
 			}
 		}
 		if kind := c.pass.Kind(); kind == abi.KindMigrate || kind == abi.KindCheck {
 			return nil
 		}
-		return f.handle(c, value)
+		err := f.handle(c, value)
+		for _, step := range slices.Backward(kept) {
+			if _, ok := laterForm(c, steps, step.from); !ok { // the deleted state must not come back
+				c.remove(1 + step.from)
+			}
+		}
+		return err
 	}
+}
+
+// laterForm returns the first state with a value that a state migrates to. steps are in running order.
+func laterForm(c *Call, steps []migration, state int) (later int, ok bool) {
+	for _, step := range steps {
+		if step.from == state {
+			if state = step.to; c.slot(1 + state).Present {
+				return state, true
+			}
+		}
+	}
+	return 0, false
 }

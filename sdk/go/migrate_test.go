@@ -26,6 +26,10 @@ func parseEuros(s string) (int64, error) {
 }
 
 func pay(c *weir.Call, cents int64) error {
+	if cents == 0 {
+		bill3.Delete(c)
+		return nil
+	}
 	bill3.Set(c, bill3.Get(c)+cents)
 	return c.Reply(bill3.Get(c))
 }
@@ -52,8 +56,8 @@ func TestAStateIsMovedToItsNewTypeWhenItsKeyIsCalled(t *testing.T) {
 	if got := h.Invoke("t/pay", "ann", "1").Int64(); got != 1253 {
 		t.Errorf("ann has %d: a newer value gave way to an older one", got)
 	}
-	if old, ok := weirtest.Get(h, bill2, "t/pay", "ann"); ok {
-		t.Errorf("ann's old value is still there: %s", old)
+	if old, _ := weirtest.Get(h, bill2, "t/pay", "ann"); old != "99.00" {
+		t.Errorf("ann's unconverted value is %q", old)
 	}
 	h.Invoke("t/pay", "eve", "1")
 	if failed := h.Failures(); len(failed) != 1 || failed[0].Text != `migration of state "bill:string": no point in 12` {
@@ -61,5 +65,22 @@ func TestAStateIsMovedToItsNewTypeWhenItsKeyIsCalled(t *testing.T) {
 	}
 	if old, _ := weirtest.Get(h, bill2, "t/pay", "eve"); old != "12" {
 		t.Errorf("the value that cannot be moved is %q", old)
+	}
+}
+
+func TestAKeyWithTwoFormsKeepsBothUntilTheStateIsDeleted(t *testing.T) {
+	h := weirtest.New(t)
+	weirtest.Set(h, bill3, "t/pay", "ann", 100)
+	weirtest.Set(h, bill1, "t/pay", "ann", 9)
+	got := h.Invoke("t/pay", "ann", "1").Int64()
+	if old, _ := weirtest.Get(h, bill1, "t/pay", "ann"); got != 101 || old != 9 {
+		t.Errorf("the new form is %d, and the old one %d", got, old)
+	}
+	if logs := h.Logs(); len(logs) != 1 || !strings.Contains(logs[0], `"euros" is not migrated, because "bill" has`) {
+		t.Errorf("logs: %q", logs)
+	}
+	h.Invoke("t/pay", "ann", "0")
+	if got := h.Invoke("t/pay", "ann", "1").Int64(); got != 1 {
+		t.Errorf("the deleted state came back: %d", got)
 	}
 }

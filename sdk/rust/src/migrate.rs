@@ -1,7 +1,7 @@
 //! Migrations of value states, with the stored form of the Go SDK, and checks of stored values.
 
 use crate::state::Spec;
-use crate::{Codec, Context, Function, Result, State, ValueState, module::Handler};
+use crate::{Codec, Context, Function, Level, Result, State, ValueState, module::Handler};
 use std::borrow::Borrow;
 
 pub struct Migration {
@@ -16,6 +16,9 @@ impl Function {
     ///
     /// A key's value is converted before its next invocation, or by `weir state migrate`. If
     /// `convert` fails, so does the invocation, and the old value is kept.
+    ///
+    /// After a rollback, a key can have both forms. Its invocations then use the new one and log a
+    /// warning. The old one is kept, unless a handler clears the state.
     ///
     /// # Panics
     ///
@@ -46,22 +49,17 @@ impl Function {
             }
         }
         let run: Handler = Box::new(move |ctx| {
-            if !from.exists(ctx)? {
-                return Ok(());
-            }
-            if !to.exists(ctx)? {
-                let value = from.get(ctx)?.map(&convert).transpose();
-                let value = value.map_err(|e| format!("migration of {}", old.error(e)))?;
-                value.iter().try_for_each(|value| to.set(ctx, value.borrow()))?;
-            }
-            from.clear(ctx)
+            let value = from.get(ctx)?.map(&convert).transpose();
+            let value = value.map_err(|e| format!("migration of {}", old.error(e)))?;
+            value.iter().try_for_each(|value| to.set(ctx, value.borrow()))?;
+            old.delete(ctx)
         });
         self.migrations.push(Migration { to: new, from: old, run });
         self
     }
 
     /// Iterates over the earlier forms of a state, newest first.
-    fn sources(&self, state: &Spec) -> impl Iterator<Item = &'static Spec> {
+    pub(crate) fn sources(&self, state: &Spec) -> impl Iterator<Item = &'static Spec> {
         let source = |of: &Spec| self.migrations.iter().find(|m| m.to == of).map(|m| m.from);
         std::iter::successors(source(state), move |state| source(state))
     }
@@ -83,15 +81,28 @@ impl Function {
 
     #[inline]
     pub(crate) fn run_migrations(&self, ctx: &Context) -> Result<()> {
-        self.migrations.iter().try_for_each(|m| self.run_chain(ctx, m))
+        let ends_chain = |m: &&Migration| self.migrations.iter().all(|next| next.from != m.to);
+        self.migrations.iter().filter(ends_chain).try_for_each(|m| self.run_chain(ctx, m, None))
     }
 
-    /// Runs a migration after those that lead to it, which may have been declared later.
-    fn run_chain(&self, ctx: &Context, last: &Migration) -> Result<()> {
+    /// Runs a migration after those that lead to it, which may have been declared later. `later` is
+    /// a later form of the state that has a value.
+    fn run_chain(&self, ctx: &Context, last: &Migration, later: Option<&Spec>) -> Result<()> {
+        let later = if last.to.exists(ctx)? { Some(last.to) } else { later };
         if let Some(earlier) = self.migrations.iter().find(|m| m.to == last.from) {
-            self.run_chain(ctx, earlier)?;
+            self.run_chain(ctx, earlier, later)?;
         }
-        (last.run)(ctx)
+        if !last.from.exists(ctx)? {
+            return Ok(());
+        }
+        let Some(later) = later else { return (last.run)(ctx) };
+        let (old, later) = (self.stored_name(last.from), self.stored_name(later));
+        let warning = format!(
+            "state {old:?} is not migrated, because {later:?} has a value too; \
+             both are kept unless the function deletes the state; see weir help state-migration"
+        );
+        ctx.log_at(Level::Warn, warning);
+        Ok(())
     }
 
     /// Decodes the key's values, and the message if its type names a collection.

@@ -117,7 +117,7 @@ impl<C: Codec> ValueState<C> {
 
     /// Reports whether the value is set, without decoding it.
     pub fn exists(&self, ctx: &Context) -> Result<bool> {
-        Ok(ctx.slots.borrow()[ctx.function.index(&self.0)?].get().is_some())
+        self.0.exists(ctx)
     }
 
     /// Stores the value.
@@ -129,7 +129,19 @@ impl<C: Codec> ValueState<C> {
 
     /// Removes the value.
     pub fn clear(&self, ctx: &Context) -> Result<()> {
-        ctx.slots.borrow_mut()[ctx.function.index(&self.0)?].pending = Some(Write::Delete);
+        // An old form that a migration has kept must not bring the value back.
+        ctx.function.sources(&self.0).try_for_each(|old| old.delete(ctx))?;
+        self.0.delete(ctx)
+    }
+}
+
+impl Spec {
+    pub(crate) fn exists(&self, ctx: &Context) -> Result<bool> {
+        Ok(ctx.slots.borrow()[ctx.function.index(self)?].get().is_some())
+    }
+
+    pub(crate) fn delete(&self, ctx: &Context) -> Result<()> {
+        ctx.slots.borrow_mut()[ctx.function.index(self)?].pending = Some(Write::Delete);
         Ok(())
     }
 }

@@ -32,6 +32,20 @@ fn a_chain_of_migrations_converts_a_value_or_keeps_it() -> Result<()> {
 }
 
 #[test]
+fn a_key_with_two_forms_keeps_both_until_the_state_is_cleared() -> Result<()> {
+    let mut h = Harness::new(bill);
+    let stored = |c: &weir::Context| Ok((TEXT.get(c)?, EUROS.get(c)?, CENTS.get(c)?));
+    h.with_state("t/bill", "k", |ctx| TEXT.set(ctx, "9").and(CENTS.set(ctx, &100)))?;
+    let logs = h.invoke("t/bill#get", "k", "")?.logs;
+    h.migrate("t/bill", "k")?;
+    assert!(logs.len() == 1 && logs[0].contains("not migrated, because \"cents\""), "{logs:?}");
+    assert_eq!(h.with_state("t/bill", "k", stored)?, (Some("9".into()), None, Some(100)));
+    h.with_state("t/bill", "k", |ctx| CENTS.clear(ctx))?;
+    assert_eq!(h.with_state("t/bill", "k", stored)?, (None, None, None));
+    Ok(())
+}
+
+#[test]
 #[should_panic(expected = "without forks or cycles")]
 fn a_cycle_of_migrations_is_refused() {
     Module::default()

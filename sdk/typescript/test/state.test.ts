@@ -9,7 +9,8 @@ const cents = weir.migrate(weir.value("cents", weir.int), euros, (n) => n * 100)
 weir.handleRead("test/bill#get", { states: [cents] }, weir.replying((ctx) => cents.get(ctx)));
 weir.handleRead("test/bill#bad", { states: [cents] }, (ctx) => cents.set(ctx, 0));
 
-test("a chain of migrations converts a value, or keeps it if one fails", async () => {
+test("a chain of migrations converts a value, or keeps it if one fails or a later form exists", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
   const h = new Harness();
   const stored = (key: string) => h.read("test/bill", key, (ctx) => [text.get(ctx), euros.get(ctx), cents.get(ctx)]);
   for (const key of ["3", "4", "many"]) h.write("test/bill", key, (ctx) => text.set(ctx, key));
@@ -19,7 +20,11 @@ test("a chain of migrations converts a value, or keeps it if one fails", async (
   h.write("test/bill", "4", (ctx) => cents.set(ctx, 7));
   for (const key of ["3", "4"]) await h.migrate("test/bill", key);
   await assert.rejects(h.migrate("test/bill", "many"), /migration of state "total:string"/);
-  assert.deepEqual(["3", "4", "many"].map((key) => stored(key).join()), [",,300", ",,7", "many,,"]);
+  assert.deepEqual(["3", "4", "many"].map((key) => stored(key).join()), [",,300", "4,,7", "many,,"]);
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /"total:string" is not migrated, because "cents" has/);
+  h.write("test/bill", "4", (ctx) => cents.clear(ctx));
+  assert.equal(stored("4").join(), ",,");
 });
 
 test("invalid migrations are refused", () => {
