@@ -21,8 +21,16 @@ func (a *app) conformMigration(t *testing.T) {
 	wantParts(t, a.fails(t, "state", "migrate", "app", "test/bill"), "1 key")
 	wantParts(t, a.weir(t, "state", "export", "test/bill"),
 		`"ann","states":{"total":12}`, `"bob","states":{"total":5}`, `"eve","states":{"total:string":"many"}`)
+
+	for _, key := range []string{"ann", "bob"} { // each gets both forms
+		a.weir(t, "invoke", "test/bill", key, "7")
+	}
+	a.want(t, "12 3", "invoke", "test/bill", "ann", "get")
+	a.weir(t, "state", "set", "test/bill", "bob", "total", "8")
+	wantParts(t, a.weir(t, "state", "export", "test/bill"), `"ann","states":{"total":12,"total:string":"7"}`, `"bob","states":{"total":8}`)
+
 	a.weir(t, "invoke", "test/bill", "ann", "clear")
-	cleared := func() (bool, error) { return a.weir(t, "invoke", "test/bill", "bob", "get") == "5 0", nil }
+	cleared := func() (bool, error) { return a.weir(t, "invoke", "test/bill", "bob", "get") == "8 0", nil }
 	if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, cleared); err != nil {
 		t.Errorf("the broadcast state was not cleared: %v", err)
 	}
@@ -36,7 +44,7 @@ func (a *app) conformStateCheck(t *testing.T, language string) {
 	write(t, next, "module.yaml", string(readFile(t, filepath.Join(a.dir, "module.yaml"))))
 	a.weir(t, "state", "set", "test/profile", "odd", "profile", `{"name":5}`)
 	_, warnings := a.run(t, usererr.ExitOK, []string{"deploy", next, "--dry-run"})
-	wantParts(t, warnings, "eve", `migration of state "total`)
+	wantParts(t, warnings, "eve", `migration of state "total`, `both "total:string" and "total" have a value`, `key "ann"`)
 	if language == "rust" { // the TypeScript guest has no schema
 		wantParts(t, warnings, "odd", `state "profile"`)
 	}

@@ -48,6 +48,7 @@ func deployShadow(ctx context.Context, s *shell, api *apiclient.Client, plan *pr
 	if err != nil {
 		return err
 	}
+	s.warn(view.Warnings...)
 	return s.show(view, func(t *table) {
 		shadowRows(t, &view)
 		t.row("next", "weir shadow diff "+s.qualify(view.Job))

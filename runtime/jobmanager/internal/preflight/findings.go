@@ -23,18 +23,18 @@ const (
 // findings collects the results of replays. It is safe for concurrent use.
 type findings struct {
 	mu             sync.Mutex
-	passed, paused int     // paused counts those of passed that are paused
-	broken         runList // healthy now, but not with the next version
-	stuck          runList // healthy with neither version
+	passed, paused int   // paused counts those of passed that are paused
+	broken         tally // healthy now, but not with the next version
+	stuck          tally // healthy with neither version
 }
 
-// runList counts runs, and keeps the first descriptions in sorted order.
-type runList struct {
+// tally counts runs or keys, and keeps the first descriptions in sorted order.
+type tally struct {
 	count    int
 	examples []string
 }
 
-func (l *runList) String() string {
+func (l *tally) String() string {
 	if l.count > len(l.examples) {
 		return fmt.Sprintf("%s\nand %d more", strings.Join(l.examples, "\n"), l.count-len(l.examples))
 	}

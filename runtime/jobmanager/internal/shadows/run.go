@@ -221,6 +221,7 @@ type ShadowView struct {
 	BaselineJob  string            `json:"baselineJob" doc:"Unlisted, read-only job that runs the live version."`
 	NotCompared  []string          `json:"notCompared" doc:"Inputs that the shadow does not get."`
 	Comparison   *ShadowComparison `json:"comparison,omitempty" doc:"The last complete comparison."`
+	Warnings     []string          `json:"warnings,omitempty" doc:"Warnings as for a deployment. Present only in the response that starts the shadow."`
 }
 
 // ShadowComparison is the result of running both versions from the fork to the same offsets.

@@ -75,7 +75,8 @@ func New(config Config) *Supervisor {
 
 // StartShadow forks a job and runs next on its input, replacing any earlier shadow.
 func (s *Supervisor) StartShadow(ctx context.Context, next *functions.Job) (ShadowView, error) {
-	if _, err := s.Deployer.Deploy(ctx, next, deployment.ForShadow()); err != nil {
+	checked, err := s.Deployer.Deploy(ctx, next, deployment.ForShadow())
+	if err != nil {
 		return ShadowView{}, err
 	}
 	live, err := s.Jobs.Find(next.Name)
@@ -104,7 +105,9 @@ func (s *Supervisor) StartShadow(ctx context.Context, next *functions.Job) (Shad
 		if err != nil {
 			return ShadowView{}, err
 		}
-		return r.view(ctx)
+		view, err := r.view(ctx)
+		view.Warnings = checked.Warnings
+		return view, err
 	case <-ctx.Done():
 		return ShadowView{}, fmt.Errorf("the shadow is still being created, see weir shadow status: %w", ctx.Err())
 	}

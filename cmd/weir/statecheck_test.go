@@ -1,0 +1,57 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/weir-run/weir/internal/usererr"
+)
+
+// statefulEdition is a guest whose editions differ in the schema and in the declaration of the price.
+const statefulEdition = `import * as weir from "@weir/sdk";
+const small = (n: number) => { if (n >= 300) throw new Error("too large"); return n; };
+const codec = weir.json(SCHEMA), price = PRICE, list = weir.list("list", codec);
+weir.handle("t/price", { input: weir.int, states: [price] }, (ctx, n) => { if (n) price.set(ctx, n); ctx.reply(price.get(ctx) ?? 0); });
+weir.handle("t/list", { input: weir.int, states: [list] }, (ctx, n) => { for (let i = 0; i < n; i++) list.push(ctx, i); });
+weir.handleWindow("t/sum", {
+  input: weir.int, states: [], windows: weir.count(10), accumulator: codec, initial: () => 0, add: (_, sum, n) => sum + n, fire() {},
+});`
+
+func TestDeploymentsWarnOfValuesThatAVersionCannotUse(t *testing.T) {
+	edition := func(schema, price string) string {
+		dir := t.TempDir()
+		write(t, dir, "main.ts", strings.NewReplacer("SCHEMA", schema, "PRICE", price).Replace(statefulEdition))
+		write(t, dir, "module.yaml", "kind: weir.v1/job\nspec: {name: app}\n---\nkind: weir.v1/module\nspec: {file: app.wasm}\n")
+		return dir
+	}
+	const euros, cents = `weir.value("euros", weir.int)`, `weir.value("cents", weir.int)`
+	migrating := edition("{ parse: small }", `weir.migrate(`+cents+`, weir.migrate(weir.value("dimes", weir.int), `+euros+`, (n) => n * 10), (n) => n * 10)`)
+	a := &upgradeApp{app: app{dir: edition("", euros)}}
+	a.startDev(t)
+	go func() { // weir dev blocks unless its output is read
+		for a.dev.lines.Scan() {
+		}
+	}()
+	for _, call := range []string{"price ann 1", "price bob 2", "price cy 3", "list long 1000", "sum low 1", "sum high 500"} {
+		a.says(t, 0, "invoke t/"+call)
+	}
+	for _, flags := range []string{"", "--dry-run"} { // the dry run is of unchanged code
+		a.says(t, 0, "deploy "+migrating+" "+flags, `179 of 256 sampled values correctly; key "long"`, `1 of 2 sampled values correctly; key "high": state "window"`)
+	}
+	a.want(t, "100", "invoke", "t/price", "ann", "0")
+	a.want(t, "200", "invoke", "t/price", "bob", "0")
+	a.says(t, 0, "deploy --dry-run "+edition("", cents), `no longer migrates state "euros", and does not see its values; found 1 key key "cy"`)
+
+	a.says(t, 0, "rollback app", `does not see the values in "cents"; found 2 keys`, `key "ann"`)
+	a.want(t, "9", "invoke", "t/price", "ann", "9")
+	a.says(t, 0, "rollback app --to 2", `both "euros" and "cents" have a value`, `found 1 key key "ann"`)
+	a.want(t, "100", "invoke", "t/price", "ann", "0")
+	a.says(t, usererr.ExitFailed, "state migrate app t/price", "keeps both")
+	a.says(t, 0, "state export t/price", `"ann","states":{"cents":100,"euros":9}`)
+
+	a.says(t, 0, "state delete t/price ann cents")
+	if _, warnings := a.run(t, 0, []string{"deploy", migrating, "--dry-run"}); strings.Contains(warnings, "t/price") {
+		t.Errorf("no key has both forms, but the deployment warns: %s", warnings)
+	}
+	a.want(t, "900", "invoke", "t/price", "ann", "0")
+}

@@ -1,0 +1,151 @@
+package preflight
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+// hazard is a combination of stored values of which the next version would ignore one.
+type hazard struct {
+	function functions.TypeName
+	states   []string // a key is affected if it has all of these
+	problem  string
+	advice   string
+
+	keys tally
+}
+
+// uses reports whether a function declares a state other than as the source of a migration.
+func (f *function) uses(state string) bool {
+	return !slices.Contains(f.Moves, state) && slices.ContainsFunc(f.States, func(s functions.StateSpec) bool { return s.Name == state })
+}
+
+// hiddenValues returns the hazards of a version that undoes a migration, or ends one early.
+func hiddenValues(c *Change) (hazards []*hazard) {
+	current, next := functionsOf(c.Current), functionsOf(c.Next)
+	for _, dropped := range functions.Dropped(c.Current, c.Next) {
+		before, after := current[dropped.Function], next[dropped.Function]
+		if before == nil || after == nil {
+			continue
+		}
+		// The version that migrated may be long gone, so any return to an earlier state counts.
+		var earlier []string
+		for _, s := range after.States {
+			if after.uses(s.Name) && !before.uses(s.Name) && slices.Contains(c.Known, functions.StateKey{Function: after.Type, State: s.Name}) {
+				earlier = append(earlier, s.Name)
+			}
+		}
+		h := &hazard{function: after.Type, states: []string{dropped.State}}
+		switch {
+		case len(earlier) > 0:
+			h.problem = fmt.Sprintf("this version returns to the states %q, and does not see the values in %q", earlier, dropped.State)
+			h.advice = "converted keys look empty, and a write gives them two values; to avoid that, deploy a version that migrates the values back"
+		case !before.uses(dropped.State):
+			h.problem = fmt.Sprintf("this version no longer migrates state %q, and does not see its values", dropped.State)
+			h.advice = "keep the migration until weir state migrate has converted all keys"
+		default:
+			continue
+		}
+		hazards = append(hazards, h)
+	}
+	return hazards
+}
+
+// conflictingValues returns a hazard for each pair of forms of a migrated state.
+func conflictingValues(ctx context.Context, c *Change, samples []*sample) (hazards []*hazard, _ error) {
+	g := newGuests(c.Sandbox, c.Next) // an instance that has run checks takes no other message
+	defer g.close()
+	sources := map[functions.StateKey][]string{} // by target
+	for _, s := range samples {
+		target, err := migrationTarget(ctx, g, s)
+		if err != nil {
+			return nil, err
+		}
+		if target == "" {
+			continue
+		}
+		f := s.function
+		outcome := "uses only the later form"
+		if !f.module.Description.ChecksState { // built with an earlier SDK
+			outcome = "deletes the earlier form at the key's next invocation"
+		}
+		chain := functions.StateKey{Function: f.Type, State: target}
+		for _, other := range append([]string{target}, sources[chain]...) {
+			hazards = append(hazards, &hazard{
+				function: f.Type, states: []string{s.state.Name, other},
+				problem: fmt.Sprintf("both %q and %q have a value, and this version %s", s.state.Name, other, outcome),
+				advice:  fmt.Sprintf("compare them with weir state get %s KEY, correct the later form with weir state set, and remove the earlier one with weir state delete", f.Type),
+			})
+		}
+		sources[chain] = append(sources[chain], s.state.Name)
+	}
+	return hazards, nil
+}
+
+// migrationTarget returns the state in which a sample's values end up, or "". A module describes only
+// the sources of its migrations, so this converts a value and observes the write.
+func migrationTarget(ctx context.Context, g *guests, s *sample) (string, error) {
+	if s.function.uses(s.state.Name) {
+		return "", nil
+	}
+	slots := s.function.valueStates()
+	for _, v := range s.values {
+		result, cause, err := s.send(ctx, g, abi.KindMigrate, v)
+		if err != nil {
+			return "", err
+		}
+		for w := new(abi.StateWrite); cause == "" && result.NextState(w); {
+			if !w.Delete && w.Index < len(slots) && s.function.uses(slots[w.Index]) {
+				return slots[w.Index], nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// reportHazards adds a warning for each hazard that affects a key. It searches all keys, because a
+// sample would miss the few that were written during a rollback.
+func reportHazards(ctx context.Context, state *statequery.Snapshot, hazards []*hazard, report *Report) error {
+	wanted, ids := map[uint16]bool{}, map[*hazard][]uint16{}
+	for _, h := range hazards {
+		for _, name := range h.states {
+			if id, known := state.Dictionary.StateID(h.function, name); known {
+				wanted[id], ids[h] = true, append(ids[h], id)
+			}
+		}
+	}
+	err := scan(ctx, state, report, wanted, func(group map[uint16][]statestore.Entry) bool {
+		for _, h := range hazards {
+			h.countKeys(group, ids[h])
+		}
+		return true
+	})
+	for _, h := range hazards {
+		if h.keys.count > 0 {
+			report.Warnings = append(report.Warnings, fmt.Sprintf("%s: %s; found %s\n%s\n%s; see weir help state-migration",
+				h.function, h.problem, count(h.keys.count, "key"), &h.keys, h.advice))
+		}
+	}
+	return err
+}
+
+// countKeys adds the affected keys of one key group. ids are those of h.states.
+func (h *hazard) countKeys(group map[uint16][]statestore.Entry, ids []uint16) {
+	present := map[string]int{}
+	for _, id := range ids {
+		for _, e := range group[id] {
+			if present[string(e.Key)]++; present[string(e.Key)] < len(h.states) {
+				continue
+			}
+			if h.keys.count++; h.keys.count <= maxExamples {
+				h.keys.examples = append(h.keys.examples, fmt.Sprintf("key %.200q", e.Key))
+			}
+		}
+	}
+}
