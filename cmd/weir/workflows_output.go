@@ -65,11 +65,14 @@ func runDetailRows(t *table, r *jobmanager.WorkflowRunDetail) {
 		if !step.Ended.IsZero() {
 			took = span(step.Ended.Sub(step.Started))
 		}
-		status := step.Status
+		status, outcome := step.Status, cmp.Or(runCell(step.Error), runValue(step.Result))
+		if step.Attempts > 0 {
+			status, outcome = "retrying", fmt.Sprintf("%s: %s; next at %s", plural(step.Attempts, "failed attempt"), runCell(step.LastError), clock(step.Due))
+		}
 		if step.Kind == "request" && step.Code != 0 {
 			status += fmt.Sprintf(" (%d)", step.Code)
 		}
-		t.row(step.Number, stepText(step), status, clock(step.Started), took, cmp.Or(runCell(step.Error), runValue(step.Result)))
+		t.row(step.Number, stepText(step), status, clock(step.Started), took, outcome)
 	}
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -97,7 +98,8 @@ func (a *upgradeApp) inspect(t *testing.T) {
 
 func (a *upgradeApp) refuse(t *testing.T) {
 	a.says(t, 0, "savepoints create app --name before")
-	a.says(t, 0, "deploy --shadow "+a.next)
+	a.says(t, 0, "invoke test/person ann true")
+	a.says(t, 0, "deploy --shadow "+a.next, `key "ann": state "age":`, "cannot continue 3 unfinished runs")
 	a.says(t, usererr.ExitFailed, "shadow promote app", "cannot continue 3 unfinished runs")
 	a.says(t, 0, "shadow discard app")
 	asleep := func() (bool, error) { return strings.Contains(a.weir(t, "jobs"), "sleeping"), nil }
@@ -115,7 +117,6 @@ func (a *upgradeApp) refuse(t *testing.T) {
 
 func (a *upgradeApp) override(t *testing.T) {
 	a.says(t, 0, "invoke test/person 1 30")
-	a.says(t, 0, "invoke test/person ann true")
 	a.says(t, 0, "deploy --allow-incompatible-workflows "+a.next, "version 2 (was 1)", "cannot continue 2 unfinished runs", "3 workflow runs replayed (2 paused",
 		`1 of 2 sampled values correctly; key "ann": state "age":`, `1 of 2 sampled values correctly; key "ann": state "ages":`,
 		`1 of 2 sampled values correctly; key "ann": migration of state "size"`)
@@ -143,6 +144,42 @@ func (a *upgradeApp) stopped(t *testing.T) {
 	a.says(t, 0, "deploy --dry-run "+a.next, "1 workflow run replayed")
 	a.says(t, 0, "delete app")
 	a.says(t, usererr.ExitFailed, "deploy --savepoint before --allow-non-restored-state "+a.next, `test/order "late": diverged at step 2`)
+}
+
+func TestDescribeShowsARequestThatIsBeingRetried(t *testing.T) {
+	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/no" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	defer busy.Close()
+	a := &upgradeApp{app: app{dir: t.TempDir()}}
+	write(t, a.dir, "main.ts", `import * as weir from "@weir/sdk";
+const pay = weir.service("pay");
+weir.workflow("t/order", { input: weir.string }, async (wf, path) => {
+  await wf.request(pay, { path: "/ok" });
+  await wf.request(pay, { path });
+  throw new Error("a bug");
+});`)
+	write(t, a.dir, "module.yaml", "kind: weir.v1/job\nspec: {name: app, checkpoints: {interval: 50ms}}\n---\nkind: weir.v1/module\nspec: {file: app.wasm, retry: {attempts: 1}}\n---\n"+
+		"kind: weir.v1/service\nspec: {id: pay, url: '"+busy.URL+"', retry: {backoff: 1h, maxBackoff: 1h}}\n")
+	a.startDev(t)
+	for _, run := range []struct{ key, await, step string }{
+		{"ok", "paused", "2 request pay POST /ok completed (200)"},
+		{"no", "1 failed attempt: status 503; next at", "2 request pay POST /no retrying"},
+	} {
+		err := apiclient.New(a.server).Do(t.Context(), http.MethodPost, "/in/t/order/"+run.key, http.Header{"Prefer": {"respond-async"}}, strings.NewReader("/"+run.key), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		shown := func() (bool, error) {
+			return strings.Contains(a.weir(t, "workflows", "describe", "t/order", run.key), run.await), nil
+		}
+		if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, shown); err != nil {
+			t.Errorf("waiting for %q: %v", run.await, err)
+		}
+		a.says(t, 0, "workflows describe t/order "+run.key, run.step)
+	}
 }
 
 func TestWorkflowRoutesNeedRolesAndAreAudited(t *testing.T) {

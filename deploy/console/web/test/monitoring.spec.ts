@@ -12,6 +12,7 @@ test("a job under load shows its graph, charts, checkpoints and hot keys", async
   await expect(ui.panel("Latency").locator("canvas")).toBeVisible();
   await expect(ui.panel("Watermark")).toContainText(/Behind the clock -?\d/);
   await expect(ui.row("Records", "shop/orders")).toContainText(/orders\s*[1-9]/);
+  await expect(ui.panel("Records")).toContainText(/Failed before delivery.*counts as delivered/);
   await ui.screenshot("job");
   await ui.link("shop/cart").press("Enter");
   await expect(ui.row("Hottest keys", "shop/cart").first()).toContainText("customer-0");

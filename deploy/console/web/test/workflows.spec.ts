@@ -45,6 +45,18 @@ test("a run of 1,000 steps is searched and cancelled", async ({ page, ui, market
   await expect(page.locator("main .notice", { hasText: "The run was cancelled" })).toContainText("out of stock");
 });
 
+test("a retrying step shows its error, and a cancellation is stated once", async ({ page, ui, market }) => {
+  await market.post("shipment/busy", {});
+  await page.goto(market.page("run?function=market/shipment&key=busy"));
+  await market.post("lot/clock/bid", { price: 1 }); // commits the failed attempt sooner
+  await expect(ui.row("Steps", "payments")).toContainText(/1 failed attempt: status 503.*next at/);
+  await ui.screenshot("retrying");
+  await ui.button("Cancel run").click();
+  await page.getByRole("dialog").getByRole("combobox").selectOption("interrupt");
+  await ui.submit();
+  await expect(page.locator("main .notice", { hasText: "was cancelled" })).toHaveText("The run was cancelled");
+});
+
 test("runs are listed, a diverging version is refused, and a paused run resumes after a fix", async ({
   page,
   ui,

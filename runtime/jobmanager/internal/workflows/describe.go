@@ -3,6 +3,7 @@ package workflows
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -34,7 +35,7 @@ func summaryOf(r *statequery.Run) WorkflowRun {
 	}
 }
 
-func detailOf(r *statequery.Run) (WorkflowRunDetail, error) {
+func detailOf(ctx context.Context, state *statequery.Snapshot, r *statequery.Run) (WorkflowRunDetail, error) {
 	journal, err := r.History()
 	if err != nil {
 		return WorkflowRunDetail{}, err
@@ -66,7 +67,19 @@ func detailOf(r *statequery.Run) (WorkflowRunDetail, error) {
 		}
 		d.Signals = append(d.Signals, WorkflowSignal{Name: string(queued.Signal), Time: timeOf(event.Time), Value: valueOf(event.Value)})
 	}
-	return d, nil
+	retries, err := state.Retries(ctx, r)
+	addRetries(d.Steps, retries)
+	addRetries(d.Waiting, retries)
+	return d, err
+}
+
+func addRetries(steps []WorkflowStep, retries map[int]statequery.StepRetry) {
+	for i := range steps {
+		s := &steps[i]
+		if retry, ok := retries[s.Number]; ok && s.Status == "waiting" {
+			s.Attempts, s.LastError, s.Due = retry.Attempts, retry.LastError, timeOf(retry.Due)
+		}
+	}
 }
 
 func stepsOf(steps []workflow.Step) []WorkflowStep {

@@ -62,9 +62,12 @@ type WorkflowStep struct {
 	Status   string    `json:"status" enum:"waiting,completed,failed,cancelled,abandoned" doc:"An abandoned step lost a race, or was open when the run ended."`
 	Started  time.Time `json:"started"`
 	Ended    time.Time `json:"ended,omitzero"`
-	Due      time.Time `json:"due,omitzero" doc:"When a sleep ends."`
+	Due      time.Time `json:"due,omitzero" doc:"When a sleep ends, or a request is retried."`
 	Code     int       `json:"code,omitempty" doc:"HTTP status of the result."`
 	Error    string    `json:"error,omitempty"`
+
+	Attempts  int    `json:"attempts,omitempty" doc:"Failed attempts of a request that is being retried. Absent in a list of runs."`
+	LastError string `json:"lastError,omitempty" doc:"Why the last of those attempts failed."`
 
 	Input  *WorkflowValue `json:"input,omitempty" doc:"The first 64 bytes of the value sent. Absent for a request."`
 	Result *WorkflowValue `json:"result,omitempty"`

@@ -41,5 +41,6 @@ weir.workflow("market/checkout", { input: weir.json<{ items: number; bug?: strin
 });
 
 weir.workflow("market/shipment", { input: weir.string }, async (wf) => {
+  if (wf.key === "busy") await wf.request(payments, { path: "/busy" });
   await wf.signal("delivered");
 });

@@ -11,6 +11,7 @@ spec:
       market/lot#pay: anonymous
       market/profile: claims.sub == key
       market/checkout: anonymous
+      market/shipment: anonymous
 ---
 kind: weir.v1/module
 spec:

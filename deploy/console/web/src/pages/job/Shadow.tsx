@@ -26,8 +26,10 @@ export function Shadow({ job }: JobProps) {
 
 function NotStarted({ job }: JobProps) {
   const start = async (form: FormData) => {
-    await unwrap(api.PUT("/v1/jobs/{job}/shadow", await prepareDeployment(selectedFiles(form), job.name)));
-    return `Started a shadow of ${job.name}`;
+    const { warnings } = await unwrap(
+      api.PUT("/v1/jobs/{job}/shadow", await prepareDeployment(selectedFiles(form), job.name)),
+    );
+    return { message: `Started a shadow of ${job.name}`, warnings };
   };
   return (
     <Panel

@@ -1,7 +1,9 @@
+import { Link } from "wouter-preact";
 import type { JobProps } from "../../api/client";
 import { Panel } from "../../components/Panel";
 import { Table } from "../../components/Table";
 import { count } from "../../format";
+import { jobPath } from "../../routes";
 
 /** Totals shows what became of the records of each ingress, as of the last checkpoint. */
 export function Totals({ job }: JobProps) {
@@ -21,9 +23,13 @@ export function Totals({ job }: JobProps) {
               { title: "Delivered", kind: "number", cell: (i) => count(i.delivered) },
               { title: "Filtered", kind: "number", cell: (i) => count(i.filtered) },
               { title: "Skipped", kind: "number", cell: (i) => count(i.skipped) },
-              { title: "Dead-lettered", kind: "number", cell: (i) => count(i.deadLettered) },
+              { title: "Failed before delivery", kind: "number", cell: (i) => count(i.deadLettered) },
             ]}
           />
+          <p class="padded muted">
+            A record on which a function fails counts as delivered. Both kinds of failure become{" "}
+            <Link href={jobPath(job.name, "dead-letters")}>dead letters</Link>.
+          </p>
         </Panel>
       )}
       {late.length > 0 && (

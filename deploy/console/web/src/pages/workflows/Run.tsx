@@ -77,9 +77,13 @@ const errorTitles: Partial<Record<Detail["status"], string>> = {
   failed: "The run failed",
 };
 
+/** The server's text for a cancellation without a reason. */
+const defaultReason = "the run was cancelled";
+
 function Started({ job, run, now }: { job: string; run: Detail; now: number }) {
   const start = Date.parse(run.started);
   const end = Math.max(Date.parse(run.updated), isFinished(run) ? 0 : now);
+  const reason = run.cancelReason ?? run.error;
   return (
     <>
       {(run.cancelReason || run.status === "cancelled") && (
@@ -87,7 +91,7 @@ function Started({ job, run, now }: { job: string; run: Detail; now: number }) {
           tone="info"
           title={run.status === "cancelled" ? "The run was cancelled" : "The run was asked to cancel"}
         >
-          {run.cancelReason ?? run.error}
+          {reason !== defaultReason && reason}
         </Notice>
       )}
       {!!run.conflictingStarts && (

@@ -7,7 +7,7 @@ import { Panel } from "../../components/Panel";
 import { Select } from "../../components/Select";
 import { Table } from "../../components/Table";
 import { Value } from "../../components/Value";
-import { count, duration, oneLine, sentence, time } from "../../format";
+import { count, duration, oneLine, plural, sentence, time } from "../../format";
 import { StepLabel, type Step } from "./runs";
 
 const pageSize = 50;
@@ -27,7 +27,7 @@ export function Steps({ job, steps, end }: { job: string; steps: Step[]; end: nu
     (s) =>
       (!status || s.status === status) &&
       (String(s.number) === search ||
-        [s.kind, s.target, s.key, s.error].join(" ").toLowerCase().includes(search.toLowerCase())),
+        [s.kind, s.target, s.key, s.error, s.lastError].join(" ").toLowerCase().includes(search.toLowerCase())),
   );
   const statuses = [...Map.groupBy(steps, (s) => s.status)].map(
     ([name, all]) => [name, `${sentence(name)} (${count(all.length)})`] as const,
@@ -90,10 +90,19 @@ export function Steps({ job, steps, end }: { job: string; steps: Step[]; end: nu
           { title: "Started", cell: (s) => time(s.started) },
           { title: "Timeline", cell: bar },
           { title: "Duration", kind: "number", sort: took, cell: (s) => duration(took(s)) },
-          { title: "Result", kind: "wide", cell: (s) => <Outcome step={s} /> },
+          { title: "Result", kind: "wide", cell: (s) => (s.attempts ? <Retry step={s} /> : <Outcome step={s} />) },
         ]}
       />
     </Panel>
+  );
+}
+
+function Retry({ step: { attempts = 0, lastError, due } }: { step: Step }) {
+  return (
+    <>
+      {plural(attempts, "failed attempt")}: <code class="alarm">{lastError}</code>
+      {due && <span class="muted"> · next at {time(due)}</span>}
+    </>
   );
 }
 
