@@ -16,10 +16,14 @@ const statesUnchanged = "states unchanged"
 
 // checkPlan tests a planned version against the state that it inherits, and adds the results to the plan.
 func checkPlan(ctx context.Context, d *Deployer, p *plan, current *registry.Record, options *DeployOptions) error {
-	if p.view.Unchanged || options.shadow || current == nil && p.savepoint == nil {
+	recheck := options.DryRun && options.scales == 0
+	if p.view.Unchanged && !recheck || current == nil && p.savepoint == nil {
 		return nil
 	}
-	report, err := inheritance{d, current, p.savepoint}.check(ctx, p.next, options.AllowIncompatibleWorkflows)
+	if p.view.Unchanged {
+		p.next.Dictionary = *current.Dictionary()
+	}
+	report, err := inheritance{d, current, p.savepoint, recheck}.check(ctx, p.next, options.AllowIncompatibleWorkflows || options.shadow)
 	if len(report.Warnings) > 0 {
 		p.view.Checked = slices.DeleteFunc(p.view.Checked, func(s string) bool { return s == statesUnchanged })
 	}
@@ -32,14 +36,15 @@ type inheritance struct {
 	deployer  *Deployer
 	job       *registry.Record
 	savepoint *checkpoint.Savepoint // locked by the caller
+	recheck   bool                  // see preflight.Change
 }
 
 func (i inheritance) check(ctx context.Context, next *registry.Version, override bool) (preflight.Report, error) {
-	change := preflight.Change{Next: &next.Job, Sandbox: i.deployer.Sandbox, Override: override}
+	change := preflight.Change{Next: &next.Job, Sandbox: i.deployer.Sandbox, Override: override, Recheck: i.recheck}
 	if i.job != nil {
-		change.Current = &i.job.Version(i.job.Current).Job
+		change.Current, change.Known = &i.job.Version(i.job.Current).Job, i.job.Dictionary().States
 	} else {
-		change.Current = i.savepoint.Spec()
+		change.Current, change.Known = i.savepoint.Spec(), i.savepoint.Dictionary.States
 	}
 	change.Open = func(ctx context.Context) (*statequery.Snapshot, func(), error) {
 		state, err := i.open(ctx)

@@ -19,6 +19,10 @@ import (
 // its task pauses it after the switch.
 type Change struct {
 	Current, Next *functions.Job
+	// Known are the states that the job has had so far.
+	Known []functions.StateKey
+	// Recheck also samples the state of functions whose code does not change.
+	Recheck bool
 	// Open returns the state, with the dictionary of Next, or nil if the job has none yet. It is
 	// called only if there is something to check.
 	Open    func(context.Context) (state *statequery.Snapshot, release func(), err error)

@@ -77,7 +77,7 @@ func (s *Service) Describe(ctx context.Context, id RunID, at string) (detail Wor
 		scan := statequery.RunScan{Workflows: []functions.TypeName{id.Workflow}, Key: []byte(id.Key), Journals: true, Now: time.Now().UnixMilli()}
 		err := state.Runs(ctx, scan, func(runs []statequery.Run) (err error) {
 			if len(runs) > 0 {
-				detail, err = detailOf(&runs[0])
+				detail, err = detailOf(ctx, state, &runs[0])
 			}
 			return err
 		})
