@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// readableSuffix ends the name of a secret that functions may read, by reference scheme. Whoever can
+// readableSuffix ends the name of a secret that functions may read, by reference scheme. Anyone who can
 // deploy can then extract it, so the credentials of brokers and services must not qualify by accident.
 var readableSuffix = map[string]string{"env": "_READABLE", "file": ".readable"}
 

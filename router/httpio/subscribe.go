@@ -71,7 +71,7 @@ func (g *gate) subscribe(ctx context.Context, r *request) response {
 	lastID := r.joinedHeader("last-event-id")
 	s := newSubscription(g, r.retained(), unlisted, lastID)
 	first := s.poll(ctx)
-	// EventSource stops for good at any status but 200, so a client that resumes gets a temporary
+	// EventSource stops permanently at any status but 200, so a client that resumes gets a temporary
 	// refusal as an event.
 	temporary := first.status == http.StatusServiceUnavailable || first.status == http.StatusTooManyRequests
 	if ends(&first) && (lastID == "" || !temporary) {

@@ -302,6 +302,8 @@ func (r *workflowRun) finish(value any, err error) {
 		r.fault = errNotContinued
 	} else if command.Value, ok = encodeValue(r.cache.call, value); ok {
 		command.Ext = bytesOf(jsonContentType)
+	} else if _, ok := value.(string); ok {
+		command.Ext = abi.AppendHeader(nil, "content-type", "text/plain; charset=utf-8")
 	}
 	r.ending = command.Append(nil)
 }

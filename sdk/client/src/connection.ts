@@ -49,7 +49,7 @@ export class Connection {
     this.#restartIn(batchDelay);
   }
 
-  /** Removes a subscription. It returns true if that was the last one, which closes the connection for good. */
+  /** Removes a subscription. It returns true if that was the last one, which closes the connection permanently. */
   remove(subscriber: Subscriber): boolean {
     if (!this.#subscribers.delete(subscriber)) return false;
     if (this.#subscribers.size > 0) {

@@ -1,4 +1,4 @@
-import { type Decoder, decode, encode } from "./codec.js";
+import { type Decoder, decode, encode, text } from "./codec.js";
 import { type WeirError, backoff, networkError, responseError, transient } from "./error.js";
 
 /** Returns the caller's token, or nothing for an anonymous caller. refresh is true after the server has refused the last one. */
@@ -89,20 +89,20 @@ export class Transport {
     const headers = new Headers(options.headers);
     if (type && !headers.has("content-type")) headers.set("content-type", type);
     headers.set("idempotency-key", options.idempotencyKey ?? headers.get("idempotency-key") ?? randomKey());
-    return decode(await this.#retry(target, { method: options.method ?? "POST", body, headers, signal: options.signal }), options.decode);
+    return decodeReply(await this.#retry(target, { method: options.method ?? "POST", body, headers, signal: options.signal }), options.decode);
   }
 
   /** Sends a GET. If waits is true, the server's timeout is no failure, and the request is repeated without limit. */
   async read<T>(target: string, options: ReadOptions<T>, waits = false): Promise<T> {
-    return decode(await this.#retry(target, { headers: new Headers(options.headers), signal: options.signal }, waits), options.decode);
+    return decodeReply(await this.#retry(target, { headers: new Headers(options.headers), signal: options.signal }, waits), options.decode);
   }
 
-  async #retry(target: string, init: RequestInit & { headers: Headers }, waits = false): Promise<Uint8Array> {
+  async #retry(target: string, init: RequestInit & { headers: Headers }, waits = false): Promise<Reply> {
     let deadline: number | undefined;
     for (let failures = 0, refresh = false; ; failures++) {
       const sent = performance.now();
       const outcome = await this.#attempt(target, { ...init, headers: await this.authorize(init.headers, refresh) });
-      if (outcome instanceof Uint8Array) return outcome;
+      if ("body" in outcome) return outcome;
       const { error, response } = outcome;
       error.idempotencyKey = init.headers.get("idempotency-key") ?? undefined;
       if (response?.headers.has("weir-epoch")) throw error; // the function's own response, which a retry would repeat
@@ -122,7 +122,7 @@ export class Transport {
     }
   }
 
-  async #attempt(target: string, init: RequestInit): Promise<Uint8Array | { error: WeirError; response?: Response }> {
+  async #attempt(target: string, init: RequestInit): Promise<Reply | { error: WeirError; response?: Response }> {
     init.signal?.throwIfAborted();
     const attempt = new AbortController();
     const abort = () => attempt.abort(new Error("timed out"));
@@ -130,7 +130,8 @@ export class Transport {
     init.signal?.addEventListener("abort", abort);
     try {
       const response = await this.fetch(target, { ...init, signal: attempt.signal });
-      return response.ok ? new Uint8Array(await response.arrayBuffer()) : { error: await responseError(response), response };
+      if (!response.ok) return { error: await responseError(response), response };
+      return { body: new Uint8Array(await response.arrayBuffer()), type: response.headers.get("content-type") };
     } catch (cause) {
       init.signal?.throwIfAborted();
       return { error: networkError(this.url, cause) };
@@ -139,6 +140,15 @@ export class Transport {
       init.signal?.removeEventListener("abort", abort);
     }
   }
+}
+
+interface Reply {
+  body: Uint8Array;
+  type: string | null;
+}
+
+function decodeReply<T>({ body, type }: Reply, decoder: Decoder<T> | undefined): T {
+  return decode(body, decoder ?? (type?.startsWith("text/") ? (text as Decoder<T>) : undefined));
 }
 
 /** Unlike crypto.randomUUID, this also works in pages that are served over plain HTTP. */

@@ -150,6 +150,10 @@ test("restarts of a job do not use up the retries of a wait", async () => {
   assert.equal(await restarting.workflow("t/order", "k").result(), 7);
 });
 
+test("a workflow's string result stays a string", async () => {
+  for (const value of ["123", "paid", "null"]) assert.equal(await weir.workflow("t/echo", value).run(value), value);
+});
+
 test("a workflow can be cancelled, and a wait can be aborted", async () => {
   const run = weir.workflow("t/order", "cancelled");
   await assert.rejects(run.result(), { type: "workflow-not-found" });

@@ -24,3 +24,5 @@ weir.handleRead("t/item#greet", {}, (ctx) => {
 weir.workflow("t/order", { input: weir.json<{ total: number }>() }, async (wf, order) => {
   return { total: order.total, approval: (await wf.signal("approved")).json() };
 });
+
+weir.workflow("t/echo", { input: weir.string }, async (_, input) => input);

@@ -115,6 +115,18 @@ impl Module {
     }
 }
 
+/// Marks a string as text, so that a client does not read "123" as a number.
+fn content_type<R: Encode + 'static>(result: &R) -> &'static [u8] {
+    let any: &dyn std::any::Any = result;
+    if any.is::<String>() || any.is::<&str>() {
+        b"\x02\0\0\0\x27\0\0\0\x0c\0content-typetext/plain; charset=utf-8"
+    } else if result.is_json() {
+        wire::JSON_CONTENT_TYPE
+    } else {
+        &[]
+    }
+}
+
 fn program<T: Decode + 'static, R: Encode + 'static>(
     body: Rc<impl AsyncFn(Workflow, T) -> Result<R> + 'static>,
 ) -> Program {
@@ -124,7 +136,7 @@ fn program<T: Decode + 'static, R: Encode + 'static>(
             let input =
                 input.map_err(|e| Error::terminal(400, format_args!("invalid input: {e}")))?;
             let result = (*body)(wf.clone(), input).await?;
-            let extensions = if result.is_json() { wire::JSON_CONTENT_TYPE } else { &[] };
+            let extensions = content_type(&result);
             wf.0.end(Op { kind: record::RETURN, extensions, ..Op::default() }, &result)
         })
     })

@@ -237,7 +237,7 @@ export class Run {
     const { value = "" } = outcome as { value?: Payload };
     if (value instanceof Continuation) return this.command(Kind.Continue, 0, "", "", unwrap(value.input));
     if (this.continuation) throw new Error("the workflow must return the value of wf.continueAsNew");
-    const type = value instanceof StepResult && value.header("content-type");
+    const type = value instanceof StepResult ? value.header("content-type") : typeof value === "string" && value && "text/plain; charset=utf-8";
     this.command(Kind.Return, 0, "", "", httpBody(unwrap(value)), httpDetails("", "", unwrap(value), type ? { "content-type": type } : []));
   }
 }
