@@ -124,7 +124,8 @@ func (s *Service) command(ctx context.Context, id RunID, call router.Call) (Work
 	}
 	detail, err := s.Describe(ctx, id, "")
 	if call.Handler == functions.WorkflowKill && status.Is(err, "workflow-not-found") { // it was pending, so nothing is kept
-		detail, err = detailOf(&statequery.Run{Workflow: id.Workflow, Key: []byte(id.Key), Run: workflow.Run{Status: workflow.Cancelled}})
+		killed := statequery.Run{Workflow: id.Workflow, Key: []byte(id.Key), Run: workflow.Run{Status: workflow.Cancelled}}
+		return WorkflowRunDetail{WorkflowRun: summaryOf(&killed), Steps: []WorkflowStep{}, Signals: []WorkflowSignal{}}, nil
 	}
 	if err != nil { // not wrapped, because its code would suggest that nothing has happened
 		return detail, fmt.Errorf("the request is committed, but the run cannot be read: %v", err)
