@@ -184,6 +184,8 @@ func TestCancellingAWorkflowCancelsItsChild(t *testing.T) {
 		c.post("k/cancel", "", "202")
 		c.post("k/result", "", "[200=[499=the run was cancelled]]")
 		c.post("held", "call t/f k hold", "202")
+		c.post("held/cancel", "", "202")
+		c.post("held/status", "", `"cancelRequested":true`)
 		c.post("held/kill", "stuck", "202")
 		c.post("held", "", "409 workflow-cancelled the run was killed: stuck")
 	})

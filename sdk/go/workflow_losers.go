@@ -7,7 +7,7 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// unreadSignal is a signal that a branch took after it lost a race. The branch made no step with it,
+// unreadSignal is a signal that a branch took, typically after it lost a race. The branch made no step with it,
 // and returned while nothing waited for it. The branch may have changed variables, so the signal can
 // be neither withheld nor delivered again.
 type unreadSignal struct {
@@ -23,7 +23,7 @@ func (r *workflowRun) noteReturn(branch *pending, value any) {
 	if branch.err != nil && !errors.Is(branch.err, ErrCancelled) {
 		r.unseen = append(r.unseen, branch)
 	}
-	if branch.raced && len(branch.waiters) == 0 && r.unusedSignal != "" {
+	if len(branch.waiters) == 0 && r.unusedSignal != "" {
 		r.unread = append(r.unread, unreadSignal{branch, nil, r.unusedSignal, r.steps, branch.err != nil || value != nil && value != struct{}{}})
 	}
 }
@@ -41,14 +41,14 @@ func (r *workflowRun) checkUnread() {
 		if u.wait != nil && (u.wait.order == 0 || u.wait.err != nil || !u.branch.raced || len(u.branch.waiters) > 0) {
 			return false
 		}
-		again := r.continuing || !r.ended && slices.ContainsFunc(r.open, func(p *pending) bool {
+		again := r.continuing || !r.ended && u.branch.raced && slices.ContainsFunc(r.open, func(p *pending) bool {
 			return p.kind == abi.RecordWait && p.step > u.steps && p.name == u.name
 		})
 		if !again && !r.ended {
 			return false
 		}
-		text := "signal " + quoted(u.name) + " went to a weir.Go branch that had lost a race, and nothing has read its result; " +
-			"await that future again instead of starting another wait, or pass weir.Signal itself to Race"
+		text := "signal " + quoted(u.name) + " went to a weir.Go branch whose result nothing has read; " +
+			"await that future before you wait again or continue as new, or pass weir.Signal itself to Race"
 		if again && u.hasValue && r.fault == nil {
 			r.fault = errors.New(text)
 		} else {

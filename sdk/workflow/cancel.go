@@ -29,6 +29,8 @@ func (m *Machine) offerCancel() {
 	busy := func(p Pending) bool { return p.resolved || p.Kind < abi.RecordSleep && !p.Child && !r.interrupting }
 	if !slices.ContainsFunc(r.Open, busy) {
 		m.deliverCancel(false)
+	}
+	if !r.cancelling {
 		return
 	}
 	for _, p := range r.Open {
@@ -38,16 +40,17 @@ func (m *Machine) offerCancel() {
 	}
 }
 
-// deliverCancel cancels the open steps. If they are all children, which may still succeed, the
-// cancellation stays pending unless the run has noticed it.
+// deliverCancel cancels the open steps. Children may still succeed, so unless the run has noticed the
+// cancellation, it goes only to them and stays pending.
 func (m *Machine) deliverCancel(noticed bool) {
 	r := &m.Run
 	if !r.cancelDue() {
 		return
 	}
+	waits := noticed || !slices.ContainsFunc(r.Open, func(p Pending) bool { return p.Child })
 	for i := range r.Open {
 		p := &r.Open[i]
-		if m.cancelChild(p); !p.resolved && (p.Kind >= abi.RecordSleep || r.interrupting) {
+		if m.cancelChild(p); !p.resolved && (waits && p.Kind >= abi.RecordSleep || r.interrupting) {
 			m.stopTimer(p)
 			m.Resolve(r.ID, cancellation(p.Step, cancelledText))
 			noticed = true
@@ -56,6 +59,16 @@ func (m *Machine) deliverCancel(noticed bool) {
 	if noticed {
 		r.cancelling, r.interrupting = false, false
 	}
+}
+
+// withholds reports whether a cancelled child's failure must wait for its siblings, so that the run
+// knows which of them succeeded before it compensates.
+func (r *Run) withholds(step uint32) bool {
+	if !r.cancelDue() || r.interrupting {
+		return false
+	}
+	i, open := r.find(step)
+	return open && r.Open[i].aborted && slices.ContainsFunc(r.Open, func(p Pending) bool { return p.forwarded && !p.aborted })
 }
 
 func (m *Machine) cancelChild(p *Pending) {

@@ -240,6 +240,7 @@ func (m *Machine) Resolve(run uint64, result abi.Record) {
 		if r.Open[i].Kind == abi.RecordSleep && r.cancelDue() {
 			result = cancellation(result.Step, cancelledText)
 		}
+		r.Open[i].aborted = r.Open[i].forwarded && result.Flags&abi.FlagFailed != 0
 		r.Open[i].resolved, result.Kind = true, abi.RecordResult
 		m.enqueue(nil, result)
 	}

@@ -103,6 +103,7 @@ type Pending struct {
 	entry     uint32 // the journal entry that made the step
 	resolved  bool   // its result is in the inbox
 	forwarded bool   // the child was asked to cancel
+	aborted   bool   // and has then failed
 }
 
 // KindName returns the [Step.Kind] of the step.
@@ -156,7 +157,7 @@ func (r *Run) fields(c *codec) {
 		number(c, &p.entry)
 		number(c, &p.Since)
 		number(c, &p.Due)
-		c.flags(&p.Child, &p.resolved, &p.forwarded)
+		c.flags(&p.Child, &p.resolved, &p.forwarded, &p.aborted)
 		c.bytes(&p.Name)
 		c.bytes(&p.Key)
 	}

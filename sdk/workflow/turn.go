@@ -55,6 +55,9 @@ func (r *Run) deliverable() (int, uint32) {
 	var unwanted []byte
 	for i := range r.Inbox {
 		q := &r.Inbox[i]
+		if r.withholds(q.step) {
+			continue
+		}
 		if q.Signal == nil {
 			return i, q.step
 		}

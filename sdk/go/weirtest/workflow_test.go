@@ -217,3 +217,27 @@ func TestErrorOfAForgottenBranchIsLogged(t *testing.T) {
 	})
 	equal(t, h.Logs(), []string{"a weir.Go branch failed, and nothing awaited it: forgotten"})
 }
+
+func TestCancelledRunFirstLearnsWhichChildrenSucceeded(t *testing.T) {
+	h, out := startScript(t, func(wf *weir.Workflow) (any, error) {
+		if wf.Key() == "stubborn" {
+			return nil, wf.Shield(func() error { return wf.Sleep(time.Second) })
+		}
+		winner, _ := weir.Race(wf.Timer(time.Hour), weir.Invoke[int](wf, "flow/approval", "c", 0), weir.Invoke[struct{}](wf, "flow/test", "stubborn", nil))
+		return winner, nil
+	})
+	h.Cancel("flow/test", "k")
+	h.Advance(time.Second)
+	equal(t, out.String(), "2")
+}
+
+func TestRunCannotContinueWithASignalInABranch(t *testing.T) {
+	h, _ := startScript(t, func(wf *weir.Workflow) (any, error) {
+		weir.Go(wf, weir.Signal[string](wf, "s").Get)
+		_ = wf.Sleep(time.Minute)
+		return nil, wf.ContinueAsNew(nil)
+	})
+	h.Signal("flow/test", "k", "s", "x")
+	h.Advance(time.Minute)
+	equal(t, strings.Contains(h.Run("flow/test", "k").Error, `signal "s" went to`), true)
+}

@@ -109,3 +109,18 @@ await test("a run that calls itself pauses", async () => {
   trace("self", (wf) => wf.call("trace/self", wf.key));
   await assert.rejects(new Harness().invoke("trace/self", "run", ""), /its own result/);
 });
+
+await test("a cancelled run first learns which children succeeded", async () => {
+  trace("stubborn", (wf) => wf.shield(() => wf.sleep(10)).then(() => "done"));
+  trace("children", (wf) => Promise.race([wf.sleep(1000), wf.call("trace/either", "a"), wf.call("trace/stubborn", "b")]));
+  const h = new Harness();
+  for (const action of ["start", "cancel", "advance 10"]) await act(h, "trace/children", action);
+  assert.equal(await describeStatus(h, "trace/children"), "completed done");
+});
+
+await test("continuing with a signal in a callback is reported", async (t) => {
+  trace("mapped", (wf) => [wf.signal("a").then(Boolean), wf.sleep(10).then(() => wf.continueAsNew(""))][1]);
+  const [h, warn] = [new Harness(), t.mock.method(console, "warn", () => undefined)];
+  for (const action of ["start", "signal a", "advance 10"]) await act(h, "trace/mapped", action);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /does not carry over/);
+});

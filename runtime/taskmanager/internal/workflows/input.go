@@ -187,6 +187,7 @@ func (d *Driver) status(m *functions.Message, head *workflow.Run) router.Answer 
 	}
 	body, err := json.Marshal(map[string]any{
 		"status": head.Status.String(), "version": head.Version, "steps": head.Steps, "started": head.Started, "updated": head.Updated, "waitingFor": open,
+		"cancelRequested": head.Cancelled,
 	})
 	if err != nil {
 		panic("workflows: encode status: " + err.Error()) // only strings and numbers

@@ -33,6 +33,8 @@ pub struct OpenStep {
     child: bool,
     /// The child has been cancelled.
     forwarded: bool,
+    /// And has then failed.
+    aborted: bool,
 }
 
 #[derive(Default)]
@@ -91,6 +93,7 @@ impl Machine {
             self.open.get_mut(&step).filter(|open| !open.resolved && generation == self.generation)
         {
             open.resolved = true;
+            open.aborted = open.forwarded && result.flags != 0;
             if due && open.command.kind == record::SLEEP {
                 result = cancellation(crate::Error::cancelled());
             }
@@ -119,17 +122,20 @@ impl Machine {
     }
 
     pub fn kill(&mut self, reason: &str) {
-        self.cancel_steps();
+        self.cancel_steps(true);
         self.finish(cancellation(format_args!("the run was killed: {reason}")));
     }
 
     /// Returns the oldest event that the run can handle, and its position in the inbox.
     pub fn next_event(&self) -> Option<(usize, Record)> {
         let running = self.result.is_none() && self.cause.is_none();
-        self.inbox.iter().enumerate().filter(|_| running).find_map(|(position, event)| {
-            let step = if event.name.is_empty() { event.step } else { self.wait_for(&event.name)? };
-            Some((position, Record { step, name: String::new(), ..event.clone() }))
-        })
+        self.inbox.iter().enumerate().filter(|(_, e)| running && !self.withholds(e.step)).find_map(
+            |(position, event)| {
+                let step =
+                    if event.name.is_empty() { event.step } else { self.wait_for(&event.name)? };
+                Some((position, Record { step, name: String::new(), ..event.clone() }))
+            },
+        )
     }
 
     /// Waits of later turns go first.
@@ -209,7 +215,14 @@ impl Machine {
                     let turn = self.journal.turns.len();
                     self.open.insert(
                         command.step,
-                        OpenStep { command, turn, child, resolved: false, forwarded: false },
+                        OpenStep {
+                            command,
+                            turn,
+                            child,
+                            resolved: false,
+                            forwarded: false,
+                            aborted: false,
+                        },
                     );
                 }
             }
@@ -231,6 +244,13 @@ impl Machine {
         self.cancelling && (!self.shielded || self.interrupting)
     }
 
+    fn withholds(&self, step: usize) -> bool {
+        self.cancel_due()
+            && !self.interrupting
+            && self.open.get(&step).is_some_and(|s| s.aborted)
+            && self.open.values().any(|s| s.forwarded && !s.aborted)
+    }
+
     fn offer_cancel(&mut self) {
         if !self.cancel_due() {
             return;
@@ -239,7 +259,7 @@ impl Machine {
             s.resolved || s.command.kind < record::SLEEP && !s.child && !self.interrupting
         };
         if !self.open.values().any(busy) {
-            return self.deliver_cancel(false);
+            self.deliver_cancel(false);
         }
         while let Some(step) = self.inbox.iter().find_map(|event| self.wait_for(&event.name)) {
             self.resolve(self.generation, step, cancellation(crate::Error::cancelled()));
@@ -251,18 +271,18 @@ impl Machine {
             return;
         }
         let before = self.inbox.len();
-        self.cancel_steps();
+        self.cancel_steps(noticed || !self.open.values().any(|s| s.child));
         if noticed || self.inbox.len() > before {
             (self.cancelling, self.interrupting) = (false, false);
         }
     }
 
-    fn cancel_steps(&mut self) {
+    fn cancel_steps(&mut self, waits: bool) {
         for (&step, open) in self.open.iter_mut().filter(|(_, open)| !open.resolved) {
             if open.child && !std::mem::replace(&mut open.forwarded, true) {
                 self.actions.push(Action::CancelChild(self.generation, open.command.clone()));
             }
-            if open.command.kind >= record::SLEEP || self.interrupting {
+            if waits && open.command.kind >= record::SLEEP || self.interrupting {
                 open.resolved = true;
                 self.inbox.push(Record { step, ..cancellation(crate::Error::cancelled()) });
             }

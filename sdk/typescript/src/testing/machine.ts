@@ -28,6 +28,8 @@ interface OpenStep {
   resolved?: true;
   /** The step's child has been cancelled. */
   forwarded?: true;
+  /** And has then failed. */
+  aborted?: boolean;
 }
 
 /** The server's default for workflows.maxSteps. */
@@ -104,7 +106,7 @@ export class Machine {
 
   /** Delivers the oldest event that the run can handle, if there is one. If it throws, the run is paused. */
   async turn(): Promise<void> {
-    const queued = this.inbox.find(({ signal }) => signal === undefined || this.waitFor(signal));
+    const queued = this.inbox.find(({ event, signal }) => (signal === undefined ? !this.withholds(event.step) : this.waitFor(signal)));
     if (!queued || this.status !== "running") return;
     const step = queued.signal === undefined ? queued.event.step : this.waitFor(queued.signal)!.command.step;
     const event = { ...queued.event, step, time: this.host.now() };
@@ -189,6 +191,7 @@ export class Machine {
   private resolve(step: OpenStep, result: Result): void {
     if (step.resolved) return;
     step.resolved = true;
+    step.aborted = step.forwarded && step.command.kind === Kind.Call && !!result.flags;
     this.enqueue({ ...(step.command.kind === Kind.Sleep && this.cancelDue ? cancellation() : result), step: step.command.step });
   }
 
@@ -204,10 +207,15 @@ export class Machine {
     return this.cancelling && (!this.shielded || this.interrupting);
   }
 
+  private withholds(step: number): boolean {
+    return this.cancelDue && !this.interrupting && !!this.open.get(step)?.aborted && [...this.open.values()].some((s) => s.forwarded && !s.aborted);
+  }
+
   private offerCancel(): void {
     if (!this.cancelDue) return;
     const steps = [...this.open.values()];
-    if (!steps.some((s) => s.resolved ?? (s.command.kind < Kind.Sleep && !s.stop && !this.interrupting))) return this.deliverCancel(false);
+    if (!steps.some((s) => s.resolved ?? (s.command.kind < Kind.Sleep && !s.stop && !this.interrupting))) this.deliverCancel(false);
+    if (!this.cancelling) return;
     for (const step of steps) {
       if (step.command.kind === Kind.Wait && this.inbox.some(({ signal }) => signal === step.command.effect.target)) this.resolve(step, cancellation());
     }
@@ -215,8 +223,9 @@ export class Machine {
 
   private deliverCancel(noticed: boolean): void {
     if (!this.cancelDue) return;
+    const waits = noticed || this.interrupting || ![...this.open.values()].some((s) => s.command.kind === Kind.Call);
     for (const step of this.open.values()) {
-      if (step.resolved) continue;
+      if (step.resolved || (!waits && step.command.kind >= Kind.Sleep)) continue;
       if (step.stop && !step.forwarded) {
         step.forwarded = true;
         step.stop();

@@ -43,6 +43,8 @@ export class Run {
   private held: Step[] = [];
   private readonly open = new Map<number, Step>();
   private readonly settings = new Map<string, string | undefined>();
+  /** The signals after which the code has neither made a step at once nor waited for the name again. */
+  private idleSignals?: Set<string>;
   private losers?: Losers;
   private outcome?: { value: unknown } | { error: unknown };
 
@@ -103,6 +105,7 @@ export class Run {
     this.losers?.check((signal) => this.waitsAgain(signal), this.outcome !== undefined);
     for (const step of this.candidates) if ((step.held || this.open.has(step.number)) && !step.wanted()) this.drop(step);
     this.candidates = [];
+    if (this.signal && !this.outcome && this.steps === this.stepsBefore) (this.idleSignals ??= new Set()).add(this.signal);
     if (this.outcome && !this.compensating(this.outcome)) this.finish(this.outcome);
   }
 
@@ -127,6 +130,7 @@ export class Run {
       throw new TypeError(`the key or path for ${name} must be a string or a Uint8Array, not ${typeof key}`);
     }
     this.command(kind, this.steps + 1, name, key, unwrap(value), details);
+    if (kind === Kind.Wait) this.idleSignals?.delete(name);
     return ++this.steps;
   }
 
@@ -174,7 +178,12 @@ export class Run {
     if (!step) return;
     this.open.delete(number);
     step.arrival = ++this.arrivals;
-    if (this.cancelled && flags & Flag.Cancelled) this.compensation ||= this.steps + 1;
+    if (this.cancelled && flags & Flag.Cancelled && !this.compensation) {
+      this.compensation = this.steps + 1;
+      if (step.kind >= Kind.Sleep && [...this.open.values()].some(({ kind }) => kind < Kind.Sleep)) {
+        console.warn("a wait was cancelled during a call; await that call before compensating, for example with Promise.allSettled");
+      }
+    }
     if (step.kind !== Kind.Wait || flags & Flag.Failed) step.tracked?.close();
     if (flags & Flag.Failed) {
       step.native.catch(ignore); // the code may await it later, or never
@@ -224,6 +233,9 @@ export class Run {
   private finish(outcome: NonNullable<Run["outcome"]>): void {
     this.finished = true;
     while (this.held.length > 0) this.drop(this.held[0]!);
+    for (const name of (this.continuation && this.idleSignals) ?? []) {
+      console.warn(`a callback or async function has taken signal "${name}", so it does not carry over; handle its result before continueAsNew`);
+    }
     if (this.compensation > 0 && this.open.size > 0) {
       console.warn("the cancelled run ended while an async function was waiting; if that function compensates, use wf.shield");
     }
