@@ -48,7 +48,7 @@ export function StepLabel({ job, step }: { job: string; step: Step }) {
     <>
       <Badge>{step.kind}</Badge> {step.target}{" "}
       {step.key && <KeyLink job={job} to={{ ...step, key: step.key, function: addressed ? step.target : undefined }} />}
-      {step.due && <span class="muted"> until {time(step.due)}</span>}
+      {step.due && !step.attempts && <span class="muted"> until {time(step.due)}</span>}
     </>
   );
 }
