@@ -50,6 +50,7 @@ type pending struct {
 	status  uint16
 	kind    abi.RecordKind // 0 for a branch
 	dropped bool           // the host was told to forget the step
+	parked  bool           // see workflowRun.park
 	raced   bool           // it has been passed to Race
 	reused  bool           // it was awaited again after it was dropped
 }

@@ -55,6 +55,7 @@ type branch struct {
 	routine *coroutine.Routine
 	future  *pending // nil for the body
 	blocked bool
+	shields int // including those of the branch that started it
 }
 
 // enter reports whether the caller may make or await a step. In the deferred functions of an
@@ -93,7 +94,7 @@ func (r *workflowRun) begin(p *pending, command *abi.Record) {
 
 // arm makes the step of a timer or signal.
 func (r *workflowRun) arm(p *pending) {
-	p.reused, p.dropped = p.dropped, false
+	p.reused, p.dropped, p.parked = p.dropped, false, false
 	switch {
 	case p.kind == abi.RecordWait:
 		r.begin(p, &abi.Record{Name: bytesOf(p.name)})
@@ -182,6 +183,9 @@ func (r *workflowRun) fork(future *pending, body func()) {
 		}()
 		body()
 	})}
+	if r.running != nil {
+		b.shields = r.running.shields
+	}
 	r.branches = append(r.branches, b)
 	r.resume(b)
 }
@@ -218,6 +222,7 @@ func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) e
 	}
 	if !r.ended {
 		r.dropLosers()
+		r.unpark()
 		r.ended = r.ending != nil && !r.compensating()
 	}
 	if r.checkUnread(); r.ended && r.fault == nil {
@@ -229,7 +234,7 @@ func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) e
 
 func (r *workflowRun) deliver(result *abi.Record) {
 	p := r.take(result.Step)
-	if p == nil {
+	if p == nil || result.Flags&abi.FlagFailed == 0 && r.park(p) {
 		return
 	}
 	p.result, p.status = copyPayload(result), result.Status

@@ -13,6 +13,10 @@ import (
 
 const cancelledText = "the run was cancelled"
 
+// maxPostponements limits the turns that start new steps while a cancellation waits for calls.
+// Otherwise a branch that polls would postpone it forever.
+const maxPostponements = 8
+
 func cancellation(step uint32, text string) abi.Record {
 	return abi.Record{Kind: abi.RecordResult, Flags: abi.FlagFailed | abi.FlagCancelled, Status: abi.StatusCancelled, Step: step, Aux: []byte(text)}
 }
@@ -33,8 +37,11 @@ func (m *Machine) offerCancel() {
 	if !r.cancelling {
 		return
 	}
-	for _, p := range r.Open {
-		if p.Kind == abi.RecordWait && slices.ContainsFunc(r.Inbox, func(q Queued) bool { return bytes.Equal(q.Signal, p.Name) }) {
+	for i := range r.Open {
+		p := &r.Open[i]
+		overdue := p.Kind >= abi.RecordSleep && r.postponed >= maxPostponements
+		if overdue || p.Kind == abi.RecordWait && slices.ContainsFunc(r.Inbox, func(q Queued) bool { return bytes.Equal(q.Signal, p.Name) }) {
+			m.stopTimer(p)
 			m.Resolve(r.ID, cancellation(p.Step, cancelledText))
 		}
 	}

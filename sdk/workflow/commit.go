@@ -58,6 +58,9 @@ func (m *Machine) consume(reacted bool) {
 	number := r.Inbox[m.queued].Number
 	m.discard(func(q Queued) bool { return q.Number == number })
 	r.cancelling = r.cancelling || m.event.Kind == abi.RecordCancel
+	if reacted && r.cancelDue() {
+		r.postponed++
+	}
 	if i, open := r.find(m.event.Step); open {
 		status, forwarded := outcome(&m.event), r.Open[i].forwarded
 		r.Open = slices.Delete(r.Open, i, i+1)

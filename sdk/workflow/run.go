@@ -87,6 +87,7 @@ type Run struct {
 	hasParent    bool     // callers[0] started the run
 	asleep       bool     // no turn runs until the timer of step 0 fires
 	cancelling   bool     // the run has seen the cancel event, but no step has been cancelled; see offerCancel
+	postponed    uint32   // see maxPostponements
 	shielded     bool     // see abi.RecordShield
 	interrupting bool     // the cancellation also fails calls
 }
@@ -139,7 +140,7 @@ func (r *Run) fields(c *codec) {
 	c.fixed(&r.ID)
 	c.fixed(&r.token)
 	c.fixed(&r.input)
-	for _, n := range [...]*uint32{&r.Version, &r.Generation, &r.Entries, &r.Steps, &r.Attempts, &r.Duplicates, &r.Conflicts, &r.arrivals} {
+	for _, n := range [...]*uint32{&r.Version, &r.Generation, &r.Entries, &r.Steps, &r.Attempts, &r.Duplicates, &r.Conflicts, &r.arrivals, &r.postponed} {
 		number(c, n)
 	}
 	for _, n := range [...]*int64{&r.Bytes, &r.Started, &r.Updated, &r.Expires} {

@@ -11,6 +11,7 @@ export interface WorkflowStatus {
   /** Unix milliseconds. */
   started: number;
   updated: number;
+  cancelRequested?: boolean;
   waitingFor: { step: number; kind: string; name: string }[];
 }
 

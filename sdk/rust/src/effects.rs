@@ -8,9 +8,11 @@ const MAX_NAME: usize = u16::MAX as usize;
 const NAME_TOO_LONG: &str =
     "a function type, egress, topic, value type or header name is longer than 65535 bytes";
 
+/// The longest delay, in milliseconds.
+pub const TEN_YEARS: u128 = 10 * 365 * 24 * 3600 * 1000;
+
 /// Rounds a delay or TTL up to milliseconds. It must be more than 0 and at most 10 years.
 pub const fn delay_millis(delay: Duration) -> Option<i64> {
-    const TEN_YEARS: u128 = 10 * 365 * 24 * 3600 * 1000;
     match delay.as_nanos().div_ceil(1_000_000) {
         millis @ 1..=TEN_YEARS => Some(millis as i64),
         _ => None,

@@ -23,6 +23,7 @@
 
 mod activation;
 mod future;
+mod order;
 mod partial;
 pub(crate) mod record;
 pub(crate) mod run;
@@ -75,7 +76,14 @@ impl Workflow {
     /// Postpones the run's cancellation while it awaits `body`. Use it for a compensation.
     pub async fn shield<T>(&self, body: impl Future<Output = T>) -> T {
         let mut shield = run::Shield::new(&self.0);
-        let output = body.await;
+        let mut body = std::pin::pin!(body);
+        let output = std::future::poll_fn(|cx| {
+            let outer = self.0.in_shield.replace(true);
+            let output = body.as_mut().poll(cx);
+            self.0.in_shield.set(outer);
+            output
+        })
+        .await;
         shield.finished = true;
         output
     }

@@ -306,6 +306,9 @@ func (r *run) reportEnd() {
 	switch head.Status {
 	case workflow.Completed:
 		meter.Workflow(r.message.Target, monitor.RunCompleted)
+		if head.Cancelled {
+			r.log(abi.LogWarn, "run finished", "it completed although it was cancelled; to stop, return the cancellation error, and check for cancellation between the calls of every branch")
+		}
 	case workflow.Cancelled:
 		meter.Workflow(r.message.Target, monitor.RunCancelled)
 	case workflow.Failed:

@@ -35,6 +35,10 @@ func init() {
 	weir.HandleWorkflow("trace/parallel", parallel)
 	weir.HandleWorkflow("trace/busy", busy)
 	weir.HandleWorkflow("trace/early", early)
+	weir.HandleWorkflow("trace/beside", beside)
+	weir.HandleWorkflow("trace/adopted", adopted)
+	weir.HandleWorkflow("trace/polling", polling)
+	weir.HandleWorkflow("trace/late", late)
 	for _, version := range []int{1, 2} {
 		weir.HandleWorkflowVersion("trace/versions", version, func(wf *weir.Workflow, _ string) (string, error) {
 			_, err := call(wf, "a", nil).Get()
@@ -268,3 +272,44 @@ func early(wf *weir.Workflow, input string) (string, error) {
 }
 
 func main() {}
+
+func beside(wf *weir.Workflow, _ string) (string, error) {
+	shield := weir.Go(wf, func() (string, error) { return "", wf.Shield(func() error { _, err := undo(wf); return err }) })
+	if _, err := weir.Signal[string](wf, "go").Get(); err != nil {
+		return "", err
+	}
+	wf.Emit("out", wf.Key(), "shipped")
+	return shield.Get()
+}
+
+func adopted(wf *weir.Workflow, _ string) (value string, err error) {
+	signal := weir.Go(wf, weir.Signal[string](wf, "go").Get)
+	err = wf.Shield(func() error {
+		if err = wf.Sleep(10 * time.Millisecond); err == nil {
+			value, err = signal.Get()
+		}
+		return err
+	})
+	return value, err
+}
+
+func polling(wf *weir.Workflow, _ string) (string, error) {
+	loop := weir.Go(wf, func() (_ string, err error) {
+		for err == nil {
+			_, err = call(wf, "a", nil).Get()
+		}
+		return "", err
+	})
+	_, _ = weir.Signal[string](wf, "go").Get()
+	wf.Emit("out", wf.Key(), "stopped")
+	return loop.Get()
+}
+
+func late(wf *weir.Workflow, _ string) (string, error) {
+	signal, timer := weir.Signal[string](wf, "go"), wf.Timer(10*time.Millisecond)
+	if _, err := call(wf, "a", nil).Get(); err != nil {
+		return "", err
+	}
+	winner, err := weir.Race(signal, timer)
+	return []string{"signal", "timeout"}[winner], err
+}

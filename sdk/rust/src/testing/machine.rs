@@ -26,6 +26,9 @@ pub enum Action {
     Notify(Option<Caller>, Record),
 }
 
+/// The number of turns that may start steps while a cancellation waits for calls.
+const MAX_POSTPONEMENTS: usize = 8;
+
 pub struct OpenStep {
     pub command: Record,
     turn: usize,
@@ -56,6 +59,7 @@ pub struct Machine {
     cancelling: bool,
     interrupting: bool,
     shielded: bool,
+    postponed: usize,
 }
 
 pub fn failure(status: u16, text: impl ToString) -> Record {
@@ -181,10 +185,12 @@ impl Machine {
     ) {
         self.inbox.remove(position);
         self.cancelling |= event.kind == record::CANCEL;
+        let reacted = commands.iter().any(|c| c.kind <= record::EMIT);
+        self.postponed += usize::from(reacted && self.cancel_due());
         let forwarded = self.open.remove(&event.step).is_some_and(|step| step.forwarded);
         let cancelled =
             event.flags & if forwarded { record::FAILED } else { record::CANCELLED } != 0;
-        if cancelled && (forwarded || commands.iter().any(|c| c.kind <= record::EMIT)) {
+        if cancelled && (forwarded || reacted) {
             self.deliver_cancel(true);
         }
         self.journal.turns.push((event, commands.clone()));
@@ -260,6 +266,12 @@ impl Machine {
         };
         if !self.open.values().any(busy) {
             self.deliver_cancel(false);
+        }
+        if self.cancelling && self.postponed >= MAX_POSTPONEMENTS {
+            let waits = self.open.values().filter(|s| s.command.kind >= record::SLEEP);
+            for step in Vec::from_iter(waits.map(|s| s.command.step)) {
+                self.resolve(self.generation, step, cancellation(crate::Error::cancelled()));
+            }
         }
         while let Some(step) = self.inbox.iter().find_map(|event| self.wait_for(&event.name)) {
             self.resolve(self.generation, step, cancellation(crate::Error::cancelled()));

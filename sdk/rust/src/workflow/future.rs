@@ -1,9 +1,11 @@
 //! The futures of steps, and their combinators.
 
 use super::Workflow;
+use super::order::{hidden, in_order};
 use super::partial::{Partial, TAKEN};
 use super::record::{self, Record};
-use crate::{Decode, Encode, Error, Result, effects::Op, wire};
+use crate::effects::{Op, TEN_YEARS};
+use crate::{Decode, Encode, Error, Result, wire};
 use std::future::poll_fn;
 use std::marker::PhantomData;
 use std::pin::{Pin, pin};
@@ -18,6 +20,8 @@ pub struct Step<T> {
     kind: u8,
     name: String,
     number: usize,
+    /// See `park`.
+    parked: bool,
     /// Why the step could not start.
     error: Option<Error>,
     result: PhantomData<fn() -> T>,
@@ -34,7 +38,45 @@ impl<T: Decode> Step<T> {
             }
             Err(error) => (0, Some(error)),
         };
-        Self { workflow: workflow.clone(), kind, name, number, error, result: PhantomData }
+        Self {
+            workflow: workflow.clone(),
+            kind,
+            name,
+            number,
+            parked: false,
+            error,
+            result: PhantomData,
+        }
+    }
+
+    /// Keeps a sleep or signal from completing because of another branch's shield. It replaces the
+    /// step with an endless sleep, which the cancellation then fails. A shield that awaits the step
+    /// restores it.
+    fn park(&mut self) -> Result<()> {
+        let run = &self.workflow.0;
+        let mut state = run.state.borrow_mut();
+        let postponed = state.cancelled && state.shields > 0 && !state.noticed && !state.delivered;
+        let Some(slot) =
+            state.open.get(&self.number).filter(|_| postponed && self.kind >= record::SLEEP)
+        else {
+            return Ok(());
+        };
+        let (name, op) = match (&slot.result, run.in_shield.get()) {
+            (Some(_), false) => (
+                self.name.clone(),
+                Op { kind: record::SLEEP, delay: TEN_YEARS as i64, ..Op::default() },
+            ),
+            (None, true) if self.parked => {
+                (String::new(), Op { kind: self.kind, target: &self.name, ..Op::default() })
+            }
+            _ => return Ok(()),
+        };
+        state.open.remove(&self.number);
+        Record { step: self.number, name, ..Record::new(record::DROP) }.write(&mut state.commands);
+        drop(state);
+        (self.number, self.parked) = (run.issue(op, &"")?, !self.parked);
+        run.state.borrow_mut().open.insert(self.number, Default::default());
+        Ok(())
     }
 
     fn decode(&self, mut result: Record) -> Result<T> {
@@ -63,6 +105,7 @@ impl<T: Decode> Future for Step<T> {
         if let Some(error) = self.error.take() {
             return Poll::Ready(Err(error));
         }
+        self.park()?;
         let mut state = self.workflow.0.state.borrow_mut();
         let Some(slot) = state.open.get_mut(&self.number) else {
             return Poll::Ready(Err(format!(
@@ -71,6 +114,10 @@ impl<T: Decode> Future for Step<T> {
             )
             .into()));
         };
+        if hidden(slot.arrival) {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
         let Some(result) = slot.result.take() else {
             slot.waker = Some(cx.waker().clone());
             return Poll::Pending;
@@ -113,16 +160,17 @@ pub enum Either<A, B> {
     Right(B),
 }
 
-/// Returns the result or error of the future that finishes first, and drops the other. If both have
-/// already finished, the left one wins.
+/// Returns the result or error of the future that finishes first, and drops the other.
 pub async fn race<A, B>(
     left: impl Future<Output = Result<A>>,
     right: impl Future<Output = Result<B>>,
 ) -> Result<Either<A, B>> {
     let (mut left, mut right) = (pin!(left), pin!(right));
-    poll_fn(|cx| match left.as_mut().poll(cx) {
-        Poll::Pending => right.as_mut().poll(cx).map_ok(Either::Right),
-        ready => ready.map_ok(Either::Left),
+    poll_fn(|cx| {
+        in_order(|| match left.as_mut().poll(cx) {
+            Poll::Pending => right.as_mut().poll(cx).map_ok(Either::Right),
+            ready => ready.map_ok(Either::Left),
+        })
     })
     .await
 }
@@ -136,11 +184,13 @@ pub async fn race_all<T>(
         return Err("race_all needs at least one future".into());
     }
     poll_fn(|cx| {
-        let mut polls = futures
-            .iter_mut()
-            .enumerate()
-            .map(|(i, f)| f.as_mut().poll(cx).map_ok(|value| (i, value)));
-        polls.find(Poll::is_ready).unwrap_or(Poll::Pending)
+        in_order(|| {
+            let mut polls = futures
+                .iter_mut()
+                .enumerate()
+                .map(|(i, f)| f.as_mut().poll(cx).map_ok(|value| (i, value)));
+            polls.find(Poll::is_ready).unwrap_or(Poll::Pending)
+        })
     })
     .await
 }

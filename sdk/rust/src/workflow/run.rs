@@ -25,6 +25,8 @@ pub struct Shared {
     pub extensions: Vec<u8>,
     seed: u128,
     pub state: RefCell<State>,
+    /// Set while the body of a shield is polled.
+    pub in_shield: Cell<bool>,
     /// Set only while `Run::turn` polls the code, which outlives every context.
     context: Cell<Option<*const Context<'static>>>,
 }
@@ -33,6 +35,8 @@ pub struct Shared {
 pub struct State {
     pub now: i64,
     pub cancelled: bool,
+    /// A step has failed because of the cancellation.
+    pub delivered: bool,
     /// The code has checked for the cancellation.
     pub noticed: bool,
     pub shields: usize,
@@ -42,6 +46,7 @@ pub struct State {
     pub commands: Vec<u8>,
     replaying: bool,
     steps: usize,
+    arrivals: usize,
     draws: u64,
     settings: Settings,
     ending: Option<Record>,
@@ -50,6 +55,8 @@ pub struct State {
 #[derive(Default)]
 pub struct Slot {
     pub result: Option<Record>,
+    /// The position of the result among those of the run, or 0.
+    pub arrival: usize,
     pub waker: Option<Waker>,
 }
 
@@ -239,6 +246,7 @@ impl Run {
             extensions: event.extensions.clone(),
             seed: u128::from_le_bytes(*event.key.first_chunk().ok_or("the run has no seed")?),
             state: self.shared.state.take().into(),
+            in_shield: Cell::default(),
             context: Cell::default(),
         });
         let body = self.body.insert(program(Workflow(self.shared.clone()), &event.payload()));
@@ -252,7 +260,9 @@ impl Run {
         state.replaying = event.flags & record::REPLAYED != 0;
         state.cancelled |= event.kind == record::CANCEL;
         let slot = state.open.get_mut(&event.step).filter(|_| event.kind == record::RESULT)?;
-        slot.result = Some(event);
+        state.delivered |= state.cancelled && event.flags & record::CANCELLED != 0;
+        state.arrivals += 1;
+        (slot.result, slot.arrival) = (Some(event), state.arrivals);
         slot.waker.take()
     }
 

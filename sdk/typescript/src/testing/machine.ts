@@ -34,6 +34,8 @@ interface OpenStep {
 
 /** The server's default for workflows.maxSteps. */
 const maxSteps = 10_000;
+/** The number of turns that may start steps while a cancellation waits for calls. */
+const maxPostponements = 8;
 
 const cancellation = (text = "the run was cancelled"): Result => ({ flags: Flag.Failed | Flag.Cancelled, status: 499, text });
 
@@ -55,6 +57,7 @@ export class Machine {
   private cancelling = false;
   private interrupting = false;
   private shielded = false;
+  private postponed = 0;
   /** The signals that waits have taken, the latest first. */
   private taken: JournalEvent[] = [];
 
@@ -121,6 +124,7 @@ export class Machine {
     this.inbox.splice(this.inbox.indexOf(queued), 1);
     this.turns++;
     this.cancelling ||= event.kind === Kind.Cancel;
+    if (this.cancelDue && commands.some(isStep)) this.postponed++;
     const noticed = this.open.get(step)?.forwarded ? event.flags & Flag.Failed : event.flags & Flag.Cancelled && commands.some(isStep);
     this.open.delete(step);
     if (noticed) this.deliverCancel(true);
@@ -217,6 +221,7 @@ export class Machine {
     if (!steps.some((s) => s.resolved ?? (s.command.kind < Kind.Sleep && !s.stop && !this.interrupting))) this.deliverCancel(false);
     if (!this.cancelling) return;
     for (const step of steps) {
+      if (step.command.kind >= Kind.Sleep && this.postponed >= maxPostponements) this.resolve(step, cancellation());
       if (step.command.kind === Kind.Wait && this.inbox.some(({ signal }) => signal === step.command.effect.target)) this.resolve(step, cancellation());
     }
   }

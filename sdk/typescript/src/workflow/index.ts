@@ -56,7 +56,7 @@ export class Workflow {
   async shield<T>(body: () => Promise<T>): Promise<T> {
     this.run.addShield(1);
     try {
-      return await body();
+      return await this.run.enterShield(body);
     } finally {
       this.run.addShield(-1);
     }

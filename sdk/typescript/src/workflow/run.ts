@@ -1,4 +1,5 @@
 // One execution of a workflow's code, which turns the events of a journal into commands.
+import { tenYears } from "../duration.ts";
 import { configMap, type Details, Format, type Host, type Key, type Payload } from "../host.ts";
 import { httpBody, httpDetails } from "../http.ts";
 import { Losers } from "./losers.ts";
@@ -53,6 +54,8 @@ export class Run {
   private candidates: Step[] = [];
   private postponed?: (() => void)[];
   private stepsBefore = 0;
+  /** Whether the code is in a shield: it is starting one, or a step of one has caused the turn. */
+  private inShield = false;
   private signal?: string;
 
   constructor(
@@ -81,6 +84,7 @@ export class Run {
     this.now = host.eventTime();
     this.stepsBefore = this.steps;
     this.signal = undefined;
+    this.inShield = this.shields > 0 && !!this.open.get(event.step)?.shielded;
     if (event.kind === Kind.Result) this.settle(event);
     else if (event.kind === Kind.Cancel) this.cancelled = true;
     else this.program(this, host).then((value) => (this.outcome = { value }), (error: unknown) => (this.outcome = { error }));
@@ -105,6 +109,7 @@ export class Run {
     this.losers?.check((signal) => this.waitsAgain(signal), this.outcome !== undefined);
     for (const step of this.candidates) if ((step.held || this.open.has(step.number)) && !step.wanted()) this.drop(step);
     this.candidates = [];
+    if (this.postponing()) this.unpark();
     if (this.signal && !this.outcome && this.steps === this.stepsBefore) (this.idleSignals ??= new Set()).add(this.signal);
     if (this.outcome && !this.compensating(this.outcome)) this.finish(this.outcome);
   }
@@ -118,8 +123,20 @@ export class Run {
     return this.cancelled;
   }
 
+  /** Calls the body of a shield. */
+  enterShield<T>(body: () => T): T {
+    const { inShield } = this;
+    this.inShield = true;
+    try {
+      return body();
+    } finally {
+      this.inShield = inShield;
+    }
+  }
+
   addShield(n: number): void {
     this.shields += n;
+    this.inShield &&= this.shields > 0;
     this.command(packHead(Kind.Shield, 0, Math.min(this.shields, 1)), 0, "", "", "");
   }
 
@@ -137,6 +154,7 @@ export class Run {
   /** Makes a step, and returns its result. */
   begin(kind: Kind, name: string, key: Key, value: Payload, details?: Details): Promise<StepResult | undefined> {
     const step = new Step(this, kind, name, this.now + (details?.[2] ?? 0));
+    step.shielded = this.inShield;
     this.open.set((step.number = this.issue(kind, name, key, value, details)), step);
     return step.tracked ?? step.native;
   }
@@ -152,6 +170,7 @@ export class Run {
 
   reconsider(step: Step): void {
     this.candidates.push(step);
+    step.shielded ||= this.inShield;
     if (step.number !== 0 || !step.wanted()) return;
     const remaining = Math.max(step.due - this.now, 0);
     if (step.kind === Kind.Sleep && remaining === 0) {
@@ -177,6 +196,7 @@ export class Run {
     const step = this.open.get(number);
     if (!step) return;
     this.open.delete(number);
+    if (step.kind >= Kind.Sleep && !(flags & Flag.Failed) && this.outsideShield(step)) return this.park(step);
     step.arrival = ++this.arrivals;
     if (this.cancelled && flags & Flag.Cancelled && !this.compensation) {
       this.compensation = this.steps + 1;
@@ -200,6 +220,33 @@ export class Run {
     this.held.push(step);
   }
 
+  /** Whether a shield postpones a cancellation. */
+  private postponing(): boolean {
+    return this.cancelled && !this.compensation && this.shields > 0;
+  }
+
+  private outsideShield(step: Step): boolean {
+    return this.postponing() && !step.shielded && [...this.open.values()].some(({ shielded }) => shielded);
+  }
+
+  /**
+   * Keeps a sleep or signal from completing because of another branch's shield. It replaces the step with an
+   * endless sleep, which the cancellation then fails.
+   */
+  private park(step: Step): void {
+    if (step.kind === Kind.Wait) this.command(Kind.Drop, step.number, step.name, "", "");
+    step.parked = true;
+    this.open.set((step.number = this.issue(Kind.Sleep, "", "", "", ["", "", tenYears, undefined])), step);
+  }
+
+  /** Restores the parked steps that a shield may now depend on. */
+  private unpark(): void {
+    for (const step of [...this.open.values()].filter((step) => step.parked && !this.outsideShield(step))) {
+      this.drop(step);
+      this.open.set((step.number = this.issue(step.kind, step.name, "", "", ["", "", 0, undefined])), step);
+    }
+  }
+
   private release(step: Step): void {
     this.signal = step.name;
     step.tracked!.close();
@@ -218,6 +265,7 @@ export class Run {
     this.open.delete(step.number);
     this.command(Kind.Drop, step.number, this.unhold(step) ? step.name : "", "", "");
     step.number = step.arrival = 0;
+    step.parked = false;
   }
 
   /**

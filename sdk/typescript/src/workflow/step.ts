@@ -8,6 +8,10 @@ export class Step implements Source {
   number = 0;
   arrival = 0;
   held?: StepResult;
+  /** Whether code in a shield has made or awaited it. */
+  shielded = false;
+  /** See Run.park. */
+  parked = false;
   resolve!: (result: StepResult | undefined) => void;
   reject!: (error: Error) => void;
   readonly native: Promise<StepResult | undefined>;

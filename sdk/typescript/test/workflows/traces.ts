@@ -133,3 +133,30 @@ trace("early", async (wf, input) => {
     emit(wf, (await Promise.race(waits)).text());
   }
 });
+
+trace("beside", async (wf) => {
+  const shield = wf.shield(() => undo(wf));
+  await wf.signal("go");
+  emit(wf, "shipped");
+  return shield;
+});
+
+trace("adopted", (wf) => {
+  const signal = wf.signal("go");
+  return wf.shield(() => wf.sleep(10).then(() => signal));
+});
+
+trace("polling", async (wf) => {
+  const loop = (async () => {
+    for (;;) await call(wf, "a");
+  })();
+  await Promise.allSettled([wf.signal("go")]);
+  emit(wf, "stopped");
+  await loop;
+});
+
+trace("late", async (wf) => {
+  const both = [wf.signal("go"), wf.sleep(10)];
+  await call(wf, "a");
+  return (await Promise.race(both)) ? "signal" : "timeout";
+});

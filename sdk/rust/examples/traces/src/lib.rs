@@ -150,6 +150,33 @@ async fn busy(wf: Workflow, (): ()) -> Result<String> {
     a.await
 }
 
+async fn beside(wf: Workflow, (): ()) -> Result<String> {
+    let ship = async { wf.signal::<String>("go").await.and_then(|_| emit(&wf, "shipped")) };
+    let (undone, shipped) = join(wf.shield(undo(&wf)), ship).await;
+    shipped.and(undone)
+}
+
+async fn adopted(wf: Workflow, (): ()) -> Result<String> {
+    let mut signal = wf.signal("go");
+    race(wf.shield(async { wf.sleep(SECOND / 100).await }), &mut signal).await?;
+    wf.shield(signal).await
+}
+
+async fn polling(wf: Workflow, (): ()) -> Result<()> {
+    let poll = async { while call(&wf, "a", ()).await.is_ok() {} };
+    let wait = async {
+        let _ = wf.signal::<()>("go").await;
+        emit(&wf, "stopped")
+    };
+    join(poll, wait).await.1
+}
+
+async fn late(wf: Workflow, (): ()) -> Result<&'static str> {
+    let (signal, timer) = (wf.signal::<String>("go"), wf.sleep(SECOND / 100));
+    call(&wf, "a", ()).await?;
+    Ok(if race(signal, timer).await? == Either::Right(()) { "timeout" } else { "signal" })
+}
+
 async fn early(wf: Workflow, input: String) -> Result<()> {
     loop {
         let waits = [wf.signal::<String>("a"), wf.signal("b")];
@@ -191,6 +218,10 @@ pub fn register(module: &mut Module) {
     module.workflow("trace/parallel", parallel);
     module.workflow("trace/busy", busy);
     module.workflow("trace/early", early);
+    module.workflow("trace/beside", beside);
+    module.workflow("trace/adopted", adopted);
+    module.workflow("trace/polling", polling);
+    module.workflow("trace/late", late);
 }
 
 weir::export!(register);
