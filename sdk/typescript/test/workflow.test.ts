@@ -124,3 +124,20 @@ await test("continuing with a signal in a callback is reported", async (t) => {
   for (const action of ["start", "signal a", "advance 10"]) await act(h, "trace/mapped", action);
   assert.match(String(warn.mock.calls[0]?.arguments[0]), /does not carry over/);
 });
+
+await test("a select loop pauses instead of continuing without its last signal", async () => {
+  trace("select", async (wf, style) => {
+    const wait = style === "then" ? () => wf.signal("a").then(Boolean) : async () => Boolean(await wf.signal("a"));
+    await Promise.race([wait()]);
+    const next = wait();
+    await wf.sleep(10);
+    if (style === "drain") await Promise.race([next]);
+    return wf.continueAsNew("");
+  });
+  const play = async (style: string) => {
+    const h = new Harness();
+    for (const action of [`start ${style}`, "signal a", "signal a", "advance 10"]) await act(h, "trace/select", action);
+  };
+  for (const style of ["then", "async"]) await assert.rejects(play(style), /does not carry over/);
+  await play("drain");
+});

@@ -120,7 +120,7 @@ function earliest(inputs: Tracked<unknown>[]): Tracked<unknown> | undefined {
  * Returns combinators that track their inputs, and otherwise leave the work to the native ones. An async
  * function cannot be tracked. Races of such functions go through `losers`.
  */
-export function trackingCombinators(losers: () => Losers | undefined): Combinators {
+export function trackingCombinators(losers: () => Losers | undefined, raceDecided: () => void): Combinators {
   const wrap = (combinator: Combinator): Combinator =>
     function (iterable) {
       const inputs = [...iterable];
@@ -134,6 +134,7 @@ export function trackingCombinators(losers: () => Losers | undefined): Combinato
       const untracked = racing ? inputs.filter((input): input is Promise<unknown> => input instanceof Promise && !(input instanceof Tracked)) : [];
       const combined = (untracked.length > 0 ? losers()?.race(untracked, start) : undefined) ?? start();
       const decide = () => {
+        if (racing) raceDecided();
         result.reconsider();
         result.close();
         return combined;

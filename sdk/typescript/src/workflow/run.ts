@@ -2,6 +2,7 @@
 import { tenYears } from "../duration.ts";
 import { configMap, type Details, Format, type Host, type Key, type Payload } from "../host.ts";
 import { httpBody, httpDetails } from "../http.ts";
+import { IdleSignals } from "./idle.ts";
 import { Losers } from "./losers.ts";
 import { ignore, nativeCombinators, trackingCombinators } from "./promise.ts";
 import { type Command, type Event, Flag, Kind, packHead } from "./protocol.ts";
@@ -21,7 +22,7 @@ const maxFailureLength = 4096;
 /** The run whose code is executing. */
 let current: Run | undefined;
 
-const combinators = /* @__PURE__ */ trackingCombinators(() => current?.watchLosers());
+const combinators = /* @__PURE__ */ trackingCombinators(() => current?.watchLosers(), () => current?.raceDecided());
 
 /**
  * A run lives in memory between events, as pending promises. For each event, its host calls deliver, runs
@@ -44,8 +45,7 @@ export class Run {
   private held: Step[] = [];
   private readonly open = new Map<number, Step>();
   private readonly settings = new Map<string, string | undefined>();
-  /** The signals after which the code has neither made a step at once nor waited for the name again. */
-  private idleSignals?: Set<string>;
+  private idleSignals?: IdleSignals;
   private losers?: Losers;
   private outcome?: { value: unknown } | { error: unknown };
 
@@ -57,6 +57,7 @@ export class Run {
   /** Whether the code is in a shield: it is starting one, or a step of one has caused the turn. */
   private inShield = false;
   private signal?: string;
+  private decided = false;
 
   constructor(
     private readonly program: Program,
@@ -84,6 +85,7 @@ export class Run {
     this.now = host.eventTime();
     this.stepsBefore = this.steps;
     this.signal = undefined;
+    this.decided = false;
     this.inShield = this.shields > 0 && !!this.open.get(event.step)?.shielded;
     if (event.kind === Kind.Result) this.settle(event);
     else if (event.kind === Kind.Cancel) this.cancelled = true;
@@ -110,7 +112,7 @@ export class Run {
     for (const step of this.candidates) if ((step.held || this.open.has(step.number)) && !step.wanted()) this.drop(step);
     this.candidates = [];
     if (this.postponing()) this.unpark();
-    if (this.signal && !this.outcome && this.steps === this.stepsBefore) (this.idleSignals ??= new Set()).add(this.signal);
+    if (this.signal && !this.outcome && this.steps === this.stepsBefore) (this.idleSignals ??= new IdleSignals()).add(this.signal, this.decided);
     if (this.outcome && !this.compensating(this.outcome)) this.finish(this.outcome);
   }
 
@@ -180,6 +182,11 @@ export class Run {
     } else {
       this.open.set((step.number = this.issue(step.kind, step.name, "", "", ["", "", remaining, undefined])), step);
     }
+  }
+
+  raceDecided(): void {
+    this.decided = true;
+    (this.signal ? (this.idleSignals ??= new IdleSignals()) : this.idleSignals)?.raceDecided(this.signal);
   }
 
   watchLosers(): Losers {
@@ -281,9 +288,7 @@ export class Run {
   private finish(outcome: NonNullable<Run["outcome"]>): void {
     this.finished = true;
     while (this.held.length > 0) this.drop(this.held[0]!);
-    for (const name of (this.continuation && this.idleSignals) ?? []) {
-      console.warn(`a callback or async function has taken signal "${name}", so it does not carry over; handle its result before continueAsNew`);
-    }
+    if (this.continuation) this.idleSignals?.report();
     if (this.compensation > 0 && this.open.size > 0) {
       console.warn("the cancelled run ended while an async function was waiting; if that function compensates, use wf.shield");
     }
