@@ -18,15 +18,15 @@ func TestRustEventTimeConformance(t *testing.T) { testEventTimeConformance(t, "r
 
 func TestRustProject(t *testing.T) {
 	a := newApp(t, "rust")
-	cargoTest := func() {
+	cargoTest := func(want string) {
 		t.Helper()
 		cargo := exec.CommandContext(t.Context(), "cargo", "test")
 		cargo.Dir = a.dir
-		if output, err := cargo.CombinedOutput(); err != nil || !strings.Contains(string(output), "1 passed") {
+		if output, err := cargo.CombinedOutput(); err != nil || !strings.Contains(string(output), want) {
 			t.Fatalf("cargo test: %v\n%s", err, output)
 		}
 	}
-	cargoTest()
+	cargoTest("1 passed")
 	a.startDev(t)
 	a.want(t, "3", "invoke", "example/app", "ann", "3")
 
@@ -47,7 +47,7 @@ func TestRustProject(t *testing.T) {
 		guide += string(block[1])
 	}
 	write(t, a.dir, "src/lib.rs", guide)
-	cargoTest()
+	cargoTest("2 passed")
 
 	t.Setenv("CARGO_TARGET_DIR", t.TempDir())
 	t.Setenv("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUSTFLAGS", "--sysroot="+t.TempDir())
