@@ -65,6 +65,7 @@ func fill(v reflect.Value) {
 		case reflect.Pointer:
 			f.Set(reflect.New(f.Type().Elem()))
 			fill(f.Elem())
+		case reflect.Interface: // stays in its process
 		default:
 			panic("a field of another kind: " + v.Type().Field(i).Name)
 		}
@@ -74,7 +75,7 @@ func fill(v reflect.Value) {
 func TestCallsAndTheirAnswersTravelWhole(t *testing.T) {
 	var call router.Call
 	fill(reflect.ValueOf(&call).Elem())
-	call.Subject = "" // like Expires, it stays in the listener
+	call.Subject, call.Watch.Detach = "", false // like Expires, they stay in the listener
 	got, err := wire.Decode(wire.Encode(wire.NewCall(&call, 7, "here")))
 	if err != nil {
 		t.Fatal(err)
