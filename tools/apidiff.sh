@@ -30,9 +30,9 @@ raised='wasm\.MaxModuleBytes: value changed from 10485760 to 33554432$'
 
 # apidiff reports two changes that break no caller. One is a type that moved to an internal package
 # and stayed as an alias: both sides are then equal without package names. The other is a change in
-# cmd/weir, which cannot be imported.
+# cmd/weir or examples/checkout, which are main packages and cannot be imported.
 sed -E "\\#/internal/#s#$module/[a-z/]+\\.##g" "$dir/all" |
-	sed -e '/: changed from \(.*\) to \1$/d' -e '\#^- \./cmd/weir\.#d' -e "/$raised/d" >"$dir/changes"
+	sed -e '/: changed from \(.*\) to \1$/d' -e '\#^- \./cmd/weir\.#d' -e '\#^- \./examples/checkout\.#d' -e "/$raised/d" >"$dir/changes"
 if [ -s "$dir/changes" ]; then
 	echo "apidiff: incompatible changes since $release:" >&2
 	cat "$dir/changes" >&2
