@@ -7,5 +7,5 @@ import "embed"
 
 // Pages are the files of this folder, by name: errors.md.
 //
-//go:embed *.md
+//go:embed *.md internals/*.md
 var Pages embed.FS

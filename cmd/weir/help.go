@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"strings"
 	"unicode"
 
@@ -39,7 +40,7 @@ func helpCommand(s *shell) *cobra.Command {
 	}
 }
 
-// pages are the names that weir help knows.
+// pages returns the names of the user pages. The index also lists the contributor pages.
 func pages() []string {
 	files, err := fs.Glob(docs.Pages, "*.md")
 	if err != nil {
@@ -57,9 +58,12 @@ func section(args []string) (string, error) {
 	if len(args) > 1 {
 		heading = strings.Join(args[1:], " ")
 	}
-	name = strings.TrimSuffix(strings.TrimPrefix(name, "docs/"), ".md")
+	name = strings.TrimSuffix(path.Base(name), ".md")
 	name, heading = currentTopic(name, anchor(heading))
 	page, err := fs.ReadFile(docs.Pages, name+".md")
+	if err != nil {
+		page, err = fs.ReadFile(docs.Pages, "internals/"+name+".md")
+	}
 	if err != nil {
 		return "", &usererr.Error{
 			Code: usererr.ExitUsage, Message: fmt.Sprintf("unknown command or page %q", args[0]),

@@ -1,6 +1,6 @@
 // Package connector is the extension point for ingresses and egresses. A connector is a package
 // that exports one Connector, and one line in internal/server/adapters that registers it.
-// docs/writing-a-connector.md describes the steps.
+// docs/internals/writing-a-connector.md describes the steps.
 package connector
 
 import (

@@ -6,5 +6,5 @@
 // bounds or looping. They return views: slices of the input that are valid as long as it is. The
 // package imports only the standard library.
 //
-// The specification is docs/abi.md, which "weir help abi" prints.
+// The specification is docs/internals/abi.md, which "weir help abi" prints.
 package abi

@@ -36,7 +36,7 @@ const (
 	KindRequest = 2 // from an HTTP request, which waits for a reply
 	KindMigrate = 5 // has no value; the function only migrates its states
 
-	KindCheck = 12 // the function only decodes its states; see docs/abi.md
+	KindCheck = 12 // the function only decodes its states; see docs/internals/abi.md
 )
 
 // Extension tags. They match functions.Tag.

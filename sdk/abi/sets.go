@@ -12,7 +12,7 @@ const MaxSetValue = 255
 const numberSet = 24
 
 // Sets buffers MapSet calls so that a guest can make them in one host call, map_set_all.
-// docs/abi.md describes the layout.
+// docs/internals/abi.md describes the layout.
 type Sets struct {
 	at    int
 	limit int // 0: it takes none

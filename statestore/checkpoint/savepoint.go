@@ -53,7 +53,7 @@ const (
 // Savepoint is a checkpoint in files of its own, which are kept until somebody deletes them: what a job is moved, forked or
 // started again from. They are in one directory of the storage, savepoints/<name>, and name one another by their last
 // elements, so that a copy of the directory is the same savepoint, in any storage and under any name. It holds the whole state
-// and no exactly-once output: what its epoch had put out was published before it was complete. See docs/formats.md for every
+// and no exactly-once output: what its epoch had put out was published before it was complete. See docs/internals/formats.md for every
 // byte.
 type Savepoint struct {
 	Name  string         `json:"-"` // its directory's

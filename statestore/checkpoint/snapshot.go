@@ -11,7 +11,7 @@ import (
 )
 
 // A snapshot file is sections of bytes and a footer that says where each is and what its checksum is; see
-// docs/formats.md for every byte. It is written front to back and read back to front.
+// docs/internals/formats.md for every byte. It is written front to back and read back to front.
 const (
 	// SnapshotVersion is what this package writes, and the only version so far.
 	SnapshotVersion = 1

@@ -10,7 +10,7 @@
 //	                                                                        |
 //	                                                 checks after every step, and of the whole history at the end
 //
-// It hides how a schedule is made. Its invariant: it reports only what contradicts docs/testing.md, and knows no bug
+// It hides how a schedule is made. Its invariant: it reports only what contradicts docs/internals/testing.md, and knows no bug
 // by name; the bugs of internal/planted are found by the same checks as any other. Several processes may live at once: a
 // crash ends one at an instant, a pause leaves one behind whose operations still arrive after its successor has begun.
 //

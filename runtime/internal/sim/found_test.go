@@ -65,7 +65,7 @@ func TestEveryBugThatWasFoundKeepsASeedOrATest(t *testing.T) {
 	if err := json.Unmarshal([]byte(read("testdata/mended.json")), &mended); err != nil {
 		t.Fatal(err)
 	}
-	_, table, _ := strings.Cut(read("../../../docs/testing.md"), "| bug | fix |\n|---|---|\n")
+	_, table, _ := strings.Cut(read("../../../docs/internals/testing.md"), "| bug | fix |\n|---|---|\n")
 	table, _, _ = strings.Cut(strings.TrimSpace(table), "\n\n")
 	if rows, seeds := strings.Count(table, "\n")+1, len(foundSeeds(t)); rows != seeds+len(mended) {
 		t.Errorf("the docs tell of %d bugs; %d keep a seed, and %d a test", rows, seeds, len(mended))

@@ -36,7 +36,7 @@ var firstSeeds = map[planted.Bug]uint64{
 	planted.LaneChangedWhileOwing:    597,
 }
 
-// TestEveryPlantedBugIsFoundByAGeneralCheck also compares what found it with the table of docs/testing.md.
+// TestEveryPlantedBugIsFoundByAGeneralCheck also compares what found it with the table of docs/internals/testing.md.
 func TestEveryPlantedBugIsFoundByAGeneralCheck(t *testing.T) {
 	told := toldChecks(t)
 	kept := map[string]bool{}
@@ -59,12 +59,12 @@ func TestEveryPlantedBugIsFoundByAGeneralCheck(t *testing.T) {
 				}
 			}
 			if !slices.Contains(finds, told[bug.String()]) {
-				t.Errorf("found by the checks %q; the table in docs/testing.md says %q", finds, told[bug.String()])
+				t.Errorf("found by the checks %q; the table in docs/internals/testing.md says %q", finds, told[bug.String()])
 			}
 		})
 	}
 	if len(told)+len(kept) != len(planted.Names)-1 {
-		t.Errorf("the table in docs/testing.md has %d bugs, testdata/found.json %d, and %d can be planted", len(told), len(kept), len(planted.Names)-1)
+		t.Errorf("the table in docs/internals/testing.md has %d bugs, testdata/found.json %d, and %d can be planted", len(told), len(kept), len(planted.Names)-1)
 	}
 }
 
@@ -154,13 +154,13 @@ func search(t *testing.T, f found) {
 // toldChecks reads the table of planted bugs: rows of bug, check, and what the check says.
 func toldChecks(t *testing.T) map[string]string {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/testing.md")
+	text, err := os.ReadFile("../../../docs/internals/testing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, table, found := strings.Cut(string(text), "| planted bug | found by |")
 	if !found {
-		t.Fatal("docs/testing.md has no table of planted bugs")
+		t.Fatal("docs/internals/testing.md has no table of planted bugs")
 	}
 	checks := map[string]string{}
 	for line := range strings.Lines(table) {

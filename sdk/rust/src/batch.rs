@@ -1,4 +1,4 @@
-//! Runs an encoded batch and encodes its result. Field offsets are those of docs/abi.md.
+//! Runs an encoded batch and encodes its result. Field offsets are those of docs/internals/abi.md.
 
 use crate::wire::{self, Header, Reader};
 use crate::{Context, Error, Module, Payload, context::Message, host::Host, state::Slot};

@@ -14,7 +14,7 @@ pub const WHOLE: usize = 1 << 16;
 /// A key and its value.
 pub type Entry = (Vec<u8>, Vec<u8>);
 
-/// The log, and the maps and lists of the current invocation, with the rules of docs/abi.md.
+/// The log, and the maps and lists of the current invocation, with the rules of docs/internals/abi.md.
 pub trait Host {
     fn log(&self, level: Level, from: crate::Address, at: &std::panic::Location, line: &str);
     fn get(&self, map: usize, key: &[u8]) -> Result<Option<Vec<u8>>>;

@@ -1,4 +1,4 @@
-//! Constants and primitives of the binary format in docs/abi.md.
+//! Constants and primitives of the binary format in docs/internals/abi.md.
 
 pub const SEND: u8 = 1;
 pub const EGRESS: u8 = 2;

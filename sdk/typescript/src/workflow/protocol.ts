@@ -1,4 +1,4 @@
-// The records that a run exchanges with its host. docs/abi.md defines them.
+// The records that a run exchanges with its host. docs/internals/abi.md defines them.
 import type { Details, Key, Payload } from "../host.ts";
 
 export enum Kind {
