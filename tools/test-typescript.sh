@@ -19,7 +19,7 @@ cp "$root/internal/tools/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
 	cd app
 	# The examples of the documentation. The first is cart.ts, which the test imports.
 	awk '/^```ts/ { getline; n++; file = n == 1 ? "cart.ts" : "example" n (/node:assert/ ? ".test.ts" : ".ts") }
-		/^```/ { file = "" } file { print >file }' "$root"/docs/{typescript,typescript-runtime,state-migration}.md
+		/^```/ { file = "" } file { print >file }' "$root"/docs/{typescript,state-migration}.md
 	npm test
 	npm run check
 	rm -r weir-sdk tsconfig.json
