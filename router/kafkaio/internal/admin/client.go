@@ -231,8 +231,13 @@ func (c *Client) describe(ctx context.Context, names ...string) ([]TopicDescript
 }
 
 // Create is CreateTopic, except that it adds no setting, and returns an error if the topic exists.
+// It waits until the brokers know the topic, so that the caller can use it at once.
 func (c *Client) Create(ctx context.Context, topic string, partitions int, configs map[string]string) error {
-	return named(CreateDurable(ctx, c.adm, TopicSpec{Name: topic, Partitions: partitions, Required: configs, Exclusive: true}))
+	if err := CreateDurable(ctx, c.adm, TopicSpec{Name: topic, Partitions: partitions, Required: configs, Exclusive: true}); err != nil {
+		return named(err)
+	}
+	awaitTopic(ctx, c.cl, topic)
+	return nil
 }
 
 // Exists says whether a topic exists, and else which names are close to it, best first.

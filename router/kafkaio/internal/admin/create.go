@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,6 +25,8 @@ const (
 	// SegmentBytes bounds the active segment, which compaction never reaches. Confluent Cloud
 	// rejects values below 50 MiB.
 	SegmentBytes = "67108864"
+	// propagationTimeout bounds the wait for a broker to learn of a new topic.
+	propagationTimeout = 10 * time.Second
 )
 
 // Names of the topic settings that decide durability.
@@ -75,6 +80,28 @@ func CreateDurable(ctx context.Context, adm *kadm.Client, spec TopicSpec) error 
 			return creationError(spec.Name, err, resp.ErrMessage)
 		}
 	}
+}
+
+// awaitTopic waits until every reachable broker reports a leader for each partition of a new
+// topic. The controller confirms a creation before the brokers have read it from the metadata log.
+// The topic exists either way, so a broker that fails or lags is not an error.
+func awaitTopic(ctx context.Context, cl *kgo.Client, topic string) {
+	ctx, cancel := context.WithTimeout(ctx, propagationTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, broker := range cl.DiscoveredBrokers() {
+		wg.Go(func() {
+			for try := 1; ; try++ {
+				topics, err := kconn.Metadata(ctx, broker, []string{topic})
+				t := topics[topic]
+				pending := kerr.IsRetriable(t.Err) || slices.Contains(t.Leaders, -1)
+				if err != nil || !pending || kconn.Pause(ctx, try) != nil {
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
 }
 
 // creationError includes the broker's message, which names the setting that it rejects.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -30,7 +29,7 @@ var errStarting = errors.New("the broker has not loaded the cluster metadata yet
 
 // Metadata asks a broker for topics, all of them when names is empty. It never answers from the client library's cache,
 // which would hide a topic that has just been created, deleted or re-created.
-func Metadata(ctx context.Context, cl *kgo.Client, names []string) (map[string]TopicMetadata, error) {
+func Metadata(ctx context.Context, cl Requester, names []string) (map[string]TopicMetadata, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
 		t := kmsg.NewMetadataRequestTopic()
