@@ -218,9 +218,10 @@ func (b *Broker) java(main string, args ...string) []string {
 		"-Xms" + b.cfg.Heap, "-Xmx" + b.cfg.Heap, "-Djava.awt.headless=true",
 		"-Dlog4j2.configurationFile=" + filepath.Join(b.cfg.Dir, "log4j2.properties"),
 	}, performance...)
-	if len(b.member.voters) > 0 {
-		// With several new JVMs on one machine, the optimizing compiler would use most of the CPU.
-		options = append(options, "-XX:TieredStopAtLevel=1")
+	if b.cfg.Heap != UsualHeap {
+		// Only benchmarks use Kafka's usual settings. In a test, the optimizing compiler and the
+		// bytecode verifier would use more CPU than the broker's work.
+		options = append(options, "-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote")
 	}
 	return append(append(options, main), args...)
 }
