@@ -3,6 +3,7 @@
 SHELL   := /bin/sh
 VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' | grep . || echo 0.1.0)
 TOOL     = go tool -modfile=tools/go.mod
+TAGS     = e2e,kubernetes,postgres,statefun,rust,typescript,formats,docs,failpoint,planted
 
 # Tests and tools compile as the binary does, so that they share its entries in the build cache.
 export CGO_ENABLED = 0
@@ -75,10 +76,10 @@ check: rules vet staticcheck apidiff ## repository rules, gofmt, vet, staticchec
 .PHONY: vet staticcheck rules apidiff
 vet:
 	go vet ./...
-	go vet -tags e2e,kubernetes,postgres,statefun,docs,failpoint,planted ./...
+	go vet -tags $(TAGS) ./...
 	GOOS=wasip1 GOARCH=wasm go vet ./sdk/go ./examples/...
 staticcheck:
-	$(TOOL) staticcheck -tags e2e,kubernetes,postgres,statefun,docs,failpoint,planted ./...
+	$(TOOL) staticcheck -tags $(TAGS) ./...
 apidiff:
 	sh tools/apidiff.sh
 rules:
@@ -165,8 +166,8 @@ sim: ## SEEDS=10000 simulated runs with crashes and faults, SCENARIOS=1000 over 
 	@FROM=$(FROM) SEEDS=$(SEEDS) SCENARIOS=$(SCENARIOS) SEED=$(SEED) WORKLOAD=$(WORKLOAD) sh tools/sim.sh
 
 .PHONY: sim-large
-sim-large: ## simulates up to 100 TaskManagers under faults; WRITE=1 updates docs/sizing.md
-	GOGC=300 go test -count=1 -timeout 15m -v ./runtime/internal/sim -run '^TestWideJob' -args -large -from $(FROM) $(if $(WRITE),-sizing "$(CURDIR)/docs/sizing.md")
+sim-large: ## simulates up to 100 TaskManagers under faults; WRITE=1 updates docs/internals/large-clusters.md
+	GOGC=300 go test -count=1 -timeout 15m -v ./runtime/internal/sim -run '^TestWideJob' -args -large -from $(FROM) $(if $(WRITE),-sizing "$(CURDIR)/docs/internals/large-clusters.md")
 
 .PHONY: bench
 bench: build ## system scenarios: writes bench/results.json and docs/benchmarks.md
