@@ -9,3 +9,9 @@ import "embed"
 //
 //go:embed *.md internals/*.md
 var Pages embed.FS
+
+// Moved has a line "old current" for each page or page#heading of a release that has moved. An
+// entry without a heading covers the whole page.
+//
+//go:embed moved.txt
+var Moved string

@@ -1,12 +1,17 @@
 package main
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/weir-run/weir/docs"
+)
 
 // currentTopic translates a page and heading that have moved. Stored job errors and older servers
 // still link to the old ones.
 func currentTopic(page, heading string) (string, string) {
+	moved := movedTopics()
 	for _, old := range []string{page + "#" + heading, page} {
-		if current, ok := movedTopics[old]; ok {
+		if current, ok := moved[old]; ok {
 			page, heading, _ = strings.Cut(current, "#")
 			break
 		}
@@ -14,113 +19,12 @@ func currentTopic(page, heading string) (string, string) {
 	return page, heading
 }
 
-// movedTopics maps old topics to current ones. An entry without a heading covers the whole page.
-var movedTopics = map[string]string{
-	"benchmark-profiles":                               "benchmark-method#profiling",
-	"benchmark-scenarios":                              "benchmark-method",
-	"benchmark-sweeps":                                 "benchmarks",
-	"benchmarks#engine":                                "benchmarks",
-	"benchmarks#failover":                              "benchmarks",
-	"benchmarks#fleet":                                 "benchmarks",
-	"benchmarks#hostile":                               "benchmarks",
-	"benchmarks#hotkey":                                "benchmarks",
-	"benchmarks#http":                                  "benchmarks",
-	"benchmarks#idle":                                  "benchmarks",
-	"benchmarks#idle-cluster":                          "benchmarks",
-	"benchmarks#idle-kafka":                            "benchmarks",
-	"benchmarks#kinds":                                 "benchmarks",
-	"benchmarks#memory":                                "benchmarks",
-	"benchmarks#messages":                              "benchmarks",
-	"benchmarks#pace":                                  "benchmarks",
-	"benchmarks#quota":                                 "benchmarks",
-	"benchmarks#reads":                                 "benchmarks",
-	"benchmarks#reads-first":                           "benchmarks",
-	"benchmarks#recovery":                              "benchmarks",
-	"benchmarks#rescale":                               "benchmarks",
-	"benchmarks#start":                                 "benchmarks",
-	"benchmarks#state":                                 "benchmarks",
-	"benchmarks#stores":                                "benchmarks",
-	"benchmarks#throughput":                            "benchmarks",
-	"benchmarks#timers":                                "benchmarks",
-	"benchmarks-large":                                 "benchmarks",
-	"cluster#another-number-of-tasks":                  "scaling#rescaling-a-job",
-	"cluster#cores-and-memory":                         "scaling#cores-and-memory",
-	"cluster#several-jobmanagers":                      "cluster#high-availability",
-	"cluster#start-one-by-hand":                        "cluster#setup",
-	"cluster#state-after-a-loss":                       "cluster#failure-handling",
-	"cluster#taskmanagers-as-demand-is":                "scaling#autoscaling-taskmanagers",
-	"cluster#the-resourcemanager-apart":                "cluster",
-	"cluster#upgrade-it":                               "cluster#rolling-upgrade",
-	"cluster#what-a-cluster-costs-as-it-grows":         "cluster",
-	"cluster#what-happens-when-a-process-is-lost":      "cluster#failure-handling",
-	"cluster#what-is-not-there-yet":                    "limitations",
-	"cluster#where-tasks-run":                          "scaling#task-placement",
-	"embedded-broker#kill--9-and-transactions":         "embedded-broker#crash-recovery",
-	"embedded-broker#what-it-does-not-promise":         "embedded-broker#differences-from-kafka",
-	"embedded-broker#what-it-keeps":                    "embedded-broker",
-	"events":                                           "monitoring#job-events",
-	"events#kinds":                                     "monitoring#event-kinds",
-	"exactly-once#how-it-works":                        "exactly-once#commit-protocol",
-	"exactly-once#what-is-covered":                     "exactly-once#guarantees",
-	"exactly-once#what-is-not":                         "exactly-once#what-is-not-covered",
-	"exactly-once#what-it-costs":                       "exactly-once#latency",
-	"formats#files-of-a-directory":                     "formats#directory-storage",
-	"formats#history":                                  "formats#event-history",
-	"formats#leadership":                               "formats#leadership-file",
-	"formats#quotas":                                   "formats#quota-file",
-	"formats#topic-of-checkpoints":                     "formats#checkpoint-topic",
-	"functions#messages-that-come-later":               "functions#delayed-messages",
-	"functions#reaching-an-external-service":           "functions#calling-an-external-service",
-	"functions#what-a-call-asks-for":                   "functions#effects",
-	"functions#what-a-call-has":                        "functions#input",
-	"functions#what-a-function-must-not-do":            "functions",
-	"gaps":                                             "limitations",
-	"http#answers":                                     "http#responses",
-	"http#how-long-an-answer-takes":                    "http",
-	"module-yaml#jobs-that-end":                        "module-yaml#bounded-jobs",
-	"module-yaml#records-that-cannot-become-a-message": "module-yaml#invalid-records",
-	"module-yaml#where-tasks-run":                      "module-yaml#placement",
-	"operations#a-damaged-checkpoint":                  "troubleshooting#corrupt-checkpoint",
-	"operations#a-refused-record":                      "troubleshooting#rejected-output-record",
-	"operations#checkpoints-in-kafka":                  "checkpoint-storage#kafka",
-	"operations#checkpoints-in-s3":                     "checkpoint-storage#s3",
-	"operations#jobs":                                  "operations#managing-jobs",
-	"operations#kafka-over-tls-and-sasl":               "kafka",
-	"operations#limits-and-where-they-are":             "limitations",
-	"operations#records-by-the-client-library":         "troubleshooting#client-library-fallback",
-	"operations#start-and-stop":                        "operations#starting-and-stopping",
-	"operations#telemetry":                             "monitoring",
-	"operations#the-data-directory":                    "operations#data-directory",
-	"operations#traces":                                "monitoring#traces",
-	"operations#when-something-is-full-or-away":        "troubleshooting#outages-and-exhausted-resources",
-	"peers":                         "benchmarks",
-	"quotas#what-is-limited":        "quotas#resources",
-	"quotas#when-a-job-is-deployed": "quotas#deployment-checks",
-	"quotas#while-jobs-run":         "quotas#throttling",
-	"reliability":                   "testing",
-	"reliability#chaos":             "testing#chaos",
-	"reliability#simulation":        "testing#simulation",
-	"reliability#soak":              "testing#soak",
-	"savepoints#commands":           "savepoints",
-	"savepoints#limits":             "savepoints",
-	"savepoints#to-another-storage": "savepoints#copying-between-storages",
-	"savepoints#what-a-job-that-starts-from-one-needs": "savepoints#restoring",
-	"schedules#after-an-outage":                        "schedules#missed-runs",
-	"schedules#once":                                   "schedules#delivery",
-	"schedules#times":                                  "schedules#syntax",
-	"schedules#when-clocks-change":                     "schedules#daylight-saving-time",
-	"state#changing-states":                            "state-migration#compatible-changes",
-	"state#dropping-what-is-left":                      "state-migration#dropping-unused-state",
-	"state#edits":                                      "state-queries#edits",
-	"state#entries-that-expire":                        "state#expiring-map-and-list-entries",
-	"state#how-long-state-stays":                       "state#time-to-live",
-	"state#key-groups":                                 "concepts#key-groups-and-tasks",
-	"state#migrating-all-keys":                         "state-migration#migrating-all-keys",
-	"state#migration":                                  "state-migration#migration",
-	"state#several-servers-of-redis":                   "state-backends#redis",
-	"state#state-in-redis":                             "state-backends#redis",
-	"state#state-in-use":                               "state-queries",
-	"state#state-larger-than-memory":                   "state-backends#disk",
-	"state#state-of-an-ingress":                        "state",
-	"state#sums":                                       "state#aggregates",
+// movedTopics maps old topics to current ones.
+func movedTopics() map[string]string {
+	moved := map[string]string{}
+	for line := range strings.Lines(docs.Moved) {
+		old, current, _ := strings.Cut(strings.TrimSpace(line), " ")
+		moved[old] = current
+	}
+	return moved
 }

@@ -55,7 +55,7 @@ func TestEveryHeadingThatTheCodeNamesCanBeReadWithTheBinaryAlone(t *testing.T) {
 }
 
 func TestMovedHelpTopicsStillResolve(t *testing.T) {
-	for old, current := range movedTopics {
+	for old, current := range movedTopics() {
 		got, err := section([]string{old})
 		if want, _ := section([]string{current}); err != nil || got != want {
 			t.Errorf("weir help %s does not print %s: %v", old, current, err)

@@ -47,7 +47,7 @@ const (
 
 	// sliceFuel is how much runs between two yields: 0.1 to 0.3 ms, which is how long Go's GC may have to wait.
 	sliceFuel = 300_000
-	// unitsPerSecond is the rate that turns a time into fuel. docs/sandbox.md has the calibration: standard-Go guests spend
+	// unitsPerSecond is the rate that turns a time into fuel. docs/internals/guest-execution.md has the calibration: standard-Go guests spend
 	// 1.4 to 6 units per nanosecond, C 5 to 11, so the rate stands between them.
 	unitsPerSecond = 4_000_000_000
 	// beltFactor is how much longer than its fuel a call may take by the wall clock before it is stopped: instructions

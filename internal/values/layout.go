@@ -6,7 +6,7 @@
 // encoding/json, which also produces every error message.
 //
 // Nothing in a layout is trusted: each access is checked against the guest's memory, and all work
-// counts against a fuel budget. docs/typed-values.md specifies the protocol.
+// counts against a fuel budget. docs/internals/host-json.md specifies the protocol.
 package values
 
 import (

@@ -2,7 +2,7 @@ package abi
 
 // FeatureValues is the ABI feature of the imports value_decode and value_encode, with which the
 // host converts between a serialization format and typed values in guest memory.
-// docs/typed-values.md specifies them.
+// docs/internals/host-json.md specifies them.
 const FeatureValues = "values"
 
 // FormatJSON selects JSON, with the rules of Go's encoding/json.

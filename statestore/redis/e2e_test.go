@@ -37,7 +37,7 @@ func TestTheBackendMeetsTheContractOnARealRedis(t *testing.T) {
 	conforms(t, redis.Config{Addresses: []string{startReal(t).Address}})
 }
 
-// documented are the rights that docs/state-backends.md names, and ofCluster those that a cluster takes too.
+// documented are the rights that docs/storage.md#state-backends names, and ofCluster those that a cluster takes too.
 const (
 	documented = "~weir:* +@hash +@scripting +unlink +exists +info +ping"
 	ofCluster  = " +asking +cluster|info +cluster|slots +cluster|shards"
