@@ -80,7 +80,7 @@ func (d *DirectoryStorage) probe() (now time.Time, err error) {
 // those that it may not read, such as lost+found.
 func (d *DirectoryStorage) sweepTemps(before time.Time) error {
 	return filepath.WalkDir(d.root, func(path string, entry fs.DirEntry, err error) error {
-		if path != d.root && entry.IsDir() && (entry.Name()[0] == '.' || errors.Is(err, fs.ErrPermission)) {
+		if path != d.root && entry.IsDir() && (entry.Name()[0] == '.' || errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)) {
 			return fs.SkipDir
 		}
 		if err != nil || entry.IsDir() || !strings.HasPrefix(entry.Name(), tempPrefix) {
@@ -146,8 +146,9 @@ func (d *DirectoryStorage) create(path string, write func(io.Writer) error) erro
 
 // createNew makes an inode for the file, and the directories that it is in.
 func (d *DirectoryStorage) createNew(path, dir string, write func(io.Writer) error) error {
-	supported, err := d.createUnnamed(path, dir, write)
-	if errors.Is(err, fs.ErrNotExist) {
+	written := false // write cannot be repeated if Prune removes the directory meanwhile
+	supported, err := d.createUnnamed(path, dir, func(w io.Writer) error { written = true; return write(w) })
+	if errors.Is(err, fs.ErrNotExist) && !written {
 		if err := d.makeDir(dir); err != nil {
 			return err
 		}

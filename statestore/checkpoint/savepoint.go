@@ -301,6 +301,7 @@ func (s *Savepoint) remove(ctx context.Context, storage Storage, which func(file
 
 // Delete removes the savepoint: what makes it count goes first, what takes its name last.
 func (s *Savepoint) Delete(ctx context.Context, storage Storage) error {
+	defer Prune(storage, s.Directory())
 	for _, which := range []func(string) bool{
 		func(file string) bool { return file == describedFile },
 		func(file string) bool { return file != begunFile },

@@ -293,6 +293,8 @@ func (g *Registry) Remove(ctx context.Context, r *Record) error {
 			}
 		}
 	}
+	checkpoint.Prune(g.storage, FilesPrefix(r.UID))
+	checkpoint.Prune(g.storage, eventlog.Prefix(r.UID))
 	expired := time.Since(r.DeletedAt) >= TombstoneRetention
 	if !expired && !qualified.Is(r.Name) { // KafkaOwner reads only the tombstones of plain IDs
 		return nil
@@ -303,6 +305,7 @@ func (g *Registry) Remove(ctx context.Context, r *Record) error {
 	if err := g.storage.Delete(ctx, tombstone); err != nil {
 		return fmt.Errorf("delete %s: %w", tombstone, err)
 	}
+	checkpoint.Prune(g.storage, registryPrefix+r.Name)
 	return nil
 }
 
