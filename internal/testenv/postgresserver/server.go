@@ -3,6 +3,7 @@
 package postgresserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,12 @@ type Server struct {
 
 // Start creates a database cluster and waits until it accepts queries. A setting is name=value.
 func Start(ctx context.Context, settings ...string) (*Server, error) {
-	return start(ctx, func(s *Server, port string) error {
+	return StartAt(ctx, "", settings...)
+}
+
+// StartAt is Start on a given port of 127.0.0.1, as host:port. An empty address selects a free one.
+func StartAt(ctx context.Context, address string, settings ...string) (*Server, error) {
+	return start(ctx, address, func(s *Server, port string) error {
 		initdb := s.command("initdb", "-D", s.Dir, "-U", "postgres", "-E", "UTF8", "--locale=C", "--no-sync")
 		dropRoot(initdb)
 		if out, err := initdb.CombinedOutput(); err != nil {
@@ -56,7 +62,7 @@ func Start(ctx context.Context, settings ...string) (*Server, error) {
 // StartBouncer starts PgBouncer in transaction mode in front of s, for the user postgres.
 func (s *Server) StartBouncer(ctx context.Context) (*Server, error) {
 	_, target, _ := net.SplitHostPort(s.Address)
-	return start(ctx, func(b *Server, port string) error {
+	return start(ctx, "", func(b *Server, port string) error {
 		b.args = []string{"pgbouncer", "pgbouncer.ini"}
 		return b.WriteFile("pgbouncer.ini", fmt.Sprintf(`[databases]
 postgres = host=127.0.0.1 port=%s user=postgres
@@ -72,12 +78,12 @@ server_login_retry = 0.2
 	})
 }
 
-func start(ctx context.Context, configure func(s *Server, port string) error) (*Server, error) {
+func start(ctx context.Context, address string, configure func(s *Server, port string) error) (*Server, error) {
 	free, err := loopback.Free(1)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{Address: free[0]}
+	s := &Server{Address: cmp.Or(address, free[0])}
 	if s.Dir, err = os.MkdirTemp("", "weir-postgres-"); err != nil {
 		return nil, err
 	}

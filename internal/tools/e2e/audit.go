@@ -30,7 +30,6 @@ type audit struct {
 	stream *history.Stream
 	seen   totals
 	resume resumption
-	delay  latency
 
 	byPartition [inputPartitions]resumption // resume, for the records of each input partition
 }
@@ -136,7 +135,6 @@ func (a *audit) judge(ctx context.Context, outputs []*kgo.Record) error {
 		}
 		a.resume.input(in, r.Timestamp)
 		a.byPartition[r.Partition].input(in, r.Timestamp)
-		a.delay.input(in, r.Timestamp)
 	}
 	for _, r := range outputs {
 		out, err := parseOutput(r)
@@ -149,7 +147,6 @@ func (a *audit) judge(ctx context.Context, outputs []*kgo.Record) error {
 			for p := range a.byPartition {
 				a.byPartition[p].effect(out, now)
 			}
-			a.delay.effect(out, now)
 		} else {
 			a.stream.Ack(out)
 		}

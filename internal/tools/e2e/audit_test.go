@@ -16,7 +16,7 @@ import (
 	"github.com/weir-run/weir/internal/tools/e2e/workload"
 )
 
-// stage is a broker with the topics of a soak, and what a perfect platform would write.
+// stage is a broker with the topics of the workload, and what a perfect platform would write.
 type stage struct {
 	*world
 	client *kgo.Client

@@ -37,8 +37,8 @@ func (o *options) checkBrokerFaults() error {
 	switch three := len(o.brokerFaults) > 0; {
 	case !three && (o.secure || o.resumeLimit != 0 || o.brokerTimeout != 0):
 		return errors.New("e2e: -secure, -broker-timeout and -resume-limit need -broker-faults")
-	case three && (o.embedded || o.s3 || o.soak != 0 || o.chaos != 0):
-		return errors.New("e2e: -broker-faults cannot be combined with -embedded, -s3, -soak or -chaos")
+	case three && (o.embedded || o.s3 || o.chaos != 0):
+		return errors.New("e2e: -broker-faults cannot be combined with -embedded, -s3 or -chaos")
 	case slices.ContainsFunc(o.brokerFaults, isLoss) && (!o.topic || o.jobManagers < 2 || o.election != byKafka):
 		return fmt.Errorf("e2e: the faults %v need -checkpoints-in-kafka, -jobmanagers 2 and -election kafka", lossKinds)
 	case !o.secure && slices.Contains(o.brokerFaults, faultRevoke):

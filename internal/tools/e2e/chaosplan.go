@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// What may last for a while in a storm. Those of soaks that end a broker or stop it are among them.
+// What may last for a while in a storm.
 const (
 	stopTask      = "stop a TaskManager and let it go on"
 	stopLeader    = "stop the JobManager that leads and let it go on"
@@ -24,6 +24,8 @@ const (
 	fillTask      = "fill the disk of a TaskManager"
 	fillShared    = "fill the disk of the checkpoints"
 	cutFromEtcd   = "cut a JobManager off from etcd"
+	killBroker    = "kill the broker"
+	stopBroker    = "stop the broker and let it go on"
 	killMember    = "kill a member of etcd"
 	killMajority  = "kill a majority of the members of etcd"
 )
@@ -310,4 +312,20 @@ func (l *lasting) String() string {
 		return l.kind
 	}
 	return fmt.Sprintf("%s (%s)", l.kind, strings.Join(parts, ", "))
+}
+
+// bag gives every kind once before it gives one again, in a random order.
+type bag struct {
+	random *rand.Rand
+	kinds  []string
+	left   []int
+}
+
+func (b *bag) draw() string {
+	if len(b.left) == 0 {
+		b.left = b.random.Perm(len(b.kinds))
+	}
+	kind := b.kinds[b.left[0]]
+	b.left = b.left[1:]
+	return kind
 }

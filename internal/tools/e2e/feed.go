@@ -16,13 +16,6 @@ import (
 // feedTick is how often the feeder produces what is due.
 const feedTick = 10 * time.Millisecond
 
-// The last burstFor of each burstEvery of a soak have burstTimes the usual inputs. The period is no part of a minute, so that kills
-// meet bursts in every phase.
-const (
-	burstEvery, burstFor = 47 * time.Second, 3 * time.Second
-	burstTimes           = 5
-)
-
 // drawer draws inputs, numbered per source.
 type drawer struct {
 	random *rand.Rand
@@ -41,7 +34,7 @@ func (d *drawer) draw() history.Input {
 // fall due while it is away.
 const waitEvery, longestWait = 4, 1000
 
-// makeInputs draws the inputs of a run. Those of chaos and soak have no timers, which a wrong clock would put off beyond the end.
+// makeInputs draws the inputs of a run. Those of chaos have no timers, which a wrong clock would put off beyond the end.
 func makeInputs(n int, random *rand.Rand) []history.Input {
 	inputs, d := make([]history.Input, n), drawer{random: random}
 	for i := range inputs {
@@ -141,19 +134,6 @@ func (w *world) feed(ctx context.Context, inputs []history.Input, ceiling func()
 	return f.flush(ctx)
 }
 
-// inBursts is how much of the first d of a soak was in bursts.
-func inBursts(d time.Duration) time.Duration {
-	return d/burstEvery*burstFor + max(0, d%burstEvery-(burstEvery-burstFor))
-}
-
-// due is how many inputs are given in the first d of a soak, or of chaos, which has no bursts.
-func (o *options) due(d time.Duration) int {
-	if o.soak > 0 {
-		d += (burstTimes - 1) * inBursts(d)
-	}
-	return int(d.Seconds() * float64(o.rate))
-}
-
 // feedUntil draws inputs and produces them as they are due until enough is closed, and counts them. It returns when all are
 // acknowledged.
 func (w *world) feedUntil(ctx context.Context, random *rand.Rand, fed *atomic.Int64, enough <-chan struct{}) error {
@@ -165,10 +145,7 @@ func (w *world) feedUntil(ctx context.Context, random *rand.Rand, fed *atomic.In
 	d, begun, tick := drawer{random: random}, time.Now(), time.NewTicker(feedTick)
 	defer tick.Stop()
 	for given := 0; ; {
-		due := w.due(time.Since(begun))
-		if w.lull.Load() {
-			given = due // they never come
-		}
+		due := int(time.Since(begun).Seconds() * float64(w.rate))
 		for ; given < due; given++ {
 			in := d.draw()
 			if (w.kubernetes || w.upgradeFrom != "") && given%waitEvery == 0 {

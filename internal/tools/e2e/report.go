@@ -6,11 +6,8 @@ import (
 	"path/filepath"
 )
 
-// The default paths of run reports. Git ignores them.
-const (
-	chaosReport = ".cache/chaos.md"
-	soakReport  = ".cache/soak.md"
-)
+// chaosReport is the default path of the report. Git ignores it.
+const chaosReport = ".cache/chaos.md"
 
 // writeReport writes to the path of -report, or to a default path.
 func (o *options) writeReport(defaultPath string, text []byte) error {

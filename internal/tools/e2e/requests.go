@@ -28,8 +28,6 @@ const (
 	impatientOneIn = 10
 	againOneIn     = 7
 	maxPatience    = 30 * time.Millisecond
-	// recalled is how many of its last requests a client may send again: those of some hours of a soak, where answers are kept for a day.
-	recalled = 1000
 )
 
 // client makes requests until enough is closed, each until it is answered.
@@ -41,25 +39,17 @@ type client struct {
 	asks   func(history.Call) error // is told of a request before it is sent
 	heard  func(history.Call)       // is told of it with its answers
 
-	recalls int      // earlier requests that are sent again between two new ones
-	answers []uint32 // of all so far
+	sent uint32
 }
 
 func (c *client) run(ctx context.Context, enough <-chan struct{}) error {
-	for turn := 0; ; turn++ {
+	for {
 		select {
 		case <-enough:
 			return nil
 		default:
 		}
-		var err error
-		switch {
-		case c.world.lull.Load():
-		case turn%(c.recalls+1) == 0 || len(c.answers) == 0:
-			err = c.request(ctx)
-		default:
-			err = c.recall(ctx)
-		}
+		err := c.request(ctx)
 		if err == nil {
 			err = pause(ctx, c.pause)
 		}
@@ -71,7 +61,8 @@ func (c *client) run(ctx context.Context, enough <-chan struct{}) error {
 
 // request makes the next one.
 func (c *client) request(ctx context.Context) error {
-	call := history.Call{Client: c.id, Seq: uint32(len(c.answers) + 1)}
+	c.sent++
+	call := history.Call{Client: c.id, Seq: c.sent}
 	if err := c.asks(call); err != nil {
 		return err
 	}
@@ -86,19 +77,8 @@ func (c *client) request(ctx context.Context) error {
 		}
 		call.Answers = append(call.Answers, answer)
 	}
-	c.answers = append(c.answers, call.Answers[0])
 	c.heard(call)
 	return nil
-}
-
-// recall sends an earlier request again, which must have the answer that it had.
-func (c *client) recall(ctx context.Context) error {
-	at := len(c.answers) - 1 - c.random.IntN(min(len(c.answers), recalled))
-	answer, err := c.ask(ctx, uint32(at+1))
-	if err == nil && answer != c.answers[at] {
-		return fmt.Errorf("request %d of client %d was answered with %d, and now with %d", at+1, c.id, c.answers[at], answer)
-	}
-	return err
 }
 
 // askAgain are answers after which a request is sent again. 408 is of a connection that was given up before the request was on it.

@@ -52,10 +52,8 @@ type world struct {
 	store        *redisserver.Server // nil where state is not there
 	replicated   replicated          // in its place, with a replica
 	came         atomic.Int64        // outputs that were seen so far
-	lull         atomic.Bool         // no input and no request is given
 	parallelism  int
 	keyGroups    int
-	version      int // which build of the guest is deployed
 }
 
 const (
@@ -112,7 +110,7 @@ func openWorld(ctx context.Context, o *options, dir string) (w *world, err error
 			return w, err
 		}
 	}
-	if w.soak > 0 || w.chaos > 0 || w.kafkaCluster != nil {
+	if w.chaos > 0 || w.kafkaCluster != nil {
 		if err := w.createTopics(ctx); err != nil {
 			return w, err
 		}
@@ -160,23 +158,7 @@ func (w *world) build(ctx context.Context) error {
 			return err
 		}
 	}
-	if w.soak > 0 {
-		for version, flags := range []string{"-ldflags=", "-ldflags=-s -w"} {
-			if err := buildGuest(ctx, w.guest(version), flags); err != nil {
-				return err
-			}
-		}
-	}
-	return buildGuest(ctx, filepath.Join(w.job(), guestFile), "-ldflags=")
-}
-
-// guest is a build of the functions that does the same and is another module.
-func (w *world) guest(version int) string {
-	return filepath.Join(w.dir, fmt.Sprintf("guest-%d.wasm", version))
-}
-
-func buildGuest(ctx context.Context, into, flags string) error {
-	return guest.Build(ctx, into, "./internal/tools/e2e/guest", flags)
+	return guest.Build(ctx, filepath.Join(w.job(), guestFile), "./internal/tools/e2e/guest")
 }
 
 func (w *world) buildWeir(ctx context.Context) error {

@@ -13,12 +13,12 @@ const (
 	// a fold, and a fit to them would claim too small an error; levels of a minute and more hardly are, and no peak moves them.
 	stretches = 10
 	// doubt is how many standard errors a slope has to be away from maxSlope: Student's t with stretches-2 degrees of freedom is
-	// beyond it once in a thousand, so that one run in 125 fails whose eight figures all grow by just maxSlope.
+	// beyond it once in a thousand.
 	doubt = 4.5
 	// leastScatter is what levels are taken to be off their line at least: figures are whole numbers, and one file more is no trend.
 	leastScatter = 0.5
 	// leastSpan is how long the samples of a slope have to last for a verdict: a younger process still warms up.
-	leastSpan = 10 * time.Minute
+	leastSpan = 20 * time.Minute
 )
 
 // Verdict is what a run tells of a figure.
@@ -32,7 +32,8 @@ const (
 	TooShort Verdict = "too short to tell"
 )
 
-// Slope is how fast a figure grows, in percent of its mean per hour. The zero value is that of too few samples for a line.
+// Slope is how fast a figure grows, in percent of its mean or its floor per hour.
+// The zero value is that of too few samples for a line.
 type Slope struct {
 	PerHour float64
 	Error   float64       // the standard error of PerHour
@@ -59,7 +60,7 @@ func (s Slope) verdict() Verdict {
 }
 
 // fit lays a line through the levels of stretches of the samples, by least squares.
-func (f *figure) fit(samples []Sample) Slope {
+func fit(samples []Sample, floor int64) Slope {
 	n := len(samples)
 	if n < stretches {
 		return Slope{}
@@ -68,7 +69,7 @@ func (f *figure) fit(samples []Sample) Slope {
 	var middle, mean float64
 	for i := range stretches {
 		stretch := samples[i*n/stretches : (i+1)*n/stretches]
-		hours[i], values[i] = stretch[len(stretch)/2].At.Hours(), f.level(stretch)
+		hours[i], values[i] = stretch[len(stretch)/2].At.Hours(), level(stretch)
 		middle, mean = middle+hours[i]/stretches, mean+values[i]/stretches
 	}
 	var spread, together, off float64
@@ -81,6 +82,6 @@ func (f *figure) fit(samples []Sample) Slope {
 		residual := values[i] - mean - slope*(hours[i]-middle)
 		off += residual * residual
 	}
-	scatter, percent := max(math.Sqrt(off/(stretches-2)), leastScatter), max(mean, 1)/100
+	scatter, percent := max(math.Sqrt(off/(stretches-2)), leastScatter), max(mean, float64(floor), 1)/100
 	return Slope{PerHour: slope / percent, Error: scatter / math.Sqrt(spread) / percent, Span: samples[n-1].At - samples[0].At}
 }

@@ -11,17 +11,9 @@ import (
 // judged is what n samples of one life, each as long as step, tell of memory: 200 MB and so many percent more.
 func judged(t *testing.T, n int, step time.Duration, more func(i int, hours float64) float64) growth.Finding {
 	t.Helper()
-	samples := steady(n)
-	for i := range samples {
-		s := &samples[i]
-		s.Life, s.At = 1, time.Duration(i)*step
-		s.Memory += int64(float64(s.Memory) * more(i, s.At.Hours()) / 100)
-	}
-	findings, err := growth.Judge(samples)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return findings[0]
+	return memory.Judge(series(n, step, func(i int) int64 {
+		return int64(200 << 20 * (1 + more(i, (time.Duration(i)*step).Hours())/100))
+	}))
 }
 
 func TestASlopeAndItsErrorAreThoseOfLeastSquares(t *testing.T) {
@@ -79,11 +71,8 @@ func TestNoiseIsHardlyEverTakenForGrowthAndHidesNoLeak(t *testing.T) {
 }
 
 func TestOneFileMoreIsNoTrend(t *testing.T) {
-	samples := steady(360)
-	for i := range samples {
-		samples[i].Life, samples[i].Files = 1, 29+int64(i/216)
-	}
-	if got := grown(t, samples); got != "" {
-		t.Errorf("grown: %q", got)
+	samples := series(360, 5*time.Second, func(i int) int64 { return 29 + int64(i/216) })
+	if got := (growth.Figure{Unit: 1, Floor: 64}).Judge(samples); got.Verdict == growth.Grows {
+		t.Errorf("got %+v", got)
 	}
 }
