@@ -80,7 +80,8 @@ func writeCommand(page *strings.Builder, cmd *cobra.Command) {
 	}
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		// The introduction covers these once.
-		shared := f.Name == "key-encoding" || strings.HasPrefix(f.Name, "kafka") || strings.HasPrefix(f.Name, "s3-")
+		shared := f.Name == "key-encoding" || strings.HasPrefix(f.Name, "kafka") || strings.HasPrefix(f.Name, "s3-") ||
+			cmd.Name() == "run" && sameInDev(cmd.Root(), f)
 		if !shared && !slices.Contains(serverCommands, cmd.Name()) {
 			page.WriteString("  " + flagItem(f))
 		}
@@ -88,6 +89,14 @@ func writeCommand(page *strings.Builder, cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		writeCommand(page, sub)
 	}
+}
+
+// sameInDev reports whether weir dev has the flag, with the same description and default.
+func sameInDev(root *cobra.Command, f *pflag.Flag) bool {
+	return slices.ContainsFunc(root.Commands(), func(cmd *cobra.Command) bool {
+		other := cmd.LocalFlags().Lookup(f.Name)
+		return cmd.Name() == "dev" && other != nil && flagItem(other) == flagItem(f)
+	})
 }
 
 // settingsReference has a section for each set of commands that share a setting and its default.
