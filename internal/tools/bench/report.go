@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
@@ -46,8 +45,8 @@ func (r result) verdict() string {
 
 // Runs with large state are stored separately, because they reuse scenario names.
 const (
-	resultsFile      = "bench/results.json"
-	largeResultsFile = "bench/large.json"
+	resultsFile      = page.LocalDir + "/results.json"
+	largeResultsFile = page.LocalDir + "/large.json"
 )
 
 // chapter is what a scenario has measured when it was last run for the documents.
@@ -90,17 +89,7 @@ func (b *bench) write() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read earlier results: %w", err)
 	}
-	chapters := merge(before, b.chapters)
-	if text, err = json.MarshalIndent(chapters, "", "  "); err != nil {
-		return fmt.Errorf("write results: %w", err)
-	}
-	if err := os.MkdirAll(filepath.Dir(resultsFile), 0o755); err != nil {
-		return fmt.Errorf("write results: %w", err)
-	}
-	if err := os.WriteFile(resultsFile, append(text, '\n'), 0o644); err != nil {
-		return fmt.Errorf("write results: %w", err)
-	}
-	return nil
+	return page.Store(resultsFile, merge(before, b.chapters))
 }
 
 // merge is what scenarios have measured last, in their order; those that are there no more are left out.

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	sweepResultsFile = "bench/sweep.json"
-	plotsDir         = "docs/plots"
+	sweepResultsFile = page.LocalDir + "/sweep.json"
+	plotsDir         = page.LocalDir + "/plots"
 )
 
 const (

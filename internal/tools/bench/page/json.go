@@ -1,12 +1,6 @@
 package page
 
-import (
-	"math"
-	"strings"
-)
-
-// JSONFile holds the published run of the JSON workloads, relative to the repository root.
-const JSONFile = "bench/peers-json.json"
+import "math"
 
 // JSONRun is one run of the JSON workloads.
 type JSONRun struct {
@@ -49,28 +43,8 @@ func (r JSONRun) FlinkFor(weir JSONRow) *JSONRow {
 	return nil
 }
 
-// Named returns the row with a name, or nil.
-func (r JSONRun) Named(name string) *JSONRow {
-	for _, row := range r.Rows {
-		if row.Name == name {
-			return &row
-		}
-	}
-	return nil
-}
-
 // Table returns the run as it appears on the results page.
 func (r JSONRun) Table() (string, error) { return renderPart("json", r) }
-
-func renderPart(name string, data any) (string, error) {
-	t, err := parseLayout()
-	if err != nil {
-		return "", err
-	}
-	var text strings.Builder
-	err = t.ExecuteTemplate(&text, name, data)
-	return text.String(), err
-}
 
 // quotient returns a/b with two decimals.
 func quotient(a, b float64) number { return number(math.Round(100*a/b) / 100) }

@@ -1,11 +1,8 @@
 package page
 
-import (
-	"fmt"
-	"math"
-)
+import "math"
 
-// MixRun is one run of a set of everyday functions.
+// MixRun is one run of a set of everyday functions or Nexmark queries.
 type MixRun struct {
 	Date      string   `json:"date"`
 	Machine   string   `json:"machine"`
@@ -27,7 +24,7 @@ type MixRow struct {
 // MixResult is the result of one system on one function.
 type MixResult struct {
 	PerCPUSecond float64   `json:"recordsPerCPUSecond"`
-	Turns        []float64 `json:"turns"` // records per CPU-second in each round
+	Turns        []float64 `json:"turns,omitempty"` // records per CPU-second in each round
 	PeakMB       float64   `json:"peakResidentMB"`
 	Compared     int       `json:"compared,omitempty"` // outputs found equal to Flink's
 }
@@ -43,15 +40,6 @@ func (r MixRun) Mean() MixRow {
 		flink *= math.Pow(row.Flink.PerCPUSecond, root)
 	}
 	return MixRow{Weir: MixResult{PerCPUSecond: weir}, Flink: MixResult{PerCPUSecond: flink}}
-}
-
-// Range returns the lowest and the highest ratio.
-func (r MixRun) Range() string {
-	low, high := number(math.Inf(1)), number(0)
-	for _, row := range r.Rows {
-		low, high = min(low, row.Ratio()), max(high, row.Ratio())
-	}
-	return fmt.Sprintf("%v to %v", low, high)
 }
 
 // Table returns the run as it appears on the results page.

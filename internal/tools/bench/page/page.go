@@ -60,11 +60,14 @@ func processor() string {
 	return runtime.GOARCH
 }
 
+// unknownVersion is the version outside a git checkout.
+const unknownVersion = "of unknown commit"
+
 // Version is that of the source in this directory.
 func Version() string {
 	out, err := exec.Command("git", "describe", "--tags", "--always", "--dirty").Output()
 	if err != nil {
-		return "of unknown commit" // outside of git there is none
+		return unknownVersion
 	}
 	return strings.TrimSpace(string(out))
 }

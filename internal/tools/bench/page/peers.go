@@ -1,98 +1,57 @@
 package page
 
-import (
-	"math"
-	"slices"
-)
+import "fmt"
 
-// peerRun is one stored run of `make bench-peers`.
-type peerRun struct {
-	Flags, Date, Machine, Versions string
-	Keys, Tasks                    number
-	Large                          bool
-	Rows                           []struct {
-		setup
-		Throughput, Latency map[string]number
+// peerRuns are the stored runs of the counter. A run measures Weir before and after the other systems.
+type peerRuns []struct {
+	Rows []struct {
+		System, Delivery string
+		Latency          *latency
 	}
 	Calls []struct {
-		System, Failed                                         string
-		Connections                                            int
-		CallsPerSecond, P50, P99, SystemMillis, FunctionMillis number
+		latency
+		System, Failed string
+		Connections    int
 	}
 }
 
-// setup is a system with its settings. A run measures some setups twice.
-type setup struct{ System, Version, Delivery, Interval string }
+// latency has its percentiles in milliseconds. Only HTTP has a rate.
+type latency struct{ P50, P99, CallsPerSecond number }
 
-type peerRuns []peerRun
-
-// Full returns the run of all systems with the default flags.
-func (all peerRuns) Full() peerRun {
-	return all.newest(func(r peerRun) bool { return r.Flags == "" })
-}
-
-// LargeState returns the newest run with state larger than memory.
-func (all peerRuns) LargeState() peerRun {
-	return all.newest(func(r peerRun) bool { return r.Large })
-}
-
-// Timed returns the newest run that measured a setup's latency under the full run's conditions.
-func (all peerRuns) Timed(s setup) peerRun {
-	full := all.Full()
-	return all.newest(func(r peerRun) bool {
-		return r.Keys == full.Keys && r.Tasks == full.Tasks && r.Machine == full.Machine &&
-			!math.IsNaN(float64(r.Mean(s, "p50")))
-	})
-}
-
-func (all peerRuns) newest(matches func(peerRun) bool) (found peerRun) {
-	for _, r := range all {
-		if matches(r) && r.Date >= found.Date {
-			found = r
-		}
-	}
-	return found
-}
-
-// Setups lists each setup once, in the order of the run.
-func (r peerRun) Setups() (all []setup) {
-	for _, row := range r.Rows {
-		if !slices.Contains(all, row.setup) {
-			all = append(all, row.setup)
-		}
-	}
-	return all
-}
-
-// Mean averages a throughput or latency field over the successful measurements of a setup.
-func (r peerRun) Mean(s setup, field string) number {
-	var sum, n number
-	for _, row := range r.Rows {
-		if row.System != s.System || row.Delivery != s.Delivery || row.Interval != s.Interval {
-			continue
-		}
-		for _, fields := range []map[string]number{row.Throughput, row.Latency} {
-			if v, ok := fields[field]; ok {
-				sum, n = sum+v, n+1
+// Kafka returns a system's mean exactly-once latency from Kafka to Kafka.
+func (all peerRuns) Kafka(system string) (latency, error) {
+	var found []latency
+	for _, run := range all {
+		for _, row := range run.Rows {
+			if row.System == system && row.Delivery == "exactly-once" && row.Latency != nil {
+				found = append(found, *row.Latency)
 			}
 		}
 	}
-	return sum / n
+	return all.mean(system, found)
 }
 
-// ExactlyOnce returns a system's exactly-once records per CPU-second.
-func (r peerRun) ExactlyOnce(system, interval string) number {
-	return r.Mean(setup{System: system, Delivery: "exactly-once", Interval: interval}, "recordsPerCPUSecond")
-}
-
-// HTTP returns a system's mean requests per second, p50, p99 and CPU milliseconds per request.
-func (r peerRun) HTTP(system string, connections int) [4]number {
-	var rate, p50, p99, cpu, n number
-	for _, c := range r.Calls {
-		if c.System == system && c.Connections == connections && c.Failed == "" {
-			rate, p50, p99 = rate+c.CallsPerSecond, p50+c.P50, p99+c.P99
-			cpu, n = cpu+c.SystemMillis+c.FunctionMillis, n+1
+// HTTP returns a system's mean latency and rate.
+func (all peerRuns) HTTP(system string, connections int) (latency, error) {
+	var found []latency
+	for _, run := range all {
+		for _, c := range run.Calls {
+			if c.System == system && c.Connections == connections && c.Failed == "" {
+				found = append(found, c.latency)
+			}
 		}
 	}
-	return [4]number{rate / n, p50 / n, p99 / n, cpu / n}
+	return all.mean(system, found)
+}
+
+// mean refuses to average several runs, because their flags differ.
+func (all peerRuns) mean(system string, found []latency) (mean latency, err error) {
+	if len(all) != 1 || len(found) == 0 {
+		return mean, fmt.Errorf("want one run with the latency of %s, got %d results in %d runs", system, len(found), len(all))
+	}
+	n := number(len(found))
+	for _, l := range found {
+		mean = latency{mean.P50 + l.P50/n, mean.P99 + l.P99/n, mean.CallsPerSecond + l.CallsPerSecond/n}
+	}
+	return mean, nil
 }

@@ -3,10 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -117,7 +115,7 @@ func (c *contest) runJSON(ctx context.Context, sets []dataset, kafka string, pub
 	if err = errors.Join(failed, err); err != nil || !publish {
 		return err
 	}
-	return publishResult(page.JSONFile, b.result)
+	return storeResult("json", b.result)
 }
 
 func (c *contest) describeVersions() string {
@@ -125,16 +123,9 @@ func (c *contest) describeVersions() string {
 		c.version, runtime.Version(), cmp.Or(c.versions[page.Flink], "not used"), c.brokerIs)
 }
 
-// publishResult stores a result and regenerates the pages.
-func publishResult(file string, result any) error {
-	text, err := json.MarshalIndent(result, "", "  ")
-	if err == nil {
-		err = os.WriteFile(file, append(text, '\n'), 0o644)
-	}
-	if err != nil {
-		return fmt.Errorf("write results: %w", err)
-	}
-	return page.Publish(".")
+// storeResult keeps a result for `make bench-publish`.
+func storeResult(name string, result any) error {
+	return page.Store(page.LocalDir+"/peers-"+name+".json", result)
 }
 
 // build compiles every program before anything is measured. It omits rows that lack a toolchain.

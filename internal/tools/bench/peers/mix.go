@@ -166,7 +166,7 @@ func (b *mixBench) runSet(ctx context.Context, set mixSet, flink *javaSystem, pu
 	if err = errors.Join(failed, err); err != nil || !publish {
 		return err
 	}
-	return publishResult("bench/peers-"+set.name+".json", result)
+	return storeResult(set.name, result)
 }
 
 // mixJob leaves every setting at its default.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,11 +17,17 @@ import (
 
 var nexmarkQueries = []string{"q1", "q2", "q3", "q5", "q7", "q8", "q11"}
 
+var nexmarkWork = map[string]string{
+	"q1": "Map", "q2": "Filter", "q3": "Unbounded join",
+	"q5": "Sliding windows", "q7": "Tumbling windows", "q8": "Window join", "q11": "Session windows",
+}
+
 // nexmarkBench runs jobs on one topic of Nexmark events.
 type nexmarkBench struct {
 	*contest
 	modes, queries string
 	events         int64
+	store          bool
 
 	in         string // the topic, and the prefix of all other names
 	input      digest
@@ -49,7 +54,8 @@ func (b *nexmarkBench) newID(system string) string {
 	return fmt.Sprintf("%s-%s-%d", b.in, system, b.runs)
 }
 
-func (b *nexmarkBench) run(ctx context.Context, work, weir, kafka string) error {
+func (b *nexmarkBench) run(ctx context.Context, work, weir, kafka string, store bool) error {
+	b.store = store
 	modes := map[string]func(context.Context) error{"measure": b.measure, "faults": b.checkFaults, "sliding": b.compareSliding}
 	chosen := strings.Split(b.modes, ",")
 	if slices.ContainsFunc(chosen, func(m string) bool { return modes[m] == nil }) || b.events < 1 ||
@@ -96,9 +102,9 @@ func (b *nexmarkBench) measure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("\nFlink %s, heap %s\n\n| Query | Equal outputs | Weir, events/CPU-s | Flink, events/CPU-s | Ratio | Weir, peak MB | Flink, peak MB |\n|---|--:|--:|--:|--:|--:|--:|\n", version, b.heap)
-	queries, speed, memory := strings.Split(b.queries, ","), 1.0, 1.0
-	for _, name := range queries {
+	b.versions[page.Flink] = version
+	result := page.MixRun{Date: time.Now().UTC().Format(time.DateOnly), Machine: page.Machine(), Versions: b.describeVersions(), FlinkHeap: b.heap}
+	for name := range strings.SplitSeq(b.queries, ",") {
 		runs, err := b.runFlink(ctx, *program, name, name)
 		if err != nil {
 			return fmt.Errorf("%s on Flink: %w", name, err)
@@ -108,13 +114,20 @@ func (b *nexmarkBench) measure(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		events, ratio := float64(b.events), flink.CPUSeconds/weir.CPUSeconds
-		speed, memory = speed*ratio, memory*weir.PeakMB/flink.PeakMB
-		fmt.Printf("| %s | %d | %.0f | %.0f | %.2f | %.0f | %.0f |\n", name, weir.Output.Records, events/weir.CPUSeconds, events/flink.CPUSeconds, ratio, weir.PeakMB, flink.PeakMB)
+		row := page.MixRow{
+			Name: name, Work: nexmarkWork[name],
+			Weir:  page.MixResult{PerCPUSecond: float64(b.events) / weir.CPUSeconds, PeakMB: weir.PeakMB, Compared: int(weir.Output.Records)},
+			Flink: page.MixResult{PerCPUSecond: float64(b.events) / flink.CPUSeconds, PeakMB: flink.PeakMB},
+		}
+		fmt.Printf("%s: %vx; %d outputs equal\n", name, row.Ratio(), row.Weir.Compared)
+		result.Rows = append(result.Rows, row)
 	}
-	root := 1 / float64(len(queries))
-	fmt.Printf("\nGeometric means: %.2fx Flink's events per CPU-second, with %.2fx its memory.\n", math.Pow(speed, root), math.Pow(memory, root))
-	return nil
+	table, err := result.Table()
+	fmt.Print("\nEvents per CPU-second:\n\n", table, "\n")
+	if err != nil || !b.store {
+		return err
+	}
+	return storeResult("nexmark", result)
 }
 
 func (b *nexmarkBench) checkFaults(ctx context.Context) error {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"flag"
 	"math"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
@@ -150,9 +149,6 @@ func TestStateOnDiskIsComparedWithStateOnDisk(t *testing.T) {
 
 func TestRunTakesThePlaceOfOneWithTheSameFlagsAndOfNoOther(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := errors.Join(os.Mkdir(filepath.Dir(resultsFile), 0o755), os.WriteFile(resultsFile, []byte("[]"), 0o644)); err != nil {
-		t.Fatal(err)
-	}
 	rows := map[string][]row{}
 	for i, flags := range []string{"-only=flink", "", "-only=flink"} {
 		rows[flags] = []row{{entry: lineup[0], Throughput: &throughput{PerCPUSecond: float64(500 + i)}, Latency: &latency{P50: 8}}}

@@ -67,7 +67,7 @@ func (c *contest) runPostgres(ctx context.Context, kafka string, publish bool) (
 		if !publish {
 			return nil
 		}
-		return publishResult("bench/peers-postgres.json", result)
+		return storeResult("postgres", result)
 	})
 }
 

@@ -25,8 +25,6 @@ import (
 )
 
 const (
-	// recoveryKeys make 1 GB of state.
-	recoveryKeys = 1e9 / stateBytes
 	// recoveryProbes is enough keys to reach every task.
 	recoveryProbes = 64
 	// recoverySettle lets the spare TaskManagers prepare.
@@ -46,9 +44,9 @@ var flinkFastRecovery = []string{
 type startMember func(ctx context.Context, a assignment, i int) (process, error)
 
 // runRecovery measures how long each system takes to produce output again after a TaskManager is killed.
-func (c *contest) runRecovery(ctx context.Context, kafka string, publish bool) (err error) {
-	if c.keys < recoveryProbes || c.keys > tally.MaxKeys || publish && c.keys != recoveryKeys {
-		return fmt.Errorf("-recovery needs -keys %d, or %d to %d keys and -write=false", int(recoveryKeys), recoveryProbes, tally.MaxKeys)
+func (c *contest) runRecovery(ctx context.Context, kafka string) error {
+	if c.keys < recoveryProbes || c.keys > tally.MaxKeys {
+		return fmt.Errorf("-recovery needs -keys from %d to %d", recoveryProbes, tally.MaxKeys)
 	}
 	weir, flink := &weirSystem{binary: c.weir, dir: c.dir}, c.flink("Cluster")
 	c.bring(ctx, weirName, weir.prepare)
@@ -57,33 +55,28 @@ func (c *contest) runRecovery(ctx context.Context, kafka string, publish bool) (
 	if err := errors.Join(err, c.unfit[weirName], c.unfit[page.Flink]); err != nil {
 		return err
 	}
-	result := page.RecoveryRun{Machine: page.Machine()}
 	return c.withKafka(ctx, kafka, func() error {
 		for _, s := range []struct {
-			name    string
-			seconds *float64
-			start   startMember
+			name  string
+			start startMember
 		}{
-			{"standby", &result.Standby, weir.cluster(addresses[0], 1)},
-			{"tuned", &result.FlinkTuned, flink.cluster(addresses, flinkFastRecovery)},
-			{"weir", &result.Weir, weir.cluster(addresses[0], 0)},
+			{"standby", weir.cluster(addresses[0], 1)},
+			{"tuned", flink.cluster(addresses, flinkFastRecovery)},
+			{"weir", weir.cluster(addresses[0], 0)},
 		} {
 			id := fmt.Sprint("recovery-", s.name, time.Now().Unix())
 			a := c.assign(entry{Delivery: exactlyOnce, Interval: "1000"}, id, id+"-in")
 			a.large = c.keys * stateBytes
-			if *s.seconds, err = c.timeRecovery(ctx, a, s.start); err != nil {
+			seconds, err := c.timeRecovery(ctx, a, s.start)
+			if err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
-			fmt.Printf("%s: recovered in %.2f s\n", s.name, *s.seconds)
+			fmt.Printf("%s: recovered in %.2f s\n", s.name, seconds)
 			if err := errors.Join(os.RemoveAll(a.dir), c.kafka.remove(ctx, of(id))); err != nil {
 				return err
 			}
 		}
-		if !publish {
-			return nil
-		}
-		result.Versions = c.describeVersions()
-		return publishResult("bench/peers-recovery.json", result)
+		return nil
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/weir-run/weir/internal/tools/bench/page"
 )
 
-const resultsFile = "bench/peers.json"
+const resultsFile = page.LocalDir + "/peers.json"
 
 // report is one run with all that it takes to read its figures.
 type report struct {
@@ -52,14 +52,7 @@ func (c *contest) write() error {
 	runs = slices.DeleteFunc(runs, func(r report) bool { return r.Flags == c.flags })
 	runs = append(runs, c.report(time.Now()))
 	slices.SortFunc(runs, func(a, b report) int { return strings.Compare(a.Flags, b.Flags) })
-	text, err := json.MarshalIndent(runs, "", "  ")
-	if err != nil {
-		return fmt.Errorf("write results: %w", err)
-	}
-	if err := os.WriteFile(resultsFile, append(text, '\n'), 0o644); err != nil {
-		return fmt.Errorf("write results: %w", err)
-	}
-	return nil
+	return page.Store(resultsFile, runs)
 }
 
 func readRuns(path string) (runs []report, err error) {
@@ -67,7 +60,7 @@ func readRuns(path string) (runs []report, err error) {
 	if err == nil {
 		err = json.Unmarshal(text, &runs)
 	}
-	if err != nil {
+	if err != nil && !os.IsNotExist(err) {
 		return nil, fmt.Errorf("read earlier results: %w", err)
 	}
 	return runs, nil

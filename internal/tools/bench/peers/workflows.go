@@ -61,7 +61,7 @@ func (c *contest) runWorkflows(ctx context.Context, publish bool) error {
 	if !publish {
 		return nil
 	}
-	return publishResult("bench/peers-workflows.json", result)
+	return storeResult("workflows", result)
 }
 
 // workflowServer is a running system with the benchmark's workflows.

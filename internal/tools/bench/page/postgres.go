@@ -1,14 +1,5 @@
 package page
 
-// RecoveryRun has the seconds from killing a TaskManager until every task has committed output again.
-type RecoveryRun struct {
-	Versions   string  `json:"versions"`
-	Machine    string  `json:"machine"`
-	Weir       float64 `json:"weir"`
-	Standby    float64 `json:"weirWithStandby"`
-	FlinkTuned float64 `json:"flinkTuned"`
-}
-
 // PostgresRun compares exactly-once output to PostgreSQL.
 type PostgresRun struct {
 	Versions string        `json:"versions"`

@@ -1,0 +1,70 @@
+package page
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// headlineRow is a row of the README's table.
+type headlineRow struct {
+	Workload, Peer string
+	slower         bool
+	ratios         []number
+}
+
+// Headline groups all ratios of Weir's throughput to a peer's by workload. Ratios below 1 get rows
+// of their own, so that a range never hides them.
+func (r *results) Headline() (rows []headlineRow) {
+	add := func(workload, variant, peer string, weir, other float64) {
+		slower := weir < other
+		if slower {
+			workload += " (" + variant + ")"
+		}
+		at := slices.IndexFunc(rows, func(row headlineRow) bool { return row.Workload == workload })
+		if at < 0 {
+			at, rows = len(rows), append(rows, headlineRow{Workload: workload, Peer: peer, slower: slower})
+		}
+		rows[at].ratios = append(rows[at].ratios, quotient(weir, other))
+	}
+	for _, row := range r.Six.Rows {
+		add("Everyday Go functions", lowerFirst(row.Work), Flink, row.Weir.PerCPUSecond, row.Flink.PerCPUSecond)
+	}
+	for _, row := range r.JSON.Rows {
+		if flink := r.JSON.FlinkFor(row); flink != nil {
+			add("JSON events in "+strings.TrimPrefix(row.System, "Weir, "), strings.TrimPrefix(row.Workload, "JSON "), Flink, row.PerCPUSecond, flink.PerCPUSecond)
+		}
+	}
+	for _, row := range r.Nexmark.Rows {
+		add("Windows", lowerFirst(row.Work), Flink, row.Weir.PerCPUSecond, row.Flink.PerCPUSecond)
+	}
+	for _, row := range r.Postgres.Rows {
+		add("Output to PostgreSQL, including its CPU", row.Table, Flink, row.Weir.WithDatabase, row.Flink.WithDatabase)
+	}
+	for _, row := range r.Workflows.Rows {
+		add("Workflows of "+lowerFirst(row.Steps), fmt.Sprint("connections: ", row.Connections), "Restate", row.Weir.PerCPUSecond, row.Restate.PerCPUSecond)
+	}
+	return rows
+}
+
+// Verdict says whether Weir is faster or slower, with the range of the ratios.
+func (r headlineRow) Verdict() string {
+	low, high := slices.Min(r.ratios), slices.Max(r.ratios)
+	text := fmt.Sprintf("%vx", low)
+	if high > low {
+		text += fmt.Sprintf(" to %vx", high)
+	}
+	if r.slower {
+		return "**Slower: " + text + "**"
+	}
+	return "Faster: " + text
+}
+
+// lowerFirst makes a title usable inside a sentence. It leaves acronyms alone.
+func lowerFirst(title string) string {
+	if len(title) < 2 || unicode.IsUpper(rune(title[1])) {
+		return title
+	}
+	return strings.ToLower(title[:1]) + title[1:]
+}
