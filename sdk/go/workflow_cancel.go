@@ -7,15 +7,19 @@ import (
 )
 
 // Cancelled reports whether the run was asked to cancel. Cancellation does not interrupt function
-// and service calls, so check it between them. After it has returned true outside a Shield, later
-// steps are not cancelled, so that they can compensate.
+// and service calls, so check it between them. After it has returned true outside a Shield, the calling
+// branch's later steps are not cancelled, so that they can compensate. Other branches' steps are.
 func (wf *Workflow) Cancelled() bool {
-	r := &wf.run
-	if r.cancelled && r.compensation == 0 && r.shields == 0 && r.enter() {
-		r.compensation = r.steps + 1
+	wf.run.notice()
+	return wf.run.cancelled
+}
+
+// notice spares the running branch from a cancellation that it has learned of.
+func (r *workflowRun) notice() {
+	if r.cancelled && !r.sparing && r.enter() && (r.shields == 0 || r.running.shields == 0) {
+		r.sparing, r.noticed = true, true
 		r.write(&abi.Record{Kind: abi.RecordNotice})
 	}
-	return r.cancelled
 }
 
 // Shield calls fn, and postpones the run's cancellation and its end until fn has returned. Use it for
@@ -37,8 +41,8 @@ func (r *workflowRun) addShield(n int) {
 // compensating reports whether branches must continue although the body has returned. Later sleeps
 // and waits do not count, because a loop that ignores errors would never end.
 func (r *workflowRun) compensating() bool {
-	return r.shields > 0 || r.compensation > 0 && len(r.branches) > 0 && slices.ContainsFunc(r.open, func(p *pending) bool {
-		return len(p.waiters) > 0 && (p.step < r.compensation || p.kind < abi.RecordSleep)
+	return r.shields > 0 || r.noticed && len(r.branches) > 0 && slices.ContainsFunc(r.open, func(p *pending) bool {
+		return len(p.waiters) > 0 && (p.kind < abi.RecordSleep || !p.spared && (r.compensation == 0 || p.step < r.compensation))
 	})
 }
 
@@ -48,7 +52,7 @@ func (p *pending) shielded() bool {
 
 // outsideShield reports whether a shield postpones a cancellation, and waits for steps other than p.
 func (r *workflowRun) outsideShield(p *pending) bool {
-	return r.cancelled && r.compensation == 0 && r.shields > 0 && !p.shielded() && slices.ContainsFunc(r.open, (*pending).shielded)
+	return r.cancelled && r.compensation == 0 && r.shields > 0 && !p.spared && !p.shielded() && slices.ContainsFunc(r.open, (*pending).shielded)
 }
 
 // park keeps a timer or signal from completing because of another branch's shield. It replaces the

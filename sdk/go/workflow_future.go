@@ -51,6 +51,7 @@ type pending struct {
 	kind    abi.RecordKind // 0 for a branch
 	dropped bool           // the host was told to forget the step
 	parked  bool           // see workflowRun.park
+	spared  bool           // see workflowRun.notice
 	raced   bool           // it has been passed to Race
 	reused  bool           // it was awaited again after it was dropped
 }
@@ -117,6 +118,9 @@ func All[T any](futures ...*Future[T]) (values []T, err error) {
 		if values[i], cause = f.Get(); cause != nil && f.before(failed) {
 			failed, err = &f.pending, cause
 		}
+	}
+	if errors.Is(err, ErrCancelled) {
+		failed.run.notice()
 	}
 	return values, err
 }

@@ -39,7 +39,9 @@ type workflowRun struct {
 	unseen       []*pending // signals that have arrived and branches that have failed, until they are awaited
 	ending       []byte     // the last command, after the body has returned
 	shields      int
-	compensation uint32 // the first step after the code learned of its cancellation, or 0
+	compensation uint32 // the first step after the cancellation failed a step, or 0
+	noticed      bool   // some branch has learned of the cancellation
+	sparing      bool   // this turn's branch has checked for it
 
 	unread       []unreadSignal
 	unusedSignal string // the name of this turn's signal, until the turn makes a step
@@ -89,7 +91,7 @@ func (r *workflowRun) step(command *abi.Record) {
 func (r *workflowRun) begin(p *pending, command *abi.Record) {
 	command.Kind = p.kind
 	r.step(command)
-	p.step, r.open = r.steps, append(r.open, p)
+	p.step, p.spared, r.open = r.steps, r.sparing, append(r.open, p)
 }
 
 // arm makes the step of a timer or signal.
@@ -203,6 +205,7 @@ func (r *workflowRun) resume(b *branch) {
 // turn handles one event. body is needed only for the first.
 func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) error {
 	r.now, r.muted = max(r.now, event.Time), event.Flags&abi.FlagReplayed != 0
+	r.sparing = false
 	switch event.Kind {
 	case abi.RecordStart:
 		r.start = copyPayload(event)
@@ -237,14 +240,14 @@ func (r *workflowRun) deliver(result *abi.Record) {
 	if p == nil || result.Flags&abi.FlagFailed == 0 && r.park(p) {
 		return
 	}
-	p.result, p.status = copyPayload(result), result.Status
+	p.result, p.status, r.sparing = copyPayload(result), result.Status, p.spared
 	if result.Flags&abi.FlagFailed != 0 {
 		p.err = &CallError{p.name, int(result.Status), string(result.Aux), result.Flags&abi.FlagCancelled != 0}
 	} else if p.kind == abi.RecordWait {
 		r.unusedSignal, r.unseen = p.name, append(r.unseen, p)
 	}
 	if r.cancelled && r.compensation == 0 && result.Flags&abi.FlagCancelled != 0 {
-		r.compensation = r.steps + 1
+		r.compensation, r.noticed = r.steps+1, true
 	}
 	r.complete(p, r.now)
 }
@@ -280,7 +283,7 @@ func (r *workflowRun) end() {
 			r.warn("a weir.Go branch failed, and nothing awaited it: " + p.err.Error())
 		}
 	}
-	if r.compensation > 0 && len(r.branches) > 0 {
+	if r.noticed && len(r.branches) > 0 {
 		r.warn("the cancelled run ended while a branch was waiting; if that branch compensates, use wf.Shield")
 	}
 	r.cache.reply = append(r.cache.reply, r.ending...)
@@ -294,7 +297,7 @@ func (r *workflowRun) warn(text string) {
 
 // finish sets the run's ending to what its body returned, or fails the turn.
 func (r *workflowRun) finish(value any, err error) {
-	r.ended = r.shields == 0 && r.compensation == 0
+	r.ended = r.shields == 0 && !r.noticed
 	command := abi.Record{Kind: abi.RecordReturn}
 	if next, ok := errors.AsType[*continuation](err); ok {
 		command.Kind = abi.RecordContinue

@@ -58,10 +58,12 @@ func (m *Machine) consume(reacted bool) {
 	number := r.Inbox[m.queued].Number
 	m.discard(func(q Queued) bool { return q.Number == number })
 	r.cancelling = r.cancelling || m.event.Kind == abi.RecordCancel
-	if reacted && r.cancelDue() {
+	i, open := r.find(m.event.Step)
+	m.sparing = open && r.Open[i].spared
+	if reacted && r.cancelDue() && !m.sparing {
 		r.postponed++
 	}
-	if i, open := r.find(m.event.Step); open {
+	if open {
 		status, forwarded := outcome(&m.event), r.Open[i].forwarded
 		r.Open = slices.Delete(r.Open, i, i+1)
 		if reacted && status == Cancelled || forwarded && status != Completed {
@@ -82,7 +84,8 @@ func (m *Machine) apply(c *abi.Record, child bool) {
 	case abi.RecordShield:
 		r.shielded = c.Status != 0
 	case abi.RecordNotice:
-		m.deliverCancel(true)
+		m.sparing = true
+		m.offerCancel()
 	case abi.RecordReturn:
 		m.finish(abi.Record{Kind: abi.RecordResult, Status: 200, Value: c.Value, Ext: c.Ext})
 	case abi.RecordFail:
@@ -103,7 +106,7 @@ func (m *Machine) apply(c *abi.Record, child bool) {
 // open starts a step.
 func (m *Machine) open(c *abi.Record, child bool) {
 	r := &m.Run
-	p := Pending{Step: c.Step, Kind: c.Kind, Child: child, Name: c.Name, Key: c.Key, Since: r.Updated, entry: r.Entries - 1}
+	p := Pending{Step: c.Step, Kind: c.Kind, Child: child, Name: c.Name, Key: c.Key, Since: r.Updated, entry: r.Entries - 1, spared: m.sparing}
 	if !child {
 		p.Key = prefix(p.Key, keyPreviewBytes)
 	}

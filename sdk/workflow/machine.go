@@ -108,6 +108,7 @@ type Machine struct {
 	event   abi.Record // of the next turn
 	queued  int        // its position in the inbox
 	live    bool       // the activation in progress includes it
+	sparing bool       // the turn being committed makes spared steps
 	changed bool
 	random  [24]byte // scratch; a local variable would escape to the heap
 }
@@ -221,7 +222,6 @@ func (m *Machine) Signal(name string, value, ext []byte) error {
 		return fmt.Errorf("%w: it has %d unconsumed signals, and the limit is %d or %d MiB", ErrFull, count, MaxSignals, MaxSignalBytes>>20)
 	}
 	m.enqueue([]byte(name), abi.Record{Kind: abi.RecordResult, Status: 200, Value: value, Ext: ext})
-	m.offerCancel()
 	return nil
 }
 
@@ -237,9 +237,6 @@ func (m *Machine) Resolve(run uint64, result abi.Record) {
 	case result.Step == 0 && r.asleep:
 		r.asleep, m.changed = false, true
 	case open && !r.Open[i].resolved:
-		if r.Open[i].Kind == abi.RecordSleep && r.cancelDue() {
-			result = cancellation(result.Step, cancelledText)
-		}
 		r.Open[i].aborted = r.Open[i].forwarded && result.Flags&abi.FlagFailed != 0
 		r.Open[i].resolved, result.Kind = true, abi.RecordResult
 		m.enqueue(nil, result)

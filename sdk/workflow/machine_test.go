@@ -233,3 +233,17 @@ func TestTheCostOfAStepDoesNotGrow(t *testing.T) {
 		t.Errorf("replay with fuel for two events: %v", err)
 	}
 }
+
+func TestAPollingBranchDoesNotKeepACancellationFromAChild(t *testing.T) {
+	h := newHost(t, func(r *guests.Run) abi.Record {
+		r.Step(call("child"))
+		for {
+			r.Do(call("poll"))
+		}
+	}).start()
+	h.then(h.Cancel("", false))
+	for step := range uint32(8) {
+		h.resolve(step+2, "")
+	}
+	h.expect("running", "child() "+strings.Repeat("poll() ", 9)+"cancel(key)")
+}

@@ -104,7 +104,8 @@ type Pending struct {
 	entry     uint32 // the journal entry that made the step
 	resolved  bool   // its result is in the inbox
 	forwarded bool   // the child was asked to cancel
-	aborted   bool   // and has then failed
+	aborted   bool   // it has failed because of the cancellation
+	spared    bool   // its branch has checked for the cancellation
 }
 
 // KindName returns the [Step.Kind] of the step.
@@ -158,7 +159,7 @@ func (r *Run) fields(c *codec) {
 		number(c, &p.entry)
 		number(c, &p.Since)
 		number(c, &p.Due)
-		c.flags(&p.Child, &p.resolved, &p.forwarded, &p.aborted)
+		c.flags(&p.Child, &p.resolved, &p.forwarded, &p.aborted, &p.spared)
 		c.bytes(&p.Name)
 		c.bytes(&p.Key)
 	}

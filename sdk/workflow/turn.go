@@ -67,7 +67,7 @@ func (r *Run) deliverable() (int, uint32) {
 		// Later turns go first, because an earlier wait may have lost a race that the SDK did not see.
 		var wait *Pending
 		for k := range r.Open {
-			if p := &r.Open[k]; p.Kind == abi.RecordWait && !p.resolved && bytes.Equal(p.Name, q.Signal) && (wait == nil || p.entry > wait.entry) {
+			if p := &r.Open[k]; p.Kind == abi.RecordWait && !p.resolved && bytes.Equal(p.Name, q.Signal) && !r.cancels(p) && (wait == nil || p.entry > wait.entry) {
 				wait = p
 			}
 		}

@@ -64,13 +64,11 @@ impl Workflow {
     }
 
     /// Reports whether the run has been cancelled. Calls are not interrupted, so check it between
-    /// them. After it has returned true outside a shield, later steps are not cancelled.
+    /// them. After it has returned true outside a shield, the calling branch's later steps are not
+    /// cancelled.
     pub fn is_cancelled(&self) -> bool {
-        let state = &mut *self.0.state.borrow_mut();
-        if state.cancelled && state.shields == 0 && !std::mem::replace(&mut state.noticed, true) {
-            record::Record::new(record::NOTICE).write(&mut state.commands);
-        }
-        state.cancelled
+        self.0.notice();
+        self.0.state.borrow().cancelled
     }
 
     /// Postpones the run's cancellation while it awaits `body`. Use it for a compensation.

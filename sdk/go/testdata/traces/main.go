@@ -39,6 +39,8 @@ func init() {
 	weir.HandleWorkflow("trace/adopted", adopted)
 	weir.HandleWorkflow("trace/polling", polling)
 	weir.HandleWorkflow("trace/late", late)
+	weir.HandleWorkflow("trace/watched", watched)
+	weir.HandleWorkflow("trace/abort", abort)
 	for _, version := range []int{1, 2} {
 		weir.HandleWorkflowVersion("trace/versions", version, func(wf *weir.Workflow, _ string) (string, error) {
 			_, err := call(wf, "a", nil).Get()
@@ -312,4 +314,21 @@ func late(wf *weir.Workflow, _ string) (string, error) {
 	}
 	winner, err := weir.Race(signal, timer)
 	return []string{"signal", "timeout"}[winner], err
+}
+
+func watched(wf *weir.Workflow, _ string) (string, error) {
+	watcher := weir.Go(wf, func() (string, error) { return checked(wf, "") })
+	_, _ = call(wf, "b", nil).Get()
+	value, err := weir.Signal[string](wf, "go").Get()
+	_, _ = watcher.Get()
+	return value, err
+}
+
+func abort(wf *weir.Workflow, _ string) (string, error) {
+	a := weir.Go(wf, func() (string, error) {
+		_, _ = call(wf, "a", nil).Get()
+		return "", weir.ErrCancelled
+	})
+	_, _ = join(a, call(wf, "b", nil))
+	return undo(wf)
 }

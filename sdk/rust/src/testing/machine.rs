@@ -36,8 +36,17 @@ pub struct OpenStep {
     child: bool,
     /// The child has been cancelled.
     forwarded: bool,
-    /// And has then failed.
+    /// It has failed because of the cancellation.
     aborted: bool,
+    /// Its branch has checked for the cancellation.
+    spared: bool,
+}
+
+impl OpenStep {
+    /// Whether it has a result that a cancellation cannot replace.
+    fn decided(&self) -> bool {
+        self.aborted || self.resolved && self.command.kind < record::SLEEP
+    }
 }
 
 #[derive(Default)]
@@ -59,6 +68,7 @@ pub struct Machine {
     cancelling: bool,
     interrupting: bool,
     shielded: bool,
+    sparing: bool,
     postponed: usize,
 }
 
@@ -87,20 +97,15 @@ impl Machine {
 
     pub fn signal(&mut self, name: &str, content: Record) {
         self.inbox.push(Record { name: name.into(), ..content });
-        self.offer_cancel();
     }
 
     /// Ignores a result for an earlier generation or a closed step.
-    pub fn resolve(&mut self, generation: usize, step: usize, mut result: Record) {
-        let due = self.cancel_due();
+    pub fn resolve(&mut self, generation: usize, step: usize, result: Record) {
         if let Some(open) =
             self.open.get_mut(&step).filter(|open| !open.resolved && generation == self.generation)
         {
             open.resolved = true;
             open.aborted = open.forwarded && result.flags != 0;
-            if due && open.command.kind == record::SLEEP {
-                result = cancellation(crate::Error::cancelled());
-            }
             self.inbox.push(Record { step, ..result });
         }
     }
@@ -126,6 +131,7 @@ impl Machine {
     }
 
     pub fn kill(&mut self, reason: &str) {
+        self.interrupting = true;
         self.cancel_steps(true);
         self.finish(cancellation(format_args!("the run was killed: {reason}")));
     }
@@ -147,7 +153,8 @@ impl Machine {
         let waits = self
             .open
             .values()
-            .filter(|s| s.command.kind == record::WAIT && s.command.name == signal && !s.resolved);
+            .filter(|s| s.command.kind == record::WAIT && s.command.name == signal && !s.resolved)
+            .filter(|s| !self.cancels(s));
         waits.rev().max_by_key(|step| step.turn).map(|step| step.command.step)
     }
 
@@ -186,7 +193,8 @@ impl Machine {
         self.inbox.remove(position);
         self.cancelling |= event.kind == record::CANCEL;
         let reacted = commands.iter().any(|c| c.kind <= record::EMIT);
-        self.postponed += usize::from(reacted && self.cancel_due());
+        self.sparing = self.open.get(&event.step).is_some_and(|step| step.spared);
+        self.postponed += usize::from(reacted && !self.sparing && self.cancel_due());
         let forwarded = self.open.remove(&event.step).is_some_and(|step| step.forwarded);
         let cancelled =
             event.flags & if forwarded { record::FAILED } else { record::CANCELLED } != 0;
@@ -208,7 +216,10 @@ impl Machine {
                 self.inbox.retain(|event| event.step != command.step);
             }
             record::SHIELD => self.shielded = command.status != 0,
-            record::NOTICE => self.deliver_cancel(true),
+            record::NOTICE => {
+                self.sparing = true;
+                self.offer_cancel();
+            }
             record::RETURN => self.finish(Record { kind: record::RESULT, status: 200, ..command }),
             record::FAIL if command.flags != 0 && self.cancelled => {
                 self.finish(cancellation(command.aux))
@@ -228,6 +239,7 @@ impl Machine {
                             resolved: false,
                             forwarded: false,
                             aborted: false,
+                            spared: self.sparing,
                         },
                     );
                 }
@@ -250,55 +262,60 @@ impl Machine {
         self.cancelling && (!self.shielded || self.interrupting)
     }
 
+    fn cancels(&self, step: &OpenStep) -> bool {
+        self.cancel_due() && (!step.spared || self.interrupting)
+    }
+
+    fn awaits_call(&self, step: &OpenStep) -> bool {
+        step.command.kind < record::SLEEP && !step.child && !step.spared && !self.interrupting
+    }
+
     fn withholds(&self, step: usize) -> bool {
-        self.cancel_due()
-            && !self.interrupting
-            && self.open.get(&step).is_some_and(|s| s.aborted)
-            && self.open.values().any(|s| s.forwarded && !s.aborted)
+        let Some(step) = self.open.get(&step).filter(|s| self.cancels(s)) else { return false };
+        if step.command.kind >= record::SLEEP {
+            return !step.aborted;
+        }
+        let unknown = |s: &OpenStep| {
+            s.forwarded && !s.aborted || self.awaits_call(s) && self.postponed < MAX_POSTPONEMENTS
+        };
+        step.aborted && !self.interrupting && self.open.values().any(unknown)
     }
 
     fn offer_cancel(&mut self) {
         if !self.cancel_due() {
             return;
         }
-        let busy = |s: &OpenStep| {
-            s.resolved || s.command.kind < record::SLEEP && !s.child && !self.interrupting
-        };
-        if !self.open.values().any(busy) {
+        if !self.open.values().any(|s| s.decided() || self.awaits_call(s)) {
             self.deliver_cancel(false);
-        }
-        if self.cancelling && self.postponed >= MAX_POSTPONEMENTS {
-            let waits = self.open.values().filter(|s| s.command.kind >= record::SLEEP);
-            for step in Vec::from_iter(waits.map(|s| s.command.step)) {
-                self.resolve(self.generation, step, cancellation(crate::Error::cancelled()));
-            }
-        }
-        while let Some(step) = self.inbox.iter().find_map(|event| self.wait_for(&event.name)) {
-            self.resolve(self.generation, step, cancellation(crate::Error::cancelled()));
+        } else if self.postponed >= MAX_POSTPONEMENTS && !self.interrupting {
+            self.cancel_steps(true);
         }
     }
 
     fn deliver_cancel(&mut self, noticed: bool) {
-        if !self.cancel_due() {
-            return;
-        }
-        let before = self.inbox.len();
-        self.cancel_steps(noticed || !self.open.values().any(|s| s.child));
-        if noticed || self.inbox.len() > before {
+        let waits = noticed || !self.open.values().any(|s| s.child && !s.spared);
+        if self.cancel_due() && (self.cancel_steps(waits) || noticed) {
             (self.cancelling, self.interrupting) = (false, false);
         }
     }
 
-    fn cancel_steps(&mut self, waits: bool) {
-        for (&step, open) in self.open.iter_mut().filter(|(_, open)| !open.resolved) {
+    /// Reports whether a step has failed.
+    fn cancel_steps(&mut self, waits: bool) -> bool {
+        let mut failed = false;
+        for (&step, open) in &mut self.open {
+            if open.decided() || open.spared && !self.interrupting {
+                continue;
+            }
             if open.child && !std::mem::replace(&mut open.forwarded, true) {
                 self.actions.push(Action::CancelChild(self.generation, open.command.clone()));
             }
             if waits && open.command.kind >= record::SLEEP || self.interrupting {
-                open.resolved = true;
+                (open.resolved, open.aborted, failed) = (true, true, true);
+                self.inbox.retain(|event| event.step != step);
                 self.inbox.push(Record { step, ..cancellation(crate::Error::cancelled()) });
             }
         }
+        failed
     }
 
     fn continue_as_new(&mut self, mut input: Record) {

@@ -2,7 +2,7 @@
 
 use super::Workflow;
 use super::order::{hidden, in_order};
-use super::partial::{Partial, TAKEN};
+use super::partial::{CANCELLED, Partial, TAKEN};
 use super::record::{self, Record};
 use crate::effects::{Op, TEN_YEARS};
 use crate::{Decode, Encode, Error, Result, wire};
@@ -33,7 +33,7 @@ impl<T: Decode> Step<T> {
             op.as_ref().map(|op| (op.kind, op.target.to_owned())).unwrap_or_default();
         let (number, error) = match op.and_then(|op| workflow.0.issue(op, &value)) {
             Ok(number) => {
-                workflow.0.state.borrow_mut().open.insert(number, Default::default());
+                workflow.0.state.borrow_mut().expect(number);
                 (number, None)
             }
             Err(error) => (0, Some(error)),
@@ -55,9 +55,11 @@ impl<T: Decode> Step<T> {
     fn park(&mut self) -> Result<()> {
         let run = &self.workflow.0;
         let mut state = run.state.borrow_mut();
-        let postponed = state.cancelled && state.shields > 0 && !state.noticed && !state.delivered;
-        let Some(slot) =
-            state.open.get(&self.number).filter(|_| postponed && self.kind >= record::SLEEP)
+        let postponed = state.cancelled && state.shields > 0 && !state.delivered;
+        let Some(slot) = state
+            .open
+            .get(&self.number)
+            .filter(|slot| postponed && !slot.spared && self.kind >= record::SLEEP)
         else {
             return Ok(());
         };
@@ -75,7 +77,7 @@ impl<T: Decode> Step<T> {
         Record { step: self.number, name, ..Record::new(record::DROP) }.write(&mut state.commands);
         drop(state);
         (self.number, self.parked) = (run.issue(op, &"")?, !self.parked);
-        run.state.borrow_mut().open.insert(self.number, Default::default());
+        run.state.borrow_mut().expect(self.number);
         Ok(())
     }
 
@@ -245,6 +247,7 @@ pub async fn all<T>(
         Poll::Ready(slots.drain(..).filter_map(|(.., result)| result).collect::<Result<Vec<T>>>())
     })
     .await;
+    CANCELLED.set(CANCELLED.get() || cancelled);
     partial.finish(results)
 }
 

@@ -6,6 +6,8 @@ use std::cell::Cell;
 thread_local! {
     /// Counts the signals that steps have returned.
     pub static TAKEN: Cell<u64> = const { Cell::new(0) };
+    /// Set if an `all` has returned a cancellation, until the next step.
+    pub static CANCELLED: Cell<bool> = const { Cell::new(false) };
     pub static LOST: Cell<bool> = const { Cell::new(false) };
 }
 

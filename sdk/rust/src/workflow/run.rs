@@ -37,8 +37,8 @@ pub struct State {
     pub cancelled: bool,
     /// A step has failed because of the cancellation.
     pub delivered: bool,
-    /// The code has checked for the cancellation.
-    pub noticed: bool,
+    /// The code has checked for the cancellation, in this turn or one that led to it.
+    sparing: bool,
     pub shields: usize,
     /// The steps whose futures exist.
     pub open: BTreeMap<usize, Slot>,
@@ -58,6 +58,15 @@ pub struct Slot {
     /// The position of the result among those of the run, or 0.
     pub arrival: usize,
     pub waker: Option<Waker>,
+    /// Its branch has checked for the cancellation.
+    pub spared: bool,
+}
+
+impl State {
+    /// Prepares for the result of a step.
+    pub fn expect(&mut self, step: usize) {
+        self.open.insert(step, Slot { spared: self.sparing, ..Slot::default() });
+    }
 }
 
 fn command(op: Op, value: &dyn Encode) -> Result<Record> {
@@ -80,10 +89,22 @@ impl Shared {
     /// Makes a step, and returns its number.
     pub fn issue(&self, op: Op, value: &dyn Encode) -> Result<usize> {
         let command = command(op, value)?;
+        if partial::CANCELLED.take() {
+            self.notice();
+        }
         let state = &mut *self.state.borrow_mut();
         state.steps += 1;
         Record { step: state.steps, ..command }.write(&mut state.commands);
         Ok(state.steps)
+    }
+
+    /// Spares the current branch from a cancellation that it has learned of.
+    pub fn notice(&self) {
+        let state = &mut *self.state.borrow_mut();
+        if state.cancelled && !self.in_shield.get() && !std::mem::replace(&mut state.sparing, true)
+        {
+            Record::new(record::NOTICE).write(&mut state.commands);
+        }
     }
 
     /// Sets the command that ends the run after this turn.
@@ -149,6 +170,9 @@ pub struct Shield<'a> {
 
 impl<'a> Shield<'a> {
     pub fn new(run: &'a Shared) -> Self {
+        if partial::CANCELLED.take() {
+            run.notice();
+        }
         let shield = Self { run, finished: false };
         shield.count(1);
         shield
@@ -179,6 +203,7 @@ impl<'a> Loan<'a> {
     fn new(shared: &'a Shared, ctx: &'a Context) -> Self {
         shared.context.set(Some(std::ptr::from_ref(ctx).cast()));
         partial::LOST.set(false);
+        partial::CANCELLED.set(false);
         Self(shared)
     }
 }
@@ -259,6 +284,7 @@ impl Run {
         state.now = event.time;
         state.replaying = event.flags & record::REPLAYED != 0;
         state.cancelled |= event.kind == record::CANCEL;
+        state.sparing = state.open.get(&event.step).is_some_and(|slot| slot.spared);
         let slot = state.open.get_mut(&event.step).filter(|_| event.kind == record::RESULT)?;
         state.delivered |= state.cancelled && event.flags & record::CANCELLED != 0;
         state.arrivals += 1;

@@ -28,8 +28,10 @@ interface OpenStep {
   resolved?: true;
   /** The step's child has been cancelled. */
   forwarded?: true;
-  /** And has then failed. */
+  /** It has failed because of the cancellation. */
   aborted?: boolean;
+  /** Its branch has checked for the cancellation. */
+  spared: boolean;
 }
 
 /** The server's default for workflows.maxSteps. */
@@ -38,6 +40,9 @@ const maxSteps = 10_000;
 const maxPostponements = 8;
 
 const cancellation = (text = "the run was cancelled"): Result => ({ flags: Flag.Failed | Flag.Cancelled, status: 499, text });
+
+/** Whether a step has a result that a cancellation cannot replace. */
+const isDecided = (step: OpenStep) => !!step.aborted || (!!step.resolved && step.command.kind < Kind.Sleep);
 
 export class Machine {
   status: RunStatus = "pending";
@@ -57,6 +62,7 @@ export class Machine {
   private cancelling = false;
   private interrupting = false;
   private shielded = false;
+  private sparing = false;
   private postponed = 0;
   /** The signals that waits have taken, the latest first. */
   private taken: JournalEvent[] = [];
@@ -78,7 +84,6 @@ export class Machine {
 
   signal(name: string, content: Result): void {
     this.enqueue({ ...content, status: 200 }, name);
-    this.offerCancel();
   }
 
   resume(): void {
@@ -124,7 +129,8 @@ export class Machine {
     this.inbox.splice(this.inbox.indexOf(queued), 1);
     this.turns++;
     this.cancelling ||= event.kind === Kind.Cancel;
-    if (this.cancelDue && commands.some(isStep)) this.postponed++;
+    this.sparing = !!this.open.get(step)?.spared;
+    if (this.cancelDue && !this.sparing && commands.some(isStep)) this.postponed++;
     const noticed = this.open.get(step)?.forwarded ? event.flags & Flag.Failed : event.flags & Flag.Cancelled && commands.some(isStep);
     this.open.delete(step);
     if (noticed) this.deliverCancel(true);
@@ -150,7 +156,7 @@ export class Machine {
 
   /** Later turns go first, because an earlier wait may be in an async function that has lost a race. */
   private waitFor(signal: string): OpenStep | undefined {
-    const waits = [...this.open.values()].filter((s) => s.command.kind === Kind.Wait && s.command.effect.target === signal && !s.resolved);
+    const waits = [...this.open.values()].filter((s) => s.command.kind === Kind.Wait && s.command.effect.target === signal && !s.resolved && !this.cancels(s));
     return waits.find(({ turn }) => turn === waits.at(-1)!.turn);
   }
 
@@ -175,7 +181,8 @@ export class Machine {
         this.shielded = command.status !== 0;
         return;
       case Kind.Notice:
-        return this.deliverCancel(true);
+        this.sparing = true;
+        return this.offerCancel();
       case Kind.Return:
         return this.finish({ status: 200, value, headers });
       case Kind.Fail: // a child's cancellation fails its parent
@@ -186,7 +193,7 @@ export class Machine {
         if (this.cancelled) this.enqueue({ kind: Kind.Cancel });
         return;
     }
-    const step: OpenStep = { command, turn: this.turns };
+    const step: OpenStep = { command, turn: this.turns, spared: this.sparing };
     if (command.kind <= Kind.Wait) this.open.set(command.step, step);
     this.steps = command.step;
     step.stop = this.host.apply(command, (result) => this.resolve(step, result));
@@ -195,8 +202,8 @@ export class Machine {
   private resolve(step: OpenStep, result: Result): void {
     if (step.resolved) return;
     step.resolved = true;
-    step.aborted = step.forwarded && step.command.kind === Kind.Call && !!result.flags;
-    this.enqueue({ ...(step.command.kind === Kind.Sleep && this.cancelDue ? cancellation() : result), step: step.command.step });
+    step.aborted = step.forwarded && !!result.flags;
+    this.enqueue({ ...result, step: step.command.step });
   }
 
   /** Returns the signals that the code has dropped unread to the front of the inbox. */
@@ -211,35 +218,50 @@ export class Machine {
     return this.cancelling && (!this.shielded || this.interrupting);
   }
 
-  private withholds(step: number): boolean {
-    return this.cancelDue && !this.interrupting && !!this.open.get(step)?.aborted && [...this.open.values()].some((s) => s.forwarded && !s.aborted);
+  private cancels(step: OpenStep): boolean {
+    return this.cancelDue && (!step.spared || this.interrupting);
+  }
+
+  private awaitsCall(step: OpenStep): boolean {
+    return step.command.kind < Kind.Sleep && !step.stop && !step.spared && !this.interrupting;
+  }
+
+  private withholds(number: number): boolean {
+    const step = this.open.get(number);
+    if (!step || !this.cancels(step)) return false;
+    if (step.command.kind >= Kind.Sleep) return !step.aborted;
+    const unknown = (s: OpenStep) => (!!s.forwarded && !s.aborted) || (this.awaitsCall(s) && this.postponed < maxPostponements);
+    return !!step.aborted && !this.interrupting && [...this.open.values()].some(unknown);
   }
 
   private offerCancel(): void {
     if (!this.cancelDue) return;
-    const steps = [...this.open.values()];
-    if (!steps.some((s) => s.resolved ?? (s.command.kind < Kind.Sleep && !s.stop && !this.interrupting))) this.deliverCancel(false);
-    if (!this.cancelling) return;
-    for (const step of steps) {
-      if (step.command.kind >= Kind.Sleep && this.postponed >= maxPostponements) this.resolve(step, cancellation());
-      if (step.command.kind === Kind.Wait && this.inbox.some(({ signal }) => signal === step.command.effect.target)) this.resolve(step, cancellation());
-    }
+    if (![...this.open.values()].some((s) => isDecided(s) || this.awaitsCall(s))) this.deliverCancel(false);
+    else if (this.postponed >= maxPostponements && !this.interrupting) this.cancelSteps(true);
   }
 
   private deliverCancel(noticed: boolean): void {
     if (!this.cancelDue) return;
-    const waits = noticed || this.interrupting || ![...this.open.values()].some((s) => s.command.kind === Kind.Call);
-    for (const step of this.open.values()) {
-      if (step.resolved || (!waits && step.command.kind >= Kind.Sleep)) continue;
-      if (step.stop && !step.forwarded) {
+    const waits = noticed || ![...this.open.values()].some((s) => s.command.kind === Kind.Call && !s.spared);
+    if (this.cancelSteps(waits) || noticed) this.cancelling = this.interrupting = false;
+  }
+
+  /** Returns whether a step has failed. */
+  private cancelSteps(waits: boolean): boolean {
+    let failed = false;
+    for (const [number, step] of this.open) {
+      if (!this.cancels(step) || isDecided(step)) continue;
+      if (step.command.kind === Kind.Call && step.stop && !step.forwarded) {
         step.forwarded = true;
         step.stop();
       }
-      if (step.command.kind < Kind.Sleep && !this.interrupting) continue;
-      this.resolve(step, cancellation());
-      noticed = true;
+      if (!(waits && step.command.kind >= Kind.Sleep) && !this.interrupting) continue;
+      if (step.command.kind === Kind.Sleep) step.stop!();
+      step.resolved = step.aborted = failed = true;
+      this.inbox = this.inbox.filter(({ event }) => event.step !== number);
+      this.enqueue({ ...cancellation(), step: number });
     }
-    if (noticed) this.cancelling = this.interrupting = false;
+    return failed;
   }
 
   /** Abandons a step. A call or child keeps running. */

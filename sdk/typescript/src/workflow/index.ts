@@ -46,7 +46,7 @@ export class Workflow {
 
   /**
    * Whether the run has been cancelled. Calls are not interrupted, so check it between them. After it has
-   * been true outside a shield, later steps are not cancelled, so that they can compensate.
+   * been true outside a shield, this async function's later steps are not cancelled, so that they can compensate.
    */
   get cancelled(): boolean {
     return this.run.checkCancelled();

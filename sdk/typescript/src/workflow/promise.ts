@@ -118,9 +118,14 @@ function earliest(inputs: Tracked<unknown>[]): Tracked<unknown> | undefined {
 
 /**
  * Returns combinators that track their inputs, and otherwise leave the work to the native ones. An async
- * function cannot be tracked. Races of such functions go through `losers`.
+ * function cannot be tracked. Races of such functions go through `losers`. A Promise.all that has failed
+ * rejects after the promise that `join` returns, if any.
  */
-export function trackingCombinators(losers: () => Losers | undefined, raceDecided: () => void): Combinators {
+export function trackingCombinators(
+  losers: () => Losers | undefined,
+  raceDecided: () => void,
+  join: (error: unknown, inputs: unknown[]) => Promise<void> | undefined,
+): Combinators {
   const wrap = (combinator: Combinator): Combinator =>
     function (iterable) {
       const inputs = [...iterable];
@@ -144,5 +149,9 @@ export function trackingCombinators(losers: () => Losers | undefined, raceDecide
       for (const input of tracked) input.feed(result);
       return result;
     };
-  return { all: wrap(all), allSettled: wrap(allSettled), any: wrap(any), race: wrap(race) };
+  const joiningAll: Combinator = function (inputs) {
+    const result = all.call(this, inputs);
+    return result.catch((error: unknown) => join(error, [...inputs])?.then(() => result) ?? result);
+  };
+  return { all: wrap(joiningAll), allSettled: wrap(allSettled), any: wrap(any), race: wrap(race) };
 }

@@ -22,7 +22,11 @@ const maxFailureLength = 4096;
 /** The run whose code is executing. */
 let current: Run | undefined;
 
-const combinators = /* @__PURE__ */ trackingCombinators(() => current?.watchLosers(), () => current?.raceDecided());
+const combinators = /* @__PURE__ */ trackingCombinators(
+  () => current?.watchLosers(),
+  () => current?.raceDecided(),
+  (error, inputs) => current?.join(error, inputs),
+);
 
 /**
  * A run lives in memory between events, as pending promises. For each event, its host calls deliver, runs
@@ -36,7 +40,11 @@ export class Run {
   finished = false;
   continuation?: Continuation;
   private cancelled = false;
-  /** The first step after the code learned of its cancellation, or 0. */
+  /** Whether any code has learned of the cancellation. */
+  private noticed = false;
+  /** See join. */
+  private joins?: (() => void)[];
+  /** The first step after the cancellation failed a step, or 0. */
   private compensation = 0;
   private shields = 0;
   private steps = 0;
@@ -56,6 +64,8 @@ export class Run {
   private stepsBefore = 0;
   /** Whether the code is in a shield: it is starting one, or a step of one has caused the turn. */
   private inShield = false;
+  /** Whether the code has checked for the cancellation, in this turn or one that led to it. */
+  private sparing = false;
   private signal?: string;
   private decided = false;
 
@@ -87,6 +97,7 @@ export class Run {
     this.signal = undefined;
     this.decided = false;
     this.inShield = this.shields > 0 && !!this.open.get(event.step)?.shielded;
+    this.sparing = this.cancelled && !!this.open.get(event.step)?.spared;
     if (event.kind === Kind.Result) this.settle(event);
     else if (event.kind === Kind.Cancel) this.cancelled = true;
     else this.program(this, host).then((value) => (this.outcome = { value }), (error: unknown) => (this.outcome = { error }));
@@ -94,7 +105,7 @@ export class Run {
 
   /** Lets the code see one more signal, so that a race is decided before its losers get theirs. */
   proceed(): boolean {
-    const resume = this.postponed?.shift();
+    const resume = this.postponed?.shift() ?? (this.joins && !this.calling() ? this.joins.shift() : undefined);
     resume?.();
     if (resume || this.held.length === 0) return resume !== undefined;
     const step = this.outcome && !this.shields ? undefined : this.held.find(({ tracked }) => tracked!.demanded());
@@ -116,13 +127,22 @@ export class Run {
     if (this.outcome && !this.compensating(this.outcome)) this.finish(this.outcome);
   }
 
-  /** Returns whether the run is cancelled, and if so spares its later steps. */
+  /** Returns whether the run is cancelled, and if so spares the caller's later steps. */
   checkCancelled(): boolean {
-    if (this.cancelled && !this.compensation && !this.shields && current === this) {
-      this.compensation = this.steps + 1;
+    if (this.cancelled && !this.sparing && !this.inShield && current === this) {
+      this.sparing = this.noticed = true;
       this.command(Kind.Notice, 0, "", "", "");
     }
     return this.cancelled;
+  }
+
+  /** Keeps a cancelled Promise.all from rejecting while one of its inputs may be in a call. */
+  join(error: unknown, inputs: unknown[]): Promise<void> | undefined {
+    if (!this.cancelled || !(error instanceof CancelledError)) return undefined;
+    return new Promise<void>((resolve) => {
+      (this.joins ??= []).push(resolve);
+      void nativeCombinators.allSettled.call(Promise, inputs).then(() => resolve());
+    }).then(() => void this.checkCancelled());
   }
 
   /** Calls the body of a shield. */
@@ -157,7 +177,7 @@ export class Run {
   begin(kind: Kind, name: string, key: Key, value: Payload, details?: Details): Promise<StepResult | undefined> {
     const step = new Step(this, kind, name, this.now + (details?.[2] ?? 0));
     step.shielded = this.inShield;
-    this.open.set((step.number = this.issue(kind, name, key, value, details)), step);
+    this.arm(step, this.issue(kind, name, key, value, details));
     return step.tracked ?? step.native;
   }
 
@@ -180,7 +200,7 @@ export class Run {
       step.tracked!.close();
       step.resolve(undefined);
     } else {
-      this.open.set((step.number = this.issue(step.kind, step.name, "", "", ["", "", remaining, undefined])), step);
+      this.arm(step, this.issue(step.kind, step.name, "", "", ["", "", remaining, undefined]));
     }
   }
 
@@ -191,6 +211,15 @@ export class Run {
 
   watchLosers(): Losers {
     return (this.losers ??= new Losers(() => (this.steps === this.stepsBefore ? this.signal : undefined)));
+  }
+
+  private arm(step: Step, number: number): void {
+    step.spared = this.sparing;
+    this.open.set((step.number = number), step);
+  }
+
+  private calling(): boolean {
+    return [...this.open.values()].some(({ kind }) => kind < Kind.Sleep);
   }
 
   /** Whether this turn has started a wait for the signal, or a new generation that could start one. */
@@ -207,8 +236,9 @@ export class Run {
     step.arrival = ++this.arrivals;
     if (this.cancelled && flags & Flag.Cancelled && !this.compensation) {
       this.compensation = this.steps + 1;
-      if (step.kind >= Kind.Sleep && [...this.open.values()].some(({ kind }) => kind < Kind.Sleep)) {
-        console.warn("a wait was cancelled during a call; await that call before compensating, for example with Promise.allSettled");
+      this.noticed = true;
+      if (step.kind >= Kind.Sleep && [...this.open.values()].some(({ kind, spared }) => kind < Kind.Sleep && !spared)) {
+        console.warn("a wait was cancelled during a call; await that call before compensating, for example with Promise.all");
       }
     }
     if (step.kind !== Kind.Wait || flags & Flag.Failed) step.tracked?.close();
@@ -233,7 +263,7 @@ export class Run {
   }
 
   private outsideShield(step: Step): boolean {
-    return this.postponing() && !step.shielded && [...this.open.values()].some(({ shielded }) => shielded);
+    return this.postponing() && !step.spared && !step.shielded && [...this.open.values()].some(({ shielded }) => shielded);
   }
 
   /**
@@ -243,14 +273,14 @@ export class Run {
   private park(step: Step): void {
     if (step.kind === Kind.Wait) this.command(Kind.Drop, step.number, step.name, "", "");
     step.parked = true;
-    this.open.set((step.number = this.issue(Kind.Sleep, "", "", "", ["", "", tenYears, undefined])), step);
+    this.arm(step, this.issue(Kind.Sleep, "", "", "", ["", "", tenYears, undefined]));
   }
 
   /** Restores the parked steps that a shield may now depend on. */
   private unpark(): void {
     for (const step of [...this.open.values()].filter((step) => step.parked && !this.outsideShield(step))) {
       this.drop(step);
-      this.open.set((step.number = this.issue(step.kind, step.name, "", "", ["", "", 0, undefined])), step);
+      this.arm(step, this.issue(step.kind, step.name, "", "", ["", "", 0, undefined]));
     }
   }
 
@@ -282,14 +312,14 @@ export class Run {
   private compensating({ error }: { error?: unknown; value?: unknown }): boolean {
     if (error !== undefined && !failureOf(error)) return false; // a bug must fail the turn that has it
     const { shields, compensation, open } = this;
-    return shields > 0 || (compensation > 0 && [...open.values()].some(({ number, kind }) => number < compensation || kind < Kind.Sleep));
+    return shields > 0 || (this.noticed && [...open.values()].some(({ number, kind, spared }) => kind < Kind.Sleep || (!spared && number < (compensation || Infinity))));
   }
 
   private finish(outcome: NonNullable<Run["outcome"]>): void {
     this.finished = true;
     while (this.held.length > 0) this.drop(this.held[0]!);
     if (this.continuation) this.idleSignals?.report();
-    if (this.compensation > 0 && this.open.size > 0) {
+    if (this.noticed && this.open.size > 0) {
       console.warn("the cancelled run ended while an async function was waiting; if that function compensates, use wf.shield");
     }
     if ("error" in outcome) {

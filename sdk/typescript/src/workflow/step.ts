@@ -10,6 +10,8 @@ export class Step implements Source {
   held?: StepResult;
   /** Whether code in a shield has made or awaited it. */
   shielded = false;
+  /** Whether its branch has checked for the cancellation. */
+  spared = false;
   /** See Run.park. */
   parked = false;
   resolve!: (result: StepResult | undefined) => void;

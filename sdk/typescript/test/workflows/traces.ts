@@ -101,7 +101,9 @@ trace("broken", (wf, input) => {
 
 const undo = (wf: weir.Workflow) => wf.sleep(10).then(() => call(wf, "undo"));
 
-trace("checked", (wf) => call(wf, "a").then(() => (wf.cancelled ? undo(wf) : "")));
+const checked = (wf: weir.Workflow) => call(wf, "a").then(() => (wf.cancelled ? undo(wf) : ""));
+
+trace("checked", checked);
 
 trace("joined", (wf) => Promise.allSettled([call(wf, "a"), wf.signal("go")]).then(() => undo(wf)));
 
@@ -160,3 +162,10 @@ trace("late", async (wf) => {
   await call(wf, "a");
   return (await Promise.race(both)) ? "signal" : "timeout";
 });
+
+trace("watched", (wf) => {
+  const both = [checked(wf), call(wf, "b").then(() => wf.signal("go"))];
+  return Promise.allSettled(both).then(() => both[1]);
+});
+
+trace("abort", (wf) => Promise.all([call(wf, "a").then(() => Promise.reject(new weir.CancelledError())), call(wf, "b")]).catch(() => undo(wf)));

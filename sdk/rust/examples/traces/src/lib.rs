@@ -188,6 +188,23 @@ async fn early(wf: Workflow, input: String) -> Result<()> {
     }
 }
 
+async fn watched(wf: Workflow, (): ()) -> Result<String> {
+    let work = async {
+        call(&wf, "b", ()).await?;
+        wf.signal("go").await
+    };
+    join(checked(wf.clone(), ()), work).await.1
+}
+
+async fn abort(wf: Workflow, (): ()) -> Result<String> {
+    let branch = async |key| {
+        call(&wf, key, ()).await?;
+        if key == "a" { Err(Error::cancelled()) } else { Ok(()) }
+    };
+    let _ = all([branch("a"), branch("b")]).await;
+    undo(&wf).await
+}
+
 pub fn register(module: &mut Module) {
     module.egress("out").service("svc").config_or("mode", "none");
     module.workflow("trace/sequence", sequence);
@@ -222,6 +239,8 @@ pub fn register(module: &mut Module) {
     module.workflow("trace/adopted", adopted);
     module.workflow("trace/polling", polling);
     module.workflow("trace/late", late);
+    module.workflow("trace/watched", watched);
+    module.workflow("trace/abort", abort);
 }
 
 weir::export!(register);
