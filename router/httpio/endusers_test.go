@@ -187,6 +187,16 @@ func TestRateLimit(t *testing.T) {
 	s.want(t, 429, url, "POST a/1", "")
 }
 
+func TestEverySubscriptionListCountsOnce(t *testing.T) {
+	s := newShop(t, "AUTH, private: [s/p], rules: {s/a#get: true, s/b#get: true}, rateLimit: {requests: 1, per: 24h}")
+	for _, list := range []string{"/in/s/a/1/get, /in/s/b/1/get", "/in/s/p/1/get, /in/s/a/1/get"} {
+		url, _ := start(t, withEndUsers(), s.dispatch)
+		for _, want := range []int{200, 429} {
+			s.want(t, want, url, "GET a/1/get", s.Token("ann", nil), "Accept: text/event-stream", "Weir-Subscriptions: "+list)
+		}
+	}
+}
+
 func TestPreflight(t *testing.T) {
 	s := newShop(t, "AUTH, cors: {origins: ['"+page+"', 'https://*.preview.test']}")
 	fronts(t, withEndUsers(), s.dispatch, func(t *testing.T, url string) {

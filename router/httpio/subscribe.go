@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -100,26 +101,33 @@ func (g *gate) subscribeAll(ctx context.Context, r *request, list string) respon
 		return done
 	}
 	all, each, counted := &stream{}, r.retained(), map[[2]string]bool{}
-	each.readmitted = true
 	charged := map[*enduser.Policy]bool{}
+	probing, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
 	for i, entry := range strings.Split(list, ",") {
 		target, lastID, _ := strings.Cut(strings.TrimSpace(entry), " ")
 		each.path, each.query, _ = strings.Cut(target, "?")
-		all.subscriptions = append(all.subscriptions, newSubscription(g, each, i, strings.TrimSpace(lastID)))
+		s := newSubscription(g, each, i, strings.TrimSpace(lastID))
+		s.request.readmitted, all.subscriptions = true, append(all.subscriptions, s)
 		// A client repeats the whole list to change it, so the rate limit counts each job once.
 		call, malformed := each.call()
-		if function := [2]string{call.Namespace, call.Type}; malformed == nil && !counted[function] {
-			counted[function] = true
-			admit(each, true) // learns the policy
-			policy := g.users.Get(&call)
-			if charged[policy] {
-				continue
-			}
-			charged[policy] = true
-			if done := admit(each, false); done.status == http.StatusTooManyRequests {
-				done.cors = cors
-				return done
-			}
+		function := [2]string{call.Namespace, call.Type}
+		if _, _, webhook := call.Webhook(); webhook || malformed != nil || g.users == nil || counted[function] {
+			continue
+		}
+		counted[function] = true
+		policy, err := g.probe(probing, &call, g.users.Get(&call))
+		if err != nil {
+			policy = g.users.Get(&call)
+			s.request.readmitted = policy != nil // otherwise its first poll counts
+		}
+		if policy == nil || charged[policy] || slices.Contains(policy.Private, call.Type) { // refused without counting
+			continue
+		}
+		charged[policy] = true
+		if done := admit(each, false); done.status == http.StatusTooManyRequests {
+			done.cors = cors
+			return done
 		}
 	}
 	return response{status: http.StatusOK, cors: cors, stream: all}
