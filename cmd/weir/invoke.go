@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,6 +61,7 @@ is read from standard input. If the job is starting or recovering, the command r
 			if err := caller.apply(ctx, api, &in); err != nil {
 				return err
 			}
+			s.warn(unlistedHeaders(ctx, *api, &in)...)
 			var got apiclient.Reply
 			err = s.withProgress("waiting for the reply of "+args[0], func() error {
 				got, err = invokeInOwnNamespace(ctx, api, s.timeout, in)
@@ -114,6 +117,32 @@ func (f *callerFlags) apply(ctx context.Context, api *apiclient.Client, in *apic
 		return usererr.Usagef("pass either --user or an Authorization header")
 	}
 	return signInTestUser(ctx, *api, in, f.user, f.claims)
+}
+
+// unlistedHeaders returns a warning for each header that neither Weir nor the function will read. It
+// returns none if the caller cannot read the job's settings.
+func unlistedHeaders(ctx context.Context, api apiclient.Client, in *apiclient.Invocation) (warnings []string) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Header)), func(name string) bool {
+		return slices.Contains([]string{"Accept", "Authorization", "Content-Type", "Idempotency-Key", "Origin", "Prefer", "Traceparent", "Tracestate"}, name)
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	api.Namespace = cmp.Or(in.Tenant, api.Namespace)
+	job, err := api.JobOf(ctx, "", in.Function)
+	if err != nil {
+		return nil
+	}
+	spec, err := api.CurrentSpec(ctx, job)
+	if err != nil {
+		return nil
+	}
+	for _, name := range names {
+		if !slices.Contains(spec.HTTP.RequestHeaders, strings.ToLower(name)) {
+			warnings = append(warnings, fmt.Sprintf("the function does not get header %s; add it to http.requestHeaders of job %s", name, job))
+		}
+	}
+	return warnings
 }
 
 // invokeInOwnNamespace makes a call. If the call names no namespace and the token may not use the

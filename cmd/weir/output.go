@@ -18,9 +18,14 @@ import (
 // show writes an answer: the value itself as JSON or YAML, or the table that draw makes of it.
 func (s *shell) show(value any, draw func(t *table)) error {
 	if s.output == "table" {
-		t := &table{w: tabwriter.NewWriter(s.out, 0, 0, 2, ' ', tabwriter.DiscardEmptyColumns)}
+		var padded, text strings.Builder
+		t := &table{w: tabwriter.NewWriter(&padded, 0, 0, 2, ' ', tabwriter.DiscardEmptyColumns)}
 		draw(t)
-		if err := t.w.Flush(); err != nil {
+		_ = t.w.Flush() // a Builder does not fail
+		for line := range strings.Lines(padded.String()) {
+			text.WriteString(strings.TrimRight(line, " \n") + "\n")
+		}
+		if _, err := io.WriteString(s.out, text.String()); err != nil {
 			return fmt.Errorf("write output: %w", err)
 		}
 		return nil
@@ -47,9 +52,6 @@ type table struct{ w *tabwriter.Writer }
 // row adds one line. Cells that hold control characters are quoted: keys and log lines come from outside, and a terminal
 // obeys them.
 func (t *table) row(cells ...any) {
-	for len(cells) > 0 && cells[len(cells)-1] == "" {
-		cells = cells[:len(cells)-1] // no spaces at the end of a line
-	}
 	for i, cell := range cells {
 		if i > 0 {
 			_, _ = io.WriteString(t.w, "\t")
