@@ -178,6 +178,11 @@ func expectStorageProblem(t *testing.T, c *runtimetest.Cluster) {
 	if err := errors.Join(versionsErr, eventsErr, viewErr, listErr, err); err != nil {
 		t.Fatal(err)
 	}
+	for _, v := range []jobmanager.JobView{view, list[0]} {
+		if v.State == jobmanager.Running && v.StatsIncomplete != (v.Tasks < v.Parallelism) {
+			t.Fatalf("%d of %d tasks report, and statsIncomplete is %t", v.Tasks, v.Parallelism, v.StatsIncomplete)
+		}
+	}
 	for _, p := range []*jobmanager.JobProblem{view.Problem, list[0].Problem, overview[0].Problem} {
 		if p == nil || p.Code != "storage" || !strings.Contains(p.Reason, "SlowDown") {
 			t.Fatalf("the job is %s with problem %+v", view.State, p)

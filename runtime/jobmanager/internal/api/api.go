@@ -54,6 +54,8 @@ type JobView struct {
 
 	DeadLettersWritten uint64 `json:"deadLettersWritten,omitempty" doc:"Dead letters written in this attempt."`
 
+	StatsIncomplete bool `json:"statsIncomplete,omitempty" doc:"Some tasks did not report, as in a storage outage. The task count, counters, rates, lag and state sizes then exclude them, so 0 means unknown."`
+
 	Warnings      []string `json:"warnings,omitempty" doc:"Warnings as for a deployment. Present only in the response to a rollback."`
 	Subscriptions int64    `json:"subscriptions,omitempty" doc:"Open subscriptions to the job's read-only handlers."`
 }

@@ -81,6 +81,7 @@ func (s *jobStatus) view(answers []*wire.Answer) api.JobView {
 	view.Tasks, view.In, view.Out, view.Lag, view.Keys, view.StateBytes, view.DeadLettersWritten = total.Tasks, total.In, total.Out, total.Lag, total.Keys, total.StateBytes, total.DeadLetters
 	view.P99Millis, view.Invocations, view.Fuel = total.P99Millis, total.Invocations, total.Fuel
 	view.Subscriptions = total.Subscriptions
+	view.StatsIncomplete = view.State == lifecycle.Running && total.Tasks < view.Parallelism
 	if now := time.Now(); len(answers) > 0 {
 		if s.stats != nil && total.In >= s.stats.In && total.Out >= s.stats.Out && now.Sub(s.statsAt) > SettlePoll {
 			seconds := now.Sub(s.statsAt).Seconds()
@@ -332,6 +333,7 @@ func blockedView(h *Handle) api.JobView {
 	} else if !overdue {
 		view = *last
 	}
+	view.StatsIncomplete = true
 	storage, severity := h.Metrics.Storage.Condition(), "warning"
 	reason := cmp.Or(storage.Problem, view.Stalled, "the checkpoint storage is responding slowly")
 	if overdue || storage.Outage {
