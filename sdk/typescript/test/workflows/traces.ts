@@ -164,7 +164,7 @@ trace("late", async (wf) => {
 });
 
 trace("watched", (wf) => {
-  const both = [checked(wf), call(wf, "b").then(() => wf.signal("go"))];
+  const both = [checked(wf), call(wf, "b").then(() => wf.signal("go"))] as const;
   return Promise.allSettled(both).then(() => both[1]);
 });
 
