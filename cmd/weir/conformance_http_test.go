@@ -54,6 +54,7 @@ func testHTTPConformance(t *testing.T, language, source string) {
 		{"GET", "/get?x&n%61me=%C3%A4+b=%zz&name=2", "", []string{"203 <hello ä b=%zz! 2 x-user=ann>", "Link:[a b]", "[text/html]", "Policy:[sandbox]"}},
 		{"PATCH", "/add", `{"n":0}`, []string{`200 <{"n":2}>`}},
 		{"DELETE", "/get", "", []string{"405 <"}},
+		{"GET", "/text", "", []string{"200 <123>", "[application/octet-stream]"}},
 		{"HEAD", "/get", "", []string{"203 <>"}},
 		{"POST", "", "", []string{"404 <", "no default handler"}},
 		{"POST", "/start", "/x", []string{"404 <", "no such handler"}},
@@ -63,6 +64,11 @@ func testHTTPConformance(t *testing.T, language, source string) {
 	} {
 		wantParts(t, a.request(t, c.method, "/in/test/api/k"+c.path, c.body), c.want...)
 	}
+	wantParts(t, a.request(t, "GET", "/in/test/api/k/text", "", "*/*, application/vnd.weir.typed"), "200 <123>", "[text/plain; charset=utf-8]")
+	stderr := a.fails(t, "invoke", "test/api#cheat", "k", "-H", "x-user: a", "-H", "X-Other: b", "-H", "Prefer: exact-fuel")
+	if strings.Count(stderr, "warning:") != 1 || !strings.Contains(stderr, "X-Other; add it to http.requestHeaders") {
+		t.Errorf("want one warning, for X-Other: %s", stderr)
+	}
 	long := strings.Repeat("hi", 1000) // more than the SDKs' first buffer holds
 	write(t, a.dir, "module.yaml", fmt.Sprintf(httpModuleYAML, long+", mark: true", mock.URL))
 	a.await(t, "reloaded")
@@ -71,13 +77,13 @@ func testHTTPConformance(t *testing.T, language, source string) {
 }
 
 // request returns the status, body and headers of a response.
-func (a *app) request(t *testing.T, method, path, body string) string {
+func (a *app) request(t *testing.T, method, path, body string, accept ...string) string {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, a.server+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
-	request.Close, request.Header = true, http.Header{"X-User": {"ann"}, "X-Other": {"hidden"}}
+	request.Close, request.Header = true, http.Header{"X-User": {"ann"}, "X-Other": {"hidden"}, "Accept": accept}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)

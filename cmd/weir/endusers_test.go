@@ -157,9 +157,9 @@ func (a *app) conformEndUsers(t *testing.T, mock string) {
 	a.weir(t, "invoke", "test/who", "k", "--user=ann", "--claim=role=a", "-X", "DELETE")
 	a.emitted(t, "k  default DELETE ann -")
 	produce("named")
-	a.emitted(t, "k  feed POST - named@0")
+	a.emitted(t, "k  feed  - named@0")
 	produce("plain")
-	a.emitted(t, "k  default POST - plain@0")
+	a.emitted(t, "k  default  - plain@0")
 	wantParts(t, a.request(t, "POST", "/hooks/app/hook", "{}"), "202 <")
 	a.emitted(t, "k  feed POST - -")
 	wantParts(t, a.fails(t, "invoke", "test/api#get", "k", "--user=ann"), "closed to end users")
@@ -175,7 +175,7 @@ func (a *app) conformEndUsers(t *testing.T, mock string) {
 	}
 	deploy("hello", "")
 	a.weir(t, "dlq", "redrive", "app", "--all")
-	for _, want := range []string{"k  default POST bob -", "k  feed POST - named@1", "k  default POST - plain@1"} {
+	for _, want := range []string{"k  default POST bob -", "k  feed  - named@1", "k  default  - plain@1"} {
 		a.emitted(t, want)
 	}
 	a.weir(t, "invoke", "test/who", "k", "--user=bob", "--idempotency-key=1") // gets the redrive's response
@@ -183,5 +183,5 @@ func (a *app) conformEndUsers(t *testing.T, mock string) {
 	a.emitted(t, "k  default POST ann -")
 
 	deploy("hello", "---\nkind: weir.v1/schedule\nspec: {id: tick, schedule: '@every 1s', target: test/who#feed}")
-	wantParts(t, a.weir(t, "consume", "out", "-n", fmt.Sprint(a.seen+1)), "tick  feed POST - tick@")
+	wantParts(t, a.weir(t, "consume", "out", "-n", fmt.Sprint(a.seen+1)), "tick  feed  - tick@")
 }

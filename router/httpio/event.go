@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/base64"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/weir-run/weir/router"
@@ -13,6 +15,7 @@ import (
 // event is a server-sent event. Only data can contain a user's text.
 type event struct {
 	name, id string
+	text     bool   // the result has a text/* type
 	data     []byte // UTF-8 without carriage returns
 }
 
@@ -28,6 +31,7 @@ func resultEvent(result *router.Answer) event {
 	case !utf8.Valid(result.Body) || bytes.IndexByte(result.Body, '\r') >= 0:
 		e = event{name: "binary", data: base64.StdEncoding.AppendEncode(nil, result.Body)}
 	}
+	e.text = slices.ContainsFunc(result.Header, func(h [2]string) bool { return h[0] == "content-type" && strings.HasPrefix(h[1], "text/") })
 	e.id = result.Cursor.String()
 	return e
 }
@@ -46,6 +50,9 @@ func (e event) encode(index int) []byte {
 	}
 	if index != unlisted {
 		field("subscription: ", strconv.Itoa(index))
+		if e.text {
+			field("type: ", "text")
+		}
 	}
 	field("event: ", e.name)
 	field("id: ", e.id)

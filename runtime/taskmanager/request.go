@@ -1,6 +1,7 @@
 package taskmanager
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 	"slices"
@@ -43,6 +44,10 @@ func checkHandler(f *plan.Function, call *router.Call) *router.Answer {
 	return nil
 }
 
+// acceptTyped in Accept asks the SDKs to send a string reply as text/plain. Otherwise it has no type,
+// and a client cannot distinguish "123" from 123. Unlike Prefer, Accept causes no CORS preflight.
+const acceptTyped = "application/vnd.weir.typed"
+
 // addRequest adds a request's handler, query and allowed headers to its message.
 func addRequest(m *functions.Message, p *plan.Plan, call *router.Call) *functions.Message {
 	if call.Redrive {
@@ -67,6 +72,9 @@ func addRequest(m *functions.Message, p *plan.Plan, call *router.Call) *function
 		m.Ext = functions.AppendExt(m.Ext, functions.TagAsync, nil)
 	}
 	for name, value := range functions.HTTPHeaders(call.Header) {
+		if string(name) == "accept" && bytes.Contains(value, []byte(acceptTyped)) {
+			m.Ext = abi.AppendHeader(m.Ext, ":typed", "1")
+		}
 		if slices.Contains(p.Job.HTTP.RequestHeaders, string(name)) {
 			m.Ext = functions.AppendHeader(m.Ext, name, value)
 		}

@@ -179,7 +179,12 @@ func (c *Call) Reply(n int64) error {
 }
 
 // ReplyString is like Reply for a string.
-func (c *Call) ReplyString(s string) error { return c.replyValue(bytesOf(s)) }
+func (c *Call) ReplyString(s string) error {
+	if c.Origin() == FromRequest && abi.PseudoHeader(c.pass.Ext(), ":typed") != nil {
+		return reply(c, &abi.Op{Kind: abi.Reply, Value: bytesOf(s), Ext: bytesOf(textContentType)})
+	}
+	return c.replyValue(bytesOf(s))
+}
 
 // ReplyBytes is like Reply for bytes. It copies value.
 func (c *Call) ReplyBytes(value []byte) error { return c.replyValue(value) }

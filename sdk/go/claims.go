@@ -26,9 +26,13 @@ func Claims[T any](c interface{ RawClaims() []byte }) (claims T, err error) {
 	return *decoded, nil
 }
 
-// Method returns "PUT", "PATCH" or "DELETE" for a request with that method, and "POST" for any other
-// message. A read-only handler cannot distinguish GET from POST.
+// Method returns "POST", "PUT", "PATCH" or "DELETE" for a request, and "" for an input record or a
+// function's message. A read-only handler cannot distinguish GET from POST.
 func (c *Call) Method() string {
+	_, record := c.Source()
+	if _, sent := c.Sender(); sent || record {
+		return ""
+	}
 	if method := abi.PseudoHeader(c.pass.Ext(), abi.HeaderMethod); method != nil {
 		return string(method)
 	}

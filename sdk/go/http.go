@@ -23,6 +23,9 @@ type Response struct {
 // jsonContentType is the encoded header "content-type: application/json".
 const jsonContentType = "\x02\x00\x00\x00\x1e\x00\x00\x00\x0c\x00content-typeapplication/json"
 
+// textContentType is the encoded header "content-type: text/plain; charset=utf-8".
+const textContentType = "\x02\x00\x00\x00\x27\x00\x00\x00\x0c\x00content-typetext/plain; charset=utf-8"
+
 var errHoldToken = errors.New("the token of a held reply must have 1 to 255 bytes")
 
 // Respond is like [Call.Reply], with a status and headers. The invocation's effects are committed

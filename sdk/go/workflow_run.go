@@ -311,7 +311,7 @@ func (r *workflowRun) finish(value any, err error) {
 	} else if command.Value, ok = encodeValue(r.cache.call, value); ok {
 		command.Ext = bytesOf(jsonContentType)
 	} else if _, ok := value.(string); ok {
-		command.Ext = abi.AppendHeader(nil, "content-type", "text/plain; charset=utf-8")
+		command.Ext = bytesOf(textContentType)
 	}
 	r.ending = command.Append(nil)
 }

@@ -21,9 +21,12 @@ export function json<T = unknown>(body: Uint8Array): T {
   return value;
 }
 
-export function decode<T>(body: Uint8Array, decoder: Decoder<T> | undefined): T {
+/** An entry for Accept that makes a handler send a string as text/plain. */
+export const acceptTyped = "application/vnd.weir.typed";
+
+export function decode<T>(body: Uint8Array, isText: boolean, decoder: Decoder<T> | undefined): T {
   try {
-    return (decoder ?? json<T>)(body);
+    return (decoder ?? (isText ? (text as Decoder<T>) : json<T>))(body);
   } catch (cause) {
     const hint = decoder ? "" : "; to read it in another way, pass the option decode: text or decode: bytes";
     throw new WeirError(0, "bad-result", `the handler succeeded, but its result cannot be decoded: ${String(cause)}${hint}`, { cause });

@@ -1,3 +1,4 @@
+import { acceptTyped } from "./codec.js";
 import { WeirError, backoff, networkError, parseProblem, responseError, transient } from "./error.js";
 import { EventParser } from "./events.js";
 import type { Subscriber } from "./subscription.js";
@@ -131,7 +132,7 @@ export class Connection {
   async #request(subscribers: Subscriber[], signal: AbortSignal): Promise<Response> {
     const headers = await this.transport.authorize(this.headers, this.#refresh);
     this.#refresh = false;
-    headers.set("accept", "text/event-stream");
+    headers.set("accept", `text/event-stream, ${acceptTyped}`);
     headers.set("weir-subscriptions", subscribers.map((s) => `${s.target} ${s.lastId}`.trim()).join(","));
     const anchor = subscribers[this.#anchor % subscribers.length]?.target ?? "";
     // Only the anchor's function matters, so a long key or query is not sent twice.

@@ -4,6 +4,8 @@ export interface ServerEvent {
   id?: string;
   /** The position of its subscription in the request. */
   subscription: number;
+  /** Whether the result is a string. */
+  isText: boolean;
   data: string;
 }
 
@@ -21,7 +23,8 @@ export class EventParser {
       const field = (name: string) => lines.filter((line) => line.startsWith(`${name}: `)).map((line) => line.slice(name.length + 2));
       const [subscription] = field("subscription");
       if (subscription === undefined) return []; // a heartbeat
-      return { name: field("event")[0] ?? "message", id: field("id")[0], subscription: Number(subscription), data: field("data").join("\n") };
+      const isText = field("type")[0] === "text";
+      return { isText, name: field("event")[0] ?? "message", id: field("id")[0], subscription: Number(subscription), data: field("data").join("\n") };
     });
   }
 }

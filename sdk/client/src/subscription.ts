@@ -60,7 +60,7 @@ export class Subscriber implements Subscription {
   }
 
   /** Handles any event but "end". */
-  receive({ name, id, data }: ServerEvent): void {
+  receive({ name, id, isText, data }: ServerEvent): void {
     if (name === "waiting") return this.setStatus("connecting", parseProblem(503, data));
     this.lastId = id ?? this.lastId;
     this.failures = this.refusedTokens = this.refusal = 0;
@@ -70,7 +70,7 @@ export class Subscriber implements Subscription {
     if (name !== "message" && name !== "binary") return;
     const body = name === "binary" ? Uint8Array.from(atob(data), (c) => c.charCodeAt(0)) : new TextEncoder().encode(data);
     try {
-      const value = decode(body, this.options.decode);
+      const value = decode(body, isText, this.options.decode);
       isolate(() => this.options.onValue(value));
     } catch (error) {
       this.report(error as WeirError);

@@ -1,4 +1,4 @@
-import { type Decoder, decode, encode, text } from "./codec.js";
+import { type Decoder, acceptTyped, decode, encode } from "./codec.js";
 import { type WeirError, backoff, networkError, responseError, transient } from "./error.js";
 
 /** Returns the caller's token, or nothing for an anonymous caller. refresh is true after the server has refused the last one. */
@@ -23,7 +23,7 @@ export interface ClientOptions {
 export interface ReadOptions<T> {
   query?: Record<string, string | number | boolean | null | undefined> | URLSearchParams;
   headers?: Record<string, string>;
-  /** The default is json. */
+  /** The default is text for a string, and otherwise json. */
   decode?: Decoder<T>;
   /** Stops waiting. A request that was sent may still take effect. */
   signal?: AbortSignal;
@@ -98,6 +98,7 @@ export class Transport {
   }
 
   async #retry(target: string, init: RequestInit & { headers: Headers }, waits = false): Promise<Reply> {
+    init.headers.set("accept", `${init.headers.get("accept") ?? "*/*"}, ${acceptTyped}`);
     let deadline: number | undefined;
     for (let failures = 0, refresh = false; ; failures++) {
       const sent = performance.now();
@@ -148,7 +149,7 @@ interface Reply {
 }
 
 function decodeReply<T>({ body, type }: Reply, decoder: Decoder<T> | undefined): T {
-  return decode(body, decoder ?? (type?.startsWith("text/") ? (text as Decoder<T>) : undefined));
+  return decode(body, !!type?.startsWith("text/"), decoder);
 }
 
 /** Unlike crypto.randomUUID, this also works in pages that are served over plain HTTP. */

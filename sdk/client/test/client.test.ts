@@ -150,6 +150,17 @@ test("restarts of a job do not use up the retries of a wait", async () => {
   assert.equal(await restarting.workflow("t/order", "k").result(), 7);
 });
 
+test("a handler's string reply stays a string", async (t) => {
+  const f = follow(t, weir, "text", "note");
+  await f.expect("404 request-rejected");
+  for (const value of ["123", "paid\r", "null"]) {
+    await weir.invoke("t/item", "text", "save", value);
+    await f.expect(value);
+    assert.equal(await weir.read("t/item", "text", "note"), value);
+    assert.equal(await weir.invoke("t/item", "text", "note", "", { query: { status: 1 } }), value);
+  }
+});
+
 test("a workflow's string result stays a string", async () => {
   for (const value of ["123", "paid", "null"]) assert.equal(await weir.workflow("t/echo", value).run(value), value);
 });

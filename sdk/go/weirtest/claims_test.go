@@ -24,7 +24,7 @@ func TestOnlyRequestsHaveClaims(t *testing.T) {
 	if h.Invoke("claims/who#note", "k", "", ann, weirtest.Method("PUT")); lastCaller != `PUT "ann" true ""` {
 		t.Errorf("request: %s", lastCaller)
 	}
-	if h.DeliverTo("claims/who#note", "topic", "k", "", ann); lastCaller != `POST "" false "topic"` {
+	if h.DeliverTo("claims/who#note", "topic", "k", "", ann); lastCaller != ` "" false "topic"` {
 		t.Errorf("record: %s", lastCaller)
 	}
 }

@@ -16,8 +16,12 @@ impl<'a> Context<'a> {
         self.payload().claims()
     }
 
-    /// Returns `PUT`, `PATCH` or `DELETE` for a request with that method, and otherwise `POST`.
+    /// Returns the request's method, with `POST` in place of `GET`. It is empty for an input record
+    /// or a function's message.
     pub fn method(&self) -> &'a str {
+        if self.source().is_some() || self.sender().is_some() {
+            return "";
+        }
         let method = wire::pseudo_header(self.payload().extensions, ":method");
         method.and_then(|name| std::str::from_utf8(name).ok()).unwrap_or("POST")
     }

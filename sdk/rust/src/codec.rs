@@ -128,10 +128,15 @@ pub trait Encode {
     fn is_json(&self) -> bool {
         false
     }
+
+    /// Reports whether the value is a string, which a client must not parse as JSON.
+    fn is_text(&self) -> bool {
+        false
+    }
 }
 
 macro_rules! encode_as {
-    ($($type:ty),+ => |$value:ident| $bytes:expr) => {$(
+    ($($type:ty),+ => |$value:ident| $bytes:expr, text: $text:expr) => {$(
         impl Encode for $type {
             #[inline]
             fn encode(&self, out: &mut Vec<u8>) -> Result<()> {
@@ -139,13 +144,18 @@ macro_rules! encode_as {
                 out.extend_from_slice($bytes);
                 Ok(())
             }
+
+            fn is_text(&self) -> bool {
+                $text
+            }
         }
     )+};
 }
 
-encode_as!(i32, i64, u32, u64, usize => |n| itoa::Buffer::new().format(*n).as_bytes());
-encode_as!(str, String, [u8], Vec<u8> => |bytes| bytes.as_ref());
-encode_as!(() => |_empty| &[]);
+encode_as!(i32, i64, u32, u64, usize => |n| itoa::Buffer::new().format(*n).as_bytes(), text: false);
+encode_as!(str, String => |text| text.as_bytes(), text: true);
+encode_as!([u8], Vec<u8> => |bytes| bytes.as_ref(), text: false);
+encode_as!(() => |_empty| &[], text: false);
 
 impl<const N: usize> Encode for [u8; N] {
     fn encode(&self, out: &mut Vec<u8>) -> Result<()> {
@@ -164,6 +174,10 @@ impl<T: Encode + ?Sized> Encode for &T {
 
     fn is_json(&self) -> bool {
         (**self).is_json()
+    }
+
+    fn is_text(&self) -> bool {
+        (**self).is_text()
     }
 }
 
@@ -184,6 +198,10 @@ impl<T: Encode> Encode for Typed<'_, T> {
 
     fn is_json(&self) -> bool {
         self.1.is_json()
+    }
+
+    fn is_text(&self) -> bool {
+        self.1.is_text()
     }
 
     fn value_type(&self) -> &str {

@@ -99,7 +99,7 @@ impl<'a> Context<'a> {
     /// Sets the HTTP response, which is discarded if the message is not a request. A second reply
     /// is an error.
     pub fn reply(&self, value: impl Encode) -> Result<()> {
-        let extensions = if value.is_json() { wire::JSON_CONTENT_TYPE } else { &[] };
+        let extensions = crate::http::content_type(&value, || self.wants_text_type());
         Op { kind: wire::REPLY, extensions, ..Op::default() }.emit_reply(self, value)
     }
 

@@ -36,7 +36,22 @@ impl Headers {
     }
 }
 
+/// Returns the default type of a body, as an extension. A string has one only if it is `wanted`.
+pub fn content_type(body: &impl Encode, wanted: impl FnOnce() -> bool) -> &'static [u8] {
+    if body.is_json() {
+        wire::JSON_CONTENT_TYPE
+    } else if body.is_text() && wanted() {
+        wire::TEXT_CONTENT_TYPE
+    } else {
+        &[]
+    }
+}
+
 impl<'a> Context<'a> {
+    pub(crate) fn wants_text_type(&self) -> bool {
+        wire::pseudo_header(self.payload().extensions, ":typed").is_some()
+    }
+
     /// Starts a reply with a status of 200 to 599. The invocation's effects are committed whatever
     /// the status; to discard them, return [`Error::terminal`].
     pub fn respond(&self, status: u16) -> Response<'_, 'a> {
@@ -140,7 +155,11 @@ impl Response<'_, '_> {
     }
 
     /// Sets the response. The default type of a [`Json`](crate::Json) body is `application/json`.
-    pub fn send(self, body: impl Encode) -> Result<()> {
+    pub fn send(mut self, body: impl Encode) -> Result<()> {
+        let untyped = body.is_text() && !self.headers.has_content_type;
+        if untyped && self.token.is_none() && self.ctx.wants_text_type() {
+            self.headers.extensions.extend_from_slice(wire::TEXT_CONTENT_TYPE);
+        }
         let extensions = &self.headers.finish(&body)?;
         let op = Op { kind: wire::RESPOND, extensions, ..Op::default() };
         match self.token.map(check_token).transpose()? {

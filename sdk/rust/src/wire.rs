@@ -28,6 +28,8 @@ pub const OP_HEADER: usize = 40;
 pub const CONFIG_MAP: usize = 0xFFFF;
 /// The encoded header `content-type: application/json`.
 pub const JSON_CONTENT_TYPE: &[u8] = b"\x02\0\0\0\x1e\0\0\0\x0c\0content-typeapplication/json";
+pub const TEXT_CONTENT_TYPE: &[u8] =
+    b"\x02\0\0\0\x27\0\0\0\x0c\0content-typetext/plain; charset=utf-8";
 
 /// A cursor whose methods return `None` if the input is too short.
 pub struct Reader<'a>(pub &'a [u8]);

@@ -45,6 +45,6 @@ fn only_requests_have_claims() -> Result<()> {
     let request = h.deliver("test/who", "k", input.clone())?;
     assert_eq!(request.records[0].decode::<String>()?, "default PUT ann -");
     let record = h.deliver("test/who#feed", "k", input.source("t", 0, 7))?;
-    assert_eq!(record.records[0].decode::<String>()?, "feed POST - t@7");
+    assert_eq!(record.records[0].decode::<String>()?, "feed  - t@7");
     Ok(())
 }

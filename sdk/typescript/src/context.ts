@@ -112,8 +112,9 @@ export class Context {
     return json ? parseClaims(json) : undefined;
   }
 
-  /** PUT, PATCH or DELETE for a request with that method, and otherwise POST. */
-  get method(): Method {
+  /** The request's method, with POST in place of GET. It is "" for a record or a function's message. */
+  get method(): Method | "" {
+    if (this.source ?? this.sender) return "";
     return (pseudoHeader(this.host, ":method") ?? "POST") as Method;
   }
 
@@ -169,9 +170,10 @@ export class Context {
 
   /** Answers the HTTP request, if there is one. Objects are application/json. A second reply is an error. */
   reply(value: Payload, options?: ResponseOptions): void {
-    if (options) return this.host.effect(Effect.Respond, "", "", httpBody(value), responseDetails("", value, options));
-    const typed = typeof value !== "number" && this.host.kind() === 2 && isJson(value);
-    this.host.effect(Effect.Reply, "", "", typeof value === "object" ? httpBody(value) : value, typed ? httpDetails("", "", value) : undefined);
+    const asText = typeof value === "string" && this.host.kind() === 2 && pseudoHeader(this.host, ":typed") !== undefined;
+    if (options) return this.host.effect(Effect.Respond, "", "", httpBody(value), responseDetails("", value, options, asText));
+    const typed = asText || (typeof value !== "number" && this.host.kind() === 2 && isJson(value));
+    this.host.effect(Effect.Reply, "", "", typeof value === "object" ? httpBody(value) : value, typed ? httpDetails("", "", value, [], asText) : undefined);
   }
 
   /** Instead of replying, keeps the HTTP request waiting until this function and key call complete. */

@@ -39,20 +39,21 @@ export function httpBody(body: Payload): Payload {
   return isForm(body) ? body.toString() : body;
 }
 
-export function httpDetails(name: string, method: string, body: Payload, headers: HttpHeaders = []): Details {
+export function httpDetails(name: string, method: string, body: Payload, headers: HttpHeaders = [], asText = false): Details {
   const details: Details = [name, method, 0, undefined];
-  let needsType = isJson(body);
+  let needsType = asText || isJson(body);
   for (const [header, value] of Symbol.iterator in headers ? headers : Object.entries(headers)) {
     if (header.startsWith(":")) throw new TypeError(`"${header}" is not a valid header name`);
     needsType &&= header.toLowerCase() !== "content-type";
     details.push(header.toLowerCase(), value);
   }
-  if (needsType) details.push("content-type", isForm(body) ? "application/x-www-form-urlencoded;charset=UTF-8" : "application/json");
+  if (needsType && asText) details.push("content-type", "text/plain; charset=utf-8");
+  else if (needsType) details.push("content-type", isForm(body) ? "application/x-www-form-urlencoded;charset=UTF-8" : "application/json");
   return details;
 }
 
-export function responseDetails(token: string, body: Payload, options: ResponseOptions = {}): Details {
-  const details = httpDetails(token, "", body, options.headers);
+export function responseDetails(token: string, body: Payload, options: ResponseOptions = {}, asText = false): Details {
+  const details = httpDetails(token, "", body, options.headers, asText);
   details.push(":status", String(options.status ?? 200));
   return details;
 }

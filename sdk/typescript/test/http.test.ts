@@ -33,5 +33,5 @@ await test("only requests have claims", async () => {
   h.setConfig("greeting", "hi");
   await h.invoke("test/who", "k", "", { claims: { sub: "ann" }, method: "PUT" });
   await h.produce("test/who#feed", "k", "", { claims: { sub: "eve" }, topic: "t", offset: 7 });
-  assert.deepEqual(h.records("out").map((r) => r.value?.text()), ["default PUT ann -", "feed POST - t@7"]);
+  assert.deepEqual(h.records("out").map((r) => r.value?.text()), ["default PUT ann -", "feed  - t@7"]);
 });

@@ -65,6 +65,7 @@ fn register(module: &mut Module) {
     module.service("mock").config("greeting").config_or("mark", "!");
     module.function("test/api#add", add).state(&COUNT);
     module.read_handler("test/api#get", get);
+    module.read_handler("test/api#text", |ctx| ctx.reply("123"));
     module.read_handler("test/api#cheat", |ctx| COUNT.set(ctx, &99));
     module.function("test/api#fetch", fetch);
     module.internal_handler("test/api#start", start);

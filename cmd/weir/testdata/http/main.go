@@ -52,6 +52,7 @@ func init() {
 		}
 		return weir.Respond(c, weir.Response{Status: 203, Body: body, Header: weir.Header{"Content-Type": {"text/html"}, "Link": {"a", "b"}}})
 	})
+	weir.HandleRead("test/api#text", func(c *weir.Call) error { return c.ReplyString("123") })
 	weir.HandleRead("test/api#cheat", func(c *weir.Call) error {
 		count.Set(c, 99)
 		return nil

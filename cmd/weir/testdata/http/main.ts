@@ -17,6 +17,8 @@ weir.handleRead("test/api#get", {}, (ctx) => {
   ctx.reply(body, { status: 203, headers: [["Content-Type", "text/html"], ["Link", "a"], ["Link", "b"]] });
 });
 
+weir.handleRead("test/api#text", {}, (ctx) => ctx.reply("123"));
+
 weir.handleRead("test/api#cheat", {}, (ctx) => count.set(ctx, 99));
 
 weir.handle("test/api#fetch", { input: weir.string }, (ctx, path) => {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/weir-run/weir/router"
 )
@@ -30,9 +31,16 @@ func stamp(a *router.Answer, now int64) router.Answer {
 	if fmt.Fprintln(h, a.Status); a.Problem != nil {
 		fmt.Fprintln(h, a.Problem.Type, a.Problem.Detail)
 	}
+	var header [][2]string
+	for _, field := range a.Header {
+		if field[0] == "content-type" && strings.HasPrefix(field[1], "text/") { // clients must not parse it as JSON
+			fmt.Fprintln(h, "text")
+			header = [][2]string{field}
+		}
+	}
 	h.Write(a.Body)
 	cursor := &router.Cursor{Time: now, Digest: binary.LittleEndian.Uint64(h.Sum(nil))}
-	return router.Answer{Status: a.Status, Body: a.Body, Problem: a.Problem, Cursor: cursor}
+	return router.Answer{Status: a.Status, Header: header, Body: a.Body, Problem: a.Problem, Cursor: cursor}
 }
 
 func problem(status int, kind, title, detail string) router.Answer {

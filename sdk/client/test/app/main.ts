@@ -15,6 +15,7 @@ weir.handleRead("t/item#note", {}, (ctx) => {
   const body = note.get(ctx);
   if (!body) throw new weir.TerminalError(404, "no note");
   if (ctx.key === "huge") return ctx.reply(new Uint8Array(2 ** 20 + 1));
+  if (ctx.key === "text") return ctx.reply(new TextDecoder().decode(body), ctx.query("status") ? { status: 201 } : undefined);
   ctx.reply(body);
 });
 weir.handleRead("t/item#greet", {}, (ctx) => {

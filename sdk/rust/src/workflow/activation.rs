@@ -3,7 +3,7 @@
 use super::Workflow;
 use super::record::{self, Record};
 use super::run::{Program, Run};
-use crate::wire::{self, Reader};
+use crate::wire::Reader;
 use crate::{Context, Decode, Encode, Error, Function, Module, Result, effects::Op};
 use std::{cell::RefCell, collections::BTreeMap, mem::take, rc::Rc};
 
@@ -115,18 +115,6 @@ impl Module {
     }
 }
 
-/// Marks a string as text, so that a client does not read "123" as a number.
-fn content_type<R: Encode + 'static>(result: &R) -> &'static [u8] {
-    let any: &dyn std::any::Any = result;
-    if any.is::<String>() || any.is::<&str>() {
-        b"\x02\0\0\0\x27\0\0\0\x0c\0content-typetext/plain; charset=utf-8"
-    } else if result.is_json() {
-        wire::JSON_CONTENT_TYPE
-    } else {
-        &[]
-    }
-}
-
 fn program<T: Decode + 'static, R: Encode + 'static>(
     body: Rc<impl AsyncFn(Workflow, T) -> Result<R> + 'static>,
 ) -> Program {
@@ -136,7 +124,7 @@ fn program<T: Decode + 'static, R: Encode + 'static>(
             let input =
                 input.map_err(|e| Error::terminal(400, format_args!("invalid input: {e}")))?;
             let result = (*body)(wf.clone(), input).await?;
-            let extensions = content_type(&result);
+            let extensions = crate::http::content_type(&result, || true);
             wf.0.end(Op { kind: record::RETURN, extensions, ..Op::default() }, &result)
         })
     })
