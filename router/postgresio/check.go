@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router/connector"
 )
@@ -34,7 +36,8 @@ func unavailable(err error) bool {
 	op, failed := errors.AsType[*net.OpError](err)
 	_, unresolved := errors.AsType[*net.DNSError](err)
 	return failed && op.Op != "remote error" || unresolved || // a remote error is a TLS alert
-		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, pgconn.ErrConnClosed)
 }
 
 // refusedByPooler recognizes a refused login. PgBouncer uses one SQLSTATE for all of its errors.
