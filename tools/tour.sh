@@ -7,6 +7,8 @@ weir=$root/bin/weir
 listen=${LISTEN:-127.0.0.1:8088}
 data_plane=${DATA_PLANE:-127.0.0.1:8089}
 kafka=${KAFKA:-127.0.0.1:9092}
+# The user's settings, such as WEIR_KAFKA, could send the tour's records to a real cluster.
+for name in $(env | sed -n 's/^\(WEIR_[A-Za-z0-9_]*\)=.*/\1/p'); do unset "$name"; done
 export WEIR_SERVER="http://$listen"
 work=$(mktemp -d)
 pid=
@@ -54,7 +56,7 @@ show() {
   expected=$1
   shift
   echo "\$ weir $*"
-  answer=$("$weir" "$@")
+  answer=$(XDG_CONFIG_HOME=$work "$weir" "$@") # without the contexts of weir login
   [ -z "$answer" ] || echo "$answer"
   case $answer in
   *"$expected"*) ;;
