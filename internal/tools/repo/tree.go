@@ -74,6 +74,9 @@ func list(root string) ([]string, error) {
 		return walk(root)
 	}
 	out, err := exec.Command("git", "-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard").Output()
+	if errors.Is(err, exec.ErrNotFound) {
+		return walk(root)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("list files of %s: %w", root, err)
 	}
@@ -82,16 +85,19 @@ func list(root string) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
+// untracked names the folders that git and builds create. Without git, nothing reads .gitignore.
+var untracked = []string{".git", ".cache", ".weir", "bin", "dist", "node_modules", "target"}
+
 func walk(root string) ([]string, error) {
 	var names []string
 	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && d.Name() == "node_modules" {
+		if d.IsDir() && p != root && slices.Contains(untracked, d.Name()) {
 			return filepath.SkipDir
 		}
-		if d.Type().IsRegular() {
+		if d.Type().IsRegular() && d.Name() != ".git" { // a file in a linked worktree
 			rel, err := filepath.Rel(root, p)
 			if err != nil {
 				return err
