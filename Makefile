@@ -20,7 +20,7 @@ E2EFLAGS    ?=
 BENCHFLAGS  ?=
 PEERFLAGS   ?=
 TESTTIMEOUT ?= 10m
-DURATION    ?= 1h
+DURATION    ?= 90m
 SOAKFLAGS   ?=
 CHAOSFLAGS  ?=
 LISTEN      ?= 127.0.0.1:8088
@@ -132,8 +132,8 @@ e2e-redis: ## what e2e does with Redis, for trying another release of it, or Val
 	set -e; for state in redis redis-sentinel redis-cluster; do go run ./internal/tools/e2e -embedded -state $$state -kills 10 -records 12000; done
 
 .PHONY: soak
-soak: ## the workload of e2e for DURATION=1h with kills, stops and deployments; nothing may grow; writes .cache/soak.md
-	go run ./internal/tools/e2e -soak $(DURATION) -rate 300 $(SOAKFLAGS)
+soak: build ## one application on a cluster for DURATION=90m under faults; checks every result and looks for leaks; SEED=n; needs Linux, a JDK, Maven and postgresql; writes .cache/soak.md
+	go run ./internal/tools/e2e/soak -duration $(DURATION) $(if $(SEED),-seed $(SEED)) $(SOAKFLAGS)
 
 .PHONY: chaos
 chaos: DURATION = 2m30s
