@@ -170,19 +170,32 @@ sim-large: ## simulates up to 100 TaskManagers under faults; WRITE=1 updates doc
 	GOGC=300 go test -count=1 -timeout 15m -v ./runtime/internal/sim -run '^TestWideJob' -args -large -from $(FROM) $(if $(WRITE),-sizing "$(CURDIR)/docs/internals/large-clusters.md")
 
 .PHONY: bench
-bench: build ## system scenarios: writes bench/results.json and docs/benchmarks.md
+bench: build ## system scenarios; results go to .cache/results
 	go run ./internal/tools/bench -weir bin/weir $(BENCHFLAGS)
 
+.PHONY: bench-publish
+bench-publish: build ## measure every figure of docs/benchmarks.md at this commit, and rewrite the page; about 45 minutes
+	@git diff --quiet HEAD || { echo 'commit your changes first: published figures name their commit' >&2; exit 1; }
+	rm -rf .cache/results
+	go run ./internal/tools/bench/peers -mix six
+	go run ./internal/tools/bench/peers -json all
+	go run ./internal/tools/bench/peers -workflows -seconds 4
+	go run ./internal/tools/bench/peers -postgres -records 1500000
+	go run ./internal/tools/bench/peers -only flink,restate -delivery exactly-once -records 0 -seconds 30
+	go run ./internal/tools/bench/peers -nexmark measure -queries q5,q7,q8,q11 -heap 512m
+	go run ./internal/tools/bench -only stores,memory,idle,standby -write
+	go run ./internal/tools/bench -publish
+
 .PHONY: bench-large
-bench-large: build ## a gigabyte of state: writes bench/large.json and docs/benchmarks.md; takes minutes
+bench-large: build ## a gigabyte of state; takes minutes
 	go run ./internal/tools/bench -weir bin/weir -large $(BENCHFLAGS)
 
 .PHONY: bench-sweep
-bench-sweep: build ## how cost grows with keys, values, batches, partitions, functions and epochs: bench/sweep.json and docs/benchmarks.md
+bench-sweep: build ## how cost grows with keys, values, batches, partitions, functions and epochs
 	go run ./internal/tools/bench -weir bin/weir -sweep $(BENCHFLAGS)
 
 .PHONY: bench-peers
-bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate: bench/peers.json and docs/benchmarks.md; PEERFLAGS='-json all' runs only the JSON workloads; PEERFLAGS='-only flink -records 2000000 -write=false'
+bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate; PEERFLAGS='-json all' runs only the JSON workloads; PEERFLAGS='-only flink -records 2000000 -write=false'
 	go run ./internal/tools/bench/peers -weir bin/weir $(PEERFLAGS)
 
 .PHONY: release
