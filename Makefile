@@ -8,6 +8,8 @@ TAGS     = e2e,kubernetes,postgres,statefun,rust,typescript,formats,docs,failpoi
 # Tests and tools compile as the binary does, so that they share its entries in the build cache.
 export CGO_ENABLED = 0
 export GOFLAGS    += -trimpath
+# Settings such as WEIR_KAFKA would point tests at a real cluster.
+unexport $(filter-out WEIR_BIN WEIR_GO_STDLIB,$(filter WEIR_%,$(.VARIABLES)))
 
 FUZZTIME    ?= 20s
 FUZZOTHERS  ?= $(FUZZTIME)
@@ -199,8 +201,12 @@ bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun a
 	go run ./internal/tools/bench/peers -weir bin/weir $(PEERFLAGS)
 
 .PHONY: release
-release: ## static binaries for linux and darwin, amd64 and arm64, with checksums, in dist
-	VERSION=$(VERSION) sh tools/release.sh
+release: ## archives and static binaries for linux and darwin, amd64 and arm64, with checksums, in dist; PLATFORMS=linux/amd64 for one
+	VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' sh tools/release.sh
+
+.PHONY: test-install
+test-install: build ## install Weir and its SDKs, and use them outside the checkout; PARTS='archive go npm cargo arm64'; the script lists what each needs
+	bash tools/test-install.sh $(PARTS)
 
 .PHONY: image
 image: ARCH ?= $(shell go env GOARCH)
