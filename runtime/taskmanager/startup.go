@@ -199,7 +199,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 	w, job, id, wake := s.worker, s.plan.Job, state.Task, make(chan struct{}, 1)
 	t := &task{
 		worker:   w,
-		scope:    &scope.Scope{Job: job.Name, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, NarrowPanes: !s.deploy.WideSessions, Plan: s.plan},
+		scope:    &scope.Scope{Job: job.Name, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: s.plan},
 		wake:     wake,
 		inbox:    wire.NewInbox[[]byte](wake),
 		commands: wire.NewInbox[command](wake),

@@ -36,7 +36,7 @@ func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
 	}
 	for _, t := range w.tasks {
 		if !t.scope.FlatMaps.Swap(!c.PagedMaps) && !c.PagedMaps { // it would commit a tree without recording that
-			return errors.New("the new JobManager runs an older release, without paged maps; restarting from the last checkpoint")
+			return errors.New("part of the cluster runs an older release, without paged maps; restarting from the last checkpoint")
 		}
 	}
 	w.term.Store(c.Term)

@@ -124,7 +124,8 @@ type Manifest struct {
 	EventTime *EventTime `json:"eventTime,omitempty"`
 	// Totals is nil before the first epoch, and in the manifests of earlier releases.
 	Totals *Totals `json:"totals,omitempty"`
-	// PagedMaps is true if the index of a map has ever been stored in pages.
+	// PagedMaps is true if the index of a map has ever been stored in pages, or if session windows
+	// may have wide panes.
 	PagedMaps bool `json:"pagedMaps,omitempty"`
 }
 

@@ -52,9 +52,7 @@ type (
 		Warm uint64 `json:"warm,omitempty"`
 		// Trunks says that every TaskManager of the attempt has FeatureTrunks, and must use it.
 		Trunks bool `json:"trunks,omitempty"`
-		// WideSessions says that the JobManager keeps the job off TaskManagers without that feature.
-		WideSessions bool `json:"wideSessions,omitempty"`
-		// PagedMaps says that the JobManager records Acknowledge.PagedMaps in the manifest.
+		// PagedMaps allows FeaturePagedMaps. The JobManager records Acknowledge.PagedMaps in the manifest.
 		PagedMaps bool `json:"pagedMaps,omitempty"`
 	}
 	// Start lets the tasks run: every TaskManager of the attempt has answered Deployed.
@@ -275,7 +273,7 @@ type (
 		Requests *storagewatch.Requests `json:"requests,omitempty"`
 		// Totals counts the records since the last commit. Earlier releases send none.
 		Totals *checkpoint.Totals `json:"totals,omitempty"`
-		// PagedMaps says that a task has written a map index that older releases would misread.
+		// PagedMaps says that a task has used FeaturePagedMaps, which older releases would misread.
 		PagedMaps bool `json:"pagedMaps,omitempty"`
 	}
 	Published struct {

@@ -13,6 +13,7 @@ type transport interface {
 	// reaches says whether there is a way to an endpoint right now.
 	reaches(to string) bool
 	supports(to, feature string) bool
+	allSupport(feature string) bool
 	// introduce tells an endpoint that has begun to watch of those that it can reach already.
 	introduce(*Endpoint)
 }

@@ -13,6 +13,9 @@ import (
 // FeatureRegrouped is also in the record of a job whose savepoint has another number of key groups.
 const FeatureRegrouped = "regrouped"
 
+// FeaturePagedMaps covers two layouts of map entries: paged indexes, and the wide panes of sessions.
+const FeaturePagedMaps = "paged-maps"
+
 // feature is something that an older release would ignore or misread, and so give wrong results.
 // Its name is sent in the handshake and stored in job records, so it never changes.
 type feature struct {
@@ -39,9 +42,7 @@ var features = []feature{
 	{name: "follow-clock", used: anyIngress(func(in functions.Ingress) bool { return in.Watermark.FollowClock })},
 	abiFeature(abi.FeatureCalendarWindows),
 	abiFeature(abi.FeatureWebAPIs),
-	{name: "wide-sessions", used: anyFunction(func(f functions.FunctionSpec) bool {
-		return slices.ContainsFunc(f.States, func(s functions.StateSpec) bool { return s.Windows != nil && s.Windows.Kind == abi.WindowSession })
-	})},
+	{name: "wide-sessions"}, // named by stored job records; FeaturePagedMaps guards the data
 	{name: "workflows", used: func(v *Version) bool { // runs outlive the version that declared them
 		return slices.ContainsFunc(v.Dictionary.States, func(s functions.StateKey) bool { return s.State == functions.WorkflowState }) ||
 			anyFunction(func(f functions.FunctionSpec) bool { return f.Workflow != nil })(v)
@@ -49,7 +50,7 @@ var features = []feature{
 	{name: FeatureTrunks},
 	{name: featureSubscriptions},
 	{name: FeatureRegrouped, stored: deadletter.Displaced},
-	{name: "paged-maps", stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},
+	{name: FeaturePagedMaps, stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},
 	{name: "stored-letters", used: func(v *Version) bool { return v.Job.StoreDeadLetters }},
 }
 

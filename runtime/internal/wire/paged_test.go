@@ -7,6 +7,16 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
+func TestOneOlderPeerDisablesPagedMaps(t *testing.T) {
+	h := &Host{routes: map[string]*link{"tm1": {peer: Peer{Features: SupportedFeatures()}}, "tm2": {peer: Peer{Level: 1}}}}
+	if h.allSupport(FeaturePagedMaps) {
+		t.Error("the older peer was ignored")
+	}
+	if delete(h.routes, "tm2"); !h.allSupport(FeaturePagedMaps) {
+		t.Error("the feature is off after the older peer has left")
+	}
+}
+
 func TestPagedMapsAreKeptOffOlderTaskManagers(t *testing.T) {
 	older, current := &Peer{Level: 1}, &Peer{Level: 1, Features: SupportedFeatures()}
 	flat, paged := &Deploy{Manifest: &checkpoint.Manifest{}}, &Deploy{Manifest: &checkpoint.Manifest{PagedMaps: true}}

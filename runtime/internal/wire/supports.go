@@ -14,3 +14,20 @@ func (h *Host) supports(to, feature string) bool {
 	l := h.routes[to]
 	return h.endpoints[to] != nil || l != nil && slices.Contains(l.peer.Features, feature)
 }
+
+// AllSupport reports whether every connected process has a named feature of this release.
+func (e *Endpoint) AllSupport(feature string) bool { return e.net.allSupport(feature) }
+
+// allSupport returns true, because the endpoints of a Network are in one process.
+func (n *Network) allSupport(string) bool { return true }
+
+func (h *Host) allSupport(feature string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, l := range h.routes {
+		if !slices.Contains(l.peer.Features, feature) {
+			return false
+		}
+	}
+	return true
+}

@@ -98,10 +98,16 @@ func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
 		t.env.Endpoint.Send(worker, &wire.Deploy{
 			Attempt: s.attempt, Version: s.version().Version, Prefix: registry.FilesPrefix(s.record.UID),
 			Term: s.term, Manifest: s.manifest, Orphans: orphans, Divert: s.diverting, Trunks: trunks,
-			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, WideSessions: true, PagedMaps: true,
+			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, PagedMaps: t.allowsPagedMaps(),
 		})
 		orphans = nil
 	}
+}
+
+// allowsPagedMaps reports whether tasks may write state that older releases cannot read. During a
+// rolling upgrade they must not start to, because the job may still move to an older TaskManager.
+func (t *taskSet) allowsPagedMaps() bool {
+	return t.store.manifest.PagedMaps || t.env.Endpoint.AllSupport(wire.FeaturePagedMaps)
 }
 
 // adopt takes over tasks that are already running.
@@ -111,7 +117,7 @@ func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	t.slotsOf = s.attempt
 	t.holdSlots()
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
-		t.env.Endpoint.Send(worker, &wire.Adopt{PagedMaps: true, Attempt: s.attempt, Term: s.term, Number: s.manifest.LastEpoch(), Trigger: trigger, EventTime: s.manifest.EventTime,
+		t.env.Endpoint.Send(worker, &wire.Adopt{PagedMaps: t.allowsPagedMaps(), Attempt: s.attempt, Term: s.term, Number: s.manifest.LastEpoch(), Trigger: trigger, EventTime: s.manifest.EventTime,
 			LettersFull: s.lettersFull() != ""})
 	}
 }

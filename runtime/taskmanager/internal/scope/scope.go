@@ -22,9 +22,8 @@ type Scope struct {
 	Groups int // key groups of the job
 	Log    *slog.Logger
 
-	NarrowPanes bool        // the job may move to an older release; see window.Operator
-	FlatMaps    atomic.Bool // likewise, until a newer JobManager adopts the attempt; see keyed.Indexer
-	PagedMaps   bool        // the task has written a map index that older releases cannot read
+	FlatMaps  atomic.Bool // the job may move to an older release, so wire.FeaturePagedMaps is off
+	PagedMaps bool        // the task has used that feature
 
 	// The task loop sets these fields, and components read them.
 	Plan    *plan.Plan

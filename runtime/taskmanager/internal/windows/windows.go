@@ -92,7 +92,10 @@ func (w *Driver) openAddress(m *functions.Message, hash uint64) *window.Operator
 	}
 	w.store.message, w.store.group, w.store.state = m, functions.GroupOf(hash, s.Groups), f.States[f.WindowState]
 	o.Spec, o.Store, o.Now, o.Watermark = f.Windows, &w.store, s.Now, s.Watermark(m.Target)
-	o.NarrowPanes = s.NarrowPanes
+	o.NarrowPanes = s.FlatMaps.Load()
+	if f.Windows.Kind == abi.WindowSession && !f.Windows.Full && !o.NarrowPanes {
+		s.PagedMaps = true
+	}
 	o.Cache, w.cache.State, w.cache.Key = &w.cache, w.store.state, w.store.message.Key
 	return o
 }
