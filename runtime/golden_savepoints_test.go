@@ -2,10 +2,13 @@ package runtime_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // restoreGolden replaces a job that has had no input by the same job from a savepoint in testdata.
@@ -62,5 +65,66 @@ func TestWindowsOfAStoredSavepointAreRestored(t *testing.T) {
 			j.watermark(100)
 			j.expect("a 0-20/0 1", "a 10-30/0 3", "a 20-40/0 2")
 		})
+	})
+}
+
+// Release 0aea85b1 took the savepoint after the first two records.
+func TestFullCountWindowsOfAStoredSavepointAreRestored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := &windowJob{Cluster: start(t, windowSums(nil)), t: t}
+		j.send("a", "15 1", "25 2", "35 4")
+		bringSavepoint(t, j.Cluster, "testdata/savepoint-v1-count-windows")
+		from(t, j.Cluster, j.spec(abi.Windows{Kind: abi.WindowCount, Size: 3, Slide: 3, Full: true}), "moved")
+		j.expect("a 15-36/0 7")
+	})
+}
+
+// Release 956d86a6 stored the response to the request below.
+func TestAResponseInAStoredSavepointIsReplayed(t *testing.T) {
+	withFlows(t, nil, func(t *testing.T, c flows) {
+		bringSavepoint(t, c.Cluster, "testdata/savepoint-v1-response")
+		from(t, c.Cluster, c.job("none"), "moved")
+		a, err := c.Tasks.Dispatch(t.Context(), &router.Call{Namespace: "default", Type: "t/f", Key: []byte("ann"), Idempotency: "once"})
+		if err != nil || !a.Replayed || a.Status != 200 || string(a.Body) != "stored" {
+			t.Errorf("got %+v, error %v", a, err)
+		}
+	})
+}
+
+// Run "k" has a buffered signal, and waits for a held reply. Run "parent" waits for a sleeping child.
+func TestWorkflowRunsOfAStoredSavepointAreRestored(t *testing.T) {
+	withFlows(t, nil, func(t *testing.T, c flows) {
+		bringSavepoint(t, c.Cluster, "testdata/savepoint-v1-workflows")
+		from(t, c.Cluster, c.job("v1"), "moved")
+		c.Call("t/f", "lock", "complete")
+		c.post("k//start", "another input", "200 [200=released 200=early]")
+		c.post("parent/result", "", "200 [200=[0=]]")
+	})
+}
+
+// Older releases would misread the session's wide pane.
+func TestASavepointWithSessionsHasFormat2(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := deployWindows(t, start(t, windowSums(nil)), sessionsOf10)
+		j.send("a", "15 1", "25 2")
+		j.expect()
+		moved(t, j.Cluster, j.spec(sessionsOf10), "wide")
+		if s, err := checkpoint.ReadSavepoint(t.Context(), j.Storage, "wide"); err != nil || s.Format != 2 {
+			t.Errorf("got %+v, error %v", s, err)
+		}
+	})
+}
+
+var berlinDays = abi.Windows{Kind: abi.WindowCalendar, Unit: "day", Zone: "Europe/Berlin", Size: 1, Slide: 1}
+
+// The savepoint was taken after the first two records.
+func TestCalendarWindowsOfAStoredSavepointAreRestored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := &windowJob{Cluster: start(t, windowSums(nil)), t: t}
+		j.send("a", "100000000 1", "100000001 2", "100000002 4")
+		bringSavepoint(t, j.Cluster, "testdata/savepoint-v1-calendar-windows")
+		from(t, j.Cluster, j.spec(berlinDays), "moved")
+		j.watermark(169_200_000)
+		j.expect("a 82800000-169200000/0 7")
 	})
 }

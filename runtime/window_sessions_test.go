@@ -87,10 +87,11 @@ func TestAFailedSessionMergeLosesNothing(t *testing.T) {
 	})
 }
 
-// The savepoints were taken after the first six records. One has a pane for each gap.
+// The savepoints were taken after the first six records, the first by release 0aea85b1. All but the
+// last have a pane for each gap.
 func TestSessionsOfStoredSavepointsAreRestored(t *testing.T) {
 	forKeyGroups(t, func(t *testing.T, groups int) {
-		for _, name := range []string{"session-panes", "wide-sessions"} {
+		for _, name := range []string{"sessions", "session-panes", "wide-sessions"} {
 			synctest.Test(t, func(t *testing.T) {
 				j := &windowJob{Cluster: start(t, windowSums(nil)), t: t}
 				j.send("a", "15 1", "25 2", "33 4", "70 8", "78 16", "85 32", "95 64")

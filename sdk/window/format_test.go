@@ -1,7 +1,11 @@
 package window
 
 import (
+	"fmt"
+	"os"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/weir-run/weir/sdk/abi"
@@ -44,18 +48,13 @@ func TestStoredFormatOfAKeptFiring(t *testing.T) {
 	const message = `{"start":10,"end":30,"timing":1,"parts":[7]}`
 	a := newAddress(t, abi.Windows{Kind: abi.WindowSession, Size: 20, Early: 5})
 	a.op.Kept().Keep(5, []byte(message))
-	got := map[string]string{}
+	var got []string
 	for id, value := range a.writes {
-		got[string(id.Append(nil))] = string(value)
+		got = append(got, fmt.Sprintf("%x %x\n", id.Append(nil), value))
 	}
-	const zeros = "\x00\x00\x00\x00\x00\x00\x00"
-	want := map[string]string{
-		"\x80" + zeros + "\x00":         "\x05" + zeros + "\x0a" + zeros + "\x1e" + zeros,
-		"\x80" + zeros[1:] + "\x05\x00": "\x0a" + zeros + "\x14\x00\x01",
-		"\x80" + zeros[1:] + "\x05\x01": message,
-	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+	slices.Sort(got)
+	if want, err := os.ReadFile("testdata/kept-v1.hex"); err != nil || strings.Join(got, "") != string(want) {
+		t.Errorf("got %q, want %q, error %v", got, want, err)
 	}
 }
 

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import * as weir from "@weir/sdk";
 import { Harness } from "@weir/sdk/testing";
@@ -34,6 +35,13 @@ test("a schema is checked on write", async () => {
   await assert.rejects(write(weir.json(z.number().transform((n) => n * 100)), 1), /changes the value on every read/);
   await write(weir.json(z.object({ a: z.coerce.date(), b: z.string().trim() })), { b: " x", a: new Date(0) });
   await write(weir.richJson(z.map(z.bigint(), z.date())), new Map([[1n, new Date(0)]]));
+});
+
+test("richJson reads its golden file", async () => {
+  let received: unknown;
+  weir.handle("test/golden", { input: weir.richJson() }, (_ctx, value) => void (received = value));
+  await new Harness().invoke("test/golden", "k", readFileSync(new URL("../../testdata/rich-v1.json", import.meta.url), "utf8"));
+  assert.deepEqual(received, [new Map([[1n, new Set([new Date(5)])]]), -Infinity, undefined, Uint8Array.of(7), { $weir: "Set" }, { ["__proto__"]: 1 }]);
 });
 
 test("richJson decodes messages and refuses malformed ones", async () => {
