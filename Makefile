@@ -3,7 +3,7 @@
 SHELL   := /bin/sh
 VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' | grep . || echo 0.1.0)
 TOOL     = go tool -modfile=tools/go.mod
-TAGS     = e2e,kubernetes,postgres,statefun,rust,typescript,formats,docs,failpoint,planted
+TAGS     = e2e,upgrade,kubernetes,postgres,statefun,rust,typescript,formats,docs,failpoint,planted
 
 # Tests and tools compile as the binary does, so that they share its entries in the build cache.
 export CGO_ENABLED = 0
@@ -112,7 +112,7 @@ test-kubernetes: build ## the chart, Lease and driver on a real API server, and 
 	sh tools/kubernetes.sh test
 e2e-kubernetes: build ## exactly-once on the Helm chart, with pods as local processes; needs Linux, micromamba, a JDK and Maven
 	sh tools/kubernetes.sh e2e
-e2e-upgrade: build ## exactly-once during a rolling upgrade from each release; needs a full clone, a JDK and Maven
+e2e-upgrade: build ## exactly-once during a rolling upgrade from each release, and a restore from backup; needs a full clone, a JDK and Maven
 	sh tools/e2e-upgrade.sh
 
 .PHONY: test-formats
