@@ -51,9 +51,13 @@ func TestACreatedTopicIsVisibleDespiteLaggingMetadata(t *testing.T) {
 		return stale, nil, true
 	})
 	c, err := kafkaio.OpenClient(functions.Cluster{Address: cluster.ListenAddrs()[0]}, nil, nil)
-	must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	defer c.Close()
-	must(t, c.Create(t.Context(), "clicks", 2, nil))
+	if err := c.Create(t.Context(), "clicks", 2, nil); err != nil {
+		t.Fatal(err)
+	}
 	if d, err := c.Describe(t.Context(), "clicks"); err != nil || len(d.Partitions) != 2 {
 		t.Errorf("Describe returned %+v, %v; want 2 partitions", d, err)
 	}
