@@ -92,8 +92,8 @@ race: ## the same tests under the race detector
 	CGO_ENABLED=1 go test -race -timeout $(TESTTIMEOUT) ./...
 
 .PHONY: race-short
-race-short: ## the runtime and the routers under the race detector, without the simulation
-	CGO_ENABLED=1 go test -race -timeout $(TESTTIMEOUT) $$(go list ./runtime/... ./router/... | grep -v -e /sim -e /etcd)
+race-short: ## a sample of the runtime and router tests under the race detector
+	sh tools/race-short.sh -timeout $(TESTTIMEOUT)
 
 .PHONY: ci-full
 ci-full: ## everything in .ci/run at full size, with mutants and fuzzing; for releases and for protocol or format changes

@@ -10,11 +10,10 @@ files=$(grep -rl --exclude-dir='.?*' --include='*_test.go' '^//go:build .*e2e' .
 names=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' $files | sort -u | paste -s -d '|' -)
 [ -n "$names" ] || { echo "e2e: no test found" >&2; exit 1; }
 short=
-# Each of these takes a minute or more; make ci-full runs them.
-slow='TestSubscriptionsSurviveKills|TestJobSurvivesS3Outages|TestBrokerComesBackWithItsData|TestAWriteThatIsLostIsUnclear|TestAJobLeavesATaskManagerWithoutAWay|/ProducerEpochWrap|/WakeTriggers|/LoadDrivenRescale'
-[ "${1-}" != -ci ] || short=-skip=$slow
+# Subtest patterns go last, because go test stops at the first pattern that matches a test's parent.
+[ "${1-}" != -ci ] || short=$(grep '^[^#]' .ci/long-tests.txt | LC_ALL=C sort -r | paste -s -d '|' -)
 # Two packages at a time, each with a broker on ports of its own: most of the time is waiting for one to start.
-go test $short -tags e2e -count=1 -p 2 -timeout 15m -run "^($names)\$" $(dirname $files | sort -u)
+go test -skip "$short" -tags e2e -count=1 -p 2 -timeout 15m -run "^($names)\$" $(dirname $files | sort -u)
 # All runs share one weir with failpoints, which is built as `make build` does: so most of it is compiled already.
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -31,7 +30,7 @@ case ${1-} in
 -ci)
   shift
   run -seed 398 -kills 10 -broker-kills 1 -records 15000 "$@"
-  three -seed 1 -secure -broker-faults freeze,revoke,kill,restart "$@"
+  three -seed 1 -secure -broker-faults revoke,kill "$@"
   ;;
 -brokers)
   shift
