@@ -19,7 +19,7 @@ func init() { weir.Handle("noisy/act", act) }
 func act(c *weir.Call, action string) error {
 	switch action {
 	case "spin":
-		for {
+		for spins >= 0 {
 			spins++
 		}
 	case "allocate":
