@@ -7,10 +7,12 @@ COPY . .
 ARG TARGETARCH
 ARG VERSION=0.1.0
 RUN GOARCH=$TARGETARCH make build VERSION=$VERSION && mkdir -p /writable/data /writable/tmp
+RUN { cat LICENSE && GOARCH=$TARGETARCH sh tools/notices.sh -tags grpcnotrace ./cmd/weir; } >/LICENSES
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/bin/weir /bin/weir
+COPY --from=build /LICENSES /
 COPY --from=build --chown=65532:65532 /writable/ /
 USER 65532:65532
 ENV PATH=/bin HOME=/data

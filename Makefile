@@ -212,7 +212,8 @@ test-install: build ## install Weir and its SDKs, and use them outside the check
 image: ARCH ?= $(shell go env GOARCH)
 image: ## a non-root OCI image archive in dist, without a daemon; ARCH=arm64, IMAGEFLAGS="-ca-bundle FILE"
 	GOOS=linux GOARCH=$(ARCH) go build -tags grpcnotrace -ldflags "-s -X main.version=$(VERSION)" -o dist/image/weir ./cmd/weir
-	go run ./internal/tools/image -binary dist/image/weir -arch $(ARCH) -tag $(VERSION) -o dist/weir-image-$(ARCH).tar $(IMAGEFLAGS)
+	{ cat LICENSE && GOOS=linux GOARCH=$(ARCH) sh tools/notices.sh -tags grpcnotrace ./cmd/weir; } >dist/image/LICENSES
+	go run ./internal/tools/image -binary dist/image/weir -licenses dist/image/LICENSES -arch $(ARCH) -tag $(VERSION) -o dist/weir-image-$(ARCH).tar $(IMAGEFLAGS)
 
 .PHONY: vuln
 vuln: ## known vulnerabilities; says so when the database cannot be reached

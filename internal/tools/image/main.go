@@ -31,32 +31,34 @@ type entry struct {
 func main() {
 	binary := flag.String("binary", "bin/weir", "static Linux binary")
 	roots := flag.String("ca-bundle", "/"+caBundle, "PEM file of the CAs that the image trusts")
+	licenses := flag.String("licenses", "LICENSE", "file with the licenses of Weir and the software that it includes")
 	arch := flag.String("arch", "amd64", "GOARCH of the binary")
 	tag := flag.String("tag", "latest", "image tag")
 	out := flag.String("o", "weir-image.tar", "output file")
 	flag.Parse()
-	if err := run(*binary, *roots, *arch, *tag, *out); err != nil {
+	if err := run(*binary, *roots, *licenses, *arch, *tag, *out); err != nil {
 		fmt.Fprintln(os.Stderr, "image:", err)
 		os.Exit(1)
 	}
 }
 
-func run(binaryPath, rootsPath, arch, tag, out string) error {
+func run(binaryPath, rootsPath, licensesPath, arch, tag, out string) error {
 	binary, errBinary := os.ReadFile(binaryPath)
 	roots, errRoots := os.ReadFile(rootsPath)
-	if err := errors.Join(errBinary, errRoots); err != nil {
-		return fmt.Errorf("%w; check -binary and -ca-bundle", err)
+	licenses, errLicenses := os.ReadFile(licensesPath)
+	if err := errors.Join(errBinary, errRoots, errLicenses); err != nil {
+		return fmt.Errorf("%w; check -binary, -ca-bundle and -licenses", err)
 	}
-	image, err := build(binary, roots, arch, tag)
+	image, err := build(binary, roots, licenses, arch, tag)
 	if err != nil {
 		return err
 	}
 	return os.WriteFile(out, image, 0o644)
 }
 
-func build(binary, roots []byte, arch, tag string) ([]byte, error) {
+func build(binary, roots, licenses []byte, arch, tag string) ([]byte, error) {
 	rootfs, err := archive([]entry{
-		{"bin/", 0o755, 0, nil}, {"bin/weir", 0o755, 0, binary},
+		{"bin/", 0o755, 0, nil}, {"bin/weir", 0o755, 0, binary}, {"LICENSES", 0o644, 0, licenses},
 		{"etc/", 0o755, 0, nil}, {"etc/ssl/", 0o755, 0, nil}, {"etc/ssl/certs/", 0o755, 0, nil}, {caBundle, 0o644, 0, roots},
 		{"data/", 0o755, user, nil}, {"tmp/", 0o755, user, nil},
 	})

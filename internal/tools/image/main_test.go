@@ -31,7 +31,7 @@ func extract(t *testing.T, archive []byte, name string) []byte {
 }
 
 func TestIndexLeadsToTheBinaryAndANonRootUser(t *testing.T) {
-	image, err := build([]byte("binary"), []byte("roots"), "arm64", "1.0")
+	image, err := build([]byte("binary"), []byte("roots"), []byte("licenses"), "arm64", "1.0")
 	must(t, err)
 	type descriptor struct {
 		Digest string
@@ -60,5 +60,8 @@ func TestIndexLeadsToTheBinaryAndANonRootUser(t *testing.T) {
 	entrypoint := extract(t, blob(manifest.Layers[0]), settings.Config.Entrypoint[0][1:])
 	if string(entrypoint) != "binary" || settings.Config.User != "65532:65532" {
 		t.Errorf("the image runs %q as %q", entrypoint, settings.Config.User)
+	}
+	if got := extract(t, blob(manifest.Layers[0]), "LICENSES"); string(got) != "licenses" {
+		t.Errorf("LICENSES contains %q", got)
 	}
 }
