@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -85,11 +86,13 @@ func (c *cluster) startNode(ctx context.Context, i int, joinToken string) error 
 	if err != nil {
 		return err
 	}
+	// The heap profile grows with each new stack that it samples, and so does the memory to print it.
+	debug := cmp.Or(os.Getenv("GODEBUG"), "memprofilerate=0")
 	port := i * portsPerNode
 	s, err := binary.Start(ctx, binary.Config{
 		Path: c.path("weir"), Data: c.path(name), Kafka: strings.Join(c.kafka.seeds, ","), Log: output, Up: "/healthz",
 		Verb:   append(verb, "--checkpoint-storage", c.path("storage"), "--rpc", c.address(port), "--pprof", c.address(port+3)),
-		Listen: []string{c.address(port + 1), c.address(port + 2)}, Env: []string{"WEIR_JOIN_TOKEN=" + joinToken},
+		Listen: []string{c.address(port + 1), c.address(port + 2)}, Env: []string{"WEIR_JOIN_TOKEN=" + joinToken, "GODEBUG=" + debug},
 	})
 	if err != nil {
 		return errors.Join(fmt.Errorf("start %s: %w", name, err), output.Close())

@@ -55,6 +55,8 @@ func pay(c *weir.Call, p payment, release string, fee int64) {
 	a = account{a.Count + 1, a.Balance + p.Cents, p.Nonce}
 	accounts.Set(c, a)
 	id := fmt.Sprint(c.Key(), "-", p.Seq)
+	// This fills the job's bounded log during the warm-up. Warnings alone would take hours, like a leak.
+	c.Log("booked payment " + id)
 	c.Egress("results").PutJSON(c.Key(), result{
 		Kind: "ledger", ID: id, Value: fmt.Sprint(a.Count, a.Balance), Nonce: p.Nonce,
 		Deployment: release + "/" + stamp.Get(c), Fee: fee,
