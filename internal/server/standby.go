@@ -14,11 +14,15 @@ func (l *leading) newStandby(api deploy.Config) *forward.Handler {
 		return jobmanager.Leader(ctx, l.member.storage)
 	}
 	local := deploy.Standby(api, leader)
+	var address string
 	return forward.New(local, l.security.certs, func(ctx context.Context) string {
-		last, err := leader(ctx)
-		if err != nil || last == nil || last.RPC == l.member.address {
-			return "" // the local handler reports the reason
+		switch last, err := leader(ctx); {
+		case err != nil: // a storage outage is not a failover, and must not end forwarded requests
+		case last == nil || last.RPC == l.member.address:
+			address = "" // the local handler reports the reason
+		default:
+			address = forward.Address(last.Control, last.RPC)
 		}
-		return forward.Address(last.Control, last.RPC)
+		return address
 	})
 }

@@ -43,6 +43,7 @@ type Handler struct {
 
 // New returns a handler that forwards to the address that leader returns. local serves the routes
 // that describe this process, and all others while that address is empty. files is nil without TLS.
+// Calls of leader do not overlap.
 func New(local http.Handler, files *certs.Files, leader func(context.Context) string) *Handler {
 	dialer := &net.Dialer{Timeout: connectTimeout}
 	h := &Handler{local: local, lookUp: leader, scheme: "http", transport: &http.Transport{
@@ -108,7 +109,28 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) { fail(w, leader, connected.Load(), err) },
 	}
-	proxy.ServeHTTP(w, r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	go func() {
+		defer cancel()
+		h.awaitFailover(ctx, leader)
+	}()
+	proxy.ServeHTTP(w, r.WithContext(httptrace.WithClientTrace(ctx, trace)))
+}
+
+// awaitFailover returns when leader is replaced or ctx ends. A leader that is frozen or cut off does
+// not close its connections, so its requests and streams would otherwise never end.
+func (h *Handler) awaitFailover(ctx context.Context, leader string) {
+	for ticks := time.Tick(leaderCacheTime); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticks:
+			if h.leader(ctx) != leader {
+				return
+			}
+		}
+	}
 }
 
 // keepForwarded restores a load balancer's headers, which ReverseProxy removes and a function may read.
@@ -126,7 +148,7 @@ func fail(w http.ResponseWriter, leader string, connected bool, err error) {
 		Detail: "it is a standby, and cannot reach the leader at " + leader + ": " + err.Error() + "\nthe request had no effect; retry shortly"}
 	if connected {
 		p.Type, p.Title = "leader-lost", "lost the connection to the leader"
-		p.Detail = "the request may have taken effect; check the job, or retry with the same Idempotency-Key"
+		p.Detail = "the request may have taken effect; check the job before you repeat a command, or retry an invocation with the same Idempotency-Key"
 	}
 	p.Docs = "docs/errors.md#" + p.Type
 	w.Header().Set("Content-Type", "application/problem+json")

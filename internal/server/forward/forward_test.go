@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -55,5 +56,20 @@ func TestForwarding(t *testing.T) {
 		if got := w.Body.String(); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.path, got, c.want)
 		}
+	}
+}
+
+func TestFailoverEndsARequestToAFrozenLeader(t *testing.T) {
+	var leader atomic.Value
+	frozen := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		leader.Store("")
+		<-r.Context().Done()
+	}))
+	defer frozen.Close()
+	leader.Store(frozen.Listener.Addr().String())
+	w := httptest.NewRecorder()
+	New(nil, nil, func(context.Context) string { return leader.Load().(string) }).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/jobs", nil))
+	if got := w.Body.String(); !strings.Contains(got, `"leader-lost"`) {
+		t.Errorf("got %q", got)
 	}
 }
