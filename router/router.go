@@ -66,6 +66,8 @@ type Fetch struct {
 	FilteredTime int64
 	// Missing counts records that were removed from the source before the ingress could read them.
 	Missing int
+	// SourceTime is the timestamp of the last record before a format gave it an event time, or 0.
+	SourceTime int64
 }
 
 // Ingress reads one task's share of an input. Run has its own goroutine. The other methods must not

@@ -32,6 +32,9 @@ func TestFilteredRecordsMoveTheWatermarkAndTombstonesDoNot(t *testing.T) {
 			}
 		}
 		settlesOn(t, c, "8@99")
+		if view, err := c.Jobs.Job(t.Context(), job.Name); err != nil || view.P99Millis > 60_000 {
+			t.Errorf("latency is %v ms (%v); it must not count from the event time", view.P99Millis, err)
+		}
 	})
 }
 

@@ -158,6 +158,7 @@ func (in *ingress) decode() *router.Fetch {
 			in.next, out.Records, out.Next.Offset, out.Next.LeaderEpoch = i, records, original.Offset, -1
 			return out
 		}
+		out.SourceTime = original.Time
 		if records = append(records, *original); original.Oversized {
 			continue
 		}

@@ -143,7 +143,7 @@ func (rd *Reader) poll(in *Source) error {
 		return err
 	}
 	if n := len(fetch.Records); n > 0 {
-		rd.output.Sample(fetch.Records[n-1].Time)
+		rd.output.Sample(cmp.Or(fetch.SourceTime, fetch.Records[n-1].Time))
 	}
 	in.consumed[fetch.Partition] = fetch.Next
 	rd.scope.Totals.AddIngress(in.spec.ID, rd.counts)
