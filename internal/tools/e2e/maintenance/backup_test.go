@@ -47,7 +47,9 @@ func TestClusterIsRestoredFromBackup(t *testing.T) {
 	c.weir(a.deployer, "pause ads-job")
 	c.stop()
 	c.restore(backup)
-	c.wantRefusal(a.deployer, "resume ads-job", "lane marker does not fit the manifest")
+	for range 20 { // each attempt writes a manifest
+		c.wantRefusal(a.deployer, "resume ads-job", "lane marker does not fit the manifest")
+	}
 	c.weir(a.deployer, "savepoints create ads-job --name ads-job-rescue")
 	c.weir(a.deployer, "delete ads-job")
 	c.weir(a.deployer, "deploy . --savepoint ads-job-rescue")

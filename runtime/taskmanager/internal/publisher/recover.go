@@ -166,7 +166,8 @@ func recoverLane(ctx context.Context, d *wire.Deploy, r *laneRecovery, lane rout
 	if r.known != nil {
 		cookie = r.known.Cookie
 	}
-	err := lane.Recover(ctx, r.known != nil, d.Manifest.Number, cookie, outboxes)
+	// The manifest's own number rises with every attempt, and would soon pass a marker that is too new.
+	err := lane.Recover(ctx, r.known != nil, d.Manifest.LastEpoch(), cookie, outboxes)
 	if err != nil {
 		err = fmt.Errorf("recover: %w", &LaneError{r.id, err})
 	}
