@@ -4,6 +4,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // Windows returns the task's window driver, which it creates on first use.
@@ -25,6 +26,17 @@ func (x windowHost) RunMerge(module int) error     { return x.call(module, &x.ba
 func (x windowHost) HasEffects() bool              { return len(x.applier.effects) > 0 || x.maps.NeedsCommit() }
 func (x windowHost) Deliver(m functions.Message)   { x.applier.deliver(&m) }
 func (x windowHost) NoteLate(m *functions.Message) { x.applier.noteLate(m) }
+
+func (x windowHost) WindowTarget() (function uint16, ok bool) {
+	for i := range x.applier.effects {
+		op := &x.applier.effects[i]
+		sends := op.Kind == abi.Send || op.Kind == abi.Later || op.Kind == abi.At
+		if sends && op.handler == nil && x.scope.Plan.Functions[op.target].Windows != nil {
+			return op.target, true
+		}
+	}
+	return 0, false
+}
 
 func (x windowHost) Answer(m *functions.Message, a router.Answer) error {
 	return x.applier.answer(m, a)

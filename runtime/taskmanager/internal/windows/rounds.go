@@ -171,11 +171,11 @@ func (w *Driver) divertLate(m *functions.Message) {
 	m.Ext = w.store.memory[at:]
 }
 
-// droppedRedrive reports whether m is a redriven message that the late handler has ignored. Every
+// dropped reports whether m is a message that the late handler has ignored. Every
 // window function has that handler, and older modules do not declare whether it is the user's. The
 // invocation's writes start at index first.
-func (w *Driver) droppedRedrive(spec *abi.Windows, m *functions.Message, first int) bool {
-	return keyed.Redriven(m) && hasHandler(m, abi.HandlerLate) && !spec.HandlesLate &&
+func (w *Driver) dropped(spec *abi.Windows, m *functions.Message, first int) bool {
+	return hasHandler(m, abi.HandlerLate) && !spec.HandlesLate &&
 		len(*w.task.Writes) == first && !w.task.Executor.HasEffects()
 }
 

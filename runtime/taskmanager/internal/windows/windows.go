@@ -30,6 +30,8 @@ type Executor interface {
 	RunMerge(module int) error
 	// HasEffects reports whether the group being staged has effects other than state writes.
 	HasEffects() bool
+	// WindowTarget returns a function to whose windows that group sends a message.
+	WindowTarget() (function uint16, ok bool)
 	Deliver(m functions.Message) // by value, so that timers do not escape to the heap
 	Answer(m *functions.Message, answer router.Answer) error
 	DeadLetter(m *functions.Message, cause string) error
@@ -64,6 +66,7 @@ type Driver struct {
 	pending  batch.Batch         // the messages that Run divides into rounds
 	bridges  []functions.Message // for the sessions that the current round has joined
 	merging  *merge              // nil unless the current call is one
+	warnings warnings
 
 	// These fields describe the current call.
 	adding uint64                         // a bit for each group that adds to a pane
@@ -74,6 +77,7 @@ type Driver struct {
 // New returns a Driver. It caches panes, so a new plan needs a new Driver.
 func New(c Config) *Driver {
 	w := &Driver{task: c}
+	w.warnings = warnings{task: &w.task, late: map[[2]uint16]int64{}, chained: map[uint16]bool{}}
 	w.store.task = &w.task
 	return w
 }
@@ -175,14 +179,20 @@ func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
 
 // stageHandler is stage for a message that a named handler has accepted.
 func (w *Driver) stageHandler(o *window.Operator, m *functions.Message, accumulator []byte, first int) error {
+	if IsFiring(m) {
+		w.warnings.checkChain(o, m)
+	}
 	switch id := KeptID(m); {
 	case id != 0:
 		o.Kept().Release(id)
 	case w.merging != nil && len(accumulator) > 0 && len(accumulator) <= maxPaneBytes:
 		o.Merge(&w.merging.earlier, &w.merging.later, accumulator)
 		w.merging.done = true
-	case w.droppedRedrive(o.Spec, m, first):
-		return ErrDroppedLate
+	case w.dropped(o.Spec, m, first):
+		if keyed.Redriven(m) {
+			return ErrDroppedLate
+		}
+		w.warnings.droppedLate(m)
 	}
 	return nil
 }
