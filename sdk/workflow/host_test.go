@@ -76,7 +76,7 @@ func (h *host) then(err error) {
 }
 
 func (h *host) start() *host {
-	_, err := h.Start([]byte("in"), nil, nil)
+	_, err := h.Start([]byte("in"), nil, nil, 77)
 	h.then(err)
 	return h
 }

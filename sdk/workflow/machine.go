@@ -153,7 +153,7 @@ func (m *Machine) Save() {
 }
 
 // Start starts the run unless it exists. If caller is not nil, it receives the result either way.
-func (m *Machine) Start(value, ext, caller []byte) (started bool, err error) {
+func (m *Machine) Start(value, ext, caller []byte, eventTime int64) (started bool, err error) {
 	r := &m.Run
 	input := hash(&abi.Record{Value: value})
 	switch started = r.Status == NotStarted; {
@@ -165,7 +165,7 @@ func (m *Machine) Start(value, ext, caller []byte) (started bool, err error) {
 	case len(value)+len(ext) > MaxPayload:
 		return false, ErrTooLarge
 	default:
-		r.Status, r.Started, r.hasParent, r.input = Running, m.Now, caller != nil, input
+		r.Status, r.Started, r.EventTime, r.hasParent, r.input = Running, m.Now, eventTime, caller != nil, input
 		m.begin(value, ext)
 	}
 	return started, m.Attach(caller)

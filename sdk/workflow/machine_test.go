@@ -162,7 +162,7 @@ func TestCancellationWaitsForCallsAndSparesCompensation(t *testing.T) {
 func TestOnlyTheParentCancelsARun(t *testing.T) {
 	h := newHost(t, sequence(call("child")))
 	for _, caller := range []string{"parent", "other"} {
-		_, err := h.Start([]byte(caller), nil, []byte(caller))
+		_, err := h.Start([]byte(caller), nil, []byte(caller), 0)
 		h.then(err)
 	}
 	if h.Run.Duplicates != 1 || h.Run.Conflicts != 1 {

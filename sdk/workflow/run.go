@@ -68,6 +68,7 @@ type Run struct {
 	Conflicts  uint32 // those of them with a different input
 	Started    int64
 	Updated    int64
+	EventTime  int64  // of the message that started the run; all of its effects inherit it
 	Expires    int64  // 0 until the run finishes
 	Cause      string // why the run is paused or being retried
 	Cancelled  bool   // cancellation was requested
@@ -144,7 +145,7 @@ func (r *Run) fields(c *codec) {
 	for _, n := range [...]*uint32{&r.Version, &r.Generation, &r.Entries, &r.Steps, &r.Attempts, &r.Duplicates, &r.Conflicts, &r.arrivals, &r.postponed} {
 		number(c, n)
 	}
-	for _, n := range [...]*int64{&r.Bytes, &r.Started, &r.Updated, &r.Expires} {
+	for _, n := range [...]*int64{&r.Bytes, &r.Started, &r.Updated, &r.EventTime, &r.Expires} {
 		number(c, n)
 	}
 	c.flags(&r.Cancelled, &r.Awaited, &r.hasParent, &r.asleep, &r.cancelling, &r.interrupting, &r.pinned, &r.shielded)

@@ -132,7 +132,7 @@ func (r *ScriptedRun) act(action string) {
 	until := m.Now
 	switch verb {
 	case "start":
-		_, err := m.Start([]byte(argument), nil, nil)
+		_, err := m.Start([]byte(argument), nil, nil, 0)
 		r.must(err)
 	case "signal":
 		r.must(m.Signal(name, []byte(value), nil))

@@ -120,6 +120,7 @@ func (h *Harness) advanceRun(in *message) {
 	guest := workflow.Invoke(h.runBatch, uint16(h.index(in.function)), []byte(in.key), h.now.UnixMilli())
 	h.maps.begin(in, nil)
 	before := m.Run
+	host.eventTime = m.Run.EventTime
 	m.Drive(guest)
 	m.Save()
 	if m.Run.Status == workflow.Paused && before.Status != workflow.Paused {
@@ -173,7 +174,7 @@ func (h *Harness) admit(m *workflow.Machine, in *message) error {
 	}
 	switch handler := string(abi.PseudoHeader(ext, abi.HeaderHandler)); handler {
 	case "":
-		_, err := m.Start(value, ext, h.awaitResult(in))
+		_, err := m.Start(value, ext, h.awaitResult(in), in.abi.Time)
 		return err
 	case "result":
 		return m.Attach(h.awaitResult(in))

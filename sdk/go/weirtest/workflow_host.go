@@ -16,6 +16,7 @@ type runHost struct {
 	address      weir.Address
 	values       map[workflow.ID]runValue
 	startVersion uint32 // see StartVersion
+	eventTime    int64  // of the current run
 }
 
 type runValue struct {
@@ -42,7 +43,7 @@ func (r *runHost) load() *workflow.Machine {
 
 // message returns a message that applies an event to this run.
 func (r *runHost) message(event func(*workflow.Machine)) *message {
-	return &message{function: r.address.Type, key: r.address.Key, abi: abi.Message{Time: r.h.eventTime()}, event: event}
+	return &message{function: r.address.Type, key: r.address.Key, abi: abi.Message{Time: r.eventTime}, event: event}
 }
 
 func (r *runHost) post(event func(*workflow.Machine)) {

@@ -32,6 +32,10 @@ func registerWorkflows() {
 		})
 	}
 	weir.Handle("flow/gate#wait", func(c *weir.Call, _ string) error { return c.Hold("open") }, weir.Stateless)
+	weir.Handle("flow/gate#time", func(c *weir.Call, _ string) error {
+		c.Egress("out").Put(c.Key(), c.EventTime().UnixMilli())
+		return nil
+	}, weir.Stateless)
 	weir.Handle("flow/gate#open", func(c *weir.Call, s string) error {
 		c.SendSignal("flow/approval", c.Key(), "approved", 7)
 		return c.Complete("open", weir.Response{Body: []byte(s)})
@@ -240,4 +244,19 @@ func TestRunCannotContinueWithASignalInABranch(t *testing.T) {
 	h.Signal("flow/test", "k", "s", "x")
 	h.Advance(time.Minute)
 	equal(t, strings.Contains(h.Run("flow/test", "k").Error, `signal "s" went to`), true)
+}
+
+func TestARunKeepsTheEventTimeOfItsStart(t *testing.T) {
+	h, _ := startScript(t, func(wf *weir.Workflow) (any, error) {
+		if _, err := weir.Signal[int](wf, "go").Get(); err != nil {
+			return nil, err
+		}
+		wf.Send("flow/gate#time", "k", "")
+		return nil, wf.ContinueAsNew(struct{}{})
+	})
+	for generation := range 2 {
+		h.Advance(time.Hour)
+		h.Signal("flow/test", "k", "go", 1)
+		equal(t, h.Egress("out")[generation].Int64(), weirtest.Epoch.UnixMilli())
+	}
 }

@@ -196,3 +196,25 @@ fn a_join_that_is_dropped_with_a_signal_is_logged() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn a_run_keeps_the_event_time_of_its_start() -> Result<()> {
+    let mut h = Harness::new(|module| {
+        module.function("t/clock", |ctx, ()| {
+            let time = ctx.event_time().duration_since(std::time::UNIX_EPOCH)?;
+            ctx.egress("out").put("k", time.as_secs() as i64)
+        });
+        module.workflow("t/run", async |wf, ()| {
+            wf.signal::<()>("go").await?;
+            wf.send("t/clock", "k", ())?;
+            wf.call::<()>("t/clock", "k", ()).await
+        });
+    });
+    for seconds in [77, 99] {
+        h.set_event_time(std::time::UNIX_EPOCH + Duration::from_secs(seconds))?;
+        h.invoke("t/run", "a", ())?;
+    }
+    let records = h.signal("t/run", "a", "go", ())?.records;
+    assert_eq!(records.iter().map(|r| r.decode()).collect::<Result<Vec<i64>>>()?, [77, 77]);
+    Ok(())
+}

@@ -141,3 +141,18 @@ await test("a select loop pauses instead of continuing without its last signal",
   for (const style of ["then", "async"]) await assert.rejects(play(style), /does not carry over/);
   await play("drain");
 });
+
+await test("a run keeps the event time of its start", async () => {
+  const times: number[] = [];
+  weir.handle("trace/event-time", { input: weir.string }, (ctx) => void times.push(ctx.eventTime));
+  trace("timed", async (wf) => {
+    await wf.signal("a");
+    wf.send("trace/event-time", "k", "");
+    await wf.call("trace/event-time", "k", "");
+    return wf.continueAsNew("");
+  });
+  const h = new Harness();
+  await h.invoke("trace/timed", "run", "", { eventTime: 77 });
+  for (const action of ["start", "signal a", "advance 10", "signal a"]) await act(h, "trace/timed", action);
+  assert.deepEqual(times, [77, 77, 77, 77]);
+});

@@ -117,6 +117,7 @@ func (d *Driver) Run(module int, b *batch.Batch) error {
 				return err
 			}
 		}
+		r.message.Time = r.machine.Run.EventTime // whichever input woke the run
 	}
 	if err := d.advance(module); err != nil {
 		return err

@@ -41,7 +41,7 @@ func (r *run) receive(m *functions.Message) (err error) {
 	switch handler := string(abi.PseudoHeader(m.Ext, abi.HeaderHandler)); handler {
 	case "":
 		conflicts := machine.Run.Conflicts
-		started, err := machine.Start(m.Value, d.ext, held.Caller(m))
+		started, err := machine.Start(m.Value, d.ext, held.Caller(m), m.Time)
 		if started {
 			d.Meter.Workflow(m.Target, monitor.RunStarted)
 		} else if err == nil {

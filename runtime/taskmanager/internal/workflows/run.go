@@ -25,7 +25,7 @@ type run struct {
 	driver   *Driver
 	machine  workflow.Machine
 	function *plan.Function
-	message  functions.Message // the last input, which gives effects their sender, event time and trace
+	message  functions.Message // the cause of effects: the last input, with the run's event time
 	hash     uint64
 	group    functions.KeyGroup
 

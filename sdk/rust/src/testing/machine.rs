@@ -53,6 +53,8 @@ impl OpenStep {
 pub struct Machine {
     /// 0 until the run starts.
     pub generation: usize,
+    /// The event time of the message that started the run.
+    pub event_time: i64,
     pub result: Option<Record>,
     /// Why the run is paused.
     pub cause: Option<String>,
@@ -81,8 +83,9 @@ fn cancellation(text: impl ToString) -> Record {
 }
 
 impl Machine {
-    pub fn start(&mut self, input: Record, parent: Option<Caller>) {
+    pub fn start(&mut self, input: Record, parent: Option<Caller>, event_time: i64) {
         if self.generation == 0 {
+            self.event_time = event_time;
             (self.generation, self.parent) = (1, parent);
             self.inbox.push(Record { kind: record::START, ..input });
         }

@@ -138,7 +138,7 @@ impl Harness {
             let mut run = self.runs.remove(&address).unwrap_or_default();
             let result = self.update(&mut run, &address, delivery, outcome);
             for action in run.actions.drain(..) {
-                self.carry_out(&address, action, queue, outcome);
+                self.carry_out(&address, run.event_time, action, queue, outcome);
             }
             if run.next_event().is_some() {
                 queue.push_back(Delivery {
@@ -209,6 +209,7 @@ impl Harness {
     fn carry_out(
         &mut self,
         from: &Address,
+        event_time: i64,
         action: Action,
         queue: &mut Queue,
         outcome: &mut Outcome,
@@ -216,7 +217,8 @@ impl Harness {
         let caller = |generation, step| Caller { run: from.clone(), generation, step };
         match action {
             Action::Start(generation, command) => {
-                self.start_step(caller(generation, command.step), command, queue, outcome)
+                let caller = caller(generation, command.step);
+                self.start_step(caller, event_time, command, queue, outcome)
             }
             Action::CancelChild(generation, call) => {
                 let role = Role::CancelChild(caller(generation, call.step));
@@ -244,6 +246,7 @@ impl Harness {
     fn start_step(
         &mut self,
         caller: Caller,
+        event_time: i64,
         command: Record,
         queue: &mut Queue,
         outcome: &mut Outcome,
@@ -252,9 +255,9 @@ impl Harness {
         let delivery = match kind {
             record::CALL => Delivery {
                 role: Role::Call(caller.clone()),
-                ..Delivery::sent(&caller.run, output, self.now)
+                ..Delivery::sent(&caller.run, output, event_time)
             },
-            record::SEND => Delivery::sent(&caller.run, output, self.now),
+            record::SEND => Delivery::sent(&caller.run, output, event_time),
             record::SLEEP => answer(caller, Record::new(record::RESULT)),
             record::REQUEST => return outcome.calls.push(http::step_call(caller, output)),
             record::EMIT => return outcome.records.push(output),
@@ -270,7 +273,7 @@ impl Harness {
 
 /// Implements the handlers of a workflow type.
 fn handle(run: &mut Machine, delivery: Delivery, outcome: &mut Outcome) -> Result<()> {
-    let (caller, Delivery { from, to, input, .. }) = (delivery.caller(), delivery);
+    let (caller, Delivery { from, to, time, input, .. }) = (delivery.caller(), delivery);
     let (workflow, handler, query) = http::split_target(&to.0);
     let content =
         if query.is_empty() { input } else { input.header(":query", query) }.to_record(200);
@@ -281,7 +284,7 @@ fn handle(run: &mut Machine, delivery: Delivery, outcome: &mut Outcome) -> Resul
         ))
     };
     match (handler, handler.strip_prefix("signal.")) {
-        ("", _) => run.start(content, caller.clone()),
+        ("", _) => run.start(content, caller.clone(), time),
         (_, None) if run.generation == 0 => return refuse(404, "has not started"),
         ("result", _) => {}
         _ if run.result.is_some() => return refuse(409, "has finished"),

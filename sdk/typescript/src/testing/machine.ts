@@ -49,6 +49,8 @@ export class Machine {
   result?: Result;
   /** Why the run is paused. */
   cause?: string;
+  /** The event time of the message that started the run. */
+  eventTime = 0;
   steps = 0;
   readonly open = new Map<number, OpenStep>();
   private journal!: Journal;
@@ -69,9 +71,10 @@ export class Machine {
 
   constructor(private readonly host: RunHost) {}
 
-  start(input: Result, caller: Caller): void {
+  start(input: Result, caller: Caller, eventTime: number): void {
     if (this.status === "pending") {
       this.parent = caller;
+      this.eventTime = eventTime;
       this.begin(input);
     }
     this.attach(caller);

@@ -67,11 +67,11 @@ export class Workflows {
     return reply;
   }
 
-  private handle({ type: target, key, value, valueType, headers = [], source }: Message, caller: Caller): void {
+  private handle({ type: target, key, value, valueType, headers = [], source, eventTime }: Message, caller: Caller): void {
     const { type, handler, query } = splitTarget(target);
     const run = this.machine(type, key);
     const content = { value, valueType, source, headers: query ? [...headers, [":query", encodeKey(query)] satisfies Header] : headers };
-    if (handler === undefined) return run.start(content, caller);
+    if (handler === undefined) return run.start(content, caller, eventTime);
     const signal = /^signal\.([\w.-]{1,200})$/.exec(handler)?.[1];
     if (!signal && run.status === "pending") throw new TerminalError(404, `run ${text(key)} of ${type} has not started`);
     if (handler === "result") return run.attach(caller);
@@ -102,7 +102,7 @@ export class Workflows {
         const program = versions.get(Math.max(...versions.keys()))!;
         return new Journal({ type, key, program, seed: `${id} ${this.generations++}`, config, nodeApis });
       },
-      apply: (command, resolve) => this.apply(self, id, command, resolve),
+      apply: (command, resolve) => this.apply({ ...self, eventTime: run.eventTime }, id, command, resolve),
       wake: () => queue.push({ ...self, action: () => run.turn().catch(pause) }),
     });
     this.runs.set(id, run);
@@ -111,10 +111,11 @@ export class Workflows {
 
   private apply(self: Message, owner: string, { kind, step, effect }: Command, resolve: Caller): (() => void) | undefined {
     const { timers, exchanges, queue, now, apply } = this.world;
-    const { target, key, value, valueType, delay, eventTime } = effect;
+    const { target, key, value, valueType, delay } = effect;
+    const { eventTime } = self;
     const task = (action: Message["action"]): Message => ({ ...self, action });
     if (kind === Kind.Emit) apply(self, effect);
-    if (kind === Kind.Send) apply(self, { ...effect, kind: delay > 0 ? Effect.Later : Effect.Send });
+    if (kind === Kind.Send) apply(self, { ...effect, eventTime, kind: delay > 0 ? Effect.Later : Effect.Send });
     if (kind === Kind.Request) {
       exchanges.addCall({ ...effect, valueType: effect.topicOrToken }, (value, headers) => task(() => resolve(response(value, headers))));
     }
