@@ -7,8 +7,8 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// format is the first byte of every stored value.
-const format = 1
+// format is the first byte of every stored value. Format 2 adds Run.EventTime.
+const format = 2
 
 // ErrCorrupt reports a stored value that is missing or cannot be decoded.
 var ErrCorrupt = errors.New("corrupt workflow state")
@@ -17,14 +17,18 @@ var ErrCorrupt = errors.New("corrupt workflow state")
 // Decoded slices are views of the input.
 type codec struct {
 	b        []byte
+	format   byte
 	decoding bool
 	bad      bool
 }
 
-func encoder(size int) codec { return codec{b: append(make([]byte, 0, size), format)} }
+func encoder(size int) codec { return codec{b: append(make([]byte, 0, size), format), format: format} }
 
 func decoder(b []byte) codec {
-	return codec{b: b[min(1, len(b)):], decoding: true, bad: len(b) == 0 || b[0] != format}
+	if len(b) == 0 || b[0] < 1 || b[0] > format {
+		return codec{decoding: true, bad: true}
+	}
+	return codec{b: b[1:], format: b[0], decoding: true}
 }
 
 func (c *codec) end() error {

@@ -33,8 +33,8 @@ func halfway(t testing.TB) *host {
 	return h
 }
 
-// golden compares the stored values with a file, and returns a new host that has the file's values.
-func golden(h *host, file string) *host {
+// golden compares the stored values with a file.
+func golden(h *host, file string) {
 	var lines []string
 	for id, value := range h.values {
 		lines = append(lines, fmt.Sprintf("%x%x\n", id.Append(nil), value))
@@ -49,7 +49,15 @@ func golden(h *host, file string) *host {
 	if err != nil || string(text) != strings.Join(lines, "") {
 		h.t.Errorf("the stored form differs from %s (%v): %s", file, err, lines)
 	}
-	loaded := newHost(h.t, everyField)
+}
+
+// load returns a host that has a golden file's values.
+func load(t *testing.T, file string) *host {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	loaded := newHost(t, everyField)
 	for line := range strings.FieldsSeq(string(text)) {
 		b, _ := hex.DecodeString(line)
 		id, _ := workflow.ParseID(b[:5])
@@ -59,11 +67,23 @@ func golden(h *host, file string) *host {
 	return loaded
 }
 
-func TestAStoredRunOfFormat1Continues(t *testing.T) {
-	h := golden(halfway(t), "testdata/running-v1.hex")
+func TestStoredFormIsStable(t *testing.T) {
+	h := halfway(t)
+	golden(h, "testdata/running-v2.hex")
 	h.resolve(3, "shipped")
-	h.expect("completed: paid;shipped;early;", "caller<-200")
-	golden(h, "testdata/completed-v1.hex").expect("completed: paid;shipped;early;", "")
+	golden(h, "testdata/completed-v2.hex")
+}
+
+func TestAStoredRunOfEachFormatContinues(t *testing.T) {
+	for _, format := range []string{"v1", "v2"} {
+		h := load(t, "testdata/running-"+format+".hex")
+		if want := map[string]int64{"v1": h.Run.Started, "v2": 77}[format]; h.Run.EventTime != want {
+			t.Errorf("%s: event time %d, want %d", format, h.Run.EventTime, want)
+		}
+		h.resolve(3, "shipped")
+		h.expect("completed: paid;shipped;early;", "caller<-200")
+		load(t, "testdata/completed-"+format+".hex").expect("completed: paid;shipped;early;", "")
+	}
 }
 
 func FuzzStoredValues(f *testing.F) {

@@ -145,8 +145,13 @@ func (r *Run) fields(c *codec) {
 	for _, n := range [...]*uint32{&r.Version, &r.Generation, &r.Entries, &r.Steps, &r.Attempts, &r.Duplicates, &r.Conflicts, &r.arrivals, &r.postponed} {
 		number(c, n)
 	}
-	for _, n := range [...]*int64{&r.Bytes, &r.Started, &r.Updated, &r.EventTime, &r.Expires} {
+	for _, n := range [...]*int64{&r.Bytes, &r.Started, &r.Updated, &r.Expires} {
 		number(c, n)
+	}
+	if c.format == 1 {
+		r.EventTime = r.Started
+	} else {
+		number(c, &r.EventTime)
 	}
 	c.flags(&r.Cancelled, &r.Awaited, &r.hasParent, &r.asleep, &r.cancelling, &r.interrupting, &r.pinned, &r.shielded)
 	cause := []byte(r.Cause)
