@@ -87,9 +87,10 @@ apidiff:
 rules:
 	go test -count=1 ./internal/tools/repo
 
+# With instrumentation, wazero's compiler and interpreter are so slow that deployments time out.
 .PHONY: race
 race: ## the same tests under the race detector
-	CGO_ENABLED=1 go test -race -timeout $(TESTTIMEOUT) ./...
+	CGO_ENABLED=1 go test -race -gcflags 'github.com/tetratelabs/wazero/internal/...=-race=false' -timeout $(TESTTIMEOUT) ./...
 
 .PHONY: race-short
 race-short: ## a sample of the runtime and router tests under the race detector

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/weir-run/weir/deploy"
@@ -30,13 +31,25 @@ type running struct {
 	exit   chan int
 }
 
+// lockedWriter is safe for concurrent use like os.Stderr, which a command shares with its server's log.
+type lockedWriter struct {
+	mu sync.Mutex
+	to io.Writer
+}
+
+func (w *lockedWriter) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.to.Write(p)
+}
+
 // begin starts a command. read chooses the stream whose lines the test waits for: what the command writes to it is held
 // until it is read, so that nothing is missed.
 func begin(t *testing.T, s *shell, read string, args ...string) *running {
 	t.Helper()
 	reader, writer := io.Pipe()
 	r := &running{lines: bufio.NewScanner(reader), stderr: &bytes.Buffer{}, exit: make(chan int, 1)}
-	s.out, s.err = io.Discard, r.stderr
+	s.out, s.err = io.Discard, &lockedWriter{to: r.stderr}
 	if read == "stdout" {
 		s.out = writer
 	} else {
