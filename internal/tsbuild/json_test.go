@@ -24,6 +24,7 @@ func jsonSamples() []string {
 		" {\t\"a\" : [ ] ,\r\n\"b\" : { } , \"\" : [ 1 , 2,3,4,5 ] } ",
 		`[0,-0,-0.0,0.1,12.50,-3,2147483648,999999999999999,9007199254740993,0.1234567890123,1e2,1E-7]`, `[1e999]`,
 		`[0.000001,-0.0000015,19.99,999999999.999999,1234567890.5,0.30000000000000004,-1.05]`,
+		`{"a\\":-1790000000000000001,"\"1e999":[1.123456789012345678,123456789012345.59,1.5e+300,4e-324]}`,
 		`{"a":1,"a":2,"__proto__":{"toJSON":1}}`, `{"b":1,"2":2,"1":3}`, `{"b":1,"4000000000":2}`,
 		`[{"abc":1},{"axc":2},{"long-key-a-1":1},{"long-key-b-1":2}]`,
 		`{"a":"\"\\\n\u0000\ud83d\ude00\ud800","\u0061":"ä€😀","ä":1}`, "[\"\xff\",\"\xed\xa0\x80\"]", "\"\xed\xa0\x80\"",
@@ -37,6 +38,12 @@ func compareJSON(t *testing.T, g *guest, text string) {
 	got := g.send(t, "test/fast-json", text, text) // the second one finds its shapes in the cache
 	if !slices.Equal(got.outputs, slices.Repeat(want.outputs, 2)) {
 		t.Fatalf("%q:\n got %+v\nwant %+v", text, got, want)
+	}
+	want = g.send(t, "test/reference-exact", text)
+	for _, function := range []string{"test/exact-json", "test/exact-text"} {
+		if got := g.send(t, function, text); !slices.Equal(got.outputs, want.outputs) {
+			t.Fatalf("%s of %q:\n got %+v\nwant %+v", function, text, got, want)
+		}
 	}
 }
 

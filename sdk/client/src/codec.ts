@@ -9,15 +9,23 @@ export const bytes: Decoder<Uint8Array> = (body) => body;
 /** Decodes UTF-8 text. */
 export const text: Decoder<string> = (body) => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(body);
 
-/** Decodes JSON, or returns undefined for an empty body. It throws instead of rounding a 64-bit integer. */
+const significant = (number: string) => number.replace(/e.*|\D/gi, "").replace(/^0+|0+$/g, "");
+
+/**
+ * Decodes JSON, or returns undefined for an empty body. It throws instead of rounding a 64-bit integer,
+ * and logs a warning if it rounds another number.
+ */
 export function json<T = unknown>(body: Uint8Array): T {
   if (body.length === 0) return undefined as T;
   const source = text(body);
   const value = JSON.parse(source) as T;
-  if (!/\d{16}/.test(source)) return value;
+  if (!/[\d.]{16}|\de[+-]?\d{3}/i.test(source)) return value;
+  let rounded: string | undefined;
   for (const [token] of source.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g)) {
     if (/^-?\d{16,20}$/.test(token) && String(Number(token)) !== token) throw new RangeError(`${token} does not fit a JavaScript number`);
+    if (!token.startsWith('"') && significant(token) !== significant(String(Number(token)))) rounded ??= token;
   }
+  if (rounded) console.warn(`weir: JSON number ${rounded} is rounded; to keep its digits, pass the option decode: text`);
   return value;
 }
 

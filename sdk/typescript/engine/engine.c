@@ -29,6 +29,7 @@ static JSValue bridge; // globalThis.__weir
 
 #include "buffer.h"
 #include "text.h"
+#include "json_numbers.h"
 #include "json_decode.h"
 #include "json_encode.h"
 #include "formats.h"
@@ -40,8 +41,6 @@ static JSValue bridge; // globalThis.__weir
 #include "maps.h"
 #include "stdhost.h"
 #include "profile.h"
-
-IMPORT(log) void weir_log(int level, const u8 *text, u32 length);
 
 NATIVE(host_log) {
     scratch.length = 0;
@@ -60,6 +59,16 @@ NATIVE(host_decode_text) {
     size_t length;
     u8 *data = JS_GetUint8Array(ctx, &length, argv[0]);
     return data ? decode_text(ctx, data, length, JS_ToBool(ctx, argv[1])) : JS_EXCEPTION;
+}
+
+NATIVE(host_parse_json) {
+    scratch.length = 0;
+    if (!append_and_free(ctx, JS_ToString(ctx, argv[0]))) return JS_EXCEPTION;
+    // A copy, because creating a syntax error runs JavaScript, which may use scratch.
+    u8 *text = memcpy(allocate(scratch.length + 1), scratch.data, scratch.length);
+    JSValue value = decode_json(ctx, text, scratch.length, JS_ToBool(ctx, argv[1]));
+    free(text);
+    return value;
 }
 
 NATIVE(host_random) {
@@ -115,6 +124,7 @@ static const JSCFunctionListEntry natives[] = {
     JS_CFUNC_DEF("log", 2, host_log),
     JS_CFUNC_DEF("encodeText", 1, host_encode_text),
     JS_CFUNC_DEF("decodeText", 2, host_decode_text),
+    JS_CFUNC_DEF("parseJson", 2, host_parse_json),
     JS_CFUNC_DEF("random", 1, host_random),
     JS_CFUNC_DEF("commonPrefix", 2, host_common_prefix),
 };

@@ -1,7 +1,7 @@
 // Conversion between JavaScript values and bytes. src/testing/formats.ts does the same for tests.
 
 // These equal Format in src/host.ts.
-enum { FORMAT_BYTES, FORMAT_STRING, FORMAT_JSON, FORMAT_INT, FORMAT_BIGINT, FORMAT_INT_KEY };
+enum { FORMAT_BYTES, FORMAT_STRING, FORMAT_JSON, FORMAT_INT, FORMAT_BIGINT, FORMAT_INT_KEY, FORMAT_EXACT_JSON };
 
 #define SIGN_BIT (1ull << 63)
 
@@ -9,7 +9,8 @@ static JSValue decode(JSContext *ctx, int format, u8 *p, u32 length) {
     switch (format) {
     case FORMAT_BYTES: return JS_NewUint8ArrayCopy(ctx, p, length);
     case FORMAT_STRING: return decode_text(ctx, p, length, false);
-    case FORMAT_JSON: return decode_json(ctx, p, length);
+    case FORMAT_EXACT_JSON:
+    case FORMAT_JSON: return decode_json(ctx, p, length, format == FORMAT_EXACT_JSON);
     }
     if (length != 8) return JS_ThrowTypeError(ctx, "the stored value has %u bytes, but an integer has 8", length);
     int64_t n = format == FORMAT_INT_KEY ? __builtin_bswap64(get_u64(p)) ^ SIGN_BIT : get_u64(p);
@@ -51,6 +52,7 @@ static bool encode(JSContext *ctx, int format, JSValueConst value) {
     switch (format) {
     case FORMAT_BYTES: return append_bytes(ctx, value);
     case FORMAT_STRING: return append_text(ctx, value);
+    case FORMAT_EXACT_JSON:
     case FORMAT_JSON: return encode_json(ctx, value);
     case FORMAT_BIGINT:
         if (JS_ToBigInt64(ctx, &n, value)) return false;

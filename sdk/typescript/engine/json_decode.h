@@ -13,6 +13,7 @@ static struct CachedShape {
 } shape_cache[1 << SHAPE_CACHE_BITS];
 
 static u8 *json_end; // of the value that was parsed last
+static bool json_rounded; // whether the text has a rounded number so far
 
 static JSValue parse_object(JSContext *ctx, u8 *p, int depth);
 static JSValue parse_array(JSContext *ctx, u8 *p, int depth);
@@ -48,6 +49,21 @@ static inline JSValue parse_string(JSContext *ctx, u8 *quote) {
     return escapes ? parse_with_quickjs(ctx, quote, p + 1) : decode_text(ctx, quote + 1, p - quote - 1, false);
 }
 
+// parse_long_number parses a number that is valid up to p, where an exponent may start.
+static no_inline JSValue parse_long_number(u8 *start, u8 *p) {
+    if ((*p | 0x20) == 'e') {
+        p += 1 + (p[1] == '+' || p[1] == '-');
+        if (!is_digit(*p)) return JS_EXCEPTION;
+        while (is_digit(*p)) p++;
+    }
+    if (*p == '.') return JS_EXCEPTION;
+    json_end = p;
+    JSATODTempMem memory;
+    double value = js_atod((char *)start, NULL, 10, 0, &memory);
+    json_rounded = json_rounded || is_rounded(start, value);
+    return js_number(value);
+}
+
 static inline JSValue parse_number(JSContext *ctx, u8 *start) {
     bool negative = *start == '-';
     u8 *digits = start + negative, *p = digits;
@@ -57,9 +73,7 @@ static inline JSValue parse_number(JSContext *ctx, u8 *start) {
     if (*p == '.' && is_digit(p[1])) {
         for (p++; is_digit(*p); p++, scale *= 10) n = n * 10 + (*p - '0');
     }
-    if (p - digits > 15 || (*p | 0x20) == 'e') {
-        return parse_with_quickjs(ctx, start, p + strspn((char *)p, "0123456789eE+-"));
-    }
+    if (p - digits > SAFE_DIGITS || (*p | 0x20) == 'e') return parse_long_number(start, p);
     json_end = p;
     if (scale == 1 && !negative) return js_int64(n);
     double d = (double)(int64_t)n / (int64_t)scale; // both are exact, so the quotient rounds correctly
@@ -191,20 +205,34 @@ static JSValue parse_object(JSContext *ctx, u8 *p, int depth) {
     return JS_EXCEPTION;
 }
 
-// decode_json equals JSON.parse(new TextDecoder().decode(text)). It borrows the byte after the text.
-static JSValue decode_json(JSContext *ctx, u8 *text, u32 n) {
+// decode_json equals parseJson(new TextDecoder().decode(text), exact) of src/numbers.ts. It borrows
+// the byte after the text.
+static JSValue decode_json(JSContext *ctx, u8 *text, u32 n, bool exact) {
     u8 saved = text[n];
     text[n] = 0;
+    json_rounded = false;
     JSValue value = parse_value(ctx, skip_space(text), 0);
     bool parsed = !JS_IsException(value) && skip_space(json_end) == text + n;
     text[n] = saved;
-    if (likely(parsed)) return value;
+    if (likely(parsed && !json_rounded)) return value;
 
+    if (!parsed) {
+        JS_FreeValue(ctx, value);
+        JS_FreeValue(ctx, JS_GetException(ctx));
+        JSValue args[] = {decode_text(ctx, text, n, false), JS_UNDEFINED};
+        if (JS_IsException(args[0])) return JS_EXCEPTION;
+        value = js_json_parse(ctx, JS_UNDEFINED, 1, args);
+        JS_FreeValue(ctx, args[0]);
+        if (JS_IsException(value)) return value;
+    }
+    text[n] = 0;
+    Span quoted = {0};
+    if (exact) quoted = quote_rounded(text, n);
+    else warn_rounded(text);
+    text[n] = saved;
+    if (!exact) return value;
     JS_FreeValue(ctx, value);
-    JS_FreeValue(ctx, JS_GetException(ctx));
-    JSValue args[] = {decode_text(ctx, text, n, false), JS_UNDEFINED};
-    if (JS_IsException(args[0])) return JS_EXCEPTION;
-    value = js_json_parse(ctx, JS_UNDEFINED, 1, args);
-    JS_FreeValue(ctx, args[0]);
+    value = decode_json(ctx, quoted.data, quoted.length, false);
+    free(quoted.data);
     return value;
 }

@@ -9,6 +9,7 @@ interface Engine extends Host {
   library(operation: number, n: number, ...buffers: Uint8Array[]): number;
   encodeText(text: string): Uint8Array;
   decodeText(data: Uint8Array, fatal: boolean): string;
+  readonly parseJson: (text: string, exact?: boolean) => unknown;
   random(data: Uint8Array): void;
   readonly commonPrefix: (a: string, b: string) => number;
   /** The line table of internal/tsbuild/lines.go. The SDK's own files have empty names. */

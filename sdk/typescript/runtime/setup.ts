@@ -3,6 +3,7 @@ import { StateMismatch } from "../src/check.ts";
 import { TerminalError } from "../src/http.ts";
 import { checkMember } from "../src/json.ts";
 import { explainMissing } from "../src/missing.ts";
+import { jsonParser } from "../src/numbers.ts";
 import { InvalidMessageError } from "../src/registry.ts";
 import { console } from "./console.ts";
 import { crypto } from "./crypto.ts";
@@ -13,6 +14,7 @@ import { installStackMapping } from "./stack.ts";
 
 Object.assign(globalThis, { self: globalThis, console, crypto, TextDecoder, TextEncoder });
 installStackMapping();
+jsonParser.parse = engine.parseJson;
 
 // Failure codes of the ABI.
 const codeError = 1;

@@ -1,5 +1,6 @@
 import { Format, type Host } from "./host.ts";
 import { pathOf, stringify } from "./json.ts";
+import { jsonParser } from "./numbers.ts";
 import { pack, unpack } from "./rich.ts";
 import { unwrapInteger, unwrapString } from "./statefun.ts";
 
@@ -24,6 +25,25 @@ export interface Codec<T> extends Input<T> {
 /** A validator such as a zod schema. parse throws if the value is invalid. */
 export interface Schema<T> {
   parse(value: unknown): T;
+}
+
+class Exact<T> implements Schema<T> {
+  constructor(readonly parse: (value: unknown) => T) {}
+}
+
+/**
+ * Makes a JSON number arrive as a string if it is an unsafe integer or a double would round it. Other
+ * numbers stay numbers, so read such a field with z.coerce.string() or z.coerce.bigint().
+ */
+export function exact<T = unknown>(schema?: Schema<T>): Schema<T> {
+  return new Exact((value) => (schema ? schema.parse(value) : (value as T)));
+}
+
+const formatFor = (schema?: Schema<unknown>) => (schema instanceof Exact ? Format.ExactJson : Format.Json);
+
+/** Parses JSON text into the input of a schema. */
+export function parseFor(schema: Schema<unknown> | undefined, text: string): unknown {
+  return jsonParser.parse(text, schema instanceof Exact);
 }
 
 /** Returns an error's message. That of a validator such as zod is reduced to its first issue. */
@@ -89,8 +109,9 @@ function checkInt64(n: bigint): bigint {
 export function json<T = unknown>(schema?: Schema<T>): Codec<T> {
   if (!schema) return { name: "json", format: Format.Json, read: (host) => host.input(Format.Json) as T };
   const load = (stored: unknown) => schema.parse(stored);
-  const store = checked(load, (value) => value);
-  return { name: "json", format: Format.Json, load, store, read: (host) => load(host.input(Format.Json)) };
+  const store = checked(schema, load, (value) => value);
+  const format = formatFor(schema);
+  return { name: "json", format, load, store, read: (host) => load(host.input(format)) };
 }
 
 export interface RichCodec<T> extends Codec<T> {
@@ -101,17 +122,18 @@ export interface RichCodec<T> extends Codec<T> {
 /** Like {@link json}, but preserves Map, Set, Date, BigInt, Uint8Array, undefined and non-finite numbers. */
 export function richJson<T = unknown>(schema?: Schema<T>): RichCodec<T> {
   const load = (stored: unknown) => (schema ? schema.parse(unpack(stored)) : (unpack(stored) as T));
-  const store = schema ? checked(load, pack) : pack;
+  const store = schema ? checked(schema, load, pack) : pack;
+  const format = formatFor(schema);
   const encode = (value: T) => JSON.stringify(store(value));
-  return { name: "json", format: Format.Json, load, store, encode, read: (host) => load(host.input(Format.Json)) };
+  return { name: "json", format, load, store, encode, read: (host) => load(host.input(format)) };
 }
 
 /**
  * Makes store throw for a value that would not read back. A schema may normalise a value, as trim does,
  * but must leave the result alone, or state would drift each time it is read and written.
  */
-function checked<T>(load: (stored: unknown) => T, store: (value: T) => unknown): (value: T) => unknown {
-  const reread = (text: string) => JSON.stringify(store(load(JSON.parse(text))));
+function checked<T>(schema: Schema<T>, load: (stored: unknown) => T, store: (value: T) => unknown): (value: T) => unknown {
+  const reread = (text: string) => JSON.stringify(store(load(parseFor(schema, text))));
   return (value) => {
     const stored = store(value);
     try {

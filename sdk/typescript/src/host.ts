@@ -44,7 +44,10 @@ export enum Format {
   Int,
   BigInt,
   IntKey,
+  ExactJson,
 }
+
+export const isJson = (format: Format) => format === Format.Json || format === Format.ExactJson;
 
 export enum Effect {
   Send = 1,

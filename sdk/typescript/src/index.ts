@@ -1,5 +1,5 @@
 // The Weir SDK for TypeScript. Run `weir help typescript` for a guide.
-export { bigint, bytes, codec, int, json, nullable, richJson, string } from "./codec.ts";
+export { bigint, bytes, codec, exact, int, json, nullable, richJson, string } from "./codec.ts";
 export type { Codec, Input, RichCodec, Schema } from "./codec.ts";
 export type { Claims, Method } from "./caller.ts";
 export type { Context, EmitOptions, SendOptions, TimerOptions } from "./context.ts";

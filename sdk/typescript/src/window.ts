@@ -1,9 +1,9 @@
 // Window functions. The server assigns messages to windows and fires them.
-import { type Codec, json } from "./codec.ts";
+import { type Codec, type Input, json } from "./codec.ts";
 import type { Context } from "./context.ts";
-import { Format, type Windows } from "./host.ts";
+import { isJson, type Windows } from "./host.ts";
 import { type FunctionOptions, type Handler, register } from "./registry.ts";
-import { WindowState } from "./state.ts";
+import { type State, WindowState } from "./state.ts";
 import { synchronous } from "./step.ts";
 
 export interface TimeWindowOptions {
@@ -106,7 +106,7 @@ export function handleWindow<T, A>(type: string, options: Aggregation<T, A>): vo
   if (!initial || !add || (!merge && windows?.slide !== windows?.size)) {
     throw new TypeError(`${type} needs initial and add, and for sliding or session windows also merge`);
   }
-  if (accumulator.format !== Format.Json) throw new TypeError(`the accumulator of ${type} needs a JSON codec`);
+  if (!isJson(accumulator.format)) throw new TypeError(`the accumulator of ${type} needs a JSON codec`);
   const { load } = accumulator;
   const state = new WindowState(accumulator, { ...windows, handlesLate: Boolean(options.late) });
   const combine = (parts: A[]) =>
@@ -116,21 +116,26 @@ export function handleWindow<T, A>(type: string, options: Aggregation<T, A>): vo
     state.set(ctx, synchronous(type, add(ctx, stored === undefined ? initial() : stored, message)));
   });
   if (windows.kind === "session") {
-    const pair = { input: json<A[]>(), states: options.states };
+    const pair = { input: partsOf<A[]>(state), states: options.states };
     register(`${type}#window-merge`, "internal", pair, (ctx, parts) => state.set(ctx, combine(parts)));
   }
 }
 
 /** Like handleWindow, but stores the messages, which must be JSON. fire receives them all, not sorted by time. */
 export function handleFullWindow<T>(type: string, options: WindowOptions<T, T[]> & { input: Codec<T> }): void {
-  if (options.input?.format !== Format.Json) throw new TypeError(`the input of ${type} must be weir.json()`);
-  const { load } = options.input;
-  const state = new WindowState(json<T>(), { ...options.windows, full: true, handlesLate: Boolean(options.late) });
+  if (!isJson(options.input?.format)) throw new TypeError(`the input of ${type} must be weir.json()`);
+  const { load, format } = options.input;
+  const state = new WindowState({ ...json<T>(), format }, { ...options.windows, full: true, handlesLate: Boolean(options.late) });
   // Decoding each message on arrival keeps a bad one from failing its whole window.
   declare(type, options, state, (parts) => (load ? parts.map(load) : parts), ignore);
 }
 
 function ignore(): void {}
+
+/** Decodes a message that contains stored parts, whose numbers follow the state's codec. */
+function partsOf<T>({ stored }: State): Input<T> {
+  return { read: (host) => host.input(stored.format) as T };
+}
 
 function declare<T, P, R>(
   type: string,
@@ -144,7 +149,7 @@ function declare<T, P, R>(
   const eventTime = options.eventTime || (windows.kind !== "count" && !windows.processingTime);
   register(type, "write", { ...options, eventTime }, add).window = state;
   register(`${type}#late`, "internal", { input, states }, late);
-  const firing = json<{ start: number; end: number; timing: 0 | 1 | 2; date?: string; parts: P[] }>();
+  const firing = partsOf<{ start: number; end: number; timing: 0 | 1 | 2; date?: string; parts: P[] }>(state);
   register(`${type}#fire`, "internal", { input: firing, states }, (ctx, { start, end, timing, date, parts }) =>
     fire(ctx, { start, end, timing: timings[timing], ...(date && { date }) }, combine(parts)),
   );

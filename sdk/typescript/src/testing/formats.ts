@@ -1,13 +1,14 @@
 // The engine's conversions between values and bytes, for the harness.
-import { type EntryKey, Format, type Key, type Payload } from "../host.ts";
+import { type EntryKey, Format, isJson, type Key, type Payload } from "../host.ts";
 import { stringify } from "../json.ts";
+import { parseJson } from "../numbers.ts";
 
 const signBit = 1n << 63n;
 
 export function decode(format: Format, data: Uint8Array): unknown {
   if (format === Format.Bytes) return data.slice();
   if (format === Format.String) return text(data);
-  if (format === Format.Json) return JSON.parse(text(data));
+  if (isJson(format)) return parseJson(text(data), format === Format.ExactJson);
   const view = new DataView(data.buffer);
   const n = format === Format.IntKey ? view.getBigUint64(0) - signBit : view.getBigInt64(0, true);
   return format === Format.BigInt ? n : Number(n);
@@ -22,6 +23,7 @@ export function encode(format: Format, value: unknown): Uint8Array {
       if (typeof value !== "string") throw new TypeError("expected a string");
       return new TextEncoder().encode(value);
     case Format.Json:
+    case Format.ExactJson:
       return encode(Format.String, stringify(value));
     default: {
       if (format !== Format.BigInt && !Number.isSafeInteger(value)) throw new RangeError("expected a safe integer");
@@ -65,6 +67,6 @@ export class Body {
   }
 
   json<T = unknown>(): T {
-    return JSON.parse(this.text()) as T;
+    return parseJson(this.text()) as T;
   }
 }

@@ -1,6 +1,6 @@
 // The results and failures of a workflow's steps.
 import { type Claims, parseClaims } from "../caller.ts";
-import type { Schema } from "../codec.ts";
+import { parseFor, type Schema } from "../codec.ts";
 import type { Header } from "../host.ts";
 import { TerminalError } from "../http.ts";
 
@@ -38,7 +38,7 @@ export class StepResult {
   json<T = unknown>(schema?: Schema<T>): T {
     let value: unknown;
     try {
-      value = JSON.parse(this.text());
+      value = parseFor(schema, this.text());
     } catch (cause) {
       throw new SyntaxError(`the value of ${this.subject} is not JSON: ${JSON.stringify(this.text().slice(0, 64))}`, { cause });
     }
@@ -49,7 +49,7 @@ export class StepResult {
   toJSON(): unknown {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(this.bytes);
     try {
-      return JSON.parse(text);
+      return parseFor(undefined, text);
     } catch {
       return text;
     }

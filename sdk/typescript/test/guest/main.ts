@@ -48,4 +48,5 @@ weir.handle("test/reference-json", { input: weir.string, states: [] }, (ctx, tex
   ctx.reply(stringify([value, exact(value)]));
 });
 
+import "./numbers.ts";
 import "./stored.ts";

@@ -1,0 +1,7 @@
+import * as weir from "@weir/sdk";
+import { jsonParser, parseJson } from "../../src/numbers.ts";
+
+weir.handle("test/decode", { input: weir.json(), states: [] }, () => {});
+weir.handle("test/exact-json", { input: weir.json(weir.exact()), states: [] }, (ctx, value) => ctx.reply([value]));
+weir.handle("test/exact-text", { input: weir.string, states: [] }, (ctx, text) => ctx.reply([jsonParser.parse(text, true)]));
+weir.handle("test/reference-exact", { input: weir.string, states: [] }, (ctx, text) => ctx.reply([parseJson(text, true)]));
