@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -73,4 +74,10 @@ func (g *guard) registerAudit(api huma.API) {
 	}) ([]access.AuditEntry, error) {
 		return g.access.Store.Audit().List(ctx, callerOf(ctx).Principal, in.Before, in.Limit)
 	})
+}
+
+// auditDetail formats a request body for the audit log.
+func auditDetail(body any) string {
+	text, _ := json.Marshal(body) // it was decoded from JSON
+	return string(text)
 }

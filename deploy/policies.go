@@ -2,9 +2,7 @@ package deploy
 
 import (
 	"context"
-	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -41,7 +39,7 @@ func (g *guard) registerPolicies(api huma.API) {
 			return PolicyView{}, err
 		}
 		entry := &callerOf(ctx).audit
-		entry.Namespace, entry.Detail = in.Namespace, strings.TrimPrefix(fmt.Sprint(in.Body), "map")
+		entry.Namespace, entry.Detail = in.Namespace, auditDetail(in.Body)
 		return g.policy(ctx, &in.PolicyPath)
 	})
 }

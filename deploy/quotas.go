@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -65,7 +64,7 @@ func registerQuotas(api huma.API, c quotaStore) {
 	}, func(ctx context.Context, in *quotaInput) (*body[jobmanager.QuotaView], error) {
 		return bounded(ctx, func(ctx context.Context) (jobmanager.QuotaView, error) {
 			entry := &callerOf(ctx).audit
-			entry.Namespace, entry.Detail = in.Namespace, fmt.Sprintf("%+v", in.Body)
+			entry.Namespace, entry.Detail = in.Namespace, auditDetail(in.Body)
 			return c.SetQuota(ctx, in.Namespace, in.Body)
 		})
 	})

@@ -222,3 +222,22 @@ func TestKeyGroupsChangeOnlyThroughASavepoint(t *testing.T) {
 		c.Stop()
 	})
 }
+
+func TestUpgradeOfARestoredJobNamesTheRunningVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := savedTally(t)
+		from(t, c, c.Job("job", "v1", 2), "s")
+		job := c.Job("job", "v1", 2)
+		d := *job.Modules[0].Description
+		d.Functions = append([]functions.FunctionSpec(nil), d.Functions...)
+		for i, f := range d.Functions {
+			if len(f.States) > 0 {
+				d.Functions[i].States = []functions.StateSpec{{Name: f.States[0].Name, Type: "other"}}
+			}
+		}
+		job.Modules[0].Description = &d
+		_, err := c.Jobs.Deploy(t.Context(), job, jobmanager.DeployOptions{})
+		refused(t, err, "state-incompatible", "version 1 is still running")
+		c.Stop()
+	})
+}

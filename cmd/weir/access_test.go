@@ -283,4 +283,7 @@ func TestSecuredClusterForwardsAndFailsOver(t *testing.T) {
 	s.weir(viewer, "jobs", "error.*revoked")
 	s.await(invoker, "POST", s.url+function)
 	s.weir(firstToken, "audit", "revoke-token +200")
+	s.weir(firstToken, "policy set other --groups g", "groups +policy +g\nhosts +inherited")
+	s.weir(firstToken, "quota set other --slots 2", "slots")
+	s.weir(firstToken, "audit", `{"slots":2}\n.*{"groups":\["g"\]}`)
 }

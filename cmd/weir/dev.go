@@ -131,7 +131,7 @@ func (d *developer) loop(ctx context.Context) error {
 	for {
 		if err := d.refresh(ctx, w); err != nil && ctx.Err() == nil {
 			report(d.err, d.colour(), err)
-			d.line("broken", "waiting for a change in "+d.env().Rel(d.folder))
+			d.line("broken", "waiting for a change in "+d.env().Rel(d.folder)+"; save or touch a file to retry")
 		}
 		if err := w.Wait(ctx); err != nil {
 			return err

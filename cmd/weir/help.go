@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -52,6 +54,39 @@ func pages() []string {
 	return files
 }
 
+// linkGuides adds a pointer to each page that a command of the same name hides.
+func linkGuides(root *cobra.Command) {
+	names := pages()
+	for _, c := range root.Commands() {
+		if slices.Contains(names, c.Name()) {
+			c.Long = cmp.Or(c.Long, c.Short+".") + "\n\nGuide: weir help " + c.Name() + ".md"
+		}
+	}
+}
+
+const maxSuggestions = 5
+
+// suggestTopics returns hints for the pages, and then the sections, whose titles contain word.
+func suggestTopics(word string) []string {
+	var whole, sections []string
+	word = strings.TrimSuffix(anchor(word), "s")
+	for _, name := range pages() {
+		page, _ := fs.ReadFile(docs.Pages, name+".md") // pages has just listed it
+		for i, line := range strings.Split(string(page), "\n") {
+			if i == 0 && strings.Contains(name+anchor(line), word) {
+				whole = append(whole, "try weir help "+name+".md")
+				break
+			}
+			if title := strings.TrimLeft(line, "#"); strings.HasPrefix(line, "##") && strings.Contains(anchor(title), word) {
+				sections = append(sections, "try weir help "+name+".md "+anchor(title))
+				break
+			}
+		}
+	}
+	all := append(whole, sections...)
+	return all[:min(len(all), maxSuggestions)]
+}
+
 // section is a page, or what stands below one of its headings.
 func section(args []string) (string, error) {
 	name, heading, _ := strings.Cut(args[0], "#")
@@ -59,6 +94,9 @@ func section(args []string) (string, error) {
 		heading = strings.Join(args[1:], " ")
 	}
 	name = strings.TrimSuffix(path.Base(name), ".md")
+	if name == "README" && !strings.Contains(args[0], "internals/") {
+		name = "index"
+	}
 	name, heading = currentTopic(name, anchor(heading))
 	page, err := fs.ReadFile(docs.Pages, name+".md")
 	if err != nil {
@@ -67,7 +105,7 @@ func section(args []string) (string, error) {
 	if err != nil {
 		return "", &usererr.Error{
 			Code: usererr.ExitUsage, Message: fmt.Sprintf("unknown command or page %q", args[0]),
-			Hints: []string{"weir --help lists the commands, and weir help index lists the pages"},
+			Hints: append(suggestTopics(name), "weir --help lists the commands, and weir help index lists the pages"),
 		}
 	}
 	if heading == "" {

@@ -62,3 +62,16 @@ func TestMovedHelpTopicsStillResolve(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpLeadsToTheGuide(t *testing.T) {
+	s := newStage(t)
+	for topic, want := range map[string]string{
+		"workflows": "help workflows.md", "sql": "help sql.md", "avro": "help record-formats.md",
+		"postgresql": "help postgres.md", "subscriptions": "help live-updates.md", "window": "help windows.md",
+		"workflow-failed": "help errors.md workflow-failed", "README": "(tutorial.md)",
+	} {
+		if _, out, stderr := s.run(t.Context(), []string{"weir", "help", topic}); !strings.Contains(out+stderr, want) {
+			t.Errorf("weir help %s lacks %q:\n%s%s", topic, want, out, stderr)
+		}
+	}
+}

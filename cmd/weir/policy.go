@@ -25,7 +25,7 @@ var policyFlags = []struct {
 	{access.ReadTopic, "read-topics", "topics that jobs may consume"},
 	{access.WriteTopic, "write-topics", "topics that jobs may produce to"},
 	{access.Group, "groups", "consumer groups"},
-	{access.Host, "hosts", "services, remote functions, schema registries, Redis servers and OAuth endpoints, as HOST:PORT"},
+	{access.Host, "hosts", "services, remote functions, schema registries, Redis and PostgreSQL servers, and OAuth endpoints, as HOST:PORT"},
 	{access.Secret, "secrets", "secret references, as env:NAME or file:PATH"},
 	{access.File, "files", "absolute paths of input files, certificates and Unix sockets, or of their directories"},
 }
@@ -89,6 +89,8 @@ func (s *shell) callPolicy(ctx context.Context, api *apiclient.Client, method, n
 			source := "default"
 			if _, own := view.Policy[f.kind]; own {
 				source = "policy"
+			} else if namespace != access.AllNamespaces {
+				source = "inherited" // from *, whether that sets the list or has the default
 			}
 			t.row(f.name, source, cmp.Or(strings.Join(view.Effective[f.kind], ", "), "(none)"))
 		}

@@ -106,9 +106,9 @@ func (r *Refusal) next() string {
 		return "declare the functions through a Weir SDK"
 	case InitFailed:
 		if errors.Is(r.cause, ErrTrap) {
-			return "fix the module's init functions and package variables"
+			return "fix the module's start-up code"
 		}
-		return "do less work in init functions and package variables"
+		return "do less work in the module's start-up code"
 	case CompileFailed, CompileTimeout:
 		return "make its largest functions smaller"
 	}

@@ -133,7 +133,7 @@ func TestARefusalReadsAsASentence(t *testing.T) {
 
 func TestARefusalSaysWhatToDoBehindTheGuestsStack(t *testing.T) {
 	r := wasm.Refusal{Code: wasm.InitFailed, Where: "initialisation", Detail: "guest trapped; it wrote: panic: x\n\ngoroutine 1 [running]:\n"}
-	want := "init-failed: initialisation: guest trapped; it wrote: panic: x\n\ngoroutine 1 [running]:\ndo less work in init functions and package variables"
+	want := "init-failed: initialisation: guest trapped; it wrote: panic: x\n\ngoroutine 1 [running]:\ndo less work in the module's start-up code"
 	if r.Reason() != want {
 		t.Errorf("got %s\nwant %s", r.Reason(), want)
 	}

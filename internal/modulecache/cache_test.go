@@ -27,7 +27,7 @@ func TestARefusedModuleSaysSoOnceAndWhereToReadOn(t *testing.T) {
 	if !errors.As(err, &p) {
 		t.Fatal(err)
 	}
-	const want = "init-failed: initialisation: guest trapped: unreachable; fix the module's init functions"
+	const want = "init-failed: initialisation: guest trapped: unreachable; fix the module's start-up code"
 	if !strings.HasPrefix(p.Detail, want) || p.Type != "module-refused" || p.Docs != "docs/errors.md#module-refused" {
 		t.Errorf("%+v, want %s", p, want)
 	}

@@ -41,6 +41,7 @@ type Watcher struct {
 	changed map[string]bool // files written to since the last build
 	lost    bool            // others were too
 	held    contents
+	built   time.Time // when the last build started
 }
 
 // IgnoreOutput excludes the files that the caller's output is redirected to. It recognizes a copy,
@@ -71,6 +72,7 @@ func New(folder string, data ...string) (*Watcher, error) {
 		return nil, err
 	}
 	clear(w.changed)
+	w.built = time.Now()
 	return w, nil
 }
 
@@ -111,6 +113,7 @@ func (w *Watcher) Wait(ctx context.Context) error {
 			return ctx.Err()
 		case <-rested:
 			if w.differs(building) {
+				w.built = time.Now()
 				return nil
 			}
 			building = false
@@ -179,14 +182,16 @@ func (w *Watcher) counts(event fsnotify.Event) bool {
 	if w.isOutput(event.Name) {
 		return false
 	}
+	touched := false // touch is reported as Chmod
 	if stat, err := os.Stat(event.Name); err == nil {
+		touched = stat.Mode().IsRegular() && stat.ModTime().After(w.built)
 		for _, own := range w.own {
 			if os.SameFile(stat, own) {
 				return false
 			}
 		}
 	}
-	return event.Op != fsnotify.Chmod && !hiddenName(event.Name) && !strings.HasSuffix(event.Name, "~")
+	return (event.Op != fsnotify.Chmod || touched) && !hiddenName(event.Name) && !strings.HasSuffix(event.Name, "~")
 }
 
 // isOutput reports whether path is a folder that the server, a compiler or a package manager fills.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fsnotify/fsnotify"
 )
@@ -108,5 +109,18 @@ func TestDevGoesOnAfterMoreChangesThanItCanWatch(t *testing.T) {
 	}
 	if len(told) != 1 || !strings.Contains(told[0], "more than 1000 folders") {
 		t.Errorf("told %q", told)
+	}
+}
+
+func TestTouchCountsButChmodDoesNot(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "main.ts")
+	if err := os.WriteFile(file, nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for age, want := range map[time.Duration]bool{time.Hour: true, -time.Hour: false} {
+		w := Watcher{built: time.Now().Add(-age)}
+		if got := w.counts(fsnotify.Event{Name: file, Op: fsnotify.Chmod}); got != want {
+			t.Errorf("a file modified %v after the build counts: %t", age, got)
+		}
 	}
 }

@@ -41,6 +41,9 @@ func (c *Client) Ping(ctx context.Context) error {
 	if response, ok := errors.AsType[*sr.ResponseError](err); ok && response.StatusCode == http.StatusUnauthorized {
 		return fmt.Errorf("schema registry %s rejected the credentials; check username and password", c.url)
 	}
+	if notFound(err) {
+		return fmt.Errorf("schema registry %s returned HTTP 404 for /schemas/types; check its url", c.url)
+	}
 	if err != nil {
 		return c.failure("request", err)
 	}

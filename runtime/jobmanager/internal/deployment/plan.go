@@ -152,15 +152,15 @@ func (d *Deployer) planRestore(ctx context.Context, p *plan, options *DeployOpti
 // checkStateTypes refuses a version that changes a state's type. Values outlive their declarations,
 // so it checks all retained versions, and the dictionary for the others.
 func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functions.Dictionary) error {
-	if r.From != nil {
-		if err := savepoints.Compatible(dictionary, r.From.Versions, job); err != nil {
-			return status.Error(status.Conflict, "state-incompatible", "state type changed",
-				fmt.Sprintf("savepoint %s: %v; nothing was changed", r.From.Savepoint, err))
-		}
-	}
 	for i := range r.Versions {
 		if err := dictionary.Compatible(&r.Versions[i].Job, job); err != nil {
 			return incompatible(err, r.Versions[i].Number, r.Latest()+1, r.Current)
+		}
+	}
+	if r.From != nil {
+		if err := savepoints.Compatible(dictionary, r.From.Versions, job); err != nil {
+			return status.Error(status.Conflict, "state-incompatible", "state type changed",
+				fmt.Sprintf("the job was restored from savepoint %s: %v; nothing was changed", r.From.Savepoint, err))
 		}
 	}
 	if err := dictionary.Fits(job); err != nil {
