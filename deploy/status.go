@@ -24,7 +24,7 @@ func Standby(cfg Config, leader func(context.Context) (*jobmanager.Leadership, e
 		case err != nil:
 			return "and cannot determine the leader: " + err.Error()
 		case l == nil:
-			return "and no leader has been elected yet; retry shortly"
+			return "and no leader has been elected yet; retry shortly, or if a leader is running, check this JobManager's mount and --checkpoint-storage"
 		}
 		return fmt.Sprintf("and leadership %d began %s: the leader's control API is at %s, and its RPC address is %s",
 			l.Number, l.Since.Format(time.RFC3339), l.Control, l.RPC)

@@ -9,6 +9,8 @@ type (
 	Token      = wire.Token
 	Place      = wire.Place
 	Exchange   = wire.Exchange
+	Peer       = wire.Peer
+	Objection  = wire.Objection
 )
 
 // Remote makes the network of this process with the others of its cluster; it works once it runs.

@@ -26,6 +26,9 @@ type member struct {
 	address string      // where the others reach it
 
 	closeStorage func() error
+
+	verify   func(context.Context, roles.Peer) error // see HostConfig
+	objected func(text string)                       // see HostConfig
 }
 
 // openMember opens what a process of a cluster works with.
@@ -61,6 +64,7 @@ func (m *member) join(w *Resources, name string) error {
 	m.host, err = roles.Remote(roles.HostConfig{
 		Cluster: c.ID, Role: c.Role, Name: name, Address: m.address, Seeds: c.Seeds(), Listener: m.rpc,
 		TLS: c.TLS(), ManagerCertName: c.ManagerCertName, Token: roles.Token(token), Log: w.Log,
+		Verify: m.verify, Objected: m.objected,
 	})
 	if err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
@@ -88,6 +92,8 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	check := &leaderCheck{storage: m.storage, name: w.Config.Member.Name}
+	m.verify = check.verify
 	if err := m.join(&w, w.Config.Member.Name); err != nil {
 		return nil, errors.Join(err, m.close())
 	}
@@ -97,7 +103,7 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 	}
 	a := w.adapters(space)
 	tasks := taskmanager.New(m.host.Join(w.Config.Member.Name), taskmanager.Config{
-		Slots: w.Config.Slots, Storage: m.storage, Log: w.Log,
+		Slots: w.Config.Slots, Storage: m.storage, CheckStorage: check.recheck, Log: w.Log,
 		Secrets: a.JobSecrets,
 		State:   a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: a.Services().Call, Reach: a.Reach, Watch: a.Watch, Modules: m.cache.Load,
 		Precompile: m.cache.Precompile, LowMemory: func() bool { return cgroup.LowMemory(os.DirFS("/")) },
@@ -110,10 +116,13 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 			return runRoles(ctx, tasks, m.host, space, modulecache.Evictor{Cache: m.cache})
 		},
 		Ready: func(context.Context) error {
-			if _, connected := tasks.Leader(); !connected {
-				return errors.New("not connected to a leading JobManager")
+			if _, connected := tasks.Leader(); connected {
+				return tasks.StorageError()
 			}
-			return nil
+			if err := check.refusal.Load(); err != nil {
+				return *err
+			}
+			return errors.New("not connected to a leading JobManager")
 		},
 		Dispatch: tasks.Dispatch, Modules: m.cache.Store(), storage: m.storage, RPC: m.address, Close: m.close,
 	}, nil

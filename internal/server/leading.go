@@ -29,6 +29,11 @@ var errNotLeading = &usererr.Error{
 	Hints: []string{"restart it to make it a standby"},
 }
 
+const wrongStorageHint = "check this JobManager's mount and --" + config.KeyCheckpoints + ", then restart it"
+
+// joinTime is how long TaskManagers may need to find a new leader.
+const joinTime = 3 * time.Second
+
 // leading runs a JobManager as a standby or as the leader.
 type leading struct {
 	Resources
@@ -121,11 +126,16 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 	if err := l.security.refresh(ctx); err != nil {
 		return err
 	}
-	number := leadership.Number
-	if err := l.member.join(&l.Resources, fmt.Sprintf("%s-%d", config.RoleJobManager, number)); err != nil {
+	number, began := leadership.Number, time.Now()
+	reign := &leadershipMonitor{lost: lost, storage: l.member.storage, number: number, over: make(chan struct{}), log: l.Log}
+	l.member.objected = func(text string) { // make way for a standby, if there can be one
+		if lost != nil && time.Since(began) > joinTime && !l.member.host.Met(config.RoleTaskManager) {
+			reign.end(usererr.New("no TaskManager accepts this JobManager as the leader: "+text, wrongStorageHint))
+		}
+	}
+	if err := l.member.join(&l.Resources, leaderProcess(number)); err != nil {
 		return err
 	}
-	reign := &leadershipMonitor{lost: lost, storage: l.member.storage, number: number, over: make(chan struct{}), log: l.Log}
 	a := l.adapters(nil)
 	others := []role{l.member.host, reign}
 	dismiss := func(context.Context) error { return nil }
@@ -174,8 +184,13 @@ type leadershipMonitor struct {
 	storage checkpoint.Storage
 	number  uint64
 	once    sync.Once
-	over    chan struct{} // closed when a later one is met
+	over    chan struct{} // closed by end
+	cause   error         // set before over is closed
 	log     *slog.Logger
+}
+
+func (r *leadershipMonitor) end(cause error) {
+	r.once.Do(func() { r.cause = cause; close(r.over) })
 }
 
 // superseded says whether a later leadership than this one has begun, and ends this one.
@@ -183,12 +198,15 @@ func (r *leadershipMonitor) superseded(ctx context.Context) (bool, error) {
 	last, err := jobmanager.LatestLeadership(ctx, r.storage)
 	over := last > r.number
 	if over {
-		r.once.Do(func() { close(r.over) })
+		r.end(errNotLeading)
+	} else if err == nil && last < r.number {
+		err = usererr.New("the checkpoint storage no longer has this JobManager's leadership record; it was unmounted or replaced", wrongStorageHint)
+		r.end(err)
 	}
 	return over, err
 }
 
-// Run returns errNotLeading, or nil when ctx is done before.
+// Run returns why the term has ended, or nil when ctx is done before.
 func (r *leadershipMonitor) Run(ctx context.Context) error {
 	look := time.NewTicker(leadershipCheckInterval)
 	defer look.Stop()
@@ -199,13 +217,13 @@ func (r *leadershipMonitor) Run(ctx context.Context) error {
 		case <-r.lost:
 			return errNotLeading
 		case <-r.over:
-			return errNotLeading
+			return r.cause
 		case <-look.C:
 		}
 		within, cancel := context.WithTimeout(ctx, leadershipCheckInterval)
 		_, err := r.superseded(within)
 		cancel()
-		if err != nil && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil && !errors.As(err, new(*usererr.Error)) {
 			r.log.Warn("cannot verify leadership; continuing as leader", "err", err)
 		}
 	}

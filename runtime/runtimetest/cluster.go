@@ -37,6 +37,8 @@ type Cluster struct {
 	Configure func(*taskmanager.Config)
 	// ConfigureJobs does the same for the JobManager.
 	ConfigureJobs func(*jobmanager.Config)
+	// ConfigureEach then changes one TaskManager of several, numbered from 0.
+	ConfigureEach func(int, *taskmanager.Config)
 	// Join, when it is set before Start, makes the roles' endpoints; nil joins a network in memory of their own.
 	Join func(name string) *wire.Endpoint
 	// Processes, when it is above 1, is how many TaskManagers there are, each with a connection of its own to the others.

@@ -86,6 +86,9 @@ func (c *Cluster) Add() { c.add() }
 func (c *Cluster) startTaskManager(ctx context.Context, config taskmanager.Config, log *slog.Logger) {
 	name := fmt.Sprintf("taskmanager-%d", len(c.ends)+1)
 	config.Host, config.Address = c.host(log, name, append(c.seeds(), jobManagers[:]...)...)
+	if c.ConfigureEach != nil {
+		c.ConfigureEach(len(c.ends), &config)
+	}
 	m := taskmanager.New(config.Host.Join(name), config)
 	if c.Tasks == nil {
 		c.Tasks = m

@@ -26,6 +26,9 @@ type Config struct {
 	Ingress func(*IngressRequest) (router.Ingress, error)
 	Egress  func(*EgressRequest) (router.Egress, error)
 	Modules func(context.Context, *functions.Module) (Module, error)
+	// CheckStorage returns checkpoint.ErrNotShared if Storage is no longer the JobManager's. If it is
+	// nil, Storage is assumed to be shared, and attempts do not check it either.
+	CheckStorage func(context.Context) error
 	// Precompile, if set, compiles a module that may be needed later. It must not delay Modules.
 	Precompile func(context.Context, *functions.Module) error
 	// LowMemory, if set, reports whether standbys must give up their memory.

@@ -56,10 +56,13 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 		defer cancel()
 		pprof.SetGoroutineLabels(ctx)                                      // inherited by the attempt's goroutines
 		if err := dep.worker.run(ctx, d); err != nil && ctx.Err() == nil { // it was not cancelled
+			err = dep.worker.storage.explain(ctx, err)
 			dep.worker.log.Error("attempt ended", "err", err)
 			wire.ReportStorage(d.Attempt, storagewatch.From(ctx), m.toJobManager)
 			dep.failed = failure(d.Attempt, err)
-			m.toJobManager(dep.failed)
+			if dep.worker.storage.guard.err() == nil { // otherwise reap withdraws the slots first
+				m.toJobManager(dep.failed)
+			}
 		}
 		m.ended.Put(dep)
 		return nil
@@ -101,6 +104,13 @@ func (m *Manager) reap() {
 		for m.forwardLogs(dep) {
 		}
 		m.keep(dep.worker)
+		if g := dep.worker.storage.guard; g.err() != nil && m.watches[g.job] != nil { // a deleted job has no manifests
+			m.withdrawSlots(g)
+			m.offer()
+			if dep.failed != nil {
+				m.toJobManager(dep.failed)
+			}
+		}
 		if dep.halting {
 			m.toJobManager(&wire.Halted{Attempt: dep.worker.attempt, Sent: dep.worker.sent})
 		}

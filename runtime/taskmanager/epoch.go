@@ -51,6 +51,9 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	if err != nil {
 		return err
 	}
+	if g := w.storage.guard; g != nil {
+		g.committed.Store(c.Number)
+	}
 	for _, t := range w.tasks {
 		restore.NotifyCompaction(t.state.Backend, c.Folded)
 	}

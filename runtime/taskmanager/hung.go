@@ -54,13 +54,17 @@ func (m *Manager) join() {
 type watchedStorage struct {
 	checkpoint.Storage
 	calls     atomic.Int64
-	cancelled atomic.Bool // the attempt is ending
+	cancelled atomic.Bool   // the attempt is ending
+	guard     *storageGuard // nil without Config.CheckStorage
 }
 
 func (s *watchedStorage) Create(ctx context.Context, name string, write func(io.Writer) error) error {
 	s.calls.Add(1)
 	defer s.calls.Add(-1)
-	return s.Storage.Create(ctx, name, func(out io.Writer) error { return write(untilDone{ctx, out}) })
+	if err := s.Storage.Create(ctx, name, func(out io.Writer) error { return write(untilDone{ctx, out}) }); err != nil {
+		return err
+	}
+	return s.guard.checkWritten(ctx, name)
 }
 
 // untilDone takes nothing more for an attempt that is over: a directory looks at the context before the first byte only.

@@ -38,6 +38,7 @@ type Manager struct {
 	kept        map[string]*restore.Retained // by job: state of tasks that have ended, for the next attempt
 	standbys    map[string]*restore.Standby  // by job
 	watches     storageWatches
+	unshared    atomic.Pointer[storageGuard] // the check that failed, if any
 	spare       *spare
 	resting     resting
 	tenants     map[string]*quota.Tenant // by namespace: all that had a task here
@@ -93,6 +94,9 @@ func (m *Manager) Run(ctx context.Context) error {
 		m.closeKept()
 	}()
 	m.endpoint.Watch()
+	if m.config.CheckStorage != nil {
+		go m.monitorStorage(ctx) // not joined, because a hung mount would block the shutdown
+	}
 	beat := time.NewTicker(heartbeat)
 	defer beat.Stop()
 	m.offer()
@@ -140,7 +144,7 @@ func (m *Manager) offer() {
 		return
 	}
 	slots := m.config.Slots
-	if _, connected := m.Leader(); m.leaving || !connected { // a ResourceManager in another process may hear of it all the same
+	if _, connected := m.Leader(); m.leaving || !connected || m.StorageError() != nil { // a ResourceManager in another process may hear of it all the same
 		slots = 0
 	}
 	running := 0
@@ -216,6 +220,9 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 		m.front.gone(c.Job)
 		delete(m.failures, c.Job)
 		delete(m.watches, c.Job)
+		if g := m.unshared.Load(); g != nil && g.job == c.Job { // its check can never pass again
+			m.unshared.Store(nil)
+		}
 		m.dropKept(c.Job)
 		m.dropStandby(c.Job)
 		m.spare.drop(c.Job)

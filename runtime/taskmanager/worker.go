@@ -85,6 +85,7 @@ func newWorker(m *Manager, d *wire.Deploy) *worker {
 		},
 	}
 	w.term.Store(d.Term)
+	w.guardStorage(d)
 	w.once.used = usesAtMostOnce(job)
 	w.recent.Storage, w.recent.Enabled = &w.storage, overNetwork(m.config.Storage)
 	w.lanes = publisher.NewSet(publisher.Config{
@@ -106,7 +107,18 @@ func (w *worker) run(ctx context.Context, d *wire.Deploy) error {
 		_ = group.Wait() // errors were reported through fail
 		w.close(ctx)
 	}()
+	shared := make(chan error, 1) // checked concurrently, to add no time to a recovery
+	group.Go(func() error {
+		err := w.storage.checkShared(ctx)
+		if shared <- err; err != nil && ctx.Err() == nil {
+			w.fail(err)
+		}
+		return err
+	})
 	result, err := newStartup(w, group, d).run(ctx)
+	if err == nil {
+		err = <-shared
+	}
 	if err != nil {
 		return w.cause(err)
 	}

@@ -170,6 +170,7 @@ const (
 	reasonTooMany          // there is no room for another process
 	reasonConnected        // the two are connected already
 	reasonDamaged          // the greeting was not understood
+	reasonObjection        // see Objection; a proof follows
 )
 
 // refusal says that one of the two sides does not want the connection. Both log it.

@@ -72,7 +72,7 @@ func (h *Host) greet(ctx context.Context, conn net.Conn, dialed bool, admit func
 	}
 	var err error
 	if dialed {
-		err = s.dial(admitted)
+		err = s.dial(ctx, admitted)
 	} else {
 		err = s.accept(admitted)
 	}
@@ -82,7 +82,7 @@ func (h *Host) greet(ctx context.Context, conn net.Conn, dialed bool, admit func
 	return s, conn.SetDeadline(time.Time{})
 }
 
-func (s *session) dial(admit func(*session) error) error {
+func (s *session) dial(ctx context.Context, admit func(*session) error) error {
 	if err := s.sendHello(); err != nil {
 		return err
 	}
@@ -94,6 +94,9 @@ func (s *session) dial(admit func(*session) error) error {
 		return s.refuse(err)
 	}
 	defer s.host.greeted(s)
+	if err := s.verify(ctx); err != nil {
+		return err
+	}
 	if err := s.send(stepProof, s.proof("dialed", s.host.config.Token)); err != nil {
 		return err
 	}
@@ -120,6 +123,7 @@ func (s *session) accept(admit func(*session) error) error {
 	}
 	proof, err := s.read(stepProof)
 	if err != nil {
+		s.readObjection(err)
 		return s.refuse(err)
 	}
 	if !hmac.Equal(proof, s.proof("dialed", s.host.config.Token)) {

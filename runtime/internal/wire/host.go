@@ -41,6 +41,11 @@ type HostConfig struct {
 	// ManagerCertName, if set, is the DNS name that the certificate of a JobManager or
 	// ResourceManager must have. Certificates then identify roles instead of addresses.
 	ManagerCertName string
+	// Verify, if set, may refuse a process that this one has dialed. Both log the error, and the
+	// connection is retried.
+	Verify func(context.Context, Peer) error
+	// Objected, if set, receives the text of another process's Objection. It must not block.
+	Objected func(text string)
 	// Dial is how addresses are reached; nil is TCP. For tests, which have networks of their own.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
