@@ -69,6 +69,7 @@ func TestStartOffsetsAreDurableWhenDeployReturns(t *testing.T) {
 		"latest":        func(in *functions.Ingress) { in.Start.Type = "latest" },
 		"timestamp":     func(in *functions.Ingress) { in.Start.Type = "timestamp" },
 		"group-offsets": func(in *functions.Ingress) { in.Start.Type = "group-offsets" },
+		"create":        func(in *functions.Ingress) { in.Topics[0].Create = 4 },
 		"bounded":       func(in *functions.Ingress) { in.Bounded = &functions.Bound{Type: "latest"} },
 	} {
 		for _, how := range []string{"new job", "added ingress"} {

@@ -296,7 +296,8 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]kconn.TopicMetad
 			if err := admin.CreateTopic(ctx, i.adm, r.topic, r.create, nil); err != nil {
 				return 0, err
 			}
-			wait = kconn.Backoff(6) // its metadata spreads within milliseconds
+			admin.AwaitTopic(ctx, i.cl, r.topic)
+			wait = kconn.Backoff(6)
 			continue
 		}
 		if !i.finder.warned[r.topic] {

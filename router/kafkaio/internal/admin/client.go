@@ -236,7 +236,7 @@ func (c *Client) Create(ctx context.Context, topic string, partitions int, confi
 	if err := CreateDurable(ctx, c.adm, TopicSpec{Name: topic, Partitions: partitions, Required: configs, Exclusive: true}); err != nil {
 		return named(err)
 	}
-	awaitTopic(ctx, c.cl, topic)
+	AwaitTopic(ctx, c.cl, topic)
 	return nil
 }
 

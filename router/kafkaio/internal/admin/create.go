@@ -82,10 +82,10 @@ func CreateDurable(ctx context.Context, adm *kadm.Client, spec TopicSpec) error 
 	}
 }
 
-// awaitTopic waits until every reachable broker reports a leader for each partition of a new
+// AwaitTopic waits until every reachable broker reports a leader for each partition of a new
 // topic. The controller confirms a creation before the brokers have read it from the metadata log.
 // The topic exists either way, so a broker that fails or lags is not an error.
-func awaitTopic(ctx context.Context, cl *kgo.Client, topic string) {
+func AwaitTopic(ctx context.Context, cl *kgo.Client, topic string) {
 	ctx, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 	var wg sync.WaitGroup

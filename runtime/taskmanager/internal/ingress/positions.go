@@ -1,11 +1,18 @@
 package ingress
 
-import "github.com/weir-run/weir/router"
+import (
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+)
 
 // timeDependent reports whether the ingress's start or end offsets depend on when they are resolved.
+// A new ingress that creates topics counts too, so that they exist when the deployment returns.
 func (in *Source) timeDependent() bool {
 	start := in.spec.Start.Type
-	return in.spec.Bounded != nil || !in.started && start != "" && start != "earliest"
+	creates := slices.ContainsFunc(in.spec.Topics, func(t functions.IngressTopic) bool { return t.Create > 0 })
+	return in.spec.Bounded != nil || !in.started && (creates || start != "" && start != "earliest")
 }
 
 // TimeDependent returns the ID of a source whose offsets depend on when they are resolved, or "".
