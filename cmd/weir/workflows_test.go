@@ -45,6 +45,7 @@ func TestOperateAndUpgradeWorkflows(t *testing.T) {
 	t.Run("inspect", a.inspect)
 	t.Run("refuse", a.refuse)
 	t.Run("override", a.override)
+	t.Log(a.weir(t, "events", "app"))
 	t.Run("stopped", a.stopped)
 }
 
