@@ -88,9 +88,10 @@ rules:
 	go test -count=1 ./internal/tools/repo
 
 # With instrumentation, wazero's compiler and interpreter are so slow that deployments time out.
+# Without intrinsics, the detector still sees the atomic operations in their copies of generic code.
 .PHONY: race
 race: ## the same tests under the race detector
-	CGO_ENABLED=1 go test -race -gcflags 'github.com/tetratelabs/wazero/internal/...=-race=false' -timeout $(TESTTIMEOUT) ./...
+	CGO_ENABLED=1 go test -race -gcflags 'github.com/tetratelabs/wazero/internal/...=-race=false -d=ssa/intrinsics/off' -timeout $(TESTTIMEOUT) ./...
 
 .PHONY: race-short
 race-short: ## a sample of the runtime and router tests under the race detector
