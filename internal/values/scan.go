@@ -38,6 +38,9 @@ func (s text) literal(i int, want string) int {
 const ones, highs = 0x0101010101010101, 0x8080808080808080
 
 // wordAt reads 8 bytes. The caller has checked that they are within the capacity of b.
+// Tests use their whole address space as guest memory, so the bytes can span allocations.
+//
+//go:nocheckptr
 func wordAt(b []byte, i int) uint64 {
 	return le.Uint64((*[8]byte)(unsafe.Add(unsafe.Pointer(unsafe.SliceData(b)), i))[:])
 }
