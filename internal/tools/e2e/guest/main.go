@@ -70,7 +70,8 @@ func acknowledged(c *weir.Call, me uint16, m workload.Message) {
 	m.Hop++
 	m.From = me
 	if delay := time.Duration(wait.Get(c)) * time.Millisecond; delay > 0 {
-		c.After(delay).Token(fmt.Sprint(m.Seq, m.Branch)).SendBytes(workload.Source, c.Key(), m.Append(nil))
+		// The token must differ even if the input is in the topic twice, or one message replaces the other.
+		c.After(delay).Token(fmt.Sprint(n)).SendBytes(workload.Source, c.Key(), m.Append(nil))
 		return
 	}
 	send(c, m)
