@@ -80,6 +80,9 @@ type Savepoint struct {
 	Totals      *Totals              `json:"totals,omitempty"`
 	PagedMaps   bool                 `json:"pagedMaps,omitempty"`
 	Periods     []Period             `json:"periods,omitempty"` // of the job and of those that it continues
+	// Offsets says which ingresses of the last version take over the positions of earlier ones. The
+	// positions still have the earlier IDs if that version never committed a checkpoint.
+	Offsets json.RawMessage `json:"offsets,omitempty"`
 
 	Namespaced bool `json:"namespaced,omitempty"` // false if a release with cluster-wide names created it
 }

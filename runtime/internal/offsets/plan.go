@@ -8,6 +8,7 @@ package offsets
 
 import (
 	"cmp"
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +18,16 @@ import (
 
 // Carry lists the sources of earlier versions whose offsets a version takes over or retains.
 type Carry []Transfer
+
+// ForSavepoint returns the transfers that have a recipient as JSON, or nil if there are none.
+func (c Carry) ForSavepoint() []byte {
+	c = slices.DeleteFunc(slices.Clone(c), func(t Transfer) bool { return len(t.To) == 0 })
+	if len(c) == 0 {
+		return nil
+	}
+	text, _ := json.Marshal(c) // cannot fail for strings
+	return text
+}
 
 // Transfer gives the offsets of a source to the ingresses in To. Offsets that no ingress takes stay
 // in the checkpoints, so that a rollback finds them.

@@ -111,6 +111,13 @@ func TestSeed(t *testing.T) {
 	}
 }
 
+// In this run, a rollback changes the ingress IDs, and the job moves before its next checkpoint.
+func TestASavepointKeepsOffsetsUnderEarlierIngressIDs(t *testing.T) {
+	if r := simulate(t, 7752, sim.Options{}); !r.Good() {
+		report(t, r)
+	}
+}
+
 func TestNothingIsLostOrDoubledWhateverHappens(t *testing.T) {
 	if *seedFlag != 0 {
 		return

@@ -3,6 +3,7 @@ package deployment
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -145,6 +146,11 @@ func (d *Deployer) planRestore(ctx context.Context, p *plan, options *DeployOpti
 		return err
 	}
 	p.savepoint, p.from = s, &registry.Origin{Savepoint: s.Name, Versions: s.Versions, Periods: s.PeriodsFor(job)}
+	if len(s.Offsets) > 0 {
+		if err := json.Unmarshal(s.Offsets, &p.from.Offsets); err != nil {
+			return fmt.Errorf("read the offsets of savepoint %s: %w", s.Name, err)
+		}
+	}
 	p.view.Checked = append(p.view.Checked, fmt.Sprintf("savepoint %s of checkpoint %d", s.Name, s.Checkpoint))
 	return d.planKeyGroups(ctx, p)
 }
@@ -236,7 +242,12 @@ func (d *Deployer) planOffsets(ctx context.Context, r *registry.Record, from *re
 	if from != nil && len(from.Versions) > 0 {
 		saved := &from.Versions[len(from.Versions)-1]
 		if change.History = append(change.History, saved); r == nil {
-			change.Current = saved
+			change.Current, change.Carry = saved, from.Offsets
+		}
+		if len(from.Offsets) > 0 { // its sources belong to earlier versions
+			for i := range slices.Backward(from.Versions) {
+				change.History = append(change.History, &from.Versions[i])
+			}
 		}
 	}
 	if change.Current == nil {

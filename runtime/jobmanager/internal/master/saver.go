@@ -68,6 +68,7 @@ func (v *saver) begin(ctx context.Context, name string, live bool, answer func(s
 	savepoint := &checkpoint.Savepoint{
 		Name: name, Namespaced: true, Job: r.Name, UID: r.UID, Version: r.Current, Time: time.Now(), Versions: r.Lineage(), Dictionary: *r.Dictionary(),
 		Periods: append(r.Inherited(), checkpoint.Period{From: r.CreatedAt, To: time.Now()}),
+		Offsets: r.Version(r.Current).Offsets.ForSavepoint(),
 	}
 	err := savepoint.Begin(ctx, v.env.Storage)
 	if errors.Is(err, checkpoint.ErrExists) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
@@ -65,7 +66,8 @@ type Origin struct {
 	Versions  []functions.Job `json:"versions"`         // whose states may be in it
 	Shadow    *Shadow         `json:"shadow,omitempty"` // set in the candidate fork of a shadow
 
-	Periods []checkpoint.Period `json:"periods,omitzero"` // see Inherited
+	Periods []checkpoint.Period `json:"periods,omitzero"`  // see Inherited
+	Offsets offsets.Carry       `json:"offsets,omitempty"` // see checkpoint.Savepoint
 	// Regrouped is set if the number of key groups has changed, which an older JobManager would miss.
 	Regrouped bool `json:"regrouped,omitempty"`
 }
