@@ -85,7 +85,7 @@ func launch(t *testing.T, s *shell, arguments ...string) *running {
 	if err := errors.Join(process.Start(), input.Close()); err != nil {
 		t.Fatal(err)
 	}
-	r := &running{lines: bufio.NewScanner(output), stderr: &bytes.Buffer{}, stop: kill, exit: make(chan int, 1)}
+	r := &running{lines: bufio.NewScanner(output), stderr: &sharedOutput{}, stop: kill, exit: make(chan int, 1)}
 	go func() {
 		_ = process.Wait() // its exit code says the same
 		r.exit <- process.ProcessState.ExitCode()

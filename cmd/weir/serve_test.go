@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/weir-run/weir/deploy"
@@ -26,21 +25,9 @@ import (
 // running is a command that does not end by itself.
 type running struct {
 	lines  *bufio.Scanner // of the stream that is read
-	stderr *bytes.Buffer  // complete once exit has been received
+	stderr *sharedOutput  // complete once exit has been received
 	stop   context.CancelFunc
 	exit   chan int
-}
-
-// lockedWriter is safe for concurrent use like os.Stderr, which a command shares with its server's log.
-type lockedWriter struct {
-	mu sync.Mutex
-	to io.Writer
-}
-
-func (w *lockedWriter) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.to.Write(p)
 }
 
 // begin starts a command. read chooses the stream whose lines the test waits for: what the command writes to it is held
@@ -48,8 +35,8 @@ func (w *lockedWriter) Write(p []byte) (int, error) {
 func begin(t *testing.T, s *shell, read string, args ...string) *running {
 	t.Helper()
 	reader, writer := io.Pipe()
-	r := &running{lines: bufio.NewScanner(reader), stderr: &bytes.Buffer{}, exit: make(chan int, 1)}
-	s.out, s.err = io.Discard, &lockedWriter{to: r.stderr}
+	r := &running{lines: bufio.NewScanner(reader), stderr: &sharedOutput{}, exit: make(chan int, 1)}
+	s.out, s.err = io.Discard, r.stderr
 	if read == "stdout" {
 		s.out = writer
 	} else {
