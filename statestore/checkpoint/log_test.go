@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -428,7 +429,10 @@ func (h *history) epoch(*rapid.T) {
 }
 
 func (h *history) failAt(when func(step string) bool) {
+	var mu sync.Mutex // a sweep reads manifests concurrently
 	h.storage.Fail = func(step, _ string) error {
+		mu.Lock()
+		defer mu.Unlock()
 		if when(step) {
 			return errors.New("injected")
 		}
