@@ -2,6 +2,7 @@ package kafkaio_test
 
 import (
 	"context"
+	"io"
 	"net"
 	"sync"
 	"testing"
@@ -58,6 +59,21 @@ func (l leader) removed(t *testing.T, next <-chan error) {
 	})
 }
 
+// awaitProbes accepts connections until n have closed without data, or l is closed. Connections
+// with data are from clients of other tests, whose server had this port before.
+func awaitProbes(l net.Listener, n int) {
+	for n > 0 {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		if _, err := conn.Read(make([]byte, 1)); err == io.EOF {
+			n--
+		}
+		_ = conn.Close()
+	}
+}
+
 // removals are those that an election does not wait for.
 func removals(t *testing.T, cluster string) {
 	t.Run("ALeaderThatListensNoMore", func(t *testing.T) {
@@ -71,11 +87,7 @@ func removals(t *testing.T, cluster string) {
 			_ = l.Close()
 		}()
 		next := stands(t, elector(t, cluster, nobody, "second"))
-		for range 2 { // it was seen, also when one who knocked did not wait for the answer
-			if _, err := l.Accept(); err != nil {
-				break
-			}
-		}
+		awaitProbes(l, 2) // the first may have timed out
 		_ = l.Close()
 		first.removed(t, next)
 	})
