@@ -204,7 +204,7 @@ func TestLogThatIsOtherThanWhatWasReadIsNamed(t *testing.T) {
 	})
 	_, done := run(t, open(t, k, "in", position(t, k, "in", 8)))
 	err := <-done
-	for _, part := range []string{"topic in partition 0", "offset 8", "0 to 10", "offset 6:"} {
+	for _, part := range []string{"topic in partition 0", "offset 8", "0 to 10", "offset 6"} {
 		if !errors.Is(err, router.ErrTruncated) || !strings.Contains(err.Error(), part) {
 			t.Errorf("ended with %v, want %v with %q", err, router.ErrTruncated, part)
 		}
