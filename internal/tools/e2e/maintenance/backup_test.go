@@ -53,6 +53,7 @@ func TestClusterIsRestoredFromBackup(t *testing.T) {
 	c.weir(a.deployer, "savepoints create ads-job --name ads-job-rescue")
 	c.weir(a.deployer, "delete ads-job")
 	c.weir(a.deployer, "deploy . --savepoint ads-job-rescue")
+	c.weir(a.deployer, "scale ads-job --parallelism 2")
 	a.submit(tm, "expense/e1/signal.approved", "bob")
 	a.produce("k", 4, time.Now())
 	a.finish("k 1", "e1 waiting", "k 3", "e1 /bank/taxi/ann", "k 3", "e1 /bank/taxi/bob", "k 7")
