@@ -6,14 +6,24 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
+// An autoscaled job sleeps, wakes and rescales at times that users cannot predict, so a savepoint
+// waits for such a change to end.
+const (
+	autoscaleWait = time.Minute
+	autoscalePoll = 100 * time.Millisecond
+)
+
 // CreateSavepoint takes a savepoint of a running or stopped job, and returns when it is complete.
-// The default name is made of the job's name and the time. The savepoint continues if ctx ends.
+// The default name is made of the job's name and the time. A savepoint that has started continues
+// if ctx ends.
 func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (SavepointView, error) {
 	h, err := m.jobs.Find(job)
 	if err != nil {
@@ -22,6 +32,22 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 	if name == "" {
 		name = savepoints.DefaultName(job)
 	}
+	deadline := time.Now().Add(autoscaleWait)
+	for {
+		view, err := m.trySavepoint(ctx, h, name)
+		if !status.Is(err, "job-not-running") || h.Spec().Autoscale == nil || !time.Now().Before(deadline) {
+			return view, err
+		}
+		select {
+		case <-ctx.Done():
+			return view, err
+		case <-time.After(autoscalePoll):
+		}
+	}
+}
+
+// trySavepoint fails with job-not-running, and writes nothing, if the job is changing state.
+func (m *Manager) trySavepoint(ctx context.Context, h *master.Handle, name string) (SavepointView, error) {
 	if err := errors.Join(savepoints.CheckName(name), m.Ready(ctx), m.leader.Check(ctx)); err != nil {
 		return SavepointView{}, err
 	}
