@@ -71,20 +71,30 @@ func connectorReference(t *testing.T, schema []byte) string {
 			}
 		}
 	}
-	maps.DeleteFunc(uses, func(_ string, n int) bool { return n < 3 }) // the rest are the shared fields
+	// What remains are the shared fields: those of three connectors, and the long sasl row.
+	maps.DeleteFunc(uses, func(row string, n int) bool { return n < 3 && !strings.HasPrefix(row, "| `sasl` ") })
 	const header = "| Field | Default | Meaning |\n|---|---|---|\n"
 	for _, kind := range functions.ConnectorKinds() {
 		page += fmt.Sprintf("\n## %s\n\n%s\n\n%s", kind.Name, kind.Doc, header)
-		var shared []string
+		shared := map[string][]string{} // by prefix
 		for _, row := range rows[kind.Name] {
-			if uses[row.format("")] > 0 {
-				shared = append(shared, row.prefix+row.name)
-			} else {
+			switch {
+			case row == fieldRow{"", "id", "required", "Its name in the job."}: // in the introduction
+			case uses[row.format("")] > 0:
+				shared[row.prefix] = append(shared[row.prefix], row.name)
+			default:
 				page += row.format(row.prefix)
 			}
 		}
 		if len(shared) > 0 {
-			page += "\n[Shared fields](#shared-fields): " + quoted(shared...) + ".\n"
+			page += "\n[Shared fields](#shared-fields):"
+			for _, prefix := range slices.Sorted(maps.Keys(shared)) {
+				if prefix != "" {
+					page += " In `" + strings.TrimSuffix(prefix, ".") + "`:"
+				}
+				page += " " + quoted(shared[prefix]...) + "."
+			}
+			page += "\n"
 		}
 	}
 	page += "\n## Shared fields\n\n" + header + strings.Join(slices.Sorted(maps.Keys(uses)), "")
