@@ -51,6 +51,14 @@ func (p *Pane) Parse(number int64, value []byte) {
 	p.Last, p.Early, p.Chunks, p.Data = p.First+fields[0], fields[1], fields[2], rest
 }
 
+// AppendHeader appends the part of the stored form that precedes Data.
+func (p *Pane) AppendHeader(b []byte) []byte {
+	b = binary.LittleEndian.AppendUint64(b, uint64(p.First))
+	b = binary.AppendUvarint(b, uint64(p.Last-p.First))
+	b = binary.AppendUvarint(b, uint64(p.Early))
+	return binary.AppendUvarint(b, uint64(p.Chunks))
+}
+
 // write stores p. In a full window, p.Data is appended to the messages of old.
 func (o *Operator) write(old, p *Pane) {
 	appends := o.Spec.Full && old.Exists
@@ -59,10 +67,7 @@ func (o *Operator) write(old, p *Pane) {
 		o.Store.Write(ID{p.Number, p.Chunks}, old.Data)
 		appends = false
 	}
-	b := binary.LittleEndian.AppendUint64(o.buffer[:0], uint64(p.First))
-	b = binary.AppendUvarint(b, uint64(p.Last-p.First))
-	b = binary.AppendUvarint(b, uint64(p.Early))
-	b = binary.AppendUvarint(b, uint64(p.Chunks))
+	b := p.AppendHeader(o.buffer[:0])
 	if appends {
 		b = append(append(b, old.Data...), ',')
 	}

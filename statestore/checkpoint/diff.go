@@ -31,6 +31,15 @@ type Difference struct {
 // What has expired at now (unix ms) is not there. Unless differs is nil it gets each value that differs, and ends the comparison when it
 // returns false.
 func Diff(ctx context.Context, storage Storage, from, to *Manifest, now int64, differs func(*Difference) bool) (map[uint16]*Change, error) {
+	return DiffCanonical(ctx, storage, from, to, now, nil, differs)
+}
+
+// Canonical rewrites the entries of one key group, so that equal state has equal entries.
+type Canonical func([]statestore.Entry) []statestore.Entry
+
+// DiffCanonical is Diff for state that can be stored in several ways. Unless canonical is nil, it
+// compares the entries that canonical returns.
+func DiffCanonical(ctx context.Context, storage Storage, from, to *Manifest, now int64, canonical Canonical, differs func(*Difference) bool) (map[uint16]*Change, error) {
 	var files [2]*blockFiles
 	for i, m := range []*Manifest{from, to} {
 		opened, err := openBlocks(ctx, m.Over(storage), m.Bases, m.Deltas)
@@ -48,7 +57,7 @@ func Diff(ctx context.Context, storage Storage, from, to *Manifest, now int64, d
 	for group := 0; group < max(from.KeyGroups, to.KeyGroups) && more && err == nil; group++ {
 		var found []Difference
 		if err = ctx.Err(); err == nil {
-			found, err = diffGroup(ctx, files, functions.KeyGroup(group), now, changes, differs != nil)
+			found, err = diffGroup(ctx, files, functions.KeyGroup(group), now, canonical, changes, differs != nil)
 		}
 		for i := 0; i < len(found) && more && err == nil; i++ {
 			more = differs(&found[i])
@@ -67,9 +76,9 @@ type entryKey struct {
 }
 
 // diffGroup counts how a key group differs, and lists the values when list says so, in the order of their keys.
-func diffGroup(ctx context.Context, files [2]*blockFiles, group functions.KeyGroup, now int64, changes map[uint16]*Change, list bool) (found []Difference, err error) {
+func diffGroup(ctx context.Context, files [2]*blockFiles, group functions.KeyGroup, now int64, canonical Canonical, changes map[uint16]*Change, list bool) (found []Difference, err error) {
 	before := map[entryKey][]byte{}
-	if err := eachValue(ctx, files[0], group, now, func(k entryKey, value []byte) { before[k] = value }); err != nil {
+	if err := eachValue(ctx, files[0], group, now, canonical, func(k entryKey, value []byte) { before[k] = value }); err != nil {
 		return nil, err
 	}
 	differ := func(k entryKey, old, value []byte) {
@@ -83,7 +92,7 @@ func diffGroup(ctx context.Context, files [2]*blockFiles, group functions.KeyGro
 		}
 		return changes[state]
 	}
-	err = eachValue(ctx, files[1], group, now, func(k entryKey, value []byte) {
+	err = eachValue(ctx, files[1], group, now, canonical, func(k entryKey, value []byte) {
 		c := of(k.state)
 		old, was := before[k]
 		delete(before, k)
@@ -112,15 +121,22 @@ func diffGroup(ctx context.Context, files [2]*blockFiles, group functions.KeyGro
 }
 
 // eachValue yields what a key group holds; values stay as they are until the next call of files.
-func eachValue(ctx context.Context, files *blockFiles, group functions.KeyGroup, now int64, yield func(entryKey, []byte)) error {
+func eachValue(ctx context.Context, files *blockFiles, group functions.KeyGroup, now int64, canonical Canonical, yield func(entryKey, []byte)) error {
 	block, err := files.join(ctx, group, foldAt(now, nil))
 	if err != nil || block == nil {
 		return err
 	}
+	var entries []statestore.Entry
 	for e, err := range statestore.Entries(block) {
 		if err != nil {
 			return fmt.Errorf("key group %d: %w", group, err)
 		}
+		entries = append(entries, e)
+	}
+	if canonical != nil {
+		entries = canonical(entries)
+	}
+	for _, e := range entries {
 		yield(entryKey{e.State, string(e.Key)}, e.Value)
 	}
 	return nil

@@ -3,7 +3,6 @@ package statequery
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -16,14 +15,17 @@ import (
 // Diff compares two snapshots of a job. Unless yield is nil, it is called with each differing value
 // of a declared state, decoded according to types, until it returns false.
 func Diff(ctx context.Context, from, to *Snapshot, types map[functions.StateKey]string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
+	return compare(ctx, from, to, types, nil, yield)
+}
+
+func compare(ctx context.Context, from, to *Snapshot, types map[functions.StateKey]string, canonical checkpoint.Canonical, yield func(ValueDiff) bool) (CheckpointDiff, error) {
 	states := from.Dictionary.States // one list is a prefix of the other
 	if more := to.Dictionary.States; len(more) > len(states) {
 		states = more
 	}
 	var differs func(*checkpoint.Difference) bool
 	if yield != nil {
-		windows := from.windowOperators()
-		maps.Copy(windows, to.windowOperators())
+		windows := windowOperators(from, to)
 		differs = func(d *checkpoint.Difference) bool {
 			id := int(d.State &^ functions.MapEntries)
 			if d.State >= functions.DelayedState || id >= len(states) {
@@ -44,7 +46,7 @@ func Diff(ctx context.Context, from, to *Snapshot, types map[functions.StateKey]
 	}
 	defer func() { <-from.Pool.scans }()
 	a, b := from.Manifest, to.Manifest
-	changes, err := checkpoint.Diff(ctx, from.Pool.storage, a, b, time.Now().UnixMilli(), differs)
+	changes, err := checkpoint.DiffCanonical(ctx, from.Pool.storage, a, b, time.Now().UnixMilli(), canonical, differs)
 	if err != nil {
 		return CheckpointDiff{}, from.explain(ctx, to.explain(ctx, err))
 	}

@@ -39,9 +39,9 @@ type ShadowDifference struct {
 // DiffForks compares the state and the output digests of a shadow's forks.
 func DiffForks(ctx context.Context, baseline, candidate *Snapshot, types map[functions.StateKey]string) (ShadowDiff, error) {
 	diff := ShadowDiff{Differences: []ShadowDifference{}}
-	// Diff yields one key group at a time, so only the current group's keys must be remembered.
+	// compare yields one key group at a time, so only the current group's keys must be remembered.
 	seen, current := map[[2]string]bool{}, functions.KeyGroup(0)
-	_, err := Diff(ctx, baseline, candidate, types, func(v ValueDiff) bool {
+	_, err := compare(ctx, baseline, candidate, types, canonicalState(baseline, candidate), func(v ValueDiff) bool {
 		d, differs := shadowDifference(&v)
 		if !differs {
 			return true

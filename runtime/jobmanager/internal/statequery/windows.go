@@ -67,6 +67,10 @@ func readableWindows(spec *functions.Windows, b []byte) []OpenWindow {
 
 // OpenWindows decodes the stored entries of one address's window state.
 func OpenWindows(spec *functions.Windows, stored []statestore.Entry) []OpenWindow {
+	return windowEntriesOf(stored).windows(spec)
+}
+
+func windowEntriesOf(stored []statestore.Entry) windowEntries {
 	entries := windowEntries{}
 	for i := range stored {
 		_, key, _ := functions.SplitMapEntry(stored[i].Key)
@@ -74,21 +78,38 @@ func OpenWindows(spec *functions.Windows, stored []statestore.Entry) []OpenWindo
 			entries[id] = stored[i].Value
 		}
 	}
-	return entries.windows(spec)
+	return entries
 }
 
-func (e windowEntries) windows(spec *functions.Windows) []OpenWindow {
-	o, windows := windowOperator(spec), []OpenWindow{}
+// whole returns the result of panes with each one's chunks joined into its Data, and with one pane
+// for each session of a full window.
+func (e windowEntries) whole(spec *functions.Windows) (whole []window.Pane) {
 	for panes := e.panes(spec); len(panes) > 0; panes = panes[1:] {
-		p, w := panes[0], OpenWindow{}
+		p := panes[0]
 		switch parts := e.parts(&p); {
 		case window.ID{Pane: p.Number}.Kept():
-			w.FailedFiring = readable("json", bytes.Join(parts, nil))
+			p.Data = bytes.Join(parts, nil)
 		case spec.Full:
 			for ; spec.Kind == abi.WindowSession && len(panes) > 1 && panes[1].First <= p.Last+spec.Size; panes = panes[1:] {
 				p.Last, parts = panes[1].Last, append(parts, e.parts(&panes[1])...)
 			}
-			w.Messages = readableMessages(bytes.Join(parts, []byte(",")))
+			p.Data = bytes.Join(parts, []byte(","))
+		}
+		p.Chunks = 0
+		whole = append(whole, p)
+	}
+	return whole
+}
+
+func (e windowEntries) windows(spec *functions.Windows) []OpenWindow {
+	o, windows := windowOperator(spec), []OpenWindow{}
+	for _, p := range e.whole(spec) {
+		var w OpenWindow
+		switch {
+		case window.ID{Pane: p.Number}.Kept():
+			w.FailedFiring = readable("json", p.Data)
+		case spec.Full:
+			w.Messages = readableMessages(p.Data)
 		default:
 			w.Accumulator = readable("json", p.Data)
 		}
@@ -125,12 +146,15 @@ func windowValue(spec functions.StateSpec, entries []byte) StateValue {
 	return v
 }
 
-// windowOperators returns an operator for the ID of each window state.
-func (c *Snapshot) windowOperators() map[int]*window.Operator {
+// windowOperators returns an operator for the ID of each window state in either snapshot.
+func windowOperators(from, to *Snapshot) map[int]*window.Operator {
 	operators := map[int]*window.Operator{}
-	for id, kind := range c.Dictionary.Types {
-		if functions.IsWindowLayout(kind) {
-			operators[id] = windowOperator(c.Windows[c.Dictionary.States[id].Function])
+	for _, c := range []*Snapshot{from, to} {
+		for id, kind := range c.Dictionary.Types {
+			if functions.IsWindowLayout(kind) {
+				function := c.Dictionary.States[id].Function
+				operators[id] = windowOperator(cmp.Or(to.Windows[function], from.Windows[function]))
+			}
 		}
 	}
 	return operators
