@@ -83,7 +83,7 @@ const (
 func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("config", pflag.ContinueOnError)
 	flags.String("listen", "127.0.0.1:8088", "listen address of the control API")
-	flags.String("data-plane", "127.0.0.1:8089", "listen address for low-overhead HTTP invocations")
+	flags.String("data-plane", "127.0.0.1:8089", "listen address for low-overhead HTTP invocations; jobmanager and resourcemanager have none")
 	flags.Bool("insecure-listen", false, "allow non-loopback listen addresses without authentication")
 	flags.String("data", data, "directory for modules, checkpoints and state")
 	flags.String("kafka-records", ownRecords, "Kafka consumer and producer: own (Weir's) or library (franz-go's, slower)")
