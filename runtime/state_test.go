@@ -272,6 +272,18 @@ func TestDifferencesOfCheckpointsAndSavepointsAreListedByKey(t *testing.T) {
 	c.Deploy(other)
 	err = c.Jobs.DiffState(t.Context(), "other", "before", "before", func(jobmanager.ValueDiff) bool { return true })
 	refused(t, err, "savepoint-of-another-job", "savepoint before belongs to job job")
+
+	for _, name := range []string{"job", "other"} {
+		if _, err := c.Jobs.Stop(t.Context(), name); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Jobs.Delete(t.Context(), name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Deploy(c.Job("job", "v2", 1))
+	err = c.Jobs.DiffState(t.Context(), "job", "before", "before", func(jobmanager.ValueDiff) bool { return true })
+	refused(t, err, "savepoint-of-another-job", "belongs to a deleted job with the same name", "weir sql --savepoint before")
 }
 
 func edit(t *testing.T, c *runtimetest.Cluster, function functions.TypeName, key string, e jobmanager.StateEdit) jobmanager.StateView {

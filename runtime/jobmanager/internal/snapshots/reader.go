@@ -86,8 +86,13 @@ func currentNames(ctx context.Context, h *master.Handle, s *checkpoint.Savepoint
 	if same && (s.KeyGroups == info.Version.Job.KeyGroups || s.UID == h.UID || from != nil && from.Savepoint == s.Name) {
 		return names, nil
 	}
+	owner := "job " + s.Job
+	if s.Job == h.Name {
+		owner = "a deleted job with the same name"
+	}
 	return names, status.Error(status.Conflict, "savepoint-of-another-job", "the savepoint belongs to another job", fmt.Sprintf(
-		"savepoint %s belongs to job %s; job %s can read only its own savepoints and the one it was started from", s.Name, s.Job, h.Name))
+		"savepoint %[1]s belongs to %[2]s; job %[3]s can read only its own savepoints and the one it was started from, so query it with weir sql --savepoint %[1]s",
+		s.Name, owner, h.Name))
 }
 
 // Retained reads a retained manifest of a job.
