@@ -2,8 +2,11 @@ package engine_test
 
 import (
 	"fmt"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/internal/sqlquery"
 )
@@ -12,6 +15,9 @@ import (
 func TestJoinsUseAnIndex(t *testing.T) {
 	const size = 50_000
 	f := newFixture()
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		f.limits.Timeout = 20 * time.Minute // the detector makes SQLite about 20 times slower
+	}
 	clear(f.rows)
 	for i := range int64(size) {
 		f.rows["a"] = append(f.rows["a"], row{fmt.Sprint(i), i, "1"})
