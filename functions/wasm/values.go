@@ -10,10 +10,17 @@ import (
 )
 
 // features are the optional parts of the ABI that this host provides.
-var features = []string{abi.FeatureValues, abi.FeatureWebAPIs, abi.FeatureHTTP, abi.FeatureEventTime, abi.FeatureSteps, abi.FeatureWindows, abi.FeatureCalendarWindows, abi.FeatureWorkflows}
+var features = []string{
+	abi.FeatureValues, abi.FeatureWebAPIs, abi.FeatureHTTP, abi.FeatureEventTime, abi.FeatureSteps, abi.FeatureWindows,
+	abi.FeatureCalendarWindows, abi.FeatureWorkflows, abi.Edition2.Feature(),
+}
 
 // checkFeatures refuses a module that requires a feature of a later release.
 func checkFeatures(required []string) error {
+	if edition := abi.EditionOf(required); edition > abi.LatestEdition {
+		return &Refusal{Code: WrongABI, Where: "weir_describe",
+			Detail: fmt.Sprintf("the module declares edition %d, and this server has editions 1 to %d", edition, abi.LatestEdition)}
+	}
 	for _, name := range required {
 		if !slices.Contains(features, name) {
 			return &Refusal{Code: WrongABI, Where: "weir_describe",

@@ -106,13 +106,15 @@ func TestTypedValues(t *testing.T) {
 }
 
 func TestAModuleThatRequiresAnUnknownFeatureIsRefused(t *testing.T) {
-	const document = `{"abi":1,"features":["values","teleport"],"functions":[{"type":"test/f"}]}`
-	m := plain()
-	body := append([]byte{0}, append(asm(fmt.Sprintf("i64.const %d", 64<<32+len(document))), 0x0B)...)
-	m.entries[codes][1] = append(size(len(body)), body...)
-	_, err := newEngine(t).Prepare(t.Context(), m.add(datas, append(append([]byte{0}, asm("i32.const 64 end")...), text(document)...)).bytes())
-	if r := new(wasm.Refusal); !errors.As(err, &r) || r.Code != wasm.WrongABI || !strings.Contains(r.Detail, `"teleport"`) {
-		t.Errorf("got %v, want a refusal that names the feature", err)
+	for feature, want := range map[string]string{"teleport": `"teleport"`, "edition-3": "declares edition 3, and this server has editions 1 to 2"} {
+		document := `{"abi":1,"features":["values","` + feature + `"],"functions":[{"type":"test/f"}]}`
+		m := plain()
+		body := append([]byte{0}, append(asm(fmt.Sprintf("i64.const %d", 64<<32+len(document))), 0x0B)...)
+		m.entries[codes][1] = append(size(len(body)), body...)
+		_, err := newEngine(t).Prepare(t.Context(), m.add(datas, append(append([]byte{0}, asm("i32.const 64 end")...), text(document)...)).bytes())
+		if r := new(wasm.Refusal); !errors.As(err, &r) || r.Code != wasm.WrongABI || !strings.Contains(r.Detail, want) {
+			t.Errorf("got %v, want a refusal that names the feature", err)
+		}
 	}
 }
 

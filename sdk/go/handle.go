@@ -25,6 +25,9 @@ type registry struct {
 	services, config []byte // JSON elements of the description
 	features         []string
 
+	edition abi.Edition // 0 unless declared; final only after every init has run
+	started bool        // every init has run
+
 	notes []string // for weir build
 
 	migrations []migration
@@ -192,6 +195,7 @@ func Egresses(ids ...string) { registered.egresses = append(registered.egresses,
 
 // resolve gives functions that named no states all of them, once every init has run, and panics on what contradicts itself.
 func (r *registry) resolve() {
+	r.started = true
 	for _, f := range r.functions {
 		if !f.chosen {
 			own := f.all()

@@ -42,6 +42,7 @@ var features = []feature{
 	{name: "follow-clock", used: anyIngress(func(in functions.Ingress) bool { return in.Watermark.FollowClock })},
 	abiFeature(abi.FeatureCalendarWindows),
 	abiFeature(abi.FeatureWebAPIs),
+	abiFeature(abi.Edition2.Feature()),
 	{name: "wide-sessions"}, // named by stored job records; FeaturePagedMaps guards the data
 	{name: "workflows", used: func(v *Version) bool { // runs outlive the version that declared them
 		return slices.ContainsFunc(v.Dictionary.States, func(s functions.StateKey) bool { return s.State == functions.WorkflowState }) ||

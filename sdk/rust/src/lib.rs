@@ -35,6 +35,7 @@ mod claims;
 mod codec;
 mod collections;
 mod context;
+mod edition;
 mod effects;
 mod error;
 mod event_time;

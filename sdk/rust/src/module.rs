@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub struct Module {
     pub(crate) functions: Vec<Function>,
+    pub(crate) edition: crate::edition::Edition,
     egresses: BTreeSet<String>,
     pub(crate) services: BTreeSet<String>,
     pub(crate) settings: Settings,
@@ -103,7 +104,8 @@ impl Module {
     /// Returns the JSON description that Weir reads when the module is deployed.
     pub fn describe(&self) -> String {
         let topics = BTreeSet::from_iter(self.functions.iter().flat_map(|f| &f.topics));
-        let features = BTreeSet::from_iter(self.functions.iter().flat_map(Function::features));
+        let mut features = BTreeSet::from_iter(self.functions.iter().flat_map(Function::features));
+        features.extend(self.edition.feature());
         self.describe_http(json!({
             "abi": 1,
             "checksState": true,

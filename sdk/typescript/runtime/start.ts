@@ -1,5 +1,6 @@
 // Runs after the user's code, and hands its functions to the engine.
 import { stateCheck } from "../src/check.ts";
+import { rules } from "../src/edition.ts";
 import { sourcesOf } from "../src/migrate.ts";
 import { type Definition, definitions } from "../src/registry.ts";
 import { declaredServices, declaredSettings } from "../src/service.ts";
@@ -15,6 +16,7 @@ if (all.some(({ workflow }) => workflow)) features.push("workflows");
 if (all.some(({ step }) => step)) features.push("steps");
 if (all.some(({ window }) => window)) features.push("windows");
 if (all.some(({ window }) => window?.windows.kind === "calendar")) features.push("calendar-windows");
+if (rules().edition > 1) features.push(`edition-${rules().edition}`);
 
 engine.handlers = Array.from(all, (definition) => (definition.workflow ? () => optional.activate!(definition) : definition.bind(engine)));
 engine.checks = Array.from(all, (definition) => stateCheck(definition.context(engine), definition.layout()));

@@ -3,6 +3,7 @@ export { bigint, bytes, codec, exact, int, json, nullable, richJson, string } fr
 export type { Codec, Input, RichCodec, Schema } from "./codec.ts";
 export type { Claims, Method } from "./caller.ts";
 export type { Context, EmitOptions, SendOptions, TimerOptions } from "./context.ts";
+export { edition } from "./edition.ts";
 export type { Address, Header, Key, Payload, Source, Windows } from "./host.ts";
 export { TerminalError } from "./http.ts";
 export type { HttpHeaders, ResponseOptions } from "./http.ts";

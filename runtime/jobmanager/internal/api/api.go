@@ -25,6 +25,7 @@ type JobView struct {
 	Held        []string           `json:"held,omitempty" doc:"Quota limits that throttled the job's tasks in the last few seconds."`
 	Error       string             `json:"error,omitempty" doc:"Why the last attempt failed."`
 	Version     int                `json:"version"`
+	Edition     int                `json:"edition,omitempty" doc:"Lowest edition that the job's modules declare. See docs/editions.md."`
 	Parallelism int                `json:"parallelism"`
 	KeyGroups   int                `json:"keyGroups"`
 	Tasks       int                `json:"tasks" doc:"Number of running tasks."`

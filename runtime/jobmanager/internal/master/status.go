@@ -53,6 +53,7 @@ func (s *jobStatus) summary() api.JobView {
 		Name: s.store.record.Name, Namespace: v.Job.Namespace, UID: s.store.record.UID, State: s.life.State(), Error: s.lastError,
 		Version: s.store.record.Current, Parallelism: v.Job.Parallelism, KeyGroups: v.Job.KeyGroups, Attempt: s.store.attempt.Attempt, Restarts: s.restarts,
 		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt, DeadLetters: s.store.openLetterCount(),
+		Edition: int(v.Job.Edition()),
 	}
 	if s.store.manifest != nil {
 		view.Checkpoint, view.EventTime = s.store.manifest.Number, api.NewEventTimeView(s.store.manifest.EventTime)

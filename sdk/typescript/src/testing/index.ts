@@ -2,6 +2,7 @@
 import type { Claims, Method } from "../caller.ts";
 import type { Context } from "../context.ts";
 import { endOfTime, eventMillis } from "../duration.ts";
+import { rules } from "../edition.ts";
 import { Effect, type Header, type Key, type Payload, type Source } from "../host.ts";
 import { sourcesOf } from "../migrate.ts";
 import { type Definition, definitions } from "../registry.ts";
@@ -67,6 +68,7 @@ export class Harness {
   private readonly workflows: Workflows;
 
   constructor({ now = Date.UTC(2026, 0, 1), nodeApis = false }: HarnessOptions = {}) {
+    rules(); // as in a module, a later declaration is an error
     this.execute = nodeApis ? async (handler) => handler() : inSandbox;
     this.time = now;
     const { config, timers, exchanges, queue } = this;

@@ -1,0 +1,48 @@
+package abi
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Edition selects the behavior that a module was written for. The zero value behaves as [Edition1].
+//
+// Each difference between editions is a method, and code calls that method instead of comparing
+// numbers. docs/editions.md describes the differences.
+type Edition int
+
+// The editions that this release supports.
+const (
+	Edition1 Edition = 1 // of a module that declares none
+	Edition2 Edition = 2
+
+	LatestEdition = Edition2
+)
+
+// ExactJSON reports whether a value that JSON would change is kept exactly or fails.
+func (e Edition) ExactJSON() bool { return e >= Edition2 }
+
+// CountsFiringsOnce reports whether chained windows count the repeated firings of a window once.
+func (e Edition) CountsFiringsOnce() bool { return e >= Edition2 }
+
+// KeepsLateRecords reports whether the records that a window drops as late are kept for recovery.
+func (e Edition) KeepsLateRecords() bool { return e >= Edition2 }
+
+const editionPrefix = "edition-"
+
+// Feature returns the ABI feature that declares an edition after the first. The declaration is a
+// feature so that a server without that edition refuses the module.
+func (e Edition) Feature() string { return editionPrefix + strconv.Itoa(int(e)) }
+
+// EditionOf returns the edition that a module's features declare. It may exceed [LatestEdition].
+func EditionOf(features []string) Edition {
+	edition := Edition1
+	for _, feature := range features {
+		if digits, ok := strings.CutPrefix(feature, editionPrefix); ok {
+			if n, err := strconv.Atoi(digits); err == nil {
+				edition = max(edition, Edition(n))
+			}
+		}
+	}
+	return edition
+}

@@ -1,0 +1,34 @@
+package weir
+
+import (
+	"strconv"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// Edition declares the edition that the module is written for; see weir help editions. Without a
+// declaration, a module has edition 1.
+//
+// Call it from any init function. It applies to the whole module, including the states and functions
+// that were declared earlier. It panics if the edition is unknown, if another one is already
+// declared, or if the module has started.
+func Edition(n int) { registered.declareEdition(abi.Edition(n)) }
+
+func (r *registry) declareEdition(e abi.Edition) {
+	fault := ""
+	switch {
+	case e < abi.Edition1 || e > abi.LatestEdition:
+		fault = "this SDK has editions 1 to " + strconv.Itoa(int(abi.LatestEdition)) + "; use one of them, or update the SDK"
+	case r.started:
+		fault = "the module has already started; move the call to an init function"
+	case r.edition != 0 && r.edition != e:
+		fault = "the module already declares edition " + strconv.Itoa(int(r.edition)) + "; remove one declaration"
+	}
+	if fault != "" {
+		panic("weir: Edition(" + strconv.Itoa(int(e)) + "): " + fault)
+	}
+	r.edition = e
+	if e > abi.Edition1 {
+		r.require(e.Feature())
+	}
+}

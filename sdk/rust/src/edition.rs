@@ -1,0 +1,39 @@
+//! The module's edition. sdk/abi/edition.go lists the same differences for the server.
+
+use crate::Module;
+
+const LATEST: u32 = 2;
+
+/// A declared edition, or 0, which behaves as edition 1. Each difference is a method.
+#[derive(Clone, Copy, Default)]
+pub struct Edition(u32);
+
+impl Edition {
+    /// Returns the ABI feature that declares the edition.
+    pub fn feature(self) -> Option<&'static str> {
+        (self.0 == 2).then_some("edition-2")
+    }
+}
+
+impl Module {
+    /// Declares the edition that the module is written for; see `weir help editions`. The default
+    /// is 1. It applies to the whole module, including the functions that were registered earlier.
+    ///
+    /// # Panics
+    ///
+    /// If the edition is unknown, or another one is already declared.
+    #[track_caller]
+    pub fn edition(&mut self, n: u32) -> &mut Self {
+        assert!(
+            (1..=LATEST).contains(&n),
+            "edition({n}): this SDK has editions 1 to {LATEST}; use one of them, or update the SDK"
+        );
+        let Edition(declared) = self.edition;
+        assert!(
+            declared == 0 || declared == n,
+            "edition({n}): the module already declares edition {declared}; remove one declaration"
+        );
+        self.edition = Edition(n);
+        self
+    }
+}

@@ -1,0 +1,35 @@
+// The module's edition. sdk/abi/edition.go lists the same differences for the server.
+
+/** The differences between editions. Code tests these instead of comparing numbers. */
+export interface Rules {
+  readonly edition: number;
+  /** A value that JSON would change is kept exactly or fails. */
+  readonly exactJson: boolean;
+  /** Chained windows count the repeated firings of a window once. */
+  readonly countsFiringsOnce: boolean;
+  /** The records that a window drops as late are kept for recovery. */
+  readonly keepsLateRecords: boolean;
+}
+
+let declared: number | undefined;
+let inUse: Rules | undefined;
+
+/**
+ * Declares the edition that the module is written for; see `weir help editions`. The default is 1. Call it
+ * at the top level. It applies to the whole module, including earlier declarations and imported files.
+ */
+export function edition(n: 1 | 2): void {
+  const refuse = (reason: string) => new Error(`weir.edition(${JSON.stringify(n)}): ${reason}`);
+  if (n !== 1 && n !== 2) throw refuse("this SDK has editions 1 to 2; use one of them, or update the SDK");
+  if (declared && declared !== n) throw refuse(`the module already declares edition ${declared}; remove one declaration`);
+  if (inUse && inUse.edition !== n) {
+    throw refuse(`code has already run in edition ${inUse.edition}; move the call to the top of the first file that is imported`);
+  }
+  declared = n;
+}
+
+/** Returns the rules of the module. The first call fixes the edition, so declarations must not call it. */
+export function rules(): Rules {
+  const n = declared ?? 1;
+  return (inUse ??= { edition: n, exactJson: n >= 2, countsFiringsOnce: n >= 2, keepsLateRecords: n >= 2 });
+}
