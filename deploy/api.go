@@ -133,6 +133,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	a.registerVerbs(api, c)
 	registerRollbackTo(api, extension[versionSwitcher](c))
 	registerDeleteLetters(api, extension[letterDeleter](c))
+	registerDismissWarnings(api, extension[warningDismisser](c))
 	registerWorkflows(api, extension[workflowOperator](c))
 	shadowRoutes{a, extension[shadower](c)}.register(api)
 	a.registerSavepoints(api, c)

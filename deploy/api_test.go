@@ -317,6 +317,7 @@ func TestTheDocumentListsEveryRouteByItsPath(t *testing.T) {
 		"/v1/modules": "post", "/v1/modules/{digest}": "get", "/v1/jobs/{job}": "put", "/v1/quotas/{namespace}": "put", "/v1/quotas": "get", "/v1/taskmanagers": "get", "/v1/jobs": "get",
 		"/v1/jobs/{job}:stop": "post", "/v1/jobs/{job}:cancel": "post", "/v1/jobs/{job}:rollback": "post",
 		"/v1/jobs/{job}:delete-dead-letters": "post",
+		"/v1/jobs/{job}:dismiss-warnings":    "post",
 
 		"/v1/jobs/{job}:redrive": "post", "/v1/jobs/{job}:divert": "post", "/v1/jobs/{job}/logs": "get", "/v1/jobs/{job}/events": "get",
 		"/v1/jobs/{job}/state/{namespace}/{function}/{key}": "put", "/v1/jobs/{job}/state/{namespace}/{function}": "post", "/v1/jobs/{job}/state": "get", "/v1/jobs/{job}/state/diff": "get",

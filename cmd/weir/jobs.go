@@ -10,20 +10,31 @@ import (
 	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
 func jobsCommand(s *shell) *cobra.Command {
-	return &cobra.Command{
+	var dismiss bool
+	cmd := &cobra.Command{
 		Use:   "jobs [JOB]",
 		Short: "List jobs, or describe one",
 		Long: `Lists jobs, or describes one. A job that makes no progress is marked as stalled, with the cause. DLQ
-counts the dead letters that are neither redriven nor deleted.`,
+counts the dead letters that are neither redriven nor deleted. Open dead letters, paused workflow runs
+and warnings about correctness follow the table; see weir help warnings.`,
 		Example: `  weir jobs
   weir jobs ad-billing -o json`,
 		Args:              arguments(0, 1),
 		ValidArgsFunction: s.completeJobs,
 		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			if dismiss {
+				if len(args) == 0 {
+					return usererr.Usagef("--dismiss needs the name of a job")
+				}
+				if err := api.Post(ctx, apiclient.JobAction(args[0], "dismiss-warnings"), nil, new(jobmanager.JobView)); err != nil {
+					return err
+				}
+			}
 			if len(args) == 1 {
 				return describeJob(ctx, s, api, args[0])
 			}
@@ -34,6 +45,8 @@ counts the dead letters that are neither redriven nor deleted.`,
 			return s.show(jobs, func(t *table) { jobsTable(t, jobs) })
 		}),
 	}
+	cmd.Flags().BoolVar(&dismiss, "dismiss", false, "hide the warnings that the job has raised, until they occur again")
+	return cmd
 }
 
 func jobsTable(t *table, jobs []jobmanager.JobView) {
@@ -47,6 +60,26 @@ func jobsTable(t *table, jobs []jobmanager.JobView) {
 		} else if needsRow(j.Problem) {
 			t.row(j.Name + ": " + printable(j.Problem.Reason))
 		}
+		items := jobs[i].Attention.Items()
+		for _, item := range items[:min(len(items), listedItems)] {
+			t.row(jobs[i].Name + ": warning: " + printable(item.String()))
+		}
+		if more := len(items) - listedItems; more > 0 {
+			t.row(fmt.Sprintf("%s: %s; see weir jobs %[1]s", jobs[i].Name, plural(more, "more warning")))
+		}
+	}
+}
+
+// listedItems is the number of warnings for each job in the list of jobs.
+const listedItems = 5
+
+func attentionRows(t *table, items []jobmanager.AttentionItem) {
+	for _, item := range items {
+		note := item.Code
+		if !item.LastSeen.IsZero() {
+			note += ", last at " + clock(item.LastSeen)
+		}
+		t.row("warning", fmt.Sprintf("%s [%s]", item.String(), note))
 	}
 }
 
@@ -137,6 +170,7 @@ func jobRows(t *table, d *jobDescription) {
 		}
 		t.row("advice", p.Advice)
 	}
+	attentionRows(t, d.Attention.Items())
 	for _, delay := range d.Delays {
 		t.row("delayed by", delay)
 	}

@@ -148,6 +148,7 @@ func (r *runner) execute(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.warn(d.Warnings...)
 	job, err := r.follow(ctx, d.Job)
 	if err != nil {
 		return err
@@ -160,6 +161,11 @@ func (r *runner) execute(ctx context.Context) error {
 	}
 	fmt.Fprintf(r.err, "finished  %s in %s: %s\n", job.Name, span(time.Since(started)), runTotals(job))
 	r.reportTotals(job.Totals)
+	for _, item := range job.Attention.Items() {
+		if !item.LastSeen.IsZero() && item.Code != "late-dropped" { // reportTotals covers late records
+			r.warn(item.String())
+		}
+	}
 	return r.reportDeadLetters(ctx, job)
 }
 

@@ -75,7 +75,8 @@ func (i *Ingress) dropDeleted(topics map[string]kconn.TopicMetadata) bool {
 	}
 	slices.Sort(stopped)
 	for _, name := range slices.Compact(stopped) {
-		i.cfg.Log.Warn("a topic that matches the pattern was deleted; any unread records in it are lost", "topic", name)
+		i.cfg.Log.Warn("a topic that matches the pattern was deleted; any unread records in it are lost", "topic", name,
+			"warning", "input-lost", "subject", i.cfg.Ingress.ID)
 		if i.library != nil {
 			i.library.purge(name)
 		}

@@ -43,7 +43,8 @@ func (i *Ingress) resolve(ctx context.Context, found []partitionKey) error {
 			continue
 		}
 		if i.finder.started && at > 0 {
-			i.cfg.Log.Warn("retention deleted records before the partition was discovered", "topic", key.topic, "partition", key.id, "records", at)
+			i.cfg.Log.Warn("retention deleted records before the partition was discovered", "topic", key.topic, "partition", key.id, "records", at,
+				"warning", "input-lost", "subject", i.cfg.Ingress.ID)
 		}
 		i.finder.offsets[key] = at
 	}
@@ -134,7 +135,8 @@ func (i *Ingress) groupOffsets(ctx context.Context, topics []string, fresh []par
 		case o.At < start || o.At > end:
 			chosen[key] = reset[key]
 			i.cfg.Log.Warn("the group's committed offset is outside the log; using autoOffsetResetPosition",
-				"group", group, "topic", key.topic, "partition", key.id, "committed", o.At, "offset", reset[key])
+				"group", group, "topic", key.topic, "partition", key.id, "committed", o.At, "offset", reset[key],
+				"warning", "offset-reset", "subject", i.cfg.Ingress.ID)
 		default:
 			chosen[key] = o.At
 		}

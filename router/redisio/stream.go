@@ -122,7 +122,7 @@ func (s *stream) advance(ctx context.Context, client *redis.Client, queue *feed.
 	}
 	if cursors[len(entries)], batch.Missing = *at, int(missing); missing > 0 {
 		s.retry.Log.Warn("stream entries were deleted or trimmed before the job read them, and count as skipped",
-			"ingress", s.spec.ID, "stream", s.partition.Topic, "entries", missing)
+			"ingress", s.spec.ID, "stream", s.partition.Topic, "entries", missing, "warning", "input-lost", "subject", s.spec.ID)
 	}
 	if changed {
 		s.count = min(max(fetchBytes/largest, 1), feed.BatchRecords)

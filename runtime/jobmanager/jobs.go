@@ -224,6 +224,11 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 	return m.verb(ctx, name, func(h *master.Handle) error { return h.Restart(ctx) })
 }
 
+// DismissWarnings hides the warnings that a job's tasks have raised, until they are raised again.
+func (m Manager) DismissWarnings(ctx context.Context, name string) (JobView, error) {
+	return m.verb(ctx, name, func(h *master.Handle) error { return h.DismissWarnings(ctx) })
+}
+
 // Delete removes a job that is not running, with its versions, state and checkpoints.
 func (m *Manager) Delete(ctx context.Context, name string) error {
 	h, err := m.jobs.Find(name)

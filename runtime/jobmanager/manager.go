@@ -52,6 +52,9 @@ type Config struct {
 	// Check verifies a job's external dependencies, such as topics. An error refuses the
 	// deployment.
 	Check func(ctx context.Context, job *functions.Job) (checked []string, err error)
+	// Warnings are further checks of a version, which must not do I/O. Their results are returned by
+	// its deployment, and shown while it is current.
+	Warnings []func(*functions.Job) []functions.Warning
 	// Sandbox creates an instance of a module. If it is set, a deployment first replays the job's
 	// workflow runs and decodes a sample of its state with the new modules.
 	Sandbox func(ctx context.Context, m *functions.Module, settings map[string]string) (Guest, error)
@@ -148,7 +151,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.Watched,
 		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,
 		Inline: cmp.Or(config.Inline, checkpoint.InlineBytes), Reconcile: cmp.Or(config.Reconcile, defaultReconcile),
-		Reach: config.Reach, AwaitInput: config.AwaitInput, RequestBudget: config.RequestBudget,
+		Reach: config.Reach, AwaitInput: config.AwaitInput, RequestBudget: config.RequestBudget, Warnings: config.Warnings,
 	}
 	if config.Meter != nil {
 		m.masters.Instruments = metrics.New(config.Meter, m.jobs.Metrics)

@@ -103,6 +103,9 @@ type (
 	EventTimeView  = api.EventTimeView
 	JobSummary     = api.JobSummary
 	JobProblem     = api.JobProblem
+	AttentionView  = api.AttentionView
+	AttentionList  = api.AttentionList
+	AttentionItem  = api.AttentionItem
 	DeployedView   = api.DeployedView
 	PlanView       = api.PlanView
 	MoveView       = api.MoveView

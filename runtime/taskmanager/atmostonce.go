@@ -48,7 +48,7 @@ func (w *worker) sendChunkOnce(t *task, cluster int, chunk []byte) {
 	w.once.pending.add()
 	w.versions.current.Clusters[cluster].Egress.(router.OnceSender).SendOnce(chunk, func(dropped int, cause error) {
 		if dropped > 0 {
-			w.log.Warn("at-most-once records were dropped without an acknowledgement", "records", dropped, "err", cause)
+			t.scope.Log.Warn("at-most-once records were dropped without an acknowledgement", "warning", "output-dropped", "records", dropped, "err", cause)
 			w.send(&wire.Dropped{Attempt: w.attempt, Records: dropped, Cause: fmt.Sprint(cause)})
 		}
 		if errors.Is(cause, router.ErrAuth) || errors.Is(cause, router.ErrUnknownTopic) { // all further output would be lost too

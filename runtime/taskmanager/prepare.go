@@ -41,7 +41,7 @@ func (w *worker) prepareSwitch(ctx context.Context, c *wire.Prepare) {
 	instances := make([]*executor.Instances, len(w.tasks))
 	for i, t := range w.tasks {
 		if err == nil {
-			instances[i], err = executor.NewInstances(p, w.guestLog(t.scope.ID))
+			instances[i], err = executor.NewInstances(p, t.scope.Warnings.JobLog(w.guestLog(t.scope.ID)))
 		}
 	}
 	w.events.Put(func() {

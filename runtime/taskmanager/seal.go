@@ -60,7 +60,7 @@ func (t *task) requestCheckpoint() {
 		level = outputWaits
 	case t.scope.Dirty && t.clock.Enabled(): // timers may be waiting for the watermark
 		level = outputWaits
-	case t.scope.Dirty:
+	case t.scope.Dirty || t.scope.Warnings.Pending():
 		level = stateChanged
 	}
 	if full := !t.reportedFull && t.fillingUp(); level > t.requested || full {
@@ -98,6 +98,8 @@ func (t *task) seal(barrier wire.Barrier) {
 		Unresolved: t.ingress.Unresolved(),
 		Progress:   t.clock.Seal(positions, t.ingress.Done()),
 		Totals:     t.scope.SealTotals(),
+		Warnings:   t.scope.Warnings.Seal(),
+		PausedRuns: t.scope.PausedRuns,
 		PagedMaps:  t.scope.PagedMaps,
 		Quiet:      t.quiet(),
 		Delta:      t.state.Seal(),
@@ -114,7 +116,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.observe()
 	t.scope.Trigger = barrier.Trigger
 	t.requested, t.scope.Dirty = unchanged, false
-	t.reportedFull = false
+	t.reportedFull, t.scope.PausedRuns = false, 0
 	t.exchange.SendBarrier(barrier)
 	if err := t.views.Sealed(barrier.Final || t.paused); err != nil {
 		t.worker.fail(err)

@@ -207,6 +207,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 		history:  inspect.NewHistory(max(w.epochs.Last.Number, s.deploy.Manifest.Number)),
 		account:  quota.NewAccount(w.gateway.tenant),
 	}
+	t.scope.Warnings.Wake, t.scope.Log = wake, t.scope.Warnings.Logger(log)
 	if job.Autoscale != nil {
 		t.scope.Load.TrackGroups(id, job.Parallelism, job.KeyGroups)
 	}
@@ -240,7 +241,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 	t.executor = executor.New(executor.Config{
 		Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,
 		Timers: t.timers, Output: t.output, Calls: t.calls, Account: t.account, Meter: t.meter, Tracer: t.tracer,
-		Seed: s.seed, LocalTasks: len(s.deploy.Tasks), GuestLog: w.guestLog(id),
+		Seed: s.seed, LocalTasks: len(s.deploy.Tasks), GuestLog: t.scope.Warnings.JobLog(w.guestLog(id)),
 	})
 	t.ingress = ingress.New(ingress.Config{
 		Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor,

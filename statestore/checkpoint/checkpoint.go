@@ -127,6 +127,11 @@ type Manifest struct {
 	// PagedMaps is true if the index of a map has ever been stored in pages, or if session windows
 	// may have wide panes.
 	PagedMaps bool `json:"pagedMaps,omitempty"`
+	// Warnings are those that tasks have raised since the job's code or settings last changed.
+	Warnings Warnings `json:"warnings,omitempty"`
+	// PausedRuns counts the paused workflow runs. It is nil if the number is unknown, as in a savepoint
+	// or after an earlier release has run the job.
+	PausedRuns *int64 `json:"pausedRuns,omitempty"`
 }
 
 // Lane is one ordered publisher of exactly-once output.

@@ -273,6 +273,10 @@ type (
 		Requests *storagewatch.Requests `json:"requests,omitempty"`
 		// Totals counts the records since the last commit. Earlier releases send none.
 		Totals *checkpoint.Totals `json:"totals,omitempty"`
+		// Warnings are those raised since the last commit.
+		Warnings checkpoint.Warnings `json:"warnings,omitempty"`
+		// PausedRuns is the change in the number of paused workflow runs. Earlier releases send none.
+		PausedRuns *int64 `json:"pausedRuns,omitempty"`
 		// PagedMaps says that a task has used FeaturePagedMaps, which older releases would misread.
 		PagedMaps bool `json:"pagedMaps,omitempty"`
 	}

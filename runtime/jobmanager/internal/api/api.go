@@ -52,9 +52,11 @@ type JobView struct {
 	TaskStates  []TaskView         `json:"taskStates,omitempty" doc:"State of each task. Omitted in the list of jobs."`
 	Schedules   []ScheduleView     `json:"schedules,omitempty" doc:"Schedules of a running job. Omitted in the list of jobs."`
 	ProgressView
+	AttentionView
 
 	DeadLettersWritten uint64 `json:"deadLettersWritten,omitempty" doc:"Dead letters written in this attempt."`
 
+	LagUnknown      bool `json:"lagUnknown,omitempty" doc:"True if the lag is not being measured, as in a paused job. A lag of 0 then does not mean that the job has caught up."`
 	StatsIncomplete bool `json:"statsIncomplete,omitempty" doc:"Some tasks did not report, as in a storage outage. The task count, counters, rates, lag and state sizes then exclude them, so 0 means unknown."`
 
 	Warnings      []string `json:"warnings,omitempty" doc:"Warnings as for a deployment. Present only in the response to a rollback."`
@@ -70,6 +72,29 @@ type ProgressView struct {
 	Dropped   uint64             `json:"dropped,omitempty" doc:"At-most-once records given up without an acknowledgement since the JobManager started. It excludes those lost with a TaskManager."`
 	Standby   *StandbyView       `json:"standby,omitempty" doc:"Present while a job with standbys is running."`
 	Problem   *JobProblem        `json:"problem,omitempty" doc:"The job's most serious problem."`
+}
+
+// AttentionView reports what an operator must look at, even if the job makes progress.
+type AttentionView struct {
+	PausedRuns uint64         `json:"pausedRuns,omitempty" doc:"Workflow runs that are paused."`
+	Attention  *AttentionList `json:"attention,omitempty" doc:"Open dead letters, paused workflow runs and warnings about correctness."`
+}
+
+// AttentionList is held by pointer, so that a JobSummary is comparable.
+type AttentionList []AttentionItem
+
+// Items returns the items of a list, which may be nil.
+func (l *AttentionList) Items() []AttentionItem {
+	if l == nil {
+		return nil
+	}
+	return *l
+}
+
+// AttentionItem is a warning, or a count of work that waits for an operator.
+type AttentionItem struct {
+	functions.Warning
+	LastSeen time.Time `json:"lastSeen,omitzero" doc:"When the running job last raised the warning. Only items with this field can be dismissed."`
 }
 
 // ScheduleView is a schedule of a job, and when it is due.
@@ -160,6 +185,8 @@ type JobSummary struct {
 	StateBytes  int64       `json:"stateBytes"`
 	SampledAt   time.Time   `json:"sampledAt,omitzero" doc:"Time of the measurements. Absent if the job is not running or has just started."`
 	Problem     *JobProblem `json:"problem,omitempty"`
+	LagUnknown  bool        `json:"lagUnknown,omitempty" doc:"True if the lag is not being measured, as in a paused job. A lag of 0 then does not mean that the job has caught up."`
+	AttentionView
 }
 
 // NewJobSummary returns the part of a summary that needs no sample.
@@ -167,6 +194,7 @@ func NewJobSummary(v *JobView) JobSummary {
 	return JobSummary{
 		Name: v.Name, Namespace: v.Namespace, State: v.State, Since: v.Since, Version: v.Version, Parallelism: v.Parallelism,
 		Restarts: v.Restarts, Checkpoint: v.Checkpoint, CommittedAt: v.CommittedAt, DeadLetters: v.DeadLetters, Keys: v.Keys, StateBytes: v.StateBytes,
+		LagUnknown: v.LagUnknown, AttentionView: v.AttentionView,
 	}
 }
 
@@ -195,7 +223,7 @@ type DeployedView struct {
 	Functions   []string             `json:"functions"`
 	Reread      []RereadView         `json:"reread,omitempty" doc:"Topics that the job has read before and now reads again from the start position."`
 	Dropped     []functions.StateKey `json:"dropped,omitempty" doc:"States that the previous version declares and this one does not. Their values are kept but are inaccessible."`
-	Warnings    []string             `json:"warnings,omitempty" doc:"Access restrictions that this version removes, stored values that it does not decode, and workflow runs that it cannot replay."`
+	Warnings    []string             `json:"warnings,omitempty" doc:"Warnings about correctness, access restrictions that this version removes, stored values that it does not decode, and workflow runs that it cannot replay."`
 }
 
 // PlanView tells where the state of a job would go if its tasks began anew now.

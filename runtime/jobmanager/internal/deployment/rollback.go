@@ -55,7 +55,7 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, 
 		target.Offsets = carry
 		return target, nil
 	})
-	return slices.Concat(report.Opened, report.Warnings), err
+	return slices.Concat(report.Opened, report.Warnings, d.warnings(&older.Job)), err
 }
 
 // previousVersion returns the default target of a rollback.

@@ -48,6 +48,10 @@ func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction,
 		inline = append(inline, ack.Inline)
 		next.PagedMaps = next.PagedMaps || ack.PagedMaps
 		next.Letters = deadletter.Merge(next.Letters, ack.Letters)
+		for _, w := range ack.Warnings {
+			w.Checkpoint, w.Time = next.Number, now
+			next.Warnings = next.Warnings.With(w)
+		}
 		file, delta := ack.File, ack.Delta
 		file.Number, delta.Number = next.Number, next.Number
 		if delta.Name != "" {

@@ -50,6 +50,7 @@ type Factory struct {
 	RequestBudget int
 	Behind        int64
 	Reconcile     time.Duration
+	Warnings      []func(*functions.Job) []functions.Warning
 	Reach         func(context.Context, functions.Cluster) error
 	AwaitInput    func(context.Context, *functions.Job, *functions.Ingress, []router.Position) error
 
@@ -115,6 +116,8 @@ func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 		status: &jobStatus{handle: h, store: store, life: life, tasks: tasks, epochs: epochs, events: events, outages: outages},
 	}
 	j := h.master
+	j.paused = &pausedRuns{store: store}
+	j.status.paused = j.paused
 	j.spares = newSpares(env, store, life, alarm)
 	j.rollout.spares, j.status.spares = j.spares, j.spares
 	j.sleeper = &sleeper{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, saver: j.saver, driver: j}

@@ -41,6 +41,7 @@ type master struct {
 	events   *recorder
 	epochs   *checkpointer
 	spares   *spares
+	paused   *pausedRuns
 	rollout  *rollout
 	saver    *saver
 	outages  *outageTracker
@@ -101,6 +102,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	}
 	j.tasks.releaseSlots()
 	j.spares.endTurn()
+	j.paused.endTurn(ctx)
 	j.events.flush(ctx, j.status.waitingFor)
 	j.handle.stopped.Store(j.status.stoppedProblem())
 	j.sleeper.endTurn(ctx)

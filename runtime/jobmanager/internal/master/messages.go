@@ -135,7 +135,9 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinator.Action, error) {
 	previous := j.store.manifest.LastEpoch()
 	started, eventTime := time.Now(), j.store.manifest.EventTime
-	if err := j.append(ctx, j.epochs.compactor.Next(j.store.manifest, e, started), lifecycle.WriteFailed); err != nil {
+	next := j.epochs.compactor.Next(j.store.manifest, e, started)
+	next.PausedRuns = j.paused.after(e)
+	if err := j.append(ctx, next, lifecycle.WriteFailed); err != nil {
 		return nil, err
 	}
 	failpoint.Hit("manifest-written")

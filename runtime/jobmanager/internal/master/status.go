@@ -31,6 +31,8 @@ type jobStatus struct {
 	events  *recorder
 	outages *outageTracker
 	spares  *spares
+	paused  *pausedRuns
+	checked versionWarnings
 
 	waitingFor string // what keeps the attempt from starting
 	lastError  string // why the last attempt ended
@@ -65,6 +67,8 @@ func (s *jobStatus) summary() api.JobView {
 	if s.life.State() == lifecycle.Running {
 		view.Error = ""
 	}
+	view.LagUnknown = view.State != lifecycle.Sleeping // input would wake it
+	s.showAttention(&view)
 	return view
 }
 
@@ -83,6 +87,7 @@ func (s *jobStatus) view(answers []*wire.Answer) api.JobView {
 	view.P99Millis, view.Invocations, view.Fuel = total.P99Millis, total.Invocations, total.Fuel
 	view.Subscriptions = total.Subscriptions
 	view.StatsIncomplete = view.State == lifecycle.Running && total.Tasks < view.Parallelism
+	view.LagUnknown = view.LagUnknown && (view.State != lifecycle.Running || view.StatsIncomplete)
 	if now := time.Now(); len(answers) > 0 {
 		if s.stats != nil && total.In >= s.stats.In && total.Out >= s.stats.Out && now.Sub(s.statsAt) > SettlePoll {
 			seconds := now.Sub(s.statsAt).Seconds()
@@ -218,7 +223,7 @@ func (s *jobStatus) overview(r *health.Sample) api.JobSummary {
 		r = &health.Sample{}
 	} else {
 		summary.Gauges, summary.SampledAt, summary.Failures = r.Gauges, r.At, r.Stats.Failures
-		summary.Keys, summary.StateBytes = r.Stats.Keys, r.Stats.StateBytes
+		summary.Keys, summary.StateBytes, summary.LagUnknown = r.Stats.Keys, r.Stats.StateBytes, false
 	}
 	summary.Problem = s.problem(&view, r)
 	return summary
@@ -334,7 +339,7 @@ func blockedView(h *Handle) api.JobView {
 	} else if !overdue {
 		view = *last
 	}
-	view.StatsIncomplete = true
+	view.StatsIncomplete, view.LagUnknown = true, true
 	storage, severity := h.Metrics.Storage.Condition(), "warning"
 	reason := cmp.Or(storage.Problem, view.Stalled, "the checkpoint storage is responding slowly")
 	if overdue || storage.Outage {

@@ -39,6 +39,8 @@ type Record struct {
 	// entries after its target. It lacks the changes made by releases that did not record it.
 	Trail    []int    `json:"trail,omitempty"`
 	Features []string `json:"features,omitempty"` // that a reader must support; see wire.SupportedFeatures
+	// Dismissed is the checkpoint up to which a user has dismissed the warnings of tasks.
+	Dismissed uint64 `json:"dismissed,omitempty"`
 	// Namespaced is false if a release with cluster-wide names created or rewrote the record.
 	Namespaced bool `json:"namespaced,omitempty"`
 

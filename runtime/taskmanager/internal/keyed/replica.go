@@ -61,7 +61,7 @@ func (st *Store) changeOne(address []byte, entries []statestore.Entry) error {
 	if errors.Is(err, ErrIndexFull) { // concurrent changes filled it; all replicas drop the same keys
 		changes = slices.DeleteFunc(changes, func(c mapindex.Change) bool { return !c.Existed })
 		if entries[0].Group == 0 {
-			st.scope.Log.Warn("broadcast state is full; dropping new keys", "keys", len(entries)-len(changes))
+			st.scope.Log.Warn("broadcast state is full; dropping new keys", "warning", "broadcast-full", "keys", len(entries)-len(changes))
 		}
 		writes, err = made.Update(st, nil, address, changes, false, new([]byte))
 	}

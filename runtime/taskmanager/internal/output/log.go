@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -85,6 +86,12 @@ func (o *Buffer) LogToJob(level int, function, key, outcome, cause string) {
 	c := abi.LogContext{Function: function, Key: key, Source: stacktrace.Source(cause)}
 	message, _, _ := strings.Cut(stacktrace.Strip(cause), "\n    at ") // a JavaScript stack
 	l.write(level, fmt.Appendf(c.Append(nil), "%s: %s", outcome, message))
+}
+
+// Warn raises a warning about the correctness of a function, and writes it to the job's log.
+func (o *Buffer) Warn(code, function, key, outcome, cause string) {
+	o.scope.Warnings.Raise(functions.Warning{Code: code, Subject: function, Text: fmt.Sprintf("%s: %s (key %.100q)", outcome, cause, key)})
+	o.LogToJob(abi.LogWarn, function, key, outcome, cause)
 }
 
 func (o *Buffer) logLetter(l *Letter) {

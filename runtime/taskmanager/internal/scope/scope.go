@@ -10,10 +10,11 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/warnings"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// Scope belongs to the task's goroutine, except for Stats and the fields that never change.
+// Scope belongs to the task's goroutine, except for Stats, Warnings and the fields that never change.
 type Scope struct {
 	// These fields never change.
 	Job    string
@@ -39,7 +40,9 @@ type Scope struct {
 	Exposed uint64 // see Expose
 	Late    uint64 // late messages in the open epoch
 
-	Totals checkpoint.Totals // of the open epoch
+	Totals     checkpoint.Totals // of the open epoch
+	PausedRuns int64             // change of their number in the open epoch
+	Warnings   warnings.Collector
 
 	Stats Stats
 	Load  load.Recorder

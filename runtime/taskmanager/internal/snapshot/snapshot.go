@@ -34,12 +34,14 @@ type Snapshot struct {
 	Queued     []queue.Part // messages that wait for credit
 	Quiet      *wire.Quiet  // nil if the task must not sleep
 	Output     output.Sealed
-	Links      []functions.Trace // sampled invocations that wrote to the outboxes
-	Began      time.Time         // start of the seal
-	Sealing    time.Duration     // duration of the seal
-	Progress   *wire.Progress    // nil in a job without event time
-	Totals     checkpoint.Totals // since the previous seal
-	PagedMaps  bool              // see wire.Acknowledge
+	Links      []functions.Trace   // sampled invocations that wrote to the outboxes
+	Began      time.Time           // start of the seal
+	Sealing    time.Duration       // duration of the seal
+	Progress   *wire.Progress      // nil in a job without event time
+	Totals     checkpoint.Totals   // since the previous seal
+	Warnings   checkpoint.Warnings // since the previous seal
+	PausedRuns int64               // change since the previous seal
+	PagedMaps  bool                // see wire.Acknowledge
 }
 
 // idle reports whether the task has no input left and no pending message.

@@ -62,9 +62,13 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 	ack.Requests = new(storagewatch.From(ctx).Take())
 	ack.Quiet, ack.Progress = e.quiet(), e.progress()
 	ack.InFlight = e.inFlight()
-	ack.Totals = &checkpoint.Totals{}
+	ack.Totals, ack.PausedRuns = &checkpoint.Totals{}, new(int64)
 	for s := range e.All {
 		ack.Totals.Add(&s.Totals)
+		*ack.PausedRuns += s.PausedRuns
+		for _, raised := range s.Warnings {
+			ack.Warnings = ack.Warnings.With(raised)
+		}
 		ack.PagedMaps = ack.PagedMaps || s.PagedMaps
 	}
 	ack.Write = time.Since(started)

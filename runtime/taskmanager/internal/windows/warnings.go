@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
 
@@ -33,7 +32,7 @@ func (w *warnings) droppedLate(m *functions.Message) {
 	if at := s.Watermark(m.Target); at < functions.EndOfTime {
 		watermark = "the watermark is " + formatTime(at)
 	}
-	w.log(m, outcome, fmt.Sprintf("its event time is %s, and %s; raise the window's allowed lateness or add a late callback "+
+	w.log(m, "late-dropped", outcome, fmt.Sprintf("its event time is %s, and %s; raise the window's allowed lateness or add a late callback "+
 		"(logged once a minute; see weir help windows)", formatTime(m.Time), watermark))
 }
 
@@ -45,14 +44,14 @@ func (w *warnings) checkChain(o *window.Operator, m *functions.Message) {
 	}
 	if target, ok := w.task.Executor.WindowTarget(); ok && o.Kept().Replaceable(m.Value) {
 		w.chained[m.Target] = true
-		w.log(m, w.task.Scope.Plan.Functions[target].Name.String()+" may count messages twice",
+		w.log(m, "chained-windows", w.task.Scope.Plan.Functions[target].Name.String()+" may count messages twice",
 			"it adds every firing of this window, but early and late firings repeat the whole result; "+
 				"forward each message from the add callback instead (see weir help windows)")
 	}
 }
 
-func (w *warnings) log(m *functions.Message, outcome, cause string) {
-	w.task.Output.LogToJob(abi.LogWarn, w.task.Scope.Plan.Functions[m.Target].Name.String(), string(m.Key), outcome, cause)
+func (w *warnings) log(m *functions.Message, code, outcome, cause string) {
+	w.task.Output.Warn(code, w.task.Scope.Plan.Functions[m.Target].Name.String(), string(m.Key), outcome, cause)
 }
 
 func formatTime(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339Nano) }

@@ -128,6 +128,9 @@ func (d *Driver) Run(module int, b *batch.Batch) error {
 		r.returnLink()
 		r.machine.Save()
 		r.reportEnd()
+		if r.machine.Run.Status == workflow.Paused {
+			d.Scope.PausedRuns++
+		}
 		d.admission.note(r, d.Scope.Steady)
 		d.replays.note(&r.machine.Run)
 		if r.machine.Run = (workflow.Run{}); len(r.values) > readAhead {
@@ -165,6 +168,9 @@ func (d *Driver) load(b *batch.Batch) error {
 			return fmt.Errorf("workflow %s, key %.255q: %w", r.function.Name, r.message.Key, err)
 		}
 		r.finished = r.machine.Run.Status.Finished()
+		if r.machine.Run.Status == workflow.Paused {
+			d.Scope.PausedRuns-- // Run counts it again if it stays paused
+		}
 	}
 	return nil
 }
@@ -302,13 +308,13 @@ func (r *run) reportEnd() {
 		meter.Workflow(r.message.Target, monitor.RunUnconsumed)
 	}
 	if len(head.Inbox) > 0 {
-		r.log(abi.LogWarn, "run finished", fmt.Sprintf("it did not consume %d signal(s), starting with %q", len(head.Inbox), head.Inbox[0].Signal))
+		r.warn("unread-signal", "run finished", fmt.Sprintf("it did not consume %d signal(s), starting with %q", len(head.Inbox), head.Inbox[0].Signal))
 	}
 	switch head.Status {
 	case workflow.Completed:
 		meter.Workflow(r.message.Target, monitor.RunCompleted)
 		if head.Cancelled {
-			r.log(abi.LogWarn, "run finished", "it completed although it was cancelled; to stop, return the cancellation error, and check for cancellation between the calls of every branch")
+			r.warn("workflow-cancellation", "run finished", "it completed although it was cancelled; to stop, return the cancellation error, and check for cancellation between the calls of every branch")
 		}
 	case workflow.Cancelled:
 		meter.Workflow(r.message.Target, monitor.RunCancelled)

@@ -74,8 +74,12 @@ func (r *run) noteDuplicate(conflict bool) {
 	r.driver.Meter.Workflow(r.message.Target, monitor.RunDuplicate)
 	if conflict {
 		r.driver.Meter.Workflow(r.message.Target, monitor.RunConflict)
-		r.log(abi.LogWarn, "start ignored", "this key already has a run with a different input; use a new key for each run")
+		r.warn("start-ignored", "start ignored", "this key already has a run with a different input; use a new key for each run")
 	}
+}
+
+func (r *run) warn(code, outcome, cause string) {
+	r.driver.Output.Warn(code, r.function.Name.String(), string(r.message.Key), outcome, cause)
 }
 
 func (r *run) log(level int, outcome, cause string) {

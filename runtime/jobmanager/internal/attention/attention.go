@@ -1,0 +1,35 @@
+// Package attention lists what an operator must look at although a job makes progress: work that waits
+// for a decision, and warnings about correctness.
+package attention
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// List returns the items for a job's counts, followed by its warnings in a stable order.
+func List(job *api.JobView, warnings checkpoint.Warnings) (items []api.AttentionItem) {
+	count := func(n uint64, code, noun, advice string) {
+		if n > 1 {
+			noun += "s"
+		}
+		if n > 0 {
+			items = append(items, api.AttentionItem{Warning: functions.Warning{Code: code, Text: fmt.Sprintf("%d %s; %s %s", n, noun, advice, job.Name)}})
+		}
+	}
+	count(job.DeadLetters, "dead-letters", "open dead letter", "see weir dlq list")
+	count(job.PausedRuns, "paused-runs", "paused workflow run", "see weir workflows list --status paused")
+	counts := len(items)
+	for _, w := range warnings {
+		items = append(items, api.AttentionItem{Warning: w.Warning, LastSeen: w.Time})
+	}
+	slices.SortStableFunc(items[counts:], func(a, b api.AttentionItem) int {
+		return strings.Compare(a.Code+" "+a.Subject, b.Code+" "+b.Subject)
+	})
+	return items
+}

@@ -1,0 +1,102 @@
+package master
+
+import (
+	"context"
+	"time"
+
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/sdk/workflow"
+)
+
+// recountInterval is the least time between two scans for a job's paused runs.
+const recountInterval = time.Minute
+
+// pausedRuns maintains Manifest.PausedRuns from the changes that tasks report. If a manifest has no
+// count, it reads that checkpoint's runs in the background, and adds the changes since.
+type pausedRuns struct {
+	store     *jobStore
+	recount   *recount // nil if none applies to the latest manifest
+	scanning  bool
+	notBefore time.Time
+}
+
+type recount struct {
+	term uint64
+	sum  int64 // committed changes, plus the result of the scan if done is set
+	done bool
+}
+
+// count returns the number as of the latest manifest.
+func (p *pausedRuns) count() (n int64, known bool) {
+	switch m, r := p.store.manifest, p.recount; {
+	case m == nil:
+		return 0, false
+	case m.PausedRuns != nil:
+		return *m.PausedRuns, true
+	case r != nil && r.done && r.term == p.store.term:
+		return r.sum, true
+	default:
+		return 0, len(m.Snapshots) == 0 || len(p.snapshot().Workflows()) == 0
+	}
+}
+
+func (p *pausedRuns) snapshot() *statequery.Snapshot {
+	return &statequery.Snapshot{Manifest: new(*p.store.manifest), Dictionary: *p.store.record.Dictionary()}
+}
+
+// after returns the count for the manifest that commits an epoch, or nil if it is unknown.
+func (p *pausedRuns) after(e *coordinator.Epoch) *int64 {
+	var change int64
+	for _, ack := range e.Acks {
+		if ack.PausedRuns == nil { // an older TaskManager
+			p.recount = nil
+			return nil
+		}
+		change += *ack.PausedRuns
+	}
+	if n, known := p.count(); known {
+		p.recount = nil
+		return new(n + change)
+	}
+	if p.recount != nil {
+		p.recount.sum += change
+	}
+	return nil
+}
+
+// endTurn starts a scan if the count is unknown.
+func (p *pausedRuns) endTurn(ctx context.Context) {
+	s := p.store
+	if _, known := p.count(); known || s.manifest == nil || p.scanning || time.Now().Before(p.notBefore) || s.version().Shadow != nil {
+		return
+	}
+	state, r := p.snapshot(), &recount{term: s.term}
+	state.Pool = statequery.NewPool(s.env.Storage)
+	p.recount, p.scanning, s.pinned[state.Manifest] = r, true, true
+	s.env.Background.Go(func() error {
+		n, err := countPaused(ctx, state)
+		s.handle.post(func(context.Context, *master) error {
+			delete(s.pinned, state.Manifest)
+			p.scanning, p.notBefore = false, time.Now().Add(recountInterval)
+			r.sum, r.done = r.sum+n, err == nil
+			if err != nil {
+				s.handle.log.Warn("cannot count the paused workflow runs; retrying later", "err", err)
+			}
+			return nil
+		})
+		return nil
+	})
+}
+
+func countPaused(ctx context.Context, state *statequery.Snapshot) (n int64, err error) {
+	err = state.Runs(ctx, statequery.RunScan{Workflows: state.Workflows(), Now: time.Now().UnixMilli()}, func(runs []statequery.Run) error {
+		for i := range runs {
+			if runs[i].Status == workflow.Paused {
+				n++
+			}
+		}
+		return nil
+	})
+	return n, err
+}

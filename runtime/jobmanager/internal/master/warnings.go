@@ -1,0 +1,61 @@
+package master
+
+import (
+	"context"
+	"slices"
+
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/attention"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// versionWarnings caches the warnings about one version.
+type versionWarnings struct {
+	version int
+	list    checkpoint.Warnings
+}
+
+// showAttention completes a view that has its counts of dead letters.
+func (s *jobStatus) showAttention(view *api.JobView) {
+	if v := s.store.version(); s.checked.version != v.Number {
+		s.checked = versionWarnings{v.Number, attention.OfVersion(&v.Job, s.store.env.Warnings)}
+	}
+	warnings := slices.Clip(s.checked.list)
+	if m := s.store.manifest; m != nil {
+		for _, w := range m.Warnings {
+			if w.Checkpoint > s.store.record.Dismissed {
+				warnings = append(warnings, w)
+			}
+		}
+	}
+	paused, _ := s.paused.count()
+	view.PausedRuns = uint64(max(paused, 0))
+	if items := attention.List(view, warnings); len(items) > 0 {
+		view.Attention = new(api.AttentionList(items))
+	}
+}
+
+// sameProgram reports whether two versions differ at most in their parallelism. Either may be nil.
+func sameProgram(a, b *registry.Version) bool {
+	if a == b || a == nil || b == nil {
+		return a == b
+	}
+	scaled := a.Job
+	scaled.Parallelism = b.Job.Parallelism
+	return jobspec.Equal(&scaled, &b.Job)
+}
+
+// DismissWarnings hides the committed warnings of tasks until they are raised again.
+func (h *Handle) DismissWarnings(ctx context.Context) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error {
+		m := j.store.manifest
+		if m == nil || len(m.Warnings) == 0 {
+			return nil
+		}
+		r := *j.store.record
+		r.Dismissed = m.Number
+		return j.save(ctx, &r)
+	})
+}
