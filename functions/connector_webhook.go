@@ -52,7 +52,7 @@ func checkWebhook(f *findings, path string, c Connector) {
 	}
 	checkType(f, path+".target", w.Target)
 	emptyOrOneOf(f, path+".format", w.Format, FormatJSON, FormatText, FormatCloudEvents)
-	checkEventTimeUnit(f, path, &w.Decoding)
+	checkDecoding(f, path, &w.Decoding)
 	emptyOrOneOf(f, path+".signature", w.Signature, SignatureStandard, SignatureSvix, SignatureGitHub, SignatureStripe)
 	if w.Unsigned && w.Signature != "" {
 		f.add(path+".signature", "replace unsigned with a secret", "signature does not apply to an unsigned webhook")

@@ -15,6 +15,7 @@ func decoding(o *object) Decoding {
 		ReaderSubject: o.field("readerSubject").doc("The subject that has the reader schema.").text(""),
 		LogicalTypes:  o.field("logicalTypes").doc("`convert` decodes Debezium's logical types.").text(""),
 		RecordNames:   o.field("recordNames").doc("`inline` puts Avro and Protobuf record names in the value.").text(""),
+		Compatibility: compatibility(o),
 	}
 }
 
@@ -31,6 +32,7 @@ func (p *parsing) encoding(o *object) Encoding {
 		CloudEvents: CloudEvents{
 			Mode: events.field("mode").text(""), Type: events.field("type").text(""), Source: events.field("source").text(""),
 		},
+		Compatibility: compatibility(o),
 	}
 }
 

@@ -20,13 +20,15 @@ type Decoding struct {
 	Filter    string `json:"filter,omitempty"`
 	EventTime string `json:"eventTime,omitempty"`
 	// EventTimeUnit is the unit of a numeric EventTime: "s", "ms", "us" or "ns". The default is
-	// milliseconds, except that a number which looks like seconds is an error.
+	// milliseconds, with a warning if a number looks like seconds.
 	EventTimeUnit string `json:"eventTimeUnit,omitempty"`
 
 	ReaderSchema  string `json:"readerSchema,omitempty"`  // text of the schema to convert records to
 	ReaderSubject string `json:"readerSubject,omitempty"` // subject that has the reader schema
 	LogicalTypes  string `json:"logicalTypes,omitempty"`  // of Debezium; default: raw
 	RecordNames   string `json:"recordNames,omitempty"`   // of Avro and Protobuf; default: headers
+
+	Compatibility string `json:"compatibility,omitempty"` // a release whose results are kept
 }
 
 // The values of Decoding.RecordNames.
@@ -51,6 +53,8 @@ type Encoding struct {
 	Message  string    `json:"message,omitempty"` // Protobuf message; default: the schema's first
 
 	CloudEvents CloudEvents `json:"cloudEvents,omitzero"`
+
+	Compatibility string `json:"compatibility,omitempty"` // a release whose Avro encoding is kept
 }
 
 // The content modes of CloudEvents.

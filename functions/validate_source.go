@@ -22,7 +22,7 @@ func checkSource(f *findings, path string, in *Ingress) {
 		t, at := &in.Topics[i], fmt.Sprintf("%s.topics[%d]", path, i)
 		emptyOrOneOf(f, at+".format", t.Format, formats...)
 		emptyOrOneOf(f, at+".keyFormat", t.KeyFormat, FormatJSON, FormatAvro, FormatProtobuf)
-		checkEventTimeUnit(f, at, &t.Decoding)
+		checkDecoding(f, at, &t.Decoding)
 		if in.Registry == nil && (needsRegistry(t.Format) || needsRegistry(t.KeyFormat)) {
 			f.add(at+".format", addRegistry, "Avro and Protobuf need a schema registry")
 		}
@@ -35,7 +35,8 @@ func checkSource(f *findings, path string, in *Ingress) {
 	}
 }
 
-func checkEventTimeUnit(f *findings, path string, d *Decoding) {
+func checkDecoding(f *findings, path string, d *Decoding) {
+	checkCompatibility(f, path, d.Compatibility)
 	emptyOrOneOf(f, path+".eventTimeUnit", d.EventTimeUnit, "s", "ms", "us", "ns")
 	if d.EventTimeUnit != "" && d.EventTime == "" {
 		f.add(path+".eventTimeUnit", "add an expression, such as eventTime: value.createdAt", "eventTimeUnit applies only to eventTime")
@@ -74,7 +75,10 @@ func checkEncoding(f *findings, path string, out *Egress) {
 	emptyOrOneOf(f, path+".format", out.Format, FormatJSON, FormatAvro, FormatProtobuf, FormatCloudEvents)
 	emptyOrOneOf(f, path+".cloudEvents.mode", out.CloudEvents.Mode, CloudEventsBinary, CloudEventsStructured)
 	checkRegistry(f, path+".schemaRegistry", out.Registry)
+	checkCompatibility(f, path, out.Compatibility)
 	switch {
+	case out.Compatibility != "" && out.Format != FormatAvro:
+		f.add(path+".compatibility", "remove it", "on an egress, compatibility applies only to Avro")
 	case out.Format != FormatCloudEvents && out.CloudEvents != (CloudEvents{}):
 		f.add(path+".cloudEvents", "set format: cloudevents", "cloudEvents applies only to that format")
 	case !needsRegistry(out.Format):

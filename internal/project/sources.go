@@ -25,5 +25,6 @@ func prepareSources(job *functions.Job, folder string) error {
 		}
 		file.Path = path
 	}
+	job.Warnings = append(job.Warnings, format.Warnings(job)...)
 	return format.Check(job)
 }

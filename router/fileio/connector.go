@@ -13,7 +13,7 @@ import (
 var Connector = &connector.Connector{
 	Kinds: []*functions.ConnectorKind{functions.FileKind},
 	OpenIngress: func(env connector.Env, r *router.IngressRequest) (router.Ingress, error) {
-		return OpenIngress(Config{Ingress: *r.Spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Allow: env.AllowFile})
+		return OpenIngress(Config{Ingress: *r.Spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Allow: env.AllowFile, Log: r.Log})
 	},
 	Check: func(_ context.Context, env connector.Env, c functions.Connector) (string, error) {
 		n, err := Check(Config{Ingress: *c.Ingress, Allow: env.AllowFile})

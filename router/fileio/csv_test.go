@@ -30,13 +30,13 @@ func expectRows(t *testing.T, source functions.FileSource, text, want string) {
 	}
 }
 
-func TestColumnHasOneDecimalMark(t *testing.T) {
+func TestColumnDecidesTheMarkOfAnAmbiguousCell(t *testing.T) {
 	source := functions.FileSource{Delimiter: "\t", Columns: map[string]string{"n": "number"}}
 	expectRows(t, source, "n\n1.250\n2,5\n1.250,75\n1,250", `{"n":1250}{"n":2.5}{"n":1250.75}{"n":1.25}`)
 	expectRows(t, source, "n\n1,250\n1.250\n2.5", `{"n":1250}{"n":1.25}{"n":2.5}`)
 	expectRows(t, source, "n\n1.250\n1.000.000", `{"n":1250}{"n":1000000}`)
 	expectRows(t, source, "n\n1.250\n7", `{"n":1.25}{"n":7}`)
-	expectRows(t, source, "n\n2,5\n1.250\n3.5\n4.5", `<line 2: …another decimal mark…><line 3: …set decimal…>{"n":3.5}{"n":4.5}`)
+	expectRows(t, source, "n\n2,5\n1.250\n3.5\n4.5", `{"n":2.5}<line 3: …set decimal…>{"n":3.5}{"n":4.5}`)
 	source.Columns["i"] = "integer"
 	expectRows(t, source, "n\ti\n2,5\t1.000", `{"n":2.5,"i":1000}`)
 	expectRows(t, source, "n\ti\n2\t1.000", `<line 2: …set decimal…>`)

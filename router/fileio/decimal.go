@@ -15,6 +15,8 @@ import (
 // surveyCells is the number of unambiguous cells that decide the decimal mark of a column.
 const surveyCells = 1000
 
+const marksCode = "mixed-decimal-marks"
+
 var (
 	errAmbiguous = errors.New(`may have a decimal or a thousands separator; set decimal to "." or ","`)
 	errOtherMark = errors.New(`has another decimal mark than the rest of its column; correct it, or set decimal to "." or ","`)
@@ -79,24 +81,36 @@ func markOf(text string) (mark string, ambiguous bool) {
 	return guessDecimal(text), len(text) > 4 && notDigit(rune(text[len(text)-4])) && ambiguousNumber.MatchString(text)
 }
 
-// decimalFor returns the decimal mark with which to read a cell. A column has only one.
+// decimalFor returns the decimal mark with which to read a cell. The column decides for an
+// ambiguous cell.
 func (t *table) decimalFor(column int, text string) (string, error) {
 	if t.decimal != "" || !strings.ContainsAny(text, ".,") {
 		return cmp.Or(t.decimal, "."), nil
+	}
+	own, ambiguous := markOf(text)
+	knownTo020 := !ambiguous || own == "." && t.cells.delimiter != ';' // it read each cell by itself
+	if knownTo020 && t.compatibility == functions.Release020 {
+		return own, nil
 	}
 	seen, usual := t.survey.marks(column), "."
 	if seen.commas > seen.points {
 		usual = ","
 	}
-	switch own, ambiguous := markOf(text); {
+	switch {
 	case !ambiguous && own != usual:
-		_, err := parseNumber(text, own)
-		return "", cmp.Or(err, errOtherMark)
+		if _, err := parseNumber(text, own); err != nil || t.compatibility == functions.Release030 {
+			return "", cmp.Or(err, errOtherMark)
+		}
+		t.warnings.Warn(marksCode, "decimal", "column %.80s: %.80q was read with the decimal mark %q, but %v", t.columns[column].name, text, own, errOtherMark)
+		return own, nil
 	case !ambiguous:
 	case seen.points > 0 && seen.commas > 0:
 		return "", errAmbiguous
 	case seen == marks{}:
 		return t.decimalOfFile(column, own)
+	case knownTo020 && own != usual && t.compatibility == "":
+		t.warnings.Warn(marksCode, "decimal", `column %.80s has decimal commas, so the point in %.80q groups thousands; `+
+			`set decimal: "," to confirm that, or compatibility: 0.2.0 to read it as a fraction`, t.columns[column].name, text)
 	}
 	return usual, nil
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,7 @@ type Config struct {
 	Positions   []router.Position // of all tasks
 	// Allow, if set, returns an error for a file that the job may not read.
 	Allow func(path string) error
+	Log   *slog.Logger // optional
 }
 
 // Ingress implements router.Ingress.

@@ -86,6 +86,8 @@ func openReader(ctx context.Context, c *Config, f *file) (_ *reader, err error) 
 		return nil, classify(err)
 	}
 	if r.table != nil {
+		r.table.compatibility = c.Ingress.Topics[0].Compatibility
+		r.table.warnings.Log, r.table.warnings.Input = c.Log, c.Ingress.ID
 		whole := *f
 		whole.Byte = 0
 		r.table.survey.open = func() (*reader, error) { return openReader(ctx, c, &whole) }

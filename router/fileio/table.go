@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/internal/feed"
 )
 
 const (
@@ -38,6 +39,9 @@ type table struct {
 	decimal string
 	object  []byte
 	survey  survey // used if decimal is not set
+
+	compatibility string
+	warnings      feed.Warnings
 }
 
 // readTable reads up to the header: the first row that has all declared columns.

@@ -9,11 +9,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/internal/expr"
+	"github.com/weir-run/weir/router/internal/feed"
 )
 
 // maxKeyBytes is the limit for a computed key, the same as for the key of an HTTP call.
@@ -24,12 +26,14 @@ type keyError struct{ error }
 
 // Decoder converts the records of one topic. It is not safe for concurrent use.
 type Decoder struct {
-	topic   functions.IngressTopic
-	invalid functions.Invalid
-	format  unwrapper
+	topic    functions.IngressTopic
+	invalid  functions.Invalid
+	format   unwrapper
+	warnings feed.Warnings
 
 	scope                  expr.Scope
-	filter, key, eventTime *expr.Expr    // nil if not set
+	filter, key, eventTime setting
+	untyped                bool          // expressions ignore the types of schemas and columns
 	keys                   []byte        // computed keys of the current fetch
 	view                   router.Record // the current record as expressions see it
 
@@ -45,8 +49,12 @@ func NewDecoder(topic *functions.IngressTopic, invalid functions.Invalid, regist
 	d.timeCalculates = calculates.MatchString(topic.EventTime)
 	d.scope.Text, d.scope.JSON = topic.Format == functions.FormatText, topic.Format == functions.FormatJSON
 	d.scope.TimeUnit = topic.EventTimeUnit
+	if topic.Compatibility == functions.Release020 {
+		d.untyped, d.scope.Type = true, expr.Rounded
+	}
+	d.filter.run, d.key.run, d.eventTime.run = (*Decoder).runFilter, (*Decoder).runKey, (*Decoder).runTime
 	for _, e := range []struct {
-		into          **expr.Expr
+		into          *setting
 		field, source string
 		want          expr.Result
 		example       string
@@ -56,11 +64,17 @@ func NewDecoder(topic *functions.IngressTopic, invalid functions.Invalid, regist
 		{&d.eventTime, "eventTime", topic.EventTime, expr.Time, "value.createdAt"},
 	} {
 		var err error
-		if *e.into, err = d.scope.Compile(e.source, e.want); err != nil {
+		if e.into.Expr, err = d.scope.Compile(e.source, e.want); err != nil {
 			return nil, &functions.Problem{Path: e.field, What: err.Error(), Fix: "write a CEL expression over value, key and headers, such as " + e.example}
 		}
+		e.into.name, e.into.compares = e.field, topic.Compatibility == "" && e.into.DependsOnTypes()
 	}
 	return d, nil
+}
+
+// WarnTo makes the decoder log its doubts about results. input names the source of its records.
+func (d *Decoder) WarnTo(log *slog.Logger, input string) {
+	d.warnings = feed.Warnings{Log: log, Input: input}
 }
 
 // Decode converts one record, and loads its schemas if necessary. It returns nil if the filter
@@ -108,10 +122,15 @@ func (d *Decoder) release() {
 // load makes r the record of the expressions. convert selects the form of logical types.
 func (d *Decoder) load(r *router.Record, convert bool) (err error) {
 	d.view = *r
-	if d.scope.JSON && d.format.hasSchemas() {
-		if d.view.Value, d.scope.Type, err = d.format.typed(r.Value, convert); err != nil {
-			return err
-		}
+	switch {
+	case !d.scope.JSON || !d.format.hasSchemas():
+	case d.untyped:
+		d.view.Value, err = d.format.plain(r.Value, convert)
+	default:
+		d.view.Value, d.scope.Type, err = d.format.typed(r.Value, convert)
+	}
+	if err != nil {
+		return err
 	}
 	if len(r.Value) == 0 && d.topic.Format == functions.FormatCloudEvents {
 		d.view.Value = nil // an event without data has the value null
@@ -127,6 +146,10 @@ func (d *Decoder) decode(r *router.Record) (keep bool, err error) {
 	if err := d.format.unwrap(r); err != nil {
 		return false, err
 	}
+	if d.format.sawLength && d.topic.Compatibility == "" {
+		d.format.sawLength = false
+		d.warnings.Warn("avro-bytes-prefix", "format", bytesDoubt)
+	}
 	if r.Value == nil && d.invalid.Tombstone != functions.InvalidDeliver {
 		r.Value = []byte{} // a CloudEvent without data
 	}
@@ -136,17 +159,17 @@ func (d *Decoder) decode(r *router.Record) (keep bool, err error) {
 	if err := d.load(r, d.format.options.Convert); err != nil {
 		return false, err
 	}
-	if d.filter != nil {
-		if keep, err := d.filter.Bool(); err != nil {
-			return false, fmt.Errorf("filter %s: %w", d.filter, err)
-		} else if !keep {
-			return false, nil
+	if d.filter.Expr != nil {
+		if got, err := d.evaluate(&d.filter, r); !got.keep {
+			return false, err
 		}
 	}
-	if d.eventTime != nil && r.Value != nil {
-		if r.Time, err = d.time(r); err != nil {
-			return false, fmt.Errorf("eventTime %s: %w", d.eventTime, err)
+	if d.eventTime.Expr != nil && r.Value != nil {
+		got, err := d.evaluate(&d.eventTime, r)
+		if err != nil {
+			return false, err
 		}
+		r.Time = got.time
 	}
 	if err := d.assignKey(r); err != nil {
 		return false, keyError{err}
@@ -155,7 +178,7 @@ func (d *Decoder) decode(r *router.Record) (keep bool, err error) {
 }
 
 func (d *Decoder) assignKey(r *router.Record) (err error) {
-	if d.key == nil {
+	if d.key.Expr == nil {
 		if d.topic.KeyHeader != "" {
 			r.Key = header(r, d.topic.KeyHeader)
 		}
@@ -167,15 +190,31 @@ func (d *Decoder) assignKey(r *router.Record) (err error) {
 		}
 		return nil
 	}
+	got, err := d.evaluate(&d.key, r)
+	r.Key = got.key
+	return err
+}
+
+func (d *Decoder) runFilter(*router.Record) (got result, err error) {
+	got.keep, err = d.filter.Bool()
+	return got, err
+}
+
+func (d *Decoder) runTime(r *router.Record) (got result, err error) {
+	got.time, err = d.time(r)
+	return got, err
+}
+
+func (d *Decoder) runKey(*router.Record) (got result, err error) {
 	start := len(d.keys)
 	if d.keys, err = d.key.AppendKey(d.keys); err != nil {
-		return fmt.Errorf("key %s: %w", d.key, err)
+		return got, err
 	}
-	if r.Key = slices.Clip(d.keys[start:]); len(r.Key) == 0 || len(r.Key) > maxKeyBytes {
+	if got.key = slices.Clip(d.keys[start:]); len(got.key) == 0 || len(got.key) > maxKeyBytes {
 		d.keys = d.keys[:start]
-		return fmt.Errorf("key %s: the result has %d bytes; it must have 1 to %d", d.key, len(r.Key), maxKeyBytes)
+		return result{}, fmt.Errorf("the result has %d bytes; it must have 1 to %d", len(got.key), maxKeyBytes)
 	}
-	return nil
+	return got, nil
 }
 
 // header returns the value of the last header with the given name, or nil.

@@ -7,9 +7,9 @@ import "github.com/weir-run/weir/router"
 func (d *Decoder) droppedTime(r *router.Record) int64 {
 	switch {
 	case r.Value == nil:
-	case d.eventTime != nil:
-		if at, err := d.time(r); err == nil {
-			return at
+	case d.eventTime.Expr != nil:
+		if got, err := d.evaluate(&d.eventTime, r); err == nil {
+			return got.time
 		}
 	case len(d.topic.Steps) == 0: // a step might have assigned another time
 		return r.Time

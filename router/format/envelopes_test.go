@@ -79,7 +79,7 @@ func TestDebeziumEventTime(t *testing.T) {
 		{"", "157766400000000", "%s", "does not look like Unix milliseconds"},
 		{"", "1714557600123", "%s", "1 1714557600123 "},
 	} {
-		d := decoder(functions.Decoding{Format: "debezium", EventTime: fmt.Sprintf(c.expression, "value.after.c")}, nil)
+		d := decoder(functions.Decoding{Format: "debezium", EventTime: fmt.Sprintf(c.expression, "value.after.c"), Compatibility: functions.Release030}, nil)
 		expectDecoded(t, d, change(c.schema, c.value), c.want)
 	}
 }

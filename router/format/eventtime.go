@@ -23,7 +23,8 @@ var (
 //
 // Debezium writes DATE and TIMESTAMP columns as days, milliseconds, microseconds or nanoseconds. If
 // the event has a schema, the expression sees them converted, whatever logicalTypes is. An
-// expression that fails on that form because it calculates with the raw number gets the number.
+// expression that fails on that form because it calculates with the raw number gets the number,
+// and so does a lenient retry, which accepts the milliseconds of a TIME column.
 func (d *Decoder) time(r *router.Record) (int64, error) {
 	convertible, converted := d.format.source.convertible, d.format.options.Convert
 	if convertible && !converted && (d.timeFromColumn || d.format.debezium == nil) {
@@ -34,13 +35,13 @@ func (d *Decoder) time(r *router.Record) (int64, error) {
 		if err := d.load(r, false); err != nil {
 			return 0, err
 		}
-		if at != 0 || !d.timeCalculates {
+		if at != 0 || !d.timeCalculates && (err == nil || !d.scope.Lenient) {
 			return at, err
 		}
 	}
 	at, err := d.eventTime.Time()
 	unitKnown := d.topic.EventTimeUnit != "" || convertible && converted
-	if d.timeFromColumn && !unitKnown && at > 0 && (at <= maxDateColumn || at >= minMicrosColumn) {
+	if d.timeFromColumn && !unitKnown && !d.scope.Lenient && at > 0 && (at <= maxDateColumn || at >= minMicrosColumn) {
 		return 0, fmt.Errorf("%d does not look like Unix milliseconds; multiply a DATE column by 86400000, or set eventTimeUnit", at)
 	}
 	return at, err

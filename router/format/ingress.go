@@ -56,6 +56,7 @@ func Wrap(spec *functions.Ingress, registry *Registry, log *slog.Logger, open fu
 			if in.decoders[i], err = NewIngressDecoder(spec, topic, registry); err != nil {
 				return nil, err
 			}
+			in.decoders[i].WarnTo(log, inputName(spec, topic))
 			in.decoders[i].format.schemas = in.schemas
 			in.expands = in.expands || in.decoders[i].format.hasSchemas() || topic.KeyFormat != ""
 		}
@@ -67,6 +68,14 @@ func Wrap(spec *functions.Ingress, registry *Registry, log *slog.Logger, open fu
 		return in.Ingress, nil
 	}
 	return in, nil
+}
+
+// inputName names a topic, file or stream in a warning.
+func inputName(in *functions.Ingress, topic *functions.IngressTopic) string {
+	if len(in.Topics) == 1 {
+		return in.ID
+	}
+	return in.ID + " (" + topic.Topic + topic.Pattern + ")"
 }
 
 func (in *ingress) Run(ctx context.Context) error {

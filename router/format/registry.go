@@ -128,6 +128,9 @@ func (r *Registry) Encoder(ctx context.Context, spec *functions.Egress) (_ route
 		if schemas[topic], err = r.client.ForTopic(ctx, &spec.Encoding, topic, false); err != nil {
 			return nil, err
 		}
+		if spec.Compatibility == functions.Release020 {
+			schemas[topic] = schemas[topic].As020()
+		}
 		size += schemas[topic].Size()
 	}
 	return func(record *router.EgressRecord) (err error) {

@@ -28,8 +28,9 @@ type unwrapper struct {
 	debezium *debezium    // nil for other formats
 	topic    string       // of the current record
 
-	source source
-	out    registry.Output
+	source    source
+	out       registry.Output
+	sawLength bool // a key or value has had Output.StartsWithLength
 
 	// The results and the cost of the current fetch.
 	values  []byte
@@ -52,6 +53,7 @@ func newUnwrapper(settings *functions.Decoding, maxBytes int, r *Registry) unwra
 		MaxBytes:    cmp.Or(maxBytes, functions.MaxMessageBytes),
 		Convert:     settings.LogicalTypes == functions.LogicalTypesConvert,
 		InlineNames: settings.RecordNames == functions.RecordNamesInline,
+		StripLength: settings.Compatibility == functions.Release020,
 	}}
 	if settings.Format == functions.FormatDebezium {
 		u.debezium = newDebezium()
@@ -127,6 +129,7 @@ func (u *unwrapper) render(s *source, options registry.Options) (_ []byte, err e
 		err = s.schema.Decode(&u.out, s.frame, options)
 	}
 	u.cost += u.out.Cost()
+	u.sawLength = u.sawLength || u.out.StartsWithLength
 	return u.out.JSON, err
 }
 
@@ -155,7 +158,9 @@ func (u *unwrapper) unwrapKey(r *router.Record) error {
 		}
 	}
 	if s.schema != nil || s.convertible {
-		if r.Key, err = u.render(&s, registry.Options{MaxBytes: u.options.MaxBytes, Convert: u.options.Convert}); err != nil {
+		options := u.options
+		options.InlineNames = false
+		if r.Key, err = u.render(&s, options); err != nil {
 			return err
 		}
 	}
@@ -210,6 +215,17 @@ func (u *unwrapper) unwrapChange(r *router.Record) error {
 	value, err := u.render(&s, u.options)
 	r.Value = u.keep(value)
 	return err
+}
+
+// plain returns the current value with its logical types converted or not.
+func (u *unwrapper) plain(value []byte, convert bool) ([]byte, error) {
+	options := u.options
+	if convert == options.Convert {
+		return value, nil
+	}
+	options.Convert = convert
+	options.MaxBytes *= 3 // as in typed
+	return u.render(&u.source, options)
 }
 
 // typed returns the current value as expressions see it. A function must not get this form,

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"errors"
 	"math"
 	"regexp"
 	"time"
@@ -24,6 +25,7 @@ type callSite struct {
 	function string
 	binding  *functions.Overload // cel-go's implementation
 	budget   *budget
+	lenient  *bool // nil on the fast path, which makes no comparisons here
 
 	literal     bool           // the pattern of matches is a constant
 	pattern     *regexp.Regexp // compiled on first use
@@ -31,14 +33,14 @@ type callSite struct {
 }
 
 // intercept routes the calls of a program through callSite.
-func (l *language) intercept(b *budget) interpreter.InterpretableDecoratorV2 {
+func (l *language) intercept(b *budget, lenient *bool) interpreter.InterpretableDecoratorV2 {
 	return func(step interpreter.InterpretableV2) (interpreter.InterpretableV2, error) {
 		call, ok := step.(interpreter.InterpretableCall)
 		if !ok {
 			return step, nil
 		}
 		name := call.Function()
-		site := &callSite{function: name, binding: l.bindings[name], budget: b}
+		site := &callSite{function: name, binding: l.bindings[name], budget: b, lenient: lenient}
 		switch name {
 		case operators.NotStrictlyFalse, "or", "orValue", "dyn", "optional.none", "optional.of", "optional.ofNonZeroValue":
 			return step, nil // constant work, and they must not convert their arguments
@@ -80,16 +82,16 @@ func (c *callSite) override(args []ref.Val) ref.Val {
 	case operators.Less, operators.LessEquals, operators.Greater, operators.GreaterEquals:
 		return ordered(c.function, args[0], args[1])
 	case operators.Equals, operators.NotEquals:
-		result := equal(c.budget, args[0], args[1])
+		result := c.relax(equal(c.budget, args[0], args[1]))
 		if same, ok := result.(types.Bool); ok && c.function == operators.NotEquals {
 			return !same
 		}
 		return result
 	case operators.In:
-		return contains(c.budget, args[1], args[0])
+		return c.relax(contains(c.budget, args[1], args[0]))
 	case "hasValue":
 		if len(args) == 2 {
-			return equal(c.budget, args[0], types.OptionalOf(args[1]))
+			return c.relax(equal(c.budget, args[0], types.OptionalOf(args[1])))
 		}
 	case overloads.Matches:
 		return c.matches(args)
@@ -104,6 +106,14 @@ func (c *callSite) override(args []ref.Val) ref.Val {
 		return n.apply(c.function)
 	}
 	return nil
+}
+
+// relax applies Scope.Lenient to the result of a test for equality.
+func (c *callSite) relax(result ref.Val) ref.Val {
+	if err, failed := result.(*types.Err); failed && *c.lenient && errors.Is(err, errSpelledAlike) {
+		return types.False
+	}
+	return result
 }
 
 func (c *callSite) matches(args []ref.Val) ref.Val {

@@ -67,9 +67,9 @@ func newLanguage(variables ...cel.EnvOption) (*language, error) {
 	return l, nil
 }
 
-// program plans a checked expression whose calls are charged to b.
-func (l *language) program(tree *cel.Ast, b *budget, options ...cel.ProgramOption) (cel.Program, error) {
-	return l.Program(tree, append(options, cel.EvalOptions(cel.OptOptimize), cel.CustomDecoratorV2(l.intercept(b)))...)
+// program plans a checked expression whose calls are charged to b. See Scope.Lenient.
+func (l *language) program(tree *cel.Ast, b *budget, lenient *bool, options ...cel.ProgramOption) (cel.Program, error) {
+	return l.Program(tree, append(options, cel.EvalOptions(cel.OptOptimize), cel.CustomDecoratorV2(l.intercept(b, lenient)))...)
 }
 
 // mixedOverloads declares the arithmetic that calculate adds to CEL.

@@ -88,6 +88,31 @@ func (e *Expr) CheckColumns() error {
 	return nil
 }
 
+// RejectsAllRows reports whether a condition requires a comparison that the type of its column rules
+// out. e may be nil.
+func (e *Expr) RejectsAllRows() bool {
+	return e != nil && e.condition && e.scope.Type.table() && e.scope.Type.neverTrue(e.tree)
+}
+
+func (t *Type) neverTrue(e ast.Expr) bool {
+	mismatched := func(field, literal ast.Expr) bool {
+		path, kind := fieldPath(field), literalColumn(literal)
+		return len(path) == 2 && path[0] == "value" && kind != "" && kind != t.at(path[1]).column
+	}
+	switch args := e.AsCall().Args(); e.AsCall().FunctionName() {
+	case operators.LogicalAnd:
+		return t.neverTrue(args[0]) || t.neverTrue(args[1])
+	case operators.LogicalOr:
+		return t.neverTrue(args[0]) && t.neverTrue(args[1])
+	case operators.Equals, operators.Less, operators.LessEquals, operators.Greater, operators.GreaterEquals:
+		return mismatched(args[0], args[1]) || mismatched(args[1], args[0])
+	case operators.In:
+		return args[1].Kind() == ast.ListKind &&
+			!slices.ContainsFunc(args[1].AsList().Elements(), func(element ast.Expr) bool { return !mismatched(args[0], element) })
+	}
+	return false
+}
+
 // literalColumn returns the type of column that a literal fits, or "".
 func literalColumn(e ast.Expr) string {
 	switch e.AsLiteral().(type) {

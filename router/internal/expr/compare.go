@@ -1,6 +1,8 @@
 package expr
 
 import (
+	"errors"
+	"fmt"
 	"math"
 	"math/big"
 	"strconv"
@@ -12,8 +14,10 @@ import (
 	"cel.dev/cel-go/common/types/traits"
 )
 
+var errSpelledAlike = errors.New("they are not equal; write string(a) == string(b) to match both forms, or type(a) == type(b) && a == b to tell them apart")
+
 // equal is CEL's equality, except that it compares all digits, and that "200" == 200 is an error.
-// If that were false, a filter would silently drop the very records that it is meant to keep.
+// Otherwise nothing would report that a filter drops the very records that it is meant to keep.
 func equal(work *budget, a, b ref.Val) ref.Val {
 	work.spend(elementWork + min(scalarWork(a), scalarWork(b)))
 	if types.IsError(b) {
@@ -85,11 +89,11 @@ func equalText(text types.String, v ref.Val) ref.Val {
 	}
 	if f, ok := toFloat(v); ok && len(text) <= maxNumberText {
 		if parsed, err := strconv.ParseFloat(strings.TrimSpace(string(text)), 64); err == nil && parsed == f {
-			return textAndNumber(text, v)
+			return types.WrapErr(fmt.Errorf("%q is text and %v is a number, so %w", string(text), fromCEL(v), errSpelledAlike))
 		}
 	}
 	if b, ok := v.(types.Bool); ok && strings.EqualFold(string(text), strconv.FormatBool(bool(b))) {
-		return types.NewErr("the text %q is compared with a bool; convert it with bool(), or declare a CSV column under columns", string(text))
+		return types.WrapErr(fmt.Errorf("the text %q is compared with a bool, so %w", string(text), errSpelledAlike))
 	}
 	return text.Equal(v)
 }

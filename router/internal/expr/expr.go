@@ -46,6 +46,9 @@ type Scope struct {
 	Type *Type
 	// TimeUnit is the eventTimeUnit setting.
 	TimeUnit string
+	// Lenient accepts suspicious values instead of failing: text is unequal to the number or bool
+	// that it spells, and a time that looks like seconds or a date is milliseconds.
+	Lenient bool
 
 	budget    budget // of the current evaluation
 	picker    values.Picker
@@ -58,13 +61,14 @@ type Scope struct {
 
 // Expr is a compiled expression.
 type Expr struct {
-	scope   *Scope
-	source  string
-	tree    ast.Expr
-	program cel.Program
-	fast    node // nil if there is no fast path
-	reads   *reads
-	buckets bool // see dividesIntoBuckets
+	scope     *Scope
+	source    string
+	tree      ast.Expr
+	program   cel.Program
+	fast      node // nil if there is no fast path
+	reads     *reads
+	buckets   bool // see dividesIntoBuckets
+	condition bool // it was compiled as a Condition
 }
 
 // Compile adds an expression to the scope. It returns nil for an empty source.
@@ -81,7 +85,7 @@ func (s *Scope) Compile(source string, want Result) (*Expr, error) {
 		return nil, err
 	}
 	s.budget = maxWork // for constants
-	program, err := env.program(tree, &s.budget, cel.CostLimit(maxSteps))
+	program, err := env.program(tree, &s.budget, &s.Lenient, cel.CostLimit(maxSteps))
 	if err != nil {
 		return nil, fmt.Errorf("%.200q: %w", source, err)
 	}
@@ -91,7 +95,10 @@ func (s *Scope) Compile(source string, want Result) (*Expr, error) {
 	root := tree.NativeRep().Expr()
 	mentioned := newReads(s.picker.Add(nil))
 	mentioned.collect(&s.picker, ast.NavigateAST(tree.NativeRep()))
-	return &Expr{scope: s, reads: mentioned, source: source, tree: root, program: program, fast: s.compile(root), buckets: dividesIntoBuckets(root)}, nil
+	return &Expr{
+		scope: s, reads: mentioned, source: source, tree: root, program: program, fast: s.compile(root),
+		buckets: dividesIntoBuckets(root), condition: want.name == Condition.name,
+	}, nil
 }
 
 // Load makes r the current record. The value of a tombstone is null.

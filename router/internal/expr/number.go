@@ -44,7 +44,7 @@ func parseNumber(s string, t *Type) ref.Val {
 	if isInteger(s) {
 		return wholeNumber(s, t.double())
 	}
-	if f, _ := strconv.ParseFloat(s, 64); !rounded(s, f) {
+	if f, _ := strconv.ParseFloat(s, 64); t == Rounded || !rounded(s, f) {
 		return types.Double(f)
 	}
 	if !strings.ContainsAny(s, "eE") {

@@ -97,7 +97,7 @@ func (r *Rule) take() (e *evaluation, err error) {
 	if len(ast.MatchDescendants(ast.NavigateAST(r.tree.NativeRep()), ast.KindMatcher(ast.ComprehensionKind))) > 0 {
 		limit = append(limit, cel.CostLimit(maxSteps))
 	}
-	e.program, err = r.env.program(r.tree, &e.budget, limit...)
+	e.program, err = r.env.program(r.tree, &e.budget, new(false), limit...) // a claim of the wrong type must not satisfy !=
 	return e, err
 }
 

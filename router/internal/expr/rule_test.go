@@ -12,3 +12,13 @@ func TestARuleComparesOnlyRealMethods(t *testing.T) {
 		}
 	}
 }
+
+func TestAClaimOfTheWrongTypeIsDenied(t *testing.T) {
+	rule, err := CompileRule("claims.banned != true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if allowed, err := rule.Allows(Claims{"banned": "true"}, "k", "GET"); allowed || err == nil {
+		t.Errorf("allowed: %t, error: %v", allowed, err)
+	}
+}

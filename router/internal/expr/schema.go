@@ -18,10 +18,13 @@ type Type struct {
 // Marked describes JSON in which a decoder has appended ".0" to each whole double.
 var Marked = &Type{}
 
+// Rounded describes plain JSON in which a fraction has only the digits of the nearest double.
+var Rounded = &Type{}
+
 func (t *Type) double() bool { return t != nil && t.Double }
 
 func (t *Type) element() *Type {
-	if t == nil || t == Marked {
+	if t == nil || t == Marked || t == Rounded {
 		return t
 	}
 	return t.Elem

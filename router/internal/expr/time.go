@@ -34,6 +34,9 @@ func (e *Expr) Time() (int64, error) {
 	case timestamp:
 		return checkTime(v.n)
 	case integer, double, decimal:
+		if unit == "" && e.scope.Lenient {
+			unit = "ms"
+		}
 		return unixMillis(v, unit)
 	}
 	return 0, Time.mismatch(v)
@@ -56,7 +59,7 @@ func numericTime(v value) value {
 
 func unixMillis(v value, unit string) (int64, error) {
 	f, n := v.float(), v.n
-	if !(f >= 0 && f < math.MaxInt64) || unit == "s" && f >= year10000/1000 {
+	if !(f > -1 && f < math.MaxInt64) || unit == "s" && f >= year10000/1000 {
 		return 0, fmt.Errorf("%v is outside the years 1970 to 9999; check the unit, and set eventTimeUnit", v)
 	}
 	if v.kind != integer {
@@ -72,9 +75,9 @@ func unixMillis(v value, unit string) (int64, error) {
 	case unit == "" && n >= year1990 && n < year2100:
 		return 0, fmt.Errorf("%d looks like Unix seconds; set eventTimeUnit: s or use timestamp(), or set eventTimeUnit: ms for a time in 1970", n)
 	case unit == "" && n >= 1990e4 && n < 2100e4 && isDate(n):
-		return 0, fmt.Errorf("%d looks like YYYYMMDD; convert it to the form 2026-01-31, or set eventTimeUnit", n)
+		return 0, fmt.Errorf("%d looks like YYYYMMDD; convert it to the form 2026-01-31, or set eventTimeUnit: ms", n)
 	case unit == "" && n >= 1990e10 && n < 2100e10:
-		return 0, fmt.Errorf("%d looks like YYYYMMDDhhmmss; convert it to the form 20260131T093000, or set eventTimeUnit", n)
+		return 0, fmt.Errorf("%d looks like YYYYMMDDhhmmss; convert it to the form 20260131T093000, or set eventTimeUnit: ms", n)
 	}
 	return checkTime(n)
 }
@@ -87,7 +90,7 @@ func isDate(n int64) bool {
 // ParseTime reads Unix milliseconds or an ISO 8601 time. A time without an offset is UTC.
 func ParseTime(s string) (int64, error) {
 	// Other digit strings are more likely seconds, YYYYMMDD or a spreadsheet's day number.
-	if (len(s) == 12 || len(s) == 13) && isInteger(s) {
+	if (len(s) == 12 || len(s) == 13) && parseInt(s).kind == integer {
 		return checkTime(parseInt(s).n)
 	}
 	if t, ok := parseISO(s); ok {

@@ -11,12 +11,19 @@ import (
 
 // avroCodec uses plain JSON instead of Avro's JSON encoding, whose wrapped unions and binary
 // decimals fit neither a function's types nor an expression.
-type avroCodec struct{ plan *avroPlan }
+type avroCodec struct {
+	plan  *avroPlan
+	as020 bool // see Schema.As020
+}
 
 func (c avroCodec) decode(o *Output, f Frame) {
 	d := avroDecoder{o, f.Payload}
 	if c.plan.writer.kind == avroBytes { // Confluent's serializer writes no length for this schema
-		d.in = appendAvroBytes(nil, d.in)
+		length, size := binary.Varint(d.in)
+		o.StartsWithLength = size > 0 && length == int64(len(d.in)-size)
+		if !o.StartsWithLength || !o.options.StripLength {
+			d.in = appendAvroBytes(nil, d.in)
+		}
 	}
 	if d.value(c.plan, true, 0); o.err == nil && len(d.in) > 0 {
 		o.fail(fmt.Errorf("%d bytes follow the value", len(d.in)))

@@ -17,12 +17,12 @@ func (c avroCodec) appendFromJSON(b, value []byte) ([]byte, error) {
 		return nil, err
 	}
 	e := newAvroEncoder(b, len(value))
-	e.stack = t.stack
+	e.stack, e.takesFirst = t.stack, c.as020
 	if _, err := e.value(c.plan.writer, v, 0); err != nil {
 		return nil, err
 	}
 	t.stack = e.stack
-	if c.plan.writer.kind == avroBytes { // Confluent's deserializer expects no length for this schema
+	if c.plan.writer.kind == avroBytes && !c.as020 { // Confluent's deserializer expects no length for this schema
 		_, size := binary.Varint(e.out[len(b):])
 		return slices.Delete(e.out, len(b), len(b)+size), nil
 	}
@@ -31,12 +31,13 @@ func (c avroCodec) appendFromJSON(b, value []byte) ([]byte, error) {
 
 // avroEncoder writes JSON values.
 type avroEncoder struct {
-	out       []byte
-	steps     int   // that remain
-	exceeded  error // a limit, after which a union must not try another branch
-	stack     tokenStack
-	ranks     bool // a union compares the fit of the next value
-	inDefault bool // values have the form that the specification gives to defaults
+	out        []byte
+	steps      int   // that remain
+	exceeded   error // a limit, after which a union must not try another branch
+	stack      tokenStack
+	ranks      bool // a union compares the fit of the next value
+	inDefault  bool // values have the form that the specification gives to defaults
+	takesFirst bool // of several named types that fit equally well
 }
 
 func newAvroEncoder(b []byte, inputBytes int) *avroEncoder {
@@ -286,7 +287,7 @@ func (e *avroEncoder) bestBranch(t *avroType, v *token, name string, depth int) 
 		}
 	}
 	switch {
-	case rival != nil:
+	case rival != nil && !e.takesFirst:
 		return ambiguityError{best.name, rival.name}
 	case best != nil:
 		return nil

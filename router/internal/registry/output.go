@@ -29,6 +29,7 @@ type Options struct {
 	Convert     bool // convert the logical types of Debezium and Kafka Connect
 	InlineNames bool // write record names as members, in place of the headers of nested records
 	Typed       bool // write a whole double as 3.0, so that expressions see its type
+	StripLength bool // see Output.StartsWithLength
 }
 
 // Output receives a decoded value. Each use overwrites the last one and reuses its memory.
@@ -39,6 +40,9 @@ type Output struct {
 	Type *expr.Type
 	// WholeDoubles and Convertible report whether Typed and Convert affect this value.
 	WholeDoubles, Convertible bool
+	// StartsWithLength reports whether data of the Avro schema "bytes" starts with the length of the
+	// rest. Weir 0.2.0 wrote such a prefix, but other data can start that way by chance.
+	StartsWithLength bool
 
 	options         Options
 	err             error // the first failure

@@ -95,13 +95,23 @@ func (s *Schema) Encode(value []byte) ([]byte, error) {
 	return data, nil
 }
 
+// As020 returns a schema that encodes like Weir 0.2.0: the Avro schema "bytes" has a length prefix,
+// and a value that fits several named types of a union takes the first.
+func (s *Schema) As020() *Schema {
+	old := *s
+	if c, ok := s.codec.(avroCodec); ok {
+		old.codec = avroCodec{plan: c.plan, as020: true}
+	}
+	return &old
+}
+
 // ReadAs returns a schema that decodes the data of s to the JSON of reader.
 func (s *Schema) ReadAs(reader *Schema) (*Schema, error) {
 	switch w := s.codec.(type) {
 	case avroCodec:
 		if r, ok := reader.codec.(avroCodec); ok {
 			plan, size, err := planAvro(w.plan.writer, r.plan.writer)
-			return &Schema{codec: avroCodec{plan}, size: s.size + size}, err
+			return &Schema{codec: avroCodec{plan: plan}, size: s.size + size}, err
 		}
 	case *protobufCodec:
 		if r, ok := reader.codec.(*protobufCodec); ok {

@@ -277,8 +277,11 @@ func CheckBase(spec *registry.Shadow, live *registry.Record) error {
 	if live == nil || live.UID != spec.LiveUID {
 		return status.UnknownJob(spec.Base.Name)
 	}
-	current := live.Version(live.Current).Job
-	if current.Parallelism = spec.Base.Parallelism; jobspec.Equal(&current, &spec.Base) {
+	current, base := live.Version(live.Current), &spec.Base
+	if current.InferredCompatibility { // the shadow may be as old as the version
+		base = base.WithCompatibility(functions.Release020)
+	}
+	if jobspec.EqualExceptParallelism(&current.Job, base) {
 		return nil
 	}
 	return status.Error(status.Conflict, "shadow-outdated", "the job has changed since its shadow started", fmt.Sprintf(

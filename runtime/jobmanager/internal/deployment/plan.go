@@ -88,6 +88,8 @@ func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		dictionary = p.savepoint.Dictionary
 	case current != nil:
 		running := current.Version(current.Current)
+		p.inheritCompatibility(running, options)
+		job = &p.next.Job
 		p.next.Number = current.Latest() + 1
 		if options.automatic {
 			p.next.ScaledFrom = running.Deployed()

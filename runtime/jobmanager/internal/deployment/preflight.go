@@ -27,7 +27,7 @@ func checkPlan(ctx context.Context, d *Deployer, p *plan, current *registry.Reco
 	if len(report.Warnings) > 0 {
 		p.view.Checked = slices.DeleteFunc(p.view.Checked, func(s string) bool { return s == statesUnchanged })
 	}
-	p.view.Checked, p.view.Warnings = append(p.view.Checked, report.Checked...), slices.Concat(report.Opened, report.Warnings)
+	p.view.Checked, p.view.Warnings = append(p.view.Checked, report.Checked...), slices.Concat(p.view.Warnings, report.Opened, report.Warnings)
 	return err
 }
 

@@ -28,6 +28,13 @@ func Equal(a, b *functions.Job) bool {
 	return errX == nil && errY == nil && string(x) == string(y)
 }
 
+// EqualExceptParallelism reports whether a is b, or a rescaled copy of it.
+func EqualExceptParallelism(a, b *functions.Job) bool {
+	scaled := *a
+	scaled.Parallelism = b.Parallelism
+	return Equal(&scaled, b)
+}
+
 // Swappable reports whether a running attempt can switch from a to b at a barrier. An attempt
 // opens only the dead-letter topics of its own version.
 func Swappable(a, b *functions.Job) bool {

@@ -272,6 +272,7 @@ func (g *Registry) read(ctx context.Context, name string) (*Record, error) {
 	if err != nil {
 		return nil, fmt.Errorf("job record %s: %w: restore it, or move it away to use the previous record (docs/troubleshooting.md#corrupt-checkpoint)", name, err)
 	}
+	r.inferCompatibility()
 	return r, nil
 }
 

@@ -1,0 +1,26 @@
+package deployment
+
+import (
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+)
+
+const rulesChange = "the previous version has the expression and format rules of 0.2.0, and this one has today's, which can change keys and filters\n" +
+	"to keep the old results, add compatibility: 0.2.0 to its topics, files, streams, webhooks and Avro egresses: docs/compatibility.md"
+
+// inheritCompatibility keeps the rules of a version that 0.2.0 deployed if the plan changes at most
+// its parallelism. Any other version gets the rules that it asks for, with a warning.
+func (p *plan) inheritCompatibility(running *registry.Version, options *DeployOptions) {
+	if !running.InferredCompatibility {
+		return
+	}
+	kept := p.next.Job.WithCompatibility(functions.Release020)
+	tried := options.shadow || options.promotes != nil // a shadow runs the job as it is written
+	switch {
+	case !tried && jobspec.EqualExceptParallelism(kept, &running.Job):
+		p.next.Job, p.next.InferredCompatibility = *kept, true
+	case !jobspec.Equal(kept, &p.next.Job):
+		p.view.Warnings = append(p.view.Warnings, rulesChange)
+	}
+}
