@@ -127,6 +127,10 @@ func (a jobRoutes) deploy(request context.Context, in *deployInput) (none jobman
 	if err != nil {
 		return none, err
 	}
+	warnings, err := a.names.checkDuplicate(ctx, job, in.Savepoint != "")
+	if err != nil {
+		return none, err
+	}
 	if len(jobmanager.WorkflowTypes(job)) > 0 {
 		ctx, cancel = context.WithTimeout(request, replayTimeout)
 		defer cancel()
@@ -136,7 +140,7 @@ func (a jobRoutes) deploy(request context.Context, in *deployInput) (none jobman
 		AllowIncompatibleWorkflows: in.AllowIncompatibleWorkflows,
 	})
 	if view.Version == 1 {
-		view.Checked = slices.Concat(view.Checked, notes)
+		view.Checked, view.Warnings = slices.Concat(view.Checked, notes), slices.Concat(view.Warnings, warnings)
 	}
 	if err == nil && !in.DryRun {
 		a.guard.recordDeployment(ctx, job, view.Version)
