@@ -117,6 +117,10 @@ e2e-kubernetes: build ## exactly-once on the Helm chart, with pods as local proc
 e2e-upgrade: build ## exactly-once during a rolling upgrade from each release, and a restore from backup; needs a full clone, a JDK and Maven
 	sh tools/e2e-upgrade.sh
 
+.PHONY: corpus
+corpus: ## record the outputs of each release, which `make test` compares; needs a full clone
+	sh tools/record-corpus.sh
+
 .PHONY: test-formats
 test-formats: ## random Avro and Protobuf values against fastavro and protobuf; SEED=n for others; needs Python 3.11
 	SEED=$(SEED) sh tools/test-formats.sh

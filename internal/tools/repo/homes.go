@@ -19,7 +19,7 @@ var libraries = []home{
 	{"github.com/goccy/go-yaml", []string{"internal/yamlfile", "deploy/internal/moduleyaml", "cmd/weir"}, false}, // module.yaml; and `-o yaml`
 	{"github.com/netresearch/go-cron", []string{"functions"}, false},                                             // schedules
 	{"github.com/tetratelabs/wazero", []string{"functions/wasm"}, false},
-	{"github.com/twmb/franz-go", []string{"router/kafkaio/...", "internal/testenv/kafkabroker", "internal/tools/e2e/...", "internal/tools/bench/..."}, true}, // checks look from outside
+	{"github.com/twmb/franz-go", []string{"router/kafkaio/...", "internal/testenv/kafkabroker", "internal/testenv/corpus", "internal/tools/e2e/...", "internal/tools/bench/..."}, true}, // checks look from outside
 	{"github.com/valyala/fasthttp", []string{"router/httpio", "internal/statefun/transport"}, false},
 	{"github.com/danielgtaylor/huma/v2", []string{"deploy"}, false},
 	{"github.com/spf13/cobra", []string{"cmd/weir"}, false},
