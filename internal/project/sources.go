@@ -25,6 +25,5 @@ func prepareSources(job *functions.Job, folder string) error {
 		}
 		file.Path = path
 	}
-	job.Warnings = append(job.Warnings, format.Warnings(job)...)
 	return format.Check(job)
 }

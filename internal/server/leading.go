@@ -146,7 +146,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 	meter, unregister := telemetry.Scoped(l.Telemetry.Meter)
 	defer unregister()
 	jobs := jobmanager.New(l.member.host.Join(roles.LeaderName(roles.JobManager, number)), jobmanager.Config{
-		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Reach: a.Probe, Forget: a.Forget, Letters: a.Letters, Webhook: a.Webhook, Log: l.Log,
+		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Reach: a.Probe, Forget: a.Forget, Letters: a.Letters, Webhook: a.Webhook, Warnings: a.VersionChecks(), Log: l.Log,
 		DecodeLetters: a.DecodeLetters, NoBroker: a.Broker.Address == "", RequestBudget: l.Config.Checkpoints.RequestBudget,
 		Admit:       l.security.admit,
 		AwaitInput:  a.AwaitInput(),

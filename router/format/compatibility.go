@@ -59,7 +59,7 @@ func (d *Decoder) retry(s *setting, r *router.Record, cause error) (result, erro
 	d.scope.Lenient = true
 	got, err := s.run(d, r)
 	if d.scope.Lenient = false; err == nil {
-		d.warnings.Warn("suspicious-value", s.name, "%s %.200s continued with a suspicious value: %v", s.name, s, cause)
+		d.warnings.Warn("suspicious-value", s.name, "%.200s continued with a suspicious value: %v", s, cause)
 		return got, nil
 	}
 	if d.scope.Type == nil || d.topic.Compatibility != "" {
@@ -69,7 +69,7 @@ func (d *Decoder) retry(s *setting, r *router.Record, cause error) (result, erro
 	if !ok {
 		return result{}, err
 	}
-	d.warnings.Warn(divisionCode, s.name, "%s %.200s treats whole doubles as integers, because otherwise %v; convert them with int()", s.name, s, err)
+	d.warnings.Warn(divisionCode, s.name, "%.200s treats whole doubles as integers, because otherwise %v; convert them with int()", s, err)
 	return got, nil
 }
 
@@ -79,7 +79,7 @@ func (d *Decoder) compare(s *setting, r *router.Record, got result) {
 		return
 	}
 	if old, ok := d.runUntyped(s, r); ok && (old.keep != got.keep || old.time != got.time || string(old.key) != string(got.key)) {
-		d.warnings.Warn(divisionCode, s.name, "%s %.200s had another result in Weir 0.2.0, which treated whole doubles as integers; %s", s.name, s, divisionFix)
+		d.warnings.Warn(divisionCode, s.name, "%.200s had another result in Weir 0.2.0, which treated whole doubles as integers; %s", s, divisionFix)
 	}
 }
 

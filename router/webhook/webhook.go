@@ -10,6 +10,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -25,6 +26,9 @@ import (
 
 // Endpoint is one webhook of a job.
 type Endpoint struct {
+	// Log, if set, receives warnings about the results of expressions.
+	Log *slog.Logger
+
 	spec    *functions.Webhook
 	headers []string // further request headers that the function may see
 	scheme  scheme
@@ -125,5 +129,6 @@ func (e *Endpoint) decode(request *router.Call) (*router.Record, error) {
 	if err != nil {
 		return nil, err
 	}
+	decoder.WarnTo(e.Log, e.spec.ID)
 	return decoder.Decode(context.Background(), record) // without a registry it does not block
 }

@@ -30,7 +30,8 @@ type Set struct {
 	// Secrets resolves the server's credentials, and JobSecrets those in a module.yaml.
 	Secrets, JobSecrets kafkaio.Secrets
 
-	registries format.RegistryCache
+	registries      format.RegistryCache
+	webhookWarnings webhookWarnings
 }
 
 func (a *Set) env() connector.Env {

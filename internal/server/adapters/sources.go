@@ -2,6 +2,7 @@ package adapters
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 
 	"github.com/weir-run/weir/functions"
@@ -52,5 +53,6 @@ func (a *Set) Webhook(job *functions.Job, spec *functions.Webhook, request *rout
 		return nil, &router.Problem{Type: "bad-connector", Title: "the webhook's secret is unavailable", Status: http.StatusServiceUnavailable,
 			Detail: "see the server's log", Docs: "docs/errors.md#bad-connector"}
 	}
+	endpoint.Log = slog.New(webhookHandler{a.Log.Handler(), &a.webhookWarnings, job.Name, spec.ID})
 	return endpoint.Receive(request)
 }
