@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // The characters that have a short escape, and the letters of those escapes.
@@ -62,6 +64,8 @@ func (e *encoder) escape(s string) {
 			e.write(s[done:i])
 			if at := strings.IndexByte(escaped, s[i]); at >= 0 {
 				e.appended(append(e.tail(), '\\', escapeLetters[at]))
+			} else if r == utf8.RuneError && e.layout.flags&abi.LayoutPlainReplacement != 0 {
+				e.write(string(utf8.RuneError))
 			} else {
 				e.appended(append(e.tail(), '\\', 'u', digits[r>>12], digits[r>>8&15], digits[r>>4&15], digits[r&15]))
 			}

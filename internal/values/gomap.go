@@ -7,7 +7,7 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// mapType describes a map of Go 1.26, which the host builds and reads in place.
+// mapType describes a map of Go 1.26 or 1.27, which the host builds and reads in place.
 //
 // A group is 8 control bytes and 8 slots, each with a key and a value. The control byte of a used
 // slot is the low 7 bits of its key's hash. A small map has one group. A larger one has a

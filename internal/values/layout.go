@@ -32,7 +32,8 @@ type layout struct {
 	utc      uint64 // address of a time zone that equals UTC, or 0
 	runtime  uint64 // address of the runtime block, or 0
 	guest    bool   // some type is always encoded by the guest
-	state    bool   // see abi.LayoutState
+	flags    uint64
+	state    bool // see abi.LayoutState
 	extended bool
 	recent   recentMemo
 }
@@ -158,7 +159,8 @@ func (l *layout) parse(d description) {
 }
 
 func (l *layout) parseExtension(d *description) {
-	l.state, l.runtime = d.number()&abi.LayoutState != 0, d.address()
+	l.flags, l.runtime = d.number(), d.address()
+	l.state = l.flags&abi.LayoutState != 0
 	for i := range l.types {
 		t := &l.types[i]
 		t.flags, t.address = d.number(), d.address()

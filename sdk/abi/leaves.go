@@ -1,4 +1,4 @@
-//go:build !wasm || purego || tinygo
+//go:build !wasm || purego || go1.28 || tinygo
 
 package abi
 

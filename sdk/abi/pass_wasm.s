@@ -1,4 +1,4 @@
-//go:build !purego && !tinygo
+//go:build !purego && !go1.28 && !tinygo
 
 // The innermost steps of a batch, for modules. Go compiles a function to a switch over resume points around code that
 // reloads each argument at each use, and a copy to a call with spills around it: in these it takes three times the

@@ -1,4 +1,4 @@
-//go:build !purego && !tinygo
+//go:build !purego && !go1.28 && !tinygo
 
 // As pass_wasm.s, which says why.
 

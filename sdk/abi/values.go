@@ -60,13 +60,17 @@ const FormatGoJSON = 1
 // Kinds that need FormatGoJSON.
 const (
 	ValueAny    = ValueTime + 1 + iota // Go's empty interface
-	ValueGoMap                         // a map of Go 1.26, which the host builds and reads in place
+	ValueGoMap                         // a map of Go 1.26 or 1.27, which the host builds and reads in place
 	ValueRaw                           // json.RawMessage
 	ValueNumber                        // json.Number
 )
 
 // LayoutState is the flag of a layout whose values are repeatedly decoded, changed and encoded.
 const LayoutState = 1
+
+// LayoutPlainReplacement is the flag of a layout in which invalid UTF-8 is encoded as U+FFFD
+// itself, as Go 1.27 does, and not as its escape sequence.
+const LayoutPlainReplacement = 2
 
 // Flags of a type in a layout's extension.
 const (

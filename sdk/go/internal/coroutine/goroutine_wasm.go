@@ -1,4 +1,4 @@
-//go:build wasip1 && !tinygo && !purego
+//go:build wasip1 && !tinygo && !purego && !go1.28
 
 package coroutine
 

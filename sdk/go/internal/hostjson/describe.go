@@ -96,6 +96,9 @@ func (d *describer) classify(n *node) (reason string) {
 	case n.methods != nil && t.Name() == "":
 		d.whole = true // likewise
 		return "has no name and embeds a marshaler"
+	case n.methods != nil && n.methods.streams:
+		n.methods = nil
+		return "has MarshalJSONTo or UnmarshalJSONFrom"
 	default:
 		n.flags = n.methods.flags()
 		if n.flags&abi.TypeMarshal == 0 || n.flags&(abi.TypeUnmarshalJSON|abi.TypeUnmarshalText) == 0 {
@@ -120,7 +123,7 @@ func (d *describer) classifyKind(n *node) (reason string) {
 		n.kind = abi.ValueString
 	case k == reflect.Slice && t.Elem().Kind() == reflect.Uint8 && methodsOf(t.Elem()).flags()&(abi.TypeMarshal|abi.TypeMarshalPointer) == 0:
 		if methodsOf(t.Elem()) != nil {
-			return "has bytes with an unmarshaler but no marshaler"
+			return "has bytes with methods that the host cannot call"
 		}
 		n.kind = abi.ValueBytes
 	case k == reflect.Slice || k == reflect.Array || k == reflect.Pointer || k == reflect.Map:
@@ -213,6 +216,9 @@ func (d *describer) encode() (b []byte) {
 
 // extend appends the extension, which hosts that know only abi.FormatJSON ignore.
 func (d *describer) extend(b []byte, flags int) []byte {
+	if jsonV2 {
+		flags |= abi.LayoutPlainReplacement
+	}
 	b = put(b, flags, int(runtimeAddress()))
 	for i := range d.nodes {
 		n := &d.nodes[i]

@@ -8,5 +8,6 @@
 //
 // Types with their own marshalers come back as patches that the guest completes. If the
 // host declines a value or a patch fails, encoding/json converts the whole value again, so errors
-// are exactly its errors. Outside a module, and with TinyGo, encoding/json does all the work.
+// are exactly its errors. Outside a module, with TinyGo, and with an untested release of Go,
+// encoding/json does all the work.
 package hostjson

@@ -45,6 +45,10 @@ func fieldsOf(t reflect.Type) (fields []field, reason string) {
 		hidden := false
 		for j := range all {
 			hidden = hidden || j != i && all[j].rank <= all[i].rank && all[j].name == all[i].name
+			// For a name in a third spelling, the host takes the first field, and v2 the outermost.
+			if jsonV2 && j > i && all[j].rank/2 < all[i].rank/2 && all[j].name != all[i].name && strings.EqualFold(all[j].name, all[i].name) {
+				return nil, "has the fields " + all[i].name + " and " + all[j].name
+			}
 		}
 		if !hidden {
 			fields = append(fields, all[i])
@@ -59,7 +63,7 @@ func collect(all *[]field, t reflect.Type, outer field, embedded map[reflect.Typ
 		sf := t.Field(i)
 		tag := sf.Tag.Get("json")
 		name, options, _ := strings.Cut(tag, ",")
-		if strings.ContainsFunc(name, unusual) {
+		if strings.ContainsFunc(name, unusual) || jsonV2 && slices.ContainsFunc(strings.Split(options, ","), v2Option) {
 			return "has an unsupported tag on field " + sf.Name
 		}
 		f := field{name: name, typ: sf.Type, offset: outer.offset + int(sf.Offset), flags: outer.flags, rank: outer.rank, via: outer.via}
@@ -100,6 +104,12 @@ func collect(all *[]field, t reflect.Type, outer field, embedded map[reflect.Typ
 
 func unusual(r rune) bool {
 	return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-.:/@$#& %+*=?!|~^;()[]{}<>", r)
+}
+
+// v2Option reports whether an option may mean something else since encoding/json/v2, which has
+// "embed", "case:" and "format:", and ends an option at any punctuation.
+func v2Option(option string) bool {
+	return option == "embed" || strings.ContainsFunc(option, func(r rune) bool { return !unicode.IsLetter(r) })
 }
 
 // apply sets the options of a tag, and reports whether the host supports them for the field's type.

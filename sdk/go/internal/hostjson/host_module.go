@@ -6,8 +6,8 @@ import "unsafe"
 
 const inModule = true
 
-// Available reports whether there is a host to convert values.
-func Available() bool { return true }
+// Available reports whether the host converts values.
+func Available() bool { return testedRelease }
 
 //go:wasmimport weir value_decode
 //go:noescape

@@ -14,4 +14,4 @@ var (
 )
 
 // Available reports whether there is a host to convert values.
-func Available() bool { return hostDecode != nil }
+func Available() bool { return testedRelease && hostDecode != nil }

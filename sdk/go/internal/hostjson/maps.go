@@ -17,6 +17,9 @@ func (d *describer) classifyMap(n *node) (reason string) {
 	k, m := key.Kind(), methodsOf(key)
 	basic := k == reflect.String || k >= reflect.Int && k <= reflect.Uintptr
 	parses, formats := m != nil && m.fromText != nil, m != nil && m.valueText
+	if jsonV2 && m != nil {
+		m.fromJSON = nil // not called for keys
+	}
 	switch {
 	case !basic && !(parses && formats):
 		return "has keys that are not strings, integers or text marshalers"
@@ -106,7 +109,7 @@ func (c *Codec) listMap(n *node, at unsafe.Pointer) *entries {
 		values.Index(i).SetIterValue(it)
 		switch key.SetIterKey(it); {
 		case n.keyMethods != nil && n.keyMethods.valueText && key.Kind() != reflect.String:
-			text, err := bind(n.keyMethods.toText, key.Addr().UnsafePointer()).MarshalText()
+			text, err := n.keyMethods.text(key.Addr().UnsafePointer(), false)
 			if keys[i] = string(text); err != nil {
 				return nil
 			}

@@ -14,15 +14,18 @@ import (
 // methods are the marshalers of a type. Each interface holds a nil pointer, which bind replaces, so
 // a call needs no reflection. A nil *methods has none.
 type methods struct {
-	fromJSON             json.Unmarshaler
-	fromText             encoding.TextUnmarshaler
-	toJSON               json.Marshaler
-	toText               encoding.TextMarshaler
-	valueJSON, valueText bool // the marshaler has a value receiver
+	fromJSON   json.Unmarshaler
+	fromText   encoding.TextUnmarshaler
+	toJSON     json.Marshaler
+	toText     encoding.TextMarshaler
+	appendText encoding.TextAppender
+	// These report whether the marshaler has a value receiver. valueText covers both text methods.
+	valueJSON, valueText, valueAppend bool
+	streams                           bool // only encoding/json can convert the type, except as a map key
 }
 
 func methodsOf(t reflect.Type) *methods {
-	if t.Kind() == reflect.Pointer || t.Kind() != reflect.Struct && t.PkgPath() == "" {
+	if t.Kind() == reflect.Pointer || t.Kind() != reflect.Struct && t.PkgPath() == "" || t == reflect.TypeFor[json.Number]() {
 		return nil
 	}
 	var m methods
@@ -31,15 +34,25 @@ func methodsOf(t reflect.Type) *methods {
 	m.fromText, _ = pointer.(encoding.TextUnmarshaler)
 	m.toJSON, _ = pointer.(json.Marshaler)
 	m.toText, _ = pointer.(encoding.TextMarshaler)
+	if jsonV2 {
+		m.appendText, _ = pointer.(encoding.TextAppender)
+		m.valueAppend, m.streams = m.appendText != nil && appends(t), streams(reflect.PointerTo(t))
+	}
 	if m == (methods{}) {
 		return nil
 	}
-	m.valueJSON, m.valueText = t.Implements(reflect.TypeFor[json.Marshaler]()), t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	m.valueJSON = t.Implements(reflect.TypeFor[json.Marshaler]())
+	m.valueText = m.valueAppend || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 	return &m
 }
 
 func marshals(t reflect.Type) bool {
-	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) ||
+		appends(t) || streams(t)
+}
+
+func appends(t reflect.Type) bool {
+	return jsonV2 && t.Implements(reflect.TypeFor[encoding.TextAppender]())
 }
 
 // flags returns the flags of the type in a layout.
@@ -55,7 +68,7 @@ func (m *methods) flags() (flags int) {
 	switch {
 	case m.valueJSON || m.valueText:
 		flags |= abi.TypeMarshal
-	case m.toJSON != nil || m.toText != nil:
+	case m.toJSON != nil || m.toText != nil || m.appendText != nil:
 		flags |= abi.TypeMarshalPointer
 	}
 	return flags
@@ -77,9 +90,16 @@ func (m *methods) marshal(p unsafe.Pointer, addressable bool) (part []byte, form
 	case m.valueJSON || addressable && m.toJSON != nil:
 		part, err = bind(m.toJSON, p).MarshalJSON()
 		return part, abi.PartJSON, err
-	case m.valueText || addressable && m.toText != nil:
-		part, err = bind(m.toText, p).MarshalText()
+	case m.valueText || addressable && (m.toText != nil || m.appendText != nil):
+		part, err = m.text(p, addressable)
 		return part, abi.PartText, err
 	}
 	return nil, abi.PartVerbatim, nil
+}
+
+func (m *methods) text(p unsafe.Pointer, addressable bool) ([]byte, error) {
+	if jsonV2 && (m.valueAppend || addressable && m.appendText != nil) {
+		return bind(m.appendText, p).AppendText(nil)
+	}
+	return bind(m.toText, p).MarshalText()
 }

@@ -63,9 +63,6 @@ func (c *Codec) watch(ch *chunk) {
 // freed reports whether the target of w has been swept. It reads the runtime's handle, because
 // Value would keep the target alive if the garbage collector is marking.
 func freed(w weak.Pointer[byte]) bool {
-	if !knownRuntime() {
-		return w.Value() == nil
-	}
 	return **(**uintptr)(unsafe.Pointer(&w)) == 0
 }
 

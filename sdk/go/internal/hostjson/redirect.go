@@ -15,6 +15,10 @@ var (
 	decodeHook = redirectDecode
 	//go:linkname encodeHook encoding/json.weirEncode
 	encodeHook = redirectEncode
+	//go:linkname decodeHookV2 encoding/json.weirDecodeV2
+	decodeHookV2 = redirectDecode
+	//go:linkname encodeHookV2 encoding/json.weirEncodeV2
+	encodeHookV2 = redirectEncode
 )
 
 var (
@@ -32,6 +36,9 @@ func maxRedirects() int { return 2 }
 
 // redirectDecode leaves a target that is not zero to encoding/json, which merges into it.
 func redirectDecode(text []byte, v any) bool {
+	if !testedRelease {
+		return false
+	}
 	t, p := reflect.TypeOf(v), unpack(&v).data
 	if redirectsLeft == 0 || p == nil || t.Kind() != reflect.Pointer || t.Name() != "" || crowded && avoidHost(text) {
 		return false

@@ -4,9 +4,7 @@ package hostjson
 
 import (
 	"reflect"
-	"runtime"
 	"strconv"
-	"strings"
 	"time"
 	"unsafe"
 
@@ -46,12 +44,10 @@ var runtimeBlock struct {
 	zones   [2*abi.MaxZone + 1]*time.Location // each is set once
 }
 
-func knownRuntime() bool { return strings.HasPrefix(runtime.Version(), "go1.26") }
-
 // runtimeAddress returns the address of runtimeBlock, or 0 if the host does not know the maps and
-// time zones of this release of Go.
+// time zones of this runtime. GOEXPERIMENT=mapsplitgroup gives a group a third field.
 func runtimeAddress() uintptr {
-	if !knownRuntime() || unsafe.Sizeof(time.Location{}) != 104 {
+	if groupOf(reflect.TypeFor[map[string]int]()).NumField() != 2 || unsafe.Sizeof(time.Location{}) != 104 {
 		return 0
 	}
 	runtimeBlock.local = &time.Local

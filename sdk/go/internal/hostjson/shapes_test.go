@@ -22,7 +22,7 @@ func randomShape(r *rand.Rand, depth int) (t reflect.Type, text string) {
 	if depth == 0 {
 		v := pick[any](r, "", "a", 0, int16(-3), uint8(7), 0.0, float32(0.1), true, false, []byte{}, time.Time{}, time.Unix(5, 6).UTC(), shout{"a"}, left{Left: 1}, json.Number("1"),
 			level(0), level(2), cents(0), cents(1.5), lenient(3), odd{1}, odd{2}, json.RawMessage(`[1]`), []any{1.5, "a", map[string]any{"b": nil}},
-			time.Unix(5, 0).In(time.FixedZone("", -9000)), [20]int{1})
+			time.Unix(5, 0).In(time.FixedZone("", -9000)), [20]int{1}, "\xff", time.Second, pick(r, withNewerMethods...), pick(r, withNewerMethods...))
 		b, _ := json.Marshal(v)
 		return reflect.TypeOf(v), string(b)
 	}
@@ -36,7 +36,7 @@ func randomShape(r *rand.Rand, depth int) (t reflect.Type, text string) {
 	case 2:
 		return reflect.ArrayOf(r.IntN(3), t), list
 	case 3:
-		return reflect.MapOf(reflect.TypeOf(pick[any](r, "", "", 0, uint8(0), int32(0), level(0), lenient(0))), t), pick(r, "{}", `{"2":`+text+`,"10":`+text+"}")
+		return reflect.MapOf(reflect.TypeOf(pick[any](r, "", "", 0, uint8(0), int32(0), level(0), lenient(0), json.Number(""), pick(r, withNewerMethods...))), t), pick(r, "{}", `{"2":`+text+`,"10":`+text+"}")
 	}
 	var fields []reflect.StructField
 	var members []string
@@ -44,6 +44,9 @@ func randomShape(r *rand.Rand, depth int) (t reflect.Type, text string) {
 		t, text = randomShape(r, r.IntN(depth))
 		name, tag := string(rune('A'+i)), pick(r, "", "", "", "", "a", "B", "-", "x y", "x'")
 		option := pick(r, "", "", "", ",omitempty", ",omitempty", ",omitzero", ",omitempty,omitzero", ",string")
+		if r.IntN(20) == 0 {
+			option = pick(r, ",embed", ",inline", ",case:strict", ",case:ignore", ",format:hex", ",omitempty ", ", omitzero", ",omitEmpty", ",")
+		}
 		embed := t.Kind() == reflect.Struct && t.Name() == "" && r.IntN(2) == 0
 		if embed && r.IntN(2) == 0 {
 			t = reflect.PointerTo(t)
