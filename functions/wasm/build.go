@@ -11,8 +11,8 @@ import (
 )
 
 // draftSnapshotFuel replaces snapshotFuel in the interpreter. It fits a small TypeScript project,
-// whose SDK alone takes about trialFuel.
-const draftSnapshotFuel = 45_000_000
+// whose SDK alone takes about 50 million.
+const draftSnapshotFuel = 65_000_000
 
 // build is the pipeline from uploaded bytes to a module that may run. It belongs into the compiler child: wazero is the first
 // code that a stranger's bytes reach beyond this package's own decoder, and the guest runs for the first time. cache takes

@@ -61,11 +61,12 @@ NATIVE(host_effect) {
     REQUIRE_CALL();
     JSValueConst target = argv[1], key = argv[2], value = argv[3], details = argv[4];
     Effect effect = {.kind = JS_VALUE_GET_INT(argv[0]), .message = call.message_index};
+    bool leaves = effect.kind == EFFECT_EGRESS || (effect.kind == EFFECT_REPLY && !call.message->sender_type);
 
     // The value is encoded first, because its toJSON may overwrite scratch.
     scratch.length = 0;
     if (effect.kind == EFFECT_EGRESS && JS_IsNull(value)) effect.flags |= NO_VALUE;
-    else if (!encode_payload(ctx, value)) return JS_EXCEPTION;
+    else if (!encode_payload(ctx, value, leaves ? FORM_STANDARD : FORM_UNKNOWN, argv[0], target)) return JS_EXCEPTION;
     effect.value = scratch.length;
     if (!JS_IsUndefined(details) && !append_details(ctx, details, &effect)) return JS_EXCEPTION;
     u32 body = scratch.length;

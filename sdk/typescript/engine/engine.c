@@ -29,6 +29,7 @@ static JSValue bridge; // globalThis.__weir
 
 #include "buffer.h"
 #include "text.h"
+#include "json_hooks.h"
 #include "json_numbers.h"
 #include "json_decode.h"
 #include "json_encode.h"
@@ -66,7 +67,7 @@ NATIVE(host_parse_json) {
     if (!append_and_free(ctx, JS_ToString(ctx, argv[0]))) return JS_EXCEPTION;
     // A copy, because creating a syntax error runs JavaScript, which may use scratch.
     u8 *text = memcpy(allocate(scratch.length + 1), scratch.data, scratch.length);
-    JSValue value = decode_json(ctx, text, scratch.length, JS_ToBool(ctx, argv[1]));
+    JSValue value = decode_json(ctx, text, scratch.length, JS_VALUE_GET_INT(argv[1]));
     free(text);
     return value;
 }
@@ -125,6 +126,8 @@ static const JSCFunctionListEntry natives[] = {
     JS_CFUNC_DEF("encodeText", 1, host_encode_text),
     JS_CFUNC_DEF("decodeText", 2, host_decode_text),
     JS_CFUNC_DEF("parseJson", 2, host_parse_json),
+    JS_CFUNC_DEF("plainJson", 1, host_plain_json),
+    JS_CFUNC_DEF("setExactJson", 1, host_set_exact_json),
     JS_CFUNC_DEF("random", 1, host_random),
     JS_CFUNC_DEF("commonPrefix", 2, host_common_prefix),
 };
@@ -166,6 +169,7 @@ __attribute__((constructor)) static void start(void) {
     JS_SetHostPromiseRejectionTracker(rt, track_rejection, NULL);
     JSContext *ctx = context = JS_NewContext(rt);
     reserve(4096);
+    tag_key = JS_NewAtom(ctx, "$weir");
     JS_SetPropertyStr(ctx, ctx->class_proto[JS_CLASS_STRING], "repeat", JS_NewCFunction(ctx, string_repeat, "repeat", 1));
     bridge = JS_NewObject(ctx);
     JS_SetPropertyFunctionList(ctx, bridge, natives, countof(natives));

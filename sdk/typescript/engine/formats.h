@@ -1,16 +1,15 @@
 // Conversion between JavaScript values and bytes. src/testing/formats.ts does the same for tests.
 
 // These equal Format in src/host.ts.
-enum { FORMAT_BYTES, FORMAT_STRING, FORMAT_JSON, FORMAT_INT, FORMAT_BIGINT, FORMAT_INT_KEY, FORMAT_EXACT_JSON };
+enum { FORMAT_BYTES, FORMAT_STRING, FORMAT_JSON, FORMAT_INT, FORMAT_BIGINT, FORMAT_INT_KEY };
 
 #define SIGN_BIT (1ull << 63)
 
 static JSValue decode(JSContext *ctx, int format, u8 *p, u32 length) {
+    if (is_json(format)) return decode_json(ctx, p, length, format);
     switch (format) {
     case FORMAT_BYTES: return JS_NewUint8ArrayCopy(ctx, p, length);
     case FORMAT_STRING: return decode_text(ctx, p, length, false);
-    case FORMAT_EXACT_JSON:
-    case FORMAT_JSON: return decode_json(ctx, p, length, format == FORMAT_EXACT_JSON);
     }
     if (length != 8) return JS_ThrowTypeError(ctx, "the stored value has %u bytes, but an integer has 8", length);
     int64_t n = format == FORMAT_INT_KEY ? __builtin_bswap64(get_u64(p)) ^ SIGN_BIT : get_u64(p);
@@ -47,13 +46,12 @@ static bool append_integer(JSContext *ctx, int format, JSValueConst value) {
 
 // encode replaces the contents of scratch with value. It may run JavaScript.
 static bool encode(JSContext *ctx, int format, JSValueConst value) {
+    if (is_json(format)) return encode_json(ctx, value, FORM_STORED, "stateJson", js_int32(format), JS_UNDEFINED);
     int64_t n;
     scratch.length = 0;
     switch (format) {
     case FORMAT_BYTES: return append_bytes(ctx, value);
     case FORMAT_STRING: return append_text(ctx, value);
-    case FORMAT_EXACT_JSON:
-    case FORMAT_JSON: return encode_json(ctx, value);
     case FORMAT_BIGINT:
         if (JS_ToBigInt64(ctx, &n, value)) return false;
         append_u64(n);
@@ -63,8 +61,9 @@ static bool encode(JSContext *ctx, int format, JSValueConst value) {
 }
 
 // encode_payload is encode for an outgoing value, whose type selects the format.
-static bool encode_payload(JSContext *ctx, JSValueConst value) {
+static bool encode_payload(JSContext *ctx, JSValueConst value, Form form, JSValueConst kind, JSValueConst target) {
     scratch.length = 0;
     if (JS_IsBigInt(value)) return append_and_free(ctx, JS_ToString(ctx, value));
-    return JS_IsString(value) || is_bytes(value) ? append_text_or_bytes(ctx, value) : encode_json(ctx, value);
+    if (JS_IsString(value) || is_bytes(value)) return append_text_or_bytes(ctx, value);
+    return encode_json(ctx, value, form, "effectJson", kind, target);
 }

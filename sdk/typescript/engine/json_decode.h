@@ -14,6 +14,7 @@ static struct CachedShape {
 
 static u8 *json_end; // of the value that was parsed last
 static bool json_rounded; // whether the text has a rounded number so far
+static int json_format;
 
 static JSValue parse_object(JSContext *ctx, u8 *p, int depth);
 static JSValue parse_array(JSContext *ctx, u8 *p, int depth);
@@ -50,7 +51,7 @@ static inline JSValue parse_string(JSContext *ctx, u8 *quote) {
 }
 
 // parse_long_number parses a number that is valid up to p, where an exponent may start.
-static no_inline JSValue parse_long_number(u8 *start, u8 *p) {
+static no_inline JSValue parse_long_number(JSContext *ctx, u8 *start, u8 *p) {
     if ((*p | 0x20) == 'e') {
         p += 1 + (p[1] == '+' || p[1] == '-');
         if (!is_digit(*p)) return JS_EXCEPTION;
@@ -60,7 +61,11 @@ static no_inline JSValue parse_long_number(u8 *start, u8 *p) {
     json_end = p;
     JSATODTempMem memory;
     double value = js_atod((char *)start, NULL, 10, 0, &memory);
-    json_rounded = json_rounded || is_rounded(start, value);
+    if (json_rounded || !is_rounded(start, value)) return js_number(value);
+    if (exact_json && !(json_format & JSON_QUOTE_LONG)) {
+        return call_hook(ctx, "longNumber", ascii_string(ctx, start, p - start), js_bool(json_format & JSON_STORED), JS_UNDEFINED);
+    }
+    json_rounded = true;
     return js_number(value);
 }
 
@@ -73,18 +78,31 @@ static inline JSValue parse_number(JSContext *ctx, u8 *start) {
     if (*p == '.' && is_digit(p[1])) {
         for (p++; is_digit(*p); p++, scale *= 10) n = n * 10 + (*p - '0');
     }
-    if (p - digits > SAFE_DIGITS || (*p | 0x20) == 'e') return parse_long_number(start, p);
+    if (p - digits > SAFE_DIGITS || (*p | 0x20) == 'e') return parse_long_number(ctx, start, p);
     json_end = p;
     if (scale == 1 && !negative) return js_int64(n);
     double d = (double)(int64_t)n / (int64_t)scale; // both are exact, so the quotient rounds correctly
     return js_number(negative ? -d : d);
 }
 
+// revive consumes an object with the key $weir. Opening an envelope parses another text.
+static no_inline JSValue revive(JSContext *ctx, JSValue object) {
+    u8 *end = json_end;
+    int format = json_format;
+    bool rounded = json_rounded;
+    JSValue value = call_hook(ctx, "revive", object, js_int32(format), JS_UNDEFINED);
+    json_end = end, json_format = format, json_rounded = rounded;
+    return value;
+}
+
 ALWAYS_INLINE JSValue parse_value(JSContext *ctx, u8 *p, int depth) {
     if (*p == '"') return parse_string(ctx, p);
     if (*p <= '9') return parse_number(ctx, p);
     if (depth == MAX_JSON_DEPTH) return JS_EXCEPTION;
-    if (*p == '{') return parse_object(ctx, skip_space(p + 1), depth + 1);
+    if (*p == '{') {
+        JSValue object = parse_object(ctx, skip_space(p + 1), depth + 1);
+        return JS_IsObject(object) && find_own_property1(JS_VALUE_GET_OBJ(object), tag_key) ? revive(ctx, object) : object;
+    }
     if (*p == '[') return parse_array(ctx, skip_space(p + 1), depth + 1);
     json_end = p + 4;
     if (get_u32(p) == get_u32((u8 *)"true")) return JS_TRUE;
@@ -205,12 +223,14 @@ static JSValue parse_object(JSContext *ctx, u8 *p, int depth) {
     return JS_EXCEPTION;
 }
 
-// decode_json equals parseJson(new TextDecoder().decode(text), exact) of src/numbers.ts. It borrows
+// decode_json equals readJson(jsonText(text), format) of src/exact/read.ts. It borrows
 // the byte after the text.
-static JSValue decode_json(JSContext *ctx, u8 *text, u32 n, bool exact) {
+static JSValue decode_json(JSContext *ctx, u8 *text, u32 n, int format) {
+    bool quote = format & JSON_QUOTE_LONG;
     u8 saved = text[n];
     text[n] = 0;
     json_rounded = false;
+    json_format = format;
     JSValue value = parse_value(ctx, skip_space(text), 0);
     bool parsed = !JS_IsException(value) && skip_space(json_end) == text + n;
     text[n] = saved;
@@ -219,6 +239,8 @@ static JSValue decode_json(JSContext *ctx, u8 *text, u32 n, bool exact) {
     if (!parsed) {
         JS_FreeValue(ctx, value);
         JS_FreeValue(ctx, JS_GetException(ctx));
+        value = call_hook(ctx, "readJson", JS_NewUint8ArrayCopy(ctx, text, n), js_int32(format), JS_UNDEFINED);
+        if (exact_json || JS_IsException(value)) return value;
         JSValue args[] = {decode_text(ctx, text, n, false), JS_UNDEFINED};
         if (JS_IsException(args[0])) return JS_EXCEPTION;
         value = js_json_parse(ctx, JS_UNDEFINED, 1, args);
@@ -227,12 +249,12 @@ static JSValue decode_json(JSContext *ctx, u8 *text, u32 n, bool exact) {
     }
     text[n] = 0;
     Span quoted = {0};
-    if (exact) quoted = quote_rounded(text, n);
+    if (quote) quoted = quote_rounded(text, n);
     else warn_rounded(text);
     text[n] = saved;
-    if (!exact) return value;
+    if (!quote) return value;
     JS_FreeValue(ctx, value);
-    value = decode_json(ctx, quoted.data, quoted.length, false);
+    value = decode_json(ctx, quoted.data, quoted.length, format & ~JSON_QUOTE_LONG);
     free(quoted.data);
     return value;
 }

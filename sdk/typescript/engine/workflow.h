@@ -114,7 +114,7 @@ NATIVE(host_command) {
     // The value is encoded first, because its toJSON may overwrite scratch.
     scratch.length = 0;
     if (emit && JS_IsNull(value)) r.head |= NO_VALUE << 8;
-    else if (!encode_payload(ctx, value)) return JS_EXCEPTION;
+    else if (!encode_payload(ctx, value, FORM_STANDARD, JS_UNDEFINED, name)) return JS_EXCEPTION;
     r.value = scratch.length;
     if (!JS_IsUndefined(details) && !append_details(ctx, details, &parts)) return JS_EXCEPTION;
     u32 body = scratch.length;

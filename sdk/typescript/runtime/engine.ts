@@ -1,4 +1,4 @@
-import type { Host } from "../src/host.ts";
+import type { Effect, Format, Host } from "../src/host.ts";
 import type { Definition } from "../src/registry.ts";
 import type { Command, Event } from "../src/workflow/protocol.ts";
 
@@ -9,7 +9,9 @@ interface Engine extends Host {
   library(operation: number, n: number, ...buffers: Uint8Array[]): number;
   encodeText(text: string): Uint8Array;
   decodeText(data: Uint8Array, fatal: boolean): string;
-  readonly parseJson: (text: string, exact?: boolean) => unknown;
+  readonly parseJson: (text: string, format?: Format) => unknown;
+  readonly plainJson: (value: unknown) => string | undefined;
+  setExactJson(on: boolean): void;
   random(data: Uint8Array): void;
   readonly commonPrefix: (a: string, b: string) => number;
   /** The line table of internal/tsbuild/lines.go. The SDK's own files have empty names. */
@@ -31,6 +33,12 @@ interface Engine extends Host {
   // The bundle sets these for the engine.
   explain(error: unknown): { code: number; text: string };
   checkMember(member: unknown, root: unknown): void;
+  stateJson(value: unknown, format: Format): string | undefined;
+  effectJson(value: unknown, kind: Effect | undefined, target: string): string | undefined;
+  longNumber(token: string, stored: boolean): unknown;
+  revive(object: object, format: Format): unknown;
+  /** Reads text that the fast path has declined. In edition 1 it only warns. */
+  readJson(bytes: Uint8Array, format: Format): unknown;
   checks: ((typed: boolean) => unknown)[];
   description: string;
   handlers: ((typed: boolean) => unknown)[];

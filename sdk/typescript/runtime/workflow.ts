@@ -39,7 +39,7 @@ function store(id: string, suspended: Suspended): void {
 function create({ type, workflow }: Definition, version: number): Suspended {
   const program = workflow!.get(version);
   if (!program) throw new Error(`workflow ${type} has no version ${version}`);
-  return { run: new Run(program, engine.command), turns: 0, bytes: 0 };
+  return { run: new Run(type, program, engine.command), turns: 0, bytes: 0 };
 }
 
 function deliverEvents(suspended: Suspended): void {

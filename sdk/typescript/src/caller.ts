@@ -1,5 +1,5 @@
-import type { Host, Source } from "./host.ts";
-import { jsonParser } from "./numbers.ts";
+import { jsonParser } from "./exact/read.ts";
+import { Format, type Host, type Source } from "./host.ts";
 
 /** The verified claims of an end user's token. */
 export interface Claims {
@@ -11,7 +11,7 @@ export interface Claims {
 /** An integer that a number cannot hold becomes a string, because rounding could make two IDs equal. */
 export function parseClaims(json: string): Claims {
   const exact = (token: string) => (/^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${token}"` : token);
-  return jsonParser.parse(/[:,[]\s*-?\d{16}/.test(json) ? json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g, exact) : json) as Claims;
+  return jsonParser.parse(/[:,[]\s*-?\d{16}/.test(json) ? json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g, exact) : json, Format.Json) as Claims;
 }
 
 export type Method = "POST" | "PUT" | "PATCH" | "DELETE";

@@ -1,6 +1,8 @@
 // Checks stored state against this version's codecs, when a deployment asks for it.
+import { textOf } from "./codec.ts";
 import type { Context } from "./context.ts";
-import { type Format, isJson } from "./host.ts";
+import { rules } from "./edition.ts";
+import { Format, isJson } from "./host.ts";
 import { pathOf } from "./json.ts";
 import { migrating } from "./migrate.ts";
 import type { State } from "./state.ts";
@@ -24,12 +26,12 @@ function check(state: State, read: (format: Format) => unknown): void {
   const { format, load, store } = state.stored;
   try {
     const stored = read(format);
-    if (isJson(format) && !("encode" in state.stored) && JSON.stringify(stored ?? null).includes('{"$weir":')) {
-      throw new Error("weir.richJson wrote the value, so weir.json would return its encoded form");
+    if (isJson(format) && !rules().exactJson && !("encode" in state.stored) && JSON.stringify(stored ?? null).includes('{"$weir":')) {
+      throw new Error("weir.richJson wrote the value, or edition 2 did, so weir.json would return its encoded form");
     }
     if (stored === undefined || !load) return;
     const value = load(stored);
-    const lost = isJson(format) && store && findLost(read(format), JSON.parse(JSON.stringify(store(value))));
+    const lost = isJson(format) && store && findLost(JSON.parse(read(Format.String) as string), JSON.parse(textOf(store(value))));
     if (lost) throw new Error(`the next write erases ${pathOf(lost)}, which the schema lacks; to keep it, use z.looseObject`);
   } catch (error) {
     throw state.error(error);

@@ -1,6 +1,9 @@
-import { Format, type Host } from "./host.ts";
+import { rules } from "./edition.ts";
+import { jsonParser } from "./exact/read.ts";
+import { validate } from "./exact/schema.ts";
+import { JsonText, jsonWriter, outside, type Reader, writeJson } from "./exact/write.ts";
+import { Format, hasFlag, type Host, JsonFlag } from "./host.ts";
 import { pathOf, stringify } from "./json.ts";
-import { jsonParser } from "./numbers.ts";
 import { pack, unpack } from "./rich.ts";
 import { unwrapInteger, unwrapString } from "./statefun.ts";
 
@@ -8,6 +11,8 @@ import { unwrapInteger, unwrapString } from "./statefun.ts";
 export interface Input<T> {
   /** @internal typed is true if the message has a value type. */
   readonly read: (host: Host, typed: boolean) => T;
+  /** @internal The format in which read decodes JSON, if it does. */
+  readonly json?: Format;
 }
 
 /** Decodes messages, and converts state to and from bytes. */
@@ -28,7 +33,9 @@ export interface Schema<T> {
 }
 
 class Exact<T> implements Schema<T> {
-  constructor(readonly parse: (value: unknown) => T) {}
+  constructor(readonly inner?: Schema<T>) {}
+
+  readonly parse = (value: unknown) => (this.inner ? this.inner.parse(value) : (value as T));
 }
 
 /**
@@ -36,14 +43,17 @@ class Exact<T> implements Schema<T> {
  * numbers stay numbers, so read such a field with z.coerce.string() or z.coerce.bigint().
  */
 export function exact<T = unknown>(schema?: Schema<T>): Schema<T> {
-  return new Exact((value) => (schema ? schema.parse(value) : (value as T)));
+  return new Exact(schema);
 }
 
-const formatFor = (schema?: Schema<unknown>) => (schema instanceof Exact ? Format.ExactJson : Format.Json);
+function formatFor(schema?: Schema<unknown>): Format {
+  if (schema instanceof Exact) return formatFor(schema.inner) | JsonFlag.QuoteLong;
+  return schema ? Format.Json | JsonFlag.Schema : Format.Json;
+}
 
 /** Parses JSON text into the input of a schema. */
 export function parseFor(schema: Schema<unknown> | undefined, text: string): unknown {
-  return jsonParser.parse(text, schema instanceof Exact);
+  return jsonParser.parse(text, formatFor(schema));
 }
 
 /** Returns an error's message. That of a validator such as zod is reduced to its first issue. */
@@ -103,15 +113,19 @@ function checkInt64(n: bigint): bigint {
 }
 
 /**
- * JSON text. Writing a Map, Set, promise or non-finite number throws, and a Date becomes a string. A schema
- * checks each value that is read or written. Without one, T is not checked at run time.
+ * JSON text. In edition 2, it keeps long numbers, Date, Map, Set, BigInt, typed arrays and non-finite numbers,
+ * and throws for a value that it cannot keep. In edition 1, a Date becomes a string, and most of the others
+ * throw. A schema checks each value that is read or written. Without one, T is not checked at run time.
  */
 export function json<T = unknown>(schema?: Schema<T>): Codec<T> {
-  if (!schema) return { name: "json", format: Format.Json, read: (host) => host.input(Format.Json) as T };
-  const load = (stored: unknown) => schema.parse(stored);
-  const store = checked(schema, load, (value) => value);
-  const format = formatFor(schema);
-  return { name: "json", format, load, store, read: (host) => load(host.input(format)) };
+  const json = formatFor(schema);
+  const format = json | JsonFlag.Stored;
+  if (!schema) return { name: "json", format, json, read: (host) => host.input(json) as T };
+  const load = (stored: unknown) => validate(schema, stored);
+  const lossy = checked(format, load, (value) => value);
+  const exactly = checkedExactly(format, load, { tags: true, converts: hasFlag(format, JsonFlag.Schema) });
+  const store = (value: T) => (rules().exactJson ? exactly(value) : lossy(value));
+  return { name: "json", format, json, load, store, read: (host) => load(host.input(json)) };
 }
 
 export interface RichCodec<T> extends Codec<T> {
@@ -119,34 +133,72 @@ export interface RichCodec<T> extends Codec<T> {
   encode(value: T): string;
 }
 
-/** Like {@link json}, but preserves Map, Set, Date, BigInt, Uint8Array, undefined and non-finite numbers. */
+/**
+ * Like {@link json}, but preserves Map, Set, Date, BigInt, Uint8Array, undefined and non-finite numbers in
+ * every edition, and accepts their stored form from any sender.
+ */
 export function richJson<T = unknown>(schema?: Schema<T>): RichCodec<T> {
-  const load = (stored: unknown) => (schema ? schema.parse(unpack(stored)) : (unpack(stored) as T));
-  const store = schema ? checked(schema, load, pack) : pack;
-  const format = formatFor(schema);
-  const encode = (value: T) => JSON.stringify(store(value));
-  return { name: "json", format, load, store, encode, read: (host) => load(host.input(format)) };
+  const format = formatFor(schema) | JsonFlag.Stored;
+  const reader = { tags: true, converts: hasFlag(format, JsonFlag.Schema), undefinedProperties: true };
+  const load = (stored: unknown) => {
+    const value = rules().exactJson ? stored : unpack(stored);
+    return schema ? validate(schema, value) : (value as T);
+  };
+  const lossy = schema ? checked(format, load, (value) => pack(value, true)) : pack;
+  const exactly = schema ? checkedExactly(format, load, reader) : (value: T) => new JsonText(writeJson(value, reader));
+  const store = (value: T) => (rules().exactJson ? exactly(value) : lossy(value));
+  const encode = (value: T) => textOf(store(value));
+  return { name: "json", format, json: format, load, store, encode, read: (host) => load(host.input(format)) };
 }
 
-/**
- * Makes store throw for a value that would not read back. A schema may normalise a value, as trim does,
- * but must leave the result alone, or state would drift each time it is read and written.
- */
-function checked<T>(schema: Schema<T>, load: (stored: unknown) => T, store: (value: T) => unknown): (value: T) => unknown {
-  const reread = (text: string) => JSON.stringify(store(load(parseFor(schema, text))));
+/** Returns the JSON text of what a codec's store has returned. */
+export const textOf = (stored: unknown) => (stored instanceof JsonText ? stored.text : JSON.stringify(stored));
+
+/** Makes store throw for a value that would not read back. */
+function checked<T>(format: Format, load: (stored: unknown) => T, store: (value: T) => unknown): (value: T) => unknown {
+  const reread = (text: string) => JSON.stringify(store(load(jsonParser.parse(text, format))));
   return (value) => {
     const stored = store(value);
     try {
-      const written = JSON.stringify(stored);
-      const read = reread(written);
-      if (read === written || reread(read) === read) return stored;
+      checkStable(JSON.stringify(stored), reread);
+      return stored;
     } catch (error) {
       stringify(stored); // a value that JSON loses has a better explanation
-      const reason = error instanceof Error ? error.message : String(error);
-      throw new TypeError(`the value does not match its schema when it is read back: ${reason}`, { cause: error });
+      throw error;
     }
-    throw new TypeError("the schema changes the value on every read; use a schema without that transform for state");
   };
+}
+
+/** Like checked, for edition 2. It uses no tags if the schema restores the value without them, as z.coerce.date() does. */
+function checkedExactly<T>(format: Format, load: (stored: unknown) => T, reader: Reader): (value: T) => JsonText {
+  const write = (value: T) => (reader.undefinedProperties ? undefined : jsonWriter.plain?.(value)) ?? writeJson(value, reader);
+  const reread = (text: string) => write(load(jsonParser.parse(text, format)));
+  return (value) => {
+    const written = write(value);
+    try {
+      const standard = written.includes('{"$weir":') && writeJson(value, outside);
+      if (standard && reread(standard) === written) return new JsonText(standard);
+    } catch {
+      // The value needs its tags.
+    }
+    checkStable(written, reread);
+    return new JsonText(written);
+  };
+}
+
+/**
+ * A schema may normalise a value, as trim does, but must leave the result alone, or state would drift each
+ * time it is read and written.
+ */
+function checkStable(written: string, reread: (text: string) => string): void {
+  try {
+    const read = reread(written);
+    if (read === written || reread(read) === read) return;
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new TypeError(`the value does not match its schema when it is read back: ${reason}`, { cause: error });
+  }
+  throw new TypeError("the schema changes the value on every read; use a schema without that transform for state");
 }
 
 /** A binary format of your own, such as Protobuf. */
@@ -167,5 +219,5 @@ export function codec<T>(
 
 /** Accepts Kafka tombstones as null. The ingress must set invalid.tombstone to deliver. */
 export function nullable<T>(input: Input<T>): Input<T | null> {
-  return { read: (host, typed) => (host.tombstone() ? null : input.read(host, typed)) };
+  return { json: input.json, read: (host, typed) => (host.tombstone() ? null : input.read(host, typed)) };
 }

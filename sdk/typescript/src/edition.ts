@@ -13,6 +13,10 @@ export interface Rules {
 
 let declared: number | undefined;
 let inUse: Rules | undefined;
+let ofRun: Rules | undefined;
+
+/** The engine sets changed, to follow the rules in its own code. */
+export const observer: { changed?: (rules: Rules) => void } = {};
 
 /**
  * Declares the edition that the module is written for; see `weir help editions`. The default is 1. Call it
@@ -28,8 +32,24 @@ export function edition(n: 1 | 2): void {
   declared = n;
 }
 
-/** Returns the rules of the module. The first call fixes the edition, so declarations must not call it. */
+export const isDeclared = () => declared !== undefined;
+
+function rulesOf(n: number): Rules {
+  return { edition: n, exactJson: n >= 2, countsFiringsOnce: n >= 2, keepsLateRecords: n >= 2 };
+}
+
+/** Returns the rules of the running code. The first call fixes the edition, so declarations must not call it. */
 export function rules(): Rules {
-  const n = declared ?? 1;
-  return (inUse ??= { edition: n, exactJson: n >= 2, countsFiringsOnce: n >= 2, keepsLateRecords: n >= 2 });
+  if (!inUse) {
+    inUse = rulesOf(declared ?? 1);
+    observer.changed?.(inUse);
+  }
+  return ofRun ?? inUse;
+}
+
+/** Applies the edition of a workflow run, or with undefined that of the module again. */
+export function useEdition(n: number | undefined): void {
+  if (n === undefined ? !ofRun : n === rules().edition) return;
+  ofRun = n === undefined ? undefined : rulesOf(n);
+  observer.changed?.(rules());
 }

@@ -44,10 +44,21 @@ export enum Format {
   Int,
   BigInt,
   IntKey,
-  ExactJson,
 }
 
-export const isJson = (format: Format) => format === Format.Json || format === Format.ExactJson;
+/** Options that are added to Format.Json. */
+export enum JsonFlag {
+  /** Long numbers are read as strings; see weir.exact. */
+  QuoteLong = 4,
+  /** In edition 2, the text may have the tags of exact/tags.ts. */
+  Stored = 8,
+  /** A schema converts the value that is read. */
+  Schema = 16,
+}
+
+export const hasFlag = (format: Format, flag: JsonFlag) => (format & flag) !== 0;
+
+export const isJson = (format: Format) => (format & 3) === Number(Format.Json);
 
 export enum Effect {
   Send = 1,

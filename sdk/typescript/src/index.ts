@@ -4,6 +4,7 @@ export type { Codec, Input, RichCodec, Schema } from "./codec.ts";
 export type { Claims, Method } from "./caller.ts";
 export type { Context, EmitOptions, SendOptions, TimerOptions } from "./context.ts";
 export { edition } from "./edition.ts";
+export { LongDecimal } from "./exact/decimal.ts";
 export type { Address, Header, Key, Payload, Source, Windows } from "./host.ts";
 export { TerminalError } from "./http.ts";
 export type { HttpHeaders, ResponseOptions } from "./http.ts";

@@ -1,6 +1,6 @@
 // JSON numbers that a double would round.
 
-const digitsOf = (token: string) => token.replace(/e.*|\D/gi, "").replace(/^0+|0+$/g, "");
+export const digitsOf = (token: string) => token.replace(/e.*|\D/gi, "").replace(/^0+|0+$/g, "");
 
 function isRounded(token: string): boolean {
   const n = Number(token);
@@ -19,6 +19,3 @@ export function parseJson(text: string, exact?: boolean): unknown {
   });
   return exact ? JSON.parse(quoted) : value;
 }
-
-/** The engine replaces parse with its own, which is faster and limits repeated warnings. */
-export const jsonParser = { parse: parseJson };

@@ -1,4 +1,7 @@
-// The stored form of weir.richJson. A value that JSON lacks becomes {"$weir": type, "value": data}.
+// weir.richJson in edition 1. A value that JSON lacks becomes {"$weir": type, "value": data}.
+import { warnOfChange } from "./exact/audit.ts";
+import { restore } from "./exact/tags.ts";
+import { describeObject, isPlain } from "./exact/write.ts";
 import { classOf, lossOf, pathOf } from "./json.ts";
 
 const tagged = ($weir: string, value?: unknown) => ({ $weir, value });
@@ -8,7 +11,7 @@ function mapValues(object: object, convert: (value: unknown, key: string) => unk
 }
 
 /** Converts a value to plain JSON data. */
-export function pack(root: unknown): unknown {
+export function pack(root: unknown, hasSchema = false): unknown {
   const holders: unknown[] = [];
   const keys: (string | number)[] = [];
 
@@ -37,6 +40,7 @@ export function pack(root: unknown): unknown {
     if (name === "Date") return tagged(name, (value as Date).toJSON());
     if (name === "Map" || name === "Set" || name === "Uint8Array") return tagged(name, Array.from(value as Iterable<unknown>, member));
     if (name !== "Object") refuse(...(lossOf(value) ?? [`an object of class ${name}`, "convert it to plain data"]));
+    if (!hasSchema && !isPlain(value)) warnOfChange(`${describeObject(value)} loses its class in weir.richJson`);
     const { toJSON } = value as { toJSON?: unknown };
     if (typeof toJSON === "function") return member(toJSON.call(value), "toJSON");
     const entries = mapValues(value, member);
@@ -48,21 +52,11 @@ export function pack(root: unknown): unknown {
 
 /** Reverses pack. Plain JSON data stays as it is. */
 export function unpack(data: unknown): unknown {
-  if (typeof data !== "object" || data === null) return data;
+  if (typeof data !== "object" || data === null || !isPlain(data)) return data;
   if (Array.isArray(data)) return data.map(unpack);
-  if (!Object.hasOwn(data, "$weir")) return Object.fromEntries(mapValues(data, unpack));
-  const { $weir: type, value } = data as { $weir: unknown; value: unknown };
-  if (type === "undefined") return undefined;
-  if (type === "Date" && value === null) return new Date(NaN);
-  if (typeof value === "string") {
-    if (type === "Date" && !Number.isNaN(Date.parse(value))) return new Date(value);
-    if (type === "BigInt" && /^-?\d+$/.test(value)) return BigInt(value);
-    if (type === "Number" && /^(NaN|-?Infinity)$/.test(value)) return Number(value);
-  } else if (Array.isArray(value)) {
-    if (type === "Map") return new Map(value.map(unpack) as [unknown, unknown][]);
-    if (type === "Set") return new Set(value.map(unpack));
-    if (type === "Object") return Object.fromEntries(value.map(unpack) as [string, unknown][]);
-    if (type === "Uint8Array" && value.every((byte: number) => byte === (byte & 0xff))) return Uint8Array.from(value);
-  }
-  throw new TypeError(`weir.richJson cannot decode ${JSON.stringify(data).slice(0, 100)}`);
+  const object = Object.fromEntries(mapValues(data, unpack));
+  if (!Object.hasOwn(object, "$weir")) return object;
+  const value = restore(object);
+  if (value === object) throw new TypeError(`weir.richJson cannot decode ${JSON.stringify(data).slice(0, 100)}`);
+  return value;
 }

@@ -1,6 +1,8 @@
 // The services and settings that module.yaml provides.
 import { type Input, parseFor, type Schema } from "./codec.ts";
 import type { Context } from "./context.ts";
+import { jsonText } from "./exact/read.ts";
+import { validate } from "./exact/schema.ts";
 import { configMap, Effect, Format, type Payload } from "./host.ts";
 import { httpBody, httpDetails, type HttpHeaders, pseudoHeader } from "./http.ts";
 
@@ -84,7 +86,10 @@ export const callResult: Input<CallResult> = {
     const error = pseudoHeader(host, ":error");
     const body = host.input(Format.Bytes) as Uint8Array;
     const text = () => new TextDecoder().decode(body);
-    const json = <T>(schema?: Schema<T>) => (schema ? schema.parse(parseFor(schema, text())) : (parseFor(schema, text()) as T));
+    const json = <T>(schema?: Schema<T>) => {
+      const value = parseFor(schema, jsonText(body));
+      return schema ? validate(schema, value) : (value as T);
+    };
     const ok = error === undefined && status >= 200 && status < 300;
     return { ok, status, error, tag: pseudoHeader(host, ":tag") ?? "", body, text, json };
   },

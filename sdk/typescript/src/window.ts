@@ -124,7 +124,7 @@ export function handleWindow<T, A>(type: string, options: Aggregation<T, A>): vo
 /** Like handleWindow, but stores the messages, which must be JSON. fire receives them all, not sorted by time. */
 export function handleFullWindow<T>(type: string, options: WindowOptions<T, T[]> & { input: Codec<T> }): void {
   if (!isJson(options.input?.format)) throw new TypeError(`the input of ${type} must be weir.json()`);
-  const { load, format } = options.input;
+  const { load, json: format = options.input.format } = options.input;
   const state = new WindowState({ ...json<T>(), format }, { ...options.windows, full: true, handlesLate: Boolean(options.late) });
   // Decoding each message on arrival keeps a bad one from failing its whole window.
   declare(type, options, state, (parts) => (load ? parts.map(load) : parts), ignore);

@@ -47,7 +47,9 @@ test("DateTimeFormat agrees with Node.js", () => {
   const time = { hour: digits, minute: digits, second: digits, timeZoneName: ["short", "long", "shortOffset", "longOffset"] };
   const use = (intl: typeof Intl, options: object) => {
     const format = new intl.DateTimeFormat("en-US", options);
-    return [[-1e14, 0, 1088651109012].map((time) => format.format(time)), format.formatToParts(432e5), format.resolvedOptions()];
+    // Node.js 20 has a narrow space before AM and PM, and Node.js 26 an ordinary one.
+    const parts = format.formatToParts(432e5).map(({ type, value }) => [type, value.replace("\u202f", " ")]);
+    return [[-1e14, 0, 1088651109012].map((time) => format.format(time)), parts, format.resolvedOptions()];
   };
   compare(1500, { ...common, ...date, ...time }, use);
   compare(1500, { ...common, ...date, ...time, era: words, fractionalSecondDigits: [1, 2, 3] }, use);

@@ -57,10 +57,10 @@ export class Execution {
     /** The settings that the run has read. The execution adds to them. */
     readonly settings: Map<string, string | undefined>,
   ) {
-    this.run = new Run(setup.program, (head, step, ...parts) => {
+    this.run = new Run(setup.type, setup.program, (head, step, ...parts) => {
       const kind: Kind = head & 0xff;
       const flags = (head >> 8) & 0xff;
-      this.invocation.effect(kind === Kind.Emit ? Effect.Egress : Effect.Send, ...parts);
+      this.invocation.effect(kind === Kind.Emit ? Effect.Egress : Effect.Request, ...parts);
       const effect = this.invocation.effects.pop()!;
       if (kind === Kind.Setting) settings.set(effect.target, flags & Flag.Failed ? undefined : text(effect.value!));
       else this.commands.push({ kind, flags, status: head >> 16, step, effect });

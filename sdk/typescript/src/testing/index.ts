@@ -2,11 +2,11 @@
 import type { Claims, Method } from "../caller.ts";
 import type { Context } from "../context.ts";
 import { endOfTime, eventMillis } from "../duration.ts";
-import { rules } from "../edition.ts";
 import { Effect, type Header, type Key, type Payload, type Source } from "../host.ts";
 import { sourcesOf } from "../migrate.ts";
 import { type Definition, definitions } from "../registry.ts";
 import type { State } from "../state.ts";
+import { startEdition } from "./edition.ts";
 import { Body, encodeKey, encodePayload, sortable, text } from "./formats.ts";
 import { Exchanges, type Reply, route, type ServiceCall } from "./http.ts";
 import { Invocation, type Message, type PendingEffect } from "./invocation.ts";
@@ -68,7 +68,7 @@ export class Harness {
   private readonly workflows: Workflows;
 
   constructor({ now = Date.UTC(2026, 0, 1), nodeApis = false }: HarnessOptions = {}) {
-    rules(); // as in a module, a later declaration is an error
+    startEdition();
     this.execute = nodeApis ? async (handler) => handler() : inSandbox;
     this.time = now;
     const { config, timers, exchanges, queue } = this;

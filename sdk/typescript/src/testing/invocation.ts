@@ -1,5 +1,6 @@
 import { sourceOf } from "../caller.ts";
 import { configMap, Effect, Kind, wholeMap } from "../host.ts";
+import { effectJson } from "../exact/destination.ts";
 import type { Address, Details, EntryKey, Format, Header, Host, Key, Payload, Source } from "../host.ts";
 import type { Window } from "../window.ts";
 import { decode, encode, encodeKey, encodePayload } from "./formats.ts";
@@ -72,7 +73,7 @@ export class Invocation implements Host {
   tombstone = () => this.message.value === null;
 
   effect(kind: Effect, target: string, key: Key, payload: Payload, details: Details = ["", "", 0, undefined]) {
-    const value = kind === Effect.Egress && payload === null ? null : encodePayload(payload);
+    const value = kind === Effect.Egress && payload === null ? null : encodePayload(payload, (json) => effectJson(this, json, kind, target));
     const [topicOrToken, valueType, delay, timestamp = this.time, ...parts] = details;
     if (kind === Effect.Stamp) return void (this.stamp = delay);
     const eventTime = kind === Effect.At ? delay : (this.stamp ?? this.message.eventTime);

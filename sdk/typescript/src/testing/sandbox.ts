@@ -2,6 +2,7 @@
 // while the handler or one of its continuations runs, so the test around it keeps all of Node.js.
 import { createHook, executionAsyncResource } from "node:async_hooks";
 import process from "node:process";
+import { explainBigInt } from "../exact/decimal.ts";
 import { classOf } from "../json.ts";
 import { formatPatches, type Patch, textPatches } from "../locale.ts";
 import { explainMissing } from "../missing.ts";
@@ -139,6 +140,7 @@ export async function holdSandbox<T>(action: () => Promise<T>): Promise<T> {
     return await action();
   } catch (error) {
     explainMissing(error);
+    explainBigInt(error);
     throw error;
   } finally {
     leave();
@@ -174,6 +176,7 @@ export async function inSandbox(handler: () => void | Promise<void>): Promise<vo
     if (error instanceof Error) {
       const { message, stack } = error;
       explainMissing(error);
+      explainBigInt(error);
       if (error.message !== message) error.stack = stack?.replace(message, () => error.message);
     }
     throw error;

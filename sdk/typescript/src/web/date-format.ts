@@ -61,7 +61,7 @@ export function dateTimeFormat(zones: Zones, locales: unknown, options: Options 
   const formatRange = () => unsupported("formatRange", "format the two dates separately");
   return {
     formatToParts,
-    // As in Node.js, only the parts have a narrow space before AM and PM.
+    // As in Node.js 20, only the parts have a narrow space before AM and PM.
     format: (date?: Date | number) => join(formatToParts(date)).replace("\u202f", " "),
     formatRange,
     formatRangeToParts: formatRange,

@@ -1,7 +1,10 @@
 // The results and failures of a workflow's steps.
 import { type Claims, parseClaims } from "../caller.ts";
 import { parseFor, type Schema } from "../codec.ts";
-import type { Header } from "../host.ts";
+import { envelope, jsonText } from "../exact/read.ts";
+import { validate } from "../exact/schema.ts";
+import { outside, transparent, writeJson } from "../exact/write.ts";
+import type { Header, Payload } from "../host.ts";
 import { TerminalError } from "../http.ts";
 
 /** The reply of a function, the result of a child workflow, the response of a service, or a signal. */
@@ -10,9 +13,27 @@ export class StepResult {
     private readonly subject: string,
     /** The HTTP status of a response or reply. */
     readonly status: number,
-    readonly bytes: Uint8Array,
+    private readonly received: Uint8Array,
     private readonly headers: Header[],
   ) {}
+
+  /** The value as a reader outside the module would get it. */
+  get bytes(): Uint8Array {
+    const { payload, received } = this;
+    return payload === received ? received : new TextEncoder().encode(writeJson(payload, outside));
+  }
+
+  /** @internal What to send if the result is passed on. */
+  get payload(): Payload {
+    const { received } = this;
+    for (let i = 0; i < envelope.length; i++) if (received[i] !== envelope.charCodeAt(i)) return received;
+    return this.json<Payload>();
+  }
+
+  /** @internal */
+  get [transparent](): true {
+    return true;
+  }
 
   /** Whether the status is 2xx. */
   get ok(): boolean {
@@ -36,18 +57,19 @@ export class StepResult {
   }
 
   json<T = unknown>(schema?: Schema<T>): T {
+    const text = jsonText(this.received);
     let value: unknown;
     try {
-      value = parseFor(schema, this.text());
+      value = parseFor(schema, text);
     } catch (cause) {
-      throw new SyntaxError(`the value of ${this.subject} is not JSON: ${JSON.stringify(this.text().slice(0, 64))}`, { cause });
+      throw new SyntaxError(`the value of ${this.subject} is not JSON: ${JSON.stringify(text.slice(0, 64))}`, { cause });
     }
-    return schema ? schema.parse(value) : (value as T);
+    return schema ? validate(schema, value) : (value as T);
   }
 
   /** Makes a result that is passed on stand for its value: JSON if it parses, and otherwise text. */
   toJSON(): unknown {
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(this.bytes);
+    const text = new TextDecoder("utf-8", { fatal: true }).decode(this.received);
     try {
       return parseFor(undefined, text);
     } catch {

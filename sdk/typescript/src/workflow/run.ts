@@ -1,4 +1,6 @@
 // One execution of a workflow's code, which turns the events of a journal into commands.
+import { rules, useEdition } from "../edition.ts";
+import { messageTo } from "../exact/destination.ts";
 import { tenYears } from "../duration.ts";
 import { configMap, type Details, Format, type Host, type Key, type Payload } from "../host.ts";
 import { httpBody, httpDetails } from "../http.ts";
@@ -18,6 +20,9 @@ export class Continuation {
 }
 
 const maxFailureLength = 4096;
+
+/** The setting in which a run records its edition, unless that is 1. */
+const editionSetting = ":edition";
 
 /** The run whose code is executing. */
 let current: Run | undefined;
@@ -39,6 +44,7 @@ export class Run {
   now = 0;
   finished = false;
   continuation?: Continuation;
+  private edition?: number;
   private cancelled = false;
   /** Whether any code has learned of the cancellation. */
   private noticed = false;
@@ -70,6 +76,7 @@ export class Run {
   private decided = false;
 
   constructor(
+    private readonly type: string,
     private readonly program: Program,
     private readonly command: Command,
   ) {}
@@ -77,11 +84,13 @@ export class Run {
   enter(): void {
     // eslint-disable-next-line @typescript-eslint/no-this-alias -- the global combinators need it
     current = this;
+    useEdition(this.edition);
     Object.assign(Promise, combinators);
   }
 
   leave(): void {
     current = undefined;
+    useEdition(undefined);
     Object.assign(Promise, nativeCombinators);
   }
 
@@ -100,7 +109,16 @@ export class Run {
     this.sparing = this.cancelled && !!this.open.get(event.step)?.spared;
     if (event.kind === Kind.Result) this.settle(event);
     else if (event.kind === Kind.Cancel) this.cancelled = true;
-    else this.program(this, host).then((value) => (this.outcome = { value }), (error: unknown) => (this.outcome = { error }));
+    else this.start(event);
+  }
+
+  /** A run keeps the edition that it started in, because another one could change the values of its steps. */
+  private start({ flags }: Event): void {
+    const replayed = (flags & Flag.Replayed) !== 0;
+    this.edition = replayed ? Number(this.settings.get(editionSetting) ?? 1) : rules().edition;
+    if (!replayed && this.edition > 1) this.command(Kind.Setting, 0, editionSetting, "", String(this.edition));
+    useEdition(this.edition);
+    this.program(this, this.host).then((value) => (this.outcome = { value }), (error: unknown) => (this.outcome = { error }));
   }
 
   /** Lets the code see one more signal, so that a race is decided before its losers get theirs. */
@@ -168,7 +186,8 @@ export class Run {
     if (typeof key !== "string" && !(key instanceof Uint8Array)) {
       throw new TypeError(`the key or path for ${name} must be a string or a Uint8Array, not ${typeof key}`);
     }
-    this.command(kind, this.steps + 1, name, key, unwrap(value), details);
+    const payload = kind === Kind.Call || kind === Kind.Send ? messageTo(this.host, name, unwrap(value)) : unwrap(value);
+    this.command(kind, this.steps + 1, name, key, payload, details);
     if (kind === Kind.Wait) this.idleSignals?.delete(name);
     return ++this.steps;
   }
@@ -330,7 +349,7 @@ export class Run {
       return this.command(head, 0, "", "", "", [failure.message.slice(0, maxFailureLength), "", 0, undefined]);
     }
     const { value = "" } = outcome as { value?: Payload };
-    if (value instanceof Continuation) return this.command(Kind.Continue, 0, "", "", unwrap(value.input));
+    if (value instanceof Continuation) return this.command(Kind.Continue, 0, "", "", messageTo(this.host, this.type, unwrap(value.input)));
     if (this.continuation) throw new Error("the workflow must return the value of wf.continueAsNew");
     const type = value instanceof StepResult ? value.header("content-type") : typeof value === "string" && value && "text/plain; charset=utf-8";
     this.command(Kind.Return, 0, "", "", httpBody(unwrap(value)), httpDetails("", "", unwrap(value), type ? { "content-type": type } : []));
@@ -338,7 +357,7 @@ export class Run {
 }
 
 function unwrap(value: Payload): Payload {
-  return value instanceof StepResult ? value.bytes : value;
+  return value instanceof StepResult ? value.payload : value;
 }
 
 /**

@@ -64,7 +64,8 @@ export type Call = { [K in keyof typeof cases]: [K, ...Parameters<(typeof cases)
 /** Returns the result as JSON, or the name of the error. */
 export async function run([name, ...args]: Call): Promise<string> {
   try {
-    return JSON.stringify(await Reflect.apply(cases[name], undefined, args));
+    // Releases of Node.js differ in the space before AM and PM.
+    return JSON.stringify(await Reflect.apply(cases[name], undefined, args)).replace(/\u202f(?=[AP]M)/g, " ");
   } catch (error) {
     return (error as Error).name;
   }
