@@ -34,6 +34,7 @@ pub struct Runner<'a> {
 impl<'a> Runner<'a> {
     /// Replaces the contents of `result` with the batch's result.
     pub fn run(&self, batch: &'a [u8], result: &mut Vec<u8>) -> Result<(), Abort> {
+        let _edition = self.module.edition.enter();
         let mut input = Reader(batch);
         let header = input.header::<32>().ok_or(Abort::Corrupt)?;
         if header.u16(0) != VERSION {
@@ -87,6 +88,7 @@ impl<'a> Runner<'a> {
                 failure = invoke(ctx, kind).err();
             }
         }
+        crate::json::log_warning(ctx);
         finish_group(ctx, start, failure);
         if body.0.is_empty() { Ok(()) } else { Err(Abort::Corrupt) }
     }

@@ -273,7 +273,7 @@ impl<T: Serialize + DeserializeOwned> Codec for Json<T> {
     type Ref = T;
 
     fn store(value: &T, out: &mut Vec<u8>) -> Result<()> {
-        Json(value).encode(out)
+        Ok(json::store(out, value)?)
     }
 
     fn load(bytes: &[u8]) -> Result<T> {

@@ -1,14 +1,43 @@
 //! The module's edition. sdk/abi/edition.go lists the same differences for the server.
 
 use crate::Module;
+use std::cell::Cell;
 
 const LATEST: u32 = 2;
 
 /// A declared edition, or 0, which behaves as edition 1. Each difference is a method.
 #[derive(Clone, Copy, Default)]
-pub struct Edition(u32);
+pub struct Edition(pub u32);
+
+thread_local! {
+    static CURRENT: Cell<Edition> = const { Cell::new(Edition(0)) };
+}
+
+/// Restores the previous edition when it is dropped.
+pub struct Scope(Edition);
+
+impl Drop for Scope {
+    fn drop(&mut self) {
+        CURRENT.set(self.0);
+    }
+}
 
 impl Edition {
+    /// Returns the edition of the running code: that of its workflow run, or else of its module.
+    pub fn current() -> Self {
+        CURRENT.get()
+    }
+
+    /// Makes this the current edition.
+    pub fn enter(self) -> Scope {
+        Scope(CURRENT.replace(self))
+    }
+
+    /// Reports whether a value that JSON would change is an error.
+    pub fn exact_json(self) -> bool {
+        self.0 >= 2
+    }
+
     /// Returns the ABI feature that declares the edition.
     pub fn feature(self) -> Option<&'static str> {
         (self.0 == 2).then_some("edition-2")

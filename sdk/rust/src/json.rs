@@ -6,10 +6,13 @@
 
 mod cursor;
 mod de;
+mod exact;
+mod floats;
+mod nulls;
 mod ser;
+mod watch;
 
-pub use de::parse;
-pub use ser::append;
+pub use exact::{append, log_warning, parse, store};
 
 /// Reports whether a byte stands for itself in a JSON string, and is ASCII.
 #[inline(always)]

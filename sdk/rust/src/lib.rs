@@ -15,6 +15,7 @@
 //! }
 //!
 //! fn register(module: &mut Module) {
+//!     module.edition(2);
 //!     module.function("example/counter", count).state(&COUNT);
 //! }
 //!

@@ -291,6 +291,7 @@ impl Harness {
     ) -> Result<T> {
         let function = self.module.functions.iter().find(|f| f.name == address.0);
         let function = function.ok_or_else(|| format!("{} is not registered", address.0))?;
+        let _edition = self.module.edition.enter();
         let invoked = message.is_some();
         let mut transaction = Transaction::begin(
             function,
@@ -312,7 +313,9 @@ impl Harness {
             // These writes do not count against a read-only handler.
             ctx.slots.get_mut().iter_mut().for_each(|slot| _ = slot.commit());
         }
-        let result = code(&ctx)?;
+        let result = code(&ctx);
+        crate::json::log_warning(&ctx);
+        let result = result?;
         self.broadcasts = transaction.broadcasts.take();
         logs.extend(transaction.logs.take());
         self.stores.insert(address.clone(), transaction.commit(ctx.slots.get_mut()));

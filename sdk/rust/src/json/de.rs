@@ -1,4 +1,5 @@
 use super::cursor::{Cursor, Document};
+use super::{floats, watch::Watch};
 use serde::de::{self, Deserialize, DeserializeSeed, Deserializer, IgnoredAny, Visitor};
 use serde_json::de::SliceRead;
 use std::{cell::Cell, fmt, mem::replace};
@@ -9,19 +10,22 @@ const MAX_DEPTH: u32 = 32;
 /// Like `serde_json::from_slice`. After any error, serde_json parses the input again to explain it.
 #[inline]
 pub fn parse<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> serde_json::Result<T> {
-    let errors = ERRORS.get();
+    let (errors, floats) = (ERRORS.get(), floats::count());
     let document = Document::new(bytes);
     let mut parser = Parser { cursor: document.start(), depth: 0 };
     match T::deserialize(&mut parser) {
         Ok(value) if ERRORS.get() == errors && parser.at_end() => Ok(value),
-        _ => parse_again(bytes),
+        _ => parse_again(bytes, floats),
     }
 }
 
 #[cold]
 #[inline(never)]
-fn parse_again<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> serde_json::Result<T> {
-    serde_json::from_slice(bytes)
+fn parse_again<'a, T: Deserialize<'a>>(bytes: &'a [u8], floats: usize) -> serde_json::Result<T> {
+    floats::take_from(floats);
+    let mut json = Json::from_slice(bytes);
+    let value = T::deserialize(Watch(&mut json))?;
+    json.end().map(|()| value)
 }
 
 thread_local! {
@@ -123,7 +127,7 @@ fn require(condition: bool) -> Result<(), Failed> {
 macro_rules! delegated {
     ($($method:ident($($argument:ident: $type:ty),*))+) => {$(
         fn $method<V: Visitor<'a>>(self, $($argument: $type,)* v: V) -> Result<V::Value, Failed> {
-            self.out_of_line(|parser| parser.delegate(|json| json.$method($($argument,)* v)))
+            self.out_of_line(|parser| parser.delegate(|json| Watch(json).$method($($argument,)* v)))
         }
     )+};
 }

@@ -1,15 +1,25 @@
 use serde::ser::{Serialize, SerializeSeq, SerializeStruct, Serializer};
 use serde_json::{Error, Result};
-use std::{cell::RefCell, io, mem::take};
+use std::{
+    cell::{Cell, RefCell},
+    io,
+    mem::take,
+};
 
-/// Like `serde_json::to_writer`.
+/// Like `serde_json::to_writer`. It reports whether it may have written a null for something other
+/// than `None`.
 #[inline]
-pub fn append<T: Serialize>(out: &mut Vec<u8>, value: &T) -> Result<()> {
+pub fn append<T: Serialize>(out: &mut Vec<u8>, value: &T) -> Result<bool> {
+    let nulls = NULLS.get();
     let shared = RefCell::new(take(out));
     let mut json = serde_json::Serializer::new(Shared(&shared));
     let result = value.serialize(Writer { out: &shared, json: &mut json });
     *out = shared.into_inner();
-    result
+    result.map(|()| NULLS.get() != nulls)
+}
+
+thread_local! {
+    static NULLS: Cell<u64> = const { Cell::new(0) };
 }
 
 /// Gives serde_json access to the buffer that the fast paths write to.
@@ -22,6 +32,9 @@ impl io::Write for Shared<'_> {
 
     #[inline]
     fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if bytes == b"null" {
+            NULLS.set(NULLS.get() + 1);
+        }
         self.0.borrow_mut().write_all(bytes)
     }
 
@@ -96,7 +109,6 @@ impl<'w, 'a> Serializer for Writer<'w, 'a> {
         serialize_f64(value: f64) -> Ok;
         serialize_char(value: char) -> Ok;
         serialize_bytes(value: &[u8]) -> Ok;
-        serialize_none() -> Ok;
         serialize_unit() -> Ok;
         serialize_unit_struct(name: Name) -> Ok;
         serialize_unit_variant(name: Name, i: u32, variant: Name) -> Ok;
@@ -118,8 +130,17 @@ impl<'w, 'a> Serializer for Writer<'w, 'a> {
     }
 
     #[inline]
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
-        value.serialize(self)
+    fn serialize_none(self) -> Result<()> {
+        self.put(b"", b"", b"null")
+    }
+
+    #[inline]
+    fn serialize_some<T: Serialize + ?Sized>(mut self, value: &T) -> Result<()> {
+        value.serialize(self.reborrow())?;
+        if self.out.borrow().ends_with(b"null") {
+            NULLS.set(NULLS.get() + 1);
+        }
+        Ok(())
     }
 
     #[inline(always)]

@@ -2,6 +2,7 @@
 
 use super::record::{self, Record};
 use super::{Workflow, partial};
+use crate::edition::Edition;
 use crate::{Address, Context, Encode, Error, Level, Payload, Result, effects::Op, wire};
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -13,6 +14,9 @@ use std::{collections::BTreeMap, fmt::Display, hash::Hasher, panic::Location, pi
 pub type Body = Pin<Box<dyn Future<Output = Result<()>>>>;
 pub type Program = Box<dyn Fn(Workflow, &Payload) -> Body>;
 pub type Settings = BTreeMap<String, Option<Vec<u8>>>;
+
+/// The setting in which a run records its edition, unless that is 1.
+const EDITION_SETTING: &str = ":edition";
 
 /// Stops a future that wakes itself forever.
 const MAX_POLLS: usize = 100_000;
@@ -232,6 +236,7 @@ pub struct Run {
     shared: Rc<Shared>,
     body: Option<Body>,
     woken: Arc<Woken>,
+    edition: Edition,
     /// An estimate of its memory: the future, and all values that it has received.
     pub bytes: usize,
 }
@@ -252,6 +257,10 @@ impl Run {
             return Ok(false);
         }
         if event.kind == record::START {
+            self.edition = self.pin_edition(&event);
+        }
+        let _edition = self.edition.enter();
+        if event.kind == record::START {
             self.start(ctx, program, &event)?;
         }
         if let Some(waker) = self.deliver(event) {
@@ -263,6 +272,21 @@ impl Run {
         let ending = failure.or(state.ending.take()).inspect(|command| command.write(out));
         Record::new(record::YIELD).write(out);
         Ok(ending.is_some())
+    }
+
+    /// A run keeps the edition that it started in, because another one could change its steps.
+    fn pin_edition(&self, start: &Record) -> Edition {
+        let state = &mut *self.shared.state.borrow_mut();
+        if start.flags & record::REPLAYED != 0 {
+            let recorded = state.settings.remove(EDITION_SETTING).flatten().unwrap_or_default();
+            return Edition(String::from_utf8_lossy(&recorded).parse().unwrap_or(1));
+        }
+        let edition = Edition::current();
+        if edition.0 > 1 {
+            let (name, value) = (EDITION_SETTING.into(), edition.0.to_string().into());
+            Record { name, value, ..Record::new(record::SETTING) }.write(&mut state.commands);
+        }
+        edition
     }
 
     fn start(&mut self, ctx: &Context, program: &Program, event: &Record) -> Result<()> {
