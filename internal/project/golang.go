@@ -23,6 +23,9 @@ func copyGoSDK(folder string) error {
 // linker knows which those are, so buildGo guesses from the previous module and builds again if it
 // was wrong.
 func buildGo(ctx context.Context, environ []string, folder, file string) (warning string, err error) {
+	if err := checkGoEdition(folder); err != nil {
+		return "", err
+	}
 	builder, zones := stdpatch.New(ctx, environ, folder), loadsZones(file)
 	if err := runGoBuild(ctx, builder, file, zones); err != nil || loadsZones(file) == zones {
 		return builder.Note, err

@@ -18,6 +18,10 @@ func (d *decoder) any(types *anyTypes, at uint64, i int) int {
 		box = types.text
 	case 't', 'f':
 		box = types.boolean
+	default:
+		if end := d.longNumber(types.text, at, i); end >= 0 {
+			return end
+		}
 	}
 	data := d.allocate(box.pool, box.elem.size)
 	header := d.target(at, 16)
@@ -40,6 +44,7 @@ func (e *encoder) any(t *valueType, at uint64) {
 	if other := e.byGoType[address]; other != nil && e.failure == 0 {
 		start, foreign := e.n, e.foreign
 		e.foreign = true
+		e.markIfUnchecked(other)
 		e.unbox(other, at)
 		if e.foreign = foreign; e.failure != abi.ValueDeclined {
 			return

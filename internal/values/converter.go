@@ -61,7 +61,8 @@ type Converter struct {
 	depth       int
 	// short is set once a pool has run out. The call then stores nothing, and continues only to
 	// measure how much each pool needs.
-	short bool
+	short  bool
+	marked bool // see mark
 
 	scratch [256]byte        // for short strings with escapes
 	sink    [stringSize]byte // receives the stores of a call that is short
@@ -103,8 +104,9 @@ func (c *Converter) Decode(layout, src, size, dst uint64) (result int, err error
 		result = c.patchCount()
 	}
 	if d.memo != nil {
-		c.decoded(d.memo, result >= 0)
+		c.decoded(d.memo, result >= 0 && !c.marked) // copied elements would not be marked again
 	}
+	c.markIfUnchecked(&c.layout.types[0])
 	if len(c.counts) > 0 {
 		c.counts = reuse(c.counts)
 	}
@@ -138,6 +140,7 @@ func (c *Converter) Encode(layout, entries, src, out, size uint64) (result int, 
 	if c.layout.patches {
 		c.readPools(abi.PoolPatches, 1)
 	}
+	c.markIfUnchecked(&c.layout.types[0])
 	e := encoder{Converter: c, out: c.bytes(out, size), origin: src}
 	switch {
 	case entries == 0 && c.layout.recent.encodes > 0:
@@ -181,7 +184,7 @@ func (c *Converter) begin(address uint64) bool {
 			c.layout = c.register(address)
 		}
 	}
-	c.depth, c.short = 0, false
+	c.depth, c.short, c.marked = 0, false, false
 	return c.layout != nil
 }
 

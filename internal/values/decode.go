@@ -196,6 +196,7 @@ func (d *decoder) array(t *valueType, at uint64, i int) int {
 		if n < t.count {
 			i = d.value(t.elem, at+n*t.elem.size, i)
 		} else {
+			d.mark()
 			i = d.skip(i)
 		}
 		n++
@@ -213,7 +214,9 @@ func (d *decoder) unquote(i int) (content []byte, end int) {
 		return content, end
 	}
 	d.spend(costSlowByte * len(content))
-	return unescape(d.scratch[:0], content), end
+	decoded := unescape(d.scratch[:0], content)
+	d.checkString(content, decoded)
+	return decoded, end
 }
 
 // unescape appends the content of a valid JSON string.

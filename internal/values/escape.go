@@ -60,6 +60,9 @@ func (e *encoder) escape(s string) {
 			continue
 		}
 		r, size := utf8.DecodeRuneInString(s[i:])
+		if size == 1 && r == utf8.RuneError {
+			e.mark()
+		}
 		if size == 1 || r == '\u2028' || r == '\u2029' {
 			e.write(s[done:i])
 			if at := strings.IndexByte(escaped, s[i]); at >= 0 {

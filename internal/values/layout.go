@@ -30,6 +30,7 @@ type layout struct {
 	patches  bool   // encoding can cause patches, so it uses the pools
 	table    uint64 // address of the guest's copy of pools
 	utc      uint64 // address of a time zone that equals UTC, or 0
+	checks   uint64 // address of the check block, or 0
 	runtime  uint64 // address of the runtime block, or 0
 	guest    bool   // some type is always encoded by the guest
 	flags    uint64
@@ -53,6 +54,7 @@ type valueType struct {
 	buckets            []int16        // by bucketOf: the index of the sole field plus 1, 0 for none, or -1 for several
 	goMap              *mapType
 	dynamic            *anyTypes
+	unchecked          bool   // it is the root of a layout with abi.LayoutUnchecked
 	shape              *shape // of a collection that can be memoized
 	// The last embedded pointer of this type, which a call that is short cannot store.
 	last struct{ at, target uint64 }
@@ -177,6 +179,9 @@ func (l *layout) parseExtension(d *description) {
 				f.via = append(f.via, embedding{d.number(), l.readType(d)})
 			}
 		}
+	}
+	if len(*d) > 0 {
+		l.checks, l.types[0].unchecked = d.address(), l.flags&abi.LayoutUnchecked != 0
 	}
 }
 

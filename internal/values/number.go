@@ -99,24 +99,34 @@ func (d *decoder) float(t *valueType, at uint64, i int) int {
 			return end
 		}
 	}
-	end := d.src.number(i)
+	f, end := d.slowFloat(int(8*t.size), i)
 	if end < 0 {
 		return declined
 	}
-	f, err := strconv.ParseFloat(view(d.src[i:end]), int(8*t.size))
-	if err != nil {
-		return declined
-	}
-	d.spend(costValue)
-	if end-i > 24 || math.Abs(f) < 1e-300 && end-i > 5 {
-		d.spend(100 * costSlowValue) // strconv may need arbitrary precision
-	}
+	d.checkFloat(f, int(8*t.size), d.src[i:end])
 	if t.size == 4 {
 		d.store(at, 4, uint64(math.Float32bits(float32(f))))
 	} else {
 		d.store(at, 8, math.Float64bits(f))
 	}
 	return end
+}
+
+// slowFloat reads any number that is within the range of a float.
+func (d *decoder) slowFloat(bits, i int) (f float64, end int) {
+	end = d.src.number(i)
+	if end < 0 {
+		return 0, declined
+	}
+	f, err := strconv.ParseFloat(view(d.src[i:end]), bits)
+	if err != nil {
+		return 0, declined
+	}
+	d.spend(costValue)
+	if end-i > 24 || math.Abs(f) < 1e-300 && end-i > 5 {
+		d.spend(100 * costSlowValue) // strconv may need arbitrary precision
+	}
+	return f, end
 }
 
 // numberText decodes a json.Number, which may be quoted.

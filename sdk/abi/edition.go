@@ -28,6 +28,10 @@ func (e Edition) CountsFiringsOnce() bool { return e >= Edition2 }
 // KeepsLateRecords reports whether the records that a window drops as late are kept for recovery.
 func (e Edition) KeepsLateRecords() bool { return e >= Edition2 }
 
+// EditionSetting is the setting in which a workflow run records the edition that it started in,
+// unless that is the first.
+const EditionSetting = ":edition"
+
 const editionPrefix = "edition-"
 
 // Feature returns the ABI feature that declares an edition after the first. The declaration is a

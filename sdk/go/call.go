@@ -40,6 +40,8 @@ type Call struct {
 	runs interface{ close() } // a *runCache; the interface keeps it out of modules without workflows
 
 	serving bool // see checkOrServe
+
+	edition abi.Edition // of the running workflow run, or else of the module
 }
 
 // Origin is the kind of source that a message came from.

@@ -19,7 +19,11 @@ func Claims[T any](c interface{ RawClaims() []byte }) (claims T, err error) {
 		return claims, Terminal(401, "this handler needs a signed-in user")
 	}
 	codec, _ := hostjson.For[T]()
-	decoded, err := hostjson.Unmarshal[T](codec, raw)
+	edition := registered.edition
+	if run, ok := c.(interface{ runEdition() abi.Edition }); ok {
+		edition = run.runEdition()
+	}
+	decoded, err := hostjson.Decode[T](codec, raw, edition.ExactJSON())
 	if err != nil {
 		return claims, Terminal(403, "unexpected claims: "+err.Error())
 	}

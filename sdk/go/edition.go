@@ -32,3 +32,19 @@ func (r *registry) declareEdition(e abi.Edition) {
 		r.require(e.Feature())
 	}
 }
+
+// pinEdition gives a run the edition that it started in, because another one could change the
+// values of its steps.
+func (wf *Workflow) pinEdition(start *abi.Record) {
+	if start.Flags&abi.FlagReplayed != 0 {
+		n, _ := strconv.Atoi(wf.settings[abi.EditionSetting]) // absent in edition 1
+		wf.run.edition = abi.Edition(n)
+		return
+	}
+	wf.run.edition = registered.edition
+	if wf.run.edition > abi.Edition1 {
+		wf.run.write(&abi.Record{Kind: abi.RecordSetting, Name: bytesOf(abi.EditionSetting), Value: bytesOf(strconv.Itoa(int(wf.run.edition)))})
+	}
+}
+
+func (wf *Workflow) runEdition() abi.Edition { return wf.run.edition }

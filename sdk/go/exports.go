@@ -24,6 +24,11 @@ func hostLog(level int32, text unsafe.Pointer, length int32)
 func newModule() *Guest {
 	g := NewGuest(nil)
 	g.call.log = func(level int32, line string) { logLine(&g.call, level, line) }
+	hostjson.Warn = func(line string) {
+		if g.call.function != nil { // logs are discarded during init
+			writeLog(abi.LogContext{Function: g.call.Function(), Key: g.call.Key()}, abi.LogWarn, line)
+		}
+	}
 	return g
 }
 
@@ -33,6 +38,10 @@ func logLine(c *Call, level int32, line string) {
 	if _, file, number, ok := runtime.Caller(3); ok {
 		context.Source = path.Base(file) + ":" + strconv.Itoa(number)
 	}
+	writeLog(context, level, line)
+}
+
+func writeLog(context abi.LogContext, level int32, line string) {
 	text := append(context.Append(make([]byte, 0, 128+len(line))), line...)
 	hostLog(level, unsafe.Pointer(unsafe.SliceData(text)), int32(len(text)))
 }

@@ -2,6 +2,7 @@ package weir
 
 import (
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/go/internal/hostjson"
 )
 
 // Guest runs the registered functions on encoded batches. The SDK creates one for the module's
@@ -53,6 +54,8 @@ func (g *Guest) prepare() {
 		return
 	}
 	registered.resolve()
+	g.call.edition = registered.edition
+	hostjson.KeepLongNumbers(registered.edition.ExactJSON())
 	g.call.slots = make([]slot, 1+len(registered.states))
 	g.call.slots[0].index = -1
 	for i := range registered.states {

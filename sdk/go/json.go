@@ -29,17 +29,17 @@ func (jsonCodec[T]) prepare() any { return &jsonCodec[T]{hostCodec[T]().ForState
 func (jsonCodec[T]) Name() string { return "json" }
 
 func (j jsonCodec[T]) Append(b []byte, v T) ([]byte, error) {
-	if n := j.host.Direct().Encode(b[len(b):], unsafe.Pointer(&v)); n >= 0 {
+	if n := j.host.Direct().Encode(b[len(b):], unsafe.Pointer(&v)); n >= 0 && !hostjson.Marked() {
 		return b[:len(b)+int(n)], nil
 	}
-	return hostjson.Marshal(j.host, b, v)
+	return hostjson.Encode(j.host, b, v, registered.edition.ExactJSON())
 }
 
 func (j jsonCodec[T]) Parse(b []byte) (v T, err error) {
-	if j.host.Direct().Decode(b, unsafe.Pointer(&v)) {
+	if j.host.Direct().Decode(b, unsafe.Pointer(&v)) && !hostjson.Marked() {
 		return v, nil
 	}
-	p, err := hostjson.Unmarshal[T](j.host, b)
+	p, err := hostjson.Decode[T](j.host, b, registered.edition.ExactJSON())
 	return *p, err
 }
 
@@ -51,10 +51,10 @@ func (fn jsonHandler[T]) adapt() func(*Call, []byte) error {
 	direct := host.Direct()
 	return func(c *Call, value []byte) error {
 		var v T
-		if direct.Decode(value, unsafe.Pointer(&v)) {
+		if direct.Decode(value, unsafe.Pointer(&v)) && !hostjson.Marked() {
 			return fn(c, v)
 		}
-		p, err := hostjson.Unmarshal[T](host, value)
+		p, err := hostjson.Decode[T](host, value, c.edition.ExactJSON())
 		if err != nil && !c.Tombstone() {
 			return &valueError{err.Error()}
 		}
@@ -65,10 +65,10 @@ func (fn jsonHandler[T]) adapt() func(*Call, []byte) error {
 // json encodes v, or fails the invocation. The text is valid until the next call.
 func (c *Call) json(v any) ([]byte, bool) {
 	direct, p := hostjson.Recent(&v)
-	if n := direct.Encode(c.text, p); n >= 0 {
+	if n := direct.Encode(c.text, p); n >= 0 && !hostjson.Marked() {
 		return c.text[:n], true
 	}
-	text, err := hostjson.AppendBorrowed(c.text, v)
+	text, err := hostjson.AppendBorrowed(c.text, v, c.edition.ExactJSON())
 	if err != nil {
 		c.fail(err)
 	}
@@ -76,4 +76,12 @@ func (c *Call) json(v any) ([]byte, bool) {
 		c.text = text[:0]
 	}
 	return text, err == nil
+}
+
+// DecodeJSON decodes text, such as the body of a [Result], by the rules of edition 2: an interface
+// keeps a long number as a json.Number, and any other change of a value is an error.
+func DecodeJSON[T any](text []byte) (T, error) {
+	codec, _ := hostjson.For[T]()
+	decoded, err := hostjson.Decode[T](codec, text, true)
+	return *decoded, err
 }

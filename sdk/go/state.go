@@ -118,7 +118,7 @@ func (v Number) position() int { return v.slot - 1 }
 // Get returns the value, including this invocation's changes, or the zero value if it is absent.
 func (v *Value[T]) Get(c *Call) (x T) {
 	s := c.slot(v.slot)
-	if !s.Present || v.direct.Decode(s.value, unsafe.Pointer(&x)) {
+	if !s.Present || v.direct.Decode(s.value, unsafe.Pointer(&x)) && !hostjson.Marked() {
 		return x
 	}
 	return v.decode(c, s)
@@ -139,7 +139,7 @@ func (v *Value[T]) Set(c *Call, x T) {
 		s.swap(v.encode(s.spare, x))
 	} else {
 		b := s.buffers[1-s.current]
-		if n := v.direct.Encode(b, unsafe.Pointer(&x)); n >= 0 {
+		if n := v.direct.Encode(b, unsafe.Pointer(&x)); n >= 0 && !hostjson.Marked() {
 			b = b[:n]
 		} else {
 			b = v.encode(b, x)

@@ -133,6 +133,7 @@ func (c *runCache) activate(id runID, message []byte) error {
 
 func (c *runCache) advance(wf *Workflow, events []byte, body workflowBody) (err error) {
 	before := readRuntimeState(&c.routines)
+	defer func() { c.call.edition = registered.edition }()
 	setActiveWorkflow(wf)
 	var event abi.Record
 	for ok := true; len(events) > 0 && err == nil && !wf.run.ended; {

@@ -51,6 +51,8 @@ type workflowRun struct {
 	muted, evicted               bool
 	fault                        error       // fails the turn
 	foreign                      atomic.Bool // another goroutine has used the run
+
+	edition abi.Edition // see pinEdition
 }
 
 type branch struct {
@@ -206,6 +208,10 @@ func (r *workflowRun) resume(b *branch) {
 func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) error {
 	r.now, r.muted = max(r.now, event.Time), event.Flags&abi.FlagReplayed != 0
 	r.sparing = false
+	if event.Kind == abi.RecordStart {
+		wf.pinEdition(event)
+	}
+	r.cache.call.edition = r.edition
 	switch event.Kind {
 	case abi.RecordStart:
 		r.start = copyPayload(event)

@@ -1,10 +1,10 @@
 package weir
 
 import (
-	"encoding/json"
 	"strconv"
 
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/go/internal/hostjson"
 )
 
 // payload is a run's own copy of an event's value and extensions.
@@ -58,7 +58,7 @@ func encodeValue(c *Call, value any) (encoded []byte, isJSON bool) {
 }
 
 // decodeValue follows the rules of Handle. The result may refer to value.
-func decodeValue[T any](value, ext []byte) (v T, err error) {
+func decodeValue[T any](value, ext []byte, edition abi.Edition) (v T, err error) {
 	switch p := any(&v).(type) {
 	case *struct{}:
 	case *[]byte:
@@ -69,9 +69,9 @@ func decodeValue[T any](value, ext []byte) (v T, err error) {
 		value, err = parseString(valueType(ext), value)
 		*p = view(value)
 	default:
-		decoded := new(T) // so that v does not escape
-		err = json.Unmarshal(value, decoded)
-		v = *decoded
+		codec, _ := hostjson.For[T]()
+		decoded, err := hostjson.Decode[T](codec, value, edition.ExactJSON())
+		return *decoded, err
 	}
 	return v, err
 }

@@ -86,7 +86,7 @@ var table = []row{
 	{"sdk/window", []string{"sdk/abi", "sdk/zoneinfo"}},
 	{"sdk/workflow", []string{"sdk/abi"}},
 	{"sdk/zoneinfo", nil},
-	{"sdk/go/weirtest", []string{"sdk/window", "sdk/workflow", "sdk/go", "sdk/abi"}},
+	{"sdk/go/weirtest", []string{"sdk/window", "sdk/workflow", "sdk/go", "sdk/go/internal/exactjson", "sdk/abi"}},
 	{"examples", []string{"sdk/go"}},
 
 	{"internal/access", []string{"internal/yamlfile", "router", "functions", "statestore/checkpoint"}},

@@ -146,10 +146,12 @@ func New(t testing.TB) *Harness {
 	var all struct {
 		Functions []description
 		Config    []setting
+		Features  []string
 	}
 	if err := json.Unmarshal(h.guest.Describe(), &all); err != nil {
 		t.Fatalf("weirtest: description: %v", err)
 	}
+	exactJSON.Store(abi.EditionOf(all.Features).ExactJSON())
 	h.functions, h.web.settings = all.Functions, all.Config
 	return h
 }
@@ -407,7 +409,7 @@ func (v Value) Int64() int64 {
 
 // JSON decodes the value into p. It panics if decoding fails.
 func (v Value) JSON(p any) {
-	if err := json.Unmarshal(v.Bytes, p); err != nil {
+	if err := decodeJSON(v.Bytes, p); err != nil {
 		panic(fmt.Sprintf("weirtest: value %q: %v", v.Bytes, err))
 	}
 }

@@ -11,12 +11,12 @@ import (
 //go:noescape
 func onStack(p unsafe.Pointer) bool
 
-// AppendBorrowed is Append for a caller that usually succeeds with Direct. It hides v from escape
+// AppendBorrowed is Encode for a caller that usually succeeds with Direct. It hides v from escape
 // analysis, so that passing a struct to PutJSON allocates nothing (19% of BenchmarkOrders).
 //
 // Only the object that the interface points to can be on the stack; what that object refers to
 // still escapes. Patches, marshalers and errors may keep pointers, so they get a copy on the heap.
-func AppendBorrowed(b []byte, v any) ([]byte, error) {
+func AppendBorrowed(b []byte, v any, exact bool) ([]byte, error) {
 	if never {
 		onHeap = *(*unsafe.Pointer)(unpack(&v).data)
 	}
@@ -24,7 +24,7 @@ func AppendBorrowed(b []byte, v any) ([]byte, error) {
 	*(*[2]uintptr)(unsafe.Pointer(&hidden)) = *(*[2]uintptr)(unsafe.Pointer(&v))
 	data := &unpack(&hidden).data
 	if !onStack(*data) {
-		return Append(b, hidden)
+		return appendChecked(b, hidden, exact)
 	}
 	t := reflect.TypeOf(hidden)
 	if pointerShaped(t) {
@@ -35,13 +35,13 @@ func AppendBorrowed(b []byte, v any) ([]byte, error) {
 			*data = cloneMap(t, *data)
 			fallthrough
 		default: // a function has no content that encoding/json reads
-			return Append(b, hidden)
+			return appendChecked(b, hidden, exact)
 		}
 	}
 	original, clone := reflect.NewAt(t, *data).Elem(), reflect.New(t)
 	clone.Elem().Set(original)
 	*data = clone.UnsafePointer()
-	b, err := Append(b, hidden)
+	b, err := appendChecked(b, hidden, exact)
 	original.Set(clone.Elem()) // a marshaler may have changed it
 	return b, err
 }

@@ -2,5 +2,5 @@
 
 package hostjson
 
-// AppendBorrowed is Append.
-func AppendBorrowed(b []byte, v any) ([]byte, error) { return Append(b, v) }
+// AppendBorrowed is Encode for a value of any type.
+func AppendBorrowed(b []byte, v any, exact bool) ([]byte, error) { return appendChecked(b, v, exact) }

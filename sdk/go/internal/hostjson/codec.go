@@ -99,7 +99,11 @@ func newCodec(d *describer, flags int) *Codec {
 	for _, element := range d.pools {
 		c.chunks = append(c.chunks, chunk{element: element})
 	}
-	description, head := d.extend(d.encode(), flags), abi.LayoutHeader+len(d.pools)*abi.PoolSize
+	if d.unchecked() {
+		flags |= abi.LayoutUnchecked
+	}
+	description := put(d.extend(d.encode(), flags), int(uintptr(unsafe.Pointer(&checks))))
+	head := abi.LayoutHeader + len(d.pools)*abi.PoolSize
 	words := make([]uint64, (head+len(description)+7)/8)
 	words[0] = format | uint64(len(d.nodes))<<32
 	words[1] = uint64(len(d.pools)) | uint64(len(description))<<32
@@ -136,6 +140,20 @@ func (c *Codec) unmarshal(text []byte, p unsafe.Pointer) bool {
 			return false
 		}
 	}
+}
+
+// KeepLongNumbers sets whether the host stores long numbers in interfaces as json.Number, and
+// returns the previous setting.
+func KeepLongNumbers(keep bool) (before bool) {
+	if !Available() {
+		return false
+	}
+	before, checks.numberType = checks.numberType != 0, 0
+	if keep {
+		var number any = json.Number("")
+		checks.numberType = uint64(uintptr(unpack(&number).typ))
+	}
+	return before
 }
 
 // Direct converts values that need no patches, so they can stay on the stack. Its methods
@@ -176,6 +194,7 @@ func Unmarshal[T any](c *Codec, text []byte) (*T, error) {
 	if c != nil && c.unmarshal(text, unsafe.Pointer(p)) {
 		return p, nil
 	}
+	mark()
 	return p, json.Unmarshal(slices.Clone(text), p) // an unmarshaler may change or keep its input
 }
 
@@ -208,6 +227,7 @@ func Append(b []byte, v any) ([]byte, error) {
 	if out, ok := appendValue(b, v, 0); ok {
 		return out, nil
 	}
+	mark()
 	text, err := json.Marshal(v)
 	return append(b, text...), err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/go/internal/exactjson"
 )
 
 // node is one type of a layout.
@@ -60,6 +61,11 @@ func (d *describer) describe(root reflect.Type) *describer {
 	d.add(root)
 	d.whole = d.whole || d.nodes[0].slow() || d.nodes[0].kind == abi.ValueOpaque && root.Kind() == reflect.Interface
 	return d
+}
+
+// unchecked reports whether a value can change in a part that the host does not see.
+func (d *describer) unchecked() bool {
+	return d.typedOnly || slices.ContainsFunc(d.nodes, func(n node) bool { return n.slow() || exactjson.OmitsFields(n.typ) })
 }
 
 // add returns the index of a type's node.

@@ -142,6 +142,7 @@ func (c *Codec) appendPart(b []byte, p *patch, depth int) (_ []byte, form uint32
 	if ownMarshals > 0 && value != nil && (unsettled > 0 || !selfContained(reflect.TypeOf(value))) {
 		return nil, 0, false
 	}
+	mark()
 	part, err := json.Marshal(value)
 	return append(b, part...), abi.PartVerbatim, err == nil
 }

@@ -48,7 +48,9 @@ func redirectDecode(text []byte, v any) bool {
 		return false
 	}
 	redirectsLeft--
-	defer func() { redirectsLeft++ }()
+	saved := checks // the program's own calls keep the results of encoding/json
+	checks.numberType = 0
+	defer func() { redirectsLeft++; checks = saved }()
 	c := codecOf(t).codec
 	return c != nil && c.unmarshal(text, p)
 }
@@ -60,7 +62,8 @@ func redirectEncode(b []byte, v any) ([]byte, bool) {
 	}
 	redirectsLeft--
 	ownMarshals++
-	defer func() { redirectsLeft++; ownMarshals-- }()
+	marks := checks.marks
+	defer func() { redirectsLeft++; ownMarshals--; checks.marks = marks }()
 	if b != nil {
 		return appendValue(b, v, 0)
 	}

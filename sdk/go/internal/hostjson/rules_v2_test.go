@@ -5,6 +5,7 @@ package hostjson
 import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
+	"testing"
 )
 
 func (s streamed) MarshalJSONTo(e *jsontext.Encoder) error { return json.MarshalEncode(e, s.cents) }
@@ -21,4 +22,19 @@ func (s *streamedIn) UnmarshalJSONFrom(d *jsontext.Decoder) error {
 	text, err := d.ReadValue()
 	*s = streamedIn(len(text))
 	return err
+}
+
+func TestChangesAreFoundUnderTheOptionEmbed(t *testing.T) {
+	type outer struct {
+		Inner  struct{ Value float64 } `json:",embed"`
+		Others map[string]float64      `json:",embed"`
+	}
+	for _, name := range []string{"Value", "other"} {
+		for _, c := range withAndWithoutHost[outer]() {
+			wantChange(t, "at $."+name, func(exact bool) error {
+				_, err := Decode[outer](c, []byte(`{"`+name+`":1790000000000000001}`), exact)
+				return err
+			})
+		}
+	}
 }

@@ -28,11 +28,13 @@ func Recent(*any) (Direct, unsafe.Pointer)         { return Direct{}, nil }
 // Unmarshal is json.Unmarshal into a new T.
 func Unmarshal[T any](_ *Codec, text []byte) (*T, error) {
 	p := new(T)
+	mark()
 	return p, json.Unmarshal(slices.Clone(text), p)
 }
 
 // Append appends json.Marshal(v) to b.
 func Append(b []byte, v any) ([]byte, error) {
+	mark()
 	text, err := json.Marshal(v)
 	return append(b, text...), err
 }
@@ -42,6 +44,9 @@ func Marshal[T any](_ *Codec, b []byte, v T) ([]byte, error) { return Append(b, 
 
 // ForState returns c.
 func (c *Codec) ForState() *Codec { return c }
+
+// KeepLongNumbers does nothing, because there is no host.
+func KeepLongNumbers(bool) (before bool) { return false }
 
 // BeginBatch does nothing, because there are no pools.
 func BeginBatch() {}
