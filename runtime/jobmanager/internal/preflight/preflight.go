@@ -39,11 +39,14 @@ type Report struct {
 }
 
 // Check replays all unfinished workflow runs, and decodes a sample of the other state. It returns an
-// error if the next version would break a run.
+// error if the next version would break a run, or misread the values of a later edition.
 func (c *Change) Check(ctx context.Context) (Report, error) {
 	report := Report{Opened: accessWarnings(c.Current, c.Next)}
 	if c.Sandbox == nil {
 		return report, nil
+	}
+	if err := checkEditions(ctx, c, &report); err != nil {
+		return report, err
 	}
 	if err := checkRuns(ctx, c, &report); err != nil {
 		return report, err

@@ -77,14 +77,20 @@ func (s *sample) full() bool {
 	return s.keys == sampleKeys || len(s.values) >= sampleEntries || s.bytes >= sampleBytes
 }
 
+// entryID returns the state ID of the entries that hold the sample's values.
+func (s *sample) entryID(state *statequery.Snapshot) uint16 {
+	id, _ := state.Dictionary.StateID(s.state.Owner(s.function.Type), s.state.Name)
+	if statequery.IsCollection(s.state.Type) || s.state.Windows != nil {
+		id |= functions.MapEntries
+	}
+	return id
+}
+
 // fill reads key groups until all samples are full.
 func fill(ctx context.Context, state *statequery.Snapshot, samples []*sample, report *Report) error {
 	byID := map[uint16][]*sample{} // several modules may declare a shared state
 	for _, s := range samples {
-		id, _ := state.Dictionary.StateID(s.state.Owner(s.function.Type), s.state.Name)
-		if statequery.IsCollection(s.state.Type) || s.state.Windows != nil {
-			id |= functions.MapEntries
-		}
+		id := s.entryID(state)
 		byID[id] = append(byID[id], s)
 	}
 	return scan(ctx, state, report, byID, func(group map[uint16][]statestore.Entry) bool {
