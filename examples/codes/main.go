@@ -28,7 +28,10 @@ var (
 	devices = weir.Map[string, int64]("devices")
 )
 
-func init() { weir.Handle("auth/code", enter) }
+func init() {
+	weir.Edition(2)
+	weir.Handle("auth/code", enter)
+}
 
 func main() {}
 

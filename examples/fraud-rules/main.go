@@ -49,6 +49,7 @@ var (
 )
 
 func init() {
+	weir.Edition(2)
 	weir.Ingress("rules", "fraud/rule")
 	weir.Ingress("payments", "fraud/account")
 	weir.Egresses("alerts")

@@ -27,6 +27,7 @@ var (
 )
 
 func init() {
+	weir.Edition(2)
 	weir.Egresses("reports")
 	weir.Handle("shop/till", till)
 	weir.Handle("shop/night", night)

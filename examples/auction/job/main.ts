@@ -1,3 +1,6 @@
+import * as weir from "@weir/sdk";
 import "./catalog.ts";
 import "./lot.ts";
 import "./payment.ts";
+
+weir.edition(2);
