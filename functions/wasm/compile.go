@@ -167,11 +167,21 @@ func limitCompiler(bytes int64) error {
 		{"files", unix.RLIMIT_FSIZE, maxCode},
 		{"core files", unix.RLIMIT_CORE, 0},
 	} {
-		if err := unix.Setrlimit(l.resource, &unix.Rlimit{Cur: l.max, Max: l.max}); err != nil {
+		if err := lowerLimit(l.resource, l.max); err != nil {
 			return fmt.Errorf("limit %s: %w", l.what, err)
 		}
 	}
 	return limitMemory(uint64(bytes), uint64(budget))
+}
+
+// lowerLimit sets a resource limit. It keeps an inherited hard limit that is lower.
+func lowerLimit(resource int, to uint64) error {
+	var inherited unix.Rlimit
+	if err := unix.Getrlimit(resource, &inherited); err != nil {
+		return err
+	}
+	to = min(to, inherited.Max)
+	return unix.Setrlimit(resource, &unix.Rlimit{Cur: to, Max: to})
 }
 
 // compile has a child prepare a module.

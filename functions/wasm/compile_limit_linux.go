@@ -10,7 +10,7 @@ import (
 // The Go runtime reserves over 1 GiB of addresses, so only the second limit can be small.
 func limitMemory(addresses, writable uint64) error {
 	for resource, bytes := range map[int]uint64{unix.RLIMIT_AS: addresses, unix.RLIMIT_DATA: writable} {
-		if err := unix.Setrlimit(resource, &unix.Rlimit{Cur: bytes, Max: bytes}); err != nil {
+		if err := lowerLimit(resource, bytes); err != nil {
 			return fmt.Errorf("limit memory: %w", err)
 		}
 	}

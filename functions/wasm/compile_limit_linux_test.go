@@ -4,12 +4,34 @@ package wasm_test
 
 import (
 	"errors"
+	"os"
+	"os/exec"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/fstest"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/weir-run/weir/functions/wasm"
 )
+
+func TestTheCompilerKeepsLowerHardLimits(t *testing.T) {
+	const limited = "TEST_WITH_HARD_LIMITS"
+	if os.Getenv(limited) != "" {
+		if _, err := open(t, wasm.Config{CacheDir: t.TempDir(), CompileTimeout: compileTimeout}).Prepare(t.Context(), hostileGuest(answer).bytes()); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	child := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -d 1000000 && ulimit -t 20 && ulimit -f 20000 && exec "$@"`, "sh", os.Args[0], "-test.run", t.Name())
+	child.Env = append(os.Environ(), limited+"=1")
+	runtime.LockOSThread()                                               // the thread ends with the test
+	_ = unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_SYS_RESOURCE, 0, 0, 0) // only root can raise limits, or drop that right
+	if out, err := child.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
 
 func TestTheCompilerStaysWithinTheFreeMemoryOfTheCgroup(t *testing.T) {
 	e := open(t, wasm.Config{CacheDir: t.TempDir(), CompileTimeout: compileTimeout})
