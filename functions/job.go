@@ -234,6 +234,11 @@ type Description struct {
 	Notes     []string       `json:"notes,omitempty"`    // advice from the SDK, which weir build prints
 
 	ChecksState bool `json:"checksState,omitempty"` // the module accepts abi.KindCheck
+
+	// ChecksGo is set if the SDK uses the host's JSON conversion only with Go releases that it knows.
+	ChecksGo bool `json:"checksGo,omitempty"`
+	// UnknownGo is set by the host: the Go release of a module that lacks this check and needs it.
+	UnknownGo string `json:"unknownGo,omitempty"`
 }
 
 // FunctionSpec is one function type of a module. Its place in Description.Functions is its index in the ABI.

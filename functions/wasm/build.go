@@ -66,6 +66,7 @@ func build(ctx context.Context, cache wazero.CompilationCache, b []byte) (_ *pre
 	p.image, p.Globals, p.In, p.Out = t.image, t.globals, t.in, t.out
 	p.Generators, p.InitEach = t.generators, t.initEach
 	p.Prepared = Prepared{Digest: Digest(b), Description: t.description, Standard: w.bakeable, Memory: int64(m.memory.min) * wasmPage}
+	p.Description.UnknownGo = m.unknownGo(&p.Description)
 	if p.Standard {
 		p.Memory = int64(len(t.image))
 	}

@@ -236,7 +236,7 @@ func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[int]string{11: "sha256:f676638d5e55597fbb5283cef909dd510142d1f87173d5112bbcf126b9061272"}
+	want := map[int]string{12: "sha256:f676638d5e55597fbb5283cef909dd510142d1f87173d5112bbcf126b9061272"}
 	if got := Digest(out); want[rewriterVersion] != got {
 		t.Errorf("version %d writes %s: give it a new version, and put this digest here", rewriterVersion, got)
 	}

@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions/wasm/internal/goopt"
+	"github.com/weir-run/weir/internal/gorelease"
 )
 
 // optimize returns the module with faster code if a supported Go compiler built it, and the plans
 // for that code. If the new code would exceed a static limit, it returns its arguments.
 func (m *module) optimize(plans []plan) (*module, []plan) {
-	if !goopt.Supports(m.producers) {
+	if !gorelease.Tested(m.goToolchain()) {
 		return m, plans
 	}
 	functions := make([]goopt.Function, len(m.imports)+len(m.bodies))

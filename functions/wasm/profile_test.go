@@ -33,7 +33,7 @@ func TestProfile(t *testing.T) {
 	}
 	stripped := bytes.ReplaceAll(binary, []byte("\x04name"), []byte("\x04none"))
 	samples := p.Take(stripped)
-	for _, want := range [][2]string{{"encoding/json.(*decodeState).literalInterface", "encoding/json.(*decodeState).valueInterface"}, {"[host] random_get", "syscall.random_get"}} {
+	for _, want := range [][2]string{{"fmt.(*pp).printValue", "fmt.(*pp).doPrint"}, {"[host] random_get", "syscall.random_get"}} {
 		if !slices.ContainsFunc(samples, func(s wasm.Sample) bool {
 			callee := slices.Index(s.Stack, want[0])
 			return s.Count > 0 && callee >= 0 && slices.Contains(s.Stack[callee:], want[1])

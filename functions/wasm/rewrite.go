@@ -6,7 +6,7 @@ import (
 )
 
 // rewriterVersion is part of every cache key: change it whenever rewritten code or images change.
-const rewriterVersion = 11
+const rewriterVersion = 12
 
 // Names that the rewriter exports to the host.
 const (

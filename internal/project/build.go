@@ -28,7 +28,7 @@ type Built struct {
 	Bytes  int64    `json:"bytes"`
 	Millis float64  `json:"millis"`
 	Notes  []string `json:"notes,omitempty"` // set by the caller; see Notes
-	// Warning says why the module is slower than it could be with another toolchain.
+	// Warning says how the toolchain or its settings affected the module.
 	Warning string `json:"warning,omitempty"`
 }
 

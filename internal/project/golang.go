@@ -3,10 +3,13 @@ package project
 import (
 	"bytes"
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/weir-run/weir/internal/stdpatch"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/sdk"
 )
 
@@ -26,20 +29,33 @@ func buildGo(ctx context.Context, environ []string, folder, file string) (warnin
 	if err := checkGoEdition(folder); err != nil {
 		return "", err
 	}
-	builder, zones := stdpatch.New(ctx, environ, folder), loadsZones(file)
-	if err := runGoBuild(ctx, builder, file, zones); err != nil || loadsZones(file) == zones {
-		return builder.Note, err
+	const loadsZones, hasWorkflows = "time.LoadLocation", "github.com/weir-run/weir/sdk/go.activateWorkflow"
+	builder, zones := stdpatch.New(ctx, environ, folder), links(file, loadsZones)
+	err = runGoBuild(ctx, builder, file, zones)
+	if err == nil && links(file, loadsZones) != zones {
+		err = runGoBuild(ctx, builder, file, !zones)
 	}
-	return builder.Note, runGoBuild(ctx, builder, file, !zones)
+	if failure, ok := errors.AsType[*usererr.Error](err); ok {
+		failure.Hints = append(failure.Hints, builder.Notes...) // the choice of toolchain may be the cause
+	}
+	if err == nil && builder.Untested != nil && links(file, hasWorkflows) {
+		if err := os.Remove(file); err != nil {
+			return "", err
+		}
+		return "", usererr.New("cannot build the workflows of "+filepath.Base(folder)+": time.Now and random numbers would change when they replay",
+			builder.Untested.Error(),
+			"if the workflows use only Workflow.Now, Rand and UUID for those, you can set "+stdpatch.OptOut+"=stock instead")
+	}
+	return strings.Join(builder.Notes, "; "), err
 }
 
-// loadsZones looks for time.LoadLocation in a module's table of function names.
-func loadsZones(file string) bool {
+// links looks for a function in a module's table of function names.
+func links(file, function string) bool {
 	if stat, err := os.Stat(file); err != nil || !stat.Mode().IsRegular() {
 		return false
 	}
 	module, err := os.ReadFile(file)
-	return err == nil && bytes.Contains(module, []byte("\x00time.LoadLocation\x00"))
+	return err == nil && bytes.Contains(module, []byte("\x00"+function+"\x00"))
 }
 
 // runGoBuild builds reproducibly, so that the server can recognize an unchanged deployment.

@@ -9,6 +9,7 @@ import (
 	"go/scanner"
 	"go/token"
 	"go/types"
+	"go/version"
 	"io"
 	"io/fs"
 	"maps"
@@ -31,16 +32,25 @@ type patch struct {
 	files   string // the package's files that the patch changes or relies on, separated by spaces
 	assumes string // declarations that it relies on, in addition to the functions that it replaces
 	edits   []edit
-	// digest identifies the code of the replaced and assumed declarations, and of assembly files.
-	// Review the patch against the new source before you update it.
+	rename  edit // applies throughout the added file, for a function that Go has renamed
+	// digest lists the known versions of the replaced and assumed declarations and of assembly files.
+	// Review the patch against the new source before you add one.
 	digest string
+	// The first and the last release that the patch is for, if there is such a limit.
+	since, until string
+}
+
+func forRelease(patches []patch, release string) []patch {
+	return slices.DeleteFunc(slices.Clone(patches), func(p patch) bool {
+		return version.Compare(release, p.since) < 0 || p.until != "" && version.Compare(release, p.until) > 0
+	})
 }
 
 // An edit replaces text that occurs exactly once in the files of its patch.
 type edit struct{ old, new string }
 
 // patchAll returns the overlay for a source tree by path, and the packages that it had to skip.
-func patchAll(src fs.FS) (files map[string]string, skipped []string) {
+func patchAll(src fs.FS, patches []patch) (files map[string]string, skipped []string) {
 	host := addedFile("weirhost", "weirhost") // twice, because the FIPS packages cannot import from internal
 	files = map[string]string{"internal/weirhost/weir.go": host, "crypto/internal/fips140deps/weirhost/weir.go": host}
 	for _, p := range patches {
@@ -58,39 +68,56 @@ func addedFile(pkg, source string) string {
 	return "package " + path.Base(strings.TrimSuffix(pkg, "/v2")) + "; " + string(text)
 }
 
-func (p *patch) apply(src fs.FS) (map[string]string, error) {
-	source := addedFile(p.pkg, p.source)
-	replacements, err := declarations(source)
-	if err != nil {
-		return nil, err
-	}
-	files, digest, missing := map[string]string{}, sha256.New(), strings.Fields(p.assumes)
+// text returns the file that the patch adds.
+func (p *patch) text() string {
+	return strings.ReplaceAll(addedFile(p.pkg, p.source), p.rename.old, p.rename.new)
+}
+
+// read returns the patch's files with the replaced functions renamed, and the code that it relies on.
+func (p *patch) read(src fs.FS) (files map[string]string, code []string, err error) {
+	files = map[string]string{}
+	replacements, missing := declarations(p.text()), strings.Fields(p.assumes)
 	for name := range strings.FieldsSeq(p.files) {
 		name = path.Join(p.pkg, name)
 		b, err := fs.ReadFile(src, name)
 		if err != nil {
-			return nil, err
+			return nil, code, err
 		}
 		text := string(b)
 		var originals []declaration
 		if path.Ext(name) == ".s" {
-			writeTokens(digest, text)
-		} else if originals, err = declarations(text); err != nil {
-			return nil, err
+			code = append(code, text)
+		} else {
+			originals = declarations(text)
 		}
 		for _, d := range slices.Backward(originals) {
 			if i := slices.Index(missing, d.name); i >= 0 {
 				missing = slices.Delete(missing, i, i+1)
-				writeTokens(digest, d.code)
+				code = append(code, d.code)
 			} else if slices.ContainsFunc(replacements, func(r declaration) bool { return r.name == d.name }) {
 				text = text[:d.nameAt] + "std_" + text[d.nameAt:]
-				writeTokens(digest, d.code)
+				code = append(code, d.code)
 			}
 		}
 		files[name] = text
 	}
-	if got := fmt.Sprintf("%.6x", digest.Sum(nil)); got != p.digest || len(missing) > 0 {
-		return nil, fmt.Errorf("the digest is %s, not %s; missing declarations: %q", got, p.digest, missing)
+	if len(missing) > 0 {
+		return nil, code, fmt.Errorf("missing declarations: %q", missing)
+	}
+	return files, code, nil
+}
+
+func (p *patch) apply(src fs.FS) (map[string]string, error) {
+	files, code, err := p.read(src)
+	if err != nil {
+		return nil, err
+	}
+	digest := sha256.New()
+	for _, c := range code {
+		writeTokens(digest, c)
+	}
+	if got := fmt.Sprintf("%.6x", digest.Sum(nil)); !slices.Contains(strings.Fields(p.digest), got) {
+		return nil, fmt.Errorf("the digest %s is not listed", got)
 	}
 	for _, e := range p.edits {
 		found := 0
@@ -102,7 +129,7 @@ func (p *patch) apply(src fs.FS) (map[string]string, error) {
 			return nil, fmt.Errorf("%q occurs %d times", e.old, found)
 		}
 	}
-	files[path.Join(p.pkg, "weir.go")] = source
+	files[path.Join(p.pkg, "weir.go")] = p.text()
 	return files, nil
 }
 
@@ -112,12 +139,14 @@ type declaration struct {
 	nameAt     int
 }
 
-func declarations(text string) (all []declaration, err error) {
-	file, err := parser.ParseFile(token.NewFileSet(), "", text, parser.SkipObjectResolution)
-	if err != nil {
-		return nil, err
-	}
+// declarations ignores syntax errors, because the source may be of a later Go release than this
+// program. If a patch relies on a declaration that is misread, its digest does not match.
+func declarations(text string) (all []declaration) {
+	file, _ := parser.ParseFile(token.NewFileSet(), "", text, parser.SkipObjectResolution|parser.AllErrors)
 	add := func(prefix string, name *ast.Ident, n ast.Node) {
+		if n.End() < n.Pos() || n.End() > file.FileEnd {
+			return
+		}
 		all = append(all, declaration{prefix + name.Name, text[n.Pos()-file.FileStart : n.End()-file.FileStart], int(name.Pos() - file.FileStart)})
 	}
 	ast.Inspect(file, func(n ast.Node) bool {
@@ -134,7 +163,7 @@ func declarations(text string) (all []declaration, err error) {
 		}
 		return true
 	})
-	return all, nil
+	return all
 }
 
 // writeTokens writes code without its comments and indentation.

@@ -4,10 +4,10 @@ import "strings"
 
 const fips = "crypto/internal/fips140/"
 
-// patches lists the changes to the standard library. BenchmarkEveryday measures them.
-var patches = []patch{
+// speedPatches make the standard library faster in the sandbox. BenchmarkEveryday measures them.
+var speedPatches = []patch{
 	{
-		pkg: "runtime", digest: "9153a70ce99c", source: "malloc", files: "malloc.go mbitmap.go mcache.go mgc.go mgcmark.go mgcpacer.go mheap.go time.go",
+		pkg: "runtime", digest: "9153a70ce99c c3c8127106b4", source: "malloc", files: "malloc.go mbitmap.go mcache.go mgc.go mgcmark.go mgcpacer.go mheap.go time.go",
 		assumes: "mallocgcTiny mallocgcSmallNoscan mallocgcSmallScanNoHeader nextFreeFast mcache.nextFree mcache.refill mcache.releaseAll " +
 			"mspan mspan.nextFreeIndex mspan.writeHeapBitsSmall spanHeapBitsRange makeSpanClass",
 		edits: []edit{{"func timeSleep(ns int64) {", "func timeSleep(ns int64) { if weirSleep != nil { weirSleep() }"}},
@@ -28,16 +28,28 @@ var patches = []patch{
 			{"TEXT ·IndexByteString(", "TEXT ·std_IndexByteString("},
 		},
 	},
-	{pkg: "sync", digest: "381af9dad0ce", source: "pool", files: "pool.go", assumes: "Pool Pool.pin poolLocalInternal"},
+	{pkg: "sync", digest: "381af9dad0ce 9b943c59a9a4", source: "pool", files: "pool.go", assumes: "Pool Pool.pin poolLocalInternal"},
 	{pkg: "fmt", digest: "52b177ad9333", source: "fmt", files: "print.go"},
 	{pkg: "strconv", digest: "dec420cdc1b3", source: "strconv", files: "number.go"},
 	{pkg: "strings", digest: "3245bc217266", source: "strings", files: "strings.go"},
 	{
-		pkg: "regexp", digest: "d090cfdd3908", source: "regexp", files: "regexp.go exec.go", assumes: "Regexp",
+		pkg: "regexp", until: "go1.26", digest: "d090cfdd3908", source: "regexp", files: "regexp.go exec.go", assumes: "Regexp",
 		edits: []edit{{"type Regexp struct {", "type Regexp struct { weir []byte;"}},
 	},
 	{
-		pkg: "encoding/json", digest: "50ff5f729a9f", source: "json", files: "decode.go encode.go scanner.go stream.go",
+		pkg: "regexp", since: "go1.27", digest: "1333235effce", source: "regexp", files: "regexp.go exec.go", assumes: "Regexp",
+		edits: []edit{{"type Regexp struct {", "type Regexp struct { weir []byte;"}}, rename: edit{"doExecute", "find"},
+	},
+	{
+		pkg: "encoding/json", since: "go1.27", digest: "84274385757f", source: "jsonv2",
+		files: "v2_decode.go v2_encode.go v2_options.go v2_scanner.go v2_stream.go", assumes: "Decoder.Decode Encoder.Encode DefaultOptionsV1",
+		edits: []edit{
+			{"jsonv2.Unmarshal(b, v, dec.opts)", "dec.weirUnmarshal(b, v)"},
+			{"jsonv2.MarshalEncode(e, v)", "enc.weirMarshal(e, v)"},
+		},
+	},
+	{
+		pkg: "encoding/json", until: "go1.26", digest: "50ff5f729a9f", source: "json", files: "decode.go encode.go scanner.go stream.go",
 		assumes: "Decoder.Decode Decoder.readValue Encoder.Encode decodeState",
 		edits: []edit{
 			{"dec.d.unmarshal(v)", "dec.d.weirUnmarshal(v)"},
@@ -45,10 +57,10 @@ var patches = []patch{
 			{"for scanp >= 0 {", "for scanp >= 0 { if n := dec.weirScan(scanp); n > 0 { return n, nil }"},
 		},
 	},
-	{pkg: "encoding/base64", digest: "fa24557085df", source: "base64", files: "base64.go", assumes: "Encoding"},
+	{pkg: "encoding/base64", digest: "fa24557085df 6a3639add3ce", source: "base64", files: "base64.go", assumes: "Encoding"},
 	{pkg: "encoding/hex", digest: "25c1a8eb5ce7", source: "hex", files: "hex.go"},
 	{
-		pkg: "compress/flate", digest: "a5c1c3aecfcf", source: "flate", files: "deflate.go inflate.go dict_decoder.go",
+		pkg: "compress/flate", digest: "a5c1c3aecfcf 4660c8e97cd9", source: "flate", files: "deflate.go inflate.go dict_decoder.go",
 		assumes: "Writer NewWriterDict compressor.close decompressor decompressor.Read decompressor.Reset dictDecoder.init",
 		edits: []edit{
 			{"d    compressor", "d *compressor; weir weirPending"},
@@ -69,8 +81,10 @@ var patches = []patch{
 	{pkg: fips + "ed25519", digest: "c46f0e642d36", source: "ed25519", files: "ed25519.go", assumes: "PrivateKey PublicKey"},
 	{pkg: fips + "ecdsa", digest: "aaad6d7a79b8", source: "ecdsa", files: "ecdsa.go ecdsa_noasm.go", assumes: "PublicKey Signature"},
 	{pkg: fips + "bigmod", digest: "986774575070", source: "bigmod", files: "nat.go", assumes: "Nat Modulus"},
+}
 
-	// These make a workflow's time, random numbers and output stable on replay.
+// replayPatches make a workflow's time, random numbers and output stable on replay.
+var replayPatches = []patch{
 	{
 		pkg: "time", digest: "437f60e15f31", source: "time", files: "time.go sleep.go", assumes: "Now Since Until",
 		edits: []edit{{"mono := runtimeNow()", "mono := weirClock()"}},
@@ -78,6 +92,7 @@ var patches = []patch{
 	{pkg: "math/rand", digest: "86b6f4278d77", source: "rand", files: "rand.go"},
 	{pkg: "math/rand/v2", digest: "eb31434348e0", source: "randv2", files: "rand.go"},
 	{pkg: "crypto/internal/sysrand", digest: "f865ba466e87", source: "sysrand", files: "rand.go"},
+	{pkg: "uuid", since: "go1.27", digest: "241871eb579f", source: "uuid", files: "uuid.go"},
 	{pkg: "syscall", digest: "c266f58ab49f", source: "syscall", files: "fs_wasip1.go"},
 }
 

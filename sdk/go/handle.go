@@ -282,7 +282,7 @@ func (r *registry) describe() []byte {
 	}
 	if hostjson.Available() {
 		r.require(abi.FeatureValues)
-		b = append(b, `],"notes":[`...)
+		b = append(b, `],"checksGo":true,"notes":[`...)
 		for i, note := range r.notes {
 			b = appendQuoted(comma(b, i), note)
 		}

@@ -15,6 +15,8 @@ type Workflow struct {
 	run      workflowRun
 	settings map[string]string
 	source   *rand.ChaCha8
+	//lint:ignore U1000 used only in a module
+	lastUUID uint64 // the timestamp of the latest uuid.NewV7
 }
 
 // HandleWorkflow registers fn as version 1 of the workflow name, which has the form

@@ -27,6 +27,8 @@ var (
 	randV2Hook func() (uint64, bool)
 	//go:linkname entropyHook crypto/internal/sysrand.weirRand
 	entropyHook func() (uint64, bool)
+	//go:linkname lastUUIDHook uuid.weirLastV7
+	lastUUIDHook func() *uint64
 	//go:linkname mutedHook syscall.weirMuted
 	mutedHook func() bool
 )
@@ -82,7 +84,7 @@ func warnIfUnpatched(c *Call) {
 	patched := time.Now().UnixMilli() == 0
 	if activeWorkflow = nil; !patched {
 		c.log(abi.LogWarn, "this module has Go's stock standard library, so time.Now and random numbers change when a workflow replays; "+
-			"use Workflow.Now, Rand and UUID, or build with weir build")
+			"use Workflow.Now, Rand and UUID, or build with weir build and follow its warnings")
 	}
 }
 
@@ -99,6 +101,12 @@ func hookStandardLibrary() {
 			return 0, false
 		}
 		return activeWorkflow.random().Uint64(), true
+	}
+	lastUUIDHook = func() *uint64 {
+		if activeWorkflow == nil {
+			return nil
+		}
+		return &activeWorkflow.lastUUID
 	}
 	sleepHook = func() {
 		if activeWorkflow != nil {

@@ -19,7 +19,7 @@ type row struct {
 // table is the drawing in ARCHITECTURE.md. Its order does not matter.
 var table = []row{
 	{"functions", []string{"internal/regexcost", "sdk/abi", "sdk/zoneinfo", "internal/yamlfile"}},
-	{"functions/wasm", []string{"functions", "sdk/abi", "internal/cgroup", "internal/stdhost", "internal/values"}},
+	{"functions/wasm", []string{"functions", "sdk/abi", "internal/cgroup", "internal/gorelease", "internal/stdhost", "internal/values"}},
 
 	{"router", []string{"functions", "internal/short"}},
 	{"router/routertest", []string{"router", "functions"}},
@@ -116,7 +116,8 @@ var table = []row{
 	{"internal/usererr", nil},
 	{"internal/yamlfile", nil},
 	{"internal/stdhost", []string{"sdk/zoneinfo"}},
-	{"internal/stdpatch", nil},
+	{"internal/gorelease", nil},
+	{"internal/stdpatch", []string{"internal/gorelease"}},
 	{"internal/testenv/guest", []string{"internal/stdpatch"}},
 	{"internal/testenv/guest/guesttest", []string{"internal/testenv/guest", "functions/wasm"}},
 	// Test servers and tools may use everything. No row of the product lists them.

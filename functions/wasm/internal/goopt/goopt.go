@@ -17,10 +17,7 @@
 // The output is metered and validated like any uploaded code, so a bug here cannot weaken the sandbox.
 package goopt
 
-import (
-	"regexp"
-	"slices"
-)
+import "slices"
 
 // AddedLocals is the number of i32 locals that rewritten code uses after the function's own. They
 // only name addresses, so reading or writing them compiles to no instruction.
@@ -31,12 +28,6 @@ type Function struct {
 	Code   []byte // nil for a function that does not have Go's signature, (i32) -> i32
 	Locals uint32 // including the parameter
 }
-
-var testedVersions = regexp.MustCompile(`\x02Go.go1\.26\b`)
-
-// Supports reports whether a module's "producers" section names a Go release for which the
-// package's assumptions have been checked.
-func Supports(producers []byte) bool { return testedVersions.Match(producers) }
 
 // Optimize returns the new code of each function, or nil for one that stays as it is. The slices
 // are indexed like the module's functions, and memory is its initial size in bytes.

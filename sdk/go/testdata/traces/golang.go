@@ -23,11 +23,13 @@ func init() {
 	})
 }
 
+var standardUUIDs = func() any { return nil }
+
 func stdlib(wf *weir.Workflow, _ string) (string, error) {
 	start := time.Now()
 	log.Print("trace-log")
 	defer fmt.Println("trace-log")
-	_, err := call(wf, "a", fmt.Sprint(start, oldrand.Int(), rand.Int(), cryptorand.Text(), wf.UUID())).Get()
+	_, err := call(wf, "a", fmt.Sprint(start, oldrand.Int(), rand.Int(), cryptorand.Text(), wf.UUID(), standardUUIDs())).Get()
 	return time.Since(start).String(), err
 }
 
