@@ -11,6 +11,13 @@ export GOFLAGS    += -trimpath
 # Settings such as WEIR_KAFKA would point tests at a real cluster.
 unexport $(filter-out WEIR_BIN WEIR_GO_STDLIB,$(filter WEIR_%,$(.VARIABLES)))
 
+# Weir depends on Go's internals, so an untested release is replaced with a tested one.
+TESTED_GO := $(shell $(if $(GOTOOLCHAIN),GOTOOLCHAIN='$(GOTOOLCHAIN)') sh tools/go-toolchain.sh)
+ifneq ($(TESTED_GO),)
+override GOTOOLCHAIN := $(TESTED_GO)
+export GOTOOLCHAIN
+endif
+
 FUZZTIME    ?= 20s
 FUZZOTHERS  ?= $(FUZZTIME)
 FROM        ?= 1
@@ -50,6 +57,10 @@ test: ## every test that needs no server
 	go test -timeout $(TESTTIMEOUT) ./...
 	overlay=$$(go run ./internal/tools/plant) && \
 		go test -timeout $(TESTTIMEOUT) -tags planted -overlay $$overlay -run '^TestEverySeedThatFoundABug' ./runtime/internal/sim
+
+.PHONY: test-go
+test-go: ## the tests that depend on the Go release, with the other tested one; GO=go1.N.0 reports what a new release breaks
+	TESTTIMEOUT=$(TESTTIMEOUT) sh tools/test-go.sh $(GO)
 
 .PHONY: test-rust test-typescript test-client typescript-engine
 test-rust: ## tests and clippy of the Rust SDK; needs Rust with the wasm32-unknown-unknown target
