@@ -57,7 +57,7 @@ func TestPatchesApplyAndKeepLineNumbers(t *testing.T) {
 }
 
 func TestChangedSourceIsNotPatched(t *testing.T) {
-	const name = "sync/pool.go"
+	const name = "encoding/base64/base64.go"
 	text, err := os.ReadFile(filepath.Join(goroot(t), "src", name))
 	if err != nil {
 		t.Fatal(err)
@@ -66,12 +66,12 @@ func TestChangedSourceIsNotPatched(t *testing.T) {
 		after, insert string
 		patched       bool
 	}{
-		{"func (p *Pool) Get() any {", " // a comment", true},
-		{"func (p *Pool) Get() any {", " println()", false},
-		{"type Pool struct {", " extra int", false},
+		{"func (enc *Encoding) Encode(dst, src []byte) {", " // a comment", true},
+		{"func (enc *Encoding) Encode(dst, src []byte) {", " println()", false},
+		{"type Encoding struct {", " extra int", false},
 	} {
 		files, skipped := patchAll(fstest.MapFS{name: {Data: []byte(strings.Replace(string(text), c.after, c.after+c.insert, 1))}}, speedPatches)
-		if (files[name] != "") != c.patched || slices.Contains(skipped, "sync") == c.patched {
+		if (files[name] != "") != c.patched || slices.Contains(skipped, "encoding/base64") == c.patched {
 			t.Errorf("%+v: skipped %q", c, skipped)
 		}
 	}
@@ -100,7 +100,7 @@ func TestToolchainInTheModuleCache(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := New(t.Context(), append(os.Environ(), "GOMODCACHE="+cache, "GOROOT="+root, "GOCACHE="+t.TempDir()), t.TempDir())
-	out, err := b.Go(t.Context(), "list", "-overlay="+b.overlay, "-f", "{{.GoFiles}}", "sync").CombinedOutput()
+	out, err := b.Go(t.Context(), "list", "-overlay="+b.overlay, "-f", "{{.GoFiles}}", "encoding/base64").CombinedOutput()
 	if err != nil || b.Notes != nil || !strings.Contains(string(out), "weir.go") {
 		t.Errorf("note %q; go list: %s, %v", b.Notes, out, err)
 	}

@@ -28,8 +28,6 @@ var speedPatches = []patch{
 			{"TEXT ·IndexByteString(", "TEXT ·std_IndexByteString("},
 		},
 	},
-	{pkg: "sync", digest: "381af9dad0ce 9b943c59a9a4", source: "pool", files: "pool.go", assumes: "Pool Pool.pin poolLocalInternal"},
-	{pkg: "fmt", digest: "52b177ad9333", source: "fmt", files: "print.go"},
 	{pkg: "strconv", digest: "dec420cdc1b3", source: "strconv", files: "number.go"},
 	{pkg: "strings", digest: "3245bc217266", source: "strings", files: "strings.go"},
 	{
