@@ -19,8 +19,9 @@ func checkGoEdition(folder string) error {
 			continue
 		}
 		positions := token.NewFileSet()
-		file, err := parser.ParseFile(positions, filepath.Join(folder, entry.Name()), nil, parser.SkipObjectResolution)
-		if err != nil {
+		// Syntax errors are ignored, because the source may be for a later Go release than this program.
+		file, _ := parser.ParseFile(positions, filepath.Join(folder, entry.Name()), nil, parser.SkipObjectResolution)
+		if file == nil {
 			continue
 		}
 		if at := editionInMain(file); at.IsValid() {
