@@ -11,6 +11,10 @@ import (
 // TagWindowTimer marks a timer of the window operator. It is empty, and never reaches a guest.
 const TagWindowTimer Tag = 24
 
+// TagFiring identifies the firing that has caused a message, if that window can fire again. See
+// docs/internals/window-protocol.md.
+const TagFiring Tag = 25
+
 // Windows describes how a window function's messages are grouped.
 type Windows = abi.Windows
 

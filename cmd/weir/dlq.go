@@ -90,7 +90,8 @@ func dlqRedriveCommand(s *shell) *cobra.Command {
 		Use:   "redrive JOB [ID...]",
 		Short: "Send dead letters to their functions again",
 		Example: `  weir dlq redrive ad-billing 'billing-dead[0]@17'
-  weir dlq redrive ad-billing --all`,
+  weir dlq redrive ad-billing --all
+  weir dlq redrive ad-billing late    # all records that windows dropped as late`,
 		Args:              arguments(1, -1),
 		ValidArgsFunction: s.completeJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -146,7 +147,8 @@ func showRedrive(s *shell, done jobmanager.RedriveView) error {
 		return usererr.New(plural(done.Failed, "message")+" failed again", "weir dlq list shows why")
 	case done.Late > 0:
 		return usererr.New(plural(done.Late, "message")+" dropped as late",
-			"the expired window's result is unchanged; correct it downstream, then run weir dlq delete", "see "+see("docs/dead-letters.md"))
+			"the expired window's result is unchanged; correct it downstream, then run weir dlq delete",
+			"or deploy a late callback or more allowed lateness, and redrive again", "see "+see("docs/dead-letters.md"))
 	}
 	return nil
 }
@@ -159,7 +161,8 @@ func dlqDeleteCommand(s *shell) *cobra.Command {
 		Long: `Deletes dead letters permanently. A letter in Kafka stays in its topic, but is no longer listed,
 counted or redriven.`,
 		Example: `  weir dlq delete shop stored-0-17
-  weir dlq delete shop --all`,
+  weir dlq delete shop --all
+  weir dlq delete shop late    # all records that windows dropped as late`,
 		Args:              arguments(1, -1),
 		ValidArgsFunction: s.completeJobs,
 		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {

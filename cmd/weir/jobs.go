@@ -186,6 +186,9 @@ func jobRows(t *table, d *jobDescription) {
 	if d.From != "" {
 		t.row("from", "savepoint "+d.From)
 	}
+	if d.Edition > 1 {
+		t.row("edition", d.Edition)
+	}
 	t.row("tasks", taskCount(&d.JobView))
 	taskRows(t, d.TaskStates)
 	standbyRows(t, d.Standby)

@@ -24,6 +24,10 @@ func describeTotals(t *checkpoint.Totals, line func(label, text string)) {
 			printable(id), count(in.Read), count(in.Delivered), count(in.Filtered), count(in.Skipped), count(in.DeadLettered), note))
 	}
 	for _, function := range slices.Sorted(maps.Keys(t.Late)) {
-		line("window", fmt.Sprintf("%s: %s dropped as late", printable(function), plural(int64(t.Late[function]), "record")))
+		text := fmt.Sprintf("%s: %s dropped as late", printable(function), plural(int64(t.Late[function]), "record"))
+		if lost := t.LateNotKept[function]; lost > 0 {
+			text += fmt.Sprintf(", of which %s exceeded the limit for recovery", count(lost))
+		}
+		line("window", text)
 	}
 }

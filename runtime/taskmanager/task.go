@@ -207,7 +207,7 @@ func (t *task) turn() error {
 	if err := t.reclaim(); err != nil {
 		return err
 	}
-	t.account.Settle(wallClock, t.scope.Stats.StateBytes.Load())
+	t.account.Settle(wallClock, max(t.scope.Stats.StateBytes.Load()-t.output.Letters.LateStateBytes(), 0))
 	if err := t.process(); err != nil {
 		return err
 	}

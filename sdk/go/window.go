@@ -112,7 +112,8 @@ type Aggregation[T, A any] struct {
 	Merge func(earlier, later A) A
 	// Fire receives a window's result.
 	Fire func(c *Call, w Window, acc A) error
-	// Late receives the messages whose windows have expired. If it is nil, they are only counted.
+	// Late receives the messages whose windows have expired. If it is nil, they are counted, and in
+	// edition 2 also kept for a redrive.
 	Late func(c *Call, message T) error
 }
 

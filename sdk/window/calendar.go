@@ -128,7 +128,7 @@ func (c *calendar) expire(o *Operator, t Timer) Firing {
 	switch {
 	case t.Action == Early && o.closed(end):
 		return Firing{}
-	case t.Action == OnTime && !o.closed(end), t.Action == Cleanup && t.At < end: // the zone's rules have changed
+	case t.Action == OnTime && !o.closed(end), t.Action == Cleanup && (t.At < end || !o.expired(end)): // the zone's rules or the lateness have changed
 		o.schedule(t.Action, t.ID, end)
 		return Firing{}
 	}

@@ -21,7 +21,7 @@ func (id ID) Kept() bool { return id.Pane > keptBase && id.Pane <= keptBase+MaxK
 
 // Internal reports whether an entry holds the operator's bookkeeping instead of a window's contents.
 func (id ID) Internal(spec *abi.Windows) bool {
-	return id == replaceable || id == counter && spec.Kind == abi.WindowCount || id == wideID && spec.Kind == abi.WindowSession
+	return id.Pane == keptBase || id == counter && spec.Kind == abi.WindowCount || id == wideID && spec.Kind == abi.WindowSession
 }
 
 // Bounds returns the times that a pane or a kept firing covers, for display. It uses only the Spec.

@@ -49,10 +49,13 @@ type Operator struct {
 	Watermark int64
 	// NarrowPanes gives a session a pane for each gap, which is all that older releases can read.
 	NarrowPanes bool
+	// Provisional is set if the on-time and late firings are [Provisional].
+	Provisional bool
 
 	calendars map[abi.Windows]*calendar
 	wide      widePanes // of the current call's address
 	bridged   bool
+	outgrown  []int64
 
 	values [][]byte
 	panes  []Pane
@@ -145,7 +148,7 @@ type Update struct {
 // Add applies an update to the pane that Locate chose. It needs old.Data only for full windows.
 func (o *Operator) Add(old *Pane, u *Update) {
 	p := *old
-	p.Exists, o.bridged = true, false
+	p.Exists, o.bridged, o.outgrown = true, false, o.outgrown[:0]
 	p.First, p.Last, p.Data = u.First, u.Last, u.Data
 	if old.Exists {
 		p.First, p.Last = min(old.First, u.First), max(old.Last, u.Last)

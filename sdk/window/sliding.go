@@ -64,6 +64,10 @@ func (o *Operator) expireSliding(t Timer) Firing {
 	if t.Action == Early && o.closed(end) {
 		return Firing{}
 	}
+	if t.Action == Cleanup && !o.expired(end) { // the lateness has grown
+		o.schedule(Cleanup, t.ID, end)
+		return Firing{}
+	}
 	from := (end - s.Size - s.Offset) / length
 	next, to := from+s.Slide/length, from+s.Size/length // next is the first pane of the next window
 	cached := o.Cache.take(t)

@@ -13,6 +13,9 @@ type LetterCount struct {
 	Topic  int64              `json:"topic,omitempty"`  // letters in Kafka topics
 	Stored int64              `json:"stored,omitempty"` // letters in the key group's state
 	Bytes  int64              `json:"bytes,omitempty"`  // size of the stored letters
+	// Late and LateBytes count the late records that are kept. Stored and Bytes exclude them.
+	Late      int64 `json:"late,omitempty"`
+	LateBytes int64 `json:"lateBytes,omitempty"`
 	// Marked means that the state has information that a list of the topics' letters needs.
 	Marked bool `json:"marked,omitempty"`
 }

@@ -4,9 +4,10 @@ package checkpoint
 // record that is read again after a failure counts once. Manifests share them, so they must not be
 // modified.
 type Totals struct {
-	Ingresses  map[string]IngressTotals `json:"ingresses,omitempty" doc:"By the ID of the ingress or schedule."`
-	Late       map[string]uint64        `json:"late,omitempty" doc:"By window function, the messages that are in no result because their windows had expired."`
-	Incomplete bool                     `json:"incomplete,omitempty" doc:"True if an earlier release, which kept no totals, ran the job for some time."`
+	Ingresses   map[string]IngressTotals `json:"ingresses,omitempty" doc:"By the ID of the ingress or schedule."`
+	Late        map[string]uint64        `json:"late,omitempty" doc:"By window function, the messages that are in no result because their windows had expired."`
+	LateNotKept map[string]uint64        `json:"lateNotKept,omitempty" doc:"By window function, the late messages that were not kept for recovery because the limit was reached."`
+	Incomplete  bool                     `json:"incomplete,omitempty" doc:"True if an earlier release, which kept no totals, ran the job for some time."`
 }
 
 // IngressTotals counts the records of an ingress. Read is the sum of the other fields.
@@ -32,6 +33,9 @@ func (t *Totals) Add(other *Totals) {
 	for function, n := range other.Late {
 		t.AddLate(function, n)
 	}
+	for function, n := range other.LateNotKept {
+		t.AddLateNotKept(function, n)
+	}
 }
 
 // AddIngress adds to the totals of an ingress.
@@ -54,4 +58,12 @@ func (t *Totals) AddLate(function string, n uint64) {
 		t.Late = map[string]uint64{}
 	}
 	t.Late[function] += n
+}
+
+// AddLateNotKept counts late messages for which there was no room.
+func (t *Totals) AddLateNotKept(function string, n uint64) {
+	if t.LateNotKept == nil {
+		t.LateNotKept = map[string]uint64{}
+	}
+	t.LateNotKept[function] += n
 }

@@ -24,6 +24,12 @@ const (
 	MaxStoredBytes = 64 << 20
 )
 
+// A job keeps this many late records or bytes, divided equally among its tasks. It drops further ones.
+const (
+	MaxLate      = 10_000
+	MaxLateBytes = 32 << 20
+)
+
 // Place says where a letter is.
 type Place string
 
@@ -31,7 +37,11 @@ const (
 	Stored    Place = "stored"    // in keyed state
 	Topic     Place = "topic"     // in Kafka
 	Uncounted Place = "uncounted" // in Kafka, but diverted or written by an earlier release
+	KeptLate  Place = "late"      // in keyed state: a message that has not failed, but was late for its window
 )
+
+// InState reports whether the letters of this place are in keyed state.
+func (p Place) InState() bool { return p == Stored || p == KeptLate }
 
 // Ref identifies a failed message within its job. The letter of a failed redrive has the same Ref.
 type Ref struct {
@@ -44,7 +54,7 @@ func (r Ref) String() string { return fmt.Sprintf("%s-%d-%d", r.Place, r.Group, 
 
 // ParseRef reverses Ref.String.
 func ParseRef(text string) (Ref, bool) {
-	for _, place := range []Place{Stored, Topic, Uncounted} {
+	for _, place := range []Place{Stored, Topic, Uncounted, KeptLate} {
 		r := Ref{Place: place}
 		if _, err := fmt.Sscanf(text, string(place)+"-%d-%d", &r.Group, &r.Number); err == nil && r.String() == text {
 			return r, true
@@ -86,6 +96,15 @@ type Ledger struct {
 	SigningKey string `json:"signingKey,omitempty"`
 }
 
+// CountInState adds to the number and size of the letters in a place that is InState.
+func (l *Ledger) CountInState(place Place, letters, bytes int64) {
+	if place == KeptLate {
+		l.Late, l.LateBytes = l.Late+letters, l.LateBytes+bytes
+	} else {
+		l.Stored, l.Bytes = l.Stored+letters, l.Bytes+bytes
+	}
+}
+
 // Adopt assigns the ledger to a job, and reports whether it belonged to another. A job that starts
 // from a savepoint inherits the letters in topics only if it has the same name and namespace.
 func (l *Ledger) Adopt(uid string, job *functions.Job) bool {
@@ -116,6 +135,7 @@ func Merge(counts, updates []checkpoint.LetterCount) []checkpoint.LetterCount {
 func Sum(counts []checkpoint.LetterCount) (sum checkpoint.LetterCount) {
 	for _, c := range counts {
 		sum.Topic, sum.Stored, sum.Bytes = sum.Topic+c.Topic, sum.Stored+c.Stored, sum.Bytes+c.Bytes
+		sum.Late, sum.LateBytes = sum.Late+c.Late, sum.LateBytes+c.LateBytes
 	}
 	return sum
 }

@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strconv"
@@ -30,6 +31,7 @@ const (
 	HeaderOrigin      = "weir-origin"
 	HeaderCaller      = "weir-caller"
 	HeaderCallerKey   = "weir-caller-key"
+	HeaderFiring      = "weir-firing"  // functions.TagFiring, in hexadecimal
 	HeaderHandler     = "weir-handler" // of an input record, whose own headers cannot be trusted
 )
 
@@ -88,6 +90,9 @@ func (l *Letter) Ext() []byte {
 	}
 	if at, err := strconv.ParseInt(l.Fields[HeaderEventTime], 10, 64); err == nil {
 		ext = functions.AppendExt(ext, functions.TagTimestamp, binary.LittleEndian.AppendUint64(nil, uint64(at)))
+	}
+	if origin, err := hex.DecodeString(l.Fields[HeaderFiring]); err == nil && len(origin) > 0 {
+		ext = functions.AppendExt(ext, functions.TagFiring, origin)
 	}
 	for _, h := range l.Record.Headers {
 		ext = functions.AppendHeader(ext, []byte(h.Key), h.Value)

@@ -40,7 +40,7 @@ func DecodeGroup(group functions.KeyGroup, entries map[string][]byte) (*Group, e
 	for key, value := range entries {
 		switch ref, ok := ParseRef(strings.TrimSuffix(key, "/0")); {
 		case !ok || ref.Group != group:
-		case ref.Place != Stored:
+		case !ref.Place.InState():
 			g.Marks[ref] = Mark(value)
 		default:
 			var encoded []byte

@@ -54,6 +54,8 @@ var features = []feature{
 	{name: FeatureRegrouped, stored: deadletter.Displaced},
 	{name: FeaturePagedMaps, stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},
 	{name: "stored-letters", used: func(v *Version) bool { return v.Job.StoreDeadLetters }},
+	{name: "window-chains", stored: func(m *checkpoint.Manifest) bool { return m.EventTime != nil && len(m.EventTime.Chains) > 0 }},
+	{name: "late-records", stored: func(m *checkpoint.Manifest) bool { return deadletter.Sum(m.Letters).Late > 0 }},
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

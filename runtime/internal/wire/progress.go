@@ -1,6 +1,9 @@
 package wire
 
-import "github.com/weir-run/weir/functions"
+import (
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
 
 // Progress says how far the snapshots of some tasks allow event time to advance.
 type Progress struct {
@@ -22,6 +25,9 @@ type Progress struct {
 	Clock *int64 `json:"clock,omitempty"`
 	// Sent has the pairs of sender and target that the committed EventTime.Senders lacks.
 	Sent [][2]string `json:"sent,omitempty"`
+	// Chains are those that the tasks know, and Lags how far they keep functions behind Input.
+	Chains checkpoint.Chains `json:"chains,omitempty"`
+	Lags   map[string]int64  `json:"lags,omitempty"`
 
 	Late     uint64 `json:"late,omitempty"` // since the last commit
 	Outliers uint64 `json:"outliers,omitempty"`
@@ -48,6 +54,16 @@ func (p *Progress) Limit(function string, limit int64, cause string) {
 	}
 }
 
+// Lag keeps the watermark of a function at least this far behind that of the input.
+func (p *Progress) Lag(function string, millis int64) {
+	if millis > p.Lags[function] {
+		if p.Lags == nil {
+			p.Lags = map[string]int64{}
+		}
+		p.Lags[function] = millis
+	}
+}
+
 // Lower returns the lower of two optional watermarks.
 func Lower(a, b *int64) *int64 {
 	if a == nil || b != nil && *b < *a {
@@ -64,6 +80,10 @@ func (p *Progress) Add(other *Progress) {
 	for function, limit := range other.Limits {
 		p.Limit(function, limit, other.Waiting[function])
 	}
+	for function, lag := range other.Lags {
+		p.Lag(function, lag)
+	}
+	p.Chains = p.Chains.With(other.Chains...)
 	p.Late += other.Late
 	p.Outliers += other.Outliers
 }

@@ -58,7 +58,8 @@ func (h *Harness) AdvanceWatermark(t time.Time) {
 			}
 		}
 		limit := min(next.UnixMilli(), abi.EndOfTime)
-		for _, function := range order {
+		for i, function := range order {
+			limit = h.chains.limit(&h.events, order[:i], function, limit)
 			h.events.watermarks[function] = max(h.events.watermark(function), limit)
 			if n = h.deliver(n); n == maxDeliveries {
 				h.t.Fatalf("weirtest: %d invocations in one AdvanceWatermark: check for a timer that always sets itself again", n)
@@ -98,7 +99,7 @@ func eventTimeOrder(all []description) (order []string, cyclic bool) {
 }
 
 func (h *Harness) setEventTimer(m *message, op *abi.Op) {
-	d := delayed{from: *m, op: *op, Delayed: Delayed{time.UnixMilli(op.Delay), string(op.Topic), sent(m, op)}}
+	d := delayed{from: delayedBy(m, op), op: *op, Delayed: Delayed{time.UnixMilli(op.Delay), string(op.Topic), sent(m, op)}}
 	if d.Token != "" {
 		h.cancel(m, d.Token)
 	}
@@ -116,7 +117,11 @@ func (h *Harness) refill() bool {
 		}
 		next := c.timers[i]
 		c.timers = slices.Delete(c.timers, i, i+1)
-		h.send(&next.from, &next.op)
+		if next.from.release != nil {
+			next.from.release()
+		} else {
+			h.send(&next.from, &next.op)
+		}
 	}
 	return true
 }

@@ -57,6 +57,8 @@ type ServiceCall struct {
 
 	harness *Harness
 	handler string
+	firing  firing           // that caused the call
+	time    int64            // event time of that cause
 	resolve func(abi.Record) // replaces handler in a workflow's call
 }
 
@@ -90,7 +92,11 @@ func (c *ServiceCall) finish(status int, body any, headers []Header) *Outcome {
 	for _, header := range headers {
 		ext = abi.AppendHeader(ext, strings.ToLower(header.Name), header.Value)
 	}
-	return h.call(c.From.Type+"#"+c.handler, c.From.Key, abi.KindSend, "", body, ext)
+	m := h.input(c.From.Type+"#"+c.handler, c.From.Key, abi.KindSend, "", body, ext)
+	if c.firing.spec != nil && h.edition.CountsFiringsOnce() {
+		m.firing, m.abi.Time = c.firing, c.time
+	}
+	return h.run(&m)
 }
 
 // DeliverTo is like [Harness.Deliver] for one target of an ingress or schedule in module.yaml, such
@@ -169,6 +175,7 @@ func (h *Harness) applyHTTP(m *message, op *abi.Op) {
 		h.web.calls = append(h.web.calls, &ServiceCall{
 			From: from, Service: string(op.Target), Method: string(op.Type), Path: string(op.Key), Value: Value{op.Value},
 			Tag: string(abi.PseudoHeader(op.Ext, abi.HeaderTag)), Headers: httpHeaders(op), harness: h, handler: string(op.Topic),
+			firing: m.firing, time: m.abi.Time,
 		})
 	case op.Kind == abi.Complete:
 		h.web.holds = slices.DeleteFunc(h.web.holds, func(held hold) bool {

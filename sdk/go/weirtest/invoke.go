@@ -127,7 +127,7 @@ func (h *Harness) send(m *message, op *abi.Op) {
 	if h.index(target) < 0 || h.held[target] {
 		return
 	}
-	h.queue = append(h.queue, message{function: target, key: string(op.Key), abi: abi.Message{
+	h.queue = append(h.queue, message{function: target, key: string(op.Key), firing: m.firing, abi: abi.Message{
 		Kind: abi.KindSend, Time: m.abi.Time, Type: op.Type, SenderType: []byte(m.function), SenderKey: []byte(m.key),
 		Value: op.Value, Ext: ext,
 	}})

@@ -71,7 +71,7 @@ func (h *Harness) delay(m *message, op *abi.Op) {
 	if token != "" {
 		h.cancel(m, token)
 	}
-	d := delayed{from: *m, op: *op, Delayed: Delayed{h.now.Add(time.Duration(op.Delay) * time.Millisecond), token, sent(m, op)}}
+	d := delayed{from: delayedBy(m, op), op: *op, Delayed: Delayed{h.now.Add(time.Duration(op.Delay) * time.Millisecond), token, sent(m, op)}}
 	d.from.root = nil
 	at, _ := slices.BinarySearchFunc(h.delayed, d.Due, func(other delayed, due time.Time) int {
 		if other.Due.After(due) {

@@ -57,6 +57,9 @@ type Harness struct {
 	logs      []string
 	web       web
 	events    eventClock
+	edition   abi.Edition
+	chains    windowChains
+	late      []Sent
 	workflows workflows
 	chain     *chain // nil unless RunSteps is running
 }
@@ -101,6 +104,9 @@ type message struct {
 
 	caller string                  // the return address, if a workflow's step waits for root
 	event  func(*workflow.Machine) // replaces abi in a message from the harness to a run
+
+	firing  firing
+	release func() // replaces the message of an event-time timer; see withhold
 }
 
 // Record is a record written to an egress.
@@ -153,6 +159,7 @@ func New(t testing.TB) *Harness {
 	}
 	exactJSON.Store(abi.EditionOf(all.Features).ExactJSON())
 	h.functions, h.web.settings = all.Functions, all.Config
+	h.edition, h.chains = abi.EditionOf(all.Features), windowChains{map[windowID]int{}, map[[2]string]int64{}}
 	return h
 }
 
@@ -237,16 +244,28 @@ func (h *Harness) deliverRecord(topic, key string, value any, ext []byte) *Outco
 
 func (h *Harness) call(function, key string, kind uint8, valueType string, value any, ext []byte) *Outcome {
 	h.t.Helper()
+	m := h.input(function, key, kind, valueType, value, ext)
+	return h.run(&m)
+}
+
+// input returns a message from the test.
+func (h *Harness) input(function, key string, kind uint8, valueType string, value any, ext []byte) message {
+	h.t.Helper()
 	function, ext = h.route(function, kind, ext)
 	if h.index(function) < 0 {
 		h.t.Fatalf("weirtest: no function %q is registered", function)
 	}
-	out := &Outcome{Status: 204}
-	h.queue = append(h.queue, message{function: function, key: key, root: out, abi: abi.Message{
+	return message{function: function, key: key, root: &Outcome{Status: 204}, abi: abi.Message{
 		Kind: kind, Time: h.eventTime(), Type: []byte(valueType), Value: h.encode(value), Ext: ext,
-	}})
-	h.drain(function)
-	return out
+	}}
+}
+
+// run delivers a result of input, and all resulting messages.
+func (h *Harness) run(m *message) *Outcome {
+	h.t.Helper()
+	h.queue = append(h.queue, *m)
+	h.drain(m.function)
+	return m.root
 }
 
 // drain delivers all messages that result from a call of function.

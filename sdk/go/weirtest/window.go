@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/sdk/abi"
+	weir "github.com/weir-run/weir/sdk/go"
 	"github.com/weir-run/weir/sdk/window"
 )
 
@@ -24,6 +25,10 @@ func (h *Harness) HasWindowState(function, key string) bool {
 	return false
 }
 
+// LateRecords returns the messages that a server would keep for a redrive: in edition 2, those that
+// were late for a window without a Late callback.
+func (h *Harness) LateRecords() []Sent { return slices.Clone(h.late) }
+
 // dispatch runs a message, through the server's window operator if its function has windows.
 func (h *Harness) dispatch(m *message) {
 	h.t.Helper()
@@ -37,6 +42,7 @@ func (h *Harness) dispatch(m *message) {
 		h.t.Fatalf("weirtest: function %s: %v", m.function, err)
 	}
 	o := &window.Operator{Spec: states[i].Windows, Store: paneStore{h, m}, Now: h.now.UnixMilli(), Watermark: h.events.watermark(m.function)}
+	o.Provisional = window.ForwardingOf(o.Spec, h.edition, window.OnTime) == window.Provisional
 	switch {
 	case string(m.abi.Type) == windowTimerType:
 		timer, _ := window.ParseTimer(m.abi.Value)
@@ -45,8 +51,16 @@ func (h *Harness) dispatch(m *message) {
 			return
 		}
 		m.abi.Type, m.abi.Time, m.abi.Value = nil, f.Time(), f.AppendJSON(nil)
+		id := windowID{m.function, m.key, f.End}
+		m.firing = firing{id, o.Spec, window.ForwardingOf(o.Spec, h.edition, f.Timing), h.chains.revise(id)}
 	case m.abi.Kind == abi.KindMigrate || abi.PseudoHeader(m.abi.Ext, abi.HeaderHandler) != nil:
+	case h.withhold(m):
+		return
 	case o.Late(o.Time(m.abi.Time)):
+		if h.edition.KeepsLateRecords() && !o.Spec.HandlesLate {
+			from := weir.Address{Type: string(m.abi.SenderType), Key: string(m.abi.SenderKey)}
+			h.late = append(h.late, Sent{from, m.function, m.key, string(m.abi.Type), Value{m.abi.Value}})
+		}
 		m.abi.Ext = window.AppendLateExt(nil, m.abi.Ext)
 	default:
 		h.addToPane(o, m, place{m.function, m.key, states[i].Name})
@@ -71,6 +85,9 @@ func (h *Harness) addToPane(o *window.Operator, m *message, accumulator place) {
 	}
 	if len(h.failures) == failures {
 		o.Add(&pane, &u)
+	}
+	for _, end := range o.Outgrown() {
+		h.chains.revise(windowID{m.function, m.key, end})
 	}
 	if o.Bridged() {
 		h.mergeSessions(o, t, accumulator)

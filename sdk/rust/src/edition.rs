@@ -38,6 +38,18 @@ impl Edition {
         self.0 >= 2
     }
 
+    /// Reports whether chained windows count the repeated firings of a window once.
+    #[cfg(not(target_arch = "wasm32"))]
+    pub fn counts_firings_once(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Reports whether the records that a window drops as late are kept for recovery.
+    #[cfg(not(target_arch = "wasm32"))]
+    pub fn keeps_late_records(self) -> bool {
+        self.0 >= 2
+    }
+
     /// Returns the ABI feature that declares the edition.
     pub fn feature(self) -> Option<&'static str> {
         (self.0 == 2).then_some("edition-2")

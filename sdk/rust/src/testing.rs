@@ -4,6 +4,7 @@
 //! It does not retry failures, or enforce the limits on fuel, memory and total state size.
 
 mod calendar;
+mod chain;
 mod event_time;
 mod http;
 mod journal;
@@ -58,6 +59,7 @@ struct Delivery {
     input: Input,
     /// Set on the timer of a window: its end, and why it fires.
     firing: Option<(i64, Timing)>,
+    origin: chain::Origin,
     role: Role,
 }
 
@@ -93,6 +95,9 @@ pub struct Outcome {
     pub completed: Vec<Output>,
     /// The outputs of the last step of [`Harness::run_steps`].
     pub collected: Vec<Output>,
+    /// The messages that a server keeps for a redrive: in edition 2, those that were late for a
+    /// window without [`on_late`](Function::on_late).
+    pub late_records: Vec<Output>,
     reply: Option<Output>,
     /// The workflow run whose result is the reply.
     requested: Option<Address>,
@@ -220,7 +225,7 @@ impl Harness {
     ) -> Result<()> {
         let read_only = self.route(&mut delivery)?;
         let mut caller = delivery.caller();
-        let Delivery { from, to, mut time, mut input, .. } = delivery;
+        let Delivery { from, to, mut time, mut input, origin, .. } = delivery;
         if self.find(&to.0).is_some_and(|function| function.step) {
             return Err(format!("{} is a step; use run_steps", to.0).into());
         }
@@ -251,10 +256,16 @@ impl Harness {
             http::check_read_only(&ops, changed)?;
         }
         for Op { kind, delay, output } in ops::decode(&ops) {
+            let is_own_timer = matches!(kind, wire::LATER | wire::AT)
+                && http::split_target(&output.target).0 == to.0
+                && output.key == to.1;
+            let origin = if is_own_timer { &chain::Origin::None } else { &origin };
+            let sent =
+                |o, time| Delivery { origin: origin.clone(), ..Delivery::sent(&to, o, time) };
             let timer = |due, time, o: Output| Timer {
                 due,
                 token: o.topic.clone(),
-                delivery: Delivery::sent(&to, o, time),
+                delivery: sent(o, time),
             };
             match kind {
                 wire::EGRESS => outcome.records.push(output),
@@ -266,8 +277,10 @@ impl Harness {
                     self.http.hold(&to, output, caller.take())
                 }
                 wire::COMPLETE => self.http.complete(&to, &output, queue, outcome),
-                wire::REQUEST => outcome.calls.push(http::call(&to, output)),
-                wire::SEND => queue.push_back(Delivery::sent(&to, output, time)),
+                wire::REQUEST => {
+                    outcome.calls.push(http::call(&to, output).caused_by(origin, time))
+                }
+                wire::SEND => queue.push_back(sent(output, time)),
                 wire::LATER => {
                     self.schedule(Clock::Processing, timer(self.now + delay, time, output))
                 }

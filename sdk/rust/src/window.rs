@@ -31,7 +31,7 @@ pub struct Windows {
     pub(crate) processing_time: bool,
     pub(crate) full: bool,
     pub(crate) calendar: Option<(CalendarUnit, &'static str)>,
-    handles_late: bool,
+    pub(crate) handles_late: bool,
 }
 
 /// The length of a calendar window.

@@ -76,8 +76,9 @@ type ProgressView struct {
 
 // AttentionView reports what an operator must look at, even if the job makes progress.
 type AttentionView struct {
-	PausedRuns uint64         `json:"pausedRuns,omitempty" doc:"Workflow runs that are paused."`
-	Attention  *AttentionList `json:"attention,omitempty" doc:"Open dead letters, paused workflow runs and warnings about correctness."`
+	LateRecords uint64         `json:"lateRecords,omitempty" doc:"Messages that windows dropped as late, and that are kept for a redrive."`
+	PausedRuns  uint64         `json:"pausedRuns,omitempty" doc:"Workflow runs that are paused."`
+	Attention   *AttentionList `json:"attention,omitempty" doc:"Open dead letters, late records, paused workflow runs and warnings about correctness."`
 }
 
 // AttentionList is held by pointer, so that a JobSummary is comparable.

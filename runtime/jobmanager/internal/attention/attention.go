@@ -23,6 +23,7 @@ func List(job *api.JobView, warnings checkpoint.Warnings) (items []api.Attention
 		}
 	}
 	count(job.DeadLetters, "dead-letters", "open dead letter", "see weir dlq list")
+	count(job.LateRecords, "late-records", "late record", "window results are incomplete; see weir help windows and weir dlq list")
 	count(job.PausedRuns, "paused-runs", "paused workflow run", "see weir workflows list --status paused")
 	counts := len(items)
 	for _, w := range warnings {

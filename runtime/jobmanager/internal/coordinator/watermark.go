@@ -36,6 +36,7 @@ func (e *Epoch) EventTime(previous *checkpoint.EventTime) *checkpoint.EventTime 
 		Input: max(previous.Input, *wire.Lower(&all.Input, all.Checked)), Slowest: all.Slowest, Watermarks: map[string]int64{},
 		Late: previous.Late + all.Late, Outliers: previous.Outliers + all.Outliers,
 		Backlog: all.Backlog, Idle: idle, Reason: all.Reason, Senders: addSenders(previous.Senders, all.Sent),
+		Chains: previous.Chains.With(all.Chains...),
 	}
 	if all.Input > next.Input {
 		next.Proposed = new(all.Input)
@@ -44,6 +45,9 @@ func (e *Epoch) EventTime(previous *checkpoint.EventTime) *checkpoint.EventTime 
 		before, ok := previous.Watermarks[function]
 		if !ok {
 			before = functions.NoWatermark
+		}
+		if lag := all.Lags[function]; lag > 0 && next.Input < functions.EndOfTime && next.Input-lag <= limit {
+			limit, all.Waiting[function] = next.Input-lag, "the allowed lateness of an upstream window"
 		}
 		next.Watermarks[function] = max(before, min(next.Input, limit))
 		if cause := all.Waiting[function]; cause != "" && next.Watermarks[function] < next.Input {

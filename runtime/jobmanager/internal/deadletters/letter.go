@@ -34,6 +34,7 @@ type DeadLetterView struct {
 	Redriven *Redriven `json:"redriven,omitempty" doc:"Result of redriving the letter. Absent if the job does not respond or the letter has no function."`
 
 	RedriveCause string `json:"redriveCause,omitempty" doc:"Why the last redrive failed."`
+	Late         bool   `json:"late,omitempty" doc:"True if the message has not failed, but a window dropped it as late. Its ID is late-GROUP-NUMBER, and the ID late alone selects all such records."`
 	Filtered     bool   `json:"filtered,omitempty" doc:"True if the job's current filter drops the record, so that a redrive only closes the letter."`
 }
 
@@ -86,6 +87,7 @@ func newLetter(id string, from *deadletter.Letter) Letter {
 			Caller: f[deadletter.HeaderCaller], CallerKey: []byte(f[deadletter.HeaderCallerKey]),
 		},
 	}
+	l.Late = from.Ref.Place == deadletter.KeptLate
 	l.Attempts, _ = strconv.Atoi(f[deadletter.HeaderAttempts]) // written by Weir
 	l.Bytes, l.Handler = len(l.Value)+len(l.Ext)+len(l.Key)+len(l.Cause), string(abi.PseudoHeader(l.Ext, abi.HeaderHandler))
 	if l.redrive.Origin == "" && l.Source != "" {

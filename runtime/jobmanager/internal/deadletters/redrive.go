@@ -48,6 +48,7 @@ func (s *Service) Redrive(ctx context.Context, name string, ids []string) (Redri
 	if err != nil {
 		return RedriveView{}, err
 	}
+	ids = source.narrow(ids)
 	r := &redriver{jobLetters: source, named: len(ids) > 0, done: map[message]bool{}}
 	letters, err := r.list(ctx, ids)
 	if err != nil {
@@ -87,7 +88,7 @@ type redriver struct {
 // list returns the letters to consider. If there are too many, it leaves out the redriven ones, so
 // that repeated redrives reach all.
 func (r *redriver) list(ctx context.Context, ids []string) ([]Letter, error) {
-	which := Selection{IDs: ids, Newest: max(redriveLimit, len(r.stored)), Bare: true}
+	which := Selection{IDs: ids, Newest: max(redriveLimit+int(deadletter.Sum(r.counts).Late), len(r.stored)), Bare: true}
 	truncated := func(letters []Letter) bool { return !r.named && r.external() && len(letters) >= which.Newest }
 	letters, err := r.read(ctx, which)
 	if truncated(letters) && len(r.marks) > 0 {

@@ -29,7 +29,7 @@ func EachStored(ctx context.Context, c *statequery.Snapshot, visit Visitor) erro
 
 func eachStored(ctx context.Context, c *statequery.Snapshot, visit Visitor, note func(functions.KeyGroup, *deadletter.Group)) error {
 	for _, count := range c.Manifest.Letters {
-		if count.Stored == 0 && !count.Marked {
+		if count.Stored+count.Late == 0 && !count.Marked {
 			continue
 		}
 		g, err := c.Letters(ctx, count.Group)

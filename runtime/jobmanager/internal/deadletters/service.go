@@ -84,10 +84,11 @@ type jobLetters struct {
 	created   time.Time
 	inherited []checkpoint.Period // see registry.Record.Inherited
 
-	counts  []checkpoint.LetterCount
-	ledgers map[functions.KeyGroup]deadletter.Ledger
-	marks   map[deadletter.Ref]deadletter.Mark
-	stored  []Letter // the latest last
+	counts   []checkpoint.LetterCount
+	ledgers  map[functions.KeyGroup]deadletter.Ledger
+	marks    map[deadletter.Ref]deadletter.Mark
+	stored   []Letter // the latest last
+	onlyLate bool     // see narrow
 }
 
 func (s *Service) open(ctx context.Context, name string) (*jobLetters, error) {
@@ -106,7 +107,7 @@ func (s *Service) open(ctx context.Context, name string) (*jobLetters, error) {
 	defer c.Release()
 	r.counts, r.ledgers, r.marks = c.Manifest.Letters, map[functions.KeyGroup]deadletter.Ledger{}, map[deadletter.Ref]deadletter.Mark{}
 	for _, count := range r.counts {
-		if count.Stored == 0 && !count.Marked {
+		if count.Stored+count.Late == 0 && !count.Marked {
 			continue
 		}
 		g, err := c.Letters(ctx, count.Group)
@@ -128,7 +129,17 @@ func (s *Service) open(ctx context.Context, name string) (*jobLetters, error) {
 }
 
 // external reports whether the job may have letters outside its checkpoints.
-func (r *jobLetters) external() bool { return r.job.UsesKafka() }
+func (r *jobLetters) external() bool { return r.job.UsesKafka() && !r.onlyLate }
+
+// narrow returns the IDs of a request. If they are only the word "late", it limits the request to the
+// late records, and returns none to select all of those.
+func (r *jobLetters) narrow(ids []string) []string {
+	if len(ids) != 1 || ids[0] != string(deadletter.KeptLate) {
+		return ids
+	}
+	r.onlyLate, r.stored = true, slices.DeleteFunc(r.stored, func(l Letter) bool { return !l.Late })
+	return nil
+}
 
 // visible reports whether a letter in a topic belongs to this job and is not deleted.
 func (r *jobLetters) visible(l *Letter) bool {
@@ -189,7 +200,7 @@ func (r *jobLetters) readTopics(ctx context.Context, which Selection) (letters, 
 	keep := which.Keep
 	which.Since = time.UnixMilli(r.ledgers[0].Cleared)
 	which.Keep = func(l *Letter) bool {
-		if ref := l.ref(); ref.Place == deadletter.Stored {
+		if ref := l.ref(); ref.Place.InState() {
 			if len(which.IDs) == 0 || !r.visible(l) {
 				return false
 			}
@@ -207,15 +218,28 @@ func (r *jobLetters) readTopics(ctx context.Context, which Selection) (letters, 
 	return letters, copies, err
 }
 
-// newest returns the last letters that are within the limits of a selection.
-func newest(letters []Letter, which Selection) []Letter {
-	letters = letters[max(len(letters)-which.Newest, 0):]
-	for i, size := len(letters)-1, 0; i >= 0 && !which.Bare; i-- {
-		if size += letters[i].Bytes; size > listedLetterBytes {
-			return letters[i+1:]
+// newest returns the last letters that are within the limits of a selection. Late records get only
+// the room that the others leave.
+func newest(letters []Letter, which Selection) (selected []Letter) {
+	var chosen []int
+	size := 0
+	for _, late := range []bool{false, true} {
+		for i := len(letters) - 1; i >= 0 && len(chosen) < which.Newest; i-- {
+			if letters[i].Late != late {
+				continue
+			}
+			size += letters[i].Bytes
+			if size > listedLetterBytes && !which.Bare {
+				break
+			}
+			chosen = append(chosen, i)
 		}
 	}
-	return letters
+	slices.Sort(chosen)
+	for _, i := range chosen {
+		selected = append(selected, letters[i])
+	}
+	return selected
 }
 
 // markRedriven asks the tasks for the results of the letters' redrives. It leaves a letter unmarked
@@ -260,6 +284,7 @@ func (s *Service) DeleteDeadLetters(ctx context.Context, job string, ids []strin
 	if err != nil {
 		return DeletedLetters{}, err
 	}
+	ids = r.narrow(ids)
 	letters, err := r.read(ctx, Selection{IDs: ids, Newest: redriveLimit, Bare: true})
 	if err == nil {
 		err = checkLetterIDs(job, letters, ids, "deleted")
@@ -278,7 +303,7 @@ func (s *Service) DeleteDeadLetters(ctx context.Context, job string, ids []strin
 		return DeletedLetters{Deleted: int64(len(refs))}, err
 	}
 	maps.DeleteFunc(refs, func(ref deadletter.Ref, _ bool) bool { return ref.Place != deadletter.Uncounted || r.marks[ref] != "" })
-	closed, err := r.close(ctx, deadletter.Deleted, refsOf(r.stored), true)
+	closed, err := r.close(ctx, deadletter.Deleted, refsOf(r.stored), !r.onlyLate)
 	return DeletedLetters{Deleted: closed + int64(len(refs))}, err
 }
 

@@ -136,5 +136,5 @@ func ResumeEventTime(e *checkpoint.EventTime, job *functions.Job) *checkpoint.Ev
 	if e == nil || e.Input != functions.EndOfTime || !slices.ContainsFunc(job.Ingresses, unbounded) {
 		return e
 	}
-	return &checkpoint.EventTime{Input: functions.NoWatermark, Senders: e.Senders, Late: e.Late, Outliers: e.Outliers}
+	return &checkpoint.EventTime{Input: functions.NoWatermark, Senders: e.Senders, Chains: e.Chains, Late: e.Late, Outliers: e.Outliers}
 }

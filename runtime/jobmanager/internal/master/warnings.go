@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/attention"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
@@ -24,6 +25,7 @@ func (s *jobStatus) showAttention(view *api.JobView) {
 	}
 	warnings := slices.Clip(s.checked.list)
 	if m := s.store.manifest; m != nil {
+		view.LateRecords = uint64(deadletter.Sum(m.Letters).Late)
 		for _, w := range m.Warnings {
 			if w.Checkpoint > s.store.record.Dismissed {
 				warnings = append(warnings, w)

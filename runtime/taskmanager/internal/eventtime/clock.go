@@ -70,6 +70,7 @@ func (c *Clock) Refresh() {
 		}
 		c.committed = &checkpoint.EventTime{Input: functions.NoWatermark}
 	}
+	c.scope.Chains = c.scope.Chains.With(c.committed.Chains...)
 	c.scope.Watermarks = c.scope.Watermarks[:0]
 	for i := range c.scope.Plan.Functions {
 		f := &c.scope.Plan.Functions[i]
@@ -106,7 +107,11 @@ func (c *Clock) Busy() bool {
 }
 
 func (c *Clock) hasTimer(until int64) bool {
-	return slices.ContainsFunc(c.timers.Events(), func(e timers.EventIndex) bool { return e.Due() <= until })
+	var lags map[uint16]int64
+	if until < functions.EndOfTime {
+		lags = c.lags()
+	}
+	return slices.ContainsFunc(c.timers.Events(), func(e timers.EventIndex) bool { return e.Due() <= until-lags[e.Function] })
 }
 
 // Tick handles timeouts and surveys. polling says whether the task accepts records until the next
@@ -205,8 +210,17 @@ func (c *Clock) Seal(positions []router.Position, done bool) *wire.Progress {
 	for _, s := range c.sources {
 		s.seal(p, positions)
 	}
+	p.Chains = c.scope.Chains
+	for id, lag := range c.lags() {
+		p.Lag(c.name(id), lag)
+	}
 	limit, cause := int64(functions.EndOfTime), ""
-	for _, stage := range c.scope.Plan.EventTime {
+	for i, stage := range c.scope.Plan.EventTime {
+		for feeder, lag := range c.feeders(i) {
+			if sent := c.timers.Event(feeder).Due() - lag; sent <= limit {
+				limit, cause = sent-1, "the allowed lateness of "+c.name(feeder)
+			}
+		}
 		due, sent := int64(timers.Never), int64(timers.Never) // sent is the event time of the timer's messages
 		for _, id := range stage.Functions {
 			due = min(due, c.timers.Event(id).Due())

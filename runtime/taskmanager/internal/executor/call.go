@@ -184,7 +184,7 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 		return nil
 	}
 	x.applier.reportDeadLetter(m, cause)
-	name, key := functions.UserAddress(function.Name, m.Key)
+	name, _ := functions.UserAddress(function.Name, m.Key)
 	if held.Caller(m) != nil { // no dead letter: a redrive could run after the workflow has compensated
 		x.logFailure(abi.LogError, m, "failed, error returned to the calling workflow", cause)
 		return x.applier.answer(m, failureAnswer(name.String(), m.Attempts, cause))
@@ -196,6 +196,13 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 			return err
 		}
 	}
+	return x.output.DeadLetter(x.letterOf(m, cause))
+}
+
+// letterOf returns the letter from which a redrive can restore m.
+func (x *Executor) letterOf(m *functions.Message, cause string) *output.Letter {
+	function := &x.scope.Plan.Functions[m.Target]
+	name, key := functions.UserAddress(function.Name, m.Key)
 	letter := output.Letter{
 		Topic: function.DeadLetter, Cluster: x.scope.Plan.DeadLetterCluster, Key: key, Value: m.Value, Ext: output.Headers(m.Ext), Cause: cause, Where: output.Origin(m.Ext),
 		Function: name.String(), Address: string(key), Attempts: int(m.Attempts), Kept: windows.KeptID(m) != 0, Message: new(*m), // a copy, so that m does not escape
@@ -205,7 +212,7 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 		letter.Value = nil // an encoded message has an empty value instead
 	}
 	letter.Ext = output.WithEventTime(letter.Ext, m.Time)
-	return x.output.DeadLetter(&letter)
+	return &letter
 }
 
 // failureAnswer is the response to a failed request. The cause is truncated because the response

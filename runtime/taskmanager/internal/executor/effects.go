@@ -39,6 +39,7 @@ type applier struct {
 	record  router.EgressRecord // scratch; a local variable would escape to the heap
 
 	links       []byte // backs the links of effects
+	inherited   []byte // scratch for inheritFiring
 	lastRequest uint64 // the last held.Link.Request; starts at a random number
 
 	captured *capture.Record // nil unless the current call is being recorded
@@ -52,7 +53,7 @@ type effect struct {
 	target  uint16       // of Send and Later
 	handler []byte       // of Send and Later; nil for the default handler
 	egress  *plan.Egress // of Egress
-	link    []byte       // an extension of package held, or nil
+	link    []byte       // the extensions of package held and functions.TagFiring, or nil
 }
 
 // applyOps carries out a group's staged ops. It returns a bit for each message that was answered.
@@ -67,6 +68,9 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 		m := &b.Messages[at]
 		if a.captured != nil {
 			a.captured.Effect(&op.Op, op.target, op.handler, op.egress)
+		}
+		if a.scope.Plan.HasWindows && m.Kind != functions.KindIngress {
+			a.inheritFiring(m, op)
 		}
 		switch op.Kind {
 		case abi.Stamp:

@@ -1,6 +1,8 @@
 package executor
 
 import (
+	"bytes"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
@@ -27,15 +29,8 @@ func (x windowHost) HasEffects() bool              { return len(x.applier.effect
 func (x windowHost) Deliver(m functions.Message)   { x.applier.deliver(&m) }
 func (x windowHost) NoteLate(m *functions.Message) { x.applier.noteLate(m) }
 
-func (x windowHost) WindowTarget() (function uint16, ok bool) {
-	for i := range x.applier.effects {
-		op := &x.applier.effects[i]
-		sends := op.Kind == abi.Send || op.Kind == abi.Later || op.Kind == abi.At
-		if sends && op.handler == nil && x.scope.Plan.Functions[op.target].Windows != nil {
-			return op.target, true
-		}
-	}
-	return 0, false
+func (x windowHost) KeepLate(m *functions.Message, cause string) bool {
+	return x.output.KeepLate(x.letterOf(m, cause))
 }
 
 func (x windowHost) Answer(m *functions.Message, a router.Answer) error {
@@ -49,4 +44,17 @@ func (x windowHost) DeadLetter(m *functions.Message, cause string) error {
 func (x windowHost) Random() uint64 {
 	x.sequence++
 	return x.seed()
+}
+
+// inheritFiring passes the functions.TagFiring of m on to a message or service call that m causes. An
+// address's own timer does not inherit it, because a timer acts on state, and may set itself again
+// indefinitely. op.link is valid until the next call.
+func (a *applier) inheritFiring(m *functions.Message, op *effect) {
+	origin := functions.Ext(m.Ext, functions.TagFiring)
+	delayed := op.Kind == abi.Later || op.Kind == abi.At
+	inherits := op.Kind == abi.Send || op.Kind == abi.Request || delayed && (op.target != m.Target || !bytes.Equal(op.Key, m.Key))
+	if origin != nil && inherits {
+		a.inherited = functions.AppendExt(append(a.inherited[:0], op.link...), functions.TagFiring, origin)
+		op.link = a.inherited
+	}
 }

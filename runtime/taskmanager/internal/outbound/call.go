@@ -72,7 +72,7 @@ type call struct {
 	functions.PendingCall
 	timer   timers.Delayed
 	headers []byte // as extensions
-	link    []byte // an extension of package held, or nil
+	link    []byte // the extensions that the result inherits, or nil
 }
 
 func newCall(m *functions.Message, op *abi.Op, idempotencyKey string, now int64) *call {
@@ -112,6 +112,9 @@ func decodeCall(e *statestore.Entry) (*call, error) {
 		c.link = link.Append(nil)
 	} else if step := functions.Ext(c.timer.Message.Ext, held.TagStep); step != nil {
 		c.link = functions.AppendExt(nil, held.TagStep, step)
+	}
+	if origin := functions.Ext(c.timer.Message.Ext, functions.TagFiring); origin != nil {
+		c.link = functions.AppendExt(c.link, functions.TagFiring, origin)
 	}
 	return c, nil
 }

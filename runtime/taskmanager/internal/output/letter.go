@@ -3,6 +3,7 @@ package output
 import (
 	"cmp"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strconv"
@@ -100,6 +101,28 @@ func (o *Buffer) DeadLetter(l *Letter) error {
 	return nil
 }
 
+// KeepLate stores the letter of a message that was late for its window, and reports whether the task
+// had room for it.
+func (o *Buffer) KeepLate(l *Letter) bool {
+	if o.DryRun != nil { // a shadow's letters cannot be redriven
+		return true
+	}
+	records, bytes := o.Letters.late()
+	if records >= int64(max(deadletter.MaxLate/o.scope.Tasks, 1)) {
+		return false
+	}
+	first, _ := o.scope.Range()
+	ref := deadletter.Ref{Place: deadletter.KeptLate, Group: functions.KeyGroup(first)}
+	ref.Number = o.Letters.edit(ref.Group).Next
+	l.Cluster, l.Idempotency = -1, ""   // a request has succeeded, so a redrive with its key would not run
+	record, _ := o.letterRecord(l, ref) // only a topic can refuse it
+	if bytes+int64(record.Size()) > int64(deadletter.MaxLateBytes/o.scope.Tasks) {
+		return false
+	}
+	o.Letters.add(ref, &record)
+	return true
+}
+
 // letterRef returns the identity of a letter. It is fresh unless a redrive has failed.
 //
 // Letters go to the task's first key group, so that a list reads few groups. A Kept letter
@@ -124,8 +147,9 @@ func (o *Buffer) letterRef(l *Letter) (ref deadletter.Ref, fresh bool) {
 
 // letterRecord encodes a letter. The error says why its topic would refuse the record.
 func (o *Buffer) letterRecord(l *Letter, ref deadletter.Ref) (router.EgressRecord, error) {
-	var origin, caller, callerKey string
+	var origin, caller, callerKey, firing string
 	if m := l.Message; m != nil && !l.bare {
+		firing = hex.EncodeToString(functions.Ext(m.Ext, functions.TagFiring))
 		if origin = deadletter.OriginName(deadletter.OriginalKind(m)); m.Sender != functions.NoSender {
 			caller, callerKey = o.scope.Plan.Functions[m.Sender].Name.String(), string(m.SenderKey)
 		}
@@ -135,7 +159,8 @@ func (o *Buffer) letterRecord(l *Letter, ref deadletter.Ref) (router.EgressRecor
 		{LetterAttempts, strconv.Itoa(l.Attempts)}, {LetterTime, time.UnixMilli(o.scope.Now).UTC().Format(time.RFC3339Nano)},
 		{LetterJob, o.scope.Job}, {LetterIdempotency, l.Idempotency}, {LetterType, l.ValueType},
 		{deadletter.HeaderUID, o.scope.Plan.UID}, {deadletter.HeaderRef, ref.String()}, {deadletter.HeaderHandler, recordHandler(l.Message)},
-		{deadletter.HeaderOrigin, origin}, {deadletter.HeaderCaller, caller}, {deadletter.HeaderCallerKey, callerKey}} {
+		{deadletter.HeaderOrigin, origin}, {deadletter.HeaderCaller, caller}, {deadletter.HeaderCallerKey, callerKey},
+		{deadletter.HeaderFiring, firing}} {
 		if h[1] != "" {
 			ext = functions.AppendHeader(ext, []byte(h[0]), []byte(h[1]))
 		}

@@ -108,7 +108,7 @@ func (s *LetterStore) add(ref deadletter.Ref, record *router.EgressRecord) {
 		l.Topic++
 		return
 	}
-	l.Stored, l.Bytes = l.Stored+1, l.Bytes+int64(record.Size())
+	l.CountInState(ref.Place, 1, int64(record.Size()))
 	for i, part := range slices.Collect(slices.Chunk(router.AppendEgress(nil, record), deadletter.PartBytes)) {
 		s.writes = append(s.writes, s.entry(ref.Group, deadletter.PartKey(ref, i), part))
 	}
@@ -127,6 +127,23 @@ func (s *LetterStore) counts() (counts []checkpoint.LetterCount) {
 		counts = append(counts, l.LetterCount)
 	}
 	return counts
+}
+
+func (s *LetterStore) late() (records, bytes int64) {
+	for _, l := range s.ledgers {
+		records, bytes = records+l.Late, bytes+l.LateBytes
+	}
+	return records, bytes
+}
+
+// entryOverhead is an upper estimate of what a backend counts for a letter besides its value.
+const entryOverhead = 128
+
+// LateStateBytes returns the size of the late records in the state. The quota excludes them, because
+// they must not stop the job.
+func (s *LetterStore) LateStateBytes() int64 {
+	records, bytes := s.late()
+	return bytes + records*entryOverhead
 }
 
 // Flush writes the pending changes. It must be called before the state is sealed.
@@ -154,9 +171,9 @@ func (s *LetterStore) Flush() error {
 // removed for each stored letter that it removes.
 func (s *LetterStore) Apply(c *deadletter.Change, removed func(*deadletter.Letter) error) (closed int64, err error) {
 	l := s.edit(c.Group)
-	before := l.Topic + l.Stored
+	before := l.Topic + l.Stored + l.Late
 	for _, ref := range c.Refs {
-		if ref.Place == deadletter.Stored {
+		if ref.Place.InState() {
 			err = s.remove(l, ref, removed)
 		} else {
 			err = s.mark(l, ref, c.Mark)
@@ -168,7 +185,7 @@ func (s *LetterStore) Apply(c *deadletter.Change, removed func(*deadletter.Lette
 	if c.Clear {
 		l.Topic, l.Floor, l.Cleared, l.Marked = 0, l.Next, s.scope.Now, true
 	}
-	return before - l.Topic - l.Stored, s.Flush()
+	return before - l.Topic - l.Stored - l.Late, s.Flush()
 }
 
 func (s *LetterStore) mark(l *deadletter.Ledger, ref deadletter.Ref, mark deadletter.Mark) error {
@@ -197,7 +214,7 @@ func (s *LetterStore) remove(l *deadletter.Ledger, ref deadletter.Ref, removed f
 	if encoded == nil {
 		return nil
 	}
-	l.Stored, l.Bytes = l.Stored-1, l.Bytes-int64(len(encoded))
+	l.CountInState(ref.Place, -1, -int64(len(encoded)))
 	letter, err := deadletter.Decode(encoded)
 	if err != nil {
 		return err

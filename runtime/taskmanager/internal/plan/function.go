@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
 
@@ -27,6 +28,7 @@ type Function struct {
 
 	Windows     *functions.Windows // nil unless it is a window function
 	WindowState int                // index of the accumulator in States
+	Edition     abi.Edition        // of its module
 
 	Retry      functions.Retry
 	DeadLetter string
@@ -74,6 +76,12 @@ func (f *Function) Rejects(m *functions.Message) string {
 // Migrates reports whether the function migrates states before each invocation.
 func (f *Function) Migrates() bool { return f.migrates }
 
+// Provisional reports whether the function has windows whose results reach other windows only when
+// they expire.
+func (f *Function) Provisional() bool {
+	return f.Windows != nil && window.ForwardingOf(f.Windows, f.Edition, window.OnTime) == window.Provisional
+}
+
 // linkRuns finds the states of workflows, including those that only earlier versions have.
 func (p *Plan) linkRuns(dictionary *functions.Dictionary) {
 	for id, state := range dictionary.States {
@@ -97,7 +105,7 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 		}
 		f := &p.Functions[id]
 		f.Module, f.Index, f.migrates, f.Retry, f.DeadLetter = i, uint16(index), len(spec.Moves) > 0, module.Retry, module.DeadLetter
-		f.handlers = spec.Handlers
+		f.handlers, f.Edition = spec.Handlers, module.Edition()
 		f.EventTime, f.Step, f.Workflow = spec.EventTime, spec.Step, spec.Workflow
 		if override, ok := module.Overrides[spec.Type.String()]; ok {
 			f.Retry = override
@@ -131,6 +139,9 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 					return fmt.Errorf("function %s: %w", spec.Type, err)
 				}
 				f.Windows, f.WindowState, p.HasWindows = state.Windows, len(f.States), true
+				if f.Provisional() {
+					p.Expiring = append(p.Expiring, stateID|functions.MapEntries) // revisions
+				}
 			}
 			f.States = append(f.States, stateID)
 			f.Specs = append(f.Specs, state)

@@ -108,7 +108,8 @@ func (d *Dispatcher) selectBatch(a *address) error {
 		m := &d.messages[n]
 		keyed := m.Kind == functions.KindRequest && functions.Ext(m.Ext, functions.TagIdempotency) != nil
 		linked := functions.Ext(m.Ext, held.TagLink) != nil || functions.Ext(d.messages[0].Ext, held.TagLink) != nil
-		if room -= m.Size(); n > 0 && (keyed || linked || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
+		otherFiring := string(functions.Ext(m.Ext, functions.TagFiring)) != string(functions.Ext(d.messages[0].Ext, functions.TagFiring))
+		if room -= m.Size(); n > 0 && (keyed || linked || otherFiring || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
 			d.messages = d.messages[:n]
 			break
 		}

@@ -32,7 +32,8 @@ type Scope struct {
 	Steady  int64  // the same moment on a monotonic clock, in milliseconds
 	Trigger uint64 // trigger of the last sealed epoch
 
-	Watermarks []int64 // committed, by function ID; nil in a job without event time
+	Watermarks []int64           // committed, by function ID; nil in a job without event time
+	Chains     checkpoint.Chains // the committed ones, and those that the window driver adds
 
 	// Components set these fields.
 	Worked  bool   // this turn made progress, so another must follow

@@ -51,6 +51,7 @@ func (w *Driver) takeRound(b *batch.Batch, g *batch.Group, left uint64) (taken u
 		case left&(1<<at) == 0 || w.task.Queue.ParkIfBlocked(m):
 		case o == nil:
 			b.Add(m, g.Hash)
+		case m.Kind == functions.KindSend && len(m.Ext) > 0 && w.chains.intercept(m):
 		case !AddsToPane(m) || o.Late(o.Time(m.Time)):
 			if slot.To != 0 {
 				return taken
@@ -95,18 +96,25 @@ func (w *Driver) rewrite(o *window.Operator, m *functions.Message) (bool, error)
 	if functions.Ext(m.Ext, functions.TagWindowTimer) == nil {
 		return true, nil
 	}
+	if from := originOf(m); from.forwarding == window.Provisional {
+		return false, w.chains.settle(o, m, from)
+	}
 	s := &w.store
 	timer, ok := window.ParseTimer(m.Value)
 	if !ok {
 		return false, fmt.Errorf("key group %d: corrupt window timer", s.group)
 	}
+	if timer.Action == window.Cleanup {
+		w.chains.retire(timer.At)
+	}
 	f := o.Expire(timer)
 	if len(f.Parts) == 0 {
 		return false, nil
 	}
+	ext := w.chains.firingExt(m, &f)
 	at := len(s.memory)
 	s.memory = f.AppendJSON(s.memory)
-	m.Time, m.Ext, m.Value = f.Time(), fireExt, s.memory[at:]
+	m.Time, m.Ext, m.Value = f.Time(), ext, s.memory[at:]
 	return w.admit(m)
 }
 
@@ -166,9 +174,19 @@ func (w *Driver) divertLate(m *functions.Message) {
 	s, at := w.task.Scope, len(w.store.memory)
 	if !keyed.Redriven(m) { // a redrive reports its own outcome, and may be repeated
 		s.Totals.AddLate(string(s.Plan.Functions[m.Target].NameBytes), 1)
+		if w.keepsLate(m) && !w.task.Executor.KeepLate(m, "late for its window: "+lateness(s, m)) {
+			s.Totals.AddLateNotKept(string(s.Plan.Functions[m.Target].NameBytes), 1)
+			w.warnings.droppedLate(m, "it is not kept, because the late records are at their limit; redrive or delete them with weir dlq")
+		}
 	}
 	w.store.memory = window.AppendLateExt(w.store.memory, m.Ext)
 	m.Ext = w.store.memory[at:]
+}
+
+// keepsLate reports whether the target of m keeps its late messages for a redrive.
+func (w *Driver) keepsLate(m *functions.Message) bool {
+	f := &w.task.Scope.Plan.Functions[m.Target]
+	return f.Edition.KeepsLateRecords() && !f.Windows.HandlesLate
 }
 
 // dropped reports whether m is a message that the late handler has ignored. Every

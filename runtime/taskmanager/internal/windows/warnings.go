@@ -5,53 +5,67 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/sdk/window"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 )
 
-// lateWarningMillis is the least time between a task's warnings about one sender and window function.
-const lateWarningMillis = 60_000
+// warningMillis is the least time between a task's warnings with the same key.
+const warningMillis = 60_000
 
-// warnings reports to the job's log that a window's result may be too low or too high.
+// warnings reports that a window's result may be too low or too high.
 type warnings struct {
-	task    *Config
-	late    map[[2]uint16]int64 // Scope.Steady of the last warning, by sender and target
-	chained map[uint16]bool     // the functions that checkChain has reported
+	task *Config
+	last map[warningKey]int64 // Scope.Steady
 }
 
-func (w *warnings) droppedLate(m *functions.Message) {
-	s, edge := w.task.Scope, [2]uint16{m.Sender, m.Target}
-	if last, ok := w.late[edge]; ok && s.Steady-last < lateWarningMillis {
+type warningKey struct {
+	code     string
+	from, to uint16 // functions
+}
+
+// due reports whether a warning may be raised now, and if so starts its next interval.
+func (w *warnings) due(key warningKey) bool {
+	now := w.task.Scope.Steady
+	if last, ok := w.last[key]; ok && now-last < warningMillis {
+		return false
+	}
+	w.last[key] = now
+	return true
+}
+
+func (w *warnings) droppedLate(m *functions.Message, advice string) {
+	key := warningKey{"late-dropped", m.Sender, m.Target}
+	if !w.due(key) {
 		return
 	}
-	w.late[edge] = s.Steady
 	outcome := "dropped a late message"
 	if m.Sender != functions.NoSender {
-		outcome += " from " + s.Plan.Functions[m.Sender].Name.String()
+		outcome += " from " + w.name(m.Sender)
 	}
+	w.task.Output.Warn(key.code, w.name(m.Target), string(m.Key), outcome,
+		fmt.Sprintf("%s; %s (logged once a minute; see weir help windows)", lateness(w.task.Scope, m), advice))
+}
+
+// repeated warns that a window adds m, which stems from a firing that another may repeat. It does not
+// wait for a late firing, which may first occur in production.
+func (w *warnings) repeated(upstream uint16, m *functions.Message) {
+	if key := (warningKey{"chained-windows", upstream, m.Target}); w.due(key) {
+		w.task.Output.Warn(key.code, w.name(upstream), string(m.Key), w.name(m.Target)+" may count messages twice",
+			"it adds every firing of this window, but early and late firings repeat the whole result; "+
+				"declare edition 2, in which it adds only the last; see weir help editions")
+	}
+}
+
+func (w *warnings) name(function uint16) string {
+	return w.task.Scope.Plan.Functions[function].Name.String()
+}
+
+// lateness explains why a message is late.
+func lateness(s *scope.Scope, m *functions.Message) string {
 	watermark := "the input has ended"
 	if at := s.Watermark(m.Target); at < functions.EndOfTime {
 		watermark = "the watermark is " + formatTime(at)
 	}
-	w.log(m, "late-dropped", outcome, fmt.Sprintf("its event time is %s, and %s; raise the window's allowed lateness or add a late callback "+
-		"(logged once a minute; see weir help windows)", formatTime(m.Time), watermark))
-}
-
-// checkChain warns, once per function, if a firing that another may replace sends to a window. It does
-// not wait for a late firing, which may first occur in production.
-func (w *warnings) checkChain(o *window.Operator, m *functions.Message) {
-	if o.Spec.Lateness == 0 && o.Spec.Early == 0 || w.chained[m.Target] {
-		return
-	}
-	if target, ok := w.task.Executor.WindowTarget(); ok && o.Kept().Replaceable(m.Value) {
-		w.chained[m.Target] = true
-		w.log(m, "chained-windows", w.task.Scope.Plan.Functions[target].Name.String()+" may count messages twice",
-			"it adds every firing of this window, but early and late firings repeat the whole result; "+
-				"forward each message from the add callback instead (see weir help windows)")
-	}
-}
-
-func (w *warnings) log(m *functions.Message, code, outcome, cause string) {
-	w.task.Output.Warn(code, w.task.Scope.Plan.Functions[m.Target].Name.String(), string(m.Key), outcome, cause)
+	return "its event time is " + formatTime(m.Time) + ", and " + watermark
 }
 
 func formatTime(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339Nano) }

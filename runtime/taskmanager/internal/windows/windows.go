@@ -30,11 +30,11 @@ type Executor interface {
 	RunMerge(module int) error
 	// HasEffects reports whether the group being staged has effects other than state writes.
 	HasEffects() bool
-	// WindowTarget returns a function to whose windows that group sends a message.
-	WindowTarget() (function uint16, ok bool)
 	Deliver(m functions.Message) // by value, so that timers do not escape to the heap
 	Answer(m *functions.Message, answer router.Answer) error
 	DeadLetter(m *functions.Message, cause string) error
+	// KeepLate stores a late message for a redrive, and reports whether there was room.
+	KeepLate(m *functions.Message, cause string) bool
 	// NoteLate marks a redrive as late in its response.
 	NoteLate(m *functions.Message)
 	Random() uint64
@@ -67,6 +67,7 @@ type Driver struct {
 	bridges  []functions.Message // for the sessions that the current round has joined
 	merging  *merge              // nil unless the current call is one
 	warnings warnings
+	chains   chains
 
 	// These fields describe the current call.
 	adding uint64                         // a bit for each group that adds to a pane
@@ -77,7 +78,8 @@ type Driver struct {
 // New returns a Driver. It caches panes, so a new plan needs a new Driver.
 func New(c Config) *Driver {
 	w := &Driver{task: c}
-	w.warnings = warnings{task: &w.task, late: map[[2]uint16]int64{}, chained: map[uint16]bool{}}
+	w.warnings = warnings{task: &w.task, last: map[warningKey]int64{}}
+	w.chains = chains{&w.task, &w.store, &w.warnings}
 	w.store.task = &w.task
 	return w
 }
@@ -96,7 +98,7 @@ func (w *Driver) openAddress(m *functions.Message, hash uint64) *window.Operator
 	}
 	w.store.message, w.store.group, w.store.state = m, functions.GroupOf(hash, s.Groups), f.States[f.WindowState]
 	o.Spec, o.Store, o.Now, o.Watermark = f.Windows, &w.store, s.Now, s.Watermark(m.Target)
-	o.NarrowPanes = s.FlatMaps.Load()
+	o.NarrowPanes, o.Provisional = s.FlatMaps.Load(), f.Provisional()
 	if f.Windows.Kind == abi.WindowSession && !f.Windows.Full && !o.NarrowPanes {
 		s.PagedMaps = true
 	}
@@ -171,6 +173,9 @@ func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
 		return fmt.Errorf("the window's accumulator or message has %d bytes; it must have 1 to %d", len(u.Data), maxPaneBytes)
 	}
 	o.Add(&w.panes[group], &u)
+	for _, end := range o.Outgrown() {
+		w.chains.revise(end)
+	}
 	if o.Bridged() {
 		w.noteBridge(b.First(g))
 	}
@@ -179,9 +184,6 @@ func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
 
 // stageHandler is stage for a message that a named handler has accepted.
 func (w *Driver) stageHandler(o *window.Operator, m *functions.Message, accumulator []byte, first int) error {
-	if IsFiring(m) {
-		w.warnings.checkChain(o, m)
-	}
 	switch id := KeptID(m); {
 	case id != 0:
 		o.Kept().Release(id)
@@ -192,7 +194,9 @@ func (w *Driver) stageHandler(o *window.Operator, m *functions.Message, accumula
 		if keyed.Redriven(m) {
 			return ErrDroppedLate
 		}
-		w.warnings.droppedLate(m)
+		if !w.keepsLate(m) {
+			w.warnings.droppedLate(m, "raise the window's allowed lateness or add a late callback")
+		}
 	}
 	return nil
 }

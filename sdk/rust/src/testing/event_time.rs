@@ -20,6 +20,9 @@ pub struct EventClock {
     pub input: Option<i64>,
     /// The watermark of the input, which those of the functions catch up with.
     pub target: Option<i64>,
+    /// How far a window stays behind one whose results wait for its allowed lateness, by upstream
+    /// and downstream function.
+    pub lags: HashMap<(String, String), i64>,
     watermarks: HashMap<String, i64>,
     timers: VecDeque<Timer>,
     /// The event-time functions, upstream first.
@@ -71,7 +74,15 @@ impl EventClock {
 
     /// Returns the first function that is behind a limit, and the watermark that it may have.
     fn behind(&self, mut limit: i64) -> Option<(String, i64)> {
-        for function in &self.order {
+        for (index, function) in self.order.iter().enumerate() {
+            for ((from, to), lag) in &self.lags {
+                if to == function
+                    && self.order[..index].contains(from)
+                    && self.watermarks[from] < END_OF_TIME
+                {
+                    limit = limit.min(self.watermarks[from] - lag);
+                }
+            }
             if self.watermarks[function] < limit {
                 return Some((function.clone(), limit));
             }

@@ -1,5 +1,6 @@
 //! Named handlers, held replies, service calls and settings in the harness.
 
+use super::chain::Origin;
 use super::machine::{Caller, failure};
 use super::{Address, Delivery, Harness, Input, Outcome, Output, workflows};
 use crate::named::{INTERNAL, READ};
@@ -26,6 +27,14 @@ pub struct ServiceCall {
     pub request: Output,
     from: Address,
     caller: Option<Caller>,
+    /// The firing that has caused the call, and its event time.
+    firing: Option<(Origin, i64)>,
+}
+
+impl ServiceCall {
+    pub(super) fn caused_by(self, origin: &Origin, time: i64) -> Self {
+        Self { firing: (!matches!(origin, Origin::None)).then(|| (origin.clone(), time)), ..self }
+    }
 }
 
 impl Output {
@@ -61,7 +70,7 @@ impl Harness {
 
     /// Like [`respond`](Self::respond), for a response with headers.
     pub fn respond_with(&mut self, call: ServiceCall, status: u16, body: Input) -> Result<Outcome> {
-        let ServiceCall { from, request, caller, .. } = call;
+        let ServiceCall { from, request, caller, firing, .. } = call;
         if let Some(caller) = caller {
             let result = match wire::header(body.payload().extensions, ":error") {
                 Some(cause) => failure(status, String::from_utf8_lossy(cause)),
@@ -72,8 +81,9 @@ impl Harness {
         let tag = request.header(":tag").unwrap_or_default();
         let input = body.header(":status", status.to_string()).header(":tag", tag);
         let to = (format!("{}#{}", from.0, request.topic), from.1.clone());
+        let (origin, time) = firing.unwrap_or((Origin::None, self.now));
         self.run(
-            [Delivery { from, to, time: self.now, input, ..Delivery::default() }].into(),
+            [Delivery { from, to, time, origin, input, ..Delivery::default() }].into(),
             self.now,
         )
     }
@@ -154,6 +164,7 @@ pub fn call(from: &Address, request: Output) -> ServiceCall {
         path: String::from_utf8_lossy(&request.key).into_owned(),
         from: from.clone(),
         caller: None,
+        firing: None,
         request,
     }
 }

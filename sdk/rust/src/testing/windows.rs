@@ -3,7 +3,7 @@
 
 use super::calendar::Calendar;
 use super::event_time::{Clock, NO_WATERMARK};
-use super::{Address, Delivery, Harness, Input, Outcome, Timer};
+use super::{Address, Delivery, Harness, Input, Outcome, Output, Timer};
 use crate::window::{COUNT, MERGE, SESSION, STATE};
 use crate::{Result, Timing, Windows, event_time::END_OF_TIME};
 use std::collections::{BTreeMap, VecDeque};
@@ -13,6 +13,8 @@ use std::collections::{BTreeMap, VecDeque};
 pub struct KeyWindows {
     by_end: BTreeMap<i64, Contents>,
     count: i64,
+    /// The IDs of the provisional firings that are still valid, by the ends of their windows.
+    pub last_firings: BTreeMap<i64, u64>,
 }
 
 #[derive(Clone)]
@@ -27,7 +29,7 @@ fn gcd(a: i64, b: i64) -> i64 {
 }
 
 /// A session waits for its end, because a message at that time still joins it.
-fn delay(spec: &Windows) -> i64 {
+pub fn delay(spec: &Windows) -> i64 {
     (spec.kind == SESSION).into()
 }
 
@@ -110,6 +112,7 @@ impl Harness {
             return self.step(delivery, queue, outcome);
         };
         let Some((end, timing)) = delivery.firing else {
+            let Some(delivery) = self.admit(delivery) else { return Ok(()) };
             return self.add_to_windows(&spec, delivery, queue, outcome);
         };
         let is_open = end > self.closed_through(&spec, &delivery.to);
@@ -117,8 +120,9 @@ impl Harness {
         let Some(window) = window.filter(|_| is_open || timing != Timing::Early) else {
             return Ok(());
         };
-        let ((start, end), timing) = (window.bounds, timing as u8);
-        let parts = window.parts()?;
+        let ((start, end), parts) = (window.bounds, window.parts()?);
+        delivery.origin = self.begin_firing(&spec, &delivery.to, end, timing);
+        let timing = timing as u8;
         let date = match Calendar::of(&spec)? {
             Some(calendar) => format!(r#","date":"{}""#, calendar.date(start)?),
             None => String::new(),
@@ -156,6 +160,10 @@ impl Harness {
         let (windows, merged) =
             stored.assign(spec, at, time, |end| end + spec.lateness > closed)?;
         let Some((_, first)) = windows.first() else {
+            if self.module.edition.keeps_late_records() && !spec.handles_late {
+                let ((target, key), content) = (address, delivery.input.clone());
+                outcome.late_records.push(Output { target, key, topic: String::new(), content });
+            }
             delivery.input = delivery.input.without_source().header(":handler", "late");
             return self.step(delivery, queue, outcome);
         };
@@ -174,7 +182,10 @@ impl Harness {
         }
         let stored = self.windows.entry(address.clone()).or_default();
         stored.count += 1;
-        merged.iter().for_each(|end| _ = stored.by_end.remove(end));
+        for end in &merged {
+            stored.by_end.remove(end);
+            stored.last_firings.remove(end);
+        }
         for (end, mut window) in windows {
             window.panes.insert(pane, data.clone());
             stored.by_end.insert(end, window);

@@ -47,6 +47,15 @@ export interface EgressRecord {
   timestamp: number;
 }
 
+/** A message that was late for a window. */
+export interface LateRecord {
+  type: string;
+  key: string;
+  /** null for a tombstone. */
+  value: Body | null;
+  eventTime: number;
+}
+
 const maxMessages = 100_000;
 
 /**
@@ -61,6 +70,7 @@ export class Harness {
   private readonly queue: Message[] = [];
   private readonly timers = new Timers();
   private readonly windows = new Map<string, KeyWindows>();
+  private readonly late: Message[] = [];
   private busy = false;
   private readonly config = new Map<string, string>();
   private readonly exchanges = new Exchanges((message) => this.deliver(message));
@@ -169,6 +179,11 @@ export class Harness {
     return this.output.filter((item) => item.egress === egress).map((item) => item.record);
   }
 
+  /** Returns the messages that a server keeps for a redrive: in edition 2, the late ones of windows without a late callback. */
+  lateRecords(): LateRecord[] {
+    return this.late.map(({ type, key, value, eventTime }) => ({ type, key: text(key), value: value && new Body(value), eventTime }));
+  }
+
   /** Reads a key's state without changing or renewing it: `h.read(type, key, (ctx) => count.get(ctx))`. */
   read<T>(type: string, key: Key, reader: (ctx: Context) => T): T {
     return reader(definition(type).context(this.begin(this.message(type, key, ""))));
@@ -235,7 +250,7 @@ export class Harness {
     const spec = definitions.get(message.type)?.window?.windows;
     if (!spec) return (await this.run(message)).reply;
     const owner = addressOf(message);
-    if (!this.windows.has(owner)) this.windows.set(owner, new KeyWindows(spec, owner, this.timers));
+    if (!this.windows.has(owner)) this.windows.set(owner, new KeyWindows(spec, owner, this.timers, this.queue, this.late));
     let reply: Reply | undefined;
     await this.windows.get(owner)!.receive(message, this.time, async (routed, accumulator) => {
       const invocation = await this.run(routed, accumulator);
@@ -290,8 +305,10 @@ export class Harness {
       return;
     }
     const sender = { type: cause.type, key: text(cause.key) };
-    const message = { type: target, key, value, valueType, sender, eventTime: effect.eventTime };
+    const message: Message = { type: target, key, value, valueType, sender, eventTime: effect.eventTime };
     const owner = addressOf(cause);
+    const ownTimer = kind !== Effect.Send && addressOf({ ...message, type: target.split("#")[0]! }) === owner;
+    if (!ownTimer) message.withhold = cause.withhold;
     const token = effect.topicOrToken;
     if (kind === Effect.Cancel) this.timers.cancel(owner, token);
     if (kind === Effect.Punctuate) this.timers.advanceWatermark(effect.delay);

@@ -20,6 +20,8 @@ export interface Message {
   migration?: true;
   /** Set on the timer of a window. */
   firing?: Pick<Window, "end" | "timing">;
+  /** Set if the message stems from a firing that another may replace. A window calls it instead of adding the message. */
+  withhold?: (message: Message) => void;
   /** Set if a workflow waits for the reply. */
   awaited?: true;
   /** Runs instead of a handler, to advance a workflow. */

@@ -1,5 +1,5 @@
 // Timers and watermarks in the harness.
-import { noWatermark } from "../duration.ts";
+import { endOfTime, noWatermark } from "../duration.ts";
 import { type Definition, definitions } from "../registry.ts";
 import type { Message } from "./invocation.ts";
 
@@ -18,6 +18,8 @@ export class Timers {
   private readonly watermarks = new Map<string, number>();
   /** The watermark of the input, which those of the functions catch up with. */
   private target = noWatermark;
+  /** By "UPSTREAM DOWNSTREAM"; see chain. */
+  private readonly lags = new Map<string, number>();
 
   set(timer: Timer): void {
     if (timer.token) this.cancel(timer.owner, timer.token);
@@ -31,6 +33,11 @@ export class Timers {
 
   watermark(type: string): number {
     return this.watermarks.get(type) ?? noWatermark;
+  }
+
+  /** Keeps the watermark of a window function behind that of one whose results wait for its allowed lateness. */
+  chain(from: string, to: string, lag: number): void {
+    this.lags.set(`${from} ${to}`, lag);
   }
 
   advanceWatermark(time: number): void {
@@ -57,7 +64,11 @@ export class Timers {
 
   /** Advances the first function that is behind a limit, and reports whether there is one. */
   private advanceOne(order: string[], limit: number): boolean {
-    for (const type of order) {
+    for (const [index, type] of order.entries()) {
+      for (const from of order.slice(0, index)) {
+        const lag = this.lags.get(`${from} ${type}`);
+        if (lag && this.watermark(from) < endOfTime) limit = Math.min(limit, this.watermark(from) - lag);
+      }
       if (this.watermark(type) < limit) {
         this.watermarks.set(type, limit);
         return true;

@@ -1,6 +1,7 @@
 // A simple model of the server's windows, in which each window has its own copy of its panes.
 // test/eventtime.test.ts compares it with the server's results.
 import { endOfTime, noWatermark } from "../duration.ts";
+import { rules } from "../edition.ts";
 import type { Windows } from "../host.ts";
 import { timings, type Window } from "../window.ts";
 import { Calendar } from "./calendar.ts";
@@ -13,6 +14,7 @@ interface Contents {
   start: number;
   end: number;
   panes: Map<number, string>;
+  lastFiring?: symbol;
 }
 
 /** Runs a handler with the accumulator of a pane, and returns the new accumulator. */
@@ -49,6 +51,8 @@ export class KeyWindows {
     private readonly spec: Windows,
     private readonly owner: string,
     private readonly timers: Timers,
+    private readonly queue: Message[],
+    private readonly late: Message[],
   ) {
     if (spec.kind === "calendar") this.calendar = new Calendar(spec);
     this.delay = spec.kind === "session" ? 1 : 0;
@@ -56,6 +60,7 @@ export class KeyWindows {
 
   /** Handles a message to the default handler, or one of the windows' timers. */
   async receive(message: Message, now: number, invoke: Invoke): Promise<void> {
+    if (message.withhold) return message.withhold({ ...message, withhold: undefined });
     if (!message.firing) return this.add(message, now, invoke);
     const { end, timing } = message.firing;
     const window = this.byEnd.get(end);
@@ -63,7 +68,25 @@ export class KeyWindows {
     const date = this.calendar ? `,"date":"${this.calendar.date(window.start)}"` : "";
     const bounds = `"start":${window.start},"end":${window.end}${date}`;
     const value = encodeKey(`{${bounds},"timing":${timings.indexOf(timing)},"parts":${partsOf(window)}}`);
-    await invoke(toHandler("fire", { ...message, value, eventTime: window.end - 1 }));
+    const withhold = this.withholder(message.type, window, timing);
+    await invoke(toHandler("fire", { ...message, value, eventTime: window.end - 1, withhold }));
+  }
+
+  /** Returns Message.withhold for a firing, so that other windows add only a window's last firing. */
+  private withholder(type: string, window: Contents, timing: Window["timing"]): Message["withhold"] {
+    const { lateness } = this.spec;
+    if (!rules().countsFiringsOnce) return undefined;
+    if (timing === "early") return () => undefined;
+    if (lateness === 0) return undefined;
+    const firing = (window.lastFiring = Symbol());
+    return (result) => {
+      const action = () => {
+        if (this.byEnd.get(window.end)?.lastFiring === firing) this.queue.push(result);
+      };
+      const due = this.due(window.end + lateness);
+      this.timers.chain(type, result.type, lateness + this.delay);
+      this.timers.set({ due, watermarkOf: type, owner: this.owner, token: "", message: { ...result, action } });
+    };
   }
 
   private due(end: number): number {
@@ -83,7 +106,10 @@ export class KeyWindows {
     const sessions = kind === "session" ? [...this.byEnd.values()] : [];
     const merged = sessions.filter(({ start, end }) => isLive(end) && start <= at + size && at <= end);
     const windows = [...this.assign(at, time, merged)].filter(([end]) => isLive(end));
-    if (!windows[0]) return void (await invoke(toHandler("late", message)));
+    if (!windows[0]) {
+      if (rules().keepsLateRecords && !this.spec.handlesLate) this.late.push(message);
+      return void (await invoke(toHandler("late", message)));
+    }
 
     const pane = this.pane(at, merged);
     let data = await invoke(message, windows[0][1].panes.get(pane));

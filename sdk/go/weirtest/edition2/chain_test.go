@@ -1,0 +1,66 @@
+// Package edition2_test has its own directory because an edition applies to a whole test binary.
+package edition2_test
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	weir "github.com/weir-run/weir/sdk/go"
+	"github.com/weir-run/weir/sdk/go/weirtest"
+)
+
+func sum(name string, windows weir.Windows, fire func(*weir.Call, int64)) {
+	weir.HandleWindow(name, windows, weir.Aggregation[int64, int64]{
+		Add:   func(_ *weir.Call, sum, n int64) (int64, error) { return sum + n, nil },
+		Merge: func(a, b int64) int64 { return a + b },
+		Fire:  func(c *weir.Call, _ weir.Window, sum int64) error { fire(c, sum); return nil },
+	})
+}
+
+func init() {
+	const ms = time.Millisecond
+	weir.Edition(2)
+	relay := func(c *weir.Call, n int64) { c.SendJSON("t/relay", c.Key(), n) }
+	sum("t/tumbling", weir.Tumbling(10*ms).AllowedLateness(50*ms).FireEarly(5*ms), relay)
+	sum("t/session", weir.Session(10*ms).AllowedLateness(50*ms).FireEarly(5*ms), relay)
+	weir.Handle("t/relay", func(c *weir.Call, n int64) error { c.SendJSON("t/total", fmt.Sprint(n%2), n); return nil })
+	sum("t/total", weir.Tumbling(100*ms), func(c *weir.Call, n int64) { c.Egress("out").PutString(c.Key(), fmt.Sprint(c.Key(), " ", n)) })
+}
+
+func TestChainedWindowsAndLateRecords(t *testing.T) {
+	script, err := os.ReadFile("../../../window/testdata/chains.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := weirtest.New(t)
+	for line := range strings.Lines(string(script)) {
+		parts, records, late := strings.Split(strings.TrimSpace(line), " | "), len(h.Egress("out")), len(h.LateRecords())
+		var step string
+		var at, value int64
+		_, _ = fmt.Sscan(parts[0], &step, &at, &value) // only messages have a value
+		switch step {
+		case "#":
+		case "advance":
+			h.Advance(time.Duration(at) * time.Millisecond)
+		case "watermark":
+			h.AdvanceWatermark(time.UnixMilli(at))
+		default:
+			h.SetEventTime(time.UnixMilli(at))
+			h.Invoke(step, "k", value)
+		}
+		var got []string
+		for _, r := range h.Egress("out")[records:] {
+			got = append(got, r.String())
+		}
+		for _, r := range h.LateRecords()[late:] {
+			got = append(got, "late "+r.String())
+		}
+		if !slices.Equal(got, parts[1:]) {
+			t.Fatalf("%s: got %q, want %q", parts[0], got, parts[1:])
+		}
+	}
+}

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import * as weir from "@weir/sdk";
+import { Harness } from "@weir/sdk/testing";
+
+weir.edition(2);
+
+const input = weir.json<number>();
+const merge = (a: number, b: number): number => a + b;
+const sum = { input, initial: () => 0, add: (_: unknown, total: number, n: number) => total + n, merge };
+for (const kind of ["tumbling", "session"] as const) {
+  const windows = weir[kind](10, { allowedLatenessMs: 50, fireEarlyMs: 5 });
+  weir.handleWindow(`t/${kind}`, { ...sum, windows, fire: (ctx, _, n) => ctx.send("t/relay", ctx.key, n) });
+}
+weir.handle("t/relay", { input }, (ctx, n) => ctx.send("t/total", String(n % 2), n));
+weir.handleWindow("t/total", { ...sum, windows: weir.tumbling(100), fire: (ctx, _, n) => ctx.emit("out", ctx.key, n) });
+
+test("chained windows add only the last firing, and late records are kept", async () => {
+  const h = new Harness();
+  const script = readFileSync(new URL("../../window/testdata/chains.txt", import.meta.url), "utf8");
+  for (const line of script.match(/^\w.*/gm)!) {
+    const [command = "", ...want] = line.split(" | ");
+    const [step = "", at, value = ""] = command.split(" ");
+    const [records, late] = [h.records("out").length, h.lateRecords().length];
+    if (step === "advance") await h.advance(Number(at));
+    else if (step === "watermark") await h.advanceWatermark(Number(at));
+    else await h.produce(step, "k", value, { eventTime: Number(at) });
+    const fired = h.records("out").map((r) => `${r.key} ${r.value!.text()}`);
+    const kept = h.lateRecords().map((r) => `late ${r.value!.text()}`);
+    assert.deepEqual([...fired.slice(records), ...kept.slice(late)], want, command);
+  }
+});
