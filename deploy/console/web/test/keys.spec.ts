@@ -85,7 +85,16 @@ test("HTML stays text in keys, values, logs and errors, and a dead letter is red
   await expectText(ui.row("Function logs", `added ${html}`));
   await ui.screenshot("logs");
 
-  await ui.link("Dead letters").press("Enter");
+  await page.goto(new URL("/ui/", page.url()).href);
+  const attention = ui.row("All jobs", "1 open dead letter");
+  await expectText(attention);
+  await expect(page.locator(".stats > *", { hasText: "Need attention" })).toContainText("1");
+  await ui.screenshot("attention");
+  await ui.button("Dismiss warnings", attention).press("Enter");
+  await ui.confirm("Dismissed the warnings of shop");
+  await expect(attention).not.toContainText(html);
+
+  await ui.link("Show dead letters", attention).press("Enter");
   const letter = ui.row("Dead letters", "the cart is empty");
   await expect(async () => {
     await ui.button("Refresh").press("Enter");

@@ -6,6 +6,7 @@ import { Loaded, Panel } from "../components/Panel";
 import { Table, type Column } from "../components/Table";
 import { bytes, compact, count, percent, rate, sum } from "../format";
 import { jobPath, useParam, useTitle } from "../routes";
+import { Attention } from "./job/Attention";
 import { Deploy } from "./job/Deploy";
 import { Problem } from "./job/Problem";
 
@@ -58,14 +59,15 @@ const columns: Column<Summary>[] = [
   figure("State size", (job) => job.stateBytes, bytes),
 ];
 
-const urgency = (job: Summary): number => ["warning", "error"].indexOf(job.problem?.severity ?? "");
+const needsAttention = (job: Summary): boolean => Boolean(job.problem ?? job.attention?.length);
+const urgency = (job: Summary): number => (job.problem?.severity === "error" ? 2 : Number(needsAttention(job)));
 
 function Jobs({ jobs }: { jobs: Summary[] }) {
   const [filter, setFilter] = useParam("filter");
   const shown = jobs
     .filter((job) => `${job.name} ${job.namespace} ${job.state}`.toLowerCase().includes(filter.toLowerCase()))
     .sort((a, b) => urgency(b) - urgency(a));
-  const problems = jobs.filter((job) => job.problem).length;
+  const problems = jobs.filter(needsAttention).length;
   return (
     <>
       <dl class="stats">
@@ -95,7 +97,14 @@ function Jobs({ jobs }: { jobs: Summary[] }) {
           rows={shown}
           columns={columns}
           rowKey={(job) => job.name}
-          note={({ problem }) => problem && <Problem problem={problem} />}
+          note={(job) =>
+            needsAttention(job) && (
+              <div class="stack">
+                <Problem problem={job.problem} />
+                <Attention job={job} />
+              </div>
+            )
+          }
           empty="No job matches the filter"
         />
       </Panel>

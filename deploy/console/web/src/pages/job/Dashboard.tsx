@@ -1,12 +1,11 @@
-import { Link } from "wouter-preact";
 import { api, type JobProps } from "../../api/client";
 import { every, ofJob, usePoll, useSummary } from "../../api/queries";
 import { Legend, Meter, Stat, State } from "../../components/Figures";
-import { Loaded, Notice, Panel } from "../../components/Panel";
+import { Loaded, Panel } from "../../components/Panel";
 import { Table } from "../../components/Table";
 import { bytes, compact, count, duration, oneLine, percent, plural, rate, time } from "../../format";
-import { jobPath } from "../../routes";
 import { runCount, useRuns } from "../workflows/runs";
+import { Attention } from "./Attention";
 import { Charts } from "./Charts";
 import { Graph, loadColors } from "./Graph";
 import { Standbys } from "./Standbys";
@@ -29,12 +28,7 @@ export function Dashboard({ job }: JobProps) {
   });
   return (
     <>
-      {!!paused?.total && (
-        <Notice tone="warning" title={plural(paused.total, "paused workflow run")}>
-          {oneLine(paused.runs?.[0]?.error ?? "")}{" "}
-          <Link href={jobPath(job.name, "workflows", { status: "paused" })}>Show paused runs</Link>
-        </Notice>
-      )}
+      <Attention job={job} causes={{ "paused-runs": oneLine(paused?.runs?.[0]?.error ?? "") }} />
       <Loaded query={summary}>
         {(list) =>
           list?.map((s) => (

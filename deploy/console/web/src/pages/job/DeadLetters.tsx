@@ -97,8 +97,8 @@ export function DeadLetters({ job }: JobProps) {
             unavailable={!query.data?.length && "There are no dead letters"}
           >
             <p>
-              Every dead letter of {job.name} that has not been redriven is sent to its function again, including those
-              not listed here.
+              Every dead letter and late record of {job.name} that has not been redriven is sent to its function again,
+              including those not listed here.
             </p>
           </Action>
           <Action
@@ -109,7 +109,10 @@ export function DeadLetters({ job }: JobProps) {
             run={() => remove(job.name)}
             unavailable={!query.data?.length && !job.deadLetters && "There are no dead letters"}
           >
-            <p>Every dead letter of {job.name} is deleted, including those not listed here. This cannot be undone.</p>
+            <p>
+              Every dead letter and late record of {job.name} is deleted, including those not listed here. This cannot
+              be undone.
+            </p>
           </Action>
         </>
       }

@@ -56,6 +56,7 @@ export function Job({ name, tab }: { name: string; tab: string }) {
               <State state={job.state} />
               <span class="muted">
                 {job.namespace} · version {job.version} · {plural(job.parallelism, "task")}
+                {(job.edition ?? 1) > 1 && ` · edition ${String(job.edition)}`}
               </span>
             </div>
             <Actions job={job} />

@@ -33,13 +33,18 @@ export function Totals({ job }: JobProps) {
         </Panel>
       )}
       {late.length > 0 && (
-        <Panel title="Late records" hint="Their windows had expired, so they are in no result">
+        <Panel title="Late records" hint="Their windows had expired when they arrived">
           <Table
             rows={late}
             empty="No records were late"
             columns={[
               { title: "Window function", kind: "wide", cell: (w) => w.name },
               { title: "Dropped", kind: "number", cell: (w) => count(w.dropped) },
+              {
+                title: "Over the limit for recovery",
+                kind: "number",
+                cell: (w) => count(job.totals?.lateNotKept?.[w.name] ?? 0),
+              },
             ]}
           />
         </Panel>
