@@ -3,7 +3,7 @@
 SHELL   := /bin/sh
 VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' | grep . || echo 0.1.0)
 TOOL     = go tool -modfile=tools/go.mod
-TAGS     = e2e,upgrade,kubernetes,postgres,statefun,rust,typescript,formats,docs,failpoint,planted
+TAGS     = e2e,upgrade,kubernetes,postgres,statefun,rust,typescript,formats,docs,failpoint,planted,record
 
 # Tests and tools compile as the binary does, so that they share its entries in the build cache.
 export CGO_ENABLED = 0
