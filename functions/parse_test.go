@@ -192,6 +192,7 @@ func TestStateFunsStartupPositionsAreRead(t *testing.T) {
 	for spec, want := range map[string]functions.Start{
 		"{type: latest}":        {Type: "latest"},
 		"{type: group-offsets}": {Type: "group-offsets"},
+
 		`{type: date, date: "2020-02-01 04:15:00.25 Z"}`:         {Type: "timestamp", Time: moment},
 		`{type: date, date: "2020-02-01 05:15:00.250 +0100"}`:    {Type: "timestamp", Time: moment},
 		`{type: timestamp, time: "2020-02-01T04:15:00.25Z"}`:     {Type: "timestamp", Time: moment},

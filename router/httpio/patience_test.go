@@ -93,5 +93,6 @@ func TestOnTheControlPortABodyMayTakeSoLongAndACallLonger(t *testing.T) {
 		}
 		conn.Close()
 		<-served
+		time.Sleep(time.Minute) // since Go 1.27, net/http delays closing a connection with an unread body
 	})
 }
