@@ -23,6 +23,9 @@ weir.workflow("t/flow", { input: weir.json<object>() }, async (wf, v) => {
   await wf.signal("go");
   return reply.json();
 });
+weir.workflow("t/child", { input: weir.int }, async (wf, left) => left ? wf.continueAsNew(0) : wf.call("t/echo", "k", new Date(4)));
+weir.workflow("t/parent", { input: weir.int }, async (wf, left) => (await wf.call("t/child", wf.key, left)).json<Date>().getTime());
+weir.handle("t/echo", { input: weir.json<Date>() }, (ctx, date) => ctx.reply(date));
 weir.handle("t/start", { input: weir.bytes }, (ctx, v) => ctx.send("t/flow", ctx.key, v));
 weir.edition(EDITION);`
 
@@ -100,6 +103,7 @@ func TestATypeScriptJobMovesBetweenEditions(t *testing.T) {
 	a := moveToEdition2(t, "typescript", "main.ts", editionTypeScript, func(a *upgradeApp) {
 		a.want(t, `{"expired":false}`, "invoke", "t/lease", "ann", "set")
 	})
+	a.want(t, "4", "invoke", "t/parent", "ann", "1")
 	a.want(t, `{"expired":true}`, "invoke", "t/lease", "ann", "set")
 	a.says(t, usererr.ExitFailed, "rollback app --to 1", `such as state "lease" of t/lease "ann"; nothing was changed`)
 	a.says(t, 0, "state delete t/lease ann lease")

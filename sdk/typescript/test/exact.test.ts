@@ -68,3 +68,9 @@ test("a workflow keeps inputs, replies and signals, and returns standard JSON", 
   await h.advance(1);
   assert.equal(h.workflow("test/flow", "r").result?.text(), '[{"input":"1970-01-01T00:00:00.002Z","signal":[3]}]');
 });
+
+test("a parent gets the exact result of its child", async () => {
+  weir.workflow("test/child", { input: weir.int }, (wf, left) => (left > 0 ? wf.continueAsNew(left - 1) : new Date(4)));
+  weir.workflow("test/parent", { input: weir.int }, async (wf, left) => (await wf.call("test/child", wf.key, left)).json<Date>().getTime());
+  for (const left of [0, 1]) assert.equal((await new Harness().invoke("test/parent", "k", left))?.text(), "4");
+});

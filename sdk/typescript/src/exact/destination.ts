@@ -46,9 +46,17 @@ export function effectJson(host: Host, value: unknown, kind: Effect | undefined,
   return undefined;
 }
 
+const isVerbatim = (value: Payload) => typeof value === "string" || typeof value === "bigint" || value instanceof Uint8Array;
+
+/** Reports whether a call starts a child workflow that can return its result with tags. */
+export const isOwnChild = (target: string) => rules().exactJson && definitions.get(target)?.workflow !== undefined;
+
+/** Prepares the result of such a child. */
+export const resultForParent = (value: Payload) => (isVerbatim(value) || !rules().exactJson ? value : new JsonText(writeMessage(value, checked)));
+
 /** Prepares the value of a workflow's message. The host treats the value of any command as leaving the module. */
 export function messageTo(host: Host, target: string, value: Payload): Payload {
-  if (typeof value === "string" || typeof value === "bigint" || value instanceof Uint8Array) return value;
+  if (isVerbatim(value)) return value;
   const text = effectJson(host, value, Effect.Send, target);
   return text === undefined ? value : new JsonText(text);
 }

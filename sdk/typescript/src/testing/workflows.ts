@@ -127,7 +127,7 @@ export class Workflows {
     }
     if (kind !== Kind.Call) return undefined;
     const sender = { type: self.type, key: text(self.key) };
-    queue.push(task(() => this.call({ type: target, key, value, valueType, eventTime, sender, awaited: true }, resolve)));
+    queue.push(task(() => this.call({ type: target, key, value, valueType, headers: effect.headers, eventTime, sender, awaited: true }, resolve)));
     return isChild(target) ? () => queue.push(task(() => this.machine(splitTarget(target).type, key).cancelFrom(resolve))) : undefined;
   }
 

@@ -1,9 +1,9 @@
 // One execution of a workflow's code, which turns the events of a journal into commands.
 import { rules, useEdition } from "../edition.ts";
-import { messageTo } from "../exact/destination.ts";
+import { isOwnChild, messageTo, resultForParent } from "../exact/destination.ts";
 import { tenYears } from "../duration.ts";
 import { configMap, type Details, Format, type Host, type Key, type Payload } from "../host.ts";
-import { httpBody, httpDetails } from "../http.ts";
+import { httpBody, httpDetails, pseudoHeader } from "../http.ts";
 import { IdleSignals } from "./idle.ts";
 import { Losers } from "./losers.ts";
 import { ignore, nativeCombinators, trackingCombinators } from "./promise.ts";
@@ -23,6 +23,10 @@ const maxFailureLength = 4096;
 
 /** The setting in which a run records its edition, unless that is 1. */
 const editionSetting = ":edition";
+
+/** Marks the start of a run whose parent is in the same module, and so restores the types of its result. */
+const parentHeader = ":parent";
+const fromParent = (details: Details = ["", "", 0, undefined]): Details => [...details, parentHeader, "1"];
 
 /** The run whose code is executing. */
 let current: Run | undefined;
@@ -45,6 +49,7 @@ export class Run {
   finished = false;
   continuation?: Continuation;
   private edition?: number;
+  private ownParent = false;
   private cancelled = false;
   /** Whether any code has learned of the cancellation. */
   private noticed = false;
@@ -118,6 +123,7 @@ export class Run {
     this.edition = replayed ? Number(this.settings.get(editionSetting) ?? 1) : rules().edition;
     if (!replayed && this.edition > 1) this.command(Kind.Setting, 0, editionSetting, "", String(this.edition));
     useEdition(this.edition);
+    this.ownParent = rules().exactJson && pseudoHeader(this.host, parentHeader) !== undefined;
     this.program(this, this.host).then((value) => (this.outcome = { value }), (error: unknown) => (this.outcome = { error }));
   }
 
@@ -187,7 +193,7 @@ export class Run {
       throw new TypeError(`the key or path for ${name} must be a string or a Uint8Array, not ${typeof key}`);
     }
     const payload = kind === Kind.Call || kind === Kind.Send ? messageTo(this.host, name, unwrap(value)) : unwrap(value);
-    this.command(kind, this.steps + 1, name, key, payload, details);
+    this.command(kind, this.steps + 1, name, key, payload, kind === Kind.Call && isOwnChild(name) ? fromParent(details) : details);
     if (kind === Kind.Wait) this.idleSignals?.delete(name);
     return ++this.steps;
   }
@@ -352,7 +358,8 @@ export class Run {
     if (value instanceof Continuation) return this.command(Kind.Continue, 0, "", "", messageTo(this.host, this.type, unwrap(value.input)));
     if (this.continuation) throw new Error("the workflow must return the value of wf.continueAsNew");
     const type = value instanceof StepResult ? value.header("content-type") : typeof value === "string" && value && "text/plain; charset=utf-8";
-    this.command(Kind.Return, 0, "", "", httpBody(unwrap(value)), httpDetails("", "", unwrap(value), type ? { "content-type": type } : []));
+    const body = httpBody(unwrap(value));
+    this.command(Kind.Return, 0, "", "", this.ownParent ? resultForParent(body) : body, httpDetails("", "", unwrap(value), type ? { "content-type": type } : []));
   }
 }
 
