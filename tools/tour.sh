@@ -82,7 +82,7 @@ show running jobs
 cat <<'E2'
 
 That was a function with state, called over HTTP and through Kafka, and a crash that it did not notice. Where to look next:
-  examples/counter/main.go      the function, 20 lines
+  examples/counter/main.go      the function, 21 lines
   bin/weir dev examples/counter keeps it running, with the web console at http://127.0.0.1:8088/ui/
   bin/weir new hello            your own: a folder that builds, tests and reloads
   examples/ad-billing           functions that ask each other

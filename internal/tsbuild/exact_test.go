@@ -11,6 +11,7 @@ import (
 func TestEdition2KeepsValues(t *testing.T) {
 	g := start(t, "test/exact", wasm.Limits{})
 	g.send(t, "test/state", "").want(t, `{"at":"1970-01-01T00:00:00.000Z","n":1180591620717411303424,"point":{"x":1}}`)
+	g.send(t, "test/large", "2000").want(t, "2000") // within the default fuel
 	sent := g.send(t, "test/send", "")
 	if len(sent.outputs) == 0 {
 		t.Fatalf("nothing was sent: %s", sent.failure)

@@ -126,7 +126,7 @@ static const JSCFunctionListEntry natives[] = {
     JS_CFUNC_DEF("encodeText", 1, host_encode_text),
     JS_CFUNC_DEF("decodeText", 2, host_decode_text),
     JS_CFUNC_DEF("parseJson", 2, host_parse_json),
-    JS_CFUNC_DEF("plainJson", 1, host_plain_json),
+    JS_CFUNC_DEF("plainJson", 2, host_plain_json),
     JS_CFUNC_DEF("setExactJson", 1, host_set_exact_json),
     JS_CFUNC_DEF("random", 1, host_random),
     JS_CFUNC_DEF("commonPrefix", 2, host_common_prefix),

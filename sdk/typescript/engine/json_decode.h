@@ -85,8 +85,24 @@ static inline JSValue parse_number(JSContext *ctx, u8 *start) {
     return js_number(negative ? -d : d);
 }
 
+// revive_date restores the most common tag without running JavaScript, or returns undefined.
+static JSValue revive_date(JSContext *ctx, JSObject *tag) {
+    JSProperty *type, *text;
+    if (!find_own_property(&type, tag, tag_key) || !find_own_property(&text, tag, JS_ATOM_value)) return JS_UNDEFINED;
+    JSValue date_name = JS_MKPTR(JS_TAG_STRING, ctx->rt->atom_array[JS_ATOM_Date]);
+    if (!JS_IsStrictEqual(ctx, type->u.value, date_name) || !JS_IsString(text->u.value)) return JS_UNDEFINED;
+    double time;
+    if (JS_ToFloat64Free(ctx, &time, js_Date_parse(ctx, JS_UNDEFINED, 1, &text->u.value))) return JS_EXCEPTION;
+    return isnan(time) ? JS_UNDEFINED : JS_NewDate(ctx, time);
+}
+
 // revive consumes an object with the key $weir. Opening an envelope parses another text.
 static no_inline JSValue revive(JSContext *ctx, JSValue object) {
+    JSValue date = exact_json && json_format & JSON_STORED ? revive_date(ctx, JS_VALUE_GET_OBJ(object)) : JS_UNDEFINED;
+    if (!JS_IsUndefined(date)) {
+        JS_FreeValue(ctx, object);
+        return date;
+    }
     u8 *end = json_end;
     int format = json_format;
     bool rounded = json_rounded;

@@ -5,7 +5,7 @@
 
 enum { MAX_RESTART_DEPTH = 3 };
 
-// A Form is what the fast path knows of the text's reader.
+// A Form is what the fast path knows of the text's reader. It equals Form in src/exact/write.ts.
 typedef enum { FORM_UNKNOWN, FORM_STANDARD, FORM_STORED } Form;
 
 static Form json_form;
@@ -215,7 +215,7 @@ static bool write_root(JSContext *ctx, JSValueConst value, Form form) {
 }
 
 NATIVE(host_plain_json) {
-    return write_root(ctx, argv[0], FORM_UNKNOWN) ? decode_text(ctx, scratch.data, scratch.length, false) : JS_UNDEFINED;
+    return write_root(ctx, argv[0], JS_VALUE_GET_INT(argv[1])) ? decode_text(ctx, scratch.data, scratch.length, false) : JS_UNDEFINED;
 }
 
 // stringify_lossy replaces scratch with stringify(value) of src/json.ts.

@@ -1,3 +1,4 @@
+import type { Form } from "../src/exact/write.ts";
 import type { Effect, Format, Host } from "../src/host.ts";
 import type { Definition } from "../src/registry.ts";
 import type { Command, Event } from "../src/workflow/protocol.ts";
@@ -10,7 +11,7 @@ interface Engine extends Host {
   encodeText(text: string): Uint8Array;
   decodeText(data: Uint8Array, fatal: boolean): string;
   readonly parseJson: (text: string, format?: Format) => unknown;
-  readonly plainJson: (value: unknown) => string | undefined;
+  readonly plainJson: (value: unknown, form: Form) => string | undefined;
   setExactJson(on: boolean): void;
   random(data: Uint8Array): void;
   readonly commonPrefix: (a: string, b: string) => number;

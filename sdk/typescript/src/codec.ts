@@ -1,7 +1,7 @@
 import { rules } from "./edition.ts";
 import { jsonParser } from "./exact/read.ts";
 import { validate } from "./exact/schema.ts";
-import { JsonText, jsonWriter, outside, type Reader, writeJson } from "./exact/write.ts";
+import { Form, JsonText, jsonWriter, outside, type Reader, writeJson } from "./exact/write.ts";
 import { Format, hasFlag, type Host, JsonFlag } from "./host.ts";
 import { pathOf, stringify } from "./json.ts";
 import { pack, unpack } from "./rich.ts";
@@ -171,7 +171,7 @@ function checked<T>(format: Format, load: (stored: unknown) => T, store: (value:
 
 /** Like checked, for edition 2. It uses no tags if the schema restores the value without them, as z.coerce.date() does. */
 function checkedExactly<T>(format: Format, load: (stored: unknown) => T, reader: Reader): (value: T) => JsonText {
-  const write = (value: T) => (reader.undefinedProperties ? undefined : jsonWriter.plain?.(value)) ?? writeJson(value, reader);
+  const write = (value: T) => (reader.undefinedProperties ? undefined : jsonWriter.plain?.(value, Form.Stored)) ?? writeJson(value, reader);
   const reread = (text: string) => write(load(jsonParser.parse(text, format)));
   return (value) => {
     const written = write(value);

@@ -21,8 +21,15 @@ export class JsonText {
 /** Marks a class whose toJSON returns the very value that an instance stands for. */
 export const transparent = Symbol("transparent");
 
+/** The form in which the engine writes a Date. With Unknown, it accepts only data that is the same in both others. */
+export enum Form {
+  Unknown,
+  Standard,
+  Stored,
+}
+
 /** The engine sets plain, which returns the text of plain data and otherwise undefined. */
-export const jsonWriter: { plain?: (value: unknown) => string | undefined } = {};
+export const jsonWriter: { plain?: (value: unknown, form: Form) => string | undefined } = {};
 
 /** Reports whether an object has no class of its own. It may come from another realm. */
 export function isPlain(object: object): boolean {
@@ -82,13 +89,23 @@ export class Writer {
 
   private container(value: object): string {
     if (value instanceof JsonText || value instanceof LongDecimal) return value.text;
-    const plain = this.reader.undefinedProperties ? undefined : jsonWriter.plain?.(value);
+    const plain = this.byEngine(value);
     if (plain !== undefined) return plain;
     if (this.holders.includes(value)) this.refuse("a circular reference", "remove it");
     this.holders.push(value);
     const text = this.instance(value) ?? (Array.isArray(value) ? this.array(value) : this.properties(value));
     this.holders.pop();
     return text;
+  }
+
+  private byEngine(value: object): string | undefined {
+    const { tags, converts, undefinedProperties } = this.reader;
+    if (undefinedProperties || !jsonWriter.plain) return undefined;
+    const text = jsonWriter.plain(value, converts && !tags ? Form.Standard : Form.Unknown);
+    if (text !== undefined || !tags) return text;
+    const stored = jsonWriter.plain(value, Form.Stored);
+    this.needsTags ||= stored !== undefined;
+    return stored;
   }
 
   /** Writes an object by the rules of its class, or returns undefined if its members suffice. */
