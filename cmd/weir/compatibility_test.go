@@ -40,7 +40,10 @@ func (s *secured) backdateRecords() {
 	for _, path := range paths {
 		text, _, err := checkpoint.OpenText("weir-job", 2, readFile(s.t, path))
 		s.check(err)
-		text = regexp.MustCompile(`,"namespaced":true|,"writer":"\w+"`).ReplaceAll(text, nil)
+		if !strings.Contains(string(text), `"namespaced"`) {
+			continue // already backdated
+		}
+		text = regexp.MustCompile(`,"namespaced":true|,"knowsCompatibility":true|,"writer":"\w+"`).ReplaceAll(text, nil)
 		s.check(os.WriteFile(path, checkpoint.SealText("weir-job", 2, text), 0o600))
 	}
 }

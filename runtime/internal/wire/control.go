@@ -32,9 +32,9 @@ type Version struct {
 	Dictionary functions.Dictionary `json:"dictionary"`
 	Offsets    offsets.Carry        `json:"offsets,omitempty"`
 	Shadow     *shadow.Target       `json:"shadow,omitempty"` // nil unless the job is a fork of a shadow
-	// InferredCompatibility is set if the job's compatibility settings only record that 0.2.0
-	// deployed it. They then need no feature, so that the job runs throughout a rolling upgrade.
-	InferredCompatibility bool `json:"inferredCompatibility,omitempty"`
+	// InferredCompatibility is the release that deployed the version, if the job's compatibility
+	// settings only record that. They then need no feature, so the job runs during a rolling upgrade.
+	InferredCompatibility string `json:"inferredCompatibility,omitempty"`
 }
 
 // From JobManager to TaskManager.

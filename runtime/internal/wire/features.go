@@ -37,7 +37,7 @@ var features = []feature{
 	{name: "handler-targets", used: func(v *Version) bool { return v.Job.TargetsHandlers() }},
 	{name: "time-unit", used: usesEventTimeUnit},
 	{name: "csv-options", used: anyIngress(usesCSVOptions)},
-	{name: "compatibility", used: func(v *Version) bool { return v.Job.SetsCompatibility() && !v.InferredCompatibility }},
+	{name: "compatibility", used: func(v *Version) bool { return v.Job.SetsCompatibility() && v.InferredCompatibility == "" }},
 	{name: "signatures", used: usesSignatureScheme},
 	{name: "oauth-audience", used: usesOAuthAudience},
 	{name: "follow-clock", used: anyIngress(func(in functions.Ingress) bool { return in.Watermark.FollowClock })},

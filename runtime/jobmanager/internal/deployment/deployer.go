@@ -216,7 +216,7 @@ func (d *Deployer) CreateFork(ctx context.Context, fork *functions.Job, names *f
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit)
 	defer cancel()
 	version := wire.Version{Number: 1, Job: *fork, Dictionary: names.Extend(fork), Shadow: &shadow.Target{}}
-	h, err := d.register(ctx, &registry.Version{Version: version, CreatedAt: time.Now()}, &from)
+	h, err := d.register(ctx, &registry.Version{Version: version, CreatedAt: time.Now(), KnowsCompatibility: true}, &from)
 	if err == nil {
 		d.Jobs.Add(h)
 	}
@@ -278,8 +278,8 @@ func CheckBase(spec *registry.Shadow, live *registry.Record) error {
 		return status.UnknownJob(spec.Base.Name)
 	}
 	current, base := live.Version(live.Current), &spec.Base
-	if current.InferredCompatibility { // the shadow may be as old as the version
-		base = base.WithCompatibility(functions.Release020)
+	if current.InferredCompatibility != "" { // the shadow may be as old as the version
+		base = base.WithCompatibility(current.InferredCompatibility)
 	}
 	if jobspec.EqualExceptParallelism(&current.Job, base) {
 		return nil

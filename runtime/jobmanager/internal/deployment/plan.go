@@ -73,7 +73,7 @@ func withKafkaPrefix(job *functions.Job, current *registry.Record, serverPrefix 
 
 // plan checks a job against everything that could refuse it, and changes nothing.
 func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *registry.Record, options *DeployOptions) (*plan, error) {
-	p := &plan{next: &registry.Version{Version: wire.Version{Number: 1, Job: *job}, CreatedAt: time.Now()}}
+	p := &plan{next: &registry.Version{Version: wire.Version{Number: 1, Job: *job}, CreatedAt: time.Now(), KnowsCompatibility: true}}
 	p.view = api.DeployedView{Job: job.Name, Version: 1, Tasks: job.Parallelism}
 	var dictionary functions.Dictionary
 	switch {

@@ -7,22 +7,31 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 )
 
-// inferCompatibility gives the versions that 0.2.0 deployed, and their rescaled copies, the rules
-// of that release. The next write stores the result, so it outlasts the evidence.
+// inferCompatibility gives the versions that 0.2.0 or 0.3.0 deployed the rules of that release. The
+// next write stores the result, so it outlasts the evidence.
 func (r *Record) inferCompatibility() {
-	if r.Namespaced || slices.ContainsFunc(r.Versions, func(v Version) bool { return v.InferredCompatibility }) {
-		return
-	}
 	for i := range r.Versions {
 		v := &r.Versions[i]
-		job := v.Job.WithCompatibility(functions.Release020)
-		if !job.SetsCompatibility() || len(v.Features()) > 0 { // 0.2.0 had no named features
+		if v.KnowsCompatibility || v.Job.SetsCompatibility() {
 			continue
 		}
-		if base := r.predecessor(v); r.predatesTrail(v) || base != nil && base.InferredCompatibility && jobspec.EqualExceptParallelism(job, &base.Job) {
-			v.Job, v.InferredCompatibility = *job, true
+		release := functions.Release030
+		if r.deployedBy020(v) {
+			release = functions.Release020
+		}
+		if job := v.Job.WithCompatibility(release); job.SetsCompatibility() {
+			v.Job, v.InferredCompatibility = *job, release
 		}
 	}
+}
+
+// deployedBy020 reports whether 0.2.0 deployed v, or the version of which v is a rescaled copy.
+func (r *Record) deployedBy020(v *Version) bool {
+	if r.Namespaced || len(v.Features()) > 0 { // 0.2.0 had neither
+		return false
+	}
+	base := r.predecessor(v)
+	return r.predatesTrail(v) || base != nil && jobspec.EqualExceptParallelism(v.Job.WithCompatibility(functions.Release020), &base.Job)
 }
 
 // predatesTrail reports whether v is known to be older than Trail, which 0.3.0 introduced. Its first

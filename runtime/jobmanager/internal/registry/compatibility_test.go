@@ -43,6 +43,17 @@ func TestVersionsOf020AreRecognized(t *testing.T) {
 	}
 }
 
+func TestOnlyVersionsOf030GetItsRules(t *testing.T) {
+	version := wire.Version{Job: functions.Job{Webhooks: []functions.Webhook{{Decoding: functions.Decoding{Key: "a"}}}}}
+	r := Record{Namespaced: true, Versions: []Version{{Version: version}, {Version: version, KnowsCompatibility: true}}}
+	r.inferCompatibility()
+	for i, want := range []string{functions.Release030, ""} {
+		if v := &r.Versions[i]; v.Job.Webhooks[0].Compatibility != want || len(v.Features()) > 0 {
+			t.Errorf("version %d has the rules %q and the features %q, want %q and none", i, v.Job.Webhooks[0].Compatibility, v.Features(), want)
+		}
+	}
+}
+
 func TestExplicitCompatibilityNeedsItsFeature(t *testing.T) {
 	r := recordedV2()
 	r.Versions[0].Job = *r.Versions[0].Job.WithCompatibility(functions.Release020)

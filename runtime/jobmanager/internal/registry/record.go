@@ -57,6 +57,8 @@ type Version struct {
 	TakenBack bool      `json:"takenBack,omitempty"` // reverted; never a rollback target
 	// ScaledFrom is set if the autoscaler created this version. It is the user's version that it copies.
 	ScaledFrom int `json:"scaledFrom,omitempty"`
+	// KnowsCompatibility is set if a release with the compatibility setting deployed this version.
+	KnowsCompatibility bool `json:"knowsCompatibility,omitempty"`
 }
 
 // Deployed returns the number under which a user deployed this version's code and settings.
