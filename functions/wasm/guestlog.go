@@ -64,7 +64,11 @@ func (l *logBook) line(level int, text []byte) {
 	}
 	text = text[:min(len(text), maxLogLine)]
 	cost := int64(len(text)) + logLineCost
-	if cost > l.left {
+	available := l.left
+	if level == abi.LogWarn { // may overdraw, so that routine output cannot hide an SDK's warning
+		available += l.limit / 8
+	}
+	if cost > available {
 		l.dropped++
 		l.untold++
 		return
