@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/sdk/abi"
@@ -66,6 +67,27 @@ func TestAWarningStaysUntilItIsDismissedOrTheProgramChanges(t *testing.T) {
 		next.Config = map[string]string{"fixed": "yes"}
 		j.Deploy(&next)
 		expectAttention(t, j.Cluster)
+	})
+}
+
+func TestASleepingJobKeepsItsWarnings(t *testing.T) {
+	withFlows(t, nil, func(t *testing.T, c flows) {
+		job := c.job("v1")
+		job.Autoscale = &functions.Autoscale{Max: job.Parallelism, IdleAfter: 4 * time.Second}
+		c.Deploy(job)
+		c.post("k", "wait a", "202")
+		c.post("k", "wait b", "202")
+		time.Sleep(time.Minute)
+		c.Crash()
+		c.Start()
+		c.Ready()
+		if view := expectAttention(t, c.Cluster, "start-ignored"); view.State != jobmanager.Sleeping {
+			t.Fatalf("the job is %s", view.State)
+		}
+		succeeds[jobmanager.JobView](t)(c.Jobs.DismissWarnings(t.Context(), "job"))
+		if view := expectAttention(t, c.Cluster); view.State != jobmanager.Sleeping {
+			t.Errorf("after the dismissal, the job is %s", view.State)
+		}
 	})
 }
 

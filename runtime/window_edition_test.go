@@ -1,6 +1,7 @@
 package runtime_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -156,6 +157,40 @@ func TestOpenWindowsMoveToEdition2(t *testing.T) {
 	})
 }
 
+func TestAFiringIsFollowedThroughAServiceAndADelayInACluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		module := relayedWindows(nil)
+		module[3].Run = func(c *runtimetest.Call) error {
+			if abi.PseudoHeader(c.Ext, abi.HeaderHandler) == nil {
+				c.Effect(abi.Op{Kind: abi.Request, Target: []byte("echo"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("done"), Value: c.Value})
+			} else {
+				c.SendLater("t/next", "all", c.Value, 100, "")
+			}
+			return nil
+		}
+		j := &windowJob{Cluster: runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead")), t: t}
+		j.Modules["v1"], j.Processes, j.Piped = module, 2, true
+		j.Configure = func(c *taskmanager.Config) {
+			c.CallService = func(_ context.Context, r *router.ServiceRequest) (router.ServiceResponse, error) {
+				return router.ServiceResponse{Status: 200, Body: r.Body}, nil
+			}
+		}
+		j.Start()
+		j.AwaitTaskManagers()
+		job := inEdition2(j.relayed(abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10, Early: 500, Lateness: 50}))
+		job.Modules[0].Description.Functions[3].Handlers = []functions.HandlerSpec{{Name: "done", Access: abi.AccessInternal}}
+		job.Services = []functions.Service{{ID: "echo", URL: "http://echo.invalid", Concurrency: 1, Retry: job.Modules[0].Retry}}
+		j.Deploy(job)
+		for _, watermark := range []int{1, 10, 20} {
+			j.send("k", "5 5")
+			j.watermark(watermark)
+			j.expect()
+		}
+		j.watermark(200)
+		j.expect("all 0-100/0 15")
+	})
+}
+
 // listLetters makes the records in the dead-letter topic available to lists and redrives.
 func (j *windowJob) listLetters() {
 	for i, r := range j.Broker.Records("dead") {
@@ -234,6 +269,7 @@ func TestLateRecordsAtTheirLimitLeaveRoomForEverythingElse(t *testing.T) {
 		const share = deadletter.MaxLate / 2
 		j := &windowJob{Cluster: start(t, ignoringLate()), t: t}
 		j.Deploy(inEdition2(j.spec(tumblingOf10(0))))
+		succeeds[jobmanager.QuotaView](t)(j.Jobs.SetQuota(t.Context(), "default", functions.Quota{State: 1 << 20}))
 		j.send("k", "105 malformed")
 		j.watermark(100)
 		j.expect()

@@ -139,11 +139,11 @@ func (s *LetterStore) late() (records, bytes int64) {
 // entryOverhead is an upper estimate of what a backend counts for a letter besides its value.
 const entryOverhead = 128
 
-// LateStateBytes returns the size of the late records in the state. The quota excludes them, because
-// they must not stop the job.
+// LateStateBytes estimates the memory that the late records take in the state. The quota excludes it,
+// because they must not stop the job. It is twice their size, since a backend's tables grow in steps.
 func (s *LetterStore) LateStateBytes() int64 {
 	records, bytes := s.late()
-	return bytes + records*entryOverhead
+	return 2 * (bytes + records*entryOverhead)
 }
 
 // Flush writes the pending changes. It must be called before the state is sealed.
