@@ -48,7 +48,8 @@ export function Attention({ job, causes }: { job: Job; causes?: Record<string, s
         const title = sentence(code.replaceAll("-", " ")) + (subject ? ` in ${subject}` : "");
         return work ? (
           <Notice key={code} tone="warning" title={work.title}>
-            {causes?.[code]} <Link href={work.href}>{work.link}</Link>
+            {causes?.[code] && `${causes[code]} `}
+            <Link href={work.href}>{work.link}</Link>
           </Notice>
         ) : (
           <Notice key={title + text} tone="warning" title={title}>
