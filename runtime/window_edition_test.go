@@ -291,5 +291,8 @@ func TestLateRecordsAtTheirLimitLeaveRoomForEverythingElse(t *testing.T) {
 			t.Errorf("deleted %d records, want %d", got.Deleted, share)
 		}
 		expectAttention(t, j.Cluster, "dead-letters", "late-dropped")
+		j.send("k", "205 4")
+		j.watermark(300)
+		j.expect("k 200-210/0 4")
 	})
 }

@@ -28,6 +28,8 @@ type LetterStore struct {
 	writes []statestore.Entry
 	dirty  []*deadletter.Ledger
 
+	latePeak int64 // see LateStateBytes
+
 	changed           bool // in the open epoch
 	taskFull, jobFull atomic.Bool
 }
@@ -136,14 +138,20 @@ func (s *LetterStore) late() (records, bytes int64) {
 	return records, bytes
 }
 
-// entryOverhead is an upper estimate of what a backend counts for a letter besides its value.
-const entryOverhead = 128
+// Upper estimates of what a backend counts besides the values of letters.
+const (
+	entryOverhead = 128     // for each one
+	mappedAhead   = 4 << 20 // any write may make it map this much more memory
+)
 
-// LateStateBytes estimates the memory that the late records take in the state. The quota excludes it,
-// because they must not stop the job. It is twice their size, since a backend's tables grow in steps.
+// LateStateBytes estimates the memory that the late records take in the state and in the changes of
+// an epoch. The quota excludes it, because they must not stop the job. It does not fall during an
+// attempt, since a backend may keep the memory of deleted records.
 func (s *LetterStore) LateStateBytes() int64 {
-	records, bytes := s.late()
-	return 2 * (bytes + records*entryOverhead)
+	if records, bytes := s.late(); records > 0 {
+		s.latePeak = max(s.latePeak, 2*(bytes+records*entryOverhead)+mappedAhead)
+	}
+	return s.latePeak
 }
 
 // Flush writes the pending changes. It must be called before the state is sealed.
