@@ -41,8 +41,7 @@ func TestRulesThatDependOnTheGoRelease(t *testing.T) {
 		LEFT int
 	}](t, []byte(`{"left":1}`))
 	same[struct {
-		ID string
-		//lint:ignore SA5008 Go 1.27 has this option
+		ID   string
 		Rest map[string]any `json:",embed"`
 	}](t, []byte(`{"ID":"a","plan":"pro"}`))
 	for range 2 { // the second time, the host knows the dynamic types
