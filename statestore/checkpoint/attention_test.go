@@ -1,0 +1,33 @@
+package checkpoint_test
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+func TestAManifestKeepsWarningsChainsAndLateRecords(t *testing.T) {
+	m := full(1)
+	m.Warnings = checkpoint.Warnings{{
+		Warning: functions.Warning{Code: "late-dropped", Subject: "shop/minute", Text: "a late message was dropped"}, Checkpoint: 1, Time: time.Unix(1, 0).UTC(),
+	}}
+	m.PausedRuns = new(int64(2))
+	m.Letters = []checkpoint.LetterCount{{Late: 3, LateBytes: 400}}
+	m.Totals = &checkpoint.Totals{LateNotKept: map[string]uint64{"shop/minute": 5}}
+	m.EventTime = &checkpoint.EventTime{Chains: checkpoint.Chains{{From: "shop/minute", To: "shop/hour", Lag: 6, Until: 7}}}
+	log, _ := begin(t, &checkpoint.MemoryStorage{})
+	if err := log.Append(t.Context(), m); err != nil {
+		t.Fatal(err)
+	}
+	b, err := checkpoint.EncodeManifest(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "manifest-warnings", b)
+	if got, err := checkpoint.DecodeManifest(b); err != nil || !reflect.DeepEqual(got, m) {
+		t.Errorf("decoded %+v, error %v", got, err)
+	}
+}
