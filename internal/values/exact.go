@@ -29,7 +29,7 @@ func (d *decoder) checkFloat(f float64, bits int, number []byte) {
 		return
 	}
 	d.spend(4 * costValue)
-	if abi.PrintsAs(f, bits, view(number)) {
+	if abi.IsFloat(f, bits, view(number)) {
 		return
 	}
 	d.spend(costSlowValue)

@@ -16,15 +16,23 @@ const (
 // conversion.
 const LayoutUnchecked = 4
 
-// PrintsAs reports whether f, a float of that many bits, is written with the digits of the JSON
-// number that it was parsed from.
-func PrintsAs(f float64, bits int, number string) bool { return hasDigits(f, -1, bits, number) }
+// IsFloat reports whether f, a float of that many bits, stands for the JSON number that it was
+// parsed from. That is so if f is written with the same digits. A float64 also stands for a short
+// fraction, such as the average 3.3333333333333333, whose last digits it may change. The limit on
+// its size keeps that change below 1e-9, away from the digits of amounts and IDs.
+func IsFloat(f float64, bits int, number string) bool {
+	const minNormal, maxSize, maxDigits = 0x1p-1022, 1e6, 17
+	var buffer [32]byte
+	size := math.Abs(f)
+	short := bits == 64 && size >= minNormal && size < maxSize && len(appendDigits(buffer[:0], number)) <= maxDigits
+	return short || hasDigits(f, -1, bits, number)
+}
 
-// FitsFloat is like [PrintsAs], but also accepts a decimal that spells f with more digits than
-// necessary, such as 0.10000000000000001.
+// FitsFloat is like [IsFloat], but also accepts a decimal that spells f with more digits than
+// necessary, such as 0.100000000000000006.
 func FitsFloat(f float64, bits int, number string) bool {
 	const maxDigits = 100
-	if PrintsAs(f, bits, number) {
+	if IsFloat(f, bits, number) {
 		return true
 	}
 	var buffer [32]byte
@@ -35,7 +43,7 @@ func FitsFloat(f float64, bits int, number string) bool {
 // UntypedKeepsText reports whether an interface holds a JSON number as text in edition 2, instead of
 // as the float64 f. That includes all large integers, so that IDs of one length have one type.
 func UntypedKeepsText(f float64, number string) bool {
-	return math.Abs(f) >= 1<<53 && !strings.ContainsAny(number, ".eE") || !PrintsAs(f, 64, number)
+	return math.Abs(f) >= 1<<53 && !strings.ContainsAny(number, ".eE") || !IsFloat(f, 64, number)
 }
 
 func hasDigits(f float64, precision, bits int, number string) bool {

@@ -58,6 +58,9 @@ func (s *scanner) value(token string, t reflect.Type) *Change {
 		t = t.Elem()
 	}
 	if t != nil && (t.PkgPath() != "" || t.Kind() == reflect.Struct) && infoOf(t).unmarshals {
+		if token == "{" {
+			return besideUnmarshaler(s.skip(token), t)
+		}
 		t = nil
 	}
 	switch c := token[0]; {
@@ -71,6 +74,13 @@ func (s *scanner) value(token string, t reflect.Type) *Change {
 		return checkString(token)
 	}
 	return s.number(token, t)
+}
+
+// skip returns the text of the value that starts with a token.
+func (s *scanner) skip(token string) string {
+	rest := s.rest
+	_ = s.value(token, nil) // an ignored value has no changes
+	return token + rest[:len(rest)-len(s.rest)]
 }
 
 // elementOf returns the type of a collection's elements.
@@ -111,6 +121,11 @@ func (s *scanner) member(key string, t reflect.Type) *Change {
 		if change := checkString(key); t != nil && change != nil {
 			return change
 		}
+		if t != nil && t.Kind() == reflect.Map && isFloat(t.Key()) && !infoOf(t.Key()).unmarshals {
+			if change := s.number(unquote(key), t.Key()); change != nil {
+				return change
+			}
+		}
 		return s.value(token, elementOf(t))
 	}
 	switch f := infoOf(t).lookup(unquote(key)); {
@@ -125,11 +140,16 @@ func (s *scanner) member(key string, t reflect.Type) *Change {
 	}
 }
 
+func isFloat(t reflect.Type) bool { return t.Kind() == reflect.Float32 || t.Kind() == reflect.Float64 }
+
 func (s *scanner) number(token string, t reflect.Type) *Change {
 	const maxShown = 64
 	name, bits, fix := "float64", 64, "use an integer type or json.Number"
 	switch t.Kind() {
 	case reflect.Float64:
+		if strings.ContainsAny(token, ".eE") {
+			fix = "use json.Number, and call its Float64 method to round it"
+		}
 	case reflect.Float32:
 		name, bits, fix = "float32", 32, "use float64 or json.Number"
 	case reflect.Interface:

@@ -1,45 +1,53 @@
 package exactjson
 
 import (
-	"bytes"
-	"encoding/json"
 	"reflect"
-	"slices"
 	"strconv"
 	"unicode/utf8"
 )
 
 // Encoded returns a part of v that json.Marshal does not keep, or nil.
-func Encoded(v any) *Change { return encoded(reflect.ValueOf(v), 0) }
+// A shadowed field counts only in a stored value: in a message, shadowing is a way to hide a field.
+func Encoded(v any, stored bool) *Change {
+	return encoded(reflect.ValueOf(v), position{stored: stored})
+}
+
+// position says where a part of a value is.
+type position struct {
+	depth  int
+	stored bool
+}
+
+func (p position) deeper() position { return position{p.depth + 1, p.stored} }
 
 // maxDepth ends the search in a cycle that json.Marshal has not followed, as in an omitted field.
 const maxDepth = 1000
 
-func encoded(v reflect.Value, depth int) *Change {
+func encoded(v reflect.Value, at position) *Change {
 	kind := v.Kind()
-	if kind <= reflect.Complex128 || depth > maxDepth || kind == reflect.String && utf8.ValidString(v.String()) {
+	if kind <= reflect.Complex128 || at.depth > maxDepth || kind == reflect.String && utf8.ValidString(v.String()) {
 		return nil
 	}
 	if kind == reflect.Pointer || kind == reflect.Interface {
-		return encoded(v.Elem(), depth+1)
+		return encoded(v.Elem(), at.deeper())
 	}
 	info := infoOf(v.Type())
 	if info.marshals || info.pointerMarshals && v.CanAddr() {
-		return besideTime(v, info)
+		return besideMarshaler(v, info)
 	}
 	switch kind {
 	case reflect.String:
 		return invalidString()
 	case reflect.Struct:
-		return encodedStruct(v, info, depth)
+		return encodedStruct(v, info, at)
 	case reflect.Map:
-		return encodedMap(v, depth)
+		return encodedMap(v, at)
 	case reflect.Slice, reflect.Array:
 		if v.Type().Elem().Kind() <= reflect.Complex128 {
 			return nil
 		}
 		for i := range v.Len() {
-			if change := encoded(v.Index(i), depth+1); change != nil {
+			if change := encoded(v.Index(i), at.deeper()); change != nil {
 				return change.inElement(i)
 			}
 		}
@@ -51,14 +59,19 @@ func invalidString() *Change {
 	return &Change{what: "JSON replaces invalid UTF-8", fix: "use []byte for binary data, or call strings.ToValidUTF8"}
 }
 
-func encodedStruct(v reflect.Value, info *typeInfo, depth int) *Change {
+func encodedStruct(v reflect.Value, info *typeInfo, at position) *Change {
+	for _, f := range info.hidden {
+		if member, err := v.FieldByIndexErr(f.index); at.stored && err == nil && !member.IsZero() {
+			return (&Change{what: "JSON drops a shadowed field of " + v.Type().String(), fix: "give it its own name in a json tag, or clear it"}).inMember(f.name)
+		}
+	}
 	for i := range info.fields {
 		f := &info.fields[i]
 		member, err := v.FieldByIndexErr(f.index)
 		switch {
 		case err != nil: // a nil embedded pointer
 		case !f.omitted():
-			if change := encoded(member, depth+1); change != nil {
+			if change := encoded(member, at.deeper()); change != nil {
 				return change.inMember(f.name)
 			}
 		case member.IsZero():
@@ -73,9 +86,9 @@ func encodedStruct(v reflect.Value, info *typeInfo, depth int) *Change {
 	return nil
 }
 
-func encodedMap(v reflect.Value, depth int) *Change {
+func encodedMap(v reflect.Value, at position) *Change {
 	for entry := v.MapRange(); entry.Next(); {
-		key, change := entry.Key(), encoded(entry.Value(), depth+1)
+		key, change := entry.Key(), encoded(entry.Value(), at.deeper())
 		if key.Kind() == reflect.String && !utf8.ValidString(key.String()) {
 			change = invalidString()
 		}
@@ -88,29 +101,6 @@ func encodedMap(v reflect.Value, depth int) *Change {
 		default:
 			return change.inMember(key.String())
 		}
-	}
-	return nil
-}
-
-// besideTime finds the data that a struct loses by inheriting the marshaler of time.Time.
-func besideTime(v reflect.Value, info *typeInfo) *Change {
-	if info.time == nil || !v.CanInterface() {
-		return nil
-	}
-	embedded, err := v.FieldByIndexErr(info.time)
-	if err != nil {
-		return nil
-	}
-	for _, f := range info.fields {
-		member, err := v.FieldByIndexErr(f.index)
-		if err != nil || member.IsZero() || f.unexported || slices.Equal(f.index, info.time) {
-			continue
-		}
-		whole, _ := json.Marshal(v.Interface()) // after an error, the texts differ
-		if part, err := json.Marshal(embedded.Interface()); err != nil || !bytes.Equal(whole, part) {
-			return nil
-		}
-		return (&Change{what: "JSON drops the fields beside an embedded time.Time", fix: "give the time a field name"}).inMember(f.name)
 	}
 	return nil
 }

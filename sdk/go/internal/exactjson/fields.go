@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 )
 
 // typeInfo is how encoding/json treats a type.
@@ -15,8 +14,12 @@ type typeInfo struct {
 	marshals, pointerMarshals, unmarshals bool
 
 	fields []field      // of a struct, including promoted ones
+	hidden []field      // those that a field of the same name shadows
 	others reflect.Type // the elements of an embedded map, which gets the members without a field
-	time   []int        // the index of an embedded time.Time that has other fields beside it
+
+	// A struct that inherits a method from an embedded field converts only that field. These are
+	// the fields that may have provided one.
+	marshalers, unmarshalers []int
 }
 
 // field is a struct field that holds data and is not tagged "-".
@@ -26,7 +29,8 @@ type field struct {
 	typ    reflect.Type
 	quoted bool
 	embed  bool
-	rank   int // of exported fields with one name, only a sole one of the lowest rank is converted
+	strict bool // the case of its name must match
+	rank   int  // of exported fields with one name, only a sole one of the lowest rank is converted
 
 	unexported, ambiguous bool // the reasons for which JSON omits it
 }
@@ -54,7 +58,7 @@ func infoOf(t reflect.Type) *typeInfo {
 func describe(t reflect.Type) *typeInfo {
 	p := reflect.PointerTo(t)
 	info := &typeInfo{marshals: marshals(t), pointerMarshals: marshals(p)}
-	info.unmarshals = implements[json.Unmarshaler](p) || implements[encoding.TextUnmarshaler](p) || unmarshalsV2(p)
+	info.unmarshals = unmarshals(p)
 	if t.Kind() != reflect.Struct {
 		return info
 	}
@@ -69,13 +73,13 @@ func describe(t reflect.Type) *typeInfo {
 				shadowed, f.ambiguous = shadowed || other.rank < f.rank, f.ambiguous || other.rank == f.rank
 			}
 		}
-		if !shadowed {
+		if shadowed {
+			info.hidden = append(info.hidden, f)
+		} else {
 			info.fields = append(info.fields, f)
 		}
 	}
-	if f, ok := t.FieldByName("Time"); ok && f.Anonymous && f.Type == reflect.TypeFor[time.Time]() && t.Size() > f.Type.Size() {
-		info.time = f.Index
-	}
+	info.marshalers, info.unmarshalers = providers(t, marshals), providers(t, unmarshals)
 	return info
 }
 
@@ -83,6 +87,10 @@ func implements[I any](t reflect.Type) bool { return t.Implements(reflect.TypeFo
 
 func marshals(t reflect.Type) bool {
 	return implements[json.Marshaler](t) || implements[encoding.TextMarshaler](t) || marshalsV2(t)
+}
+
+func unmarshals(t reflect.Type) bool {
+	return implements[json.Unmarshaler](t) || implements[encoding.TextUnmarshaler](t) || unmarshalsV2(t)
 }
 
 // collect returns the fields of a struct that is embedded at an index, inside the structs of outer.
@@ -100,6 +108,7 @@ func collect(t reflect.Type, index []int, outer []reflect.Type) (fields []field)
 		embedded := (sf.Anonymous || embed) && inner.Kind() == reflect.Struct
 		f := field{name: name, index: append(slices.Clip(index), i), typ: sf.Type, embed: embed, rank: 2 * len(index)}
 		f.quoted, f.unexported = slices.Contains(strings.Split(options, ","), "string"), !sf.IsExported() && !embedded
+		f.strict = jsonV2 && slices.Contains(strings.Split(options, ","), "case:strict")
 		switch {
 		case tag == "-", sf.Name == "_", generated && f.unexported, isLock(inner):
 		case embedded && name == "":
@@ -134,7 +143,7 @@ func (info *typeInfo) lookup(name string) (found *field) {
 		switch f := &info.fields[i]; {
 		case f.name == name && !f.omitted():
 			return f
-		case (found == nil || found.omitted()) && strings.EqualFold(f.name, name):
+		case (found == nil || found.omitted()) && (f.name == name || !f.strict && strings.EqualFold(f.name, name)):
 			found = f
 		}
 	}
@@ -147,5 +156,6 @@ func OmitsFields(t reflect.Type) bool {
 		return false
 	}
 	info := infoOf(t)
-	return info.time != nil || !(info.marshals && info.unmarshals) && slices.ContainsFunc(info.fields, func(f field) bool { return f.omitted() })
+	omits := info.hidden != nil || slices.ContainsFunc(info.fields, func(f field) bool { return f.omitted() })
+	return info.marshalers != nil || info.unmarshalers != nil || omits && !(info.marshals && info.unmarshals)
 }

@@ -95,13 +95,13 @@ func Decode[T any](c *Codec, text []byte, exact bool) (*T, error) {
 	return p, judge(change, exact)
 }
 
-// Encode is [Marshal] with the checks of [Decode].
+// Encode is [Marshal] for state, with the checks of [Decode].
 func Encode[T any](c *Codec, b []byte, v T, exact bool) ([]byte, error) {
 	out, err := Marshal(c, b, v)
 	if !due(len(out)-len(b), exact) || err != nil {
 		return out, err
 	}
-	return out, judge(exactjson.Encoded(v), exact)
+	return out, judge(exactjson.Encoded(v, true), exact)
 }
 
 // appendChecked is [Append] with the checks of [Decode].
@@ -110,5 +110,5 @@ func appendChecked(b []byte, v any, exact bool) ([]byte, error) {
 	if !due(len(out)-len(b), exact) || err != nil {
 		return out, err
 	}
-	return out, judge(exactjson.Encoded(v), exact)
+	return out, judge(exactjson.Encoded(v, false), exact)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math/big"
+	"net/netip"
 	"reflect"
 	"strings"
 	"sync"
@@ -61,7 +62,9 @@ func TestDecodingReportsChanges(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"unused":[1790000000000000001,"\ud800"],"raw":1e-999,"value":0.10000000000000001}`: "",
 		`{"name":"\ufffd \ud83d\ude00 \\ud800","small":19.99,"at":"2026-01-01T00:00:00Z"}`:   "",
+		`{"value":3.3333333333333333,"any":3.3333333333333333}`:                              "",
 
+		`{"value":99999999999999.99}`:            "call its Float64 method",
 		`{"value":1790000000000000001}`:          "float64 rounds the JSON number 1790000000000000001 at $.value; use",
 		`{"V\u0061lue": 0.12345678901234567890}`: "at $.Value",
 		`{"small":1234567.89}`:                   "at $.small; use float64",
@@ -128,6 +131,70 @@ func TestEncodingReportsChanges(t *testing.T) {
 			wantChange(t, want, func(exact bool) error { _, err := Encode(c, nil, reading{Any: value}, exact); return err })
 		}
 	}
+}
+
+// optionalTime has its own marshaler, whose result can equal that of the embedded field.
+type optionalTime struct {
+	time.Time
+	Valid bool
+}
+
+func (o optionalTime) MarshalJSON() ([]byte, error) {
+	if !o.Valid {
+		return []byte("null"), nil
+	}
+	return o.Time.MarshalJSON()
+}
+
+type selfDecoding struct{ ID int }
+
+func (s *selfDecoding) UnmarshalJSON(text []byte) error {
+	return json.Unmarshal(text, (*struct{ ID int })(s))
+}
+
+func wantStored[T any](t *testing.T, want string, v T) {
+	t.Helper()
+	for _, c := range withAndWithoutHost[T]() {
+		wantChange(t, want, func(exact bool) error { _, err := Encode(c, nil, v, exact); return err })
+	}
+}
+
+func TestFieldsBesideAnInheritedMethod(t *testing.T) {
+	type endpoint struct {
+		netip.Addr
+		Port int
+	}
+	type wrapped struct{ endpoint }
+	type amount struct {
+		*big.Int
+		unit string
+	}
+	type extended struct {
+		selfDecoding
+		Tags []string
+	}
+	wantStored(t, "", endpoint{Addr: netip.IPv6Loopback()})
+	wantStored(t, "", optionalTime{time.Unix(1, 0), true})
+	wantStored(t, "netip.Addr at $.Port", endpoint{netip.IPv6Loopback(), 80})
+	wantStored(t, "netip.Addr at $[0].Port", []wrapped{{endpoint{Port: 80}}})
+	wantStored(t, "big.Int at $.unit", amount{big.NewInt(1), "g"})
+	for text, want := range map[string]string{`{"ID":1,"Tags":null,"x":{}}`: "", `{"ID":1,"tags":["a"]}`: "selfDecoding at $.tags"} {
+		for _, c := range withAndWithoutHost[extended]() {
+			wantChange(t, want, func(exact bool) error { _, err := Decode[extended](c, []byte(text), exact); return err })
+		}
+	}
+}
+
+func TestOnlyAMessageMayHideAField(t *testing.T) {
+	type user struct{ Password string }
+	type public struct {
+		user
+		Password string `json:",omitempty"`
+	}
+	v := public{user: user{"secret"}}
+	wantStored(t, "shadowed field of hostjson.public at $.Password", v)
+	wantStored(t, "", public{Password: "outer"})
+	wantChange(t, "", func(exact bool) error { _, err := appendChecked(nil, v, exact); return err })
 }
 
 func FuzzTheHostMarksEveryChange(f *testing.F) {

@@ -38,3 +38,19 @@ func TestChangesAreFoundUnderTheOptionEmbed(t *testing.T) {
 		}
 	}
 }
+
+func TestFloatKeysAndStrictNames(t *testing.T) {
+	type outer struct {
+		ID   float64 `json:",case:strict"`
+		Keys map[float64]int
+	}
+	for text, want := range map[string]string{
+		`{"id":1790000000000000001,"Keys":{"1.5":1}}`: "",
+		`{"ID":1790000000000000001}`:                  "at $.ID",
+		`{"Keys":{"1790000000000000001":1}}`:          "at $.Keys.1790000000000000001",
+	} {
+		for _, c := range withAndWithoutHost[outer]() {
+			wantChange(t, want, func(exact bool) error { _, err := Decode[outer](c, []byte(text), exact); return err })
+		}
+	}
+}
