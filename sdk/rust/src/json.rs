@@ -4,6 +4,7 @@
 //! derived code and handle 8 bytes at a time (BenchmarkRustOrders). They pass all other values to
 //! serde_json, and tests/json.rs checks that the results and errors are the same.
 
+mod buffered;
 mod cursor;
 mod de;
 mod exact;

@@ -15,6 +15,33 @@ struct Reading {
     raw: Option<Box<RawValue>>,
     divisor: Option<f64>,
     cleared: Option<Option<u8>>,
+    events: Vec<Event>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(tag = "type")]
+enum Event {
+    Float {
+        n: f64,
+    },
+    Id {
+        n: u64,
+    },
+    Either {
+        n: Either,
+    },
+    Rest {
+        #[serde(flatten)]
+        rest: BTreeMap<String, Value>,
+    },
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(untagged)]
+enum Either {
+    Id(u64),
+    Float(f64),
+    Text(String),
 }
 
 static LAST: ValueState<Json<Reading>> = ValueState::new("last");
@@ -42,6 +69,10 @@ fn exact_values_are_kept() -> Result<()> {
         (r#"{"id":1790000000000000001,"value":1.79e18}"#, "1790000000000000001"),
         (r#"{"value":0.10000000000000001,"unused":0.12345678901234567890}"#, ":0.1,"),
         (r#"{"any":[18446744073709551615,0.30000000000000004]}"#, "615,0.30000000000000004]"),
+        (r#"{"value":3.3333333333333333,"any":3.3333333333333333}"#, "3.3333333333333335"),
+        (r#"{"events":[{"type":"Id","n":9007199254740993,"x":1e-999}]}"#, "740993"),
+        (r#"{"events":[{"type":"Either","n":9007199254740993}]}"#, "740993"),
+        (r#"{"events":[{"type":"Rest","n":9007199254740993}]}"#, "740993"),
         (r#"{"raw":0.12345678901234567890,"value":2.5}"#, "0.12345678901234567890"),
     ] {
         let reply = harness(2).invoke("test/store", "k", input)?.reply::<String>()?;
@@ -59,6 +90,9 @@ fn a_change_fails_or_warns() -> Result<()> {
         ("test/store", r#"{"any":{"n":18446744073709551617}}"#, "at $.any.n; enable"),
         ("test/store", r#"{"value":1,"divisor":0}"#, "an infinite float at $.value"),
         ("test/store", r#"{"cleared":1}"#, "at $.cleared into None"),
+        ("test/store", r#"{"events":[{"type":"Float","n":9007199254740993}]}"#, "[0].n; use an"),
+        ("test/store", r#"{"events":[{"type":"Either","n":99999999999999.99}]}"#, "to round it"),
+        ("test/store", r#"{"events":[{"type":"Rest","a":0.5,"n":1e-999}]}"#, "[0].n; enable"),
         ("test/nan", "", r#"NaN at $[1]["a"]"#),
     ] {
         let error = harness(2).invoke(function, "k", input).err().map(|e| e.to_string());

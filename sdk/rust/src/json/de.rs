@@ -21,10 +21,13 @@ pub fn parse<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> serde_json::Result<T> {
 
 #[cold]
 #[inline(never)]
-fn parse_again<'a, T: Deserialize<'a>>(bytes: &'a [u8], floats: usize) -> serde_json::Result<T> {
+pub fn parse_again<'a, T: Deserialize<'a>>(
+    bytes: &'a [u8],
+    floats: usize,
+) -> serde_json::Result<T> {
     floats::take_from(floats);
     let mut json = Json::from_slice(bytes);
-    let value = T::deserialize(Watch(&mut json))?;
+    let value = T::deserialize(Watch(&mut json)).map_err(|e| e.0)?;
     json.end().map(|()| value)
 }
 
@@ -127,7 +130,7 @@ fn require(condition: bool) -> Result<(), Failed> {
 macro_rules! delegated {
     ($($method:ident($($argument:ident: $type:ty),*))+) => {$(
         fn $method<V: Visitor<'a>>(self, $($argument: $type,)* v: V) -> Result<V::Value, Failed> {
-            self.out_of_line(|parser| parser.delegate(|json| Watch(json).$method($($argument,)* v)))
+            self.out_of_line(|parser| parser.delegate(|json| Watch(json).$method($($argument,)* v).map_err(|e| e.0)))
         }
     )+};
 }

@@ -1,6 +1,6 @@
 //! Keeps JSON from changing a value silently: edition 2 fails, and edition 1 warns.
 
-use super::{de, floats, nulls, ser};
+use super::{buffered, de, floats, nulls, ser};
 use crate::{Context, Level, edition::Edition};
 use serde::{Deserialize, Serialize, de::DeserializeOwned, de::Error as _};
 use serde_json::{Error, Result};
@@ -8,6 +8,8 @@ use std::cell::Cell;
 
 /// Edition 1 checks no longer text, so that a check cannot use up a working program's fuel.
 const MAX_SAMPLED_BYTES: usize = 64 << 10;
+/// The same limit for a check that parses the text once per long number.
+const MAX_SAMPLED_PROBE: usize = 1 << 10;
 
 thread_local! {
     static CHECKS: Cell<u64> = const { Cell::new(0) };
@@ -23,7 +25,14 @@ pub fn parse<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T> {
     if floats::count() != start {
         let read = floats::take_from(start);
         if value.is_ok() {
-            check(bytes, &|| floats::find_rounded(bytes, &read))?;
+            let again = || {
+                if Edition::current().exact_json() || bytes.len() <= MAX_SAMPLED_PROBE {
+                    _ = de::parse_again::<T>(bytes, start);
+                }
+            };
+            check(bytes, &|| {
+                floats::find_rounded(bytes, &buffered::resolve(bytes, &read, &again))
+            })?;
         }
     }
     value

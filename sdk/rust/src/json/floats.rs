@@ -12,6 +12,10 @@ pub enum Target {
     F64,
     /// `serde_json::Value` or `Number`.
     Untyped,
+    /// Not known until `buffered` has resolved it.
+    Buffered {
+        integer: bool,
+    },
 }
 
 /// A target, and the bits of its value as an f64.
@@ -23,8 +27,7 @@ thread_local! {
 }
 
 pub fn record(target: Target, value: f64) {
-    let value = if target == Target::F32 { f64::from(value as f32) } else { value };
-    READ.with_borrow_mut(|read| read.push((target, value.to_bits())));
+    READ.with_borrow_mut(|read| read.push(target.holding(value)));
 }
 
 #[inline]
@@ -37,6 +40,10 @@ pub fn take_from(start: usize) -> Vec<Float> {
 }
 
 impl Target {
+    pub fn holding(self, value: f64) -> Float {
+        (self, if self == Self::F32 { f64::from(value as f32) } else { value }.to_bits())
+    }
+
     /// Reports whether every number of a token's length and form fits.
     fn always_fits(self, token: &str) -> bool {
         token.len() <= if self == Self::F32 { 6 } else { 15 }
@@ -50,12 +57,15 @@ impl Target {
     }
 
     /// Reports whether the target has all digits of a token. A declared float also accepts a longer
-    /// spelling of itself, such as 0.10000000000000001.
+    /// spelling of itself, such as 0.100000000000000006.
     fn fits(self, token: &str) -> bool {
         if self.always_fits(token) {
             return true;
         }
         let (value, want) = (self.parse(token), digits(token));
+        if self != Self::F32 && value.is_normal() && value.abs() < 1e6 && want.len() <= 17 {
+            return true; // a short fraction; see IsFloat in sdk/abi
+        }
         let written = match self {
             Self::F32 => serde_json::to_string(&(value as f32)),
             _ => serde_json::to_string(&value),
@@ -94,17 +104,37 @@ pub fn find_rounded(text: &[u8], read: &[Float]) -> Option<String> {
         })?;
         let (name, fix) = match target {
             Target::F32 => ("f32", "use f64"),
-            Target::F64 => ("f64", "use an integer type, or Box<serde_json::value::RawValue>"),
             Target::Untyped => (
                 "serde_json::Value",
                 "enable serde_json's feature arbitrary_precision, or use a struct",
             ),
+            _ if token.contains(['.', 'e', 'E']) => ("f64", "use Box<serde_json::value::RawValue>, or parse the bytes with serde_json to round it"),
+            _ => ("f64", "use an integer type, or Box<serde_json::value::RawValue>"),
         };
         Some(format!(
             "{name} rounds the JSON number {token:.64} at {}; {fix}",
             path_at_end(&text[..at])
         ))
     })
+}
+
+/// Returns the last member name before each number that an f64 would round, by the bits of that f64.
+pub fn names_of_long(text: &[u8]) -> BTreeMap<u64, &[u8]> {
+    let (mut names, mut string, mut name) = (BTreeMap::new(), &text[..0], &text[..0]);
+    for token in tokens(text).map(|at| &text[at]) {
+        match token[0] {
+            b'"' => string = token,
+            b':' => name = string,
+            b'-' | b'0'..=b'9' => {
+                let number = std::str::from_utf8(token).unwrap_or_default();
+                if !Target::Untyped.fits(number) {
+                    names.insert(Target::F64.parse(number).to_bits(), name);
+                }
+            }
+            _ => {}
+        }
+    }
+    names
 }
 
 /// Splits JSON into strings, numbers and single bytes.

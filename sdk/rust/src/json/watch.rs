@@ -1,5 +1,6 @@
 //! A deserializer that passes everything on, and records the floats that are read.
 
+use super::buffered::{MARKER, Noted, replaces};
 use super::floats::{Target, record};
 use serde::de::{self, DeserializeSeed, Deserializer, Visitor};
 use std::{any::type_name, fmt};
@@ -12,17 +13,25 @@ struct Asking<V>(V, Option<Target>);
 
 type Name = &'static str;
 
+/// An f64 holds every integer below this.
+const MIN_LONG: f64 = (1u64 << 53) as f64;
+
+/// Reports whether a visitor is the one with which serde buffers a value.
+fn buffers<V>() -> bool {
+    type_name::<V>().starts_with("serde") && type_name::<V>().contains("::ContentVisitor")
+}
+
 macro_rules! requests {
     ($target:expr => $($method:ident($($argument:ident: $type:ty),*))+) => {$(
         #[inline]
         fn $method<V: Visitor<'a>>(self, $($argument: $type,)* v: V) -> Result<V::Value, Self::Error> {
-            self.0.$method($($argument,)* Asking(v, $target))
+            self.0.$method($($argument,)* Asking(v, $target)).map_err(Noted)
         }
     )+};
 }
 
 impl<'a, D: Deserializer<'a>> Deserializer<'a> for Watch<D> {
-    type Error = D::Error;
+    type Error = Noted<D::Error>;
 
     requests!(Some(Target::F32) => deserialize_f32());
     requests!(Some(Target::F64) => deserialize_f64());
@@ -54,6 +63,8 @@ macro_rules! integers {
         fn $method<E: de::Error>(self, n: $type) -> Result<V::Value, E> {
             if let Some(target) = self.1 {
                 record(target, n as f64);
+            } else if (n as f64).abs() >= MIN_LONG && buffers::<V>() && replaces(n as f64, true) {
+                return self.0.visit_bytes(MARKER);
             }
             self.0.$method(n)
         }
@@ -64,7 +75,7 @@ macro_rules! containers {
     ($($method:ident($bound:ident))+) => {$(
         #[inline]
         fn $method<A: de::$bound<'a>>(self, access: A) -> Result<V::Value, A::Error> {
-            self.0.$method(Watch(access))
+            self.0.$method(Watch(access)).map_err(|e| e.0)
         }
     )+};
 }
@@ -77,6 +88,13 @@ impl<'a, V: Visitor<'a>> Visitor<'a> for Asking<V> {
     }
 
     fn visit_f64<E: de::Error>(self, value: f64) -> Result<V::Value, E> {
+        if self.1.is_none() && buffers::<V>() {
+            return if replaces(value, false) {
+                self.0.visit_bytes(MARKER)
+            } else {
+                self.0.visit_f64(value)
+            };
+        }
         let untyped = type_name::<V::Value>().starts_with("serde_json::");
         record(self.1.unwrap_or(if untyped { Target::Untyped } else { Target::F64 }), value);
         self.0.visit_f64(value)
@@ -98,57 +116,63 @@ impl<'a, S: DeserializeSeed<'a>> DeserializeSeed<'a> for Watch<S> {
     type Value = S::Value;
 
     fn deserialize<D: Deserializer<'a>>(self, input: D) -> Result<S::Value, D::Error> {
-        self.0.deserialize(Watch(input))
+        self.0.deserialize(Watch(input)).map_err(|e| e.0)
     }
 }
 
 impl<'a, A: de::SeqAccess<'a>> de::SeqAccess<'a> for Watch<A> {
-    type Error = A::Error;
+    type Error = Noted<A::Error>;
 
     fn next_element_seed<S: DeserializeSeed<'a>>(
         &mut self,
         seed: S,
-    ) -> Result<Option<S::Value>, A::Error> {
-        self.0.next_element_seed(Watch(seed))
+    ) -> Result<Option<S::Value>, Self::Error> {
+        self.0.next_element_seed(Watch(seed)).map_err(Noted)
     }
 }
 
 impl<'a, A: de::MapAccess<'a>> de::MapAccess<'a> for Watch<A> {
-    type Error = A::Error;
+    type Error = Noted<A::Error>;
 
     fn next_key_seed<S: DeserializeSeed<'a>>(
         &mut self,
         seed: S,
-    ) -> Result<Option<S::Value>, A::Error> {
-        self.0.next_key_seed(seed)
+    ) -> Result<Option<S::Value>, Self::Error> {
+        self.0.next_key_seed(seed).map_err(Noted)
     }
 
-    fn next_value_seed<S: DeserializeSeed<'a>>(&mut self, seed: S) -> Result<S::Value, A::Error> {
-        self.0.next_value_seed(Watch(seed))
+    fn next_value_seed<S: DeserializeSeed<'a>>(
+        &mut self,
+        seed: S,
+    ) -> Result<S::Value, Self::Error> {
+        self.0.next_value_seed(Watch(seed)).map_err(Noted)
     }
 }
 
 impl<'a, A: de::EnumAccess<'a>> de::EnumAccess<'a> for Watch<A> {
-    type Error = A::Error;
+    type Error = Noted<A::Error>;
     type Variant = Watch<A::Variant>;
 
     fn variant_seed<S: DeserializeSeed<'a>>(
         self,
         seed: S,
-    ) -> Result<(S::Value, Self::Variant), A::Error> {
-        self.0.variant_seed(seed).map(|(name, variant)| (name, Watch(variant)))
+    ) -> Result<(S::Value, Self::Variant), Self::Error> {
+        self.0.variant_seed(seed).map(|(name, variant)| (name, Watch(variant))).map_err(Noted)
     }
 }
 
 impl<'a, A: de::VariantAccess<'a>> de::VariantAccess<'a> for Watch<A> {
-    type Error = A::Error;
+    type Error = Noted<A::Error>;
 
-    fn unit_variant(self) -> Result<(), A::Error> {
-        self.0.unit_variant()
+    fn unit_variant(self) -> Result<(), Self::Error> {
+        self.0.unit_variant().map_err(Noted)
     }
 
-    fn newtype_variant_seed<S: DeserializeSeed<'a>>(self, seed: S) -> Result<S::Value, A::Error> {
-        self.0.newtype_variant_seed(Watch(seed))
+    fn newtype_variant_seed<S: DeserializeSeed<'a>>(
+        self,
+        seed: S,
+    ) -> Result<S::Value, Self::Error> {
+        self.0.newtype_variant_seed(Watch(seed)).map_err(Noted)
     }
 
     requests! { None => tuple_variant(length: usize) struct_variant(fields: &'static [Name]) }
