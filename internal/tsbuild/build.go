@@ -28,6 +28,7 @@ var polyfills = []optional{
 
 // optionalAPIs are files of the SDK's runtime that are also added only if the bundle mentions them.
 var optionalAPIs = []optional{
+	{"clone.ts", regexp.MustCompile(`structuredClone\b`)},
 	{"locale.ts", regexp.MustCompile(`toLocale|localeCompare`)},
 	{"intl.ts", regexp.MustCompile(`\bIntl\b|toLocale(Date|Time)?String`)},
 	{"subtle.ts", regexp.MustCompile(`\b(subtle|CryptoKey)\b`)},

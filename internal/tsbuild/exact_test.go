@@ -23,12 +23,15 @@ func TestEdition2KeepsValues(t *testing.T) {
 	}
 	for _, text := range []string{
 		`{"id":1790000000000000001,"round":1790000000000000000,"rate":-1.123456789012345678}`,
-		`[1e999,1e-999,0.10000000000000001]`,
+		`[1e999,1e-999,99999999999999.99,9007199254740993.0]`,
 		`{"$weir":"undefined"}`,
 	} {
 		g.send(t, "test/echo", text).want(t, "["+text+"]")
 	}
 	g.send(t, "test/double", `{"n":0.10000000000000001,"unused":1790000000000000001}`).want(t, "0.2")
+	g.send(t, "test/double", `{"n":3.3333333333333333}`).want(t, "6.666666666666667")
+	g.send(t, "test/copy", `{"n":33.3333333333333333}`).want(t, `[{"n":33.3333333333333333},"33.33"]`)
+	g.send(t, "test/stringify", `[33.3333333333333333]`).want(t, `[33.3333333333333333]`)
 	for text, want := range map[string]string{
 		`{"n":0.12345678901234567890}`: "Number(String(x))",
 		`{"n":1790000000000000001}`:    "Number(x) to round it",

@@ -78,6 +78,16 @@ static bool next_rounded(Span *number, Span *key) {
     return false;
 }
 
+// prints_back reports whether a number is written back as it was read, as a stored 1e18 is.
+static bool prints_back(Span number) {
+    if (read_decimal(number.data).digits > MAX_DOUBLE_DIGITS) return false;
+    char text[32];
+    JSATODTempMem parsing;
+    JSDTOATempMem printing;
+    u32 length = js_dtoa(text, js_atod((char *)number.data, NULL, 10, 0, &parsing), 10, 0, JS_DTOA_FORMAT_FREE, &printing);
+    return length == number.length && !memcmp(text, number.data, length);
+}
+
 // warn_rounded logs the 1st, 2nd, 4th, 8th... rounded number of each key, so that a frequent field
 // neither floods the log nor hides a rare one.
 static no_inline void warn_rounded(u8 *text) {
@@ -85,8 +95,11 @@ static no_inline void warn_rounded(u8 *text) {
     for (Span number = {text, 0}, key = {(u8 *)"$", 1}; next_rounded(&number, &key);) {
         u32 hash = 0, shown = min_uint32(key.length, MAX_WARNING_PART);
         for (u32 i = 0; i < shown; i++) hash = hash * 31 + key.data[i];
-        u32 count = ++counts[hash % WARNING_COUNTERS];
-        if (count & (count - 1)) continue;
+        u32 *count = &counts[hash % WARNING_COUNTERS];
+        bool due = !(*count & (*count + 1));
+        if (due && prints_back(number)) continue;
+        ++*count;
+        if (!due) continue;
         char line[128 + 2 * MAX_WARNING_PART];
         int length = sprintf(line, "JSON number %.*s at %.*s is rounded; to keep its digits, wrap the schema in weir.exact",
                              min_int(number.length, MAX_WARNING_PART), number.data, (int)shown, key.data);

@@ -1,7 +1,8 @@
 import { rules } from "./edition.ts";
+import { checkRebuilt } from "./exact/classes.ts";
 import { jsonParser } from "./exact/read.ts";
 import { validate } from "./exact/schema.ts";
-import { Form, JsonText, jsonWriter, outside, type Reader, writeJson } from "./exact/write.ts";
+import { Form, JsonText, jsonWriter, outside, type Reader, writeJson, Writer } from "./exact/write.ts";
 import { Format, hasFlag, type Host, JsonFlag } from "./host.ts";
 import { pathOf, stringify } from "./json.ts";
 import { pack, unpack } from "./rich.ts";
@@ -13,6 +14,8 @@ export interface Input<T> {
   readonly read: (host: Host, typed: boolean) => T;
   /** @internal The format in which read decodes JSON, if it does. */
   readonly json?: Format;
+  /** @internal Applied after the host has decoded the value. */
+  readonly load?: (stored: unknown) => T;
 }
 
 /** Decodes messages, and converts state to and from bytes. */
@@ -21,8 +24,6 @@ export interface Codec<T> extends Input<T> {
   readonly name: string;
   /** @internal */
   readonly format: Format;
-  /** @internal Applied after the host has decoded the state. */
-  readonly load?: (stored: unknown) => T;
   /** @internal Applied before the host encodes the state. */
   readonly store?: (value: T) => unknown;
 }
@@ -171,19 +172,25 @@ function checked<T>(format: Format, load: (stored: unknown) => T, store: (value:
 
 /** Like checked, for edition 2. It uses no tags if the schema restores the value without them, as z.coerce.date() does. */
 function checkedExactly<T>(format: Format, load: (stored: unknown) => T, reader: Reader): (value: T) => JsonText {
-  const write = (value: T) => (reader.undefinedProperties ? undefined : jsonWriter.plain?.(value, Form.Stored)) ?? writeJson(value, reader);
+  const write = (value: T, writer = new Writer(reader)) => (reader.undefinedProperties ? undefined : jsonWriter.plain?.(value, Form.Stored)) ?? writer.write(value);
   const reread = (text: string) => write(load(jsonParser.parse(text, format)));
   return (value) => {
-    const written = write(value);
+    const writer = new Writer(reader);
+    const text = choose(value, write(value, writer));
+    if (writer.losesClass) checkRebuilt(value, load(jsonParser.parse(text, format)));
+    return new JsonText(text);
+  };
+
+  function choose(value: T, written: string): string {
     try {
       const standard = written.includes('{"$weir":') && writeJson(value, outside);
-      if (standard && reread(standard) === written) return new JsonText(standard);
+      if (standard && reread(standard) === written) return standard;
     } catch {
       // The value needs its tags.
     }
     checkStable(written, reread);
-    return new JsonText(written);
-  };
+    return written;
+  }
 }
 
 /**
@@ -219,5 +226,5 @@ export function codec<T>(
 
 /** Accepts Kafka tombstones as null. The ingress must set invalid.tombstone to deliver. */
 export function nullable<T>(input: Input<T>): Input<T | null> {
-  return { json: input.json, read: (host, typed) => (host.tombstone() ? null : input.read(host, typed)) };
+  return { json: input.json, load: input.load, read: (host, typed) => (host.tombstone() ? null : input.read(host, typed)) };
 }

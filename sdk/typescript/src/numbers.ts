@@ -14,7 +14,7 @@ export function parseJson(text: string, exact?: boolean): unknown {
   const quoted = text.replace(/("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|[-\d][\d.eE+-]*/g, (token, string?: string, colon?: string) => {
     if (string && colon) key = string;
     if (string || !isRounded(token)) return token;
-    if (!exact) console.warn(`JSON number ${token} at ${key} is rounded; to keep its digits, wrap the schema in weir.exact`);
+    if (!exact && String(Number(token)) !== token) console.warn(`JSON number ${token} at ${key} is rounded; to keep its digits, wrap the schema in weir.exact`);
     return `"${token}"`;
   });
   return exact ? JSON.parse(quoted) : value;

@@ -74,3 +74,50 @@ test("a parent gets the exact result of its child", async () => {
   weir.workflow("test/parent", { input: weir.int }, async (wf, left) => (await wf.call("test/child", wf.key, left)).json<Date>().getTime());
   for (const left of [0, 1]) assert.equal((await new Harness().invoke("test/parent", "k", left))?.text(), "4");
 });
+
+test("a copy keeps a long decimal", async () => {
+  assert.equal((await new Harness().invoke("test/copy", "k", '{"n":33.3333333333333333}'))?.text(), '[{"n":33.3333333333333333},"33.33"]');
+});
+
+test("a schema changes a long number only if it asks for the digits", async () => {
+  const [id, rate] = ["1790000000000000001", "0.12345678901234567891"];
+  const cases: [z.ZodType, string, string?][] = [
+    [z.number().catch(0), id],
+    [z.number().optional().catch(undefined), rate],
+    [z.coerce.number(), id],
+    [z.coerce.number().catch(0), rate],
+    [z.array(z.number()).catch([]), `[1,${rate}]`],
+    [z.object({ a: z.number(), b: z.number() }).nullable().catch(null), `{"a":${id},"b":${rate}}`],
+    [z.object({ a: z.coerce.number(), b: z.bigint() }).transform(({ a }) => a), `{"a":${id},"b":${id}}`],
+    [z.number().catch(0), "3.3333333333333333", "3.3333333333333335"],
+    [z.number().catch(0), "1000000000000000000", "1000000000000000000"],
+    [z.coerce.string().transform(Number), id, "1790000000000000000"],
+    [z.coerce.string().transform(Number), rate, "0.12345678901234568"],
+    [z.coerce.bigint().transform((n) => Number(n % 4n)), id, "1"],
+    [z.object({ a: z.unknown() }).transform(({ a }) => [a]), `{"a":${rate}}`, `[${rate}]`],
+  ];
+  for (const [i, [n, text, want]] of cases.entries()) {
+    const input = weir.json(z.object({ n, random: z.number().default(Math.random) }));
+    weir.handle(`test/long${i}`, { input }, (ctx, value) => ctx.reply([value.n]));
+    const reply = new Harness().invoke(`test/long${i}`, "k", `{"n":${text},"unused":${id}}`);
+    if (want) assert.equal((await reply)?.text(), `[${want}]`);
+    else await assert.rejects(reply, /changes .* at \$\.n.*transform\(Number\)/, `case ${i}`);
+  }
+});
+
+test("a schema must rebuild an instance", async () => {
+  class Price {
+    constructor(readonly cents: number) {}
+  }
+  const fields = z.object({ cents: z.number() });
+  for (const [i, price] of [fields.transform(({ cents }) => new Price(cents)), fields, z.any(), z.custom<Price>()].entries()) {
+    const codec = weir.json<unknown>(z.array(price));
+    const state = weir.value(`prices${i}`, codec);
+    weir.handle(`test/take${i}`, { input: weir.nullable(codec) }, () => {});
+    weir.handle(`test/give${i}`, { input: weir.string }, (ctx, to) => (to ? ctx.send(to, "k", [new Price(1)]) : state.set(ctx, [new Price(1)])));
+    for (const to of ["", `test/take${i}`]) {
+      const done = new Harness().invoke(`test/give${i}`, "k", to);
+      await (i === 0 ? done : assert.rejects(done, /does not rebuild an object of class Price at \$\[0\]/));
+    }
+  }
+});

@@ -46,3 +46,14 @@ test("exact state refuses a number that would read back as a string", async () =
   await new Harness().invoke("test/total", "k", 52);
   await assert.rejects(new Harness().invoke("test/total", "k", 60), /does not match its schema/);
 });
+
+test("edition 1 reads a reply from edition 2 in its own form", (t) => {
+  const warn = t.mock.method(console, "warn", () => {}).mock;
+  const reply = (value: string) => new StepResult("step", 200, new TextEncoder().encode(JSON.stringify({ $weir: "Message", value })), []);
+  const at = "1970-01-01T00:00:00.005Z";
+  const date = `{"$weir":"Date","value":"${at}"}`;
+  const list = `[${date},{"$weir":"undefined"},{"$weir":"Uint8Array","value":[7]},1000000000000000000]`;
+  assert.deepEqual(reply(list).json(), [at, null, { 0: 7 }, 1e18]);
+  assert.equal(reply(`[${date},${text}]`).text(), `["${at}",${text}]`);
+  assert.equal(warn.callCount(), 0);
+});

@@ -2,7 +2,16 @@
 import { rules } from "../edition.ts";
 import { digitsOf } from "../numbers.ts";
 
-/** Reports whether a token spells a double. Some programs print more digits than needed, as in 0.10000000000000001. */
+/** Which long numbers this instance has met. Most meet none, and skip the searches for them. */
+export const met = { decimal: false, integer: false };
+
+/** Reports whether a token counts as a double although its last digit may change. See IsFloat in sdk/abi. */
+function isShortFraction(token: string): boolean {
+  const size = Math.abs(Number(token));
+  return size >= 2 ** -1022 && size < 1e6 && digitsOf(token).length <= 17;
+}
+
+/** Reports whether a token spells a double. Some programs print more digits than needed, as in 0.100000000000000006. */
 export function isDouble(token: string): boolean {
   const n = Number(token);
   const digits = digitsOf(token);
@@ -19,6 +28,7 @@ export class LongDecimal {
     if (typeof text !== "string" || !/^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i.test(text)) {
       throw new TypeError(`${JSON.stringify(text)} is not the text of a JSON number`);
     }
+    met.decimal = true;
     Object.freeze(this);
   }
 
@@ -26,8 +36,29 @@ export class LongDecimal {
     return this.text;
   }
 
-  toJSON(): string {
-    return this.text;
+  /** Makes JSON.stringify write the number. */
+  toJSON(): unknown {
+    const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown };
+    if (!rawJSON) throw new TypeError(`JSON.stringify needs Node.js 21 or later to write ${this.text}; upgrade it, or use String(x)`);
+    return rawJSON(this.text);
+  }
+
+  toFixed(places?: number): string {
+    return this.format((n) => n.toFixed(places));
+  }
+
+  toPrecision(digits?: number): string {
+    return this.format((n) => n.toPrecision(digits));
+  }
+
+  toExponential(places?: number): string {
+    return this.format((n) => n.toExponential(places));
+  }
+
+  /** Throws if the result needs more digits than a number has. */
+  private format(print: (n: number) => string): string {
+    const text = print(Number(this.text));
+    return /^\d{0,15}$/.test(text.replace(/e.*|[-.]/g, "").replace(/^0+/, "")) ? text : print(this.valueOf());
   }
 
   /** Makes arithmetic throw instead of dropping digits. */
@@ -42,7 +73,8 @@ export class LongDecimal {
  * because that is how every edition stores large numbers.
  */
 export function longNumber(token: string, stored: boolean): number | bigint | LongDecimal {
-  if (/[.e]/i.test(token)) return new LongDecimal(token);
+  if (/[.e]/i.test(token)) return isShortFraction(token) ? Number(token) : new LongDecimal(token);
+  met.integer = true;
   return stored && String(Number(token)) === token ? Number(token) : BigInt(token);
 }
 
@@ -50,5 +82,7 @@ export function longNumber(token: string, stored: boolean): number | bigint | Lo
 export function explainBigInt(error: unknown): void {
   if (error instanceof TypeError && /mix BigInt|BigInt (value )?to (a )?number|serialize a BigInt|BigInt are forbidden/.test(error.message) && rules().exactJson) {
     error.message += "; a JSON integer of 2^53 or more is a bigint, so use BigInt arithmetic, String(x) for its digits, or Number(x) to round it";
+  } else if (error instanceof TypeError && met.integer && /(^|\.to(Fixed|Precision|Exponential) is )not a function$/.test(error.message)) {
+    error.message += "; if this is a method of numbers, note that a JSON integer of 2^53 or more is a bigint, and Number(x) rounds it";
   }
 }

@@ -1,10 +1,14 @@
 // Chooses the JSON form of a value by who reads it.
+import type { Input } from "../codec.ts";
 import { rules } from "../edition.ts";
 import { Effect, type Format, hasFlag, type Host, JsonFlag, type Payload } from "../host.ts";
 import { definitions, running } from "../registry.ts";
 import { audit, sampled } from "./audit.ts";
-import { envelope } from "./read.ts";
+import { checkRebuilt } from "./classes.ts";
+import { envelope, jsonParser } from "./read.ts";
 import { JsonText, outside, type Reader, writeJson, Writer } from "./write.ts";
+
+type Receiver = Reader & { input?: Input<unknown> };
 
 const unchecked: Reader = { tags: true };
 const checked: Reader = { tags: true, converts: true };
@@ -12,23 +16,26 @@ const checked: Reader = { tags: true, converts: true };
 const readerOf = (format: Format | undefined) => (format === undefined ? outside : hasFlag(format, JsonFlag.Schema) ? checked : unchecked);
 
 /** Returns the reader of a message to "namespace/name#handler". */
-function receiverOf(target: string): Reader {
+function receiverOf(target: string): Receiver {
   if (target === "") return {}; // the output of a step, whose receivers only module.yaml knows
   const [type = "", handler = ""] = target.split("#");
   const definition = definitions.get(type);
   if (definition?.workflow && handler.startsWith("signal.")) return unchecked;
-  return readerOf(definition?.handlers.get(handler)?.input.json);
+  const input = definition?.handlers.get(handler)?.input;
+  return { ...readerOf(input?.json), input };
 }
 
-function readerOfEffect(host: Host, kind: Effect | undefined, target: string): Reader {
+function readerOfEffect(host: Host, kind: Effect | undefined, target: string): Receiver {
   if (kind === Effect.Send || kind === Effect.Later || kind === Effect.At) return receiverOf(target);
   const replies = kind === Effect.Reply || kind === Effect.Respond;
-  return replies && definitions.get(host.sender()?.type ?? "")?.workflow ? checked : outside;
+  return replies && definitions.get(host.sender()?.type ?? "")?.workflow && rules().exactJson ? unchecked : outside;
 }
 
-function writeMessage(value: unknown, reader: Reader): string {
+function writeMessage(value: unknown, reader: Receiver): string {
   const writer = new Writer(reader);
   const text = writer.write(value);
+  const { load, json } = reader.input ?? {};
+  if (writer.losesClass && load && json) checkRebuilt(value, load(jsonParser.parse(text, json | JsonFlag.Stored)));
   return reader.tags && writer.needsTags ? `${envelope}${JSON.stringify(text)}}` : text;
 }
 
@@ -52,7 +59,7 @@ const isVerbatim = (value: Payload) => typeof value === "string" || typeof value
 export const isOwnChild = (target: string) => rules().exactJson && definitions.get(target)?.workflow !== undefined;
 
 /** Prepares the result of such a child. */
-export const resultForParent = (value: Payload) => (isVerbatim(value) || !rules().exactJson ? value : new JsonText(writeMessage(value, checked)));
+export const resultForParent = (value: Payload) => (isVerbatim(value) || !rules().exactJson ? value : new JsonText(writeMessage(value, unchecked)));
 
 /** Prepares the value of a workflow's message. The host treats the value of any command as leaving the module. */
 export function messageTo(host: Host, target: string, value: Payload): Payload {

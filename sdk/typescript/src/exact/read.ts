@@ -16,9 +16,18 @@ export const jsonParser = { parse: readJson };
 export function revive(object: { $weir?: unknown; value?: unknown }, format: Format, exact = rules().exactJson): unknown {
   if (object.$weir === "Message" && typeof object.value === "string") {
     const stored = format | JsonFlag.Stored;
-    return rules().exactJson ? jsonParser.parse(object.value, stored) : readJson(object.value, stored, true);
+    if (rules().exactJson) return jsonParser.parse(object.value, stored);
+    return exact ? readJson(object.value, stored, true) : asEdition1(jsonParser.parse(object.value, stored));
   }
   return exact && hasFlag(format, JsonFlag.Stored) ? restore(object) : object;
+}
+
+/** Replaces tags with what a sender in edition 1 would have delivered. A value that it could not send is kept. */
+function asEdition1(data: unknown): unknown {
+  if (typeof data !== "object" || data === null) return data;
+  if (Array.isArray(data)) return data.map((item) => asEdition1(item) ?? null);
+  const value = restore(Object.fromEntries(Object.entries(data).map(([key, member]) => [key, asEdition1(member)])));
+  return value instanceof Date ? value.toJSON() : ArrayBuffer.isView(value) ? { ...value } : value;
 }
 
 export function readJson(text: string, format: Format = Format.Json, exact = rules().exactJson): unknown {

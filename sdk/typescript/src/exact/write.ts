@@ -38,7 +38,11 @@ export function isPlain(object: object): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-export const describeObject = (object: object) => `an object of class ${object.constructor?.name || classOf(object)}`;
+/** Prefers the tag of a class to its name, which is minified in a polyfill. */
+export function describeObject(object: object): string {
+  const tagged = Object.hasOwn((Object.getPrototypeOf(object) ?? object) as object, Symbol.toStringTag);
+  return `an object of class ${(!tagged && object.constructor?.name) || classOf(object)}`;
+}
 
 const privateClasses = new WeakMap<object, boolean>();
 
@@ -60,6 +64,8 @@ export function hidesData(object: object): boolean {
 export class Writer {
   /** Whether the text reads back correctly only as stored JSON. */
   needsTags = false;
+  /** Whether an object has lost its class. */
+  losesClass = false;
   private readonly holders: unknown[] = [];
   private readonly keys: (string | number)[] = [];
 
@@ -116,7 +122,7 @@ export class Writer {
       return this.tag("Date", "a Date", "call toISOString, and read it with z.coerce.date()", () => JSON.stringify(value));
     }
     if (typeof value.toJSON === "function") {
-      if (!converts && !(transparent in value)) this.refuseClass(value);
+      if (!(transparent in value)) this.dropClass(value);
       const loss = lossOf(value);
       if (loss) this.refuse(...loss);
       const data = (value.toJSON as (key: string) => unknown)(String(this.keys.at(-1) ?? ""));
@@ -129,7 +135,7 @@ export class Writer {
     }
     if (!isPlain(value)) {
       if (classOf(value) === "Promise") this.refuse("a promise", "add await");
-      if (!converts) this.refuseClass(value);
+      this.dropClass(value);
       if (!Array.isArray(value) && hidesData(value)) this.refuse(`the private data of ${describeObject(value)}`, "convert it to plain data, or give it a toJSON method");
     }
     return undefined;
@@ -169,8 +175,10 @@ export class Writer {
     return data ? `{"$weir":"${type}","value":${data()}}` : `{"$weir":"${type}"}`;
   }
 
-  private refuseClass(value: object): never {
-    this.refuse(describeObject(value), `convert it to plain data${this.reader.tags ? ", or give weir.json a schema that rebuilds it" : ""}`);
+  private dropClass(value: object): void {
+    this.losesClass = true;
+    if (this.reader.converts) return;
+    this.refuse(describeObject(value), `convert it to plain data${this.reader.tags ? ", or give the state or input a schema that rebuilds it" : ""}`);
   }
 
   private refuse(what: string, advice: string): never {

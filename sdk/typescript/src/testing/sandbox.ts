@@ -2,6 +2,7 @@
 // while the handler or one of its continuations runs, so the test around it keeps all of Node.js.
 import { createHook, executionAsyncResource } from "node:async_hooks";
 import process from "node:process";
+import { keepingDecimals } from "../exact/clone.ts";
 import { explainBigInt } from "../exact/decimal.ts";
 import { classOf } from "../json.ts";
 import { formatPatches, type Patch, textPatches } from "../locale.ts";
@@ -58,6 +59,7 @@ const replacements = {
   Intl: createIntl(nodeZones),
   CryptoKey: { [Symbol.hasInstance]: (value: unknown) => classOf(value) === "CryptoKey" },
   TextDecoder: Utf8Decoder,
+  structuredClone: keepingDecimals(structuredClone),
   crypto: {
     getRandomValues: (array: Uint8Array) => node.crypto.getRandomValues(array),
     randomUUID: () => node.crypto.randomUUID(),

@@ -1,10 +1,11 @@
 // The results and failures of a workflow's steps.
 import { type Claims, parseClaims } from "../caller.ts";
 import { parseFor, type Schema } from "../codec.ts";
-import { envelope, jsonText } from "../exact/read.ts";
+import { rules } from "../edition.ts";
+import { envelope, jsonText, readJson } from "../exact/read.ts";
 import { validate } from "../exact/schema.ts";
 import { outside, transparent, writeJson } from "../exact/write.ts";
-import type { Header, Payload } from "../host.ts";
+import { Format, type Header, type Payload } from "../host.ts";
 import { TerminalError } from "../http.ts";
 
 /** The reply of a function, the result of a child workflow, the response of a service, or a signal. */
@@ -19,15 +20,18 @@ export class StepResult {
 
   /** The value as a reader outside the module would get it. */
   get bytes(): Uint8Array {
-    const { payload, received } = this;
-    return payload === received ? received : new TextEncoder().encode(writeJson(payload, outside));
+    if (!this.hasTags) return this.received;
+    return new TextEncoder().encode(writeJson(rules().exactJson ? this.json() : readJson(jsonText(this.received), Format.Json, true), outside));
   }
 
   /** @internal What to send if the result is passed on. */
   get payload(): Payload {
-    const { received } = this;
-    for (let i = 0; i < envelope.length; i++) if (received[i] !== envelope.charCodeAt(i)) return received;
-    return this.json<Payload>();
+    return this.hasTags && rules().exactJson ? this.json<Payload>() : this.bytes;
+  }
+
+  private get hasTags(): boolean {
+    for (let i = 0; i < envelope.length; i++) if (this.received[i] !== envelope.charCodeAt(i)) return false;
+    return true;
   }
 
   /** @internal */
