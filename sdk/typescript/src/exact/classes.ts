@@ -1,13 +1,13 @@
 // Checks that a schema rebuilds the instances that JSON has turned into plain data.
 import { LongDecimal } from "./decimal.ts";
 import { isObject, partsOf } from "./members.ts";
-import { collections } from "./tags.ts";
+import { collectionOf } from "./tags.ts";
 import { describeObject, isPlain, transparent } from "./write.ts";
 
 function needsSchema(part: unknown): part is object {
   if (!isObject(part) || transparent in part || part instanceof LongDecimal) return false;
   const prototype: unknown = Object.getPrototypeOf(part);
-  return prototype !== Date.prototype && !collections.has(prototype) && (!isPlain(part) || typeof Reflect.get(part, "toJSON") === "function");
+  return prototype !== Date.prototype && !collectionOf(part) && (!isPlain(part) || typeof Reflect.get(part, "toJSON") === "function");
 }
 
 /** Throws if read lacks an instance that written has. A schema may move an instance to another place. */

@@ -1,5 +1,6 @@
 // Lists the parts of a value, to compare it with what a schema or a copy has made of it.
 import { pathOf } from "../json.ts";
+import { collectionOf } from "./tags.ts";
 
 export type Path = (string | number)[];
 
@@ -7,8 +8,9 @@ export const isObject = (value: unknown): value is object => typeof value === "o
 
 /** Returns the direct members of an object. Those of a Map are its entries. */
 export function membersOf(value: object): [string | number, unknown][] {
-  if (Array.isArray(value) || value instanceof Map || value instanceof Set) return Array.from(value as Iterable<unknown>, (item, i) => [i, item]);
-  return ArrayBuffer.isView(value) ? [] : Object.entries(value);
+  if (ArrayBuffer.isView(value)) return [];
+  if (Array.isArray(value) || collectionOf(value)) return Array.from(value as Iterable<unknown>, (item, i) => [i, item]);
+  return Object.entries(value);
 }
 
 /** Returns a value and all its members by path. An object with toJSON counts as one part. */

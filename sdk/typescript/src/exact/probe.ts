@@ -1,5 +1,5 @@
 // Finds the long numbers that a schema changes without an error. A schema is opaque, so this parses
-// the input again with stand-ins for the long numbers that are missing from the result.
+// the input again with stand-ins for the long numbers that it has read but not kept.
 import type { Schema } from "../codec.ts";
 import { isDouble, LongDecimal } from "./decimal.ts";
 import { isObject, partsOf, type Path } from "./members.ts";
@@ -19,27 +19,48 @@ export function isLong(value: unknown): value is bigint | LongDecimal {
 
 const textOf = (part: unknown) => (!isObject(part) || isLong(part) ? String(part) : part instanceof Date ? String(part.getTime()) : "object");
 
-/** Adds the long numbers of holder that result does not have in the same place. */
-function findMissing(holder: Members, result: unknown, path: Path, found: Place[]): Place[] {
-  for (const key of Object.keys(holder)) {
-    const value = holder[key];
+function findLong(holder: Members, path: Path, found: Place[]): Place[] {
+  const isArray = Array.isArray(holder);
+  for (const name in holder) {
+    const value = holder[name];
     if (typeof value !== "object" && typeof value !== "bigint") continue;
-    const parsed = (result as Members | undefined)?.[key];
-    if (parsed === value) continue;
-    path.push(Array.isArray(holder) ? Number(key) : key);
-    if (isLong(value)) {
-      if (textOf(parsed) !== String(value)) found.push({ long: value, holder, path: [...path] });
-    } else if (isObject(value) && !ArrayBuffer.isView(value)) {
-      findMissing(value as Members, parsed, path, found);
-    }
+    path.push(isArray ? +name : name);
+    if (isLong(value)) found.push({ long: value, holder, path: path.slice() });
+    else if (isObject(value) && !ArrayBuffer.isView(value)) findLong(value as Members, path, found);
     path.pop();
   }
   return found;
 }
 
-/** Returns the path of each long number in root.value that the schema has rounded or replaced with a fallback. */
-export function findChanged(schema: Schema<unknown>, root: Members, result: unknown): Path[] {
-  const missing = findMissing(root, { value: result }, [], []);
+const put = ({ holder, path }: Place, value: unknown) => Reflect.defineProperty(holder, path.at(-1)!, { value, writable: true });
+
+/** Parses root.value. It also returns the path of each long number that the schema has rounded or replaced with a fallback. */
+export function parseWatching<T>(schema: Schema<T>, root: Members): [result: T, changed: Path[]] {
+  const watched = new Set(findLong(root, [], []));
+  const read: Place[] = [];
+  for (const place of watched) {
+    const set = (value: unknown) => void (watched.delete(place) && put(place, value));
+    const get = () => {
+      read.push(place);
+      set(place.long);
+      return place.long;
+    };
+    Reflect.defineProperty(place.holder, place.path.at(-1)!, { get, set });
+  }
+  let result: T;
+  try {
+    result = schema.parse(root.value);
+  } finally {
+    for (const place of watched) if (Object.hasOwn(place.holder, place.path.at(-1)!)) put(place, place.long);
+  }
+  const missing = read.filter(({ long, path }) => {
+    const parsed = path.reduce<unknown>((part, key) => (part as Members | undefined)?.[key], { value: result });
+    return parsed !== long && textOf(parsed) !== String(long);
+  });
+  return [result, findChanged(schema, root, result, missing)];
+}
+
+function findChanged(schema: Schema<unknown>, root: Members, result: unknown, missing: Place[]): Path[] {
   if (missing.length === 0) return [];
   const changed = probe(schema, root, result, missing);
   if (changed?.length === 0) return [];
@@ -56,14 +77,16 @@ export function findChanged(schema: Schema<unknown>, root: Members, result: unkn
 
 /** Returns the places that may have changed, or undefined if the schema refuses the stand-ins. */
 function probe(schema: Schema<unknown>, root: Members, result: unknown, places: Place[]): Place[] | undefined {
+  // A schema that has changed its input in place cannot be run again.
+  if (places.some(({ holder, path, long }) => holder[path.at(-1)!] !== long)) return [];
   const parseWith = (standIn: (place: Place) => unknown) => {
-    for (const place of places) place.holder[place.path.at(-1)!] = standIn(place);
+    for (const place of places) put(place, standIn(place));
     try {
       return { value: schema.parse(root.value) };
     } catch {
       return undefined;
     } finally {
-      for (const { holder, path, long } of places) holder[path.at(-1)!] = long;
+      for (const place of places) put(place, place.long);
     }
   };
   const hints = new Map<Place, string>();

@@ -4,7 +4,7 @@ import { rules } from "../edition.ts";
 import { pathOf } from "../json.ts";
 import { isDouble, met } from "./decimal.ts";
 import type { Path } from "./members.ts";
-import { findChanged, isLong } from "./probe.ts";
+import { isLong, parseWatching } from "./probe.ts";
 
 type Members = Record<string | number, unknown>;
 
@@ -14,16 +14,16 @@ type Members = Record<string | number, unknown>;
  */
 export function validate<T>(schema: Schema<T>, value: unknown): T {
   const root: Members = { value };
-  let result: T;
+  let result: T, changed: Path[];
   try {
-    result = schema.parse(value);
+    if (!(met.decimal || met.integer) || !rules().exactJson) return schema.parse(value);
+    [result, changed] = parseWatching(schema, root);
   } catch (cause) {
     const paths = rules().exactJson ? pathsOf((cause as { issues?: unknown } | undefined)?.issues, []) : [];
     if (paths.filter((path) => narrow(root, path, cause)).length === 0) throw cause;
     return validate(schema, root.value);
   }
-  if (!(met.decimal || met.integer) || !rules().exactJson) return result;
-  return findChanged(schema, root, result).filter((path) => narrow(root, path)).length > 0 ? validate(schema, root.value) : result;
+  return changed.filter((path) => narrow(root, path)).length > 0 ? validate(schema, root.value) : result;
 }
 
 /** Returns the paths of issues, including those of a union's branches. */

@@ -6,7 +6,14 @@ const typedArrays = [
 ] as { name: string; prototype: object; from(items: unknown[]): ArrayLike<unknown> }[];
 
 /** The types of the classes that are stored as a list of their items, by prototype. */
-export const collections = new Map<unknown, string>([Map, Set, ...typedArrays].map(({ prototype, name }) => [prototype, name]));
+const collections = new Map<unknown, string>([Map, Set, ...typedArrays].map(({ prototype, name }) => [prototype, name]));
+
+/** Returns the type of such a collection. A clone of a Map or Set has the class of a polyfill, which only its tag reveals. */
+export function collectionOf(object: object): string | undefined {
+  const prototype = Object.getPrototypeOf(object) as object | null;
+  const tag: unknown = prototype && Object.getOwnPropertyDescriptor(prototype, Symbol.toStringTag)?.value;
+  return tag === "Map" || tag === "Set" ? tag : collections.get(prototype);
+}
 
 /** Returns the value that a tag stands for, or the object itself if it is no valid tag. Its members are already restored. */
 export function restore(tag: { $weir?: unknown; value?: unknown }): unknown {

@@ -1,7 +1,7 @@
 // Writes JSON in edition 2. engine/json_encode.h is the fast path for plain data.
 import { classOf, lossOf, pathOf } from "../json.ts";
 import { LongDecimal, longNumber } from "./decimal.ts";
-import { collections } from "./tags.ts";
+import { collectionOf } from "./tags.ts";
 
 /** What the reader of the JSON can restore. */
 export interface Reader {
@@ -128,7 +128,7 @@ export class Writer {
       const data = (value.toJSON as (key: string) => unknown)(String(this.keys.at(-1) ?? ""));
       if (data !== value) return this.write(data);
     }
-    const type = collections.get(prototype);
+    const type = collectionOf(value);
     if (type) {
       const advice = `convert it with ${type === "Map" ? "Object.fromEntries" : "Array.from"}`;
       return this.tag(type, `${type.startsWith("I") ? "an" : "a"} ${type}`, advice, () => this.write(Array.from(value as Iterable<unknown>)));
