@@ -167,6 +167,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Inspect: m.jobs.Inspect, Snapshots: m.snapshots, Policy: config.Admit,
 		ReadTopics: config.Letters, Decode: config.DecodeLetters, Dispatch: m.Call,
 	}
+	m.masters.CountOldLetters = m.letters.CountOld
 	if config.Dispatch != nil {
 		m.letters.Dispatch = m.dispatcher.Waking(config.Dispatch)
 	}

@@ -76,6 +76,21 @@ func (s *Service) DeadLetters(ctx context.Context, name string, limit int) ([]De
 	return views, err
 }
 
+// CountOld returns the number of open letters that releases before 0.3.0 wrote, up to redriveLimit.
+func (s *Service) CountOld(ctx context.Context, name string) (uint64, error) {
+	r, err := s.open(ctx, name)
+	if err != nil || s.ReadTopics == nil {
+		return 0, err
+	}
+	r.stored = nil
+	letters, err := r.read(ctx, Selection{Newest: redriveLimit, Bare: true, Keep: func(l *Letter) bool {
+		return l.ref().Place == deadletter.Uncounted && l.egress == "" && r.marks[l.ref()] == ""
+	}})
+	r.markRedriven(ctx, letters)
+	letters = slices.DeleteFunc(letters, func(l Letter) bool { return l.Redriven != nil && l.Redriven.Through })
+	return uint64(len(refsOf(letters))), err
+}
+
 // jobLetters gives one request access to a job's dead letters, as of its last checkpoint.
 type jobLetters struct {
 	service   *Service
@@ -360,5 +375,6 @@ func (r *jobLetters) close(ctx context.Context, mark deadletter.Mark, refs map[d
 		})
 	}
 	err := queries.Wait()
+	r.handle.RecountOldLetters()
 	return closed.Load(), err
 }

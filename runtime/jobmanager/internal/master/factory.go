@@ -42,6 +42,8 @@ type Factory struct {
 	Scale   func(ctx context.Context, job string, parallelism int) error
 	Watched func(uid string) []*wire.Watch
 
+	CountOldLetters func(ctx context.Context, job string) (uint64, error)
+
 	// These fields are described in jobmanager.Config.
 	Storage       checkpoint.Storage
 	Log           *slog.Logger

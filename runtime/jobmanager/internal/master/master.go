@@ -103,6 +103,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	j.tasks.releaseSlots()
 	j.spares.endTurn()
 	j.paused.endTurn(ctx)
+	j.status.oldLetters.endTurn(ctx, j.store, j.life.State())
 	j.events.flush(ctx, j.status.waitingFor)
 	j.handle.stopped.Store(j.status.stoppedProblem())
 	j.sleeper.endTurn(ctx)

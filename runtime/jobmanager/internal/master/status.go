@@ -32,7 +32,9 @@ type jobStatus struct {
 	outages *outageTracker
 	spares  *spares
 	paused  *pausedRuns
-	checked versionWarnings
+
+	oldLetters oldLetters
+	checked    versionWarnings
 
 	waitingFor string // what keeps the attempt from starting
 	lastError  string // why the last attempt ended
@@ -54,7 +56,7 @@ func (s *jobStatus) summary() api.JobView {
 	view := api.JobView{
 		Name: s.store.record.Name, Namespace: v.Job.Namespace, UID: s.store.record.UID, State: s.life.State(), Error: s.lastError,
 		Version: s.store.record.Current, Parallelism: v.Job.Parallelism, KeyGroups: v.Job.KeyGroups, Attempt: s.store.attempt.Attempt, Restarts: s.restarts,
-		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt, DeadLetters: s.store.openLetterCount(),
+		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt, DeadLetters: s.store.openLetterCount() + s.oldLetters.open,
 		Edition: int(v.Job.Edition()),
 	}
 	if s.store.manifest != nil {
