@@ -1,5 +1,16 @@
 package functions
 
+import "time"
+
+// While its cause lasts, a warning is raised far more often than it is logged, so that it returns
+// at once after it was dismissed.
+const (
+	WarningRaiseInterval = 100 * time.Millisecond
+	WarningLogInterval   = time.Minute
+	// WarningRepeatLevel is the slog level, below that for debugging, of a warning that is only raised.
+	WarningRepeatLevel = -8
+)
+
 // Warning reports that a job's results may be wrong, although nothing has failed.
 type Warning struct {
 	Code    string `json:"code" doc:"Kind of problem, such as rounded-number. See docs/warnings.md."`

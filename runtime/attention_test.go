@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -125,5 +127,46 @@ func TestPausedRunsAreCountedAlsoAfterASavepoint(t *testing.T) {
 		if view := succeeds[jobmanager.JobView](t)(c.Jobs.Job(t.Context(), "job")); view.PausedRuns != 0 {
 			t.Errorf("%d paused runs are left", view.PausedRuns)
 		}
+	})
+}
+
+func TestADismissedWarningReturnsWithItsCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := deployChain(t, abi.Windows{}, "nothing")
+		j.watermark(100)
+		for range 2 {
+			j.expect()
+			j.send("a", "5 x")
+			j.expect()
+			if view := succeeds[jobmanager.JobView](t)(j.Jobs.Job(t.Context(), "job")); len(view.Attention.Items()) != 1 {
+				t.Fatalf("the job shows %v, want one warning", view.Attention)
+			}
+			succeeds[jobmanager.JobView](t)(j.Jobs.DismissWarnings(t.Context(), "job"))
+		}
+		j.expectLogged(1, "dropped")
+	})
+}
+
+func TestDeadLettersOfEarlierReleasesAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := deployWindows(t, start(t, windowSums(nil)), tumblingOf10(0))
+		for _, id := range []string{"dead[0]@0", "dead[0]@1"} {
+			letter := jobmanager.ParseLetter(id, router.Record{Key: []byte(id), Headers: []router.Header{{Key: taskmanager.LetterFunction, Value: []byte("t/sum")}}})
+			letter.Job, letter.Time = "job", time.Now()
+			j.Letters = append(j.Letters, letter)
+		}
+		succeeds[jobmanager.SavepointView](t)(j.Jobs.CreateSavepoint(t.Context(), "job", "saved"))
+		succeeds[jobmanager.JobView](t)(j.Jobs.Stop(t.Context(), "job"))
+		if err := j.Jobs.Delete(t.Context(), "job"); err != nil {
+			t.Fatal(err)
+		}
+		succeeds[jobmanager.DeployedView](t)(j.Jobs.Deploy(t.Context(), j.spec(tumblingOf10(0)), jobmanager.DeployOptions{Savepoint: "saved"}))
+		for i, letter := range j.Letters {
+			if got := expectAttention(t, j.Cluster, "dead-letters").DeadLetters; got != uint64(2-i) {
+				t.Errorf("%d dead letters, want %d", got, 2-i)
+			}
+			succeeds[jobmanager.DeletedLetters](t)(j.Jobs.DeleteDeadLetters(t.Context(), "job", []string{letter.ID}))
+		}
+		expectAttention(t, j.Cluster)
 	})
 }

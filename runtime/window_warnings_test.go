@@ -68,7 +68,7 @@ func TestRepeatedFiringsThatFeedAWindowAreLogged(t *testing.T) {
 		match    string
 		warnings int
 	}{
-		"allowed lateness":   {abi.Windows{Lateness: 1000}, "timing", 1},
+		"no late firing":     {abi.Windows{Lateness: 1000}, "timing", 0},
 		"early firing":       {abi.Windows{Early: 1000}, "timing", 1},
 		"single firing":      {abi.Windows{}, "timing", 0},
 		"only the last":      {abi.Windows{Early: 1000}, `"timing":0`, 0},

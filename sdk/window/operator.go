@@ -49,7 +49,7 @@ type Operator struct {
 	Watermark int64
 	// NarrowPanes gives a session a pane for each gap, which is all that older releases can read.
 	NarrowPanes bool
-	// Provisional is set if the on-time and late firings are [Provisional].
+	// Provisional is set if the firings are [Provisional].
 	Provisional bool
 
 	calendars map[abi.Windows]*calendar

@@ -60,7 +60,7 @@ func (o *Operator) lateForSession(t int64) bool {
 // addToSession prepares the change from old to p, which may give p another number.
 func (o *Operator) addToSession(old, p *Pane) {
 	o.loadWide()
-	if o.Provisional {
+	if o.Provisional && o.Spec.Lateness > 0 {
 		o.noteOutgrown(old, p)
 	}
 	if !o.Spec.Full && !o.NarrowPanes {

@@ -14,6 +14,10 @@ type Chain struct {
 	Until int64  `json:"until"` // the latest delivery with this Lag, which a new version may change
 }
 
+// Waits reports whether the chain has a Lag. One without only records that To has added repeatable
+// firings in edition 1, of windows that end up to Until. An empty To stands for any function.
+func (c Chain) Waits() bool { return c.Lag > 0 }
+
 // Chains is a sorted list with one entry for each From, To and Lag. Manifests share it, so it must not
 // be modified.
 type Chains []Chain

@@ -1,13 +1,13 @@
 package feed
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"time"
-)
 
-// warnInterval is how often a warning repeats while its cause lasts.
-const warnInterval = time.Minute
+	"github.com/weir-run/weir/functions"
+)
 
 // Warnings logs doubts about the results of one input, in the form that weir jobs shows. Without a
 // Log, it discards them. It is not safe for concurrent use.
@@ -15,18 +15,22 @@ type Warnings struct {
 	Log   *slog.Logger
 	Input string
 
-	last map[[2]string]time.Time // by code and setting
+	raised, logged map[[2]string]time.Time // by code and setting
 }
 
 // Warn reports a doubt about one of the input's settings.
 func (w *Warnings) Warn(code, setting, format string, args ...any) {
 	key := [2]string{code, setting}
-	if w.Log == nil || time.Since(w.last[key]) < warnInterval {
+	if w.Log == nil || time.Since(w.raised[key]) < functions.WarningRaiseInterval {
 		return
 	}
-	if w.last == nil {
-		w.last = map[[2]string]time.Time{}
+	if w.raised == nil {
+		w.raised, w.logged = map[[2]string]time.Time{}, map[[2]string]time.Time{}
 	}
-	w.last[key] = time.Now()
-	w.Log.Warn(fmt.Sprintf(format, args...), "warning", code, "subject", setting+" of "+w.Input)
+	w.raised[key] = time.Now()
+	level := slog.Level(functions.WarningRepeatLevel)
+	if time.Since(w.logged[key]) >= functions.WarningLogInterval {
+		level, w.logged[key] = slog.LevelWarn, time.Now()
+	}
+	w.Log.Log(context.Background(), level, fmt.Sprintf(format, args...), "warning", code, "subject", setting+" of "+w.Input)
 }

@@ -54,7 +54,9 @@ var features = []feature{
 	{name: FeatureRegrouped, stored: deadletter.Displaced},
 	{name: FeaturePagedMaps, stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},
 	{name: "stored-letters", used: func(v *Version) bool { return v.Job.StoreDeadLetters }},
-	{name: "window-chains", stored: func(m *checkpoint.Manifest) bool { return m.EventTime != nil && len(m.EventTime.Chains) > 0 }},
+	{name: "window-chains", stored: func(m *checkpoint.Manifest) bool {
+		return m.EventTime != nil && slices.ContainsFunc(m.EventTime.Chains, checkpoint.Chain.Waits)
+	}},
 	{name: "late-records", stored: func(m *checkpoint.Manifest) bool { return deadletter.Sum(m.Letters).Late > 0 }},
 }
 

@@ -1,6 +1,7 @@
 package weirtest
 
 import (
+	"bytes"
 	"strings"
 
 	"github.com/weir-run/weir/sdk/abi"
@@ -18,19 +19,49 @@ type firing struct {
 	windowID
 	spec       *abi.Windows
 	forwarding window.Forwarding
+	timing     window.Action
 	revision   int
+	contents   string
+	stored     bool // a handler on the message's way has written state
 }
 
-// windowChains makes a window add only the last firing of another, as the server does.
+// lane is the way from one window to a window function.
+type lane struct {
+	windowID
+	target string
+}
+
+// windowChains makes a window add the final result of another once, as the server does.
 type windowChains struct {
-	revisions map[windowID]int
-	lags      map[[2]string]int64 // by upstream and downstream function
+	firings  int
+	contents map[windowID]string // whose messages count
+	latest   map[lane]int        // the revision that has arrived last
+	added    map[lane]bool
+	lags     map[[2]string]int64 // by upstream and downstream function
 }
 
-// revise voids a window's firings so far, and returns the new revision.
-func (c *windowChains) revise(id windowID) int {
-	c.revisions[id]++
-	return c.revisions[id]
+func newWindowChains() windowChains {
+	return windowChains{contents: map[windowID]string{}, latest: map[lane]int{}, added: map[lane]bool{}, lags: map[[2]string]int64{}}
+}
+
+// begin returns the cause for the messages of a new firing.
+func (c *windowChains) begin(m *message, spec *abi.Windows, edition abi.Edition, f *window.Firing) firing {
+	c.firings++
+	from := firing{
+		windowID: windowID{m.function, m.key, f.End}, spec: spec, forwarding: window.ForwardingOf(spec, edition, f.Timing),
+		timing: f.Timing, revision: c.firings, contents: string(bytes.Join(f.Parts, []byte(","))),
+	}
+	if f.Timing == window.OnTime {
+		c.contents[from.windowID] = from.contents
+	}
+	return from
+}
+
+// noteOp makes a late firing count as soon as its handler sends something.
+func (c *windowChains) noteOp(m *message, op *abi.Op) {
+	if window.Sends(op) && m.firing.timing == window.Late && string(abi.PseudoHeader(m.abi.Ext, abi.HeaderHandler)) == abi.HandlerFire {
+		c.contents[m.firing.windowID] = m.firing.contents
+	}
 }
 
 // limit lowers a function's next watermark so that it waits for the allowed lateness of upstream ones.
@@ -46,19 +77,38 @@ func (c *windowChains) limit(clock *eventClock, upstream []string, function stri
 // withhold reports whether a window must not add a message now. A provisional one returns when the
 // window that caused it expires.
 func (h *Harness) withhold(m *message) bool {
-	from := m.firing
-	if from.forwarding == window.Provisional {
-		h.chains.lags[[2]string{from.function, m.function}] = window.Lag(from.spec)
-		result := *m
-		result.firing = firing{}
-		release := func() {
-			if h.chains.revisions[from.windowID] == from.revision {
-				h.queue = append(h.queue, result)
-			}
-		}
-		h.setEventTimer(&message{function: from.function, key: from.key, release: release}, &abi.Op{Delay: window.Expiry(from.spec, from.end)})
+	c, from, result := &h.chains, m.firing, *m
+	if from.forwarding != window.Provisional {
+		return false
 	}
-	return from.forwarding == window.Provisional || from.forwarding == window.Preview
+	way := lane{from.windowID, m.function}
+	if from.timing == window.Early && !from.stored {
+		return true
+	}
+	if from.spec.Lateness > 0 {
+		c.lags[[2]string{from.function, m.function}] = window.Lag(from.spec)
+	}
+	if !c.added[way] {
+		c.latest[way] = max(c.latest[way], from.revision)
+	}
+	result.firing = firing{}
+	release := func() {
+		if c.latest[way] == from.revision && c.contents[from.windowID] == from.contents {
+			c.added[way], h.queue = true, append(h.queue, result)
+		}
+	}
+	h.atExpiry(&from, func() { h.atExpiry(&from, release) }) // after a firing that is due at the same time
+	return true
+}
+
+// atExpiry calls do when the window of a firing expires.
+func (h *Harness) atExpiry(from *firing, do func()) {
+	m := &message{function: from.function, key: from.key, release: do}
+	if from.spec.EventTime() {
+		h.setEventTimer(m, &abi.Op{Delay: window.Expiry(from.spec, from.end)})
+	} else {
+		h.delay(m, &abi.Op{Type: []byte(windowTimerType), Delay: max(from.end-h.now.UnixMilli(), 0)})
+	}
 }
 
 // delayedBy returns m as the sender of a delayed message. An address's own timer is not part of a firing.

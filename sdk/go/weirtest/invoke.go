@@ -73,9 +73,11 @@ func (h *Harness) apply(m *message, index int, r *abi.Result) {
 	if h.applyReadOnly(m, &h.functions[index], r) {
 		return
 	}
+	m.firing.stored = m.firing.stored || len(h.maps.undone) > 0
 	h.maps.broadcast()
 	var s abi.StateWrite
 	for r.NextState(&s) {
+		m.firing.stored = true
 		state := &h.functions[index].States[s.Index] // values come first
 		if s.Delete {
 			delete(h.state, place{m.function, m.key, state.Name})
@@ -91,6 +93,7 @@ func (h *Harness) apply(m *message, index int, r *abi.Result) {
 		if h.chain != nil && h.chain.take(m, &op) {
 			continue
 		}
+		h.chains.noteOp(m, &op)
 		switch op.Kind {
 		case abi.Stamp:
 			m.abi.Time = op.Delay

@@ -43,7 +43,9 @@ func (h *Harness) Advance(d time.Duration) {
 		if next.Due.After(h.now) {
 			h.now = next.Due
 		}
-		if next.from.event != nil {
+		if next.from.release != nil {
+			next.from.release()
+		} else if next.from.event != nil {
 			h.queue = append(h.queue, next.from)
 		} else {
 			h.send(&next.from, &next.op)

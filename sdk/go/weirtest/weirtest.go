@@ -106,7 +106,7 @@ type message struct {
 	event  func(*workflow.Machine) // replaces abi in a message from the harness to a run
 
 	firing  firing
-	release func() // replaces the message of an event-time timer; see withhold
+	release func() // replaces the message of a timer; see withhold
 }
 
 // Record is a record written to an egress.
@@ -159,7 +159,7 @@ func New(t testing.TB) *Harness {
 	}
 	exactJSON.Store(abi.EditionOf(all.Features).ExactJSON())
 	h.functions, h.web.settings = all.Functions, all.Config
-	h.edition, h.chains = abi.EditionOf(all.Features), windowChains{map[windowID]int{}, map[[2]string]int64{}}
+	h.edition, h.chains = abi.EditionOf(all.Features), newWindowChains()
 	return h
 }
 

@@ -51,8 +51,7 @@ func (h *Harness) dispatch(m *message) {
 			return
 		}
 		m.abi.Type, m.abi.Time, m.abi.Value = nil, f.Time(), f.AppendJSON(nil)
-		id := windowID{m.function, m.key, f.End}
-		m.firing = firing{id, o.Spec, window.ForwardingOf(o.Spec, h.edition, f.Timing), h.chains.revise(id)}
+		m.firing = h.chains.begin(m, o.Spec, h.edition, &f)
 	case m.abi.Kind == abi.KindMigrate || abi.PseudoHeader(m.abi.Ext, abi.HeaderHandler) != nil:
 	case h.withhold(m):
 		return
@@ -87,7 +86,7 @@ func (h *Harness) addToPane(o *window.Operator, m *message, accumulator place) {
 		o.Add(&pane, &u)
 	}
 	for _, end := range o.Outgrown() {
-		h.chains.revise(windowID{m.function, m.key, end})
+		delete(h.chains.contents, windowID{m.function, m.key, end})
 	}
 	if o.Bridged() {
 		h.mergeSessions(o, t, accumulator)

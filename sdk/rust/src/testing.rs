@@ -225,7 +225,7 @@ impl Harness {
     ) -> Result<()> {
         let read_only = self.route(&mut delivery)?;
         let mut caller = delivery.caller();
-        let Delivery { from, to, mut time, mut input, origin, .. } = delivery;
+        let Delivery { from, to, mut time, mut input, mut origin, .. } = delivery;
         if self.find(&to.0).is_some_and(|function| function.step) {
             return Err(format!("{} is a step; use run_steps", to.0).into());
         }
@@ -256,6 +256,7 @@ impl Harness {
             http::check_read_only(&ops, changed)?;
         }
         for Op { kind, delay, output } in ops::decode(&ops) {
+            self.note_op(&mut origin, &to, kind);
             let is_own_timer = matches!(kind, wire::LATER | wire::AT)
                 && http::split_target(&output.target).0 == to.0
                 && output.key == to.1;

@@ -2,7 +2,9 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 use weir::testing::Harness;
-use weir::{Context, Module, Result, Windows};
+use weir::{Context, Module, Result, State, Timing, Windows};
+
+static LAST: State<i64> = State::new("last");
 
 fn ms(n: u64) -> Duration {
     Duration::from_millis(n)
@@ -17,7 +19,29 @@ fn register(module: &mut Module) {
         let windows = windows.allowed_lateness(ms(50)).fire_early(ms(5));
         module.window(name, windows, add, |a, b| a + b, |ctx, _, n| ctx.send("t/relay", "k", n));
     }
-    module.function("t/relay", |ctx, n: i64| ctx.send("t/total", (n % 2).to_string(), n));
+    let early = Windows::tumbling(ms(10)).fire_early(ms(5));
+    module.window(
+        "t/ontime",
+        early.allowed_lateness(ms(50)),
+        add,
+        |a, b| a + b,
+        |ctx, window, n| {
+            if window.timing == Timing::OnTime { ctx.send("t/relay", "k", n) } else { Ok(()) }
+        },
+    );
+    module.window("t/early", early, add, |a, b| a + b, |ctx, _, n| ctx.send("t/changed", "k", n));
+    module
+        .function("t/changed", |ctx, n: i64| {
+            if LAST.get(ctx)? == Some(n) {
+                return Ok(());
+            }
+            LAST.set(ctx, &n)?;
+            ctx.send("t/relay", "k", n)
+        })
+        .state(&LAST);
+    module.function("t/relay", |ctx, n: i64| {
+        if n < 100 { ctx.send("t/total", (n % 2).to_string(), n) } else { Ok(()) }
+    });
     module.window(
         "t/total",
         Windows::tumbling(ms(100)),

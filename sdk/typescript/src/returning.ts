@@ -10,12 +10,15 @@ export function replying<A extends unknown[]>(handler: (ctx: Context, ...message
   };
 }
 
-const warned = new Set<string>();
+const repeatMs = 100;
+const warnedAt = new Map<string, number>();
 
-/** Warns once per handler that its result does not reach the HTTP client. */
+/** Warns that a result does not reach the HTTP client. The server raises a repetition without logging it. */
 export function warnIfDropped(handler: string, result: unknown): void | Promise<void> {
   if (result instanceof Promise) return result.then((value) => warnIfDropped(handler, value));
-  if (result === undefined || warned.has(handler)) return;
-  warned.add(handler);
-  console.warn(`${handler} returned a value, which is ignored; to send it, call ctx.reply or wrap the handler in weir.replying`);
+  if (result === undefined) return;
+  const last = warnedAt.get(handler);
+  if (last !== undefined && Date.now() - last < repeatMs) return;
+  warnedAt.set(handler, Date.now());
+  console[last === undefined ? "warn" : "debug"](`${handler} returned a value, which is ignored; to send it, call ctx.reply or wrap the handler in weir.replying`);
 }

@@ -13,7 +13,23 @@ for (const kind of ["tumbling", "session"] as const) {
   const windows = weir[kind](10, { allowedLatenessMs: 50, fireEarlyMs: 5 });
   weir.handleWindow(`t/${kind}`, { ...sum, windows, fire: (ctx, _, n) => ctx.send("t/relay", ctx.key, n) });
 }
-weir.handle("t/relay", { input }, (ctx, n) => ctx.send("t/total", String(n % 2), n));
+weir.handleWindow("t/ontime", {
+  ...sum,
+  windows: weir.tumbling(10, { allowedLatenessMs: 50, fireEarlyMs: 5 }),
+  fire(ctx, window, n) {
+    if (window.timing === "onTime") ctx.send("t/relay", ctx.key, n);
+  },
+});
+weir.handleWindow("t/early", { ...sum, windows: weir.tumbling(10, { fireEarlyMs: 5 }), fire: (ctx, _, n) => ctx.send("t/changed", ctx.key, n) });
+const last = weir.value("last", weir.int);
+weir.handle("t/changed", { input }, (ctx, n) => {
+  if (last.get(ctx) === n) return;
+  last.set(ctx, n);
+  ctx.send("t/relay", ctx.key, n);
+});
+weir.handle("t/relay", { input }, (ctx, n) => {
+  if (n < 100) ctx.send("t/total", String(n % 2), n);
+});
 weir.handleWindow("t/total", { ...sum, windows: weir.tumbling(100), fire: (ctx, _, n) => ctx.emit("out", ctx.key, n) });
 
 test("chained windows add only the last firing, and late records are kept", async () => {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/sdk/window"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // feeders yields the windows of earlier stages that keep results for a stage until they expire, and
@@ -14,7 +15,7 @@ func (c *Clock) feeders(stage int) iter.Seq2[uint16, int64] {
 	return func(yield func(uint16, int64) bool) {
 		p := c.scope.Plan
 		for _, chain := range c.scope.Chains {
-			if from := c.stageOf(chain.From); from < 0 || from >= stage || c.stageOf(chain.To) != stage {
+			if from := c.stageOf(chain.From); !chain.Waits() || from < 0 || from >= stage || c.stageOf(chain.To) != stage {
 				continue
 			}
 			id := p.IDs[chain.From]
@@ -22,6 +23,17 @@ func (c *Clock) feeders(stage int) iter.Seq2[uint16, int64] {
 			if (current || c.timers.Event(id).Due() <= chain.Until) && !yield(id, chain.Lag) {
 				return
 			}
+		}
+	}
+}
+
+// noteRepeatable records the windows that have fired in edition 1 and may fire again. An earlier
+// release may have fired them, so their targets are unknown.
+func (c *Clock) noteRepeatable() {
+	for name, watermark := range c.committed.Watermarks {
+		id, known := c.scope.Plan.IDs[name]
+		if f := &c.scope.Plan.Functions[id]; known && watermark > 0 && f.Windows != nil && f.Windows.Lateness > 0 && !f.Provisional() {
+			c.scope.Chains = c.scope.Chains.With(checkpoint.Chain{From: name, Until: watermark + 1 - f.Windows.Delay()})
 		}
 	}
 }
@@ -40,7 +52,7 @@ func (c *Clock) stageOf(function string) int {
 // lags returns how far each function stays behind the input. A stage inherits the lag of the previous
 // one, whose timers may send to it.
 func (c *Clock) lags() map[uint16]int64 {
-	if len(c.scope.Chains) == 0 {
+	if !slices.ContainsFunc(c.scope.Chains, checkpoint.Chain.Waits) {
 		return nil
 	}
 	lags, lag := map[uint16]int64{}, int64(0)

@@ -71,6 +71,7 @@ func (c *Clock) Refresh() {
 		c.committed = &checkpoint.EventTime{Input: functions.NoWatermark}
 	}
 	c.scope.Chains = c.scope.Chains.With(c.committed.Chains...)
+	c.noteRepeatable()
 	c.scope.Watermarks = c.scope.Watermarks[:0]
 	for i := range c.scope.Plan.Functions {
 		f := &c.scope.Plan.Functions[i]

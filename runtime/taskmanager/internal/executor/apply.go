@@ -91,6 +91,7 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 		bad, err = g.First, x.maps.Stage(i, b.result.Done())
 	}
 	if err == nil && x.scope.Plan.HasWindows {
+		x.applier.wroteState = len(x.applier.writes) > before
 		bad, err = g.First, x.windows.Stage(&b.Batch, i, b.result.Done(), before)
 	}
 	if err != nil {

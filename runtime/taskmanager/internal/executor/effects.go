@@ -40,6 +40,7 @@ type applier struct {
 
 	links       []byte // backs the links of effects
 	inherited   []byte // scratch for inheritFiring
+	wroteState  bool   // the current group has; set only if the job has windows
 	lastRequest uint64 // the last held.Link.Request; starts at a random number
 
 	captured *capture.Record // nil unless the current call is being recorded

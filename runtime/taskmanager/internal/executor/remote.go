@@ -73,7 +73,7 @@ func (h *remoteHost) apply(messages []functions.Message, writes []statestore.Ent
 	x.scope.Stats.Invocations.Add(uint64(len(messages)))
 	x.meter.CalledRemote(last.Target, len(messages))
 	x.timers.Recycle()
-	a.writes = append(a.writes[:0], writes...)
+	a.writes, a.wroteState = append(a.writes[:0], writes...), len(writes) > 0
 	h.batch.Reset()
 	h.batch.Add(last, functions.Hash(last.Key))
 	x.scope.Load.Called(&h.batch.Batch, 0)

@@ -1,12 +1,12 @@
 package executor
 
 import (
-	"bytes"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
-	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/window"
 )
 
 // Windows returns the task's window driver, which it creates on first use.
@@ -29,6 +29,10 @@ func (x windowHost) HasEffects() bool              { return len(x.applier.effect
 func (x windowHost) Deliver(m functions.Message)   { x.applier.deliver(&m) }
 func (x windowHost) NoteLate(m *functions.Message) { x.applier.noteLate(m) }
 
+func (x windowHost) HasSends() bool {
+	return slices.ContainsFunc(x.applier.effects, func(e effect) bool { return window.Sends(&e.Op) })
+}
+
 func (x windowHost) KeepLate(m *functions.Message, cause string) bool {
 	return x.output.KeepLate(x.letterOf(m, cause))
 }
@@ -46,15 +50,11 @@ func (x windowHost) Random() uint64 {
 	return x.seed()
 }
 
-// inheritFiring passes the functions.TagFiring of m on to a message or service call that m causes. An
-// address's own timer does not inherit it, because a timer acts on state, and may set itself again
-// indefinitely. op.link is valid until the next call.
+// inheritFiring passes the functions.TagFiring of m on to a message or service call that m causes.
+// op.link is valid until the next call.
 func (a *applier) inheritFiring(m *functions.Message, op *effect) {
-	origin := functions.Ext(m.Ext, functions.TagFiring)
-	delayed := op.Kind == abi.Later || op.Kind == abi.At
-	inherits := op.Kind == abi.Send || op.Kind == abi.Request || delayed && (op.target != m.Target || !bytes.Equal(op.Key, m.Key))
-	if origin != nil && inherits {
-		a.inherited = functions.AppendExt(append(a.inherited[:0], op.link...), functions.TagFiring, origin)
+	if len(m.Ext) > 0 && window.Sends(&op.Op) {
+		a.inherited = windows.AppendOrigin(append(a.inherited[:0], op.link...), m, &op.Op, op.target, a.wroteState)
 		op.link = a.inherited
 	}
 }

@@ -90,8 +90,13 @@ func (o *Buffer) LogToJob(level int, function, key, outcome, cause string) {
 
 // Warn raises a warning about the correctness of a function, and writes it to the job's log.
 func (o *Buffer) Warn(code, function, key, outcome, cause string) {
-	o.scope.Warnings.Raise(functions.Warning{Code: code, Subject: function, Text: fmt.Sprintf("%s: %s (key %.100q)", outcome, cause, key)})
+	o.Raise(code, function, key, outcome, cause)
 	o.LogToJob(abi.LogWarn, function, key, outcome, cause)
+}
+
+// Raise is Warn without the log line.
+func (o *Buffer) Raise(code, subject, key, outcome, cause string) {
+	o.scope.Warnings.Raise(functions.Warning{Code: code, Subject: subject, Text: fmt.Sprintf("%s: %s (key %.100q)", outcome, cause, key)})
 }
 
 func (o *Buffer) logLetter(l *Letter) {

@@ -140,7 +140,7 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 				}
 				f.Windows, f.WindowState, p.HasWindows = state.Windows, len(f.States), true
 				if f.Provisional() {
-					p.Expiring = append(p.Expiring, stateID|functions.MapEntries) // revisions
+					p.Expiring = append(p.Expiring, stateID|functions.MapEntries) // histories of firings
 				}
 			}
 			f.States = append(f.States, stateID)

@@ -29,17 +29,20 @@ var unmarked = []struct{ code, start, phrase string }{
 	{"unawaited-failure", "a weir.Go branch failed, and nothing awaited it", ""},
 }
 
-// JobLog returns a log function for guests that also raises the warnings among their lines.
+// JobLog returns a log function for guests that also raises the warnings among their lines. An SDK
+// repeats a warning at the debug level to raise it without logging it.
 func (c *Collector) JobLog(write func(level int, line []byte)) func(level int, line []byte) {
 	return func(level int, line []byte) {
+		if level == abi.LogWarn || level == abi.LogDebug {
+			origin, text := abi.CutLogContext(string(line))
+			if code, text := classify(text); code != "" {
+				c.Raise(functions.Warning{Code: code, Subject: origin.Function, Text: text})
+				if level == abi.LogDebug {
+					return
+				}
+			}
+		}
 		write(level, line)
-		if level != abi.LogWarn {
-			return
-		}
-		origin, text := abi.CutLogContext(string(line))
-		if code, text := classify(text); code != "" {
-			c.Raise(functions.Warning{Code: code, Subject: origin.Function, Text: text})
-		}
 	}
 }
 

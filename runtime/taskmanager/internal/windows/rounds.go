@@ -105,16 +105,16 @@ func (w *Driver) rewrite(o *window.Operator, m *functions.Message) (bool, error)
 		return false, fmt.Errorf("key group %d: corrupt window timer", s.group)
 	}
 	if timer.Action == window.Cleanup {
-		w.chains.retire(timer.At)
+		w.chains.retire(o, timer.At)
 	}
 	f := o.Expire(timer)
 	if len(f.Parts) == 0 {
 		return false, nil
 	}
-	ext := w.chains.firingExt(m, &f)
 	at := len(s.memory)
 	s.memory = f.AppendJSON(s.memory)
-	m.Time, m.Ext, m.Value = f.Time(), ext, s.memory[at:]
+	m.Time, m.Value = f.Time(), s.memory[at:]
+	m.Ext = w.chains.firingExt(o, m, &f)
 	return w.admit(m)
 }
 

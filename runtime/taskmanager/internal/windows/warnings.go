@@ -2,56 +2,68 @@ package windows
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/sdk/abi"
 )
-
-// warningMillis is the least time between a task's warnings with the same key.
-const warningMillis = 60_000
 
 // warnings reports that a window's result may be too low or too high.
 type warnings struct {
 	task *Config
-	last map[warningKey]int64 // Scope.Steady
+	last map[warningKey]warningTimes
 }
 
+type warningTimes struct{ raised, logged int64 } // Scope.Steady
+
 type warningKey struct {
-	code     string
+	reason   string
 	from, to uint16 // functions
 }
 
-// due reports whether a warning may be raised now, and if so starts its next interval.
-func (w *warnings) due(key warningKey) bool {
+// due reports whether a warning may be raised and logged now, and if so starts the next intervals.
+func (w *warnings) due(key warningKey) (raise, log bool) {
 	now := w.task.Scope.Steady
-	if last, ok := w.last[key]; ok && now-last < warningMillis {
-		return false
+	last, seen := w.last[key]
+	if seen && now-last.raised < functions.WarningRaiseInterval.Milliseconds() {
+		return false, false
 	}
-	w.last[key] = now
-	return true
+	log = !seen || now-last.logged >= functions.WarningLogInterval.Milliseconds()
+	if log {
+		last.logged = now
+	}
+	w.last[key] = warningTimes{now, last.logged}
+	return true, log
 }
 
 func (w *warnings) droppedLate(m *functions.Message, advice string) {
-	key := warningKey{"late-dropped", m.Sender, m.Target}
-	if !w.due(key) {
+	raise, log := w.due(warningKey{"late", m.Sender, m.Target})
+	if !raise {
 		return
 	}
 	outcome := "dropped a late message"
 	if m.Sender != functions.NoSender {
 		outcome += " from " + w.name(m.Sender)
 	}
-	w.task.Output.Warn(key.code, w.name(m.Target), string(m.Key), outcome,
-		fmt.Sprintf("%s; %s (logged once a minute; see weir help windows)", lateness(w.task.Scope, m), advice))
+	cause := fmt.Sprintf("%s; %s (logged once a minute; see weir help windows)", lateness(w.task.Scope, m), advice)
+	w.task.Output.Raise("late-dropped", w.name(m.Target), string(m.Key), outcome, cause)
+	if log {
+		w.task.Output.LogToJob(abi.LogWarn, w.name(m.Target), string(m.Key), outcome, cause)
+	}
 }
 
-// repeated warns that a window adds m, which stems from a firing that another may repeat. It does not
-// wait for a late firing, which may first occur in production.
-func (w *warnings) repeated(upstream uint16, m *functions.Message) {
-	if key := (warningKey{"chained-windows", upstream, m.Target}); w.due(key) {
-		w.task.Output.Warn(key.code, w.name(upstream), string(m.Key), w.name(m.Target)+" may count messages twice",
-			"it adds every firing of this window, but early and late firings repeat the whole result; "+
-				"declare edition 2, in which it adds only the last; see weir help editions")
+// chained warns about the total of a window that another feeds.
+func (w *warnings) chained(from *origin, target uint16, text doubt) {
+	raise, log := w.due(warningKey{string(text), from.function, target})
+	if !raise {
+		return
+	}
+	outcome, cause, _ := strings.Cut(w.name(target)+" "+string(text)+"; see weir help windows", ": ")
+	w.task.Output.Raise("chained-windows", w.name(from.function)+" to "+w.name(target), string(from.key), outcome, cause)
+	if log {
+		w.task.Output.LogToJob(abi.LogWarn, w.name(from.function), string(from.key), outcome, cause)
 	}
 }
 

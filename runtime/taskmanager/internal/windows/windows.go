@@ -30,6 +30,8 @@ type Executor interface {
 	RunMerge(module int) error
 	// HasEffects reports whether the group being staged has effects other than state writes.
 	HasEffects() bool
+	// HasSends reports whether window.Sends is true of one of those effects.
+	HasSends() bool
 	Deliver(m functions.Message) // by value, so that timers do not escape to the heap
 	Answer(m *functions.Message, answer router.Answer) error
 	DeadLetter(m *functions.Message, cause string) error
@@ -78,8 +80,8 @@ type Driver struct {
 // New returns a Driver. It caches panes, so a new plan needs a new Driver.
 func New(c Config) *Driver {
 	w := &Driver{task: c}
-	w.warnings = warnings{task: &w.task, last: map[warningKey]int64{}}
-	w.chains = chains{&w.task, &w.store, &w.warnings}
+	w.warnings = warnings{task: &w.task, last: map[warningKey]warningTimes{}}
+	w.chains = chains{&w.task, &w.store, &doubts{c.Scope, &w.warnings, map[fact]bool{}, map[uint64]bool{}}}
 	w.store.task = &w.task
 	return w
 }
@@ -174,7 +176,7 @@ func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
 	}
 	o.Add(&w.panes[group], &u)
 	for _, end := range o.Outgrown() {
-		w.chains.revise(end)
+		w.chains.outgrow(end)
 	}
 	if o.Bridged() {
 		w.noteBridge(b.First(g))
@@ -184,6 +186,9 @@ func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
 
 // stageHandler is stage for a message that a named handler has accepted.
 func (w *Driver) stageHandler(o *window.Operator, m *functions.Message, accumulator []byte, first int) error {
+	if o.Provisional && IsFiring(m) {
+		w.chains.fired(o, m)
+	}
 	switch id := KeptID(m); {
 	case id != 0:
 		o.Kept().Release(id)

@@ -13,22 +13,43 @@ import (
 	"github.com/weir-run/weir/sdk/go/weirtest"
 )
 
-func sum(name string, windows weir.Windows, fire func(*weir.Call, int64)) {
+func sum(name string, windows weir.Windows, fire func(*weir.Call, weir.Window, int64)) {
 	weir.HandleWindow(name, windows, weir.Aggregation[int64, int64]{
 		Add:   func(_ *weir.Call, sum, n int64) (int64, error) { return sum + n, nil },
 		Merge: func(a, b int64) int64 { return a + b },
-		Fire:  func(c *weir.Call, _ weir.Window, sum int64) error { fire(c, sum); return nil },
+		Fire:  func(c *weir.Call, w weir.Window, sum int64) error { fire(c, w, sum); return nil },
 	})
 }
 
 func init() {
 	const ms = time.Millisecond
 	weir.Edition(2)
-	relay := func(c *weir.Call, n int64) { c.SendJSON("t/relay", c.Key(), n) }
+	relay := func(c *weir.Call, _ weir.Window, n int64) { c.SendJSON("t/relay", c.Key(), n) }
 	sum("t/tumbling", weir.Tumbling(10*ms).AllowedLateness(50*ms).FireEarly(5*ms), relay)
 	sum("t/session", weir.Session(10*ms).AllowedLateness(50*ms).FireEarly(5*ms), relay)
-	weir.Handle("t/relay", func(c *weir.Call, n int64) error { c.SendJSON("t/total", fmt.Sprint(n%2), n); return nil })
-	sum("t/total", weir.Tumbling(100*ms), func(c *weir.Call, n int64) { c.Egress("out").PutString(c.Key(), fmt.Sprint(c.Key(), " ", n)) })
+	sum("t/ontime", weir.Tumbling(10*ms).AllowedLateness(50*ms).FireEarly(5*ms), func(c *weir.Call, w weir.Window, n int64) {
+		if w.Timing == weir.OnTime {
+			relay(c, w, n)
+		}
+	})
+	sum("t/early", weir.Tumbling(10*ms).FireEarly(5*ms), func(c *weir.Call, _ weir.Window, n int64) { c.SendJSON("t/changed", c.Key(), n) })
+	last := weir.Int64("last")
+	weir.Handle("t/changed", func(c *weir.Call, n int64) error {
+		if last.Get(c) != n {
+			last.Set(c, n)
+			c.SendJSON("t/relay", c.Key(), n)
+		}
+		return nil
+	}, last)
+	weir.Handle("t/relay", func(c *weir.Call, n int64) error {
+		if n < 100 {
+			c.SendJSON("t/total", fmt.Sprint(n%2), n)
+		}
+		return nil
+	})
+	sum("t/total", weir.Tumbling(100*ms), func(c *weir.Call, _ weir.Window, n int64) {
+		c.Egress("out").PutString(c.Key(), fmt.Sprint(c.Key(), " ", n))
+	})
 }
 
 func TestChainedWindowsAndLateRecords(t *testing.T) {

@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, VecDeque};
 pub struct KeyWindows {
     by_end: BTreeMap<i64, Contents>,
     count: i64,
-    /// The IDs of the provisional firings that are still valid, by the ends of their windows.
-    pub last_firings: BTreeMap<i64, u64>,
+    /// By the ends of their windows.
+    pub histories: BTreeMap<i64, super::chain::History>,
 }
 
 #[derive(Clone)]
@@ -121,7 +121,7 @@ impl Harness {
             return Ok(());
         };
         let ((start, end), parts) = (window.bounds, window.parts()?);
-        delivery.origin = self.begin_firing(&spec, &delivery.to, end, timing);
+        delivery.origin = self.begin_firing(&spec, &delivery.to, end, timing, parts.clone());
         let timing = timing as u8;
         let date = match Calendar::of(&spec)? {
             Some(calendar) => format!(r#","date":"{}""#, calendar.date(start)?),
@@ -184,7 +184,9 @@ impl Harness {
         stored.count += 1;
         for end in &merged {
             stored.by_end.remove(end);
-            stored.last_firings.remove(end);
+            if *end != windows[0].0 {
+                stored.histories.remove(end);
+            }
         }
         for (end, mut window) in windows {
             window.panes.insert(pane, data.clone());

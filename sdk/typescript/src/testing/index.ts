@@ -267,6 +267,9 @@ export class Harness {
     const invocation = this.begin(message);
     if (accumulator) invocation.values[0]!.set("", encodeKey(accumulator)); // the window state comes first
     await this.execute(() => definition(message.type).bind(invocation)(Boolean(message.valueType)));
+    const { withhold } = message;
+    if (withhold && invocation.wrote) invocation.message.withhold = (result) => withhold({ ...result, stored: true });
+    if (invocation.effects.some(({ kind }) => sending.includes(kind))) message.onSend?.();
     if (!message.readOnly) this.commit(invocation);
     else if (invocation.wrote || invocation.effects.length > 0) throw new Error("a read-only handler can only respond");
     return invocation;
@@ -317,6 +320,8 @@ export class Harness {
     if (kind === Effect.Send) this.queue.push(message);
   }
 }
+
+const sending: Effect[] = [Effect.Send, Effect.Later, Effect.At, Effect.Request];
 
 function addressOf(message: Message): string {
   return `${message.type} ${sortable(message.key)}`;

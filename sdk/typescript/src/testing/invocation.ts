@@ -22,6 +22,10 @@ export interface Message {
   firing?: Pick<Window, "end" | "timing">;
   /** Set if the message stems from a firing that another may replace. A window calls it instead of adding the message. */
   withhold?: (message: Message) => void;
+  /** Set with withhold if a handler on the message's way has written state. */
+  stored?: boolean;
+  /** Called if the handler sends a message, sets a timer or calls a service. */
+  onSend?: () => void;
   /** Set if a workflow waits for the reply. */
   awaited?: true;
   /** Runs instead of a handler, to advance a workflow. */

@@ -14,7 +14,6 @@ interface Contents {
   start: number;
   end: number;
   panes: Map<number, string>;
-  lastFiring?: symbol;
 }
 
 /** Runs a handler with the accumulator of a pane, and returns the new accumulator. */
@@ -47,6 +46,12 @@ export class KeyWindows {
   private readonly delay: number;
   private count = 0;
 
+  private firings = 0;
+  /** By end, the contents whose messages other windows add. */
+  private readonly results = new Map<number, string>();
+  /** By "END TARGET", the last firing that has reached a window function. */
+  private readonly lanes = new Map<string, { firing: number; added: boolean }>();
+
   constructor(
     private readonly spec: Windows,
     private readonly owner: string,
@@ -68,24 +73,33 @@ export class KeyWindows {
     const date = this.calendar ? `,"date":"${this.calendar.date(window.start)}"` : "";
     const bounds = `"start":${window.start},"end":${window.end}${date}`;
     const value = encodeKey(`{${bounds},"timing":${timings.indexOf(timing)},"parts":${partsOf(window)}}`);
-    const withhold = this.withholder(message.type, window, timing);
-    await invoke(toHandler("fire", { ...message, value, eventTime: window.end - 1, withhold }));
+    const contents = partsOf(window);
+    const count = () => void this.results.set(end, contents);
+    if (timing === "onTime") count();
+    const withhold = this.withholder(message.type, end, timing, contents);
+    const onSend = timing === "late" ? count : undefined;
+    await invoke(toHandler("fire", { ...message, value, eventTime: window.end - 1, withhold, onSend }));
   }
 
-  /** Returns Message.withhold for a firing, so that other windows add only a window's last firing. */
-  private withholder(type: string, window: Contents, timing: Window["timing"]): Message["withhold"] {
-    const { lateness } = this.spec;
-    if (!rules().countsFiringsOnce) return undefined;
-    if (timing === "early") return () => undefined;
-    if (lateness === 0) return undefined;
-    const firing = (window.lastFiring = Symbol());
+  /** Returns Message.withhold for a firing, so that other windows add a window's final result once. */
+  private withholder(type: string, end: number, timing: Window["timing"], contents: string): Message["withhold"] {
+    const { lateness, early, processingTime } = this.spec;
+    if (!rules().countsFiringsOnce || (lateness === 0 && early === 0)) return undefined;
+    const firing = ++this.firings;
+    const expiry = processingTime ? { due: end } : { due: this.due(end + lateness), watermarkOf: type };
     return (result) => {
-      const action = () => {
-        if (this.byEnd.get(window.end)?.lastFiring === firing) this.queue.push(result);
+      if (timing === "early" && !result.stored) return;
+      const lane = this.lanes.get(`${end} ${result.type}`) ?? { firing, added: false };
+      this.lanes.set(`${end} ${result.type}`, lane);
+      if (!lane.added) lane.firing = Math.max(lane.firing, firing);
+      if (lateness > 0) this.timers.chain(type, result.type, lateness + this.delay);
+      const atExpiry = (action: () => void) => this.timers.set({ ...expiry, owner: this.owner, token: "", message: { ...result, action } });
+      const release = () => {
+        if (lane.firing !== firing || this.results.get(end) !== contents) return;
+        lane.added = true;
+        this.queue.push(result);
       };
-      const due = this.due(window.end + lateness);
-      this.timers.chain(type, result.type, lateness + this.delay);
-      this.timers.set({ due, watermarkOf: type, owner: this.owner, token: "", message: { ...result, action } });
+      atExpiry(() => atExpiry(release)); // after a firing that is due at the same time
     };
   }
 
@@ -115,7 +129,10 @@ export class KeyWindows {
     let data = await invoke(message, windows[0][1].panes.get(pane));
     if (full) data = (data ? `${data},` : "") + text(message.value!);
     this.count++;
-    for (const { end } of merged) this.byEnd.delete(end);
+    for (const { end } of merged) {
+      this.byEnd.delete(end);
+      if (end !== windows[0][0]) this.results.delete(end);
+    }
     for (const [end, window] of windows) {
       window.panes.set(pane, data!);
       this.byEnd.set(end, window);
