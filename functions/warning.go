@@ -2,6 +2,10 @@ package functions
 
 import "time"
 
+// WarningChainedWindows is the code of the warning that a window may have a wrong total. It outlasts a
+// deployment, because so does the total.
+const WarningChainedWindows = "chained-windows"
+
 // While its cause lasts, a warning is raised far more often than it is logged, so that it returns
 // at once after it was dismissed.
 const (

@@ -134,8 +134,8 @@ func TestADismissedWarningReturnsWithItsCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := deployChain(t, abi.Windows{}, "nothing")
 		j.watermark(100)
+		j.expect()
 		for range 2 {
-			j.expect()
 			j.send("a", "5 x")
 			j.expect()
 			if view := succeeds[jobmanager.JobView](t)(j.Jobs.Job(t.Context(), "job")); len(view.Attention.Items()) != 1 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/sdk/abi"
@@ -116,6 +117,7 @@ func TestAChainedTotalIsRightOrHasAWarning(t *testing.T) {
 				if test.windows.Lateness > 0 {
 					j.watermark(90)
 					j.expect()
+					time.Sleep(time.Minute) // the tasks become idle
 					j.send(test.key, "82 5")
 					j.expect()
 				}

@@ -140,6 +140,8 @@ func TestOpenWindowsMoveToEdition2(t *testing.T) {
 		expectAttention(t, j.Cluster, "chained-windows")
 
 		j.Deploy(inEdition2(j.relayed(tumblingOf10(50))))
+		expectAttention(t, j.Cluster, "chained-windows")
+		succeeds[jobmanager.JobView](t)(j.Jobs.DismissWarnings(t.Context(), "job"))
 		correct(195)
 		j.Deploy(inEdition2(j.relayed(tumblingOf10(0)))) // the result still waits for the old lateness
 		j.watermark(248)

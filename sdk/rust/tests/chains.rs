@@ -2,9 +2,9 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 use weir::testing::Harness;
-use weir::{Context, Module, Result, State, Timing, Windows};
+use weir::{Context, Module, Result, Timing, ValueState, Windows};
 
-static LAST: State<i64> = State::new("last");
+static LAST: ValueState<i64> = ValueState::new("last");
 
 fn ms(n: u64) -> Duration {
     Duration::from_millis(n)

@@ -207,7 +207,7 @@ func (s *jobStore) writeManifest(ctx context.Context, next *checkpoint.Manifest)
 	}
 	next.Term, next.Claim, next.Attempt = s.term, s.claimedBy, s.attempt.Attempt
 	if len(next.Warnings) > 0 && !sameProgram(s.record.Version(s.manifest.Version), s.record.Version(next.Version)) {
-		next.Warnings = nil
+		next.Warnings = afterDeployment(next.Warnings)
 	}
 	if len(next.Snapshots) > 0 {
 		s.handle.offered.Store(next.Snapshots[0].Number)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/attention"
@@ -37,6 +38,11 @@ func (s *jobStatus) showAttention(view *api.JobView) {
 	if items := attention.List(view, warnings); len(items) > 0 {
 		view.Attention = new(api.AttentionList(items))
 	}
+}
+
+// afterDeployment returns the warnings that still apply to another program.
+func afterDeployment(list checkpoint.Warnings) checkpoint.Warnings {
+	return slices.DeleteFunc(slices.Clone(list), func(w checkpoint.Warning) bool { return w.Code != functions.WarningChainedWindows })
 }
 
 // sameProgram reports whether two versions differ at most in their parallelism. Either may be nil.

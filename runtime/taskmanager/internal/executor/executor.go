@@ -74,10 +74,11 @@ type Executor struct {
 	meter     *monitor.Meter
 	tracer    *monitor.Tracer
 
-	runner  runner
-	applier applier
-	maps    collections.Buffer
-	windows *windows.Driver // nil until needed
+	runner   runner
+	applier  applier
+	maps     collections.Buffer
+	windows  *windows.Driver   // nil until needed
+	evidence *windows.Evidence // outlives the driver, which an idle task releases
 
 	workflows *workflowHost // nil until needed
 
@@ -128,6 +129,7 @@ func (x *Executor) Switch(next *Instances) {
 	x.scope.Plan, x.runner.invokers, x.runner.log = next.Plan, next.invokers, next.log
 	x.batches = make([]invocation, len(next.invokers))
 	x.applier.targets = targetCache{}
+	x.evidence = nil
 	x.windows = nil // the new plan may drop states whose panes are cached
 	x.maps.Shrink()
 	x.scope.Stats.Warm.Store(true)

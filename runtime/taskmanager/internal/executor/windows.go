@@ -13,6 +13,7 @@ import (
 func (x *Executor) Windows() *windows.Driver {
 	if x.windows == nil {
 		x.windows = windows.New(windows.Config{
+			Evidence: evidenceOf(x),
 			Executor: windowHost{x}, Scope: x.scope, State: x.state, Queue: x.queue, Timers: x.timers,
 			Output: x.output, Writes: &x.applier.writes, MaxCallBytes: maxCallBytes,
 		})
@@ -48,6 +49,14 @@ func (x windowHost) DeadLetter(m *functions.Message, cause string) error {
 func (x windowHost) Random() uint64 {
 	x.sequence++
 	return x.seed()
+}
+
+// evidenceOf returns the task's evidence about chained windows, which it creates on first use.
+func evidenceOf(x *Executor) *windows.Evidence {
+	if x.evidence == nil {
+		x.evidence = windows.NewEvidence()
+	}
+	return x.evidence
 }
 
 // inheritFiring passes the functions.TagFiring of m on to a message or service call that m causes.

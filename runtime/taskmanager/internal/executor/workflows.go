@@ -6,7 +6,6 @@ import (
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -23,13 +22,12 @@ type workflowHost struct {
 	activations invocation
 	staged      []effect
 	applied     int
-	origins     windows.RunOrigins
 }
 
 // workflowsOf returns the task's workflow host, which it creates on first use.
 func workflowsOf(x *Executor) *workflowHost {
 	if x.workflows == nil {
-		h := &workflowHost{windowHost: windowHost{x}, origins: windows.RunOrigins{}}
+		h := &workflowHost{windowHost: windowHost{x}}
 		h.driver = workflows.New(workflows.Config{
 			Executor: h, Batch: &h.activations.Batch, Scope: x.scope, State: x.state, Queue: x.queue,
 			Timers: x.timers, Output: x.output, Meter: x.meter, Writes: &x.applier.writes,
@@ -54,7 +52,7 @@ func (h *workflowHost) extract(module int) error {
 		m, to := &b.Messages[i], &b.Batch
 		if h.scope.Plan.Functions[m.Target].Workflow != nil {
 			to = &h.inputs
-			h.origins.Note(m)
+			evidenceOf(h.Executor).Runs.Note(m)
 		}
 		to.Add(m, functions.Hash(m.Key))
 	}
@@ -126,7 +124,7 @@ func (h *workflowHost) ApplyNext(m *functions.Message, link []byte) {
 	case abi.Request:
 		h.applier.request(m, op)
 	default:
-		op.link = h.origins.Extend(op.link, m)
+		op.link = evidenceOf(h.Executor).Runs.Extend(op.link, m)
 		h.applier.send(m, op, m.Time)
 	}
 }

@@ -20,7 +20,7 @@ const (
 	doubtRepeated doubt = "may count messages twice: it adds every firing of this window, but early and late firings repeat the whole result; " +
 		"declare edition 2, in which it adds only the final result"
 	doubtMoved doubt = "may count messages twice: it added firings of this window in edition 1, and cannot take them back; " +
-		"correct its results for the time of the move to edition 2, and dismiss this warning"
+		"correct its results for the time of the move to edition 2"
 	doubtUntracked doubt = "may count messages twice: early or late firings of this window reach it through a workflow or a timer, so it adds them all; " +
 		"send to it directly or through ordinary functions"
 	doubtComputed doubt = "may have a wrong total: it adds only one firing of this window, but a handler that writes state has changed the value; " +
@@ -36,13 +36,22 @@ const (
 )
 
 // doubts raises the warning chained-windows if the rule for chains may not do what a program means.
-// What it learns about the program is only in memory, and never changes a result.
 type doubts struct {
 	scope    *scope.Scope
 	warnings *warnings
-	facts    map[fact]bool
-	unsent   map[uint64]bool // hashes of early firings that sent nothing
+	*Evidence
 }
+
+// Evidence is what a task has learned about the program's chains. It is only in memory, and affects
+// warnings but never a result.
+type Evidence struct {
+	Runs   RunOrigins
+	facts  map[fact]bool
+	unsent map[uint64]bool // hashes of early firings that sent nothing
+}
+
+// NewEvidence returns the Evidence for a new plan.
+func NewEvidence() *Evidence { return &Evidence{RunOrigins{}, map[fact]bool{}, map[uint64]bool{}} }
 
 type fact struct {
 	kind     int

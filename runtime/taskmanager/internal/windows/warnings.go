@@ -60,8 +60,8 @@ func (w *warnings) chained(from *origin, target uint16, text doubt) {
 	if !raise {
 		return
 	}
-	outcome, cause, _ := strings.Cut(w.name(target)+" "+string(text)+"; see weir help windows", ": ")
-	w.task.Output.Raise("chained-windows", w.name(from.function)+" to "+w.name(target), string(from.key), outcome, cause)
+	outcome, cause, _ := strings.Cut(w.name(target)+" "+string(text)+"; then dismiss this warning; see weir help windows", ": ")
+	w.task.Output.Raise(functions.WarningChainedWindows, w.name(from.function)+" to "+w.name(target), string(from.key), outcome, cause)
 	if log {
 		w.task.Output.LogToJob(abi.LogWarn, w.name(from.function), string(from.key), outcome, cause)
 	}

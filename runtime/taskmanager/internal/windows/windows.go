@@ -51,6 +51,7 @@ type Config struct {
 	Timers       *timers.Index
 	Output       *output.Buffer
 	Writes       *[]statestore.Entry // the executor's staged writes
+	Evidence     *Evidence
 	MaxCallBytes int
 }
 
@@ -81,7 +82,7 @@ type Driver struct {
 func New(c Config) *Driver {
 	w := &Driver{task: c}
 	w.warnings = warnings{task: &w.task, last: map[warningKey]warningTimes{}}
-	w.chains = chains{&w.task, &w.store, &doubts{c.Scope, &w.warnings, map[fact]bool{}, map[uint64]bool{}}}
+	w.chains = chains{&w.task, &w.store, &doubts{c.Scope, &w.warnings, c.Evidence}}
 	w.store.task = &w.task
 	return w
 }
