@@ -101,6 +101,7 @@ func (j *letterJob) withoutKafka(parallelism int) *functions.Job {
 func (j *letterJob) expect(open, listed int) []jobmanager.DeadLetterView {
 	j.t.Helper()
 	time.Sleep(time.Second) // on the synctest clock
+	synctest.Wait()
 	j.mu.Lock()
 	j.Letters = slices.Clone(j.topic)
 	j.mu.Unlock()
@@ -252,7 +253,7 @@ func TestLettersBelongToTheJobsIdentity(t *testing.T) {
 		j.Call("t/fan", "other", "1")
 		j.expect(1, 1)
 		j.recreate("second", j.Job("job", "v1", 1), "first")
-		j.expect(3, 4)
+		j.expect(4, 4)
 		blue := j.Job("job", "v1", 2)
 		blue.Namespace = "blue"
 		j.recreate("third", blue, "third")
