@@ -90,3 +90,14 @@ func (t *task) serveReadOnly(m *functions.Message) error {
 	}
 	return err
 }
+
+// invocationFuel approximates the host's work for one invocation.
+const invocationFuel = 1000
+
+// expedite lets requests overtake a backlog. It leaves the order alone in the rounds of an alignment
+// or a shadow, which measure their progress by queue position.
+func (t *task) expedite() {
+	if !t.aligning() && t.scope.Plan.Shadow == nil {
+		t.queue.Expedite(t.scope.Stats.Fuel.Load() + invocationFuel*t.scope.Stats.Invocations.Load())
+	}
+}

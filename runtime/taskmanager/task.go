@@ -316,7 +316,8 @@ func (t *task) process() error {
 		return err
 	}
 	t.scope.Worked = t.queue.Release(t.scope.Steady) || t.scope.Worked
-	control, err := t.executor.RunQueued()
+	t.expedite()
+	control, err := t.executor.RunQueued(t.ingress.BatchLimit())
 	if err != nil {
 		return err
 	}

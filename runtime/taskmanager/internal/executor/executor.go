@@ -195,10 +195,10 @@ func (x *Executor) Flush() error {
 	return nil
 }
 
-// RunQueued fills the batches from the queue until one is full, and runs them. It returns the state
-// reads, read-only requests and broadcast changes that it dequeued, which the caller must handle
-// before Recycle.
-func (x *Executor) RunQueued() (control []functions.Message, err error) {
+// RunQueued fills the batches from the queue until one is full or has limit messages, and runs
+// them. It returns the state reads, read-only requests and broadcast changes that it dequeued, which
+// the caller must handle before Recycle.
+func (x *Executor) RunQueued(limit int) (control []functions.Message, err error) {
 	for module := range x.batches { // the timers of several functions can fill a batch
 		if err := x.RunIfFull(module); err != nil {
 			return nil, err
@@ -207,7 +207,7 @@ func (x *Executor) RunQueued() (control []functions.Message, err error) {
 	if err := x.prefetch(); err != nil {
 		return nil, err
 	}
-	if err := x.collect(); err != nil {
+	if err := x.collect(limit); err != nil {
 		return nil, err
 	}
 	return x.control, x.Flush()
@@ -248,8 +248,8 @@ func (x *Executor) prefetch() error {
 	})
 }
 
-// collect moves messages from the queue to the batches until one is full.
-func (x *Executor) collect() error {
+// collect moves messages from the queue to the batches until one is full or has limit messages.
+func (x *Executor) collect(limit int) error {
 	var m functions.Message
 	for range scanMessages {
 		ok, err := x.queue.Next(&m)
@@ -298,7 +298,7 @@ func (x *Executor) collect() error {
 			b.Isolated = b.Isolated || functions.Ext(m.Ext, functions.TagAlone) != nil
 		}
 		b.Add(&m, functions.Hash(m.Key))
-		if b.Full() {
+		if b.Full() || b.Len >= limit {
 			return nil
 		}
 	}

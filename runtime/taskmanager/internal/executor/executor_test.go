@@ -125,7 +125,7 @@ func TestAKeylessRecordIsCheckedAfterALargerOnePassed(t *testing.T) {
 	for _, value := range []string{"a longer value", "no key"} {
 		x.queue.Append(&functions.Message{Key: []byte(value), Value: []byte(value)})
 	}
-	if _, err := x.RunQueued(); err != nil || x.scope.Stats.Failures.Load() != 1 {
+	if _, err := x.RunQueued(batch.MaxMessages); err != nil || x.scope.Stats.Failures.Load() != 1 {
 		t.Errorf("%d failures, error %v; want 1 failure", x.scope.Stats.Failures.Load(), err)
 	}
 }

@@ -207,6 +207,13 @@ func (rd *Reader) fetchLimit() int {
 	return limit
 }
 
+// BatchLimit returns the number of queued messages to run at once. It is a quarter of a poll,
+// because a request needs up to 4 turns to overtake a backlog and reach its checkpoint.
+func (rd *Reader) BatchLimit() int {
+	rd.pace.observe(rd.scope.Stats.Fuel.Load(), rd.scope.Stats.Invocations.Load())
+	return max(cmp.Or(rd.pace.records, PollRecords)/4, 1)
+}
+
 // Prefetch loads the states for a fetch that bypasses the queue.
 func (rd *Reader) Prefetch(in *Source, fetch *router.Fetch) error {
 	route := &in.routes[fetch.Topic]

@@ -138,6 +138,7 @@ func (q *Queue) Release(now int64) bool {
 	r.next = now + int64(len(r.blocked)/scansPerMilli)
 	q.releasedEnd = q.position
 	q.prepend(first)
+	q.expediter.end = q.position // the released messages may be a backlog
 	q.nextRelease = q.releasedEnd + min(q.Released(), IngressLimit)
 	return true
 }

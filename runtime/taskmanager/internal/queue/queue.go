@@ -1,9 +1,9 @@
 // Package queue holds the messages that wait to run in one task.
 //
-// A Queue keeps messages in arrival order, parks the addresses whose invocation failed, and spills
-// to segment files when it outgrows its memory. A Store tracks one task's segments, and a Spiller
-// does the file I/O for all tasks of a worker. Everything except the Spiller belongs to the task's
-// goroutine.
+// A Queue keeps messages in arrival order for each key, and lets requests overtake a backlog. It
+// parks the addresses whose invocation failed, and spills to segment files when it outgrows its
+// memory. A Store tracks one task's segments, and a Spiller does the file I/O for all tasks of a
+// worker. Everything except the Spiller belongs to the task's goroutine.
 package queue
 
 import (
@@ -25,6 +25,8 @@ type Queue struct {
 	mailbox
 	parked parking
 	store  *Store
+
+	expediter expediter
 
 	releasedEnd int // position after the last message that Release returned to the mailbox
 	nextRelease int // position to reach before Release returns more

@@ -1,0 +1,89 @@
+package runtime_test
+
+import (
+	"io"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/runtimetest"
+)
+
+// keysOfTask returns n keys that belong to one of two tasks.
+func keysOfTask(job *functions.Job, task, n int) (keys []string) {
+	for i := 0; len(keys) < n; i++ {
+		key := strconv.Itoa(i)
+		if functions.Owner(functions.GroupOf(functions.Hash([]byte(key)), job.KeyGroups), job.KeyGroups, 2) == task {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// callDuringBacklog gives a key of the task a backlog of 5 ms records, and calls idle keys of that
+// task. One task reads the only partition. It returns the sorted latencies, and the most records
+// that ran during one call.
+func callDuringBacklog(t testing.TB, task, calls int) (latencies []time.Duration, most int64) {
+	var ran atomic.Int64
+	var finished atomic.Bool
+	warm := make(chan struct{})
+	c := runtimetest.New(t, runtimetest.NewBroker(1, "in", "out", "dead"))
+	c.Log = io.Discard
+	c.Modules["v1"] = runtimetest.Module{{Type: "t/slow", Run: func(c *runtimetest.Call) error {
+		if len(c.Value) == 0 || finished.Load() {
+			return nil
+		}
+		c.Spend(20_000_000)
+		time.Sleep(5 * time.Millisecond) // stands for that fuel
+		switch n := ran.Add(1); {
+		case string(c.Value) != strconv.FormatInt(n, 10):
+			t.Errorf("record %s ran in place %d", c.Value, n)
+		case n == 600: // the first poll, which has no estimate of its cost, has ended
+			close(warm)
+		}
+		return nil
+	}}}
+	c.Start()
+	c.Ready()
+	job := c.Job("job", "v1", 2, "t/slow")
+	keys := keysOfTask(job, task, 1+calls)
+	for i := range 8000 {
+		c.Broker.Produce("in", keys[0], []byte(strconv.Itoa(i+1)))
+	}
+	c.Deploy(job)
+	<-warm
+	for _, key := range keys[1:] {
+		began, before := time.Now(), ran.Load()
+		if answer := c.Call("t/slow", key, ""); answer.Problem != nil {
+			t.Error(answer.Problem)
+		}
+		latencies, most = append(latencies, time.Since(began)), max(most, ran.Load()-before)
+	}
+	finished.Store(true)
+	slices.Sort(latencies)
+	return latencies, most
+}
+
+func TestARequestOvertakesTheBacklogOfAnotherKey(t *testing.T) {
+	for task := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			if _, most := callDuringBacklog(t, task, 5); most > 100 {
+				t.Errorf("task %d: a request waited for %d records of another key", task, most)
+			}
+		})
+	}
+}
+
+// BenchmarkHotKey reports the latency of idle keys, with the backlog in each of two tasks.
+func BenchmarkHotKey(b *testing.B) {
+	for b.Loop() {
+		for task := range 2 {
+			latencies, _ := callDuringBacklog(b, task, 100)
+			b.ReportMetric(latencies[98].Seconds()*1000, "task"+strconv.Itoa(task)+"-p99-ms")
+		}
+	}
+}
