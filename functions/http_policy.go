@@ -23,6 +23,8 @@ type HTTPPolicy struct {
 	Private   []string  `json:"private,omitempty"`
 	CORS      CORS      `json:"cors,omitzero"`
 	RateLimit RateLimit `json:"rateLimit,omitzero"`
+	// MaxBody limits the bytes of a request body. 0 leaves only the limit of the server.
+	MaxBody int64 `json:"maxBody,omitempty"`
 }
 
 // EndUserAuth names the OpenID Connect provider of a job's end users.
@@ -55,6 +57,7 @@ type RateLimit struct {
 const (
 	maxRateRequests = 1_000_000
 	maxRatePeriod   = 24 * time.Hour
+	maxRequestBody  = 1 << 20
 )
 
 // Restricted reports whether handlers without a rule are closed to everyone but operators.
@@ -62,7 +65,7 @@ func (p *HTTPPolicy) Restricted() bool { return p.Auth != EndUserAuth{} || len(p
 
 // Empty reports whether nothing is set.
 func (p *HTTPPolicy) Empty() bool {
-	return !p.Restricted() && len(p.Private)+len(p.CORS.Origins) == 0 && p.RateLimit == RateLimit{}
+	return !p.Restricted() && len(p.Private)+len(p.CORS.Origins) == 0 && p.RateLimit == RateLimit{} && p.MaxBody == 0
 }
 
 func (p *parsing) httpPolicy(o *object) (s HTTPPolicy) {
@@ -83,6 +86,7 @@ func (p *parsing) httpPolicy(o *object) (s HTTPPolicy) {
 			o.field(name).problem("fill it in, or remove it", "%s is empty, which would leave the job open", name)
 		}
 	}
+	s.MaxBody = o.field("maxBody").size(0)
 	s.Private = o.field("private").texts()
 	cors := o.field("cors").object()
 	s.CORS.Origins = cors.field("origins").texts()
@@ -138,6 +142,9 @@ func (p *HTTPPolicy) check(f *findings) {
 		case slices.Contains(p.Private, function):
 			f.add(path, "remove the rule, or remove the function from http.private", "%q has a rule, but is private", name)
 		}
+	}
+	if p.MaxBody < 0 || p.MaxBody > maxRequestBody {
+		f.add("http.maxBody", "set a size such as 16KiB", "maxBody is %d bytes; it can only lower the server's limit of 1MiB", p.MaxBody)
 	}
 	tooMany(f, "http.private", len(p.Private))
 	tooMany(f, "http.cors.origins", len(p.CORS.Origins))

@@ -68,10 +68,14 @@ func servesBrowsers(policy *enduser.Policy, call *router.Call) bool {
 	return policy != nil && (policy.Restricted() || len(policy.CORS.Origins) > 0) && !slices.Contains(policy.Workflows, call.Type)
 }
 
-// enforce applies the private list to everyone, and the rate limit and rules to all but operators.
+// enforce applies the private list and the body limit to everyone, and the rate limit and rules to
+// all but operators.
 func enforce(policy *enduser.Policy, r *request, call *router.Call, user *enduser.User, operator bool) response {
 	if slices.Contains(policy.Private, call.Type) {
 		return refused(access.Problem(fmt.Errorf("%w: %s is private, and accepts no requests; see http.private in module.yaml", access.ErrForbidden, call.Type)))
+	}
+	if policy.MaxBody > 0 && int64(len(call.Body)) > policy.MaxBody {
+		return refused(tooLarge(policy.MaxBody))
 	}
 	if operator {
 		return response{}

@@ -225,3 +225,14 @@ func TestStepsBeforeClosedTargetsAreClosed(t *testing.T) {
 		s.want(t, want, url, "POST "+step+"/k", "")
 	}
 }
+
+func TestAJobLimitsTheRequestBody(t *testing.T) {
+	s := newShop(t, "maxBody: 1KiB")
+	fronts(t, withEndUsers(), s.dispatch, func(t *testing.T, url string) {
+		for size, want := range map[int]int{1024: 200, 1025: 413} {
+			if got := send(t, "POST", url+"/in/s/cart/ann", strings.Repeat("x", size), http.Header{}); got.status != want {
+				t.Errorf("%d bytes: got %d %s, want %d", size, got.status, got.body, want)
+			}
+		}
+	})
+}

@@ -33,6 +33,7 @@ var features = []feature{
 	{name: "aligned-checkpoints", used: func(v *Version) bool { return v.Job.Checkpoints.AlignedTimeout > 0 }},
 	{name: "at-most-once", used: anyEgress(func(e functions.Egress) bool { return e.Delivery == functions.AtMostOnce })},
 	{name: FeatureRangeCompaction},
+	{name: "http-max-body", used: func(v *Version) bool { return v.Job.HTTP.MaxBody > 0 }},
 	{name: "http-policy", used: func(v *Version) bool { return !v.Job.HTTP.Empty() }},
 	{name: "handler-targets", used: func(v *Version) bool { return v.Job.TargetsHandlers() }},
 	{name: "time-unit", used: usesEventTimeUnit},

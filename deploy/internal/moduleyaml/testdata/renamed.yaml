@@ -8,6 +8,7 @@ spec:
     calls: false
     auth: {issuer: "https://login.example.com", audience: shop}
     rules: {"shop/cart#add": claims.sub == key, shop/price: anonymous}
+    maxBody: 16KiB
     rateLimit: {requests: 5}
   placement: {perTask: {memory: 1GiB, cores: 0.5}}
   workflows: {retention: 7d, maxJournal: 1MiB}
