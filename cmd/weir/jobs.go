@@ -128,6 +128,7 @@ func lagOf(j *jobmanager.JobView) string {
 // jobDescription is what weir jobs JOB shows.
 type jobDescription struct {
 	scope string // the namespace that suggested commands must add to Name
+	heat  jobmanager.KeyHeat
 
 	jobmanager.JobView
 	Versions []jobmanager.VersionView `json:"versions"`
@@ -147,6 +148,9 @@ func describeJob(ctx context.Context, s *shell, api *apiclient.Client, name stri
 	}
 	if !qualified.Is(d.Name) {
 		d.scope = api.Namespace
+	}
+	if s.output == "table" {
+		d.heat = sampleHeat(ctx, api, name, &d.JobView)
 	}
 	return s.show(d, func(t *table) { jobRows(t, &d) })
 }
@@ -200,6 +204,7 @@ func jobRows(t *table, d *jobDescription) {
 	if d.Dropped > 0 {
 		t.row("dropped", count(d.Dropped)+" at-most-once records without an acknowledgement")
 	}
+	hotKeyRows(t, &d.heat)
 	eventTimeRows(t, d.EventTime)
 	for _, next := range d.Schedules {
 		t.row("schedule", fmt.Sprintf("%s: next run at %s, for %s/%s", next.ID, clock(next.Next), next.Function, recordtext.FormatKey(next.Key)))
