@@ -43,6 +43,9 @@ func (g *gate) screen(ctx context.Context, r *request, policy *enduser.Policy, c
 			return done
 		}
 		call.Policy, r.public = policy.Digest(), policy.Restricted() && !operator && !policy.Dev
+		if policy.Restricted() && !operator {
+			r.endUser = enduser.Identity(user, r.client)
+		}
 	}
 	if user != nil {
 		call.Subject, call.Claims, call.Expires = user.Subject, user.Claims, user.Expires

@@ -236,3 +236,17 @@ func TestAJobLimitsTheRequestBody(t *testing.T) {
 		}
 	})
 }
+
+func TestACallNamesTheUserToCharge(t *testing.T) {
+	s := newShop(t, "AUTH, rules: {s/cart: anonymous}")
+	fronts(t, withEndUsers(), s.dispatch, func(t *testing.T, url string) {
+		users := map[functions.User]bool{}
+		for _, token := range []string{"", "", s.Token("bob", nil), s.Token("ann", nil), s.Token("ann", map[string]any{"device": 2})} {
+			s.want(t, 200, url, "POST cart/x", token)
+			users[functions.UserOf(s.ran.Load().Ext)] = true
+		}
+		if len(users) != 3 || users[functions.NoUser] {
+			t.Errorf("got %v, want one user each for the address, bob and ann", users)
+		}
+	})
+}

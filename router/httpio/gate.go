@@ -85,7 +85,7 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 		return g.subscribe(ctx, r)
 	}
 	return g.admitted(ctx, r, func(call *router.Call) response {
-		call.Ext = ext
+		call.Ext = r.endUser.Append(ext)
 		return g.invoke(ctx, r, call)
 	})
 }

@@ -41,6 +41,7 @@ type request struct {
 	readmitted    bool   // an open stream is being checked again, which the rate limit does not count
 	public        bool   // set by screen: the caller must not see why a function failed
 	client        netip.Addr
+	endUser       functions.User // set by screen
 }
 
 // extraMethod reports whether the method invokes a function as POST does.

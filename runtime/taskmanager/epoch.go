@@ -24,6 +24,9 @@ func (w *worker) persist(ctx context.Context, e *snapshot.Epoch) {
 		return
 	}
 	ack := &wire.Acknowledge{Attempt: w.attempt, DeletedTopics: w.deletedTopics(), Letters: e.Letters(), Quiescent: w.quiescent(e)}
+	for _, s := range e.Snapshots {
+		ack.OverShare.Add(s.OverShare)
+	}
 	ack.Lanes, ack.Drain = w.lanes.Prepare(e, w.versions.current.Job)
 	w.writer.Write(ctx, e, ack)
 	if ack.File.Name != ack.Delta.Name { // it holds no state, so no compaction reads it
@@ -56,6 +59,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	}
 	for _, t := range w.tasks {
 		restore.NotifyCompaction(t.state.Backend, c.Folded)
+		t.executor.Shares.Commit(c.OverShare)
 	}
 	for s := range e.All { // including aborted epochs, which this one commits
 		if s.Delta.Committed != nil {

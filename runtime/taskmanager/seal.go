@@ -101,6 +101,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Warnings:   t.scope.Warnings.Seal(),
 		PausedRuns: t.scope.PausedRuns,
 		PagedMaps:  t.scope.PagedMaps,
+		OverShare:  t.executor.Shares.Seal(),
 		Quiet:      t.quiet(),
 		Delta:      t.state.Seal(),
 		Mailbox:    t.queue.Capture(),

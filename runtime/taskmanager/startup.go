@@ -224,7 +224,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 		Queue: t.queue, Store: t.spill,
 	})
 	t.output = output.New(t.scope, t.account, s.limiter, w.manager.front.answer)
-	t.output.Letters.SetJobFull(!job.UsesKafka() && deadletter.Full(s.deploy.Manifest.Letters))
+	t.output.Letters.SetJobFull(!job.UsesKafka() && deadletter.PauseInput(job, s.deploy.Manifest.Letters))
 	t.output.Letters.Restored = s.deploy.Manifest.Letters
 	t.output.SetJobLog(w.guestLog(id))
 	if s.plan.Shadow != nil {

@@ -28,6 +28,10 @@ func (e Edition) CountsFiringsOnce() bool { return e >= Edition2 }
 // KeepsLateRecords reports whether the records that a window drops as late are kept for recovery.
 func (e Edition) KeepsLateRecords() bool { return e >= Edition2 }
 
+// SharesStateQuota reports whether an end user with many stored responses is refused before the
+// state quota is reached.
+func (e Edition) SharesStateQuota() bool { return e >= Edition2 }
+
 // EditionSetting is the setting in which a workflow run records the edition that it started in,
 // unless that is the first.
 const EditionSetting = ":edition"

@@ -204,6 +204,11 @@ func (m *Machine) Await() { m.Run.Awaited, m.changed = true, true }
 
 // Signal keeps a signal until a step waits for it, even if the run has not started.
 func (m *Machine) Signal(name string, value, ext []byte) error {
+	return m.SignalWithin(name, value, ext, MaxSignals, MaxSignalBytes)
+}
+
+// SignalWithin is Signal with other limits for the signals that the run has not consumed.
+func (m *Machine) SignalWithin(name string, value, ext []byte, maxCount, maxBytes int) error {
 	count, size := 0, len(value)+len(ext)
 	switch {
 	case !abi.ValidSignal(name):
@@ -218,8 +223,8 @@ func (m *Machine) Signal(name string, value, ext []byte) error {
 			count, size = count+1, size+q.size
 		}
 	}
-	if count >= MaxSignals || size > MaxSignalBytes {
-		return fmt.Errorf("%w: it has %d unconsumed signals, and the limit is %d or %d MiB", ErrFull, count, MaxSignals, MaxSignalBytes>>20)
+	if count >= maxCount || size > maxBytes {
+		return fmt.Errorf("%w: it has %d unconsumed signals, and the limit is %d or %d MiB", ErrFull, count, maxCount, maxBytes>>20)
 	}
 	m.enqueue([]byte(name), abi.Record{Kind: abi.RecordResult, Status: 200, Value: value, Ext: ext})
 	return nil

@@ -2,6 +2,8 @@ package enduser
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -150,8 +152,23 @@ func (p *Policy) Throttle(user *User, from netip.Addr) time.Duration {
 	case user != nil:
 		return p.bySubject.take(user.Subject)
 	}
+	return p.byAddress.take(subscriber(from))
+}
+
+// Identity returns who is charged for a request: its user or, if user is nil, its address.
+func Identity(user *User, from netip.Addr) functions.User {
+	var sum [sha256.Size]byte
+	if user != nil {
+		sum = sha256.Sum256([]byte("user " + user.Subject))
+	} else {
+		sum = sha256.Sum256([]byte("address " + subscriber(from).String()))
+	}
+	return functions.User(binary.LittleEndian.Uint64(sum[:]))
+}
+
+func subscriber(from netip.Addr) netip.Addr {
 	if from = from.Unmap(); from.Is6() { // one subscriber has a whole /64
 		from = netip.PrefixFrom(from, 64).Masked().Addr()
 	}
-	return p.byAddress.take(from)
+	return from
 }

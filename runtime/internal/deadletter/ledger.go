@@ -15,10 +15,12 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// A job without Kafka applies backpressure while it stores this many letters or bytes.
+// A job without Kafka applies backpressure while it stores this many letters or bytes, plus the
+// reserve of package share.
 const (
 	MaxStored      = 10_000
 	MaxStoredBytes = 64 << 20
@@ -94,6 +96,8 @@ type Ledger struct {
 	Inherited map[string]uint64 `json:"inherited,omitempty"`
 	// SigningKey is the secret for HeaderSignature.
 	SigningKey string `json:"signingKey,omitempty"`
+	// Users has the weight of the Stored letters that each end user caused.
+	Users share.Tally `json:"users,omitempty"`
 }
 
 // CountInState adds to the number and size of the letters in a place that is InState.
@@ -144,4 +148,10 @@ func Sum(counts []checkpoint.LetterCount) (sum checkpoint.LetterCount) {
 func Full(counts []checkpoint.LetterCount) bool {
 	sum := Sum(counts)
 	return sum.Stored >= MaxStored || sum.Bytes >= MaxStoredBytes
+}
+
+// PauseInput reports whether the stored letters have used up a limit and the job's reserve.
+func PauseInput(job *functions.Job, counts []checkpoint.LetterCount) bool {
+	sum := Sum(counts)
+	return sum.Stored >= share.Capacity(job, MaxStored) || sum.Bytes >= share.Capacity(job, MaxStoredBytes)
 }

@@ -32,6 +32,7 @@ const (
 	HeaderCaller      = "weir-caller"
 	HeaderCallerKey   = "weir-caller-key"
 	HeaderFiring      = "weir-firing"  // functions.TagFiring, in hexadecimal
+	HeaderUser        = "weir-user"    // functions.User, in hexadecimal; only in jobs without Kafka
 	HeaderHandler     = "weir-handler" // of an input record, whose own headers cannot be trusted
 )
 

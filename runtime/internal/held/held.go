@@ -34,6 +34,8 @@ type Waiter struct {
 	Caller      []byte  `json:"caller,omitempty"`      // return address of a workflow's call
 	Expires     int64   `json:"expires"`
 
+	User functions.User `json:"user,omitempty"` // set only with Idempotency
+
 	Request uint64          `json:"request,omitempty"` // matches Link.Request
 	Credit  uint64          `json:"credit,omitempty"`  // not returned yet
 	Failure *router.Problem `json:"failure,omitempty"` // of the first message that failed

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -100,6 +101,8 @@ type (
 		EventTime *checkpoint.EventTime `json:"eventTime,omitempty"` // of the manifest
 		// LettersFull means that the stored dead letters are at their limit.
 		LettersFull bool `json:"lettersFull,omitempty"`
+		// OverShare has the end users whose requests all tasks refuse.
+		OverShare share.Excess `json:"overShare,omitempty"`
 	}
 	// Abort tells that a trigger's epoch failed: what it sealed joins the next one.
 	Abort struct {
@@ -270,6 +273,8 @@ type (
 		Segments []checkpoint.FileRef `json:"segments,omitempty"`
 		// Letters has the counts of the key groups that have had dead letters.
 		Letters []checkpoint.LetterCount `json:"letters,omitempty"`
+		// OverShare has the end users who exceed their share in these tasks.
+		OverShare share.Excess `json:"overShare,omitempty"`
 		// Progress is set only for a job that uses event time.
 		Progress *Progress `json:"progress,omitempty"`
 		// Requests counts the storage requests not reported before. Earlier releases send none.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
@@ -32,6 +34,8 @@ type checkpointer struct {
 	committed time.Time // of the last epoch
 	epochTook []time.Duration
 	trace     metrics.EpochTrace
+
+	overShare share.Excess // as of the last epoch
 
 	unquiesced bool // records may have been refused after the last committed epoch
 }
@@ -62,6 +66,7 @@ func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started
 	c.chargeRequests(e)
 	c.handle.Metrics.Committed(ctx, m, e, c.aligner.Result, started, c.committed)
 	c.tasks.widest = 0 // the manifest lists every lane that may have written
+	c.overShare = c.usersToRefuse(e)
 	unresolved := ""
 	for _, ack := range e.Acks {
 		unresolved = max(unresolved, ack.Unresolved)
@@ -69,6 +74,17 @@ func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started
 	c.starts.update(unresolved, time.Now())
 	c.coordinator.Step(time.Now(), c.throttle()) // returns no action while the epoch is open
 	return c.coordinator.Step(time.Now(), coordinator.Committed{Number: m.Number})
+}
+
+// usersToRefuse merges the end users that the tasks reported with a committed epoch.
+func (c *checkpointer) usersToRefuse(e *coordinator.Epoch) (excess share.Excess) {
+	for _, ack := range e.Acks {
+		excess.Add(ack.OverShare)
+	}
+	if !deadletter.Full(c.store.manifest.Letters) {
+		delete(excess, share.Letters)
+	}
+	return excess
 }
 
 func (c *checkpointer) measure(e *coordinator.Epoch) {
@@ -125,7 +141,7 @@ func (c *checkpointer) maintain(ctx context.Context, warming bool) {
 func (c *checkpointer) complete(trigger uint64) {
 	for worker := range c.tasks.workers {
 		c.env.Endpoint.Send(worker, &wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.Folded(c.store.head(), worker), EventTime: c.store.manifest.EventTime,
-			LettersFull: c.store.lettersFull() != ""})
+			LettersFull: c.store.lettersFull() != "", OverShare: c.overShare})
 	}
 }
 

@@ -382,7 +382,10 @@ func (s *jobStore) openLetterCount() uint64 {
 
 // lettersFull returns why stored dead letters keep the job from taking input, or "".
 func (s *jobStore) lettersFull() string {
-	if s.manifest == nil || !deadletter.Full(s.manifest.Letters) || s.version().Job.UsesKafka() {
+	if s.manifest == nil || !deadletter.Full(s.manifest.Letters) {
+		return ""
+	}
+	if job := &s.version().Job; job.UsesKafka() || !deadletter.PauseInput(job, s.manifest.Letters) {
 		return ""
 	}
 	sum := deadletter.Sum(s.manifest.Letters)

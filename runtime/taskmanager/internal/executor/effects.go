@@ -109,8 +109,8 @@ func (a *applier) send(m *functions.Message, op *effect, eventTime int64) {
 		Target: op.target, Sender: m.Target, Kind: functions.KindSend, Time: eventTime,
 		Key: op.Key, SenderKey: m.Key, Value: op.Value,
 	}
-	if len(op.Ext)+len(op.Type)+len(op.handler)+len(op.link) > 0 {
-		a.ext = appendSentExt(a.ext[:0], op)
+	if user := causedBy(m); len(op.Ext)+len(op.Type)+len(op.handler)+len(op.link) > 0 || user != functions.NoUser {
+		a.ext = user.Append(appendSentExt(a.ext[:0], op))
 		out.Ext = a.ext
 	}
 	if a.tracer != nil {

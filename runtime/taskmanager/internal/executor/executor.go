@@ -64,6 +64,7 @@ type Executor struct {
 	// Other goroutines may use these as they document.
 	Capture capture.Recorder
 	Heat    heat.Sampler
+	Shares  Shares
 
 	scope     *scope.Scope
 	state     *keyed.Store
@@ -102,6 +103,7 @@ func New(c Config) *Executor {
 		scope: c.Scope, state: c.State, broadcast: c.Broadcast, queue: c.Queue, timers: c.Timers,
 		output: c.Output, meter: c.Meter, tracer: c.Tracer,
 		batches: make([]invocation, modules), baseSeed: c.Seed,
+		Shares: Shares{scope: c.Scope, state: c.State, output: c.Output, calls: c.Calls, account: c.Account},
 	}
 	x.applier = applier{scope: c.Scope, state: c.State, exchange: c.Exchange, timers: c.Timers, output: c.Output, calls: c.Calls, tracer: c.Tracer}
 	x.applier.lastRequest = 1e19 + c.Seed%8e18 // stored in decimal; a fixed length lets simulated runs replay
@@ -291,7 +293,7 @@ func (x *Executor) collect(limit int) error {
 			if err != nil {
 				return err
 			}
-			if done {
+			if done || x.Shares.refuse(&m) {
 				x.scope.Worked = true
 				continue
 			}

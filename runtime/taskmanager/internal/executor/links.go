@@ -22,13 +22,13 @@ const awaitedDelay = 30_000
 // maxFailureBytes limits the detail of a failure, which is stored in its token's list of waiters.
 const maxFailureBytes = 1 << 10
 
-// mayLink reports whether m awaits a reply, or was caused by a held request.
+// mayLink reports whether m awaits a reply, or was caused by a held request or an end user.
 func mayLink(m *functions.Message) bool {
 	return m.Kind == functions.KindRequest || m.Kind == functions.KindSend && len(m.Ext) > 0 && isLinked(m.Ext)
 }
 
 func isLinked(ext []byte) bool {
-	return functions.Ext(ext, held.TagLink) != nil || functions.Ext(ext, held.TagCaller) != nil
+	return functions.Ext(ext, held.TagLink) != nil || functions.Ext(ext, held.TagCaller) != nil || functions.Ext(ext, functions.TagUser) != nil
 }
 
 // awaited reports whether an effect gets credit. A timer with a token gets none, because cancelling

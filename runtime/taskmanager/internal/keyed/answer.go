@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -98,11 +99,25 @@ func (st *Store) SaveAnswer(m *functions.Message, key []byte, answer *router.Ans
 		entry.Expires = 0 // the dead-letter topic may keep the letter indefinitely
 	}
 	entry.Present, entry.Value = true, encodeAnswer(*answer, new(handlerOf(m)))
+	st.chargeResponse(functions.UserOf(m.Ext), &entry)
 	if err := st.Write([]statestore.Entry{entry}); err != nil {
 		return fmt.Errorf("store the response to a request: %w", err)
 	}
 	st.scope.Changed()
 	return nil
+}
+
+// ResponseUsers returns a lower bound on the bytes of each user's stored responses. The count
+// restarts with the task, and whenever a counted response may have expired.
+func (st *Store) ResponseUsers() share.Tally {
+	if st.scope.Now-st.responsesFrom >= idempotencyTTL.Milliseconds() {
+		st.responseUsers, st.responsesFrom = nil, st.scope.Now
+	}
+	return st.responseUsers
+}
+
+func (st *Store) chargeResponse(user functions.User, e *statestore.Entry) {
+	st.responseUsers.Add(user, int64(len(e.Key)+len(e.Value)))
 }
 
 // Redriven reports whether m is a dead letter that was submitted again.

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -108,6 +109,19 @@ func (l *waitList) keys() (n int) {
 	return n
 }
 
+// hasRoom reports whether a user may add a waiter with a stored response; see package share.
+func (st *Store) hasRoom(l *waitList, user functions.User) bool {
+	keys := int64(l.keys())
+	if keys < MaxWaiters {
+		return true
+	}
+	var users share.Tally
+	for i := range l.waiters {
+		users.Add(l.waiters[i].User, 1)
+	}
+	return keys < share.Capacity(st.scope.Plan.Job, MaxWaiters) && !share.Exceeded(users[user], MaxWaiters)
+}
+
 // callers returns the number of waiting workflow calls, and the size of their return addresses.
 func (l *waitList) callers() (n, size int) {
 	for i := range l.waiters {
@@ -130,11 +144,12 @@ func (st *Store) newWaiter(m *functions.Message) held.Waiter {
 func (st *Store) responseEntry(m *functions.Message, w *held.Waiter, answer router.Answer) statestore.Entry {
 	entry := st.answerEntry(m, []byte(w.Idempotency))
 	entry.Present, entry.Value, entry.Expires = true, encodeAnswer(answer, w.Handler), w.Expires
+	st.chargeResponse(w.User, &entry)
 	return entry
 }
 
 // Hold makes the request m wait for the link's token and credit. It returns false if m has an
-// Idempotency-Key and the token already has MaxWaiters of them, and likewise for a workflow's call.
+// Idempotency-Key and the token has no room for another, and likewise for a workflow's call.
 func (st *Store) Hold(m *functions.Message, link held.Link) (bool, error) {
 	list, err := st.readWaiters(m, link.Token)
 	if err != nil {
@@ -153,7 +168,8 @@ func (st *Store) Hold(m *functions.Message, link held.Link) (bool, error) {
 	var writes []statestore.Entry
 	if key := functions.Ext(m.Ext, functions.TagIdempotency); key != nil {
 		name, _, err := st.findAnswer(m, key)
-		if err != nil || list.keys() >= MaxWaiters {
+		w.User = functions.UserOf(m.Ext)
+		if err != nil || !st.hasRoom(&list, w.User) {
 			return false, err
 		}
 		w.Idempotency, w.Handler, w.Expires = string(name), new(handlerOf(m)), st.scope.Now+holdTTL.Milliseconds()

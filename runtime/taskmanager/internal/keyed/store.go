@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/statestore"
 )
@@ -28,6 +29,9 @@ type Store struct {
 
 	// AnswerCaller sends the held response of the address of m to a workflow's call.
 	AnswerCaller func(m *functions.Message, caller []byte, answer router.Answer)
+
+	responseUsers share.Tally // see ResponseUsers
+	responsesFrom int64       // start of its period, in Unix milliseconds
 
 	overflow     []*overflowWaiter  // oldest first
 	copies       [][]byte           // see copyKeys

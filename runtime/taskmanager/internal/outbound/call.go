@@ -71,6 +71,7 @@ func IsCall(d *timers.Delayed) bool { return functions.Ext(d.Message.Ext, functi
 type call struct {
 	functions.PendingCall
 	timer   timers.Delayed
+	user    functions.User
 	headers []byte // as extensions
 	link    []byte // the extensions that the result inherits, or nil
 }
@@ -78,6 +79,7 @@ type call struct {
 func newCall(m *functions.Message, op *abi.Op, idempotencyKey string, now int64) *call {
 	return &call{
 		PendingCall: functions.PendingCall{Service: string(op.Target), Method: string(op.Type), Path: string(op.Key), Handler: string(op.Topic)},
+		user:        functions.UserOf(m.Ext),
 		headers:     output.Headers(op.Ext),
 		timer: timers.Delayed{Due: now, Token: []byte(idempotencyKey), Message: functions.Message{
 			Target: m.Target, Sender: m.Target, Key: m.Key, SenderKey: m.Key, Time: m.Time, Value: op.Value,
@@ -90,7 +92,7 @@ func (c *call) encode() *timers.Delayed {
 	if err != nil {
 		panic("outbound: encode call: " + err.Error()) // only strings and numbers
 	}
-	c.timer.Message.Ext = slices.Concat(functions.AppendExt(nil, functions.TagCall, description), c.headers, c.link)
+	c.timer.Message.Ext = slices.Concat(functions.AppendExt(nil, functions.TagCall, description), c.headers, c.link, c.user.Append(nil))
 	return &c.timer
 }
 
@@ -107,7 +109,7 @@ func decodeCall(e *statestore.Entry) (*call, error) {
 	if err := json.Unmarshal(functions.Ext(c.timer.Message.Ext, functions.TagCall), &c.PendingCall); err != nil {
 		return nil, fmt.Errorf("decode a pending call in key group %d: %w", e.Group, err)
 	}
-	c.headers = output.Headers(c.timer.Message.Ext)
+	c.headers, c.user = output.Headers(c.timer.Message.Ext), functions.UserOf(c.timer.Message.Ext)
 	if link, ok := held.LinkOf(c.timer.Message.Ext); ok {
 		c.link = link.Append(nil)
 	} else if step := functions.Ext(c.timer.Message.Ext, held.TagStep); step != nil {
@@ -146,6 +148,6 @@ func (c *call) resultMessage(response *router.ServiceResponse) *functions.Messag
 	for _, h := range response.Header {
 		m.Ext = abi.AppendHeader(m.Ext, h[0], h[1])
 	}
-	m.Ext = append(m.Ext, c.link...)
+	m.Ext = c.user.Append(append(m.Ext, c.link...))
 	return &m
 }

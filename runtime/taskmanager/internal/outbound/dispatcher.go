@@ -18,6 +18,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -32,6 +33,8 @@ import (
 const (
 	// PendingLimit is the size of pending calls at which a task pauses its ingresses.
 	PendingLimit = 32 << 20
+	// requestLimit is the size of pending calls at which a task refuses requests.
+	requestLimit = 2 * PendingLimit
 	// ticketBytes estimates the memory of a pending call in addition to its state entry.
 	ticketBytes = 256
 )
@@ -57,6 +60,8 @@ type Dispatcher struct {
 	uncommitted []*ticket          // in order of creation
 	lines       []*line
 	bytes       int
+	userBytes   int // the part of bytes that end users caused
+	users       share.Tally
 	health      health
 
 	committed atomic.Uint64 // the last committed trigger
@@ -71,6 +76,7 @@ type ticket struct {
 	group   functions.KeyGroup
 	due     int64
 	size    int
+	user    functions.User
 	line    *line
 	created uint64 // the last trigger sealed before the call was made
 	backoff bool   // it waits for the alarm of a retry
@@ -110,8 +116,21 @@ func New(c Config) *Dispatcher {
 // Pending returns the number of calls without a result.
 func (d *Dispatcher) Pending() int { return len(d.tickets) }
 
-// Bytes returns the size of the calls that Pending counts.
-func (d *Dispatcher) Bytes() int { return d.bytes }
+// Bytes returns the size of the calls that Pending counts, less the reserve for end users.
+func (d *Dispatcher) Bytes() int { return d.bytes - min(d.userBytes, requestLimit) }
+
+// Usage returns the shares of end users in the pending calls.
+func (d *Dispatcher) Usage() share.Usage {
+	return share.Usage{Kind: share.Calls, Limit: requestLimit, AtLimit: d.bytes >= requestLimit, Users: d.users}
+}
+
+func (d *Dispatcher) charge(user functions.User, size int) {
+	d.bytes += size
+	if user != functions.NoUser {
+		d.userBytes += size
+		d.users.Add(user, int64(size))
+	}
+}
 
 // AwaitsCommit reports whether a call was made in the open epoch.
 func (d *Dispatcher) AwaitsCommit() bool {
@@ -155,7 +174,8 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	t := &ticket{key: string(e.Key), group: e.Group, due: c.timer.Due, size: 2*len(e.Key) + len(e.Value) + ticketBytes, line: d.lineOf(c.Service)}
 	t.eventTime, t.function = c.timer.Message.Time, c.timer.Message.Target
 	d.tickets[t.key] = t
-	d.bytes += t.size
+	t.user = c.user
+	d.charge(t.user, t.size)
 	t.line.meter.AddPending(1)
 	if d.health.count(t, 1); c.LastError != "" {
 		d.health.attempted(t, c.LastError)
@@ -165,7 +185,7 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 
 func (d *Dispatcher) forget(t *ticket) {
 	delete(d.tickets, t.key)
-	d.bytes -= t.size
+	d.charge(t.user, -t.size)
 	t.line.meter.AddPending(-1)
 	d.health.count(t, -1)
 }

@@ -45,6 +45,14 @@ type Letter struct {
 	bare, cut         bool               // strip has removed the value; strip has truncated the key
 }
 
+// user returns the end user to charge for a letter, if it is one that can pause the job.
+func (l *Letter) user(ref deadletter.Ref) functions.User {
+	if l.Message == nil || l.Cluster >= 0 || ref.Place != deadletter.Stored {
+		return functions.NoUser
+	}
+	return functions.UserOf(l.Message.Ext)
+}
+
 // lineBytes limits user-supplied text in log lines and stripped letters.
 const lineBytes = 300
 
@@ -86,6 +94,7 @@ func (o *Buffer) DeadLetter(l *Letter) error {
 			record, err = o.letterRecord(l, ref)
 		}
 		o.Letters.add(ref, &record)
+		o.Letters.edit(ref.Group).Users.Add(l.user(ref), letterWeight(record.Size()))
 	}
 	if l.Cluster < 0 {
 		return nil
@@ -147,7 +156,10 @@ func (o *Buffer) letterRef(l *Letter) (ref deadletter.Ref, fresh bool) {
 
 // letterRecord encodes a letter. The error says why its topic would refuse the record.
 func (o *Buffer) letterRecord(l *Letter, ref deadletter.Ref) (router.EgressRecord, error) {
-	var origin, caller, callerKey, firing string
+	var origin, caller, callerKey, firing, user string
+	if u := l.user(ref); u != functions.NoUser {
+		user = strconv.FormatUint(uint64(u), 16)
+	}
 	if m := l.Message; m != nil && !l.bare {
 		firing = hex.EncodeToString(functions.Ext(m.Ext, functions.TagFiring))
 		if origin = deadletter.OriginName(deadletter.OriginalKind(m)); m.Sender != functions.NoSender {
@@ -160,7 +172,7 @@ func (o *Buffer) letterRecord(l *Letter, ref deadletter.Ref) (router.EgressRecor
 		{LetterJob, o.scope.Job}, {LetterIdempotency, l.Idempotency}, {LetterType, l.ValueType},
 		{deadletter.HeaderUID, o.scope.Plan.UID}, {deadletter.HeaderRef, ref.String()}, {deadletter.HeaderHandler, recordHandler(l.Message)},
 		{deadletter.HeaderOrigin, origin}, {deadletter.HeaderCaller, caller}, {deadletter.HeaderCallerKey, callerKey},
-		{deadletter.HeaderFiring, firing}} {
+		{deadletter.HeaderFiring, firing}, {deadletter.HeaderUser, user}} {
 		if h[1] != "" {
 			ext = functions.AppendHeader(ext, []byte(h[0]), []byte(h[1]))
 		}

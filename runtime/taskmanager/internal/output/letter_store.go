@@ -4,12 +4,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -23,6 +25,10 @@ type LetterStore struct {
 	scope   *scope.Scope
 	backend statestore.Backend
 	ledgers []*deadletter.Ledger
+
+	// These summarize the ledgers as of the last Flush.
+	users   share.Tally
+	atLimit bool
 
 	// Writes wait for Flush, because messages fail while views of the state are in use.
 	writes []statestore.Entry
@@ -64,7 +70,26 @@ func (s *LetterStore) Open(backend statestore.Backend) error {
 			s.edit(l.Group)
 		}
 	}
+	s.measure()
 	return s.Flush()
+}
+
+// Usage returns the shares of end users in the stored letters.
+func (s *LetterStore) Usage() share.Usage {
+	return share.Usage{Kind: share.Letters, Limit: deadletter.MaxStoredBytes, AtLimit: s.atLimit, Users: s.users}
+}
+
+func (s *LetterStore) measure() {
+	s.atLimit, s.users = deadletter.Full(s.counts()), share.Tally{}
+	for _, l := range s.ledgers {
+		for user, weight := range l.Users {
+			s.users[user] += weight
+		}
+	}
+}
+
+func letterWeight(size int) int64 {
+	return share.Weight(size, deadletter.MaxStored, deadletter.MaxStoredBytes)
 }
 
 // Full reports whether the task must take no new input because too many letters are stored.
@@ -168,7 +193,8 @@ func (s *LetterStore) Flush() error {
 		writes = append(writes, s.entry(l.Group, deadletter.LedgerKey(l.Group), value))
 	}
 	s.writes, s.dirty = nil, s.dirty[:0]
-	s.taskFull.Store(s.scope.Plan.DeadLetterCluster < 0 && deadletter.Full(s.counts()))
+	s.taskFull.Store(s.scope.Plan.DeadLetterCluster < 0 && deadletter.PauseInput(s.scope.Plan.Job, s.counts()))
+	s.measure()
 	if err := s.backend.Write(writes); err != nil {
 		return fmt.Errorf("store dead letters: %w", err)
 	}
@@ -226,6 +252,9 @@ func (s *LetterStore) remove(l *deadletter.Ledger, ref deadletter.Ref, removed f
 	letter, err := deadletter.Decode(encoded)
 	if err != nil {
 		return err
+	}
+	if user, err := strconv.ParseUint(letter.Fields[deadletter.HeaderUser], 16, 64); err == nil {
+		l.Users.Add(functions.User(user), -letterWeight(len(encoded)))
 	}
 	return removed(&letter)
 }

@@ -53,3 +53,8 @@ func (a *Account) Wait(otherwise time.Duration) time.Duration {
 	}
 	return min(otherwise, recheckInterval, time.Duration(held)*time.Millisecond)
 }
+
+// State returns the size of the tenant's state, and its limit or 0.
+func (a *Account) State() (used, limit int64) {
+	return a.tenant.settledState.Load(), a.tenant.settledLimit.Load()
+}

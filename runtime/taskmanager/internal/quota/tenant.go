@@ -52,6 +52,9 @@ type amounts [resources]int64
 type Tenant struct {
 	limited atomic.Bool // any limit is set
 
+	// Copies of state and stateLimit as of the last settlement, to read without the lock.
+	settledState, settledLimit atomic.Int64
+
 	subscriptions    atomic.Int64
 	maxSubscriptions atomic.Int64 // 0 means unlimited
 
@@ -141,6 +144,8 @@ func (n *Tenant) settle(now int64, spent *amounts, grown int64) (s delays) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.state += grown
+	n.settledState.Store(n.state)
+	n.settledLimit.Store(n.stateLimit)
 	n.advance(now)
 	for r, amount := range spent {
 		n.spent[r] += amount

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -32,7 +33,8 @@ type Snapshot struct {
 	Mailbox    []queue.Part
 	Recorded   [][]byte     // messages in flight to this task
 	Queued     []queue.Part // messages that wait for credit
-	Quiet      *wire.Quiet  // nil if the task must not sleep
+	OverShare  share.Excess
+	Quiet      *wire.Quiet // nil if the task must not sleep
 	Output     output.Sealed
 	Links      []functions.Trace   // sampled invocations that wrote to the outboxes
 	Began      time.Time           // start of the seal

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -85,6 +86,7 @@ type Driver struct {
 
 	admission admission
 	replays   replayGate
+	fullRuns  map[uint64]share.Tally // by address hash; see run.signal
 
 	memory      scratch.Arena // lives for one Run
 	activations scratch.Arena // lives for one call

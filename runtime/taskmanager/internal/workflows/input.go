@@ -62,7 +62,7 @@ func (r *run) receive(m *functions.Message) (err error) {
 			return nil
 		}
 	default:
-		return r.acknowledge(m, machine.Signal(strings.TrimPrefix(handler, functions.WorkflowSignal), m.Value, d.ext))
+		return r.acknowledge(m, r.signal(m, strings.TrimPrefix(handler, functions.WorkflowSignal), d.ext))
 	}
 	if errors.Is(err, workflow.ErrFinished) && !held.AwaitsReply(m) {
 		return nil // unlike a late signal, this loses no data
