@@ -93,7 +93,7 @@ func isHead(err error) bool {
 func (s *Storage) attempt(ctx context.Context, within time.Duration, send func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	err := send(ctx)
+	err := s.renewal.send(ctx, send)
 	if err != nil && ctx.Err() != nil {
 		return &lostError{err, true}
 	}
@@ -133,7 +133,7 @@ func pause(ctx context.Context, n int) error {
 	}
 }
 
-// lostError is a request without an answer.
+// lostError is a request without an answer, or one that needs new credentials.
 type lostError struct {
 	error
 	sent bool // all of it may have reached the server

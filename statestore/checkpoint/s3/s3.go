@@ -50,6 +50,7 @@ type Storage struct {
 	timeout time.Duration
 	buffers sync.Pool // of *[]byte, up to partBytes
 	opened  openFiles
+	renewal renewal
 }
 
 const (
@@ -128,6 +129,7 @@ func (s *Storage) connect(ctx context.Context, c Config) error {
 	if found.Region == "" {
 		return errors.New("no region: set AWS_REGION, a profile's region, or --s3-region")
 	}
+	s.renewal.cache, _ = found.Credentials.(*aws.CredentialsCache)
 	transport := found.HTTPClient
 	if client, ok := transport.(*awshttp.BuildableClient); ok {
 		s.close = func() { client.GetTransport().CloseIdleConnections() }
