@@ -19,6 +19,21 @@ type RestartStrategy struct {
 	Policy   functions.Restart
 	failures []time.Time // of the failure-rate window, or the failures in a row
 	delay    time.Duration
+	lastLoss int // the length of failures after the last loss of a host
+}
+
+// hostLossMemory is how long a job must run between two consecutive losses of a host for them to be
+// separate incidents. Closer losses back off, because the job may be what crashes its hosts.
+const hostLossMemory = 10 * time.Second
+
+// HostLost precedes Next if the failure is the loss of a TaskManager. It drops the backoff of earlier
+// incidents, whose failures still count towards the limit of attempts.
+func (r *RestartStrategy) HostLost(now, runningSince time.Time) {
+	stable := !runningSince.IsZero() && now.Sub(runningSince) >= hostLossMemory
+	if stable || r.lastLoss != len(r.failures) {
+		r.delay = 0
+	}
+	r.lastLoss = len(r.failures) + 1
 }
 
 // Next records a failure and returns the restart delay, or false if the job must stay failed.
@@ -41,7 +56,7 @@ func (r *RestartStrategy) Next(now, runningSince time.Time, chance float64) (del
 		return r.Policy.Delay, len(r.failures) <= r.Policy.Failures
 	}
 	if !runningSince.IsZero() && now.Sub(runningSince) >= r.Policy.ResetAfter {
-		r.failures, r.delay = nil, 0
+		r.failures, r.delay, r.lastLoss = nil, 0, 0
 	}
 	r.failures = append(r.failures, now)
 	if r.Policy.Attempts > 0 && len(r.failures) > r.Policy.Attempts {

@@ -20,6 +20,22 @@ func TestExponentialDelayGrowsAndForgetsAfterStableTime(t *testing.T) {
 	}
 }
 
+func TestALostHostDoesNotInheritAnEarlierBackoff(t *testing.T) {
+	r := RestartStrategy{Policy: functions.Restart{Strategy: exponentialDelay, Delay: time.Second, MaxDelay: time.Minute, Multiplier: 2, ResetAfter: time.Hour, Attempts: 6}}
+	for i, c := range []struct {
+		hostLost  bool
+		ran, want time.Duration // in seconds
+	}{{false, 0, 1}, {false, 30, 2}, {true, 1, 1}, {true, 1, 2}, {true, 1, 4}, {true, 30, 1}, {true, 30, 0}} {
+		now := start.Add(c.ran * time.Second)
+		if c.hostLost {
+			r.HostLost(now, start)
+		}
+		if got, ok := r.Next(now, start, 0.5); got != c.want*time.Second || ok != (c.want > 0) {
+			t.Errorf("failure %d: %v %v, want %d s", i, got, ok, c.want)
+		}
+	}
+}
+
 func TestFailureRateGivesUpWithinItsWindowOnly(t *testing.T) {
 	r := RestartStrategy{Policy: functions.Restart{Strategy: failureRate, Failures: 2, Interval: time.Minute, Delay: time.Second}}
 	for i, c := range []struct {

@@ -97,6 +97,7 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 		}
 		return nil
 	}
+	j.tasks.lostHost = j.store.attempt
 	if j.tasks.uses(taskManager) {
 		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: taskManager, Error: "taskmanager " + taskManager + " is lost"}, lifecycle.TaskFailed)
 	}
@@ -117,6 +118,9 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 func (j *master) restartLater(ctx context.Context) {
 	delay, ok := j.excused.next(j.handle, j.epochs.committed)
 	if !ok {
+		if j.tasks.lostHost == j.store.attempt {
+			j.restarts.HostLost(time.Now(), j.tasks.since)
+		}
 		delay, ok = j.restarts.Next(time.Now(), j.tasks.since, rand.Float64())
 	}
 	j.tasks.since = time.Time{}

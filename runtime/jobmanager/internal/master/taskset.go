@@ -28,6 +28,7 @@ type taskSet struct {
 	finished map[string]bool  // TaskManagers that published the final checkpoint
 	widest   int              // highest parallelism started since the last epoch
 	since    time.Time        // when the tasks started
+	lostHost wire.Attempt     // the last attempt that lost a TaskManager
 	restored *api.RestoredView
 	result   *eventlog.Result // totals of the TaskManagers that finished
 
