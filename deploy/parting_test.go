@@ -44,3 +44,31 @@ func TestARequestThatCannotEndWithTheServerIsToldSo(t *testing.T) {
 		}
 	})
 }
+
+func TestAStoppingServerAnswersOnAnIdleConnectionAndThenClosesIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		listener := loopback.Listen()
+		server := &Server{listener: listener, http: &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}}
+		done := make(chan error, 1)
+		go func() { done <- server.Run(ctx) }()
+		conn, err := listener.Dial()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, stopping := range []bool{false, true} {
+			if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
+				t.Fatal(err)
+			}
+			if response, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || response.Close != stopping {
+				t.Fatalf("stopping %t: got %+v, error %v", stopping, response, err)
+			}
+			stop()
+			synctest.Wait()
+		}
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -26,6 +27,9 @@ const (
 	maxHeaderBytes = 208 << 10
 	// drainTimeout is how long requests that run may go on when the server stops: as long as on the data plane.
 	drainTimeout = 10 * time.Second
+	// idleGrace is how long a stopping server keeps idle connections open. A busy client may already
+	// have sent its next request, and could not tell whether a closed connection had delivered it.
+	idleGrace = 250 * time.Millisecond
 	// partingTimeout is for the answers of those that could not: they are small.
 	partingTimeout = time.Second
 )
@@ -34,6 +38,7 @@ const (
 type Server struct {
 	listener net.Listener
 	http     *http.Server
+	conns    atomic.Int64 // open connections
 }
 
 // Listen takes the address; Run serves on it. It assumes no authentication, so an address that is not loopback is
@@ -107,8 +112,10 @@ func (s *Server) Run(ctx context.Context) error {
 	defer cut()
 	s.http.BaseContext = func(net.Listener) context.Context { return base }
 	group, ctx := errgroup.WithContext(ctx)
+	s.http.Handler = closingAfter(ctx, s.http.Handler)
+	s.http.ConnState = s.countConns
 	group.Go(func() error {
-		if err := s.http.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.http.Serve(s.listener); ctx.Err() == nil {
 			return fmt.Errorf("serve %s: %w", s.Addr(), err)
 		}
 		return nil
@@ -118,12 +125,35 @@ func (s *Server) Run(ctx context.Context) error {
 		defer time.AfterFunc(drainTimeout, cut).Stop()
 		drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout+partingTimeout)
 		defer cancel()
+		if s.conns.Load() > 0 {
+			_ = s.listener.Close() // fails only if it is closed
+			time.Sleep(idleGrace)
+		}
 		if err := s.http.Shutdown(drain); err != nil {
 			return s.http.Close()
 		}
 		return nil
 	})
 	return group.Wait()
+}
+
+func (s *Server) countConns(_ net.Conn, state http.ConnState) {
+	switch state {
+	case http.StateNew:
+		s.conns.Add(1)
+	case http.StateClosed, http.StateHijacked:
+		s.conns.Add(-1)
+	}
+}
+
+// closingAfter asks clients not to reuse their connections once ctx is done.
+func closingAfter(ctx context.Context, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if ctx.Err() != nil {
+			w.Header().Set("Connection", "close")
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // Close gives the address back when Run is never called.

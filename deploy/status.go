@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/weir-run/weir/internal/resend"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -31,7 +32,7 @@ func Standby(cfg Config, leader func(context.Context) (*jobmanager.Leadership, e
 	}
 	ready := func(ctx context.Context) error { return errors.New("this JobManager is a standby, " + who(ctx)) }
 	refuse := func(w http.ResponseWriter, detail string) {
-		newProblem(http.StatusServiceUnavailable, "not-leader", "this JobManager is not the leader", "it is a standby, "+detail).write(w)
+		newProblem(http.StatusServiceUnavailable, "not-leader", resend.StandbyTitle, "it is a standby, "+detail).write(w)
 	}
 	guarded := status(cfg, ready, func(w http.ResponseWriter, r *http.Request) { refuse(w, who(r.Context())) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -35,6 +35,8 @@ type Client struct {
 	http  *http.Client
 	token string
 
+	failover *failover // nil without RetryFailovers
+
 	// Namespace, if set, limits the requests for jobs and savepoints to one namespace.
 	Namespace string
 	// Warn, if set, receives the warnings in each response.
@@ -115,18 +117,7 @@ func (c *Client) Open(ctx context.Context, method, path string, header http.Head
 	if c.token != "" && request.Header["Authorization"] == nil {
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	response, err := c.http.Do(request)
-	if err != nil {
-		return nil, c.unreachable(ctx, err)
-	}
-	if warnings := response.Header.Values("Weir-Warning"); len(warnings) > 0 && c.Warn != nil {
-		c.Warn(warnings...)
-	}
-	if response.StatusCode < http.StatusBadRequest {
-		return response, nil
-	}
-	defer response.Body.Close() // it was only read
-	return nil, problemOf(response)
+	return c.send(request)
 }
 
 // unreachable distinguishes a connection failure from a timeout.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
@@ -86,5 +87,17 @@ func TestJobManagerReplacedByKafkaBecomesAStandbyAndLeadsAgain(t *testing.T) {
 	}
 	if n, err := jobmanager.LatestLeadership(t.Context(), l.member.storage); n != terms || err != nil {
 		t.Errorf("%d leaderships, want %d: %v", n, terms, err)
+	}
+}
+
+func TestAJobManagerWarnsIfStandbysCannotReachIt(t *testing.T) {
+	for listen, want := range map[string]bool{"127.0.0.1:8088": true, "[::]:8088": false} {
+		var log strings.Builder
+		l := &leading{elector: electorFunc(nil), control: listen, member: &member{address: "host-1:6123"}}
+		l.Log = slog.New(slog.NewTextHandler(&log, nil))
+		l.warnIfUnreachable()
+		if strings.Contains(log.String(), "set --listen") != want {
+			t.Errorf("--listen %s logged %q", listen, &log)
+		}
 	}
 }

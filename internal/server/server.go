@@ -20,6 +20,7 @@ import (
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/server/exporter"
+	"github.com/weir-run/weir/internal/server/forward"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -169,7 +170,7 @@ func (s *Server) openControl() error {
 	case l != nil:
 		l.standby = l.newStandby(apiConfig)
 		l.serve = func(jobs *jobmanager.Manager) (*deploy.API, error) { return serve(jobs, jobs.Call) }
-		handler, endStreams = l, l.endStreams
+		handler, endStreams = forward.NewHolder(l, front.MaxBody), l.endStreams
 	case s.node.Controller == nil:
 		handler = deploy.Status(apiConfig, s.node.Ready)
 	default:
@@ -185,6 +186,7 @@ func (s *Server) openControl() error {
 	s.control.OnShutdown(endStreams)
 	if l := s.node.leads; l != nil {
 		l.control = s.control.Addr()
+		l.warnIfUnreachable()
 	}
 	return nil
 }

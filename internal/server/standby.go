@@ -26,3 +26,11 @@ func (l *leading) newStandby(api deploy.Config) *forward.Handler {
 		return address
 	})
 }
+
+// warnIfUnreachable warns if standbys on other hosts could not forward requests to this JobManager.
+func (l *leading) warnIfUnreachable() {
+	if l.elector != nil && forward.Address(l.control, l.member.address) == "" {
+		l.Log.Warn("--listen is a loopback address but --rpc is not, so standbys cannot forward requests to this JobManager; "+
+			"set --listen to an address that they can reach, and turn on authentication", "listen", l.control, "rpc", l.member.address)
+	}
+}

@@ -80,6 +80,13 @@ func (s *shared) pause(err error) {
 	}
 }
 
+// inUse reports whether any connection is open.
+func (s *shared) inUse() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.open) > 0
+}
+
 func (s *shared) enter(ip netip.Addr) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

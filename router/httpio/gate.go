@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/resend"
 	"github.com/weir-run/weir/router"
 )
 
@@ -50,6 +52,9 @@ type gate struct {
 	users         *EndUsers
 	probes        chan struct{} // one token per probe in flight
 	streams       *streams
+
+	held    resend.Budget
+	retired atomic.Bool // dispatch will not recover, so requests are no longer held
 }
 
 func newGate(cfg Config, dispatch router.Dispatch) *gate {
@@ -84,21 +89,19 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 	if r.subscribes() {
 		return g.subscribe(ctx, r)
 	}
-	return g.admitted(ctx, r, func(call *router.Call) response {
-		call.Ext = r.endUser.Append(ext)
-		return g.invoke(ctx, r, call)
-	})
+	d := delivery{gate: g, request: r, ext: ext, began: time.Now()}
+	return d.run(ctx)
 }
 
 // invoke dispatches an admitted call and waits for its response.
-func (g *gate) invoke(ctx context.Context, r *request, call *router.Call) response {
+func (g *gate) invoke(ctx context.Context, r *request, call *router.Call, deadline time.Time) response {
 	select {
 	case g.slots <- struct{}{}:
 		defer func() { <-g.slots }()
 	default:
 		return unavailable("too-many-calls", "too many calls are waiting for a commit", "try again; the call was not accepted")
 	}
-	bounded, cancel := context.WithTimeout(ctx, g.timeout)
+	bounded, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	answer, err := g.dispatch(bounded, call)
 	switch {

@@ -38,7 +38,7 @@ type request struct {
 	body        []byte
 
 	authorization []byte // borrowed, like body
-	readmitted    bool   // an open stream is being checked again, which the rate limit does not count
+	readmitted    bool   // an open stream or a held request is being checked again, which the rate limit does not count
 	public        bool   // set by screen: the caller must not see why a function failed
 	client        netip.Addr
 	endUser       functions.User // set by screen

@@ -38,6 +38,9 @@ const (
 	maxConnsPerIP = 8192
 	// drainTimeout is how long Run waits for calls in flight once its context is done: a few epochs.
 	drainTimeout = 10 * time.Second
+	// idleGrace is how long a stopping server keeps idle connections open. A busy client may already
+	// have sent its next request, and could not tell whether a closed connection had delivered it.
+	idleGrace = 250 * time.Millisecond
 )
 
 // Config says where and how much. Who runs the server changes it; all but Address has a default.
@@ -83,6 +86,7 @@ func (c Config) withDefaults() (Config, error) {
 type Server struct {
 	gate     *gate
 	listener net.Listener
+	conns    *shared // listener, without TLS
 	http     *fasthttp.Server
 	log      *slog.Logger
 	detached sync.WaitGroup // the goroutines of event streams
@@ -102,7 +106,8 @@ func New(cfg Config, dispatch router.Dispatch) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("http ingress: %w", err)
 	}
-	s := &Server{gate: newGate(cfg, dispatch), listener: newShared(listener, maxConnsPerIP, cfg.Log), log: cfg.Log}
+	conns := newShared(listener, maxConnsPerIP, cfg.Log)
+	s := &Server{gate: newGate(cfg, dispatch), listener: conns, conns: conns, log: cfg.Log}
 	if cfg.TLS != nil {
 		s.listener = tls.NewListener(s.listener, cfg.TLS)
 	}
@@ -156,7 +161,12 @@ func (s *Server) Run(ctx context.Context) error {
 	defer s.detached.Wait()
 	calls, abandon := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx, for the drain
 	defer abandon()
-	s.http.Handler = func(ctx *fasthttp.RequestCtx) { s.handle(calls, ctx) }
+	s.http.Handler = func(request *fasthttp.RequestCtx) {
+		s.handle(calls, request)
+		if ctx.Err() != nil && !request.Hijacked() {
+			request.SetConnectionClose()
+		}
+	}
 	var group errgroup.Group
 	served := make(chan struct{})
 	group.Go(func() error {
@@ -188,6 +198,9 @@ func (s *Server) drain(served <-chan struct{}, calls context.Context, abandon co
 		abandon()
 	})
 	defer late.Stop()
+	if s.conns.inUse() {
+		time.Sleep(idleGrace)
+	}
 	patient, cancel := context.WithTimeout(context.WithoutCancel(calls), drainTimeout+writeTimeout)
 	defer cancel()
 	// Its other error is that the listener is closed.

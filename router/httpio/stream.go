@@ -137,8 +137,11 @@ func (f flusher) Write(b []byte) (int, error) {
 }
 
 // EndStreams ends all subscriptions, and any that open later. Call it when the server shuts down,
-// which otherwise waits for them.
-func (h *Handler) EndStreams() { h.gate.streams.end() }
+// which otherwise waits for them. Requests then stop waiting for jobs that are not running.
+func (h *Handler) EndStreams() {
+	h.gate.retired.Store(true)
+	h.gate.streams.end()
+}
 
 // detach takes a connection from fasthttp and runs a stream on it. That frees fasthttp's buffers,
 // which are larger than everything else that an idle subscription needs.

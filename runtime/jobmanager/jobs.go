@@ -172,6 +172,9 @@ func (m *Manager) verb(ctx context.Context, name string, do func(*master.Handle)
 
 // halt runs a command that stops a job, and waits until it has stopped.
 func (m *Manager) halt(ctx context.Context, name string, do func(*master.Handle) error) (JobView, error) {
+	if h := m.jobs.Get(name); h != nil {
+		m.dispatcher.Handovers.End(h)
+	}
 	if view, err := m.verb(ctx, name, do); err != nil {
 		return view, err
 	}

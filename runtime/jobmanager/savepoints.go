@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -76,7 +77,12 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 		return JobView{}, status.Error(status.Conflict, "savepoint-exists", "the savepoint already exists",
 			fmt.Sprintf("savepoint %s exists, and job %s was not stopped; choose another name", name, job))
 	}
-	view, err := m.Stop(ctx, job)
+	var stopped *master.Handle
+	view, err := m.halt(ctx, job, func(h *master.Handle) error {
+		stopped = h
+		m.dispatcher.Handovers.Begin(h)
+		return h.End(ctx, lifecycle.WantFinished)
+	})
 	if err != nil {
 		return view, err
 	}
@@ -86,6 +92,7 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 			job, view.State, job, job))
 	}
 	s, err := m.CreateSavepoint(ctx, job, name)
+	m.dispatcher.Handovers.Begin(stopped) // the time for a successor starts now
 	view.Savepoint = s.Name
 	return view, err
 }

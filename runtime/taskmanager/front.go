@@ -254,8 +254,8 @@ func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router
 			fmt.Sprintf("the Idempotency-Key has %d bytes; the limit is %d", len(call.Idempotency), keyed.MaxIdempotencyBytes))
 	case call.Watch != nil:
 		return g.poll(p, id, call, correlation)
-	case !g.enqueue(addRequest(callMessage(call, id, correlation), p, call)):
-		refused = recovering()
+	case !g.takesCalls(call.Key) || !g.enqueue(addRequest(callMessage(call, id, correlation), p, call)):
+		refused = notDelivered()
 	default:
 		return nil
 	}
@@ -273,7 +273,7 @@ func (f *front) serve(g *gateway, c *wire.Call, reply func(*wire.Reply) bool) {
 		}
 	}
 	if g == nil {
-		tell(recovering())
+		tell(notDelivered())
 		return
 	}
 	correlation := f.wait(waiter{gateway: g, tell: tell, expires: time.Now().Add(keyed.ConnectionTTL)})
@@ -286,6 +286,13 @@ func (f *front) serve(g *gateway, c *wire.Call, reply func(*wire.Reply) bool) {
 func unreachable(who string) router.Answer {
 	return refusal(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now",
 		who+" is unreachable or overloaded, so the request was not sent; retry")
+}
+
+// notDelivered refuses a call that reached no task, so that it can be sent again without an
+// idempotency key.
+func notDelivered() router.Answer {
+	return refusal(http.StatusServiceUnavailable, "job-not-running", "the job is not running",
+		"the job is starting, restarting or stopping, and the request had no effect; retry")
 }
 
 func recovering() router.Answer {

@@ -68,6 +68,12 @@ func (g *gateway) remoteOwner(key []byte) string {
 	return place.Endpoint
 }
 
+// takesCalls reports whether a key's task runs here, and has not sealed its final epoch.
+func (g *gateway) takesCalls(key []byte) bool {
+	t := g.owner(key)
+	return t != nil && !t.closed.Load()
+}
+
 // enqueue passes a message to its task, and reports whether that task is running here.
 func (g *gateway) enqueue(m *functions.Message) bool {
 	t := g.owner(m.Key)

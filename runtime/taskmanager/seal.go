@@ -126,6 +126,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		t.switchModules(barrier.Switch)
 	}
 	t.stopped = t.stopped || barrier.Final
+	t.closed.Store(t.stopped)
 	t.sealed.Sealing = time.Since(started)
 	failpoint.Hit("sealed")
 	t.submitWhenComplete()

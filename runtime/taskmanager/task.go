@@ -82,6 +82,7 @@ type epochState struct {
 	alignment alignment
 	nextRound *alignRound // begins in this turn
 	stopped   bool        // the final barrier has passed
+	closed    atomic.Bool // stopped, for other goroutines
 	paused    bool        // see wire.Trigger.Pause
 
 	reportedFull bool // in the open epoch

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/certs"
+	"github.com/weir-run/weir/internal/resend"
 	"github.com/weir-run/weir/router"
 )
 
@@ -144,7 +145,7 @@ func keepForwarded(out, in http.Header) http.Header {
 }
 
 func fail(w http.ResponseWriter, leader string, connected bool, err error) {
-	p := router.Problem{Status: http.StatusServiceUnavailable, Type: "not-leader", Title: "this JobManager is not the leader",
+	p := router.Problem{Status: http.StatusServiceUnavailable, Type: "not-leader", Title: resend.StandbyTitle,
 		Detail: "it is a standby, and cannot reach the leader at " + leader + ": " + err.Error() + "\nthe request had no effect; retry shortly"}
 	if connected {
 		p.Type, p.Title = "leader-lost", "lost the connection to the leader"

@@ -100,6 +100,7 @@ var table = []row{
 	{"internal/prefetch", nil},
 	{"internal/short", nil},
 	{"internal/backoff", nil},
+	{"internal/resend", nil},
 	{"internal/storagewatch", nil},
 	{"internal/qualified", nil},
 	{"internal/flagfile", []string{"functions", "internal/yamlfile"}},
@@ -128,7 +129,7 @@ var table = []row{
 }
 
 // common packages may be imported by any package outside the SDK.
-var common = []string{"internal/backoff", "internal/qualified", "internal/storagewatch"}
+var common = []string{"internal/backoff", "internal/qualified", "internal/resend", "internal/storagewatch"}
 
 var everything = []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk/...", "internal/..."}
 

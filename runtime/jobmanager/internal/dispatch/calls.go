@@ -160,13 +160,22 @@ func (d *Dispatcher) CallJob(ctx context.Context, h *master.Handle, call *router
 	return wire.Await(ctx, call, func(respond func(router.Answer)) uint64 { return d.submitTo(h, call, respond) }, d.calls.forget)
 }
 
+// owner returns the job that has the function of a call, or nil. It may be a deleted job that awaits
+// its successor.
+func (d *Dispatcher) owner(call *router.Call) *master.Handle {
+	if h := d.Jobs.Owner(call); h != nil {
+		return h
+	}
+	return d.Handovers.owner(call)
+}
+
 // notRunning returns the response to a call of a job without tasks.
-func notRunning(h *master.Handle, function string) router.Answer {
-	if rests := h.StoppedProblem(); rests != nil {
+func (d *Dispatcher) notRunning(h *master.Handle, call *router.Call) router.Answer {
+	if rests := h.StoppedProblem(); rests != nil && d.Handovers.owner(call) != h {
 		return router.Answer{Status: rests.Status, Problem: rests}
 	}
 	return status.Rejection(status.Unavailable, "job-not-running", "the job is not running",
-		"the job with function "+function+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one")
+		"the job with function "+call.Type+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one")
 }
 
 // Wrap is Waking that also takes webhooks, and explains why next has no task for a call. A
@@ -184,11 +193,11 @@ func (d *Dispatcher) Wrap(next router.Dispatch) router.Dispatch {
 		if !d.Jobs.Loaded() {
 			return starting(), nil
 		}
-		if h := d.Jobs.Owner(call); h != nil {
+		if h := d.owner(call); h != nil {
 			if answer := h.Policy.Intercept(h.Spec(), call); answer != nil {
 				return *answer, nil
 			}
-			return notRunning(h, call.Type), nil
+			return d.notRunning(h, call), nil
 		}
 		return answer, nil
 	}
@@ -205,7 +214,7 @@ func (d *Dispatcher) submit(call *router.Call, respond func(router.Answer)) (id 
 		d.submitWebhook(*call, job, webhook, respond)
 		return 0
 	}
-	h := d.Jobs.Owner(call)
+	h := d.owner(call)
 	if h == nil {
 		respond(status.Rejection(status.NotFound, "function-not-running", "no running job has this function",
 			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
@@ -227,7 +236,7 @@ func (d *Dispatcher) submitTo(h *master.Handle, call *router.Call, respond func(
 		return d.hold(h, call, respond)
 	}
 	if r == nil {
-		respond(notRunning(h, call.Type))
+		respond(d.notRunning(h, call))
 		return 0
 	}
 	id, ok := d.calls.add(&waitingCall{attempt: r.Attempt, poll: call.Watch != nil, bytes: len(call.Body) + len(call.Ext), respond: respond})
@@ -263,7 +272,7 @@ func (d *Dispatcher) ReleaseCalls(h *master.Handle) {
 	held := calls.release(h, r)
 	for _, id := range slices.Sorted(maps.Keys(held)) {
 		if w := held[id]; r == nil || time.Since(w.since) >= expireAfter {
-			calls.answer(id, notRunning(h, w.held.call.Type))
+			calls.answer(id, d.notRunning(h, &w.held.call))
 		} else {
 			d.forward(h, r, id, &w.held.call)
 		}

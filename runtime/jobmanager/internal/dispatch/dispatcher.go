@@ -21,6 +21,8 @@ import (
 // job is sleeping or rescaling, the call is held there until the master releases it. A webhook
 // becomes a call after it has been verified.
 type Dispatcher struct {
+	Handovers Handovers
+
 	Config
 	calls    *callTable
 	webhooks webhookQueues

@@ -15,6 +15,9 @@ import (
 func (d *Dispatcher) findWebhook(namespace, name, id string) (*functions.Job, *functions.Webhook) {
 	h := d.Jobs.InNamespace(namespace, name)
 	if h == nil {
+		h = d.Handovers.named(namespace, name)
+	}
+	if h == nil {
 		return nil, nil
 	}
 	job := h.Spec()

@@ -1,0 +1,78 @@
+package runtime_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/weir-run/weir/router/httpio"
+	"github.com/weir-run/weir/runtime/runtimetest"
+)
+
+// incrementer returns a function that adds 1 to a counter through the HTTP ingress.
+func incrementer(t *testing.T, c *runtimetest.Cluster) func(key string, n int) string {
+	ingress, err := httpio.NewHandler(httpio.Config{}, c.Jobs.Dispatch(c.Tasks.Dispatch))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(key string, n int) string {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://localhost/in/t/counter/"+key, strings.NewReader("1"))
+		r.Header.Set("Idempotency-Key", fmt.Sprint(n))
+		ingress.ServeHTTP(w, r)
+		return w.Body.String()
+	}
+}
+
+func TestRequestsRideThroughRestartsAndChangesOfKeyGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, counter)
+		c.Deploy(c.Job("job", "v1", 2))
+		increment := incrementer(t, c)
+		var clients sync.WaitGroup
+		var done atomic.Bool
+		defer clients.Wait()
+		defer done.Store(true)
+		for _, key := range []string{"ann", "bob", "cy"} {
+			clients.Go(func() {
+				for n := 1; !done.Load(); n++ {
+					if got := increment(key, n); got != fmt.Sprint(n) {
+						t.Errorf("request %d of %s returned %s", n, key, got)
+						return
+					}
+					time.Sleep(time.Millisecond)
+				}
+			})
+		}
+		step := func(_ any, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+		step(c.Jobs.Restart(t.Context(), "job"))
+		step(c.Deploy(c.Job("job", "v1", 3)), nil)
+		step(c.Jobs.StopWithSavepoint(t.Context(), "job", "wider"))
+		step(nil, c.Jobs.Delete(t.Context(), "job"))
+		from(t, c, withKeyGroups(c.Job("job", "v1", 2), 64), "wider")
+	})
+}
+
+func TestAHeldRequestLearnsThatNoSuccessorCame(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, counter)
+		c.Deploy(c.Job("job", "v1", 1))
+		if _, err := c.Jobs.StopWithSavepoint(t.Context(), "job", "last"); err != nil {
+			t.Fatal(err)
+		}
+		if got := incrementer(t, c)("ann", 1); !strings.Contains(got, `"job-at-rest"`) {
+			t.Errorf("got %s", got)
+		}
+	})
+}
