@@ -64,6 +64,26 @@ func TestRequestsRideThroughRestartsAndChangesOfKeyGroups(t *testing.T) {
 	})
 }
 
+func TestACallAfterTheFinalBarrierIsRefusedWithoutEffect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, counter)
+		c.Deploy(c.Job("job", "v1", 1))
+		synctest.Wait()
+		commit := make(chan struct{})
+		c.Fault(func(_, name string) error {
+			if strings.Contains(name, "manifest") {
+				<-commit
+			}
+			return nil
+		})
+		go func() { _, _ = c.Jobs.Restart(t.Context(), "job") }() // the call shows that it has begun
+		time.Sleep(time.Second)
+		time.AfterFunc(time.Second, func() { close(commit) })
+		explained(t, c.Call("t/counter", "ann", "1").Problem, "job-not-running")
+		<-commit
+	})
+}
+
 func TestAHeldRequestLearnsThatNoSuccessorCame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, counter)
