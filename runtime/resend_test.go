@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/router/httpio"
+	"github.com/weir-run/weir/runtime"
+	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )
 
@@ -94,5 +96,13 @@ func TestAHeldRequestLearnsThatNoSuccessorCame(t *testing.T) {
 		if got := incrementer(t, c)("ann", 1); !strings.Contains(got, `"job-at-rest"`) {
 			t.Errorf("got %s", got)
 		}
+	})
+}
+
+func TestJobsAreNotListedBeforeTheyAreLoaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		loading := jobmanager.New(runtime.Local().Join(runtime.JobManager), jobmanager.Config{})
+		_, err := loading.Jobs(t.Context())
+		refused(t, err, "starting")
 	})
 }

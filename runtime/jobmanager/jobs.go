@@ -19,8 +19,17 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
+// loadWait is how long a listing waits for a new leader to load its jobs.
+const loadWait = 5 * time.Second
+
 // Jobs lists all jobs by name.
 func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
+	loading, cancel := context.WithTimeout(ctx, loadWait)
+	defer cancel()
+	m.jobs.AwaitLoaded(loading)
+	if err := m.Ready(ctx); err != nil {
+		return nil, err
+	}
 	jobs := slices.DeleteFunc(slices.Clone(m.jobs.All()), func(h *master.Handle) bool { return shadow.IsFork(h.Name) })
 	views := make([]JobView, len(jobs))
 	var group errgroup.Group // during a storage outage, each job takes a second
