@@ -213,6 +213,10 @@ type Answer struct {
 	Cursor *Cursor `json:"-"`
 	// Pending replaces all other fields if a Watch with Detach has to wait.
 	Pending PendingPoll `json:"-"`
+
+	// AwaitsSuccessor is set if the call was refused because its job has just stopped with a savepoint.
+	// A job that is restored from it may soon accept the call.
+	AwaitsSuccessor bool
 }
 
 // Problem is an error in the format of RFC 9457.

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -93,6 +94,11 @@ func TestAHeldRequestLearnsThatNoSuccessorCame(t *testing.T) {
 		if _, err := c.Jobs.StopWithSavepoint(t.Context(), "job", "last"); err != nil {
 			t.Fatal(err)
 		}
+		answer, err := c.Jobs.Call(t.Context(), &router.Call{Namespace: "default", Type: "t/counter", Key: []byte("ann")})
+		if err != nil || !answer.AwaitsSuccessor {
+			t.Errorf("got %+v, %v", answer, err)
+		}
+		explained(t, answer.Problem, "job-at-rest") // only listeners hold requests
 		if got := incrementer(t, c)("ann", 1); !strings.Contains(got, `"job-at-rest"`) {
 			t.Errorf("got %s", got)
 		}

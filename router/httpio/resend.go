@@ -64,6 +64,9 @@ func (r *response) outcome() resend.Outcome {
 	if r.problem == nil {
 		return resend.Final
 	}
+	if r.answer.AwaitsSuccessor {
+		return resend.NotApplied
+	}
 	return resend.OutcomeOf(r.problem.Type)
 }
 

@@ -45,6 +45,8 @@ type (
 		Header   [][2]string       `json:"header,omitempty"`
 		Cursor   *router.Cursor    `json:"cursor,omitempty"`
 		Parts    map[string][]byte `json:"-"`
+
+		AwaitsSuccessor bool `json:"awaitsSuccessor,omitempty"`
 	}
 )
 
@@ -101,12 +103,12 @@ func (c *Call) Call() *router.Call {
 
 // NewReply is the answer to a call as it travels.
 func NewReply(id uint64, answer *router.Answer) *Reply {
-	return &Reply{ID: id, Status: answer.Status, Epoch: answer.Epoch, Fuel: answer.Fuel, Redriven: answer.Redriven, Replayed: answer.Replayed, Problem: answer.Problem, Header: answer.Header, Cursor: answer.Cursor, Parts: parts(answer.Body, nil)}
+	return &Reply{ID: id, Status: answer.Status, Epoch: answer.Epoch, Fuel: answer.Fuel, Redriven: answer.Redriven, Replayed: answer.Replayed, Problem: answer.Problem, Header: answer.Header, Cursor: answer.Cursor, AwaitsSuccessor: answer.AwaitsSuccessor, Parts: parts(answer.Body, nil)}
 }
 
 // Answer is what NewReply was given.
 func (r *Reply) Answer() router.Answer {
-	return router.Answer{Status: r.Status, Epoch: r.Epoch, Fuel: r.Fuel, Redriven: r.Redriven, Replayed: r.Replayed, Problem: r.Problem, Header: r.Header, Cursor: r.Cursor, Body: r.Parts[partBody]}
+	return router.Answer{Status: r.Status, Epoch: r.Epoch, Fuel: r.Fuel, Redriven: r.Redriven, Replayed: r.Replayed, Problem: r.Problem, Header: r.Header, Cursor: r.Cursor, AwaitsSuccessor: r.AwaitsSuccessor, Body: r.Parts[partBody]}
 }
 
 // parts leaves out what is empty.

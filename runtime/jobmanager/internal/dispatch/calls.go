@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
@@ -169,10 +170,20 @@ func (d *Dispatcher) owner(call *router.Call) *master.Handle {
 	return d.Handovers.owner(call)
 }
 
+func notDeployed(call *router.Call) router.Answer {
+	return status.Rejection(status.NotFound, "function-not-running", "no running job has this function",
+		fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace))
+}
+
 // notRunning returns the response to a call of a job without tasks.
 func (d *Dispatcher) notRunning(h *master.Handle, call *router.Call) router.Answer {
-	if rests := h.StoppedProblem(); rests != nil && d.Handovers.owner(call) != h {
-		return router.Answer{Status: rests.Status, Problem: rests}
+	if rests := h.StoppedProblem(); rests != nil {
+		answer := router.Answer{Status: rests.Status, Problem: rests}
+		if d.Jobs.InNamespace(h.Spec().Namespace, qualified.Name(h.Name)) != h { // deleted
+			answer = notDeployed(call)
+		}
+		answer.AwaitsSuccessor = d.Handovers.owner(call) == h
+		return answer
 	}
 	return status.Rejection(status.Unavailable, "job-not-running", "the job is not running",
 		"the job with function "+call.Type+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one")
@@ -216,8 +227,7 @@ func (d *Dispatcher) submit(call *router.Call, respond func(router.Answer)) (id 
 	}
 	h := d.owner(call)
 	if h == nil {
-		respond(status.Rejection(status.NotFound, "function-not-running", "no running job has this function",
-			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
+		respond(notDeployed(call))
 		return 0
 	}
 	return d.submitTo(h, call, respond)

@@ -17,8 +17,9 @@ import (
 const handoverTime = 20 * time.Second
 
 // Handovers lists the jobs that were just stopped with a savepoint. Such a job is often deleted and
-// restored at once, for example to change its key groups. Its calls are therefore refused as during
-// a restart, which makes the listeners hold them. The zero value is ready for concurrent use.
+// restored at once, for example to change its key groups. Its refusals therefore have
+// AwaitsSuccessor, which makes the listeners hold the requests.
+// The zero value is ready for concurrent use.
 type Handovers struct {
 	mu   sync.Mutex
 	jobs []handover
