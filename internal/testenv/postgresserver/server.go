@@ -33,9 +33,10 @@ type Server struct {
 	Address string // host:port
 	Dir     string // the data directory, which Stop removes
 
-	args []string
-	cmd  *exec.Cmd
-	gone <-chan struct{}
+	args  []string
+	begin func(*exec.Cmd) error
+	cmd   *exec.Cmd
+	gone  <-chan struct{}
 }
 
 // Start creates a database cluster and waits until it accepts queries. A setting is name=value.
@@ -45,17 +46,25 @@ func Start(ctx context.Context, settings ...string) (*Server, error) {
 
 // StartAt is Start on a given port of 127.0.0.1, as host:port. An empty address selects a free one.
 func StartAt(ctx context.Context, address string, settings ...string) (*Server, error) {
+	return StartOn(ctx, (*exec.Cmd).Start, address, settings...)
+}
+
+// StartOn starts the server with begin, on the host that has the address. It accepts clients from
+// the subnets of that host.
+func StartOn(ctx context.Context, begin func(*exec.Cmd) error, address string, settings ...string) (*Server, error) {
 	return start(ctx, address, func(s *Server, port string) error {
+		s.begin = begin
+		host, _, _ := net.SplitHostPort(s.Address)
 		initdb := s.command("initdb", "-D", s.Dir, "-U", "postgres", "-E", "UTF8", "--locale=C", "--no-sync")
 		dropRoot(initdb)
 		if out, err := initdb.CombinedOutput(); err != nil {
 			return fmt.Errorf("initdb (apt install postgresql): %w: %s", err, out)
 		}
-		s.args = []string{"postgres", "-D", s.Dir, "-h", "127.0.0.1", "-p", port, "-k", ""}
+		s.args = []string{"postgres", "-D", s.Dir, "-h", host, "-p", port, "-k", ""}
 		for _, setting := range settings {
 			s.args = append(s.args, "-c", setting)
 		}
-		return s.WriteFile("pg_hba.conf", "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n")
+		return s.WriteFile("pg_hba.conf", "host all postgres samenet trust\nhost all all samenet scram-sha-256\n")
 	})
 }
 
@@ -83,7 +92,7 @@ func start(ctx context.Context, address string, configure func(s *Server, port s
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{Address: cmp.Or(address, free[0])}
+	s := &Server{Address: cmp.Or(address, free[0]), begin: (*exec.Cmd).Start}
 	if s.Dir, err = os.MkdirTemp("", "weir-postgres-"); err != nil {
 		return nil, err
 	}
@@ -152,7 +161,7 @@ func (s *Server) Restart(ctx context.Context) error {
 		if s.cmd == nil {
 			cmd := s.command(s.args[0], s.args[1:]...)
 			cmd.Stdout, cmd.Stderr = log, log
-			if s.gone, err = child.StartBy(func(c *exec.Cmd) error { dropRoot(c); return c.Start() }, cmd); err != nil {
+			if s.gone, err = child.StartBy(func(c *exec.Cmd) error { dropRoot(c); return s.begin(c) }, cmd); err != nil {
 				return err
 			}
 			s.cmd = cmd

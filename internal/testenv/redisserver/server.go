@@ -45,6 +45,7 @@ type Server struct {
 	Address string // host:port
 	dir     string
 	args    []string
+	begin   func(*exec.Cmd) error
 	cmd     *exec.Cmd
 	gone    <-chan struct{}
 }
@@ -59,10 +60,15 @@ func Start(ctx context.Context, dir string, args ...string) (*Server, error) {
 }
 
 func startAt(ctx context.Context, address, dir string, args ...string) (*Server, error) {
+	return StartOn(ctx, (*exec.Cmd).Start, address, dir, args...)
+}
+
+// StartOn starts the server with begin, on the host that has the address (host:port).
+func StartOn(ctx context.Context, begin func(*exec.Cmd) error, address, dir string, args ...string) (*Server, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	s := &Server{Address: address, dir: dir, args: args}
+	s := &Server{Address: address, dir: dir, args: args, begin: begin}
 	if err := s.Restart(ctx); err != nil {
 		return nil, errors.Join(err, s.Stop())
 	}
@@ -83,7 +89,7 @@ func (s *Server) Restart(ctx context.Context) error {
 	cmd := exec.Command("redis-server", append(slices.Clone(s.args), // first, since a file of settings has to be
 		"--bind", host, "--port", port, "--dir", s.dir, "--save", "", "--appendonly", "yes", "--appendfsync", "no")...)
 	cmd.Stdout, cmd.Stderr = log, log
-	gone, err := child.Start(cmd)
+	gone, err := child.StartBy(s.begin, cmd)
 	if err != nil {
 		return fmt.Errorf("start redis-server (apt install redis-server): %w", err)
 	}

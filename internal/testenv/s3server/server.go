@@ -36,21 +36,36 @@ const (
 type Server struct {
 	dir     string
 	address string
+	begin   func(*exec.Cmd) error
 	cmd     *exec.Cmd
 	exited  <-chan struct{} // closed when the process is gone
 }
 
+// Build builds the server unless it is built, which may fetch modules.
+func Build(ctx context.Context) (binary string, err error) {
+	binary, err = child.Build(ctx, "tools/s3", "github.com/versity/versitygw/cmd/versitygw", "versitygw")
+	if err != nil {
+		return "", fmt.Errorf("make an S3 server: %w", err)
+	}
+	return binary, nil
+}
+
 // Start builds the server unless it is built, and starts it on a free loopback port with its objects in dir.
 func Start(ctx context.Context, dir string) (*Server, error) {
-	binary, err := child.Build(ctx, "tools/s3", "github.com/versity/versitygw/cmd/versitygw", "versitygw")
+	binary, err := Build(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("make an S3 server: %w", err)
+		return nil, err
 	}
 	free, err := loopback.Free(1)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: dir, address: free[0]}
+	return StartOn(ctx, (*exec.Cmd).Start, free[0], binary, dir)
+}
+
+// StartOn starts the binary from Build with begin, on the host that has the address (host:port).
+func StartOn(ctx context.Context, begin func(*exec.Cmd) error, address, binary, dir string) (*Server, error) {
+	s := &Server{dir: dir, address: address, begin: begin}
 	if err := s.start(ctx, binary); err != nil {
 		return nil, fmt.Errorf("start an S3 server in %s: %w", dir, err)
 	}
@@ -91,7 +106,7 @@ func (s *Server) start(ctx context.Context, binary string) error {
 	s.cmd = exec.Command(binary, "--port", s.address, "--keep-alive", "--quiet", "posix", "--sidecar", metadata, objects)
 	s.cmd.Env = append(os.Environ(), "ROOT_ACCESS_KEY="+accessKey, "ROOT_SECRET_KEY="+secretKey)
 	s.cmd.Stdout, s.cmd.Stderr = log, log
-	if s.exited, err = child.Start(s.cmd); err != nil {
+	if s.exited, err = child.StartBy(s.begin, s.cmd); err != nil {
 		return err
 	}
 	if err := s.await(ctx); err != nil {
