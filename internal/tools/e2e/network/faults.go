@@ -13,6 +13,8 @@ type Direction struct{ From, To netip.Addr }
 type Fault struct {
 	Cut   bool          // nothing comes: packets are lost, and the bytes of a stream wait
 	Delay time.Duration // it comes so much later
+	// Refuse loses packets, and resets the sender's TCP connection. A Proxy ignores it.
+	Refuse bool
 }
 
 // Faults are those of all directions at this moment.

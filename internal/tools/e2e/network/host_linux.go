@@ -90,7 +90,10 @@ func (h *Host) do(work func() error) error {
 // Begin starts a process on the host. It dies with the host.
 func (h *Host) Begin(cmd *exec.Cmd) error {
 	return h.do(func() error {
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+		if cmd.SysProcAttr == nil {
+			cmd.SysProcAttr = &syscall.SysProcAttr{}
+		}
+		cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 		start := (*exec.Cmd).Start
 		if h.Clock != nil {
 			start = h.Clock.Start

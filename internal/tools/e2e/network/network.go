@@ -103,6 +103,10 @@ func (n *Network) carry(from *port) error {
 		}
 		switch fault, _ := n.meet(d); {
 		case fault.Cut:
+		case fault.Refuse:
+			if reset := resetFor(packet[:size]); reset != nil {
+				from.take(reset)
+			}
 		case fault.Delay > 0:
 			select {
 			case from.held <- held{time.Now().Add(fault.Delay), to, append([]byte(nil), packet[:size]...)}:

@@ -30,6 +30,7 @@ func (p *Proxy) Host(netip.Addr) (*Host, error) { return nil, errLinux }
 func (p *Proxy) Run(context.Context) error      { return errLinux }
 
 func AsRoot(context.Context, ...string) error     { return errLinux }
+func Isolated(context.Context, ...string) error   { return errLinux }
 func (n *Network) Outside(netip.Addr) error       { return errLinux }
 func (n *Network) Host(netip.Addr) (*Host, error) { return nil, errLinux }
 func NewDisk(int64) (*Disk, error)                { return nil, errLinux }
