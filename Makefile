@@ -32,6 +32,7 @@ TESTTIMEOUT ?= 10m
 DURATION    ?= 90m
 SOAKFLAGS   ?=
 CHAOSFLAGS  ?=
+HOSTSFLAGS  ?=
 LISTEN      ?= 127.0.0.1:8088
 DATA_PLANE  ?= 127.0.0.1:8089
 KAFKA       ?= 127.0.0.1:9092
@@ -115,6 +116,10 @@ ci-full: ## everything in .ci/run at full size, with mutants and fuzzing; for re
 .PHONY: e2e
 e2e: build ## exactly-once under kill -9 against a real Apache Kafka (fetched with Maven); E2EFLAGS='-kafka 3.9.1'
 	sh tools/e2e.sh $(E2EFLAGS)
+
+.PHONY: e2e-hosts
+e2e-hosts: build ## availability under partial faults, on hosts in network namespaces; HOSTSFLAGS='-run tm/storage'; needs Linux, a JDK, Maven, redis-server and postgresql
+	go run ./internal/tools/e2e/hosts $(HOSTSFLAGS)
 
 .PHONY: test-statefun
 test-statefun: build ## remote functions on StateFun's own SDKs, under kill -9; needs Python 3, Node.js, a JDK and Maven
