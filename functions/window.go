@@ -11,7 +11,7 @@ import (
 // TagWindowTimer marks a timer of the window operator. It is empty, and never reaches a guest.
 const TagWindowTimer Tag = 24
 
-// TagFiring identifies the firing that has caused a message, if that window can fire again. See
+// TagFiring is the mark of the firing that has caused a message. See
 // docs/internals/window-protocol.md.
 const TagFiring Tag = 25
 

@@ -179,17 +179,31 @@ func TestAFiringIsFollowedThroughAServiceAndADelayInACluster(t *testing.T) {
 		}
 		j.Start()
 		j.AwaitTaskManagers()
-		job := inEdition2(j.relayed(abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10, Early: 500, Lateness: 50}))
-		job.Modules[0].Description.Functions[3].Handlers = []functions.HandlerSpec{{Name: "done", Access: abi.AccessInternal}}
-		job.Services = []functions.Service{{ID: "echo", URL: "http://echo.invalid", Concurrency: 1, Retry: job.Modules[0].Retry}}
-		j.Deploy(job)
+		deploy := func(w abi.Windows) {
+			job := inEdition2(j.relayed(w))
+			job.Modules[0].Description.Functions[3].Handlers = []functions.HandlerSpec{{Name: "done", Access: abi.AccessInternal}}
+			job.Services = []functions.Service{{ID: "echo", URL: "http://echo.invalid", Concurrency: 1, Retry: job.Modules[0].Retry}}
+			j.Deploy(job)
+		}
+		deploy(lateOf10)
 		for _, watermark := range []int{1, 10, 20} {
 			j.send("k", "5 5")
 			j.watermark(watermark)
 			j.expect()
 		}
 		j.watermark(200)
-		j.expect("all 0-100/0 15")
+		j.expect()
+		j.expectRefusals("a service call or remote function at t/relay", "5", "10", "15")
+
+		deploy(earlyOf10) // the on-time firing makes its own call
+		for _, watermark := range []int{201, 202, 210} {
+			j.send("k", "205 5")
+			j.expect()
+			j.watermark(watermark)
+		}
+		j.expect()
+		j.watermark(400)
+		j.expect("all 200-300/0 15")
 	})
 }
 
@@ -221,7 +235,7 @@ func TestRedrivenResultsOfAWindowCountOnce(t *testing.T) {
 		expectAttention(t, j.Cluster, "dead-letters")
 		fails.Store(false)
 		j.listLetters()
-		j.redriveAll(jobmanager.RedriveView{Redriven: 2})
+		j.redriveAll(jobmanager.RedriveView{Redriven: 3}) // two previews and the pass
 		j.watermark(200)
 		j.expect("1 0-100/0 15")
 	})

@@ -9,6 +9,9 @@ import (
 // FeatureWindows is the feature of a module that has window functions.
 const FeatureWindows = "windows"
 
+// FeatureWindowFinal is the feature of a module that sets [Windows.Final].
+const FeatureWindowFinal = "window-final"
+
 // The internal handlers that every window function declares.
 const (
 	HandlerFire = "fire" // receives {"start", "end", "timing", "parts"} as JSON
@@ -45,6 +48,7 @@ type Windows struct {
 	Unit        string `json:"unit,omitempty"`        // of calendar windows: day, week, month, quarter or year
 	Zone        string `json:"zone,omitempty"`        // of calendar windows: an IANA name
 	HandlesLate bool   `json:"handlesLate,omitempty"` // the late handler is the user's
+	Final       bool   `json:"final,omitempty"`       // the fire handler also gets timing 3, when a window expires
 }
 
 // Delay returns how far the watermark must be past a window's last millisecond to fire it. A

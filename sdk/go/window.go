@@ -1,6 +1,7 @@
 package weir
 
 import (
+	"errors"
 	"strconv"
 	"time"
 
@@ -110,8 +111,11 @@ type Aggregation[T, A any] struct {
 	Add func(c *Call, acc A, message T) (A, error)
 	// Merge combines two accumulators. Only sliding and session windows need it.
 	Merge func(earlier, later A) A
-	// Fire receives a window's result.
+	// Fire receives a window's result, at every early, on-time and late firing.
 	Fire func(c *Call, w Window, acc A) error
+	// Final receives a window's result once, when it can no longer change. Its Timing is OnTime. Set
+	// Fire, Final or both.
+	Final func(c *Call, w Window, acc A) error
 	// Late receives the messages whose windows have expired. If it is nil, they are counted, and in
 	// edition 2 also kept for a redrive.
 	Late func(c *Call, message T) error
@@ -121,16 +125,22 @@ type Aggregation[T, A any] struct {
 // Register a window function before the window functions that it sends to; see [EventTime].
 // The function can use only the states that are listed, which belong to the key, not to a window.
 func HandleWindow[T, A any](name string, windows Windows, a Aggregation[T, A], states ...Declared) {
-	if a.Add == nil || a.Fire == nil || a.Merge == nil && windows.spec.Slide != windows.spec.Size {
-		panic("weir: HandleWindow(" + quoted(name) + "): set Add and Fire, and for sliding or session windows also Merge")
+	if a.Add == nil || a.Fire == nil && a.Final == nil || a.Merge == nil && windows.spec.Slide != windows.spec.Size {
+		panic("weir: HandleWindow(" + quoted(name) + "): set Add, and Fire or Final, and for sliding or session windows also Merge")
 	}
-	state := declareWindows(name, &windows.spec, a.Late, func(c *Call, w Window, parts []A) error {
-		acc := parts[0]
-		for _, part := range parts[1:] {
-			acc = a.Merge(acc, part)
+	merging := func(callback func(*Call, Window, A) error) func(*Call, Window, []A) error {
+		if callback == nil {
+			return nil
 		}
-		return a.Fire(c, w, acc)
-	})
+		return func(c *Call, w Window, parts []A) error {
+			acc := parts[0]
+			for _, part := range parts[1:] {
+				acc = a.Merge(acc, part)
+			}
+			return callback(c, w, acc)
+		}
+	}
+	state := declareWindows(name, &windows.spec, a.Late, merging(a.Fire), merging(a.Final))
 	if windows.spec.Kind == abi.WindowSession {
 		HandleInternal(name+"#"+abi.HandlerMerge, func(c *Call, pair []A) error {
 			state.Set(c, a.Merge(pair[0], pair[1]))
@@ -150,25 +160,29 @@ func HandleWindow[T, A any](name string, windows Windows, a Aggregation[T, A], s
 type FullWindow[T any] struct {
 	// Fire receives a window's messages. They are not sorted by time.
 	Fire func(c *Call, w Window, messages []T) error
-	// Late is as in [Aggregation].
-	Late func(c *Call, message T) error
+	// Final and Late are as in [Aggregation].
+	Final func(c *Call, w Window, messages []T) error
+	Late  func(c *Call, message T) error
 }
 
 // HandleFullWindow is like [HandleWindow], but stores the messages, which must be JSON.
 func HandleFullWindow[T any](name string, windows Windows, f FullWindow[T], states ...Declared) {
-	if f.Fire == nil {
-		panic("weir: HandleFullWindow(" + quoted(name) + "): set Fire")
+	if f.Fire == nil && f.Final == nil {
+		panic("weir: HandleFullWindow(" + quoted(name) + "): set Fire or Final")
 	}
 	windows.spec.Full = true
 	var late func(*Call, []byte) error
 	if f.Late != nil {
 		late = jsonHandler[T](f.Late).adapt()
 	}
-	state := declareWindows(name, &windows.spec, late, f.Fire)
+	state := declareWindows(name, &windows.spec, late, f.Fire, f.Final)
 	// Decoding each message on arrival keeps a bad one from failing its whole window.
 	check := jsonHandler[T](func(*Call, T) error { return nil })
 	Handle(name, check.adapt(), append([]Declared{state}, states...)...)
 }
+
+// finalTiming is the timing of the message for Final.
+const finalTiming = 3
 
 // firing is the message of a fire handler.
 type firing[P any] struct {
@@ -183,12 +197,15 @@ type firing[P any] struct {
 
 // declareWindows registers a window function's internal handlers, and returns the state through
 // which the host passes the accumulator of a message's pane.
-func declareWindows[T, P any](name string, spec *abi.Windows, late func(*Call, T) error, fire func(*Call, Window, []P) error) *Value[P] {
+func declareWindows[T, P any](name string, spec *abi.Windows, late func(*Call, T) error, fire, final func(*Call, Window, []P) error) *Value[P] {
 	registered.require(abi.FeatureWindows)
 	if spec.Kind == abi.WindowCalendar {
 		registered.require(abi.FeatureCalendarWindows)
 	}
-	spec.HandlesLate = late != nil
+	if final != nil {
+		registered.require(abi.FeatureWindowFinal)
+	}
+	spec.HandlesLate, spec.Final = late != nil, final != nil
 	state := JSON[P]("window")
 	registered.states[state.position()].windows = describeWindows(spec)
 	if late == nil {
@@ -196,7 +213,16 @@ func declareWindows[T, P any](name string, spec *abi.Windows, late func(*Call, T
 	}
 	HandleInternal(name+"#"+abi.HandlerLate, late, state)
 	HandleInternal(name+"#"+abi.HandlerFire, func(c *Call, f firing[P]) error {
-		return fire(c, Window{timeAt(f.Start, f.StartOffset), timeAt(f.End, f.EndOffset), f.Timing}, f.Parts)
+		w := Window{timeAt(f.Start, f.StartOffset), timeAt(f.End, f.EndOffset), f.Timing % finalTiming}
+		switch {
+		case f.Timing == finalTiming && final == nil:
+			return errors.New("the window no longer has a Final callback")
+		case f.Timing == finalTiming:
+			return final(c, w, f.Parts)
+		case fire == nil:
+			return nil
+		}
+		return fire(c, w, f.Parts)
 	}, state)
 	if spec.EventTime() {
 		EventTime(name)
@@ -215,7 +241,11 @@ func timeAt(millis int64, offset int) time.Time {
 // describeWindows returns the windows field of a state's description.
 func describeWindows(w *abi.Windows) string {
 	number := func(name string, n int64) string { return `,"` + name + `":` + strconv.FormatInt(n, 10) }
-	return `,"windows":{"kind":"` + w.Kind + `"` + number("size", w.Size) + number("slide", w.Slide) +
+	final := ""
+	if w.Final {
+		final = `,"final":true`
+	}
+	return `,"windows":{"kind":"` + w.Kind + `"` + final + number("size", w.Size) + number("slide", w.Slide) +
 		number("offset", w.Offset) + number("lateness", w.Lateness) + number("early", w.Early) +
 		`,"unit":` + quoted(w.Unit) + `,"zone":` + quoted(w.Zone) + `,"handlesLate":` + strconv.FormatBool(w.HandlesLate) +
 		`,"processingTime":` + strconv.FormatBool(w.ProcessingTime) + `,"full":` + strconv.FormatBool(w.Full) + "}"

@@ -58,6 +58,14 @@ func TestStoredFormatOfAKeptFiring(t *testing.T) {
 	}
 }
 
+func TestStoredFormatOfAMark(t *testing.T) {
+	mark := Mark{Stage: PassPreview, Obstacle: ByState, Hops: 3, From: 258, By: 7, Start: -2}
+	got := mark.Append(nil)
+	if want, err := os.ReadFile("testdata/mark-v1.hex"); err != nil || fmt.Sprintf("%x\n", got) != string(want) || ParseMark(got) != mark {
+		t.Errorf("got %x, want %q, error %v", got, want, err)
+	}
+}
+
 func FuzzStoredFormats(f *testing.F) {
 	f.Add([]byte(storedPane))
 	f.Add([]byte(storedTimer))
@@ -67,6 +75,9 @@ func FuzzStoredFormats(f *testing.F) {
 			if q.Parse(0, encodePane(&p)); !reflect.DeepEqual(p, q) {
 				t.Errorf("%+v became %+v", p, q)
 			}
+		}
+		if mark := ParseMark(b); ParseMark(mark.Append(nil)) != mark {
+			t.Errorf("%+v changes", mark)
 		}
 		if id, ok := ParseID(b); ok {
 			if again, _ := ParseID(id.Append(nil)); again != id {

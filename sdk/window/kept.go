@@ -43,7 +43,7 @@ func parseFiring(message []byte) (f Firing, ok bool) {
 // Replaceable reports whether the window that has just produced a message can fire again.
 func (k KeptFirings) Replaceable(message []byte) bool {
 	f, ok := parseFiring(message)
-	return ok && (f.Timing == Early || k.o.Spec.Lateness > 0)
+	return ok && f.Timing != Cleanup && (f.Timing == Early || k.o.Spec.Lateness > 0)
 }
 
 // Keep stores the message of the address's latest firing under a new ID. It stays until Release, or

@@ -49,13 +49,12 @@ type Operator struct {
 	Watermark int64
 	// NarrowPanes gives a session a pane for each gap, which is all that older releases can read.
 	NarrowPanes bool
-	// Provisional is set if the firings are [Provisional].
-	Provisional bool
+	// Finals makes a Cleanup timer return the window's final contents, with the timing Cleanup.
+	Finals bool
 
 	calendars map[abi.Windows]*calendar
 	wide      widePanes // of the current call's address
 	bridged   bool
-	outgrown  []int64
 
 	values [][]byte
 	panes  []Pane
@@ -148,7 +147,7 @@ type Update struct {
 // Add applies an update to the pane that Locate chose. It needs old.Data only for full windows.
 func (o *Operator) Add(old *Pane, u *Update) {
 	p := *old
-	p.Exists, o.bridged, o.outgrown = true, false, o.outgrown[:0]
+	p.Exists, o.bridged = true, false
 	p.First, p.Last, p.Data = u.First, u.Last, u.Data
 	if old.Exists {
 		p.First, p.Last = min(old.First, u.First), max(old.Last, u.Last)
@@ -238,18 +237,29 @@ func (o *Operator) schedule(action Action, id, end int64) {
 		o.Store.SetTimer(t, EventTime, due)
 	case action == Late: // due now, but if possible after a pending on-time firing
 		o.Store.SetTimer(t, EventTime, min(due+1, o.Watermark))
+		if o.cleansEarly() {
+			o.schedule(Cleanup, id, end)
+		}
 	case action == Cleanup:
 		t.At = end
 		o.Store.SetTimer(t, EventTime, due+o.Spec.Lateness)
 	}
 }
 
+// cleansEarly reports whether a late message sets the Cleanup timer, instead of its firing. That may
+// run after the timer has left the Store, and a second one would find the panes that later windows
+// share.
+func (o *Operator) cleansEarly() bool { return o.Finals && o.Spec.Kind != abi.WindowSession }
+
 // finish sets the timer that follows t, and reports whether the window's state must be removed now.
 func (o *Operator) finish(t Timer, end int64) bool {
 	switch {
-	case t.Action == Early:
+	case t.Action == Early, t.Action == Late && o.cleansEarly() && o.expired(end):
 		return false
-	case t.Action == Cleanup || o.Spec.Lateness == 0:
+	case t.Action == Cleanup && o.cleansEarly() && o.Spec.Slide < o.Spec.Size:
+		o.Store.CancelTimer(t) // a delayed on-time firing may have set it again
+		return true
+	case t.Action == Cleanup || o.Spec.Lateness == 0 && (t.Action == OnTime || !o.Finals):
 		return true
 	}
 	o.schedule(Cleanup, t.ID, end)
@@ -261,7 +271,7 @@ func (o *Operator) firing(t Timer, start, end int64, panes []Pane) Firing {
 	if o.Spec.Early > 0 || o.Spec.Lateness > 0 {
 		o.Kept().supersede(t.Action, start, end)
 	}
-	if t.Action == Cleanup {
+	if t.Action == Cleanup && !o.Finals {
 		return Firing{}
 	}
 	o.parts = o.parts[:0]

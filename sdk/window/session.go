@@ -60,9 +60,6 @@ func (o *Operator) lateForSession(t int64) bool {
 // addToSession prepares the change from old to p, which may give p another number.
 func (o *Operator) addToSession(old, p *Pane) {
 	o.loadWide()
-	if o.Provisional && o.Spec.Lateness > 0 {
-		o.noteOutgrown(old, p)
-	}
 	if !o.Spec.Full && !o.NarrowPanes {
 		widened := !old.Exists || p.Last/o.Spec.Size != old.Last/o.Spec.Size
 		o.bridged = (widened || p.First != old.First) && o.previous(p).Exists || p.Last != old.Last && o.next(p).Exists

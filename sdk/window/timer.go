@@ -2,7 +2,7 @@ package window
 
 import "encoding/binary"
 
-// Action is what a timer does. The first three are also the timings of a Firing.
+// Action is what a timer does. It is also the timing of a Firing.
 type Action uint8
 
 // Values of Action.

@@ -17,7 +17,13 @@ func TestAManifestKeepsWarningsChainsAndLateRecords(t *testing.T) {
 	m.PausedRuns = new(int64(2))
 	m.Letters = []checkpoint.LetterCount{{Late: 3, LateBytes: 400}}
 	m.Totals = &checkpoint.Totals{LateNotKept: map[string]uint64{"shop/minute": 5}}
-	m.EventTime = &checkpoint.EventTime{Chains: checkpoint.Chains{{From: "shop/minute", To: "shop/hour", Lag: 6, Until: 7}}}
+	m.EventTime = &checkpoint.EventTime{Chains: checkpoint.Chains{
+		{Kind: checkpoint.ChainAdded, From: "shop/minute", Until: 4},
+		{Kind: checkpoint.ChainEdition, From: "shop/minute", Number: 1, Until: 5},
+		{Kind: checkpoint.ChainFailed, From: "shop/minute", Until: 2, Program: "ab"},
+		{Kind: checkpoint.ChainTainted, From: "shop/minute", To: "shop/relay", Until: 2, Program: "ab"},
+		{Kind: checkpoint.ChainWaits, From: "shop/minute", To: "shop/hour", Lag: 6, Until: 7},
+	}}
 	log, _ := begin(t, &checkpoint.MemoryStorage{})
 	if err := log.Append(t.Context(), m); err != nil {
 		t.Fatal(err)

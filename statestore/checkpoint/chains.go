@@ -5,28 +5,49 @@ import (
 	"slices"
 )
 
-// Chain records that the results of the window function From reach the window function To only after
-// their allowed lateness, so the watermark of To must stay behind.
+// Chain is a fact about where the results of the window function From go.
 type Chain struct {
-	From  string `json:"from"`
-	To    string `json:"to"`
-	Lag   int64  `json:"lag"`   // milliseconds from a result's event time to its delivery
-	Until int64  `json:"until"` // the latest delivery with this Lag, which a new version may change
+	Kind    ChainKind `json:"kind"`
+	From    string    `json:"from"`
+	To      string    `json:"to,omitempty"`
+	Lag     int64     `json:"lag,omitempty"`
+	Number  int       `json:"number,omitempty"`
+	Until   int64     `json:"until"` // of two records that agree in the fields above, the higher one stays
+	Program string    `json:"program,omitempty"`
 }
 
-// Waits reports whether the chain has a Lag. One without only records that To has added repeatable
-// firings in edition 1, of windows that end up to Until. An empty To stands for any function.
-func (c Chain) Waits() bool { return c.Lag > 0 }
+// ChainKind says what a Chain records.
+type ChainKind string
 
-// Chains is a sorted list with one entry for each From, To and Lag. Manifests share it, so it must not
-// be modified.
+// Values of ChainKind.
+const (
+	// ChainWaits: results reach To when the watermark is Lag milliseconds past their event time, so To
+	// stays behind. An empty To stands for all later functions. Until is the last delivery with this Lag.
+	ChainWaits ChainKind = "waits"
+	// ChainEdition: the function got an edition at the watermark Until. Number counts these changes
+	// from 0, and is odd for edition 2.
+	ChainEdition ChainKind = "edition"
+	// ChainAdded: a window has added firings in edition 1, of windows that start up to Until.
+	ChainAdded ChainKind = "added"
+	// ChainTainted: the state of To depends on firings that were not final. The record applies while
+	// the job has the modules that Program identifies. Until is the job's version.
+	ChainTainted ChainKind = "tainted"
+	// ChainFailed: a firing that was not final has become a dead letter, so its way is unknown. Program
+	// and Until are as for ChainTainted.
+	ChainFailed ChainKind = "failed"
+)
+
+// Waits reports whether the record delays a watermark.
+func (c Chain) Waits() bool { return c.Kind == ChainWaits }
+
+// Chains is a sorted list. Manifests share it, so it must not be modified.
 type Chains []Chain
 
-// With returns the list with more chains.
+// With returns the list with more records.
 func (list Chains) With(more ...Chain) Chains {
 	for _, c := range more {
 		i, found := slices.BinarySearchFunc(list, c, func(a, b Chain) int {
-			return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To), cmp.Compare(a.Lag, b.Lag))
+			return cmp.Or(compareSubjects(a, b), cmp.Compare(a.To, b.To), cmp.Compare(a.Lag, b.Lag), cmp.Compare(a.Number, b.Number))
 		})
 		if !found {
 			list = slices.Insert(slices.Clone(list), i, c)
@@ -36,4 +57,19 @@ func (list Chains) With(more ...Chain) Chains {
 		}
 	}
 	return list
+}
+
+// Of returns the records of one kind and window function, in order.
+func (list Chains) Of(kind ChainKind, from string) Chains {
+	subject := Chain{Kind: kind, From: from}
+	start, _ := slices.BinarySearchFunc(list, subject, compareSubjects)
+	end := start
+	for end < len(list) && compareSubjects(list[end], subject) == 0 {
+		end++
+	}
+	return list[start:end]
+}
+
+func compareSubjects(a, b Chain) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.From, b.From))
 }

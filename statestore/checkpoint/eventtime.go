@@ -22,6 +22,6 @@ type EventTime struct {
 	// Senders lists, by function, the functions that have ever sent it a message. Only a job with
 	// services and several event-time functions has it.
 	Senders map[string][]string `json:"senders,omitempty"`
-	// Chains lists the windows that have waited for the allowed lateness of another.
+	// Chains records how the results of windows reach other windows.
 	Chains Chains `json:"chains,omitempty"`
 }

@@ -43,6 +43,7 @@ var features = []feature{
 	{name: "oauth-audience", used: usesOAuthAudience},
 	{name: "follow-clock", used: anyIngress(func(in functions.Ingress) bool { return in.Watermark.FollowClock })},
 	abiFeature(abi.FeatureCalendarWindows),
+	abiFeature(abi.FeatureWindowFinal),
 	abiFeature(abi.FeatureWebAPIs),
 	abiFeature(abi.Edition2.Feature()),
 	{name: "wide-sessions"}, // named by stored job records; FeaturePagedMaps guards the data

@@ -8,114 +8,113 @@ import (
 	"github.com/weir-run/weir/sdk/window"
 )
 
-// windowID names one window of an address.
-type windowID struct {
-	function, key string
-	end           int64
-}
-
-// firing is the cause of a message. The zero value stands for any other cause.
-type firing struct {
-	windowID
-	spec       *abi.Windows
-	forwarding window.Forwarding
-	timing     window.Action
-	revision   int
-	contents   string
-	stored     bool // a handler on the message's way has written state
-}
-
-// lane is the way from one window to a window function.
-type lane struct {
-	windowID
-	target string
-}
-
-// windowChains makes a window add the final result of another once, as the server does.
+// windowChains holds what the rules of window.Mark need beyond a message. Marks name functions by
+// their index.
 type windowChains struct {
-	firings  int
-	contents map[windowID]string // whose messages count
-	latest   map[lane]int        // the revision that has arrived last
-	added    map[lane]bool
-	lags     map[[2]string]int64 // by upstream and downstream function
+	windows   map[string]*abi.Windows
+	lags      map[[2]string]int64    // by upstream and downstream function
+	feeding   map[uint16]bool        // the window functions that have a lag
+	tainted   map[[2]uint16]bool     // by window function and tainted function
+	workflows map[string]window.Mark // for the messages of tainted workflows
+	passing   bool                   // the running invocation belongs to a final pass
 }
 
-func newWindowChains() windowChains {
-	return windowChains{contents: map[windowID]string{}, latest: map[lane]int{}, added: map[lane]bool{}, lags: map[[2]string]int64{}}
-}
-
-// begin returns the cause for the messages of a new firing.
-func (c *windowChains) begin(m *message, spec *abi.Windows, edition abi.Edition, f *window.Firing) firing {
-	c.firings++
-	from := firing{
-		windowID: windowID{m.function, m.key, f.End}, spec: spec, forwarding: window.ForwardingOf(spec, edition, f.Timing),
-		timing: f.Timing, revision: c.firings, contents: string(bytes.Join(f.Parts, []byte(","))),
+func newWindowChains(all []description) windowChains {
+	c := windowChains{
+		windows: map[string]*abi.Windows{}, lags: map[[2]string]int64{}, feeding: map[uint16]bool{},
+		tainted: map[[2]uint16]bool{}, workflows: map[string]window.Mark{},
 	}
-	if f.Timing == window.OnTime {
-		c.contents[from.windowID] = from.contents
+	for _, f := range all {
+		for _, s := range f.States {
+			if s.Windows != nil {
+				c.windows[f.Type] = s.Windows
+			}
+		}
 	}
-	return from
-}
-
-// noteOp makes a late firing count as soon as its handler sends something.
-func (c *windowChains) noteOp(m *message, op *abi.Op) {
-	if window.Sends(op) && m.firing.timing == window.Late && string(abi.PseudoHeader(m.abi.Ext, abi.HeaderHandler)) == abi.HandlerFire {
-		c.contents[m.firing.windowID] = m.firing.contents
-	}
+	return c
 }
 
 // limit lowers a function's next watermark so that it waits for the allowed lateness of upstream ones.
 func (c *windowChains) limit(clock *eventClock, upstream []string, function string, limit int64) int64 {
 	for _, from := range upstream {
-		if lag, ok := c.lags[[2]string{from, function}]; ok && clock.watermark(from) < abi.EndOfTime {
+		lag, waits := c.lags[[2]string{from, function}]
+		if spec := c.windows[from]; spec != nil && spec.Final && spec.Lateness > 0 {
+			lag, waits = window.Lag(spec), true
+		}
+		if waits && clock.watermark(from) < abi.EndOfTime {
 			limit = min(limit, clock.watermark(from)-lag)
 		}
 	}
 	return limit
 }
 
-// withhold reports whether a window must not add a message now. A provisional one returns when the
-// window that caused it expires.
-func (h *Harness) withhold(m *message) bool {
-	c, from, result := &h.chains, m.firing, *m
-	if from.forwarding != window.Provisional {
-		return false
+// fire turns a timer into the message for a firing, and reports whether that is needed. It queues the
+// message for the final callback.
+func (h *Harness) fire(m *message, spec *abi.Windows, f window.Firing) bool {
+	id, once, alone := uint16(h.index(m.function)), h.edition.CountsFiringsOnce(), len(h.chains.windows) == 1
+	m.abi.Type, m.abi.Time, m.mark = nil, f.Time(), window.MarkOf(id, spec, once, &f)
+	if alone && m.mark.Stage == window.PassPreview {
+		m.mark = m.mark.Obstructed(window.ByItself, id)
 	}
-	way := lane{from.windowID, m.function}
-	if from.timing == window.Early && !from.stored {
+	timing := f.Timing
+	if spec.Final && f.Last(spec) {
+		final := *m
+		f.Timing = window.Cleanup
+		final.abi.Value, final.mark = f.AppendJSON(nil), window.Mark{Stage: window.Final, From: id}
+		h.queue = append(h.queue, final)
+	}
+	f.Timing = timing % window.Cleanup // a pass is on time
+	m.abi.Value = f.AppendJSON(nil)
+	return timing != window.Cleanup || once && !alone
+}
+
+// decide returns the verdict for the result of an invocation.
+func (h *Harness) decide(m *message, index int, r abi.Result) (window.Verdict, error) {
+	id := [2]uint16{m.mark.From, uint16(index)}
+	in := window.Invocation{Function: id[1], Tainted: h.chains.tainted[id], Wrote: len(h.maps.undone)+len(h.maps.asked) > 0}
+	for s := new(abi.StateWrite); r.NextState(s); {
+		old, present := h.Bytes(m.function, m.key, h.functions[index].States[s.Index].Name)
+		in.Wrote = in.Wrote || present == s.Delete || present && !bytes.Equal(old, s.Value)
+	}
+	for op := new(abi.Op); r.NextOp(op); {
+		in.Routes |= 1 << h.routeOf(op)
+	}
+	v, err := m.mark.Decide(in)
+	if v.Taints {
+		h.chains.tainted[id] = true
+	}
+	return v, err
+}
+
+// follow gives m the mark for one of its ops, and reports whether to carry out that op.
+func (h *Harness) follow(m *message, v *window.Verdict, op *abi.Op) (keep bool) {
+	if v.Stage == window.Unmarked {
 		return true
 	}
-	if from.spec.Lateness > 0 {
-		c.lags[[2]string{from.function, m.function}] = window.Lag(from.spec)
+	route, from := h.routeOf(op), h.functions[v.From].Type
+	if route == window.ToWindow && (v.Stage == window.PassPreview || v.Stage == window.Pass) {
+		lag := window.Lag(h.chains.windows[from])
+		h.chains.lags[[2]string{from, string(op.Target)}], h.chains.lags[[2]string{from, m.function}] = lag, lag
+		h.chains.feeding[v.From] = true
 	}
-	if !c.added[way] {
-		c.latest[way] = max(c.latest[way], from.revision)
-	}
-	result.firing = firing{}
-	release := func() {
-		if c.latest[way] == from.revision && c.contents[from.windowID] == from.contents {
-			c.added[way], h.queue = true, append(h.queue, result)
-		}
-	}
-	h.atExpiry(&from, func() { h.atExpiry(&from, release) }) // after a firing that is due at the same time
-	return true
+	m.mark, keep = v.Follow(op, route, uint16(h.index(m.function)))
+	return keep
 }
 
-// atExpiry calls do when the window of a firing expires.
-func (h *Harness) atExpiry(from *firing, do func()) {
-	m := &message{function: from.function, key: from.key, release: do}
-	if from.spec.EventTime() {
-		h.setEventTimer(m, &abi.Op{Delay: window.Expiry(from.spec, from.end)})
-	} else {
-		h.delay(m, &abi.Op{Type: []byte(windowTimerType), Delay: max(from.end-h.now.UnixMilli(), 0)})
+func (h *Harness) routeOf(op *abi.Op) window.Route {
+	function, _, _ := strings.Cut(string(op.Target), "#")
+	switch {
+	case h.chains.windows[string(op.Target)] != nil:
+		return window.RouteOf(op, window.ToWindow)
+	case h.isWorkflow(function):
+		return window.RouteOf(op, window.ToWorkflow)
 	}
+	return window.RouteOf(op, window.ToFunction)
 }
 
-// delayedBy returns m as the sender of a delayed message. An address's own timer is not part of a firing.
-func delayedBy(m *message, op *abi.Op) message {
-	from := *m
-	if target, _, _ := strings.Cut(string(op.Target), "#"); target == m.function && string(op.Key) == m.key {
-		from.firing = firing{}
+// enterWorkflow taints a workflow that receives a firing that is not final.
+func (h *Harness) enterWorkflow(m *message) {
+	if m.event == nil && (m.mark.Stage.Previews() || m.mark.Obstacle != window.NoObstacle) {
+		h.chains.workflows[m.function] = window.Mark{Stage: window.Final, From: m.mark.From}.Obstructed(window.ByWorkflow, uint16(h.index(m.function)))
 	}
-	return from
 }

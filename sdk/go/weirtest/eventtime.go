@@ -99,7 +99,7 @@ func eventTimeOrder(all []description) (order []string, cyclic bool) {
 }
 
 func (h *Harness) setEventTimer(m *message, op *abi.Op) {
-	d := delayed{from: delayedBy(m, op), op: *op, Delayed: Delayed{time.UnixMilli(op.Delay), string(op.Topic), sent(m, op)}}
+	d := delayed{from: *m, op: *op, Delayed: Delayed{time.UnixMilli(op.Delay), string(op.Topic), sent(m, op)}}
 	if d.Token != "" {
 		h.cancel(m, d.Token)
 	}
@@ -117,11 +117,7 @@ func (h *Harness) refill() bool {
 		}
 		next := c.timers[i]
 		c.timers = slices.Delete(c.timers, i, i+1)
-		if next.from.release != nil {
-			next.from.release()
-		} else {
-			h.send(&next.from, &next.op)
-		}
+		h.send(&next.from, &next.op)
 	}
 	return true
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/sdk/abi"
 	weir "github.com/weir-run/weir/sdk/go"
+	"github.com/weir-run/weir/sdk/window"
 )
 
 // web holds the settings, held replies and pending service calls of a Harness.
@@ -57,7 +58,7 @@ type ServiceCall struct {
 
 	harness *Harness
 	handler string
-	firing  firing           // that caused the call
+	mark    window.Mark      // of the firing that caused the call
 	time    int64            // event time of that cause
 	resolve func(abi.Record) // replaces handler in a workflow's call
 }
@@ -93,8 +94,8 @@ func (c *ServiceCall) finish(status int, body any, headers []Header) *Outcome {
 		ext = abi.AppendHeader(ext, strings.ToLower(header.Name), header.Value)
 	}
 	m := h.input(c.From.Type+"#"+c.handler, c.From.Key, abi.KindSend, "", body, ext)
-	if c.firing.spec != nil && h.edition.CountsFiringsOnce() {
-		m.firing, m.abi.Time = c.firing, c.time
+	if c.mark.Stage > window.Repeated {
+		m.mark, m.abi.Time = c.mark, c.time
 	}
 	return h.run(&m)
 }
@@ -175,7 +176,7 @@ func (h *Harness) applyHTTP(m *message, op *abi.Op) {
 		h.web.calls = append(h.web.calls, &ServiceCall{
 			From: from, Service: string(op.Target), Method: string(op.Type), Path: string(op.Key), Value: Value{op.Value},
 			Tag: string(abi.PseudoHeader(op.Ext, abi.HeaderTag)), Headers: httpHeaders(op), harness: h, handler: string(op.Topic),
-			firing: m.firing, time: m.abi.Time,
+			mark: m.mark, time: m.abi.Time,
 		})
 	case op.Kind == abi.Complete:
 		h.web.holds = slices.DeleteFunc(h.web.holds, func(held hold) bool {

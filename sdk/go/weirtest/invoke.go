@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/sdk/abi"
 	weir "github.com/weir-run/weir/sdk/go"
+	"github.com/weir-run/weir/sdk/window"
 )
 
 // maxOutput is where the output buffer stops doubling.
@@ -29,7 +30,9 @@ func (h *Harness) invoke(m *message) {
 	}
 	h.batch.Message(h.events.annotate(m.abi, &h.functions[index]))
 	var r abi.Result
+	h.chains.passing = m.mark.Stage == window.Pass
 	out, err := h.runBatch(h.batch.Bytes())
+	h.chains.passing = false
 	if err == nil {
 		err = r.Open(out, h.batch.Groups(), h.batch.Counts())
 	}
@@ -57,27 +60,47 @@ func (h *Harness) runBatch(in []byte) ([]byte, error) {
 	return bytes.Clone(h.guest.Out(0)[:size]), nil
 }
 
+// fail records a failure. That of a final pass matters only if the pass may lead to a window.
+func (h *Harness) fail(m *message, code uint16, text string) {
+	h.t.Helper()
+	if m.mark.Stage == window.Pass && !h.chains.feeding[m.mark.From] {
+		return
+	}
+	f := Failure{m.function, m.key, code, text}
+	h.failures = append(h.failures, f)
+	if m.root != nil {
+		m.root.Failure, m.root.Status = &f, cmp.Or(abi.TerminalStatus(code), 500)
+	}
+	if code == abi.CodePanic {
+		h.t.Fatalf("weirtest: %v", &f)
+	}
+}
+
 func (h *Harness) apply(m *message, index int, r *abi.Result) {
 	h.t.Helper()
 	if code, text, failed := r.Failure(); failed {
 		h.maps.undo()
-		f := Failure{m.function, m.key, code, string(text)}
-		h.failures = append(h.failures, f)
-		if m.root != nil {
-			m.root.Failure, m.root.Status = &f, cmp.Or(abi.TerminalStatus(code), 500)
-		}
-		if code == abi.CodePanic {
-			h.t.Fatalf("weirtest: %v", &f)
-		}
+		h.fail(m, code, string(text))
+		return
 	}
 	if h.applyReadOnly(m, &h.functions[index], r) {
 		return
 	}
-	m.firing.stored = m.firing.stored || len(h.maps.undone) > 0
+	v, err := h.decide(m, index, *r)
+	if err != nil {
+		h.maps.undo()
+		h.fail(m, abi.CodeError, err.Error())
+		return
+	}
+	if v.Discards {
+		h.maps.undo()
+	}
 	h.maps.broadcast()
 	var s abi.StateWrite
 	for r.NextState(&s) {
-		m.firing.stored = true
+		if v.Discards {
+			continue
+		}
 		state := &h.functions[index].States[s.Index] // values come first
 		if s.Delete {
 			delete(h.state, place{m.function, m.key, state.Name})
@@ -85,7 +108,7 @@ func (h *Harness) apply(m *message, index int, r *abi.Result) {
 			h.store(m.function, m.key, state, s.Value)
 		}
 	}
-	if r.Done() > 0 {
+	if !v.Discards {
 		h.use(m, index)
 	}
 	var op abi.Op
@@ -93,7 +116,9 @@ func (h *Harness) apply(m *message, index int, r *abi.Result) {
 		if h.chain != nil && h.chain.take(m, &op) {
 			continue
 		}
-		h.chains.noteOp(m, &op)
+		if !h.follow(m, &v, &op) {
+			continue
+		}
 		switch op.Kind {
 		case abi.Stamp:
 			m.abi.Time = op.Delay
@@ -126,11 +151,13 @@ func (h *Harness) use(m *message, index int) {
 func (h *Harness) send(m *message, op *abi.Op) {
 	h.t.Helper()
 	target, ext := h.route(string(op.Target), abi.KindSend, op.Ext)
-	h.sent = append(h.sent, sent(m, op))
+	if m.mark.Stage != window.Pass {
+		h.sent = append(h.sent, sent(m, op))
+	}
 	if h.index(target) < 0 || h.held[target] {
 		return
 	}
-	h.queue = append(h.queue, message{function: target, key: string(op.Key), firing: m.firing, abi: abi.Message{
+	h.queue = append(h.queue, message{function: target, key: string(op.Key), mark: m.mark, abi: abi.Message{
 		Kind: abi.KindSend, Time: m.abi.Time, Type: op.Type, SenderType: []byte(m.function), SenderKey: []byte(m.key),
 		Value: op.Value, Ext: ext,
 	}})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/sdk/abi"
 	weir "github.com/weir-run/weir/sdk/go"
+	"github.com/weir-run/weir/sdk/window"
 )
 
 // delayed is a message that waits until it is due.
@@ -26,7 +27,7 @@ type Delayed struct {
 func (h *Harness) Delayed() []Delayed {
 	waiting := make([]Delayed, 0, len(h.delayed))
 	for i := range h.delayed {
-		if d := &h.delayed[i]; d.Type != windowTimerType && d.from.event == nil {
+		if d := &h.delayed[i]; d.Type != windowTimerType && d.from.event == nil && d.from.mark.Stage != window.Pass {
 			waiting = append(waiting, d.Delayed)
 		}
 	}
@@ -43,9 +44,7 @@ func (h *Harness) Advance(d time.Duration) {
 		if next.Due.After(h.now) {
 			h.now = next.Due
 		}
-		if next.from.release != nil {
-			next.from.release()
-		} else if next.from.event != nil {
+		if next.from.event != nil {
 			h.queue = append(h.queue, next.from)
 		} else {
 			h.send(&next.from, &next.op)
@@ -73,7 +72,7 @@ func (h *Harness) delay(m *message, op *abi.Op) {
 	if token != "" {
 		h.cancel(m, token)
 	}
-	d := delayed{from: delayedBy(m, op), op: *op, Delayed: Delayed{h.now.Add(time.Duration(op.Delay) * time.Millisecond), token, sent(m, op)}}
+	d := delayed{from: *m, op: *op, Delayed: Delayed{h.now.Add(time.Duration(op.Delay) * time.Millisecond), token, sent(m, op)}}
 	d.from.root = nil
 	at, _ := slices.BinarySearchFunc(h.delayed, d.Due, func(other delayed, due time.Time) int {
 		if other.Due.After(due) {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/weir-run/weir/sdk/abi"
 	weir "github.com/weir-run/weir/sdk/go"
+	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/sdk/workflow"
 )
 
@@ -105,8 +106,7 @@ type message struct {
 	caller string                  // the return address, if a workflow's step waits for root
 	event  func(*workflow.Machine) // replaces abi in a message from the harness to a run
 
-	firing  firing
-	release func() // replaces the message of a timer; see withhold
+	mark window.Mark
 }
 
 // Record is a record written to an egress.
@@ -144,8 +144,10 @@ func New(t testing.TB) *Harness {
 	t.Helper()
 	h := &Harness{t: t, state: map[place]stored{}, offsets: map[string]uint64{}, held: map[string]bool{}, now: Epoch, seed: 1, output: bufferBytes}
 	h.guest = weir.NewGuest(func(_ int32, line string) {
-		h.logs = append(h.logs, line)
-		t.Log("weir: " + line)
+		if !h.chains.passing {
+			h.logs = append(h.logs, line)
+			t.Log("weir: " + line)
+		}
 	})
 	h.maps.harness = h
 	h.guest.ServeMaps(&h.maps)
@@ -159,7 +161,7 @@ func New(t testing.TB) *Harness {
 	}
 	exactJSON.Store(abi.EditionOf(all.Features).ExactJSON())
 	h.functions, h.web.settings = all.Functions, all.Config
-	h.edition, h.chains = abi.EditionOf(all.Features), newWindowChains()
+	h.edition, h.chains = abi.EditionOf(all.Features), newWindowChains(all.Functions)
 	return h
 }
 
@@ -283,6 +285,7 @@ func (h *Harness) deliver(n int) int {
 		m := h.queue[0]
 		h.queue = h.queue[1:]
 		if h.isWorkflow(m.function) {
+			h.enterWorkflow(&m)
 			h.advanceRun(&m)
 		} else {
 			h.dispatch(&m)

@@ -42,26 +42,28 @@ func (h *Harness) dispatch(m *message) {
 		h.t.Fatalf("weirtest: function %s: %v", m.function, err)
 	}
 	o := &window.Operator{Spec: states[i].Windows, Store: paneStore{h, m}, Now: h.now.UnixMilli(), Watermark: h.events.watermark(m.function)}
-	o.Provisional = window.ForwardingOf(o.Spec, h.edition, window.OnTime) == window.Provisional
+	o.Finals = o.Spec.Final || h.edition.CountsFiringsOnce()
+	mark, t := m.mark, o.Time(m.abi.Time)
 	switch {
 	case string(m.abi.Type) == windowTimerType:
 		timer, _ := window.ParseTimer(m.abi.Value)
 		f := o.Expire(timer)
-		if len(f.Parts) == 0 {
+		if len(f.Parts) == 0 || !h.fire(m, o.Spec, f) {
 			return
 		}
-		m.abi.Type, m.abi.Time, m.abi.Value = nil, f.Time(), f.AppendJSON(nil)
-		m.firing = h.chains.begin(m, o.Spec, h.edition, &f)
 	case m.abi.Kind == abi.KindMigrate || abi.PseudoHeader(m.abi.Ext, abi.HeaderHandler) != nil:
-	case h.withhold(m):
+	case mark.Obstacle != window.NoObstacle:
+		h.fail(m, abi.CodeError, mark.Refusal(h.functions[mark.From].Type, h.functions[mark.By].Type, m.function))
 		return
-	case o.Late(o.Time(m.abi.Time)):
+	case o.Late(t) || mark.Stage > window.Repeated && o.PartlyExpired(t):
+		m.mark = window.Mark{}
 		if h.edition.KeepsLateRecords() && !o.Spec.HandlesLate {
 			from := weir.Address{Type: string(m.abi.SenderType), Key: string(m.abi.SenderKey)}
 			h.late = append(h.late, Sent{from, m.function, m.key, string(m.abi.Type), Value{m.abi.Value}})
 		}
 		m.abi.Ext = window.AppendLateExt(nil, m.abi.Ext)
 	default:
+		m.mark = window.Mark{}
 		h.addToPane(o, m, place{m.function, m.key, states[i].Name})
 		return
 	}
@@ -84,9 +86,6 @@ func (h *Harness) addToPane(o *window.Operator, m *message, accumulator place) {
 	}
 	if len(h.failures) == failures {
 		o.Add(&pane, &u)
-	}
-	for _, end := range o.Outgrown() {
-		delete(h.chains.contents, windowID{m.function, m.key, end})
 	}
 	if o.Bridged() {
 		h.mergeSessions(o, t, accumulator)

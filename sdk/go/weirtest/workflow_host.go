@@ -79,6 +79,7 @@ func (r *runHost) Apply(run uint64, command *abi.Record) {
 	var c abi.Record
 	c.Parse(command.Append(nil))
 	h, from := r.h, r.message(nil)
+	from.mark = h.chains.workflows[from.function]
 	op := abi.Op{Target: c.Name, Key: c.Key, Value: c.Value, Topic: c.Aux, Ext: c.Ext, Delay: c.Time, NoValue: c.Flags&abi.NoValue != 0}
 	resolve := func(result abi.Record) {
 		result.Step = c.Step
@@ -105,7 +106,7 @@ func (r *runHost) Apply(run uint64, command *abi.Record) {
 		_, ext := h.route(string(c.Name), origin, c.Ext)
 		out := &Outcome{}
 		h.sent, h.workflows.calls = append(h.sent, sent(from, &op)), append(h.workflows.calls, functionCall{out, resolve})
-		h.queue = append(h.queue, message{function: function, key: string(c.Key), root: out, caller: stepAddress(run, c.Step), abi: abi.Message{
+		h.queue = append(h.queue, message{function: function, key: string(c.Key), mark: from.mark, root: out, caller: stepAddress(run, c.Step), abi: abi.Message{
 			Kind: abi.KindSend, Time: from.abi.Time, SenderType: []byte(from.function), SenderKey: []byte(from.key), Value: c.Value, Ext: ext,
 		}})
 	}

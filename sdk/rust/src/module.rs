@@ -34,6 +34,8 @@ pub struct Function {
     pub(crate) upstream: Option<Vec<String>>,
     pub(crate) step: bool,
     pub(crate) windows: Option<Windows>,
+    /// The `window::Combine` of an aggregating window function.
+    pub(crate) combine: Option<Box<dyn std::any::Any>>,
     pub(crate) workflow: Option<crate::workflow::Versions>,
 }
 
@@ -90,6 +92,7 @@ impl Module {
             upstream: None,
             step: false,
             windows: None,
+            combine: None,
             workflow: None,
         });
         &mut self.functions[index]
@@ -188,6 +191,7 @@ impl Function {
             self.step.then_some("steps"),
             self.windows.map(|_| "windows"),
             self.windows.and_then(|windows| windows.calendar).map(|_| "calendar-windows"),
+            self.windows.filter(|windows| windows.has_final).map(|_| "window-final"),
         ]
         .into_iter()
         .flatten()

@@ -48,6 +48,7 @@ pub struct Harness {
     http: http::Http,
     events: EventClock,
     windows: HashMap<Address, windows::KeyWindows>,
+    chains: chain::Chains,
     runs: HashMap<Address, machine::Machine>,
 }
 
@@ -57,9 +58,9 @@ struct Delivery {
     to: Address,
     time: i64,
     input: Input,
-    /// Set on the timer of a window: its end, and why it fires.
-    firing: Option<(i64, Timing)>,
-    origin: chain::Origin,
+    /// Set on the timer of a window: its end, and why it fires. It has no timing when it expires.
+    firing: Option<(i64, Option<Timing>)>,
+    mark: Option<chain::Mark>,
     role: Role,
 }
 
@@ -118,6 +119,7 @@ impl Harness {
         Self {
             events: EventClock::new(&module),
             windows: HashMap::new(),
+            chains: chain::Chains::default(),
             runs: HashMap::new(),
             module,
             now: START_MILLIS,
@@ -224,8 +226,8 @@ impl Harness {
         outcome: &mut Outcome,
     ) -> Result<()> {
         let read_only = self.route(&mut delivery)?;
-        let mut caller = delivery.caller();
-        let Delivery { from, to, mut time, mut input, mut origin, .. } = delivery;
+        let caller = delivery.caller();
+        let Delivery { from, to, time, mut input, mut mark, .. } = delivery;
         if self.find(&to.0).is_some_and(|function| function.step) {
             return Err(format!("{} is a step; use run_steps", to.0).into());
         }
@@ -247,22 +249,60 @@ impl Harness {
         let message =
             Message { time, seed, payload, sender_type: from.0.as_bytes(), sender_key: &from.1 };
         let call = |ctx: &Context| (ctx.function.handler)(ctx).map(|()| ctx.output.take().bytes);
-        let before = read_only
+        let before = (read_only || mark.is_some())
             .then(|| (self.stores.get(&to).cloned().unwrap_or_default(), self.broadcasts.clone()));
-        let ops = self.transact(&to, Some(message), &mut outcome.logs, call)?;
+        let (mut unseen, is_pass) = (Vec::new(), mark.as_ref().is_some_and(chain::Mark::is_pass));
+        let logs = if is_pass { &mut unseen } else { &mut outcome.logs };
+        let bytes = match self.transact(&to, Some(message), logs, call) {
+            Err(_) if !self.reports(mark.as_ref()) => return Ok(()),
+            result => result?,
+        };
+        let ops = Vec::from_iter(ops::decode(&bytes));
         if let Some((before, broadcasts)) = before {
-            self.broadcasts = broadcasts;
-            let changed = self.stores.insert(to.clone(), before).is_some_and(|after| after.written);
-            http::check_read_only(&ops, changed)?;
+            let (after, mut discards) = (&self.stores[&to], Ok(read_only));
+            let written = after.written;
+            if let Some(mark) = mark.as_mut().filter(|_| !read_only) {
+                let wrote = after.differs(&before) || self.broadcasts.differs(&broadcasts);
+                discards = self.decide(mark, &to.0, &ops, written && wrote);
+            }
+            if !matches!(discards, Ok(false)) {
+                self.broadcasts = broadcasts;
+                self.stores.insert(to.clone(), before);
+            }
+            if let Err(error) = discards {
+                return if self.reports(mark.as_ref()) { Err(error) } else { Ok(()) };
+            }
+            if read_only {
+                http::check_read_only(&bytes, written)?;
+            }
         }
-        for Op { kind, delay, output } in ops::decode(&ops) {
-            self.note_op(&mut origin, &to, kind);
-            let is_own_timer = matches!(kind, wire::LATER | wire::AT)
-                && http::split_target(&output.target).0 == to.0
-                && output.key == to.1;
-            let origin = if is_own_timer { &chain::Origin::None } else { &origin };
-            let sent =
-                |o, time| Delivery { origin: origin.clone(), ..Delivery::sent(&to, o, time) };
+        let role = caller.map_or(Role::Message, Role::Call);
+        self.apply(
+            Delivery { from, to, time, mark, role, ..Delivery::default() },
+            ops,
+            queue,
+            outcome,
+        );
+        Ok(())
+    }
+
+    /// Carries out the ops of the invocation for a delivery.
+    fn apply(
+        &mut self,
+        cause: Delivery,
+        ops: Vec<Op>,
+        queue: &mut VecDeque<Delivery>,
+        outcome: &mut Outcome,
+    ) {
+        let (mut caller, is_request) = (cause.caller(), cause.from.0.is_empty());
+        let Delivery { to, mut time, mark, .. } = cause;
+        for mut op in ops {
+            let mark = match mark.as_ref().map(|mark| self.follow(mark, &mut op, &to.0)) {
+                Some(None) => continue,
+                next => next.flatten(),
+            };
+            let Op { kind, delay, output } = op;
+            let sent = |o, time| Delivery { mark: mark.clone(), ..Delivery::sent(&to, o, time) };
             let timer = |due, time, o: Output| Timer {
                 due,
                 token: o.topic.clone(),
@@ -278,9 +318,7 @@ impl Harness {
                     self.http.hold(&to, output, caller.take())
                 }
                 wire::COMPLETE => self.http.complete(&to, &output, queue, outcome),
-                wire::REQUEST => {
-                    outcome.calls.push(http::call(&to, output).caused_by(origin, time))
-                }
+                wire::REQUEST => outcome.calls.push(http::call(&to, output).caused_by(mark, time)),
                 wire::SEND => queue.push_back(sent(output, time)),
                 wire::LATER => {
                     self.schedule(Clock::Processing, timer(self.now + delay, time, output))
@@ -292,7 +330,6 @@ impl Harness {
             }
         }
         queue.extend(caller.map(|c| workflows::answer(c, Input::default().to_record(204))));
-        Ok(())
     }
 
     /// Runs code on a copy of an address's state, and keeps the copy if the code succeeds.

@@ -16,6 +16,9 @@ pub const MERGE: &str = "window-merge";
 /// The state through which the host passes the accumulator of a message's pane.
 pub const STATE: &str = "window";
 
+/// Merges the parts of a window.
+type Combine<A> = Rc<dyn Fn(Vec<A>) -> A>;
+
 /// How the messages of each key are grouped. Time windows use event time by default.
 ///
 /// The methods panic if a duration is not a whole number of milliseconds.
@@ -32,6 +35,7 @@ pub struct Windows {
     pub(crate) full: bool,
     pub(crate) calendar: Option<(CalendarUnit, &'static str)>,
     pub(crate) handles_late: bool,
+    pub(crate) has_final: bool,
 }
 
 /// The length of a calendar window.
@@ -72,6 +76,7 @@ impl Windows {
             full,
             calendar: None,
             handles_late: false,
+            has_final: false,
         }
     }
 
@@ -136,12 +141,16 @@ impl Windows {
     pub(crate) fn describe(&self) -> Value {
         let (unit, zone) = self.calendar.unzip();
         let unit = unit.map(|unit| format!("{unit:?}").to_ascii_lowercase());
-        json!({
+        let mut description = json!({
             "kind": self.kind, "size": self.size, "slide": self.slide, "offset": self.offset,
             "lateness": self.lateness, "early": self.early,
             "processingTime": self.processing_time, "full": self.full,
             "unit": unit, "zone": zone, "handlesLate": self.handles_late,
-        })
+        });
+        if self.has_final {
+            description["final"] = true.into();
+        }
+        description
     }
 }
 
@@ -186,7 +195,7 @@ impl Module {
             state.set(ctx, &add(ctx, state.get(ctx)?.unwrap_or_default(), message)?)
         })
         .state(state);
-        let combine =
+        let combine: Combine<A> =
             Rc::new(move |parts: Vec<A>| parts.into_iter().reduce(&merge).unwrap_or_default());
         if windows.kind == SESSION {
             let combine = combine.clone();
@@ -194,9 +203,12 @@ impl Module {
                 state.set(ctx, &combine(parts))
             });
         }
-        self.declare_windows(name, windows, move |ctx, window, parts| {
+        let for_final = Box::new(combine.clone());
+        let function = self.declare_windows(name, windows, move |ctx, window, parts| {
             fire(ctx, window, combine(parts))
-        })
+        });
+        function.combine = Some(for_final);
+        function
     }
 
     /// Like [`window`](Self::window), but stores the messages, which must be JSON. `fire` receives
@@ -221,10 +233,15 @@ impl Module {
         windows: Windows,
         fire: impl Fn(&Context, Window, Vec<P>) -> Result<()> + 'static,
     ) -> &mut Function {
-        let function = self
-            .internal_handler(&format!("{name}#fire"), move |ctx, Json(Firing(window, parts))| {
+        let function = self.internal_handler(
+            &format!("{name}#fire"),
+            move |ctx, Json(Firing(window, parts))| {
+                if is_final(ctx) {
+                    return Err("the window no longer has a final callback".into());
+                }
                 fire(ctx, window, parts)
-            });
+            },
+        );
         function.windows = Some(windows);
         if windows.kind != COUNT && !windows.processing_time {
             function.event_time();
@@ -245,7 +262,50 @@ impl Context<'_> {
     }
 }
 
+/// Reports whether the message of a fire handler is for the final callback.
+fn is_final(ctx: &Context) -> bool {
+    ctx.payload().bytes.split(|&byte| byte == b',').nth(2) == Some(b"\"timing\":3")
+}
+
 impl Function {
+    /// Sets a callback that receives each window's result once, when it can no longer change. It has
+    /// the parameters of `fire`, and the timing is [`Timing::OnTime`].
+    ///
+    /// # Panics
+    ///
+    /// If the function has no windows, or its accumulator is not an `A`.
+    #[track_caller]
+    pub fn on_final<A: Default + DeserializeOwned + 'static>(
+        &mut self,
+        callback: impl Fn(&Context, Window, A) -> Result<()> + 'static,
+    ) -> &mut Self {
+        assert!(self.windows.is_some(), "{} has no windows", self.name);
+        self.windows = self.windows.map(|windows| Windows { has_final: true, ..windows });
+        let combine = self.combine.as_ref().map(|any| any.downcast_ref::<Combine<A>>().cloned());
+        assert!(
+            !matches!(combine, Some(None)),
+            "on_final of {} must take its accumulator",
+            self.name
+        );
+        let (combine, others) =
+            (combine.flatten(), std::mem::replace(&mut self.handler, Box::new(|_| Ok(()))));
+        self.handler = Box::new(move |ctx| {
+            let handler = crate::wire::pseudo_header(ctx.payload().extensions, ":handler");
+            if handler != Some(b"fire") || !is_final(ctx) {
+                return others(ctx);
+            }
+            let Some(combine) = &combine else {
+                let Json(Firing(window, messages)) =
+                    Decode::decode(ctx.payload()).map_err(Error::invalid)?;
+                return callback(ctx, window, messages);
+            };
+            let Json(Firing(window, parts)) =
+                Decode::decode(ctx.payload()).map_err(Error::invalid)?;
+            callback(ctx, window, combine(parts))
+        });
+        self
+    }
+
     /// Sets the handler for messages whose windows have expired. By default they are only counted.
     ///
     /// # Panics
@@ -268,15 +328,15 @@ impl Function {
 }
 
 /// The message of a fire handler. It is its own visitor, so that the SDK needs no derive macros.
-struct Firing<P>(Window, Vec<P>);
+struct Firing<P>(Window, P);
 
-impl<'de, P: Deserialize<'de>> Deserialize<'de> for Firing<P> {
+impl<'de, P: Default + Deserialize<'de>> Deserialize<'de> for Firing<P> {
     fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
         let window = Window { start: system_time(0), end: system_time(0), timing: Timing::OnTime };
         input.deserialize_struct(
             "Firing",
             &["start", "end", "timing", "parts"],
-            Self(window, Vec::new()),
+            Self(window, P::default()),
         )
     }
 }

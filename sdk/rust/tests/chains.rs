@@ -29,26 +29,51 @@ fn register(module: &mut Module) {
             if window.timing == Timing::OnTime { ctx.send("t/relay", "k", n) } else { Ok(()) }
         },
     );
-    module.window("t/early", early, add, |a, b| a + b, |ctx, _, n| ctx.send("t/changed", "k", n));
+    let (late, merge) = (early.allowed_lateness(ms(50)), |a, b| a + b);
+    for (name, windows, to) in [
+        ("t/early", early, "t/difference"),
+        ("t/shown", late, "t/count"),
+        ("t/stored", late, "t/store"),
+    ] {
+        module.window(name, windows, add, merge, move |ctx, _, n| ctx.send(to, "k", n));
+    }
+    module.window("t/flowing", early, add, merge, |ctx, _, n| ctx.send("t/flow", n.to_string(), n));
+    register_relays(module);
+    let emit = |ctx: &Context, _, n: i64| ctx.egress("out").put(ctx.key(), n);
+    module.window("t/total", Windows::tumbling(ms(100)), add, merge, emit);
     module
-        .function("t/changed", |ctx, n: i64| {
-            if LAST.get(ctx)? == Some(n) {
-                return Ok(());
-            }
+        .full_window("t/final", early.allowed_lateness(ms(80)), |_, _, _: Vec<i64>| Ok(()))
+        .on_final(|ctx, _, all: Vec<i64>| ctx.send("t/store", "last", all.iter().sum::<i64>()));
+    module
+        .window("t/last", Windows::tumbling(ms(100)), add, merge, |_, _, _| Ok(()))
+        .on_final(|ctx, _, n: i64| ctx.egress("out").put(ctx.key(), n));
+}
+
+fn register_relays(module: &mut Module) {
+    module
+        .function("t/difference", |ctx, n: i64| {
+            ctx.send("t/total", "0", n - LAST.get(ctx)?.unwrap_or(0))?;
+            LAST.set(ctx, &n)
+        })
+        .state(&LAST);
+    module
+        .function("t/count", |ctx, _: i64| {
+            let count = LAST.get(ctx)?.unwrap_or(0) + 1;
+            LAST.set(ctx, &count)?;
+            ctx.egress("out").put(ctx.key(), count)
+        })
+        .state(&LAST);
+    module
+        .function("t/store", |ctx, n: i64| {
             LAST.set(ctx, &n)?;
-            ctx.send("t/relay", "k", n)
+            ctx.send("t/relay", ctx.key(), n)
         })
         .state(&LAST);
     module.function("t/relay", |ctx, n: i64| {
-        if n < 100 { ctx.send("t/total", (n % 2).to_string(), n) } else { Ok(()) }
+        let to = if ctx.key() == b"last" { "t/last" } else { "t/total" };
+        if n < 100 { ctx.send(to, (n % 2).to_string(), n) } else { Ok(()) }
     });
-    module.window(
-        "t/total",
-        Windows::tumbling(ms(100)),
-        add,
-        |a, b| a + b,
-        |ctx, _, n| ctx.egress("out").put(ctx.key(), n),
-    );
+    module.workflow("t/flow", async |wf, n: i64| wf.send("t/total", "0", n));
 }
 
 #[test]
@@ -62,14 +87,19 @@ fn only_the_last_firing_counts() -> Result<()> {
         let words = Vec::from_iter(parts[0].split(' '));
         let at = ms(words[1].parse()?);
         let outcome = match words[0] {
-            "advance" => h.advance(at)?,
-            "watermark" => h.advance_watermark(UNIX_EPOCH + at)?,
+            "advance" => h.advance(at),
+            "watermark" => h.advance_watermark(UNIX_EPOCH + at),
             function => {
                 h.set_event_time(UNIX_EPOCH + at)?;
-                h.invoke(function, "k", words[2].parse::<i64>()?)?
+                h.invoke(function, "k", words[2].parse::<i64>()?)
             }
         };
-        let mut got = Vec::new();
+        if parts[1..] == ["refused"] {
+            let error = outcome.expect_err(line).to_string();
+            assert!(error.contains("t/total cannot add this result of t/"), "{line}: {error}");
+            continue;
+        }
+        let (outcome, mut got) = (outcome?, Vec::new());
         for record in &outcome.records {
             got.push(format!(
                 "{} {}",

@@ -16,6 +16,7 @@ if (all.some(({ workflow }) => workflow)) features.push("workflows");
 if (all.some(({ step }) => step)) features.push("steps");
 if (all.some(({ window }) => window)) features.push("windows");
 if (all.some(({ window }) => window?.windows.kind === "calendar")) features.push("calendar-windows");
+if (all.some(({ window }) => window?.windows.final)) features.push("window-final");
 if (rules().edition > 1) features.push(`edition-${rules().edition}`);
 
 engine.handlers = Array.from(all, (definition) => (definition.workflow ? () => optional.activate!(definition) : definition.bind(engine)));

@@ -34,6 +34,7 @@ export interface Windows {
   unit?: "day" | "week" | "month" | "quarter" | "year";
   zone?: string;
   handlesLate?: boolean;
+  final?: true;
 }
 
 /** How the host converts a value. Integers have 8 bytes, and an IntKey sorts in numeric order. */

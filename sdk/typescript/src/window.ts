@@ -83,8 +83,10 @@ export interface Window {
 
 export interface WindowOptions<T, R> extends FunctionOptions<T> {
   windows: Windows;
-  /** Receives a window's result. */
-  fire: (ctx: Context, window: Window, result: R) => void | Promise<void>;
+  /** Receives a window's result, at every early, on-time and late firing. */
+  fire?: (ctx: Context, window: Window, result: R) => void | Promise<void>;
+  /** Receives a window's result once, when it can no longer change. Its timing is "onTime". Set fire, final or both. */
+  final?: (ctx: Context, window: Window, result: R) => void | Promise<void>;
   /** Receives the messages whose windows have expired. By default they are only counted. */
   late?: Handler<T>;
 }
@@ -108,7 +110,7 @@ export function handleWindow<T, A>(type: string, options: Aggregation<T, A>): vo
   }
   if (!isJson(accumulator.format)) throw new TypeError(`the accumulator of ${type} needs a JSON codec`);
   const { load } = accumulator;
-  const state = new WindowState(accumulator, { ...windows, handlesLate: Boolean(options.late) });
+  const state = new WindowState(accumulator, specOf(options));
   const combine = (parts: A[]) =>
     (load ? parts.map((part) => load(part)) : parts).reduce((earlier, later) => synchronous(type, merge!(earlier, later)));
   declare(type, options, state, combine, (ctx, message) => {
@@ -125,9 +127,13 @@ export function handleWindow<T, A>(type: string, options: Aggregation<T, A>): vo
 export function handleFullWindow<T>(type: string, options: WindowOptions<T, T[]> & { input: Codec<T> }): void {
   if (!isJson(options.input?.format)) throw new TypeError(`the input of ${type} must be weir.json()`);
   const { load, json: format = options.input.format } = options.input;
-  const state = new WindowState({ ...json<T>(), format }, { ...options.windows, full: true, handlesLate: Boolean(options.late) });
+  const state = new WindowState({ ...json<T>(), format }, { ...specOf(options), full: true });
   // Decoding each message on arrival keeps a bad one from failing its whole window.
   declare(type, options, state, (parts) => (load ? parts.map(load) : parts), ignore);
+}
+
+function specOf<T, R>({ windows, late, final }: WindowOptions<T, R>): Windows {
+  return { ...windows, handlesLate: Boolean(late), ...(final && { final: true }) };
 }
 
 function ignore(): void {}
@@ -144,13 +150,15 @@ function declare<T, P, R>(
   combine: (parts: P[]) => R,
   add: Handler<T>,
 ): void {
-  const { windows, input, states, fire, late = ignore } = options;
-  if (!windows || !fire) throw new TypeError(`${type} needs windows and fire`);
+  const { windows, input, states, fire, final, late = ignore } = options;
+  if (!windows || !(fire ?? final)) throw new TypeError(`${type} needs windows and fire or final`);
   const eventTime = options.eventTime || (windows.kind !== "count" && !windows.processingTime);
   register(type, "write", { ...options, eventTime }, add).window = state;
   register(`${type}#late`, "internal", { input, states }, late);
-  const firing = partsOf<{ start: number; end: number; timing: 0 | 1 | 2; date?: string; parts: P[] }>(state);
-  register(`${type}#fire`, "internal", { input: firing, states }, (ctx, { start, end, timing, date, parts }) =>
-    fire(ctx, { start, end, timing: timings[timing], ...(date && { date }) }, combine(parts)),
-  );
+  const firing = partsOf<{ start: number; end: number; timing: 0 | 1 | 2 | 3; date?: string; parts: P[] }>(state);
+  register(`${type}#fire`, "internal", { input: firing, states }, (ctx, { start, end, timing, date, parts }) => {
+    if (timing === 3 && !final) throw new Error("the window no longer has a final callback");
+    const window = { start, end, timing: timings[timing === 3 ? 0 : timing], ...(date && { date }) };
+    return (timing === 3 ? final : fire)?.(ctx, window, combine(parts));
+  });
 }

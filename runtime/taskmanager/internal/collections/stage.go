@@ -106,6 +106,16 @@ func (m *Maps) stageChanges(group int) error {
 	return nil
 }
 
+// Commits reports whether Commit has changes for the group that was staged last.
+func (m *Buffer) Commits(group int) bool {
+	for _, c := range m.shared.changes {
+		if c.group == group {
+			return true
+		}
+	}
+	return m.NeedsStage() && len(m.purges) > 0
+}
+
 // Commit carries out what cannot be undone, for the group that was staged last: it submits the
 // broadcast changes of the first done messages, and makes the deletions that are too many to stage.
 func (m *Buffer) Commit(to *keyed.Broadcaster, group, done int) {

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -15,11 +16,13 @@ func (c *Clock) feeders(stage int) iter.Seq2[uint16, int64] {
 	return func(yield func(uint16, int64) bool) {
 		p := c.scope.Plan
 		for _, chain := range c.scope.Chains {
-			if from := c.stageOf(chain.From); !chain.Waits() || from < 0 || from >= stage || c.stageOf(chain.To) != stage {
+			if from := c.stageOf(chain.From); !chain.Waits() || from < 0 || from >= stage || chain.To != "" && c.stageOf(chain.To) != stage {
 				continue
 			}
 			id := p.IDs[chain.From]
-			current := p.Functions[id].Provisional() && window.Lag(p.Functions[id].Windows) == chain.Lag
+			f := &p.Functions[id]
+			current := f.Windows != nil && window.Lag(f.Windows) == chain.Lag &&
+				(chain.To == "" && f.Windows.Final || chain.To != "" && f.Edition.CountsFiringsOnce())
 			if (current || c.timers.Event(id).Due() <= chain.Until) && !yield(id, chain.Lag) {
 				return
 			}
@@ -27,15 +30,37 @@ func (c *Clock) feeders(stage int) iter.Seq2[uint16, int64] {
 	}
 }
 
-// noteRepeatable records the windows that have fired in edition 1 and may fire again. An earlier
-// release may have fired them, so their targets are unknown.
-func (c *Clock) noteRepeatable() {
-	for name, watermark := range c.committed.Watermarks {
-		id, known := c.scope.Plan.IDs[name]
-		if f := &c.scope.Plan.Functions[id]; known && watermark > 0 && f.Windows != nil && f.Windows.Lateness > 0 && !f.Provisional() {
-			c.scope.Chains = c.scope.Chains.With(checkpoint.Chain{From: name, Until: watermark + 1 - f.Windows.Delay()})
+// noteWindows records each window function's changes of edition, and the wait for its final callback.
+// Nothing announces where that callback will send, so all later functions wait.
+func (c *Clock) noteWindows() {
+	s := c.scope
+	for id := range s.Plan.Functions {
+		f, watermark := &s.Plan.Functions[id], s.Watermarks[id]
+		if f.Windows == nil || !f.Windows.EventTime() {
+			continue
+		}
+		// The first record is for edition 1, which a job without records has had so far.
+		for n := len(s.Chains.Of(checkpoint.ChainEdition, f.FullName)); n == 0 || n%2 == 1 == f.Edition.CountsFiringsOnce(); n++ {
+			s.Chains = s.Chains.With(checkpoint.Chain{Kind: checkpoint.ChainEdition, From: f.FullName, Number: n, Until: watermark})
+		}
+		wait := checkpoint.Chain{Kind: checkpoint.ChainWaits, From: f.FullName, Lag: window.Lag(f.Windows), Until: watermark + window.Lag(f.Windows)}
+		if f.Windows.Final && f.Windows.Lateness > 0 {
+			s.Chains = s.Chains.With(wait)
+		}
+		for _, old := range s.Chains.Of(checkpoint.ChainWaits, f.FullName) {
+			if old.To != "" && old.Lag < wait.Lag && old.Until >= watermark { // more lateness has postponed pending passes
+				wait.To = old.To
+				s.Chains = s.Chains.With(wait)
+			}
 		}
 	}
+}
+
+// mayChainPreviews reports whether the job needs Scope.Chains in its checkpoints, even without event time.
+func (c *Clock) mayChainPreviews() bool {
+	return c.scope.Plan.WindowFunctions > 1 && slices.ContainsFunc(c.scope.Plan.Functions, func(f plan.Function) bool {
+		return f.Windows != nil && f.Windows.Early > 0 && f.Edition.CountsFiringsOnce()
+	})
 }
 
 // stageOf returns the index of a function's stage, or -1 if it has no watermark.

@@ -50,7 +50,8 @@ func (c *Clock) Track(spec *functions.Ingress, in router.Ingress, restored []rou
 	return s
 }
 
-// Enabled reports whether the job has, or ever had, an event-time function.
+// Enabled reports whether the job has, or ever had, an event-time function or a possible chain
+// of windows that fire early.
 func (c *Clock) Enabled() bool { return c.committed != nil }
 
 // Commit adopts the watermarks of a checkpoint.
@@ -65,13 +66,12 @@ func (c *Clock) Commit(committed *checkpoint.EventTime) {
 // Refresh updates Scope.Watermarks. Call it after the plan changes.
 func (c *Clock) Refresh() {
 	if c.committed == nil {
-		if len(c.scope.Plan.EventTime) == 0 {
+		if len(c.scope.Plan.EventTime) == 0 && !c.mayChainPreviews() {
 			return
 		}
 		c.committed = &checkpoint.EventTime{Input: functions.NoWatermark}
 	}
 	c.scope.Chains = c.scope.Chains.With(c.committed.Chains...)
-	c.noteRepeatable()
 	c.scope.Watermarks = c.scope.Watermarks[:0]
 	for i := range c.scope.Plan.Functions {
 		f := &c.scope.Plan.Functions[i]
@@ -83,6 +83,7 @@ func (c *Clock) Refresh() {
 		}
 		c.scope.Watermarks = append(c.scope.Watermarks, watermark)
 	}
+	c.noteWindows()
 }
 
 // Due reports whether an event-time timer is due.

@@ -90,8 +90,12 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 	if err == nil && x.maps.NeedsStage() {
 		bad, err = g.First, x.maps.Stage(i, b.result.Done())
 	}
+	discarded := false
 	if err == nil && x.scope.Plan.HasWindows {
-		x.applier.wroteState = len(x.applier.writes) > before
+		bad = g.First
+		discarded, err = x.screenGroup(b, i, before)
+	}
+	if err == nil && x.scope.Plan.HasWindows {
 		bad, err = g.First, x.windows.Stage(&b.Batch, i, b.result.Done(), before)
 	}
 	if err != nil {
@@ -105,10 +109,10 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 		x.leave(b, g.First)
 		return nil
 	}
-	if x.maps.NeedsCommit() {
+	if x.maps.NeedsCommit() && !discarded {
 		x.maps.Commit(x.broadcast, i, b.result.Done())
 	}
-	if len(b.renewals.list) > 0 {
+	if len(b.renewals.list) > 0 && !discarded {
 		x.applier.renew(b, i, before)
 	}
 	x.applier.linkGroup(b, g)

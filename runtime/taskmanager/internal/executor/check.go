@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -58,7 +59,7 @@ func (a *applier) stage(b *invocation, g *batch.Group) (bad int16, err error) {
 	for r.Ops() > 0 {
 		e := scratch.Extend(&a.effects)
 		r.NextOp(&e.Op)
-		e.link = nil
+		e.link, e.mark.Stage = nil, window.Unmarked
 		if err := a.checkOp(function, e); err != nil {
 			return b.Nth(g, e.Message), err
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -39,8 +40,7 @@ type applier struct {
 	record  router.EgressRecord // scratch; a local variable would escape to the heap
 
 	links       []byte // backs the links of effects
-	inherited   []byte // scratch for inheritFiring
-	wroteState  bool   // the current group has; set only if the job has windows
+	marked      []byte // scratch for addMark
 	lastRequest uint64 // the last held.Link.Request; starts at a random number
 
 	captured *capture.Record // nil unless the current call is being recorded
@@ -55,6 +55,7 @@ type effect struct {
 	handler []byte       // of Send and Later; nil for the default handler
 	egress  *plan.Egress // of Egress
 	link    []byte       // the extensions of package held and functions.TagFiring, or nil
+	mark    window.Mark
 }
 
 // applyOps carries out a group's staged ops. It returns a bit for each message that was answered.
@@ -70,9 +71,7 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 		if a.captured != nil {
 			a.captured.Effect(&op.Op, op.target, op.handler, op.egress)
 		}
-		if a.scope.Plan.HasWindows && m.Kind != functions.KindIngress {
-			a.inheritFiring(m, op)
-		}
+		a.addMark(op)
 		switch op.Kind {
 		case abi.Stamp:
 			stamped, stamp = n, op.Delay

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/window"
 )
 
 func (a *applier) checkEventTime(caller *plan.Function, op *effect) error {
@@ -53,9 +54,10 @@ func uncountLate(s *scope.Scope, m *functions.Message) {
 	}
 }
 
-// countsAsLate excludes retries, firings, and an address's messages to itself, such as timers.
+// countsAsLate excludes retries, firings, final passes, and an address's messages to itself.
 func countsAsLate(s *scope.Scope, m *functions.Message) bool {
 	return m.Time <= s.Watermark(m.Target) && s.Plan.Functions[m.Target].EventTime != nil &&
 		m.Attempts == 0 && m.Kind != functions.KindMigrate && (m.Sender != m.Target || string(m.SenderKey) != string(m.Key)) &&
-		(s.Plan.Functions[m.Target].Windows == nil || !windows.IsFiring(m))
+		(s.Plan.Functions[m.Target].Windows == nil || !windows.IsFiring(m)) &&
+		windows.Chains{Scope: s}.MarkOf(m).Stage != window.Pass
 }

@@ -75,11 +75,10 @@ type Executor struct {
 	meter     *monitor.Meter
 	tracer    *monitor.Tracer
 
-	runner   runner
-	applier  applier
-	maps     collections.Buffer
-	windows  *windows.Driver   // nil until needed
-	evidence *windows.Evidence // outlives the driver, which an idle task releases
+	runner  runner
+	applier applier
+	maps    collections.Buffer
+	windows *windows.Driver // nil until needed
 
 	workflows *workflowHost // nil until needed
 
@@ -131,7 +130,6 @@ func (x *Executor) Switch(next *Instances) {
 	x.scope.Plan, x.runner.invokers, x.runner.log = next.Plan, next.invokers, next.log
 	x.batches = make([]invocation, len(next.invokers))
 	x.applier.targets = targetCache{}
-	x.evidence = nil
 	x.windows = nil // the new plan may drop states whose panes are cached
 	x.maps.Shrink()
 	x.scope.Stats.Warm.Store(true)

@@ -12,11 +12,15 @@ type functionLog struct {
 	plan    *plan.Plan
 	write   func(level int, text []byte)
 	running *batch.Batch // nil between calls
+	muted   bool         // the call repeats work that has been logged
 }
 
 // guest writes a guest's line. Standard output and older SDKs have no context, so it adds what the
 // running batch reveals.
 func (l *functionLog) guest(level int, line []byte) {
+	if l.muted {
+		return
+	}
 	c, text := abi.CutLogContext(string(line))
 	if b := l.running; c.Function == "" && b != nil && !b.Mixed() {
 		if c.Function = l.plan.Functions[b.Groups[0].Target].Name.String(); b.NumGroups == 1 {

@@ -7,7 +7,9 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -73,7 +75,16 @@ func (h *remoteHost) apply(messages []functions.Message, writes []statestore.Ent
 	x.scope.Stats.Invocations.Add(uint64(len(messages)))
 	x.meter.CalledRemote(last.Target, len(messages))
 	x.timers.Recycle()
-	a.writes, a.wroteState = append(a.writes[:0], writes...), len(writes) > 0
+	if mark := (windows.Chains{Scope: x.scope}).Inherited(last); mark.Stage != window.Unmarked {
+		discards, err := a.screen(last, 0, mark, len(writes) > 0)
+		if err != nil {
+			return err
+		}
+		if discards {
+			writes = nil
+		}
+	}
+	a.writes = append(a.writes[:0], writes...)
 	h.batch.Reset()
 	h.batch.Add(last, functions.Hash(last.Key))
 	x.scope.Load.Called(&h.batch.Batch, 0)

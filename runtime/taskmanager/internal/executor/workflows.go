@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -52,7 +53,7 @@ func (h *workflowHost) extract(module int) error {
 		m, to := &b.Messages[i], &b.Batch
 		if h.scope.Plan.Functions[m.Target].Workflow != nil {
 			to = &h.inputs
-			evidenceOf(h.Executor).Runs.Note(m)
+			windows.Chains{Scope: h.scope}.EnterWorkflow(m)
 		}
 		to.Add(m, functions.Hash(m.Key))
 	}
@@ -124,7 +125,8 @@ func (h *workflowHost) ApplyNext(m *functions.Message, link []byte) {
 	case abi.Request:
 		h.applier.request(m, op)
 	default:
-		op.link = evidenceOf(h.Executor).Runs.Extend(op.link, m)
+		op.mark = windows.Chains{Scope: h.scope}.LeaveWorkflow(m.Target)
+		h.applier.addMark(op)
 		h.applier.send(m, op, m.Time)
 	}
 }

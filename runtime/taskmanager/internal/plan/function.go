@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"strconv"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/held"
@@ -13,6 +14,7 @@ import (
 type Function struct {
 	Name      functions.TypeName
 	NameBytes []byte
+	FullName  string
 	Module    int    // index into Plan.Modules; -1 if only earlier versions have the function
 	Index     uint16 // position in the module's description
 
@@ -76,12 +78,6 @@ func (f *Function) Rejects(m *functions.Message) string {
 // Migrates reports whether the function migrates states before each invocation.
 func (f *Function) Migrates() bool { return f.migrates }
 
-// Provisional reports whether the function has windows whose results reach other windows only when
-// they expire.
-func (f *Function) Provisional() bool {
-	return f.Windows != nil && window.ForwardingOf(f.Windows, f.Edition, window.OnTime) == window.Provisional
-}
-
 // linkRuns finds the states of workflows, including those that only earlier versions have.
 func (p *Plan) linkRuns(dictionary *functions.Dictionary) {
 	for id, state := range dictionary.States {
@@ -97,6 +93,7 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 	if module.Description == nil {
 		return fmt.Errorf("module %s has no description", module.File)
 	}
+	p.Program = strconv.FormatUint(functions.Hash([]byte(p.Program+module.Digest)), 16)
 	p.HasCollections = p.HasCollections || len(module.Description.Config) > 0 // settings are read like a map
 	for index, spec := range module.Description.Functions {
 		id, known := dictionary.FunctionID(spec.Type)
@@ -139,9 +136,7 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 					return fmt.Errorf("function %s: %w", spec.Type, err)
 				}
 				f.Windows, f.WindowState, p.HasWindows = state.Windows, len(f.States), true
-				if f.Provisional() {
-					p.Expiring = append(p.Expiring, stateID|functions.MapEntries) // histories of firings
-				}
+				p.WindowFunctions++
 			}
 			f.States = append(f.States, stateID)
 			f.Specs = append(f.Specs, state)

@@ -35,6 +35,7 @@ type Module interface {
 type Plan struct {
 	UID               string // of the job
 	Version           int
+	Program           string // a hash of the WASM modules
 	Job               *functions.Job
 	Modules           []Module
 	Functions         []Function // indexed by dictionary ID
@@ -48,6 +49,7 @@ type Plan struct {
 	shared            []uint16 // broadcast states and operator lists
 	HasOperatorLists  bool
 	HasWindows        bool
+	WindowFunctions   int
 	HasWorkflows      bool // in this version or an earlier one
 	HasRemote         bool // the job has endpoints
 
@@ -72,7 +74,7 @@ type Loader = func(context.Context, *functions.Module) (Module, error)
 func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan, error) {
 	p := &Plan{UID: uid, Version: v.Number, Job: &v.Job, Shadow: v.Shadow, IDs: map[string]uint16{}, Egresses: map[string]*Egress{}, DeadLetterCluster: -1}
 	for id, name := range v.Dictionary.Functions {
-		p.Functions = append(p.Functions, Function{Name: name, NameBytes: []byte(name.String()), Module: -1})
+		p.Functions = append(p.Functions, Function{Name: name, NameBytes: []byte(name.String()), FullName: name.String(), Module: -1})
 		p.IDs[name.String()] = uint16(id)
 	}
 	p.linkEgresses(&v.Job)

@@ -1,266 +1,242 @@
 package windows
 
 import (
-	"bytes"
-	"fmt"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-const (
-	// maxYields is how often a due message goes to the back of the queue, so that a later firing with
-	// the same contents can arrive and take its place.
-	maxYields = 8
-	// reviewMillis is how long a warning waits for a later firing that would make it unnecessary.
-	reviewMillis = 3000
-)
+// Chains applies the rules of window.Mark in a task. The facts that outlast a message are in
+// Scope.Chains, and so commit with the work that they describe.
+type Chains struct{ Scope *scope.Scope }
 
-// chains makes a window add the final result of another, once.
-//
-// A firing that may be repeated has an origin, which the executor copies to the messages that it
-// causes. A window that receives a provisional message does not add it, but returns it to the origin's
-// address. There it waits as a timer until that window expires. It is then sent again if its firing
-// had the final contents, and is the last that has reached the target function. Contents decide,
-// because the origin cannot know whether a later firing was filtered out or is still on its way.
-type chains struct {
-	task   *Config
-	store  *paneStore // open for the current address
-	doubts *doubts
+// MarkOf returns the mark of a message.
+func (c Chains) MarkOf(m *functions.Message) window.Mark {
+	if len(m.Ext) == 0 || m.Kind == functions.KindIngress {
+		return window.Mark{}
+	}
+	mark := window.ParseMark(functions.Ext(m.Ext, functions.TagFiring))
+	if int(max(mark.From, mark.By)) >= len(c.Scope.Plan.Functions) { // a dead letter may have been edited
+		return window.Mark{}
+	}
+	return mark
 }
 
-// expiry returns when the window with this end expires, on its own clock, and whether it has.
-func expiry(o *window.Operator, end int64) (due int64, expired bool) {
-	if !o.Spec.EventTime() {
-		return end, end <= o.Now
+// Inherited returns the mark that the invocation for a message passes on. A mark ends at a window.
+func (c Chains) Inherited(m *functions.Message) window.Mark {
+	mark := c.MarkOf(m)
+	if mark.Stage != window.Unmarked && c.Scope.Plan.Functions[m.Target].Windows != nil && (AddsToPane(m) || hasHandler(m, abi.HandlerLate)) {
+		return window.Mark{}
 	}
-	due = window.Expiry(o.Spec, end)
-	return due, due <= o.Watermark
+	return mark
 }
 
-// firingExt returns the extensions for m, whose value is a new firing.
-func (c chains) firingExt(o *window.Operator, m *functions.Message, f *window.Firing) []byte {
-	from := origin{
-		forwarding: window.ForwardingOf(o.Spec, c.task.Scope.Plan.Functions[m.Target].Edition, f.Timing),
-		timing:     f.Timing, function: m.Target, end: f.End, firstEnd: f.End, key: m.Key,
+// AppendMark appends the extension for a mark, if there is one.
+func AppendMark(ext []byte, mark window.Mark) []byte {
+	if mark.Stage == window.Unmarked {
+		return ext
 	}
-	if from.forwarding == window.Final {
-		return fireExt
-	}
-	if o.Spec.Kind == abi.WindowSession {
-		from.firstEnd = f.Start + o.Spec.Size
-	}
-	if from.forwarding == window.Provisional {
-		_, contents, _ := bytes.Cut(m.Value, []byte(`"parts"`))
-		from.digest = max(functions.Hash(contents), outgrownDigest+1)
-		from.revision = c.revise(o, &from)
-	}
-	at := len(c.store.memory)
-	c.store.memory = from.appendExt(append(c.store.memory, fireExt...))
-	return slices.Clip(c.store.memory[at:])
+	var room [window.MarkBytes]byte
+	return functions.AppendExt(ext, functions.TagFiring, mark.Append(room[:0]))
 }
 
-// revise records a new firing, and returns its revision.
-func (c chains) revise(o *window.Operator, from *origin) uint64 {
-	if from.timing == window.Early {
-		return uint64(o.Now)
+// Decide is window.Mark.Decide with the task's record of tainted functions.
+func (c Chains) Decide(mark window.Mark, in window.Invocation) (window.Verdict, error) {
+	if mark.Stage == window.Pass || mark.Stage == window.Result {
+		in.Tainted = c.has(checkpoint.ChainTainted, mark.From, c.name(in.Function))
 	}
-	h := loadHistory(c.store, from.end)
-	if h.Retired { // more lateness has opened the window again, without its contents
-		h.lanes, h.Retired = nil, false
+	v, err := mark.Decide(in)
+	if v.Taints {
+		c.note(checkpoint.ChainTainted, mark.From, c.name(in.Function))
 	}
-	if from.timing == window.Late || h.Digest != onTimeDigest {
-		h.Late++
-	}
-	if !h.empty() || o.Spec.Early > 0 {
-		h.Previous, h.Digest, h.Unsent, h.Retired = h.Digest, from.digest, false, o.Spec.Lateness == 0
-		h.save(c.store, from.end, h.Retired)
-	}
-	return onTimeRevision + h.Late
+	return v, err
 }
 
-// fired follows a successful call of the fire handler. A late firing that sends nothing is undone.
-func (c chains) fired(o *window.Operator, m *functions.Message) {
-	from := originOf(m)
-	if from.forwarding != window.Provisional {
+// Feed records that function by has a message with this mark for the window function to. Both then
+// wait for the final pass, if there will be one.
+func (c Chains) Feed(mark window.Mark, by, to uint16) {
+	s := c.Scope
+	spec := s.Plan.Functions[mark.From].Windows
+	if mark.Stage != window.PassPreview && mark.Stage != window.Pass || spec == nil || spec.Lateness == 0 {
 		return
 	}
-	sent := c.task.Executor.HasSends()
-	c.doubts.fired(&from, sent)
-	if sent || from.timing != window.Late {
-		return
-	}
-	if h := loadHistory(c.store, from.end); from.revision == onTimeRevision+h.Late && h.current(&from) {
-		_, expired := expiry(o, from.end)
-		h.Digest, h.Unsent = h.Previous, h.Digest != h.Previous
-		h.save(c.store, from.end, expired)
-	}
-}
-
-// outgrow voids the firings of a session that has become part of another.
-func (c chains) outgrow(end int64) {
-	h := loadHistory(c.store, end)
-	h.Digest = outgrownDigest
-	h.save(c.store, end, false)
-}
-
-// retire lets the history of an expired window expire too.
-func (c chains) retire(o *window.Operator, end int64) {
-	if h := loadHistory(c.store, end); !h.empty() {
-		_, h.Retired = expiry(o, end) // the lateness may have grown
-		h.save(c.store, end, true)
-	}
-}
-
-// intercept reports whether a message for a window function must not be added now, and disposes of
-// it if so.
-func (c chains) intercept(m *functions.Message) bool {
-	from, all := originOf(m), c.task.Scope.Plan.Functions
-	if from.forwarding == window.Final || !AddsToPane(m) || int(from.function) >= len(all) {
-		return false
-	}
-	c.doubts.reached(&from, m.Target)
-	switch {
-	case from.forwarding != window.Provisional || from.flags&untracked != 0:
-		return false
-	case from.timing == window.Early && from.writer == 0: // nothing remembers it, so nothing skips its repetition
-		return true
-	case all[from.function].Windows == nil: // a new version has removed it, so it cannot fire again
-		return false
-	}
-	result := *m
-	result.Ext = nil
-	for tag, value := range functions.Exts(m.Ext) {
-		if tag != functions.TagFiring {
-			result.Ext = functions.AppendExt(result.Ext, tag, value)
+	for _, id := range [...]uint16{by, to} {
+		if id == to || id != mark.From && s.Plan.Functions[id].EventTime != nil {
+			s.Chains = s.Chains.With(checkpoint.Chain{
+				Kind: checkpoint.ChainWaits, From: c.name(mark.From), To: c.name(id), Lag: window.Lag(spec), Until: s.Watermark(mark.From) + window.Lag(spec),
+			})
 		}
 	}
-	c.task.Executor.Deliver(functions.Message{
-		Target: from.function, Sender: functions.NoSender, Kind: functions.KindSend, Time: m.Time, Key: from.key,
-		Value: functions.AppendMessage(nil, &result), Ext: from.appendExt(slices.Clip(windowTimerExt)),
+}
+
+// EnterWorkflow records a message for a workflow. A run combines its inputs, and cannot pass their
+// marks on.
+func (c Chains) EnterWorkflow(m *functions.Message) {
+	if mark := c.MarkOf(m); mark.Stage.Previews() || mark.Stage == window.Repeated || mark.Obstacle != window.NoObstacle && mark.Obstacle < window.ByEdition1 {
+		c.note(checkpoint.ChainTainted, mark.From, c.name(m.Target))
+	}
+}
+
+// LeaveWorkflow returns the mark for the messages of a workflow.
+func (c Chains) LeaveWorkflow(workflow uint16) window.Mark {
+	p := c.Scope.Plan
+	for _, r := range c.Scope.Chains {
+		if r.Kind != checkpoint.ChainTainted || r.Program != p.Program || r.To != c.name(workflow) {
+			continue
+		}
+		from := p.IDs[r.From]
+		if f := &p.Functions[from]; f.Windows != nil && !f.Edition.CountsFiringsOnce() {
+			return window.MarkOf(from, f.Windows, false, &window.Firing{Start: c.Scope.Watermark(from), Timing: window.Late})
+		}
+		return window.Mark{Stage: window.Final, From: from}.Obstructed(window.ByWorkflow, workflow)
+	}
+	return window.Mark{}
+}
+
+// failed records a failure, and reports whether to ignore it. The failure of a final pass matters only
+// if the pass may lead to a window. last says that the message would become a dead letter.
+func (c Chains) failed(m *functions.Message, last bool) (ignore bool) {
+	mark := c.Inherited(m)
+	if mark.Stage == window.PassPreview && last {
+		c.note(checkpoint.ChainFailed, mark.From, "")
+	}
+	if mark.Stage != window.Pass || m.Kind != functions.KindSend {
+		return false
+	}
+	feeds := slices.ContainsFunc(c.Scope.Chains.Of(checkpoint.ChainWaits, c.name(mark.From)), func(r checkpoint.Chain) bool { return r.To != "" })
+	return !feeds && !c.has(checkpoint.ChainFailed, mark.From, "")
+}
+
+func (c Chains) name(function uint16) string { return c.Scope.Plan.Functions[function].FullName }
+
+// note adds a record that applies until the job's modules change.
+func (c Chains) note(kind checkpoint.ChainKind, from uint16, to string) {
+	s := c.Scope
+	s.Chains = s.Chains.With(checkpoint.Chain{Kind: kind, From: c.name(from), To: to, Until: int64(s.Plan.Version), Program: s.Plan.Program})
+}
+
+func (c Chains) has(kind checkpoint.ChainKind, from uint16, to string) bool {
+	return slices.ContainsFunc(c.Scope.Chains.Of(kind, c.name(from)), func(r checkpoint.Chain) bool {
+		return r.To == to && r.Program == c.Scope.Plan.Program
 	})
-	return true
 }
 
-// withheld is a message that intercept has returned to its origin.
-type withheld struct {
-	origin
-	carrier functions.Message // to the origin's address; its value is the encoded result
-	result  functions.Message
-	history *history
+// added records that a window adds a firing of edition 1.
+func (c Chains) added(mark window.Mark) {
+	c.Scope.Chains = c.Scope.Chains.With(checkpoint.Chain{Kind: checkpoint.ChainAdded, From: c.name(mark.From), Until: mark.Start})
 }
 
-// timer returns the carrier as a message from the origin's address to itself.
-func (w *withheld) timer() functions.Message {
-	m := w.carrier
-	m.Sender, m.SenderKey, m.Ext = m.Target, m.Key, w.appendExt(slices.Clip(windowTimerExt))
-	return m
+// refusal returns the cause for a message whose mark has an obstacle.
+func (c Chains) refusal(mark window.Mark, to uint16) string {
+	return mark.Refusal(c.name(mark.From), c.name(mark.By), c.name(to))
 }
 
-// token names a timer for the window and target. It is not UTF-8, unlike a function's tokens.
-func (w *withheld) token(n uint32) []byte {
-	return fmt.Appendf(nil, "\xfc%d %d %d", w.end, w.result.Target, n)
+// firingMark returns the mark for a message to the fire handler, and whether that message is needed.
+//
+// A window keeps the edition in which it closed, so that a change of edition neither repeats nor
+// loses a result. The exception is a late firing after a move to edition 2, which is refused.
+func (c Chains) firingMark(id uint16, f *window.Firing) (mark window.Mark, needed bool) {
+	function := &c.Scope.Plan.Functions[id]
+	spec, once := function.Windows, function.Edition.CountsFiringsOnce()
+	closedOnce := c.closedInEdition2(id, f.End)
+	mark = window.MarkOf(id, spec, closedOnce || once && f.Timing != window.OnTime, f)
+	reopened := spec.Lateness > 0 && !c.closedInEdition2(id, firstEnd(spec, f))
+	switch alone := c.Scope.Plan.WindowFunctions == 1; {
+	case f.Timing == window.Cleanup && (alone || !closedOnce):
+		return mark, false
+	case mark.Stage <= window.Repeated && !once, f.Timing == window.Early && !alone:
+	case alone && mark.Stage == window.PassPreview:
+		mark = mark.Obstructed(window.ByItself, id)
+	case f.Timing == window.Early:
+	case f.Timing == window.Cleanup && c.shortened(id, f):
+		mark = mark.Obstructed(window.ByLateness, id)
+	case !closedOnce && f.Timing == window.OnTime && spec.Early == 0 && spec.Kind != abi.WindowSession: // its first firing
+	case once && (reopened || c.addedInEdition1(id, f)):
+		mark.Stage, mark.From = max(mark.Stage, window.Repeatable), id
+		mark = mark.Obstructed(window.ByEdition1, id)
+	}
+	return mark, true
 }
 
-// settle handles a message that intercept has returned, and later its timer. Even if the window has
-// expired, the message first becomes a timer, so that it follows a late firing that is still pending.
-func (c chains) settle(o *window.Operator, m *functions.Message, from origin) error {
-	w := &withheld{origin: from, carrier: *m, history: loadHistory(c.store, from.end)}
-	if _, err := functions.ParseMessage(m.Value, &w.result); err != nil {
-		return fmt.Errorf("key group %d: decode a window's provisional result: %w", c.store.group, err)
+// finalMark returns the mark for a call of the final callback.
+func (c Chains) finalMark(id uint16, f *window.Firing) window.Mark {
+	mark := window.Mark{Stage: window.Final, From: id, Start: f.Start}
+	switch {
+	case f.Timing == window.Cleanup && c.shortened(id, f):
+		return mark.Obstructed(window.ByLateness, id)
+	case c.addedInEdition1(id, f):
+		return mark.Obstructed(window.ByEdition1, id)
 	}
-	switch _, expired := expiry(o, w.end); {
-	case w.flags&inDoubt != 0:
-		c.doubts.raise(&w.origin, w.result.Target, c.doubts.about(w))
-	case m.Sender == functions.NoSender:
-		c.enter(o, w, expired)
-	case !expired:
-		c.wait(o, w, nil)
-	default:
-		c.release(w)
-	}
-	return nil
+	return mark
 }
 
-// enter records a returned message in its lanes, and lets it wait unless another firing prevails.
-func (c chains) enter(o *window.Operator, w *withheld, expired bool) {
-	h, target := w.history, w.result.Target
-	c.doubts.learn(&w.origin, target)
-	if h.empty() && w.writer == 0 {
-		c.wait(o, w, nil)
-		return
+// firstEnd returns the lowest end that a window can have had, because a session grows.
+func firstEnd(spec *abi.Windows, f *window.Firing) int64 {
+	if spec.Kind == abi.WindowSession {
+		return f.Start + spec.Size
 	}
-	if w.writer != 0 {
-		path := h.lane(target, (w.writer*31+functions.Hash(w.result.Key))|1)
-		path.Revision = max(path.Revision, w.revision)
+	return f.End
+}
+
+// closedInEdition2 reports whether the window with this end has closed in edition 2, or will.
+func (c Chains) closedInEdition2(id uint16, end int64) bool {
+	f := &c.Scope.Plan.Functions[id]
+	changes := c.Scope.Chains.Of(checkpoint.ChainEdition, f.FullName)
+	if len(changes) == 0 || !f.Windows.EventTime() {
+		return f.Edition.CountsFiringsOnce()
 	}
-	l, hash := h.lane(target, 0), functions.Hash(w.result.Value)*31+functions.Hash(w.result.Key)
-	bits := uint64(1)<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63)
-	if w.flags&computed != 0 && l.Revision != 0 && l.Revision != w.revision {
-		c.doubts.raise(&w.origin, target, doubtComputed)
-	}
-	if w.revision > l.Revision && !l.Released {
-		*l = lane{Target: target, Revision: w.revision}
-	}
-	if w.revision == l.Revision {
-		l.Messages, l.Values = l.Messages+1, l.Values|bits
-		var token []byte
-		if w.timing == window.Early { // there may be many, so each overwrites the timers of the last
-			token = w.token(l.Messages)
+	for _, r := range slices.Backward(changes) {
+		if r.Until < end-1+f.Windows.Delay() || r.Until >= functions.EndOfTime { // after which watermarks restart
+			return r.Number%2 == 1
 		}
-		c.wait(o, w, token)
-	} else if w.revision > l.Revision && l.Values&bits != bits {
-		c.doubts.raise(&w.origin, target, doubtOvertaken)
 	}
-	h.save(c.store, w.end, expired)
+	return false
 }
 
-// wait stores a message until its window expires.
-func (c chains) wait(o *window.Operator, w *withheld, token []byte) {
-	due, _ := expiry(o, w.end)
-	c.schedule(&timers.Delayed{Message: w.timer(), Due: due, Event: o.Spec.EventTime(), Token: token})
-	if s := c.task.Scope; o.Spec.Lateness > 0 {
-		s.Chains = s.Chains.With(checkpoint.Chain{
-			From: string(s.Plan.Functions[w.function].NameBytes), To: string(s.Plan.Functions[w.result.Target].NameBytes), Lag: window.Lag(o.Spec), Until: due,
+// addedInEdition1 reports whether another window may have added a firing of this one in edition 1.
+func (c Chains) addedInEdition1(id uint16, f *window.Firing) bool {
+	s, name := c.Scope, c.name(id)
+	if added := s.Chains.Of(checkpoint.ChainAdded, name); len(added) > 0 && f.Start <= added[0].Until {
+		return true
+	}
+	changes, spec := s.Chains.Of(checkpoint.ChainEdition, name), s.Plan.Functions[id].Windows
+	if len(changes) == 0 || changes[0].Until <= 0 || changes[0].Until >= functions.EndOfTime {
+		return false
+	}
+	// Up to this watermark, the job ran on a release that kept no records.
+	unknown, ahead := changes[0].Until, int64(0)
+	for i := range s.Plan.Job.Ingresses {
+		ahead = max(ahead, s.Plan.Job.Ingresses[i].Watermark.OutOfOrderness.Milliseconds())
+	}
+	return spec.Lateness > 0 && firstEnd(spec, f)-1+spec.Delay() <= unknown || spec.Early > 0 && f.Start <= unknown+ahead+1
+}
+
+// shortened reports whether a window that shares panes has closed with a longer allowed lateness.
+func (c Chains) shortened(id uint16, f *window.Firing) bool {
+	spec := c.Scope.Plan.Functions[id].Windows
+	return spec.Kind != abi.WindowSession && spec.Slide < spec.Size &&
+		slices.ContainsFunc(c.Scope.Chains.Of(checkpoint.ChainWaits, c.name(id)), func(r checkpoint.Chain) bool {
+			return r.Lag > window.Lag(spec) && f.End-1+r.Lag <= r.Until
 		})
-	}
 }
 
-// release delivers or discards a message whose window has expired.
-func (c chains) release(w *withheld) {
-	h, stored := w.history, !w.history.empty()
-	l := h.lane(w.result.Target, 0)
-	latest := w.revision == l.Revision || w.revision > l.Revision && !l.Released
-	if latest && w.revision < onTimeRevision+h.Late && w.yields < maxYields {
-		w.yields++
-		c.task.Executor.Deliver(w.timer())
-		return
+// lateAdvice explains why a message is late if it is the result of another window.
+func (c Chains) lateAdvice(m *functions.Message) string {
+	mark := c.MarkOf(m)
+	if mark.Stage == window.Unmarked {
+		return ""
 	}
-	if latest && h.current(&w.origin) {
-		l.Revision, l.Released = w.revision, true
-		c.doubts.released(w)
-		c.task.Executor.Deliver(w.result)
+	stage := func(id uint16) int {
+		return slices.IndexFunc(c.Scope.Plan.EventTime, func(s plan.Stage) bool { return slices.Contains(s.Functions, id) })
 	}
-	if stored {
-		h.save(c.store, w.end, true)
+	advice := "; it is a result of " + c.name(mark.From)
+	if stage(mark.From) >= stage(m.Target) {
+		return advice + ", and a window cannot wait for itself or for one that is registered later; send it to a separate window function that is registered after that one"
 	}
-	if latest {
-		c.review(w)
-	}
-}
-
-// review sets a timer for a warning, if the outcome for a message is in doubt.
-func (c chains) review(w *withheld) {
-	if c.doubts.about(w) != "" {
-		w.flags |= inDoubt
-		c.schedule(&timers.Delayed{Message: w.timer(), Due: c.task.Scope.Now + reviewMillis, Token: w.token(0)})
-	}
-}
-
-func (c chains) schedule(d *timers.Delayed) {
-	*c.task.Writes = append(*c.task.Writes, c.task.Timers.Schedule(c.store.group, d))
+	return advice + ", which came after the wait for that window; give " + c.name(m.Target) + " more allowed lateness or a late callback, and redrive it"
 }

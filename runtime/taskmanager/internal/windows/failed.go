@@ -78,13 +78,23 @@ func (w *Driver) RefuseRedrive(m *functions.Message, problem, title string) erro
 	}})
 }
 
-// admit reports whether a firing fits in a call, and dead-letters it otherwise.
+// incomplete reports whether m would give the final callback contents that may lack panes.
+func (w *Driver) incomplete(m *functions.Message) bool {
+	mark := w.chains.MarkOf(m)
+	return mark.Stage == window.Final && mark.Obstacle == window.ByLateness && IsFiring(m) && !keyed.Redriven(m)
+}
+
+// admit reports whether a firing can run, and dead-letters it otherwise.
 func (w *Driver) admit(m *functions.Message) (bool, error) {
-	limit := w.task.MaxCallBytes - stateRoom
-	if len(m.Value) <= limit {
+	var cause string
+	switch limit := w.task.MaxCallBytes - stateRoom; {
+	case len(m.Value) > limit:
+		cause = fmt.Sprintf("the window has %d bytes, and the limit of a firing is %d; read it with weir state get, and use shorter windows or an aggregation", len(m.Value), limit)
+	case w.incomplete(m):
+		cause = window.ShortenedLateness + "; redrive this letter to call Final with these contents"
+	default:
 		return true, nil
 	}
-	cause := fmt.Sprintf("the window has %d bytes, and the limit of a firing is %d; read it with weir state get, and use shorter windows or an aggregation", len(m.Value), limit)
 	if err := w.flush(0); err != nil { // keep reads what the firing has written
 		return false, err
 	}
@@ -97,11 +107,14 @@ func (w *Driver) Failed(m *functions.Message, terminal bool) (ignore bool, err e
 	if w.merging != nil { // the session keeps both accumulators, and its firing merges them
 		return true, nil
 	}
+	last := terminal || int(m.Attempts)+1 >= w.task.Scope.Plan.Functions[m.Target].Retry.Attempts
+	if w.chains.failed(m, last) {
+		return true, nil
+	}
 	o := w.openAddress(m, functions.Hash(m.Key))
 	if o == nil || !IsFiring(m) {
 		return false, nil
 	}
-	last := terminal || int(m.Attempts)+1 >= w.task.Scope.Plan.Functions[m.Target].Retry.Attempts
 	if id := KeptID(m); last && w.task.Output.DryRun != nil { // a shadow's letters cannot be redriven
 		return false, w.release(o, id)
 	} else if id == 0 {

@@ -3,6 +3,7 @@ package windows
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
@@ -20,9 +21,10 @@ func (w *Driver) Run(module int) error {
 	w.pending = *b
 	for left := uint64(1)<<b.Len - 1; left != 0; {
 		b.Reset()
+		w.passes.Reset()
 		b.Isolated, *w.task.Writes = w.pending.Isolated, (*w.task.Writes)[:0]
 		w.task.Timers.Recycle()
-		for i := 0; i < w.pending.NumGroups && !b.Full(); i++ {
+		for i := 0; i < w.pending.NumGroups && !b.Full() && !w.passes.Full(); i++ {
 			left &^= w.takeRound(b, &w.pending.Groups[i], left)
 		}
 		w.task.Scope.Changed()
@@ -32,6 +34,10 @@ func (w *Driver) Run(module int) error {
 		}
 		if err == nil && len(w.bridges) > 0 {
 			err = w.mergeSessions(module)
+		}
+		if err == nil && w.store.err == nil && w.passes.Len > 0 {
+			*b = w.passes
+			err = w.task.Executor.RunPass(module)
 		}
 		if err = errors.Join(err, w.store.err); err != nil {
 			return err
@@ -47,19 +53,19 @@ func (w *Driver) takeRound(b *batch.Batch, g *batch.Group, left uint64) (taken u
 	o := w.open(pending, g)
 	var slot window.Slot
 	for at := g.First; at >= 0; at = pending.Next[at] {
-		switch m := &pending.Messages[at]; {
-		case left&(1<<at) == 0 || w.task.Queue.ParkIfBlocked(m):
-		case o == nil:
+		m := &pending.Messages[at]
+		if left&(1<<at) == 0 || w.task.Queue.ParkIfBlocked(m) {
+			taken |= 1 << at
+			continue
+		}
+		switch mark := w.chains.MarkOf(m); {
+		case o == nil && !mark.Stage.Alone():
 			b.Add(m, g.Hash)
-		case m.Kind == functions.KindSend && len(m.Ext) > 0 && w.chains.intercept(m):
-		case !AddsToPane(m) || o.Late(o.Time(m.Time)):
-			if slot.To != 0 {
+		case o == nil || !AddsToPane(m) || !w.accepts(o, m, mark):
+			if b.Has(m, g.Hash) {
 				return taken
 			}
-			deliver, err := w.rewrite(o, m)
-			if w.store.err = errors.Join(w.store.err, err); deliver {
-				b.Add(m, g.Hash)
-			}
+			w.takeAlone(b, o, m, g.Hash)
 			return taken | 1<<at
 		default:
 			t := o.Time(m.Time)
@@ -80,10 +86,48 @@ func (w *Driver) takeRound(b *batch.Batch, g *batch.Group, left uint64) (taken u
 	return taken
 }
 
+// accepts reports whether a message for the default handler goes to a pane. The result of another
+// window must be in time for all of its windows.
+func (w *Driver) accepts(o *window.Operator, m *functions.Message, mark window.Mark) bool {
+	t := o.Time(m.Time)
+	switch {
+	case mark.Obstacle != window.NoObstacle || mark.Stage.Previews():
+		return false
+	case mark.Stage > window.Repeated:
+		return !o.Late(t) && !o.PartlyExpired(t)
+	case mark.Stage != window.Unmarked:
+		w.chains.added(mark)
+	}
+	if mark.Stage == window.Repeated {
+		w.warnings.chained(mark.From, m)
+	}
+	return !o.Late(t)
+}
+
+// takeAlone makes m the only message of its address in this round. o is nil for an ordinary function.
+func (w *Driver) takeAlone(b *batch.Batch, o *window.Operator, m *functions.Message, hash uint64) {
+	if o != nil {
+		deliver, err := w.rewrite(o, m)
+		if w.store.err = errors.Join(w.store.err, err); !deliver {
+			return
+		}
+	}
+	if w.chains.Inherited(m).Stage == window.Pass {
+		b = &w.passes
+	}
+	b.Add(m, hash)
+}
+
 // rewrite addresses a late message to the late handler, and turns a timer or a reference into its
 // firing. It reports whether there is a message to deliver.
 func (w *Driver) rewrite(o *window.Operator, m *functions.Message) (bool, error) {
-	if AddsToPane(m) {
+	switch mark := w.chains.MarkOf(m); {
+	case !AddsToPane(m):
+	case mark.Obstacle != window.NoObstacle:
+		return false, w.task.Executor.DeadLetter(m, w.chains.refusal(mark, m.Target))
+	case mark.Stage.Previews() && m.Kind == functions.KindSend: // sent before the function had windows
+		return false, nil
+	default:
 		w.divertLate(m)
 		return true, nil
 	}
@@ -93,29 +137,68 @@ func (w *Driver) rewrite(o *window.Operator, m *functions.Message) (bool, error)
 		}
 		return w.admit(m)
 	}
-	if functions.Ext(m.Ext, functions.TagWindowTimer) == nil {
-		return true, nil
+	if functions.Ext(m.Ext, functions.TagWindowTimer) != nil {
+		return w.expire(o, m)
 	}
-	if from := originOf(m); from.forwarding == window.Provisional {
-		return false, w.chains.settle(o, m, from)
+	if w.incomplete(m) {
+		return w.admit(m)
 	}
-	s := &w.store
+	return true, nil
+}
+
+// expire is rewrite for a timer.
+func (w *Driver) expire(o *window.Operator, m *functions.Message) (bool, error) {
 	timer, ok := window.ParseTimer(m.Value)
 	if !ok {
-		return false, fmt.Errorf("key group %d: corrupt window timer", s.group)
+		return false, fmt.Errorf("key group %d: corrupt window timer", w.store.group)
 	}
 	if timer.Action == window.Cleanup {
-		w.chains.retire(o, timer.At)
+		o.Finals = o.Finals || w.chains.closedInEdition2(m.Target, timer.At)
 	}
 	f := o.Expire(timer)
 	if len(f.Parts) == 0 {
 		return false, nil
 	}
-	at := len(s.memory)
-	s.memory = f.AppendJSON(s.memory)
-	m.Time, m.Value = f.Time(), s.memory[at:]
-	m.Ext = w.chains.firingExt(o, m, &f)
+	final := *m
+	mark, needed := w.chains.firingMark(m.Target, &f)
+	if needed {
+		w.address(m, f, f.Timing%window.Cleanup, mark) // a pass is on time
+	}
+	if o.Spec.Final && f.Last(o.Spec) {
+		w.address(&final, f, window.Cleanup, w.chains.finalMark(m.Target, &f))
+		if err := w.queueFinal(o, &final); err != nil {
+			return false, err
+		}
+	}
+	if !needed {
+		return false, nil
+	}
 	return w.admit(m)
+}
+
+// address turns a timer into a message for the fire handler.
+func (w *Driver) address(m *functions.Message, f window.Firing, timing window.Action, mark window.Mark) {
+	s, at := &w.store, len(w.store.memory)
+	f.Timing = timing
+	s.memory = f.AppendJSON(s.memory)
+	m.Time, m.Value, m.Ext = f.Time(), s.memory[at:], fireExt
+	if mark.Stage != window.Unmarked {
+		at = len(s.memory)
+		s.memory = AppendMark(append(s.memory, fireExt...), mark)
+		m.Ext = slices.Clip(s.memory[at:])
+	}
+}
+
+// queueFinal delivers the message for the final callback, which follows the window's last firing.
+func (w *Driver) queueFinal(o *window.Operator, m *functions.Message) error {
+	if len(m.Value) > letterBytes {
+		if err := w.keep(o, m); err != nil {
+			return err
+		}
+		m.Value = nil
+	}
+	w.task.Executor.Deliver(*m)
+	return nil
 }
 
 // maxMerges limits the merges that one message causes. Only a session that began without a merge
@@ -174,7 +257,7 @@ func (w *Driver) divertLate(m *functions.Message) {
 	s, at := w.task.Scope, len(w.store.memory)
 	if !keyed.Redriven(m) { // a redrive reports its own outcome, and may be repeated
 		s.Totals.AddLate(string(s.Plan.Functions[m.Target].NameBytes), 1)
-		if w.keepsLate(m) && !w.task.Executor.KeepLate(m, "late for its window: "+lateness(s, m)) {
+		if w.keepsLate(m) && !w.task.Executor.KeepLate(m, "late for its window: "+lateness(s, m)+w.chains.lateAdvice(m)) {
 			s.Totals.AddLateNotKept(string(s.Plan.Functions[m.Target].NameBytes), 1)
 			w.warnings.droppedLate(m, "it is not kept, because the late records are at their limit; redrive or delete them with weir dlq")
 		}

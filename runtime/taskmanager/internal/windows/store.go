@@ -76,7 +76,11 @@ func (s *paneStore) SetTimer(t window.Timer, clock window.Clock, due int64) {
 	}
 	if d.Event {
 		d.Due = min(due, functions.EndOfTime)
-		d.Message.Time = d.Due - s.task.Scope.Plan.Functions[m.Target].Windows.Delay() // the time of the firing
+		f := &s.task.Scope.Plan.Functions[m.Target]
+		d.Message.Time = d.Due - f.Windows.Delay() // the time of the firing
+		if t.Action == window.Cleanup && (f.Windows.Final || f.Edition.CountsFiringsOnce()) {
+			d.Message.Time = min(t.At-1, functions.EndOfTime)
+		}
 	}
 	*s.task.Writes = append(*s.task.Writes, s.task.Timers.Schedule(s.group, &d))
 }

@@ -2,7 +2,6 @@ package windows
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -54,16 +53,18 @@ func (w *warnings) droppedLate(m *functions.Message, advice string) {
 	}
 }
 
-// chained warns about the total of a window that another feeds.
-func (w *warnings) chained(from *origin, target uint16, text doubt) {
-	raise, log := w.due(warningKey{string(text), from.function, target})
+// chained warns that a window adds a repeated firing of another, as it does in edition 1.
+func (w *warnings) chained(from uint16, m *functions.Message) {
+	raise, log := w.due(warningKey{"chained", from, m.Target})
 	if !raise {
 		return
 	}
-	outcome, cause, _ := strings.Cut(w.name(target)+" "+string(text)+"; then dismiss this warning; see weir help windows", ": ")
-	w.task.Output.Raise(functions.WarningChainedWindows, w.name(from.function)+" to "+w.name(target), string(from.key), outcome, cause)
+	const cause = "it adds every firing of this window, but early and late firings repeat the whole result; " +
+		"declare edition 2, in which it adds only the final result; then dismiss this warning; see weir help windows"
+	outcome := w.name(m.Target) + " may count messages twice"
+	w.task.Output.Raise(functions.WarningChainedWindows, w.name(from)+" to "+w.name(m.Target), "", outcome, cause)
 	if log {
-		w.task.Output.LogToJob(abi.LogWarn, w.name(from.function), string(from.key), outcome, cause)
+		w.task.Output.LogToJob(abi.LogWarn, w.name(from), "", outcome, cause)
 	}
 }
 

@@ -28,10 +28,10 @@ type Executor interface {
 	// RunBatch runs a module's batch, and RunMerge runs it without counting it as input.
 	RunBatch(module int) error
 	RunMerge(module int) error
+	// RunPass is RunBatch for messages of final passes, whose logs it omits.
+	RunPass(module int) error
 	// HasEffects reports whether the group being staged has effects other than state writes.
 	HasEffects() bool
-	// HasSends reports whether window.Sends is true of one of those effects.
-	HasSends() bool
 	Deliver(m functions.Message) // by value, so that timers do not escape to the heap
 	Answer(m *functions.Message, answer router.Answer) error
 	DeadLetter(m *functions.Message, cause string) error
@@ -51,7 +51,6 @@ type Config struct {
 	Timers       *timers.Index
 	Output       *output.Buffer
 	Writes       *[]statestore.Entry // the executor's staged writes
-	Evidence     *Evidence
 	MaxCallBytes int
 }
 
@@ -67,10 +66,11 @@ type Driver struct {
 	operator window.Operator
 	cache    window.Cache
 	pending  batch.Batch         // the messages that Run divides into rounds
+	passes   batch.Batch         // those of the current round that belong to final passes
 	bridges  []functions.Message // for the sessions that the current round has joined
 	merging  *merge              // nil unless the current call is one
 	warnings warnings
-	chains   chains
+	chains   Chains
 
 	// These fields describe the current call.
 	adding uint64                         // a bit for each group that adds to a pane
@@ -82,7 +82,7 @@ type Driver struct {
 func New(c Config) *Driver {
 	w := &Driver{task: c}
 	w.warnings = warnings{task: &w.task, last: map[warningKey]warningTimes{}}
-	w.chains = chains{&w.task, &w.store, &doubts{c.Scope, &w.warnings, c.Evidence}}
+	w.chains = Chains{c.Scope}
 	w.store.task = &w.task
 	return w
 }
@@ -101,7 +101,7 @@ func (w *Driver) openAddress(m *functions.Message, hash uint64) *window.Operator
 	}
 	w.store.message, w.store.group, w.store.state = m, functions.GroupOf(hash, s.Groups), f.States[f.WindowState]
 	o.Spec, o.Store, o.Now, o.Watermark = f.Windows, &w.store, s.Now, s.Watermark(m.Target)
-	o.NarrowPanes, o.Provisional = s.FlatMaps.Load(), f.Provisional()
+	o.NarrowPanes, o.Finals = s.FlatMaps.Load(), f.Windows.Final || f.Edition.CountsFiringsOnce()
 	if f.Windows.Kind == abi.WindowSession && !f.Windows.Full && !o.NarrowPanes {
 		s.PagedMaps = true
 	}
@@ -176,9 +176,6 @@ func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
 		return fmt.Errorf("the window's accumulator or message has %d bytes; it must have 1 to %d", len(u.Data), maxPaneBytes)
 	}
 	o.Add(&w.panes[group], &u)
-	for _, end := range o.Outgrown() {
-		w.chains.outgrow(end)
-	}
 	if o.Bridged() {
 		w.noteBridge(b.First(g))
 	}
@@ -187,9 +184,6 @@ func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
 
 // stageHandler is stage for a message that a named handler has accepted.
 func (w *Driver) stageHandler(o *window.Operator, m *functions.Message, accumulator []byte, first int) error {
-	if o.Provisional && IsFiring(m) {
-		w.chains.fired(o, m)
-	}
 	switch id := KeptID(m); {
 	case id != 0:
 		o.Kept().Release(id)

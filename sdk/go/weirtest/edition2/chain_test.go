@@ -32,24 +32,51 @@ func init() {
 			relay(c, w, n)
 		}
 	})
-	sum("t/early", weir.Tumbling(10*ms).FireEarly(5*ms), func(c *weir.Call, _ weir.Window, n int64) { c.SendJSON("t/changed", c.Key(), n) })
+	to := func(target string) func(*weir.Call, weir.Window, int64) {
+		return func(c *weir.Call, _ weir.Window, n int64) { c.SendJSON(target, c.Key(), n) }
+	}
+	early := weir.Tumbling(10 * ms).FireEarly(5 * ms)
+	sum("t/early", early, to("t/difference"))
+	sum("t/shown", early.AllowedLateness(50*ms), to("t/count"))
+	sum("t/stored", early.AllowedLateness(50*ms), to("t/store"))
+	sum("t/flowing", early, func(c *weir.Call, _ weir.Window, n int64) { c.SendJSON("t/flow", fmt.Sprint(n), n) })
 	last := weir.Int64("last")
-	weir.Handle("t/changed", func(c *weir.Call, n int64) error {
-		if last.Get(c) != n {
-			last.Set(c, n)
-			c.SendJSON("t/relay", c.Key(), n)
-		}
+	weir.Handle("t/difference", func(c *weir.Call, n int64) error {
+		c.SendJSON("t/total", "0", n-last.Get(c))
+		last.Set(c, n)
 		return nil
 	}, last)
+	weir.Handle("t/count", func(c *weir.Call, _ int64) error {
+		last.Set(c, last.Get(c)+1)
+		c.Egress("out").PutString(c.Key(), fmt.Sprint(c.Key(), " ", last.Get(c)))
+		return nil
+	}, last)
+	weir.Handle("t/store", func(c *weir.Call, n int64) error {
+		last.Set(c, n)
+		c.SendJSON("t/relay", c.Key(), n)
+		return nil
+	}, last)
+	weir.HandleWorkflow("t/flow", func(w *weir.Workflow, n int64) (int64, error) {
+		w.Send("t/total", "0", n)
+		return n, nil
+	})
 	weir.Handle("t/relay", func(c *weir.Call, n int64) error {
 		if n < 100 {
-			c.SendJSON("t/total", fmt.Sprint(n%2), n)
+			c.SendJSON(map[string]string{"k": "t/total", "last": "t/last"}[c.Key()], fmt.Sprint(n%2), n)
 		}
 		return nil
 	})
-	sum("t/total", weir.Tumbling(100*ms), func(c *weir.Call, _ weir.Window, n int64) {
+	emit := func(c *weir.Call, _ weir.Window, n int64) {
 		c.Egress("out").PutString(c.Key(), fmt.Sprint(c.Key(), " ", n))
+	}
+	sum("t/total", weir.Tumbling(100*ms), emit)
+	weir.HandleFullWindow("t/final", early.AllowedLateness(80*ms), weir.FullWindow[int64]{
+		Final: func(c *weir.Call, _ weir.Window, all []int64) error {
+			c.SendJSON("t/store", "last", all[0]+all[1])
+			return nil
+		},
 	})
+	sum("t/last", weir.Tumbling(100*ms), emit)
 }
 
 func TestChainedWindowsAndLateRecords(t *testing.T) {
@@ -60,6 +87,7 @@ func TestChainedWindowsAndLateRecords(t *testing.T) {
 	h := weirtest.New(t)
 	for line := range strings.Lines(string(script)) {
 		parts, records, late := strings.Split(strings.TrimSpace(line), " | "), len(h.Egress("out")), len(h.LateRecords())
+		failures := len(h.Failures())
 		var step string
 		var at, value int64
 		_, _ = fmt.Sscan(parts[0], &step, &at, &value) // only messages have a value
@@ -79,6 +107,9 @@ func TestChainedWindowsAndLateRecords(t *testing.T) {
 		}
 		for _, r := range h.LateRecords()[late:] {
 			got = append(got, "late "+r.String())
+		}
+		if all := h.Failures(); len(all) > failures && strings.HasPrefix(all[failures].Text, "t/total cannot add this result of t/") {
+			got = append(got, "refused")
 		}
 		if !slices.Equal(got, parts[1:]) {
 			t.Fatalf("%s: got %q, want %q", parts[0], got, parts[1:])

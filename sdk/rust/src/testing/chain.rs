@@ -1,134 +1,192 @@
-//! Makes a window add the final result of another once, as the server does.
+//! Makes a window add the final result of another once. The server's rules are in
+//! sdk/window/chain.go.
 
-use super::event_time::Clock;
-use super::{Address, Delivery, Harness, Timer};
-use crate::{Timing, Windows, event_time::END_OF_TIME, wire};
-use std::collections::BTreeMap;
+use super::ops::Op;
+use super::{Harness, http::split_target, windows::delay};
+use crate::{Result, Timing, Windows, wire};
+use std::collections::{HashMap, HashSet};
 
-/// The firing that has caused a message.
-#[derive(Clone, Debug, Default)]
-pub enum Origin {
-    /// No firing, or one in edition 1.
-    #[default]
-    None,
-    /// The only firing of its window.
-    Final,
-    /// One that another may replace.
-    Provisional(Firing),
-    /// The same, in the timer for the window's expiry. It has the message's sender.
-    Withheld(Firing, Address),
-    /// The same, in a second timer, which follows a firing that is due at the same time.
-    Due(Firing, Address),
-}
-
+/// The firing that has caused a message, and what has happened on the message's way.
 #[derive(Clone, Debug)]
-pub struct Firing {
-    address: Address,
-    spec: Windows,
-    end: i64,
-    timing: Timing,
-    contents: String,
-    id: u64,
-    /// Whether a handler on the message's way has written state.
-    stored: bool,
+pub struct Mark {
+    stage: Stage,
+    from: String,
+    /// How many more invocations may continue a pass.
+    hops: u8,
+    /// Why a window cannot add the message.
+    obstacle: Option<String>,
 }
 
-impl Firing {
-    /// Returns the time from the window's last millisecond to its expiry.
-    fn lag(&self) -> i64 {
-        self.spec.lateness + super::windows::delay(&self.spec)
-    }
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Stage {
+    Preview,
+    PassPreview,
+    Pass,
+    /// The on-time firing that replaces previews.
+    Result,
+    /// The only firing, or the call of the final callback.
+    Final,
 }
 
-/// The firings of one window.
+#[derive(Clone, Copy, PartialEq)]
+enum Route {
+    Nowhere,
+    Output,
+    Function,
+    Window,
+    Workflow,
+    Service,
+}
+
 #[derive(Default)]
-pub struct History {
-    /// The contents whose messages count.
-    contents: String,
-    /// By window function, the ID of the last firing that has reached it, and whether it was added.
-    lanes: BTreeMap<String, (u64, bool)>,
+pub struct Chains {
+    /// The window functions, each with a function whose state depends on its previews.
+    tainted: HashSet<(String, String)>,
+    /// The marks for the messages of workflows that have received a preview.
+    pub workflows: HashMap<String, Mark>,
+}
+
+impl Mark {
+    pub fn last(from: &str) -> Self {
+        Self { stage: Stage::Final, from: from.to_owned(), hops: 32, obstacle: None }
+    }
+
+    pub fn is_pass(&self) -> bool {
+        self.stage == Stage::Pass
+    }
+
+    fn previews(&self) -> bool {
+        matches!(self.stage, Stage::Preview | Stage::PassPreview)
+    }
+
+    fn obstruct(&mut self, why: &str) {
+        if self.obstacle.is_none() {
+            let fix = format!("send the result from the on_final callback of {}", self.from);
+            (self.obstacle, self.hops) = (Some(format!("{why}; {fix}")), self.hops.min(4));
+        }
+    }
+
+    /// Fails if a window must not add the message.
+    pub fn admit(&self, to: &str) -> Result<()> {
+        let Some(why) = &self.obstacle else { return Ok(()) };
+        Err(format!("{to} cannot add this result of {} exactly once: {why}", self.from).into())
+    }
 }
 
 impl Harness {
-    /// Returns the origin for the firing that runs next.
-    pub(super) fn begin_firing(
-        &mut self,
-        spec: &Windows,
-        address: &Address,
-        end: i64,
-        timing: Timing,
-        contents: String,
-    ) -> Origin {
-        if !self.module.edition.counts_firings_once() {
-            return Origin::None;
-        }
-        if spec.lateness == 0 && spec.early == 0 {
-            return Origin::Final;
-        }
-        let (address, id) = (address.clone(), self.invocations + 1);
-        let firing = Firing { address, spec: *spec, end, timing, contents, id, stored: false };
-        if timing == Timing::OnTime {
-            self.history_of(&firing).contents.clone_from(&firing.contents);
-        }
-        Origin::Provisional(firing)
-    }
-
-    /// Follows an op of the invocation at an address. A late firing counts only if it sends something.
-    pub(super) fn note_op(&mut self, origin: &mut Origin, address: &Address, kind: u8) {
-        let Origin::Provisional(firing) = origin else { return };
-        firing.stored |= self.stores.get(address).is_some_and(|store| store.written);
-        let sends = matches!(kind, wire::SEND | wire::LATER | wire::AT | wire::REQUEST);
-        if sends && firing.timing == Timing::Late && firing.id == self.invocations {
-            self.history_of(firing).contents.clone_from(&firing.contents);
-        }
-    }
-
-    /// Returns a message for a window, unless the window must not add it now.
-    pub(super) fn admit(&mut self, mut delivery: Delivery) -> Option<Delivery> {
-        let target = delivery.to.0.clone();
-        match std::mem::take(&mut delivery.origin) {
-            Origin::None | Origin::Final => return Some(delivery),
-            Origin::Provisional(firing) if firing.timing == Timing::Early && !firing.stored => {}
-            Origin::Provisional(firing) => {
-                if firing.spec.lateness > 0 {
-                    self.events
-                        .lags
-                        .insert((firing.address.0.clone(), target.clone()), firing.lag());
-                }
-                if let (latest, false) = self.history_of(&firing).lanes.entry(target).or_default() {
-                    *latest = firing.id.max(*latest);
-                }
-                let sender = std::mem::replace(&mut delivery.from, firing.address.clone());
-                delivery.origin = Origin::Withheld(firing.clone(), sender);
-                self.at_expiry(&firing, delivery);
-            }
-            Origin::Withheld(firing, sender) => {
-                delivery.origin = Origin::Due(firing.clone(), sender);
-                self.at_expiry(&firing, delivery);
-            }
-            Origin::Due(firing, from) => {
-                let history = self.history_of(&firing);
-                let (latest, added) = history.lanes.entry(target).or_default();
-                if *latest == firing.id && history.contents == firing.contents {
-                    *added = true;
-                    return Some(Delivery { from, ..delivery });
-                }
-            }
-        }
-        None
-    }
-
-    fn history_of(&mut self, firing: &Firing) -> &mut History {
-        let windows = self.windows.entry(firing.address.clone()).or_default();
-        windows.histories.entry(firing.end).or_default()
-    }
-
-    fn at_expiry(&mut self, firing: &Firing, delivery: Delivery) {
-        let (clock, due) = if firing.spec.processing_time {
-            (Clock::Processing, firing.end.max(self.now))
-        } else {
-            (Clock::Event, END_OF_TIME.min(firing.end - 1 + firing.lag()))
+    /// Returns the mark for a firing in edition 2. A pass has no timing, and no mark either if it
+    /// cannot lead to another window.
+    pub(super) fn mark(&self, from: &str, spec: &Windows, timing: Option<Timing>) -> Option<Mark> {
+        let alone = self.module.functions.iter().filter(|f| f.windows.is_some()).count() == 1;
+        let stage = match timing {
+            _ if !self.module.edition.counts_firings_once() => return None,
+            None if alone => return None,
+            None => Stage::Pass,
+            _ if spec.lateness > 0 => Stage::PassPreview,
+            Some(Timing::Early) => Stage::Preview,
+            _ if spec.early > 0 => Stage::Result,
+            _ => Stage::Final,
         };
-        self.schedule(clock, Timer { due, token: String::new(), delivery });
+        let obstacle = (alone && stage == Stage::PassPreview).then(|| {
+            "a window cannot wait for its own allowed lateness; \
+             send the result to a separate window function that is registered later"
+                .to_owned()
+        });
+        Some(Mark { stage, obstacle, ..Mark::last(from) })
+    }
+
+    fn route_of(&self, op: &Op) -> Route {
+        let (name, handler, _) = split_target(&op.output.target);
+        match (op.kind, self.find(name)) {
+            (wire::SEND | wire::LATER | wire::AT, target) => match target {
+                Some(f) if f.windows.is_some() && handler.is_empty() => Route::Window,
+                Some(f) if f.workflow.is_some() => Route::Workflow,
+                Some(_) => Route::Function,
+                None => Route::Service,
+            },
+            (wire::REQUEST, _) => Route::Service,
+            (wire::STAMP | wire::REPLY | wire::RESPOND | wire::HOLD, _) => Route::Nowhere,
+            _ => Route::Output,
+        }
+    }
+
+    /// Updates the mark of an invocation, and returns whether to discard its state writes.
+    pub(super) fn decide(
+        &mut self,
+        mark: &mut Mark,
+        by: &str,
+        ops: &[Op],
+        wrote: bool,
+    ) -> Result<bool> {
+        let routes = Vec::from_iter(ops.iter().map(|op| self.route_of(op)));
+        let (feeds, id) = (routes.contains(&Route::Window), (mark.from.clone(), by.to_owned()));
+        let by_state = format!("{by} has changed its state for a firing that was not final");
+        if self.chains.tainted.contains(&id) && matches!(mark.stage, Stage::Pass | Stage::Result) {
+            mark.obstruct(&by_state);
+        }
+        let clear = mark.obstacle.is_none();
+        if mark.is_pass() && mark.hops == 0 && clear && routes.contains(&Route::Function) {
+            return Err("a window's result has passed through 32 invocations, and may be in a \
+                        loop; send it from the window's on_final callback"
+                .into());
+        }
+        let only_feeds = routes.iter().all(|route| matches!(route, Route::Window | Route::Nowhere));
+        let discards = match mark.is_pass() {
+            true => !(clear && feeds),
+            false => mark.previews() && clear && feeds && only_feeds,
+        };
+        if wrote && if mark.is_pass() { discards } else { mark.previews() && !discards } {
+            self.chains.tainted.insert(id);
+            mark.obstruct(&by_state);
+        }
+        let spec = self.find(&mark.from).and_then(|function| function.windows);
+        if let Some(spec) = spec.filter(|_| matches!(mark.stage, Stage::Pass | Stage::PassPreview))
+        {
+            for (op, _) in ops.iter().zip(routes).filter(|(_, route)| *route == Route::Window) {
+                for to in [by, &op.output.target] {
+                    let lag = spec.lateness + delay(&spec);
+                    self.events.lags.insert((mark.from.clone(), to.to_owned()), lag);
+                }
+            }
+        }
+        Ok(discards)
+    }
+
+    /// Returns the mark for the message of an op, or `None` if the op is dropped.
+    pub(super) fn follow(&self, mark: &Mark, op: &mut Op, by: &str) -> Option<Mark> {
+        let (mut next, pass) = (mark.clone(), mark.is_pass());
+        let is_timer = matches!(op.kind, wire::LATER | wire::AT);
+        match self.route_of(op) {
+            Route::Window if pass => next.stage = Stage::Result,
+            Route::Window if mark.previews() && mark.obstacle.is_none() => return None,
+            Route::Window | Route::Nowhere => {}
+            route if pass && (route != Route::Function || mark.hops == 0) => return None,
+            Route::Service if mark.stage == Stage::PassPreview => next.obstruct(&format!(
+                "it passes through a service call at {by}, which cannot be repeated"
+            )),
+            _ if is_timer && !op.output.topic.is_empty() && (pass || mark.previews()) => {
+                next.obstruct(&format!("{by} passes it through a timer with a token"));
+                if pass {
+                    op.output.topic.clear(); // or it would replace a real timer
+                }
+            }
+            _ => {}
+        }
+        Some(Mark { hops: next.hops.saturating_sub(1), ..next })
+    }
+
+    /// Records a message for a workflow. A run combines its inputs, and cannot pass their marks on.
+    pub(super) fn enter_workflow(&mut self, workflow: &str, mark: Option<&Mark>) {
+        if let Some(mark) = mark.filter(|mark| mark.previews() || mark.obstacle.is_some()) {
+            let mut next = Mark::last(&mark.from);
+            next.obstruct(&format!("the workflow {workflow} has received an early or late firing"));
+            self.chains.workflows.insert(workflow.to_owned(), next);
+        }
+    }
+
+    /// Reports whether a failure matters. That of a pass does only if it may lead to a window.
+    pub(super) fn reports(&self, mark: Option<&Mark>) -> bool {
+        let feeds = |from| self.events.lags.keys().any(|(upstream, _)| upstream == from);
+        mark.is_none_or(|mark| !mark.is_pass() || feeds(&mark.from))
     }
 }

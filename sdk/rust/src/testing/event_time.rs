@@ -23,6 +23,8 @@ pub struct EventClock {
     /// How far a window stays behind one whose results wait for its allowed lateness, by upstream
     /// and downstream function.
     pub lags: HashMap<(String, String), i64>,
+    /// The same for all later functions, by a window function that has a final callback.
+    final_lags: HashMap<String, i64>,
     watermarks: HashMap<String, i64>,
     timers: VecDeque<Timer>,
     /// The event-time functions, upstream first.
@@ -45,6 +47,10 @@ impl EventClock {
         }
         for other in module.functions.iter().filter(|other| upstream.contains(&other.name)) {
             self.add(module, other);
+        }
+        if let Some(spec) = function.windows.filter(|spec| spec.has_final && spec.lateness > 0) {
+            self.final_lags
+                .insert(function.name.clone(), spec.lateness + super::windows::delay(&spec));
         }
         self.order.push(function.name.clone());
     }
@@ -75,11 +81,9 @@ impl EventClock {
     /// Returns the first function that is behind a limit, and the watermark that it may have.
     fn behind(&self, mut limit: i64) -> Option<(String, i64)> {
         for (index, function) in self.order.iter().enumerate() {
-            for ((from, to), lag) in &self.lags {
-                if to == function
-                    && self.order[..index].contains(from)
-                    && self.watermarks[from] < END_OF_TIME
-                {
+            for from in self.order[..index].iter().filter(|f| self.watermarks[*f] < END_OF_TIME) {
+                let lag = self.lags.get(&(from.clone(), function.clone()));
+                if let Some(lag) = lag.or(self.final_lags.get(from)) {
                     limit = limit.min(self.watermarks[from] - lag);
                 }
             }
@@ -88,7 +92,10 @@ impl EventClock {
             }
             // A session fires 1 ms after the event time of its results, which must not be late.
             let own = self.timers.iter().filter(|timer| timer.delivery.from.0 == *function);
-            if own.filter_map(|timer| timer.delivery.firing).any(|(end, _)| end - 1 == limit) {
+            if own
+                .filter_map(|timer| timer.delivery.firing)
+                .any(|(end, timing)| timing.is_some() && end - 1 == limit)
+            {
                 limit -= 1;
             }
         }

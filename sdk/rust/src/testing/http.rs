@@ -1,6 +1,6 @@
 //! Named handlers, held replies, service calls and settings in the harness.
 
-use super::chain::Origin;
+use super::chain::Mark;
 use super::machine::{Caller, failure};
 use super::{Address, Delivery, Harness, Input, Outcome, Output, workflows};
 use crate::named::{INTERNAL, READ};
@@ -28,12 +28,12 @@ pub struct ServiceCall {
     from: Address,
     caller: Option<Caller>,
     /// The firing that has caused the call, and its event time.
-    firing: Option<(Origin, i64)>,
+    firing: Option<(Mark, i64)>,
 }
 
 impl ServiceCall {
-    pub(super) fn caused_by(self, origin: &Origin, time: i64) -> Self {
-        Self { firing: (!matches!(origin, Origin::None)).then(|| (origin.clone(), time)), ..self }
+    pub(super) fn caused_by(self, mark: Option<Mark>, time: i64) -> Self {
+        Self { firing: mark.map(|mark| (mark, time)), ..self }
     }
 }
 
@@ -81,11 +81,8 @@ impl Harness {
         let tag = request.header(":tag").unwrap_or_default();
         let input = body.header(":status", status.to_string()).header(":tag", tag);
         let to = (format!("{}#{}", from.0, request.topic), from.1.clone());
-        let (origin, time) = firing.unwrap_or((Origin::None, self.now));
-        self.run(
-            [Delivery { from, to, time, origin, input, ..Delivery::default() }].into(),
-            self.now,
-        )
+        let (mark, time) = firing.map_or((None, self.now), |(mark, time)| (Some(mark), time));
+        self.run([Delivery { from, to, time, mark, input, ..Delivery::default() }].into(), self.now)
     }
 
     /// Delivers the result of a call whose attempts all went unanswered.

@@ -30,6 +30,17 @@ pub struct Store {
 }
 
 impl Store {
+    /// Reports whether the stores have other entries or values.
+    pub fn differs(&self, other: &Self) -> bool {
+        let contents = |store: &Self| {
+            let entries = store.states.iter().flat_map(|(id, entries)| {
+                entries.iter().map(move |(key, value)| ((*id, key.clone()), value.bytes.clone()))
+            });
+            BTreeMap::from_iter(entries)
+        };
+        contents(self) != contents(other)
+    }
+
     /// Replaces a JSON value state that has no TTL, and returns its old value.
     pub fn replace(&mut self, state: &'static str, value: Option<Vec<u8>>) -> Option<Vec<u8>> {
         let entries =

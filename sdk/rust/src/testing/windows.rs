@@ -2,6 +2,7 @@
 //! tests/event_time.rs compares it with the server's results.
 
 use super::calendar::Calendar;
+use super::chain::Mark;
 use super::event_time::{Clock, NO_WATERMARK};
 use super::{Address, Delivery, Harness, Input, Outcome, Output, Timer};
 use crate::window::{COUNT, MERGE, SESSION, STATE};
@@ -13,8 +14,6 @@ use std::collections::{BTreeMap, VecDeque};
 pub struct KeyWindows {
     by_end: BTreeMap<i64, Contents>,
     count: i64,
-    /// By the ends of their windows.
-    pub histories: BTreeMap<i64, super::chain::History>,
 }
 
 #[derive(Clone)]
@@ -46,6 +45,17 @@ impl KeyWindows {
         let earlier = sessions.next();
         let joined = sessions.find(|later| later.bounds.0 / spec.size == pane).or(earlier);
         Ok(joined.and_then(|session| session.panes.keys().next().copied()).unwrap_or(pane))
+    }
+
+    /// Reports whether some windows of a message have expired. An expired session leaves no trace, so
+    /// one is assumed unless an open session includes the message.
+    fn partly_expired(&self, spec: &Windows, at: i64, closed: i64, merged: &[i64]) -> Result<bool> {
+        if spec.kind != SESSION {
+            let (expired, _) = self.assign(spec, at, at, |end| end + spec.lateness <= closed)?;
+            return Ok(!expired.is_empty());
+        }
+        let included = merged.iter().any(|end| self.by_end[end].bounds.0 <= at);
+        Ok(!spec.processing_time && at + spec.lateness <= closed && !included)
     }
 
     /// Returns the windows of a message by their ends, and the ends of the sessions that it merges.
@@ -112,24 +122,36 @@ impl Harness {
             return self.step(delivery, queue, outcome);
         };
         let Some((end, timing)) = delivery.firing else {
-            let Some(delivery) = self.admit(delivery) else { return Ok(()) };
             return self.add_to_windows(&spec, delivery, queue, outcome);
         };
         let is_open = end > self.closed_through(&spec, &delivery.to);
         let window = self.windows[&delivery.to].by_end.get(&end);
-        let Some(window) = window.filter(|_| is_open || timing != Timing::Early) else {
+        let Some(window) = window.filter(|_| is_open || timing != Some(Timing::Early)) else {
             return Ok(());
         };
         let ((start, end), parts) = (window.bounds, window.parts()?);
-        delivery.origin = self.begin_firing(&spec, &delivery.to, end, timing, parts.clone());
-        let timing = timing as u8;
         let date = match Calendar::of(&spec)? {
             Some(calendar) => format!(r#","date":"{}""#, calendar.date(start)?),
             None => String::new(),
         };
-        let json =
-            format!(r#"{{"start":{start},"end":{end},"timing":{timing}{date},"parts":{parts}}}"#);
-        (delivery.time, delivery.input) = (end - 1, Input::new(json)?.header(":handler", "fire"));
+        let input = |timing: u8| {
+            let bounds = format!(r#""start":{start},"end":{end}"#);
+            let json = format!(r#"{{{bounds},"timing":{timing}{date},"parts":{parts}}}"#);
+            Input::new(json)
+        };
+        let (address, time) = (delivery.to.clone(), end - 1);
+        if spec.has_final && timing == (spec.lateness == 0).then_some(Timing::OnTime) {
+            let mark = self.module.edition.counts_firings_once().then(|| Mark::last(&address.0));
+            let to = (format!("{}#fire", address.0), address.1.clone());
+            let (from, input) = (address.clone(), input(3)?);
+            queue.push_back(Delivery { from, to, time, input, mark, ..Delivery::default() });
+        }
+        delivery.mark = self.mark(&address.0, &spec, timing);
+        if timing.is_none() && delivery.mark.is_none() {
+            return Ok(());
+        }
+        let input = input(timing.unwrap_or(Timing::OnTime) as u8)?;
+        (delivery.time, delivery.input) = (time, input.header(":handler", "fire"));
         self.step(delivery, queue, outcome)
     }
 
@@ -153,13 +175,16 @@ impl Harness {
         if spec.size < 1 || spec.kind != SESSION && !(1..=spec.size).contains(&spec.slide) {
             return Err("a window needs a positive size, and a slide of at most that size".into());
         }
+        let mark = delivery.mark.take();
+        mark.iter().try_for_each(|mark| mark.admit(&delivery.to.0))?;
         let (address, closed) = (delivery.to.clone(), self.closed_through(spec, &delivery.to));
         let time = if spec.processing_time { self.now } else { delivery.time };
         let stored = self.windows.entry(address.clone()).or_default();
         let at = if spec.kind == COUNT { stored.count } else { time };
         let (windows, merged) =
             stored.assign(spec, at, time, |end| end + spec.lateness > closed)?;
-        let Some((_, first)) = windows.first() else {
+        let in_time = mark.is_none() || !stored.partly_expired(spec, at, closed, &merged)?;
+        let Some((_, first)) = windows.first().filter(|_| in_time) else {
             if self.module.edition.keeps_late_records() && !spec.handles_late {
                 let ((target, key), content) = (address, delivery.input.clone());
                 outcome.late_records.push(Output { target, key, topic: String::new(), content });
@@ -184,9 +209,6 @@ impl Harness {
         stored.count += 1;
         for end in &merged {
             stored.by_end.remove(end);
-            if *end != windows[0].0 {
-                stored.histories.remove(end);
-            }
         }
         for (end, mut window) in windows {
             window.panes.insert(pane, data.clone());
@@ -205,24 +227,28 @@ impl Harness {
 
     fn schedule_firings(&mut self, spec: &Windows, address: &Address, end: i64) {
         let (now, is_open) = (self.now, end > self.closed_through(spec, address));
+        let expires = spec.has_final || self.module.edition.counts_firings_once();
         let mut set = |timing, clock, due| {
             let (from, to, firing) = (address.clone(), address.clone(), Some((end, timing)));
             let delivery = Delivery { from, to, firing, ..Delivery::default() };
             self.schedule(clock, Timer { due, token: format!("\0{firing:?}"), delivery });
         };
         if spec.kind == COUNT {
-            set(Timing::OnTime, Clock::Event, NO_WATERMARK); // due before any watermark advances
+            set(Some(Timing::OnTime), Clock::Event, NO_WATERMARK); // due before any watermark advances
         } else if spec.processing_time {
-            set(Timing::OnTime, Clock::Processing, end);
+            set(Some(Timing::OnTime), Clock::Processing, end);
         } else {
             set(
-                if is_open { Timing::OnTime } else { Timing::Late },
+                Some(if is_open { Timing::OnTime } else { Timing::Late }),
                 Clock::Event,
                 END_OF_TIME.min(end - 1 + delay(spec)),
             );
         }
+        if spec.lateness > 0 && expires {
+            set(None, Clock::Event, END_OF_TIME.min(end - 1 + delay(spec) + spec.lateness));
+        }
         if spec.early > 0 && is_open {
-            set(Timing::Early, Clock::Processing, (now / spec.early + 1) * spec.early);
+            set(Some(Timing::Early), Clock::Processing, (now / spec.early + 1) * spec.early);
         }
     }
 }

@@ -135,6 +135,7 @@ impl Harness {
         let caller = delivery.caller();
         let result = if self.is_workflow(&delivery.to.0) {
             let address = (http::split_target(&delivery.to.0).0.to_owned(), delivery.to.1.clone());
+            self.enter_workflow(&address.0, delivery.mark.as_ref());
             let mut run = self.runs.remove(&address).unwrap_or_default();
             let result = self.update(&mut run, &address, delivery, outcome);
             for action in run.actions.drain(..) {
@@ -252,12 +253,14 @@ impl Harness {
         outcome: &mut Outcome,
     ) {
         let (kind, due, output) = (command.kind, self.now + command.time, output(command));
+        let mark = self.chains.workflows.get(&caller.run.0).cloned();
         let delivery = match kind {
             record::CALL => Delivery {
                 role: Role::Call(caller.clone()),
+                mark,
                 ..Delivery::sent(&caller.run, output, event_time)
             },
-            record::SEND => Delivery::sent(&caller.run, output, event_time),
+            record::SEND => Delivery { mark, ..Delivery::sent(&caller.run, output, event_time) },
             record::SLEEP => answer(caller, Record::new(record::RESULT)),
             record::REQUEST => return outcome.calls.push(http::step_call(caller, output)),
             record::EMIT => return outcome.records.push(output),

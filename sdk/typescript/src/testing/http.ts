@@ -96,8 +96,8 @@ export class Exchanges {
       for (const other of waiting) fill(other, effect);
       this.held.delete(token);
     } else if (effect.kind === Effect.Request) {
-      const { type, key, eventTime, withhold } = cause;
-      const result = { type: `${type}#${effect.topicOrToken}`, key, eventTime, withhold, sender: { type, key: text(key) } };
+      const { type, key, eventTime } = cause;
+      const result = { type: `${type}#${effect.topicOrToken}`, key, eventTime, mark: effect.mark, sender: { type, key: text(key) } };
       this.addCall(effect, (value, headers) => ({ ...result, value, headers }));
     } else {
       return false;

@@ -6,6 +6,7 @@ import { Effect, type Header, type Key, type Payload, type Source } from "../hos
 import { sourcesOf } from "../migrate.ts";
 import { type Definition, definitions } from "../registry.ts";
 import type { State } from "../state.ts";
+import { Chains } from "./chains.ts";
 import { startEdition } from "./edition.ts";
 import { Body, encodeKey, encodePayload, sortable, text } from "./formats.ts";
 import { Exchanges, type Reply, route, type ServiceCall } from "./http.ts";
@@ -69,6 +70,7 @@ export class Harness {
   private readonly output: { egress: string; record: EgressRecord }[] = [];
   private readonly queue: Message[] = [];
   private readonly timers = new Timers();
+  private readonly chains = new Chains(this.timers);
   private readonly windows = new Map<string, KeyWindows>();
   private readonly late: Message[] = [];
   private busy = false;
@@ -81,9 +83,9 @@ export class Harness {
     startEdition();
     this.execute = nodeApis ? async (handler) => handler() : inSandbox;
     this.time = now;
-    const { config, timers, exchanges, queue } = this;
+    const { config, timers, chains, exchanges, queue } = this;
     const callbacks = { now: () => this.time, dispatch: this.dispatch.bind(this), apply: this.apply.bind(this) };
-    this.workflows = new Workflows({ config, nodeApis, timers, exchanges, queue, ...callbacks });
+    this.workflows = new Workflows({ config, nodeApis, timers, chains, exchanges, queue, ...callbacks });
   }
 
   /** The value of ctx.now. Only advance changes it. */
@@ -266,10 +268,13 @@ export class Harness {
     if (definition(message.type).step) throw new Error(`${message.type} is a step; use runSteps`);
     const invocation = this.begin(message);
     if (accumulator) invocation.values[0]!.set("", encodeKey(accumulator)); // the window state comes first
-    await this.execute(() => definition(message.type).bind(invocation)(Boolean(message.valueType)));
-    const { withhold } = message;
-    if (withhold && invocation.wrote) invocation.message.withhold = (result) => withhold({ ...result, stored: true });
-    if (invocation.effects.some(({ kind }) => sending.includes(kind))) message.onSend?.();
+    try {
+      await this.execute(() => definition(message.type).bind(invocation)(Boolean(message.valueType)));
+      invocation.discarded = !this.chains.screen(invocation);
+    } catch (error) {
+      if (this.chains.reports(message)) throw error;
+      return invocation;
+    }
     if (!message.readOnly) this.commit(invocation);
     else if (invocation.wrote || invocation.effects.length > 0) throw new Error("a read-only handler can only respond");
     return invocation;
@@ -286,14 +291,16 @@ export class Harness {
     return new Invocation(message, this.time, values.map(open), collections.map(open), this.config);
   }
 
-  private commit({ message, values, collections, effects, reply }: Invocation): void {
+  private commit({ message, values, collections, effects, reply, discarded }: Invocation): void {
     for (const { kind, target } of effects) {
       if ([Effect.Send, Effect.Later, Effect.At].includes(kind)) definition(target.split("#")[0]!); // throws if unknown
     }
-    if (!message.migration) for (const table of values) table.get(""); // any invocation renews the idle TTL of a value
-    for (const table of collections) if (table instanceof BroadcastTable) table.publish();
-    const tables = [...values, ...collections];
-    this.stored.set(addressOf(message), new Map(tables.map((table) => [table.state, table.sorted()])));
+    if (!discarded) {
+      if (!message.migration) for (const table of values) table.get(""); // any invocation renews the idle TTL of a value
+      for (const table of collections) if (table instanceof BroadcastTable) table.publish();
+      const tables = [...values, ...collections];
+      this.stored.set(addressOf(message), new Map(tables.map((table) => [table.state, table.sorted()])));
+    }
     for (const effect of effects) {
       if (!this.exchanges.apply(message, effect, reply)) this.apply(message, effect);
     }
@@ -308,10 +315,8 @@ export class Harness {
       return;
     }
     const sender = { type: cause.type, key: text(cause.key) };
-    const message: Message = { type: target, key, value, valueType, sender, eventTime: effect.eventTime };
+    const message: Message = { type: target, key, value, valueType, sender, eventTime: effect.eventTime, mark: effect.mark };
     const owner = addressOf(cause);
-    const ownTimer = kind !== Effect.Send && addressOf({ ...message, type: target.split("#")[0]! }) === owner;
-    if (!ownTimer) message.withhold = cause.withhold;
     const token = effect.topicOrToken;
     if (kind === Effect.Cancel) this.timers.cancel(owner, token);
     if (kind === Effect.Punctuate) this.timers.advanceWatermark(effect.delay);
@@ -320,8 +325,6 @@ export class Harness {
     if (kind === Effect.Send) this.queue.push(message);
   }
 }
-
-const sending: Effect[] = [Effect.Send, Effect.Later, Effect.At, Effect.Request];
 
 function addressOf(message: Message): string {
   return `${message.type} ${sortable(message.key)}`;

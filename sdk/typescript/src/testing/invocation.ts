@@ -3,6 +3,7 @@ import { configMap, Effect, Kind, wholeMap } from "../host.ts";
 import { effectJson } from "../exact/destination.ts";
 import type { Address, Details, EntryKey, Format, Header, Host, Key, Payload, Source } from "../host.ts";
 import type { Window } from "../window.ts";
+import type { Mark } from "./chains.ts";
 import { decode, encode, encodeKey, encodePayload } from "./formats.ts";
 import { fill, Reply } from "./http.ts";
 import { entryId, type Table } from "./table.ts";
@@ -19,13 +20,8 @@ export interface Message {
   watermark?: number;
   migration?: true;
   /** Set on the timer of a window. */
-  firing?: Pick<Window, "end" | "timing">;
-  /** Set if the message stems from a firing that another may replace. A window calls it instead of adding the message. */
-  withhold?: (message: Message) => void;
-  /** Set with withhold if a handler on the message's way has written state. */
-  stored?: boolean;
-  /** Called if the handler sends a message, sets a timer or calls a service. */
-  onSend?: () => void;
+  firing?: { end: number; timing: Window["timing"] | "expiry" };
+  mark?: Mark;
   /** Set if a workflow waits for the reply. */
   awaited?: true;
   /** Runs instead of a handler, to advance a workflow. */
@@ -43,6 +39,7 @@ export interface PendingEffect {
   timestamp: number;
   eventTime: number;
   headers: Header[];
+  mark?: Mark;
 }
 
 /** The host of one invocation. It collects changes for the harness to commit. */
@@ -51,6 +48,8 @@ export class Invocation implements Host {
   reply?: Reply;
   /** Whether the invocation has set or deleted any state. */
   wrote = false;
+  /** Whether a chain of windows has discarded those writes. */
+  discarded = false;
   /** The event time that the handler has set for its following messages. */
   private stamp?: number;
 

@@ -13,6 +13,8 @@ export interface Entry {
 export class Table {
   private readonly entries = new Map<string, Entry>();
   private readonly isList: boolean;
+  /** Whether a write has changed an entry. */
+  changed = false;
 
   constructor(
     readonly state: State,
@@ -32,11 +34,14 @@ export class Table {
 
   set(key: EntryKey, value: Uint8Array): void {
     if (this.isList) key = this.entries.size;
+    const old = this.entries.get(entryId(key));
+    this.changed ||= !old || sortable(old.value) !== sortable(value);
     const expiresAt = this.now + (this.state.expires?.millis ?? Infinity);
     this.entries.set(entryId(key), { key: encodeEntryKey(key), value, expiresAt });
   }
 
   delete(key: EntryKey): void {
+    this.changed ||= this.isList ? this.entries.size > 0 : this.entries.has(entryId(key));
     if (this.isList) this.fill(this.sorted().slice(1));
     else this.entries.delete(entryId(key));
   }
@@ -74,10 +79,12 @@ export class BroadcastTable extends Table {
   }
 
   override set(key: EntryKey, value: Uint8Array): void {
+    this.changed = true;
     this.next.set(key, value);
   }
 
   override delete(key: EntryKey): void {
+    this.changed = true;
     this.next.delete(key);
   }
 

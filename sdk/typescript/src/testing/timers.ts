@@ -1,6 +1,7 @@
 // Timers and watermarks in the harness.
 import { endOfTime, noWatermark } from "../duration.ts";
 import { type Definition, definitions } from "../registry.ts";
+import { lagOf } from "./chains.ts";
 import type { Message } from "./invocation.ts";
 
 export interface Timer {
@@ -66,7 +67,8 @@ export class Timers {
   private advanceOne(order: string[], limit: number): boolean {
     for (const [index, type] of order.entries()) {
       for (const from of order.slice(0, index)) {
-        const lag = this.lags.get(`${from} ${type}`);
+        const spec = definitions.get(from)!.window?.windows;
+        const lag = spec?.final && spec.lateness > 0 ? lagOf(spec) : this.lags.get(`${from} ${type}`);
         if (lag && this.watermark(from) < endOfTime) limit = Math.min(limit, this.watermark(from) - lag);
       }
       if (this.watermark(type) < limit) {

@@ -5,6 +5,7 @@ import { rules } from "../edition.ts";
 import type { Windows } from "../host.ts";
 import { timings, type Window } from "../window.ts";
 import { Calendar } from "./calendar.ts";
+import { markOf } from "./chains.ts";
 import { encodeKey, text } from "./formats.ts";
 import type { Message } from "./invocation.ts";
 import type { Timers } from "./timers.ts";
@@ -46,12 +47,6 @@ export class KeyWindows {
   private readonly delay: number;
   private count = 0;
 
-  private firings = 0;
-  /** By end, the contents whose messages other windows add. */
-  private readonly results = new Map<number, string>();
-  /** By "END TARGET", the last firing that has reached a window function. */
-  private readonly lanes = new Map<string, { firing: number; added: boolean }>();
-
   constructor(
     private readonly spec: Windows,
     private readonly owner: string,
@@ -65,42 +60,25 @@ export class KeyWindows {
 
   /** Handles a message to the default handler, or one of the windows' timers. */
   async receive(message: Message, now: number, invoke: Invoke): Promise<void> {
-    if (message.withhold) return message.withhold({ ...message, withhold: undefined });
-    if (!message.firing) return this.add(message, now, invoke);
+    const { type, mark } = message;
+    if (mark?.obstacle) throw new Error(`${type} cannot add this result of ${mark.from} exactly once: ${mark.obstacle}`);
+    if (!message.firing) return this.add({ ...message, mark: undefined }, Boolean(mark), now, invoke);
     const { end, timing } = message.firing;
     const window = this.byEnd.get(end);
     if (!window || (timing === "early" && this.closed(end, message, now))) return;
     const date = this.calendar ? `,"date":"${this.calendar.date(window.start)}"` : "";
     const bounds = `"start":${window.start},"end":${window.end}${date}`;
-    const value = encodeKey(`{${bounds},"timing":${timings.indexOf(timing)},"parts":${partsOf(window)}}`);
-    const contents = partsOf(window);
-    const count = () => void this.results.set(end, contents);
-    if (timing === "onTime") count();
-    const withhold = this.withholder(message.type, end, timing, contents);
-    const onSend = timing === "late" ? count : undefined;
-    await invoke(toHandler("fire", { ...message, value, eventTime: window.end - 1, withhold, onSend }));
-  }
-
-  /** Returns Message.withhold for a firing, so that other windows add a window's final result once. */
-  private withholder(type: string, end: number, timing: Window["timing"], contents: string): Message["withhold"] {
-    const { lateness, early, processingTime } = this.spec;
-    if (!rules().countsFiringsOnce || (lateness === 0 && early === 0)) return undefined;
-    const firing = ++this.firings;
-    const expiry = processingTime ? { due: end } : { due: this.due(end + lateness), watermarkOf: type };
-    return (result) => {
-      if (timing === "early" && !result.stored) return;
-      const lane = this.lanes.get(`${end} ${result.type}`) ?? { firing, added: false };
-      this.lanes.set(`${end} ${result.type}`, lane);
-      if (!lane.added) lane.firing = Math.max(lane.firing, firing);
-      if (lateness > 0) this.timers.chain(type, result.type, lateness + this.delay);
-      const atExpiry = (action: () => void) => this.timers.set({ ...expiry, owner: this.owner, token: "", message: { ...result, action } });
-      const release = () => {
-        if (lane.firing !== firing || this.results.get(end) !== contents) return;
-        lane.added = true;
-        this.queue.push(result);
-      };
-      atExpiry(() => atExpiry(release)); // after a firing that is due at the same time
+    const firing = (code: number): Message => {
+      const value = encodeKey(`{${bounds},"timing":${code},"parts":${partsOf(window)}}`);
+      return { ...message, type: `${type}#fire`, firing: undefined, value, eventTime: window.end - 1 };
     };
+    const once = rules().countsFiringsOnce;
+    if (this.spec.final && timing === (this.spec.lateness > 0 ? "expiry" : "onTime")) {
+      this.queue.push({ ...firing(3), mark: once ? { stage: "final", from: type, hops: 0 } : undefined });
+    }
+    const next = once ? markOf(type, this.spec, timing) : undefined;
+    if (timing !== "expiry") await invoke({ ...firing(timings.indexOf(timing)), mark: next });
+    else if (next) await invoke({ ...firing(0), mark: next });
   }
 
   private due(end: number): number {
@@ -112,15 +90,18 @@ export class KeyWindows {
     return this.spec.processingTime ? end <= now : this.due(end) <= this.timers.watermark(type);
   }
 
-  private async add(message: Message, now: number, invoke: Invoke): Promise<void> {
+  private async add(message: Message, isResult: boolean, now: number, invoke: Invoke): Promise<void> {
     const { kind, size, lateness, processingTime, full } = this.spec;
     const time = processingTime ? now : message.eventTime;
     const at = kind === "count" ? this.count : time;
     const isLive = (end: number) => !this.closed(end + lateness, message, now);
     const sessions = kind === "session" ? [...this.byEnd.values()] : [];
     const merged = sessions.filter(({ start, end }) => isLive(end) && start <= at + size && at <= end);
-    const windows = [...this.assign(at, time, merged)].filter(([end]) => isLive(end));
-    if (!windows[0]) {
+    const assigned = [...this.assign(at, time, merged)];
+    const windows = assigned.filter(([end]) => isLive(end));
+    // The result of another window must be in time for all of its windows.
+    const partly = kind === "session" ? !processingTime && !isLive(at) && !merged.some(({ start }) => start <= at) : windows.length < assigned.length;
+    if (!windows[0] || (isResult && partly)) {
       if (rules().keepsLateRecords && !this.spec.handlesLate) this.late.push(message);
       return void (await invoke(toHandler("late", message)));
     }
@@ -129,10 +110,7 @@ export class KeyWindows {
     let data = await invoke(message, windows[0][1].panes.get(pane));
     if (full) data = (data ? `${data},` : "") + text(message.value!);
     this.count++;
-    for (const { end } of merged) {
-      this.byEnd.delete(end);
-      if (end !== windows[0][0]) this.results.delete(end);
-    }
+    for (const { end } of merged) this.byEnd.delete(end);
     for (const [end, window] of windows) {
       window.panes.set(pane, data!);
       this.byEnd.set(end, window);
@@ -178,8 +156,8 @@ export class KeyWindows {
   }
 
   private schedule(end: number, cause: Message, now: number): void {
-    const [{ kind, early, processingTime }, { type, key }] = [this.spec, cause];
-    const set = (timing: Window["timing"], due: number, watermarkOf?: string) => {
+    const [{ kind, early, lateness, processingTime, final }, { type, key }] = [this.spec, cause];
+    const set = (timing: Window["timing"] | "expiry", due: number, watermarkOf?: string) => {
       const sender = { type, key: text(key) };
       const message = { type, key, sender, value: null, eventTime: due - this.delay, firing: { end, timing } };
       this.timers.set({ due, watermarkOf, owner: this.owner, token: `\0${timing} ${end}`, message });
@@ -188,6 +166,7 @@ export class KeyWindows {
     if (kind === "count") set("onTime", noWatermark, type); // due before any watermark advances
     else if (processingTime) set("onTime", end);
     else set(closed ? "late" : "onTime", this.due(end), type);
+    if (lateness > 0 && (final || rules().countsFiringsOnce)) set("expiry", this.due(end + lateness), type);
     if (early > 0 && !closed) set("early", (Math.floor(now / early) + 1) * early);
   }
 }

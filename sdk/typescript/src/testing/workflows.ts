@@ -3,6 +3,7 @@ import { Effect, type Header } from "../host.ts";
 import { TerminalError } from "../http.ts";
 import { definitions, InvalidMessageError } from "../registry.ts";
 import { Flag, Kind } from "../workflow/protocol.ts";
+import type { Chains } from "./chains.ts";
 import type { Command } from "./execution.ts";
 import { Body, encodeKey, encodePayload, sortable, text } from "./formats.ts";
 import { type Exchanges, fill, onFill, Reply, splitTarget } from "./http.ts";
@@ -29,6 +30,7 @@ export interface Surroundings {
   config: ReadonlyMap<string, string>;
   nodeApis: boolean;
   timers: Timers;
+  chains: Chains;
   exchanges: Exchanges;
   queue: Message[];
   dispatch: (message: Message) => Promise<Reply | undefined>;
@@ -67,7 +69,9 @@ export class Workflows {
     return reply;
   }
 
-  private handle({ type: target, key, value, valueType, headers = [], source, eventTime }: Message, caller: Caller): void {
+  private handle(message: Message, caller: Caller): void {
+    const { type: target, key, value, valueType, headers = [], source, eventTime } = message;
+    this.world.chains.enterWorkflow(message);
     const { type, handler, query } = splitTarget(target);
     const run = this.machine(type, key);
     const content = { value, valueType, source, headers: query ? [...headers, [":query", encodeKey(query)] satisfies Header] : headers };
@@ -113,9 +117,10 @@ export class Workflows {
     const { timers, exchanges, queue, now, apply } = this.world;
     const { target, key, value, valueType, delay } = effect;
     const { eventTime } = self;
+    const mark = this.world.chains.workflows.get(self.type);
     const task = (action: Message["action"]): Message => ({ ...self, action });
     if (kind === Kind.Emit) apply(self, effect);
-    if (kind === Kind.Send) apply(self, { ...effect, eventTime, kind: delay > 0 ? Effect.Later : Effect.Send });
+    if (kind === Kind.Send) apply(self, { ...effect, eventTime, mark, kind: delay > 0 ? Effect.Later : Effect.Send });
     if (kind === Kind.Request) {
       exchanges.addCall({ ...effect, valueType: effect.topicOrToken }, (value, headers) => task(() => resolve(response(value, headers))));
     }
@@ -127,7 +132,7 @@ export class Workflows {
     }
     if (kind !== Kind.Call) return undefined;
     const sender = { type: self.type, key: text(self.key) };
-    queue.push(task(() => this.call({ type: target, key, value, valueType, headers: effect.headers, eventTime, sender, awaited: true }, resolve)));
+    queue.push(task(() => this.call({ type: target, key, value, valueType, headers: effect.headers, eventTime, sender, mark, awaited: true }, resolve)));
     return isChild(target) ? () => queue.push(task(() => this.machine(splitTarget(target).type, key).cancelFrom(resolve))) : undefined;
   }
 
