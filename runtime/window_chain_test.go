@@ -311,6 +311,7 @@ func TestAChangeOfEditionOrLatenessCountsNothingTwice(t *testing.T) {
 		"back":                    {[2]int{2, 1}, [2]abi.Windows{late, late}, []string{"5 10", "15 1", "10"}, []string{"6 5"}, 16, ""},
 		"no more lateness":        {[2]int{2, 2}, [2]abi.Windows{late, tumblingOf10(0)}, []string{"5 10", "15 1", "10", "6 5"}, nil, 16, ""},
 		"more lateness":           {[2]int{2, 2}, [2]abi.Windows{late, tumblingOf10(200)}, []string{"5 10", "10"}, []string{"150", "6 5"}, 15, ""},
+		"longer for overlapping":  {[2]int{2, 2}, [2]abi.Windows{shorter, sliding}, []string{"5 10", "15 1", "24"}, []string{"12 2"}, 24, "3"},
 		"shorter for overlapping": {[2]int{2, 2}, [2]abi.Windows{sliding, shorter}, []string{"5 10", "15 1", "20"}, []string{"40"}, 1, "10 10"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -326,6 +327,20 @@ func TestAChangeOfEditionOrLatenessCountsNothingTwice(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestATaintedWorkflowIsRememberedInAJobWithoutEventTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newChainJob(t)
+		job := j.forwarding(2, abi.Windows{Kind: abi.WindowSliding, Size: 20_000, Slide: 20_000, Early: 500, ProcessingTime: true})
+		job.Modules[0].Description.Functions[2].States[0].Windows.ProcessingTime = true
+		j.Deploy(job)
+		j.step("workflow", "5 4")
+		j.restart()
+		time.Sleep(3 * time.Minute)
+		j.expect()
+		j.expectRefusals("the workflow t/flow", "4", "4")
+	})
 }
 
 func TestFinalGetsALargeWindowOnce(t *testing.T) {

@@ -60,6 +60,7 @@ const (
 	ByItself
 	ByEdition1
 	ByLateness
+	ByReopening
 )
 
 // A pass discards the state writes that would end a loop of messages or timers, so it needs limits.
@@ -215,6 +216,8 @@ func (m Mark) Refusal(from, by, to string) string {
 		why, fix = "it may have added an earlier firing of the same window in edition 1", "correct that total with this value, and delete this dead letter"
 	case ByLateness:
 		why, fix = ShortenedLateness, "correct that total, and delete this dead letter"
+	case ByReopening:
+		why, fix = "a longer allowed lateness has opened the window again, with a part of the contents that it has sent", "correct that total, and delete this dead letter"
 	}
 	return to + " cannot add this result of " + from + " exactly once: " + why + "; " + fix + " (see weir help windows)"
 }
@@ -243,6 +246,11 @@ func ParseMark(b []byte) Mark {
 
 // Lag returns how far the watermark is past a window's last millisecond when the window expires.
 func Lag(spec *abi.Windows) int64 { return spec.Delay() + spec.Lateness }
+
+// Overlaps reports whether consecutive windows share panes.
+func Overlaps(spec *abi.Windows) bool {
+	return spec.Kind != abi.WindowSession && spec.Slide < spec.Size
+}
 
 // Last reports whether the window has expired with this firing, so that its final callback is due.
 func (f *Firing) Last(spec *abi.Windows) bool {

@@ -256,7 +256,7 @@ func (o *Operator) finish(t Timer, end int64) bool {
 	switch {
 	case t.Action == Early, t.Action == Late && o.cleansEarly() && o.expired(end):
 		return false
-	case t.Action == Cleanup && o.cleansEarly() && o.Spec.Slide < o.Spec.Size:
+	case t.Action == Cleanup && o.Finals && Overlaps(o.Spec):
 		o.Store.CancelTimer(t) // a delayed on-time firing may have set it again
 		return true
 	case t.Action == Cleanup || o.Spec.Lateness == 0 && (t.Action == OnTime || !o.Finals):

@@ -20,6 +20,7 @@ func TestAManifestKeepsWarningsChainsAndLateRecords(t *testing.T) {
 	m.EventTime = &checkpoint.EventTime{Chains: checkpoint.Chains{
 		{Kind: checkpoint.ChainAdded, From: "shop/minute", Until: 4},
 		{Kind: checkpoint.ChainEdition, From: "shop/minute", Number: 1, Until: 5},
+		{Kind: checkpoint.ChainExpired, From: "shop/minute", Lag: 1, Until: 3},
 		{Kind: checkpoint.ChainFailed, From: "shop/minute", Until: 2, Program: "ab"},
 		{Kind: checkpoint.ChainTainted, From: "shop/minute", To: "shop/relay", Until: 2, Program: "ab"},
 		{Kind: checkpoint.ChainWaits, From: "shop/minute", To: "shop/hour", Lag: 6, Until: 7},

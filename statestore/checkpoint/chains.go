@@ -29,6 +29,8 @@ const (
 	ChainEdition ChainKind = "edition"
 	// ChainAdded: a window has added firings in edition 1, of windows that start up to Until.
 	ChainAdded ChainKind = "added"
+	// ChainExpired: overlapping windows have expired with this Lag, up to the watermark Until.
+	ChainExpired ChainKind = "expired"
 	// ChainTainted: the state of To depends on firings that were not final. The record applies while
 	// the job has the modules that Program identifies. Until is the job's version.
 	ChainTainted ChainKind = "tainted"

@@ -30,7 +30,7 @@ func (c *Clock) feeders(stage int) iter.Seq2[uint16, int64] {
 	}
 }
 
-// noteWindows records each window function's changes of edition, and the wait for its final callback.
+// noteWindows records each window function's changes of edition and lateness, and the wait for its final callback.
 // Nothing announces where that callback will send, so all later functions wait.
 func (c *Clock) noteWindows() {
 	s := c.scope
@@ -46,6 +46,9 @@ func (c *Clock) noteWindows() {
 		wait := checkpoint.Chain{Kind: checkpoint.ChainWaits, From: f.FullName, Lag: window.Lag(f.Windows), Until: watermark + window.Lag(f.Windows)}
 		if f.Windows.Final && f.Windows.Lateness > 0 {
 			s.Chains = s.Chains.With(wait)
+		}
+		if window.Overlaps(f.Windows) {
+			s.Chains = s.Chains.With(checkpoint.Chain{Kind: checkpoint.ChainExpired, From: f.FullName, Lag: wait.Lag, Until: watermark})
 		}
 		for _, old := range s.Chains.Of(checkpoint.ChainWaits, f.FullName) {
 			if old.To != "" && old.Lag < wait.Lag && old.Until >= watermark { // more lateness has postponed pending passes

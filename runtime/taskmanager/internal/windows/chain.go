@@ -145,31 +145,28 @@ func (c Chains) firingMark(id uint16, f *window.Firing) (mark window.Mark, neede
 	spec, once := function.Windows, function.Edition.CountsFiringsOnce()
 	closedOnce := c.closedInEdition2(id, f.End)
 	mark = window.MarkOf(id, spec, closedOnce || once && f.Timing != window.OnTime, f)
-	reopened := spec.Lateness > 0 && !c.closedInEdition2(id, firstEnd(spec, f))
-	switch alone := c.Scope.Plan.WindowFunctions == 1; {
+	alone := c.Scope.Plan.WindowFunctions == 1
+	switch {
 	case f.Timing == window.Cleanup && (alone || !closedOnce):
 		return mark, false
-	case mark.Stage <= window.Repeated && !once, f.Timing == window.Early && !alone:
 	case alone && mark.Stage == window.PassPreview:
-		mark = mark.Obstructed(window.ByItself, id)
-	case f.Timing == window.Early:
-	case f.Timing == window.Cleanup && c.shortened(id, f):
-		mark = mark.Obstructed(window.ByLateness, id)
-	case !closedOnce && f.Timing == window.OnTime && spec.Early == 0 && spec.Kind != abi.WindowSession: // its first firing
-	case once && (reopened || c.addedInEdition1(id, f)):
+		return mark.Obstructed(window.ByItself, id), true
+	case f.Timing == window.Early, !once && !closedOnce:
+		return mark, true
+	case !closedOnce && f.Timing == window.OnTime && spec.Early == 0 && spec.Kind != abi.WindowSession:
+		return mark, true // it was due before the move, and is the window's first firing
+	}
+	if once && (spec.Lateness > 0 && !c.closedInEdition2(id, firstEnd(spec, f)) || c.addedInEdition1(id, f)) {
 		mark.Stage, mark.From = max(mark.Stage, window.Repeatable), id
 		mark = mark.Obstructed(window.ByEdition1, id)
 	}
-	return mark, true
+	return c.checkLateness(mark, f), true
 }
 
 // finalMark returns the mark for a call of the final callback.
 func (c Chains) finalMark(id uint16, f *window.Firing) window.Mark {
-	mark := window.Mark{Stage: window.Final, From: id, Start: f.Start}
-	switch {
-	case f.Timing == window.Cleanup && c.shortened(id, f):
-		return mark.Obstructed(window.ByLateness, id)
-	case c.addedInEdition1(id, f):
+	mark := c.checkLateness(window.Mark{Stage: window.Final, From: id, Start: f.Start}, f)
+	if c.addedInEdition1(id, f) {
 		return mark.Obstructed(window.ByEdition1, id)
 	}
 	return mark
@@ -216,13 +213,24 @@ func (c Chains) addedInEdition1(id uint16, f *window.Firing) bool {
 	return spec.Lateness > 0 && firstEnd(spec, f)-1+spec.Delay() <= unknown || spec.Early > 0 && f.Start <= unknown+ahead+1
 }
 
-// shortened reports whether a window that shares panes has closed with a longer allowed lateness.
-func (c Chains) shortened(id uint16, f *window.Firing) bool {
-	spec := c.Scope.Plan.Functions[id].Windows
-	return spec.Kind != abi.WindowSession && spec.Slide < spec.Size &&
-		slices.ContainsFunc(c.Scope.Chains.Of(checkpoint.ChainWaits, c.name(id)), func(r checkpoint.Chain) bool {
-			return r.Lag > window.Lag(spec) && f.End-1+r.Lag <= r.Until
-		})
+// checkLateness obstructs the final result of a window that shares panes with others, if a change of
+// the allowed lateness has left it with only some of them.
+func (c Chains) checkLateness(mark window.Mark, f *window.Firing) window.Mark {
+	spec, name := c.Scope.Plan.Functions[mark.From].Windows, c.name(mark.From)
+	if f.Timing != window.Cleanup || !window.Overlaps(spec) {
+		return mark
+	}
+	for _, r := range c.Scope.Chains.Of(checkpoint.ChainWaits, name) {
+		if r.Lag > window.Lag(spec) && f.End-1+r.Lag <= r.Until {
+			return mark.Obstructed(window.ByLateness, mark.From)
+		}
+	}
+	for _, r := range c.Scope.Chains.Of(checkpoint.ChainExpired, name) {
+		if r.Lag < window.Lag(spec) && f.End-1+r.Lag <= r.Until && r.Until < functions.EndOfTime {
+			return mark.Obstructed(window.ByReopening, mark.From)
+		}
+	}
+	return mark
 }
 
 // lateAdvice explains why a message is late if it is the result of another window.
