@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"regexp"
@@ -102,6 +103,17 @@ func (c *cluster) start(ctx context.Context) error {
 	}
 	c.invoker, err = c.shell(ctx, "weir token create load --role invoker --namespace '*'")
 	return err
+}
+
+// reusable spreads the jobs again after an event, and reports whether that succeeded.
+func (c *cluster) reusable(ctx context.Context) bool {
+	for _, j := range c.jobs {
+		if err := j.spread(ctx); err != nil {
+			log.Print("starting a new cluster: ", err)
+			return false
+		}
+	}
+	return true
 }
 
 // substitute replaces the addresses, paths and names in a command of the manual.

@@ -88,15 +88,32 @@ func (j *job) operate(ctx context.Context, command string) error {
 	return err
 }
 
-// spread waits until every TaskManager has one task and the standbys are ready, and returns the
-// placement. After an eviction it pauses and resumes the job, which is faster than the rebalancer.
-func (j *job) spread(ctx context.Context) (hosts []string, err error) {
+// spread gives every TaskManager one task. It pauses and resumes an uneven job, which is faster than
+// the rebalancer. That fails while the scheduler still avoids a host, or a pair of hosts.
+func (j *job) spread(ctx context.Context) error {
+	for resumed := false; ; resumed = true {
+		var hosts []string
+		err := eventually(ctx, j.limit, func() (err error) {
+			hosts, err = j.placement(ctx, j.name)
+			return err
+		})
+		if err != nil || slices.Equal(slices.Sorted(slices.Values(hosts)), taskManagers) {
+			return err
+		}
+		if resumed {
+			return fmt.Errorf("job %s stays on %v", j.name, hosts)
+		}
+		if err := errors.Join(j.operate(ctx, "pause"), j.operate(ctx, "resume")); err != nil {
+			return err
+		}
+	}
+}
+
+// awaitReady waits until all tasks run and the standbys are ready, and returns the placement.
+func (j *job) awaitReady(ctx context.Context) (hosts []string, err error) {
 	err = eventually(ctx, startLimit, func() error {
 		if hosts, err = j.placement(ctx, j.name); err != nil {
 			return err
-		}
-		if !slices.Equal(slices.Sorted(slices.Values(hosts)), taskManagers) {
-			return errors.Join(fmt.Errorf("job %s stays on %v", j.name, hosts), j.operate(ctx, "pause"), j.operate(ctx, "resume"))
 		}
 		view, err := j.view(ctx, j.name)
 		if s := view.Standby; err == nil && j.name == standby && (s == nil || s.Ready < s.Wanted) {

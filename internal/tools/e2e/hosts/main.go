@@ -90,7 +90,7 @@ func isolate(ctx context.Context, o *options) error {
 	return os.RemoveAll(dir)
 }
 
-// runEvents keeps a cluster until the election changes or an event fails.
+// runEvents keeps a cluster while it is reusable, the election is the same and events pass.
 func runEvents(ctx context.Context, o *options) (err error) {
 	w := &world{options: o}
 	var c *cluster
@@ -104,7 +104,7 @@ func runEvents(ctx context.Context, o *options) (err error) {
 			log.Printf("skipping %s: PostgreSQL cannot run in a user namespace", e.name)
 			continue
 		}
-		if c == nil || c.election != e.election {
+		if c == nil || c.election != e.election || !c.reusable(ctx) {
 			if err := c.close(); err != nil {
 				return err
 			}

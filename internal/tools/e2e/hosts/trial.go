@@ -89,7 +89,7 @@ func step(name string, err error) error {
 	return nil
 }
 
-// settle deploys and spreads the jobs, and records the state that the fault starts from.
+// settle deploys the jobs, and records the state that the fault starts from.
 func (t *trial) settle(ctx context.Context) (err error) {
 	names := []string{plain, standby}
 	if t.dependency == redis || t.dependency == postgres {
@@ -104,8 +104,11 @@ func (t *trial) settle(ctx context.Context) (err error) {
 	}
 	t.placed = map[string][]string{}
 	for _, j := range t.loaded {
-		if t.placed[j.name], err = j.spread(ctx); err != nil {
+		if t.placed[j.name], err = j.awaitReady(ctx); err != nil {
 			return err
+		}
+		if !slices.Contains(t.placed[j.name], victim) {
+			return fmt.Errorf("job %s has no task on %s", j.name, victim)
 		}
 	}
 	if t.firstLeader, err = t.leader(ctx); err == nil {
