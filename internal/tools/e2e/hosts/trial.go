@@ -237,7 +237,8 @@ func (t *trial) verify() error {
 	if t.moved != nil {
 		errs = append(errs, fmt.Errorf("job %s moved from %v to %v", t.moved[0], t.placed[t.moved[0]], t.moved[1:]))
 	}
-	if (t.role == everyHost || t.role == follower) && t.leaderChanged() {
+	// With the Kafka election, a standby replaces a leader whose RPC port refuses connections.
+	if (t.role == everyHost || t.role == follower && t.dependency != leader) && t.leaderChanged() {
 		errs = append(errs, errors.New("the leader changed"))
 	}
 	return errors.Join(errs...)
