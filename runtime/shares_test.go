@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strconv"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +26,9 @@ type sharedJob struct {
 	t        *testing.T
 	keys     [2]string // one of each task
 	requests int
+
+	mu     sync.Mutex
+	called []string // the bodies that the service has received, truncated
 }
 
 func (j *sharedJob) module() runtimetest.Module {
@@ -44,12 +49,25 @@ func (j *sharedJob) module() runtimetest.Module {
 	}...)
 }
 
+func (j *sharedJob) spec() *functions.Job {
+	job := inEdition2(j.Job("job", "v1", 2))
+	job.Egresses, job.Modules[0].Retry.Attempts = nil, 1
+	job.HTTP.Rules = map[string]functions.AccessRule{"t/f": {Allow: "true", Anonymous: true}}
+	job.Services = []functions.Service{{ID: "slow", URL: "http://slow.invalid", Concurrency: 16, Retry: functions.Retry{Attempts: 1}}}
+	specs := job.Modules[0].Description.Functions
+	specs[len(specs)-1].Handlers = []functions.HandlerSpec{{Name: "done", Access: "internal"}}
+	return job
+}
+
 func withSharedJob(t *testing.T, processes int, test func(*testing.T, *sharedJob)) {
 	synctest.Test(t, func(t *testing.T) {
 		j := &sharedJob{Cluster: runtimetest.New(t, runtimetest.NewBroker(1)), t: t}
 		j.Modules["v1"], j.Log, j.Processes, j.Piped = j.module(), io.Discard, processes, true
 		j.Configure = func(c *taskmanager.Config) {
-			c.CallService = func(ctx context.Context, _ *router.ServiceRequest) (router.ServiceResponse, error) {
+			c.CallService = func(ctx context.Context, r *router.ServiceRequest) (router.ServiceResponse, error) {
+				j.mu.Lock()
+				j.called = append(j.called, string(r.Body[:min(len(r.Body), 8)]))
+				j.mu.Unlock()
 				select {
 				case <-time.After(time.Minute):
 				case <-ctx.Done():
@@ -57,12 +75,7 @@ func withSharedJob(t *testing.T, processes int, test func(*testing.T, *sharedJob
 				return router.ServiceResponse{Status: 200}, ctx.Err()
 			}
 		}
-		job := inEdition2(j.Job("job", "v1", 2))
-		job.Egresses, job.Modules[0].Retry.Attempts = nil, 1
-		job.HTTP.Rules = map[string]functions.AccessRule{"t/f": {Allow: "true", Anonymous: true}}
-		job.Services = []functions.Service{{ID: "slow", URL: "http://slow.invalid", Concurrency: 16, Retry: functions.Retry{Attempts: 1}}}
-		specs := job.Modules[0].Description.Functions
-		specs[len(specs)-1].Handlers = []functions.HandlerSpec{{Name: "done", Access: "internal"}}
+		job := j.spec()
 		j.keys = [2]string{keysOfTask(job, 0, 1)[0], keysOfTask(job, 1, 1)[0]}
 		j.Start()
 		j.AwaitTaskManagers()
@@ -155,5 +168,40 @@ func TestOneUserCannotTakeAllPlacesOfAHeldReply(t *testing.T) {
 		}
 		j.want(202, heavyUser, hold)
 		j.want(0, lightUser, hold)
+	})
+}
+
+func TestQueuedRequestsRefuseOnlyTheUserWhoSentThem(t *testing.T) {
+	for _, processes := range []int{0, 2} {
+		withSharedJob(t, processes, func(t *testing.T, j *sharedJob) {
+			job := j.spec()
+			job.Modules[0].Retry = functions.Retry{Attempts: 2, Backoff: time.Minute, MaxBackoff: time.Minute}
+			j.Deploy(job)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			body := make([]byte, 1e6)
+			for range 70 { // they wait for the retry of the first
+				go j.Tasks.Dispatch(ctx, &router.Call{Namespace: "default", Policy: router.Trusted, Type: "t/fail", Key: []byte(j.keys[0]), Body: body, Ext: heavyUser.Append(nil)})
+				time.Sleep(10 * time.Millisecond)
+			}
+			j.want(503, heavyUser, router.Call{Type: "t/f"})
+			j.want(200, lightUser, router.Call{Type: "t/f"})
+		})
+	}
+}
+
+func TestUsersTakeTurnsToCallAService(t *testing.T) {
+	withSharedJob(t, 0, func(t *testing.T, j *sharedJob) {
+		for range 100 {
+			j.want(204, heavyUser, router.Call{Type: "t/call", Body: []byte("heavy")})
+		}
+		j.want(204, lightUser, router.Call{Type: "t/call", Body: []byte("light")})
+		time.Sleep(time.Hour) // on the synctest clock
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		// The task sends 8 calls at a time, and the first 8 were already in flight.
+		if at := slices.Index(j.called, "light"); at < 0 || at >= 16 || len(j.called) != 101 {
+			t.Errorf("the light user's call had place %d of %d", at, len(j.called))
+		}
 	})
 }

@@ -5,7 +5,6 @@ package resend
 import (
 	"context"
 	"net/http"
-	"sync"
 	"time"
 )
 
@@ -79,34 +78,8 @@ func Pause(ctx context.Context, began time.Time, limit time.Duration) bool {
 	}
 }
 
-// The limits of a Budget.
+// The limits on the requests that one port holds at once.
 const (
 	MaxRequests = 4096
 	MaxBytes    = 64 << 20
 )
-
-// Budget limits the requests that are held at once. The zero value is ready for concurrent use.
-type Budget struct {
-	mu              sync.Mutex
-	requests, bytes int
-}
-
-// Acquire reserves room for a request with a body of the given size, and reports whether it fits.
-func (b *Budget) Acquire(size int) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.requests == MaxRequests || b.bytes+size > MaxBytes {
-		return false
-	}
-	b.requests++
-	b.bytes += size
-	return true
-}
-
-// Release undoes a successful Acquire.
-func (b *Budget) Release(size int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.requests--
-	b.bytes -= size
-}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/router"
 )
 
@@ -42,7 +43,7 @@ type response struct {
 // gate admits calls and waits for their answers, for both fronts.
 type gate struct {
 	dispatch router.Dispatch
-	slots    chan struct{} // one token per call in flight
+	slots    *share.Pool // the calls in flight
 	timeout  time.Duration
 	loopback bool      // requests are of this machine
 	hosts    string    // names that are allowed despite loopback
@@ -53,14 +54,15 @@ type gate struct {
 	probes        chan struct{} // one token per probe in flight
 	streams       *streams
 
-	held    resend.Budget
+	held    *share.Pool
 	retired atomic.Bool // dispatch will not recover, so requests are no longer held
 }
 
 func newGate(cfg Config, dispatch router.Dispatch) *gate {
 	return &gate{
 		dispatch: dispatch,
-		slots:    make(chan struct{}, cfg.MaxInFlight),
+		slots:    share.NewPool(cfg.MaxInFlight, 0),
+		held:     share.NewPool(resend.MaxRequests, resend.MaxBytes),
 		timeout:  cfg.Timeout,
 		loopback: cfg.Authenticator == nil && (!cfg.InsecureListen || onLoopback(cfg.Address)) || cfg.AllowedHosts != "",
 		hosts:    cfg.AllowedHosts,
@@ -95,12 +97,10 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 
 // invoke dispatches an admitted call and waits for its response.
 func (g *gate) invoke(ctx context.Context, r *request, call *router.Call, deadline time.Time) response {
-	select {
-	case g.slots <- struct{}{}:
-		defer func() { <-g.slots }()
-	default:
+	if !g.slots.Acquire(r.endUser, 0) {
 		return unavailable("too-many-calls", "too many calls are waiting for a commit", "try again; the call was not accepted")
 	}
+	defer g.slots.Release(r.endUser, 0)
 	bounded, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	answer, err := g.dispatch(bounded, call)

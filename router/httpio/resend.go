@@ -11,7 +11,7 @@ import (
 // delivery takes one request to its function, and holds it while the job restarts or moves.
 //
 // Each try is admitted and routed again, because the policy and the key's owner may have changed.
-// Between tries the request occupies the gate's budget instead of a slot, so that a job that is down
+// Between tries the request occupies the gate's held pool instead of a slot, so that a job that is down
 // cannot block the requests of other jobs.
 type delivery struct {
 	gate    *gate
@@ -25,12 +25,12 @@ type delivery struct {
 }
 
 func (d *delivery) run(ctx context.Context) response {
-	g, size := d.gate, len(d.request.body)
 	done := d.try(ctx)
-	if !d.mayResend(&done) || !g.held.Acquire(size) {
+	g, user, size := d.gate, d.request.endUser, len(d.request.body)
+	if !d.mayResend(&done) || !g.held.Acquire(user, size) {
 		return done
 	}
-	defer g.held.Release(size)
+	defer g.held.Release(user, size)
 	for d.mayResend(&done) && resend.Pause(ctx, d.began, g.timeout) && !g.retired.Load() {
 		if done.outcome() == resend.InDoubt {
 			d.inDoubt = new(done)

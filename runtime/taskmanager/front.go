@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
@@ -29,6 +30,7 @@ type front struct {
 	owners  map[string]*gateway
 	known   map[string]string // functions of jobs that have been here, by uid, though no task may run now
 	waiters map[uint64]waiter
+	users   share.Tally // the size of the waiters' requests
 	next    uint64
 }
 
@@ -38,6 +40,8 @@ type waiter struct {
 	peer    string // empty for a call that is here
 	tell    func(router.Answer)
 	expires time.Time // set if the client is in another process, which does not report that it left
+	user    functions.User
+	size    int // of the request's body
 }
 
 func (w *waiter) expired(now time.Time) bool { return !w.expires.IsZero() && now.After(w.expires) }
@@ -113,7 +117,7 @@ func (f *front) end(over func(*waiter) bool) {
 	var left []waiter
 	for id, waiting := range f.waiters {
 		if over(&waiting) {
-			delete(f.waiters, id)
+			f.removeLocked(id)
 			left = append(left, waiting)
 		}
 	}
@@ -140,22 +144,41 @@ func (f *front) wait(who waiter) uint64 {
 	defer f.mu.Unlock()
 	if f.next++; f.next%sweepWaiters == 0 {
 		now := time.Now()
-		maps.DeleteFunc(f.waiters, func(_ uint64, w waiter) bool { return w.expired(now) })
+		for id, w := range f.waiters {
+			if w.expired(now) {
+				f.removeLocked(id)
+			}
+		}
 	}
 	f.waiters[f.next] = who
+	f.users.Add(who.user, int64(who.size))
 	return f.next
+}
+
+func (f *front) removeLocked(id uint64) (waiter, bool) {
+	w, ok := f.waiters[id]
+	delete(f.waiters, id)
+	f.users.Add(w.user, -int64(w.size))
+	return w, ok
+}
+
+// exceedsShare reports whether the other unanswered requests of a call's end user exceed a share of
+// callLimit. The call must have a waiter.
+func (f *front) exceedsShare(call *router.Call) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return share.Exceeded(f.users[functions.UserOf(call.Ext)]-int64(len(call.Body)), callLimit)
 }
 
 func (f *front) forget(id uint64) {
 	f.mu.Lock()
-	delete(f.waiters, id)
+	f.removeLocked(id)
 	f.mu.Unlock()
 }
 
 func (f *front) answer(id uint64, answer router.Answer) {
 	f.mu.Lock()
-	waiting, ok := f.waiters[id]
-	delete(f.waiters, id)
+	waiting, ok := f.removeLocked(id)
 	f.mu.Unlock()
 	if ok {
 		waiting.tell(answer)
@@ -198,7 +221,7 @@ func (f *front) pass(call *router.Call, tell func(router.Answer)) uint64 {
 func (f *front) take(g *gateway, call *router.Call, tell func(router.Answer)) (correlation uint64) {
 	_, key := g.storedAddress(call.Type, call.Key)
 	elsewhere := g.remoteOwner(key)
-	correlation = f.wait(waiter{gateway: g, peer: elsewhere, tell: tell})
+	correlation = f.wait(waiter{gateway: g, peer: elsewhere, tell: tell, user: functions.UserOf(call.Ext), size: len(call.Body)})
 	if elsewhere != "" {
 		c := wire.NewCall(call, correlation, f.endpoint.Name())
 		c.Attempt = g.attempt
@@ -239,7 +262,7 @@ func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router
 	case over != "":
 		refused = refusal(http.StatusTooManyRequests, "quota-used-up", "the namespace has exceeded its quota",
 			fmt.Sprintf("namespace %s has exceeded its quota of %s (see weir quota %s); retry later or raise the quota", call.Namespace, over, call.Namespace))
-	case g.overloaded():
+	case g.overloaded(p, call):
 		refused = refusal(http.StatusServiceUnavailable, "overloaded", "the job is overloaded",
 			"the job has too many pending messages or too much unpublished output; retry later")
 	case !runs: // whoever sent the call here knows of a version that takes over, or of one that did
@@ -276,8 +299,9 @@ func (f *front) serve(g *gateway, c *wire.Call, reply func(*wire.Reply) bool) {
 		tell(notDelivered())
 		return
 	}
-	correlation := f.wait(waiter{gateway: g, tell: tell, expires: time.Now().Add(keyed.ConnectionTTL)})
-	if refused := f.enter(g, c.Call(), correlation); refused != nil {
+	call := c.Call()
+	correlation := f.wait(waiter{gateway: g, tell: tell, expires: time.Now().Add(keyed.ConnectionTTL), user: functions.UserOf(call.Ext), size: len(call.Body)})
+	if refused := f.enter(g, call, correlation); refused != nil {
 		f.answer(correlation, *refused)
 	}
 }

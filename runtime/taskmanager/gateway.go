@@ -1,10 +1,10 @@
 package taskmanager
 
 import (
-	"slices"
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -51,9 +51,13 @@ func (g *gateway) owner(key []byte) *task {
 	return nil
 }
 
-// overloaded reports whether any task has no room for requests.
-func (g *gateway) overloaded() bool {
-	return slices.ContainsFunc(g.tasks(), func(t *task) bool { return t.scope.Stats.Held.Load() > callLimit })
+// overloaded reports whether any task has no room for a call, by the rule of package share.
+func (g *gateway) overloaded(p *plan.Plan, call *router.Call) bool {
+	var held int64
+	for _, t := range g.tasks() {
+		held = max(held, t.scope.Stats.Held.Load())
+	}
+	return held > callLimit && (held > share.Capacity(p.Job, callLimit) || g.front.exceedsShare(call))
 }
 
 // remoteOwner returns the endpoint of the TaskManager that owns a key, or "" if it is this one.

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/router"
 )
 
@@ -25,12 +27,12 @@ const (
 type Holder struct {
 	next    http.Handler
 	maxBody int
-	held    resend.Budget
+	held    *share.Pool // without shares, because only the leader can identify end users
 }
 
 // NewHolder returns a holder for bodies of up to maxBody bytes; 0 selects the ingress's default.
 func NewHolder(next http.Handler, maxBody int) *Holder {
-	return &Holder{next: next, maxBody: cmp.Or(maxBody, defaultMaxBody)}
+	return &Holder{next: next, maxBody: cmp.Or(maxBody, defaultMaxBody), held: share.NewPool(resend.MaxRequests, resend.MaxBytes)}
 }
 
 func (h *Holder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -64,10 +66,10 @@ func (h *Holder) deliver(w http.ResponseWriter, r *http.Request, body []byte) *i
 	began, hasKey := time.Now(), r.Header.Get("Idempotency-Key") != ""
 	idempotent := resend.Idempotent(r.Method, hasKey)
 	last := try()
-	if !last.outcome().Allows(idempotent) || !h.held.Acquire(len(body)) {
+	if !last.outcome().Allows(idempotent) || !h.held.Acquire(functions.NoUser, len(body)) {
 		return last
 	}
-	defer h.held.Release(len(body))
+	defer h.held.Release(functions.NoUser, len(body))
 	var inDoubt *interceptor
 	for last.outcome().Allows(idempotent) && resend.Pause(r.Context(), began, resend.Limit) {
 		if hasKey && last.outcome() == resend.InDoubt {

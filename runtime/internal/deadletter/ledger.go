@@ -15,7 +15,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/share"
+	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 

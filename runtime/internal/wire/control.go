@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/internal/storagewatch"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/shadow"
-	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 

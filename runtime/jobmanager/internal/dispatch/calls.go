@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
@@ -32,10 +34,10 @@ const (
 
 // callTable holds the pending calls, from the API or from TaskManagers without a task of the job.
 type callTable struct {
-	mu         sync.Mutex // guards the fields below; no other lock is taken under it
+	calls, polls *share.Pool // polls belong to subscriptions
+
+	mu         sync.Mutex // guards the fields below; only a pool's lock is taken under it
 	next       uint64
-	bytes      int
-	polls      int // waiting calls that belong to subscriptions
 	waiting    map[uint64]*waitingCall
 	lastExpiry time.Time // time of the last scan
 }
@@ -43,15 +45,30 @@ type callTable struct {
 type waitingCall struct {
 	attempt wire.Attempt
 	held    *heldCall // nil once the call has been sent
+	user    functions.User
 	bytes   int
 	poll    bool
 	since   time.Time
 	respond func(router.Answer)
 }
 
+func newWaitingCall(call *router.Call, respond func(router.Answer)) *waitingCall {
+	return &waitingCall{user: functions.UserOf(call.Ext), bytes: len(call.Body) + len(call.Ext), poll: call.Watch != nil, respond: respond}
+}
+
 // newCallTable starts the IDs at random, so that a response to another leader matches nothing.
 func newCallTable() *callTable {
-	return &callTable{next: rand.Uint64(), waiting: map[uint64]*waitingCall{}}
+	return &callTable{
+		calls: share.NewPool(maxCalls, maxCallBytes), polls: share.NewPool(maxPolls, maxCallBytes),
+		next: rand.Uint64(), waiting: map[uint64]*waitingCall{},
+	}
+}
+
+func (c *callTable) poolOf(w *waitingCall) *share.Pool {
+	if w.poll {
+		return c.polls
+	}
+	return c.calls
 }
 
 // add registers a call, or returns false if the table is full. A TaskManager does not report that
@@ -67,14 +84,10 @@ func (c *callTable) add(w *waitingCall) (id uint64, ok bool) {
 func (c *callTable) tryAdd(w *waitingCall) (id uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if w.poll && c.polls >= maxPolls || !w.poll && len(c.waiting)-c.polls >= maxCalls || c.bytes+w.bytes > maxCallBytes {
+	if !c.poolOf(w).Acquire(w.user, w.bytes) {
 		return 0, false
 	}
-	if w.poll {
-		c.polls++
-	}
 	c.next++
-	c.bytes += w.bytes
 	c.waiting[c.next] = w
 	return c.next, true
 }
@@ -83,10 +96,7 @@ func (c *callTable) tryAdd(w *waitingCall) (id uint64, ok bool) {
 func (c *callTable) remove(id uint64) *waitingCall {
 	w := c.waiting[id]
 	if w != nil {
-		if w.poll {
-			c.polls--
-		}
-		c.bytes -= w.bytes
+		c.poolOf(w).Release(w.user, w.bytes)
 		delete(c.waiting, id)
 	}
 	return w
@@ -249,7 +259,9 @@ func (d *Dispatcher) submitTo(h *master.Handle, call *router.Call, respond func(
 		respond(d.notRunning(h, call))
 		return 0
 	}
-	id, ok := d.calls.add(&waitingCall{attempt: r.Attempt, poll: call.Watch != nil, bytes: len(call.Body) + len(call.Ext), respond: respond})
+	w := newWaitingCall(call, respond)
+	w.attempt = r.Attempt
+	id, ok := d.calls.add(w)
 	if !ok {
 		respond(status.Rejection(status.Unavailable, "overloaded", "the JobManager has too many calls to forward",
 			"the request was not sent: try again, preferably on a TaskManager's data plane"))
@@ -268,7 +280,9 @@ type heldCall struct {
 // hold keeps a call until the job runs, and wakes the job. It has the contract of submit.
 func (d *Dispatcher) hold(h *master.Handle, call *router.Call, respond func(router.Answer)) (id uint64) {
 	c := *call.Clone() // a caller that times out reuses its buffers
-	id, ok := d.calls.add(&waitingCall{held: &heldCall{h, c}, poll: c.Watch != nil, bytes: len(c.Body) + len(c.Ext) + len(c.Header) + len(c.Claims), respond: respond})
+	w := newWaitingCall(call, respond)
+	w.held, w.bytes = &heldCall{h, c}, w.bytes+len(c.Header)+len(c.Claims)
+	id, ok := d.calls.add(w)
 	if !ok {
 		respond(status.Rejection(status.Unavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
 	}

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 )
 
@@ -27,4 +28,19 @@ func TestCallsWhoseCallersMayHaveLeftMakeRoomForOthers(t *testing.T) {
 			t.Errorf("%d of %d calls are given up", told, maxCalls)
 		}
 	})
+}
+
+func TestAFullTableRefusesOnlyTheUserWhoFilledIt(t *testing.T) {
+	for _, size := range []int{1, 1 << 20} {
+		c := newCallTable()
+		put := func(user functions.User) bool {
+			_, ok := c.add(newWaitingCall(&router.Call{Body: make([]byte, size), Ext: user.Append(nil)}, nil))
+			return ok
+		}
+		for put(1) {
+		}
+		if !put(2) || !put(functions.NoUser) || put(1) {
+			t.Errorf("calls of %d bytes: want only user 1 refused", size)
+		}
+	}
 }

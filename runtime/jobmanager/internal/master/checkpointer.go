@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
-	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"

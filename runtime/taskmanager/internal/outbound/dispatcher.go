@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/share"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -89,7 +89,7 @@ type ticket struct {
 // line holds the calls to one service that are ready to be sent.
 type line struct {
 	service  string
-	ready    []*ticket
+	ready    share.Line[*ticket]
 	inFlight int
 	meter    *monitor.Service
 }
@@ -165,7 +165,7 @@ func (d *Dispatcher) Due(e *statestore.Entry) error {
 		return nil
 	}
 	t.backoff = false
-	t.line.ready = append(t.line.ready, t)
+	t.line.ready.Push(t.user, t)
 	d.Scope.Worked = true
 	return nil
 }
@@ -225,13 +225,13 @@ func (d *Dispatcher) Turn() error {
 	}
 	for len(d.uncommitted) > 0 && d.uncommitted[0].created < d.committed.Load() {
 		t := shift(&d.uncommitted)
-		t.line.ready = append(t.line.ready, t)
+		t.line.ready.Push(t.user, t)
 	}
 	d.awaited.Store(len(d.uncommitted) > 0)
 	for _, l := range d.lines {
 		service := d.Scope.Plan.Job.Service(l.service)
-		for len(l.ready) > 0 && l.inFlight < d.share(service) && !d.Queue.Congested() {
-			if err := d.start(shift(&l.ready), service); err != nil {
+		for !l.ready.Empty() && l.inFlight < d.share(service) && !d.Queue.Congested() {
+			if err := d.start(l.ready.Pop(), service); err != nil {
 				return err
 			}
 		}
