@@ -78,6 +78,77 @@ func TestARequestOvertakesTheBacklogOfAnotherKey(t *testing.T) {
 	}
 }
 
+// fanOut is a job in which one request queues a slow message for each of many keys.
+type fanOut struct {
+	*runtimetest.Cluster
+	ran      atomic.Int64
+	finished atomic.Bool
+}
+
+func startFanOut(t *testing.T, messages, size int, checkpoints func(*functions.Checkpoints)) *fanOut {
+	f := &fanOut{Cluster: runtimetest.New(t, runtimetest.NewBroker(1, "in", "out", "dead"))}
+	f.Log = io.Discard
+	served := map[string]bool{} // the job has one task
+	f.Modules["v1"] = runtimetest.Module{{Type: "t/fan", Run: func(c *runtimetest.Call) error {
+		first, _ := strconv.Atoi(string(c.Value))
+		for i := first; i < min(first+1000, messages); i++ {
+			c.Send("t/slow", strconv.Itoa(i), make([]byte, size))
+		}
+		return nil
+	}}, {Type: "t/slow", Run: func(c *runtimetest.Call) error {
+		switch {
+		case f.finished.Load():
+		case len(c.Value) > 0:
+			c.Spend(20_000_000)
+			time.Sleep(5 * time.Millisecond) // stands for that fuel
+			f.ran.Add(1)
+			served[string(c.Key)] = true
+		case !served[string(c.Key)] && string(c.Key) != "idle":
+			t.Errorf("the request for %s overtook a message for its own key", c.Key)
+		}
+		return nil
+	}}}
+	f.Start()
+	f.Ready()
+	job := f.Job("job", "v1", 1, "t/fan")
+	checkpoints(&job.Checkpoints)
+	for first := 0; first < messages; first += 1000 {
+		f.Broker.Produce("in", "all", []byte(strconv.Itoa(first)))
+	}
+	f.Deploy(job)
+	time.Sleep(2 * time.Second) // on the synctest clock
+	return f
+}
+
+func (f *fanOut) wantOvertaking(t *testing.T, key string, most int64) {
+	t.Helper()
+	before := f.ran.Load()
+	answer := f.Call("t/slow", key, "")
+	if waited := f.ran.Load() - before; answer.Problem != nil || waited > most {
+		t.Errorf("the request for %s waited for %d messages of other keys; problem: %v", key, waited, answer.Problem)
+	}
+}
+
+func TestARequestOvertakesASpilledBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFanOut(t, 10_000, 5000, func(*functions.Checkpoints) {}) // 50 MB, with the default limits
+		defer f.finished.Store(true)
+		f.wantOvertaking(t, "idle", 500)
+		f.wantOvertaking(t, "9000", 500)
+	})
+}
+
+func TestARequestWaitsForOneAlignmentAtMost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFanOut(t, 10_000, 10, func(c *functions.Checkpoints) { c.AlignedTimeout = 5 * time.Second })
+		defer f.finished.Store(true)
+		for range 4 {
+			f.wantOvertaking(t, "idle", 1250) // the timeout and the pause between two alignments
+			time.Sleep(1500 * time.Millisecond)
+		}
+	})
+}
+
 // BenchmarkHotKey reports the latency of idle keys, with the backlog in each of two tasks.
 func BenchmarkHotKey(b *testing.B) {
 	for b.Loop() {

@@ -16,12 +16,11 @@ type alignRound struct {
 
 // alignment is a task's progress in a round.
 type alignment struct {
-	trigger  uint64      // input is paused until the task seals for it
-	round    *alignRound // nil once the task has finished it
-	queueEnd int         // the queue position to reach
-	heldEnd  int         // the same for the messages that wait for a remote function
-	request  wire.Align
-	blocked  bool // the task has reported that only a checkpoint lets it continue
+	trigger uint64      // input is paused until the task seals for it
+	round   *alignRound // nil once the task has finished it
+	heldEnd int         // the position to reach in the messages that wait for a remote function
+	request wire.Align
+	blocked bool // the task has reported that only a checkpoint lets it continue
 }
 
 // align starts a round in every task.
@@ -47,8 +46,9 @@ func (t *task) beginRound() {
 		return
 	}
 	t.nextRound = nil
+	t.queue.Mark()
 	_, heldEnd := t.queue.HeldProgress()
-	t.alignment = alignment{trigger: round.Trigger, request: round.Align, round: round, queueEnd: t.queue.End(), heldEnd: heldEnd}
+	t.alignment = alignment{trigger: round.Trigger, request: round.Align, round: round, heldEnd: heldEnd}
 	if !t.drained() {
 		round.busy.Store(true)
 	}
@@ -58,7 +58,7 @@ func (t *task) beginRound() {
 // whose backoff can be long.
 func (t *task) drained() bool {
 	held, _ := t.queue.HeldProgress()
-	return (t.queue.Position() >= t.alignment.queueEnd || t.queue.Bytes() == 0) && t.exchange.QueuedBytes() == 0 &&
+	return t.queue.ReachedMark() && t.exchange.QueuedBytes() == 0 &&
 		(held >= t.alignment.heldEnd || t.executor.Remote.Delay() != "")
 }
 

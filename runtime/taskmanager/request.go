@@ -94,10 +94,10 @@ func (t *task) serveReadOnly(m *functions.Message) error {
 // invocationFuel approximates the host's work for one invocation.
 const invocationFuel = 1000
 
-// expedite lets requests overtake a backlog. It leaves the order alone in the rounds of an alignment
-// or a shadow, which measure their progress by queue position.
+// expedite lets requests overtake a backlog. It leaves the order alone in a shadow, whose forks must
+// run the same messages in the same order.
 func (t *task) expedite() {
-	if !t.aligning() && t.scope.Plan.Shadow == nil {
+	if t.scope.Plan.Shadow == nil {
 		t.queue.Expedite(t.scope.Stats.Fuel.Load() + invocationFuel*t.scope.Stats.Invocations.Load())
 	}
 }

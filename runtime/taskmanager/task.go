@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/mapindex"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -250,7 +251,7 @@ func (t *task) runCommands() {
 		switch {
 		case c.message != nil:
 			t.account.Charge(quota.IngressBytes, int64(len(c.message.Key)+len(c.message.Value)))
-			t.queue.Append(c.message)
+			t.queue.AppendAwaited(c.message, int(share.Capacity(t.scope.Plan.Job, callLimit)))
 			t.countCall(c.message)
 		case c.acked != nil:
 			t.output.Acknowledge(c.acked)

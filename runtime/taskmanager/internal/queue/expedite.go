@@ -38,7 +38,8 @@ type awaitedKey struct {
 //
 // The queue is FIFO as long as it empties often. Otherwise, periodic passes move awaited messages to
 // the front, each with the earlier messages for its key, so every key keeps its order. Moved
-// messages and the backlog take turns, so neither starves. Spilled messages are not moved.
+// messages and the backlog take turns, so neither starves. A pass does not see spilled messages;
+// AppendAwaited brings them back.
 func (q *Queue) Expedite(work uint64) {
 	e := &q.expediter
 	if q.bytes == 0 || e.moving {
@@ -125,7 +126,7 @@ func (q *Queue) moveSelected(end int) {
 	var m functions.Message
 	var front []byte
 	chunks := make([][]byte, 1, 1+len(q.chunks)+len(q.expediter.keys))
-	offset, released := 0, q.Released()
+	offset, released, marked := 0, q.Released(), q.mark-q.position
 	for _, chunk := range q.chunks {
 		for at := 0; at < len(chunk) && offset < end; {
 			n, _ := functions.ParseMessage(chunk[at:], &m) // selectKeys has parsed it
@@ -137,6 +138,9 @@ func (q *Queue) moveSelected(end int) {
 				chunk, at = chunk[at+n:], 0
 				if released > 0 && offset >= released { // it now precedes released messages
 					q.releasedEnd += n
+				}
+				if marked > 0 && offset >= marked {
+					q.mark += n
 				}
 			} else {
 				at += n

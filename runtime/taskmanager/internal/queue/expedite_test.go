@@ -49,6 +49,20 @@ func TestExpediteMovesAwaitedMessages(t *testing.T) {
 	}
 }
 
+func TestMessagesThatOvertakeDoNotCountTowardAMark(t *testing.T) {
+	q := New(nil)
+	q.Append(scripted("h"))
+	q.Mark()
+	q.Append(scripted("a?"))
+	q.Append(scripted("b"))
+	q.Expedite(passFuel)
+	for _, want := range []bool{false, true} {
+		if m := mustNext(t, q); q.ReachedMark() != want {
+			t.Errorf("after %s, ReachedMark is not %t", m.Value, want)
+		}
+	}
+}
+
 func mustNext(t *testing.T, q *Queue) *functions.Message {
 	t.Helper()
 	var m functions.Message

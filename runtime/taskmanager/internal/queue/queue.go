@@ -30,6 +30,8 @@ type Queue struct {
 
 	releasedEnd int // position after the last message that Release returned to the mailbox
 	nextRelease int // position to reach before Release returns more
+	awaitedEnd  int // position after the last message of AppendAwaited that must be in memory
+	mark        int // see Mark
 	adopted     int // upper bound on the bytes left in segments of earlier attempts
 
 	heldPosition, heldEnd int // see HeldProgress
@@ -46,6 +48,26 @@ func (q *Queue) Capture() []Part { return append(q.parked.capture(), q.capture()
 func (q *Queue) Congested() bool {
 	return q.bytes > creditLimit || q.parked.bytes+q.Released() > ParkedLimit
 }
+
+// AppendAwaited appends a message that a caller waits for. Unless the queue exceeds limit bytes, the
+// message and all earlier ones then stay in memory or return to it, so that Expedite can find those
+// for its key.
+func (q *Queue) AppendAwaited(m *functions.Message, limit int) {
+	fits := q.bytes <= min(limit, awaitedFactor*q.store.limits.Memory)
+	q.Append(m)
+	if fits {
+		q.awaitedEnd = q.End()
+	}
+}
+
+// pinned returns the size of the oldest messages that do not spill or count toward the memory limit.
+func (q *Queue) pinned() int { return max(q.Released(), q.awaitedEnd-q.position) }
+
+// Mark notes the messages that are queued now, for ReachedMark.
+func (q *Queue) Mark() { q.mark = q.End() }
+
+// ReachedMark reports whether the messages that Mark noted have left the queue.
+func (q *Queue) ReachedMark() bool { return q.position >= q.mark || q.bytes == 0 }
 
 // Restore appends a message from a checkpoint. If it may have been parked, it and all earlier
 // messages count as released, so that timers cannot overtake them.
@@ -82,9 +104,9 @@ func (q *Queue) Adopt(place checkpoint.Segment) bool {
 // whether any came back. Released messages stay in memory, because Restore cannot recognize them in
 // a segment.
 func (q *Queue) Spill() bool {
-	m, limits, released := &q.mailbox, &q.store.limits, q.Released()
-	if m.over == nil && m.bytes-released > limits.Memory || m.over != nil && m.over.tail.bytes >= limits.Segment {
-		if runs := m.shed(released + limits.keep); len(runs) > 0 {
+	m, limits, pinned := &q.mailbox, &q.store.limits, q.pinned()
+	if m.over == nil && m.bytes-pinned > limits.Memory || m.over != nil && m.over.tail.bytes >= limits.Segment {
+		if runs := m.shed(pinned + limits.keep); len(runs) > 0 {
 			q.store.write(m.over, runs, false, q.store.id)
 		}
 	}
@@ -96,7 +118,7 @@ func (q *Queue) Spill() bool {
 func (q *Queue) refill() (progress bool) {
 	m, limits := &q.mailbox, &q.store.limits
 	q.forgetLoaded()
-	for m.over != nil && m.Ready() < limits.Segment && q.parked.bytes < ParkedLimit {
+	for m.over != nil && m.Ready() < max(limits.Segment, q.awaitedEnd-q.position) && q.parked.bytes < ParkedLimit {
 		if len(m.over.segments) == 0 {
 			m.join()
 			break

@@ -21,6 +21,9 @@ const (
 	// writingFactor times the memory limit may await writing before the task stops running
 	// messages, so that a slow disk cannot exhaust the memory.
 	writingFactor = 2
+	// awaitedFactor times the memory limit may stay in memory for a caller who waits. By default,
+	// a task refuses requests before its queue reaches that size.
+	awaitedFactor = 4
 )
 
 // Limits are a task's spill thresholds, in bytes.
