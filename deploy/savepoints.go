@@ -14,6 +14,7 @@ import (
 type savepointStore interface {
 	Stop(ctx context.Context, job string) (jobmanager.JobView, error)
 	StopWithSavepoint(ctx context.Context, job, savepoint string) (jobmanager.JobView, error)
+	StopForSuccessor(ctx context.Context, job, savepoint string) (jobmanager.JobView, error)
 	CreateSavepoint(ctx context.Context, job, savepoint string) (jobmanager.SavepointView, error)
 	Savepoints(ctx context.Context) ([]jobmanager.SavepointView, error)
 	Savepoint(ctx context.Context, savepoint string) (jobmanager.SavepointView, error)
@@ -32,6 +33,7 @@ type stopInput struct {
 	JobPath
 	Savepoint     bool   `query:"savepoint" doc:"Create a savepoint from the final checkpoint."`
 	SavepointName string `query:"savepointName" maxLength:"250" doc:"Savepoint name. Defaults to the job name and a timestamp."`
+	HoldRequests  bool   `query:"holdRequests" doc:"Create a savepoint, and hold invocations for up to 20 s for the job that will be restored from it."`
 }
 
 // SavepointPath names a savepoint by its path. It is exported because huma looks past embedded types that are not.
@@ -44,6 +46,9 @@ func (a *API) registerSavepoints(api huma.API, c savepointStore) {
 	huma.Register(api, verbOperation("stop", "Take a final checkpoint, publish its output and stop the job"),
 		func(ctx context.Context, in *stopInput) (*body[jobmanager.JobView], error) {
 			return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) {
+				if in.HoldRequests {
+					return newSavepoint(ctx, a.names, in.Job, in.SavepointName, c.StopForSuccessor)
+				}
 				if in.Savepoint || in.SavepointName != "" {
 					return newSavepoint(ctx, a.names, in.Job, in.SavepointName, c.StopWithSavepoint)
 				}

@@ -214,8 +214,8 @@ type Answer struct {
 	// Pending replaces all other fields if a Watch with Detach has to wait.
 	Pending PendingPoll `json:"-"`
 
-	// AwaitsSuccessor is set if the call was refused because its job has just stopped with a savepoint.
-	// A job that is restored from it may soon accept the call.
+	// AwaitsSuccessor is set if the call was refused because its job was stopped for a successor,
+	// which may soon accept the call.
 	AwaitsSuccessor bool
 }
 

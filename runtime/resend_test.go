@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/weir-run/weir/internal/resend"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/runtime"
@@ -20,7 +21,7 @@ import (
 
 // incrementer returns a function that adds 1 to a counter through the HTTP ingress.
 func incrementer(t *testing.T, c *runtimetest.Cluster) func(key string, n int) string {
-	ingress, err := httpio.NewHandler(httpio.Config{}, c.Jobs.Dispatch(c.Tasks.Dispatch))
+	ingress, err := httpio.NewHandler(httpio.Config{Hold: resend.Limit}, c.Jobs.Dispatch(c.Tasks.Dispatch))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +62,7 @@ func TestRequestsRideThroughRestartsAndChangesOfKeyGroups(t *testing.T) {
 		}
 		step(c.Jobs.Restart(t.Context(), "job"))
 		step(c.Deploy(c.Job("job", "v1", 3)), nil)
-		step(c.Jobs.StopWithSavepoint(t.Context(), "job", "wider"))
+		step(c.Jobs.StopForSuccessor(t.Context(), "job", "wider"))
 		step(nil, c.Jobs.Delete(t.Context(), "job"))
 		from(t, c, withKeyGroups(c.Job("job", "v1", 2), 64), "wider")
 	})
@@ -87,11 +88,29 @@ func TestACallAfterTheFinalBarrierIsRefusedWithoutEffect(t *testing.T) {
 	})
 }
 
+func TestAStoppedJobRefusesRequestsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, counter)
+		c.Deploy(c.Job("job", "v1", 1))
+		refused := func(err error, problem string) {
+			t.Helper()
+			synctest.Wait()
+			began := time.Now()
+			if got := incrementer(t, c)("ann", 1); err != nil || !strings.Contains(got, problem) || time.Since(began) > 0 {
+				t.Errorf("got %s after %v, error %v; want %s at once", got, time.Since(began), err, problem)
+			}
+		}
+		_, err := c.Jobs.StopWithSavepoint(t.Context(), "job", "last")
+		refused(err, "job-at-rest")
+		refused(c.Jobs.Delete(t.Context(), "job"), "function-not-running")
+	})
+}
+
 func TestAHeldRequestLearnsThatNoSuccessorCame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, counter)
 		c.Deploy(c.Job("job", "v1", 1))
-		if _, err := c.Jobs.StopWithSavepoint(t.Context(), "job", "last"); err != nil {
+		if _, err := c.Jobs.StopForSuccessor(t.Context(), "job", "last"); err != nil {
 			t.Fatal(err)
 		}
 		answer, err := c.Jobs.Call(t.Context(), &router.Call{Namespace: "default", Type: "t/counter", Key: []byte("ann")})

@@ -93,19 +93,24 @@ State is not rolled back.`,
 }
 
 func stopCommand(s *shell) *cobra.Command {
-	var savepoint bool
+	var savepoint, hold bool
 	var name string
 	cmd := jobActionAt(s, "stop", "Take a final checkpoint and stop the job",
 		`Publishes all committed output before the job stops. Pending messages stay in the checkpoint: weir
 restart processes them, and weir delete discards them.`,
 		"stopped", func(job string) string {
 			path := apiclient.JobAction(job, "stop")
-			if !savepoint && name == "" {
+			if !savepoint && !hold && name == "" {
 				return path
 			}
-			return path + "?" + url.Values{"savepoint": {"true"}, "savepointName": {name}}.Encode()
+			query := url.Values{"savepoint": {"true"}, "savepointName": {name}}
+			if hold {
+				query.Set("holdRequests", "true")
+			}
+			return path + "?" + query.Encode()
 		})
 	cmd.Flags().BoolVar(&savepoint, "savepoint", false, "create a savepoint from the final checkpoint")
+	cmd.Flags().BoolVar(&hold, "hold-requests", false, "create a savepoint, and hold HTTP invocations for up to 20s for the job that you restore from it")
 	cmd.Flags().StringVar(&name, "name", "", "savepoint name (default: the job name and the time)")
 	return cmd
 }

@@ -47,6 +47,11 @@ func (c *Controller) StopWithSavepoint(ctx context.Context, name, savepoint stri
 	return view, err
 }
 
+// StopForSuccessor is StopWithSavepoint.
+func (c *Controller) StopForSuccessor(ctx context.Context, name, savepoint string) (jobmanager.JobView, error) {
+	return c.StopWithSavepoint(ctx, name, savepoint)
+}
+
 // Savepoints returns the savepoints in the order of their making.
 func (c *Controller) Savepoints(context.Context) ([]jobmanager.SavepointView, error) {
 	c.mu.Lock()

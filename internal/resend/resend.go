@@ -53,7 +53,8 @@ func Refusal(status int) bool {
 }
 
 const (
-	// Limit is how long a request is held. The slowest leader election takes less than half of it.
+	// Limit is the longest and default time for which a request is held. The slowest leader election
+	// takes less than half of it.
 	Limit = 30 * time.Second
 	// lastTry is the time that a try needs to commit. A later one would turn a refusal into a timeout.
 	lastTry  = time.Second
@@ -62,12 +63,12 @@ const (
 )
 
 // Pause waits before the next try of a request that began at the given time. It returns false if
-// ctx ends or too little of limit remains. It waits for an eighth of the request's age, so that a
+// ctx ends or the try would start after hold. It waits for an eighth of the request's age, so that a
 // short restart gains little latency and a long one causes little load.
-func Pause(ctx context.Context, began time.Time, limit time.Duration) bool {
+func Pause(ctx context.Context, began time.Time, hold time.Duration) bool {
 	age := time.Since(began)
 	pause := min(max(age/8, minPause), maxPause)
-	if age+pause+lastTry > limit {
+	if age+pause > min(hold, Limit-lastTry) {
 		return false
 	}
 	select {

@@ -136,7 +136,7 @@ func (s *Server) openControl() error {
 	front := httpio.Config{Address: c.DataPlane, InsecureListen: c.InsecureListen, Log: log, Meter: s.telemetry.Meter, Tracing: s.telemetry.Tracing}
 	listener := deploy.ListenConfig{Insecure: c.InsecureListen, Authenticated: s.security.access != nil, TLS: s.security.tls()}
 	front.AllowedHosts, listener.AllowedHosts = c.Security.AllowedHosts, c.Security.AllowedHosts
-	front.EndUsers = s.security.endUsers(log)
+	front.EndUsers, front.Hold = s.security.endUsers(log), c.RequestHold
 	if front.TLS = listener.TLS; listener.Authenticated {
 		front.Authenticator = s.security.access.Authenticator
 	}
@@ -170,7 +170,7 @@ func (s *Server) openControl() error {
 	case l != nil:
 		l.standby = l.newStandby(apiConfig)
 		l.serve = func(jobs *jobmanager.Manager) (*deploy.API, error) { return serve(jobs, jobs.Call) }
-		handler, endStreams = forward.NewHolder(l, front.MaxBody), l.endStreams
+		handler, endStreams = forward.NewHolder(l, front.MaxBody, front.Hold), l.endStreams
 	case s.node.Controller == nil:
 		handler = deploy.Status(apiConfig, s.node.Ready)
 	default:

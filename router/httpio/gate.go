@@ -45,6 +45,7 @@ type gate struct {
 	dispatch router.Dispatch
 	slots    *share.Pool // the calls in flight
 	timeout  time.Duration
+	hold     time.Duration
 	loopback bool      // requests are of this machine
 	hosts    string    // names that are allowed despite loopback
 	observer *observer // nil: nothing is measured or traced
@@ -64,6 +65,7 @@ func newGate(cfg Config, dispatch router.Dispatch) *gate {
 		slots:    share.NewPool(cfg.MaxInFlight, 0),
 		held:     share.NewPool(resend.MaxRequests, resend.MaxBytes),
 		timeout:  cfg.Timeout,
+		hold:     min(cfg.Hold, cfg.Timeout),
 		loopback: cfg.Authenticator == nil && (!cfg.InsecureListen || onLoopback(cfg.Address)) || cfg.AllowedHosts != "",
 		hosts:    cfg.AllowedHosts,
 		observer: newObserver(&cfg),

@@ -31,7 +31,7 @@ func (d *delivery) run(ctx context.Context) response {
 		return done
 	}
 	defer g.held.Release(user, size)
-	for d.mayResend(&done) && resend.Pause(ctx, d.began, g.timeout) && !g.retired.Load() {
+	for d.mayResend(&done) && resend.Pause(ctx, d.began, g.hold) && !g.retired.Load() {
 		if done.outcome() == resend.InDoubt {
 			d.inDoubt = new(done)
 		}

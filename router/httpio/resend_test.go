@@ -31,6 +31,7 @@ func answerOf(kind string) (router.Answer, error) {
 }
 
 func handlerOf(t *testing.T, cfg Config, dispatch router.Dispatch) *Handler {
+	cfg.Hold = resend.Limit
 	h, err := NewHandler(cfg, dispatch)
 	if err != nil {
 		t.Fatal(err)
@@ -72,6 +73,22 @@ func TestARequestIsResentOnlyIfItCannotApplyTwice(t *testing.T) {
 			wantAnswer(t, h, c.method, c.answers, c.idempotency, c.want)
 			if held := time.Since(began); held > defaultTimeout || tries > 100 {
 				t.Errorf("%s: %d tries in %v", c.answers, tries, held)
+			}
+		})
+	}
+}
+
+func TestARequestIsRefusedAfterTheHoldTime(t *testing.T) {
+	for _, hold := range []time.Duration{0, time.Second, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			h, err := NewHandler(Config{Hold: hold}, func(context.Context, *router.Call) (router.Answer, error) { return answerOf("job-not-running") })
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantAnswer(t, h, "POST", "ann", "", "job-not-running")
+			if held := time.Since(began); held > hold || held < hold*3/4 {
+				t.Errorf("held for %v, with a hold time of %v", held, hold)
 			}
 		})
 	}

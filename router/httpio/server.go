@@ -50,6 +50,7 @@ type Config struct {
 	MaxBody        int                // bytes of a request body; 1 MiB, at most 15 MiB
 	MaxInFlight    int                // calls that wait for their commit; beyond it 503; 4096
 	Timeout        time.Duration      // longest wait for a commit; beyond it 504; 30s
+	Hold           time.Duration      // longest wait for a job that restarts, at most Timeout; 0 holds no request
 	Log            *slog.Logger       // nil logs nothing
 	Meter          metric.Meter       // takes Metrics; nil measures nothing
 	Tracing        *telemetry.Tracing // nil traces nothing

@@ -65,6 +65,17 @@ func (m *Manager) trySavepoint(ctx context.Context, h *master.Handle, name strin
 
 // StopWithSavepoint stops a job and makes a savepoint of its final checkpoint.
 func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobView, error) {
+	return m.stopWithSavepoint(ctx, job, name, func(*master.Handle) {})
+}
+
+// StopForSuccessor is StopWithSavepoint for a job that is about to be restored from the savepoint.
+// The listeners hold its requests for a limited time.
+func (m *Manager) StopForSuccessor(ctx context.Context, job, name string) (JobView, error) {
+	return m.stopWithSavepoint(ctx, job, name, m.dispatcher.Handovers.Begin)
+}
+
+// stopWithSavepoint calls notify before the job stops, and again after the savepoint.
+func (m *Manager) stopWithSavepoint(ctx context.Context, job, name string, notify func(*master.Handle)) (JobView, error) {
 	if name == "" {
 		name = savepoints.DefaultName(job)
 	}
@@ -80,7 +91,7 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 	var stopped *master.Handle
 	view, err := m.halt(ctx, job, func(h *master.Handle) error {
 		stopped = h
-		m.dispatcher.Handovers.Begin(h)
+		notify(h)
 		return h.End(ctx, lifecycle.WantFinished)
 	})
 	if err != nil {
@@ -92,7 +103,7 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 			job, view.State, job, job))
 	}
 	s, err := m.CreateSavepoint(ctx, job, name)
-	m.dispatcher.Handovers.Begin(stopped) // the time for a successor starts now
+	notify(stopped) // the time for a successor starts now
 	view.Savepoint = s.Name
 	return view, err
 }

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	envprovider "github.com/knadh/koanf/providers/env/v2"
 	"github.com/knadh/koanf/providers/posflag"
@@ -23,6 +24,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/flagfile"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/resend"
 	"github.com/weir-run/weir/internal/sqlquery"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/internal/usererr"
@@ -32,20 +34,21 @@ import (
 
 // Config holds the settings of a server process. The flag definitions describe the fields.
 type Config struct {
-	Listen         string `koanf:"listen"`
-	DataPlane      string `koanf:"data-plane"`
-	InsecureListen bool   `koanf:"insecure-listen"`
-	Data           string `koanf:"data"`
-	Kafka          string `koanf:"kafka"`
-	KafkaRecords   string `koanf:"kafka-records"`
-	KafkaPrefix    string `koanf:"kafka-prefix"`
-	QualifyNames   bool   `koanf:"qualify-names"`
-	Slots          int    `koanf:"slots"`
-	StateMemory    string `koanf:"state-memory"`
-	SecretsDir     string `koanf:"secrets-dir"`
-	AnyInputFile   bool   `koanf:"-"` // set by weir dev and weir run
-	LogLevel       string `koanf:"log-level"`
-	LogFormat      string `koanf:"log-format"`
+	Listen         string        `koanf:"listen"`
+	DataPlane      string        `koanf:"data-plane"`
+	InsecureListen bool          `koanf:"insecure-listen"`
+	RequestHold    time.Duration `koanf:"-"`
+	Data           string        `koanf:"data"`
+	Kafka          string        `koanf:"kafka"`
+	KafkaRecords   string        `koanf:"kafka-records"`
+	KafkaPrefix    string        `koanf:"kafka-prefix"`
+	QualifyNames   bool          `koanf:"qualify-names"`
+	Slots          int           `koanf:"slots"`
+	StateMemory    string        `koanf:"state-memory"`
+	SecretsDir     string        `koanf:"secrets-dir"`
+	AnyInputFile   bool          `koanf:"-"` // set by weir dev and weir run
+	LogLevel       string        `koanf:"log-level"`
+	LogFormat      string        `koanf:"log-format"`
 
 	Metrics             bool    `koanf:"metrics"`
 	ConventionalMetrics bool    `koanf:"conventional-metrics"`
@@ -85,6 +88,7 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags.String("listen", "127.0.0.1:8088", "listen address of the control API")
 	flags.String("data-plane", "127.0.0.1:8089", "listen address for low-overhead HTTP invocations; jobmanager and resourcemanager have none")
 	flags.Bool("insecure-listen", false, "allow non-loopback listen addresses without authentication")
+	flags.String(keyRequestHold, resend.Limit.String(), "longest time to hold an HTTP invocation while its job restarts or the leader changes; 0 turns holding off")
 	flags.String("data", data, "directory for modules, checkpoints and state")
 	flags.String("kafka-records", ownRecords, "Kafka consumer and producer: own (Weir's) or library (franz-go's, slower)")
 	flags.String("kafka-prefix", "", "prefix for the Kafka topics, consumer groups and transactional IDs that Weir names; applies to new jobs and to the leader election")
@@ -184,6 +188,9 @@ func Load(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, er
 	if c.KafkaSecurity, err = accessOf(merged.String); err != nil {
 		return nil, err
 	}
+	if c.RequestHold, err = requestHoldOf(merged.String(keyRequestHold)); err != nil {
+		return nil, err
+	}
 	if known(keySQLTimeout) {
 		if c.sql, err = sqlLimitsOf(merged.String, merged.Int(keySQLConcurrency)); err != nil {
 			return nil, err
@@ -203,7 +210,7 @@ func resolveEarly(env hostenv.Env, merged *koanf.Koanf) error {
 	for _, key := range []string{
 		"log-level", "log-format", "kafka-records", "kafka-prefix", "checkpoint-topic-allow", keyProtocol, keyMechanism,
 		keyStateMemory, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
-		keySQLTimeout, keySQLMemory, keySQLDisk,
+		keySQLTimeout, keySQLMemory, keySQLDisk, keyRequestHold,
 		keyDriver, keyTaskManagers, keyIdle, keyPodTemplate, keyServiceAccount, "allowed-hosts", "audit-retention",
 	} {
 		if text := merged.String(key); strings.Contains(text, "${") {
@@ -316,6 +323,9 @@ func (c *Config) Values() map[string]any {
 	if c.KafkaPrefix != "" {
 		values["kafka-prefix"] = c.KafkaPrefix
 	}
+	if c.RequestHold != resend.Limit {
+		values[keyRequestHold] = c.RequestHold.String()
+	}
 	if c.QualifyNames {
 		values["qualify-names"] = true
 	}
@@ -366,6 +376,16 @@ func (c *Config) StateMemoryBytes() (int64, error) {
 			disk.MinMemory>>10, defaultStateMemory))
 	}
 	return bytes, nil
+}
+
+const keyRequestHold = "request-hold"
+
+func requestHoldOf(text string) (time.Duration, error) {
+	hold, err := time.ParseDuration(text)
+	if err != nil || hold < 0 || hold > resend.Limit {
+		return 0, usererr.New(fmt.Sprintf("configuration: %s is %q; want a duration from 0 to %v, such as 5s", keyRequestHold, text, resend.Limit))
+	}
+	return hold, nil
 }
 
 // checkTelemetry validates the settings of telemetry.

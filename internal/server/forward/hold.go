@@ -27,12 +27,14 @@ const (
 type Holder struct {
 	next    http.Handler
 	maxBody int
+	hold    time.Duration
 	held    *share.Pool // without shares, because only the leader can identify end users
 }
 
-// NewHolder returns a holder for bodies of up to maxBody bytes; 0 selects the ingress's default.
-func NewHolder(next http.Handler, maxBody int) *Holder {
-	return &Holder{next: next, maxBody: cmp.Or(maxBody, defaultMaxBody), held: share.NewPool(resend.MaxRequests, resend.MaxBytes)}
+// NewHolder returns a holder for bodies of up to maxBody bytes; 0 selects the ingress's default. It
+// holds a request for up to hold.
+func NewHolder(next http.Handler, maxBody int, hold time.Duration) *Holder {
+	return &Holder{next: next, maxBody: cmp.Or(maxBody, defaultMaxBody), hold: hold, held: share.NewPool(resend.MaxRequests, resend.MaxBytes)}
 }
 
 func (h *Holder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -71,7 +73,7 @@ func (h *Holder) deliver(w http.ResponseWriter, r *http.Request, body []byte) *i
 	}
 	defer h.held.Release(functions.NoUser, len(body))
 	var inDoubt *interceptor
-	for last.outcome().Allows(idempotent) && resend.Pause(r.Context(), began, resend.Limit) {
+	for last.outcome().Allows(idempotent) && resend.Pause(r.Context(), began, h.hold) {
 		if hasKey && last.outcome() == resend.InDoubt {
 			inDoubt = last
 		}

@@ -12,14 +12,12 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 )
 
-// handoverTime is shorter than a listener holds a request, so that the client learns that the job is
-// stopped or deleted if no successor comes.
+// handoverTime is how long a stopped job awaits its successor.
 const handoverTime = 20 * time.Second
 
-// Handovers lists the jobs that were just stopped with a savepoint. Such a job is often deleted and
-// restored at once, for example to change its key groups. Its refusals therefore have
-// AwaitsSuccessor, which makes the listeners hold the requests.
-// The zero value is ready for concurrent use.
+// Handovers lists the jobs that an operator has just stopped in order to restore them from a
+// savepoint, for example with other key groups. Their refusals have AwaitsSuccessor, which makes the
+// listeners hold the requests. The zero value is ready for concurrent use.
 type Handovers struct {
 	mu   sync.Mutex
 	jobs []handover
