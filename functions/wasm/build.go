@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"syscall"
 
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/experimental"
@@ -52,6 +53,9 @@ func build(ctx context.Context, cache wazero.CompilationCache, b []byte) (_ *pre
 		return nil, err
 	}
 	code, err := rt.CompileModule(experimental.WithCompilationWorkers(ctx, runtime.GOMAXPROCS(0)), p.module)
+	if errors.As(err, new(syscall.Errno)) { // the cache's disk, not the module
+		return nil, fmt.Errorf("store the compiled code: %w; check the disk of the data directory", err)
+	}
 	if err != nil {
 		return nil, &Refusal{Code: Invalid, Detail: err.Error(), cause: err}
 	}
