@@ -9,7 +9,17 @@ import (
 
 // Health is the answer of /healthz and /readyz.
 type Health struct {
-	Status string `json:"status" enum:"ok"`
+	Status  string `json:"status" enum:"ok"`
+	Warning string `json:"warning,omitempty" doc:"A problem that does not make the process unready, such as a disk that is almost full."`
+}
+
+// readiness returns the response of /readyz.
+func (c *Config) readiness(ctx context.Context, ready func(context.Context) error) (Health, error) {
+	health, err := Health{Status: "ok"}, ready(ctx)
+	if err == nil && c.Health != nil {
+		health.Warning, err = c.Health()
+	}
+	return health, err
 }
 
 func (a *API) registerHealth(api huma.API, ready func(context.Context) error) {
@@ -32,10 +42,11 @@ func (a *API) registerHealth(api huma.API, ready func(context.Context) error) {
 		Tags:        []string{"server"},
 		Errors:      []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, _ *struct{}) (*body[Health], error) {
-		if err := ready(ctx); err != nil {
+		health, err := a.cfg.readiness(ctx, ready)
+		if err != nil {
 			return nil, newProblem(http.StatusServiceUnavailable, "not-ready", "not ready", err.Error())
 		}
-		return &body[Health]{Body: Health{Status: "ok"}}, nil
+		return &body[Health]{Body: health}, nil
 	})
 	huma.Register(api, huma.Operation{
 		OperationID: "version",

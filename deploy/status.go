@@ -51,11 +51,12 @@ func status(cfg Config, ready func(context.Context) error, others http.HandlerFu
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, Health{Status: "ok"}) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		if err := ready(r.Context()); err != nil {
+		health, err := cfg.readiness(r.Context(), ready)
+		if err != nil {
 			newProblem(http.StatusServiceUnavailable, "not-ready", "not ready", err.Error()).write(w)
 			return
 		}
-		writeJSON(w, Health{Status: "ok"})
+		writeJSON(w, health)
 	})
 	mux.HandleFunc("GET /v1/version", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, cfg.Release) })
 	if cfg.Metrics != nil {

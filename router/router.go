@@ -241,6 +241,8 @@ var (
 	ErrAuth = errors.New("credentials are refused")
 	// ErrMarker means that a lane's marker is missing or contradicts the checkpoint.
 	ErrMarker = errors.New("lane marker does not fit the manifest")
+	// ErrPartial is a result of a probe: some servers of a destination respond, and others do not.
+	ErrPartial = errors.New("some servers do not respond")
 	// ErrStart means that the start position of an ingress can never be resolved.
 	ErrStart = errors.New("start position is not valid")
 	// ErrRefused means that the destination permanently refuses a committed record.

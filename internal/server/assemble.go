@@ -50,7 +50,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 	network := roles.Local()
 	a := w.adapters(space)
 	tasks := taskmanager.New(network.Join("taskmanager-1"), taskmanager.Config{
-		Slots: w.Config.Slots, Storage: storage, Log: w.Log,
+		Slots: w.Config.Slots, Storage: storage, CheckDisk: w.checkDisk, Log: w.Log,
 		Secrets: a.JobSecrets,
 		State:   a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: a.Services().Call, Reach: a.Reach, Watch: a.Watch, Modules: cache.Load, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 		Rested: freeMemory, QuietFailures: w.Dev,
@@ -78,6 +78,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 			}
 			return group.Wait()
 		},
+		Health:     taskManagerHealth(tasks),
 		Controller: jobs, Dispatch: jobs.Dispatch(tasks.Dispatch), Modules: cache.Store(), storage: storage,
 		Close: func() error { return errors.Join(cache.Close(), closeStorage()) },
 	}, nil

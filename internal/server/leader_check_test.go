@@ -105,7 +105,7 @@ func TestLeaderWithAnotherStorageResigns(t *testing.T) {
 				start(&leaderCheck{storage: l.member.storage, name: "tm2"})
 			}
 			host := start(check)
-			if err := l.lead(ctx, make(chan struct{})); (err != nil) != test.resigns || host.Met(config.RoleJobManager) {
+			if err := l.lead(ctx, make(chan struct{}), 0); (err != nil) != test.resigns || host.Met(config.RoleJobManager) {
 				t.Errorf("%s: error %v, connected %v", name, err, host.Met(config.RoleJobManager))
 			}
 			cancel()

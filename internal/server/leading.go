@@ -29,6 +29,9 @@ var errNotLeading = &usererr.Error{
 	Hints: []string{"restart it to make it a standby"},
 }
 
+// errReplaced ends the term of a leader that could not do its work.
+var errReplaced = fmt.Errorf("a standby has taken over: %w", errNotLeading)
+
 const wrongStorageHint = "check this JobManager's mount and --" + config.KeyCheckpoints + ", then restart it"
 
 // joinTime is how long TaskManagers may need to find a new leader.
@@ -44,6 +47,7 @@ type leading struct {
 	serve   func(*jobmanager.Manager) (*deploy.API, error) // makes what it answers from then on
 	control string                                         // address of the two
 	api     atomic.Pointer[deploy.API]
+	jobs    atomic.Pointer[jobmanager.Manager] // of the latest term
 }
 
 // assembleJobManager builds a JobManager, with a ResourceManager unless the cluster has a
@@ -63,7 +67,7 @@ func assembleJobManager(ctx context.Context, w Resources) (*Node, error) {
 	if err := m.cache.Store().ShareAll(ctx); err != nil { // those of a server that is of a cluster now
 		return nil, errors.Join(err, m.close())
 	}
-	return &Node{Run: l.run, leads: l, Modules: m.cache.Store(), storage: m.storage, RPC: m.address, Close: m.close}, nil
+	return &Node{Run: l.run, leads: l, Health: l.health, Modules: m.cache.Store(), storage: m.storage, RPC: m.address, Close: m.close}, nil
 }
 
 // ServeHTTP answers as the JobManager that leads, or as one that stands by.
@@ -75,6 +79,9 @@ func (l *leading) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.standby.ServeHTTP(w, r)
 }
 
+// health is consulted only while this JobManager leads.
+func (l *leading) health() (string, error) { return "", l.jobs.Load().Fit() }
+
 // endStreams ends what follows something.
 func (l *leading) endStreams() {
 	if api := l.api.Load(); api != nil {
@@ -82,44 +89,54 @@ func (l *leading) endStreams() {
 	}
 }
 
-// run stands by and leads until ctx is done. A Kafka election can replace a healthy leader when a
-// broker stalls, so that leader becomes a standby again. With other elections the process exits.
+// run stands by and leads until ctx is done. A leader that a standby has replaced for a fault becomes
+// a standby. So does one that loses a Kafka election, which can happen when a broker stalls. If it
+// loses another election, the process exits.
 func (l *leading) run(ctx context.Context) error {
 	if l.elector == nil {
-		return l.lead(ctx, nil)
+		return l.lead(ctx, nil, 0)
 	}
-	for {
-		err := l.term(ctx)
-		if !errors.Is(err, errNotLeading) || l.Config.Member.HA != config.HAKafka {
+	for delay := time.Duration(0); ; {
+		switch err := l.term(ctx, delay); {
+		case errors.Is(err, errReplaced):
+			delay = rejoinDelay
+		case errors.Is(err, jobmanager.ErrLeaderChanged), errors.Is(err, errNotLeading) && l.Config.Member.HA == config.HAKafka:
+			delay = 0
+		default:
 			return err
 		}
 		l.Log.Warn("jobmanager lost leadership and is now a standby")
 	}
 }
 
-// term waits to be elected and then leads. Each term builds its roles from storage, so no state
-// of an earlier term survives.
-func (l *leading) term(ctx context.Context) error {
+// term waits for its turn and then leads. Each term builds its roles from storage, so no state of an
+// earlier term survives. It joins the election after delay.
+func (l *leading) term(ctx context.Context, delay time.Duration) error {
 	bound := l.member.rpc.Addr().String()
 	_ = l.member.rpc.Close() // only the leader listens, which is how other processes find it
-	lost, resign, err := l.elector.Campaign(ctx)
-	if err != nil {
-		if ctx.Err() != nil {
-			return nil
-		}
-		return usererr.New(fmt.Sprintf("cannot join the leader election: %v", err), "check --"+config.KeyHA+" and this process's permissions")
+	c := standForElection(ctx, l.elector, delay)
+	defer c.resign()
+	replaces, err := l.awaitTurn(ctx, c)
+	if ctx.Err() != nil {
+		return nil
 	}
-	defer resign()
+	if err != nil {
+		return err
+	}
 	if l.member.rpc, err = net.Listen("tcp", bound); err != nil {
 		return portFailure(err, bound, "--"+config.KeyRPC)
 	}
-	return l.lead(ctx, lost)
+	err = l.lead(ctx, c.lost, replaces)
+	if replaces != 0 && errors.Is(err, errNotLeading) { // another standby has won the election
+		return jobmanager.ErrLeaderChanged
+	}
+	return err
 }
 
 // lead runs the roles until ctx is done, or somebody else is chosen. The only JobManager drains its jobs at the end; of
 // several, another one takes the tasks over as they run.
-func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
-	leadership, err := jobmanager.Lead(ctx, l.member.storage, jobmanager.Leadership{RPC: l.member.address, Control: l.control})
+func (l *leading) lead(ctx context.Context, lost <-chan struct{}, replaces uint64) error {
+	leadership, err := jobmanager.Lead(ctx, l.member.storage, jobmanager.Leadership{RPC: l.member.address, Control: l.control, Replaces: replaces})
 	if err != nil {
 		return err
 	}
@@ -146,7 +163,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 	meter, unregister := telemetry.Scoped(l.Telemetry.Meter)
 	defer unregister()
 	jobs := jobmanager.New(l.member.host.Join(roles.LeaderName(roles.JobManager, number)), jobmanager.Config{
-		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Reach: a.Probe, Forget: a.Forget, Letters: a.Letters, Webhook: a.Webhook, Warnings: a.VersionChecks(), Log: l.Log,
+		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Forget: a.Forget, Letters: a.Letters, Webhook: a.Webhook, Warnings: a.VersionChecks(), Log: l.Log,
 		DecodeLetters: a.DecodeLetters, NoBroker: a.Broker.Address == "", RequestBudget: l.Config.Checkpoints.RequestBudget,
 		Admit:       l.security.admit,
 		AwaitInput:  a.AwaitInput(),
@@ -154,13 +171,15 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 		Sandbox:     l.member.cache.Instance,
 		Sample:      true,
 		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
-		Meter: meter, Tracing: l.Telemetry.Tracing,
+		Replaced: func() { reign.end(errReplaced) },
+		Meter:    meter, Tracing: l.Telemetry.Tracing,
 	})
 	others = append(others, deploy.ModuleCollector{Modules: l.member.cache.Store(), InUse: jobs.ModulesInUse, Log: l.Log})
 	api, err := l.serve(jobs)
 	if err != nil {
 		return err
 	}
+	l.jobs.Store(jobs)
 	l.api.Store(api)
 	defer api.EndStreams() // endStreams does not find it any more
 	defer l.api.Store(nil)
@@ -198,7 +217,11 @@ func (r *leadershipMonitor) superseded(ctx context.Context) (bool, error) {
 	last, err := jobmanager.LatestLeadership(ctx, r.storage)
 	over := last > r.number
 	if over {
-		r.end(errNotLeading)
+		cause := error(errNotLeading)
+		if next, _ := jobmanager.Leader(ctx, r.storage); next != nil && next.Replaces != 0 {
+			cause = errReplaced
+		}
+		r.end(cause)
 	} else if err == nil && last < r.number {
 		err = usererr.New("the checkpoint storage no longer has this JobManager's leadership record; it was unmounted or replaced", wrongStorageHint)
 		r.end(err)

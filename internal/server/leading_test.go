@@ -51,7 +51,7 @@ func TestWhoFollowsSomethingDoesNotHoldAJobManagerThatLeadsNoMore(t *testing.T) 
 	defer server.Close()
 	server.Client().Timeout = time.Minute // for a log that does not end
 	lost, ended := make(chan struct{}), make(chan error, 1)
-	go func() { ended <- l.lead(t.Context(), lost) }()
+	go func() { ended <- l.lead(t.Context(), lost, 0) }()
 	select {
 	case <-leads:
 	case err := <-ended:

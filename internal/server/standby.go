@@ -2,15 +2,21 @@ package server
 
 import (
 	"context"
+	"time"
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/internal/server/forward"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
+// leaderLookup limits how long a standby that cannot reach the storage delays a response.
+const leaderLookup = 2 * time.Second
+
 // newStandby returns the control API of a JobManager that is not the leader.
 func (l *leading) newStandby(api deploy.Config) *forward.Handler {
 	leader := func(ctx context.Context) (*jobmanager.Leadership, error) {
+		ctx, cancel := context.WithTimeout(ctx, leaderLookup)
+		defer cancel()
 		return jobmanager.Leader(ctx, l.member.storage)
 	}
 	local := deploy.Standby(api, leader)

@@ -14,7 +14,7 @@ const (
 	// CheckTimeout limits how long a deployment waits for an external system.
 	CheckTimeout = 3 * time.Second
 
-	probeTimeout  = 5 * time.Second
+	probeTimeout  = 3 * time.Second
 	probeInterval = 2 * time.Second
 )
 
@@ -181,13 +181,14 @@ func (e Env) Reach(ctx context.Context, to functions.Cluster) error {
 // poll probes until ctx ends or again returns false.
 func (e Env) poll(ctx context.Context, to functions.Cluster, again func(error) bool) {
 	for {
+		next := time.After(probeInterval)
 		limited, cancel := context.WithTimeout(ctx, probeTimeout)
 		err := e.Probe(limited, to)
 		if cancel(); ctx.Err() != nil || !again(err) {
 			return
 		}
 		select {
-		case <-time.After(probeInterval):
+		case <-next:
 		case <-ctx.Done():
 			return
 		}

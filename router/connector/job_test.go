@@ -42,7 +42,7 @@ func withShop(t *testing.T, test func(*testing.T, *shop)) {
 			c.Ingress, c.Egress, c.Watch, c.Reach = a.Ingress, a.Egress, a.Watch, a.Reach
 		}
 		s.ConfigureJobs = func(c *jobmanager.Config) {
-			c.Check, c.Letters, c.Reach, c.AwaitInput, c.NoBroker = a.Check, a.Letters, a.Probe, a.AwaitInput(), true
+			c.Check, c.Letters, c.AwaitInput, c.NoBroker = a.Check, a.Letters, a.AwaitInput(), true
 		}
 		s.Log, s.Modules["shop"] = io.Discard, runtimetest.Module{{Type: "shop/order", States: []string{"count"}, Run: func(c *runtimetest.Call) error {
 			var order struct{ Row string }

@@ -34,7 +34,7 @@ func newShop(t *testing.T, ddl string, a *adapters.Set) *shop {
 		c.Ingress, c.Egress, c.Watch, c.Reach = a.Ingress, a.Egress, a.Watch, a.Reach
 	}
 	s.ConfigureJobs = func(c *jobmanager.Config) {
-		c.Check, c.Letters, c.Reach, c.NoBroker = a.Check, a.Letters, a.Probe, a.Broker.Address == ""
+		c.Check, c.Letters, c.NoBroker = a.Check, a.Letters, a.Broker.Address == ""
 	}
 	s.Log, s.Modules["shop"] = io.Discard, runtimetest.Module{{Type: "shop/order", Run: func(c *runtimetest.Call) error {
 		c.Put("out", c.Key, c.Value)

@@ -33,6 +33,8 @@ type Leadership struct {
 	RPC     string    `json:"rpc"`     // host:port where TaskManagers reach it
 	Control string    `json:"control"` // host:port of its control API
 	Since   time.Time `json:"since"`
+	// Replaces is the number of the failed leadership that this one ends without an election, or 0.
+	Replaces uint64 `json:"replaces,omitempty"`
 }
 
 // Lead enters a leadership behind all others of the storage and gives it its number. Its entry is made by create-if-absent, so that
@@ -42,6 +44,9 @@ func Lead(ctx context.Context, storage checkpoint.Storage, l Leadership) (Leader
 		_, last, err := leaders(ctx, storage)
 		if err != nil {
 			return l, err
+		}
+		if l.Replaces != 0 && l.Replaces != last {
+			return l, ErrLeaderChanged
 		}
 		l.Number, l.Since = last+1, time.Now().UTC()
 		text, err := json.Marshal(&l)

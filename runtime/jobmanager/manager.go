@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/directory"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/dispatch"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/fitness"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/observe"
@@ -58,8 +59,9 @@ type Config struct {
 	// Sandbox creates an instance of a module. If it is set, a deployment first replays the job's
 	// workflow runs and decodes a sample of its state with the new modules.
 	Sandbox func(ctx context.Context, m *functions.Module, settings map[string]string) (Guest, error)
-	// Reach blocks until a broker of the cluster responds or ctx ends. If it is set, tasks move off
-	// a TaskManager that is the only one unable to reach Kafka.
+	// Reach is not used.
+	//
+	// Deprecated: TaskManagers compare their own checks; see taskmanager.Config.Watch.
 	Reach func(ctx context.Context, cluster functions.Cluster) error
 	// ClusterID returns the ID of a Kafka cluster. If it is nil, clusters are compared by address.
 	ClusterID func(ctx context.Context, cluster functions.Cluster) (string, error)
@@ -101,8 +103,11 @@ type Config struct {
 	Sample bool
 	// Superseded, if set, reports whether another JobManager has become the leader.
 	Superseded func(ctx context.Context) (bool, error)
-	Meter      metric.Meter       // takes Metrics; nil measures nothing
-	Tracing    *telemetry.Tracing // nil traces nothing
+	// Replaced, if set, turns on the checks of Manager.Fit. It is called if TaskManagers follow a later
+	// leader while this one cannot use the storage, and must end the term.
+	Replaced func()
+	Meter    metric.Meter       // takes Metrics; nil measures nothing
+	Tracing  *telemetry.Tracing // nil traces nothing
 }
 
 // Manager is the JobManager role. Its methods are the control API, and it runs one master per job.
@@ -112,6 +117,7 @@ type Manager struct {
 	endpoint   *wire.Endpoint
 	background *errgroup.Group // joined by Run
 	leader     *admission.Leader
+	fitness    *fitness.Leader
 	registry   *registry.Registry
 	reaper     *reaper.Reaper
 	quotas     *quotas.Ledger
@@ -140,6 +146,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m.savepoints = savepoints.New(storage, log, m.background)
 	m.snapshots = snapshots.NewReader(storage, m.savepoints)
 	m.jobs = directory.New(m.registry)
+	m.fitness = &fitness.Leader{Number: leadership, Storage: storage, Log: log, SlowWrites: m.slowWrites}
 	m.observer = observe.New(m.jobs)
 	m.dispatcher = dispatch.New(dispatch.Config{
 		Endpoint: endpoint, Resources: resources, RemoteResources: remote,
@@ -151,7 +158,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.Watched,
 		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,
 		Inline: cmp.Or(config.Inline, checkpoint.InlineBytes), Reconcile: cmp.Or(config.Reconcile, defaultReconcile),
-		Reach: config.Reach, AwaitInput: config.AwaitInput, RequestBudget: config.RequestBudget, Warnings: config.Warnings,
+		AwaitInput: config.AwaitInput, RequestBudget: config.RequestBudget, Warnings: config.Warnings,
 	}
 	if config.Meter != nil {
 		m.masters.Instruments = metrics.New(config.Meter, m.jobs.Metrics)
@@ -216,6 +223,11 @@ func (m *Manager) Run(ctx context.Context) error {
 		defer stop()
 		group.Go(func() error { m.observer.Sample(sampling); return nil })
 	}
+	if m.config.Replaced != nil {
+		checking, stop := context.WithCancel(inner)
+		defer stop()
+		group.Go(func() error { m.fitness.Run(checking); return nil })
+	}
 	m.reaper.Sweep(ctx)
 	tombstones := time.NewTicker(tombstoneSweep)
 	defer tombstones.Stop()
@@ -234,7 +246,11 @@ func (m *Manager) Run(ctx context.Context) error {
 				return fmt.Errorf("jobmanager: %w", err)
 			}
 			for _, r := range received {
-				m.dispatcher.Route(r)
+				if ping, ok := r.Message.(*wire.Ping); ok {
+					m.pinged(inner, r.From, ping)
+				} else {
+					m.dispatcher.Route(r)
+				}
 			}
 		}
 	}

@@ -34,28 +34,6 @@ func TestTaskManagersThatDoNotReachOneAnotherShareNoJobWhileThereIsRoomElsewhere
 	}
 }
 
-func TestAJobThatRunsIsNotSpreadOverTaskManagersThatWereApart(t *testing.T) {
-	s := newSlots(false, "jobmanager")
-	offer := func(second int, apart ...string) (got string) {
-		at := start.Add(time.Duration(second) * time.Second)
-		got += words(s.step(at, "t1", &wire.Offer{Slots: 4, Apart: apart}))
-		return got + words(s.step(at, "t2", &wire.Offer{Slots: 4}))
-	}
-	offer(0, "t2")
-	if got := words(s.step(start, "jm", ask("a", 1, 4))); got != "grant a [t1 t1 t1 t1]" {
-		t.Fatal(got)
-	}
-	moved := 0
-	for second := 1; moved == 0 && second < 2*int(strangeFor.Seconds()); second++ {
-		if offer(second) != "" { // they have forgotten it long ago
-			moved = second
-		}
-	}
-	if moved < int(strangeFor.Seconds()) {
-		t.Errorf("it is moved after %d s", moved)
-	}
-}
-
 func TestSlotsOfATaskManagerThatWasCutOffAreNotGivenTwice(t *testing.T) {
 	s := newSlots(false, "jobmanager/1")
 	s.apart = true

@@ -230,6 +230,7 @@ func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 		trial.take(trial.choose(r.Tasks, &r.Placement, r.Before), &r.Placement)
 		d.waits = true
 	}
+	f.forStranded(s, &d, vacant)
 	d.standby = f.forStandbys(s, trial, vacant-d.jobs)
 	d.spare = filled(f.Spare-trial.room(), f.Slots)
 	return d

@@ -36,28 +36,6 @@ func (t table) choose(tasks int, p *functions.Placement, before []string) []stri
 	return state.all()
 }
 
-// reaching is the TaskManagers without those that miss one of some Kafka clusters.
-func (t table) reaching(clusters []string) table {
-	for _, m := range t {
-		if m.misses(clusters) {
-			return t.where(func(m *taskManager) bool { return !m.misses(clusters) })
-		}
-	}
-	return t
-}
-
-func (m *taskManager) misses(clusters []string) bool {
-	return slices.ContainsFunc(m.unreached, func(key string) bool { return slices.Contains(clusters, key) })
-}
-
-// preferring is reaching, unless that leaves too little room for so many tasks.
-func (t table) preferring(clusters []string, tasks int, p *functions.Placement) table {
-	if some := t.reaching(clusters); len(some) < len(t) && some.company().roomFor(p) >= tasks {
-		return some
-	}
-	return t
-}
-
 // candidate is a TaskManager with room for tasks of a job.
 type candidate struct {
 	name  string

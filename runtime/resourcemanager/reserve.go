@@ -36,9 +36,9 @@ func (s *slots) reserve(now time.Time, m *wire.Reserve) {
 	}
 }
 
-// evade keeps slots for all tasks of an attempt where its Kafka clusters are not missed, if there are as many: of several jobs that could leave, only those do that have some.
+// evade keeps slots for all tasks of an attempt on TaskManagers without faults, if there are as many: of several jobs that could leave, only those do that have some.
 func (s *slots) evade(m *wire.Reserve) []action {
-	if s.keepAnew(m.Attempt, func(held *grant) table { return s.without(held).reaching(held.clusters).company() }) == nil {
+	if s.keepAnew(m.Attempt, s.refuge) == nil {
 		return nil
 	}
 	return []action{{to: s.jobs, message: &wire.Rebalance{Attempt: m.Attempt, Evade: true}}}

@@ -1,6 +1,7 @@
 package resourcemanager
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -47,7 +48,8 @@ type slots struct {
 
 	spares          map[string]wire.Spares // by job uid, as last sent
 	missingStandbys int
-	began           time.Time // of the first event under this leader
+	stranded        []wire.Request // the slots that jobs lack in order to leave hosts with faults
+	began           time.Time      // of the first event under this leader
 }
 
 type taskManager struct {
@@ -58,35 +60,19 @@ type taskManager struct {
 	address   string
 	labels    functions.Labels
 	apart     []string // TaskManagers that it cannot reach
-	unreached []string // Kafka clusters likewise
-	shaky     []string // those, and such that it has reached for a moment only
+	unreached []string // keys of the dependencies for which it is suspected
+	shaky     []string // keys of those that fail its checks or are recovering
 	seen      time.Time
 	away      bool // it listens to another JobManager, or cannot be reached from here, and gets no task
 	// resources are what it offers, and reserved what the tasks need that hold its slots.
 	resources, reserved functions.Resources
-	// strangers are TaskManagers that it could not reach, and when it said so last.
-	strangers map[string]time.Time
-	hired     bool // of the fleet: it is stopped when it is empty
-	closed    bool // it is told to end, and gets no task
-	way       *way // it is kept for a job; nil: for none
+	hired               bool // of the fleet: it is stopped when it is empty
+	closed              bool // it is told to end, and gets no task
+	way                 *way // it is kept for a job; nil: for none
 
+	health
 	spare    wire.SpareOffer
 	standbys int // free slots that standbys use
-}
-
-// strangeFor is for how long a job that runs is not spread over two TaskManagers that could not reach one another: they forget it after minutes, without having
-// tried again, and each trial costs the job an attempt.
-const strangeFor = 24 * time.Hour
-
-// strange notes which others cannot be reached, and forgets those of which nobody has said so for long.
-func (m *taskManager) strange(others []string, now time.Time) {
-	maps.DeleteFunc(m.strangers, func(_ string, since time.Time) bool { return now.Sub(since) > strangeFor })
-	for _, other := range others {
-		if m.strangers == nil {
-			m.strangers = map[string]time.Time{}
-		}
-		m.strangers[other] = now
-	}
 }
 
 // used is how many of its slots are held.
@@ -135,13 +121,14 @@ func (m *taskManager) suits(p *functions.Placement) bool {
 }
 
 type grant struct {
-	attempt   uint64
-	places    []string // per task
-	placement functions.Placement
-	clusters  []string // of Kafka, that its tasks need
-	needs     wire.SpareNeeds
-	kept      keeping   // for the next attempt beside these
-	spread    time.Time // when it was looked at last
+	attempt      uint64
+	places       []string // per task
+	placement    functions.Placement
+	clusters     []string                     // keys of its dependencies; see needs
+	destinations map[string]functions.Cluster // nil if its JobManager cannot receive wire.Unfit
+	needs        wire.SpareNeeds
+	kept         keeping   // for the next attempt beside these
+	spread       time.Time // when it was looked at last
 }
 
 type request struct {
@@ -169,10 +156,10 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 	switch m := message.(type) {
 	case *wire.Offer:
 		known := s.manager(from, now)
-		known.slots, known.running, known.groups, known.address, known.labels, known.apart, known.seen = m.Slots, m.Running, m.Groups, m.Address, m.Labels, m.Apart, now
-		known.resources, known.unreached, known.shaky, known.spare = m.Resources, m.Unreached, m.Shaky, m.Spare
+		known.slots, known.running, known.groups, known.address, known.labels, known.seen = m.Slots, m.Running, m.Groups, m.Address, m.Labels, now
+		known.resources, known.spare = m.Resources, m.Spare
 		known.away = m.Leader != "" && m.Leader != s.jobs
-		known.strange(m.Apart, now)
+		known.offered(m)
 		if s.fixed { // every job has its tasks here, whatever its slot group
 			known.groups = nil
 		}
@@ -188,6 +175,7 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 		}
 		s.waiting = slices.DeleteFunc(s.waiting, func(r request) bool { return r.Job == m.Job })
 		next, at, held := request{Request: *m, since: now}, len(s.waiting), s.grants[m.Job]
+		next.Clusters = needs(m.Job, m.Clusters)
 		if s.release(m.Job, m.Attempt.Attempt) { // what it gives back is for others only when it does not need it any more
 			at, next.Before = 0, held.places
 			s.managers.vacated(held.places)
@@ -217,6 +205,10 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 		return !slices.ContainsFunc(s.waiting, func(r request) bool { return r.Job == w.job })
 	})
 	actions = append(actions, s.expire(now)...)
+	best := s.managers.judge(now)
+	if message == nil && !s.fixed {
+		actions = append(actions, s.assess(now, best)...)
+	}
 	actions = append(actions, s.place(now)...)
 	if _, heartbeat := message.(*wire.Offer); (!heartbeat || len(actions) > 0) && !s.registering(now) {
 		actions = append(actions, s.assignSpares(message == nil)...)
@@ -272,10 +264,7 @@ func (s *slots) uneven(held *grant) bool {
 	if p.Strategy == functions.PackTasks || slices.Contains(held.places, "") { // of one that is gone
 		return false
 	}
-	without := s.managers.copied()
-	for _, m := range without { // a job that runs well is not moved to try them again
-		m.apart, m.unreached = slices.Collect(maps.Keys(m.strangers)), m.shaky
-	}
+	without := s.managers.cautious()
 	maps.DeleteFunc(without, func(_ string, m *taskManager) bool { return m.hired && m.used() == 0 })
 	without.leave(held.places, p)
 	places := without.preferring(held.clusters, len(held.places), p).choose(len(held.places), p, held.places)
@@ -306,7 +295,7 @@ func (s *slots) close(name string, closed bool) {
 // silent.
 func (s *slots) hold(now time.Time, m *wire.Hold) {
 	s.release(m.Job, m.Attempt.Attempt)
-	held := grant{attempt: m.Attempt.Attempt, placement: m.Placement, clusters: m.Clusters, needs: m.Spares}
+	held := grant{attempt: m.Attempt.Attempt, placement: m.Placement, clusters: needs(m.Job, m.Clusters), destinations: m.Destinations, needs: m.Spares}
 	for _, place := range m.Places {
 		if s.managers[place.Endpoint] == nil {
 			s.manager(place.Endpoint, now).away = s.apart // until it comes itself
@@ -371,6 +360,7 @@ func (s *slots) survey() []wire.TaskManager {
 		all = append(all, wire.TaskManager{
 			Name: name, Address: m.address, Labels: m.labels, Slots: m.slots, Used: m.used(), Resources: m.resources, Reserved: m.reserved, Jobs: jobs[name], Standbys: m.standbys,
 			SlotGroup: strings.Join(slices.Sorted(maps.Keys(m.tasks)), ","), // several only while a takeover finds jobs
+			Faults:    m.verdict.Faults, Warning: cmp.Or(m.report, &wire.Health{}).Warning,
 		})
 	}
 	return all
@@ -426,7 +416,7 @@ func (s *slots) place(now time.Time) []action {
 		}
 		if places := s.kept(&r).preferring(r.Clusters, r.Tasks, &r.Placement).failOver(r.Job, r.Tasks, &r.Placement, r.Before); places != nil {
 			s.managers.take(places, &r.Placement)
-			s.grants[r.Job] = grant{attempt: r.Attempt.Attempt, places: places, placement: r.Placement, clusters: r.Clusters, needs: r.Spares, spread: now}
+			s.grants[r.Job] = grant{attempt: r.Attempt.Attempt, places: places, placement: r.Placement, clusters: r.Clusters, destinations: r.Destinations, needs: r.Spares, spread: now}
 			actions = append(actions, action{to: s.jobs, message: &wire.Grant{Attempt: r.Attempt, Places: s.located(places)}})
 			return true
 		}

@@ -53,7 +53,7 @@ type Cluster struct {
 	Sample    bool          // jobmanager.Config's
 	// Check, when it is set before Start, is called where a deployment looks at what is outside of Weir.
 	Check func(*functions.Job)
-	// Admit, Reach and Forget are jobmanager.Config's.
+	// Admit and Forget are jobmanager.Config's. Reach is not used.
 	Admit  func(next, current *functions.Job) error
 	Reach  func(context.Context, functions.Cluster) error
 	Forget func(ctx context.Context, job string) error
@@ -125,7 +125,7 @@ func (c *Cluster) Start() {
 		c.Configure(&tasks)
 	}
 	jobs := jobmanager.Config{
-		Storage: c.Storage, Cores: 2, Log: log, Inline: c.Inline, Reach: c.Reach, Forget: c.Forget, Reconcile: c.Reconcile, Meter: c.Meter, Tracing: c.Tracing,
+		Storage: c.Storage, Cores: 2, Log: log, Inline: c.Inline, Forget: c.Forget, Reconcile: c.Reconcile, Meter: c.Meter, Tracing: c.Tracing,
 		Sample: c.Sample, Admit: c.Admit,
 		AwaitInput: func(ctx context.Context, _ *functions.Job, in *functions.Ingress, positions []router.Position) error {
 			source, err := c.Broker.Ingress(&taskmanager.IngressRequest{Spec: in, Tasks: 1, Positions: positions})

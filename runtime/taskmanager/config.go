@@ -29,6 +29,10 @@ type Config struct {
 	// CheckStorage returns checkpoint.ErrNotShared if Storage is no longer the JobManager's. If it is
 	// nil, Storage is assumed to be shared, and attempts do not check it either.
 	CheckStorage func(context.Context) error
+	// CheckDisk, if set, returns an error if the local disk cannot take more data, and a warning if
+	// it soon will not. CheckRedis, if set, returns an error if the Redis backend is unavailable.
+	CheckDisk  func(context.Context) (warning string, err error)
+	CheckRedis func(context.Context) error
 	// Precompile, if set, compiles a module that may be needed later. It must not delay Modules.
 	Precompile func(context.Context, *functions.Module) error
 	// LowMemory, if set, reports whether standbys must give up their memory.
@@ -45,7 +49,8 @@ type Config struct {
 	// is nil, every destination counts as reachable.
 	Reach func(ctx context.Context, cluster functions.Cluster) error
 	// Watch probes a destination until ctx ends and passes each result to tell: nil if it
-	// responded, otherwise the cause. It may return early if there is nothing to watch.
+	// responded, otherwise the cause. It must succeed every 2 s or so while the destination works.
+	// It may return early if there is nothing to watch.
 	Watch func(ctx context.Context, cluster functions.Cluster, tell func(error))
 	Log   *slog.Logger
 	// QuietFailures keeps failed messages out of Log. They still go to their job's log.

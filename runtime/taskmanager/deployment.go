@@ -5,7 +5,6 @@ import (
 	"errors"
 	"runtime/pprof"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/storagewatch"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -17,17 +16,22 @@ import (
 
 // deployment is the Manager's record of one attempt. It belongs to the Manager's goroutine.
 type deployment struct {
-	worker      *worker
-	cancel      context.CancelFunc
-	slots       int
-	group       string                       // the job's slot group
-	needs       map[string]functions.Cluster // the job's Kafka clusters, by key
-	invocations map[int]uint64               // by task, at the last idle check
-	hung        int                          // heartbeats for which storage has delayed the attempt's end
-	forwarded   uint64                       // sequence number of the last log line sent
-	halting     bool                         // the JobManager asked it to end
-	orphaned    bool                         // it is ending because the JobManager was lost
-	failed      *wire.Failed                 // set by the worker's goroutine just before it ends
+	worker        *worker
+	cancel        context.CancelFunc
+	slots         int
+	group         string // the job's slot group
+	name          string // of the job
+	needs         []wire.Dependency
+	outages       map[string]bool // by key: the JobManager was told that the destination is down
+	started       bool            // its tasks were seen running
+	stalled       bool            // its restore was reported as making no progress
+	invocations   map[int]uint64  // by task, at the last idle check
+	hung          int             // heartbeats for which storage has delayed the attempt's end
+	forwarded     uint64          // sequence number of the last log line sent
+	halting       bool            // the JobManager asked it to end
+	orphaned      bool            // it is ending because the JobManager was lost
+	failed        *wire.Failed    // set by the worker's goroutine just before it ends
+	failedToStart bool            // set with failed, if another TaskManager might have succeeded
 }
 
 // deploy starts an attempt and cancels the job's earlier ones.
@@ -45,7 +49,7 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 	m.front.expect(d.Attempt.Job, &d.Version.Job)
 	dep := &deployment{
 		worker: newWorker(m, d), cancel: cancel, slots: len(d.Tasks), group: d.Version.Job.Placement.Group(),
-		needs: wire.Clusters(&d.Version.Job), invocations: map[int]uint64{},
+		name: d.Version.Job.Name, needs: dependenciesOf(d, m.endpoint.Name()), outages: map[string]bool{}, invocations: map[int]uint64{},
 	}
 	dep.worker.retained, dep.worker.standby = m.kept[d.Attempt.Job], m.takeStandby(d)
 	dep.worker.promoted = m.spare.promote(ctx, d)
@@ -60,7 +64,9 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 			dep.worker.log.Error("attempt ended", "err", err)
 			wire.ReportStorage(d.Attempt, storagewatch.From(ctx), m.toJobManager)
 			dep.failed = failure(d.Attempt, err)
-			if dep.worker.storage.guard.err() == nil { // otherwise reap withdraws the slots first
+			dep.failedToStart = m.config.Host != nil && dep.worker.phase < deployed && !dep.failed.Fatal && dep.failed.Refused == nil && !errors.Is(err, errPeerLost)
+			dep.failed.Local = dep.failedToStart && errors.As(err, &loadError{})
+			if !dep.avoided() {
 				m.toJobManager(dep.failed)
 			}
 		}
@@ -68,6 +74,10 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 		return nil
 	})
 }
+
+// avoided reports whether the job's next attempt should avoid this TaskManager. The ResourceManager must
+// then get an offer before the JobManager learns of the failure.
+func (d *deployment) avoided() bool { return d.failedToStart || d.worker.storage.guard.err() != nil }
 
 // failure describes an attempt's error for the JobManager, including whether a restart can fix it.
 func failure(attempt wire.Attempt, err error) *wire.Failed {
@@ -106,6 +116,9 @@ func (m *Manager) reap() {
 		m.keep(dep.worker)
 		if g := dep.worker.storage.guard; g.err() != nil && m.watches[g.job] != nil { // a deleted job has no manifests
 			m.withdrawSlots(g)
+		}
+		m.health.attemptEnded(dep)
+		if dep.avoided() {
 			m.offer()
 			if dep.failed != nil {
 				m.toJobManager(dep.failed)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-run/weir/runtime/internal/hosthealth"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -56,11 +57,20 @@ type watchedStorage struct {
 	calls     atomic.Int64
 	cancelled atomic.Bool   // the attempt is ending
 	guard     *storageGuard // nil without Config.CheckStorage
+	slow      func()        // set with guard; called if a write is slow or fails
 }
 
-func (s *watchedStorage) Create(ctx context.Context, name string, write func(io.Writer) error) error {
+func (s *watchedStorage) Create(ctx context.Context, name string, write func(io.Writer) error) (err error) {
 	s.calls.Add(1)
 	defer s.calls.Add(-1)
+	if s.slow != nil {
+		timer := time.AfterFunc(hosthealth.SlowWrite, s.slow)
+		defer func() {
+			if timer.Stop() && err != nil && ctx.Err() == nil {
+				s.slow()
+			}
+		}()
+	}
 	if err := s.Storage.Create(ctx, name, func(out io.Writer) error { return write(untilDone{ctx, out}) }); err != nil {
 		return err
 	}

@@ -69,6 +69,9 @@ func (m *Manager) here(endpoint string) {
 // follow listens to a JobManager that can be reached: to none with a smaller number from then on. It is told what runs here.
 func (m *Manager) follow(number uint64) {
 	if current := m.leader.Load(); current == nil || current.number != number {
+		if current != nil && m.endpoint.Supports(current.jobManager, wire.FeatureHealth) { // it may be unable to read the storage
+			m.endpoint.Send(current.jobManager, &wire.Ping{Leader: number})
+		}
 		m.leader.Store(m.newLeader(number))
 		m.log.Info("following a new JobManager leader", "leadership", number)
 		for job := range m.standbys { // it knows of none

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/hosthealth"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -27,24 +28,24 @@ const (
 
 // Manager is the TaskManager role: it carries out what the JobManager says.
 type Manager struct {
-	config      Config
-	endpoint    *wire.Endpoint
-	front       *front
-	log         *slog.Logger
-	instruments *monitor.Instruments // nil without a Meter
-	stale       atomic.Uint64        // control messages dropped
-	deployments map[wire.Attempt]*deployment
-	ended       *wire.Inbox[*deployment]
-	kept        map[string]*restore.Retained // by job: state of tasks that have ended, for the next attempt
-	standbys    map[string]*restore.Standby  // by job
-	watches     storageWatches
-	unshared    atomic.Pointer[storageGuard] // the check that failed, if any
-	spare       *spare
-	resting     resting
-	tenants     map[string]*quota.Tenant // by namespace: all that had a task here
-	lookouts    map[string]*lookout      // by the keys of their clusters
-	sightings   *wire.Inbox[sighting]
-	group       *errgroup.Group
+	config           Config
+	endpoint         *wire.Endpoint
+	front            *front
+	log              *slog.Logger
+	instruments      *monitor.Instruments // nil without a Meter
+	stale            atomic.Uint64        // control messages dropped
+	deployments      map[wire.Attempt]*deployment
+	ended            *wire.Inbox[*deployment]
+	kept             map[string]*restore.Retained // by job: state of tasks that have ended, for the next attempt
+	standbys         map[string]*restore.Standby  // by job
+	watches          storageWatches
+	unshared         atomic.Pointer[storageGuard] // the check that failed, if any
+	spare            *spare
+	resting          resting
+	tenants          map[string]*quota.Tenant // by namespace: all that had a task here
+	health           *health
+	prefetchFailures *wire.Inbox[prefetchFailure]
+	group            *errgroup.Group
 
 	leader     atomic.Pointer[leader]  // nil: none was met yet
 	leaderless time.Time               // since when it is lost; zero: it is not
@@ -68,17 +69,17 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m := &Manager{
 		config: config, endpoint: endpoint, front: newFront(endpoint), log: config.Log,
 		deployments: map[wire.Attempt]*deployment{}, kept: map[string]*restore.Retained{}, standbys: map[string]*restore.Standby{}, ended: wire.NewInbox[*deployment](nil), failures: map[string]*wire.Failed{},
-		tenants: map[string]*quota.Tenant{}, lookouts: map[string]*lookout{}, sightings: wire.NewInbox[sighting](nil),
+		tenants: map[string]*quota.Tenant{}, prefetchFailures: wire.NewInbox[prefetchFailure](nil),
 		leave: make(chan struct{}, 1), left: make(chan struct{}), watches: storageWatches{},
 	}
-	m.spare = newSpare(m)
+	m.spare, m.health = newSpare(m), newHealth(m)
 	if config.Host == nil {
 		m.leader.Store(m.newLeader(0))
 	} else {
 		m.front.leader = m.leader.Load
 	}
 	if config.Meter != nil {
-		m.instruments = monitor.NewInstruments(config.Meter, &m.stale)
+		m.instruments = monitor.NewInstruments(config.Meter, &m.stale, m.Health)
 	}
 	return m
 }
@@ -95,8 +96,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	}()
 	m.endpoint.Watch()
 	if m.config.CheckStorage != nil {
-		go m.monitorStorage(ctx) // not joined, because a hung mount would block the shutdown
+		go hosthealth.Complain(ctx, m.config.Storage, m.health.leaderProblem) // not joined, because a hung mount would block the shutdown
 	}
+	m.health.need(ctx)
 	beat := time.NewTicker(heartbeat)
 	defer beat.Stop()
 	m.offer()
@@ -105,6 +107,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case now := <-beat.C:
+			m.health.tick(ctx, now)
 			m.offer()
 			m.sayLeave()
 			m.relieve()
@@ -118,9 +121,10 @@ func (m *Manager) Run(ctx context.Context) error {
 			for _, dep := range m.deployments {
 				m.forwardLogs(dep)
 			}
-			m.keepLookouts(ctx, now)
-		case <-m.sightings.Ready():
-			m.sighted()
+		case <-m.prefetchFailures.Ready():
+			for _, f := range m.prefetchFailures.Take(nil) {
+				m.health.prefetchFailed(f)
+			}
 		case <-m.spare.events.Ready():
 			m.spare.handleEvents()
 		case <-m.ended.Ready():
@@ -160,10 +164,7 @@ func (m *Manager) offer() {
 	}
 	offer := wire.Offer{Leader: l.jobManager, Slots: max(slots, 0), Running: running, Address: m.config.Address, Labels: m.config.Labels, Resources: m.config.Offers, Groups: groups}
 	offer.Spare = m.spare.offer()
-	offer.Unreached, offer.Shaky = m.unreached(0), m.unreached(healedAfter)
-	if m.config.Host != nil {
-		offer.Apart = m.config.Host.Apart()
-	}
+	m.health.describe(&offer)
 	m.endpoint.Send(l.resourceManager, &offer)
 }
 
@@ -194,6 +195,10 @@ func (m *Manager) handle(ctx context.Context, from string, message wire.Message)
 		m.here(from)
 	case *wire.Gone:
 		m.gone(from, c.Cause)
+	case *wire.Verdict:
+		if l := m.leader.Load(); l != nil && from == l.resourceManager {
+			m.health.judged(ctx, c)
+		}
 	default:
 		l := m.leader.Load()
 		leads := l != nil && from == l.jobManager
@@ -211,6 +216,8 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 		m.deploy(m.watches.attach(ctx, c.Attempt), c)
 	case *wire.Halt:
 		m.halt(c)
+	case *wire.Pong:
+		m.health.ponged(c)
 	case *wire.Free:
 		m.freed++
 		m.sayLeft()
@@ -220,6 +227,7 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 		m.front.gone(c.Job)
 		delete(m.failures, c.Job)
 		delete(m.watches, c.Job)
+		delete(m.health.starts, c.Job)
 		if g := m.unshared.Load(); g != nil && g.job == c.Job { // its check can never pass again
 			m.unshared.Store(nil)
 		}

@@ -22,7 +22,14 @@ func (m *Manager) standBy(ctx context.Context, order *wire.Warm) {
 		ctx, cancel := context.WithCancel(ctx)
 		log := m.log.With("job", order.Version.Job.Name)
 		s = restore.NewStandby(order, cancel, restore.StandbyConfig{
-			Storage: m.config.Storage, Modules: m.config.Modules, Send: m.toJobManager, Log: log,
+			Storage: m.config.Storage, Modules: m.config.Modules, Log: log,
+			Send: func(w *wire.Warmed) {
+				if w.Local {
+					m.prefetchFailures.Put(prefetchFailure{w, order.Version.Job.Name})
+				} else {
+					m.toJobManager(w)
+				}
+			},
 			Open: func(ctx context.Context, task int) (*restore.State, error) {
 				return m.config.openState(ctx, task, m.config.stateRequest(order.Job, &order.Version, task, log))
 			},

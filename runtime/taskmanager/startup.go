@@ -90,7 +90,7 @@ func (s *startup) link(ctx context.Context) (err error) {
 	w.versions.current = s.plan
 	w.versions.hold(s.plan)
 	if err != nil {
-		return err
+		return loadError{err}
 	}
 	w.gateway.plan.Store(s.plan)
 	w.writer = snapshot.Writer{
@@ -163,7 +163,7 @@ func (s *startup) connect(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case cause := <-s.worker.remote.Broken():
-			return s.worker.report(fmt.Errorf("lost the connection to other tasks: %w", cause))
+			return s.worker.report(fmt.Errorf("%w: %w", errPeerLost, cause))
 		}
 	})
 	return nil

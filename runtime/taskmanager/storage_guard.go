@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
-	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -67,6 +66,7 @@ func (g *storageGuard) err() error {
 func (w *worker) guardStorage(d *wire.Deploy) {
 	if c := &w.manager.config; c.CheckStorage != nil {
 		w.storage.guard = &storageGuard{config: c, job: d.Attempt.Job, log: checkpoint.OpenLog(c.Storage, d.Prefix), fail: w.fail}
+		w.storage.slow = func() { w.manager.health.slowWrites.Store(true) }
 		w.storage.guard.committed.Store(d.Manifest.Number)
 	}
 }
@@ -104,20 +104,17 @@ func (m *Manager) withdrawSlots(g *storageGuard) {
 	}
 }
 
-// monitorStorage detects a lost mount before a task arrives, and repeats a failed check.
-func (m *Manager) monitorStorage(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(heartbeat):
-		}
-		if g := m.unshared.Load(); g != nil {
-			if g.check(ctx) == nil && m.unshared.CompareAndSwap(g, nil) {
-				m.log.Info("checkpoint storage is shared again")
-			}
-		} else if g := (&storageGuard{config: &m.config}); errors.Is(g.check(ctx), checkpoint.ErrNotShared) {
-			m.withdrawSlots(g)
-		}
+// checkShared detects a lost mount before a task arrives, and repeats a failed check.
+func (m *Manager) checkShared(ctx context.Context) error {
+	g := m.unshared.Load()
+	if g == nil {
+		g = &storageGuard{config: &m.config}
 	}
+	err := g.check(ctx)
+	if errors.Is(err, checkpoint.ErrNotShared) {
+		m.withdrawSlots(g)
+	} else if err == nil && m.unshared.CompareAndSwap(g, nil) {
+		m.log.Info("checkpoint storage is shared again")
+	}
+	return err
 }

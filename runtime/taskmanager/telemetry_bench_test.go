@@ -42,7 +42,7 @@ func observedTasks(b *testing.B) []*observedTask {
 	for _, o := range all {
 		t := benchTask(b, functions.ExactlyOnce)
 		if o.meter != nil {
-			t.worker.manager.instruments = monitor.NewInstruments(o.meter, new(atomic.Uint64))
+			t.worker.manager.instruments = monitor.NewInstruments(o.meter, new(atomic.Uint64), func() ([]Fault, string) { return nil, "" })
 			t.meter = monitor.NewMeter(t.worker.manager.instruments, t.scope)
 		}
 		t.tracer = monitor.NewTracer(o.tracing, t.scope)

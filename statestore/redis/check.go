@@ -45,6 +45,10 @@ func (s *Store) Check(ctx context.Context) error {
 	return nil
 }
 
+// Probe returns an error unless every server that holds state responds and is fit for it. Unlike Check,
+// it writes nothing.
+func (s *Store) Probe(ctx context.Context) error { return s.look(ctx) }
+
 // look asks every server that holds state for its settings, and says whether they fit.
 func (s *Store) look(ctx context.Context) error {
 	if cluster, ok := s.client.(*redis.ClusterClient); ok {

@@ -50,9 +50,6 @@ func (a *Set) Egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 // AwaitInput returns the function with which a JobManager watches the ingresses of sleeping jobs.
 func (a *Set) AwaitInput() connector.Waker { return a.env().NewWaker() }
 
-// Probe checks once whether a destination is available.
-func (a *Set) Probe(ctx context.Context, c functions.Cluster) error { return a.env().Probe(ctx, c) }
-
 // Reach waits for a destination. If ctx ends first, it returns the last connection error.
 func (a *Set) Reach(ctx context.Context, c functions.Cluster) error { return a.env().Reach(ctx, c) }
 

@@ -47,6 +47,14 @@ func (a *Set) checkState(ctx context.Context, job *functions.Job) (string, error
 	return "redis " + a.Config.Redis.Address + " can hold the state", nil
 }
 
+// CheckRedis implements taskmanager.Config.CheckRedis.
+func (a *Set) CheckRedis(ctx context.Context) error {
+	if a.Redis == nil {
+		return errors.New("it was started without --" + config.KeyRedis)
+	}
+	return a.Redis.Probe(ctx)
+}
+
 // State opens the backend that a job names.
 func (a *Set) State(ctx context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
 	switch r.Backend {

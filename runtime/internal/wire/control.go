@@ -206,6 +206,8 @@ type (
 		Attempt
 		ID    uint64 `json:"id"`
 		Error string `json:"error,omitempty"` // the next attempt reads all by itself
+		// Local means that the TaskManager could not load the modules or the first state.
+		Local bool `json:"local,omitempty"`
 	}
 	// Failed ends the attempt. Fatal says that a restart cannot help.
 	Failed struct {
@@ -215,6 +217,8 @@ type (
 		Refused *Refused `json:"refused,omitempty"` // a broker takes a committed record for no attempt: a person decides
 		// Denied is set, along with Fatal, if a broker refused authentication or authorization.
 		Denied bool `json:"denied,omitempty"`
+		// Local means that the version could not be loaded here, and may load elsewhere.
+		Local bool `json:"local,omitempty"`
 		// TaskManager is where it has failed, as its receiver knows.
 		TaskManager string `json:"-"`
 	}
@@ -225,8 +229,8 @@ type (
 	Waiting struct {
 		Attempt
 		For string `json:"for"`
-		// Cluster is the key of a Kafka cluster of which no broker answers this TaskManager, whether or not the tasks have started. That is told
-		// after every look, each of some seconds, until one does.
+		// Cluster is the key of a destination that does not respond to this TaskManager, whether or not
+		// the tasks have started. The message is repeated every second until it does.
 		Cluster string `json:"cluster,omitempty"`
 		// Storage replaces the other fields. See ReportStorage.
 		Storage *storagewatch.Report `json:"storage,omitempty"`
@@ -378,6 +382,7 @@ var messages = func() map[string]reflect.Type {
 	for _, m := range []Message{Deploy{}, Start{}, Prepare{}, Warm{}, Trigger{}, Complete{}, Abort{}, Fold{}, Adopt{}, Free{}, Halt{}, Share{}, Forget{}, Query{},
 		Deployed{}, Running{}, Adopted{}, Leave{}, Prepared{}, Warmed{}, Failed{}, Waiting{}, Want{}, Acknowledge{}, Published{}, Folded{}, Halted{}, Finished{}, Answer{},
 		Offer{}, Request{}, Grant{}, Refuse{}, Reserve{}, Reserved{}, Hold{}, Release{}, Rebalance{}, Lost{}, Survey{}, Surveyed{},
+		Verdict{}, Unfit{}, Ping{}, Pong{},
 		Align{}, Aligned{}, Dropped{},
 		Spares{}, Precompile{}, Follow{}, Followed{},
 		Call{}, Reply{}} {

@@ -52,6 +52,7 @@ var features = []feature{
 			anyFunction(func(f functions.FunctionSpec) bool { return f.Workflow != nil })(v)
 	}},
 	{name: FeatureTrunks},
+	{name: FeatureHealth},
 	{name: featureSubscriptions},
 	{name: FeatureRegrouped, stored: deadletter.Displaced},
 	{name: FeaturePagedMaps, stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},

@@ -70,6 +70,7 @@ type Host struct {
 	waiting   map[string][]*outlet // channels that have frames and no connection, by endpoint
 	exchanges map[Attempt]*Exchange
 	apart     map[string]time.Time // endpoints that could not be reached, and when
+	watchers  map[*Place]func()    // see WatchPeer
 }
 
 // NewHost makes a Host and reads its certificates; nothing runs before Run. The listener is the Host's from then on.
@@ -82,6 +83,7 @@ func NewHost(config HostConfig) (*Host, error) {
 		config: config, log: config.Log, dials: NewInbox[*dialer](nil), endpoints: map[string]*Endpoint{},
 		links: map[string]*link{}, routes: map[string]*link{}, lives: map[string][]Peer{}, dialers: map[string]*dialer{},
 		greeting: map[uint64]bool{}, waiting: map[string][]*outlet{}, exchanges: map[Attempt]*Exchange{}, apart: map[string]time.Time{},
+		watchers: map[*Place]func(){},
 	}
 	switch t := config.TLS; {
 	case t == nil && len(config.Token) < minTokenBytes:

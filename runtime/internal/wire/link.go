@@ -43,6 +43,7 @@ type link struct {
 	worker bool // the peer may act only as a TaskManager
 	host   *Host
 	peer   Peer
+	began  time.Time
 	dialed bool          // by this side
 	raw    net.Conn      // below TLS, which can be closed without waiting for the other side
 	conn   net.Conn      // what is read and written
@@ -65,7 +66,7 @@ func newLink(h *Host, s *session, raw net.Conn) *link {
 	out, in := s.sequences()
 	wake := make(chan struct{}, 1)
 	l := &link{
-		host: h, peer: s.hello.Peer, dialed: s.dialed, worker: !s.mayManage(), raw: raw, conn: s.conn, done: make(chan struct{}), wake: wake,
+		host: h, began: time.Now(), peer: s.hello.Peer, dialed: s.dialed, worker: !s.mayManage(), raw: raw, conn: s.conn, done: make(chan struct{}), wake: wake,
 		queue: NewInbox[packet](wake), active: NewInbox[*outlet](wake), failed: make(chan error, 1), pulse: make(chan struct{}, 1),
 		in: map[uint32]inlet{}, out: packetWriter{conn: s.conn, sequence: out},
 	}
@@ -137,7 +138,7 @@ func (l *link) watch(ended <-chan error) error {
 		case deaf >= silentPings:
 			l.end(errDeaf)
 		default:
-			l.offer(packet{kind: packetPing, payload: make([]byte, pingBytes)}) // behind so much else it is not needed
+			l.offer(l.ping()) // behind so much else it is not needed
 		}
 	}
 }
@@ -182,7 +183,7 @@ func (l *link) alive(ctx context.Context) bool {
 	case <-l.pulse:
 	default: // there is no old one
 	}
-	l.put(packet{kind: packetPing, payload: make([]byte, pingBytes)})
+	l.put(l.ping())
 	timer := time.NewTimer(probeTimeout)
 	defer timer.Stop()
 	select {
@@ -227,6 +228,7 @@ func (l *link) take(p *packet) error {
 		if len(p.payload) != pingBytes {
 			return fmt.Errorf("%w: ping response of %d bytes", errPacket, len(p.payload))
 		}
+		l.ponged(p.payload)
 		select {
 		case l.pulse <- struct{}{}:
 		default: // nobody has taken the last one

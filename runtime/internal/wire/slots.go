@@ -24,6 +24,8 @@ type (
 		Shaky     []string `json:"shaky,omitempty"`
 
 		Spare SpareOffer `json:"spare,omitzero"`
+		// Health replaces Apart, Unreached and Shaky, which only older releases read.
+		Health *Health `json:"health,omitempty"`
 	}
 	// Request asks for one slot per task; the answer is Grant or Refuse.
 	Request struct {
@@ -33,8 +35,10 @@ type (
 		Placement functions.Placement `json:"placement,omitzero"`
 		// Before is where each task of the last attempt was, which may have given its slots back long ago: its state is there.
 		Before []string `json:"before,omitempty"`
-		// Clusters are the keys of the Kafka clusters that the tasks need.
+		// Clusters are the keys of the job's destinations, and of its state backend if that has one.
 		Clusters []string `json:"clusters,omitempty"`
+		// Destinations says how to check those destinations. It is nil if the JobManager lacks FeatureHealth.
+		Destinations map[string]functions.Cluster `json:"destinations"`
 
 		Spares SpareNeeds `json:"spares,omitzero"`
 	}
@@ -53,7 +57,7 @@ type (
 		ID        uint64              `json:"id"`
 		Tasks     int                 `json:"tasks"`
 		Placement functions.Placement `json:"placement,omitzero"`
-		// Evade asks for this version instead, away from TaskManagers that miss its Kafka clusters. The answer is a Rebalance with Evade when slots
+		// Evade asks for this version instead, away from TaskManagers with faults. The answer is a Rebalance with Evade when slots
 		// are kept for that, and else there is none.
 		Evade bool `json:"evade,omitempty"`
 		// Move asks for this version too, wherever its tasks would be now. The answer comes at once, without places where there is no room.
@@ -68,11 +72,12 @@ type (
 	// Hold tells of slots that an attempt has since before this ResourceManager was there.
 	Hold struct {
 		Attempt
-		Namespace string              `json:"namespace"`
-		Places    []Place             `json:"places"` // per task
-		Placement functions.Placement `json:"placement,omitzero"`
-		Clusters  []string            `json:"clusters,omitempty"` // as in Request
-		Spares    SpareNeeds          `json:"spares,omitzero"`
+		Namespace    string                       `json:"namespace"`
+		Places       []Place                      `json:"places"` // per task
+		Placement    functions.Placement          `json:"placement,omitzero"`
+		Clusters     []string                     `json:"clusters,omitempty"` // as in Request
+		Destinations map[string]functions.Cluster `json:"destinations"`       // as in Request
+		Spares       SpareNeeds                   `json:"spares,omitzero"`
 	}
 	// Release gives a job's slots back.
 	Release struct{ Attempt }
@@ -114,4 +119,6 @@ type TaskManager struct {
 	SlotGroup string              `json:"slotGroup,omitempty" doc:"Slot group of the jobs on this TaskManager. Absent if it has no jobs."`
 	Jobs      []string            `json:"jobs,omitempty" doc:"Jobs with tasks on this TaskManager."` // uids until the JobManager has named them
 	Standbys  int                 `json:"standbys,omitempty" doc:"Number of free slots that standbys use until a task needs them."`
+	Faults    []Fault             `json:"faults,omitempty" doc:"Dependencies that work for other TaskManagers but not for this one. Jobs that need them avoid it."`
+	Warning   string              `json:"warning,omitempty" doc:"Present if the TaskManager's disk is almost full."`
 }

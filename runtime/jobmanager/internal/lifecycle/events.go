@@ -69,7 +69,7 @@ const (
 	TaskFailed       Event = "TaskFailed"
 	FatalError       Event = "FatalError"    // a restart cannot help
 	OutputRefused    Event = "OutputRefused" // a broker permanently refused a record
-	Evacuated        Event = "Evacuated"     // tasks leave a TaskManager that cannot reach Kafka
+	Evacuated        Event = "Evacuated"     // tasks leave a TaskManager with a fault
 	StorageFailed    Event = "StorageFailed"
 	Overtaken        Event = "Overtaken"    // a replaced leader has written to the job
 	WriteFailed      Event = "WriteFailed"  // a manifest is in doubt

@@ -199,7 +199,7 @@ func (m *Machine) failing(e Event, f Facts) []Action {
 		m.cancelEnding()
 		m.state = Failing
 		actions := m.halt(afterFailure[e])
-		m.mayRevert = f.Deployment && (e == TaskFailed || e == Evacuated)
+		m.mayRevert = f.Deployment && (e == TaskFailed || e == Evacuated && !f.Attempted)
 		return actions
 	case WriteFailed, DeleteFailed:
 		if m.phase == Waiting {

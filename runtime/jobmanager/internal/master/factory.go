@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sync/singleflight"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/telemetry"
@@ -53,10 +52,7 @@ type Factory struct {
 	Behind        int64
 	Reconcile     time.Duration
 	Warnings      []func(*functions.Job) []functions.Warning
-	Reach         func(context.Context, functions.Cluster) error
 	AwaitInput    func(context.Context, *functions.Job, *functions.Ingress, []router.Position) error
-
-	probes singleflight.Group // Kafka probes, by cluster key
 }
 
 // Directory is a master's view of the set of jobs. Its methods must not wait for a master.
@@ -106,7 +102,7 @@ func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 	epochs := &checkpointer{
 		env: env, handle: h, store: store, tasks: tasks,
 	}
-	outages := &outageTracker{handle: h, store: store, events: events, current: map[clusterPath]*outage{}}
+	outages := outages{}
 	h.master = &master{
 		env: env, handle: h, name: h.Name, log: h.log, inbox: h.inbox,
 		life: life, alarm: alarm, store: store, tasks: tasks, events: events, epochs: epochs, outages: outages,

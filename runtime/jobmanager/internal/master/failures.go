@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"time"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -63,6 +60,10 @@ func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Eve
 		if j.life.Phase() != lifecycle.Halting { // otherwise it has been sent Halt already
 			tasklink.Dismiss(j.env.Endpoint, f.TaskManager, f)
 		}
+		return
+	}
+	if j.life.HasTasks() && j.retriesElsewhere(f) {
+		j.moveFrom(ctx, f.TaskManager, f.Error)
 		return
 	}
 	j.status.lastError, j.events.failedIn = f.Error, append(j.events.failedIn, f.TaskManager)
@@ -143,128 +144,3 @@ func (j *master) giveUp(ctx context.Context, why string) {
 	j.events.note(eventlog.GaveUp, why)
 	j.rollout.finish(api.DeployedView{}, fmt.Errorf("job %s has failed: %s", j.name, why))
 }
-
-// probed handles the result of a TaskManager's Kafka probe. If only that TaskManager is cut off,
-// the job reserves slots elsewhere.
-func (j *master) probed(ctx context.Context, w clusterPath, why string) {
-	if !j.tasks.uses(w.taskManager) || !j.life.HasTasks() {
-		why = ""
-	}
-	j.outages.report(ctx, w, why, func() {
-		if _, o := j.outageToEscape(); o != nil {
-			j.env.Endpoint.Send(j.env.Resources, &wire.Reserve{Attempt: j.store.attempt, Evade: true})
-		}
-	})
-}
-
-// outageToEscape returns an outage that the tasks should move away from now, or nil. A takeover or a
-// deployment has priority, unless the deployment waits for a checkpoint that the outage blocks.
-func (j *master) outageToEscape() (clusterPath, *outage) {
-	if !j.life.HasTasks() || j.takeover != nil {
-		return clusterPath{}, nil
-	}
-	if c := j.rollout.change; c != nil && !c.swap && (!c.begun(j.store.record) || j.store.manifest.Version == c.version) {
-		return clusterPath{}, nil
-	}
-	return j.outages.isolated()
-}
-
-// evacuate moves the tasks to the reserved slots without a final checkpoint, whose output could not be
-// published. If the move is no longer needed, it releases the reservation.
-func (j *master) evacuate(ctx context.Context) {
-	if w, o := j.outageToEscape(); o != nil {
-		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: w.taskManager, Error: o.why + "; the JobManager can reach it"}, lifecycle.Evacuated)
-	} else if j.life.Phase() != lifecycle.Halting && (j.rollout.change == nil || j.rollout.change.swap) { // otherwise a newer request replaces the reservation
-		j.env.Endpoint.Send(j.env.Resources, &wire.Reserve{Attempt: j.store.attempt})
-	}
-}
-
-const (
-	// probeTimeout bounds the JobManager's probe. It is shorter than a TaskManager's, so that every
-	// report gets a probe.
-	probeTimeout = 4 * time.Second
-	// isolatedAfter is the number of consecutive successful probes that prove a TaskManager is cut
-	// off. One is not enough, because the cluster may just have recovered.
-	isolatedAfter = 2
-)
-
-// clusterPath is the network path from a TaskManager to a Kafka cluster.
-type clusterPath struct{ taskManager, cluster string }
-
-// outage is a path on which no broker responds.
-type outage struct {
-	why     string // the last reported cause
-	probing bool   // the JobManager is probing
-	alone   int    // its consecutive successful probes
-}
-
-func clusterKeys(job *functions.Job) []string { return slices.Sorted(maps.Keys(wire.Clusters(job))) }
-
-// outageTracker keeps the outages of the current attempt, and probes each cluster from the
-// JobManager to find out whether only one TaskManager is cut off.
-type outageTracker struct {
-	handle *Handle
-	store  *jobStore
-	events *recorder
-
-	current map[clusterPath]*outage
-}
-
-// report records the result of a TaskManager's probe; why is empty if it succeeded. If the
-// JobManager can reach the cluster, isolated is called later in the master's goroutine.
-func (t *outageTracker) report(ctx context.Context, w clusterPath, why string, isolated func()) {
-	if why == "" {
-		delete(t.current, w)
-		return
-	}
-	o := t.current[w]
-	if o == nil {
-		o = &outage{}
-		t.current[w] = o
-		t.events.note(eventlog.Waiting, why)
-		t.handle.log.Warn("job is waiting", "for", why)
-	}
-	o.why = why
-	cluster, needed := wire.Clusters(&t.store.version().Job)[w.cluster]
-	if o.probing || !needed || t.handle.env.Reach == nil {
-		return
-	}
-	o.probing = true
-	t.handle.env.Background.Go(func() error {
-		_, err, _ := t.handle.env.probes.Do(w.cluster, func() (any, error) {
-			limited, cancel := context.WithTimeout(ctx, probeTimeout)
-			defer cancel()
-			return nil, t.handle.env.Reach(limited, cluster)
-		})
-		t.handle.inbox.Put(func(context.Context) error {
-			if o.probing = false; err != nil {
-				o.alone = 0
-				return nil
-			}
-			o.alone++
-			isolated()
-			return nil
-		})
-		return nil
-	})
-}
-
-// isolated returns an outage that affects the TaskManager but not the JobManager, or nil.
-func (t *outageTracker) isolated() (clusterPath, *outage) {
-	for w, o := range t.current {
-		if o.alone >= isolatedAfter {
-			return w, o
-		}
-	}
-	return clusterPath{}, nil
-}
-
-// cause describes one outage, the same on every call, or returns "" if there is none.
-func (t *outageTracker) cause() (why string) {
-	for _, o := range t.current {
-		why = max(why, o.why)
-	}
-	return why
-}
-
-func (t *outageTracker) reset() { clear(t.current) }

@@ -59,6 +59,8 @@ type Handle struct {
 	summary atomic.Pointer[api.JobView]   // as of the master's last use of the storage
 	holds   atomic.Bool
 	outcome atomic.Pointer[outcome]
+
+	commitFailed atomic.Bool
 }
 
 func newHandle(env *Factory, r *registry.Record) *Handle {
@@ -91,6 +93,13 @@ func (h *Handle) LatestManifest() *checkpoint.Manifest { return h.latest.Load() 
 
 // OfferedEpoch returns the last epoch whose manifest may be visible, committed or not.
 func (h *Handle) OfferedEpoch() uint64 { return h.offered.Load() }
+
+// CommitTrouble reports whether a manifest has taken longer than limit to write, or one has failed
+// since the last call.
+func (h *Handle) CommitTrouble(limit time.Duration) bool {
+	write := h.writing.Load()
+	return h.commitFailed.Swap(false) || write != nil && time.Since(write.since) > limit
+}
 
 // Run runs the master until ctx ends, or the job is drained or deleted.
 func (h *Handle) Run(ctx context.Context) error { return h.master.run(ctx) }

@@ -189,7 +189,7 @@ func (j *master) openAttempt() {
 
 // releaseAttempt cleans up after all tasks have halted.
 func (j *master) releaseAttempt(ctx context.Context) error {
-	j.outages.reset()
+	clear(j.outages)
 	j.handle.attemptEnded(j.store.attempt)
 	j.env.Quotas.Place(j.name, nil)
 	if j.store.outdated { // regardless of what follows the halt

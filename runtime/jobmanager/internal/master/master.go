@@ -44,14 +44,15 @@ type master struct {
 	paused   *pausedRuns
 	rollout  *rollout
 	saver    *saver
-	outages  *outageTracker
+	outages  outages
 	status   *jobStatus
 	sleeper  *sleeper
 	upstream *upstreamGate
 	finish   finishHold
 	takeover *takeover // nil unless one is in progress
 
-	regrouper regrouper
+	regrouper  regrouper
+	evacuation evacuation
 }
 
 // run serves the job until ctx ends or the job is drained or deleted. Errors fail the job, not the
@@ -204,15 +205,16 @@ func (j *master) alive(ctx context.Context) error {
 }
 
 // append writes the next manifest. If that fails, the log is in doubt and onFailure is reported.
-func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailure lifecycle.Event) error {
+func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailure lifecycle.Event) (err error) {
 	write := &manifestWrite{since: time.Now(), job: j.status.summary()}
 	j.handle.summary.Store(&write.job)
 	j.handle.writing.Store(write)
 	defer j.handle.writing.Store(nil)
+	defer func() { j.handle.commitFailed.Store(err != nil) }()
 	if err := j.claim(ctx); err != nil {
 		return err
 	}
-	err := j.store.writeManifest(ctx, next)
+	err = j.store.writeManifest(ctx, next)
 	if err != nil {
 		j.rollout.change.doubt(j.store.record, next)
 		j.notify(ctx, onFailure)

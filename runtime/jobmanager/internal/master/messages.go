@@ -50,7 +50,9 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		if !m.Evade {
 			return j.advance(ctx, j.rollout.move(m.Why))
 		}
-		j.evacuate(ctx)
+		return j.evacuate(ctx)
+	case *wire.Unfit:
+		j.unfit(m)
 	case *wire.Prepared:
 		return j.advance(ctx, j.rollout.prepared(from, m.ID, j.rollout.loadError(m)))
 	case *wire.Reserved:
@@ -61,7 +63,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		j.rollout.warmed(from, m)
 	case *wire.Waiting:
 		if m.Cluster != "" {
-			j.probed(ctx, clusterPath{from, m.Cluster}, m.For)
+			j.outage(destinationPath{from, m.Cluster}, m.For)
 		} else {
 			j.waits(m)
 		}

@@ -48,24 +48,25 @@ const (
 
 // change is a deployment or rollback in progress. Its caller waits on done.
 type change struct {
-	version  int // the version to run
-	next     *registry.Version
-	previous int
-	swap     bool            // modules are swapped at a barrier; otherwise the job restarts
-	question uint64          // ID of the outstanding request
-	waiting  map[string]bool // endpoints that have not responded to it
-	places   []string        // reserved placement, once known
-	equipped bool            // equip has run
-	asked    time.Time
-	release  func()          // releases the reserved quota; nil for a new job
-	kept     bool            // slots may be reserved
-	doubtful uint64          // manifest in doubt that holds the version's first checkpoint, or 0
-	late     time.Time       // time of the first storage error after activation
-	before   registry.Record // the record before activation
-	failed   string          // the job's error, if it was failed before activation
-	failure  error           // why the version is being reverted
-	planned  api.DeployedView
-	done     chan<- changed
+	version    int // the version to run
+	next       *registry.Version
+	previous   int
+	swap       bool            // modules are swapped at a barrier; otherwise the job restarts
+	question   uint64          // ID of the outstanding request
+	waiting    map[string]bool // endpoints that have not responded to it
+	places     []string        // reserved placement, once known
+	unprepared []string        // TaskManagers whose prefetch has failed
+	equipped   bool            // equip has run
+	asked      time.Time
+	release    func()          // releases the reserved quota; nil for a new job
+	kept       bool            // slots may be reserved
+	doubtful   uint64          // manifest in doubt that holds the version's first checkpoint, or 0
+	late       time.Time       // time of the first storage error after activation
+	before     registry.Record // the record before activation
+	failed     string          // the job's error, if it was failed before activation
+	failure    error           // why the version is being reverted
+	planned    api.DeployedView
+	done       chan<- changed
 }
 
 // view returns the response for a version that runs from a checkpoint.

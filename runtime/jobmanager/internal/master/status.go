@@ -29,7 +29,7 @@ type jobStatus struct {
 	tasks   *taskSet
 	epochs  *checkpointer
 	events  *recorder
-	outages *outageTracker
+	outages outages
 	spares  *spares
 	paused  *pausedRuns
 

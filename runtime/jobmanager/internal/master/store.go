@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -267,7 +268,7 @@ func (s *jobStore) takeOrphans() []checkpoint.Lane {
 		return nil
 	}
 	job := &s.version().Job
-	return manifests.Orphans(s.manifest, job.Parallelism, clusterKeys(job))
+	return manifests.Orphans(s.manifest, job.Parallelism, slices.Collect(maps.Keys(wire.Clusters(job))))
 }
 
 // pendingOutput describes the committed output that is not known to be published.

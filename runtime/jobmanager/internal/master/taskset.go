@@ -39,7 +39,7 @@ type taskSet struct {
 // requestSlots asks for one slot per task, and reports whether the ResourceManager is connected.
 func (t *taskSet) requestSlots() bool {
 	job := &t.store.version().Job
-	request := &wire.Request{Attempt: t.store.attempt, Namespace: job.Namespace, Tasks: job.Parallelism, Placement: job.Placement, Clusters: clusterKeys(job)}
+	request := &wire.Request{Attempt: t.store.attempt, Namespace: job.Namespace, Tasks: job.Parallelism, Placement: job.Placement, Clusters: dependencyKeys(job), Destinations: wire.Clusters(job)}
 	request.Spares = spareNeeds(&t.store.version().Version)
 	before := t.placeOf
 	if before == nil {
@@ -55,7 +55,7 @@ func (t *taskSet) requestSlots() bool {
 // holdSlots reports the job's slots to a ResourceManager that started after the attempt.
 func (t *taskSet) holdSlots() {
 	job := &t.store.version().Job
-	t.env.Endpoint.Send(t.env.Resources, &wire.Hold{Attempt: t.slotsOf, Namespace: job.Namespace, Places: t.placeOf, Placement: job.Placement, Clusters: clusterKeys(job),
+	t.env.Endpoint.Send(t.env.Resources, &wire.Hold{Attempt: t.slotsOf, Namespace: job.Namespace, Places: t.placeOf, Placement: job.Placement, Clusters: dependencyKeys(job), Destinations: wire.Clusters(job),
 		Spares: spareNeeds(&t.store.version().Version)})
 }
 

@@ -10,9 +10,11 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -175,9 +177,22 @@ func (r *rollout) warmed(from string, answer *wire.Warmed) {
 		return
 	}
 	delete(w.waiting, from)
-	if answer.Error != "" {
-		r.handle.log.Warn("state prefetch failed", "taskmanager", from, "err", answer.Error)
+	if answer.Error == "" {
+		return
+	}
+	r.handle.log.Warn("state prefetch failed", "taskmanager", from, "err", answer.Error)
+	cause := fmt.Sprintf("taskmanager %s could not prepare for the tasks: %s", from, answer.Error)
+	switch c := w.change; {
+	case !answer.Local || w.done || !r.leftSince.IsZero(): // the tasks must leave, and their placement avoids that host
 		w.without(from)
+	case c == nil:
+		r.events.note(eventlog.Moving, "abandoned, because "+cause)
+		r.endWarmUp(nil)
+	case slices.Contains(c.unprepared, from): // there is no room elsewhere
+		r.finish(api.DeployedView{}, status.Error(status.Unavailable, "unreachable", "a TaskManager cannot take the job's tasks", cause+"; "+r.unchanged()))
+	default:
+		c.unprepared = append(c.unprepared, from)
+		r.warmWithout(from)
 	}
 }
 

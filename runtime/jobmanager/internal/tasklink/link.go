@@ -187,6 +187,8 @@ func AttemptOf(message wire.Message) wire.Attempt {
 		return a.Attempt
 	case *wire.Reserved:
 		return a.Attempt
+	case *wire.Unfit:
+		return a.Attempt
 	case *wire.Rebalance:
 		return a.Attempt
 	}

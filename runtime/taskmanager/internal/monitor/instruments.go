@@ -33,7 +33,7 @@ type Instruments struct {
 }
 
 // NewInstruments registers Metrics with meter. stale counts the dropped control messages.
-func NewInstruments(meter metric.Meter, stale *atomic.Uint64) *Instruments {
+func NewInstruments(meter metric.Meter, stale *atomic.Uint64, health func() (faults []wire.Fault, warning string)) *Instruments {
 	declared := Metrics()
 	set := telemetry.NewSet(meter, declared)
 	i := &Instruments{
@@ -51,9 +51,22 @@ func NewInstruments(meter metric.Meter, stale *atomic.Uint64) *Instruments {
 	}
 	set.Observe(func(o metric.Observer) {
 		o.ObserveInt64(i.counts["weir.taskmanager.numStaleMessages"], int64(stale.Load()))
+		i.observeHealth(o, health)
 		i.observe(o)
 	})
 	return i
+}
+
+func (i *Instruments) observeHealth(o metric.Observer, health func() ([]wire.Fault, string)) {
+	faults, warning := health()
+	counts := map[string]float64{wire.DependencyStorage: 0} // so that a healthy process has a series
+	for _, f := range faults {
+		counts[f.Dependency]++
+	}
+	for dependency, n := range counts {
+		o.ObserveFloat64(i.gauges["weir.taskmanager.faults"], n, metric.WithAttributes(attribute.String("dependency", dependency)))
+	}
+	o.ObserveFloat64(i.gauges["weir.taskmanager.disk.low"], float64(min(len(warning), 1)))
 }
 
 // Add starts reporting an attempt.

@@ -47,6 +47,9 @@ func Metrics() []telemetry.Metric {
 			Bounds: []float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 60}, Known: "Flink's latency"},
 		{Name: "weir.lane.pending", Kind: telemetry.Gauge, Unit: "By", Help: "Bytes of committed output that a lane has not yet published.",
 			Attributes: []string{string(telemetry.Job), string(telemetry.Lane)}},
+		{Name: "weir.taskmanager.faults", Kind: telemetry.Gauge, Help: "Dependencies that work for other TaskManagers but not for this one.",
+			Attributes: []string{"dependency"}},
+		{Name: "weir.taskmanager.disk.low", Kind: telemetry.Gauge, Help: "1 if the disk of the data directory is almost full, otherwise 0."},
 		{Name: "weir.taskmanager.numStaleMessages", Kind: telemetry.Counter, Help: "Control messages dropped because they belong to an ended attempt or a former leader."},
 	}
 }

@@ -22,7 +22,7 @@ type StandbyConfig struct {
 	Storage checkpoint.Storage
 	Modules plan.Loader
 	Open    func(ctx context.Context, task int) (*State, error) // returns an empty state
-	Send    func(wire.Message)                                  // to the JobManager
+	Send    func(*wire.Warmed)                                  // to the JobManager
 	Log     *slog.Logger
 }
 
@@ -82,7 +82,7 @@ func (s *Standby) Run(ctx context.Context) {
 			for _, order := range s.orders.Take(nil) {
 				answer := &wire.Warmed{Attempt: order.Attempt, ID: order.ID}
 				if err := s.read(ctx, order); err != nil {
-					answer.Error = err.Error()
+					answer.Error, answer.Local = err.Error(), !s.whole.Load()
 				}
 				if ctx.Err() == nil {
 					s.config.Send(answer)

@@ -1,0 +1,90 @@
+package jobmanager
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/weir-run/weir/runtime/internal/hosthealth"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// dismissalTime is how long a standby leaves a complaint for the leader to dismiss.
+	dismissalTime = 3 * time.Second
+	// recoveryTime is how long a standby ignores complaints after it could not use the storage. The
+	// outage may have been the leader's too.
+	recoveryTime = 10 * time.Second
+)
+
+// ErrLeaderChanged is returned by Lead if the leadership that it was to replace is not the latest.
+var ErrLeaderChanged = errors.New("another JobManager has become the leader")
+
+// AwaitFailedLeader is for a standby JobManager. It returns when the leader has stopped working for
+// its TaskManagers and this process could do better, whatever the election says. The caller then
+// passes the returned number to Lead as Leadership.Replaces. process names the caller, and the only
+// error is that of ctx.
+func AwaitFailedLeader(ctx context.Context, storage checkpoint.Storage, process string) (leadership uint64, cause string, err error) {
+	var seen hosthealth.Complaint
+	var due time.Time
+	for hosthealth.Sleep(ctx, hosthealth.Tick) {
+		complaint, latest, err := currentComplaint(ctx, storage)
+		if err == nil && complaint.About(latest) {
+			if *complaint != seen || latest != leadership {
+				seen, leadership = *complaint, latest
+				due = time.Now().Add(max(dismissalTime, time.Until(due)))
+			}
+			if time.Now().Before(due) {
+				continue
+			}
+			err = hosthealth.Try(ctx, func(ctx context.Context) error { return hosthealth.CheckWrite(ctx, storage, process) })
+			if err == nil {
+				return leadership, seen.Cause, nil
+			}
+		}
+		if err != nil {
+			due = time.Now().Add(recoveryTime)
+		}
+	}
+	return 0, "", ctx.Err()
+}
+
+// currentComplaint returns the stored complaint and, if there is one, the latest leadership.
+func currentComplaint(ctx context.Context, storage checkpoint.Storage) (complaint *hosthealth.Complaint, latest uint64, err error) {
+	err = hosthealth.Try(ctx, func(ctx context.Context) (err error) {
+		complaint, err = hosthealth.ReadComplaint(ctx, storage)
+		if complaint != nil {
+			latest, err = LatestLeadership(ctx, storage)
+		}
+		return err
+	})
+	return complaint, latest, err
+}
+
+// Fit returns an error if this JobManager cannot do its work as the leader, and a standby might. It
+// needs Config.Replaced.
+func (m *Manager) Fit() error { return m.fitness.Err() }
+
+// pinged responds to a TaskManager's check, or acts on its news of a later leader.
+func (m *Manager) pinged(ctx context.Context, from string, p *wire.Ping) {
+	switch {
+	case p.Leader <= m.fitness.Number:
+		m.endpoint.Send(from, m.fitness.Respond(from, p))
+	case m.config.Replaced == nil:
+	case m.fitness.StorageProblem() != "":
+		m.config.Replaced()
+	default:
+		m.background.Go(func() error { _ = m.leader.Check(ctx); return nil }) // Config.Superseded ends the term
+	}
+}
+
+// slowWrites reports whether a job's commit is slow or has just failed.
+func (m *Manager) slowWrites() bool {
+	for _, h := range m.jobs.All() {
+		if h.CommitTrouble(hosthealth.SlowWrite) {
+			return true
+		}
+	}
+	return false
+}
