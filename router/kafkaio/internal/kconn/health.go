@@ -11,10 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 )
 
 const (
-	// lookEvery is the pause of Watch behind an answer: one small request for a process and cluster, which an idle one does not feel.
+	// lookEvery is the interval of Watch, which sends one small request to each broker.
 	lookEvery = 2 * time.Second
 	// lookLimit is how long no broker may answer before that is told: as long as a TaskManager may be silent.
 	lookLimit = 5 * time.Second
@@ -29,22 +30,32 @@ type WatchConfig struct {
 	Dial    Dial // nil is TCP
 }
 
-// Watch looks for a cluster until ctx ends, and tells of each look: nil when some broker has answered, and else, after 5 s, why none has. Brokers that the
-// cluster has named count as those of its address do. It keeps one connection, and fails only by settings with which no client can be made.
+// Watch checks a cluster until ctx ends, and reports each result: nil if all brokers that the cluster
+// names have responded, router.ErrPartial if only some have, or after 5 s why none has. It keeps a
+// connection to each broker, and fails only if the settings are invalid.
 func Watch(ctx context.Context, cfg WatchConfig, tell func(error)) error {
 	l, err := newHealthCheck(cfg)
 	if err != nil {
 		return err
 	}
 	defer l.forget()
+	others := map[string]*asker{}
+	defer func() {
+		for _, a := range others {
+			a.close()
+		}
+	}()
 	for {
+		began := time.Now()
 		err := l.look(ctx)
+		if err == nil {
+			err = l.askOthers(ctx, others)
+		}
 		if ctx.Err() != nil {
 			return nil
 		}
-		if tell(err); err == nil {
-			_ = Sleep(ctx, lookEvery) // the next look finds that ctx has ended
-		}
+		tell(err)
+		_ = Sleep(ctx, lookEvery-time.Since(began)) // the next look finds that ctx has ended
 	}
 }
 
@@ -75,10 +86,11 @@ type healthCheck struct {
 
 // asker is a client of one broker. The library's handshake does not end with the context of a request, but with its client.
 type asker struct {
-	cl    *kgo.Client
-	close func()
-	named []string // by its last answer
-	err   error    // of its last question that was not cut short
+	address string
+	cl      *kgo.Client
+	close   func()
+	named   []string // by its last answer
+	err     error    // of its last question that was not cut short
 }
 
 // ask says whether the broker answers before ctx ends. When that does end, the asker is of no use any more.
@@ -114,9 +126,51 @@ func (l *healthCheck) look(ctx context.Context) (err error) {
 		}
 	}
 	if l.last.named != nil {
-		l.named = l.last.named
+		l.named = slices.Compact(slices.Sorted(slices.Values(l.last.named)))
 	}
 	return nil
+}
+
+// askOthers asks each named broker that look has not asked. askers holds the connections, by address.
+func (l *healthCheck) askOthers(ctx context.Context, askers map[string]*asker) error {
+	ctx, cancel := context.WithTimeout(ctx, lookEvery)
+	defer cancel()
+	responded := make([]bool, len(l.named))
+	var all sync.WaitGroup
+	for i, address := range l.named {
+		if address == l.last.address {
+			responded[i] = true
+			continue
+		}
+		if askers[address] == nil {
+			a, err := l.newAsker(address)
+			if err != nil {
+				continue
+			}
+			askers[address] = a
+		}
+		a := askers[address]
+		all.Go(func() { responded[i] = a.ask(ctx) })
+	}
+	all.Wait()
+	for address, a := range askers {
+		if i := slices.Index(l.named, address); i < 0 || !responded[i] || address == l.last.address {
+			a.close()
+			delete(askers, address)
+		}
+	}
+	if i := slices.Index(responded, false); i >= 0 {
+		return fmt.Errorf("%w, such as the broker at %s", router.ErrPartial, l.named[i])
+	}
+	return nil
+}
+
+func (l *healthCheck) newAsker(address string) (*asker, error) {
+	cl, err := kgo.NewClient(append(slices.Clip(l.opts), kgo.SeedBrokers(address))...)
+	if err != nil {
+		return nil, err
+	}
+	return &asker{address: address, cl: cl, close: sync.OnceFunc(cl.Close)}, nil
 }
 
 // askAll asks every broker again and again, until one answers or ctx ends.
@@ -128,12 +182,11 @@ func (l *healthCheck) askAll(ctx context.Context) (first *asker, why error) {
 	var all sync.WaitGroup
 	var once sync.Once
 	for _, address := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.seeds, l.named)))) {
-		cl, err := kgo.NewClient(append(slices.Clip(l.opts), kgo.SeedBrokers(address))...)
+		a, err := l.newAsker(address)
 		if err != nil {
 			why = err
 			continue
 		}
-		a := &asker{cl: cl, close: sync.OnceFunc(cl.Close)}
 		askers = append(askers, a)
 		all.Go(func() {
 			for !a.ask(ctx) {

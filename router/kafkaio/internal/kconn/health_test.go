@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
@@ -42,11 +44,20 @@ func TestAClusterIsMissedOnlyWhenNoBrokerHasAnsweredForSeconds(t *testing.T) {
 		ctx, end := context.WithCancel(t.Context())
 		defer end()
 		steps := []struct {
-			silent []string
-			missed bool
-		}{{nil, false}, {[]string{"9092"}, false}, {[]string{"9092", "9093"}, true}, {[]string{"9092", "9093"}, true}, {[]string{"9092"}, false}, {nil, false}}
+			silent  []string
+			missed  bool
+			partial string // the port that the error names
+		}{
+			{nil, false, ""}, {[]string{"9093"}, false, "9093"}, {[]string{"9092"}, false, "9092"}, {[]string{"9092", "9093"}, true, ""},
+			{[]string{"9092", "9093"}, true, ""}, {[]string{"9092"}, false, "9092"}, {nil, false, ""},
+		}
 		last := time.Now()
 		err := Watch(ctx, config, func(err error) {
+			if partial := errors.Is(err, router.ErrPartial); partial != (steps[0].partial != "") || partial && !strings.HasSuffix(err.Error(), steps[0].partial) {
+				t.Errorf("with silence at %v: %v", steps[0].silent, err)
+			} else if partial {
+				err = nil
+			}
 			if took := time.Since(last); (err != nil) != steps[0].missed || err != nil && took < lookLimit || took > lookEvery+lookLimit {
 				t.Errorf("with silence at %v: %v, after %v", steps[0].silent, err, took)
 			}
