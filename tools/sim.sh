@@ -26,7 +26,7 @@ if [ -n "${SEARCH:-}" ]; then
 else
 	tests=^TestNothing
 	# Planted bugs, replays and the same inputs in several ways have a process of their own.
-	"$dir/sim.test" -test.v -test.run '^TestEvery|^TestTheSame|^TestARun|^TestBad' -test.timeout 0 >"$dir/$shards" 2>&1 &
+	"$dir/sim.test" -test.v -test.run '^TestEvery|^TestTheSame|^TestARun|^TestBad' -test.timeout 0 -matrix >"$dir/$shards" 2>&1 &
 	pids=$!
 fi
 for shard in $(seq 0 $((shards - 1))); do
