@@ -36,8 +36,22 @@ func taskManagersCommand(s *shell) *cobra.Command {
 					}
 					t.row(m.Name, fmt.Sprintf("%d/%d", m.Used, m.Slots), or(cores), or(memory), or(m.SlotGroup), or(m.Labels.String()), or(m.Address), strings.Join(m.Jobs, ", "))
 				}
+				showHealth(t, all)
 			})
 		}),
+	}
+}
+
+// showHealth lists the faults and warnings below the table.
+func showHealth(t *table, all []jobmanager.TaskManagerView) {
+	for i := range all {
+		m := &all[i]
+		for _, f := range m.Faults {
+			t.row(fmt.Sprintf("%s has a fault (%s): %s", m.Name, f.Dependency, f.Cause))
+		}
+		if m.Warning != "" {
+			t.row(m.Name + " has a warning: " + m.Warning)
+		}
 	}
 }
 

@@ -9,6 +9,20 @@ groups:
         annotations:
           summary: Prometheus cannot scrape {{ $labels.instance }}.
           description: Check the pod, and that the scrape token has not expired.
+      - alert: WeirTaskManagerFault
+        expr: weir_taskmanager_faults > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: TaskManager {{ $labels.instance }} has a fault ({{ $labels.dependency }}) that others do not have.
+          description: Run `weir taskmanagers` for the cause.
+      - alert: WeirDiskAlmostFull
+        expr: weir_taskmanager_disk_low == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The data disk of {{ $labels.instance }} is almost full.
+          description: Run `weir taskmanagers` for the free space.
       - alert: WeirJobFailed
         expr: >-
           max by (namespace, job, job_name) (weir_job_state{state="failed"}) == 1

@@ -104,6 +104,23 @@ const taskManagerColumns: Column<Schemas["TaskManager"]>[] = [
   },
 ];
 
+function HostHealth({ taskManager: { name, faults, warning } }: { taskManager: Schemas["TaskManager"] }) {
+  return (
+    <>
+      {faults?.map((f) => (
+        <Notice key={f.cause} tone={f.jobOnly ? "warning" : "error"} title={`${name} has a fault (${f.dependency})`}>
+          {f.cause}
+        </Notice>
+      ))}
+      {warning && (
+        <Notice tone="warning" title={`The disk of ${name} is almost full`}>
+          {warning}
+        </Notice>
+      )}
+    </>
+  );
+}
+
 function TaskManagers() {
   const query = usePoll(["taskmanagers"], every.fast, (signal) => api.GET("/v1/taskmanagers", { signal }));
   const all = query.data ?? [];
@@ -116,6 +133,9 @@ function TaskManagers() {
             <Stat label="Slots in use" value={count(sum(all, (t) => t.used))} />
             <Stat label="Free slots" value={count(sum(all, (t) => Math.max(t.slots - t.used, 0)))} />
           </dl>
+          {all.map((t) => (
+            <HostHealth key={t.name} taskManager={t} />
+          ))}
           <Panel title="TaskManagers">
             <Table
               rows={all}
