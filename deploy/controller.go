@@ -57,8 +57,6 @@ type Controller interface {
 	CancelDiscarding(ctx context.Context, job string) (jobmanager.JobView, error)
 	// StopWithSavepoint is Stop, and then CreateSavepoint of the final checkpoint, whose name is in the answer.
 	StopWithSavepoint(ctx context.Context, job, savepoint string) (jobmanager.JobView, error)
-	// StopForSuccessor is StopWithSavepoint that holds requests for a job restored from the savepoint.
-	StopForSuccessor(ctx context.Context, job, savepoint string) (jobmanager.JobView, error)
 	// CreateSavepoint copies a checkpoint into files that are kept until the savepoint is deleted; an empty name is made of the
 	// job's and the time. It returns when the savepoint is complete.
 	CreateSavepoint(ctx context.Context, job, savepoint string) (jobmanager.SavepointView, error)
@@ -107,6 +105,7 @@ func extension[T any](c Controller) T {
 // The JobManager has every extension.
 var _ interface {
 	checkedSwitcher
+	successorStopper
 	directory
 	grapher
 	letterDeleter

@@ -14,12 +14,16 @@ import (
 type savepointStore interface {
 	Stop(ctx context.Context, job string) (jobmanager.JobView, error)
 	StopWithSavepoint(ctx context.Context, job, savepoint string) (jobmanager.JobView, error)
-	StopForSuccessor(ctx context.Context, job, savepoint string) (jobmanager.JobView, error)
 	CreateSavepoint(ctx context.Context, job, savepoint string) (jobmanager.SavepointView, error)
 	Savepoints(ctx context.Context) ([]jobmanager.SavepointView, error)
 	Savepoint(ctx context.Context, savepoint string) (jobmanager.SavepointView, error)
 	VerifySavepoint(ctx context.Context, savepoint string) (jobmanager.SavepointView, error)
 	DeleteSavepoint(ctx context.Context, savepoint string) error
+}
+
+// successorStopper is StopWithSavepoint that holds requests for a job restored from the savepoint.
+type successorStopper interface {
+	StopForSuccessor(ctx context.Context, job, savepoint string) (jobmanager.JobView, error)
 }
 
 type savepointInput struct {
@@ -46,10 +50,10 @@ func (a *API) registerSavepoints(api huma.API, c savepointStore) {
 	huma.Register(api, verbOperation("stop", "Take a final checkpoint, publish its output and stop the job"),
 		func(ctx context.Context, in *stopInput) (*body[jobmanager.JobView], error) {
 			return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) {
-				if in.HoldRequests {
-					return newSavepoint(ctx, a.names, in.Job, in.SavepointName, c.StopForSuccessor)
+				if holder, ok := c.(successorStopper); ok && in.HoldRequests {
+					return newSavepoint(ctx, a.names, in.Job, in.SavepointName, holder.StopForSuccessor)
 				}
-				if in.Savepoint || in.SavepointName != "" {
+				if in.HoldRequests || in.Savepoint || in.SavepointName != "" {
 					return newSavepoint(ctx, a.names, in.Job, in.SavepointName, c.StopWithSavepoint)
 				}
 				return c.Stop(ctx, in.Job)
