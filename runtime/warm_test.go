@@ -278,7 +278,7 @@ func (w *warmed) heldFor(limit time.Duration) {
 	}
 }
 
-func TestWhatCannotBeReadAheadIsReadByTheNextAttempt(t *testing.T) {
+func TestAScaleAvoidsATaskManagerWhosePrefetchFails(t *testing.T) {
 	w := startWarmed(t, functions.MemoryState)
 	done := w.scale()
 	w.putAll(mixed)
@@ -288,8 +288,8 @@ func TestWhatCannotBeReadAheadIsReadByTheNextAttempt(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.isAt(2)
-	if late := w.late.Load(); late < lockerBytes {
-		t.Errorf("tasks have loaded %d bytes only", late)
+	if late := w.late.Load(); late >= lockerBytes {
+		t.Errorf("tasks have loaded %d bytes during the pause", late)
 	}
 }
 

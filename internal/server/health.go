@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager"
 )
 
@@ -30,7 +29,7 @@ func (w *Resources) checkDisk(context.Context) (warning string, err error) {
 	}
 	free, size := int64(disk.Bavail)*int64(disk.Bsize), int64(disk.Blocks)*int64(disk.Bsize)
 	if size > 0 && free < max(min(size/10, diskLow), diskFull) { // some file systems report no size
-		warning = fmt.Sprintf("the disk of %s has %s of %s free", dir, functions.FormatSize(free>>20<<20), functions.FormatSize(size>>20<<20))
+		warning = fmt.Sprintf("the disk of %s has %d of %d MiB free", dir, free>>20, size>>20)
 	}
 	if size > 0 && free < diskFull {
 		return warning, errors.New(warning)

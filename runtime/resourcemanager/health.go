@@ -269,7 +269,7 @@ func (s *slots) unfit(uid string, faults map[string][]wire.Check, peers map[stri
 	for _, name := range held.places {
 		for _, c := range faults[name] {
 			affected := needed(c.Key, held.clusters) || peers[c.Key] != "" && slices.Contains(held.places, peers[c.Key])
-			if !affected || held.destinations == nil || wire.IsJobDependency(c.Key) && c.Condition != wire.Down {
+			if !affected || held.destinations == nil || wire.IsJobDependency(c.Key) && !s.managers.stallsAlone(c, held.places) {
 				continue
 			}
 			if short := len(held.places) - s.refuge(&held).roomFor(&held.placement); short > 0 {
@@ -280,6 +280,16 @@ func (s *slots) unfit(uid string, faults map[string][]wire.Check, peers map[stri
 		}
 	}
 	return nil
+}
+
+// stallsAlone reports whether a job's check means that its restore is stalled, and that this is not
+// true of all its several hosts.
+func (t table) stallsAlone(c wire.Check, places []string) bool {
+	stalled := func(other wire.Check) bool { return other.Key == c.Key && other.Condition == wire.Down }
+	several := slices.ContainsFunc(places, func(name string) bool { return name != places[0] })
+	return stalled(c) && (!several || slices.ContainsFunc(places, func(name string) bool {
+		return t[name] == nil || !slices.ContainsFunc(t[name].failing, stalled)
+	}))
 }
 
 // forStranded adds the TaskManagers to d that one job needs in order to leave a host with a fault.

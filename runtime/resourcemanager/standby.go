@@ -66,6 +66,9 @@ func (p *standbyPlan) keep(uid string, names []string, assigned map[string][]int
 	j := p.jobs[uid]
 	for pass := range 3 {
 		for _, name := range names {
+			if m := p.free[name]; len(m.verdict.Faults) > 0 && m.misses(j.clusters) { // fill uses it only as a last resort
+				continue
+			}
 			tasks := assigned[name]
 			if pass < 2 {
 				tasks = p.free[name].loaded(uid, len(j.places))

@@ -23,7 +23,8 @@ type deployment struct {
 	name          string // of the job
 	needs         []wire.Dependency
 	outages       map[string]bool // by key: the JobManager was told that the destination is down
-	started       bool            // its tasks were seen running
+	running       int             // heartbeats since its tasks have started
+	delayed       int             // consecutive heartbeats at which an egress has delayed its start
 	stalled       bool            // its restore was reported as making no progress
 	invocations   map[int]uint64  // by task, at the last idle check
 	hung          int             // heartbeats for which storage has delayed the attempt's end
@@ -64,7 +65,8 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 			dep.worker.log.Error("attempt ended", "err", err)
 			wire.ReportStorage(d.Attempt, storagewatch.From(ctx), m.toJobManager)
 			dep.failed = failure(d.Attempt, err)
-			dep.failedToStart = m.config.Host != nil && dep.worker.phase < deployed && !dep.failed.Fatal && dep.failed.Refused == nil && !errors.Is(err, errPeerLost)
+			starting := dep.worker.phase < deployed && !dep.failed.Fatal && dep.failed.Refused == nil && !errors.Is(err, errPeerLost)
+			dep.failedToStart = m.config.Host != nil && (starting || dep.failed.Denied) // credentials are per host
 			dep.failed.Local = dep.failedToStart && errors.As(err, &loadError{})
 			if !dep.avoided() {
 				m.toJobManager(dep.failed)

@@ -18,6 +18,10 @@ const (
 	maxAvoidance   = 24 * time.Hour
 )
 
+// stallTicks is the number of heartbeats after which a blocked restore counts as a failure, and a
+// running attempt as a success.
+const stallTicks = 10
+
 // errPeerLost is the failure of an attempt that may be another TaskManager's fault.
 var errPeerLost = errors.New("lost the connection to other tasks")
 
@@ -72,21 +76,44 @@ func (h *health) startFailed(uid, name, cause string, condition wire.Condition) 
 	f.condition, f.until = condition, time.Now().Add(backoff.Delay(firstAvoidance, maxAvoidance, f.count))
 }
 
-// watchStart notices that an attempt has started, or that a storage request blocks its restore.
+// watchStart notices that an attempt has started, or that its restore makes no progress.
 func (h *health) watchStart(dep *deployment) {
 	uid := dep.worker.attempt.Job
 	switch {
-	case dep.started || h.manager.config.Host == nil:
+	case h.manager.config.Host == nil:
 	case dep.worker.gateway.running.Load() != nil:
-		dep.started = true
-		delete(h.starts, uid)
+		dep.running++
+		if dep.stalled || dep.running == stallTicks {
+			dep.stalled = false
+			delete(h.starts, uid)
+		}
 	case dep.stalled || h.explained(dep.needs):
 	default:
-		if w := h.manager.watches[uid]; w != nil && w.Condition().Outage {
+		if cause := h.obstacle(dep); cause != "" {
 			dep.stalled = true
-			h.startFailed(uid, dep.name, "its restore makes no progress, because the checkpoint storage "+w.Condition().Problem, wire.Down)
+			h.startFailed(uid, dep.name, "its restore makes no progress: "+cause, wire.Down)
 		}
 	}
+}
+
+// obstacle returns what has blocked an attempt's restore for stallTicks, or "". The storage measures
+// that time itself.
+func (h *health) obstacle(dep *deployment) string {
+	if w := h.manager.watches[dep.worker.attempt.Job]; w != nil && w.Condition().Outage {
+		return "the checkpoint storage " + w.Condition().Problem
+	}
+	cause := ""
+	if delay := dep.worker.laneDelay.Load(); delay != nil {
+		cause = (*delay)()
+	}
+	dep.delayed++
+	if cause == "" {
+		dep.delayed = 0
+	}
+	if dep.delayed < stallTicks {
+		return ""
+	}
+	return cause
 }
 
 // attemptEnded records the outcome of an attempt that has not started.

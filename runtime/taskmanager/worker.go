@@ -41,7 +41,8 @@ type worker struct {
 	unsent    inFlight
 	once      onceOutput
 	refusals  refusalProgress
-	wake      chan struct{} // signalled by control, snapshots and events
+	laneDelay atomic.Pointer[func() string] // startup.delay, while the lanes recover
+	wake      chan struct{}                 // signalled by control, snapshots and events
 	control   *wire.Inbox[wire.Message]
 	snapshots *wire.Inbox[*snapshot.Snapshot]
 	events    *wire.Inbox[func()] // to run on the worker's goroutine

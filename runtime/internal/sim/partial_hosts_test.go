@@ -287,8 +287,8 @@ func (h *hosts) startTaskManager(ctx context.Context, host string) {
 		Egress: func(r *taskmanager.EgressRequest) (router.Egress, error) {
 			egress, err := h.brokers[r.Job].Egress(r)
 			return &hostEgress{egress, func(ctx context.Context, request func() error) error {
-				return h.retry(ctx, host, r.Cluster.Address, request)
-			}}, err
+				return h.retry(ctx, host, "login", func() error { return h.retry(ctx, host, r.Cluster.Address, request) })
+			}, func() bool { return h.failure(host, "login") != "" }}, err
 		},
 	})
 	h.tasks[host] = m
@@ -335,7 +335,15 @@ func (s *hostStorage) Delete(ctx context.Context, name string) error {
 // hostEgress is a destination as one host sees it.
 type hostEgress struct {
 	router.Egress
-	do func(context.Context, func() error) error
+	do     func(context.Context, func() error) error
+	denied func() bool // the path "login" has no check
+}
+
+func (e *hostEgress) Delay() string {
+	if e.denied() {
+		return "the login is refused"
+	}
+	return ""
 }
 
 type hostLane struct {

@@ -151,6 +151,15 @@ func (l *loaded) survey() (jobs map[string][]string, faults map[string]string) {
 	return jobs, faults
 }
 
+func (l *loaded) standbysOn(host string) int {
+	leader, _ := l.leader()
+	all, _ := leader.TaskManagers(l.t.Context())
+	if i := slices.IndexFunc(all, func(m jobmanager.TaskManagerView) bool { return m.Name == host }); i >= 0 {
+		return all[i].Standbys
+	}
+	return 0
+}
+
 func (l *loaded) attempt(job string) uint64 {
 	l.t.Helper()
 	leader, _ := l.leader()
@@ -215,6 +224,9 @@ func TestEveryPartialFaultIsEscapedAndTheHostReturns(t *testing.T) {
 					t.Errorf("%d terms; the first leader reports %v", terms, first.Fit())
 				case registered && (len(faults) != 1 || !strings.Contains(faults["tm2"], "tm2")):
 					t.Errorf("the faults are %q, with the jobs %q", faults, jobs)
+				}
+				if standbys := l.standbysOn("tm2"); fault.host == "tm2" && fault.dependency == "storage" && standbys > 0 {
+					t.Errorf("tm2 still has %d standbys", standbys)
 				}
 				if fault.dependency == destinationOf("plain") && (l.attempt("standby") != 1 || l.attempt("redis") != 1) {
 					t.Error("the fault of one job has moved another")
@@ -286,6 +298,7 @@ func TestAJobStartsElsewhereIfAHostCannotLoadIt(t *testing.T) {
 	for fault, bound := range map[partialFault]time.Duration{
 		{dependency: "module", how: refused}:         livenessBound,
 		{dependency: "snapshot-reads", how: dropped}: 2 * livenessBound,
+		{dependency: "login", how: refused}:          2 * livenessBound,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := startLoaded(t)
