@@ -26,7 +26,7 @@ const (
 	watchedMetadataAge = 5 * time.Second
 	// offsetWatchTimeout is how long offsets may be unavailable before Await fails. It outlasts a
 	// broker restart.
-	offsetWatchTimeout = time.Minute
+	offsetWatchTimeout = 10 * time.Second
 )
 
 // OffsetWatcher waits for new records on behalf of ingresses that are not running. They share one
