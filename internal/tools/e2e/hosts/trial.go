@@ -238,7 +238,8 @@ func (t *trial) verify() error {
 		errs = append(errs, fmt.Errorf("job %s moved from %v to %v", t.moved[0], t.placed[t.moved[0]], t.moved[1:]))
 	}
 	// With the Kafka election, a standby replaces a leader whose RPC port refuses connections.
-	if (t.role == everyHost || t.role == follower && t.dependency != leader) && t.leaderChanged() {
+	// If all hosts lose the election's service, all their sessions expire, and either may win afterwards.
+	if (t.role == everyHost && t.dependency != t.election || t.role == follower && t.dependency != leader) && t.leaderChanged() {
 		errs = append(errs, errors.New("the leader changed"))
 	}
 	return errors.Join(errs...)
