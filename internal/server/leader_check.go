@@ -36,6 +36,8 @@ func (c *leaderCheck) verify(ctx context.Context, peer roles.Peer) error {
 	if err != nil { // the record may be too new for a cache
 		if err = c.storage.Refresh(ctx, "leaders"); err == nil {
 			err = c.accept(ctx, peer)
+		} else {
+			err = fmt.Errorf("TaskManager %s cannot read its checkpoint storage: %w", c.name, err)
 		}
 	}
 	if err != nil {
