@@ -103,7 +103,7 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 	}
 	a := w.adapters(space)
 	tasks := taskmanager.New(m.host.Join(w.Config.Member.Name), taskmanager.Config{
-		Slots: w.Config.Slots, Storage: m.storage, CheckStorage: check.recheck, CheckDisk: w.checkDisk, CheckRedis: a.CheckRedis, Log: w.Log,
+		Slots: w.Config.Slots, Storage: m.storage, CheckStorage: check.recheck, CheckDisk: w.checkDisk, CheckRedis: a.CheckRedis, Login: a.Login, Log: w.Log,
 		Secrets: a.JobSecrets,
 		State:   a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: a.Services().Call, Reach: a.Reach, Watch: a.Watch, Modules: m.cache.Load,
 		Precompile: m.cache.Precompile, LowMemory: func() bool { return cgroup.LowMemory(os.DirFS("/")) },

@@ -32,7 +32,7 @@ func (w *Resources) checkDisk(context.Context) (warning string, err error) {
 		warning = fmt.Sprintf("the disk of %s has %d of %d MiB free", dir, free>>20, size>>20)
 	}
 	if size > 0 && free < diskFull {
-		return warning, errors.New(warning)
+		return warning, fmt.Errorf("%s is full", dir)
 	}
 	name := filepath.Join(dir, ".weir-check") // a read-only or hung disk, or one without inodes, has free space
 	if err := os.WriteFile(name, []byte{0}, 0o600); err != nil {

@@ -39,6 +39,9 @@ type Connector struct {
 	// problem of the job. Jobs share probes, so it gets no secrets of a registered kind, and a
 	// refused login counts as a response.
 	Probe func(context.Context, Env, functions.Cluster) error
+	// Login connects as the egress would, with its secrets. It is called only while the egress reports
+	// a delay although Probe succeeds. Tasks leave a host on which it fails if it succeeds on another.
+	Login func(context.Context, Env, functions.Cluster) error
 	// Watch and Reach replace the polling of Probe in Env.Watch and Env.Reach.
 	Watch func(ctx context.Context, env Env, c functions.Cluster, report func(error))
 	Reach func(context.Context, Env, functions.Cluster) error

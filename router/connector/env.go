@@ -159,6 +159,15 @@ func (e Env) Probe(ctx context.Context, to functions.Cluster) error {
 	return c.Probe(ctx, e, to)
 }
 
+// Login calls Connector.Login, if there is one.
+func (e Env) Login(ctx context.Context, to functions.Cluster) error {
+	c, v, err := e.bind(egressTo(to))
+	if err != nil || c.Login == nil {
+		return err
+	}
+	return v.redact(c.Login(ctx, e, to))
+}
+
 // Watch reports the result of each probe of a destination until ctx ends.
 func (e Env) Watch(ctx context.Context, to functions.Cluster, report func(error)) {
 	if c, err := find(egressTo(to)); err == nil && c.Watch != nil {

@@ -66,6 +66,14 @@ var Connector = &connector.Connector{
 		}
 		return conn.Close()
 	},
+	Login: func(ctx context.Context, env connector.Env, c functions.Cluster) error {
+		conn, err := connect(ctx, env, c.Settings)
+		if err != nil {
+			return errors.New(oneLine(err))
+		}
+		conn.close()
+		return nil
+	},
 }
 
 func urlOf(s *functions.ConnectorSettings) *url.URL {

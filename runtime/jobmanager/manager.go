@@ -153,7 +153,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Collect: m.observer.Collect, Webhook: config.Webhook,
 	})
 	m.masters = &master.Factory{
-		Endpoint: endpoint, Resources: resources, RemoteResources: remote, Background: m.background,
+		Endpoint: endpoint, Resources: resources, RemoteResources: remote, ChecksHosts: config.Replaced != nil, Background: m.background,
 		Leader: lead, Policy: config.Admit, Registry: m.registry, Quotas: m.quotas, Reaper: m.reaper,
 		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.Watched,
 		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,

@@ -15,7 +15,7 @@ const (
 	dismissalTime = 3 * time.Second
 	// recoveryTime is how long a standby ignores complaints after it could not use the storage. The
 	// outage may have been the leader's too.
-	recoveryTime = 10 * time.Second
+	recoveryTime = 12 * time.Second
 )
 
 // ErrLeaderChanged is returned by Lead if the leadership that it was to replace is not the latest.
@@ -72,10 +72,13 @@ func (m *Manager) pinged(ctx context.Context, from string, p *wire.Ping) {
 	case p.Leader <= m.fitness.Number:
 		m.endpoint.Send(from, m.fitness.Respond(from, p))
 	case m.config.Replaced == nil:
-	case m.fitness.StorageProblem() != "":
-		m.config.Replaced()
 	default:
-		m.background.Go(func() error { _ = m.leader.Check(ctx); return nil }) // Config.Superseded ends the term
+		m.background.Go(func() error { // Config.Superseded ends the term if the storage confirms the news
+			if err := hosthealth.Try(ctx, m.leader.Check); err != nil && ctx.Err() == nil {
+				m.config.Replaced()
+			}
+			return nil
+		})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"math"
+	"path"
 	"slices"
 	"time"
 
@@ -30,8 +31,8 @@ const (
 //	confirmed  for confirmAfter; their tasks leave if there is room, and the fault is reported
 //
 // A connection between two TaskManagers needs no witness, because both reach the ResourceManager.
-// One of the two is then left out; see table.company. Nor does a job that has failed to start on a
-// host, because trying the next host is the only test.
+// One of the two is then left out; see table.company. Nor does a job that has failed to start or
+// stalled on a host, because trying the next host is the only test.
 type health struct {
 	report    *wire.Health         // nil for a release that makes no checks
 	failing   []wire.Check         // those of report that are not wire.Working
@@ -58,7 +59,11 @@ func (m *taskManager) offered(o *wire.Offer) {
 
 // needs returns the keys of the dependencies of a job, other than those that all jobs have.
 func needs(uid string, clusters []string) []string {
-	return append(slices.Clip(clusters), wire.JobDependency(uid))
+	keys := append(slices.Clip(clusters), wire.JobDependency(uid))
+	for _, cluster := range clusters {
+		keys = append(keys, wire.LoginDependency(uid, cluster))
+	}
+	return keys
 }
 
 func needed(key string, by []string) bool { return wire.NeededByAll(key) || slices.Contains(by, key) }
@@ -150,24 +155,38 @@ func (t table) judge(now time.Time) map[string]wire.Condition {
 		before := m.suspected
 		m.suspected, m.apart, m.unreached = map[string]time.Time{}, nil, nil
 		for _, c := range m.failing {
+			since := cmp.Or(before[c.Key], now)
 			switch {
 			case peers[c.Key] != "":
 				m.apart = append(m.apart, peers[c.Key])
-			case wire.IsJobDependency(c.Key) || best[c.Key] < c.Condition:
-				m.unreached = append(m.unreached, c.Key)
-			default:
+			case !wire.IsJobDependency(c.Key) && (best[c.Key] >= c.Condition || c.Condition == wire.Degraded && !t.steady(c.Key)):
 				continue
+			case wire.IsJobDependency(c.Key) || now.Sub(since) >= confirmAfter || t.steady(c.Key):
+				m.unreached = append(m.unreached, c.Key)
 			}
-			m.suspected[c.Key] = cmp.Or(before[c.Key], now)
+			m.suspected[c.Key] = since
 		}
 	}
 	return best
 }
 
+// steady reports whether some TaskManager passes a check and has not failed it recently. Otherwise a
+// common outage may just be ending.
+func (t table) steady(key string) bool {
+	passes := func(c wire.Check) bool { return c.Key == key && c.Condition == wire.Working && !c.Recovering }
+	for _, m := range t {
+		if m.report != nil && slices.ContainsFunc(m.report.Checks, passes) {
+			return true
+		}
+	}
+	return false
+}
+
 // confirmed returns the failed checks for which the TaskManager has been suspected long enough.
 func (m *taskManager) confirmed(now time.Time) (checks []wire.Check) {
 	for _, c := range m.failing {
-		if since, suspected := m.suspected[c.Key]; suspected && now.Sub(since) >= confirmAfter {
+		stall := wire.IsJobDependency(c.Key) && c.Condition == wire.Down // the TaskManager has waited already
+		if since, suspected := m.suspected[c.Key]; suspected && (now.Sub(since) >= confirmAfter || stall && now.Sub(since) >= witnessLifetime) {
 			checks = append(checks, c)
 		}
 	}
@@ -252,9 +271,9 @@ func (s *slots) dependency(key string, m *taskManager) (wire.Dependency, bool) {
 		return wire.Dependency{Key: key}, true
 	}
 	for _, held := range s.grants {
-		if slices.Contains(held.clusters, key) && m.labels.Have(held.placement.Labels) {
-			if cluster, ok := held.destinations[key]; ok {
-				return wire.Dependency{Key: key, Cluster: &cluster}, true
+		if slices.Contains(held.clusters, key) && m.takes(&held.placement) {
+			if cluster, ok := held.destinations[path.Base(key)]; ok {
+				return wire.Dependency{Key: key, Cluster: &cluster, Login: key != path.Base(key)}, true
 			}
 			return wire.Dependency{Key: key}, true
 		}
@@ -282,7 +301,7 @@ func (s *slots) unfit(uid string, faults map[string][]wire.Check, peers map[stri
 	return nil
 }
 
-// stallsAlone reports whether a job's check means that its restore is stalled, and that this is not
+// stallsAlone reports whether a job's check means that it is stalled, and that this is not
 // true of all its several hosts.
 func (t table) stallsAlone(c wire.Check, places []string) bool {
 	stalled := func(other wire.Check) bool { return other.Key == c.Key && other.Condition == wire.Down }

@@ -46,6 +46,17 @@ func TestAJobLeavesAHostOnlyIfAnotherDoesBetter(t *testing.T) {
 	}
 }
 
+func TestARestartAtTheEndOfACommonOutageKeepsItsHosts(t *testing.T) {
+	for recovering, want := range map[bool]string{true: "grant a [t1 t2]", false: "grant a [t2 t2]"} {
+		s, first := newSlots(false, "jobmanager"), &wire.Health{Checks: []wire.Check{{Key: wire.DependencyStorage, Recovering: recovering}}}
+		s.step(start, "t1", &wire.Offer{Slots: 2, Health: checked(wire.DependencyStorage, wire.Down)})
+		s.step(start, "t2", &wire.Offer{Slots: 2, Health: first})
+		if got := words(s.step(start, "jm", ask("a", 2, 2))); got != want {
+			t.Errorf("if the witness is recovering (%t): got %q, want %q", recovering, got, want)
+		}
+	}
+}
+
 func TestOnlyHostsWithAJobsLabelsCheckItsDestination(t *testing.T) {
 	s, zone := newSlots(false, "jobmanager"), functions.Labels{"zone": "a"}
 	s.step(start, "jm", holding(zone))

@@ -52,6 +52,9 @@ type Config struct {
 	// responded, otherwise the cause. It must succeed every 2 s or so while the destination works.
 	// It may return early if there is nothing to watch.
 	Watch func(ctx context.Context, cluster functions.Cluster, tell func(error))
+	// Login, if set, logs in to a destination with a job's credentials. It is called only while that
+	// job's egress is failing on some TaskManager.
+	Login func(ctx context.Context, cluster functions.Cluster) error
 	Log   *slog.Logger
 	// QuietFailures keeps failed messages out of Log. They still go to their job's log.
 	QuietFailures bool

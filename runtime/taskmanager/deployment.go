@@ -23,16 +23,14 @@ type deployment struct {
 	name          string // of the job
 	needs         []wire.Dependency
 	outages       map[string]bool // by key: the JobManager was told that the destination is down
-	running       int             // heartbeats since its tasks have started
-	delayed       int             // consecutive heartbeats at which an egress has delayed its start
-	stalled       bool            // its restore was reported as making no progress
-	invocations   map[int]uint64  // by task, at the last idle check
-	hung          int             // heartbeats for which storage has delayed the attempt's end
-	forwarded     uint64          // sequence number of the last log line sent
-	halting       bool            // the JobManager asked it to end
-	orphaned      bool            // it is ending because the JobManager was lost
-	failed        *wire.Failed    // set by the worker's goroutine just before it ends
-	failedToStart bool            // set with failed, if another TaskManager might have succeeded
+	progress      progress
+	invocations   map[int]uint64 // by task, at the last idle check
+	hung          int            // heartbeats for which storage has delayed the attempt's end
+	forwarded     uint64         // sequence number of the last log line sent
+	halting       bool           // the JobManager asked it to end
+	orphaned      bool           // it is ending because the JobManager was lost
+	failed        *wire.Failed   // set by the worker's goroutine just before it ends
+	failedToStart bool           // set with failed, if another TaskManager might have succeeded
 }
 
 // deploy starts an attempt and cancels the job's earlier ones.

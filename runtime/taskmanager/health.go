@@ -28,7 +28,7 @@ type Fault = wire.Fault
 type health struct {
 	manager  *Manager
 	monitor  hosthealth.Monitor
-	starts   startFailures
+	jobs     jobFaults
 	pongs    chan *wire.Pong // capacity 1
 	judgedAt time.Time
 
@@ -40,7 +40,7 @@ type health struct {
 }
 
 func newHealth(m *Manager) *health {
-	h := &health{manager: m, starts: startFailures{}, pongs: make(chan *wire.Pong, 1)}
+	h := &health{manager: m, jobs: jobFaults{}, pongs: make(chan *wire.Pong, 1)}
 	h.verdict.Store(&wire.Verdict{})
 	h.warning.Store(new(""))
 	h.unfitPong.Store(new(""))
@@ -65,6 +65,11 @@ func (h *health) need(ctx context.Context) {
 	}
 	for _, dep := range m.deployments {
 		all = append(all, dep.needs...)
+		for _, c := range dep.worker.delayedClusters() {
+			if !c.Spec.Kafka() && h.monitor.Passing(c.Key) {
+				all = append(all, wire.Dependency{Key: wire.LoginDependency(dep.worker.attempt.Job, c.Key), Cluster: &c.Spec, Login: true})
+			}
+		}
 	}
 	for _, d := range all {
 		if target := h.target(d); target.Watch != nil {
@@ -96,7 +101,10 @@ func (h *health) target(d wire.Dependency) hosthealth.Target {
 	c, self := &h.manager.config, h.manager.endpoint.Name()
 	t := hosthealth.Target{Key: d.Key, Fault: wire.Fault{Dependency: d.Key}}
 	switch shared := c.CheckStorage != nil; {
-	case d.Cluster != nil && c.Watch != nil:
+	case d.Login && c.Login != nil && d.Cluster != nil:
+		t.Fault = wire.Fault{Dependency: "egress", Cause: self + " cannot log in to " + destinationName(*d.Cluster), JobOnly: true}
+		t.Watch = hosthealth.Poll(func(ctx context.Context) error { return c.Login(ctx, *d.Cluster) })
+	case !d.Login && d.Cluster != nil && c.Watch != nil:
 		t.Fault = destinationFault(*d.Cluster, self)
 		t.Watch = func(ctx context.Context, report func(error)) { c.Watch(ctx, *d.Cluster, report) }
 	case d.Peer != nil && c.Host != nil:
@@ -209,7 +217,7 @@ func (h *health) tick(ctx context.Context, due time.Time) {
 	}
 	h.need(ctx)
 	for _, dep := range h.manager.deployments {
-		h.watchStart(dep)
+		h.watchProgress(dep)
 		h.reportOutages(dep)
 	}
 }
@@ -232,7 +240,7 @@ func (h *health) reportOutages(dep *deployment) {
 // describe adds the results of the checks to an offer.
 func (h *health) describe(o *wire.Offer) {
 	m := h.manager
-	o.Health = &wire.Health{Checks: h.starts.checks(), Warning: *h.warning.Load()}
+	o.Health = &wire.Health{Checks: h.jobs.checks(), Warning: *h.warning.Load()}
 	for _, c := range h.monitor.Checks() {
 		if c.Key == wire.DependencyStorageWrites && h.monitor.Problem(wire.DependencyStorage) != "" {
 			continue // the same fault
@@ -248,7 +256,7 @@ func (h *health) describe(o *wire.Offer) {
 	for attempt, dep := range m.deployments { // a witness for other hosts on which the job has failed
 		key := wire.JobDependency(attempt.Job)
 		asked := slices.ContainsFunc(h.verdict.Load().Check, func(d wire.Dependency) bool { return d.Key == key })
-		if asked && dep.worker.gateway.running.Load() != nil && !h.starts.has(attempt.Job) {
+		if asked && dep.worker.gateway.running.Load() != nil && !h.jobs.has(attempt.Job) {
 			o.Health.Checks = append(o.Health.Checks, wire.Check{Key: key})
 		}
 	}

@@ -11,15 +11,15 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// A job avoids a TaskManager on which it has failed to start for firstAvoidance. That doubles with
+// A job avoids a TaskManager on which it has failed for firstAvoidance. That doubles with
 // each further failure, because the only test is another try.
 const (
 	firstAvoidance = time.Minute
 	maxAvoidance   = 24 * time.Hour
 )
 
-// stallTicks is the number of heartbeats after which a blocked restore counts as a failure, and a
-// running attempt as a success.
+// stallTicks is the number of heartbeats after which a blocked attempt counts as a failure, and one
+// that keeps committing as a success.
 const stallTicks = 10
 
 // errPeerLost is the failure of an attempt that may be another TaskManager's fault.
@@ -31,22 +31,22 @@ type loadError struct{ error }
 
 func (e loadError) Unwrap() error { return e.error }
 
-// startFailures covers the faults for which there is no check, by job UID: the job could not load a
-// module, open a connector or restore its state here, although all its dependencies pass their checks.
-type startFailures map[string]*startFailure
+// jobFaults covers the faults for which there is no check, by job UID: the job could not start
+// here, or has stalled, although all its dependencies pass their checks.
+type jobFaults map[string]*jobFault
 
-type startFailure struct {
+type jobFault struct {
 	cause     string
-	condition wire.Condition // wire.Down while a restore is stalled, which makes the tasks leave
+	condition wire.Condition // wire.Down while an attempt is stalled, which makes the tasks leave
 	until     time.Time
 	count     int
 }
 
-func (all startFailures) has(uid string) bool {
+func (all jobFaults) has(uid string) bool {
 	return all[uid] != nil && time.Now().Before(all[uid].until)
 }
 
-func (all startFailures) checks() (checks []wire.Check) {
+func (all jobFaults) checks() (checks []wire.Check) {
 	for _, uid := range slices.Sorted(maps.Keys(all)) {
 		if f := all[uid]; all.has(uid) {
 			fault := wire.Fault{Dependency: "job", Cause: f.cause, JobOnly: true}
@@ -58,72 +58,81 @@ func (all startFailures) checks() (checks []wire.Check) {
 
 // explained reports whether a dependency of a job has failed its checks recently. Those then decide
 // whether the job moves.
-func (h *health) explained(needs []wire.Dependency) bool {
+func (h *health) explained(uid string, needs []wire.Dependency) bool {
 	return h.monitor.Troubled(func(key string) bool {
-		return wire.NeededByAll(key) || slices.ContainsFunc(needs, func(d wire.Dependency) bool { return d.Key == key })
+		return wire.NeededByAll(key) || slices.ContainsFunc(needs, func(d wire.Dependency) bool {
+			return key == d.Key || key == wire.LoginDependency(uid, d.Key)
+		})
 	})
 }
 
-// startFailed records that a job could not start here.
-func (h *health) startFailed(uid, name, cause string, condition wire.Condition) {
-	f := h.starts[uid]
+// blame records a job's failure here.
+func (h *health) blame(uid, cause string, condition wire.Condition) {
+	f := h.jobs[uid]
 	if f == nil {
-		f = &startFailure{}
-		h.starts[uid] = f
+		f = &jobFault{}
+		h.jobs[uid] = f
 	}
 	f.count++
-	f.cause = fmt.Sprintf("job %s cannot start on %s: %s", name, h.manager.endpoint.Name(), cause)
-	f.condition, f.until = condition, time.Now().Add(backoff.Delay(firstAvoidance, maxAvoidance, f.count))
+	f.cause, f.condition, f.until = cause, condition, time.Now().Add(backoff.Delay(firstAvoidance, maxAvoidance, f.count))
 }
 
-// watchStart notices that an attempt has started, or that its restore makes no progress.
-func (h *health) watchStart(dep *deployment) {
-	uid := dep.worker.attempt.Job
-	switch {
-	case h.manager.config.Host == nil:
-	case dep.worker.gateway.running.Load() != nil:
-		dep.running++
-		if dep.stalled || dep.running == stallTicks {
-			dep.stalled = false
-			delete(h.starts, uid)
-		}
-	case dep.stalled || h.explained(dep.needs):
-	default:
-		if cause := h.obstacle(dep); cause != "" {
-			dep.stalled = true
-			h.startFailed(uid, dep.name, "its restore makes no progress: "+cause, wire.Down)
-		}
+func (h *health) cannotStart(uid, name, cause string) {
+	h.blame(uid, fmt.Sprintf("job %s cannot start on %s: %s", name, h.manager.endpoint.Name(), cause), wire.Degraded)
+}
+
+// progress counts the heartbeats of an attempt.
+type progress struct {
+	sinceCommit int
+	commits     int  // heartbeats with a commit
+	delayed     int  // consecutive ones before the start at which an egress was slow
+	stalled     bool // that was reported
+}
+
+// committed records a commit of the attempt. Repeated commits show that the job works here.
+func (h *health) committed(dep *deployment) {
+	p := &dep.progress
+	if p.sinceCommit > 0 {
+		p.commits++
 	}
+	if p.stalled || p.commits == stallTicks {
+		delete(h.jobs, dep.worker.attempt.Job)
+	}
+	p.sinceCommit, p.stalled = 0, false
 }
 
-// obstacle returns what has blocked an attempt's restore for stallTicks, or "". The storage measures
-// that time itself.
-func (h *health) obstacle(dep *deployment) string {
-	if w := h.manager.watches[dep.worker.attempt.Job]; w != nil && w.Condition().Outage {
-		return "the checkpoint storage " + w.Condition().Problem
+// watchProgress reports an attempt that is blocked although its dependencies pass their checks.
+func (h *health) watchProgress(dep *deployment) {
+	uid, p := dep.worker.attempt.Job, &dep.progress
+	delayed := dep.worker.delayedClusters()
+	p.sinceCommit++
+	p.delayed++
+	if len(delayed) == 0 || dep.worker.gateway.running.Load() != nil { // a locked table must not move a running job
+		p.delayed = 0
+	}
+	if h.manager.config.Host == nil || p.stalled || p.sinceCommit < stallTicks || h.explained(uid, dep.needs) {
+		return
 	}
 	cause := ""
-	if delay := dep.worker.laneDelay.Load(); delay != nil {
-		cause = (*delay)()
+	if w := h.manager.watches[uid]; w != nil && w.Condition().Outage {
+		cause = "the checkpoint storage " + w.Condition().Problem
+	} else if p.delayed >= stallTicks {
+		cause = delayOf(delayed[0].Egress)
 	}
-	dep.delayed++
-	if cause == "" {
-		dep.delayed = 0
+	if cause != "" {
+		p.stalled = true
+		h.blame(uid, fmt.Sprintf("job %s makes no progress on %s: %s", dep.name, h.manager.endpoint.Name(), cause), wire.Down)
 	}
-	if dep.delayed < stallTicks {
-		return ""
-	}
-	return cause
 }
 
-// attemptEnded records the outcome of an attempt that has not started.
+// attemptEnded records the outcome of an attempt.
 func (h *health) attemptEnded(dep *deployment) {
 	uid := dep.worker.attempt.Job
-	if f := h.starts[uid]; f != nil {
+	if f := h.jobs[uid]; f != nil {
 		f.condition = wire.Degraded
 	}
-	if dep.failedToStart && !h.explained(dep.needs) {
-		h.startFailed(uid, dep.name, dep.failed.Error, wire.Degraded)
+	if dep.failedToStart && !h.explained(uid, dep.needs) {
+		h.cannotStart(uid, dep.name, dep.failed.Error)
 	}
 }
 
@@ -135,8 +144,8 @@ type prefetchFailure struct {
 
 // prefetchFailed makes the job avoid this TaskManager before the JobManager chooses again.
 func (h *health) prefetchFailed(f prefetchFailure) {
-	if !h.explained(nil) {
-		h.startFailed(f.Job, f.job, f.Error, wire.Degraded)
+	if !h.explained(f.Job, nil) {
+		h.cannotStart(f.Job, f.job, f.Error)
 	}
 	h.manager.offer()
 	h.manager.toJobManager(f.Warmed)

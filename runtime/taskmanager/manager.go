@@ -227,7 +227,7 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 		m.front.gone(c.Job)
 		delete(m.failures, c.Job)
 		delete(m.watches, c.Job)
-		delete(m.health.starts, c.Job)
+		delete(m.health.jobs, c.Job)
 		if g := m.unshared.Load(); g != nil && g.job == c.Job { // its check can never pass again
 			m.unshared.Store(nil)
 		}
@@ -251,6 +251,7 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 	case *wire.Complete:
 		if dep := m.deployments[c.Attempt]; dep != nil {
 			dep.worker.gateway.committed(c.Trigger, c.Number)
+			m.health.committed(dep)
 		}
 		m.pass(c.Attempt, c)
 	case *wire.Abort:

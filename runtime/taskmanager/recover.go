@@ -76,8 +76,6 @@ const waitNotice = 5 * time.Second
 func (s *startup) recoverLanes(ctx context.Context) (int, error) {
 	notice := time.AfterFunc(waitNotice, func() { s.worker.send(&wire.Waiting{Attempt: s.worker.attempt, For: s.destinations()}) })
 	defer notice.Stop()
-	s.worker.laneDelay.Store(new(s.delay))
-	defer s.worker.laneDelay.Store(nil)
 	return s.worker.lanes.Recover(ctx, s.plan, s.deploy)
 }
 
@@ -88,20 +86,10 @@ func (s *startup) destinations() string {
 		addresses = append(addresses, destinationName(c.Spec))
 	}
 	text := strings.Join(addresses, " and ") + ", to recover its exactly-once lanes"
-	if cause := s.delay(); cause != "" {
-		return text + ": " + cause
+	if delayed := s.worker.delayedClusters(); len(delayed) > 0 {
+		return text + ": " + delayOf(delayed[0].Egress)
 	}
 	return text
-}
-
-// delay returns why an egress is currently slow, or "".
-func (s *startup) delay() string {
-	for _, c := range s.plan.Clusters {
-		if cause := delayOf(c.Egress); cause != "" {
-			return cause
-		}
-	}
-	return ""
 }
 
 // owner returns the local task that owns a key, or nil.

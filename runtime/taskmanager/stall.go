@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
 // delayOf returns why an ingress or egress is currently slow, or "" if it is not or cannot tell.
@@ -14,6 +15,15 @@ func delayOf(connector any) string {
 		return d.Delay()
 	}
 	return ""
+}
+
+// delayedClusters returns the destinations whose egresses are currently slow. Any goroutine may call it.
+func (w *worker) delayedClusters() []*plan.Cluster {
+	all := w.clusters.Load()
+	if all == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(*all), func(c *plan.Cluster) bool { return delayOf(c.Egress) == "" })
 }
 
 // delays returns the distinct causes that currently slow the attempt's ingresses and egresses.

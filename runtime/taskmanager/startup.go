@@ -125,6 +125,7 @@ func (s *startup) openEgresses(ctx context.Context) error {
 		c.Egress = egress
 		s.group.Go(func() error { return s.worker.report(egress.Run(ctx)) })
 	}
+	w.clusters.Store(&s.plan.Clusters)
 	return s.openEncoders(ctx)
 }
 

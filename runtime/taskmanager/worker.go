@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
@@ -41,8 +42,8 @@ type worker struct {
 	unsent    inFlight
 	once      onceOutput
 	refusals  refusalProgress
-	laneDelay atomic.Pointer[func() string] // startup.delay, while the lanes recover
-	wake      chan struct{}                 // signalled by control, snapshots and events
+	clusters  atomic.Pointer[[]*plan.Cluster] // with their egresses, once those are open
+	wake      chan struct{}                   // signalled by control, snapshots and events
 	control   *wire.Inbox[wire.Message]
 	snapshots *wire.Inbox[*snapshot.Snapshot]
 	events    *wire.Inbox[func()] // to run on the worker's goroutine

@@ -50,6 +50,9 @@ func (a *Set) Egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 // AwaitInput returns the function with which a JobManager watches the ingresses of sleeping jobs.
 func (a *Set) AwaitInput() connector.Waker { return a.env().NewWaker() }
 
+// Login logs in to a destination with the credentials of its job.
+func (a *Set) Login(ctx context.Context, c functions.Cluster) error { return a.env().Login(ctx, c) }
+
 // Reach waits for a destination. If ctx ends first, it returns the last connection error.
 func (a *Set) Reach(ctx context.Context, c functions.Cluster) error { return a.env().Reach(ctx, c) }
 

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -34,6 +35,14 @@ const (
 	// within maxRecovery, so that jobs do not follow a fault that comes and goes.
 	firstRecovery = 20 * time.Second
 	maxRecovery   = 10 * time.Minute
+
+	// A dependency that has gone down flakyFailures times stays degraded for flakyFor after each time.
+	// So a fault that pauses for a moment every few seconds counts as one that lasts.
+	flakyFailures = 3
+	flakyFor      = 6 * time.Second
+
+	// aftermath is how long a request that began during a failure may stay blocked. S3 retries after 30 s.
+	aftermath = 40 * time.Second
 
 	// A check continues after it was last needed: briefly to bridge a restart of the job, and for
 	// longer after a failure, to bridge a change of the leader.
@@ -72,7 +81,8 @@ func Try(ctx context.Context, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	err := check(ctx)
-	if err == ctx.Err() && err != nil {
+	// Clients wrap the timeout in text that says nothing more, unless they append an earlier error.
+	if err != nil && ctx.Err() != nil && strings.HasSuffix(err.Error(), ctx.Err().Error()) {
 		return errNoResponse
 	}
 	return err
@@ -161,14 +171,14 @@ func (m *Monitor) Advance(due time.Time) {
 		step /= 4
 	}
 	for key, e := range m.entries {
-		was := e.condition()
+		was := e.overdue()
 		e.sinceWorking += step
 		e.sinceDegraded += step
-		if e.condition() != wire.Working {
-			e.noteFailure(now, was == wire.Working)
+		if e.overdue() {
+			e.noteFailure(now, !was)
 		}
 		keep := keepWorking
-		if e.recovering() {
+		if e.recovering() || now.Sub(e.failed) < aftermath {
 			keep = keepFailed
 		}
 		if now.Sub(e.needed) > keep {
@@ -192,14 +202,18 @@ func (e *entry) recovering() bool {
 	return time.Since(e.failed) < backoff.Delay(firstRecovery, maxRecovery, e.failures)
 }
 
+func (e *entry) overdue() bool { return e.sinceWorking >= failAfter && e.Watch != nil }
+
+func (e *entry) flaky() bool { return e.failures >= flakyFailures && time.Since(e.failed) < flakyFor }
+
 func (e *entry) condition() wire.Condition {
 	switch {
-	case e.sinceWorking < failAfter || e.Watch == nil:
-		return wire.Working
-	case e.sinceDegraded < failAfter:
+	case e.overdue() && e.sinceDegraded >= failAfter:
+		return wire.Down
+	case e.overdue() || e.flaky():
 		return wire.Degraded
 	}
-	return wire.Down
+	return wire.Working
 }
 
 func (e *entry) check() wire.Check {
@@ -209,7 +223,9 @@ func (e *entry) check() wire.Check {
 		return c
 	}
 	cause := e.err
-	if cause == nil {
+	if cause == nil && !e.overdue() {
+		cause = errors.New("it keeps failing for seconds at a time")
+	} else if cause == nil {
 		cause = errNoResponse
 	}
 	c.Fault = e.Fault
@@ -230,11 +246,11 @@ func (m *Monitor) Checks() (checks []wire.Check) {
 	return checks
 }
 
-// Problem returns why a dependency is down, or "".
+// Problem returns why a dependency is down or keeps going down, or "".
 func (m *Monitor) Problem(key string) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if e := m.entries[key]; e != nil && e.condition() == wire.Down {
+	if e := m.entries[key]; e != nil && (e.condition() == wire.Down || e.flaky() && !errors.Is(e.err, router.ErrPartial)) {
 		return e.check().Fault.Cause
 	}
 	return ""
@@ -258,7 +274,7 @@ func (m *Monitor) Troubled(among func(key string) bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for key, e := range m.entries {
-		if among(key) && (e.err != nil || e.recovering()) {
+		if among(key) && (e.err != nil || time.Since(e.failed) < aftermath) {
 			return true
 		}
 	}

@@ -268,6 +268,7 @@ func (h *hosts) startTaskManager(ctx context.Context, host string) {
 		Host: network, Address: host + ":1", Log: h.log(host), Slots: 8,
 		Storage: &hostStorage{h, host, &h.storage}, CheckStorage: func(context.Context) error { return nil },
 		CheckRedis: check("redis"),
+		Login:      func(ctx context.Context, _ functions.Cluster) error { return check("login")(ctx) },
 		CheckDisk:  func(ctx context.Context) (string, error) { return "", check("disk")(ctx) },
 		Watch: func(ctx context.Context, c functions.Cluster, report func(error)) {
 			hosthealth.Poll(check(c.Address))(ctx, report)
@@ -287,8 +288,10 @@ func (h *hosts) startTaskManager(ctx context.Context, host string) {
 		Egress: func(r *taskmanager.EgressRequest) (router.Egress, error) {
 			egress, err := h.brokers[r.Job].Egress(r)
 			return &hostEgress{egress, func(ctx context.Context, request func() error) error {
-				return h.retry(ctx, host, "login", func() error { return h.retry(ctx, host, r.Cluster.Address, request) })
-			}, func() bool { return h.failure(host, "login") != "" }}, err
+				return h.retry(ctx, host, "login", func() error {
+					return h.retry(ctx, host, "table", func() error { return h.retry(ctx, host, r.Cluster.Address, request) })
+				})
+			}, func() bool { return h.failure(host, "login")+h.failure(host, "table") != "" }}, err
 		},
 	})
 	h.tasks[host] = m
@@ -296,8 +299,8 @@ func (h *hosts) startTaskManager(ctx context.Context, host string) {
 	h.running.Go(func() { _ = m.Run(ctx) })
 }
 
-// hostStorage is the storage as one host sees it. Besides "storage", the paths "storage-writes" and
-// "snapshot-reads" can fail alone.
+// hostStorage is the storage as one host sees it. Besides "storage", the path "storage-writes" can fail
+// alone. A failed "permission" refuses writes without a retry. There are also "snapshot-reads" and "snapshot-writes", which no check uses.
 type hostStorage struct {
 	hosts *hosts
 	host  string
@@ -311,7 +314,16 @@ func (s *hostStorage) do(ctx context.Context, path string, request func() error)
 }
 
 func (s *hostStorage) Create(ctx context.Context, name string, write func(io.Writer) error) error {
-	return s.do(ctx, "storage-writes", func() error { return s.Storage.Create(ctx, name, write) })
+	if s.hosts.failure(s.host, "permission") != "" {
+		return errors.New("access denied")
+	}
+	return s.do(ctx, "storage-writes", func() error {
+		create := func() error { return s.Storage.Create(ctx, name, write) }
+		if strings.Contains(name, "/data/") {
+			return s.do(ctx, "snapshot-writes", create)
+		}
+		return create()
+	})
 }
 
 func (s *hostStorage) Open(ctx context.Context, name string) (file checkpoint.File, err error) {
@@ -336,12 +348,12 @@ func (s *hostStorage) Delete(ctx context.Context, name string) error {
 type hostEgress struct {
 	router.Egress
 	do     func(context.Context, func() error) error
-	denied func() bool // the path "login" has no check
+	denied func() bool // by the path "login", or by "table", which has no check
 }
 
 func (e *hostEgress) Delay() string {
 	if e.denied() {
-		return "the login is refused"
+		return "access is denied"
 	}
 	return ""
 }

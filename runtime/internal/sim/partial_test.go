@@ -45,10 +45,13 @@ func countingModule(job string) runtimetest.Module {
 type loaded struct {
 	*hosts
 	produced int
+	strategy string // of the jobs
 }
 
-func startLoaded(t *testing.T) *loaded {
-	l := &loaded{hosts: startHosts(t)}
+func startLoaded(t *testing.T) *loaded { return startWithStrategy(t, "fixed-delay") }
+
+func startWithStrategy(t *testing.T, strategy string) *loaded {
+	l := &loaded{hosts: startHosts(t), strategy: strategy}
 	for _, name := range partialJobs {
 		l.brokers[name] = runtimetest.NewBroker(4, "in", "out", "dead")
 	}
@@ -66,7 +69,8 @@ func (l *loaded) deploy(name string) error {
 	specs.Modules[name] = countingModule(name)
 	job := specs.Job(name, name, len(taskManagerHosts)-1, name+"/count")
 	job.Ingresses[0].Cluster.Address, job.Egresses[0].Cluster.Address = destinationOf(name), destinationOf(name)
-	job.Restart.Delay = time.Second
+	job.Egresses[0].Cluster.Settings = &functions.ConnectorSettings{Kind: "sim.v1/egress", ID: "out"}
+	job.Restart = functions.Restart{Strategy: l.strategy, Delay: time.Second}
 	switch name {
 	case "standby":
 		job.Standby = 1
@@ -191,8 +195,10 @@ func (f partialFault) inject(h *hosts) {
 // faultsOf returns the matrix of the faults of a TaskManager and of the leader.
 func faultsOf(taskManager, peer, leader string) (all []partialFault) {
 	for _, how := range []failure{dropped, refused, oneWay, slow} {
-		for _, dependency := range []string{"storage", "storage-writes", "disk", "redis", destinationOf("plain"), peer, "taskmanagers", "jobmanagers"} {
-			all = append(all, partialFault{taskManager, dependency, how})
+		for _, dependency := range []string{"storage", "storage-writes", "disk", "redis", destinationOf("plain"), "login", "snapshot-writes", peer, "taskmanagers", "jobmanagers"} {
+			if dependency != "snapshot-writes" || how != slow { // the job still commits
+				all = append(all, partialFault{taskManager, dependency, how})
+			}
 		}
 		for _, dependency := range []string{"storage", "storage-writes", "taskmanagers"} {
 			all = append(all, partialFault{leader, dependency, how})
@@ -233,6 +239,9 @@ func TestEveryPartialFaultIsEscapedAndTheHostReturns(t *testing.T) {
 				}
 				l.heal()
 				l.run(10 * time.Second)
+				if fault.dependency == "snapshot-writes" { // no check shows that it has ended
+					time.Sleep(time.Minute)
+				}
 				if jobs, faults := l.survey(); len(faults) > 0 || len(jobs) != len(taskManagerHosts) {
 					t.Errorf("after the fault, the faults are %q, with the jobs %q", faults, jobs)
 				}
@@ -243,7 +252,7 @@ func TestEveryPartialFaultIsEscapedAndTheHostReturns(t *testing.T) {
 }
 
 func TestEveryFaultOfAllHostsMovesNothing(t *testing.T) {
-	for n, dependency := range []string{"storage", "storage-writes", "disk", "redis", destinationOf("plain")} {
+	for n, dependency := range []string{"storage", "storage-writes", "disk", "redis", destinationOf("plain"), "login", "table"} {
 		for i, how := range []failure{dropped, refused, oneWay, slow} {
 			if !*matrixFlag && i != n%4 {
 				continue
@@ -298,14 +307,14 @@ func TestAJobStartsElsewhereIfAHostCannotLoadIt(t *testing.T) {
 	for fault, bound := range map[partialFault]time.Duration{
 		{dependency: "module", how: refused}:         livenessBound,
 		{dependency: "snapshot-reads", how: dropped}: 2 * livenessBound,
-		{dependency: "login", how: refused}:          2 * livenessBound,
+		{dependency: "table", how: refused}:          2 * livenessBound,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := startLoaded(t)
 			l.fail("tm4", fault.dependency, fault.how)
 			partialFault{"tm1", "jobmanagers", refused}.inject(l.hosts)
 			l.survives(fault, bound)
-			if _, faults := l.survey(); len(faults) != 1 || !strings.Contains(faults["tm4"], "cannot start on tm4") {
+			if _, faults := l.survey(); len(faults) != 1 || !strings.Contains(faults["tm4"], " on tm4: ") {
 				t.Errorf("%v: the faults are %q", fault, faults)
 			}
 			l.heal()
@@ -314,9 +323,47 @@ func TestAJobStartsElsewhereIfAHostCannotLoadIt(t *testing.T) {
 	}
 }
 
+func TestOnlyAFaultOfAllHostsExhaustsTheRestartStrategy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startWithStrategy(t, "none")
+		l.fail("tm2", "permission", refused)
+		l.survives("tm2 may not write", livenessBound)
+		for _, host := range taskManagerHosts {
+			l.fail(host, "permission", refused)
+		}
+		l.run(time.Minute)
+		leader, _ := l.leader()
+		if view, err := leader.Job(t.Context(), "plain"); err != nil || view.State != jobmanager.Failed {
+			t.Errorf("the job is %s: %v", view.State, err)
+		}
+	})
+}
+
+func TestAFaultThatComesAndGoesIsEscapedUnlessAllHostsHaveIt(t *testing.T) {
+	for _, flaky := range [][]string{{"tm2"}, {"jm1"}, slices.Concat(jobManagerHosts, taskManagerHosts)} {
+		synctest.Test(t, func(t *testing.T) {
+			l, pause := startLoaded(t), time.Duration(0)
+			for range 8 {
+				for _, host := range flaky {
+					l.fail(host, "storage", dropped)
+				}
+				pause = l.run(5 * time.Second)
+				l.heal()
+				l.run(time.Second)
+			}
+			l.run(20 * time.Second)
+			_, terms := l.leader()
+			if len(flaky) == 1 && pause > time.Second || len(flaky) > 1 && (terms > 1 || l.attempt("plain") > 1) {
+				t.Errorf("%v: the last pause is %v, in attempt %d and term %d", flaky, pause, l.attempt("plain"), terms)
+			}
+			l.exact()
+		})
+	}
+}
+
 func TestAMoveWhosePreparationFailsIsAbandoned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &loaded{hosts: startHosts(t)}
+		l := &loaded{hosts: startHosts(t), strategy: "fixed-delay"}
 		l.brokers["plain"] = runtimetest.NewBroker(4, "in", "out", "dead")
 		l.fail("tm1", "module", refused)
 		l.fail("tm2", "module", refused)

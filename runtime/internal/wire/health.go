@@ -13,7 +13,7 @@ import (
 const FeatureHealth = "health"
 
 // A dependency is something that tasks need from their host. Its key is one of these constants, a
-// ClusterKey, or a result of PeerDependency or JobDependency.
+// ClusterKey, or a result of one of the functions below.
 const (
 	DependencyStorage       = "storage"
 	DependencyStorageWrites = "storage-writes"
@@ -30,7 +30,11 @@ func NeededByAll(key string) bool {
 // PeerDependency returns the key for the connection to another TaskManager.
 func PeerDependency(p Place) string { return "taskmanager/" + p.Endpoint + "@" + p.Address }
 
-// JobDependency returns the key for whatever else a job needs in order to start, such as its modules.
+// LoginDependency returns the key for logging in to a destination with one job's credentials. Unlike
+// a ClusterKey, it is never shared between jobs.
+func LoginDependency(uid, cluster string) string { return "login/" + uid + "/" + cluster }
+
+// JobDependency returns the key for whatever else a job needs from a host, such as its modules.
 func JobDependency(uid string) string { return "job/" + uid }
 
 // IsJobDependency reports whether a key is a result of JobDependency.
@@ -42,7 +46,7 @@ type Condition uint8
 // Values of Condition.
 const (
 	Working  Condition = iota
-	Degraded           // some of its servers do not respond, or a job has failed to start
+	Degraded           // some of its servers do not respond, it keeps going down, or a job has failed to start
 	Down
 )
 
@@ -69,10 +73,11 @@ type Health struct {
 	Warning string  `json:"warning,omitempty"`
 }
 
-// Dependency says how to check something. At most one of the optional fields is set.
+// Dependency says how to check something.
 type Dependency struct {
 	Key     string             `json:"key"`
 	Cluster *functions.Cluster `json:"cluster,omitempty"`
+	Login   bool               `json:"login,omitempty"` // with Cluster: Key is a LoginDependency
 	Peer    *Place             `json:"peer,omitempty"`
 }
 

@@ -18,6 +18,8 @@ import (
 const (
 	// pingLifetime is how long a Ping counts. A TaskManager sends one every 2 s.
 	pingLifetime = 3 * time.Second
+	// aloneAfter is how long TaskManagers may take to report the start of a common storage outage.
+	aloneAfter = 5 * time.Second
 	// memberLifetime is how long a TaskManager counts as a member after its last Ping.
 	memberLifetime = time.Minute
 	// complaintLifetime is how long a complaint is left for a standby. Its author may have died.
@@ -40,6 +42,7 @@ type Leader struct {
 	mu        sync.Mutex // guards the fields below
 	pings     map[string]ping
 	complaint hosthealth.Complaint // the last one that was not dismissed
+	aloneFor  time.Duration
 	firstSeen time.Time
 	lastSeen  time.Time
 	read      bool // false before the first read, which can only find a complaint about a predecessor
@@ -71,15 +74,21 @@ func (l *Leader) Run(ctx context.Context) {
 			return
 		case due := <-ticker.C:
 			l.monitor.Advance(due)
-			l.forgetFormerMembers()
+			l.tick()
 		}
 	}
 }
 
-func (l *Leader) forgetFormerMembers() {
+// tick forgets former members, and counts the time for which only this host has lacked the storage.
+func (l *Leader) tick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.pings, func(_ string, p ping) bool { return time.Since(p.at) > memberLifetime })
+	connected, reading := l.count(func(ping) bool { return true }), l.count(func(p ping) bool { return p.Storage })
+	l.aloneFor += hosthealth.Tick
+	if l.monitor.Problem(wire.DependencyStorage) == "" || connected > 0 && reading == 0 {
+		l.aloneFor = 0
+	}
 }
 
 // watchComplaints looks more often than other checks, to dismiss a complaint before a standby acts.
@@ -124,11 +133,11 @@ func (l *Leader) count(matches func(ping) bool) (n int) {
 // fit reports whether this JobManager can commit, and serves at least half of the TaskManagers.
 func (l *Leader) fit() bool {
 	served := l.count(func(p ping) bool { return p.Served })
-	return l.StorageProblem() == "" && served > 0 && 2*served >= len(l.pings)
+	return l.storageProblem() == "" && served > 0 && 2*served >= len(l.pings)
 }
 
-// StorageProblem returns why this JobManager cannot commit, or "".
-func (l *Leader) StorageProblem() string {
+// storageProblem returns why this JobManager cannot commit, or "".
+func (l *Leader) storageProblem() string {
 	return cmp.Or(l.monitor.Problem(wire.DependencyStorage), l.monitor.Problem(wire.DependencyStorageWrites))
 }
 
@@ -140,7 +149,7 @@ func (l *Leader) Respond(from string, p *wire.Ping) *wire.Pong {
 		l.pings = map[string]ping{}
 	}
 	l.pings[from] = ping{*p, time.Now()}
-	return &wire.Pong{ID: p.ID, Problem: l.StorageProblem()}
+	return &wire.Pong{ID: p.ID, Problem: l.storageProblem()}
 }
 
 // Err returns an error if another JobManager might do better. It is nil in an outage of the storage
@@ -151,9 +160,7 @@ func (l *Leader) Err() error {
 	if time.Since(l.lastSeen) < complaintMemory && !l.fit() {
 		return errors.New(l.complaint.Cause)
 	}
-	problem := l.monitor.Problem(wire.DependencyStorage)
-	connected, reading := l.count(func(ping) bool { return true }), l.count(func(p ping) bool { return p.Storage })
-	if problem != "" && (connected == 0 || reading > 0) {
+	if problem := l.monitor.Problem(wire.DependencyStorage); problem != "" && l.aloneFor >= aloneAfter {
 		return errors.New(problem)
 	}
 	return nil

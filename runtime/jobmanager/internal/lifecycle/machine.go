@@ -216,7 +216,7 @@ func (m *Machine) failing(e Event, f Facts) []Action {
 	case RestartScheduled:
 		m.phase, m.state = Waiting, Restarting
 	case GaveUp:
-		m.state = Failed
+		m.phase, m.state = Idle, Failed
 	case RefusalRecorded:
 		m.state = Suspended
 	case Reverted:

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -34,6 +35,12 @@ func (r *RestartStrategy) HostLost(now, runningSince time.Time) {
 		r.delay = 0
 	}
 	r.lastLoss = len(r.failures) + 1
+}
+
+// Excuse forgets the failures after a time, because a fault of one host has caused them.
+func (r *RestartStrategy) Excuse(since time.Time) {
+	r.failures = slices.DeleteFunc(r.failures, since.Before)
+	r.delay, r.lastLoss = 0, 0
 }
 
 // Next records a failure and returns the restart delay, or false if the job must stay failed.

@@ -23,16 +23,23 @@ const (
 	maxPatience   = time.Hour
 )
 
+// verdictTime is how long the ResourceManager may need to confirm the fault that has failed an attempt.
+const verdictTime = 15 * time.Second
+
 // evacuation moves a job's tasks off a TaskManager with a fault:
 //
 //	ResourceManager: Unfit  ->  master: Reserve.Evade  ->  ResourceManager: Rebalance.Evade
 //
 // The reservation keeps several jobs from leaving for the same slots. There is no final checkpoint,
-// which the fault would block, and the move does not count as a restart.
+// which the fault would block, and the move does not count as a restart. Neither do the failures that
+// the fault has caused before it was confirmed.
 type evacuation struct {
 	unfit *wire.Unfit // the reason for the outstanding reservation
 	moves int         // since the last commit
 	last  time.Time
+
+	doomed wire.Attempt // has exhausted the restart strategy, and waits for verdictTime
+	doom   string       // the reason
 }
 
 // movesSince returns the number of moves after the given commit.
@@ -47,7 +54,14 @@ func (e *evacuation) movesSince(committed time.Time) int {
 func (j *master) unfit(u *wire.Unfit) {
 	e := &j.evacuation
 	moves := e.movesSince(j.epochs.committed)
-	if !j.life.HasTasks() || j.takeover != nil || moves > 1 && time.Since(e.last) < backoff.Delay(firstPatience, maxPatience, moves-1) {
+	if j.takeover != nil || moves > 1 && time.Since(e.last) < backoff.Delay(firstPatience, maxPatience, moves-1) {
+		return
+	}
+	if j.life.Phase() == lifecycle.Waiting && j.life.State() == lifecycle.Restarting { // the next placement avoids the host
+		j.noteMove(u.TaskManager, u.Cause)
+		j.alarm.delay(0)
+	}
+	if !j.life.HasTasks() {
 		return
 	}
 	if c := j.rollout.change; c != nil && !c.begun(j.store.record) {
@@ -71,12 +85,40 @@ func (j *master) evacuate(ctx context.Context) error {
 
 // moveFrom ends the attempt without consulting the restart strategy.
 func (j *master) moveFrom(ctx context.Context, taskManager, cause string) {
+	j.status.lastError, j.events.failedIn = cause, append(j.events.failedIn, taskManager)
+	j.noteMove(taskManager, cause)
+	j.notify(ctx, lifecycle.Evacuated)
+}
+
+func (j *master) noteMove(taskManager, cause string) {
 	e := &j.evacuation
 	*e = evacuation{moves: e.movesSince(j.epochs.committed) + 1, last: time.Now()}
-	j.status.lastError, j.events.failedIn = cause, append(j.events.failedIn, taskManager)
+	j.restarts.Excuse(time.Now().Add(-verdictTime))
 	j.events.note(eventlog.Failed, fmt.Sprintf("%s; moving the tasks off %s", cause, taskManager))
 	j.log.Warn("moving tasks off a TaskManager with a fault", "taskmanager", taskManager, "attempt", j.store.attempt.Attempt, "err", cause)
-	j.notify(ctx, lifecycle.Evacuated)
+}
+
+// giveUpUnlessExcused fails a job that has exhausted its restart strategy. In a cluster, it first waits
+// to see whether the cause is a fault of one host, because errors arrive before that is confirmed.
+func (j *master) giveUpUnlessExcused(ctx context.Context, why string) {
+	if !j.env.ChecksHosts || j.tasks.lostHost == j.store.attempt {
+		j.giveUp(ctx, why)
+		return
+	}
+	j.evacuation.doomed, j.evacuation.doom = j.store.attempt, why
+	j.notify(ctx, lifecycle.RestartScheduled)
+	j.events.note(eventlog.Waiting, fmt.Sprintf("the job will fail in %v, unless one of its hosts turns out to have a fault", verdictTime))
+	j.alarm.delay(verdictTime)
+}
+
+// delayElapsed continues after the delay before the next attempt.
+func (j *master) delayElapsed(ctx context.Context) error {
+	if e := &j.evacuation; e.doom != "" && e.doomed == j.store.attempt && j.store.record.Desired == lifecycle.WantRunning {
+		j.giveUp(ctx, e.doom)
+		e.doom = ""
+		return nil
+	}
+	return j.fire(ctx, lifecycle.DelayElapsed)
 }
 
 // retriesElsewhere reports whether a deployment gets another attempt after a failure, instead of

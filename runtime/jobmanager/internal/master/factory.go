@@ -27,6 +27,7 @@ type Factory struct {
 	Endpoint        *wire.Endpoint
 	Resources       string          // endpoint of the ResourceManager
 	RemoteResources bool            // that runs in another process
+	ChecksHosts     bool            // the JobManager is part of a cluster whose hosts check their health
 	Background      *errgroup.Group // for work that may outlive a master
 	Leader          admission.Leader
 	Policy          admission.Policy

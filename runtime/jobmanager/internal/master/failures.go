@@ -126,7 +126,7 @@ func (j *master) restartLater(ctx context.Context) {
 	}
 	j.tasks.since = time.Time{}
 	if !ok {
-		j.giveUp(ctx, fmt.Sprintf("restart strategy %s: %s", j.restarts.Policy.Strategy, j.status.lastError))
+		j.giveUpUnlessExcused(ctx, fmt.Sprintf("restart strategy %s: %s", j.restarts.Policy.Strategy, j.status.lastError))
 		return
 	}
 	if j.spares.skipsDelay() {

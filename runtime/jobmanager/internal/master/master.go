@@ -127,7 +127,7 @@ func (j *master) tick(ctx context.Context) error {
 		if !j.alarm.delayElapsed() {
 			return nil
 		}
-		return j.fire(ctx, lifecycle.DelayElapsed)
+		return j.delayElapsed(ctx)
 	}
 	return j.step(ctx, coordinator.Ticked{})
 }

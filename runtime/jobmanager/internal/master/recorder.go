@@ -56,7 +56,7 @@ func (r *recorder) restarted(kind, detail string) {
 // record that.
 func (r *recorder) attemptRecorded(previous *checkpoint.Manifest) {
 	if !r.witnessed && previous.Attempt > 0 && !previous.Final {
-		r.restarted(eventlog.Interrupted, fmt.Sprintf("the server or JobManager stopped before attempt %d took a final checkpoint", previous.Attempt))
+		r.restarted(eventlog.Interrupted, fmt.Sprintf("the server or JobManager stopped or was replaced before attempt %d took a final checkpoint", previous.Attempt))
 	}
 	r.witnessed = true
 }
