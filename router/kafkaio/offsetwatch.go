@@ -24,8 +24,8 @@ const (
 	offsetPoll = 250 * time.Millisecond
 	// watchedMetadataAge is how long a new topic or partition may go unnoticed.
 	watchedMetadataAge = 5 * time.Second
-	// offsetWatchTimeout is how long offsets may be unavailable before Await fails. It outlasts a
-	// broker restart.
+	// offsetWatchTimeout is how long offsets may be unavailable before Await fails. The job then wakes,
+	// because its TaskManagers may be able to read them.
 	offsetWatchTimeout = 10 * time.Second
 )
 

@@ -239,7 +239,7 @@ func (t *trial) verify() error {
 	}
 	// With the Kafka election, a standby replaces a leader whose RPC port refuses connections.
 	// If all hosts lose the election's service, all their sessions expire, and either may win afterwards.
-	if (t.role == everyHost && t.dependency != t.election || t.role == follower && t.dependency != leader) && t.leaderChanged() {
+	if (t.role == everyHost && t.dependency != t.event.election || t.role == follower && t.dependency != leader) && t.leaderChanged() {
 		errs = append(errs, errors.New("the leader changed"))
 	}
 	return errors.Join(errs...)
