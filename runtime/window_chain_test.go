@@ -33,6 +33,7 @@ func forwardingWindows() runtimetest.Module {
 		}
 		var f struct {
 			Timing window.Action
+			Start  int
 			Parts  []int
 		}
 		sum, err := 0, json.Unmarshal(c.Value, &f)
@@ -43,6 +44,10 @@ func forwardingWindows() runtimetest.Module {
 		case final != (f.Timing == window.Cleanup), key == "fire on time" && f.Timing != window.OnTime, key == "fire below 12" && sum >= 12:
 		case key == "self":
 			c.Send("t/sum", "total", fmt.Append(nil, sum))
+		case key == "flow from":
+			if sum >= 12 {
+				c.Send("t/flow", fmt.Sprint(f.Start), fmt.Append(nil, "send t/next k ", sum))
+			}
 		case key == "workflow":
 			c.Send("t/flow", fmt.Sprint(sum, f.Timing), fmt.Append(nil, "sleep; send t/next k ", sum))
 		default:
@@ -59,6 +64,9 @@ func forwardByKey(c *runtimetest.Call) error {
 	var timing window.Action
 	_, err := fmt.Sscan(string(c.Value), &n, &timing)
 	last, _ := strconv.Atoi(string(c.States[0]))
+	if relay := suppressingRelays[strings.TrimRight(c.Key, "0123456789")]; relay != nil {
+		return errors.Join(err, relay(c, n, last, timing))
+	}
 	if slices.Contains([]string{"stores", "difference", "stores and emits", "stored timer", "difference from 12", "sink"}, c.Key) {
 		c.Set(0, fmt.Append(nil, n))
 	}
@@ -174,7 +182,7 @@ func TestAChainedTotalIsRightOrRefused(t *testing.T) {
 		{"timer", late, 2, 15, "", ""},
 		{"all", withFinal(late), 2, 15, "", ""},
 		{"named timer", late, 2, 0, "timer with a token", "4 10 10 15 15"},
-		{"stored timer", early, 2, 0, "t/relay has changed its state", "4 10 10"},
+		{"stored timer", early, 2, 0, "t/relay has changed its state", "4 10 10 10"},
 		{"difference from 12", late, 2, 0, "t/relay has changed its state", "5"},
 		{"workflow", early, 2, 0, "the workflow t/flow", "4 10 10"},
 		{"workflow", late, 2, 0, "the workflow t/flow", "4 10 10 15"},

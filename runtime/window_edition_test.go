@@ -193,7 +193,7 @@ func TestAFiringIsFollowedThroughAServiceAndADelayInACluster(t *testing.T) {
 		}
 		j.watermark(200)
 		j.expect()
-		j.expectRefusals("a service call or remote function at t/relay", "5", "10", "15")
+		j.expectRefusals("at t/relay, which", "5", "10", "15", "15")
 
 		deploy(earlyOf10) // the on-time firing makes its own call
 		for _, watermark := range []int{201, 202, 210} {

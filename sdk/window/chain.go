@@ -15,6 +15,9 @@ import (
 // lateness, from a final pass, which reaches nothing but windows. If that could give another value
 // than a single firing, the mark gets an Obstacle, and the downstream window refuses the message.
 //
+// State that a preview has changed can also stop a final result before it reaches the window. So a
+// probe repeats that invocation with empty state. It is a pass that only looks for a window to refuse it.
+//
 // A host calls Decide for each invocation with a mark, and then Follow for each of its ops.
 type Mark struct {
 	Stage    Stage
@@ -61,6 +64,9 @@ const (
 	ByEdition1
 	ByLateness
 	ByReopening
+	ByProbe   // the message belongs to a probe
+	ByEnding  // the message reports a final result that has ended on a known way to the window
+	ByFailure // the message reports a pass that failed before any way to a window was known
 )
 
 // A pass discards the state writes that would end a loop of messages or timers, so it needs limits.
@@ -105,6 +111,11 @@ func (m Mark) Obstructed(o Obstacle, by uint16) Mark {
 	return m
 }
 
+// Probe returns the mark for a copy of the message, if its Verdict has Probes.
+func (m Mark) Probe(by uint16) Mark {
+	return Mark{Stage: Pass, Obstacle: ByProbe, Hops: maxObstructedHops, From: m.From, By: by, Start: m.Start}
+}
+
 // Route is where an op leads.
 type Route uint8
 
@@ -136,7 +147,7 @@ type Invocation struct {
 	Function uint16
 	Routes   uint8 // a bit for the Route of each op
 	Wrote    bool  // it has changed state
-	Tainted  bool  // an earlier Verdict for this function and Mark.From had Taints
+	Tainted  bool  // an earlier Verdict for this function, key and Mark.From had Taints
 }
 
 // Verdict is what becomes of an Invocation.
@@ -144,21 +155,25 @@ type Verdict struct {
 	Mark          // for its ops
 	Discards bool // its state writes
 	Taints   bool // the function's state now differs from what a single firing would have left
+	Probes   bool // such state may have kept this final result from a window
+	Ends     bool // with Probes: the invocation has passed nothing on
 }
 
 // Decide returns the verdict for an invocation.
 func (m Mark) Decide(in Invocation) (v Verdict, err error) {
 	feeds := in.Routes&(1<<ToWindow) != 0
 	if in.Tainted && (m.Stage == Pass || m.Stage == Result) {
+		v.Probes = m.Obstacle == NoObstacle && !feeds
+		v.Ends = v.Probes && in.Routes&^(1<<Nowhere|1<<ToOutput) == 0
 		m = m.Obstructed(ByState, in.Function)
 	}
 	switch {
 	case m.Stage.Previews():
 		v.Discards = m.Obstacle == NoObstacle && in.Routes&^(1<<Nowhere) == 1<<ToWindow
-		v.Taints = in.Wrote && !v.Discards
+		v.Taints = in.Wrote && !v.Discards && m.Obstacle != ByEdition1 // whose earlier firings changed the state too
 	case m.Stage == Pass:
 		v.Discards = m.Obstacle != NoObstacle || !feeds
-		v.Taints = in.Wrote && v.Discards
+		v.Taints = in.Wrote && v.Discards && m.Obstacle != ByProbe
 		if m.Hops == 0 && m.Obstacle == NoObstacle && in.Routes&(1<<ToFunction) != 0 {
 			return v, ErrEndlessPass
 		}
@@ -199,15 +214,23 @@ func (m Mark) Follow(op *abi.Op, to Route, by uint16) (next Mark, keep bool) {
 
 // Refusal returns why the window function to cannot add a message, given the names for From and By.
 func (m Mark) Refusal(from, by, to string) string {
+	const others = ", and earlier results on that way may be missing too"
 	fix := "send the result from the Final callback of " + from + " instead of Fire"
 	why := "an unknown step has acted on an early or late firing"
 	switch m.Obstacle {
 	case ByState:
 		why = by + " has changed its state for a firing that was not final"
+	case ByProbe:
+		why = by + " has changed its state for a firing that was not final, and would send this value without that state"
+	case ByEnding:
+		why = "this final value may have stopped at " + by + ", which has acted on a firing that was not final or cannot be repeated"
+	case ByFailure:
+		why = by + " has failed for an earlier final result, which is missing from the total"
+		fix = "correct that total, fix the failure or " + fix
 	case ByService:
-		why = "it passes through a service call or remote function at " + by + ", which cannot be repeated with the final result"
+		why = "it passes through a service call or remote function at " + by + ", which cannot be repeated with the final result" + others
 	case ByWorkflow:
-		why = "the workflow " + by + " has received a firing that was not final"
+		why = "the workflow " + by + " has received a firing that was not final" + others
 	case ByToken:
 		why = by + " passes it through a timer with a token, which a firing that is not final can replace"
 	case ByItself:

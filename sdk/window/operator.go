@@ -172,6 +172,7 @@ func (o *Operator) Add(old *Pane, u *Update) {
 // Firing is a result of a window. It has no Parts if there is nothing to deliver.
 type Firing struct {
 	Start, End int64
+	First      int64 // the earliest time of its messages
 	Timing     Action
 	Parts      [][]byte       // JSON values, or several separated by commas, in pane order
 	Zone       *time.Location // nil unless it is a calendar window
@@ -275,14 +276,16 @@ func (o *Operator) firing(t Timer, start, end int64, panes []Pane) Firing {
 		return Firing{}
 	}
 	o.parts = o.parts[:0]
+	first := int64(maxTime)
 	for i := range panes {
 		p := &panes[i]
+		first = min(first, p.First)
 		if p.Chunks > 0 {
 			o.parts = o.Store.Read(o.parts, ID{p.Number, 1}, int(p.Chunks))
 		}
 		o.parts = append(o.parts, p.Data)
 	}
-	return Firing{Start: start, End: end, Timing: t.Action, Parts: o.parts}
+	return Firing{Start: start, End: end, First: first, Timing: t.Action, Parts: o.parts}
 }
 
 func floorDiv(a, b int64) int64 {

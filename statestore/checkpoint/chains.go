@@ -14,6 +14,8 @@ type Chain struct {
 	Number  int       `json:"number,omitempty"`
 	Until   int64     `json:"until"` // of two records that agree in the fields above, the higher one stays
 	Program string    `json:"program,omitempty"`
+	Start   int64     `json:"start,omitempty"` // the higher one stays, whichever record has it
+	Window  string    `json:"window,omitempty"`
 }
 
 // ChainKind says what a Chain records.
@@ -27,16 +29,25 @@ const (
 	// ChainEdition: the function got an edition at the watermark Until. Number counts these changes
 	// from 0, and is odd for edition 2.
 	ChainEdition ChainKind = "edition"
+	// ChainBegan: the function, which has windows on processing time, has run in edition 2 since the
+	// time -Until. The sign makes the earliest record stay.
+	ChainBegan ChainKind = "began"
 	// ChainAdded: a window has added firings in edition 1, of windows that start up to Until.
 	ChainAdded ChainKind = "added"
 	// ChainExpired: overlapping windows have expired with this Lag, up to the watermark Until.
 	ChainExpired ChainKind = "expired"
-	// ChainTainted: the state of To depends on firings that were not final. The record applies while
-	// the job has the modules that Program identifies. Until is the job's version.
+	// ChainTainted: the state of To depends on firings that were not final. Number is a hash of the
+	// key, or 0 for all keys. The record applies while the job has the modules that Program identifies,
+	// and afterwards to the windows that start up to Start. Until is the job's version.
 	ChainTainted ChainKind = "tainted"
-	// ChainFailed: a firing that was not final has become a dead letter, so its way is unknown. Program
-	// and Until are as for ChainTainted.
+	// ChainFailed: a firing that was not final has become a dead letter, so its way is unknown. This
+	// kind and the following ones apply for as long as ChainTainted.
 	ChainFailed ChainKind = "failed"
+	// ChainLeads: results have reached Window through To. Number is the window.Obstacle that To causes.
+	ChainLeads ChainKind = "leads"
+	// ChainLost: a final pass has failed in To, and no way to a window was known. A second record with
+	// the Number 1 says that a dead letter has reported this.
+	ChainLost ChainKind = "lost"
 )
 
 // Waits reports whether the record delays a watermark.
@@ -53,7 +64,14 @@ func (list Chains) With(more ...Chain) Chains {
 		})
 		if !found {
 			list = slices.Insert(slices.Clone(list), i, c)
-		} else if c.Until > list[i].Until {
+			continue
+		}
+		start := max(c.Start, list[i].Start)
+		if c.Until <= list[i].Until {
+			c = list[i]
+		}
+		c.Start = start
+		if c != list[i] {
 			list = slices.Clone(list)
 			list[i] = c
 		}

@@ -2,6 +2,7 @@ package weirtest
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/weir-run/weir/sdk/abi"
@@ -12,17 +13,51 @@ import (
 // their index.
 type windowChains struct {
 	windows   map[string]*abi.Windows
-	lags      map[[2]string]int64    // by upstream and downstream function
-	feeding   map[uint16]bool        // the window functions that have a lag
-	tainted   map[[2]uint16]bool     // by window function and tainted function
+	lags      map[[2]string]int64 // by upstream and downstream function
+	feeding   map[uint16]bool     // the window functions that have a lag
+	tainted   map[taint]bool
+	leads     map[[2]uint16]string   // by window function and relay: the window that the relay has fed
 	workflows map[string]window.Mark // for the messages of tainted workflows
 	passing   bool                   // the running invocation belongs to a final pass
+}
+
+// taint names the state that the previews of a window function have changed.
+type taint struct {
+	from, function uint16
+	key            string
+}
+
+// taintOf returns the state that m can change. The keys of a function with shared state count as one.
+func (h *Harness) taintOf(m *message, index int) taint {
+	if slices.ContainsFunc(h.functions[index].States, func(s declared) bool { return s.broadcast() || s.operator() }) {
+		return taint{m.mark.From, uint16(index), ""}
+	}
+	return taint{m.mark.From, uint16(index), m.key}
+}
+
+// stateKey returns the key whose state m sees. For a probe at a tainted key, it is one without state.
+func (h *Harness) stateKey(m *message, index int) string {
+	if m.mark.Obstacle == window.ByProbe && h.chains.tainted[h.taintOf(m, index)] {
+		return "\x00probe"
+	}
+	return m.key
+}
+
+// account queues the report or probe for a final result that tainted state may have kept from a window.
+func (h *Harness) account(m *message, v window.Verdict, by uint16) {
+	next := message{function: m.function, key: m.key, abi: m.abi, mark: v.Probe(by)}
+	if to := h.chains.leads[[2]uint16{v.From, by}]; v.Ends && to != "" {
+		next.function, next.abi.Ext, next.mark.Stage, next.mark.Obstacle = to, nil, window.Result, window.ByEnding
+	} else if len(h.chains.windows) == 1 {
+		return
+	}
+	h.queue = append(h.queue, next)
 }
 
 func newWindowChains(all []description) windowChains {
 	c := windowChains{
 		windows: map[string]*abi.Windows{}, lags: map[[2]string]int64{}, feeding: map[uint16]bool{},
-		tainted: map[[2]uint16]bool{}, workflows: map[string]window.Mark{},
+		tainted: map[taint]bool{}, leads: map[[2]uint16]string{}, workflows: map[string]window.Mark{},
 	}
 	for _, f := range all {
 		for _, s := range f.States {
@@ -70,8 +105,8 @@ func (h *Harness) fire(m *message, spec *abi.Windows, f window.Firing) bool {
 
 // decide returns the verdict for the result of an invocation.
 func (h *Harness) decide(m *message, index int, r abi.Result) (window.Verdict, error) {
-	id := [2]uint16{m.mark.From, uint16(index)}
-	in := window.Invocation{Function: id[1], Tainted: h.chains.tainted[id], Wrote: len(h.maps.undone)+len(h.maps.asked) > 0}
+	id := h.taintOf(m, index)
+	in := window.Invocation{Function: id.function, Tainted: h.chains.tainted[id], Wrote: len(h.maps.undone)+len(h.maps.asked) > 0}
 	for s := new(abi.StateWrite); r.NextState(s); {
 		old, present := h.Bytes(m.function, m.key, h.functions[index].States[s.Index].Name)
 		in.Wrote = in.Wrote || present == s.Delete || present && !bytes.Equal(old, s.Value)
@@ -83,6 +118,9 @@ func (h *Harness) decide(m *message, index int, r abi.Result) (window.Verdict, e
 	if v.Taints {
 		h.chains.tainted[id] = true
 	}
+	if v.Probes {
+		h.account(m, v, id.function)
+	}
 	return v, err
 }
 
@@ -92,6 +130,9 @@ func (h *Harness) follow(m *message, v *window.Verdict, op *abi.Op) (keep bool) 
 		return true
 	}
 	route, from := h.routeOf(op), h.functions[v.From].Type
+	if route == window.ToWindow && v.Stage >= window.Preview && v.Stage < window.Final {
+		h.chains.leads[[2]uint16{v.From, uint16(h.index(m.function))}] = string(op.Target)
+	}
 	if route == window.ToWindow && (v.Stage == window.PassPreview || v.Stage == window.Pass) {
 		lag := window.Lag(h.chains.windows[from])
 		h.chains.lags[[2]string{from, string(op.Target)}], h.chains.lags[[2]string{from, m.function}] = lag, lag

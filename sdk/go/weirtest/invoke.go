@@ -23,9 +23,10 @@ func (h *Harness) invoke(m *message) {
 	m.abi.ID = h.ids
 	h.batch.Reset(h.now.UnixMilli(), h.seed)
 	h.batch.Group(uint16(index), []byte(m.key))
-	h.maps.begin(m, h.functions[index].States)
+	key := h.stateKey(m, index)
+	h.maps.begin(&message{function: m.function, key: key}, h.functions[index].States)
 	for _, s := range h.functions[index].values() {
-		value, ok := h.Bytes(m.function, m.key, s.Name)
+		value, ok := h.Bytes(m.function, key, s.Name)
 		h.batch.State(value, ok)
 	}
 	h.batch.Message(h.events.annotate(m.abi, &h.functions[index]))
@@ -63,7 +64,7 @@ func (h *Harness) runBatch(in []byte) ([]byte, error) {
 // fail records a failure. That of a final pass matters only if the pass may lead to a window.
 func (h *Harness) fail(m *message, code uint16, text string) {
 	h.t.Helper()
-	if m.mark.Stage == window.Pass && !h.chains.feeding[m.mark.From] {
+	if m.mark.Stage == window.Pass && (m.mark.Obstacle == window.ByProbe || !h.chains.feeding[m.mark.From]) {
 		return
 	}
 	f := Failure{m.function, m.key, code, text}

@@ -225,6 +225,7 @@ impl Harness {
         queue: &mut VecDeque<Delivery>,
         outcome: &mut Outcome,
     ) -> Result<()> {
+        let copy = delivery.mark.is_some().then(|| delivery.copy());
         let read_only = self.route(&mut delivery)?;
         let caller = delivery.caller();
         let Delivery { from, to, time, mut input, mut mark, .. } = delivery;
@@ -253,17 +254,21 @@ impl Harness {
             .then(|| (self.stores.get(&to).cloned().unwrap_or_default(), self.broadcasts.clone()));
         let (mut unseen, is_pass) = (Vec::new(), mark.as_ref().is_some_and(chain::Mark::is_pass));
         let logs = if is_pass { &mut unseen } else { &mut outcome.logs };
-        let bytes = match self.transact(&to, Some(message), logs, call) {
+        let hidden = self.blank(mark.as_ref(), &to).then(|| self.stores.remove(&to)).flatten();
+        let result = self.transact(&to, Some(message), logs, call);
+        self.stores.extend(hidden.map(|store| (to.clone(), store)));
+        let bytes = match result {
             Err(_) if !self.reports(mark.as_ref()) => return Ok(()),
             result => result?,
         };
         let ops = Vec::from_iter(ops::decode(&bytes));
+        queue.extend(copy.and_then(|copy| self.account(copy, &to, &ops)));
         if let Some((before, broadcasts)) = before {
             let (after, mut discards) = (&self.stores[&to], Ok(read_only));
             let written = after.written;
             if let Some(mark) = mark.as_mut().filter(|_| !read_only) {
                 let wrote = after.differs(&before) || self.broadcasts.differs(&broadcasts);
-                discards = self.decide(mark, &to.0, &ops, written && wrote);
+                discards = self.decide(mark, &to, &ops, written && wrote);
             }
             if !matches!(discards, Ok(false)) {
                 self.broadcasts = broadcasts;

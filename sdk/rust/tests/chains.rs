@@ -38,6 +38,9 @@ fn register(module: &mut Module) {
         module.window(name, windows, add, merge, move |ctx, _, n| ctx.send(to, "k", n));
     }
     module.window("t/flowing", early, add, merge, |ctx, _, n| ctx.send("t/flow", n.to_string(), n));
+    module.window("t/repeating", early, add, merge, |ctx, _, n| {
+        ctx.send("t/changed", (n / 10).to_string(), n)
+    });
     register_relays(module);
     let emit = |ctx: &Context, _, n: i64| ctx.egress("out").put(ctx.key(), n);
     module.window("t/total", Windows::tumbling(ms(100)), add, merge, emit);
@@ -53,6 +56,14 @@ fn register_relays(module: &mut Module) {
     module
         .function("t/difference", |ctx, n: i64| {
             ctx.send("t/total", "0", n - LAST.get(ctx)?.unwrap_or(0))?;
+            LAST.set(ctx, &n)
+        })
+        .state(&LAST);
+    module
+        .function("t/changed", |ctx, n: i64| {
+            if LAST.get(ctx)?.is_none() && n > 4 {
+                ctx.send("t/total", "1", n)?;
+            }
             LAST.set(ctx, &n)
         })
         .state(&LAST);

@@ -26,7 +26,12 @@ weir.handleWindow("t/early", { ...sum, windows: early, fire: to("t/difference") 
 weir.handleWindow("t/shown", { ...sum, windows: late, fire: to("t/count") });
 weir.handleWindow("t/stored", { ...sum, windows: late, fire: to("t/store") });
 weir.handleWindow("t/flowing", { ...sum, windows: early, fire: (ctx, _, n) => ctx.send("t/flow", String(n), n) });
+weir.handleWindow("t/repeating", { ...sum, windows: early, fire: (ctx, _, n) => ctx.send("t/changed", String(Math.floor(n / 10)), n) });
 const last = weir.value("last", weir.int);
+weir.handle("t/changed", { input }, (ctx, n) => {
+  if (!last.get(ctx) && n > 4) ctx.send("t/total", "1", n);
+  last.set(ctx, n);
+});
 weir.handle("t/difference", { input }, (ctx, n) => {
   ctx.send("t/total", "0", n - (last.get(ctx) ?? 0));
   last.set(ctx, n);

@@ -22,7 +22,8 @@ type Batch struct {
 	Len       int               // number of messages
 	NumGroups int
 	Bytes     int
-	Isolated  bool // each message must get its own call
+	Isolated  bool   // each message must get its own call
+	Blank     uint64 // a bit for each group whose keyed state appears empty, in a probe of a window chain
 }
 
 // Group is the list of messages for one address.
@@ -35,7 +36,7 @@ type Group struct {
 
 // Reset empties the batch.
 func (b *Batch) Reset() {
-	b.Len, b.NumGroups, b.Bytes, b.Isolated = 0, 0, 0, false
+	b.Len, b.NumGroups, b.Bytes, b.Isolated, b.Blank = 0, 0, 0, false, 0
 	b.table = [tableSlots]uint8{}
 }
 

@@ -260,7 +260,8 @@ func (m *Maps) read(group int, state uint16, hash uint64, name []byte) (value []
 	e := &m.reads[group]
 	e.Group, e.State, e.Hash, e.Key = m.keyGroup(group), state, hash, append(e.Key[:0], name...)
 	m.readers |= 1 << group
-	if m.remote != nil && !m.mayRead(e) || !m.readAll(m.reads[group:group+1]) {
+	hidden := m.batch.Blank&(1<<group) != 0 && !m.scope.Plan.Shared(state&^functions.MapEntries)
+	if hidden || m.remote != nil && !m.mayRead(e) || !m.readAll(m.reads[group:group+1]) {
 		e.Value, e.Present, e.Expires = nil, false, 0
 	}
 	return e.Value, e.Present

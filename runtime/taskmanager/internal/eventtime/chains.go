@@ -61,8 +61,15 @@ func (c *Clock) noteWindows() {
 
 // mayChainPreviews reports whether the job needs Scope.Chains in its checkpoints, even without event time.
 func (c *Clock) mayChainPreviews() bool {
-	return c.scope.Plan.WindowFunctions > 1 && slices.ContainsFunc(c.scope.Plan.Functions, func(f plan.Function) bool {
-		return f.Windows != nil && f.Windows.Early > 0 && f.Edition.CountsFiringsOnce()
+	several := c.scope.Plan.WindowFunctions > 1
+	return slices.ContainsFunc(c.scope.Plan.Functions, func(f plan.Function) bool {
+		if f.Windows == nil || !f.Edition.CountsFiringsOnce() {
+			return false
+		}
+		if f.Windows.ProcessingTime { // a deployment can add the other condition; see checkpoint.ChainBegan
+			return several || f.Windows.Early > 0
+		}
+		return several && f.Windows.Early > 0
 	})
 }
 

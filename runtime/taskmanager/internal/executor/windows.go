@@ -100,24 +100,36 @@ func (a *applier) screen(m *functions.Message, n int, mark window.Mark, wrote bo
 	for i := from; i < to; i++ {
 		in.Routes |= 1 << a.routeOf(&a.effects[i])
 	}
-	v, err := chains.Decide(mark, in)
+	v, err := chains.Decide(m, mark, in)
 	if err != nil {
 		return false, err
 	}
+	a.deliverIfAny(chains.Account(m, v))
+	var dropped *functions.Message
 	kept := from
 	for i := from; i < to; i++ {
 		e, keep := a.effects[i], false
 		route := a.routeOf(&e)
 		if route == window.ToWindow {
 			chains.Feed(v.Mark, m.Target, e.target)
+			a.deliverIfAny(chains.Lost(m, v.Mark, e.target))
 		}
 		if e.mark, keep = v.Follow(&e.Op, route, m.Target); keep {
 			a.effects[kept] = e
 			kept++
+		} else if dropped == nil {
+			dropped = chains.Dropped(m, v.Mark, route, e.target, e.Value)
 		}
 	}
+	a.deliverIfAny(dropped)
 	a.effects = slices.Delete(a.effects, kept, to)
 	return v.Discards, nil
+}
+
+func (a *applier) deliverIfAny(m *functions.Message) {
+	if m != nil {
+		a.deliver(m)
+	}
 }
 
 func (a *applier) routeOf(e *effect) window.Route {

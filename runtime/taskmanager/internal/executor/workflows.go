@@ -53,7 +53,7 @@ func (h *workflowHost) extract(module int) error {
 		m, to := &b.Messages[i], &b.Batch
 		if h.scope.Plan.Functions[m.Target].Workflow != nil {
 			to = &h.inputs
-			windows.Chains{Scope: h.scope}.EnterWorkflow(m)
+			h.applier.deliverIfAny(windows.Chains{Scope: h.scope}.EnterWorkflow(m))
 		}
 		to.Add(m, functions.Hash(m.Key))
 	}

@@ -2,6 +2,7 @@ package windows
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -45,23 +46,14 @@ func AppendMark(ext []byte, mark window.Mark) []byte {
 	return functions.AppendExt(ext, functions.TagFiring, mark.Append(room[:0]))
 }
 
-// Decide is window.Mark.Decide with the task's record of tainted functions.
-func (c Chains) Decide(mark window.Mark, in window.Invocation) (window.Verdict, error) {
-	if mark.Stage == window.Pass || mark.Stage == window.Result {
-		in.Tainted = c.has(checkpoint.ChainTainted, mark.From, c.name(in.Function))
-	}
-	v, err := mark.Decide(in)
-	if v.Taints {
-		c.note(checkpoint.ChainTainted, mark.From, c.name(in.Function))
-	}
-	return v, err
-}
-
 // Feed records that function by has a message with this mark for the window function to. Both then
 // wait for the final pass, if there will be one.
 func (c Chains) Feed(mark window.Mark, by, to uint16) {
 	s := c.Scope
 	spec := s.Plan.Functions[mark.From].Windows
+	if mark.Stage >= window.Preview && mark.Stage < window.Final {
+		c.noteWay(mark, by, window.ByState, to)
+	}
 	if mark.Stage != window.PassPreview && mark.Stage != window.Pass || spec == nil || spec.Lateness == 0 {
 		return
 	}
@@ -74,66 +66,48 @@ func (c Chains) Feed(mark window.Mark, by, to uint16) {
 	}
 }
 
-// EnterWorkflow records a message for a workflow. A run combines its inputs, and cannot pass their
-// marks on.
-func (c Chains) EnterWorkflow(m *functions.Message) {
-	if mark := c.MarkOf(m); mark.Stage.Previews() || mark.Stage == window.Repeated || mark.Obstacle != window.NoObstacle && mark.Obstacle < window.ByEdition1 {
-		c.note(checkpoint.ChainTainted, mark.From, c.name(m.Target))
-	}
-}
-
-// LeaveWorkflow returns the mark for the messages of a workflow.
-func (c Chains) LeaveWorkflow(workflow uint16) window.Mark {
-	p := c.Scope.Plan
-	for _, r := range c.Scope.Chains {
-		if r.Kind != checkpoint.ChainTainted || r.Program != p.Program || r.To != c.name(workflow) {
-			continue
-		}
-		from := p.IDs[r.From]
-		if f := &p.Functions[from]; f.Windows != nil && !f.Edition.CountsFiringsOnce() {
-			return window.MarkOf(from, f.Windows, false, &window.Firing{Start: c.Scope.Watermark(from), Timing: window.Late})
-		}
-		return window.Mark{Stage: window.Final, From: from}.Obstructed(window.ByWorkflow, workflow)
-	}
-	return window.Mark{}
-}
-
-// failed records a failure, and reports whether to ignore it. The failure of a final pass matters only
-// if the pass may lead to a window. last says that the message would become a dead letter.
-func (c Chains) failed(m *functions.Message, last bool) (ignore bool) {
-	mark := c.Inherited(m)
-	if mark.Stage == window.PassPreview && last {
-		c.note(checkpoint.ChainFailed, mark.From, "")
-	}
-	if mark.Stage != window.Pass || m.Kind != functions.KindSend {
-		return false
-	}
-	feeds := slices.ContainsFunc(c.Scope.Chains.Of(checkpoint.ChainWaits, c.name(mark.From)), func(r checkpoint.Chain) bool { return r.To != "" })
-	return !feeds && !c.has(checkpoint.ChainFailed, mark.From, "")
-}
-
 func (c Chains) name(function uint16) string { return c.Scope.Plan.Functions[function].FullName }
-
-// note adds a record that applies until the job's modules change.
-func (c Chains) note(kind checkpoint.ChainKind, from uint16, to string) {
-	s := c.Scope
-	s.Chains = s.Chains.With(checkpoint.Chain{Kind: kind, From: c.name(from), To: to, Until: int64(s.Plan.Version), Program: s.Plan.Program})
-}
-
-func (c Chains) has(kind checkpoint.ChainKind, from uint16, to string) bool {
-	return slices.ContainsFunc(c.Scope.Chains.Of(kind, c.name(from)), func(r checkpoint.Chain) bool {
-		return r.To == to && r.Program == c.Scope.Plan.Program
-	})
-}
 
 // added records that a window adds a firing of edition 1.
 func (c Chains) added(mark window.Mark) {
 	c.Scope.Chains = c.Scope.Chains.With(checkpoint.Chain{Kind: checkpoint.ChainAdded, From: c.name(mark.From), Until: mark.Start})
 }
 
-// refusal returns the cause for a message whose mark has an obstacle.
-func (c Chains) refusal(mark window.Mark, to uint16) string {
-	return mark.Refusal(c.name(mark.From), c.name(mark.By), c.name(to))
+// begin records the time from which windows on processing time get their messages in edition 2.
+func (c Chains) begin() {
+	s := c.Scope
+	for i := range s.Plan.Functions {
+		if f := &s.Plan.Functions[i]; f.Windows != nil && f.Windows.ProcessingTime && f.Edition.CountsFiringsOnce() {
+			s.Chains = s.Chains.With(checkpoint.Chain{Kind: checkpoint.ChainBegan, From: f.FullName, Until: -s.Now})
+		}
+	}
+}
+
+// refuse returns the cause for a message whose mark has an obstacle, and records its way.
+func (c Chains) refuse(mark window.Mark, to uint16) string {
+	switch mark.Obstacle {
+	case window.ByState, window.ByProbe:
+		c.noteWay(mark, mark.By, window.ByState, to)
+	case window.ByService, window.ByWorkflow:
+		c.noteWay(mark, mark.By, mark.Obstacle, to)
+	}
+	return mark.Refusal(c.name(mark.From), c.name(mark.By), c.name(to)) + c.describe(mark)
+}
+
+// describe says which firing a refused value belongs to, so that a correction counts it once.
+func (c Chains) describe(mark window.Mark) string {
+	spec := c.Scope.Plan.Functions[mark.From].Windows
+	if spec == nil || mark.Obstacle == window.ByWorkflow { // a run combines firings
+		return ""
+	}
+	which := "the window that starts at " + formatTime(mark.Start)
+	if spec.Kind == abi.WindowCount {
+		which = "the window that starts at message " + strconv.FormatInt(mark.Start, 10)
+	}
+	if mark.Stage.Previews() && mark.Obstacle != window.ByEdition1 && mark.Obstacle != window.ByItself {
+		return "; this firing of " + which + " is not final, so do not add its value"
+	}
+	return "; it belongs to " + which
 }
 
 // firingMark returns the mark for a message to the fire handler, and whether that message is needed.
@@ -143,8 +117,12 @@ func (c Chains) refusal(mark window.Mark, to uint16) string {
 func (c Chains) firingMark(id uint16, f *window.Firing) (mark window.Mark, needed bool) {
 	function := &c.Scope.Plan.Functions[id]
 	spec, once := function.Windows, function.Edition.CountsFiringsOnce()
-	closedOnce := c.closedInEdition2(id, f.End)
+	owed := once && c.owesFinal(id, f)
+	closedOnce := owed || c.closedInEdition2(id, f.End)
 	mark = window.MarkOf(id, spec, closedOnce || once && f.Timing != window.OnTime, f)
+	if mark.Stage == window.Final && c.previewed(mark) { // before a deployment ended early firing
+		mark.Stage = window.Result
+	}
 	alone := c.Scope.Plan.WindowFunctions == 1
 	switch {
 	case f.Timing == window.Cleanup && (alone || !closedOnce):
@@ -156,11 +134,22 @@ func (c Chains) firingMark(id uint16, f *window.Firing) (mark window.Mark, neede
 	case !closedOnce && f.Timing == window.OnTime && spec.Early == 0 && spec.Kind != abi.WindowSession:
 		return mark, true // it was due before the move, and is the window's first firing
 	}
-	if once && (spec.Lateness > 0 && !c.closedInEdition2(id, firstEnd(spec, f)) || c.addedInEdition1(id, f)) {
+	if once && (spec.Lateness > 0 && !owed && !c.closedInEdition2(id, firstEnd(spec, f)) || c.addedInEdition1(id, f)) {
 		mark.Stage, mark.From = max(mark.Stage, window.Repeatable), id
 		mark = mark.Obstructed(window.ByEdition1, id)
 	}
 	return c.checkLateness(mark, f), true
+}
+
+// owesFinal reports whether a window has closed with a final callback that a deployment has since
+// removed, and has fed no window. Its result then needs a pass, in whichever edition it closed.
+func (c Chains) owesFinal(id uint16, f *window.Firing) bool {
+	if c.Scope.Plan.Functions[id].Windows.Final || f.Timing != window.Late && f.Timing != window.Cleanup {
+		return false
+	}
+	return slices.ContainsFunc(c.Scope.Chains.Of(checkpoint.ChainWaits, c.name(id)), func(r checkpoint.Chain) bool {
+		return r.To == "" && f.End-1+r.Lag <= r.Until
+	}) && !c.addedInEdition1(id, f)
 }
 
 // finalMark returns the mark for a call of the final callback.
@@ -202,6 +191,9 @@ func (c Chains) addedInEdition1(id uint16, f *window.Firing) bool {
 		return true
 	}
 	changes, spec := s.Chains.Of(checkpoint.ChainEdition, name), s.Plan.Functions[id].Windows
+	if began := s.Chains.Of(checkpoint.ChainBegan, name); len(began) > 0 && spec.ProcessingTime {
+		return spec.Early > 0 && f.First < -began[0].Until
+	}
 	if len(changes) == 0 || changes[0].Until <= 0 || changes[0].Until >= functions.EndOfTime {
 		return false
 	}

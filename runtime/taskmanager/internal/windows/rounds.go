@@ -17,6 +17,10 @@ import (
 // either adds messages to one pane or handles one other message. Timers and late messages become
 // messages for the fire and late handlers, which are retried and dead-lettered like any other.
 func (w *Driver) Run(module int) error {
+	if !w.began {
+		w.began = true
+		w.chains.begin()
+	}
 	b := w.task.Executor.Batch(module)
 	w.pending = *b
 	for left := uint64(1)<<b.Len - 1; left != 0; {
@@ -124,7 +128,7 @@ func (w *Driver) rewrite(o *window.Operator, m *functions.Message) (bool, error)
 	switch mark := w.chains.MarkOf(m); {
 	case !AddsToPane(m):
 	case mark.Obstacle != window.NoObstacle:
-		return false, w.task.Executor.DeadLetter(m, w.chains.refusal(mark, m.Target))
+		return false, w.task.Executor.DeadLetter(m, w.chains.refuse(mark, m.Target))
 	case mark.Stage.Previews() && m.Kind == functions.KindSend: // sent before the function had windows
 		return false, nil
 	default:

@@ -71,6 +71,7 @@ type Driver struct {
 	merging  *merge              // nil unless the current call is one
 	warnings warnings
 	chains   Chains
+	began    bool // Run has called Chains.begin
 
 	// These fields describe the current call.
 	adding uint64                         // a bit for each group that adds to a pane
@@ -117,7 +118,7 @@ func AddsToPane(m *functions.Message) bool {
 // Read reads a batch's states, with the accumulators of its panes.
 func (w *Driver) Read(b *batch.Batch, entries []statestore.Entry) error {
 	at := 0
-	w.adding = 0
+	w.adding, b.Blank = 0, 0
 	for i := range b.NumGroups {
 		g := &b.Groups[i]
 		f := &w.task.Scope.Plan.Functions[g.Target]
@@ -126,10 +127,16 @@ func (w *Driver) Read(b *batch.Batch, entries []statestore.Entry) error {
 			w.panes[i].Number, w.slots[i] = o.Locate(o.Time(b.First(g).Time)), at+f.WindowState
 			w.store.locate(&entries[w.slots[i]], window.ID{Pane: w.panes[i].Number})
 		}
+		if w.chains.blank(b.First(g)) {
+			b.Blank |= 1 << i
+		}
 		at += len(f.Reads)
 	}
 	if err := w.task.State.Read(w.task.Scope.Now, entries); err != nil {
 		return err
+	}
+	if b.Blank != 0 {
+		w.hideStates(b, entries)
 	}
 	for i := range b.NumGroups {
 		if w.adding&(1<<i) == 0 {
@@ -142,6 +149,17 @@ func (w *Driver) Read(b *batch.Batch, entries []statestore.Entry) error {
 		}
 	}
 	return w.store.err
+}
+
+// hideStates makes the states of the groups in b.Blank appear absent.
+func (w *Driver) hideStates(b *batch.Batch, entries []statestore.Entry) {
+	for i := range b.NumGroups {
+		n := len(w.task.Scope.Plan.Functions[b.Groups[i].Target].Reads)
+		for j := 0; j < n && b.Blank&(1<<i) != 0; j++ {
+			entries[j].Value, entries[j].Present, entries[j].Expires = nil, false, 0
+		}
+		entries = entries[n:]
+	}
 }
 
 // Stage replaces a group's write to the window state by an update of its pane. The group's writes

@@ -40,7 +40,15 @@ func init() {
 	sum("t/shown", early.AllowedLateness(50*ms), to("t/count"))
 	sum("t/stored", early.AllowedLateness(50*ms), to("t/store"))
 	sum("t/flowing", early, func(c *weir.Call, _ weir.Window, n int64) { c.SendJSON("t/flow", fmt.Sprint(n), n) })
+	sum("t/repeating", early, func(c *weir.Call, _ weir.Window, n int64) { c.SendJSON("t/changed", fmt.Sprint(n/10), n) })
 	last := weir.Int64("last")
+	weir.Handle("t/changed", func(c *weir.Call, n int64) error {
+		if last.Get(c) == 0 && n > 4 {
+			c.SendJSON("t/total", "1", n)
+		}
+		last.Set(c, n)
+		return nil
+	}, last)
 	weir.Handle("t/difference", func(c *weir.Call, n int64) error {
 		c.SendJSON("t/total", "0", n-last.Get(c))
 		last.Set(c, n)

@@ -2,7 +2,8 @@
 //! sdk/window/chain.go.
 
 use super::ops::Op;
-use super::{Harness, http::split_target, windows::delay};
+use super::{Address, Delivery, Harness, http::split_target, windows::delay};
+use crate::state::Kind;
 use crate::{Result, Timing, Windows, wire};
 use std::collections::{HashMap, HashSet};
 
@@ -15,6 +16,8 @@ pub struct Mark {
     hops: u8,
     /// Why a window cannot add the message.
     obstacle: Option<String>,
+    /// The pass runs without tainted state, only to find a window that must refuse it.
+    probe: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -40,15 +43,17 @@ enum Route {
 
 #[derive(Default)]
 pub struct Chains {
-    /// The window functions, each with a function whose state depends on its previews.
-    tainted: HashSet<(String, String)>,
+    /// The window functions, each with an address whose state depends on its previews.
+    tainted: HashSet<(String, Address)>,
+    /// The window that a function has fed, by upstream window and function.
+    leads: HashMap<(String, String), String>,
     /// The marks for the messages of workflows that have received a preview.
     pub workflows: HashMap<String, Mark>,
 }
 
 impl Mark {
     pub fn last(from: &str) -> Self {
-        Self { stage: Stage::Final, from: from.to_owned(), hops: 32, obstacle: None }
+        Self { stage: Stage::Final, from: from.to_owned(), hops: 32, obstacle: None, probe: false }
     }
 
     pub fn is_pass(&self) -> bool {
@@ -73,11 +78,19 @@ impl Mark {
     }
 }
 
+impl Delivery {
+    /// Returns the same message, for which no caller waits.
+    pub(super) fn copy(&self) -> Self {
+        let (from, to, input) = (self.from.clone(), self.to.clone(), self.input.clone());
+        Self { from, to, input, time: self.time, mark: self.mark.clone(), ..Self::default() }
+    }
+}
+
 impl Harness {
     /// Returns the mark for a firing in edition 2. A pass has no timing, and no mark either if it
     /// cannot lead to another window.
     pub(super) fn mark(&self, from: &str, spec: &Windows, timing: Option<Timing>) -> Option<Mark> {
-        let alone = self.module.functions.iter().filter(|f| f.windows.is_some()).count() == 1;
+        let alone = self.has_one_window();
         let stage = match timing {
             _ if !self.module.edition.counts_firings_once() => return None,
             None if alone => return None,
@@ -93,6 +106,54 @@ impl Harness {
                 .to_owned()
         });
         Some(Mark { stage, obstacle, ..Mark::last(from) })
+    }
+
+    fn has_one_window(&self) -> bool {
+        self.module.functions.iter().filter(|f| f.windows.is_some()).count() == 1
+    }
+
+    /// Names the state that a message can change. The keys of a function with shared state count
+    /// as one.
+    fn taint_of(&self, mark: &Mark, to: &Address) -> (String, Address) {
+        let shares = self.find(&to.0).is_some_and(|function| {
+            function.maps.iter().any(|spec| matches!(spec.kind, Kind::Broadcast(_)))
+        });
+        (mark.from.clone(), (to.0.clone(), if shares { Vec::new() } else { to.1.clone() }))
+    }
+
+    /// Reports whether a message belongs to a probe that must not see the state of its address.
+    pub(super) fn blank(&self, mark: Option<&Mark>, to: &Address) -> bool {
+        mark.is_some_and(|mark| {
+            mark.probe && self.chains.tainted.contains(&self.taint_of(mark, to))
+        })
+    }
+
+    /// Returns the report or probe for a final result that tainted state may have kept from a
+    /// window. `copy` is the delivery before it was routed to `to`.
+    pub(super) fn account(&self, mut copy: Delivery, to: &Address, ops: &[Op]) -> Option<Delivery> {
+        let mark = copy.mark.as_mut()?;
+        let routes = Vec::from_iter(ops.iter().map(|op| self.route_of(op)));
+        if !matches!(mark.stage, Stage::Pass | Stage::Result)
+            || mark.obstacle.is_some()
+            || routes.contains(&Route::Window)
+            || !self.chains.tainted.contains(&self.taint_of(mark, to))
+        {
+            return None;
+        }
+        let why = format!("{} has changed its state for a firing that was not final", to.0);
+        let ends = routes.iter().all(|route| matches!(route, Route::Nowhere | Route::Output));
+        match self.chains.leads.get(&(mark.from.clone(), to.0.clone())) {
+            Some(window) if ends => {
+                mark.obstruct(&format!("{why}, and has not passed the final value on"));
+                copy.to.0.clone_from(window);
+            }
+            _ if self.has_one_window() => return None,
+            _ => {
+                (mark.stage, mark.hops, mark.probe) = (Stage::Pass, 4, true);
+                mark.obstruct(&format!("{why}, and would send this value without that state"));
+            }
+        }
+        Some(copy)
     }
 
     fn route_of(&self, op: &Op) -> Route {
@@ -114,12 +175,13 @@ impl Harness {
     pub(super) fn decide(
         &mut self,
         mark: &mut Mark,
-        by: &str,
+        to: &Address,
         ops: &[Op],
         wrote: bool,
     ) -> Result<bool> {
+        let by = to.0.as_str();
         let routes = Vec::from_iter(ops.iter().map(|op| self.route_of(op)));
-        let (feeds, id) = (routes.contains(&Route::Window), (mark.from.clone(), by.to_owned()));
+        let (feeds, id) = (routes.contains(&Route::Window), self.taint_of(mark, to));
         let by_state = format!("{by} has changed its state for a firing that was not final");
         if self.chains.tainted.contains(&id) && matches!(mark.stage, Stage::Pass | Stage::Result) {
             mark.obstruct(&by_state);
@@ -135,9 +197,16 @@ impl Harness {
             true => !(clear && feeds),
             false => mark.previews() && clear && feeds && only_feeds,
         };
-        if wrote && if mark.is_pass() { discards } else { mark.previews() && !discards } {
+        if wrote
+            && !mark.probe
+            && if mark.is_pass() { discards } else { mark.previews() && !discards }
+        {
             self.chains.tainted.insert(id);
             mark.obstruct(&by_state);
+        }
+        let fed = routes.iter().position(|route| *route == Route::Window);
+        if let Some(op) = fed.filter(|_| mark.stage != Stage::Final).map(|i| &ops[i]) {
+            self.chains.leads.insert((mark.from.clone(), by.to_owned()), op.output.target.clone());
         }
         let spec = self.find(&mark.from).and_then(|function| function.windows);
         if let Some(spec) = spec.filter(|_| matches!(mark.stage, Stage::Pass | Stage::PassPreview))
@@ -187,6 +256,6 @@ impl Harness {
     /// Reports whether a failure matters. That of a pass does only if it may lead to a window.
     pub(super) fn reports(&self, mark: Option<&Mark>) -> bool {
         let feeds = |from| self.events.lags.keys().any(|(upstream, _)| upstream == from);
-        mark.is_none_or(|mark| !mark.is_pass() || feeds(&mark.from))
+        mark.is_none_or(|mark| !mark.is_pass() || !mark.probe && feeds(&mark.from))
     }
 }

@@ -14,6 +14,8 @@ export interface Mark {
   hops: number;
   /** Why a window cannot add the message. */
   obstacle?: string;
+  /** Set on a pass that runs without tainted state, only to find a window that must refuse it. */
+  probe?: true;
 }
 
 type Route = "nowhere" | "output" | "function" | "window" | "workflow" | "service";
@@ -33,17 +35,24 @@ function routeOf({ kind, target }: PendingEffect): Route {
   return definitions.get(splitTarget(target).type)?.workflow ? "workflow" : "function";
 }
 
+const alone = (): boolean => [...definitions.values()].filter(({ window }) => window).length === 1;
+
+/** Names the state that a message with a mark can change. The keys of a function with shared state count as one. */
+function taintOf({ type, key, mark }: Message): string {
+  const shares = definitions.get(type)!.layout().collections.some((state) => /^(broadcast|operator)\[/.test(state.type));
+  return `${mark!.from} ${type} ${shares ? "" : key.join()}`;
+}
+
 /** Returns how far the watermark is past a window's last millisecond when the window expires. */
 export const lagOf = ({ kind, lateness }: Windows): number => lateness + (kind === "session" ? 1 : 0);
 
 /** Returns the mark for a firing in edition 2, or undefined for a pass that cannot lead to another window. */
 export function markOf(from: string, { early, lateness }: Windows, timing: string): Mark | undefined {
-  const alone = [...definitions.values()].filter(({ window }) => window).length === 1;
   const mark = { from, hops: 32 };
-  if (timing === "expiry") return alone ? undefined : { ...mark, stage: "pass" };
+  if (timing === "expiry") return alone() ? undefined : { ...mark, stage: "pass" };
   if (lateness === 0) return { ...mark, stage: timing === "early" ? "preview" : early > 0 ? "result" : "final" };
   const obstacle = "a window cannot wait for its own allowed lateness; send the result to a separate window function that is registered later";
-  return { ...mark, stage: "passPreview", ...(alone && { obstacle }) };
+  return { ...mark, stage: "passPreview", ...(alone() && { obstacle }) };
 }
 
 /** Returns an effect with its mark, unless it is dropped. */
@@ -62,8 +71,10 @@ function follow(mark: Mark, effect: PendingEffect, by: string): PendingEffect[] 
 }
 
 export class Chains {
-  /** "UPSTREAM FUNCTION" for each function whose state depends on firings that were not final. */
+  /** The result of taintOf for each state that depends on firings that were not final. */
   private readonly tainted = new Set<string>();
+  /** The window that a function has fed, by "UPSTREAM FUNCTION". */
+  private readonly leads = new Map<string, string>();
   /** The windows whose passes lead to another. */
   private readonly feeding = new Set<string>();
   /** The marks for the messages of workflows that have received a firing that was not final. */
@@ -71,11 +82,32 @@ export class Chains {
 
   constructor(private readonly timers: Timers) {}
 
+  /** Reports whether a message belongs to a probe that must not see the state of its address. */
+  blank(message: Message): boolean {
+    return Boolean(message.mark?.probe) && this.tainted.has(taintOf(message));
+  }
+
+  /** Returns the report or probe for a final result that tainted state may have kept from a window. */
+  account({ message, effects }: Invocation, addressed: Message): Message[] {
+    const { type, mark } = message;
+    if (!mark || mark.obstacle || (mark.stage !== "pass" && mark.stage !== "result") || !this.tainted.has(taintOf(message))) return [];
+    const [routes, to] = [effects.map(routeOf), this.leads.get(`${mark.from} ${type}`)];
+    if (routes.includes("window")) return [];
+    const why = `${type} has changed its state for a firing that was not final`;
+    if (to && routes.every((route) => route === "nowhere" || route === "output")) {
+      return [{ ...addressed, type: to, mark: obstructed(mark, `${why}, and has not passed the final value on`) }];
+    }
+    const probe = obstructed({ stage: "pass", from: mark.from, hops: 4, probe: true }, `${why}, and would send this value without that state`);
+    return alone() ? [] : [{ ...addressed, mark: probe }];
+  }
+
   /** Marks or removes the effects of an invocation, and reports whether its state writes are kept. */
-  screen({ message: { type, mark }, effects, values, collections }: Invocation): boolean {
+  screen({ message, effects, values, collections }: Invocation): boolean {
+    const { type } = message;
+    let { mark } = message;
     if (!mark) return true;
     const routes = effects.map(routeOf).filter((route) => route !== "nowhere");
-    const [feeds, pass, id] = [routes.includes("window"), mark.stage === "pass", `${mark.from} ${type}`];
+    const [feeds, pass, id] = [routes.includes("window"), mark.stage === "pass", taintOf(message)];
     const byState = `${type} has changed its state for a firing that was not final`;
     if (this.tainted.has(id) && (pass || mark.stage === "result")) mark = obstructed(mark, byState);
     if (pass && mark.hops === 0 && !mark.obstacle && routes.includes("function")) {
@@ -83,10 +115,11 @@ export class Chains {
     }
     const clear = feeds && !mark.obstacle;
     const discards = pass ? !clear : previews(mark) && clear && routes.every((route) => route === "window");
-    if ([...values, ...collections].some(({ changed }) => changed) && (pass ? discards : previews(mark) && !discards)) {
+    if ([...values, ...collections].some(({ changed }) => changed) && (pass ? discards && !mark.probe : previews(mark) && !discards)) {
       this.tainted.add(id);
       mark = obstructed(mark, byState);
     }
+    if (feeds && mark.stage !== "final") this.leads.set(`${mark.from} ${type}`, effects.find((e) => routeOf(e) === "window")!.target);
     if (feeds && (pass || mark.stage === "passPreview")) {
       const lag = lagOf(definitions.get(mark.from)!.window!.windows);
       for (const to of [type, ...effects.filter((e) => routeOf(e) === "window").map((e) => e.target)]) this.timers.chain(mark.from, to, lag);
@@ -107,6 +140,6 @@ export class Chains {
 
   /** Reports whether the failure of a message matters. That of a pass does only if it may lead to a window. */
   reports({ mark }: Message): boolean {
-    return mark?.stage !== "pass" || this.feeding.has(mark.from);
+    return mark?.stage !== "pass" || (!mark.probe && this.feeding.has(mark.from));
   }
 }

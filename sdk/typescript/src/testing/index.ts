@@ -270,6 +270,7 @@ export class Harness {
     if (accumulator) invocation.values[0]!.set("", encodeKey(accumulator)); // the window state comes first
     try {
       await this.execute(() => definition(message.type).bind(invocation)(Boolean(message.valueType)));
+      this.queue.push(...this.chains.account(invocation, addressed));
       invocation.discarded = !this.chains.screen(invocation);
     } catch (error) {
       if (this.chains.reports(message)) throw error;
@@ -284,7 +285,7 @@ export class Harness {
     const { values, collections } = definition(message.type).layout();
     const { eventTime, window } = definition(message.type);
     if (eventTime) message = { ...message, watermark: this.timers.watermark(message.type) };
-    const stored = this.stored.get(addressOf(message));
+    const stored = this.chains.blank(message) ? undefined : this.stored.get(addressOf(message));
     if (window) stored?.delete(window); // it belongs to a pane, not to the key
     const open = (state: State) =>
       state.type.startsWith("broadcast[") ? new BroadcastTable(state, this.broadcasts) : new Table(state, stored?.get(state) ?? [], this.time);
