@@ -21,6 +21,10 @@ const (
 	lookLimit = 5 * time.Second
 	// lastLimit is how long the broker that has answered last is asked alone.
 	lastLimit = time.Second
+	// A check is padded to more than an Ethernet frame, so that it fails on a path that drops full packets.
+	// The padding is a tagged field, which brokers ignore if they do not know its number.
+	paddingBytes = 2 << 10
+	paddingTag   = 20_000
 )
 
 // WatchConfig says which cluster Watch looks for.
@@ -96,7 +100,7 @@ type asker struct {
 // ask says whether the broker answers before ctx ends. When that does end, the asker is of no use any more.
 func (a *asker) ask(ctx context.Context) bool {
 	stop := context.AfterFunc(ctx, a.close)
-	named, err := brokerAddresses(ctx, a.cl.SeedBrokers()[0])
+	named, err := brokerAddresses(ctx, a.cl.SeedBrokers()[0], paddingBytes)
 	if !stop() || ctx.Err() != nil {
 		return false
 	}

@@ -72,3 +72,26 @@ func TestAClusterIsMissedOnlyWhenNoBrokerHasAnsweredForSeconds(t *testing.T) {
 		}
 	})
 }
+
+// smallPackets is a connection on a path whose MTU is too low.
+type smallPackets struct{ net.Conn }
+
+func (c smallPackets) Write(b []byte) (int, error) {
+	if len(b) > 1400 {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func TestAClusterIsMissedIfOnlySmallPacketsReachIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, dial := kafkatest.Virtual(t, kfake.NumBrokers(1), kfake.Ports(9092))
+		err := Look(t.Context(), WatchConfig{Cluster: functions.Cluster{Address: kafkatest.Address}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dial(ctx, network, address)
+			return smallPackets{conn}, err
+		}})
+		if err == nil {
+			t.Error("the check passes")
+		}
+	})
+}

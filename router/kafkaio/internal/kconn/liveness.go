@@ -193,7 +193,7 @@ func (l *liveness) brokers() []*kgo.Broker {
 // checkMembership pings the addresses that have left the broker list, or are overdue and not in it.
 // It sets no deadline, because an expired request can close the connection that it shares.
 func (l *liveness) checkMembership(ctx context.Context, broker *kgo.Broker) {
-	members, err := brokerAddresses(ctx, broker)
+	members, err := brokerAddresses(ctx, broker, 0)
 	if err != nil || len(members) == 0 { // a starting broker lists none
 		return
 	}
@@ -216,8 +216,11 @@ func (l *liveness) checkMembership(ctx context.Context, broker *kgo.Broker) {
 }
 
 // brokerAddresses returns the advertised addresses of the live brokers, as one broker knows them.
-func brokerAddresses(ctx context.Context, broker *kgo.Broker) ([]string, error) {
+func brokerAddresses(ctx context.Context, broker *kgo.Broker, padding int) ([]string, error) {
 	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}} // nil would mean all topics
+	if padding > 0 {
+		req.UnknownTags.Set(paddingTag, make([]byte, padding))
+	}
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
