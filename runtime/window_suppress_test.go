@@ -107,6 +107,21 @@ func TestATaintOutlastsADeploymentForOpenWindows(t *testing.T) {
 	}
 }
 
+// The preview of the second window changes nothing, but its result depends on tainted state.
+func TestATaintOutlastsADeploymentForALaterOpenWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newChainJob(t)
+		j.Deploy(j.forwarding(2, earlyOf10))
+		j.step("rise", "65 10", "70", "75 30")
+		job := j.forwarding(2, earlyOf10)
+		j.Modules["v2"], job.Modules[0].Digest = j.Modules["v1"], "v2"
+		j.Deploy(job)
+		j.step("rise", "1000")
+		j.expect()
+		j.expectRefusals("t/relay has changed its state", "30")
+	})
+}
+
 func TestAFailedPassIsReportedAfterTheChainIsKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newChainJob(t)

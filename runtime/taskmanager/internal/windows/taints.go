@@ -1,6 +1,7 @@
 package windows
 
 import (
+	"math"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -21,7 +22,8 @@ const maxTaintedKeys = 64
 func (c Chains) Decide(m *functions.Message, mark window.Mark, in window.Invocation) (window.Verdict, error) {
 	in.Tainted = (mark.Stage == window.Pass || mark.Stage == window.Result) && c.tainted(mark, m)
 	v, err := mark.Decide(in)
-	if v.Taints {
+	// A preview extends a taint of the current modules to its window, which a deployment may find open.
+	if v.Taints || mark.Stage.Previews() && c.tainted(window.Mark{From: mark.From, Start: math.MaxInt64}, m) {
 		c.taint(mark, m)
 	}
 	return v, err
