@@ -12,7 +12,8 @@ import (
 // noteLateOutput records that the request m is a redrive whose output a window will drop. The
 // window may be in another task, but all tasks share the committed watermarks.
 func (a *applier) noteLateOutput(m, out *functions.Message, op *effect) {
-	if op.Kind == abi.Send && keyed.Redriven(m) && windows.AddsToPane(out) && windows.DropsAsLate(a.scope, out.Target, out.Time) {
+	if op.Kind == abi.Send && keyed.Redriven(m) && windows.AddsToPane(out) && windows.DropsAsLate(a.scope, out.Target, out.Time) &&
+		!windows.KeepsAsLate(a.scope, out.Target, out.Time) { // the late record then replaces the letter
 		a.noteLate(m)
 	}
 }

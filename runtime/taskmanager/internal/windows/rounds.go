@@ -291,6 +291,13 @@ func DropsAsLate(s *scope.Scope, target uint16, eventTime int64) bool {
 	return o.Spec != nil && (!o.Spec.HandlesLate && o.Expired(o.Time(eventTime)) || o.PartlyExpired(o.Time(eventTime)))
 }
 
+// KeepsAsLate reports whether a message that DropsAsLate becomes a late record.
+func KeepsAsLate(s *scope.Scope, target uint16, eventTime int64) bool {
+	f := &s.Plan.Functions[target]
+	o := window.Operator{Spec: f.Windows, Watermark: s.Watermark(target)}
+	return f.Edition.KeepsLateRecords() && !o.Spec.HandlesLate && o.Expired(o.Time(eventTime))
+}
+
 // notePartlyLate records a redrive that joins an open window, but also belongs to an expired one.
 func (w *Driver) notePartlyLate(o *window.Operator, m *functions.Message, t int64) {
 	if keyed.Redriven(m) && o.PartlyExpired(t) {
