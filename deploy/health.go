@@ -17,7 +17,7 @@ type Health struct {
 func (c *Config) readiness(ctx context.Context, ready func(context.Context) error) (Health, error) {
 	health, err := Health{Status: "ok"}, ready(ctx)
 	if err == nil && c.Health != nil {
-		health.Warning, err = c.Health()
+		health.Warning, err = c.Health.Check()
 	}
 	return health, err
 }

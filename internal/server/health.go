@@ -41,9 +41,19 @@ func (w *Resources) checkDisk(context.Context) (warning string, err error) {
 	return warning, os.Remove(name)
 }
 
+// healthCheck implements deploy.Config.Health. A nil one passes.
+type healthCheck func() (warning string, err error)
+
+func (f healthCheck) Check() (warning string, err error) {
+	if f == nil {
+		return "", nil
+	}
+	return f()
+}
+
 // taskManagerHealth returns the function for Node.Health. A dependency of a single job leaves the
 // process ready, and is not named to callers without a token.
-func taskManagerHealth(tasks *taskmanager.Manager) func() (string, error) {
+func taskManagerHealth(tasks *taskmanager.Manager) healthCheck {
 	return func() (_ string, err error) {
 		var warnings, causes []string
 		faults, warning := tasks.Health()

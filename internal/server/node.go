@@ -57,7 +57,7 @@ type Node struct {
 	Ready      func(context.Context) error // a TaskManager or ResourceManager
 	leads      *leading                    // a JobManager
 
-	Health func() (warning string, err error) // see deploy.Config; optional
+	Health healthCheck // see deploy.Config; optional
 
 	RPC      string          // the advertised address; empty outside of a cluster
 	Dispatch router.Dispatch // nil if the process runs no tasks
