@@ -42,7 +42,9 @@ type Config struct {
 	Reserve Reserve
 	// Health, if set, is consulted by /readyz if the process is otherwise ready. Its error makes the
 	// process unready, and its warning is added to the response.
-	Health interface{ Check() (warning string, err error) }
+	Health interface {
+		Check() (warning string, err error)
+	}
 	// QualifyNames gives every new job and savepoint the ID NAME@NAMESPACE, even if no other
 	// namespace uses its name.
 	QualifyNames bool
