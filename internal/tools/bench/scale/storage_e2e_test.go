@@ -73,7 +73,7 @@ func awaitOutput(t *testing.T, c *Cluster, pattern string, args ...string) {
 func TestS3RequestsAreCountedAndLimited(t *testing.T) {
 	var failing atomic.Bool
 	var forJob atomic.Int64
-	forCluster := regexp.MustCompile("leaders|modules|access|audit")
+	forCluster := regexp.MustCompile("leaders|modules|access|audit|health")
 	c, load := onS3(t, Config{Dir: t.TempDir(), Name: "budget", Env: []string{"WEIR_S3_REQUEST_BUDGET=2"}}, func(r *http.Request) s3server.Fault {
 		if !forCluster.MatchString(r.URL.String()) && forJob.Add(1)%2 == 0 && failing.Load() {
 			return s3server.SlowDown
@@ -82,13 +82,16 @@ func TestS3RequestsAreCountedAndLimited(t *testing.T) {
 	})
 	uncounted := func() int64 { // once neither count has changed for two heartbeats
 		var last [2]int64
-		for tick := time.Tick(2 * time.Second); ; <-tick {
+		for tick, left := time.Tick(2*time.Second), 60; ; <-tick {
 			var stats jobmanager.CheckpointStats
 			check(t, c.JobManager.Get(t.Context(), "/v1/jobs/scale/checkpoint-stats", &stats))
 			now := [2]int64{forJob.Load(), stats.Storage.Requests.Sum()}
 			if now == last {
 				t.Logf("%d requests at the proxy; counted %+v", now[0], stats.Storage.Requests)
 				return now[0] - now[1]
+			}
+			if left--; left == 0 {
+				t.Fatalf("the idle job still makes requests: %v at the proxy and counted, then %v", last, now)
 			}
 			last = now
 		}
