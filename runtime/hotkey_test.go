@@ -30,7 +30,7 @@ func keysOfTask(job *functions.Job, task, n int) (keys []string) {
 func callDuringBacklog(t testing.TB, task, calls int) (latencies []time.Duration, most int64) {
 	var ran atomic.Int64
 	var finished atomic.Bool
-	warm := make(chan struct{})
+	started := make(chan struct{})
 	c := runtimetest.New(t, runtimetest.NewBroker(1, "in", "out", "dead"))
 	c.Log = io.Discard
 	c.Modules["v1"] = runtimetest.Module{{Type: "t/slow", Run: func(c *runtimetest.Call) error {
@@ -42,8 +42,8 @@ func callDuringBacklog(t testing.TB, task, calls int) (latencies []time.Duration
 		switch n := ran.Add(1); {
 		case string(c.Value) != strconv.FormatInt(n, 10):
 			t.Errorf("record %s ran in place %d", c.Value, n)
-		case n == 600: // the first poll, which has no estimate of its cost, has ended
-			close(warm)
+		case n == 1:
+			close(started)
 		}
 		return nil
 	}}}
@@ -55,7 +55,7 @@ func callDuringBacklog(t testing.TB, task, calls int) (latencies []time.Duration
 		c.Broker.Produce("in", keys[0], []byte(strconv.Itoa(i+1)))
 	}
 	c.Deploy(job)
-	<-warm
+	<-started
 	for _, key := range keys[1:] {
 		began, before := time.Now(), ran.Load()
 		if answer := c.Call("t/slow", key, ""); answer.Problem != nil {

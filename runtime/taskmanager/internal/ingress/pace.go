@@ -1,5 +1,11 @@
 package ingress
 
+import (
+	"cmp"
+
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+)
+
 // pollFuel is the work that one poll should cause at most: 50 ms at the sandbox's nominal rate.
 const pollFuel = 200_000_000
 
@@ -9,12 +15,23 @@ const pollFuel = 200_000_000
 type pace struct {
 	fuel, invocations uint64 // the task's totals at the last estimate
 	records           int    // that fit in pollFuel; 0 before the first estimate
+	read              int    // records that the task has polled
+}
+
+// limit returns the number of records for the next poll. The first polls have one batch each,
+// because the cost of a record is still unknown.
+func (p *pace) limit() int {
+	if p.records == 0 && p.read < PollRecords {
+		return batch.MaxMessages
+	}
+	return cmp.Or(p.records, PollRecords)
 }
 
 // observe takes the task's totals, and makes a new estimate after a poll's worth of work.
 func (p *pace) observe(fuel, invocations uint64) {
 	if spent, calls := fuel-p.fuel, invocations-p.invocations; spent >= pollFuel || calls >= PollRecords {
-		*p = pace{fuel, invocations, int(max(1, min(calls*pollFuel/max(spent, 1), PollRecords)))}
+		p.fuel, p.invocations = fuel, invocations
+		p.records = int(max(1, min(calls*pollFuel/max(spent, 1), PollRecords)))
 	}
 }
 

@@ -135,6 +135,7 @@ func (rd *Reader) poll(in *Source) error {
 	}
 	rd.scope.Worked = true
 	rd.scope.Changed()
+	rd.pace.read += len(fetch.Records)
 	rd.counts = checkpoint.IngressTotals{Read: uint64(len(fetch.Records) + len(fetch.Rejected) + fetch.Filtered + fetch.Missing), Filtered: uint64(fetch.Filtered), Skipped: uint64(fetch.Missing)}
 	if err := rd.rejectAll(in, fetch); err != nil {
 		return err
@@ -200,7 +201,7 @@ func (rd *Reader) deliver(in *Source, fetch *router.Fetch) error {
 // the overdraft small. The same applies to a busy task with workflows, because Executor.Crowded cannot
 // count the runs that queued records will start.
 func (rd *Reader) fetchLimit() int {
-	limit := cmp.Or(rd.pace.records, PollRecords)
+	limit := rd.pace.limit()
 	if rd.account.Limited() || rd.scope.Plan.HasWorkflows && rd.queue.Ready() > 0 {
 		return min(limit, batch.MaxMessages)
 	}
