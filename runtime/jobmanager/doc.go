@@ -12,6 +12,7 @@
 //	snapshots    committed state, pinned for reading
 //	directory    the set of jobs, and the owner of each function
 //	master       one goroutine per job, which writes its record and manifests
+//	jobstore     a job's record and manifests, and the fencing of replaced leaders
 //	savepoints   stored savepoints and their locks
 //	quotas       limits and usage of namespaces
 //	status       kinds of errors, and their HTTP statuses

@@ -21,7 +21,7 @@ func skipsAlignment(r coordinator.Request) bool { return r.Final || r.Version !=
 
 // beginCheckpoint sends a trigger, after the alignment that the job asks for.
 func (j *master) beginCheckpoint(ctx context.Context, t coordinator.Trigger) {
-	timeout := j.store.version().Job.Checkpoints.AlignedTimeout
+	timeout := j.store.Version().Job.Checkpoints.AlignedTimeout
 	paused := t.Request.Pause > 1 || t.Request.Quiesce
 	if skipsAlignment(t.Request) || j.life.Finishing() || paused {
 		timeout = 0
@@ -53,7 +53,7 @@ func (j *master) align(ctx context.Context, next alignment.Next) {
 	case next.Trigger:
 		c.trigger(ctx, c.aligner.held)
 	case next.Round != 0:
-		j.tasks.broadcast(&wire.Align{Attempt: j.store.attempt, Trigger: c.aligner.held.ID, Round: next.Round})
+		j.tasks.broadcast(&wire.Align{Attempt: j.store.Attempt(), Trigger: c.aligner.held.ID, Round: next.Round})
 	}
 	if !next.Wake.IsZero() {
 		j.alarm.wakeBy(next.Wake)

@@ -24,7 +24,7 @@ func (c *checkpointer) requestBudget(e *coordinator.Epoch) int {
 		}
 	}
 	switch {
-	case c.store.version().Job.Checkpoints.Interval > 0:
+	case c.store.Version().Job.Checkpoints.Interval > 0:
 		return 0
 	case c.env.RequestBudget == 0 && len(e.Acks) > 1:
 		return defaultRequestBudget

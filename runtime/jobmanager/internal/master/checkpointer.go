@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 )
@@ -21,7 +22,8 @@ const epochsMeasured = 64
 type checkpointer struct {
 	env    *Factory
 	handle *Handle
-	store  *jobStore
+	store  *jobstore.Store
+	pinned pins
 	tasks  *taskSet
 
 	coordinator *coordinator.Coordinator // nil unless the phase is Active
@@ -41,9 +43,9 @@ type checkpointer struct {
 }
 
 func (c *checkpointer) trigger(ctx context.Context, t coordinator.Trigger) {
-	attempt := c.store.attempt
+	attempt := c.store.Attempt()
 	c.tasks.broadcast(&wire.Trigger{
-		Attempt: attempt, Trigger: t.ID, Number: c.store.manifest.Number + 1,
+		Attempt: attempt, Trigger: t.ID, Number: c.store.Manifest().Number + 1,
 		Switch: t.Request.Version, Final: t.Request.Final, Pause: t.Request.Pause > 0, Inline: c.inline(),
 		Trace: c.trace.Begin(ctx, c.env.Tracing, c.handle.Name, attempt.Attempt),
 	})
@@ -51,7 +53,7 @@ func (c *checkpointer) trigger(ctx context.Context, t coordinator.Trigger) {
 
 // inline returns how many bytes each TaskManager may store in the next manifest itself.
 func (c *checkpointer) inline() int {
-	if c.store.manifest.Crowded() {
+	if c.store.Manifest().Crowded() {
 		return 0
 	}
 	return max(c.env.Inline, 0) / max(len(c.tasks.workers), 1)
@@ -59,7 +61,7 @@ func (c *checkpointer) inline() int {
 
 // commit records an epoch whose manifest write began at started and has succeeded.
 func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started time.Time) []coordinator.Action {
-	m := c.store.manifest
+	m := c.store.Manifest()
 	c.trace.Manifest(ctx, c.env.Tracing, started)
 	c.trace.End(m.Number, "")
 	c.measure(e)
@@ -81,7 +83,7 @@ func (c *checkpointer) usersToRefuse(e *coordinator.Epoch) (excess share.Excess)
 	for _, ack := range e.Acks {
 		excess.Add(ack.OverShare)
 	}
-	if !deadletter.Full(c.store.manifest.Letters) {
+	if !deadletter.Full(c.store.Manifest().Letters) {
 		delete(excess, share.Letters)
 	}
 	return excess
@@ -98,17 +100,17 @@ func (c *checkpointer) measure(e *coordinator.Epoch) {
 // assignCompaction divides the compaction among the TaskManagers of a new or adopted attempt.
 func (c *checkpointer) assignCompaction() {
 	c.gap = 0
-	c.compactor.Assign(c.tasks.workers, c.store.manifest.KeyGroups, func(worker string) bool {
+	c.compactor.Assign(c.tasks.workers, c.store.Manifest().KeyGroups, func(worker string) bool {
 		return c.env.Endpoint.Supports(worker, wire.FeatureRangeCompaction)
 	})
 }
 
 // backlog returns how far accumulated files slow the checkpoints.
 func (c *checkpointer) backlog() manifests.Backlog {
-	if c.coordinator == nil || c.store.manifest == nil {
+	if c.coordinator == nil || c.store.Manifest() == nil {
 		return manifests.Backlog{}
 	}
-	deltas, garbage := c.compactor.Backlog(c.store.manifest), c.sweeper.Backlog()
+	deltas, garbage := c.compactor.Backlog(c.store.Manifest()), c.sweeper.Backlog()
 	if garbage.Gap > deltas.Gap {
 		return garbage
 	}
@@ -123,13 +125,13 @@ func (c *checkpointer) throttle() coordinator.Throttled {
 
 // maintain starts the compactions and the sweep that are due after a commit.
 func (c *checkpointer) maintain(ctx context.Context, warming bool) {
-	at := c.store.head()
+	at := c.store.Head()
 	c.compactor.Compact(at, warming, func(worker string, f *wire.Fold) { c.env.Endpoint.Send(worker, f) })
 	if !c.sweeper.Due(at.Manifest) {
 		return
 	}
-	inUse := at.NamesInUse(c.store.pinned, c.compactor.Outputs(), c.coordinator.LastTrigger())
-	sweep := c.sweeper.Plan(c.store.manifests, at, &c.store.version().Job, inUse)
+	inUse := at.NamesInUse(c.pinned, c.compactor.Outputs(), c.coordinator.LastTrigger())
+	sweep := c.sweeper.Plan(c.store.Log(), at, &c.store.Version().Job, inUse)
 	c.env.Background.Go(func() error {
 		if err := sweep(ctx); err != nil && ctx.Err() == nil {
 			c.handle.log.Warn("cannot delete old checkpoint files; retrying later", "err", err)
@@ -140,8 +142,8 @@ func (c *checkpointer) maintain(ctx context.Context, warming bool) {
 
 func (c *checkpointer) complete(trigger uint64) {
 	for worker := range c.tasks.workers {
-		c.env.Endpoint.Send(worker, &wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.Folded(c.store.head(), worker), EventTime: c.store.manifest.EventTime,
-			LettersFull: c.store.lettersFull() != "", OverShare: c.overShare})
+		c.env.Endpoint.Send(worker, &wire.Complete{Attempt: c.store.Attempt(), Trigger: trigger, Number: c.store.Manifest().Number, Folded: c.compactor.Folded(c.store.Head(), worker), EventTime: c.store.Manifest().EventTime,
+			LettersFull: lettersFull(c.store) != "", OverShare: c.overShare})
 	}
 }
 
@@ -149,7 +151,7 @@ func (c *checkpointer) abort(a coordinator.Abort) {
 	c.handle.Metrics.Failed(a.Reason)
 	c.trace.End(0, a.Reason)
 	c.handle.log.Warn("checkpoint failed", "trigger", a.ID, "err", a.Reason)
-	c.tasks.broadcast(&wire.Abort{Attempt: c.store.attempt, Trigger: a.ID})
+	c.tasks.broadcast(&wire.Abort{Attempt: c.store.Attempt(), Trigger: a.ID})
 }
 
 // measurePublish records the time from an outbox's commit to its publication.
@@ -165,7 +167,7 @@ func (c *checkpointer) measurePublish(ctx context.Context, p *wire.Published) {
 // unpublishedThrough reports whether output of an epoch up to number may be unpublished.
 func (c *checkpointer) unpublishedThrough(number uint64) bool {
 	if c.coordinator == nil {
-		return c.store.manifest == nil || manifests.HasUnpublished(c.store.manifest)
+		return c.store.Manifest() == nil || manifests.HasUnpublished(c.store.Manifest())
 	}
 	oldest, _, ok := c.coordinator.OldestUnpublished()
 	return ok && oldest <= number
@@ -216,4 +218,17 @@ func (g *startGate) await(ctx context.Context) string {
 	case <-ctx.Done():
 	}
 	return g.waiting(g.since.Add(startGrace))
+}
+
+// lettersFull returns why stored dead letters keep the job from taking input, or "".
+func lettersFull(s *jobstore.Store) string {
+	if s.Manifest() == nil || !deadletter.Full(s.Manifest().Letters) {
+		return ""
+	}
+	if job := &s.Version().Job; job.UsesKafka() || !deadletter.PauseInput(job, s.Manifest().Letters) {
+		return ""
+	}
+	sum := deadletter.Sum(s.Manifest().Letters)
+	return fmt.Sprintf("input is paused by %d stored dead letters of %d MiB (the limit is %d or %d MiB); redrive or delete them with weir dlq",
+		sum.Stored, sum.Bytes>>20, deadletter.MaxStored, deadletter.MaxStoredBytes>>20)
 }

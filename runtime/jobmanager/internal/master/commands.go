@@ -40,7 +40,7 @@ func (h *Handle) Restart(ctx context.Context) error {
 		if j.life.Flushing() {
 			return canceling()
 		}
-		if j.store.record.Desired != lifecycle.WantRunning {
+		if j.store.Record().Desired != lifecycle.WantRunning {
 			return status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "restart it after it has stopped; see weir jobs")
 		}
 		j.events.note(eventlog.Restart, "requested by a user")
@@ -52,7 +52,7 @@ func (h *Handle) Restart(ctx context.Context) error {
 func (h *Handle) Delete(ctx context.Context) error {
 	return h.change(ctx, func(ctx context.Context, j *master) error {
 		if !j.life.Inactive() || j.life.State() == lifecycle.Running || j.life.State() == lifecycle.Sleeping || j.takeover != nil {
-			return status.Error(status.Conflict, "job-running", "the job is running", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
+			return status.Error(status.Conflict, "job-running", "the job is running", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.Record().Name, j.life.State()))
 		}
 		if j.saver.saving != nil {
 			return status.Error(status.Conflict, "savepoint-in-progress", "a savepoint of the job is in progress",
@@ -66,7 +66,7 @@ func (h *Handle) Delete(ctx context.Context) error {
 		if err := j.reread(ctx); err != nil {
 			return err
 		}
-		if err := j.store.checkDeletable(ctx, j.life.State()); err != nil {
+		if err := j.checkDeletable(ctx); err != nil {
 			return err
 		}
 		return j.discard(ctx)
@@ -76,15 +76,14 @@ func (h *Handle) Delete(ctx context.Context) error {
 // Divert resumes a job, and sends the record that suspended it to the dead-letter topic.
 func (h *Handle) Divert(ctx context.Context, lane string) error {
 	return h.change(ctx, func(ctx context.Context, j *master) error {
-		if j.store.refusedRecord == nil || j.store.refusedRecord.Lane != lane || j.life.State() != lifecycle.Suspended {
+		if j.store.Refused() == nil || j.store.Refused().Lane != lane || j.life.State() != lifecycle.Suspended {
 			return status.Error(status.Conflict, "nothing-refused", "the lane has no rejected record",
 				fmt.Sprintf("job %s is %s and lane %s has no rejected record; see weir outbox list", j.name, j.life.State(), lane))
 		}
-		before := j.store.diverting
-		j.store.diverting = append(j.store.diverting, *j.store.refusedRecord) // an outbox may have several: all go at once
+		undo := j.store.DivertRefused()
 		err := j.resume(ctx)
 		if status.Is(err, "quota-exceeded") {
-			j.store.diverting = before
+			undo()
 		}
 		return err
 	})
@@ -93,7 +92,7 @@ func (h *Handle) Divert(ctx context.Context, lane string) error {
 // CancelDiscarding starts to cancel the job without publishing its output.
 func (h *Handle) CancelDiscarding(ctx context.Context) error {
 	return h.change(ctx, func(ctx context.Context, j *master) error {
-		r := *j.store.record
+		r := *j.store.Record()
 		r.Desired, r.Discard = lifecycle.WantCanceled, true
 		if err := j.save(ctx, &r); err != nil {
 			return err
@@ -122,7 +121,7 @@ func (h *Handle) LogHoldup(limit time.Duration) {
 func (h *Handle) Deploy(ctx context.Context, planned api.DeployedView, choose func(*registry.Record) (*registry.Version, error)) (api.DeployedView, error) {
 	done := make(chan changed, 1)
 	h.post(func(ctx context.Context, j *master) error {
-		next, err := choose(j.store.record)
+		next, err := choose(j.store.Record())
 		if err != nil {
 			done <- changed{err: err}
 			return nil
@@ -167,7 +166,7 @@ func (h *Handle) Migrations(ctx context.Context, function functions.TypeName) ([
 		}
 		if len(spec.Moves) == 0 {
 			return nil, status.Error(status.Conflict, "nothing-to-migrate", "the function has no migrations", fmt.Sprintf(
-				"version %d of job %s declares no state of %s with weir.Migrate; if the source does, rebuild it with the current SDK", j.store.record.Current, j.name, function))
+				"version %d of job %s declares no state of %s with weir.Migrate; if the source does, rebuild it with the current SDK", j.store.Record().Current, j.name, function))
 		}
 		return spec.Moves, nil
 	})
@@ -180,15 +179,15 @@ func (h *Handle) Revive(ctx context.Context, view api.DeployedView) (api.Deploye
 		if err := j.alive(ctx); err != nil {
 			return err
 		}
-		if j.life.Phase() != lifecycle.Idle || j.store.record.Desired != lifecycle.WantRunning || j.store.record.Current != view.Version {
+		if j.life.Phase() != lifecycle.Idle || j.store.Record().Desired != lifecycle.WantRunning || j.store.Record().Current != view.Version {
 			return nil
 		}
 		if j.life.State() == lifecycle.Sleeping || j.life.Blocked() {
 			return nil
 		}
 		view.Unchanged, view.Restarted, view.Checkpoint, j.status.lastError = false, true, 0, ""
-		if j.store.manifest != nil {
-			view.Checkpoint = j.store.manifest.Number
+		if j.store.Manifest() != nil {
+			view.Checkpoint = j.store.Manifest().Number
 		}
 		return j.resume(ctx)
 	})
@@ -201,14 +200,14 @@ func (h *Handle) Revive(ctx context.Context, view api.DeployedView) (api.Deploye
 // StartRound starts a shadow's fork that is neither at the target nor on its way there.
 func (h *Handle) StartRound(ctx context.Context, target *shadow.Target) error {
 	return h.change(ctx, func(ctx context.Context, j *master) error {
-		if r := *j.store.record; j.store.version().Shadow.Round != target.Round {
+		if r := *j.store.Record(); j.store.Version().Shadow.Round != target.Round {
 			r.Versions = slices.Clone(r.Versions)
 			r.Version(r.Current).Shadow, r.Exhausted = target, false
 			if err := j.save(ctx, &r); err != nil {
 				return err
 			}
 		}
-		if j.life.Phase() != lifecycle.Idle || j.store.record.Exhausted {
+		if j.life.Phase() != lifecycle.Idle || j.store.Record().Exhausted {
 			return nil
 		}
 		return j.resume(ctx)
@@ -219,7 +218,7 @@ func freeStateName(ctx context.Context, j *master, state functions.StateKey, by 
 	if err := settledVersion(j, "the previous version may still write values; drop the state after the change completes"); err != nil {
 		return nil, nil, err
 	}
-	r := *j.store.record
+	r := *j.store.Record()
 	latest := *r.Dictionary()
 	if r.Version(r.Current).Job.Declares(state) {
 		return latest.Dropped(state), status.Error(status.Conflict, "state-in-use", "the state is in use", fmt.Sprintf(
@@ -248,7 +247,7 @@ func settledVersion(j *master, advice string) error {
 	if rests := j.status.stoppedProblem(); rests != nil {
 		return rests
 	}
-	if j.rollout.change != nil || j.store.manifest == nil || j.store.manifest.Version != j.store.record.Current {
+	if j.rollout.change != nil || j.store.Manifest() == nil || j.store.Manifest().Version != j.store.Record().Current {
 		return status.Error(status.Conflict, "deploy-in-progress", "another change to this job is in progress", advice)
 	}
 	return nil
@@ -298,7 +297,7 @@ func (h *Handle) HoldOpen(ctx context.Context) (release func(), err error) {
 	h.post(func(_ context.Context, j *master) error { j.finish.holders++; return nil })
 	release = func() {
 		h.post(func(ctx context.Context, j *master) error {
-			if j.finish.holders--; j.finish.idle && j.finish.attempt == j.store.attempt {
+			if j.finish.holders--; j.finish.idle && j.finish.attempt == j.store.Attempt() {
 				return j.finishIdle(ctx)
 			}
 			return nil
@@ -307,10 +306,10 @@ func (h *Handle) HoldOpen(ctx context.Context) (release func(), err error) {
 	for {
 		settled := false
 		err := h.change(ctx, func(ctx context.Context, j *master) error {
-			if j.store.record.Exhausted && j.life.State() == lifecycle.Finished && j.life.Inactive() {
+			if j.store.Record().Exhausted && j.life.State() == lifecycle.Finished && j.life.Inactive() {
 				return j.resume(ctx)
 			}
-			settled = !j.store.record.Exhausted && h.Tasks.Route() != nil || h.holds.Load() || j.status.stoppedProblem() != nil
+			settled = !j.store.Record().Exhausted && h.Tasks.Route() != nil || h.holds.Load() || j.status.stoppedProblem() != nil
 			return nil
 		})
 		if err != nil {

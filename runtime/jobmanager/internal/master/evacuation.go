@@ -64,19 +64,19 @@ func (j *master) unfit(u *wire.Unfit) {
 	if !j.life.HasTasks() {
 		return
 	}
-	if c := j.rollout.change; c != nil && !c.begun(j.store.record) {
+	if c := j.rollout.change; c != nil && !c.begun(j.store.Record()) {
 		j.rollout.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job had to move while the version was being prepared",
 			u.Cause+"; "+j.rollout.unchanged()+"; deploy again"))
 	}
 	j.rollout.endWarmUp(nil)
 	e.unfit = u
-	j.env.Endpoint.Send(j.env.Resources, &wire.Reserve{Attempt: j.store.attempt, Evade: true})
+	j.env.Endpoint.Send(j.env.Resources, &wire.Reserve{Attempt: j.store.Attempt(), Evade: true})
 }
 
 // evacuate moves the tasks to the reserved slots.
 func (j *master) evacuate(ctx context.Context) error {
 	u := j.evacuation.unfit
-	if u == nil || u.Attempt != j.store.attempt || !j.life.HasTasks() { // the next request replaces the reservation
+	if u == nil || u.Attempt != j.store.Attempt() || !j.life.HasTasks() { // the next request replaces the reservation
 		return nil
 	}
 	j.moveFrom(ctx, u.TaskManager, u.Cause)
@@ -95,17 +95,17 @@ func (j *master) noteMove(taskManager, cause string) {
 	*e = evacuation{moves: e.movesSince(j.epochs.committed) + 1, last: time.Now()}
 	j.restarts.Excuse(time.Now().Add(-verdictTime))
 	j.events.note(eventlog.Failed, fmt.Sprintf("%s; moving the tasks off %s", cause, taskManager))
-	j.log.Warn("moving tasks off a TaskManager with a fault", "taskmanager", taskManager, "attempt", j.store.attempt.Attempt, "err", cause)
+	j.log.Warn("moving tasks off a TaskManager with a fault", "taskmanager", taskManager, "attempt", j.store.Attempt().Attempt, "err", cause)
 }
 
 // giveUpUnlessExcused fails a job that has exhausted its restart strategy. In a cluster, it first waits
 // to see whether the cause is a fault of one host, because errors arrive before that is confirmed.
 func (j *master) giveUpUnlessExcused(ctx context.Context, why string) {
-	if !j.env.ChecksHosts || j.tasks.lostHost == j.store.attempt {
+	if !j.env.ChecksHosts || j.tasks.lostHost == j.store.Attempt() {
 		j.giveUp(ctx, why)
 		return
 	}
-	j.evacuation.doomed, j.evacuation.doom = j.store.attempt, why
+	j.evacuation.doomed, j.evacuation.doom = j.store.Attempt(), why
 	j.notify(ctx, lifecycle.RestartScheduled)
 	j.events.note(eventlog.Waiting, fmt.Sprintf("the job will fail in %v, unless one of its hosts turns out to have a fault", verdictTime))
 	j.alarm.delay(verdictTime)
@@ -113,7 +113,7 @@ func (j *master) giveUpUnlessExcused(ctx context.Context, why string) {
 
 // delayElapsed continues after the delay before the next attempt.
 func (j *master) delayElapsed(ctx context.Context) error {
-	if e := &j.evacuation; e.doom != "" && e.doomed == j.store.attempt && j.store.record.Desired == lifecycle.WantRunning {
+	if e := &j.evacuation; e.doom != "" && e.doomed == j.store.Attempt() && j.store.Record().Desired == lifecycle.WantRunning {
 		j.giveUp(ctx, e.doom)
 		e.doom = ""
 		return nil
@@ -124,7 +124,7 @@ func (j *master) delayElapsed(ctx context.Context) error {
 // retriesElsewhere reports whether a deployment gets another attempt after a failure, instead of
 // being reverted. The TaskManager has told the ResourceManager to avoid it.
 func (j *master) retriesElsewhere(f *wire.Failed) bool {
-	return f.Local && j.rollout.change.begun(j.store.record) && j.evacuation.movesSince(j.epochs.committed) < 2
+	return f.Local && j.rollout.change.begun(j.store.Record()) && j.evacuation.movesSince(j.epochs.committed) < 2
 }
 
 // dependencyKeys returns the keys of the dependencies that a job has and others may not.

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
@@ -88,7 +89,7 @@ func (e *Factory) Load(r *registry.Record) *Handle {
 // Create is Load for a job whose first record this JobManager has just written.
 func (e *Factory) Create(r *registry.Record) *Handle {
 	j := newMaster(e, r, false)
-	j.store.created()
+	j.store.ClaimNew()
 	j.events.created()
 	return j.handle
 }
@@ -97,30 +98,36 @@ func (e *Factory) Create(r *registry.Record) *Handle {
 // running.
 func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 	h := newHandle(env, r)
-	life, alarm, store := lifecycle.New(inherited), newAlarm(), newStore(h, r)
+	loadError := r.Repair()
+	store := jobstore.New(jobstore.Config{
+		Storage: env.Storage, Registry: env.Registry, Leader: env.Leader,
+		RecordChanged: func() { h.master.publishRecord() },
+	}, r)
+	life, alarm, pinned := lifecycle.New(inherited), newAlarm(), pins{}
 	tasks := &taskSet{env: env, store: store, life: life, everUsed: map[string]bool{}}
 	events := &recorder{handle: h, store: store, life: life, tasks: tasks, deleted: map[string]uint64{}}
 	epochs := &checkpointer{
-		env: env, handle: h, store: store, tasks: tasks,
+		env: env, handle: h, store: store, pinned: pinned, tasks: tasks,
 	}
 	outages := outages{}
 	h.master = &master{
-		env: env, handle: h, name: h.Name, log: h.log, inbox: h.inbox,
+		env: env, handle: h, name: h.Name, log: h.log, inbox: h.inbox, loadError: loadError, pinned: pinned,
 		life: life, alarm: alarm, store: store, tasks: tasks, events: events, epochs: epochs, outages: outages,
 		rollout: &rollout{
-			env: env, handle: h, store: store, life: life, tasks: tasks, events: events, alarm: alarm,
+			env: env, handle: h, store: store, pinned: pinned, life: life, tasks: tasks, events: events, alarm: alarm,
 			starts: &epochs.starts, nextQuery: rand.Uint64(),
 		},
-		saver:  &saver{env: env, handle: h, store: store, life: life, epochs: epochs, events: events},
+		saver:  &saver{env: env, handle: h, store: store, pinned: pinned, life: life, epochs: epochs, events: events},
 		status: &jobStatus{handle: h, store: store, life: life, tasks: tasks, epochs: epochs, events: events, outages: outages},
 	}
 	j := h.master
-	j.paused = &pausedRuns{store: store}
+	j.paused = &pausedRuns{handle: h, store: store, pinned: pinned}
 	j.status.paused = j.paused
-	j.spares = newSpares(env, store, life, alarm)
+	j.spares = newSpares(env, store, pinned, life, alarm)
 	j.rollout.spares, j.status.spares = j.spares, j.spares
 	j.sleeper = &sleeper{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, saver: j.saver, driver: j}
 	j.upstream = &upstreamGate{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, driver: j}
 	h.holds.Store(r.Sleep != nil) // until the log has been read
+	j.publishRecord()
 	return j
 }

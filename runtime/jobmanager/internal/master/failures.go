@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
@@ -20,10 +21,10 @@ import (
 // is corrupt or has another writer, the job fails and an operator decides.
 func (j *master) broken(ctx context.Context, err error) {
 	j.events.note(kindOf(err), err.Error())
-	j.store.claimed, j.store.outdated = false, true
+	j.store.EndTerm()
 	j.status.lastError = err.Error()
 	switch {
-	case errors.Is(err, errOvertaken):
+	case errors.Is(err, jobstore.ErrOvertaken):
 		j.rollout.finish(api.DeployedView{}, err) // the newer record may lack the version
 		j.notify(ctx, lifecycle.Overtaken)
 	case unreadable(err) || errors.Is(err, checkpoint.ErrExists):
@@ -38,9 +39,17 @@ func (j *master) broken(ctx context.Context, err error) {
 	}
 }
 
+// ifOvertaken returns err if it must end the term, and nil if it only concerns the caller of a command.
+func ifOvertaken(err error) error {
+	if errors.Is(err, jobstore.ErrOvertaken) {
+		return err
+	}
+	return nil
+}
+
 // kindOf returns the event kind for an error that ends a term.
 func kindOf(err error) string {
-	if errors.Is(err, errOvertaken) {
+	if errors.Is(err, jobstore.ErrOvertaken) {
 		return eventlog.Overtaken
 	}
 	return eventlog.Failed
@@ -68,18 +77,19 @@ func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Eve
 	}
 	j.status.lastError, j.events.failedIn = f.Error, append(j.events.failedIn, f.TaskManager)
 	j.events.note(eventlog.Failed, f.Error)
-	j.log.Warn("attempt failed", "attempt", j.store.attempt.Attempt, "err", f.Error)
+	j.log.Warn("attempt failed", "attempt", j.store.Attempt().Attempt, "err", f.Error)
 	// A version being deployed has committed nothing, so a refused record is not its fault.
-	if c := j.rollout.change; c != nil && f.Refused == nil && (!c.swap || c.begun(j.store.record)) {
+	if c := j.rollout.change; c != nil && f.Refused == nil && (!c.swap || c.begun(j.store.Record())) {
 		c.failure = status.Error(status.Invalid, "version-does-not-run", "the version failed to start", f.Error)
 		j.notify(ctx, event)
 		return
 	}
-	j.rollout.finish(api.DeployedView{}, fmt.Errorf("attempt %d failed: %s", j.store.attempt.Attempt, f.Error))
+	j.rollout.finish(api.DeployedView{}, fmt.Errorf("attempt %d failed: %s", j.store.Attempt().Attempt, f.Error))
 	switch {
 	case f.Refused != nil:
-		j.store.refusedRecord, event = f.Refused, lifecycle.OutputRefused
-	case f.Denied && j.store.manifest != nil && j.store.manifest.LastEpoch() > 0:
+		j.store.MarkRefused(f.Refused)
+		event = lifecycle.OutputRefused
+	case f.Denied && j.store.Manifest() != nil && j.store.Manifest().LastEpoch() > 0:
 	// Brokers refuse valid credentials during rolling restarts and authorizer outages, so a job
 	// that has run follows its restart strategy.
 	case f.Fatal:
@@ -98,12 +108,12 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 		}
 		return nil
 	}
-	j.tasks.lostHost = j.store.attempt
+	j.tasks.lostHost = j.store.Attempt()
 	if j.tasks.uses(taskManager) {
-		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: taskManager, Error: "taskmanager " + taskManager + " is lost"}, lifecycle.TaskFailed)
+		j.failed(ctx, &wire.Failed{Attempt: j.store.Attempt(), TaskManager: taskManager, Error: "taskmanager " + taskManager + " is lost"}, lifecycle.TaskFailed)
 	}
 	delete(j.tasks.workers, taskManager)
-	j.store.sent = false
+	j.store.MarkUnsent()
 	if j.life.Phase() == lifecycle.Halting {
 		if len(j.events.failedIn) > 0 { // a peer may have reported the broken connection first
 			j.events.failedIn = append(j.events.failedIn, taskManager)
@@ -119,7 +129,7 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 func (j *master) restartLater(ctx context.Context) {
 	delay, ok := j.excused.next(j.handle, j.epochs.committed)
 	if !ok {
-		if j.tasks.lostHost == j.store.attempt {
+		if j.tasks.lostHost == j.store.Attempt() {
 			j.restarts.HostLost(time.Now(), j.tasks.since)
 		}
 		delay, ok = j.restarts.Next(time.Now(), j.tasks.since, rand.Float64())

@@ -230,7 +230,7 @@ func (h *Handle) Deliver(from string, message wire.Message) {
 			j.spares.standbys.Followed(time.Now(), from, report)
 			return nil
 		}
-		if attempt := tasklink.AttemptOf(message); attempt != j.store.attempt {
+		if attempt := tasklink.AttemptOf(message); attempt != j.store.Attempt() {
 			tasklink.Dismiss(j.env.Endpoint, from, message)
 			j.env.Instruments.CountStale()
 			j.log.Debug("stale message dropped", "from", from, "attempt", attempt.Attempt)

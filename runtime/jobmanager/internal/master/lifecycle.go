@@ -34,14 +34,14 @@ func (j *master) notify(ctx context.Context, e lifecycle.Event) {
 }
 
 func (j *master) facts() lifecycle.Facts {
-	r, c := j.store.record, j.rollout.change
+	r, c := j.store.Record(), j.rollout.change
 	f := lifecycle.Facts{
 		Desired: r.Desired, Discard: r.Discard, Refused: r.Refused != nil,
 		Publishing: j.epochs.coordinator != nil && j.epochs.coordinator.Publishing(),
 		Unresolved: !j.epochs.starts.open(), Takeover: j.takeover != nil, Deployment: c != nil,
-		Asleep: j.sleeper.asleep(), Blocked: j.store.needsRegroup() || j.upstream.blocked(),
+		Asleep: j.sleeper.asleep(), Blocked: needsRegroup(j.store) || j.upstream.blocked(),
 	}
-	if m := j.store.manifest; m != nil {
+	if m := j.store.Manifest(); m != nil {
 		f.LogKnown, f.Empty, f.Final, f.Unpublished = true, m.Number == 0, m.Final, manifests.HasUnpublished(m)
 		f.OtherVersion, f.Attempted = m.Version != r.Current, c != nil && m.Version == c.version
 	}
@@ -56,14 +56,14 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 	case lifecycle.RecordAttempt:
 		return j.recordAttempt(ctx)
 	case lifecycle.RecordFinal:
-		last := j.store.repeated()
+		last := j.store.Repeated()
 		last.Final = true
 		if err := j.append(ctx, last, lifecycle.WriteFailed); err != nil {
 			return err
 		}
 		return j.fire(ctx, lifecycle.FinalRecorded)
 	case lifecycle.ReportBlocked:
-		if j.store.needsRegroup() {
+		if needsRegroup(j.store) {
 			return j.regroup(ctx)
 		}
 	case lifecycle.RecordStop:
@@ -73,7 +73,7 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 	case lifecycle.RecordRefusal:
 		return j.recordRefusal(ctx)
 	case lifecycle.CheckUnsent:
-		unsent, err := j.store.unsent(ctx)
+		unsent, err := j.store.Unsent(ctx)
 		if err != nil {
 			return err
 		}
@@ -102,9 +102,9 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 	switch action {
 	case lifecycle.ForgetManifest:
-		j.store.manifest = nil
+		j.store.ForgetManifest()
 	case lifecycle.ForgetClaim:
-		j.store.claimed = false
+		j.store.DropClaim()
 	case lifecycle.RequestSlots:
 		j.requestSlots()
 	case lifecycle.StartTasks:
@@ -128,7 +128,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 		}
 		j.epochs.coordinator, j.takeover = nil, nil
 	case lifecycle.HaltTasks:
-		j.store.sent = true
+		j.store.BeginHalt()
 		j.tasks.halt()
 	case lifecycle.SkipHalt:
 		j.tasks.workers = nil
@@ -141,7 +141,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 		j.giveUp(ctx, j.status.fatal)
 	case lifecycle.ReportRunning:
 		j.status.lastError = ""
-		j.events.note(string(lifecycle.Running), fmt.Sprintf("checkpoint %d is the first of this attempt", j.store.manifest.Number))
+		j.events.note(string(lifecycle.Running), fmt.Sprintf("checkpoint %d is the first of this attempt", j.store.Manifest().Number))
 	case lifecycle.ReportBlocked:
 		j.upstream.report()
 	case lifecycle.ReportDrained:
@@ -154,7 +154,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 // recordAttempt writes the next attempt's number to the log before any of its tasks run.
 func (j *master) recordAttempt(ctx context.Context) error {
 	j.abandon()
-	if err := j.env.Policy.AdmitStart(j.store.record, j.store.manifest); err != nil {
+	if err := j.env.Policy.AdmitStart(j.store.Record(), j.store.Manifest()); err != nil {
 		j.log.Warn("the namespace's policy does not allow the job to start", "err", err)
 		j.status.lastError, j.status.fatal = err.Error(), err.Error()
 		return j.fire(ctx, lifecycle.FatalError)
@@ -162,8 +162,8 @@ func (j *master) recordAttempt(ctx context.Context) error {
 	if j.life.Phase() == lifecycle.Idle { // else tasks that have just ended would go from running to scheduled
 		j.events.updateTasks("the next attempt is starting")
 	}
-	previous := j.store.manifest
-	if err := j.append(ctx, j.store.nextAttempt(), lifecycle.WriteFailed); err != nil {
+	previous := j.store.Manifest()
+	if err := j.append(ctx, j.store.NextAttempt(), lifecycle.WriteFailed); err != nil {
 		return err
 	}
 	j.events.attemptRecorded(previous)
@@ -182,19 +182,17 @@ func (j *master) openAttempt() {
 	j.epochs.aligner, j.events.witnessed = aligner{}, true
 	j.status.waitingFor, j.tasks.since = "", time.Now()
 	j.epochs.assignCompaction()
-	j.handle.latest.Store(j.store.manifest)
-	j.handle.Tasks.SetRoute(&tasklink.Route{Attempt: j.store.attempt, Places: j.tasks.placeOf, Groups: j.store.version().Job.KeyGroups, Log: j.store.manifests})
-	j.epochs.coordinator = coordinator.New(j.store.version().Job.Checkpoints.Interval, j.env.Cores, slices.Collect(maps.Keys(j.tasks.workers)))
+	j.handle.latest.Store(j.store.Manifest())
+	j.handle.Tasks.SetRoute(&tasklink.Route{Attempt: j.store.Attempt(), Places: j.tasks.placeOf, Groups: j.store.Version().Job.KeyGroups, Log: j.store.Log()})
+	j.epochs.coordinator = coordinator.New(j.store.Version().Job.Checkpoints.Interval, j.env.Cores, slices.Collect(maps.Keys(j.tasks.workers)))
 }
 
 // releaseAttempt cleans up after all tasks have halted.
 func (j *master) releaseAttempt(ctx context.Context) error {
 	clear(j.outages)
-	j.handle.attemptEnded(j.store.attempt)
+	j.handle.attemptEnded(j.store.Attempt())
 	j.env.Quotas.Place(j.name, nil)
-	if j.store.outdated { // regardless of what follows the halt
-		j.store.manifest, j.store.outdated = nil, false
-	}
+	j.store.ReleaseAttempt()
 	if err := j.advance(ctx, j.rollout.attemptEnded()); err != nil {
 		return err
 	}
@@ -205,7 +203,7 @@ func (j *master) releaseAttempt(ctx context.Context) error {
 // restart.
 func (j *master) recordStop(ctx context.Context) error {
 	j.abandon()
-	if r, detail := j.store.withDiscardNote(ctx); r != nil {
+	if r, detail := j.store.WithDiscardNote(ctx); r != nil {
 		j.log.Warn("output discarded", "what", detail)
 		j.events.note(eventlog.OutputDiscarded, detail)
 		if err := j.save(ctx, r); err != nil {
@@ -213,22 +211,14 @@ func (j *master) recordStop(ctx context.Context) error {
 		}
 	}
 	j.warnOfRefusals()
-	// A replaced leader may still be watching the input of a job that slept. Its wake must find the
-	// next manifest number taken, or the job would run once more after it has stopped.
-	fence := j.store.version().Job.ScalesToZero() && j.store.claimedBy == 0 && j.store.manifest.Claim < j.store.record.Sequence
-	if j.store.manifest.Number > 0 && (fence || !j.store.manifest.Final || j.store.record.Discard && !j.store.manifest.Sent) {
-		last := manifests.Settled(j.store.manifest, time.Now())
-		last.Final, last.Sent = true, last.Sent || j.store.sent || j.store.record.Discard
+	if last := j.store.StopManifest(); last != nil {
 		if err := j.append(ctx, last, lifecycle.WriteFailed); err != nil {
 			return err
 		}
 	}
-	// A manifest that was only read may not be durable. If a power failure lost it, the job would
-	// run past a savepoint of its final state.
-	if j.store.claimedBy == 0 {
-		if err := j.store.manifests.Sync(ctx); err != nil {
-			return fmt.Errorf("sync manifest %d: %w", j.store.manifest.Number, err)
-		}
+	// If a power failure lost the manifest, the job would run past a savepoint of its final state.
+	if err := j.store.Sync(ctx); err != nil {
+		return err
 	}
 	j.notify(ctx, lifecycle.StopRecorded)
 	j.events.stopped()
@@ -238,15 +228,15 @@ func (j *master) recordStop(ctx context.Context) error {
 // recordRefusal suspends a job whose committed output a broker permanently refuses. A restart would
 // not help, and only an operator may decide to divert the record.
 func (j *master) recordRefusal(ctx context.Context) error {
-	r := *j.store.record
-	r.Desired, r.Refused, r.Diverting = lifecycle.WantSuspended, j.store.refusedRecord, j.store.diverting
+	r := *j.store.Record()
+	r.Desired, r.Refused, r.Diverting = lifecycle.WantSuspended, j.store.Refused(), j.store.Diverting()
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
 	j.notify(ctx, lifecycle.RefusalRecorded)
 	detail := fmt.Sprintf("record %d of outbox %d in lane %s was rejected: run weir outbox divert %s %s, or fix topic %s and run weir resume %s",
-		j.store.refusedRecord.Record, j.store.refusedRecord.Number, j.store.refusedRecord.Lane, j.name, j.store.refusedRecord.Lane, j.store.refusedRecord.Topic, j.name)
-	if j.store.refusedRecord.Large {
+		r.Refused.Record, r.Refused.Number, r.Refused.Lane, j.name, r.Refused.Lane, r.Refused.Topic, j.name)
+	if r.Refused.Large {
 		detail += "; if that is the dead-letter topic, divert omits the record's value"
 	}
 	j.events.note(string(lifecycle.Suspended), detail)
@@ -264,13 +254,13 @@ func (j *master) revertDeployment(ctx context.Context) error {
 		}
 		return err
 	}
-	r := *j.store.record
+	r := *j.store.Record()
 	r.Revert(&c.before)
-	r.Refused = j.store.refusedRecord // the refused record may have been published by now
+	r.Refused = j.store.Refused() // the refused record may have been published by now
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
-	j.restarts = lifecycle.RestartStrategy{Policy: j.store.version().Job.Restart}
+	j.restarts = lifecycle.RestartStrategy{Policy: j.store.Version().Job.Restart}
 	j.events.note(eventlog.TakenBack, fmt.Sprintf("version %d: %v", c.version, cause))
 	if down := r.Desired != lifecycle.WantRunning; down || c.failed != "" {
 		j.rollout.finish(api.DeployedView{}, fmt.Errorf("reverted to version %d, and the job remains stopped: %w", c.previous, cause))

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -32,11 +33,14 @@ type master struct {
 	log    *slog.Logger
 	inbox  *wire.Inbox[func(context.Context) error]
 
+	loadError error // the record needed repair, so the job must not start by itself
+
 	life     *lifecycle.Machine
 	restarts lifecycle.RestartStrategy
 	excused  outageRestarts
 	alarm    *alarm
-	store    *jobStore
+	store    *jobstore.Store
+	pinned   pins
 	tasks    *taskSet
 	events   *recorder
 	epochs   *checkpointer
@@ -63,7 +67,7 @@ func (j *master) run(ctx context.Context) error {
 	defer close(j.handle.exited)
 	defer j.handle.Lookups.Close()
 	defer j.sleeper.close()
-	defer func() { j.handle.attemptEnded(j.store.attempt) }()
+	defer func() { j.handle.attemptEnded(j.store.Attempt()) }()
 	defer j.saver.close()
 	defer j.regrouper.close()
 	j.handle.History.Persist(ctx, j.env.Background)
@@ -104,7 +108,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	j.tasks.releaseSlots()
 	j.spares.endTurn()
 	j.paused.endTurn(ctx)
-	j.status.oldLetters.endTurn(ctx, j.store, j.life.State())
+	j.status.oldLetters.endTurn(ctx, j.handle, j.store, j.life.State())
 	j.events.flush(ctx, j.status.waitingFor)
 	j.handle.stopped.Store(j.status.stoppedProblem())
 	j.sleeper.endTurn(ctx)
@@ -113,7 +117,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 
 func (j *master) tick(ctx context.Context) error {
 	j.alarm.reset()
-	if j.store.recordInDoubt && (j.life.Phase() != lifecycle.Waiting || j.store.deleteInDoubt) { // no manifest may follow to make the claim
+	if j.store.RecordInDoubt() && (j.life.Phase() != lifecycle.Waiting || j.store.DeleteInDoubt()) { // no manifest may follow to make the claim
 		err := j.claim(ctx)
 		if ifOvertaken(err) != nil || j.life.Done() {
 			return ifOvertaken(err)
@@ -134,9 +138,9 @@ func (j *master) tick(ctx context.Context) error {
 
 // open reads the log and lets the lifecycle decide how to continue.
 func (j *master) open(ctx context.Context) error {
-	j.restarts.Policy = j.store.version().Job.Restart // first, because it also governs retries of this read
-	if err := j.store.loadError; err != nil {
-		j.store.loadError = nil
+	j.restarts.Policy = j.store.Version().Job.Restart // first, because it also governs retries of this read
+	if err := j.loadError; err != nil {
+		j.loadError = nil
 		return err
 	}
 	if err := j.read(ctx); err != nil {
@@ -149,17 +153,17 @@ func (j *master) open(ctx context.Context) error {
 func (j *master) read(ctx context.Context) error {
 	j.rollout.endWarmUp(nil) // the prefetched state may not be an ancestor of this log
 	j.handle.summary.Store(new(j.status.summary()))
-	if err := j.store.load(ctx); err != nil {
+	if err := j.store.Load(ctx); err != nil {
 		return err
 	}
-	j.rollout.found(j.store.manifest)
+	j.rollout.found(j.store.Manifest())
 	return nil
 }
 
 // reread starts a term for a stopped job whose last term ended in doubt. A corrupt log stays
 // unread.
 func (j *master) reread(ctx context.Context) error {
-	if j.store.manifest != nil {
+	if j.store.Manifest() != nil {
 		return nil
 	}
 	if err := j.read(ctx); !unreadable(err) {
@@ -168,27 +172,30 @@ func (j *master) reread(ctx context.Context) error {
 	return nil
 }
 
+// publishRecord makes the record, its functions and its quota use visible to other goroutines.
+func (j *master) publishRecord() {
+	j.sleeper.countQuota()
+	j.handle.current.Store(new(j.store.Version().Job))
+	j.handle.record.Store(new(*j.store.Record()))
+	j.env.Jobs.VersionChanged()
+}
+
 // save makes r the job's record.
 func (j *master) save(ctx context.Context, r *registry.Record) error {
 	j.handle.summary.Store(new(j.status.summary()))
-	if j.store.recordInDoubt { // a new leader may have acted on that record, so do not override it
-		if err := j.env.Leader.Check(ctx); err != nil {
-			return err
-		}
-	}
-	err := j.store.writeRecord(ctx, r)
-	if j.store.recordInDoubt { // the caller sees a failure, so tick must overwrite the record
+	err := j.store.Save(ctx, r)
+	if j.store.RecordInDoubt() { // the caller sees a failure, so tick must overwrite the record
 		j.alarm.wakeBy(time.Now().Add(retryDelay))
 	}
 	return j.checkWrite(ctx, err)
 }
 
-// claim writes the record again, unless this term wrote the newest one. See jobStore.
+// claim writes the record again, unless this term wrote the newest one. See jobstore.Store.
 func (j *master) claim(ctx context.Context) error {
-	if j.store.claimed {
+	if _, ok := j.store.Claimed(); ok {
 		return nil
 	}
-	r := *j.store.record
+	r := *j.store.Record()
 	err := j.save(ctx, &r)
 	if errors.Is(err, checkpoint.ErrExists) {
 		return fmt.Errorf("another JobManager owns job %s; to run it here, stop that JobManager and restart this one: %w", j.name, err)
@@ -198,7 +205,7 @@ func (j *master) claim(ctx context.Context) error {
 
 // alive resolves a deletion that is in doubt, for commands that write no record themselves.
 func (j *master) alive(ctx context.Context) error {
-	if !j.store.deleteInDoubt {
+	if !j.store.DeleteInDoubt() {
 		return nil
 	}
 	return j.claim(ctx)
@@ -214,21 +221,29 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailur
 	if err := j.claim(ctx); err != nil {
 		return err
 	}
-	err = j.store.writeManifest(ctx, next)
-	if err != nil {
-		j.rollout.change.doubt(j.store.record, next)
-		j.notify(ctx, onFailure)
+	if r := j.store.Record(); len(next.Warnings) > 0 && !sameProgram(r.Version(j.store.Manifest().Version), r.Version(next.Version)) {
+		next.Warnings = afterDeployment(next.Warnings)
 	}
-	return j.checkWrite(ctx, err)
+	if len(next.Snapshots) > 0 {
+		j.handle.offered.Store(next.Snapshots[0].Number)
+	}
+	err = j.store.Append(ctx, next)
+	if err != nil {
+		j.rollout.change.doubt(j.store.Record(), next)
+		j.notify(ctx, onFailure)
+		return j.checkWrite(ctx, err)
+	}
+	j.handle.latest.Store(next)
+	return nil
 }
 
 // checkWrite returns the error to report for a write, and ends the master if the job was deleted.
 func (j *master) checkWrite(ctx context.Context, err error) error {
-	switch err = j.store.resolveConflict(ctx, err); {
-	case errors.Is(err, errDeleted):
+	switch err = j.store.ResolveConflict(ctx, err); {
+	case errors.Is(err, jobstore.ErrDeleted):
 		j.removeDeleted(ctx)
 		j.rollout.finish(api.DeployedView{}, status.UnknownJob(j.name))
-	case errors.Is(err, errDeletedElsewhere):
+	case errors.Is(err, jobstore.ErrDeletedElsewhere):
 		j.abandon()
 		j.notify(ctx, lifecycle.Deleted)
 		j.env.Jobs.Remove(j.handle)
@@ -238,6 +253,9 @@ func (j *master) checkWrite(ctx context.Context, err error) error {
 	}
 	return status.UnknownJob(j.name)
 }
+
+// pins is the set of manifests whose files are being read, and so must not be swept.
+type pins map[*checkpoint.Manifest]bool
 
 // alarm is a master's only timer. It fires at the earliest time that any component asked for, so a
 // component that is woken early must ask again.

@@ -43,7 +43,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		return j.refused(ctx, m.Reason)
 	case *wire.Deployed:
 		if j.life.Phase() == lifecycle.Deploying && j.tasks.deployed(from, m) {
-			j.store.clearRefusal()
+			j.store.ClearRefusal()
 			return j.fire(ctx, lifecycle.TasksRestored)
 		}
 	case *wire.Rebalance:
@@ -72,7 +72,8 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		j.failed(ctx, m, lifecycle.TaskFailed)
 	case *wire.Finished:
 		if j.life.Phase() == lifecycle.Active && j.life.Finishing() && j.tasks.finish(from, m.Stats) {
-			j.events.finishedCleanly, j.store.settled = true, true
+			j.events.finishedCleanly = true
+			j.store.MarkSettled()
 			return j.fire(ctx, lifecycle.FinalPublished)
 		}
 	case *wire.Halted:
@@ -119,12 +120,12 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 			j.events.note(eventlog.CheckpointFailed, a.Reason)
 			c.abort(a)
 		case coordinator.Settle:
-			if err := j.append(ctx, manifests.Settled(j.store.manifest, time.Now()), lifecycle.WriteFailed); err != nil {
+			if err := j.append(ctx, manifests.Settled(j.store.Manifest(), time.Now()), lifecycle.WriteFailed); err != nil {
 				return err
 			}
 			actions = append(actions, c.coordinator.Step(time.Now(), coordinator.Settled{})...)
 		case coordinator.GiveUp:
-			j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, Error: "checkpointing failed: " + a.Reason}, lifecycle.TaskFailed)
+			j.failed(ctx, &wire.Failed{Attempt: j.store.Attempt(), Error: "checkpointing failed: " + a.Reason}, lifecycle.TaskFailed)
 		case coordinator.Wake:
 			j.alarm.wakeBy(a.At)
 		}
@@ -135,25 +136,25 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 // commit writes an epoch's manifest, which is the commit point, and returns the coordinator's next
 // actions.
 func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinator.Action, error) {
-	previous := j.store.manifest.LastEpoch()
-	started, eventTime := time.Now(), j.store.manifest.EventTime
-	next := j.epochs.compactor.Next(j.store.manifest, e, started)
+	previous := j.store.Manifest().LastEpoch()
+	started, eventTime := time.Now(), j.store.Manifest().EventTime
+	next := j.epochs.compactor.Next(j.store.Manifest(), e, started)
 	next.PausedRuns = j.paused.after(e)
 	if err := j.append(ctx, next, lifecycle.WriteFailed); err != nil {
 		return nil, err
 	}
 	failpoint.Hit("manifest-written")
-	j.spares.standbys.Committed(time.Now(), previous, j.store.manifest, j.tasks.placeOf, e.Acks)
+	j.spares.standbys.Committed(time.Now(), previous, j.store.Manifest(), j.tasks.placeOf, e.Acks)
 	actions := j.epochs.commit(ctx, e, started)
 	j.notify(ctx, lifecycle.CheckpointCommitted)
 	j.rollout.committed()
-	stayAwakeForTimers(e, eventTime, j.store.manifest.EventTime)
+	stayAwakeForTimers(e, eventTime, j.store.Manifest().EventTime)
 	j.sleeper.committed(e)
 	j.epochs.unquiesced = !e.Request.Quiesce
 	if e.Request.Savepoint {
 		j.saver.useLatest()
 	}
-	j.finish.attempt, j.finish.idle = j.store.attempt, e.Idle()
+	j.finish.attempt, j.finish.idle = j.store.Attempt(), e.Idle()
 	if e.Idle() {
 		j.inbox.Put(j.finishIdle) // after this commit's output is released
 	}
@@ -170,8 +171,8 @@ func (j *master) granted(ctx context.Context, places []wire.Place) {
 	away, warm := j.tasks.disconnected(), j.rollout.endWarmUp(j.tasks.workers)
 	j.status.waitingFor, j.rollout.leftSince = "", time.Time{}
 	j.notify(ctx, lifecycle.SlotsGranted)
-	j.events.note(eventlog.Starting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.store.manifest.Number, len(places)))
-	j.tasks.deploy(j.store.takeOrphans(), warm)
+	j.events.note(eventlog.Starting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.store.Manifest().Number, len(places)))
+	j.tasks.deploy(j.store.TakeOrphans(), warm)
 	for _, name := range away {
 		j.inbox.Put(func(ctx context.Context) error { return j.lost(ctx, name) })
 	}
@@ -200,8 +201,8 @@ func (j *master) waits(w *wire.Waiting) {
 		j.events.note(eventlog.Waiting, w.For)
 	}
 	j.log.Warn("job is waiting", "for", w.For)
-	if change := j.rollout.change; change.begun(j.store.record) && !change.swap {
-		view := change.view(j.store.manifest.Number, true)
+	if change := j.rollout.change; change.begun(j.store.Record()) && !change.swap {
+		view := change.view(j.store.Manifest().Number, true)
 		view.Waiting = w.For
 		j.rollout.finish(view, nil)
 	}
@@ -216,12 +217,14 @@ func (j *master) halted(ctx context.Context, from string, h *wire.Halted) error 
 	}
 	if j.life.HasTasks() {
 		cause := "taskmanager " + from + " stopped its tasks at the request of another JobManager"
-		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: from, Error: cause}, lifecycle.TaskFailed)
+		j.failed(ctx, &wire.Failed{Attempt: j.store.Attempt(), TaskManager: from, Error: cause}, lifecycle.TaskFailed)
 	}
 	if j.tasks.answered[from] {
 		return nil
 	}
-	j.store.sent = j.store.sent && h.Sent
+	if !h.Sent {
+		j.store.MarkUnsent()
+	}
 	if !j.tasks.responded(from) {
 		return nil
 	}
@@ -230,7 +233,7 @@ func (j *master) halted(ctx context.Context, from string, h *wire.Halted) error 
 
 func (j *master) resourcesLost() {
 	if j.life.Phase() == lifecycle.Requesting {
-		j.waits(&wire.Waiting{Attempt: j.store.attempt, For: "slots: " + resourcesUnreachable})
+		j.waits(&wire.Waiting{Attempt: j.store.Attempt(), For: "slots: " + resourcesUnreachable})
 	}
 	j.rollout.resourcesLost()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
@@ -19,24 +20,24 @@ type oldLetters struct {
 }
 
 // endTurn starts a scan if the job may have such letters, and their number is unknown.
-func (o *oldLetters) endTurn(ctx context.Context, s *jobStore, state lifecycle.JobState) {
+func (o *oldLetters) endTurn(ctx context.Context, h *Handle, s *jobstore.Store, state lifecycle.JobState) {
 	running := state == lifecycle.Running
-	if o.known && (o.open == 0 || o.exact || !running) || o.scanning || s.manifest == nil || s.env.CountOldLetters == nil || time.Now().Before(o.notBefore) {
+	if o.known && (o.open == 0 || o.exact || !running) || o.scanning || s.Manifest() == nil || h.env.CountOldLetters == nil || time.Now().Before(o.notBefore) {
 		return
 	}
-	if first := &s.record.Versions[0]; first.Number == 1 && first.KnowsCompatibility && len(s.record.Inherited()) == 0 {
+	if first := &s.Record().Versions[0]; first.Number == 1 && first.KnowsCompatibility && len(s.Record().Inherited()) == 0 {
 		o.known = true
 		return
 	}
 	o.scanning = true
 	recounts := o.recounts
-	s.env.Background.Go(func() error {
-		n, err := s.env.CountOldLetters(ctx, s.handle.Name)
-		s.handle.post(func(context.Context, *master) error {
+	h.env.Background.Go(func() error {
+		n, err := h.env.CountOldLetters(ctx, h.Name)
+		h.post(func(context.Context, *master) error {
 			o.scanning = false
 			if err != nil {
 				o.notBefore = time.Now().Add(recountInterval)
-				s.handle.log.Info("cannot count the dead letters of earlier releases; retrying later", "err", err)
+				h.log.Info("cannot count the dead letters of earlier releases; retrying later", "err", err)
 			} else if recounts == o.recounts {
 				o.open, o.known, o.exact = n, true, running
 			}

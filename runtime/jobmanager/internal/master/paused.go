@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/sdk/workflow"
 )
@@ -15,7 +16,9 @@ const recountInterval = time.Minute
 // pausedRuns maintains Manifest.PausedRuns from the changes that tasks report. If a manifest has no
 // count, it reads that checkpoint's runs in the background, and adds the changes since.
 type pausedRuns struct {
-	store     *jobStore
+	handle    *Handle
+	store     *jobstore.Store
+	pinned    pins
 	recount   *recount // nil if none applies to the latest manifest
 	scanning  bool
 	notBefore time.Time
@@ -29,12 +32,12 @@ type recount struct {
 
 // count returns the number as of the latest manifest.
 func (p *pausedRuns) count() (n int64, known bool) {
-	switch m, r := p.store.manifest, p.recount; {
+	switch m, r := p.store.Manifest(), p.recount; {
 	case m == nil:
 		return 0, false
 	case m.PausedRuns != nil:
 		return *m.PausedRuns, true
-	case r != nil && r.done && r.term == p.store.term:
+	case r != nil && r.done && r.term == p.store.Term():
 		return r.sum, true
 	default:
 		return 0, len(m.Snapshots) == 0 || len(p.snapshot().Workflows()) == 0
@@ -42,7 +45,7 @@ func (p *pausedRuns) count() (n int64, known bool) {
 }
 
 func (p *pausedRuns) snapshot() *statequery.Snapshot {
-	return &statequery.Snapshot{Manifest: new(*p.store.manifest), Dictionary: *p.store.record.Dictionary()}
+	return &statequery.Snapshot{Manifest: new(*p.store.Manifest()), Dictionary: *p.store.Record().Dictionary()}
 }
 
 // after returns the count for the manifest that commits an epoch, or nil if it is unknown.
@@ -68,20 +71,20 @@ func (p *pausedRuns) after(e *coordinator.Epoch) *int64 {
 // endTurn starts a scan if the count is unknown.
 func (p *pausedRuns) endTurn(ctx context.Context) {
 	s := p.store
-	if _, known := p.count(); known || s.manifest == nil || p.scanning || time.Now().Before(p.notBefore) || s.version().Shadow != nil {
+	if _, known := p.count(); known || s.Manifest() == nil || p.scanning || time.Now().Before(p.notBefore) || s.Version().Shadow != nil {
 		return
 	}
-	state, r := p.snapshot(), &recount{term: s.term}
-	state.Pool = statequery.NewPool(s.env.Storage)
-	p.recount, p.scanning, s.pinned[state.Manifest] = r, true, true
-	s.env.Background.Go(func() error {
+	state, r := p.snapshot(), &recount{term: s.Term()}
+	state.Pool = statequery.NewPool(p.handle.env.Storage)
+	p.recount, p.scanning, p.pinned[state.Manifest] = r, true, true
+	p.handle.env.Background.Go(func() error {
 		n, err := countPaused(ctx, state)
-		s.handle.post(func(context.Context, *master) error {
-			delete(s.pinned, state.Manifest)
+		p.handle.post(func(context.Context, *master) error {
+			delete(p.pinned, state.Manifest)
 			p.scanning, p.notBefore = false, time.Now().Add(recountInterval)
 			r.sum, r.done = r.sum+n, err == nil
 			if err != nil {
-				s.handle.log.Warn("cannot count the paused workflow runs; retrying later", "err", err)
+				p.handle.log.Warn("cannot count the paused workflow runs; retrying later", "err", err)
 			}
 			return nil
 		})

@@ -2,7 +2,6 @@ package master
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -50,11 +49,11 @@ func (h *Handle) Inspect(ctx context.Context) (*Info, error) {
 	return ask(ctx, h, func(j *master) (*Info, error) {
 		s, phase := j.store, j.life.Phase()
 		info := &Info{
-			Record: new(*s.record), Version: s.version(), Log: s.manifests, Manifest: s.manifest,
-			State: j.life.State(), Phase: phase, Stopped: j.status.stoppedProblem(), Refused: s.refusedRecord,
+			Record: new(*s.Record()), Version: s.Version(), Log: s.Log(), Manifest: s.Manifest(),
+			State: j.life.State(), Phase: phase, Stopped: j.status.stoppedProblem(), Refused: s.Refused(),
 			NeedsSlots: phase == lifecycle.Requesting || phase == lifecycle.Waiting && j.status.waitingFor != "",
 			WaitReason: j.status.waitReason(), LastError: j.status.lastError,
-			Attempt: s.attempt, Places: j.tasks.placeOf, FinalLoad: j.tasks.finalLoad,
+			Attempt: s.Attempt(), Places: j.tasks.placeOf, FinalLoad: j.tasks.finalLoad,
 		}
 		if j.saver.saving != nil {
 			info.Saving = j.saver.saving.manifest
@@ -73,7 +72,7 @@ func (h *Handle) Pin(ctx context.Context, m *checkpoint.Manifest) (names functio
 func (h *Handle) PinLatest(ctx context.Context) (latest *checkpoint.Manifest, names functions.Dictionary, release func(), err error) {
 	own := new(checkpoint.Manifest)
 	names, release, err = h.pinAfter(ctx, own, func(j *master) error {
-		m, err := lastCommitted(ctx, j.store)
+		m, err := j.store.LastCommitted(ctx)
 		if err != nil {
 			return status.Error(status.Unavailable, "job-not-running", "the last checkpoint is not known",
 				fmt.Sprintf("cannot read the checkpoints of job %s: %v; see weir jobs %[1]s", j.name, err))
@@ -86,33 +85,16 @@ func (h *Handle) PinLatest(ctx context.Context) (latest *checkpoint.Manifest, na
 
 func (h *Handle) pinAfter(ctx context.Context, m *checkpoint.Manifest, prepare func(*master) error) (functions.Dictionary, func(), error) {
 	release := func() {
-		h.post(func(_ context.Context, j *master) error { delete(j.store.pinned, m); return nil })
+		h.post(func(_ context.Context, j *master) error { delete(j.pinned, m); return nil })
 	}
 	names, err := ask(ctx, h, func(j *master) (functions.Dictionary, error) {
-		j.store.pinned[m] = true
-		return *j.store.record.Dictionary(), prepare(j)
+		j.pinned[m] = true
+		return *j.store.Record().Dictionary(), prepare(j)
 	})
 	if err != nil {
 		release() // the request may still be queued
 	}
 	return names, release, err
-}
-
-// lastCommitted returns the newest manifest. After a failed write, as on a full disk, only the
-// storage knows which one that is.
-func lastCommitted(ctx context.Context, s *jobStore) (*checkpoint.Manifest, error) {
-	if s.manifest != nil {
-		return s.manifest, nil
-	}
-	log := checkpoint.OpenLog(s.env.Storage, registry.FilesPrefix(s.record.UID))
-	m, err := log.Latest(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if m == nil {
-		return nil, errors.New("none has been written yet")
-	}
-	return m, log.Sync(ctx) // the failed write may be visible but not durable
 }
 
 // Stats returns the statistics of the TaskManagers that respond in time.
@@ -132,7 +114,7 @@ func (h *Handle) Query(ctx context.Context, build func(attempt wire.Attempt, tas
 		}
 		answers = make(chan *wire.Answer, len(j.tasks.workers))
 		for w := range j.tasks.workers {
-			h.Tasks.Send(w, j.store.attempt, build(j.store.attempt, w), answers)
+			h.Tasks.Send(w, j.store.Attempt(), build(j.store.Attempt(), w), answers)
 		}
 		return len(j.tasks.workers), nil
 	})
@@ -215,7 +197,7 @@ func (h *Handle) AskOnce(ctx context.Context, q *wire.Query) (a *wire.Answer, of
 // readTimeout explains why a state read got no response.
 func (h *Handle) readTimeout(ctx context.Context) error {
 	problem, err := ask(ctx, h, func(j *master) (error, error) {
-		interval := j.store.version().Job.Checkpoints.Interval
+		interval := j.store.Version().Job.Checkpoints.Interval
 		switch {
 		case j.life.Phase() == lifecycle.Active && interval > 0:
 			return status.Error(status.TimedOut, "no-commit", "timed out waiting for a commit",

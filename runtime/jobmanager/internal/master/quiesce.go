@@ -6,13 +6,14 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 // refusers returns the keys of a version's destinations that may refuse committed records. See
 // router.Refusal.
-func (s *jobStore) refusers(version int) (keys []string) {
-	if v := s.record.Version(version); v != nil && v.Shadow == nil {
+func refusers(s *jobstore.Store, version int) (keys []string) {
+	if v := s.Record().Version(version); v != nil && v.Shadow == nil {
 		for i := range v.Job.Egresses {
 			if c := v.Job.Egresses[i].Cluster; !c.Kafka() {
 				keys = append(keys, wire.ClusterKey(c))
@@ -23,20 +24,20 @@ func (s *jobStore) refusers(version int) (keys []string) {
 }
 
 // mayRefuse reports whether the version that ran last has such a destination.
-func (s *jobStore) mayRefuse() bool { return len(s.refusers(s.manifest.Version)) > 0 }
+func mayRefuse(s *jobstore.Store) bool { return len(refusers(s, s.Manifest().Version)) > 0 }
 
 // finalRequest asks for the final checkpoint. A restart or a shutdown does not wait for refusals,
 // if the next attempt has the same destinations and so collects them.
 func (j *master) finalRequest() coordinator.Request {
-	resumes := j.store.record.Desired == lifecycle.WantRunning && (j.life.State() == lifecycle.Restarting || j.life.Draining())
-	next := j.store.refusers(j.store.record.Current)
+	resumes := j.store.Record().Desired == lifecycle.WantRunning && (j.life.State() == lifecycle.Restarting || j.life.Draining())
+	next := refusers(j.store, j.store.Record().Current)
 	leaves := func(key string) bool { return !resumes || !slices.Contains(next, key) }
-	return coordinator.Request{Final: true, Quiesce: slices.ContainsFunc(j.store.refusers(j.store.manifest.Version), leaves)}
+	return coordinator.Request{Final: true, Quiesce: slices.ContainsFunc(refusers(j.store, j.store.Manifest().Version), leaves)}
 }
 
 // warnOfRefusals records that a job is stopping at a checkpoint that may lack dead letters.
 func (j *master) warnOfRefusals() {
-	if m := j.store.manifest; j.store.mayRefuse() && m.LastEpoch() > 0 && (!m.Final || j.epochs.unquiesced) {
+	if m := j.store.Manifest(); mayRefuse(j.store) && m.LastEpoch() > 0 && (!m.Final || j.epochs.unquiesced) {
 		j.epochs.unquiesced = false
 		j.events.note(eventlog.LettersPending, "if a destination refused the job's last records, they have no dead letters yet; "+
 			"weir resume "+j.name+" records them")

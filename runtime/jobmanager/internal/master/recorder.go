@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -18,7 +19,7 @@ import (
 // the event log at the end of the turn.
 type recorder struct {
 	handle *Handle
-	store  *jobStore
+	store  *jobstore.Store
 	life   *lifecycle.Machine
 	tasks  *taskSet
 
@@ -42,7 +43,7 @@ type turn struct {
 // note records an event. The last event of a turn carries the job's resulting state.
 func (r *recorder) note(kind, detail string) {
 	detail = eventlog.Detail(detail)
-	r.pending = append(r.pending, eventlog.Event{Time: time.Now(), State: r.last.state, Attempt: r.store.attempt.Attempt, Version: r.store.record.Current, Kind: kind, Detail: detail})
+	r.pending = append(r.pending, eventlog.Event{Time: time.Now(), State: r.last.state, Attempt: r.store.Attempt().Attempt, Version: r.store.Record().Current, Kind: kind, Detail: detail})
 }
 
 // restarted records an event that counts as a restart.
@@ -63,8 +64,8 @@ func (r *recorder) attemptRecorded(previous *checkpoint.Manifest) {
 
 // created records the first event of a new job.
 func (r *recorder) created() {
-	detail := fmt.Sprintf("version %d", r.store.record.Current)
-	if from := r.store.record.From; from != nil {
+	detail := fmt.Sprintf("version %d", r.store.Record().Current)
+	if from := r.store.Record().From; from != nil {
 		detail += ", from savepoint " + from.Savepoint
 	}
 	r.note(eventlog.Deployed, detail)
@@ -73,7 +74,7 @@ func (r *recorder) created() {
 // topicsDeleted records the deletion of pattern topics, once per topic and attempt.
 func (r *recorder) topicsDeleted(topics []string) {
 	for _, topic := range topics {
-		if attempt := r.store.attempt.Attempt; r.deleted[topic] != attempt {
+		if attempt := r.store.Attempt().Attempt; r.deleted[topic] != attempt {
 			r.deleted[topic] = attempt
 			r.note(eventlog.TopicDeleted, "topic "+topic+" was deleted and any unread records are lost; the job continues with the other topics")
 		}
@@ -82,7 +83,7 @@ func (r *recorder) topicsDeleted(topics []string) {
 
 // stopped records that the job has stopped, with the totals of its last attempt.
 func (r *recorder) stopped() {
-	r.noteResult(string(r.life.State()), fmt.Sprintf("checkpoint %d is the last", r.store.manifest.Number))
+	r.noteResult(string(r.life.State()), fmt.Sprintf("checkpoint %d is the last", r.store.Manifest().Number))
 }
 
 // noteResult records an event with the totals of the attempt that has just ended.
@@ -94,8 +95,8 @@ func (r *recorder) noteResult(kind, detail string) {
 // flush ends a turn. Most turns, such as checkpoints, have nothing to record.
 func (r *recorder) flush(ctx context.Context, waitingFor string) {
 	now := turn{state: r.life.State(), phase: r.life.Phase()}
-	if r.store.claimed {
-		now.claim = r.store.claimedWith
+	if sequence, ok := r.store.Claimed(); ok {
+		now.claim = sequence
 	}
 	if now == r.last && len(r.pending) == 0 {
 		return
@@ -134,7 +135,7 @@ func (r *recorder) updateTasks(cause string) {
 	before := r.taskViews
 	switch r.life.Phase() {
 	case lifecycle.Requesting:
-		r.taskViews, r.failedIn, r.finishedCleanly = make([]api.TaskView, r.store.version().Job.Parallelism), nil, false
+		r.taskViews, r.failedIn, r.finishedCleanly = make([]api.TaskView, r.store.Version().Job.Parallelism), nil, false
 	case lifecycle.Deploying, lifecycle.Active:
 		r.taskViews = make([]api.TaskView, len(r.tasks.placeOf))
 	default:

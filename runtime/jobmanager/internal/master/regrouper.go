@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/regroup"
@@ -31,16 +32,16 @@ func (r *regrouper) close() {
 }
 
 // needsRegroup reports whether the latest manifest must be converted before a task can restore it.
-func (s *jobStore) needsRegroup() bool {
-	m := s.manifest
-	return s.record.From != nil && m != nil && m.Attempt == 0 && m.KeyGroups != s.version().Job.KeyGroups
+func needsRegroup(s *jobstore.Store) bool {
+	m := s.Manifest()
+	return s.Record().From != nil && m != nil && m.Attempt == 0 && m.KeyGroups != s.Version().Job.KeyGroups
 }
 
 // regroup takes the next step for a job that is blocked by needsRegroup.
 func (j *master) regroup(ctx context.Context) error {
 	r := &j.regrouper
 	if r.result != nil {
-		next := j.store.repeated()
+		next := j.store.Repeated()
 		r.result.Apply(next)
 		j.status.waitingFor = ""
 		if err := j.append(ctx, next, lifecycle.WriteFailed); err != nil {
@@ -52,40 +53,40 @@ func (j *master) regroup(ctx context.Context) error {
 	if err := j.claim(ctx); err != nil { // makes the file names unique among JobManagers
 		return err
 	}
-	j.status.waitingFor = fmt.Sprintf("its state to be converted from %d to %d key groups", j.store.manifest.KeyGroups, j.store.version().Job.KeyGroups)
+	j.status.waitingFor = fmt.Sprintf("its state to be converted from %d to %d key groups", j.store.Manifest().KeyGroups, j.store.Version().Job.KeyGroups)
 	if r.cancel == nil {
 		j.events.note(eventlog.Waiting, j.status.waitingFor)
-		r.start(ctx, j.store)
+		r.start(ctx, j.handle, j.store)
 	} else { // for a deployment that came later
 		j.rollout.reportWaiting(j.status.waitingFor)
 	}
 	return nil
 }
 
-func (r *regrouper) start(ctx context.Context, s *jobStore) {
+func (r *regrouper) start(ctx context.Context, h *Handle, s *jobstore.Store) {
 	r.tries++
 	request := &regroup.Request{
-		Storage: s.env.Storage, From: s.manifest, States: s.record.Dictionary().States, KeyGroups: s.version().Job.KeyGroups,
-		Prefix: fmt.Sprintf("%sregroup/%d-%d-", registry.FilesPrefix(s.record.UID), s.record.Sequence, r.tries),
+		Storage: h.env.Storage, From: s.Manifest(), States: s.Record().Dictionary().States, KeyGroups: s.Version().Job.KeyGroups,
+		Prefix: fmt.Sprintf("%sregroup/%d-%d-", registry.FilesPrefix(s.Record().UID), s.Record().Sequence, r.tries),
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	r.cancel = func() { cancel(); <-done }
 	notice := time.AfterFunc(regroupNotice, func() {
-		s.handle.post(func(_ context.Context, j *master) error {
+		h.post(func(_ context.Context, j *master) error {
 			if j.life.Blocked() {
 				j.rollout.reportWaiting(j.status.waitingFor)
 			}
 			return nil
 		})
 	})
-	s.env.Background.Go(func() error {
+	h.env.Background.Go(func() error {
 		defer close(done)
 		defer cancel()
 		result, err := request.Run(ctx)
 		notice.Stop()
-		s.handle.post(func(ctx context.Context, j *master) error {
-			if r.cancel, r.result = nil, result; !j.life.Blocked() || !s.needsRegroup() {
+		h.post(func(ctx context.Context, j *master) error {
+			if r.cancel, r.result = nil, result; !j.life.Blocked() || !needsRegroup(s) {
 				return nil // the next start of the job continues from here
 			}
 			if j.status.waitingFor = ""; err != nil {
@@ -99,7 +100,7 @@ func (r *regrouper) start(ctx context.Context, s *jobStore) {
 
 // reportWaiting responds to the caller of a deployment whose first attempt cannot start yet.
 func (r *rollout) reportWaiting(reason string) {
-	if c := r.change; c.begun(r.store.record) {
+	if c := r.change; c.begun(r.store.Record()) {
 		view := c.view(0, true)
 		view.Waiting = reason
 		r.finish(view, nil)

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -21,7 +22,8 @@ import (
 type rollout struct {
 	env    *Factory
 	handle *Handle
-	store  *jobStore
+	store  *jobstore.Store
+	pinned pins
 	life   *lifecycle.Machine
 	tasks  *taskSet
 	events *recorder
@@ -113,7 +115,7 @@ func (r *rollout) deploy(next *registry.Version, planned api.DeployedView, done 
 		done <- changed{err: err}
 		return stepNone
 	}
-	r.change = &change{version: next.Number, next: next, previous: r.store.record.Current, asked: time.Now(), release: release, planned: planned, done: done}
+	r.change = &change{version: next.Number, next: next, previous: r.store.Record().Current, asked: time.Now(), release: release, planned: planned, done: done}
 	if !r.life.Steady() {
 		return stepReplace
 	}
@@ -127,14 +129,14 @@ func (r *rollout) prepare() {
 	c := r.change
 	r.nextQuery++
 	c.question, c.waiting, c.equipped = r.nextQuery, map[string]bool{}, false
-	c.swap = jobspec.Swappable(&r.store.version().Job, &c.next.Job)
+	c.swap = jobspec.Swappable(&r.store.Version().Job, &c.next.Job)
 	for w := range r.tasks.workers {
 		c.waiting[w] = true
 	}
-	r.tasks.broadcast(&wire.Prepare{Attempt: r.store.attempt, ID: c.question, Version: c.next.Version, Restart: !c.swap})
+	r.tasks.broadcast(&wire.Prepare{Attempt: r.store.Attempt(), ID: c.question, Version: c.next.Version, Restart: !c.swap})
 	if !c.swap {
 		c.kept, c.waiting[r.env.Resources] = true, true
-		r.demand(&wire.Reserve{Attempt: r.store.attempt, ID: c.question, Tasks: c.next.Job.Parallelism, Placement: c.next.Job.Placement})
+		r.demand(&wire.Reserve{Attempt: r.store.Attempt(), ID: c.question, Tasks: c.next.Job.Parallelism, Placement: c.next.Job.Placement})
 	}
 }
 
@@ -154,7 +156,7 @@ func (r *rollout) resourcesLost() {
 		r.warmAt(nil)
 	}
 	c := r.change
-	if c != nil && (c.waiting[r.env.Resources] || r.warming != nil && r.life.Phase() == lifecycle.Active && !c.begun(r.store.record)) {
+	if c != nil && (c.waiting[r.env.Resources] || r.warming != nil && r.life.Phase() == lifecycle.Active && !c.begun(r.store.Record())) {
 		r.finish(api.DeployedView{}, status.Error(status.Unavailable, "unreachable", "cannot request slots", resourcesUnreachable+"; "+r.unchanged()))
 	}
 }
@@ -210,7 +212,7 @@ func (r *rollout) equip() bool {
 	c.question = r.nextQuery
 	for w, theirs := range tasks {
 		c.waiting[w] = true
-		r.env.Endpoint.Send(w, &wire.Prepare{Attempt: r.store.attempt, ID: c.question, Version: c.next.Version, Restart: true, Tasks: theirs})
+		r.env.Endpoint.Send(w, &wire.Prepare{Attempt: r.store.Attempt(), ID: c.question, Version: c.next.Version, Restart: true, Tasks: theirs})
 	}
 	return len(tasks) > 0
 }
@@ -235,12 +237,12 @@ func (r *rollout) slotError(response *wire.Reserved) error {
 }
 
 func (r *rollout) unchanged() string {
-	return fmt.Sprintf("nothing was changed, and version %d is still running", r.store.record.Current)
+	return fmt.Sprintf("nothing was changed, and version %d is still running", r.store.Record().Current)
 }
 
 // committed completes a deployment at its version's first checkpoint.
 func (r *rollout) committed() {
-	if c, m := r.change, r.store.manifest; c.begun(r.store.record) && m.Version == c.version {
+	if c, m := r.change, r.store.Manifest(); c.begun(r.store.Record()) && m.Version == c.version {
 		r.finish(c.view(m.Number, !c.swap), nil)
 	}
 }
@@ -257,9 +259,9 @@ func (r *rollout) finish(view api.DeployedView, err error) {
 		c.release()
 	}
 	if c.kept {
-		r.env.Endpoint.Send(r.env.Resources, &wire.Reserve{Attempt: r.store.attempt})
+		r.env.Endpoint.Send(r.env.Resources, &wire.Reserve{Attempt: r.store.Attempt()})
 	}
-	if !c.begun(r.store.record) {
+	if !c.begun(r.store.Record()) {
 		r.endWarmUp(nil)
 	}
 	c.done <- changed{view: view, err: err, starts: *r.starts}
@@ -276,7 +278,7 @@ func (r *rollout) found(latest *checkpoint.Manifest) {
 // caller is told what the version is waiting for.
 func (r *rollout) storageFailed(cause error) {
 	c := r.change
-	if !c.begun(r.store.record) {
+	if !c.begun(r.store.Record()) {
 		return
 	}
 	if c.late.IsZero() {
@@ -296,7 +298,7 @@ func (r *rollout) attemptEnded() rolloutStep {
 	c := r.change
 	switch {
 	case c == nil:
-	case c.begun(r.store.record):
+	case c.begun(r.store.Record()):
 		c.swap = false // it takes over with the next attempt
 	case c.swap || c.waiting[r.env.Resources] || r.life.Draining():
 		r.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the attempt ended before the version took over", "check the job with weir jobs, then deploy again"))

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -37,7 +38,8 @@ type savingDone struct {
 type saver struct {
 	env    *Factory
 	handle *Handle
-	store  *jobStore
+	store  *jobstore.Store
+	pinned pins
 	life   *lifecycle.Machine
 	epochs *checkpointer
 	events *recorder
@@ -48,11 +50,11 @@ type saver struct {
 // checkStopped returns an error unless a stopped job's last checkpoint can become a savepoint.
 func (v *saver) checkStopped(ctx context.Context) error {
 	name, state := v.handle.Name, v.life.State()
-	if v.store.manifest == nil || v.store.manifest.Number == 0 {
+	if v.store.Manifest() == nil || v.store.Manifest().Number == 0 {
 		return status.Error(status.Conflict, "no-checkpoint", "the job has no readable checkpoint",
 			fmt.Sprintf("job %s is %s; weir jobs %s shows why", name, state, name))
 	}
-	pending, err := v.store.pendingOutput(ctx)
+	pending, err := v.store.PendingOutput(ctx)
 	if err != nil || len(pending) == 0 {
 		return err
 	}
@@ -64,7 +66,7 @@ func (v *saver) checkStopped(ctx context.Context) error {
 // begin reserves the name in the storage, and reports whether a checkpoint must now be triggered.
 // answer is called exactly once.
 func (v *saver) begin(ctx context.Context, name string, live bool, answer func(savingDone)) bool {
-	r := v.store.record
+	r := v.store.Record()
 	savepoint := &checkpoint.Savepoint{
 		Name: name, Namespaced: true, Job: r.Name, UID: r.UID, Version: r.Current, Time: time.Now(), Versions: r.Lineage(), Dictionary: *r.Dictionary(),
 		Periods: append(r.Inherited(), checkpoint.Period{From: r.CreatedAt, To: time.Now()}),
@@ -90,9 +92,9 @@ func (v *saver) begin(ctx context.Context, name string, live bool, answer func(s
 // useLatest makes the latest checkpoint the source of the savepoint in progress, if any.
 func (v *saver) useLatest() {
 	if s := v.saving; s != nil {
-		delete(v.store.pinned, s.manifest)
-		s.manifest = v.store.manifest
-		v.store.pinned[s.manifest] = true
+		delete(v.pinned, s.manifest)
+		s.manifest = v.store.Manifest()
+		v.pinned[s.manifest] = true
 	}
 }
 
@@ -101,7 +103,7 @@ func (v *saver) advance(ctx context.Context) {
 	s := v.saving
 	switch {
 	case s == nil || s.writing:
-	case s.live && v.store.record.Discard:
+	case s.live && v.store.Record().Discard:
 		v.finish(ctx, errors.New("the job was canceled and its output discarded"))
 	case s.manifest == nil && (v.life.Phase() != lifecycle.Active || !v.epochs.coordinator.CanSave()):
 		v.finish(ctx, errors.New("the attempt ended before its checkpoint was committed"))
@@ -139,7 +141,7 @@ func (v *saver) write(ctx context.Context, s *saving) error {
 func (v *saver) finish(ctx context.Context, err error) {
 	s := v.saving
 	v.saving = nil
-	delete(v.store.pinned, s.manifest)
+	delete(v.pinned, s.manifest)
 	made := func(made *checkpoint.Savepoint) {
 		v.events.note(eventlog.Savepoint, fmt.Sprintf("%s of checkpoint %d, %d bytes", made.Name, made.Checkpoint, made.Bytes()))
 	}
@@ -204,7 +206,7 @@ func (h *Handle) Savepoint(ctx context.Context, name string, release func()) (*c
 		if live, err := j.savable(ctx); err != nil {
 			answer(savingDone{err: err})
 		} else if j.saver.begin(ctx, name, live, answer) {
-			return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Savepoint: true, Quiesce: j.store.mayRefuse()}})
+			return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Savepoint: true, Quiesce: mayRefuse(j.store)}})
 		}
 		return nil
 	})

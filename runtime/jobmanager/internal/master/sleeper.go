@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -38,7 +39,7 @@ type driver interface {
 // only after that checkpoint, so a crash at any earlier point leaves the job awake.
 type sleeper struct {
 	handle  *Handle
-	store   *jobStore
+	store   *jobstore.Store
 	life    *lifecycle.Machine
 	events  *recorder
 	status  *jobStatus
@@ -48,6 +49,7 @@ type sleeper struct {
 
 	quiet     *wire.Quiet // of the last checkpoint; nil if that had pending work
 	preparing bool        // between prepare and confirm
+	sleeping  bool        // the job has no tasks until it wakes
 	requested bool        // a request is waiting for the job to run
 
 	autoscaler, watcher, retrier routine
@@ -70,7 +72,7 @@ func (r *routine) stop() {
 
 // asleep reports whether the record's sleep is still in effect. Any later attempt ends it.
 func (s *sleeper) asleep() bool {
-	sleep, m := s.store.record.Sleep, s.store.manifest
+	sleep, m := s.store.Record().Sleep, s.store.Manifest()
 	return sleep != nil && m != nil && m.Final && m.Attempt == sleep.Attempt && !s.requested
 }
 
@@ -93,7 +95,7 @@ func (s *sleeper) nothingDue() bool {
 
 // undisturbed reports whether the job may sleep, is healthy, and is not being changed.
 func (s *sleeper) undisturbed() bool {
-	job := &s.store.version().Job
+	job := &s.store.Version().Job
 	return job.ScalesToZero() && !job.Bounded() && (len(job.Ingresses) == 0 || s.handle.env.AwaitInput != nil) &&
 		s.life.Steady() && s.life.State() == lifecycle.Running && s.status.waitReason() == "" && !s.status.epochs.coordinator.Publishing() &&
 		s.rollout.change == nil && s.rollout.warming == nil && s.saver.saving == nil
@@ -125,12 +127,12 @@ func (s *sleeper) record(ctx context.Context) error {
 		s.events.note(eventlog.Waking, "work arrived during the final checkpoint")
 		return s.driver.fire(ctx, lifecycle.Resume)
 	}
-	r := *s.store.record
-	r.Sleep = &registry.Sleep{Attempt: s.store.attempt.Attempt, Quiet: *s.quiet}
+	r := *s.store.Record()
+	r.Sleep = &registry.Sleep{Attempt: s.store.Attempt().Attempt, Quiet: *s.quiet}
 	if err := s.driver.save(ctx, &r); err != nil {
 		return err
 	}
-	detail := fmt.Sprintf("idle for %v", s.store.version().Job.Autoscale.WithDefaults().IdleAfter)
+	detail := fmt.Sprintf("idle for %v", s.store.Version().Job.Autoscale.WithDefaults().IdleAfter)
 	if r.Sleep.Due != 0 {
 		detail += "; the next timer or schedule is due at " + time.UnixMilli(r.Sleep.Due).UTC().Format(time.RFC3339)
 	}
@@ -144,7 +146,7 @@ func (s *sleeper) wake(ctx context.Context, why string) error {
 	if s.life.State() != lifecycle.Sleeping {
 		return nil
 	}
-	release, err := s.handle.env.Quotas.Reserve(s.handle.Name, quotas.UsageOf(&s.store.version().Job, true))
+	release, err := s.handle.env.Quotas.Reserve(s.handle.Name, quotas.UsageOf(&s.store.Version().Job, true))
 	if err != nil {
 		s.awaitQuota(ctx, why)
 		return nil
@@ -160,7 +162,7 @@ func (s *sleeper) awaitQuota(ctx context.Context, why string) {
 	if s.retrier.cancel != nil {
 		return
 	}
-	s.status.waitingFor = "room in the quota of namespace " + s.store.version().Job.Namespace + "; stop another job or raise the quota"
+	s.status.waitingFor = "room in the quota of namespace " + s.store.Version().Job.Namespace + "; stop another job or raise the quota"
 	s.events.note(eventlog.Waiting, s.status.waitingFor)
 	s.retrier.start(ctx, s.handle.env, func(ctx context.Context) {
 		for {
@@ -180,10 +182,18 @@ func (s *sleeper) setSleeping(sleeping bool) {
 		s.retrier.stop()
 		s.status.waitingFor = ""
 	}
-	if s.store.sleeping != sleeping && !s.life.Done() {
-		s.store.sleeping = sleeping
-		s.store.countQuota()
+	if s.sleeping != sleeping && !s.life.Done() {
+		s.sleeping = sleeping
+		s.countQuota()
 	}
+}
+
+// countQuota updates the job's use of its namespace's quota. A resume or a deployment ends a sleep
+// as soon as it is recorded.
+func (s *sleeper) countQuota() {
+	r := s.store.Record()
+	runs := r.Desired == lifecycle.WantRunning && (!s.sleeping || r.Sleep == nil)
+	s.handle.env.Quotas.Record(s.handle.Name, quotas.UsageOf(&s.store.Version().Job, runs))
 }
 
 // endTurn makes the goroutines and the held calls follow the job's state.
@@ -196,7 +206,7 @@ func (s *sleeper) endTurn(ctx context.Context) {
 	} else if s.autoscaler.cancel == nil {
 		s.autoscaler.start(ctx, h.env, (&autoscaler{handle: h}).run)
 	}
-	if sleep := s.store.record.Sleep; state != lifecycle.Sleeping || sleep == nil {
+	if sleep := s.store.Record().Sleep; state != lifecycle.Sleeping || sleep == nil {
 		s.watcher.stop()
 	} else if s.watcher.cancel == nil {
 		s.watcher.start(ctx, h.env, func(ctx context.Context) { h.watch(ctx, job, sleep) })

@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/standby"
 )
@@ -23,7 +24,7 @@ const reloadMillis = 3000
 // standbys follow its state.
 type spares struct {
 	env   *Factory
-	store *jobStore
+	store *jobstore.Store
 	life  *lifecycle.Machine
 	alarm *alarm
 
@@ -39,7 +40,7 @@ type spares struct {
 	askAgain  time.Time
 }
 
-func newSpares(env *Factory, store *jobStore, life *lifecycle.Machine, alarm *alarm) *spares {
+func newSpares(env *Factory, store *jobstore.Store, pinned pins, life *lifecycle.Machine, alarm *alarm) *spares {
 	s := &spares{env: env, store: store, life: life, alarm: alarm, asked: map[string]int{}}
 	s.standbys = standby.NewSet(func(to string, order wire.Message) {
 		if !env.Endpoint.Reaches(to) { // no notice of the loss would follow
@@ -47,7 +48,7 @@ func newSpares(env *Factory, store *jobStore, life *lifecycle.Machine, alarm *al
 			return
 		}
 		env.Endpoint.Send(to, order)
-	}, store.pinned)
+	}, pinned)
 	return s
 }
 
@@ -74,37 +75,37 @@ func (s *spares) lost(taskManager string, tasks []int) {
 	delete(s.asked, taskManager)
 	s.standbys.Lost(time.Now(), taskManager)
 	if len(tasks) > 0 && s.standbys.Covers(tasks) {
-		s.promote = s.store.attempt
+		s.promote = s.store.Attempt()
 	}
 }
 
 // skipsDelay reports whether the next attempt should start at once. A backoff gives a failed
 // TaskManager time to return, which standbys make unnecessary. Fixed delays are kept.
 func (s *spares) skipsDelay() bool {
-	skip := s.promote == s.store.attempt && s.promote.Job != ""
+	skip := s.promote == s.store.Attempt() && s.promote.Job != ""
 	s.promote = wire.Attempt{}
-	return skip && s.store.version().Job.Restart.Strategy == "exponential-delay"
+	return skip && s.store.Version().Job.Restart.Strategy == "exponential-delay"
 }
 
 func (s *spares) endTurn() {
-	switch m := s.store.manifest; {
+	switch m := s.store.Manifest(); {
 	case (s.life.Phase() == lifecycle.Idle || s.life.Done()) && !s.life.Draining(): // after a drain, the next leader can use them
 		s.compilers = nil
 		s.standbys.Place(nil)
 	case !s.life.Steady():
 		s.standbys.Flush()
-	case s.life.State() == lifecycle.Running && m != nil && m.Version == s.store.record.Current:
-		now, version := time.Now(), &s.store.version().Version
+	case s.life.State() == lifecycle.Running && m != nil && m.Version == s.store.Record().Current:
+		now, version := time.Now(), &s.store.Version().Version
 		if version.Job.Standby == 0 {
 			s.standbys.Place(nil)
 		}
-		if s.running.Job != "" && s.running != s.store.attempt && version.Job.Standby > 0 {
+		if s.running.Job != "" && s.running != s.store.Attempt() && version.Job.Standby > 0 {
 			s.loadAt = now.Add(time.Duration(planted.Limit(reloadMillis, 1)) * time.Millisecond)
 		}
-		s.running = s.store.attempt
+		s.running = s.store.Attempt()
 		if now.Before(s.loadAt) { // existing standbys keep their queues
 			s.alarm.wakeBy(s.loadAt)
-		} else if next := s.standbys.Advance(now, standby.Head{Attempt: s.store.attempt, Version: version, Manifest: m}); !next.IsZero() {
+		} else if next := s.standbys.Advance(now, standby.Head{Attempt: s.store.Attempt(), Version: version, Manifest: m}); !next.IsZero() {
 			s.alarm.wakeBy(next)
 		}
 		s.precompile(now, version)
@@ -128,14 +129,14 @@ func (s *spares) precompile(now time.Time, version *wire.Version) {
 	for _, name := range s.compilers {
 		if s.asked[name] != version.Number && s.env.Endpoint.Reaches(name) {
 			s.asked[name] = version.Number
-			s.env.Endpoint.Send(name, &wire.Precompile{Job: s.store.record.UID, Modules: wasmModules(&version.Job)})
+			s.env.Endpoint.Send(name, &wire.Precompile{Job: s.store.Record().UID, Modules: wasmModules(&version.Job)})
 		}
 	}
 }
 
 // view returns nil unless the job is running and wants standbys. since is when its tasks started.
 func (s *spares) view(since time.Time) *api.StandbyView {
-	job := &s.store.version().Job
+	job := &s.store.Version().Job
 	if job.Standby == 0 || s.life.State() != lifecycle.Running {
 		return nil
 	}

@@ -10,10 +10,12 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/health"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
@@ -24,7 +26,7 @@ import (
 // jobStatus describes a job for the API and the metrics. It only reads the other components.
 type jobStatus struct {
 	handle  *Handle
-	store   *jobStore
+	store   *jobstore.Store
 	life    *lifecycle.Machine
 	tasks   *taskSet
 	epochs  *checkpointer
@@ -52,19 +54,19 @@ type jobStatus struct {
 
 // summary returns the part of the view that is cheap enough to compute for every manifest.
 func (s *jobStatus) summary() api.JobView {
-	v := s.store.version()
+	v := s.store.Version()
 	view := api.JobView{
-		Name: s.store.record.Name, Namespace: v.Job.Namespace, UID: s.store.record.UID, State: s.life.State(), Error: s.lastError,
-		Version: s.store.record.Current, Parallelism: v.Job.Parallelism, KeyGroups: v.Job.KeyGroups, Attempt: s.store.attempt.Attempt, Restarts: s.restarts,
-		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt, DeadLetters: s.store.openLetterCount() + s.oldLetters.open,
+		Name: s.store.Record().Name, Namespace: v.Job.Namespace, UID: s.store.Record().UID, State: s.life.State(), Error: s.lastError,
+		Version: s.store.Record().Current, Parallelism: v.Job.Parallelism, KeyGroups: v.Job.KeyGroups, Attempt: s.store.Attempt().Attempt, Restarts: s.restarts,
+		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.Record().CreatedAt, DeadLetters: openLetterCount(s.store) + s.oldLetters.open,
 		Edition: int(v.Job.Edition()),
 	}
-	if s.store.manifest != nil {
-		view.Checkpoint, view.EventTime = s.store.manifest.Number, api.NewEventTimeView(s.store.manifest.EventTime)
-		view.Totals = s.store.manifest.Totals
+	if s.store.Manifest() != nil {
+		view.Checkpoint, view.EventTime = s.store.Manifest().Number, api.NewEventTimeView(s.store.Manifest().EventTime)
+		view.Totals = s.store.Manifest().Totals
 	}
-	if s.store.record.From != nil {
-		view.From = s.store.record.From.Savepoint
+	if s.store.Record().From != nil {
+		view.From = s.store.Record().From.Savepoint
 	}
 	if s.life.State() == lifecycle.Running {
 		view.Error = ""
@@ -120,7 +122,7 @@ func medianMillis(took []time.Duration) float64 {
 func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress {
 	p := &health.Progress{
 		State: s.life.State(), LastError: s.lastError, WaitingFor: cmp.Or(s.waitingFor, s.epochs.starts.waiting(now)), Outage: s.outages.cause(),
-		Delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), UnsentFor: stats.UnsentFor, LettersFull: s.store.lettersFull(),
+		Delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), UnsentFor: stats.UnsentFor, LettersFull: lettersFull(s.store),
 	}
 	p.Services, p.ServicesStall = health.ServiceTrouble(stats)
 	p.UnsentOnceFor = stats.UnsentOnceFor
@@ -133,7 +135,7 @@ func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress 
 	if c == nil {
 		return p
 	}
-	p.IdleFor = min(now.Sub(s.epochs.committed), now.Sub(s.tasks.since)) - s.store.version().Job.Checkpoints.Interval
+	p.IdleFor = min(now.Sub(s.epochs.committed), now.Sub(s.tasks.since)) - s.store.Version().Job.Checkpoints.Interval
 	p.Failures, p.LastFailure = c.Failures()
 	if _, since, ok := c.OldestUnpublished(); ok {
 		p.UnpublishedFor, p.UnpublishedTo = now.Sub(since), s.unpublishedTo()
@@ -147,7 +149,7 @@ func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress 
 // waitReason returns what the job is waiting for in order to reach its desired state.
 func (s *jobStatus) waitReason() string {
 	switch {
-	case s.store.record.Desired == lifecycle.WantRunning && !s.life.Draining():
+	case s.store.Record().Desired == lifecycle.WantRunning && !s.life.Draining():
 		return cmp.Or(s.outages.cause(), s.waitingFor, s.epochs.starts.waiting(time.Now()))
 	case s.life.Phase() == lifecycle.Halting:
 		return "its tasks to stop"
@@ -161,10 +163,10 @@ func (s *jobStatus) waitReason() string {
 
 // unpublishedTo returns the addresses of the clusters that have unpublished output.
 func (s *jobStatus) unpublishedTo() []string {
-	addresses := jobspec.Addresses(&s.store.version().Job)
+	addresses := jobspec.Addresses(&s.store.Version().Job)
 	var owed []string
-	for i := range s.store.manifest.Lanes {
-		lane := &s.store.manifest.Lanes[i]
+	for i := range s.store.Manifest().Lanes {
+		lane := &s.store.Manifest().Lanes[i]
 		to := addresses[lane.Cluster]
 		if to == functions.EmbeddedCluster {
 			to = "the server's default broker"
@@ -183,7 +185,7 @@ func (s *jobStatus) stoppedProblem() *router.Problem {
 	switch s.life.State() {
 	case lifecycle.Suspended:
 		p.Detail = fmt.Sprintf("job %s is paused: weir resume %s", s.handle.Name, s.handle.Name)
-		if s.store.refusedRecord != nil {
+		if s.store.Refused() != nil {
 			p.Detail = fmt.Sprintf("job %s is suspended because a destination rejected one of its records; see weir outbox list %s", s.handle.Name, s.handle.Name)
 		}
 	case lifecycle.Failed:
@@ -199,7 +201,7 @@ func (s *jobStatus) stoppedProblem() *router.Problem {
 // standing returns the values of the job's metrics.
 func (s *jobStatus) standing() metrics.Gauges {
 	e := s.epochs
-	now := metrics.Gauges{State: s.life.State(), Attempt: s.store.attempt.Attempt, CommittedAt: e.committed, Restarts: s.restarts}
+	now := metrics.Gauges{State: s.life.State(), Attempt: s.store.Attempt().Attempt, CommittedAt: e.committed, Restarts: s.restarts}
 	now.Standby = s.spares.view(s.tasks.since)
 	if s.life.Phase() == lifecycle.Active {
 		now.RunningSince = s.tasks.since
@@ -207,9 +209,9 @@ func (s *jobStatus) standing() metrics.Gauges {
 	if e.coordinator != nil && e.coordinator.Open() != nil {
 		now.InProgress = 1
 	}
-	if s.store.manifest != nil {
-		now.Checkpoint, now.EventTime = s.store.manifest.Number, s.store.manifest.EventTime
-		now.Totals = s.store.manifest.Totals
+	if s.store.Manifest() != nil {
+		now.Checkpoint, now.EventTime = s.store.Manifest().Number, s.store.Manifest().EventTime
+		now.Totals = s.store.Manifest().Totals
 	}
 	if n := len(e.epochTook); n > 0 {
 		now.LastDuration = e.epochTook[n-1]
@@ -221,7 +223,7 @@ func (s *jobStatus) overview(r *health.Sample) api.JobSummary {
 	view := s.summary()
 	s.events.showHistory(&view)
 	summary := api.NewJobSummary(&view)
-	if r == nil || r.Attempt != s.store.attempt || view.State != lifecycle.Running {
+	if r == nil || r.Attempt != s.store.Attempt() || view.State != lifecycle.Running {
 		r = &health.Sample{}
 	} else {
 		summary.Gauges, summary.SampledAt, summary.Failures = r.Gauges, r.At, r.Stats.Failures
@@ -237,8 +239,8 @@ func (s *jobStatus) problem(view *api.JobView, r *health.Sample) *api.JobProblem
 	switch code, reason := p.Diagnose(); {
 	case view.State == lifecycle.Failed:
 		return health.NewProblem(view, "error", "failed", cmp.Or(view.Error, view.Cause))
-	case view.State == lifecycle.Suspended && s.store.refusedRecord != nil:
-		return health.NewProblem(view, "error", "record-rejected", fmt.Sprintf("topic %s rejected a record: %s", s.store.refusedRecord.Topic, s.store.refusedRecord.Cause))
+	case view.State == lifecycle.Suspended && s.store.Refused() != nil:
+		return health.NewProblem(view, "error", "record-rejected", fmt.Sprintf("topic %s rejected a record: %s", s.store.Refused().Topic, s.store.Refused().Cause))
 	case code != "":
 		return health.NewProblem(view, "error", code, reason)
 	case p.Storage != "":
@@ -372,4 +374,13 @@ func (w *manifestWrite) stalled() (api.JobView, bool) {
 	view := w.job
 	view.Stalled = fmt.Sprintf("the checkpoint storage has not completed a write for %v", time.Since(w.since).Round(time.Second))
 	return view, true
+}
+
+// openLetterCount returns the number of dead letters that are neither redriven nor deleted.
+func openLetterCount(s *jobstore.Store) uint64 {
+	if s.Manifest() == nil {
+		return 0
+	}
+	sum := deadletter.Sum(s.Manifest().Letters)
+	return uint64(sum.Topic + sum.Stored)
 }

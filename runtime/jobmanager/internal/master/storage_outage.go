@@ -83,7 +83,7 @@ func (h *Handle) untilStorageTrouble(ctx context.Context) (context.Context, cont
 func (h *Handle) Record(ctx context.Context) (*registry.Record, error) {
 	limited, cancel := h.untilStorageTrouble(ctx)
 	defer cancel()
-	r, err := ask(limited, h, func(j *master) (*registry.Record, error) { return new(*j.store.record), nil })
+	r, err := ask(limited, h, func(j *master) (*registry.Record, error) { return new(*j.store.Record()), nil })
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		return h.record.Load(), nil
 	}

@@ -8,11 +8,10 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
-	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 const (
@@ -40,7 +39,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 		return nil
 	}
 	t.reports[from] = r
-	if !r.Steady || r.Version != j.store.record.Current {
+	if !r.Steady || r.Version != j.store.Record().Current {
 		j.events.note(eventlog.NotTakenOver, fmt.Sprintf("attempt %d is ending or changing its version in taskmanager %s", r.Attempt.Attempt, from))
 		return j.fire(ctx, lifecycle.TakeoverFailed)
 	}
@@ -48,7 +47,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 	for _, r := range t.reports {
 		tasks += len(r.Tasks)
 	}
-	if tasks < j.store.version().Job.Parallelism {
+	if tasks < j.store.Version().Job.Parallelism {
 		return nil
 	}
 	return j.adopt(ctx)
@@ -57,7 +56,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 // adopt fences the previous leader with a manifest and notifies the tasks.
 func (j *master) adopt(ctx context.Context) error {
 	t := j.takeover
-	places, ok := t.places(j.store.version().Job.Parallelism)
+	places, ok := t.places(j.store.Version().Job.Parallelism)
 	if !ok {
 		j.events.note(eventlog.NotTakenOver, "two TaskManagers report the same task")
 		return j.fire(ctx, lifecycle.TakeoverFailed)
@@ -98,17 +97,11 @@ func (t *takeover) trigger() (last uint64) {
 func (j *master) overwrite(ctx context.Context) error {
 	var err error
 	for range adoptTries {
-		j.store.claimedBy = 0
-		j.store.manifests = checkpoint.OpenLog(j.env.Storage, registry.FilesPrefix(j.store.record.UID))
-		latest, unread := j.store.manifests.Latest(ctx)
-		if unread != nil {
-			return unread
+		if err := j.store.TakeOver(ctx); err != nil {
+			return err
 		}
-		if latest == nil || latest.Attempt != j.store.attempt.Attempt || latest.Final || latest.Version != j.store.record.Current {
-			return errOvertaken
-		}
-		j.store.manifest, j.store.term = latest, j.store.manifests.Term()+1
-		if err = j.append(ctx, manifests.Repeat(latest, time.Now()), lifecycle.WriteFailed); !errors.Is(err, errOvertaken) {
+		err = j.append(ctx, manifests.Repeat(j.store.Manifest(), time.Now()), lifecycle.WriteFailed)
+		if !errors.Is(err, jobstore.ErrOvertaken) {
 			return err
 		}
 	}
@@ -132,8 +125,8 @@ func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) erro
 	}
 	j.takeover = nil
 	j.openAttempt()
-	j.epochs.coordinator.Resume(time.Now(), j.store.manifest, t.published, t.trigger())
-	j.events.note(eventlog.TakenOver, fmt.Sprintf("tasks continue from checkpoint %d", j.store.manifest.Number))
+	j.epochs.coordinator.Resume(time.Now(), j.store.Manifest(), t.published, t.trigger())
+	j.events.note(eventlog.TakenOver, fmt.Sprintf("tasks continue from checkpoint %d", j.store.Manifest().Number))
 	return j.fire(ctx, lifecycle.TasksAdopted)
 }
 
@@ -147,7 +140,7 @@ func (j *master) abandon() {
 	if j.takeover == nil {
 		return
 	}
-	if job := &j.store.version().Job; job.Standby > 0 {
+	if job := &j.store.Version().Job; job.Standby > 0 {
 		j.tasks.survivors, _ = j.takeover.places(job.Parallelism)
 	}
 	for from, r := range j.takeover.reports {

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -17,7 +18,7 @@ import (
 // last command.
 type taskSet struct {
 	env   *Factory
-	store *jobStore
+	store *jobstore.Store
 	life  *lifecycle.Machine
 
 	slotsOf  wire.Attempt     // the attempt that holds or has requested slots; zero if none
@@ -38,9 +39,9 @@ type taskSet struct {
 
 // requestSlots asks for one slot per task, and reports whether the ResourceManager is connected.
 func (t *taskSet) requestSlots() bool {
-	job := &t.store.version().Job
-	request := &wire.Request{Attempt: t.store.attempt, Namespace: job.Namespace, Tasks: job.Parallelism, Placement: job.Placement, Clusters: dependencyKeys(job), Destinations: wire.Clusters(job)}
-	request.Spares = spareNeeds(&t.store.version().Version)
+	job := &t.store.Version().Job
+	request := &wire.Request{Attempt: t.store.Attempt(), Namespace: job.Namespace, Tasks: job.Parallelism, Placement: job.Placement, Clusters: dependencyKeys(job), Destinations: wire.Clusters(job)}
+	request.Spares = spareNeeds(&t.store.Version().Version)
 	before := t.placeOf
 	if before == nil {
 		before = t.survivors
@@ -48,15 +49,15 @@ func (t *taskSet) requestSlots() bool {
 	for _, place := range before {
 		request.Before = append(request.Before, place.Endpoint)
 	}
-	t.slotsOf, t.finalLoad = t.store.attempt, nil
+	t.slotsOf, t.finalLoad = t.store.Attempt(), nil
 	return t.env.askResources(request)
 }
 
 // holdSlots reports the job's slots to a ResourceManager that started after the attempt.
 func (t *taskSet) holdSlots() {
-	job := &t.store.version().Job
+	job := &t.store.Version().Job
 	t.env.Endpoint.Send(t.env.Resources, &wire.Hold{Attempt: t.slotsOf, Namespace: job.Namespace, Places: t.placeOf, Placement: job.Placement, Clusters: dependencyKeys(job), Destinations: wire.Clusters(job),
-		Spares: spareNeeds(&t.store.version().Version)})
+		Spares: spareNeeds(&t.store.Version().Version)})
 }
 
 // releaseSlots releases the slots of a stopped job. A restarting job keeps them, even during its
@@ -76,7 +77,7 @@ func (t *taskSet) place(places []wire.Place) {
 		t.workers[place.Endpoint] = append(t.workers[place.Endpoint], task)
 		t.everUsed[place.Endpoint] = true
 	}
-	t.env.Quotas.Place(t.store.record.Name, t.workers)
+	t.env.Quotas.Place(t.store.Record().Name, t.workers)
 }
 
 // disconnected returns the workers that a remote ResourceManager chose but this process cannot
@@ -97,8 +98,8 @@ func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
 	trunks := !slices.ContainsFunc(t.placeOf, func(p wire.Place) bool { return !t.env.Endpoint.Supports(p.Endpoint, wire.FeatureTrunks) })
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
 		t.env.Endpoint.Send(worker, &wire.Deploy{
-			Attempt: s.attempt, Version: s.version().Version, Prefix: registry.FilesPrefix(s.record.UID),
-			Term: s.term, Manifest: s.manifest, Orphans: orphans, Divert: s.diverting, Trunks: trunks,
+			Attempt: s.Attempt(), Version: s.Version().Version, Prefix: registry.FilesPrefix(s.Record().UID),
+			Term: s.Term(), Manifest: s.Manifest(), Orphans: orphans, Divert: s.Diverting(), Trunks: trunks,
 			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, PagedMaps: t.allowsPagedMaps(),
 		})
 		orphans = nil
@@ -108,24 +109,24 @@ func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
 // allowsPagedMaps reports whether tasks may write state that older releases cannot read. During a
 // rolling upgrade they must not start to, because the job may still move to an older TaskManager.
 func (t *taskSet) allowsPagedMaps() bool {
-	return t.store.manifest.PagedMaps || t.env.Endpoint.AllSupport(wire.FeaturePagedMaps)
+	return t.store.Manifest().PagedMaps || t.env.Endpoint.AllSupport(wire.FeaturePagedMaps)
 }
 
 // adopt takes over tasks that are already running.
 func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	s := t.store
 	t.place(places)
-	t.slotsOf = s.attempt
+	t.slotsOf = s.Attempt()
 	t.holdSlots()
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
-		t.env.Endpoint.Send(worker, &wire.Adopt{PagedMaps: t.allowsPagedMaps(), Attempt: s.attempt, Term: s.term, Number: s.manifest.LastEpoch(), Trigger: trigger, EventTime: s.manifest.EventTime,
-			LettersFull: s.lettersFull() != ""})
+		t.env.Endpoint.Send(worker, &wire.Adopt{PagedMaps: t.allowsPagedMaps(), Attempt: s.Attempt(), Term: s.Term(), Number: s.Manifest().LastEpoch(), Trigger: trigger, EventTime: s.Manifest().EventTime,
+			LettersFull: lettersFull(s) != ""})
 	}
 }
 
 // deployed records that a worker has restored its tasks, and reports whether all have.
 func (t *taskSet) deployed(from string, d *wire.Deployed) bool {
-	restored := api.RestoredView{Checkpoint: t.store.manifest.Number}
+	restored := api.RestoredView{Checkpoint: t.store.Manifest().Number}
 	if t.restored != nil && len(t.answered) > 0 {
 		restored = *t.restored // a copy, because views share the old one
 	}
@@ -139,10 +140,10 @@ func (t *taskSet) deployed(from string, d *wire.Deployed) bool {
 
 func (t *taskSet) start() {
 	t.widest = max(t.widest, len(t.placeOf))
-	for _, watch := range t.env.Watched(t.store.attempt.Job) {
-		t.broadcast(&wire.Query{Attempt: t.store.attempt, Watch: watch})
+	for _, watch := range t.env.Watched(t.store.Attempt().Job) {
+		t.broadcast(&wire.Query{Attempt: t.store.Attempt(), Watch: watch})
 	}
-	t.broadcast(&wire.Start{Attempt: t.store.attempt})
+	t.broadcast(&wire.Start{Attempt: t.store.Attempt()})
 }
 
 // finish records that a worker has published the final checkpoint, and reports whether all have.
@@ -177,7 +178,7 @@ func addStats(r *eventlog.Result, s *wire.Stats) *eventlog.Result {
 
 func (t *taskSet) halt() {
 	clear(t.answered)
-	t.broadcast(&wire.Halt{Attempt: t.store.attempt})
+	t.broadcast(&wire.Halt{Attempt: t.store.Attempt()})
 }
 
 // responded records a worker's response, and reports whether all have responded.

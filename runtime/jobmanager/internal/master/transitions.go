@@ -3,6 +3,7 @@ package master
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -27,7 +28,7 @@ func (j *master) advance(ctx context.Context, step rolloutStep) error {
 	}
 	switch step {
 	case stepSwap:
-		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Version: j.store.record.Current}})
+		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Version: j.store.Record().Current}})
 	case stepReplace, stepRestart:
 		return j.fire(ctx, lifecycle.Restart)
 	}
@@ -36,7 +37,7 @@ func (j *master) advance(ctx context.Context, step rolloutStep) error {
 
 // activate durably makes a version the current one.
 func (j *master) activate(ctx context.Context, next *registry.Version) error {
-	before, failed := *j.store.record, ""
+	before, failed := *j.store.Record(), ""
 	if j.life.State() == lifecycle.Failed {
 		failed = j.status.lastError
 	}
@@ -48,7 +49,7 @@ func (j *master) activate(ctx context.Context, next *registry.Version) error {
 	}
 	j.rollout.change.before, j.rollout.change.failed = before, failed
 	j.events.note(kind, detail)
-	j.restarts = lifecycle.RestartStrategy{Policy: j.store.version().Job.Restart}
+	j.restarts = lifecycle.RestartStrategy{Policy: j.store.Version().Job.Restart}
 	return nil
 }
 
@@ -73,13 +74,13 @@ func deployment(r *registry.Record, next *registry.Version) (kind, detail string
 
 // resume starts a stopped or failed job.
 func (j *master) resume(ctx context.Context) error {
-	release, err := j.env.Quotas.Reserve(j.name, quotas.UsageOf(&j.store.version().Job, true))
+	release, err := j.env.Quotas.Reserve(j.name, quotas.UsageOf(&j.store.Version().Job, true))
 	if err != nil {
 		return err
 	}
 	defer release()
-	r := *j.store.record
-	r.Desired, r.Refused, r.Diverting, r.Discard = lifecycle.WantRunning, nil, j.store.diverting, false
+	r := *j.store.Record()
+	r.Desired, r.Refused, r.Diverting, r.Discard = lifecycle.WantRunning, nil, j.store.Diverting(), false
 	r.Exhausted, r.Sleep = false, nil
 	r.Reinstate()
 	if err := j.save(ctx, &r); err != nil {
@@ -87,7 +88,7 @@ func (j *master) resume(ctx context.Context) error {
 	}
 	j.handle.stopped.Store(nil)
 	j.events.note(eventlog.Resumed, "requested by a user")
-	j.restarts = lifecycle.RestartStrategy{Policy: j.store.version().Job.Restart}
+	j.restarts = lifecycle.RestartStrategy{Policy: j.store.Version().Job.Restart}
 	failed := j.life.State() == lifecycle.Failed
 	if err = j.fire(ctx, lifecycle.Resume); err != nil && failed {
 		j.status.lastError = err.Error()
@@ -100,7 +101,7 @@ var endings = map[lifecycle.Desired]string{lifecycle.WantFinished: "stopping", l
 
 // end stops, pauses or cancels the job, at a user's request or because its input is exhausted.
 func (j *master) end(ctx context.Context, to lifecycle.Desired, exhausted bool) error {
-	r, why := *j.store.record, "requested by a user"
+	r, why := *j.store.Record(), "requested by a user"
 	r.Desired = to
 	if exhausted {
 		r.Exhausted, why = true, "all ingresses have reached their end, and no messages are pending"
@@ -121,24 +122,43 @@ func (j *master) finishIdle(ctx context.Context) error {
 	if j.finish.holders > 0 {
 		return nil
 	}
-	if !j.life.Steady() || j.store.record.Desired != lifecycle.WantRunning {
+	if !j.life.Steady() || j.store.Record().Desired != lifecycle.WantRunning {
 		return nil // already ending; a new attempt detects the end again
 	}
 	return j.end(ctx, lifecycle.WantFinished, true)
 }
 
+// checkDeletable rejects the deletion of a job with pending output, which would be lost silently.
+// Unreadable output cannot be published anyway.
+func (j *master) checkDeletable(ctx context.Context) error {
+	if j.store.Manifest() == nil || j.store.Record().Discard {
+		return nil
+	}
+	owed, err := j.store.PendingOutput(ctx)
+	if unreadable(err) {
+		err = nil
+	}
+	if err != nil || len(owed) == 0 {
+		return err
+	}
+	return status.Error(status.Conflict, "job-owes-output", "the job has unpublished output", fmt.Sprintf(
+		"job %s is %s, and its last checkpoint holds output that may be unpublished: %s; nothing was deleted\n"+
+			"weir resume %s and weir stop %s publish it; weir cancel %s --discard-output drops it",
+		j.name, j.life.State(), strings.Join(owed, ", "), j.name, j.name, j.name))
+}
+
 // discard writes the job's tombstone and removes its files. It appends a manifest first: a replaced
 // leader fails at that write, and so cannot delete its successor's job.
 func (j *master) discard(ctx context.Context) error {
-	if j.store.manifest != nil {
-		if err := j.append(ctx, manifests.Repeat(j.store.manifest, time.Now()), lifecycle.DeleteFailed); err != nil {
+	if j.store.Manifest() != nil {
+		if err := j.append(ctx, manifests.Repeat(j.store.Manifest(), time.Now()), lifecycle.DeleteFailed); err != nil {
 			return err
 		}
 	}
-	r := *j.store.record
+	r := *j.store.Record()
 	r.Deleted, r.DeletedAt = true, time.Now()
 	if err := j.save(ctx, &r); err != nil {
-		if j.store.deleteInDoubt = j.store.recordInDoubt; j.store.deleteInDoubt {
+		if j.store.DeleteInDoubt() {
 			return fmt.Errorf("%w; the job may have been deleted anyway: check weir jobs in a few seconds", err)
 		}
 		return err
@@ -155,9 +175,9 @@ func (j *master) removeDeleted(ctx context.Context) {
 	j.env.Jobs.Remove(j.handle)
 	j.env.Quotas.Forget(j.name)
 	for place := range j.tasks.everUsed {
-		j.env.Endpoint.Send(place, &wire.Forget{Job: j.store.record.UID})
+		j.env.Endpoint.Send(place, &wire.Forget{Job: j.store.Record().UID})
 	}
-	j.env.Reaper.Remove(ctx, j.store.record)
+	j.env.Reaper.Remove(ctx, j.store.Record())
 }
 
 // savable reports whether a savepoint needs a new checkpoint, or returns why none can be taken now.
@@ -173,7 +193,7 @@ func (j *master) savable(ctx context.Context) (live bool, err error) {
 		return false, err
 	}
 	switch {
-	case j.life.Steady() && j.store.record.Desired == lifecycle.WantRunning && j.rollout.change == nil:
+	case j.life.Steady() && j.store.Record().Desired == lifecycle.WantRunning && j.rollout.change == nil:
 		return true, nil
 	case j.life.Phase() != lifecycle.Idle:
 		return false, status.Error(status.Unavailable, "job-not-running", "the job is changing state",

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
@@ -18,7 +19,7 @@ type outcome struct {
 // publishes the job's own outcome. It belongs to the master's goroutine.
 type upstreamGate struct {
 	handle  *Handle
-	store   *jobStore
+	store   *jobstore.Store
 	life    *lifecycle.Machine
 	events  *recorder
 	status  *jobStatus
@@ -29,10 +30,10 @@ type upstreamGate struct {
 // pending describes the upstream jobs that the job still waits for. stuck reports whether one of
 // them needs an operator.
 func (g *upstreamGate) pending() (jobs []string, stuck bool) {
-	if m := g.store.manifest; m == nil || m.Attempt > 0 {
+	if m := g.store.Manifest(); m == nil || m.Attempt > 0 {
 		return nil, false
 	}
-	job := &g.store.version().Job
+	job := &g.store.Version().Job
 	for _, name := range job.After {
 		h, problem := g.handle.env.Jobs.InNamespace(job.Namespace, name), "does not exist"
 		if h != nil {
@@ -80,8 +81,8 @@ func (g *upstreamGate) recheck(ctx context.Context) error {
 func (g *upstreamGate) endTurn() {
 	var now outcome
 	if state := g.life.State(); lifecycle.Stopped(state) {
-		now = outcome{state: state, complete: state == lifecycle.Finished && g.store.record.Exhausted}
-		if len(g.store.version().Job.After) > 0 || g.store.needsRegroup() {
+		now = outcome{state: state, complete: state == lifecycle.Finished && g.store.Record().Exhausted}
+		if len(g.store.Version().Job.After) > 0 || needsRegroup(g.store) {
 			g.status.waitingFor = ""
 		}
 	}

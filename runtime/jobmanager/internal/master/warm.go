@@ -94,7 +94,7 @@ func (r *rollout) warmAt(places []string) {
 		_, works := r.tasks.workers[to]
 		switch {
 		case from == to || !r.env.Endpoint.Reaches(to):
-		case job.State.Kind() == r.store.version().Job.State.Kind() && r.spares.standbys.Holds(to, functions.Owner(group, job.KeyGroups, len(r.tasks.placeOf))):
+		case job.State.Kind() == r.store.Version().Job.State.Kind() && r.spares.standbys.Holds(to, functions.Owner(group, job.KeyGroups, len(r.tasks.placeOf))):
 			if _, reads := w.readers[to]; !reads && !works {
 				w.readers[to] = nil // the standby may lack the new modules
 			}
@@ -111,10 +111,10 @@ func (r *rollout) warmAt(places []string) {
 
 // warmForMove starts a warm-up of the current version and requests its placement.
 func (r *rollout) warmForMove() bool {
-	if !r.warm(r.store.version(), time.Now()) {
+	if !r.warm(r.store.Version(), time.Now()) {
 		return false
 	}
-	r.demand(&wire.Reserve{Attempt: r.store.attempt, ID: r.warming.id, Move: true})
+	r.demand(&wire.Reserve{Attempt: r.store.Attempt(), ID: r.warming.id, Move: true})
 	return true
 }
 
@@ -154,18 +154,18 @@ func (r *rollout) lagging() bool {
 	if len(w.readers) == 0 || w.read == nil {
 		return len(w.readers) > 0
 	}
-	bytes, ok := r.store.manifest.Since(w.read.Number)
+	bytes, ok := r.store.Manifest().Since(w.read.Number)
 	return ok && bytes > cmp.Or(r.env.Behind, warmBytes) && w.rounds < warmRounds && w.version.Job.State.Kind() != functions.RedisState
 }
 
 func (r *rollout) round() {
-	w, read := r.warming, *r.store.manifest
-	delete(r.store.pinned, w.read)
+	w, read := r.warming, *r.store.Manifest()
+	delete(r.pinned, w.read)
 	w.read, w.rounds = &read, w.rounds+1
-	r.store.pinned[w.read] = true
+	r.pinned[w.read] = true
 	for name, groups := range w.readers {
 		w.waiting[name] = true
-		r.env.Endpoint.Send(name, &wire.Warm{Attempt: r.store.attempt, ID: w.id, Version: w.version, Groups: groups, Manifest: w.read})
+		r.env.Endpoint.Send(name, &wire.Warm{Attempt: r.store.Attempt(), ID: w.id, Version: w.version, Groups: groups, Manifest: w.read})
 	}
 	r.alarm.wakeBy(r.warmUntil())
 }
@@ -218,13 +218,13 @@ func (r *rollout) endWarmUp(workers map[string][]int) (id uint64) {
 		return 0
 	}
 	r.warming = nil
-	delete(r.store.pinned, w.read)
+	delete(r.pinned, w.read)
 	if w.change == nil && workers == nil { // a deployment releases its own slots
-		r.env.Endpoint.Send(r.env.Resources, &wire.Reserve{Attempt: r.store.attempt})
+		r.env.Endpoint.Send(r.env.Resources, &wire.Reserve{Attempt: r.store.Attempt()})
 	}
 	for name := range w.readers {
 		if workers[name] == nil {
-			r.env.Endpoint.Send(name, &wire.Warm{Attempt: r.store.attempt, ID: w.id})
+			r.env.Endpoint.Send(name, &wire.Warm{Attempt: r.store.Attempt(), ID: w.id})
 		}
 	}
 	return w.id

@@ -21,14 +21,14 @@ type versionWarnings struct {
 
 // showAttention completes a view that has its counts of dead letters.
 func (s *jobStatus) showAttention(view *api.JobView) {
-	if v := s.store.version(); s.checked.version != v.Number {
-		s.checked = versionWarnings{v.Number, attention.OfVersion(&v.Job, s.store.env.Warnings)}
+	if v := s.store.Version(); s.checked.version != v.Number {
+		s.checked = versionWarnings{v.Number, attention.OfVersion(&v.Job, s.handle.env.Warnings)}
 	}
 	warnings := slices.Clip(s.checked.list)
-	if m := s.store.manifest; m != nil {
+	if m := s.store.Manifest(); m != nil {
 		view.LateRecords = uint64(deadletter.Sum(m.Letters).Late)
 		for _, w := range m.Warnings {
-			if w.Checkpoint > s.store.record.Dismissed {
+			if w.Checkpoint > s.store.Record().Dismissed {
 				warnings = append(warnings, w)
 			}
 		}
@@ -58,11 +58,11 @@ func sameProgram(a, b *registry.Version) bool {
 // DismissWarnings hides the committed warnings of tasks until they are raised again.
 func (h *Handle) DismissWarnings(ctx context.Context) error {
 	return h.change(ctx, func(ctx context.Context, j *master) error {
-		m := j.store.manifest
+		m := j.store.Manifest()
 		if m == nil || len(m.Warnings) == 0 {
 			return nil
 		}
-		r := *j.store.record
+		r := *j.store.Record()
 		r.Dismissed = m.Number
 		return j.save(ctx, &r)
 	})
