@@ -116,7 +116,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 			r.Checkpoint, r.Millis, r.Keys, r.Messages, r.Outboxes))
 	case lifecycle.AwaitTasks:
 		j.takeover = &takeover{reports: map[string]*wire.Running{}, published: map[string]uint64{}}
-		j.status.waitingFor = "its tasks to report"
+		j.events.waitSilently("its tasks to report")
 		j.events.note(string(lifecycle.Reconciling), "a new leader is waiting for running tasks to report")
 		j.alarm.delay(j.env.Reconcile)
 	case lifecycle.DismissTasks:
@@ -167,7 +167,7 @@ func (j *master) recordAttempt(ctx context.Context) error {
 		return err
 	}
 	j.events.attemptRecorded(previous)
-	j.status.waitingFor = ""
+	j.events.stopWaiting()
 	return j.fire(ctx, lifecycle.AttemptRecorded)
 }
 
@@ -180,7 +180,8 @@ func (j *master) requestSlots() {
 // openAttempt starts routing calls to the tasks and coordinating their checkpoints.
 func (j *master) openAttempt() {
 	j.epochs.aligner, j.events.witnessed = aligner{}, true
-	j.status.waitingFor, j.tasks.since = "", time.Now()
+	j.events.stopWaiting()
+	j.tasks.since = time.Now()
 	j.epochs.assignCompaction()
 	j.handle.latest.Store(j.store.Manifest())
 	j.handle.Tasks.SetRoute(&tasklink.Route{Attempt: j.store.Attempt(), Places: j.tasks.placeOf, Groups: j.store.Version().Job.KeyGroups, Log: j.store.Log()})

@@ -109,7 +109,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	j.spares.endTurn()
 	j.paused.endTurn(ctx)
 	j.status.oldLetters.endTurn(ctx, j.handle, j.store, j.life.State())
-	j.events.flush(ctx, j.status.waitingFor)
+	j.events.flush(ctx)
 	j.handle.stopped.Store(j.status.stoppedProblem())
 	j.sleeper.endTurn(ctx)
 	j.upstream.endTurn()

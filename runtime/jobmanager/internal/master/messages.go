@@ -169,7 +169,8 @@ func (j *master) granted(ctx context.Context, places []wire.Place) {
 	}
 	j.tasks.place(places)
 	away, warm := j.tasks.disconnected(), j.rollout.endWarmUp(j.tasks.workers)
-	j.status.waitingFor, j.rollout.leftSince = "", time.Time{}
+	j.events.stopWaiting()
+	j.rollout.leftSince = time.Time{}
 	j.notify(ctx, lifecycle.SlotsGranted)
 	j.events.note(eventlog.Starting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.store.Manifest().Number, len(places)))
 	j.tasks.deploy(j.store.TakeOrphans(), warm)
@@ -182,8 +183,7 @@ func (j *master) refused(ctx context.Context, reason string) error {
 	if j.life.Phase() != lifecycle.Requesting { // a late response
 		return nil
 	}
-	j.status.waitingFor = "slots: " + reason
-	j.events.note(eventlog.Waiting, j.status.waitingFor)
+	j.events.startWaiting("slots: " + reason)
 	j.log.Warn("no slots", "err", reason)
 	if j.rollout.change != nil {
 		j.rollout.change.failure = status.Error(status.Exhausted, "no-slots", "not enough slots", reason)
@@ -196,10 +196,7 @@ func (j *master) waits(w *wire.Waiting) {
 	if j.life.Phase() != lifecycle.Requesting && j.life.Phase() != lifecycle.Deploying { // a late message
 		return
 	}
-	j.status.waitingFor = w.For
-	if w.For != "" {
-		j.events.note(eventlog.Waiting, w.For)
-	}
+	j.events.startWaiting(w.For)
 	j.log.Warn("job is waiting", "for", w.For)
 	if change := j.rollout.change; change.begun(j.store.Record()) && !change.swap {
 		view := change.view(j.store.Manifest().Number, true)

@@ -51,7 +51,7 @@ func (h *Handle) Inspect(ctx context.Context) (*Info, error) {
 		info := &Info{
 			Record: new(*s.Record()), Version: s.Version(), Log: s.Log(), Manifest: s.Manifest(),
 			State: j.life.State(), Phase: phase, Stopped: j.status.stoppedProblem(), Refused: s.Refused(),
-			NeedsSlots: phase == lifecycle.Requesting || phase == lifecycle.Waiting && j.status.waitingFor != "",
+			NeedsSlots: phase == lifecycle.Requesting || phase == lifecycle.Waiting && j.events.waitingFor != "",
 			WaitReason: j.status.waitReason(), LastError: j.status.lastError,
 			Attempt: s.Attempt(), Places: j.tasks.placeOf, FinalLoad: j.tasks.finalLoad,
 		}

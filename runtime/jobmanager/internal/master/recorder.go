@@ -31,6 +31,8 @@ type recorder struct {
 	deleted         map[string]uint64     // by topic, the last attempt that reported its deletion
 	witnessed       bool                  // this JobManager has run an attempt, or recorded the failure of one
 	finishedCleanly bool                  // the tasks published a final checkpoint; Manifest.Final is also set by a cancel
+
+	waitingFor string // what keeps the attempt from starting
 }
 
 // turn holds the values whose change needs recording.
@@ -92,8 +94,21 @@ func (r *recorder) noteResult(kind, detail string) {
 	r.pending[len(r.pending)-1].Result, r.tasks.result = r.tasks.result, nil
 }
 
+// startWaiting sets what the job waits for, and records an event about it.
+func (r *recorder) startWaiting(reason string) {
+	r.waitingFor = reason
+	if reason != "" {
+		r.note(eventlog.Waiting, reason)
+	}
+}
+
+// waitSilently is startWaiting without the event.
+func (r *recorder) waitSilently(reason string) { r.waitingFor = reason }
+
+func (r *recorder) stopWaiting() { r.waitingFor = "" }
+
 // flush ends a turn. Most turns, such as checkpoints, have nothing to record.
-func (r *recorder) flush(ctx context.Context, waitingFor string) {
+func (r *recorder) flush(ctx context.Context) {
 	now := turn{state: r.life.State(), phase: r.life.Phase()}
 	if sequence, ok := r.store.Claimed(); ok {
 		now.claim = sequence
@@ -102,7 +117,7 @@ func (r *recorder) flush(ctx context.Context, waitingFor string) {
 		return
 	}
 	if now.state != r.last.state && len(r.pending) == 0 {
-		why := waitingFor
+		why := r.waitingFor
 		if r.last.state == "" {
 			why = "the JobManager started and loaded the job"
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -43,7 +42,7 @@ func (j *master) regroup(ctx context.Context) error {
 	if r.result != nil {
 		next := j.store.Repeated()
 		r.result.Apply(next)
-		j.status.waitingFor = ""
+		j.events.stopWaiting()
 		if err := j.append(ctx, next, lifecycle.WriteFailed); err != nil {
 			return err
 		}
@@ -53,12 +52,13 @@ func (j *master) regroup(ctx context.Context) error {
 	if err := j.claim(ctx); err != nil { // makes the file names unique among JobManagers
 		return err
 	}
-	j.status.waitingFor = fmt.Sprintf("its state to be converted from %d to %d key groups", j.store.Manifest().KeyGroups, j.store.Version().Job.KeyGroups)
+	reason := fmt.Sprintf("its state to be converted from %d to %d key groups", j.store.Manifest().KeyGroups, j.store.Version().Job.KeyGroups)
 	if r.cancel == nil {
-		j.events.note(eventlog.Waiting, j.status.waitingFor)
+		j.events.startWaiting(reason)
 		r.start(ctx, j.handle, j.store)
 	} else { // for a deployment that came later
-		j.rollout.reportWaiting(j.status.waitingFor)
+		j.events.waitSilently(reason)
+		j.rollout.reportWaiting(reason)
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func (r *regrouper) start(ctx context.Context, h *Handle, s *jobstore.Store) {
 	notice := time.AfterFunc(regroupNotice, func() {
 		h.post(func(_ context.Context, j *master) error {
 			if j.life.Blocked() {
-				j.rollout.reportWaiting(j.status.waitingFor)
+				j.rollout.reportWaiting(j.events.waitingFor)
 			}
 			return nil
 		})
@@ -89,7 +89,8 @@ func (r *regrouper) start(ctx context.Context, h *Handle, s *jobstore.Store) {
 			if r.cancel, r.result = nil, result; !j.life.Blocked() || !needsRegroup(s) {
 				return nil // the next start of the job continues from here
 			}
-			if j.status.waitingFor = ""; err != nil {
+			j.events.stopWaiting()
+			if err != nil {
 				return err
 			}
 			return j.regroup(ctx)

@@ -162,8 +162,7 @@ func (s *sleeper) awaitQuota(ctx context.Context, why string) {
 	if s.retrier.cancel != nil {
 		return
 	}
-	s.status.waitingFor = "room in the quota of namespace " + s.store.Version().Job.Namespace + "; stop another job or raise the quota"
-	s.events.note(eventlog.Waiting, s.status.waitingFor)
+	s.events.startWaiting("room in the quota of namespace " + s.store.Version().Job.Namespace + "; stop another job or raise the quota")
 	s.retrier.start(ctx, s.handle.env, func(ctx context.Context) {
 		for {
 			select {
@@ -180,7 +179,7 @@ func (s *sleeper) awaitQuota(ctx context.Context, why string) {
 func (s *sleeper) setSleeping(sleeping bool) {
 	if !sleeping && s.retrier.cancel != nil {
 		s.retrier.stop()
-		s.status.waitingFor = ""
+		s.events.stopWaiting()
 	}
 	if s.sleeping != sleeping && !s.life.Done() {
 		s.sleeping = sleeping

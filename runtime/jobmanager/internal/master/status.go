@@ -38,10 +38,9 @@ type jobStatus struct {
 	oldLetters oldLetters
 	checked    versionWarnings
 
-	waitingFor string // what keeps the attempt from starting
-	lastError  string // why the last attempt ended
-	fatal      string // why the job will not be restarted
-	restarts   int
+	lastError string // why the last attempt ended
+	fatal     string // why the job will not be restarted
+	restarts  int
 
 	droppedAt time.Time // of the last event about dropped at-most-once records
 
@@ -121,7 +120,7 @@ func medianMillis(took []time.Duration) float64 {
 // progress collects what is known about the job's progress.
 func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress {
 	p := &health.Progress{
-		State: s.life.State(), LastError: s.lastError, WaitingFor: cmp.Or(s.waitingFor, s.epochs.starts.waiting(now)), Outage: s.outages.cause(),
+		State: s.life.State(), LastError: s.lastError, WaitingFor: cmp.Or(s.events.waitingFor, s.epochs.starts.waiting(now)), Outage: s.outages.cause(),
 		Delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), UnsentFor: stats.UnsentFor, LettersFull: lettersFull(s.store),
 	}
 	p.Services, p.ServicesStall = health.ServiceTrouble(stats)
@@ -150,11 +149,11 @@ func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress 
 func (s *jobStatus) waitReason() string {
 	switch {
 	case s.store.Record().Desired == lifecycle.WantRunning && !s.life.Draining():
-		return cmp.Or(s.outages.cause(), s.waitingFor, s.epochs.starts.waiting(time.Now()))
+		return cmp.Or(s.outages.cause(), s.events.waitingFor, s.epochs.starts.waiting(time.Now()))
 	case s.life.Phase() == lifecycle.Halting:
 		return "its tasks to stop"
 	case s.life.Phase() != lifecycle.Active || s.epochs.coordinator == nil:
-		return s.waitingFor
+		return s.events.waitingFor
 	case s.epochs.coordinator.Publishing():
 		return "its output to be published to " + strings.Join(s.unpublishedTo(), ", ")
 	}

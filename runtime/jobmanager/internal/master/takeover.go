@@ -65,7 +65,7 @@ func (j *master) adopt(ctx context.Context) error {
 		return err
 	}
 	t.ours = true
-	j.status.waitingFor = ""
+	j.events.stopWaiting()
 	j.notify(ctx, lifecycle.TakeoverRecorded)
 	j.tasks.adopt(places, t.trigger())
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
@@ -62,11 +61,14 @@ func (g *upstreamGate) blocked() bool {
 // report records what the job waits for, and responds to the caller of a deployment.
 func (g *upstreamGate) report() {
 	jobs, stuck := g.pending()
-	g.status.waitingFor, g.status.upstreamStuck = strings.Join(jobs, "; "), stuck
-	if g.handle.env.Jobs.Loaded() { // otherwise the upstream jobs may only seem to be missing
-		g.events.note(eventlog.Waiting, g.status.waitingFor)
+	reason := strings.Join(jobs, "; ")
+	g.status.upstreamStuck = stuck
+	if g.handle.env.Jobs.Loaded() {
+		g.events.startWaiting(reason)
+	} else { // the upstream jobs may only seem to be missing
+		g.events.waitSilently(reason)
 	}
-	g.rollout.reportWaiting(g.status.waitingFor)
+	g.rollout.reportWaiting(reason)
 }
 
 // recheck starts a blocked job if its upstream jobs are now complete.
@@ -83,7 +85,7 @@ func (g *upstreamGate) endTurn() {
 	if state := g.life.State(); lifecycle.Stopped(state) {
 		now = outcome{state: state, complete: state == lifecycle.Finished && g.store.Record().Exhausted}
 		if len(g.store.Version().Job.After) > 0 || needsRegroup(g.store) {
-			g.status.waitingFor = ""
+			g.events.stopWaiting()
 		}
 	}
 	if before := g.handle.outcome.Load(); before != nil && *before == now && !g.life.Done() {
