@@ -17,6 +17,19 @@ func TestOneOlderPeerDisablesPagedMaps(t *testing.T) {
 	}
 }
 
+func TestOneOlderEndpointOfANetworkDisablesPagedMaps(t *testing.T) {
+	n := NewNetwork()
+	n.Lacks = func(endpoint, _ string) bool { return endpoint == "older" }
+	current, older := n.Join("current"), n.Join("older")
+	if current.AllSupport(FeaturePagedMaps) {
+		t.Error("the older endpoint was ignored")
+	}
+	n.Leave(older)
+	if !current.AllSupport(FeaturePagedMaps) {
+		t.Error("the feature is off after the older endpoint has left")
+	}
+}
+
 func TestPagedMapsAreKeptOffOlderTaskManagers(t *testing.T) {
 	older, current := &Peer{Level: 1}, &Peer{Level: 1, Features: SupportedFeatures()}
 	flat, paged := &Deploy{Manifest: &checkpoint.Manifest{}}, &Deploy{Manifest: &checkpoint.Manifest{PagedMaps: true}}

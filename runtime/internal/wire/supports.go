@@ -18,8 +18,16 @@ func (h *Host) supports(to, feature string) bool {
 // AllSupport reports whether every connected process has a named feature of this release.
 func (e *Endpoint) AllSupport(feature string) bool { return e.net.allSupport(feature) }
 
-// allSupport returns true, because the endpoints of a Network are in one process.
-func (n *Network) allSupport(string) bool { return true }
+func (n *Network) allSupport(feature string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for name := range n.endpoints {
+		if !n.supports(name, feature) {
+			return false
+		}
+	}
+	return true
+}
 
 func (h *Host) allSupport(feature string) bool {
 	h.mu.Lock()
