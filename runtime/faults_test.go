@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -222,17 +221,19 @@ func TestAnAttemptThatEndsReleasesWhatItSealed(t *testing.T) {
 	})
 	c.Deploy(c.Job("job", "v1", 2))
 	c.Call("t/counter", "ann", "1")
-	var broken atomic.Bool
-	broken.Store(true)
+	ctx, cancel := context.WithCancelCause(limited(t))
+	defer cancel(nil)
 	c.Fault(func(step, name string) error {
-		if step == "write" && strings.Contains(name, "/data/") && broken.Load() {
+		if step == "write" && strings.Contains(name, "/data/") && held.Load() > 0 {
+			cancel(syscall.ENOSPC)
 			return syscall.ENOSPC
 		}
 		return nil
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer cancel()
-	_, _ = c.Tasks.Dispatch(ctx, &router.Call{Namespace: "default", Type: "t/counter", Key: []byte("ann"), Body: []byte("1")})
+	answer, err := c.Tasks.Dispatch(ctx, &router.Call{Namespace: "default", Type: "t/counter", Key: []byte("ann"), Body: []byte("1")})
+	if !errors.Is(context.Cause(ctx), syscall.ENOSPC) {
+		t.Fatalf("no write of a sealed delta failed; the call returned %+v, %v", answer, err)
+	}
 	if view, err := c.Jobs.Cancel(limited(t), "job"); err != nil || view.State != jobmanager.Canceled {
 		t.Fatalf("%+v %v", view, err)
 	}

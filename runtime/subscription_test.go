@@ -3,10 +3,12 @@ package runtime_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -18,6 +20,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/runtime/runtimetest"
 )
 
 // promptly is well below the second after which changes that nobody awaits are committed.
@@ -67,19 +70,34 @@ func TestSubscriptionSeesEveryKindOfChange(t *testing.T) {
 func TestSubscriptionNeverShowsUncommittedState(t *testing.T) {
 	for _, interval := range []time.Duration{0, time.Minute} { // the write is in a sealed epoch, or in the open one
 		liveTest(t, 0, func(c *liveCluster) {
+			var lostWrites atomic.Int64
+			note := &c.Modules["v1"][0]
+			run := note.Run
+			note.Run = func(call *runtimetest.Call) error {
+				if string(call.Value) == "text lost" {
+					lostWrites.Add(1)
+				}
+				return run(call)
+			}
 			job := c.job("v1", 1)
 			job.Checkpoints.Interval, job.Restart.Delay = interval, time.Second
 			c.Deploy(job)
 			c.Call("t/note", "a", "text safe")
 			early := c.follow(c.local(), "a/get")
 			early.expect("safe", promptly)
-			c.Fault(func(string, string) error { return syscall.EIO })
 			ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
 			defer cancel()
+			c.Fault(func(string, string) error {
+				<-ctx.Done() // an immediate error would end the attempt, and leave no uncommitted state
+				return syscall.EIO
+			})
 			for _, key := range []string{"a", "b"} {
 				go c.Tasks.Dispatch(ctx, &router.Call{Namespace: "default", Type: "t/note", Key: []byte(key), Body: []byte("text lost")})
 			}
 			early.expect(noEvent, promptly)
+			if n := lostWrites.Load(); n != 2 {
+				c.t.Fatalf("interval %v: %d uncommitted writes ran, want 2", interval, n)
+			}
 			late := c.follow(c.local(), "b/get", "Weir-Subscriptions", "/in/t/note/a/get,/in/t/note/b/get")
 			late.expect(noEvent, promptly)
 			early.expect(noEvent, promptly)
@@ -280,6 +298,7 @@ func TestEndUserStreamHidesCausesAndHasHeartbeats(t *testing.T) {
 		job := c.job("v1", 1)
 		job.HTTP.Rules = map[string]functions.AccessRule{"t/note#get": {Allow: "true", Anonymous: true}}
 		c.Deploy(job)
+		cause := io.ErrNoProgress.Error() // see showNote
 		handler, err := httpio.NewHandler(httpio.Config{EndUsers: httpio.NewEndUsers(access.EndUserConfig{Log: slog.Default()})}, c.Jobs.Call)
 		c.ok(nil, err)
 		stream, err := sse.Open(c.t.Context(), &http.Client{Transport: pipeTransport{handler}}, "http://localhost/in/t/note/a/get?fail")
@@ -287,8 +306,9 @@ func TestEndUserStreamHidesCausesAndHasHeartbeats(t *testing.T) {
 		defer stream.Close()
 		defer time.AfterFunc(100*time.Second, handler.EndStreams).Stop()
 		for _, want := range []string{"only to the job's operators", "{:", "{:", "shutting-down"} {
-			if e, err := stream.Next(); !strings.Contains(fmt.Sprint(e), want) {
-				c.t.Fatalf("got %v, %v; want %s", e, err, want)
+			e, err := stream.Next()
+			if text := fmt.Sprint(e); !strings.Contains(text, want) || strings.Contains(text, cause) {
+				c.t.Fatalf("got %v, %v; want %q without %q", e, err, want, cause)
 			}
 		}
 	})
