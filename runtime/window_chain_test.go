@@ -48,6 +48,8 @@ func forwardingWindows() runtimetest.Module {
 			if sum >= 12 {
 				c.Send("t/flow", fmt.Sprint(f.Start), fmt.Append(nil, "send t/next k ", sum))
 			}
+		case key == "one run":
+			c.Send("t/flow", fmt.Sprint(f.Start), fmt.Append(nil, "wait ", sum))
 		case key == "workflow":
 			c.Send("t/flow", fmt.Sprint(sum, f.Timing), fmt.Append(nil, "sleep; send t/next k ", sum))
 		default:

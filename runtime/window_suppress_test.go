@@ -3,11 +3,13 @@ package runtime_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
@@ -177,5 +179,52 @@ func TestAResultSurvivesAMoveFromFinalToFire(t *testing.T) {
 		j.step("from ten", "6 6", "1000")
 		j.expect("from ten 0-100/0 10")
 		j.expectRefusals("")
+	})
+}
+
+// The run sends nothing to a window, so only the workflow can report the loss.
+func TestAWorkflowRefusesAResultThatItCannotStartWith(t *testing.T) {
+	for name, test := range map[string]struct {
+		edition int
+		windows abi.Windows
+		steps   []string
+		refused int
+	}{
+		"early":     {2, earlyOf10, []string{"80 4", "81 6", "82 5"}, 1},
+		"late":      {2, tumblingOf10(50), []string{"80 4", "90", "81 11"}, 1},
+		"unchanged": {2, earlyOf10, []string{"80 15"}, 0},
+		"edition 1": {1, earlyOf10, []string{"80 4", "81 11"}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				j := newChainJob(t)
+				j.Deploy(j.forwarding(test.edition, test.windows))
+				j.step("one run", append(test.steps, "1000")...)
+				letters := j.Broker.Records("dead")
+				if len(letters) != test.refused {
+					t.Fatalf("got %d dead letters, want %d", len(letters), test.refused)
+				}
+				for _, r := range letters {
+					if cause := r.Headers[taskmanager.LetterCause]; string(r.Value) != "wait 15" || !strings.Contains(cause, "Final callback of t/sum") {
+						t.Errorf("got %q with the cause %q", r.Value, cause)
+					}
+				}
+			})
+		})
+	}
+}
+
+// The window opens again with only the 3, which a difference would turn into -7.
+func TestAReopenedWindowDoesNotFeedThroughState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newChainJob(t)
+		j.Deploy(j.forwarding(2, tumblingOf10(5)))
+		j.step("all", "5 10")
+		j.step("difference", "5 10", "30")
+		j.Deploy(j.forwarding(2, tumblingOf10(50)))
+		j.step("all", "6 3")
+		j.step("difference", "6 3", "45 12", "1000")
+		j.expect("all 0-100/0 13", "difference 0-100/0 12")
+		j.expectRefusals("opened the window again", "-7")
 	})
 }

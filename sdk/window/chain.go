@@ -26,6 +26,7 @@ type Mark struct {
 	From     uint16 // the window function
 	By       uint16 // the function that has caused the Obstacle
 	Start    int64  // of the window
+	Reopened bool   // more lateness has opened the window again, so it may have sent another result
 }
 
 // Stage is the role of a firing. Its values are stored.
@@ -45,6 +46,10 @@ const (
 
 // Previews reports whether a later firing replaces this one.
 func (s Stage) Previews() bool { return s == Preview || s == PassPreview }
+
+// Replaces reports whether a firing may be the last one that functions and workflows get, and may
+// follow others.
+func (s Stage) Replaces() bool { return s == PassPreview || s == Result }
 
 // Alone reports whether an invocation's state writes may be discarded, so that they must not be
 // combined with those of other messages.
@@ -78,6 +83,13 @@ const (
 
 // ErrEndlessPass is the failure of an invocation that continues a final pass beyond its limit.
 var ErrEndlessPass = errors.New("a window's result has passed through 32 invocations, and may be in a loop; send it from the window's Final callback")
+
+// RefusedStart returns the failure of a firing of the window function from that Replaces another, if
+// it starts a run that has a different input.
+func RefusedStart(from, workflow string) error {
+	return errors.New(workflow + " cannot start with this result of " + from + ": the key already has a run with another input, " +
+		"such as an earlier firing; start it from the Final callback of " + from + " instead of Fire (see weir help windows)")
+}
 
 // MarkOf returns the mark for the fire handler's message. A firing with the timing Cleanup is the pass.
 func MarkOf(from uint16, spec *abi.Windows, once bool, f *Firing) Mark {
@@ -167,13 +179,16 @@ func (m Mark) Decide(in Invocation) (v Verdict, err error) {
 		v.Ends = v.Probes && in.Routes&^(1<<Nowhere|1<<ToOutput) == 0
 		m = m.Obstructed(ByState, in.Function)
 	}
+	if m.Reopened && in.Wrote { // the state may hold the window's other result
+		m = m.Obstructed(ByReopening, in.Function)
+	}
 	switch {
 	case m.Stage.Previews():
 		v.Discards = m.Obstacle == NoObstacle && in.Routes&^(1<<Nowhere) == 1<<ToWindow
 		v.Taints = in.Wrote && !v.Discards && m.Obstacle != ByEdition1 // whose earlier firings changed the state too
 	case m.Stage == Pass:
 		v.Discards = m.Obstacle != NoObstacle || !feeds
-		v.Taints = in.Wrote && v.Discards && m.Obstacle != ByProbe
+		v.Taints = in.Wrote && v.Discards && m.Obstacle != ByProbe && m.Obstacle != ByReopening
 		if m.Hops == 0 && m.Obstacle == NoObstacle && in.Routes&(1<<ToFunction) != 0 {
 			return v, ErrEndlessPass
 		}
@@ -240,7 +255,7 @@ func (m Mark) Refusal(from, by, to string) string {
 	case ByLateness:
 		why, fix = ShortenedLateness, "correct that total, and delete this dead letter"
 	case ByReopening:
-		why, fix = "a longer allowed lateness has opened the window again, with a part of the contents that it has sent", "correct that total, and delete this dead letter"
+		why, fix = "a longer allowed lateness has opened the window again, without all of its earlier contents", "correct that total, and delete this dead letter"
 	}
 	return to + " cannot add this result of " + from + " exactly once: " + why + "; " + fix + " (see weir help windows)"
 }
@@ -249,22 +264,29 @@ func (m Mark) Refusal(from, by, to string) string {
 const ShortenedLateness = "the window may be incomplete, because a shorter allowed lateness has let an overlapping window expire first"
 
 // Append appends the stored form of the mark, which has its fields in order and little-endian.
+// Reopened is a bit of the first byte.
 func (m Mark) Append(b []byte) []byte {
 	le := binary.LittleEndian
-	b = append(b, byte(m.Stage), byte(m.Obstacle), m.Hops)
+	first := byte(m.Stage)
+	if m.Reopened {
+		first |= reopenedBit
+	}
+	b = append(b, first, byte(m.Obstacle), m.Hops)
 	return le.AppendUint64(le.AppendUint16(le.AppendUint16(b, m.From), m.By), uint64(m.Start))
 }
 
 // MarkBytes is the size of a stored mark.
 const MarkBytes = 15
 
+const reopenedBit = 0x80
+
 // ParseMark decodes the result of Append. It returns the zero Mark for anything else.
 func ParseMark(b []byte) Mark {
-	if len(b) != MarkBytes || Stage(b[0]) > Final {
+	if len(b) != MarkBytes || Stage(b[0]&^reopenedBit) > Final {
 		return Mark{}
 	}
 	le := binary.LittleEndian
-	return Mark{Stage(b[0]), Obstacle(b[1]), b[2], le.Uint16(b[3:]), le.Uint16(b[5:]), int64(le.Uint64(b[7:]))}
+	return Mark{Stage(b[0] &^ reopenedBit), Obstacle(b[1]), b[2], le.Uint16(b[3:]), le.Uint16(b[5:]), int64(le.Uint64(b[7:])), b[0]&reopenedBit != 0}
 }
 
 // Lag returns how far the watermark is past a window's last millisecond when the window expires.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/sdk/abi"
 	weir "github.com/weir-run/weir/sdk/go"
+	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/sdk/workflow"
 )
 
@@ -174,7 +175,11 @@ func (h *Harness) admit(m *workflow.Machine, in *message) error {
 	}
 	switch handler := string(abi.PseudoHeader(ext, abi.HeaderHandler)); handler {
 	case "":
+		conflicts := m.Run.Conflicts
 		_, err := m.Start(value, ext, h.awaitResult(in), in.abi.Time)
+		if m.Run.Conflicts > conflicts && in.mark.Stage.Replaces() {
+			return window.RefusedStart(h.functions[in.mark.From].Type, in.function)
+		}
 		return err
 	case "result":
 		return m.Attach(h.awaitResult(in))

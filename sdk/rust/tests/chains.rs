@@ -37,7 +37,9 @@ fn register(module: &mut Module) {
     ] {
         module.window(name, windows, add, merge, move |ctx, _, n| ctx.send(to, "k", n));
     }
-    module.window("t/flowing", early, add, merge, |ctx, _, n| ctx.send("t/flow", n.to_string(), n));
+    module.window("t/flowing", early, add, merge, |ctx, _, n| {
+        ctx.send("t/flow", (n % 10).to_string(), n)
+    });
     module.window("t/repeating", early, add, merge, |ctx, _, n| {
         ctx.send("t/changed", (n / 10).to_string(), n)
     });
@@ -107,7 +109,8 @@ fn only_the_last_firing_counts() -> Result<()> {
         };
         if parts[1..] == ["refused"] {
             let error = outcome.expect_err(line).to_string();
-            assert!(error.contains("t/total cannot add this result of t/"), "{line}: {error}");
+            let refusals = ["t/total cannot add this result", "t/flow cannot start with this"];
+            assert!(refusals.iter().any(|text| error.contains(text)), "{line}: {error}");
             continue;
         }
         let (outcome, mut got) = (outcome?, Vec::new());

@@ -25,7 +25,7 @@ const [early, late] = [weir.tumbling(10, { fireEarlyMs: 5 }), weir.tumbling(10, 
 weir.handleWindow("t/early", { ...sum, windows: early, fire: to("t/difference") });
 weir.handleWindow("t/shown", { ...sum, windows: late, fire: to("t/count") });
 weir.handleWindow("t/stored", { ...sum, windows: late, fire: to("t/store") });
-weir.handleWindow("t/flowing", { ...sum, windows: early, fire: (ctx, _, n) => ctx.send("t/flow", String(n), n) });
+weir.handleWindow("t/flowing", { ...sum, windows: early, fire: (ctx, _, n) => ctx.send("t/flow", String(n % 10), n) });
 weir.handleWindow("t/repeating", { ...sum, windows: early, fire: (ctx, _, n) => ctx.send("t/changed", String(Math.floor(n / 10)), n) });
 const last = weir.value("last", weir.int);
 weir.handle("t/changed", { input }, (ctx, n) => {
@@ -68,7 +68,7 @@ test("chained windows add only the last firing, and late records are kept", asyn
       else if (step === "watermark") await h.advanceWatermark(Number(at));
       else await h.produce(step, "k", value, { eventTime: Number(at) });
     };
-    if (want.at(-1) === "refused") await assert.rejects(run, /t\/total cannot add this result of t\//, want.pop());
+    if (want.at(-1) === "refused") await assert.rejects(run, /t\/(total cannot add|flow cannot start with) this result of t\//, want.pop());
     else await run();
     const fired = h.records("out").map((r) => `${r.key} ${r.value!.text()}`);
     const kept = h.lateRecords().map((r) => `late ${r.value!.text()}`);

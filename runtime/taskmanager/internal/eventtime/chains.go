@@ -47,7 +47,7 @@ func (c *Clock) noteWindows() {
 		if f.Windows.Final && f.Windows.Lateness > 0 {
 			s.Chains = s.Chains.With(wait)
 		}
-		if window.Overlaps(f.Windows) {
+		if window.Overlaps(f.Windows) || s.Plan.WindowFunctions > 1 {
 			s.Chains = s.Chains.With(checkpoint.Chain{Kind: checkpoint.ChainExpired, From: f.FullName, Lag: wait.Lag, Until: watermark})
 		}
 		for _, old := range s.Chains.Of(checkpoint.ChainWaits, f.FullName) {

@@ -205,22 +205,25 @@ func (c Chains) addedInEdition1(id uint16, f *window.Firing) bool {
 	return spec.Lateness > 0 && firstEnd(spec, f)-1+spec.Delay() <= unknown || spec.Early > 0 && f.Start <= unknown+ahead+1
 }
 
-// checkLateness obstructs the final result of a window that shares panes with others, if a change of
-// the allowed lateness has left it with only some of them.
+// checkLateness marks the final result of a window that a change of the allowed lateness has left with
+// a part of its contents. The parts of a window add up, unless it shares panes with others.
 func (c Chains) checkLateness(mark window.Mark, f *window.Firing) window.Mark {
 	spec, name := c.Scope.Plan.Functions[mark.From].Windows, c.name(mark.From)
-	if f.Timing != window.Cleanup || !window.Overlaps(spec) {
+	if f.Timing != window.Cleanup {
 		return mark
 	}
 	for _, r := range c.Scope.Chains.Of(checkpoint.ChainWaits, name) {
-		if r.Lag > window.Lag(spec) && f.End-1+r.Lag <= r.Until {
+		if window.Overlaps(spec) && r.Lag > window.Lag(spec) && f.End-1+r.Lag <= r.Until {
 			return mark.Obstructed(window.ByLateness, mark.From)
 		}
 	}
 	for _, r := range c.Scope.Chains.Of(checkpoint.ChainExpired, name) {
 		if r.Lag < window.Lag(spec) && f.End-1+r.Lag <= r.Until && r.Until < functions.EndOfTime {
-			return mark.Obstructed(window.ByReopening, mark.From)
+			mark.Reopened = true
 		}
+	}
+	if mark.Reopened && window.Overlaps(spec) {
+		return mark.Obstructed(window.ByReopening, mark.From)
 	}
 	return mark
 }

@@ -170,6 +170,14 @@ func (c Chains) EnterWorkflow(m *functions.Message) *functions.Message {
 	return c.reportEnd(m, mark, m.Target, window.ByWorkflow)
 }
 
+// RefuseStart returns an error if m, which starts a run that has another input, must not be ignored.
+func (c Chains) RefuseStart(m *functions.Message) error {
+	if mark := c.MarkOf(m); mark.Stage.Replaces() {
+		return window.RefusedStart(c.name(mark.From), c.name(m.Target))
+	}
+	return nil
+}
+
 // LeaveWorkflow returns the mark for the messages of a workflow.
 func (c Chains) LeaveWorkflow(workflow uint16) window.Mark {
 	s := c.Scope

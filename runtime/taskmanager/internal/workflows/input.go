@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore"
@@ -45,7 +46,7 @@ func (r *run) receive(m *functions.Message) (err error) {
 		if started {
 			d.Meter.Workflow(m.Target, monitor.RunStarted)
 		} else if err == nil {
-			r.noteDuplicate(machine.Run.Conflicts > conflicts)
+			err = r.noteDuplicate(machine.Run.Conflicts > conflicts)
 		}
 		return r.await(m, err)
 	case functions.WorkflowResult:
@@ -70,12 +71,18 @@ func (r *run) receive(m *functions.Message) (err error) {
 	return r.acknowledge(m, err)
 }
 
-func (r *run) noteDuplicate(conflict bool) {
+// noteDuplicate counts the start of a run that exists, and returns an error if it cannot be ignored.
+func (r *run) noteDuplicate(conflict bool) error {
 	r.driver.Meter.Workflow(r.message.Target, monitor.RunDuplicate)
-	if conflict {
-		r.driver.Meter.Workflow(r.message.Target, monitor.RunConflict)
+	if !conflict {
+		return nil
+	}
+	r.driver.Meter.Workflow(r.message.Target, monitor.RunConflict)
+	refused := windows.Chains{Scope: r.driver.Scope}.RefuseStart(&r.message)
+	if refused == nil {
 		r.warn("start-ignored", "start ignored", "this key already has a run with a different input; use a new key for each run")
 	}
+	return refused
 }
 
 func (r *run) warn(code, outcome, cause string) {

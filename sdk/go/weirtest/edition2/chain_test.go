@@ -4,6 +4,7 @@ package edition2_test
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,8 @@ import (
 	weir "github.com/weir-run/weir/sdk/go"
 	"github.com/weir-run/weir/sdk/go/weirtest"
 )
+
+var refusal = regexp.MustCompile(`^(t/total cannot add|t/flow cannot start with) this result of t/`)
 
 func sum(name string, windows weir.Windows, fire func(*weir.Call, weir.Window, int64)) {
 	weir.HandleWindow(name, windows, weir.Aggregation[int64, int64]{
@@ -39,7 +42,7 @@ func init() {
 	sum("t/early", early, to("t/difference"))
 	sum("t/shown", early.AllowedLateness(50*ms), to("t/count"))
 	sum("t/stored", early.AllowedLateness(50*ms), to("t/store"))
-	sum("t/flowing", early, func(c *weir.Call, _ weir.Window, n int64) { c.SendJSON("t/flow", fmt.Sprint(n), n) })
+	sum("t/flowing", early, func(c *weir.Call, _ weir.Window, n int64) { c.SendJSON("t/flow", fmt.Sprint(n%10), n) })
 	sum("t/repeating", early, func(c *weir.Call, _ weir.Window, n int64) { c.SendJSON("t/changed", fmt.Sprint(n/10), n) })
 	last := weir.Int64("last")
 	weir.Handle("t/changed", func(c *weir.Call, n int64) error {
@@ -116,7 +119,7 @@ func TestChainedWindowsAndLateRecords(t *testing.T) {
 		for _, r := range h.LateRecords()[late:] {
 			got = append(got, "late "+r.String())
 		}
-		if all := h.Failures(); len(all) > failures && strings.HasPrefix(all[failures].Text, "t/total cannot add this result of t/") {
+		if all := h.Failures(); len(all) > failures && refusal.MatchString(all[failures].Text) {
 			got = append(got, "refused")
 		}
 		if !slices.Equal(got, parts[1:]) {

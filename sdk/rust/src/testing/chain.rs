@@ -56,6 +56,16 @@ impl Mark {
         Self { stage: Stage::Final, from: from.to_owned(), hops: 32, obstacle: None, probe: false }
     }
 
+    /// Fails the start of a run that has another input, if this firing may replace another.
+    pub fn refuse_start(&self, workflow: &str) -> Result<()> {
+        let Self { stage: Stage::PassPreview | Stage::Result, from, .. } = self else {
+            return Ok(());
+        };
+        let why = "the key already has a run with another input, such as an earlier firing";
+        let fix = format!("start it from the final callback of {from} instead of fire");
+        Err(format!("{workflow} cannot start with this result of {from}: {why}; {fix}").into())
+    }
+
     pub fn is_pass(&self) -> bool {
         self.stage == Stage::Pass
     }

@@ -55,6 +55,8 @@ pub struct Machine {
     pub generation: usize,
     /// The event time of the message that started the run.
     pub event_time: i64,
+    /// The value of that message.
+    pub start_value: Vec<u8>,
     pub result: Option<Record>,
     /// Why the run is paused.
     pub cause: Option<String>,
@@ -85,7 +87,7 @@ fn cancellation(text: impl ToString) -> Record {
 impl Machine {
     pub fn start(&mut self, input: Record, parent: Option<Caller>, event_time: i64) {
         if self.generation == 0 {
-            self.event_time = event_time;
+            (self.event_time, self.start_value) = (event_time, input.value.clone());
             (self.generation, self.parent) = (1, parent);
             self.inbox.push(Record { kind: record::START, ..input });
         }

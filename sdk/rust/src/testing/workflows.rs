@@ -276,7 +276,7 @@ impl Harness {
 
 /// Implements the handlers of a workflow type.
 fn handle(run: &mut Machine, delivery: Delivery, outcome: &mut Outcome) -> Result<()> {
-    let (caller, Delivery { from, to, time, input, .. }) = (delivery.caller(), delivery);
+    let (caller, Delivery { from, to, time, input, mark, .. }) = (delivery.caller(), delivery);
     let (workflow, handler, query) = http::split_target(&to.0);
     let content =
         if query.is_empty() { input } else { input.header(":query", query) }.to_record(200);
@@ -287,6 +287,9 @@ fn handle(run: &mut Machine, delivery: Delivery, outcome: &mut Outcome) -> Resul
         ))
     };
     match (handler, handler.strip_prefix("signal.")) {
+        ("", _) if run.generation > 0 && run.start_value != content.value => {
+            mark.map_or(Ok(()), |mark| mark.refuse_start(workflow))?;
+        }
         ("", _) => run.start(content, caller.clone(), time),
         (_, None) if run.generation == 0 => return refuse(404, "has not started"),
         ("result", _) => {}

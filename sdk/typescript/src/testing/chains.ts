@@ -138,6 +138,13 @@ export class Chains {
     this.workflows.set(type, obstructed({ stage: "final", from: mark.from, hops: 0 }, why));
   }
 
+  /** Throws if a firing that may replace another starts a run that has a different input. */
+  checkStart({ type, value, mark }: Message, input?: Uint8Array): void {
+    if (!input || (mark?.stage !== "passPreview" && mark?.stage !== "result") || input.join() === (value ?? []).join()) return;
+    const why = "the key already has a run with another input, such as an earlier firing";
+    throw new Error(`${type} cannot start with this result of ${mark.from}: ${why}; start it from the final callback of ${mark.from} instead of fire`);
+  }
+
   /** Reports whether the failure of a message matters. That of a pass does only if it may lead to a window. */
   reports({ mark }: Message): boolean {
     return mark?.stage !== "pass" || (!mark.probe && this.feeding.has(mark.from));

@@ -51,6 +51,8 @@ export class Machine {
   cause?: string;
   /** The event time of the message that started the run. */
   eventTime = 0;
+  /** The value of that message. */
+  startValue?: Uint8Array;
   steps = 0;
   readonly open = new Map<number, OpenStep>();
   private journal!: Journal;
@@ -75,6 +77,7 @@ export class Machine {
     if (this.status === "pending") {
       this.parent = caller;
       this.eventTime = eventTime;
+      this.startValue = input.value ?? new Uint8Array();
       this.begin(input);
     }
     this.attach(caller);

@@ -75,7 +75,10 @@ export class Workflows {
     const { type, handler, query } = splitTarget(target);
     const run = this.machine(type, key);
     const content = { value, valueType, source, headers: query ? [...headers, [":query", encodeKey(query)] satisfies Header] : headers };
-    if (handler === undefined) return run.start(content, caller, eventTime);
+    if (handler === undefined) {
+      this.world.chains.checkStart(message, run.startValue);
+      return run.start(content, caller, eventTime);
+    }
     const signal = /^signal\.([\w.-]{1,200})$/.exec(handler)?.[1];
     if (!signal && run.status === "pending") throw new TerminalError(404, `run ${text(key)} of ${type} has not started`);
     if (handler === "result") return run.attach(caller);
