@@ -11,8 +11,8 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -205,7 +205,7 @@ func (x *Executor) letterOf(m *functions.Message, cause string) *output.Letter {
 	name, key := functions.UserAddress(function.Name, m.Key)
 	letter := output.Letter{
 		Topic: function.DeadLetter, Cluster: x.scope.Plan.DeadLetterCluster, Key: key, Value: m.Value, Ext: output.Headers(m.Ext), Cause: cause, Where: output.Origin(m.Ext),
-		Function: name.String(), Address: string(key), Attempts: int(m.Attempts), Kept: windows.KeptID(m) != 0, Message: new(*m), // a copy, so that m does not escape
+		Function: name.String(), Address: string(key), Attempts: int(m.Attempts), Kept: firings.KeptID(m) != 0, Message: new(*m), // a copy, so that m does not escape
 		Idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), ValueType: string(functions.Ext(m.Ext, functions.TagType)),
 	}
 	if functions.Ext(m.Ext, functions.TagTombstone) != nil {

@@ -5,7 +5,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/stepresult"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -14,12 +14,12 @@ import (
 
 // answerCaller sends a response from the address of m to a return address.
 func (a *applier) answerCaller(m *functions.Message, caller []byte, answer router.Answer) {
-	result := workflows.ResultOf(&answer)
+	result := stepresult.FromAnswer(&answer)
 	a.resolve(m, caller, &result)
 }
 
 func (a *applier) resolve(m *functions.Message, caller []byte, result *abi.Record) {
-	out, ok := workflows.ResultMessage(m, caller, result, a.ext[:0])
+	out, ok := stepresult.Message(m, caller, result, a.ext[:0])
 	if !ok {
 		a.output.LogFailure("cannot deliver the result of a workflow's call, because its return address is corrupt")
 		return

@@ -6,9 +6,9 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
@@ -58,6 +58,6 @@ func uncountLate(s *scope.Scope, m *functions.Message) {
 func countsAsLate(s *scope.Scope, m *functions.Message) bool {
 	return m.Time <= s.Watermark(m.Target) && s.Plan.Functions[m.Target].EventTime != nil &&
 		m.Attempts == 0 && m.Kind != functions.KindMigrate && (m.Sender != m.Target || string(m.SenderKey) != string(m.Key)) &&
-		(s.Plan.Functions[m.Target].Windows == nil || !windows.IsFiring(m)) &&
-		windows.Chains{Scope: s}.MarkOf(m).Stage != window.Pass
+		(s.Plan.Functions[m.Target].Windows == nil || !firings.IsFiring(m)) &&
+		firings.Chains{Scope: s}.MarkOf(m).Stage != window.Pass
 }

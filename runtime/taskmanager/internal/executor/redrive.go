@@ -4,16 +4,16 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
 // noteLateOutput records that the request m is a redrive whose output a window will drop. The
 // window may be in another task, but all tasks share the committed watermarks.
 func (a *applier) noteLateOutput(m, out *functions.Message, op *effect) {
-	if op.Kind == abi.Send && keyed.Redriven(m) && windows.AddsToPane(out) && windows.DropsAsLate(a.scope, out.Target, out.Time) &&
-		!windows.KeepsAsLate(a.scope, out.Target, out.Time) { // the late record then replaces the letter
+	if op.Kind == abi.Send && keyed.Redriven(m) && firings.AddsToPane(out) && firings.DropsAsLate(a.scope, out.Target, out.Time) &&
+		!firings.KeepsAsLate(a.scope, out.Target, out.Time) { // the late record then replaces the letter
 		a.noteLate(m)
 	}
 }

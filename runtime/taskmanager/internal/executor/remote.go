@@ -5,9 +5,9 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore"
@@ -75,7 +75,7 @@ func (h *remoteHost) apply(messages []functions.Message, writes []statestore.Ent
 	x.scope.Stats.Invocations.Add(uint64(len(messages)))
 	x.meter.CalledRemote(last.Target, len(messages))
 	x.timers.Recycle()
-	if mark := (windows.Chains{Scope: x.scope}).Inherited(last); mark.Stage != window.Unmarked {
+	if mark := (firings.Chains{Scope: x.scope}).Inherited(last); mark.Stage != window.Unmarked {
 		discards, err := a.screen(last, 0, mark, len(writes) > 0)
 		if err != nil {
 			return err

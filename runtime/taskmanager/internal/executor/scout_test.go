@@ -1,8 +1,6 @@
 package executor
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestAScoutThatCostsMoreThanItSparesIsLeftOutForAWhile(t *testing.T) {
 	var s scout

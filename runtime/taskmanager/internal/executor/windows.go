@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore"
@@ -63,7 +64,7 @@ func (x *Executor) screenGroup(b *invocation, group, first int) (discarded bool,
 	for n := range b.result.Done() {
 		m := &b.Messages[at]
 		at = b.Next[at]
-		mark := windows.Chains{Scope: x.scope}.Inherited(m)
+		mark := firings.Chains{Scope: x.scope}.Inherited(m)
 		if mark.Stage == window.Unmarked {
 			continue
 		}
@@ -93,7 +94,7 @@ func (x *Executor) changesState(writes []statestore.Entry) bool {
 
 // screen marks or removes the staged ops of m, which is the nth message of its group.
 func (a *applier) screen(m *functions.Message, n int, mark window.Mark, wrote bool) (discards bool, err error) {
-	chains, in := windows.Chains{Scope: a.scope}, window.Invocation{Function: m.Target, Wrote: wrote}
+	chains, in := firings.Chains{Scope: a.scope}, window.Invocation{Function: m.Target, Wrote: wrote}
 	byMessage := func(e effect, n int) int { return e.Message - n }
 	from, _ := slices.BinarySearchFunc(a.effects, n, byMessage)
 	to, _ := slices.BinarySearchFunc(a.effects, n+1, byMessage)
@@ -151,7 +152,7 @@ func (a *applier) routeOf(e *effect) window.Route {
 // addMark adds the mark of an op to its link, which is then valid until the next call.
 func (a *applier) addMark(op *effect) {
 	if op.mark.Stage != window.Unmarked {
-		a.marked = windows.AppendMark(append(a.marked[:0], op.link...), op.mark)
+		a.marked = firings.AppendMark(append(a.marked[:0], op.link...), op.mark)
 		op.link = a.marked
 	}
 }

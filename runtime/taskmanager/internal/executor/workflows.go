@@ -5,8 +5,8 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -53,7 +53,7 @@ func (h *workflowHost) extract(module int) error {
 		m, to := &b.Messages[i], &b.Batch
 		if h.scope.Plan.Functions[m.Target].Workflow != nil {
 			to = &h.inputs
-			h.applier.deliverIfAny(windows.Chains{Scope: h.scope}.EnterWorkflow(m))
+			h.applier.deliverIfAny(firings.Chains{Scope: h.scope}.EnterWorkflow(m))
 		}
 		to.Add(m, functions.Hash(m.Key))
 	}
@@ -125,7 +125,7 @@ func (h *workflowHost) ApplyNext(m *functions.Message, link []byte) {
 	case abi.Request:
 		h.applier.request(m, op)
 	default:
-		op.mark = windows.Chains{Scope: h.scope}.LeaveWorkflow(m.Target)
+		op.mark = firings.Chains{Scope: h.scope}.LeaveWorkflow(m.Target)
 		h.applier.addMark(op)
 		h.applier.send(m, op, m.Time)
 	}

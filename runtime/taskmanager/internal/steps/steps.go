@@ -12,13 +12,13 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -276,7 +276,7 @@ func InheritedExt(ext []byte) []byte {
 func (c *Chain) Success(m *functions.Message) router.Answer {
 	answer := router.Answer{Status: http.StatusNoContent}
 	late := func(e Element) bool {
-		return slices.ContainsFunc(c.route.Targets, func(target uint16) bool { return windows.DropsAsLate(c.scope, target, e.Time) })
+		return slices.ContainsFunc(c.route.Targets, func(target uint16) bool { return firings.DropsAsLate(c.scope, target, e.Time) })
 	}
 	switch {
 	case !keyed.Redriven(m) || len(c.route.Targets) == 0:

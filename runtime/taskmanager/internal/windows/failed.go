@@ -11,38 +11,14 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
 
-const (
-	// letterBytes limits the firing that a dead letter contains. It is half of Kafka's default
-	// record limit.
-	letterBytes = 512 << 10
-	// stateRoom is the room in a call for the key's other states.
-	stateRoom = 2 << 20
-)
-
-// IsFiring reports whether a message for a window function goes to its fire handler.
-func IsFiring(m *functions.Message) bool { return hasHandler(m, abi.HandlerFire) }
-
-func hasHandler(m *functions.Message, name string) bool {
-	return string(abi.PseudoHeader(m.Ext, abi.HeaderHandler)) == name
-}
-
-// KeptID returns the ID of the kept firing that m refers to, or 0.
-func KeptID(m *functions.Message) int64 {
-	text := abi.PseudoHeader(m.Ext, deadletter.HeaderKept)
-	if text == nil || !IsFiring(m) {
-		return 0
-	}
-	id, err := strconv.ParseInt(string(text), 10, 64)
-	if err != nil || id < 1 || id > window.MaxKeptID {
-		return 0
-	}
-	return id
-}
+// stateRoom is the room in a call for the key's other states.
+const stateRoom = 2 << 20
 
 // keep stores a firing in the window state, and makes m refer to it.
 func (w *Driver) keep(o *window.Operator, m *functions.Message) error {
@@ -81,7 +57,7 @@ func (w *Driver) RefuseRedrive(m *functions.Message, problem, title string) erro
 // incomplete reports whether m would give the final callback contents that may lack panes.
 func (w *Driver) incomplete(m *functions.Message) bool {
 	mark := w.chains.MarkOf(m)
-	return mark.Stage == window.Final && mark.Obstacle == window.ByLateness && IsFiring(m) && !keyed.Redriven(m)
+	return mark.Stage == window.Final && mark.Obstacle == window.ByLateness && firings.IsFiring(m) && !keyed.Redriven(m)
 }
 
 // admit reports whether a firing can run, and dead-letters it otherwise.
@@ -108,22 +84,22 @@ func (w *Driver) Failed(m *functions.Message, terminal bool) (ignore bool, err e
 		return true, nil
 	}
 	last := terminal || int(m.Attempts)+1 >= w.task.Scope.Plan.Functions[m.Target].Retry.Attempts
-	if w.chains.failed(m, last) {
+	if w.chains.Failed(m, last) {
 		return true, nil
 	}
 	o := w.openAddress(m, functions.Hash(m.Key))
-	if o == nil || !IsFiring(m) {
+	if o == nil || !firings.IsFiring(m) {
 		return false, nil
 	}
-	if id := KeptID(m); last && w.task.Output.DryRun != nil { // a shadow's letters cannot be redriven
+	if id := firings.KeptID(m); last && w.task.Output.DryRun != nil { // a shadow's letters cannot be redriven
 		return false, w.release(o, id)
 	} else if id == 0 {
-		if keyed.Redriven(m) || len(m.Value) <= letterBytes && !(last && o.Kept().Replaceable(m.Value)) {
+		if keyed.Redriven(m) || len(m.Value) <= firings.LetterBytes && !(last && o.Kept().Replaceable(m.Value)) {
 			return false, nil
 		}
 		err = w.keep(o, m)
 	}
-	if len(m.Value) > letterBytes { // not JSON, so that no fire handler can take it for a window
+	if len(m.Value) > firings.LetterBytes { // not JSON, so that no fire handler can take it for a window
 		head, _, _ := bytes.Cut(m.Value[:256], []byte(`,"parts"`))
 		m.Value = fmt.Appendf(nil, "window %s}: its %d bytes are kept in the key's state", head, len(m.Value))
 	}
@@ -144,5 +120,5 @@ func (w *Driver) release(o *window.Operator, id int64) error {
 // there is one. No batch may be running.
 func (w *Driver) ReleaseFiring(m *functions.Message) error {
 	defer w.store.memory.Recycle()
-	return w.release(w.openAddress(m, functions.Hash(m.Key)), KeptID(m))
+	return w.release(w.openAddress(m, functions.Hash(m.Key)), firings.KeptID(m))
 }

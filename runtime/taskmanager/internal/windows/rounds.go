@@ -7,8 +7,8 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
@@ -19,7 +19,7 @@ import (
 func (w *Driver) Run(module int) error {
 	if !w.began {
 		w.began = true
-		w.chains.begin()
+		w.chains.Begin()
 	}
 	b := w.task.Executor.Batch(module)
 	w.pending = *b
@@ -65,7 +65,7 @@ func (w *Driver) takeRound(b *batch.Batch, g *batch.Group, left uint64) (taken u
 		switch mark := w.chains.MarkOf(m); {
 		case o == nil && !mark.Stage.Alone():
 			b.Add(m, g.Hash)
-		case o == nil || !AddsToPane(m) || !w.accepts(o, m, mark):
+		case o == nil || !firings.AddsToPane(m) || !w.accepts(o, m, mark):
 			if b.Has(m, g.Hash) {
 				return taken
 			}
@@ -100,7 +100,7 @@ func (w *Driver) accepts(o *window.Operator, m *functions.Message, mark window.M
 	case mark.Stage > window.Repeated:
 		return !o.Late(t) && !o.PartlyExpired(t)
 	case mark.Stage != window.Unmarked:
-		w.chains.added(mark)
+		w.chains.NoteAdded(mark)
 	}
 	if mark.Stage == window.Repeated {
 		w.warnings.chained(mark.From, m)
@@ -126,16 +126,16 @@ func (w *Driver) takeAlone(b *batch.Batch, o *window.Operator, m *functions.Mess
 // firing. It reports whether there is a message to deliver.
 func (w *Driver) rewrite(o *window.Operator, m *functions.Message) (bool, error) {
 	switch mark := w.chains.MarkOf(m); {
-	case !AddsToPane(m):
+	case !firings.AddsToPane(m):
 	case mark.Obstacle != window.NoObstacle:
-		return false, w.task.Executor.DeadLetter(m, w.chains.refuse(mark, m.Target))
+		return false, w.task.Executor.DeadLetter(m, w.chains.Refuse(mark, m.Target))
 	case mark.Stage.Previews() && m.Kind == functions.KindSend: // sent before the function had windows
 		return false, nil
 	default:
 		w.divertLate(m)
 		return true, nil
 	}
-	if id := KeptID(m); id != 0 {
+	if id := firings.KeptID(m); id != 0 {
 		if found, err := w.expand(o, m, id); !found {
 			return false, err
 		}
@@ -157,19 +157,19 @@ func (w *Driver) expire(o *window.Operator, m *functions.Message) (bool, error) 
 		return false, fmt.Errorf("key group %d: corrupt window timer", w.store.group)
 	}
 	if timer.Action == window.Cleanup {
-		o.Finals = o.Finals || w.chains.closedInEdition2(m.Target, timer.At)
+		o.Finals = o.Finals || w.chains.ClosedInEdition2(m.Target, timer.At)
 	}
 	f := o.Expire(timer)
 	if len(f.Parts) == 0 {
 		return false, nil
 	}
 	final := *m
-	mark, needed := w.chains.firingMark(m.Target, &f)
+	mark, needed := w.chains.FiringMark(m.Target, &f)
 	if needed {
 		w.address(m, f, f.Timing%window.Cleanup, mark) // a pass is on time
 	}
 	if o.Spec.Final && f.Last(o.Spec) {
-		w.address(&final, f, window.Cleanup, w.chains.finalMark(m.Target, &f))
+		w.address(&final, f, window.Cleanup, w.chains.FinalMark(m.Target, &f))
 		if err := w.queueFinal(o, &final); err != nil {
 			return false, err
 		}
@@ -188,14 +188,14 @@ func (w *Driver) address(m *functions.Message, f window.Firing, timing window.Ac
 	m.Time, m.Value, m.Ext = f.Time(), s.memory[at:], fireExt
 	if mark.Stage != window.Unmarked {
 		at = len(s.memory)
-		s.memory = AppendMark(append(s.memory, fireExt...), mark)
+		s.memory = firings.AppendMark(append(s.memory, fireExt...), mark)
 		m.Ext = slices.Clip(s.memory[at:])
 	}
 }
 
 // queueFinal delivers the message for the final callback, which follows the window's last firing.
 func (w *Driver) queueFinal(o *window.Operator, m *functions.Message) error {
-	if len(m.Value) > letterBytes {
+	if len(m.Value) > firings.LetterBytes {
 		if err := w.keep(o, m); err != nil {
 			return err
 		}
@@ -261,7 +261,7 @@ func (w *Driver) divertLate(m *functions.Message) {
 	s, at := w.task.Scope, len(w.store.memory)
 	if !keyed.Redriven(m) { // a redrive reports its own outcome, and may be repeated
 		s.Totals.AddLate(string(s.Plan.Functions[m.Target].NameBytes), 1)
-		if w.keepsLate(m) && !w.task.Executor.KeepLate(m, "late for its window: "+lateness(s, m)+w.chains.lateAdvice(m)) {
+		if w.keepsLate(m) && !w.task.Executor.KeepLate(m, "late for its window: "+firings.WhyLate(s, m)+w.chains.LateAdvice(m)) {
 			s.Totals.AddLateNotKept(string(s.Plan.Functions[m.Target].NameBytes), 1)
 			w.warnings.droppedLate(m, "it is not kept, because the late records are at their limit; redrive or delete them with weir dlq")
 		}
@@ -280,22 +280,8 @@ func (w *Driver) keepsLate(m *functions.Message) bool {
 // window function has that handler, and older modules do not declare whether it is the user's. The
 // invocation's writes start at index first.
 func (w *Driver) dropped(spec *abi.Windows, m *functions.Message, first int) bool {
-	return hasHandler(m, abi.HandlerLate) && !spec.HandlesLate &&
+	return firings.IsLate(m) && !spec.HandlesLate &&
 		len(*w.task.Writes) == first && !w.task.Executor.HasEffects()
-}
-
-// DropsAsLate reports whether a function drops a message with this event time because its windows
-// have expired. It reads no state, so it cannot see an open session that reaches back to that time.
-func DropsAsLate(s *scope.Scope, target uint16, eventTime int64) bool {
-	o := window.Operator{Spec: s.Plan.Functions[target].Windows, Watermark: s.Watermark(target)}
-	return o.Spec != nil && (!o.Spec.HandlesLate && o.Expired(o.Time(eventTime)) || o.PartlyExpired(o.Time(eventTime)))
-}
-
-// KeepsAsLate reports whether a message that DropsAsLate becomes a late record.
-func KeepsAsLate(s *scope.Scope, target uint16, eventTime int64) bool {
-	f := &s.Plan.Functions[target]
-	o := window.Operator{Spec: f.Windows, Watermark: s.Watermark(target)}
-	return f.Edition.KeepsLateRecords() && !o.Spec.HandlesLate && o.Expired(o.Time(eventTime))
 }
 
 // notePartlyLate records a redrive that joins an open window, but also belongs to an expired one.

@@ -2,10 +2,9 @@ package windows
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -46,7 +45,7 @@ func (w *warnings) droppedLate(m *functions.Message, advice string) {
 	if m.Sender != functions.NoSender {
 		outcome += " from " + w.name(m.Sender)
 	}
-	cause := fmt.Sprintf("%s; %s (logged once a minute; see weir help windows)", lateness(w.task.Scope, m), advice)
+	cause := fmt.Sprintf("%s; %s (logged once a minute; see weir help windows)", firings.WhyLate(w.task.Scope, m), advice)
 	w.task.Output.Raise("late-dropped", w.name(m.Target), string(m.Key), outcome, cause)
 	if log {
 		w.task.Output.LogToJob(abi.LogWarn, w.name(m.Target), string(m.Key), outcome, cause)
@@ -71,14 +70,3 @@ func (w *warnings) chained(from uint16, m *functions.Message) {
 func (w *warnings) name(function uint16) string {
 	return w.task.Scope.Plan.Functions[function].Name.String()
 }
-
-// lateness explains why a message is late.
-func lateness(s *scope.Scope, m *functions.Message) string {
-	watermark := "the input has ended"
-	if at := s.Watermark(m.Target); at < functions.EndOfTime {
-		watermark = "the watermark is " + formatTime(at)
-	}
-	return "its event time is " + formatTime(m.Time) + ", and " + watermark
-}
-
-func formatTime(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339Nano) }

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -70,8 +71,8 @@ type Driver struct {
 	bridges  []functions.Message // for the sessions that the current round has joined
 	merging  *merge              // nil unless the current call is one
 	warnings warnings
-	chains   Chains
-	began    bool // Run has called Chains.begin
+	chains   firings.Chains
+	began    bool // Run has called Chains.Begin
 
 	// These fields describe the current call.
 	adding uint64                         // a bit for each group that adds to a pane
@@ -83,7 +84,7 @@ type Driver struct {
 func New(c Config) *Driver {
 	w := &Driver{task: c}
 	w.warnings = warnings{task: &w.task, last: map[warningKey]warningTimes{}}
-	w.chains = Chains{c.Scope}
+	w.chains = firings.Chains{Scope: c.Scope}
 	w.store.task = &w.task
 	return w
 }
@@ -110,11 +111,6 @@ func (w *Driver) openAddress(m *functions.Message, hash uint64) *window.Operator
 	return o
 }
 
-// AddsToPane reports whether a message for a window function goes to its default handler.
-func AddsToPane(m *functions.Message) bool {
-	return m.Kind != functions.KindMigrate && abi.PseudoHeader(m.Ext, abi.HeaderHandler) == nil
-}
-
 // Read reads a batch's states, with the accumulators of its panes.
 func (w *Driver) Read(b *batch.Batch, entries []statestore.Entry) error {
 	at := 0
@@ -122,12 +118,12 @@ func (w *Driver) Read(b *batch.Batch, entries []statestore.Entry) error {
 	for i := range b.NumGroups {
 		g := &b.Groups[i]
 		f := &w.task.Scope.Plan.Functions[g.Target]
-		if o := w.open(b, g); o != nil && AddsToPane(b.First(g)) {
+		if o := w.open(b, g); o != nil && firings.AddsToPane(b.First(g)) {
 			w.adding |= 1 << i
 			w.panes[i].Number, w.slots[i] = o.Locate(o.Time(b.First(g).Time)), at+f.WindowState
 			w.store.locate(&entries[w.slots[i]], window.ID{Pane: w.panes[i].Number})
 		}
-		if w.chains.blank(b.First(g)) {
+		if w.chains.Blank(b.First(g)) {
 			b.Blank |= 1 << i
 		}
 		at += len(f.Reads)
@@ -202,7 +198,7 @@ func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
 
 // stageHandler is stage for a message that a named handler has accepted.
 func (w *Driver) stageHandler(o *window.Operator, m *functions.Message, accumulator []byte, first int) error {
-	switch id := KeptID(m); {
+	switch id := firings.KeptID(m); {
 	case id != 0:
 		o.Kept().Release(id)
 	case w.merging != nil && len(accumulator) > 0 && len(accumulator) <= maxPaneBytes:

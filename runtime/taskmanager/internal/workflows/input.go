@@ -11,10 +11,11 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/stepresult"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore"
@@ -30,8 +31,8 @@ func (r *run) receive(m *functions.Message) (err error) {
 	d, machine := r.driver, &r.machine
 	r.message = *m
 	r.message.Kind = functions.KindSend
-	if step := functions.Ext(m.Ext, held.TagStep); len(step) == resultBytes {
-		machine.Resolve(parseResult(m, step))
+	if step := functions.Ext(m.Ext, held.TagStep); len(step) == stepresult.TagBytes {
+		machine.Resolve(stepresult.Parse(m, step))
 		return nil
 	}
 	if caller := functions.Ext(m.Ext, held.TagCancel); caller != nil {
@@ -78,7 +79,7 @@ func (r *run) noteDuplicate(conflict bool) error {
 		return nil
 	}
 	r.driver.Meter.Workflow(r.message.Target, monitor.RunConflict)
-	refused := windows.Chains{Scope: r.driver.Scope}.RefuseStart(&r.message)
+	refused := firings.Chains{Scope: r.driver.Scope}.RefuseStart(&r.message)
 	if refused == nil {
 		r.warn("start-ignored", "start ignored", "this key already has a run with a different input; use a new key for each run")
 	}

@@ -1,94 +1,13 @@
 package workflows
 
 import (
-	"encoding/binary"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/sdk/abi"
 )
-
-var le = binary.LittleEndian
-
-const (
-	stepBytes    = 8 + 4
-	callerHeader = stepBytes + 2
-	resultBytes  = stepBytes + 2 + 1
-)
-
-// appendCaller appends an extension with the return address of a step of the run at m's address.
-func appendCaller(ext []byte, tag functions.Tag, m *functions.Message, run uint64, step uint32) []byte {
-	var room [128]byte
-	return functions.AppendExt(ext, tag, append(le.AppendUint16(le.AppendUint32(le.AppendUint64(room[:0], run), step), m.Target), m.Key...))
-}
-
-func appendStep(ext []byte, run uint64, step uint32, status uint16, flags uint8) []byte {
-	var room [resultBytes]byte
-	return functions.AppendExt(ext, held.TagStep, append(le.AppendUint16(le.AppendUint32(le.AppendUint64(room[:0], run), step), status), flags))
-}
-
-// ResultMessage returns the message that brings a result from the address of m to a return address.
-// It appends the extensions to ext. ok is false if the return address is corrupt.
-func ResultMessage(m *functions.Message, caller []byte, result *abi.Record, ext []byte) (_ functions.Message, ok bool) {
-	if len(caller) <= callerHeader {
-		return functions.Message{}, false
-	}
-	ext = appendStep(ext, le.Uint64(caller), le.Uint32(caller[8:]), result.Status, result.Flags)
-	if result.Flags&abi.FlagFailed != 0 {
-		ext = abi.AppendHeader(ext, abi.HeaderError, result.Aux)
-	}
-	return functions.Message{
-		Target: le.Uint16(caller[stepBytes:]), Key: caller[callerHeader:], Sender: functions.NoSender, Kind: functions.KindSend,
-		Time: m.Time, Value: result.Value, Ext: appendHTTPHeaders(ext, result.Ext),
-	}, true
-}
-
-func appendHTTPHeaders(to, ext []byte) []byte {
-	for name, value := range functions.HTTPHeaders(ext) {
-		to = abi.AppendHeader(to, name, value)
-	}
-	return to
-}
-
-// parseResult decodes a message from ResultMessage, a timer or a service, whose held.TagStep is step.
-func parseResult(m *functions.Message, step []byte) (run uint64, result abi.Record) {
-	result = abi.Record{
-		Step: le.Uint32(step[8:]), Status: le.Uint16(step[stepBytes:]), Flags: step[resultBytes-1],
-		Value: m.Value, Aux: abi.PseudoHeader(m.Ext, abi.HeaderError), Ext: appendHTTPHeaders(nil, m.Ext),
-	}
-	if text := abi.PseudoHeader(m.Ext, abi.HeaderStatus); text != nil {
-		status, _ := strconv.Atoi(string(text)) // package outbound wrote it
-		result.Status = uint16(status)
-	}
-	if result.Aux != nil {
-		result.Flags |= abi.FlagFailed
-	}
-	return le.Uint64(step), result
-}
-
-// maxErrorBytes limits the part of a response body that becomes an error text.
-const maxErrorBytes = 4 << 10
-
-// ResultOf converts a function's response to the result of a call.
-func ResultOf(answer *router.Answer) abi.Record {
-	result := abi.Record{Status: uint16(answer.Status), Value: answer.Body}
-	for _, h := range answer.Header {
-		result.Ext = abi.AppendHeader(result.Ext, h[0], h[1])
-	}
-	switch {
-	case answer.Problem != nil:
-		result.Flags, result.Aux = abi.FlagFailed, []byte(answer.Problem.Detail)
-	case answer.Status >= http.StatusBadRequest && len(answer.Body) == 0:
-		result.Flags, result.Aux = abi.FlagFailed, []byte("the function responded with status "+strconv.Itoa(answer.Status))
-	case answer.Status >= http.StatusBadRequest:
-		result.Flags, result.Aux = abi.FlagFailed, answer.Body[:min(len(answer.Body), maxErrorBytes)]
-	}
-	return result
-}
 
 // answerOf converts the result of a run to an HTTP response.
 func answerOf(result *abi.Record) router.Answer {

@@ -2,6 +2,7 @@ package workflows
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/stepresult"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
@@ -93,10 +95,10 @@ func (r *run) Check(c *abi.Record) (child bool, err error) {
 		if child, err = r.checkCallee(c); err != nil {
 			return false, fmt.Errorf("call to %.600s: %w", c.Name, err)
 		}
-		d.memory = appendCaller(d.memory, held.TagCaller, &r.message, id, c.Step)
+		d.memory = stepresult.AppendCaller(d.memory, held.TagCaller, &r.message, id, c.Step)
 	case abi.RecordRequest:
 		op.Kind, op.Type = abi.Request, c.Aux
-		d.memory = appendStep(d.memory, id, c.Step, 0, 0)
+		d.memory = stepresult.AppendStep(d.memory, id, c.Step, 0, 0)
 	case abi.RecordEmit:
 		op.Kind, op.Topic, op.NoKey, op.NoValue = abi.Egress, c.Aux, c.Flags&abi.NoKey != 0, c.Flags&abi.NoValue != 0
 	case abi.RecordReturn:
@@ -132,7 +134,7 @@ func (r *run) Apply(_ uint64, c *abi.Record) { r.driver.Executor.ApplyNext(&r.me
 
 func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	d, m := r.driver, &r.message
-	d.ext = appendStep(d.ext[:0], run, step, 0, 0)
+	d.ext = stepresult.AppendStep(d.ext[:0], run, step, 0, 0)
 	*d.Writes = append(*d.Writes, d.Timers.Schedule(r.group, &timers.Delayed{Due: due, Token: timerToken(step), Message: functions.Message{
 		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: d.ext,
 	}}))
@@ -152,7 +154,7 @@ func (r *run) CancelChild(run uint64, p *workflow.Pending) {
 	name, _, _ := bytes.Cut(p.Name, []byte("#"))
 	d.Executor.Deliver(functions.Message{
 		Target: d.Scope.Plan.IDs[string(name)], Key: p.Key, Sender: m.Target, SenderKey: m.Key, Kind: functions.KindSend, Time: m.Time,
-		Ext: appendCaller(nil, held.TagCancel, m, run, p.Step),
+		Ext: stepresult.AppendCaller(nil, held.TagCancel, m, run, p.Step),
 	})
 }
 
@@ -166,9 +168,9 @@ func (r *run) Random(b []byte) {
 	source := r.driver.random
 	if r.driver.Scope.Plan.Shadow != nil && len(b) > 8 {
 		var seed [32]byte
-		le.PutUint64(seed[:], r.hash)
-		le.PutUint64(seed[8:], functions.Hash(r.function.NameBytes))
-		le.PutUint64(seed[16:], r.machine.Run.ID)
+		binary.LittleEndian.PutUint64(seed[:], r.hash)
+		binary.LittleEndian.PutUint64(seed[8:], functions.Hash(r.function.NameBytes))
+		binary.LittleEndian.PutUint64(seed[16:], r.machine.Run.ID)
 		source = rand.NewChaCha8(seed)
 	}
 	_, _ = source.Read(b) // never fails

@@ -1,4 +1,4 @@
-package windows
+package firings
 
 import (
 	"testing"
@@ -31,10 +31,10 @@ func TestAMoveFromAReleaseWithoutChainRecordsRepeatsNothing(t *testing.T) {
 	} {
 		spec.Early = test.early
 		f := &window.Firing{Start: test.end - 10, End: test.end, Timing: test.timing}
-		if mark, needed := (Chains{s}).firingMark(0, f); needed != test.needed || (mark.Obstacle == window.ByEdition1) != test.refused {
+		if mark, needed := (Chains{s}).FiringMark(0, f); needed != test.needed || (mark.Obstacle == window.ByEdition1) != test.refused {
 			t.Errorf("%+v: got %+v, needed %t", test, mark, needed)
 		}
-		if mark := (Chains{s}).finalMark(0, f); (mark.Obstacle == window.ByEdition1) != (test.refused || !test.needed) {
+		if mark := (Chains{s}).FinalMark(0, f); (mark.Obstacle == window.ByEdition1) != (test.refused || !test.needed) {
 			t.Errorf("%+v: got %+v for the final callback", test, mark)
 		}
 	}

@@ -1,4 +1,4 @@
-package windows
+package firings
 
 import (
 	"math"
@@ -59,8 +59,8 @@ func (c Chains) previewed(mark window.Mark) bool {
 	})
 }
 
-// blank reports whether m belongs to a probe that must not see the state of its address.
-func (c Chains) blank(m *functions.Message) bool {
+// Blank reports whether m belongs to a probe that must not see the state of its address.
+func (c Chains) Blank(m *functions.Message) bool {
 	mark := c.Inherited(m)
 	return mark.Obstacle == window.ByProbe && c.tainted(mark, m)
 }
@@ -93,7 +93,7 @@ func (c Chains) Account(m *functions.Message, v window.Verdict) *functions.Messa
 }
 
 // maxProbeBytes limits the value that a probe or report copies.
-const maxProbeBytes = letterBytes
+const maxProbeBytes = LetterBytes
 
 // Dropped returns the report for an op that a pass does not carry out, or nil if no way is known from
 // there to a window.
@@ -211,9 +211,9 @@ func (c Chains) mayBeOpen(id uint16, start int64) bool {
 	return now < start+spec.Size-1+window.Lag(spec)
 }
 
-// failed records a failure, and reports whether to ignore it. The failure of a final pass matters only
+// Failed records a failure, and reports whether to ignore it. The failure of a final pass matters only
 // if the pass may lead to a window. last says that the message would become a dead letter.
-func (c Chains) failed(m *functions.Message, last bool) (ignore bool) {
+func (c Chains) Failed(m *functions.Message, last bool) (ignore bool) {
 	mark := c.Inherited(m)
 	if mark.Stage == window.PassPreview && last {
 		c.note(mark, checkpoint.Chain{Kind: checkpoint.ChainFailed})

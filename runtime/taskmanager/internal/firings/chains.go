@@ -1,4 +1,4 @@
-package windows
+package firings
 
 import (
 	"slices"
@@ -31,7 +31,7 @@ func (c Chains) MarkOf(m *functions.Message) window.Mark {
 // Inherited returns the mark that the invocation for a message passes on. A mark ends at a window.
 func (c Chains) Inherited(m *functions.Message) window.Mark {
 	mark := c.MarkOf(m)
-	if mark.Stage != window.Unmarked && c.Scope.Plan.Functions[m.Target].Windows != nil && (AddsToPane(m) || hasHandler(m, abi.HandlerLate)) {
+	if mark.Stage != window.Unmarked && c.Scope.Plan.Functions[m.Target].Windows != nil && (AddsToPane(m) || IsLate(m)) {
 		return window.Mark{}
 	}
 	return mark
@@ -68,13 +68,13 @@ func (c Chains) Feed(mark window.Mark, by, to uint16) {
 
 func (c Chains) name(function uint16) string { return c.Scope.Plan.Functions[function].FullName }
 
-// added records that a window adds a firing of edition 1.
-func (c Chains) added(mark window.Mark) {
+// NoteAdded records that a window adds a firing of edition 1.
+func (c Chains) NoteAdded(mark window.Mark) {
 	c.Scope.Chains = c.Scope.Chains.With(checkpoint.Chain{Kind: checkpoint.ChainAdded, From: c.name(mark.From), Until: mark.Start})
 }
 
-// begin records the time from which windows on processing time get their messages in edition 2.
-func (c Chains) begin() {
+// Begin records the time from which windows on processing time get their messages in edition 2.
+func (c Chains) Begin() {
 	s := c.Scope
 	for i := range s.Plan.Functions {
 		if f := &s.Plan.Functions[i]; f.Windows != nil && f.Windows.ProcessingTime && f.Edition.CountsFiringsOnce() {
@@ -83,8 +83,8 @@ func (c Chains) begin() {
 	}
 }
 
-// refuse returns the cause for a message whose mark has an obstacle, and records its way.
-func (c Chains) refuse(mark window.Mark, to uint16) string {
+// Refuse returns the cause for a message whose mark has an obstacle, and records its way.
+func (c Chains) Refuse(mark window.Mark, to uint16) string {
 	switch mark.Obstacle {
 	case window.ByState, window.ByProbe:
 		c.noteWay(mark, mark.By, window.ByState, to)
@@ -110,15 +110,15 @@ func (c Chains) describe(mark window.Mark) string {
 	return "; it belongs to " + which
 }
 
-// firingMark returns the mark for a message to the fire handler, and whether that message is needed.
+// FiringMark returns the mark for a message to the fire handler, and whether that message is needed.
 //
 // A window keeps the edition in which it closed, so that a change of edition neither repeats nor
 // loses a result. The exception is a late firing after a move to edition 2, which is refused.
-func (c Chains) firingMark(id uint16, f *window.Firing) (mark window.Mark, needed bool) {
+func (c Chains) FiringMark(id uint16, f *window.Firing) (mark window.Mark, needed bool) {
 	function := &c.Scope.Plan.Functions[id]
 	spec, once := function.Windows, function.Edition.CountsFiringsOnce()
 	owed := once && c.owesFinal(id, f)
-	closedOnce := owed || c.closedInEdition2(id, f.End)
+	closedOnce := owed || c.ClosedInEdition2(id, f.End)
 	mark = window.MarkOf(id, spec, closedOnce || once && f.Timing != window.OnTime, f)
 	if mark.Stage == window.Final && c.previewed(mark) { // before a deployment ended early firing
 		mark.Stage = window.Result
@@ -134,7 +134,7 @@ func (c Chains) firingMark(id uint16, f *window.Firing) (mark window.Mark, neede
 	case !closedOnce && f.Timing == window.OnTime && spec.Early == 0 && spec.Kind != abi.WindowSession:
 		return mark, true // it was due before the move, and is the window's first firing
 	}
-	if once && (spec.Lateness > 0 && !owed && !c.closedInEdition2(id, firstEnd(spec, f)) || c.addedInEdition1(id, f)) {
+	if once && (spec.Lateness > 0 && !owed && !c.ClosedInEdition2(id, firstEnd(spec, f)) || c.addedInEdition1(id, f)) {
 		mark.Stage, mark.From = max(mark.Stage, window.Repeatable), id
 		mark = mark.Obstructed(window.ByEdition1, id)
 	}
@@ -152,8 +152,8 @@ func (c Chains) owesFinal(id uint16, f *window.Firing) bool {
 	}) && !c.addedInEdition1(id, f)
 }
 
-// finalMark returns the mark for a call of the final callback.
-func (c Chains) finalMark(id uint16, f *window.Firing) window.Mark {
+// FinalMark returns the mark for a call of the final callback.
+func (c Chains) FinalMark(id uint16, f *window.Firing) window.Mark {
 	mark := c.checkLateness(window.Mark{Stage: window.Final, From: id, Start: f.Start}, f)
 	if c.addedInEdition1(id, f) {
 		return mark.Obstructed(window.ByEdition1, id)
@@ -169,8 +169,8 @@ func firstEnd(spec *abi.Windows, f *window.Firing) int64 {
 	return f.End
 }
 
-// closedInEdition2 reports whether the window with this end has closed in edition 2, or will.
-func (c Chains) closedInEdition2(id uint16, end int64) bool {
+// ClosedInEdition2 reports whether the window with this end has closed in edition 2, or will.
+func (c Chains) ClosedInEdition2(id uint16, end int64) bool {
 	f := &c.Scope.Plan.Functions[id]
 	changes := c.Scope.Chains.Of(checkpoint.ChainEdition, f.FullName)
 	if len(changes) == 0 || !f.Windows.EventTime() {
@@ -228,8 +228,8 @@ func (c Chains) checkLateness(mark window.Mark, f *window.Firing) window.Mark {
 	return mark
 }
 
-// lateAdvice explains why a message is late if it is the result of another window.
-func (c Chains) lateAdvice(m *functions.Message) string {
+// LateAdvice explains why a message is late if it is the result of another window.
+func (c Chains) LateAdvice(m *functions.Message) string {
 	mark := c.MarkOf(m)
 	if mark.Stage == window.Unmarked {
 		return ""
