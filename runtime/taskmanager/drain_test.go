@@ -11,6 +11,10 @@ import (
 // TestCallsSendNoLoadThroughTheMailbox holds for calls, and reads of state, beside more records than the task can run.
 func TestCallsSendNoLoadThroughTheMailbox(t *testing.T) {
 	task := benchTask(t, functions.AtLeastOnce)
+	for task.scope.Stats.In.Load() < ingress.PollRecords { // the first polls are smaller
+		keepWaiting(t, task, 1)
+	}
+	task.scope.Stats.In.Store(0)
 	const rounds = 10
 	for range rounds {
 		keepWaiting(t, task, 1)
