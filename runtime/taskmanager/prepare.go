@@ -4,11 +4,10 @@ import (
 	"context"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"golang.org/x/sync/errgroup"
 )
 
 // reachLimit is how long a Kafka cluster may take to respond before a version that needs it is
@@ -38,10 +37,10 @@ func (w *worker) prepare(ctx context.Context, group *errgroup.Group, c *wire.Pre
 // barrier is only a swap.
 func (w *worker) prepareSwitch(ctx context.Context, c *wire.Prepare) {
 	p, err := w.manager.config.linkPlan(ctx, w.attempt.Job, &c.Version)
-	instances := make([]*executor.Instances, len(w.tasks))
+	instances := make([]*guest.Instances, len(w.tasks))
 	for i, t := range w.tasks {
 		if err == nil {
-			instances[i], err = executor.NewInstances(p, t.scope.Warnings.JobLog(w.guestLog(t.scope.ID)))
+			instances[i], err = guest.NewInstances(p, t.scope.Warnings.JobLog(w.guestLog(t.scope.ID)))
 		}
 	}
 	w.events.Put(func() {

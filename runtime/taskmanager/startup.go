@@ -8,15 +8,17 @@ import (
 	"strconv"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dryrun"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/heat"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
@@ -29,6 +31,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
+	"golang.org/x/sync/errgroup"
 )
 
 // startup builds a worker's tasks from a checkpoint. It holds what only that step needs.
@@ -239,11 +242,11 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 		Account: t.account, Meter: t.meter, Send: s.config.CallService, Wake: wake,
 	})
 	t.scope.FlatMaps.Store(!s.deploy.PagedMaps)
-	t.executor = executor.New(executor.Config{
+	t.executor = executor.New(effects.Task{
 		Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,
 		Timers: t.timers, Output: t.output, Calls: t.calls, Account: t.account, Meter: t.meter, Tracer: t.tracer,
-		Seed: s.seed, LocalTasks: len(s.deploy.Tasks), GuestLog: t.scope.Warnings.JobLog(w.guestLog(id)),
-	})
+		Capture: new(capture.Recorder), Heat: new(heat.Sampler),
+	}, guest.Config{Seed: s.seed, LocalTasks: len(s.deploy.Tasks), Log: t.scope.Warnings.JobLog(w.guestLog(id))})
 	t.ingress = ingress.New(ingress.Config{
 		Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor,
 		Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
@@ -68,7 +69,7 @@ type task struct {
 	views       *live.Evaluator
 	subscribers *live.Board
 
-	upcoming       *executor.Instances // of the version that a barrier will switch to
+	upcoming       *guest.Instances // of the version that a barrier will switch to
 	committedReads []*wire.Query
 	lateAfter      int  // queue position to reach before more late messages are sent
 	broken         bool // the loop failed, so the state may be inconsistent
@@ -102,13 +103,13 @@ type spareBuffers struct {
 // command is a request from another goroutine. At most one field is set; an empty command only
 // causes a turn.
 type command struct {
-	barrier       wire.Barrier        // seal, if Trigger is not 0
-	message       *functions.Message  // enqueue
-	acked         *output.Batch       // the broker has stored this at-least-once output
-	upcoming      *executor.Instances // instances for the next version
-	spilled       *queue.Event        // a segment was written or read
-	rest          bool                // release instances and buffers
-	reclaim       bool                // release state memory that other tasks need
+	barrier       wire.Barrier       // seal, if Trigger is not 0
+	message       *functions.Message // enqueue
+	acked         *output.Batch      // the broker has stored this at-least-once output
+	upcoming      *guest.Instances   // instances for the next version
+	spilled       *queue.Event       // a segment was written or read
+	rest          bool               // release instances and buffers
+	reclaim       bool               // release state memory that other tasks need
 	committedRead *wire.Query
 	closeLetters  *letterChange
 	align         *alignRound

@@ -70,6 +70,7 @@ var table = []row{
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/kubernetes", []string{"runtime/resourcemanager", "internal/kubeapi"}},
 	{"runtime/taskmanager", []string{"runtime/internal/hosthealth", "internal/share", "runtime/internal/deadletter", "runtime/internal/shadow", "sdk/window", "sdk/workflow", "runtime/internal/delayed", "runtime/internal/held", "runtime/internal/mapindex", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager/internal/effects/effectstest", []string{"runtime/taskmanager/...", "statestore/memory", "functions"}},
 
 	{"deploy/console", nil},
 	{"deploy", []string{"internal/access", "deploy/console", "runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},

@@ -1,7 +1,10 @@
 // Package batch groups the messages of one guest call by address, without allocating.
 package batch
 
-import "github.com/weir-run/weir/functions"
+import (
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore"
+)
 
 const (
 	// MaxMessages is the size of a full batch. Batches of 256 messages are no faster.
@@ -126,5 +129,13 @@ func (b *Batch) slot(m *functions.Message, hash uint64) *uint8 {
 		if g := &b.Groups[*at-1]; g.Hash == hash && g.Target == m.Target && string(b.Messages[g.First].Key) == string(m.Key) {
 			return at
 		}
+	}
+}
+
+// Locate points every step-th entry at the given state of the next group.
+func (b *Batch) Locate(entries []statestore.Entry, step int, groups []Group, state uint16, keyGroups int) {
+	for i := range groups {
+		g, e := &groups[i], &entries[i*step]
+		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.Hash, keyGroups), state, g.Hash, b.First(g).Key
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 )
 
 const (
@@ -24,6 +26,8 @@ const (
 // Recorder holds one task's watches. The zero value is ready to use. Watch and Commit may be called
 // from any goroutine, and the other methods only from the task's.
 type Recorder struct {
+	Current *Record // nil unless Run is recording
+
 	watches atomic.Pointer[[]*watch] // nil if there is none; replaced under mu
 	bytes   atomic.Int64             // of pending
 
@@ -107,9 +111,12 @@ func (r *Recorder) live(now int64) []*watch {
 // Active reports whether there is any watch.
 func (r *Recorder) Active() bool { return r.watches.Load() != nil }
 
-// Wants reports whether any message of a batch should be captured. If not, it counts the watched
+// Wants reports whether a batch has a message to start recording. If not, it counts the watched
 // ones as skipped. steady is a monotonic time in milliseconds.
 func (r *Recorder) Wants(b *batch.Batch, steady int64) bool {
+	if !r.Active() || r.Current != nil {
+		return false
+	}
 	var room [16]uint64
 	watches, skipped := r.all(), room[:0]
 	for _, w := range watches {
@@ -129,6 +136,21 @@ func (r *Recorder) Wants(b *batch.Batch, steady int64) bool {
 
 func (r *Recorder) admits(l *limiter, steady int64) bool {
 	return l.ready(steady) && r.bytes.Load() < maxPendingBytes
+}
+
+// Run calls run, and records everything that it does as the invocation of m. n is the size of a
+// remote function's batch, or 0.
+func (r *Recorder) Run(s *scope.Scope, state *keyed.Store, m *functions.Message, n int, run func() error) error {
+	r.Current = Begin(s, state, m, n)
+	defer func() { r.Current = nil }()
+	if err := run(); err != nil {
+		return err
+	}
+	if err := r.Current.States(nil); err != nil { // if the guest trapped, nothing was written
+		return err
+	}
+	r.Add(m, r.Current)
+	return nil
 }
 
 // Add keeps a finished record of m for each watch that covers m and has room.

@@ -1,76 +1,31 @@
 package executor
 
 import (
-	"cmp"
-	"fmt"
-	"net/http"
-
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/backoff"
-	"github.com/weir-run/weir/internal/stacktrace"
-	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/sdk/abi"
-	"github.com/weir-run/weir/statestore"
 )
 
 // invocation is a batch with everything that lives from prepare to apply.
 type invocation struct {
-	batch.Batch
-	entries  []statestore.Entry // the states that were read, group by group
-	states   int                // total size of their values
+	guest.Call
 	renewals renewals
-	encoder  abi.Batch
-	result   abi.Result
 	run      [batch.MaxMessages]abi.Single // scratch for applyRun
-}
-
-// request is the input of a guest call. Its bytes belong to the invocation.
-type request struct {
-	module int
-	input  []byte
-	now    int64
-	seed   uint64
-}
-
-// response is the outcome of a guest call.
-type response struct {
-	output []byte // valid until the instance is called again or closed
-	fuel   int64
-	err    error // the guest trapped; this fails messages, not the task
-}
-
-// callModule runs all messages in a module's batch.
-func (x *Executor) callModule(i int) error {
-	x.scope.Worked = true
-	if x.scope.Plan.HasWorkflows {
-		if err := workflowsOf(x).extract(i); err != nil || x.batches[i].Len == 0 {
-			return err
-		}
-	}
-	if x.scope.Plan.HasWindows {
-		return x.Windows().Run(i)
-	}
-	return x.callBatch(i)
 }
 
 // callBatch runs a module's batch as it is, and then the messages that must run again.
 func (x *Executor) callBatch(i int) error {
 	b := &x.batches[i]
-	x.Heat.Add(b.Messages[:b.Len], x.scope.Now)
-	if x.scope.Watermarks != nil {
-		countLate(x.scope, &b.Batch)
+	x.Heat.Add(b.Messages[:b.Len], x.Scope.Now)
+	if x.Scope.Watermarks != nil {
+		countLate(x.Scope, &b.Batch)
 	}
 	var err error
 	switch {
-	case x.Remote != nil && x.scope.Plan.Job.Modules[i].Remote():
-		return x.callRemote(b)
 	case b.Isolated:
 		x.leaveAll(b)
-	case x.meter.WantsSplit(&b.Batch):
+	case x.Meter.WantsSplit(&b.Batch):
 		err = x.callPerFunction(i, b)
 	default:
 		err = x.call(i, b)
@@ -83,29 +38,35 @@ func (x *Executor) callBatch(i int) error {
 
 // call prepares, invokes and applies one batch. Messages that must run again go to leftovers.
 func (x *Executor) call(module int, b *invocation) error {
-	if x.Capture.Active() && mustCapture(x, b) {
-		return callCaptured(x, module, b)
+	if x.Capture.Wants(&b.Batch, x.Scope.Steady) {
+		if b.Len > 1 { // a guest returns only the final state of each group
+			x.leaveAll(b)
+			return nil
+		}
+		return x.Capture.Run(x.Scope, x.State, &b.Messages[0], 0, func() error { return x.call(module, b) })
 	}
-	p, err := x.prepare(module, b)
-	switch {
-	case err != nil:
+	if err := x.readStates(b); err != nil {
 		return err
-	case p.split:
+	}
+	if b.StateBytes > partBytes && b.NumGroups > 1 || x.Scope.Plan.HasOperatorLists && x.sharesLists(b) {
 		return x.callParts(module, b)
-	case p.refused != "":
-		x.applier.fuel = 0
-		return x.refuse(b, p.refused)
 	}
-	if x.tracer != nil {
-		x.tracer.Begin(&b.Batch)
-		defer x.tracer.End()
+	b.renewals.list = b.renewals.list[:0]
+	if x.Scope.Plan.Renews {
+		b.findRenewals(x.Scope.Plan, x.Scope.Now)
 	}
-	x.scope.Stats.Invocations.Add(uint64(b.Len))
-	res, err := x.runner.invoke(&b.Batch, p.request)
-	if err != nil {
+	if refused := x.guest.Encode(&b.Call); refused != nil {
+		x.effects.Fuel = 0
+		return x.refuse(b, refused)
+	}
+	if x.Tracer != nil {
+		x.Tracer.Begin(&b.Batch)
+		defer x.Tracer.End()
+	}
+	if err := x.guest.Invoke(module, &b.Call, nil); err != nil {
 		return err
 	}
-	return x.apply(module, b, res)
+	return x.apply(b)
 }
 
 // leaveAll sets all messages of a batch aside, to run one by one.
@@ -118,7 +79,7 @@ func (x *Executor) leaveAll(b *invocation) {
 // leave sets a message and the rest of its group aside, to run one by one.
 func (x *Executor) leave(b *invocation, first int16) {
 	for i := first; i >= 0; i = b.Next[i] {
-		x.tracer.Failed(&b.Messages[i], "another message in the batch failed; retrying this one separately")
+		x.Tracer.Failed(&b.Messages[i], "another message in the batch failed; retrying this one separately")
 		x.leftovers = append(x.leftovers, b.Messages[i])
 	}
 }
@@ -128,8 +89,8 @@ func (x *Executor) runLeftovers(module int) error {
 	b := &x.batches[module]
 	for i := 0; i < len(x.leftovers); i++ {
 		m := x.leftovers[i]
-		if x.queue.ParkIfBlocked(&m) {
-			uncountLate(x.scope, &m)
+		if x.Queue.ParkIfBlocked(&m) {
+			uncountLate(x.Scope, &m)
 			continue
 		}
 		b.Reset()
@@ -144,84 +105,20 @@ func (x *Executor) runLeftovers(module int) error {
 }
 
 // refuse abandons a batch. A single message fails; several run again one by one.
-func (x *Executor) refuse(b *invocation, cause string) error {
+func (x *Executor) refuse(b *invocation, cause error) error {
 	if b.Len == 1 {
-		return x.fail(&b.Messages[0], cause)
+		return x.fail(&b.Messages[0], cause, false)
 	}
 	x.leaveAll(b)
 	return nil
 }
 
-// fail parks a failed message for a retry, or dead-letters it after its last attempt.
-func (x *Executor) fail(m *functions.Message, cause string) error {
-	return x.failAttempt(m, cause, false)
-}
-
-// failAttempt is fail, but a terminal failure is the last attempt whatever the retry policy.
-func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool) error {
-	if x.scope.Plan.HasWindows {
-		if ignore, err := x.Windows().Failed(m, terminal); ignore || err != nil {
+// fail retries or dead-letters a message.
+func (x *Executor) fail(m *functions.Message, cause error, terminal bool) error {
+	if x.Scope.Plan.HasWindows {
+		if handled, err := x.Windows().Failed(m, cause, terminal); handled || err != nil {
 			return err
 		}
 	}
-	x.scope.Stats.Failures.Add(1)
-	x.meter.Failed(m.Target)
-	x.tracer.Failed(m, cause)
-	x.applier.captured.Failed(cause)
-	function := &x.scope.Plan.Functions[m.Target]
-	if m.Kind == functions.KindMigrate { // the values are unchanged, and the caller checks for remaining ones
-		x.logFailure(abi.LogError, m, "state migration failed", cause)
-		x.output.LogFailure("state migration failed", "address", output.Truncate(function.Name.String()+"/"+string(m.Key)), "cause", output.Truncate(stacktrace.Strip(cause)))
-		x.scope.Changed()
-		return nil
-	}
-	m.Attempts++
-	if !terminal && int(m.Attempts) < function.Retry.Attempts {
-		r := &function.Retry
-		wait := backoff.Delay(cmp.Or(r.Backoff, r.MaxBackoff), r.MaxBackoff, int(m.Attempts))
-		x.logFailure(abi.LogWarn, m, "failed, will retry", cause)
-		x.queue.Park(m, x.scope.Steady+max(wait.Milliseconds(), 1))
-		return nil
-	}
-	x.applier.reportDeadLetter(m, cause)
-	name, _ := functions.UserAddress(function.Name, m.Key)
-	if held.Caller(m) != nil { // no dead letter: a redrive could run after the workflow has compensated
-		x.logFailure(abi.LogError, m, "failed, error returned to the calling workflow", cause)
-		return x.applier.answer(m, failureAnswer(name.String(), m.Attempts, cause))
-	}
-	if m.Kind == functions.KindRequest {
-		answer := failureAnswer(name.String(), m.Attempts, cause)
-		answer.Fuel = x.applier.fuel
-		if err := x.applier.answer(m, answer); err != nil {
-			return err
-		}
-	}
-	return x.output.DeadLetter(x.letterOf(m, cause))
-}
-
-// letterOf returns the letter from which a redrive can restore m.
-func (x *Executor) letterOf(m *functions.Message, cause string) *output.Letter {
-	function := &x.scope.Plan.Functions[m.Target]
-	name, key := functions.UserAddress(function.Name, m.Key)
-	letter := output.Letter{
-		Topic: function.DeadLetter, Cluster: x.scope.Plan.DeadLetterCluster, Key: key, Value: m.Value, Ext: output.Headers(m.Ext), Cause: cause, Where: output.Origin(m.Ext),
-		Function: name.String(), Address: string(key), Attempts: int(m.Attempts), Kept: firings.KeptID(m) != 0, Message: new(*m), // a copy, so that m does not escape
-		Idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), ValueType: string(functions.Ext(m.Ext, functions.TagType)),
-	}
-	if functions.Ext(m.Ext, functions.TagTombstone) != nil {
-		letter.Value = nil // an encoded message has an empty value instead
-	}
-	letter.Ext = output.WithEventTime(letter.Ext, m.Time)
-	return &letter
-}
-
-// failureAnswer is the response to a failed request. The cause is truncated because the response
-// may be stored.
-func failureAnswer(function string, attempts uint8, cause string) router.Answer {
-	cause = stacktrace.Strip(cause)
-	return router.Answer{Status: http.StatusInternalServerError, Problem: &router.Problem{
-		Type: "invocation-failed", Title: "the function failed", Status: http.StatusInternalServerError,
-		Detail: fmt.Sprintf("%s failed after %d attempt(s), and none of its effects were applied: %s", function, attempts, cause[:min(len(cause), output.MaxCauseBytes)]),
-		Docs:   "docs/errors.md#invocation-failed",
-	}}
+	return x.effects.Fail(m, cause.Error(), terminal)
 }

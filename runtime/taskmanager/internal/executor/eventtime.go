@@ -1,42 +1,12 @@
 package executor
 
 import (
-	"errors"
-	"fmt"
-
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
-	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
-
-func (a *applier) checkEventTime(caller *plan.Function, op *effect) error {
-	switch {
-	case op.Delay < 0 || op.Delay > functions.EndOfTime:
-		return fmt.Errorf("event time of %d ms is outside the years 1970 to 9999", op.Delay)
-	case op.Kind == abi.Punctuate && !caller.Step:
-		return errors.New("only a step can emit a watermark")
-	case op.Kind != abi.At:
-		return nil
-	case caller.EventTime == nil:
-		return fmt.Errorf("%s set an event-time timer, but is not registered as an event-time function", caller.Name)
-	case len(op.Topic) > abi.MaxToken:
-		return checkToken(op.Topic)
-	}
-	return a.checkSend(op)
-}
-
-// addWatermark gives a message to an event-time function its watermark. The message must be encoded
-// before the next call.
-func (x *Executor) addWatermark(m *functions.Message, to *abi.Message) {
-	if x.scope.Plan.Functions[m.Target].EventTime != nil {
-		x.applier.ext = append(abi.AppendWatermark(x.applier.ext[:0], x.scope.Watermark(m.Target)), to.Ext...)
-		to.Ext = x.applier.ext
-	}
-}
 
 // countLate counts the late messages of a batch.
 func countLate(s *scope.Scope, b *batch.Batch) {

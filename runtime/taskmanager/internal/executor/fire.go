@@ -19,11 +19,11 @@ const dueBytes = batch.MaxBytes / 2
 //
 // A timer never joins a batch after another message for its address, which might cancel it.
 func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool, err error) {
-	found, err := x.timers.Find(x.state, x.scope.Now, alarms)
+	found, err := x.Timers.Find(x.State, x.Scope.Now, alarms)
 	if err != nil {
 		return false, err
 	}
-	sent, room := x.fired[:0], max(queue.IngressLimit, x.queue.Bytes()+dueBytes)
+	sent, room := x.fired[:0], max(queue.IngressLimit, x.Queue.Bytes()+dueBytes)
 	last, earlier := int64(0), 0 // the previous due time, and where its entries start in sent
 	var d timers.Delayed
 	for _, f := range found {
@@ -31,11 +31,11 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 		if err := d.Parse(e.Key, e.Value); err != nil {
 			return false, fmt.Errorf("key group %d: %w", e.Group, err)
 		}
-		if d.Due != alarms[f.Alarm].Due || x.timers.IndexOf(&d) != from {
+		if d.Due != alarms[f.Alarm].Due || x.Timers.IndexOf(&d) != from {
 			continue
 		}
 		if outbound.IsCall(&d) {
-			if err := x.applier.calls.Due(e); err != nil {
+			if err := x.Calls.Due(e); err != nil {
 				return false, err
 			}
 			continue
@@ -47,12 +47,12 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 			continue
 		}
 		b, hash := x.timerBatch(&d), functions.Hash(d.Message.Key)
-		if b != nil && (b.Full() || b.Has(&d.Message, hash)) || b == nil && x.queue.Bytes() >= room {
+		if b != nil && (b.Full() || b.Has(&d.Message, hash)) || b == nil && x.Queue.Bytes() >= room {
 			from.Requeue(alarms[f.Alarm:])
 			break
 		}
 		if b == nil {
-			x.applier.deliver(&d.Message)
+			x.effects.Deliver(&d.Message)
 		} else {
 			x.addTimer(b, &d.Message, hash)
 		}
@@ -63,19 +63,19 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 	if x.fired = sent; len(sent) == 0 {
 		return batched, nil
 	}
-	x.scope.Worked = true
-	x.scope.Changed()
-	return batched, x.state.Write(sent)
+	x.Scope.Worked = true
+	x.Scope.Changed()
+	return batched, x.State.Write(sent)
 }
 
 // timerBatch returns the batch for a timer, or nil for a message that must go through a queue.
 func (x *Executor) timerBatch(d *timers.Delayed) *invocation {
 	m := &d.Message
-	if !d.IsTimer() || int(m.Target) >= len(x.scope.Plan.Functions) {
+	if !d.IsTimer() || int(m.Target) >= len(x.Scope.Plan.Functions) {
 		return nil
 	}
-	module := x.scope.Plan.Functions[m.Target].Module
-	if module < 0 || len(m.Ext) > 0 && x.scope.Plan.Functions[m.Target].Rejects(m) != "" {
+	module := x.Scope.Plan.Functions[m.Target].Module
+	if module < 0 || len(m.Ext) > 0 && x.Scope.Plan.Functions[m.Target].Rejects(m) != "" {
 		return nil // collect fails such messages
 	}
 	return &x.batches[module]
@@ -84,12 +84,12 @@ func (x *Executor) timerBatch(d *timers.Delayed) *invocation {
 // addTimer adds a timer to a batch, bypassing the queue, so that any message that ran earlier could
 // still have cancelled it. If its address is parked, the timer is parked too.
 func (x *Executor) addTimer(b *invocation, m *functions.Message, hash uint64) {
-	if x.queue.ParkIfBlocked(m) {
+	if x.Queue.ParkIfBlocked(m) {
 		return
 	}
 	m.Key, m.Value, m.Ext = x.timerBytes.Keep(m.Key), x.timerBytes.Keep(m.Value), x.timerBytes.Keep(m.Ext) // the entry is about to be deleted
 	m.SenderKey = m.Key
-	x.scope.Expose()
+	x.Scope.Expose()
 	b.Add(m, hash)
 }
 

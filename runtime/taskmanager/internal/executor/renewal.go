@@ -22,7 +22,7 @@ type renewal struct {
 // findRenewals copies the values that need renewing, because they cannot be read after the call.
 func (b *invocation) findRenewals(p *plan.Plan, now int64) {
 	b.renewals.values = b.renewals.values[:0]
-	entries := b.entries
+	entries := b.States
 	for i := range b.NumGroups {
 		g := &b.Groups[i]
 		function := &p.Functions[g.Target]
@@ -47,11 +47,11 @@ func (b *invocation) findRenewals(p *plan.Plan, now int64) {
 
 // renew rewrites the values that a group did not write itself, if any of its messages succeeded.
 // The group's writes start at index first.
-func (a *applier) renew(b *invocation, group, first int) {
+func (x *Executor) renew(b *invocation, group, first int) {
 	for i := range b.renewals.list {
 		r := &b.renewals.list[i]
-		if r.group == group && b.result.Done() > 0 && !wrote(a.writes[first:], r.entry.State) {
-			a.writes = append(a.writes, r.entry)
+		if r.group == group && b.Result.Done() > 0 && !wrote(x.effects.Writes[first:], r.entry.State) {
+			x.effects.Writes = append(x.effects.Writes, r.entry)
 		}
 	}
 }

@@ -9,31 +9,22 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 )
 
 // Shares applies the rule of package share to a task's requests. A request can fill the stores of
 // other tasks, so each checkpoint collects the users to refuse, and its commit distributes them.
 type Shares struct {
-	scope   *scope.Scope
-	state   *keyed.Store
-	output  *output.Buffer
-	calls   *outbound.Dispatcher
-	account *quota.Account
-
+	task      *effects.Task
 	committed atomic.Pointer[share.Excess]
 }
 
 func (s *Shares) stores() [3]share.Usage {
 	// A quota cannot be exceeded, so its last quarter is the reserve.
-	used, limit := s.account.State()
-	responses := share.Usage{Kind: share.Responses, Limit: limit, Users: s.state.ResponseUsers()}
-	responses.AtLimit = limit > 0 && used >= limit-limit/4 && s.scope.Plan.Job.Edition().SharesStateQuota()
-	return [...]share.Usage{s.output.Letters.Usage(), s.calls.Usage(), responses}
+	used, limit := s.task.Account.State()
+	responses := share.Usage{Kind: share.Responses, Limit: limit, Users: s.task.State.ResponseUsers()}
+	responses.AtLimit = limit > 0 && used >= limit-limit/4 && s.task.Scope.Plan.Job.Edition().SharesStateQuota()
+	return [...]share.Usage{s.task.Output.Letters.Usage(), s.task.Calls.Usage(), responses}
 }
 
 // Seal returns the users that all tasks should refuse. The limit of dead letters is for the whole
@@ -60,7 +51,7 @@ func (s *Shares) refuse(m *functions.Message) bool {
 	job := s.committed.Load()
 	for _, store := range s.stores() {
 		if store.AtLimit && share.Exceeded(store.Users[user], store.Limit) || job != nil && slices.Contains((*job)[store.Kind], user) {
-			s.output.Reply(m, router.Answer{Status: http.StatusTooManyRequests, Problem: &router.Problem{
+			s.task.Output.Reply(m, router.Answer{Status: http.StatusTooManyRequests, Problem: &router.Problem{
 				Type: "share-used-up", Title: "you have used up your share of the job", Status: http.StatusTooManyRequests,
 				Detail: fmt.Sprintf("your earlier requests have left too many %s, so this one had no effect; retry later, or contact the job's operator", store.Kind),
 			}})
@@ -68,12 +59,4 @@ func (s *Shares) refuse(m *functions.Message) bool {
 		}
 	}
 	return false
-}
-
-// causedBy returns the end user whose request led to m. It does not search the extensions of records.
-func causedBy(m *functions.Message) functions.User {
-	if m.Kind == functions.KindIngress {
-		return functions.NoUser
-	}
-	return functions.UserOf(m.Ext)
 }

@@ -5,18 +5,18 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/statestore"
 )
 
 const (
-	// maxCallBytes is the largest input that functions/wasm accepts.
-	maxCallBytes = 32 << 20
 	// partBytes is the state size at which a batch with several addresses is split. At this size
 	// copying dominates the cost of a call.
 	partBytes = 4 << 20
 	// maxStateBytes limits the value states of one address, leaving room in a call for the largest
 	// message with its keys and headers.
-	maxStateBytes = maxCallBytes - maxSentBytes - 1<<20
+	maxStateBytes = guest.MaxCallBytes - effects.MaxSentBytes - 1<<20
 )
 
 func valueBytes(entries []statestore.Entry) (sum int) {
@@ -39,12 +39,12 @@ func (x *Executor) sharesLists(b *invocation) bool {
 
 // sharesList reports whether g uses the same operator list as one of others.
 func (x *Executor) sharesList(others []batch.Group, g *batch.Group) bool {
-	if !x.scope.Plan.Functions[g.Target].HasOperatorLists {
+	if !x.Scope.Plan.Functions[g.Target].HasOperatorLists {
 		return false
 	}
-	at := functions.GroupOf(g.Hash, x.scope.Groups)
+	at := functions.GroupOf(g.Hash, x.Scope.Groups)
 	return slices.ContainsFunc(others, func(o batch.Group) bool {
-		return functions.GroupOf(o.Hash, x.scope.Groups) == at && x.scope.Plan.Functions[o.Target].HasOperatorLists
+		return functions.GroupOf(o.Hash, x.Scope.Groups) == at && x.Scope.Plan.Functions[o.Target].HasOperatorLists
 	})
 }
 
@@ -57,11 +57,11 @@ func (x *Executor) callParts(module int, b *invocation) error {
 		x.part = part
 	}
 	part.Reset()
-	part.encoder = b.encoder
-	entries, states := b.entries, 0
+	part.Encoder = b.Encoder
+	entries, states := b.States, 0
 	for i := range b.NumGroups {
 		g := &b.Groups[i]
-		reads := len(x.scope.Plan.Functions[g.Target].Reads)
+		reads := len(x.Scope.Plan.Functions[g.Target].Reads)
 		size := valueBytes(entries[:reads])
 		entries = entries[reads:]
 		if part.Len > 0 && states+size > partBytes || x.sharesList(part.Groups[:part.NumGroups], g) {
@@ -77,7 +77,7 @@ func (x *Executor) callParts(module int, b *invocation) error {
 		}
 	}
 	err := x.call(module, part)
-	b.encoder = part.encoder
+	b.Encoder = part.Encoder
 	return err
 }
 

@@ -190,7 +190,7 @@ func (rd *Reader) taskKey(task int) []byte {
 // chain starts with that step. It does not affect the watermark.
 func (rd *Reader) Inject(m *functions.Message) error {
 	chain := rd.executor.Chain()
-	return rd.executor.ServeStep(m, func() (string, error) {
+	return chain.Serve(m, func() (string, error) {
 		routes := rd.routesFrom(m.Target, output.OriginTopic(m.Ext))
 		if len(routes) != 1 {
 			return fmt.Sprintf("%d matching topics start with this step, but a request needs exactly one", len(routes)), nil

@@ -116,7 +116,7 @@ func (d *Dispatcher) selectBatch(a *address) error {
 		if !keyed {
 			continue
 		}
-		switch duplicate, err := d.Host.Duplicate(m); {
+		switch duplicate, err := d.effects.Deduplicate(nil, m); {
 		case err != nil:
 			return err
 		case duplicate:
@@ -127,7 +127,7 @@ func (d *Dispatcher) selectBatch(a *address) error {
 	return nil
 }
 
-// nextMessage removes the first of the messages that Add has encoded.
+// nextMessage removes the first of the messages that add has encoded.
 func nextMessage(pending *[]byte) (m functions.Message) {
 	n, err := functions.ParseMessage(*pending, &m)
 	if err != nil {
@@ -223,7 +223,7 @@ func (d *Dispatcher) complete(c *call, write []statestore.Entry) error {
 	for rest := a.pending; len(d.messages) < c.count; {
 		d.messages = append(d.messages, nextMessage(&rest))
 	}
-	if err := d.Host.Apply(d.messages, write); err != nil {
+	if err := d.record(&d.messages[c.count-1], c.count, func() error { return d.apply(write) }); err != nil {
 		return err
 	}
 	d.consume(a, d.messages)
@@ -253,5 +253,5 @@ func (d *Dispatcher) validate(c *call) (err error) {
 	if d.stored = d.values.Append(d.stored[:0]); len(d.stored) > statestore.MaxValueBytes {
 		return fmt.Errorf("the states of this key would total %d bytes; the limit is %d", len(d.stored), statestore.MaxValueBytes)
 	}
-	return d.Host.Check(c.address.function.target, d.response.Ops)
+	return d.stage(c.address.function.target, d.response.Ops)
 }

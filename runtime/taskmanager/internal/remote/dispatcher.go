@@ -19,11 +19,10 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dispatch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
-	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -40,34 +39,11 @@ const (
 	callsPerTurn = 256
 )
 
-// Host carries out the results of calls.
-type Host interface {
-	// Duplicate reports whether a request repeats an Idempotency-Key, and if so responds to it.
-	Duplicate(m *functions.Message) (bool, error)
-	// Check validates the effects of a call to a function, and keeps them for Apply.
-	Check(function uint16, ops []abi.Op) error
-	// Apply carries out the checked effects of a call with these messages, and its state writes.
-	Apply(messages []functions.Message, writes []statestore.Entry) error
-	// Retrying reports a failure after which m runs again.
-	Retrying(m *functions.Message, cause string)
-	// DeadLetter gives up on m.
-	DeadLetter(m *functions.Message, cause string) error
-}
-
-// Config connects a Dispatcher to its task.
-type Config struct {
-	Scope *scope.Scope
-	State *keyed.Store
-	Queue *queue.Queue
-	Host  Host
-	Open  func(namespace string, e *functions.Endpoint) (Client, error)
-	Wake  chan struct{} // signalled when a call completes
-}
-
 // Dispatcher runs the remote functions of one task, and belongs to that task's goroutine. Turn,
 // Wait, Delay and Close may be called on a nil Dispatcher.
 type Dispatcher struct {
-	Config
+	effects.Task
+	effects   *effects.Applier
 	endpoints map[functions.TypeName]*endpoint // never changes
 	functions map[name]*function
 	addresses map[name]*address
@@ -85,6 +61,7 @@ type Dispatcher struct {
 	response statefun.Response
 	values   statefun.Values
 	stored   []byte
+	last     batch.Batch // the message that a call's effects are attributed to
 }
 
 // name is a function's name or an address's stored key, with the ID of its namespace's wildcard.
@@ -112,28 +89,28 @@ type address struct {
 	retry    retryState
 }
 
-// New returns a Dispatcher, or nil if the job has no endpoints.
-func New(c Config) (*Dispatcher, error) {
-	job := c.Scope.Plan.Job
-	if !c.Scope.Plan.HasRemote {
+// New returns a Dispatcher, or nil if the job has no endpoints. It signals wake when a call completes.
+func New(a *effects.Applier, open func(namespace string, e *functions.Endpoint) (Client, error), wake chan struct{}) (*Dispatcher, error) {
+	job := a.Scope.Plan.Job
+	if !a.Scope.Plan.HasRemote {
 		return nil, nil
 	}
-	if c.Open == nil {
+	if open == nil {
 		return nil, errors.New("this TaskManager cannot call remote functions")
 	}
 	d := &Dispatcher{
-		Config: c, pool: dispatch.NewPool(c.Wake, (*call).send),
+		Task: a.Task, effects: a, pool: dispatch.NewPool(wake, (*call).send),
 		endpoints: map[functions.TypeName]*endpoint{}, functions: map[name]*function{}, addresses: map[name]*address{},
 	}
 	for _, spec := range job.Endpoints() {
-		client, err := c.Open(job.Namespace, spec)
+		client, err := open(job.Namespace, spec)
 		if err != nil {
 			d.Close()
 			return nil, fmt.Errorf("open endpoint %s: %w", spec.Functions, err)
 		}
 		d.endpoints[spec.Functions] = &endpoint{spec: spec, client: client}
 	}
-	c.Queue.SetHolder(d)
+	a.Queue.SetHolder(d)
 	return d, nil
 }
 
@@ -148,17 +125,27 @@ func (d *Dispatcher) Close() {
 	d.pool.Close()
 }
 
-// Add copies a message for a remote function.
-func (d *Dispatcher) Add(m *functions.Message) error {
+// Run copies a batch of messages for remote functions. Later turns make their calls.
+func (d *Dispatcher) Run(b *batch.Batch) error {
+	d.Heat.Add(b.Messages[:b.Len], d.Scope.Now)
+	for i := range b.Len {
+		if err := d.add(&b.Messages[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *Dispatcher) add(m *functions.Message) error {
 	a := d.addresses[name{m.Target, string(m.Key)}]
 	idle := a == nil
 	if idle {
 		if len(m.Key) > keyed.MaxKeyBytes || !utf8.Valid(m.Key) { // the SDKs cannot decode other IDs
-			return d.Host.DeadLetter(m, fmt.Sprintf("the key of a remote function must be UTF-8, and have at most %d bytes with the function's name", keyed.MaxKeyBytes))
+			return d.deadLetter(m, fmt.Sprintf("the key of a remote function must be UTF-8, and have at most %d bytes with the function's name", keyed.MaxKeyBytes))
 		}
 		f := d.functionOf(m)
 		if f == nil {
-			return d.Host.DeadLetter(m, "no endpoint in the job's current version has this function")
+			return d.deadLetter(m, "no endpoint in the job's current version has this function")
 		}
 		a = &address{function: f, key: slices.Clone(m.Key), pending: d.allocate(m.Size()), inChunk: true}
 		d.addresses[name{m.Target, string(m.Key)}] = a

@@ -77,7 +77,7 @@ func (d *Dispatcher) fail(c *call, err error) error {
 	r.limit = max(c.count/2, 1)
 	if errors.Is(err, statefun.ErrUnavailable) {
 		if f.health.unavailable++; f.health.unavailable == 1 {
-			d.Host.Retrying(&first[0], cause)
+			d.reportRetry(&first[0], cause)
 		}
 		f.endpoint.failure.Store(&cause)
 		r.outages++
@@ -95,7 +95,7 @@ func (d *Dispatcher) fail(c *call, err error) error {
 	}
 	if !d.exhausted(c, &first[0]) {
 		f.endpoint.failure.Store(&cause)
-		d.Host.Retrying(&first[0], cause)
+		d.reportRetry(&first[0], cause)
 		d.retryLater(a, cmp.Or(f.endpoint.spec.Retry, &defaultRetry), r.attempts)
 		return nil
 	}
@@ -103,7 +103,7 @@ func (d *Dispatcher) fail(c *call, err error) error {
 	first[0].Attempts = uint8(min(r.attempts, math.MaxUint8) - 1) // DeadLetter counts the last one
 	d.consume(a, first)
 	d.schedule(a)
-	return d.Host.DeadLetter(&first[0], cause)
+	return d.deadLetter(&first[0], cause)
 }
 
 // exhausted reports whether m has had its last attempt. By default, that takes evidence that the

@@ -5,17 +5,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
@@ -41,18 +38,6 @@ type Timestamps interface {
 	Punctuate(watermark, now int64)
 }
 
-// Executor is what a Chain needs from the task's executor.
-type Executor interface {
-	// Call runs the chain's batch and opens a copy of the result in memory, or returns why the
-	// whole call failed.
-	Call(module int, memory *scratch.Arena) (r *abi.Result, cause string, err error)
-	// Stage validates an op, and keeps it for Apply until Discard.
-	Stage(step uint16, op *abi.Op) (id int, err error)
-	// Apply carries out a send or an egress record that m caused.
-	Apply(id int, m *functions.Message)
-	Discard()
-}
-
 // Chain runs records through the steps of a route, one step at a time. Nothing takes effect before
 // the last step has run, so a record that fails anywhere has no effects and can be redriven whole.
 type Chain struct {
@@ -61,29 +46,29 @@ type Chain struct {
 	Failures [batch.MaxMessages]string // the cause by input, or ""
 	Passed   [batch.MaxMessages]bool   // the input led to an output, a message or an egress record
 
-	executor Executor
-	batch    *batch.Batch
-	scope    *scope.Scope
-	meter    *monitor.Meter
+	effects *effects.Applier
+	guest   *guest.Runner
+	call    guest.Call
+	scope   *scope.Scope
 
 	route   *plan.Route
 	inputs  []functions.Message
 	pending []Element // the input of the running step
-	effects []effect
+	ops     []effect
 	results scratch.Arena // backs the elements and effects
 }
 
 // effect is an op other than an output.
 type effect struct {
 	abi.Op
-	id    int // from Executor.Stage
+	id    int // among the staged ops
 	step  uint16
 	cause Element
 }
 
-// New returns a Chain that builds the calls of x in b. meter may be nil.
-func New(x Executor, b *batch.Batch, s *scope.Scope, meter *monitor.Meter) *Chain {
-	return &Chain{executor: x, batch: b, scope: s, meter: meter}
+// New returns a Chain.
+func New(a *effects.Applier, r *guest.Runner) *Chain {
+	return &Chain{effects: a, guest: r, scope: a.Scope}
 }
 
 // Run runs at most batch.MaxMessages inputs and applies their sends and egress records. It returns
@@ -91,8 +76,8 @@ func New(x Executor, b *batch.Batch, s *scope.Scope, meter *monitor.Meter) *Chai
 // be nil.
 func (c *Chain) Run(route *plan.Route, inputs []functions.Message, times Timestamps) (ok bool, err error) {
 	c.route, c.inputs = route, inputs
-	c.Outputs, c.effects, c.results = c.Outputs[:0], c.effects[:0], c.results[:0]
-	c.executor.Discard()
+	c.Outputs, c.ops, c.results = c.Outputs[:0], c.ops[:0], c.results[:0]
+	c.effects.Begin()
 	clear(c.Failures[:])
 	for i := range inputs {
 		e := scratch.Extend(&c.Outputs)
@@ -119,8 +104,7 @@ func (c *Chain) Run(route *plan.Route, inputs []functions.Message, times Timesta
 		c.Outputs = slices.DeleteFunc(c.Outputs, func(e Element) bool { return c.Failures[e.Input] != "" })
 	}
 	c.markPassed()
-	c.apply(times)
-	return true, nil
+	return true, c.apply(times)
 }
 
 func (c *Chain) markPassed() {
@@ -128,8 +112,8 @@ func (c *Chain) markPassed() {
 	for i := range c.Outputs {
 		c.Passed[c.Outputs[i].Input] = true
 	}
-	for i := range c.effects {
-		if op := &c.effects[i]; op.Kind == abi.Send || op.Kind == abi.Egress {
+	for i := range c.ops {
+		if op := &c.ops[i]; op.Kind == abi.Send || op.Kind == abi.Egress {
 			c.Passed[op.cause.Input] = true
 		}
 	}
@@ -137,7 +121,7 @@ func (c *Chain) markPassed() {
 
 // invoke runs the step at a position on one batch of the leading elements, and returns their number.
 func (c *Chain) invoke(at int, elements []Element) (n int, err error) {
-	b, step := c.batch, c.route.Steps[at]
+	b, step := &c.call, c.route.Steps[at]
 	for b.Reset(); n < len(elements) && !b.Full(); n++ {
 		e, m := &elements[n], &b.Messages[n]
 		m.Target, m.Sender, m.Kind, m.Time = step, functions.NoSender, functions.KindIngress, e.Time
@@ -146,17 +130,17 @@ func (c *Chain) invoke(at int, elements []Element) (n int, err error) {
 		}
 		b.LinkAlone()
 	}
-	switch r, cause, err := c.executor.Call(c.scope.Plan.Functions[step].Module, &c.results); {
+	switch err := c.guest.Run(c.scope.Plan.Functions[step].Module, b, &c.results); {
 	case err != nil:
 		return 0, err
-	case cause == "":
-		for i := 0; r.Next(); i++ {
-			if err := c.collect(r, at, &elements[i]); err != nil {
+	case b.Trap == nil:
+		for i := 0; b.Result.Next(); i++ {
+			if err := c.collect(&b.Result, at, &elements[i]); err != nil {
 				c.fail(step, elements[i].Input, err.Error())
 			}
 		}
 	case n == 1:
-		c.fail(step, elements[0].Input, cause)
+		c.fail(step, elements[0].Input, b.Trap.Error())
 	default: // find the element at fault
 		for i := 0; i < n && len(c.results) <= maxChainBytes; i++ {
 			if c.Failures[elements[i].Input] != "" {
@@ -171,18 +155,18 @@ func (c *Chain) invoke(at int, elements []Element) (n int, err error) {
 }
 
 // collect validates and keeps the ops that a step returned for an element.
-func (c *Chain) collect(r *abi.Result, at int, e *Element) (err error) {
+func (c *Chain) collect(r *abi.Result, at int, e *Element) error {
 	step := c.route.Steps[at]
 	if _, text, failed := r.Failure(); failed {
 		return errors.New(string(text))
 	}
 	for r.Ops() > 0 {
-		op := scratch.Extend(&c.effects)
+		op := scratch.Extend(&c.ops)
 		op.step, op.cause = step, *e
 		r.NextOp(&op.Op)
 		switch {
 		case op.Kind == abi.Send && len(op.Target) == 0:
-			c.effects = c.effects[:len(c.effects)-1]
+			c.ops = c.ops[:len(c.ops)-1]
 			if err := c.checkOutput(at, &op.Op); err != nil {
 				return err
 			}
@@ -193,7 +177,8 @@ func (c *Chain) collect(r *abi.Result, at int, e *Element) (err error) {
 		case op.Kind != abi.Send && op.Kind != abi.Egress && op.Kind != abi.Punctuate:
 			return errors.New("a step cannot reply, set timers or call services; do that in a function")
 		}
-		if op.id, err = c.executor.Stage(step, &op.Op); err != nil {
+		op.id = len(c.effects.Staged())
+		if err := c.effects.Stage(&c.scope.Plan.Functions[step], &op.Op, nil); err != nil {
 			return err
 		}
 	}
@@ -218,7 +203,7 @@ func (c *Chain) fail(step uint16, input int, cause string) {
 	if c.Failures[input] == "" {
 		c.Failures[input] = fmt.Sprintf("step %s: %s", c.scope.Plan.Functions[step].Name, cause)
 		c.scope.Stats.Failures.Add(1)
-		c.meter.Failed(step)
+		c.effects.Meter.Failed(step)
 	}
 }
 
@@ -226,20 +211,23 @@ func (c *Chain) fail(step uint16, input int, cause string) {
 // the latest of its messages, so that the outputs of one wrong record do not confirm each other.
 // An input without messages counts only if a step or the topic has assigned its event time, because
 // its Kafka timestamp may be far ahead of the times that a later step would have assigned.
-func (c *Chain) apply(times Timestamps) {
+func (c *Chain) apply(times Timestamps) error {
 	now := c.scope.Now
 	var latest [batch.MaxMessages]int64   // plus 1; 0 if the input caused no message
 	var assigned [batch.MaxMessages]int64 // likewise, for the last time that a step set
-	m := &c.batch.Messages[0]
-	for i := range c.effects {
-		op := &c.effects[i]
+	m := &c.call.Messages[0]
+	for i := range c.ops {
+		op := &c.ops[i]
 		input := op.cause.Input
-		switch m.Target, m.Key, m.Time, m.Ext = op.step, op.cause.Key, op.cause.Time, nil; {
-		case c.Failures[input] != "":
-		case op.Kind == abi.Egress:
-			c.executor.Apply(op.id, m)
+		if c.Failures[input] != "" {
+			continue
+		}
+		m.Target, m.Key, m.Time, m.Ext = op.step, op.cause.Key, op.cause.Time, nil
+		if err := c.effects.Apply(m, &c.effects.Staged()[op.id], m.Time); err != nil {
+			return err
+		}
+		switch {
 		case op.Kind == abi.Send:
-			c.executor.Apply(op.id, m)
 			latest[input] = max(latest[input], op.cause.Time+1)
 		case op.Kind == abi.Stamp:
 			assigned[input] = op.Delay + 1
@@ -248,7 +236,7 @@ func (c *Chain) apply(times Timestamps) {
 		}
 	}
 	if times == nil {
-		return
+		return nil
 	}
 	for i := range c.Outputs {
 		e := &c.Outputs[i]
@@ -261,6 +249,7 @@ func (c *Chain) apply(times Timestamps) {
 			times.Observe(c.inputs[i].Time, now)
 		}
 	}
+	return nil
 }
 
 // InheritedExt returns the extensions that outputs inherit from an input of a Chain. The value type
@@ -270,20 +259,4 @@ func InheritedExt(ext []byte) []byte {
 		_, _, ext, _ = abi.NextExt(ext)
 	}
 	return ext
-}
-
-// Success returns the response to the request m, which has just passed through the chain.
-func (c *Chain) Success(m *functions.Message) router.Answer {
-	answer := router.Answer{Status: http.StatusNoContent}
-	late := func(e Element) bool {
-		return slices.ContainsFunc(c.route.Targets, func(target uint16) bool { return firings.DropsAsLate(c.scope, target, e.Time) })
-	}
-	switch {
-	case !keyed.Redriven(m) || len(c.route.Targets) == 0:
-	case len(c.Outputs) == 0:
-		answer.Header = [][2]string{{deadletter.HeaderDropped, deadletter.Filtered}}
-	case slices.ContainsFunc(c.Outputs, late):
-		answer.Header = [][2]string{{deadletter.HeaderDropped, deadletter.Late}}
-	}
-	return answer
 }

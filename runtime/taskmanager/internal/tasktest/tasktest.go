@@ -22,9 +22,16 @@ var Function = functions.TypeName{Namespace: "test", Name: "fn"}
 func NewScope(t testing.TB, module plan.Module, states ...functions.StateSpec) *scope.Scope {
 	t.Helper()
 	description := &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{{Type: Function, States: states}}}
+	return ScopeFor(t, module, functions.Module{Description: description})
+}
+
+// ScopeFor is NewScope for any module.
+func ScopeFor(t testing.TB, module plan.Module, spec functions.Module) *scope.Scope {
+	t.Helper()
+	spec.DeadLetter = "letters"
 	job := functions.Job{
 		Name: "test", KeyGroups: functions.DefaultKeyGroups, Parallelism: 1,
-		Modules:  []functions.Module{{Description: description, DeadLetter: "letters"}},
+		Modules:  []functions.Module{spec},
 		Egresses: []functions.Egress{{ID: "out", Delivery: functions.ExactlyOnce, Topic: "out"}},
 	}
 	version := &wire.Version{Job: job, Dictionary: new(functions.Dictionary).Extend(&job)}

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
@@ -23,7 +24,7 @@ const stateRoom = 2 << 20
 // keep stores a firing in the window state, and makes m refer to it.
 func (w *Driver) keep(o *window.Operator, m *functions.Message) error {
 	// The ID is stored in decimal. With a fixed length, simulated runs replay exactly.
-	id, first := window.MaxKeptID-int64(w.task.Executor.Random()%(window.MaxKeptID/2)), len(*w.task.Writes)
+	id, first := window.MaxKeptID-int64(w.guest.Random()%(window.MaxKeptID/2)), len(w.effects.Writes)
 	o.Kept().Keep(id, m.Value)
 	m.Ext = abi.AppendHeader(slices.Clip(m.Ext), deadletter.HeaderKept, strconv.FormatInt(id, 10))
 	return w.flush(first)
@@ -31,10 +32,7 @@ func (w *Driver) keep(o *window.Operator, m *functions.Message) error {
 
 // flush applies the buffered writes from index first on.
 func (w *Driver) flush(first int) error {
-	w.task.Scope.Changed()
-	err := w.task.State.Write((*w.task.Writes)[first:])
-	*w.task.Writes = (*w.task.Writes)[:first]
-	return errors.Join(err, w.store.err)
+	return errors.Join(w.effects.Flush(first), w.store.err)
 }
 
 // expand gives m the contents of the kept firing that it refers to, and reports whether they exist.
@@ -44,12 +42,12 @@ func (w *Driver) expand(o *window.Operator, m *functions.Message, id int64) (boo
 		m.Value = bytes.Join(pieces, nil)
 		return true, nil
 	}
-	return false, w.RefuseRedrive(m, "firing-superseded", "a later firing of the window has replaced this one")
+	return false, w.refuseRedrive(m, "firing-superseded", "a later firing of the window has replaced this one")
 }
 
-// RefuseRedrive responds to a redrive that has had no effect.
-func (w *Driver) RefuseRedrive(m *functions.Message, problem, title string) error {
-	return w.task.Executor.Answer(m, router.Answer{Status: http.StatusConflict, Problem: &router.Problem{
+// refuseRedrive responds to a redrive that has had no effect.
+func (w *Driver) refuseRedrive(m *functions.Message, problem, title string) error {
+	return w.effects.Answer(m, router.Answer{Status: http.StatusConflict, Problem: &router.Problem{
 		Type: problem, Title: title, Status: http.StatusConflict, Docs: "docs/windows.md#failures",
 	}})
 }
@@ -63,7 +61,7 @@ func (w *Driver) incomplete(m *functions.Message) bool {
 // admit reports whether a firing can run, and dead-letters it otherwise.
 func (w *Driver) admit(m *functions.Message) (bool, error) {
 	var cause string
-	switch limit := w.task.MaxCallBytes - stateRoom; {
+	switch limit := guest.MaxCallBytes - stateRoom; {
 	case len(m.Value) > limit:
 		cause = fmt.Sprintf("the window has %d bytes, and the limit of a firing is %d; read it with weir state get, and use shorter windows or an aggregation", len(m.Value), limit)
 	case w.incomplete(m):
@@ -74,24 +72,30 @@ func (w *Driver) admit(m *functions.Message) (bool, error) {
 	if err := w.flush(0); err != nil { // keep reads what the firing has written
 		return false, err
 	}
-	return false, w.task.Executor.DeadLetter(m, cause)
+	if handled, err := w.Failed(m, errors.New(cause), true); handled || err != nil {
+		return false, err
+	}
+	return false, w.effects.DeadLetter(m, cause)
 }
 
-// Failed prepares a failed message for a retry or a dead letter. It reports whether to ignore the
-// failure instead.
-func (w *Driver) Failed(m *functions.Message, terminal bool) (ignore bool, err error) {
+// Failed prepares a failed message for a retry or a dead letter. It reports whether it has handled
+// the failure instead.
+func (w *Driver) Failed(m *functions.Message, cause error, terminal bool) (handled bool, err error) {
+	if errors.Is(cause, errDroppedLate) {
+		return true, w.refuseRedrive(m, "dropped-late", cause.Error())
+	}
 	if w.merging != nil { // the session keeps both accumulators, and its firing merges them
 		return true, nil
 	}
-	last := terminal || int(m.Attempts)+1 >= w.task.Scope.Plan.Functions[m.Target].Retry.Attempts
-	if w.chains.Failed(m, last) {
+	last := w.effects.LastAttempt(m, terminal)
+	if w.chains.Failed(m, last) { // no letter would refer to a kept firing
 		return true, nil
 	}
 	o := w.openAddress(m, functions.Hash(m.Key))
 	if o == nil || !firings.IsFiring(m) {
 		return false, nil
 	}
-	if id := firings.KeptID(m); last && w.task.Output.DryRun != nil { // a shadow's letters cannot be redriven
+	if id := firings.KeptID(m); last && w.Output.DryRun != nil { // a shadow's letters cannot be redriven
 		return false, w.release(o, id)
 	} else if id == 0 {
 		if keyed.Redriven(m) || len(m.Value) <= firings.LetterBytes && !(last && o.Kept().Replaceable(m.Value)) {
@@ -111,7 +115,7 @@ func (w *Driver) release(o *window.Operator, id int64) error {
 	if o == nil || id == 0 {
 		return nil
 	}
-	first := len(*w.task.Writes)
+	first := len(w.effects.Writes)
 	o.Kept().Release(id)
 	return w.flush(first)
 }

@@ -21,27 +21,28 @@ func (w *Driver) Run(module int) error {
 		w.began = true
 		w.chains.Begin()
 	}
-	b := w.task.Executor.Batch(module)
+	b := w.executor.Batch(module)
 	w.pending = *b
 	for left := uint64(1)<<b.Len - 1; left != 0; {
 		b.Reset()
 		w.passes.Reset()
-		b.Isolated, *w.task.Writes = w.pending.Isolated, (*w.task.Writes)[:0]
-		w.task.Timers.Recycle()
+		b.Isolated = w.pending.Isolated
+		w.effects.Begin()
 		for i := 0; i < w.pending.NumGroups && !b.Full() && !w.passes.Full(); i++ {
 			left &^= w.takeRound(b, &w.pending.Groups[i], left)
 		}
-		w.task.Scope.Changed()
-		err := w.task.State.Write(*w.task.Writes)
+		err := w.effects.Flush(0)
 		if err == nil && w.store.err == nil && b.Len > 0 {
-			err = w.task.Executor.RunBatch(module)
+			err = w.executor.RunBatch(module)
 		}
 		if err == nil && len(w.bridges) > 0 {
 			err = w.mergeSessions(module)
 		}
 		if err == nil && w.store.err == nil && w.passes.Len > 0 {
 			*b = w.passes
-			err = w.task.Executor.RunPass(module)
+			w.guest.Mute(true)
+			err = w.executor.RunBatch(module)
+			w.guest.Mute(false)
 		}
 		if err = errors.Join(err, w.store.err); err != nil {
 			return err
@@ -58,7 +59,7 @@ func (w *Driver) takeRound(b *batch.Batch, g *batch.Group, left uint64) (taken u
 	var slot window.Slot
 	for at := g.First; at >= 0; at = pending.Next[at] {
 		m := &pending.Messages[at]
-		if left&(1<<at) == 0 || w.task.Queue.ParkIfBlocked(m) {
+		if left&(1<<at) == 0 || w.Queue.ParkIfBlocked(m) {
 			taken |= 1 << at
 			continue
 		}
@@ -128,7 +129,7 @@ func (w *Driver) rewrite(o *window.Operator, m *functions.Message) (bool, error)
 	switch mark := w.chains.MarkOf(m); {
 	case !firings.AddsToPane(m):
 	case mark.Obstacle != window.NoObstacle:
-		return false, w.task.Executor.DeadLetter(m, w.chains.Refuse(mark, m.Target))
+		return false, w.effects.DeadLetter(m, w.chains.Refuse(mark, m.Target))
 	case mark.Stage.Previews() && m.Kind == functions.KindSend: // sent before the function had windows
 		return false, nil
 	default:
@@ -201,7 +202,7 @@ func (w *Driver) queueFinal(o *window.Operator, m *functions.Message) error {
 		}
 		m.Value = nil
 	}
-	w.task.Executor.Deliver(*m)
+	w.effects.Deliver(m)
 	return nil
 }
 
@@ -219,7 +220,7 @@ type merge struct {
 
 // noteBridge arranges to merge the accumulators of the session to which m was added.
 func (w *Driver) noteBridge(m *functions.Message) {
-	if w.task.Scope.Plan.Functions[m.Target].Access(abi.HandlerMerge) == abi.AccessInternal {
+	if w.Scope.Plan.Functions[m.Target].Access(abi.HandlerMerge) == abi.AccessInternal {
 		w.bridges = append(w.bridges, functions.Message{
 			Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: mergeExt,
 		})
@@ -230,7 +231,7 @@ func (w *Driver) noteBridge(m *functions.Message) {
 // never queued or retried, because a session with several accumulators has the same result.
 func (w *Driver) mergeSessions(module int) error {
 	defer func() { w.bridges, w.merging = w.bridges[:0], nil }()
-	b := w.task.Executor.Batch(module)
+	b := w.executor.Batch(module)
 	for i := range w.bridges {
 		m := &w.bridges[i]
 		for range maxMerges {
@@ -242,7 +243,7 @@ func (w *Driver) mergeSessions(module int) error {
 			w.merging, m.Value = &merge{earlier: earlier, later: later}, window.AppendMerge(m.Value[:0], &earlier, &later)
 			b.Reset()
 			b.Add(m, functions.Hash(m.Key))
-			if err := w.task.Executor.RunMerge(module); err != nil {
+			if err := w.executor.RunMerge(module); err != nil {
 				return err
 			}
 			if !w.merging.done {
@@ -253,15 +254,15 @@ func (w *Driver) mergeSessions(module int) error {
 	return nil
 }
 
-// ErrDroppedLate is the result of staging a redriven message that a window has dropped.
-var ErrDroppedLate = errors.New("the window has expired")
+// errDroppedLate is the result of staging a redriven message that a window has dropped.
+var errDroppedLate = errors.New("the window has expired")
 
 // divertLate counts a message whose windows have expired, and addresses it to the late handler.
 func (w *Driver) divertLate(m *functions.Message) {
-	s, at := w.task.Scope, len(w.store.memory)
+	s, at := w.Scope, len(w.store.memory)
 	if !keyed.Redriven(m) { // a redrive reports its own outcome, and may be repeated
 		s.Totals.AddLate(string(s.Plan.Functions[m.Target].NameBytes), 1)
-		if w.keepsLate(m) && !w.task.Executor.KeepLate(m, "late for its window: "+firings.WhyLate(s, m)+w.chains.LateAdvice(m)) {
+		if w.keepsLate(m) && !w.Output.KeepLate(w.effects.LetterOf(m, "late for its window: "+firings.WhyLate(s, m)+w.chains.LateAdvice(m))) {
 			s.Totals.AddLateNotKept(string(s.Plan.Functions[m.Target].NameBytes), 1)
 			w.warnings.droppedLate(m, "it is not kept, because the late records are at their limit; redrive or delete them with weir dlq")
 		}
@@ -272,7 +273,7 @@ func (w *Driver) divertLate(m *functions.Message) {
 
 // keepsLate reports whether the target of m keeps its late messages for a redrive.
 func (w *Driver) keepsLate(m *functions.Message) bool {
-	f := &w.task.Scope.Plan.Functions[m.Target]
+	f := &w.Scope.Plan.Functions[m.Target]
 	return f.Edition.KeepsLateRecords() && !f.Windows.HandlesLate
 }
 
@@ -281,12 +282,12 @@ func (w *Driver) keepsLate(m *functions.Message) bool {
 // invocation's writes start at index first.
 func (w *Driver) dropped(spec *abi.Windows, m *functions.Message, first int) bool {
 	return firings.IsLate(m) && !spec.HandlesLate &&
-		len(*w.task.Writes) == first && !w.task.Executor.HasEffects()
+		len(w.effects.Writes) == first && len(w.effects.Staged()) == 0 && !w.effects.Maps.NeedsCommit()
 }
 
 // notePartlyLate records a redrive that joins an open window, but also belongs to an expired one.
 func (w *Driver) notePartlyLate(o *window.Operator, m *functions.Message, t int64) {
 	if keyed.Redriven(m) && o.PartlyExpired(t) {
-		w.task.Executor.NoteLate(m)
+		w.effects.NoteLate(m)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
@@ -18,9 +19,9 @@ var (
 )
 
 // paneStore implements window.Store for the address of one message. Panes are stored like the
-// entries of a map, without an index. Writes are staged in the executor.
+// entries of a map, without an index. Writes are staged.
 type paneStore struct {
-	task    *Config
+	effects *effects.Applier
 	message *functions.Message
 	group   functions.KeyGroup
 	state   uint16
@@ -45,7 +46,7 @@ func (s *paneStore) Read(values [][]byte, from window.ID, n int) [][]byte {
 	for i := range n {
 		s.locate(scratch.Extend(&s.entries), from.Plus(i))
 	}
-	s.err = errors.Join(s.err, s.task.State.Read(s.task.Scope.Now, s.entries))
+	s.err = errors.Join(s.err, s.effects.State.Read(s.effects.Scope.Now, s.entries))
 	s.memory = s.memory[:used]
 	for i := range s.entries {
 		if !s.entries[i].Present {
@@ -58,7 +59,7 @@ func (s *paneStore) Read(values [][]byte, from window.ID, n int) [][]byte {
 
 // Write implements window.Store.
 func (s *paneStore) Write(id window.ID, value []byte) {
-	e := scratch.Extend(s.task.Writes)
+	e := scratch.Extend(&s.effects.Writes)
 	s.locate(e, id)
 	e.Value, e.Present = s.memory.Keep(value), value != nil
 }
@@ -71,23 +72,23 @@ func (s *paneStore) SetTimer(t window.Timer, clock window.Clock, due int64) {
 		Key: m.Key, SenderKey: m.Key, Value: token, Ext: windowTimerExt,
 	}}
 	if clock == window.Immediate {
-		s.task.Executor.Deliver(d.Message)
+		s.effects.Deliver(&d.Message)
 		return
 	}
 	if d.Event {
 		d.Due = min(due, functions.EndOfTime)
-		f := &s.task.Scope.Plan.Functions[m.Target]
+		f := &s.effects.Scope.Plan.Functions[m.Target]
 		d.Message.Time = d.Due - f.Windows.Delay() // the time of the firing
 		if t.Action == window.Cleanup && (f.Windows.Final || f.Edition.CountsFiringsOnce()) {
 			d.Message.Time = min(t.At-1, functions.EndOfTime)
 		}
 	}
-	*s.task.Writes = append(*s.task.Writes, s.task.Timers.Schedule(s.group, &d))
+	s.effects.Writes = append(s.effects.Writes, s.effects.Timers.Schedule(s.group, &d))
 }
 
 // CancelTimer implements window.Store.
 func (s *paneStore) CancelTimer(t window.Timer) {
-	*s.task.Writes = append(*s.task.Writes, s.task.Timers.Cancel(s.group, s.message.Target, s.message.Key, s.token(t)))
+	s.effects.Writes = append(s.effects.Writes, s.effects.Timers.Cancel(s.group, s.message.Target, s.message.Key, s.token(t)))
 }
 
 func (s *paneStore) token(t window.Timer) []byte {

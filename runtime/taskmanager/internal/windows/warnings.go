@@ -4,13 +4,14 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
 // warnings reports that a window's result may be too low or too high.
 type warnings struct {
-	task *Config
+	task *effects.Task
 	last map[warningKey]warningTimes
 }
 

@@ -7,14 +7,11 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore"
@@ -29,30 +26,6 @@ type Executor interface {
 	// RunBatch runs a module's batch, and RunMerge runs it without counting it as input.
 	RunBatch(module int) error
 	RunMerge(module int) error
-	// RunPass is RunBatch for messages of final passes, whose logs it omits.
-	RunPass(module int) error
-	// HasEffects reports whether the group being staged has effects other than state writes.
-	HasEffects() bool
-	Deliver(m functions.Message) // by value, so that timers do not escape to the heap
-	Answer(m *functions.Message, answer router.Answer) error
-	DeadLetter(m *functions.Message, cause string) error
-	// KeepLate stores a late message for a redrive, and reports whether there was room.
-	KeepLate(m *functions.Message, cause string) bool
-	// NoteLate marks a redrive as late in its response.
-	NoteLate(m *functions.Message)
-	Random() uint64
-}
-
-// Config connects a Driver to the other components of its task.
-type Config struct {
-	Executor     Executor
-	Scope        *scope.Scope
-	State        *keyed.Store
-	Queue        *queue.Queue
-	Timers       *timers.Index
-	Output       *output.Buffer
-	Writes       *[]statestore.Entry // the executor's staged writes
-	MaxCallBytes int
 }
 
 // Driver runs the window functions of one task, on the task's goroutine.
@@ -62,7 +35,10 @@ type Config struct {
 // executor calls Read and Stage, which redirect the state to that pane, and Failed, which keeps a
 // failed firing in the state until it is redriven.
 type Driver struct {
-	task     Config
+	effects.Task
+	effects  *effects.Applier
+	guest    *guest.Runner
+	executor Executor
 	store    paneStore
 	operator window.Operator
 	cache    window.Cache
@@ -81,11 +57,9 @@ type Driver struct {
 }
 
 // New returns a Driver. It caches panes, so a new plan needs a new Driver.
-func New(c Config) *Driver {
-	w := &Driver{task: c}
-	w.warnings = warnings{task: &w.task, last: map[warningKey]warningTimes{}}
-	w.chains = firings.Chains{Scope: c.Scope}
-	w.store.task = &w.task
+func New(a *effects.Applier, r *guest.Runner, x Executor) *Driver {
+	w := &Driver{Task: a.Task, effects: a, guest: r, executor: x, chains: a.Chains(), store: paneStore{effects: a}}
+	w.warnings = warnings{task: &w.Task, last: map[warningKey]warningTimes{}}
 	return w
 }
 
@@ -96,7 +70,7 @@ func (w *Driver) open(b *batch.Batch, g *batch.Group) *window.Operator {
 
 // openAddress is open for the address of a message, whose key has the given hash.
 func (w *Driver) openAddress(m *functions.Message, hash uint64) *window.Operator {
-	s, o := w.task.Scope, &w.operator
+	s, o := w.Scope, &w.operator
 	f := &s.Plan.Functions[m.Target]
 	if f.Windows == nil {
 		return nil
@@ -117,7 +91,7 @@ func (w *Driver) Read(b *batch.Batch, entries []statestore.Entry) error {
 	w.adding, b.Blank = 0, 0
 	for i := range b.NumGroups {
 		g := &b.Groups[i]
-		f := &w.task.Scope.Plan.Functions[g.Target]
+		f := &w.Scope.Plan.Functions[g.Target]
 		if o := w.open(b, g); o != nil && firings.AddsToPane(b.First(g)) {
 			w.adding |= 1 << i
 			w.panes[i].Number, w.slots[i] = o.Locate(o.Time(b.First(g).Time)), at+f.WindowState
@@ -128,7 +102,7 @@ func (w *Driver) Read(b *batch.Batch, entries []statestore.Entry) error {
 		}
 		at += len(f.Reads)
 	}
-	if err := w.task.State.Read(w.task.Scope.Now, entries); err != nil {
+	if err := w.State.Read(w.Scope.Now, entries); err != nil {
 		return err
 	}
 	if b.Blank != 0 {
@@ -140,36 +114,33 @@ func (w *Driver) Read(b *batch.Batch, entries []statestore.Entry) error {
 		}
 		e, p := &entries[w.slots[i]], &w.panes[i]
 		p.Parse(p.Number, e.Value)
-		if e.Value = p.Data; w.task.Scope.Plan.Functions[b.Groups[i].Target].Windows.Full {
+		if e.Value = p.Data; w.Scope.Plan.Functions[b.Groups[i].Target].Windows.Full {
 			p.Data, e.Value, e.Present = w.store.memory.Keep(p.Data), nil, false // stage may follow a write
 		}
 	}
 	return w.store.err
 }
 
-// hideStates makes the states of the groups in b.Blank appear absent.
-func (w *Driver) hideStates(b *batch.Batch, entries []statestore.Entry) {
-	for i := range b.NumGroups {
-		n := len(w.task.Scope.Plan.Functions[b.Groups[i].Target].Reads)
-		for j := 0; j < n && b.Blank&(1<<i) != 0; j++ {
-			entries[j].Value, entries[j].Present, entries[j].Expires = nil, false, 0
-		}
-		entries = entries[n:]
+// Stage adapts a staged group, whose writes start at index first, and done of whose messages succeeded.
+// It reports whether it has discarded the group's changes of state. An error fails the group.
+func (w *Driver) Stage(b *batch.Batch, group, done, first int) (discarded bool, err error) {
+	if discarded, err = w.screenGroup(b, group, done, first); err != nil {
+		return false, err
 	}
+	return discarded, w.stagePane(b, group, done, first)
 }
 
-// Stage replaces a group's write to the window state by an update of its pane. The group's writes
-// start at index first, and done of its messages succeeded. An error fails the group.
-func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
+// stagePane replaces a group's write to the window state by an update of its pane.
+func (w *Driver) stagePane(b *batch.Batch, group, done, first int) error {
 	g := &b.Groups[group]
 	o := w.open(b, g)
 	if o == nil {
 		return nil
 	}
 	u := window.Update{Count: int64(done), First: math.MaxInt64}
-	if i := slices.IndexFunc((*w.task.Writes)[first:], func(e statestore.Entry) bool { return e.State == w.store.state }); i >= 0 {
-		u.Data = (*w.task.Writes)[first+i].Value
-		*w.task.Writes = slices.Delete(*w.task.Writes, first+i, first+i+1)
+	if i := slices.IndexFunc(w.effects.Writes[first:], func(e statestore.Entry) bool { return e.State == w.store.state }); i >= 0 {
+		u.Data = w.effects.Writes[first+i].Value
+		w.effects.Writes = slices.Delete(w.effects.Writes, first+i, first+i+1)
 	}
 	if u.Count == 0 {
 		return nil
@@ -196,7 +167,7 @@ func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
 	return nil
 }
 
-// stageHandler is stage for a message that a named handler has accepted.
+// stageHandler is stagePane for a message that a named handler has accepted.
 func (w *Driver) stageHandler(o *window.Operator, m *functions.Message, accumulator []byte, first int) error {
 	switch id := firings.KeptID(m); {
 	case id != 0:
@@ -206,7 +177,7 @@ func (w *Driver) stageHandler(o *window.Operator, m *functions.Message, accumula
 		w.merging.done = true
 	case w.dropped(o.Spec, m, first):
 		if keyed.Redriven(m) {
-			return ErrDroppedLate
+			return errDroppedLate
 		}
 		if !w.keepsLate(m) {
 			w.warnings.droppedLate(m, "raise the window's allowed lateness or add a late callback")

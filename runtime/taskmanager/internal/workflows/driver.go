@@ -13,16 +13,13 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/internal/stacktrace"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore"
@@ -33,41 +30,9 @@ const (
 	maxEvents = 4 * batch.MaxMessages
 	// maxTurns is the number of turns after which a run with a backlog lets other work go first.
 	maxTurns = 2 * batch.MaxMessages
+	// fuelPerNanosecond approximates how functions/wasm converts a module's time limit.
+	fuelPerNanosecond = 4
 )
-
-// Executor is what a Driver needs from the task's executor.
-type Executor interface {
-	// Call runs Config.Batch. It returns the cause of a trap instead of a result. used is the
-	// approximate fraction of the fuel limit that the call spent.
-	Call(module int) (result *abi.Result, used float64, trap string, err error)
-	// Stage validates an op, whose message also gets the extensions ext. ApplyNext carries out the
-	// oldest staged op as an effect of m, and Discard forgets all of them.
-	Stage(caller *plan.Function, op abi.Op, ext []byte) error
-	ApplyNext(m *functions.Message, link []byte)
-	Discard()
-	Deliver(m functions.Message)
-	// Resolve sends a result from the address of m to a return address.
-	Resolve(m *functions.Message, caller []byte, result *abi.Record)
-	// Report returns the credit of m to a held request, with a failure or nil.
-	Report(m functions.Message, failure *router.Problem)
-	Answer(m *functions.Message, answer router.Answer) error
-	DeadLetter(m *functions.Message, cause string) error
-	// TurnFailed reports a retry or a pause to the key timeline.
-	TurnFailed(cause string)
-}
-
-// Config connects a Driver to the other components of its task.
-type Config struct {
-	Executor Executor
-	Batch    *batch.Batch // the activations of one call
-	Scope    *scope.Scope
-	State    *keyed.Store
-	Queue    *queue.Queue
-	Timers   *timers.Index
-	Output   *output.Buffer
-	Meter    *monitor.Meter
-	Writes   *[]statestore.Entry // the executor's staged writes
-}
 
 // Driver runs the workflows of one task, on the task's goroutine.
 //
@@ -76,10 +41,17 @@ type Config struct {
 // advance. Between batches a run exists only as keyed state, timers and messages, so checkpoints,
 // rollbacks and rescaling need nothing from the Driver.
 type Driver struct {
-	Config
+	effects.Task
+	effects *effects.Applier
+	guest   *guest.Runner
+	inputs  batch.Batch // the messages that Take has taken
+	input   batch.Batch // a single one
+	call    guest.Call  // the activations
+	applied int         // number of staged ops that have been carried out
+
 	runs   [batch.MaxMessages]run
 	active []*run // those that may be able to advance
-	called []*run // by group of Batch
+	called []*run // by group of call
 	budget int    // events per call, adapted to their fuel
 	random *rand.ChaCha8
 	err    error // a backend failure, which ends the attempt
@@ -88,28 +60,26 @@ type Driver struct {
 	replays   replayGate
 	fullRuns  map[uint64]share.Tally // by address hash; see run.signal
 
-	memory      scratch.Arena // lives for one Run
+	memory      scratch.Arena // lives for one runBatch
 	activations scratch.Arena // lives for one call
 	entries     []statestore.Entry
 	ext         []byte
 }
 
 // New returns a Driver.
-func New(c Config) *Driver {
+func New(a *effects.Applier, r *guest.Runner) *Driver {
 	var seed [32]byte
 	_, _ = secure.Read(seed[:]) // never fails
 	return &Driver{
-		Config: c, budget: batch.MaxMessages, random: rand.NewChaCha8(seed),
+		Task: a.Task, effects: a, guest: r, budget: batch.MaxMessages, random: rand.NewChaCha8(seed),
 		admission: admission{calling: map[uint64]int64{}}, replays: replayGate{slots: map[uint64]slot{}, limit: maxCalling},
 	}
 }
 
-// Run handles a batch of messages for the workflows of one module, and writes their state.
-func (d *Driver) Run(module int, b *batch.Batch) error {
-	*d.Writes = (*d.Writes)[:0]
-	d.Timers.Recycle()
+// runBatch handles a batch of messages for the workflows of one module, and writes their state.
+func (d *Driver) runBatch(module int, b *batch.Batch) error {
+	d.effects.Begin()
 	d.memory.Recycle()
-	d.Scope.Changed()
 	if err := d.load(b); err != nil {
 		return err
 	}
@@ -143,7 +113,7 @@ func (d *Driver) Run(module int, b *batch.Batch) error {
 	if d.err != nil {
 		return d.err
 	}
-	return d.State.Write(*d.Writes)
+	return d.effects.Flush(0)
 }
 
 // load reads the heads of a batch's runs in one backend call.
@@ -171,7 +141,7 @@ func (d *Driver) load(b *batch.Batch) error {
 		}
 		r.finished = r.machine.Run.Status.Finished()
 		if r.machine.Run.Status == workflow.Paused {
-			d.Scope.PausedRuns-- // Run counts it again if it stays paused
+			d.Scope.PausedRuns-- // runBatch counts it again if it stays paused
 		}
 	}
 	return nil
@@ -198,17 +168,17 @@ func (d *Driver) advance(module int) error {
 		if events == 0 {
 			return nil
 		}
-		result, used, trap, err := d.Executor.Call(module)
-		switch {
+		switch err := d.guest.Run(module, &d.call, nil); {
 		case err != nil:
 			return err
-		case trap == "":
+		case d.call.Trap == nil:
+			used := float64(d.call.Fuel) / float64(max(1, fuelPerNanosecond*d.Scope.Plan.Job.Modules[module].Time))
 			d.budget = max(1, min(ceiling, 2*d.budget, int(float64(events)/max(3*used, 1e-3))))
 			for _, r := range d.called {
-				r.accept(workflow.NextReply(result))
+				r.accept(workflow.NextReply(&d.call.Result))
 			}
 		case events == 1:
-			d.called[0].accept(nil, explainTrap(trap))
+			d.called[0].accept(nil, explainTrap(d.call.Trap.Error()))
 		default:
 			d.budget = max(1, events/4)
 			ceiling = d.budget
@@ -228,15 +198,15 @@ func explainTrap(trap string) error {
 	return errors.New(trap)
 }
 
-// activate fills Batch, and returns the number of events in it.
+// activate fills d.call, and returns the number of events in it.
 func (d *Driver) activate() (events int) {
-	d.Batch.Reset()
+	d.call.Reset()
 	d.activations.Recycle()
 	d.called = d.called[:0]
 	alone := false
 	d.active = slices.DeleteFunc(d.active, func(r *run) bool {
 		crowded := r.machine.Misses() > 1 // other runs may be evicting it during its replay
-		if alone || events >= d.budget || d.Batch.Full() || crowded && events > 0 {
+		if alone || events >= d.budget || d.call.Full() || crowded && events > 0 {
 			return false
 		}
 		if !r.ready() {
@@ -246,7 +216,7 @@ func (d *Driver) activate() (events int) {
 		d.activations = r.machine.Activate(d.activations, d.budget-events)
 		replayed, fresh := r.machine.Sent()
 		events, r.turns, alone = events+max(replayed+fresh, 1), r.turns+fresh, crowded
-		d.Batch.Add(&functions.Message{
+		d.call.Add(&functions.Message{
 			Target: r.message.Target, Sender: functions.NoSender, Kind: functions.KindRequest, Time: d.Scope.Now, Key: r.message.Key, Value: d.activations[at:],
 		}, r.hash)
 		d.called = append(d.called, r)
@@ -277,14 +247,13 @@ func (r *run) accept(reply []byte, failure error) {
 	d, machine := r.driver, &r.machine
 	if failure == nil {
 		misses := machine.Misses()
-		d.Executor.Discard()
+		d.effects.Discard()
+		d.applied = 0
 		if machine.Accept(reply); machine.Misses() > misses {
 			d.Meter.Workflow(r.message.Target, monitor.RunReplayed)
 		}
 	} else {
-		d.Scope.Stats.Failures.Add(1)
-		d.Meter.Failed(r.message.Target)
-		d.Executor.TurnFailed(failure.Error())
+		d.effects.CountFailure(&r.message, failure.Error())
 		if machine.Fail(failure.Error()); machine.Run.Status == workflow.Running {
 			r.log(abi.LogWarn, "failed, will retry", failure.Error())
 		}
@@ -295,7 +264,7 @@ func (r *run) accept(reply []byte, failure error) {
 func (r *run) reportPause() {
 	if d, head := r.driver, &r.machine.Run; head.Status == workflow.Paused {
 		d.Meter.Workflow(r.message.Target, monitor.RunPaused)
-		d.Executor.TurnFailed("run paused: " + head.Cause)
+		d.Capture.Current.Failed("run paused: " + head.Cause)
 		r.log(abi.LogError, "run paused", head.Cause)
 		d.Output.LogFailure("workflow run paused", "address", output.Truncate(r.function.Name.String()+"/"+string(r.message.Key)), "cause", output.Truncate(stacktrace.Strip(head.Cause)))
 	}

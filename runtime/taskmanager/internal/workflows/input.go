@@ -11,7 +11,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -53,7 +52,7 @@ func (r *run) receive(m *functions.Message) (err error) {
 	case functions.WorkflowResult:
 		return r.await(m, machine.Attach(held.Caller(m)))
 	case functions.WorkflowStatus:
-		return d.Executor.Answer(m, d.status(m, &machine.Run))
+		return d.effects.Answer(m, d.status(m, &machine.Run))
 	case functions.WorkflowCancel, functions.WorkflowInterrupt:
 		err = machine.Cancel(string(m.Value), handler == functions.WorkflowInterrupt)
 	case functions.WorkflowKill:
@@ -79,7 +78,7 @@ func (r *run) noteDuplicate(conflict bool) error {
 		return nil
 	}
 	r.driver.Meter.Workflow(r.message.Target, monitor.RunConflict)
-	refused := firings.Chains{Scope: r.driver.Scope}.RefuseStart(&r.message)
+	refused := r.driver.Chains().RefuseStart(&r.message)
 	if refused == nil {
 		r.warn("start-ignored", "start ignored", "this key already has a run with a different input; use a new key for each run")
 	}
@@ -99,11 +98,11 @@ func (r *run) acknowledge(m *functions.Message, refused error) error {
 	d := r.driver
 	switch {
 	case refused == nil && held.AwaitsReply(m):
-		return d.Executor.Answer(m, accepted)
+		return d.effects.Answer(m, accepted)
 	case refused == nil:
 		return nil
 	case !held.AwaitsReply(m) || keyed.Redriven(m):
-		return d.Executor.DeadLetter(m, refused.Error())
+		return d.effects.DeadLetter(m, refused.Error())
 	}
 	return d.reply(m, d.refusal(m, refused))
 }
@@ -111,7 +110,7 @@ func (r *run) acknowledge(m *functions.Message, refused error) error {
 // reply responds without storing the response, so a retry sees the run's later state.
 func (d *Driver) reply(m *functions.Message, answer router.Answer) error {
 	if m.Kind != functions.KindRequest {
-		return d.Executor.Answer(m, answer)
+		return d.effects.Answer(m, answer)
 	}
 	d.Output.Reply(m, answer)
 	return nil

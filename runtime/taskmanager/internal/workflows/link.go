@@ -24,7 +24,7 @@ func (r *run) receiveLinked(m *functions.Message) error {
 	case !existed && head.Status != workflow.NotStarted:
 		head.Link = link.Append(nil)
 	default:
-		r.driver.Executor.Report(*m, nil)
+		r.driver.effects.ReturnCredit(m)
 	}
 	return err
 }
@@ -49,5 +49,9 @@ func (r *run) returnLink() {
 		return
 	}
 	m.Ext, head.Link = head.Link, nil
-	r.driver.Executor.Report(m, answerOf(&head.Result).Problem)
+	if failure := answerOf(&head.Result).Problem; failure != nil {
+		r.driver.effects.ReportFailure(&m, *failure)
+	} else {
+		r.driver.effects.ReturnCredit(&m)
+	}
 }

@@ -81,7 +81,7 @@ func (r *run) Get(id workflow.ID) []byte {
 }
 
 func (r *run) Put(id workflow.ID, value []byte, expires int64) {
-	e := scratch.Extend(r.driver.Writes)
+	e := scratch.Extend(&r.driver.effects.Writes)
 	r.locate(e, id)
 	r.values[id], e.Value, e.Present, e.Expires = value, value, value != nil, expires
 }
@@ -108,7 +108,7 @@ func (r *run) Check(c *abi.Record) (child bool, err error) {
 			op.Kind, op.Delay = abi.Later, c.Time
 		}
 	}
-	return child, d.Executor.Stage(r.function, op, d.memory[at:])
+	return child, d.effects.Stage(r.function, &op, d.memory[at:])
 }
 
 func (r *run) checkCallee(c *abi.Record) (child bool, err error) {
@@ -130,19 +130,33 @@ func (r *run) checkCallee(c *abi.Record) (child bool, err error) {
 	return child, err
 }
 
-func (r *run) Apply(_ uint64, c *abi.Record) { r.driver.Executor.ApplyNext(&r.message, r.shareLink(c)) }
+// Apply carries out the next command that Check has staged.
+func (r *run) Apply(_ uint64, c *abi.Record) {
+	d, m := r.driver, &r.message
+	op := &d.effects.Staged()[d.applied]
+	d.applied++
+	if link := r.shareLink(c); link != nil {
+		op.Link = link
+	}
+	if c.Kind == abi.RecordSend || c.Kind == abi.RecordCall {
+		op.Mark = d.Chains().LeaveWorkflow(m.Target)
+	}
+	if err := d.effects.Apply(m, op, m.Time); err != nil {
+		d.err = err
+	}
+}
 
 func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	d, m := r.driver, &r.message
 	d.ext = stepresult.AppendStep(d.ext[:0], run, step, 0, 0)
-	*d.Writes = append(*d.Writes, d.Timers.Schedule(r.group, &timers.Delayed{Due: due, Token: timerToken(step), Message: functions.Message{
+	d.effects.Writes = append(d.effects.Writes, d.Timers.Schedule(r.group, &timers.Delayed{Due: due, Token: timerToken(step), Message: functions.Message{
 		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: d.ext,
 	}}))
 }
 
 func (r *run) CancelTimer(step uint32) {
 	d := r.driver
-	*d.Writes = append(*d.Writes, d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(step)))
+	d.effects.Writes = append(d.effects.Writes, d.Timers.Cancel(r.group, r.message.Target, r.message.Key, timerToken(step)))
 }
 
 func timerToken(step uint32) []byte {
@@ -152,14 +166,14 @@ func timerToken(step uint32) []byte {
 func (r *run) CancelChild(run uint64, p *workflow.Pending) {
 	d, m := r.driver, &r.message
 	name, _, _ := bytes.Cut(p.Name, []byte("#"))
-	d.Executor.Deliver(functions.Message{
+	d.effects.Deliver(&functions.Message{
 		Target: d.Scope.Plan.IDs[string(name)], Key: p.Key, Sender: m.Target, SenderKey: m.Key, Kind: functions.KindSend, Time: m.Time,
 		Ext: stepresult.AppendCaller(nil, held.TagCancel, m, run, p.Step),
 	})
 }
 
 func (r *run) Notify(caller []byte, result *abi.Record) {
-	r.driver.Executor.Resolve(&r.message, caller, result)
+	r.driver.effects.Resolve(&r.message, caller, result)
 }
 
 // Random fills b. In a shadow, anything longer than a token is a run's ID and seed, on which the two

@@ -1,8 +1,8 @@
-package executor
+package guest
 
 import (
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -11,8 +11,9 @@ import (
 type functionLog struct {
 	plan    *plan.Plan
 	write   func(level int, text []byte)
-	running *batch.Batch // nil between calls
-	muted   bool         // the call repeats work that has been logged
+	running *batch.Batch    // nil between calls
+	record  *capture.Record // nil unless the running call is recorded
+	muted   bool            // the call repeats work that has been logged
 }
 
 // guest writes a guest's line. Standard output and older SDKs have no context, so it adds what the
@@ -27,11 +28,9 @@ func (l *functionLog) guest(level int, line []byte) {
 			c.Key = string(b.Messages[0].Key)
 		}
 	}
-	l.write(level, append(c.Append(nil), text...))
-}
-
-// logFailure writes a failed invocation to the job's log.
-func (x *Executor) logFailure(level int, m *functions.Message, outcome, cause string) {
-	function, key := functions.UserAddress(x.scope.Plan.Functions[m.Target].Name, m.Key)
-	x.output.LogToJob(level, function.String(), string(key), outcome, cause)
+	line = append(c.Append(nil), text...)
+	if l.record != nil {
+		l.record.Log(level, line)
+	}
+	l.write(level, line)
 }

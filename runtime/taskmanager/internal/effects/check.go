@@ -1,25 +1,22 @@
-package executor
+package effects
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/held"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/sdk/abi"
-	"github.com/weir-run/weir/sdk/window"
-	"github.com/weir-run/weir/statestore"
 )
 
-// maxSentBytes limits a sent message or a reply, so that it still fits a message with its keys, and
+// MaxSentBytes limits a sent message or a reply, so that it still fits a message with its keys, and
 // a state value as JSON.
-const maxSentBytes = functions.MaxMessageBytes / 2
+const MaxSentBytes = functions.MaxMessageBytes / 2
 
 // maxRecordTime is the latest timestamp, in Unix milliseconds, that clients which count in
 // nanoseconds can represent.
@@ -33,60 +30,7 @@ type targetCache struct {
 	fits     int // largest payload that egress accepted for its default topic without headers, or -1
 }
 
-// stage validates a group's results and collects them in writes and effects. On an error, bad is
-// the message at fault.
-func (a *applier) stage(b *invocation, g *batch.Group) (bad int16, err error) {
-	r, function, written := &b.result, &a.scope.Plan.Functions[g.Target], 0
-	var write abi.StateWrite
-	for r.NextState(&write) {
-		if write.Index >= function.Inline {
-			return g.First, fmt.Errorf("guest wrote state %d of a function that declares %d", write.Index, function.Inline)
-		}
-		if len(write.Value) > statestore.MaxValueBytes {
-			return g.First, fmt.Errorf("state %d of %d bytes is larger than the limit of %d", write.Index, len(write.Value), statestore.MaxValueBytes)
-		}
-		written += len(write.Value)
-		e := scratch.Extend(&a.writes)
-		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.Hash, a.scope.Groups), function.States[write.Index], g.Hash, b.Messages[g.First].Key
-		e.Value, e.Present, e.Expires = write.Value, !write.Delete, function.Lifetimes.Expiry(write.Index, a.scope.Now)
-	}
-	if b.states+written > maxStateBytes {
-		if err := a.checkStates(b, g); err != nil {
-			return g.First, err
-		}
-	}
-	a.effects = a.effects[:0]
-	for r.Ops() > 0 {
-		e := scratch.Extend(&a.effects)
-		r.NextOp(&e.Op)
-		e.link, e.mark.Stage = nil, window.Unmarked
-		if err := a.checkOp(function, e); err != nil {
-			return b.Nth(g, e.Message), err
-		}
-	}
-	return 0, nil
-}
-
-// checkStates prevents an address's states from growing too large for any call.
-func (a *applier) checkStates(b *invocation, g *batch.Group) error {
-	entries := b.entries
-	for i := 0; &b.Groups[i] != g; i++ {
-		entries = entries[len(a.scope.Plan.Functions[b.Groups[i].Target].Reads):]
-	}
-	before := valueBytes(entries[:a.scope.Plan.Functions[g.Target].Inline])
-	after := before
-	var write abi.StateWrite
-	r := b.result
-	for r.Rewind(); r.NextState(&write); {
-		after += len(write.Value) - len(entries[write.Index].Value)
-	}
-	if after <= maxStateBytes || after <= before {
-		return nil
-	}
-	return fmt.Errorf("the states of this key would total %d bytes; the limit is %d, not counting maps and lists", after, maxStateBytes)
-}
-
-func (a *applier) checkOp(caller *plan.Function, op *effect) error {
+func (a *Applier) checkOp(caller *plan.Function, op *Effect) error {
 	switch op.Kind {
 	case abi.Send:
 		return a.checkSend(op)
@@ -104,37 +48,37 @@ func (a *applier) checkOp(caller *plan.Function, op *effect) error {
 	case abi.Reply, abi.Respond, abi.Hold, abi.Complete:
 		return checkResponse(&op.Op)
 	case abi.Request:
-		return outbound.Check(a.scope.Plan.Job, caller, &op.Op)
+		return outbound.Check(a.Scope.Plan.Job, caller, &op.Op)
 	}
 	return nil
 }
 
-func (a *applier) checkSend(op *effect) error {
+func (a *Applier) checkSend(op *Effect) error {
 	if op.handler = nil; bytes.IndexByte(op.Target, '#') >= 0 {
 		op.Target, op.handler, _ = bytes.Cut(op.Target, []byte("#"))
 	}
-	if a.scope.Plan.HasRemote {
+	if a.Scope.Plan.HasRemote {
 		a.addressRemote(op)
 	}
 	if last := &a.targets; last.function == nil || string(last.function.NameBytes) != string(op.Target) {
-		id, known := a.scope.Plan.IDs[string(op.Target)]
+		id, known := a.Scope.Plan.IDs[string(op.Target)]
 		if !known {
 			return fmt.Errorf("send to %s: no module of the job has this function type", op.Target)
 		}
-		last.function, last.id = &a.scope.Plan.Functions[id], id
+		last.function, last.id = &a.Scope.Plan.Functions[id], id
 	}
 	op.target = a.targets.id
 	if len(op.Key) == 0 || len(op.Key) > keyed.MaxKeyBytes {
 		return fmt.Errorf("send to %s: key of %d bytes; it must have 1 to %d bytes", op.Target, len(op.Key), keyed.MaxKeyBytes)
 	}
-	if size := len(op.Value) + len(op.Type) + len(op.Ext); size > maxSentBytes {
-		return fmt.Errorf("send to %s: value, type and headers of %d bytes are larger than the limit of %d", op.Target, size, maxSentBytes)
+	if size := len(op.Value) + len(op.Type) + len(op.Ext); size > MaxSentBytes {
+		return fmt.Errorf("send to %s: value, type and headers of %d bytes are larger than the limit of %d", op.Target, size, MaxSentBytes)
 	}
 	if len(op.Ext) > 0 && len(functions.Ext(op.Ext, functions.TagType)) > math.MaxUint16 {
-		return fmt.Errorf("send to %s: %s", op.Target, longType)
+		return fmt.Errorf("send to %s: the message's type name is longer than 65535 bytes", op.Target)
 	}
 	if op.handler != nil {
-		if functions.Ext(op.link, held.TagCaller) != nil && a.targets.function.Access(string(op.handler)) == abi.AccessRead {
+		if functions.Ext(op.Link, held.TagCaller) != nil && a.targets.function.Access(string(op.handler)) == abi.AccessRead {
 			return nil
 		}
 		return a.targets.function.CheckReceiver(op.handler)
@@ -143,10 +87,10 @@ func (a *applier) checkSend(op *effect) error {
 }
 
 // checkRecord asks the egress to validate a record, unless it has just accepted a larger one.
-func (a *applier) checkRecord(op *effect) error {
+func (a *Applier) checkRecord(op *Effect) error {
 	last := &a.targets
 	if last.egress == nil || last.egress.ID != string(op.Target) {
-		if last.egress, last.fits = a.scope.Plan.Egresses[string(op.Target)], -1; last.egress == nil {
+		if last.egress, last.fits = a.Scope.Plan.Egresses[string(op.Target)], -1; last.egress == nil {
 			return fmt.Errorf("egress %q is not declared by the job", op.Target)
 		}
 	}
@@ -167,14 +111,14 @@ func (a *applier) checkRecord(op *effect) error {
 	if encode := op.egress.Encoder; encode != nil {
 		plain = false // every record must come this way
 		if !op.NoValue {
-			a.record.Time = recordTime(op.Ext, a.scope.Now)
+			a.record.Time = recordTime(op.Ext, a.Scope.Now)
 			if err := encode(&a.record); err != nil {
 				return fmt.Errorf("egress %q, topic %q: %w", op.Target, a.record.Topic, err)
 			}
 			op.Value, op.Ext = a.record.Value, a.record.Ext
 		}
 	}
-	if err := a.scope.Plan.Clusters[op.egress.Cluster].Egress.Check(&a.record); err != nil {
+	if err := a.Scope.Plan.Clusters[op.egress.Cluster].Egress.Check(&a.record); err != nil {
 		return fmt.Errorf("%s: %w", op.egress.Describe(a.record.Topic), err)
 	}
 	if plain {
@@ -199,4 +143,30 @@ func checkToken(token []byte) error {
 		return fmt.Errorf("the token of a delayed message has %d bytes; it must have 1 to %d", len(token), abi.MaxToken)
 	}
 	return nil
+}
+
+func (a *Applier) checkEventTime(caller *plan.Function, op *Effect) error {
+	switch {
+	case op.Delay < 0 || op.Delay > functions.EndOfTime:
+		return fmt.Errorf("event time of %d ms is outside the years 1970 to 9999", op.Delay)
+	case op.Kind == abi.Punctuate && !caller.Step:
+		return errors.New("only a step can emit a watermark")
+	case op.Kind != abi.At:
+		return nil
+	case caller.EventTime == nil:
+		return fmt.Errorf("%s set an event-time timer, but is not registered as an event-time function", caller.Name)
+	case len(op.Topic) > abi.MaxToken:
+		return checkToken(op.Topic)
+	}
+	return a.checkSend(op)
+}
+
+// addressRemote rewrites a message to a remote function to its stored address.
+func (a *Applier) addressRemote(op *Effect) {
+	p := a.Scope.Plan
+	if id, known := p.IDs[string(op.Target)]; known && p.Functions[id].Module >= 0 {
+		return
+	}
+	target, key := p.Job.StoredAddress(string(op.Target), op.Key)
+	op.Target, op.Key = []byte(target), key
 }

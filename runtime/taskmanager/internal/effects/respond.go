@@ -1,4 +1,4 @@
-package executor
+package effects
 
 import (
 	"fmt"
@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/stepresult"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -23,7 +23,7 @@ const (
 
 // checkResponse validates a Reply, Respond, Hold or Complete op.
 func checkResponse(op *abi.Op) error {
-	limit := maxSentBytes
+	limit := MaxSentBytes
 	if op.Kind == abi.Hold || op.Kind == abi.Complete {
 		if len(op.Topic) == 0 || len(op.Topic) > abi.MaxToken {
 			return fmt.Errorf("the token of a held reply has %d bytes; it must have 1 to %d", len(op.Topic), abi.MaxToken)
@@ -71,26 +71,26 @@ func responseOf(op *abi.Op, fuel int64) router.Answer {
 }
 
 // respond applies a Reply, Respond or Hold op to the request m.
-func (a *applier) respond(m *functions.Message, op *effect) error {
+func (a *Applier) respond(m *functions.Message, op *Effect) error {
 	if op.Kind != abi.Hold {
-		return a.answer(m, responseOf(&op.Op, a.fuel))
+		return a.Answer(m, responseOf(&op.Op, a.Fuel))
 	}
-	accepted := router.Answer{Status: http.StatusAccepted, Fuel: a.fuel}
+	accepted := router.Answer{Status: http.StatusAccepted, Fuel: a.Fuel}
 	if keyed.Redriven(m) { // a redrive only waits for its own invocation
-		return a.answer(m, accepted)
+		return a.Answer(m, accepted)
 	}
-	link, _ := held.LinkOf(op.link)
+	link, _ := held.LinkOf(op.Link)
 	link.Token = op.Topic
-	switch ok, err := a.state.Hold(m, link); {
+	switch ok, err := a.State.Hold(m, link); {
 	case err != nil:
 		return err
 	case !ok && held.Caller(m) != nil:
-		return a.answer(m, router.Answer{Status: http.StatusTooManyRequests, Body: fmt.Appendf(nil,
+		return a.Answer(m, router.Answer{Status: http.StatusTooManyRequests, Body: fmt.Appendf(nil,
 			"the handler ran, but its reply cannot be held: too many workflow runs wait for the token %q (at most %d)", op.Topic, keyed.MaxCallers)})
 	case !ok:
-		return a.answer(m, accepted)
+		return a.Answer(m, accepted)
 	case !waits(m):
-		a.output.Reply(m, accepted)
+		a.Output.Reply(m, accepted)
 	}
 	return nil
 }
@@ -101,55 +101,80 @@ func waits(m *functions.Message) bool {
 }
 
 // complete responds to the requests that wait for a token at the address of m.
-func (a *applier) complete(m *functions.Message, op *abi.Op) error {
+func (a *Applier) complete(m *functions.Message, op *abi.Op) error {
 	answer := responseOf(op, 0)
-	clients, err := a.state.Complete(m, op.Topic, answer)
+	clients, err := a.State.Complete(m, op.Topic, answer)
 	a.replyToAll(clients, answer)
 	return err
 }
 
-func (a *applier) replyToAll(correlations []uint64, answer router.Answer) {
+func (a *Applier) replyToAll(correlations []uint64, answer router.Answer) {
 	for _, correlation := range correlations {
-		a.output.ReplyAtCommit(output.Reply{Correlation: correlation, Answer: answer})
+		a.Output.ReplyAtCommit(output.Reply{Correlation: correlation, Answer: answer})
 	}
 }
 
-// failWithCode handles a failure that the guest reported. A terminal failure is not retried: a
-// request is rejected, and any other message becomes a dead letter.
-func (x *Executor) failWithCode(m *functions.Message, code uint16, cause string) error {
-	if abi.TerminalStatus(code) == 0 {
-		return x.fail(m, cause)
+// Answer responds to a request at the next commit, and stores the response if the request has an
+// Idempotency-Key. A workflow's call gets its response at once.
+func (a *Applier) Answer(m *functions.Message, answer router.Answer) error {
+	if caller := held.Caller(m); caller != nil {
+		a.answerCaller(m, caller, answer)
+		return nil
 	}
-	if !held.AwaitsReply(m) || keyed.Redriven(m) {
-		if code != abi.CodeValue { // the client did not write the message that cannot be decoded
-			x.applier.reportFailure(m, *rejection(code, cause).Problem)
+	a.reportLateOutput(m, &answer)
+	if key := functions.Ext(m.Ext, functions.TagIdempotency); key != nil {
+		if err := a.State.SaveAnswer(m, key, &answer); err != nil {
+			return err
 		}
-		return x.failAttempt(m, cause, true)
 	}
-	x.tracer.Failed(m, cause)
-	x.applier.captured.Failed(cause)
-	x.logFailure(abi.LogInfo, m, "request rejected", cause)
-	answer := rejection(code, cause)
-	answer.Fuel = x.applier.fuel
-	if code != abi.CodeValue || held.Caller(m) != nil {
-		return x.applier.answer(m, answer)
-	}
-	// This depends on no state. It is not stored, so the client can correct the body and retry.
-	if r, ok := output.ReplyFor(m, answer); ok {
-		x.output.ReplyNow(r)
-	}
+	a.Output.Reply(m, answer)
 	return nil
 }
 
-// rejection is the response to a request with a terminal failure.
-func rejection(code uint16, cause string) router.Answer {
-	cause, _, _ = strings.Cut(stacktrace.Strip(cause), "\n    at ") // a JavaScript stack
-	problem := &router.Problem{
-		Type: "request-rejected", Title: "the function rejected the request", Status: abi.TerminalStatus(code),
-		Detail: cause[:min(len(cause), output.MaxCauseBytes)],
+// answerCaller sends a response from the address of m to a return address.
+func (a *Applier) answerCaller(m *functions.Message, caller []byte, answer router.Answer) {
+	result := stepresult.FromAnswer(&answer)
+	a.Resolve(m, caller, &result)
+}
+
+// Resolve sends the result of a workflow's step from the address of m to a return address.
+func (a *Applier) Resolve(m *functions.Message, caller []byte, result *abi.Record) {
+	out, ok := stepresult.Message(m, caller, result, a.ext[:0])
+	if !ok {
+		a.Output.LogFailure("cannot deliver the result of a workflow's call, because its return address is corrupt")
+		return
 	}
-	if code == abi.CodeValue {
-		problem.Type, problem.Title = "bad-body", "the function cannot decode the request body"
+	if a.ext = out.Ext; a.Tracer != nil {
+		out.Ext = a.Tracer.Sent(m, out.Ext)
 	}
-	return router.Answer{Status: problem.Status, Problem: problem}
+	a.Scope.Changed()
+	a.Deliver(&out)
+}
+
+// Deduplicate reports whether a request must not run now. It replays the stored response to a
+// repeated Idempotency-Key, and requeues a request whose original is in the same batch.
+func (a *Applier) Deduplicate(batched []functions.Message, m *functions.Message) (bool, error) {
+	key := functions.Ext(m.Ext, functions.TagIdempotency)
+	if key == nil {
+		return false, nil
+	}
+	for i := range batched {
+		if keyed.SameRequest(&batched[i], m) {
+			a.Queue.Append(m)
+			return true, nil
+		}
+	}
+	answer, err := a.State.Answer(m, key)
+	if err != nil || answer.Status == 0 {
+		return false, err
+	}
+	if keyed.Redriven(m) && answer.Problem != nil {
+		return false, nil // the redrive of a failed request runs again
+	}
+	if answer.Held != nil && waits(m) {
+		return true, a.State.Rejoin(m, key)
+	}
+	answer.Replayed = true
+	a.Output.Reply(m, answer)
+	return true, nil
 }

@@ -1,4 +1,4 @@
-package executor
+package guest
 
 import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
@@ -29,8 +29,8 @@ type scout struct {
 }
 
 // callWithMaps calls a guest that may access collections.
-func (r *runner) callWithMaps(b *batch.Batch, req request, invoker plan.Invoker) ([]byte, error) {
-	if _, remote := r.state.Backend.(statestore.Remote); !remote {
+func (r *Runner) callWithMaps(b *batch.Batch, req request, invoker plan.Invoker) ([]byte, error) {
+	if _, remote := r.State.Backend.(statestore.Remote); !remote {
 		r.maps.Serve(b, invoker)
 		return invoker.Call(req.input, req.now, req.seed)
 	}
@@ -56,32 +56,32 @@ func (s *scout) record(entries int, scouted, spent int64) {
 
 // runScout runs a batch on the module's scout if that is likely to pay off, and loads the entries
 // that it missed. It returns their number and the scout's fuel.
-func (r *runner) runScout(b *batch.Batch, req request) (found int, spent int64) {
+func (r *Runner) runScout(b *batch.Batch, req request) (found int, spent int64) {
 	if r.scouts == nil {
-		r.scouts = make([]scout, len(r.scope.Plan.Modules))
+		r.scouts = make([]scout, len(r.Scope.Plan.Modules))
 	}
 	s := &r.scouts[req.module]
 	if s.paused > 0 {
 		s.paused--
 		return 0, 0
 	}
-	if !s.pays || !r.mayScout {
+	if !s.pays || r.config.LocalTasks > scoutingTasks {
 		return 0, 0
 	}
 	if s.invoker == nil {
-		fresh, err := r.scope.Plan.Modules[req.module].NewInvoker(func(int, []byte) {})
+		fresh, err := r.Scope.Plan.Modules[req.module].NewInvoker(func(int, []byte) {})
 		if err != nil { // the batch can run without a scout
 			s.fail()
 			return 0, 0
 		}
 		s.invoker = fresh
-		r.account.Charge(quota.Fuel, fuelOf(fresh))
+		r.Account.Charge(quota.Fuel, fuelOf(fresh))
 	}
 	r.maps.Serve(b, s.invoker)
 	var err error
 	found = r.maps.Scout(func() { _, err = s.invoker.Call(req.input, req.now, req.seed) })
 	spent = fuelOf(s.invoker)
-	r.account.Charge(quota.Fuel, spent)
+	r.Account.Charge(quota.Fuel, spent)
 	if err != nil { // a real failure recurs in the real call
 		s.fail()
 	}

@@ -1,4 +1,4 @@
-package executor
+package effects
 
 import (
 	"github.com/weir-run/weir/functions"
@@ -11,23 +11,23 @@ import (
 
 // noteLateOutput records that the request m is a redrive whose output a window will drop. The
 // window may be in another task, but all tasks share the committed watermarks.
-func (a *applier) noteLateOutput(m, out *functions.Message, op *effect) {
-	if op.Kind == abi.Send && keyed.Redriven(m) && firings.AddsToPane(out) && firings.DropsAsLate(a.scope, out.Target, out.Time) &&
-		!firings.KeepsAsLate(a.scope, out.Target, out.Time) { // the late record then replaces the letter
-		a.noteLate(m)
+func (a *Applier) noteLateOutput(m, out *functions.Message, op *Effect) {
+	if op.Kind == abi.Send && keyed.Redriven(m) && firings.AddsToPane(out) && firings.DropsAsLate(a.Scope, out.Target, out.Time) &&
+		!firings.KeepsAsLate(a.Scope, out.Target, out.Time) { // the late record then replaces the letter
+		a.NoteLate(m)
 	}
 }
 
-// noteLate marks the redrive m as late until its response.
-func (a *applier) noteLate(m *functions.Message) {
+// NoteLate marks the redrive m as late until its response.
+func (a *Applier) NoteLate(m *functions.Message) {
 	if a.lateRedrives == nil {
 		a.lateRedrives = map[string]bool{}
 	}
 	a.lateRedrives[string(functions.Ext(m.Ext, functions.TagRedrive))] = true
 }
 
-// reportLateOutput adds what noteLate recorded for m to its response.
-func (a *applier) reportLateOutput(m *functions.Message, answer *router.Answer) {
+// reportLateOutput adds what NoteLate recorded for m to its response.
+func (a *Applier) reportLateOutput(m *functions.Message, answer *router.Answer) {
 	if len(a.lateRedrives) == 0 || !keyed.Redriven(m) {
 		return
 	}

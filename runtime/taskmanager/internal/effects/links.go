@@ -1,4 +1,4 @@
-package executor
+package effects
 
 import (
 	"bytes"
@@ -22,8 +22,8 @@ const awaitedDelay = 30_000
 // maxFailureBytes limits the detail of a failure, which is stored in its token's list of waiters.
 const maxFailureBytes = 1 << 10
 
-// mayLink reports whether m awaits a reply, or was caused by a held request or an end user.
-func mayLink(m *functions.Message) bool {
+// MayLink reports whether m awaits a reply, or was caused by a held request or an end user.
+func MayLink(m *functions.Message) bool {
 	return m.Kind == functions.KindRequest || m.Kind == functions.KindSend && len(m.Ext) > 0 && isLinked(m.Ext)
 }
 
@@ -33,28 +33,28 @@ func isLinked(ext []byte) bool {
 
 // awaited reports whether an effect gets credit. A timer with a token gets none, because cancelling
 // it would lose the credit.
-func (e *effect) awaited() bool {
+func (e *Effect) awaited() bool {
 	return e.Kind == abi.Send || e.Kind == abi.Request || e.Kind == abi.Later && len(e.Topic) == 0 && e.Delay < awaitedDelay
 }
 
 // linkGroup links the staged effects of a group's successful messages.
-func (a *applier) linkGroup(b *invocation, g *batch.Group) {
+func (a *Applier) linkGroup(b *batch.Batch, g *batch.Group, done int) {
 	a.links = a.links[:0]
 	at, end := g.First, 0
-	for n := range b.result.Done() {
+	for n := range done {
 		start := end
-		for end < len(a.effects) && a.effects[end].Message == n {
+		for end < len(a.staged) && a.staged[end].Message == n {
 			end++
 		}
-		if m := &b.Messages[at]; mayLink(m) {
-			a.link(m, a.effects[start:end])
+		if m := &b.Messages[at]; MayLink(m) {
+			a.link(m, a.staged[start:end])
 		}
 		at = b.Next[at]
 	}
 }
 
 // link divides the credit of m among its effects, or returns it if none is awaited.
-func (a *applier) link(m *functions.Message, effects []effect) {
+func (a *Applier) link(m *functions.Message, effects []Effect) {
 	link, linked := held.LinkOf(m.Ext)
 	var shares uint64
 	for i := range effects {
@@ -91,21 +91,24 @@ func (a *applier) link(m *functions.Message, effects []effect) {
 		}
 		start := len(a.links)
 		a.links = part.Append(a.links)
-		e.link = a.links[start:]
+		e.Link = a.links[start:]
 	}
 }
 
+// ReturnCredit returns the credit of m, which has had no effect that its request must wait for.
+func (a *Applier) ReturnCredit(m *functions.Message) { a.link(m, nil) }
+
 // report returns the credit of m to its request. failure is a router.Problem as JSON, or nil.
-func (a *applier) report(m *functions.Message, link held.Link, failure []byte) {
+func (a *Applier) report(m *functions.Message, link held.Link, failure []byte) {
 	a.ext = link.Append(a.ext[:0])
-	a.deliver(&functions.Message{
+	a.Deliver(&functions.Message{
 		Target: link.Function, Sender: functions.NoSender, Kind: functions.KindRead, Time: m.Time, Key: link.Key, Value: failure, Ext: a.ext,
 	})
 }
 
-// reportFailure reports the final failure of m to the held request that caused it, if any. It
+// ReportFailure reports the final failure of m to the held request that caused it, if any. It
 // removes the link from m, so only the first call has an effect.
-func (a *applier) reportFailure(m *functions.Message, problem router.Problem) {
+func (a *Applier) ReportFailure(m *functions.Message, problem router.Problem) {
 	link, linked := held.LinkOf(m.Ext)
 	if !linked {
 		return
@@ -125,21 +128,21 @@ func (a *applier) reportFailure(m *functions.Message, problem router.Problem) {
 	m.Ext = ext
 }
 
-// reportDeadLetter is reportFailure for a failure without a status of its own.
-func (a *applier) reportDeadLetter(m *functions.Message, cause string) {
+// reportDeadLetter is ReportFailure for a failure without a status of its own.
+func (a *Applier) reportDeadLetter(m *functions.Message, cause string) {
 	if functions.Ext(m.Ext, held.TagLink) == nil {
 		return
 	}
-	function, _ := functions.UserAddress(a.scope.Plan.Functions[m.Target].Name, m.Key)
+	function, _ := functions.UserAddress(a.Scope.Plan.Functions[m.Target].Name, m.Key)
 	name := function.String()
 	if handler := abi.PseudoHeader(m.Ext, abi.HeaderHandler); handler != nil {
 		name += "#" + string(handler)
 	}
-	a.reportFailure(m, *failureAnswer("the request took effect, but its later step "+name, m.Attempts, cause).Problem)
+	a.ReportFailure(m, *FailureAnswer("the request took effect, but its later step "+name, m.Attempts, cause).Problem)
 }
 
-// settle handles a report.
-func (a *applier) settle(m *functions.Message) error {
+// Settle handles a message that is held.IsReport.
+func (a *Applier) Settle(m *functions.Message) error {
 	var failure *router.Problem
 	if len(m.Value) > 0 {
 		if err := json.Unmarshal(m.Value, &failure); err != nil {
@@ -147,9 +150,9 @@ func (a *applier) settle(m *functions.Message) error {
 		}
 	}
 	link, _ := held.LinkOf(m.Ext)
-	answer, clients, err := a.state.Settle(link, failure)
+	answer, clients, err := a.State.Settle(link, failure)
 	a.replyToAll(clients, answer)
-	a.scope.Worked = true
-	a.scope.Changed()
+	a.Scope.Worked = true
+	a.Scope.Changed()
 	return err
 }

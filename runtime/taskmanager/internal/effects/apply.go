@@ -1,0 +1,187 @@
+package effects
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// ApplyGroup carries out the staged ops of a group whose first done messages succeeded. A request
+// without a response among them gets 204.
+func (a *Applier) ApplyGroup(b *batch.Batch, g *batch.Group, done int) error {
+	a.linkGroup(b, g, done)
+	ops, at := a.staged, g.First
+	for n := range done {
+		m := &b.Messages[at]
+		eventTime, unanswered := m.Time, held.AwaitsReply(m)
+		for ; len(ops) > 0 && ops[0].Message == n; ops = ops[1:] {
+			switch op := &ops[0]; op.Kind {
+			case abi.Stamp:
+				eventTime = op.Delay
+			case abi.Reply, abi.Respond, abi.Hold:
+				unanswered = false
+			}
+			if err := a.Apply(m, &ops[0], eventTime); err != nil {
+				return err
+			}
+		}
+		if unanswered {
+			if err := a.Answer(m, router.Answer{Status: http.StatusNoContent, Fuel: a.Fuel}); err != nil {
+				return err
+			}
+		}
+		at = b.Next[at]
+	}
+	return nil
+}
+
+// Apply carries out a staged op as an effect of m. eventTime is that of a message that it sends.
+func (a *Applier) Apply(m *functions.Message, op *Effect, eventTime int64) error {
+	if record := a.Capture.Current; record != nil {
+		record.Effect(&op.Op, op.target, op.handler, op.egress)
+	}
+	a.addMark(op)
+	switch op.Kind {
+	case abi.Send, abi.Later, abi.At:
+		a.send(m, op, eventTime)
+	case abi.Cancel:
+		a.Writes = append(a.Writes, a.Timers.Cancel(a.Scope.GroupOf(m.Key), m.Target, m.Key, op.Topic))
+	case abi.Egress:
+		a.emit(m, op)
+	case abi.Request:
+		a.request(m, op)
+	case abi.Complete:
+		return a.complete(m, &op.Op)
+	case abi.Reply, abi.Respond, abi.Hold:
+		if held.AwaitsReply(m) {
+			return a.respond(m, op)
+		}
+	case abi.Stamp, abi.Punctuate: // the caller has used their times
+	default:
+		return fmt.Errorf("cannot apply an effect of kind %d", op.Kind)
+	}
+	return nil
+}
+
+// send sends or schedules a message that m caused.
+func (a *Applier) send(m *functions.Message, op *Effect, eventTime int64) {
+	out := functions.Message{
+		Target: op.target, Sender: m.Target, Kind: functions.KindSend, Time: eventTime,
+		Key: op.Key, SenderKey: m.Key, Value: op.Value,
+	}
+	if user := causedBy(m); len(op.Ext)+len(op.Type)+len(op.handler)+len(op.Link) > 0 || user != functions.NoUser {
+		a.ext = user.Append(appendSentExt(a.ext[:0], op))
+		out.Ext = a.ext
+	}
+	if a.Tracer != nil {
+		out.Ext = a.Tracer.Sent(m, out.Ext)
+	}
+	a.Scope.Load.Sent(load.Function(m.Target), load.Function(op.target), 1)
+	if m.Kind == functions.KindRequest {
+		a.noteLateOutput(m, &out, op)
+	}
+	if op.Kind != abi.Send {
+		a.delay(&out, &op.Op)
+		return
+	}
+	a.Deliver(&out)
+}
+
+// request makes a service call that m caused.
+func (a *Applier) request(m *functions.Message, op *Effect) {
+	if a.Output.DryRun != nil {
+		a.Output.DryRun.Call(m, &op.Op)
+		return
+	}
+	a.Writes = append(a.Writes, a.Calls.Add(m, &op.Op, op.Link))
+}
+
+// emit writes an egress record that m caused.
+func (a *Applier) emit(m *functions.Message, op *Effect) {
+	egress := op.egress
+	a.Scope.Load.Sent(load.Function(m.Target), load.Egress(egress.Index), 1)
+	fillRecord(egress, &a.record, &op.Op)
+	if a.Output.DryRun != nil {
+		a.Output.DryRun.Emit(m, &a.record)
+		return
+	}
+	a.record.Time = recordTime(op.Ext, a.Scope.Now)
+	if a.Tracer != nil {
+		a.Tracer.Emitted(m, egress.Delivery, &a.record, a.Scope.Plan.Clusters[egress.Cluster].Egress)
+	}
+	a.Output.Emit(egress.Cluster, egress.Delivery, &a.record)
+}
+
+// Deliver routes a message to the task that owns its key.
+func (a *Applier) Deliver(m *functions.Message) {
+	if a.Exchange.Route(m) {
+		a.Scope.Expose() // the receiver may make it visible outside
+	}
+}
+
+// delay stores a message in its sender's key group until it is due.
+func (a *Applier) delay(m *functions.Message, op *abi.Op) {
+	d := timers.Delayed{Message: *m, Due: a.Scope.Now + op.Delay, Token: op.Topic}
+	if op.Kind == abi.At {
+		d.Event, d.Due, d.Message.Time = true, op.Delay, op.Delay
+	}
+	a.Writes = append(a.Writes, a.Timers.Schedule(a.Scope.GroupOf(m.SenderKey), &d))
+}
+
+// fillRecord sets all fields of r except its timestamp.
+func fillRecord(e *plan.Egress, r *router.EgressRecord, op *abi.Op) {
+	r.Topic, r.Key, r.Value, r.Ext = op.Topic, op.Key, op.Value, op.Ext
+	if len(r.Topic) == 0 {
+		r.Topic = e.Topic
+	}
+	if op.NoKey {
+		r.Key = nil
+	}
+	if op.NoValue {
+		r.Value = nil
+	}
+}
+
+// recordTime returns the timestamp that the guest set on an egress record, or now if it set none.
+func recordTime(ext []byte, now int64) int64 {
+	for tag, value := range functions.Exts(ext) {
+		if tag == functions.TagTimestamp && len(value) == 8 {
+			now = int64(binary.LittleEndian.Uint64(value))
+		}
+	}
+	return now
+}
+
+// appendSentExt appends the extensions that a guest may set on a message. It skips the platform's
+// own, which a guest may have copied from its input.
+func appendSentExt(ext []byte, op *Effect) []byte {
+	if op.handler != nil {
+		ext = abi.AppendHeader(ext, abi.HeaderHandler, op.handler)
+	}
+	for tag, value := range functions.Exts(op.Ext) {
+		if tag == functions.TagType || tag == functions.TagHeader && !abi.IsClaims(value) || tag == functions.TagCoordinates {
+			ext = functions.AppendExt(ext, tag, value)
+		}
+	}
+	if len(op.Type) > 0 {
+		ext = functions.AppendExt(ext, functions.TagType, op.Type)
+	}
+	return append(ext, op.Link...)
+}
+
+// causedBy returns the end user whose request led to m. It does not search the extensions of records.
+func causedBy(m *functions.Message) functions.User {
+	if m.Kind == functions.KindIngress {
+		return functions.NoUser
+	}
+	return functions.UserOf(m.Ext)
+}

@@ -1,0 +1,48 @@
+package effects
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+var errReadOnly = errors.New("a read-only handler can only respond; it cannot change state, send, hold a reply or call a service")
+
+// ReadResponse extracts the response from a read-only handler's result. Migrations and TTL renewals
+// write on every invocation, so writes that may be theirs are discarded without an error.
+func (a *Applier) ReadResponse(r *abi.Result, migrates bool) (router.Answer, error) {
+	answer := router.Answer{Status: http.StatusNoContent}
+	switch code, text, failed := r.Failure(); {
+	case abi.TerminalStatus(code) != 0:
+		return rejection(code, string(text)), nil
+	case failed:
+		return answer, fmt.Errorf("%s", text)
+	case r.NextState(new(abi.StateWrite)) && !migrates, a.Maps.Modified():
+		return answer, errReadOnly
+	}
+	for op := new(abi.Op); r.NextOp(op); {
+		if op.Kind != abi.Reply && op.Kind != abi.Respond {
+			return answer, errReadOnly
+		}
+		if err := checkResponse(op); err != nil {
+			return answer, err
+		}
+		answer = responseOf(op, 0)
+	}
+	return answer, nil
+}
+
+// FailRead reports the failure of a read-only request, and returns its response.
+func (a *Applier) FailRead(m *functions.Message, cause string) router.Answer {
+	name := a.Scope.Plan.Functions[m.Target].Name.String()
+	a.CountFailure(m, cause)
+	a.LogFailure(abi.LogError, m, "failed", cause)
+	a.Output.LogFailure("read-only handler failed", "address", output.Truncate(name+"/"+string(m.Key)), "cause", output.Truncate(stacktrace.Strip(cause)))
+	return FailureAnswer(name, 1, cause)
+}

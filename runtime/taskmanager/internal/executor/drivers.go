@@ -1,0 +1,75 @@
+package executor
+
+import (
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/steps"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
+)
+
+// callModule runs all messages in a module's batch.
+func (x *Executor) callModule(i int) error {
+	x.Scope.Worked = true
+	b := &x.batches[i]
+	if x.Remote != nil && x.Scope.Plan.Job.Modules[i].Remote() {
+		return x.Remote.Run(&b.Batch)
+	}
+	if x.Scope.Plan.HasWorkflows {
+		if err := x.workflowDriver().Take(i, &b.Batch); err != nil || b.Len == 0 {
+			return err
+		}
+	}
+	if x.Scope.Plan.HasWindows {
+		return x.Windows().Run(i)
+	}
+	return x.callBatch(i)
+}
+
+// reject fails a message that its function cannot run, unless it is for a run of a removed workflow.
+func (x *Executor) reject(m *functions.Message, cause string) error {
+	if workflows.ForRemoved(&x.Scope.Plan.Functions[m.Target], m) {
+		return x.workflowDriver().RunOne(m)
+	}
+	return x.effects.Fail(m, cause, false)
+}
+
+// Crowded reports whether more input would evict active workflow runs from the guest's cache.
+func (x *Executor) Crowded() bool {
+	return x.workflows != nil && x.Queue.Ready() > 0 && x.workflows.Crowded()
+}
+
+// OpenRemote sets x.Remote if the job has endpoints.
+func (x *Executor) OpenRemote(open func(string, *functions.Endpoint) (remote.Client, error), wake chan struct{}) (err error) {
+	x.Remote, err = remote.New(x.effects, open, wake)
+	return err
+}
+
+// Windows returns the task's window driver.
+func (x *Executor) Windows() *windows.Driver {
+	if x.windows == nil {
+		x.windows = windows.New(x.effects, x.guest, windowHost{x})
+	}
+	return x.windows
+}
+
+// Chain returns the task's chain of steps.
+func (x *Executor) Chain() *steps.Chain {
+	if x.chain == nil {
+		x.chain = steps.New(x.effects, x.guest)
+	}
+	return x.chain
+}
+
+func (x *Executor) workflowDriver() *workflows.Driver {
+	if x.workflows == nil {
+		x.workflows = workflows.New(x.effects, x.guest)
+	}
+	return x.workflows
+}
+
+// windowHost implements windows.Executor.
+type windowHost struct{ *Executor }
+
+func (x windowHost) RunBatch(module int) error { return x.callBatch(module) }
+func (x windowHost) RunMerge(module int) error { return x.call(module, &x.batches[module]) }

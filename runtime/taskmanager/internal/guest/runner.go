@@ -1,0 +1,178 @@
+// Package guest encodes batches and calls a task's WASM instances with them. A call changes no state,
+// queue or output; a driver passes its result to package effects.
+package guest
+
+import (
+	"fmt"
+
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/collections"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+// MaxCallBytes is the largest input that functions/wasm accepts.
+const MaxCallBytes = 32 << 20
+
+// Call is a batch with the input and the result of its guest call.
+type Call struct {
+	batch.Batch
+	States     []statestore.Entry // the plan.Function.Reads of each group
+	StateBytes int                // total size of their values
+	Encoder    abi.Batch
+
+	// Invoke sets these fields.
+	Result abi.Result
+	Fuel   int64
+	Trap   error // why there is no Result; this fails messages, not the task
+}
+
+// request is the input of a guest call. Its bytes belong to the Call.
+type request struct {
+	module int
+	input  []byte
+	now    int64
+	seed   uint64
+}
+
+// Config describes the instances of a task.
+type Config struct {
+	Seed       uint64 // random for each attempt
+	LocalTasks int    // number of the job's tasks in this process
+	Log        func(level int, text []byte)
+}
+
+// Runner owns a task's module instances and calls them, on the task's goroutine.
+type Runner struct {
+	effects.Task
+	config Config
+	maps   *collections.Buffer
+	log    *functionLog
+
+	invokers []plan.Invoker // by module; nil until needed
+	scouts   []scout        // by module; only with a remote backend
+	sequence uint64         // counts messages and calls
+	ext      []byte         // scratch for addWatermark
+}
+
+// NewRunner returns a Runner whose guests use the collections of a. It creates instances on demand,
+// unless Start does so first.
+func NewRunner(a *effects.Applier, c Config) *Runner {
+	p := a.Scope.Plan
+	return &Runner{Task: a.Task, config: c, maps: &a.Maps, log: &functionLog{plan: p, write: c.Log}, invokers: make([]plan.Invoker, len(p.Modules))}
+}
+
+// Start creates the instances.
+func (r *Runner) Start() error {
+	instances, err := NewInstances(r.Scope.Plan, r.config.Log)
+	if err == nil {
+		r.Switch(instances)
+	}
+	return err
+}
+
+// Switch replaces the instances, and takes ownership of next.
+func (r *Runner) Switch(next *Instances) {
+	r.Release()
+	r.invokers, r.log = next.invokers, next.log
+	r.Scope.Stats.Warm.Store(true)
+}
+
+// Mute says whether to omit the guests' logs, because the next calls repeat logged work.
+func (r *Runner) Mute(muted bool) { r.log.muted = muted }
+
+// Run encodes and invokes a batch of functions without states.
+func (r *Runner) Run(module int, c *Call, memory *scratch.Arena) error {
+	if c.Trap = r.Encode(c); c.Trap != nil {
+		return nil
+	}
+	err := r.Invoke(module, c, memory)
+	r.Scope.Load.Called(&c.Batch, c.Fuel)
+	return err
+}
+
+// Invoke calls the guest with an encoded batch, and charges its fuel. The result is valid until the
+// next call, or is a copy in memory if that is not nil. An error ends the attempt.
+func (r *Runner) Invoke(module int, c *Call, memory *scratch.Arena) error {
+	invoker, err := r.instance(module)
+	if err != nil {
+		return err
+	}
+	r.Scope.Stats.Invocations.Add(uint64(c.Len))
+	req := request{module: module, input: c.Encoder.Bytes(), now: r.Scope.Now, seed: r.Random()}
+	var out []byte
+	r.log.running, r.log.record = &c.Batch, r.Capture.Current
+	if r.Scope.Plan.HasCollections {
+		out, c.Trap = r.callWithMaps(&c.Batch, req, invoker)
+	} else {
+		out, c.Trap = invoker.Call(req.input, req.now, req.seed)
+	}
+	r.log.running, r.log.record = nil, nil
+	c.Fuel = fuelOf(invoker)
+	r.Scope.Stats.Fuel.Add(uint64(c.Fuel))
+	r.Account.Charge(quota.Fuel, c.Fuel)
+	if r.Meter != nil {
+		r.Meter.Called(module, &c.Batch, c.Fuel)
+	}
+	if err := r.maps.Err(); err != nil {
+		return err
+	}
+	if c.Trap == nil {
+		if memory != nil {
+			out = memory.Keep(out)
+		}
+		c.Trap = c.Result.Open(out, c.NumGroups, c.Encoder.Counts())
+	}
+	if c.Trap != nil {
+		return r.replace(module, c.Trap)
+	}
+	return nil
+}
+
+// instance returns the instance of a module, creating it if necessary.
+func (r *Runner) instance(module int) (plan.Invoker, error) {
+	if r.invokers[module] == nil {
+		fresh, err := r.Scope.Plan.Modules[module].NewInvoker(r.log.guest)
+		if err != nil {
+			return nil, fmt.Errorf("create an instance of module %s: %w", r.Scope.Plan.Job.Modules[module].File, err)
+		}
+		r.Account.Charge(quota.Fuel, fuelOf(fresh)) // a function that always traps pays for each restart
+		r.invokers[module] = fresh
+		r.Scope.Stats.Warm.Store(true)
+	}
+	return r.invokers[module], nil
+}
+
+// replace discards an instance that failed and creates another.
+func (r *Runner) replace(module int, cause error) error {
+	r.invokers[module].Close()
+	r.invokers[module] = nil
+	if _, err := r.instance(module); err != nil {
+		return fmt.Errorf("replace an instance that failed (%w): %w", cause, err)
+	}
+	return nil
+}
+
+// Release closes all instances, including the scouts.
+func (r *Runner) Release() {
+	closeAll(r.invokers)
+	clear(r.invokers)
+	for i := range r.scouts {
+		r.scouts[i].close()
+	}
+	r.scouts = nil
+}
+
+// metered is an Invoker that reports the fuel of its last Call, or of its startup before the first.
+type metered interface{ Fuel() int64 }
+
+func fuelOf(invoker plan.Invoker) int64 {
+	if guest, ok := invoker.(metered); ok {
+		return guest.Fuel()
+	}
+	return 0
+}

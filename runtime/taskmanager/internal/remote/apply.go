@@ -1,0 +1,78 @@
+package remote
+
+import (
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/window"
+	"github.com/weir-run/weir/statestore"
+)
+
+// stage validates the ops of a response, and keeps them for apply.
+func (d *Dispatcher) stage(function uint16, ops []abi.Op) error {
+	d.effects.Begin()
+	for i := range ops {
+		if err := d.effects.Stage(&d.Scope.Plan.Functions[function], &ops[i], nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// record calls handle for the outcome of a call of n messages that end with m, and records it if m is
+// watched. The protocol merges the effects of a batch, so they all count as those of m.
+func (d *Dispatcher) record(m *functions.Message, n int, handle func() error) error {
+	d.effects.Fuel = 0
+	d.last.Reset()
+	d.last.Add(m, functions.Hash(m.Key))
+	if d.effects.Capture.Wants(&d.last, d.Scope.Steady) {
+		return d.effects.Capture.Run(d.Scope, d.State, m, n, handle)
+	}
+	return handle()
+}
+
+// apply carries out the staged ops and the state writes of the call for d.messages.
+func (d *Dispatcher) apply(writes []statestore.Entry) error {
+	a, last := d.effects, &d.last.Messages[0]
+	d.Scope.Expose()
+	d.Scope.Stats.Invocations.Add(uint64(len(d.messages)))
+	d.Scope.Load.Called(&d.last, 0)
+	d.Meter.CalledRemote(last.Target, len(d.messages))
+	if mark := d.Chains().Inherited(last); mark.Stage != window.Unmarked {
+		discards, err := a.Screen(last, 0, mark, len(writes) > 0)
+		if err != nil {
+			return err
+		}
+		if discards {
+			writes = nil
+		}
+	}
+	for i := range len(d.messages) - 1 {
+		if m := &d.messages[i]; held.AwaitsReply(m) {
+			if err := a.Answer(m, router.Answer{Status: http.StatusNoContent}); err != nil {
+				return err
+			}
+		}
+	}
+	a.Writes = append(a.Writes, writes...)
+	if err := a.ApplyGroup(&d.last, &d.last.Groups[0], 1); err != nil {
+		return err
+	}
+	return a.Commit()
+}
+
+// reportRetry reports a failure after which m runs again.
+func (d *Dispatcher) reportRetry(m *functions.Message, cause string) {
+	d.effects.CountFailure(m, cause)
+	d.effects.LogFailure(abi.LogWarn, m, "failed, will retry", cause)
+	function, key := functions.UserAddress(d.Scope.Plan.Functions[m.Target].Name, m.Key)
+	d.Output.LogFailure("remote call failed; retrying", "address", output.Truncate(function.String()+"/"+string(key)), "cause", output.Truncate(cause))
+}
+
+func (d *Dispatcher) deadLetter(m *functions.Message, cause string) error {
+	return d.record(m, 1, func() error { return d.effects.DeadLetter(m, cause) })
+}

@@ -1,0 +1,61 @@
+package workflows
+
+import (
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// Take removes the messages for workflows from a module's batch, and handles them.
+func (d *Driver) Take(module int, b *batch.Batch) error {
+	n, isolated := b.Len, b.Isolated
+	d.inputs.Reset()
+	b.Reset()
+	b.Isolated = isolated
+	for i := range n {
+		m, to := &b.Messages[i], b
+		if d.Scope.Plan.Functions[m.Target].Workflow != nil {
+			to = &d.inputs
+			if report := d.Chains().EnterWorkflow(m); report != nil {
+				d.effects.Deliver(report)
+			}
+		}
+		to.Add(m, functions.Hash(m.Key))
+	}
+	if d.inputs.Len == 0 {
+		return nil
+	}
+	d.Heat.Add(d.inputs.Messages[:d.inputs.Len], d.Scope.Now)
+	if d.Tracer != nil {
+		d.Tracer.Begin(&d.inputs)
+		defer d.Tracer.End()
+	}
+	if !d.Capture.Wants(&d.inputs, d.Scope.Steady) {
+		return d.runBatch(module, &d.inputs)
+	}
+	for i := range d.inputs.Len {
+		if err := d.RunOne(&d.inputs.Messages[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RunOne handles one message. If its key is watched, it records the turns that the message causes.
+func (d *Driver) RunOne(m *functions.Message) error {
+	d.input.Reset()
+	d.input.Add(m, functions.Hash(m.Key))
+	run := func() error { return d.runBatch(d.Scope.Plan.Functions[m.Target].Module, &d.input) }
+	if d.Capture.Wants(&d.input, d.Scope.Steady) {
+		return d.Capture.Run(d.Scope, d.State, m, 0, run)
+	}
+	return run()
+}
+
+// ForRemoved reports whether m is for a run of f, which is no longer a workflow. Such a run still
+// receives its results and signals, and pauses with them.
+func ForRemoved(f *plan.Function, m *functions.Message) bool {
+	return f.HasRuns && f.Workflow == nil && (held.ForRun(m) || functions.WorkflowAccess(string(abi.PseudoHeader(m.Ext, abi.HeaderHandler))) != "")
+}
