@@ -9,18 +9,19 @@
 //	queue     holds waiting messages, parks failed ones and spills to disk
 //	exchange  carries messages and barriers between tasks
 //	timers    finds the delayed messages that are due
-//	executor  prepares, invokes and applies batches
+//	executor  builds batches and passes them to drivers
 //	keyed     builds maps, broadcast state and stored responses on the state backend
 //	output    holds records and replies until they may be released
 //	inspect   serves state reads and edits
 //	quota     throttles a namespace
 //	monitor   produces metrics and spans
 //
-// The executor delegates to three more:
+// The drivers are plain, windows, workflows, remote and steps. They share these packages:
 //
+//	guest        encodes a batch and calls a WASM instance
+//	effects      stages and applies what an invocation does
 //	collections  serves a guest's maps, lists and aggregates
-//	windows      runs window functions
-//	steps        runs the steps of an ingress
+//	firings      follows the results of windows through other functions
 //
 // The worker composes the rest:
 //

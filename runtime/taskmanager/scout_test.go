@@ -109,7 +109,7 @@ func failScouts(t *testing.T, module loaded) {
 	moveAfar(far)
 	scouts := &counted{Module: module, broken: true}
 	far.scope.Plan.Modules[0] = scouts
-	const scoutPause = 64 // batches, as in package executor
+	const scoutPause = 64 // batches, as in package guest
 	const fetches = 2 * scoutPause / fetchBatches
 	if got, want := runFetches(t, far, fetches), runFetches(t, near, fetches); !maps.Equal(got, want) || far.scope.Stats.Failures.Load() > 0 {
 		t.Errorf("the state differs from that without a scout, or %d messages have failed", far.scope.Stats.Failures.Load())

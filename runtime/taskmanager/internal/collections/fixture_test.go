@@ -13,7 +13,7 @@ import (
 	"github.com/weir-run/weir/statestore/memory"
 )
 
-// fixture drives a Buffer as the executor does.
+// fixture drives a Buffer as a driver does.
 type fixture struct {
 	Buffer
 	t      testing.TB

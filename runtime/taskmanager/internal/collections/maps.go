@@ -34,7 +34,7 @@ const (
 // says which messages succeeded. Reads see the buffered writes, and nothing reaches the backend
 // during the call, so a failed message leaves no trace.
 //
-// The executor calls Serve before the guest runs, Resolve after it, and then Stage and Commit for
+// A driver calls Serve before the guest runs, Resolve after it, and then Stage and Commit for
 // each group in order. A Buffer belongs to the task's goroutine.
 type Buffer struct{ Maps }
 

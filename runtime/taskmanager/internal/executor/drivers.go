@@ -2,13 +2,15 @@ package executor
 
 import (
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/steps"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
 )
 
-// callModule runs all messages in a module's batch.
+// callModule passes the messages of a module's batch to their drivers. The window driver also gets
+// those for plain functions, because they can carry the results of windows.
 func (x *Executor) callModule(i int) error {
 	x.Scope.Worked = true
 	b := &x.batches[i]
@@ -21,9 +23,21 @@ func (x *Executor) callModule(i int) error {
 		}
 	}
 	if x.Scope.Plan.HasWindows {
-		return x.Windows().Run(i)
+		return x.Windows().Run(i, b)
 	}
-	return x.callBatch(i)
+	return x.plain.Run(i, b)
+}
+
+// RunReadOnly returns the response to a read-only request that RunQueued returned.
+func (x *Executor) RunReadOnly(m *functions.Message) (router.Answer, error) {
+	function := &x.Scope.Plan.Functions[m.Target]
+	if refused := function.Rejects(m); refused != "" {
+		return x.effects.FailRead(m, refused), nil
+	}
+	if function.Workflow != nil {
+		return x.workflowDriver().Status(m)
+	}
+	return x.plain.RunReadOnly(&x.batches[function.Module], m)
 }
 
 // reject fails a message that its function cannot run, unless it is for a run of a removed workflow.
@@ -48,7 +62,7 @@ func (x *Executor) OpenRemote(open func(string, *functions.Endpoint) (remote.Cli
 // Windows returns the task's window driver.
 func (x *Executor) Windows() *windows.Driver {
 	if x.windows == nil {
-		x.windows = windows.New(x.effects, x.guest, windowHost{x})
+		x.windows = windows.New(x.effects, x.guest)
 	}
 	return x.windows
 }
@@ -67,9 +81,3 @@ func (x *Executor) workflowDriver() *workflows.Driver {
 	}
 	return x.workflows
 }
-
-// windowHost implements windows.Executor.
-type windowHost struct{ *Executor }
-
-func (x windowHost) RunBatch(module int) error { return x.callBatch(module) }
-func (x windowHost) RunMerge(module int) error { return x.call(module, &x.batches[module]) }

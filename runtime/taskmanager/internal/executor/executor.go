@@ -1,12 +1,4 @@
-// Package executor runs a task's messages in batches and applies their effects.
-//
-// Each guest call has three steps. prepare reads the states and encodes the request. invoke calls
-// the guest and changes no state, queue or output. apply validates the response and carries out its
-// effects, all or none per message. If a failure cannot be attributed to one message, the affected
-// messages run again one by one.
-//
-// To add an effect, define its op in sdk/abi, validate it in applier.checkOp and carry it out in
-// applier.applyOps.
+// Package executor puts a task's messages into batches, and passes those to drivers; see Executor.
 package executor
 
 import (
@@ -17,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plain"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
@@ -29,7 +22,14 @@ import (
 // scanMessages limits how many queued messages one turn examines to fill the batches.
 const scanMessages = 4 * batch.MaxMessages
 
-// Executor builds one batch per module and runs it. It belongs to the task's goroutine.
+// Executor builds one batch per module, from records, timers and the queue. It belongs to the task's
+// goroutine. Each kind of function has a driver, and no driver calls the Executor:
+//
+//	Executor ─┬─▶ plain ───────────┬─▶ guest, then effects
+//	          ├─▶ windows ─▶ plain ┤
+//	          ├─▶ workflows ───────┤
+//	          ├─▶ steps ───────────┘
+//	          └─▶ remote ────────────▶ an endpoint, then effects
 type Executor struct {
 	effects.Task
 	Shares Shares
@@ -37,16 +37,14 @@ type Executor struct {
 
 	effects *effects.Applier
 	guest   *guest.Runner
+	plain   *plain.Driver
 
 	// These are nil until needed, so that an idle task stays small.
 	windows   *windows.Driver
 	workflows *workflows.Driver
 	chain     *steps.Chain
 
-	batches    []invocation        // by module
-	part       *invocation         // scratch for callParts
-	single     *invocation         // scratch for callPerFunction
-	leftovers  []functions.Message // messages to run again one by one
+	batches    []plain.Invocation  // by module
 	control    []functions.Message // see RunQueued
 	fired      []statestore.Entry  // scratch for Fire
 	timerBytes scratch.Arena       // backs the timers in the batches
@@ -55,9 +53,10 @@ type Executor struct {
 
 // New returns an Executor. It creates module instances on demand, unless Start does so first.
 func New(t effects.Task, c guest.Config) *Executor {
-	x := &Executor{Task: t, effects: effects.New(t, c.Seed), batches: make([]invocation, len(t.Scope.Plan.Modules))}
+	x := &Executor{Task: t, effects: effects.New(t, c.Seed), batches: make([]plain.Invocation, len(t.Scope.Plan.Modules))}
 	x.Shares.task = &x.Task
 	x.guest = guest.NewRunner(x.effects, c)
+	x.plain = plain.New(x.effects, x.guest, nil)
 	return x
 }
 
@@ -68,7 +67,7 @@ func (x *Executor) Start() error { return x.guest.Start() }
 func (x *Executor) Switch(next *guest.Instances) {
 	x.guest.Switch(next)
 	x.Scope.Plan = next.Plan
-	x.batches = make([]invocation, len(next.Plan.Modules))
+	x.batches = make([]plain.Invocation, len(next.Plan.Modules))
 	x.windows = nil // the new plan may drop states whose panes are cached
 	x.effects.Shrink()
 }
@@ -240,4 +239,9 @@ func (x *Executor) collect(limit int) error {
 		}
 	}
 	return nil
+}
+
+// isReadOnly reports whether m is a request for a read-only handler.
+func isReadOnly(m *functions.Message) bool {
+	return m.Kind == functions.KindRequest && functions.Ext(m.Ext, functions.TagReadOnly) != nil
 }

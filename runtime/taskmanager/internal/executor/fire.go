@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plain"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
@@ -69,7 +70,7 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 }
 
 // timerBatch returns the batch for a timer, or nil for a message that must go through a queue.
-func (x *Executor) timerBatch(d *timers.Delayed) *invocation {
+func (x *Executor) timerBatch(d *timers.Delayed) *plain.Invocation {
 	m := &d.Message
 	if !d.IsTimer() || int(m.Target) >= len(x.Scope.Plan.Functions) {
 		return nil
@@ -83,7 +84,7 @@ func (x *Executor) timerBatch(d *timers.Delayed) *invocation {
 
 // addTimer adds a timer to a batch, bypassing the queue, so that any message that ran earlier could
 // still have cancelled it. If its address is parked, the timer is parked too.
-func (x *Executor) addTimer(b *invocation, m *functions.Message, hash uint64) {
+func (x *Executor) addTimer(b *plain.Invocation, m *functions.Message, hash uint64) {
 	if x.Queue.ParkIfBlocked(m) {
 		return
 	}

@@ -72,10 +72,7 @@ func (w *Driver) admit(m *functions.Message) (bool, error) {
 	if err := w.flush(0); err != nil { // keep reads what the firing has written
 		return false, err
 	}
-	if handled, err := w.Failed(m, errors.New(cause), true); handled || err != nil {
-		return false, err
-	}
-	return false, w.effects.DeadLetter(m, cause)
+	return false, w.handlers.Fail(m, errors.New(cause), true)
 }
 
 // Failed prepares a failed message for a retry or a dead letter. It reports whether it has handled

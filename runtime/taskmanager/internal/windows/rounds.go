@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plain"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
@@ -16,12 +17,12 @@ import (
 // Run runs a module's batch in rounds. In each round, an address of a window function
 // either adds messages to one pane or handles one other message. Timers and late messages become
 // messages for the fire and late handlers, which are retried and dead-lettered like any other.
-func (w *Driver) Run(module int) error {
+func (w *Driver) Run(module int, call *plain.Invocation) error {
 	if !w.began {
 		w.began = true
 		w.chains.Begin()
 	}
-	b := w.executor.Batch(module)
+	b := &call.Batch
 	w.pending = *b
 	for left := uint64(1)<<b.Len - 1; left != 0; {
 		b.Reset()
@@ -33,15 +34,15 @@ func (w *Driver) Run(module int) error {
 		}
 		err := w.effects.Flush(0)
 		if err == nil && w.store.err == nil && b.Len > 0 {
-			err = w.executor.RunBatch(module)
+			err = w.handlers.Run(module, call)
 		}
 		if err == nil && len(w.bridges) > 0 {
-			err = w.mergeSessions(module)
+			err = w.mergeSessions(module, call)
 		}
 		if err == nil && w.store.err == nil && w.passes.Len > 0 {
 			*b = w.passes
 			w.guest.Mute(true)
-			err = w.executor.RunBatch(module)
+			err = w.handlers.Run(module, call)
 			w.guest.Mute(false)
 		}
 		if err = errors.Join(err, w.store.err); err != nil {
@@ -229,9 +230,8 @@ func (w *Driver) noteBridge(m *functions.Message) {
 
 // mergeSessions combines the accumulators of the sessions that a round has joined. These calls are
 // never queued or retried, because a session with several accumulators has the same result.
-func (w *Driver) mergeSessions(module int) error {
+func (w *Driver) mergeSessions(module int, call *plain.Invocation) error {
 	defer func() { w.bridges, w.merging = w.bridges[:0], nil }()
-	b := w.executor.Batch(module)
 	for i := range w.bridges {
 		m := &w.bridges[i]
 		for range maxMerges {
@@ -241,9 +241,7 @@ func (w *Driver) mergeSessions(module int) error {
 				break
 			}
 			w.merging, m.Value = &merge{earlier: earlier, later: later}, window.AppendMerge(m.Value[:0], &earlier, &later)
-			b.Reset()
-			b.Add(m, functions.Hash(m.Key))
-			if err := w.executor.RunMerge(module); err != nil {
+			if err := w.handlers.RunOne(module, call, m); err != nil {
 				return err
 			}
 			if !w.merging.done {

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plain"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore"
@@ -20,25 +21,19 @@ import (
 // maxPaneBytes limits an accumulator, or one message of a full window.
 const maxPaneBytes = 4 << 20
 
-// Executor is what a Driver needs from the task's executor.
-type Executor interface {
-	Batch(module int) *batch.Batch
-	// RunBatch runs a module's batch, and RunMerge runs it without counting it as input.
-	RunBatch(module int) error
-	RunMerge(module int) error
-}
-
 // Driver runs the window functions of one task, on the task's goroutine.
 //
 // The guest sees the accumulator of one pane as an ordinary value state. Run therefore divides a
-// batch into rounds in which each address uses one pane, and hands each round to the executor. The
-// executor calls Read and Stage, which redirect the state to that pane, and Failed, which keeps a
-// failed firing in the state until it is redriven.
+// batch into rounds in which each address uses one pane, and runs each round with a plain.Driver.
+// As its plain.Adapter, it redirects that state to the pane, and keeps a failed firing in the state
+// until it is redriven. A key's panes are stored like the entries of a map:
+//
+//	window state | key | pane number | chunk  →  times, and the accumulator or messages
 type Driver struct {
 	effects.Task
 	effects  *effects.Applier
 	guest    *guest.Runner
-	executor Executor
+	handlers *plain.Driver
 	store    paneStore
 	operator window.Operator
 	cache    window.Cache
@@ -57,9 +52,10 @@ type Driver struct {
 }
 
 // New returns a Driver. It caches panes, so a new plan needs a new Driver.
-func New(a *effects.Applier, r *guest.Runner, x Executor) *Driver {
-	w := &Driver{Task: a.Task, effects: a, guest: r, executor: x, chains: a.Chains(), store: paneStore{effects: a}}
+func New(a *effects.Applier, r *guest.Runner) *Driver {
+	w := &Driver{Task: a.Task, effects: a, guest: r, chains: a.Chains(), store: paneStore{effects: a}}
 	w.warnings = warnings{task: &w.Task, last: map[warningKey]warningTimes{}}
+	w.handlers = plain.New(a, r, w)
 	return w
 }
 
@@ -121,8 +117,7 @@ func (w *Driver) Read(b *batch.Batch, entries []statestore.Entry) error {
 	return w.store.err
 }
 
-// Stage adapts a staged group, whose writes start at index first, and done of whose messages succeeded.
-// It reports whether it has discarded the group's changes of state. An error fails the group.
+// Stage implements plain.Adapter.
 func (w *Driver) Stage(b *batch.Batch, group, done, first int) (discarded bool, err error) {
 	if discarded, err = w.screenGroup(b, group, done, first); err != nil {
 		return false, err

@@ -1,4 +1,4 @@
-package executor
+package plain
 
 import (
 	"github.com/weir-run/weir/functions"

@@ -1,4 +1,4 @@
-package executor
+package plain
 
 import (
 	"bytes"
@@ -10,7 +10,6 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects/effectstest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -45,26 +44,27 @@ func (echo) Call(in []byte, _ int64, _ uint64) ([]byte, error) {
 	return out[:w.Finish()], r.Err()
 }
 
-func newExecutor(t *testing.T, state functions.StateSpec) *Executor {
-	return New(effectstest.New(t, tasktest.NewScope(t, echo{}, state)).Task, guest.Config{})
+func newDriver(t *testing.T, state functions.StateSpec) *Driver {
+	a := effectstest.New(t, tasktest.NewScope(t, echo{}, state)).Applier
+	return New(a, guest.NewRunner(a, guest.Config{}), nil)
 }
 
 func TestCallsHaveNoEffectUntilAppliedAndMayCompleteOutOfOrder(t *testing.T) {
-	x := newExecutor(t, functions.StateSpec{Name: "a"})
-	var calls [2]invocation
+	d := newDriver(t, functions.StateSpec{Name: "a"})
+	var calls [2]Invocation
 	for i := range calls {
 		effectstest.Fill(&calls[i].Batch, effectstest.Request(strconv.Itoa(i), "value"))
-		if err := errors.Join(x.readStates(&calls[i]), x.guest.Encode(&calls[i].Call), x.guest.Invoke(0, &calls[i].Call, nil)); err != nil {
+		if err := errors.Join(d.readStates(&calls[i]), d.guest.Encode(&calls[i].Call), d.guest.Invoke(0, &calls[i].Call, nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if x.State.Stats().Keys > 0 || x.Output.Bytes() > 0 || x.Scope.Dirty {
+	if d.State.Stats().Keys > 0 || d.Output.Bytes() > 0 || d.Scope.Dirty {
 		t.Fatal("a call has effects before apply")
 	}
-	if err := errors.Join(x.apply(&calls[1]), x.apply(&calls[0])); err != nil {
+	if err := errors.Join(d.apply(&calls[1]), d.apply(&calls[0])); err != nil {
 		t.Fatal(err)
 	}
-	if keys, replies := x.State.Stats().Keys, len(x.Output.Seal().Replies); keys != 2 || replies != 2 {
+	if keys, replies := d.State.Stats().Keys, len(d.Output.Seal().Replies); keys != 2 || replies != 2 {
 		t.Errorf("%d keys and %d replies, want 2 of each", keys, replies)
 	}
 }
@@ -72,13 +72,14 @@ func TestCallsHaveNoEffectUntilAppliedAndMayCompleteOutOfOrder(t *testing.T) {
 func TestAllLinesOfAnErrorReachTheResponseAndTheLog(t *testing.T) {
 	const cause = "failed:\nqty must be positive"
 	var log strings.Builder
-	x := newExecutor(t, functions.StateSpec{Name: "a"})
-	x.Scope.Log = slog.New(slog.NewTextHandler(&log, nil))
-	effectstest.Fill(x.Batch(0), effectstest.Request("ann", cause))
-	if err := x.Flush(); err != nil {
+	d := newDriver(t, functions.StateSpec{Name: "a"})
+	d.Scope.Log = slog.New(slog.NewTextHandler(&log, nil))
+	b := new(Invocation)
+	effectstest.Fill(&b.Batch, effectstest.Request("ann", cause))
+	if err := d.Run(0, b); err != nil {
 		t.Fatal(err)
 	}
-	detail := x.Output.Seal().Replies[0].Answer.Problem.Detail
+	detail := d.Output.Seal().Replies[0].Answer.Problem.Detail
 	if !strings.HasSuffix(detail, cause) || !strings.Contains(log.String(), strconv.Quote(cause)) {
 		t.Errorf("response %q, log %q", detail, &log)
 	}
@@ -95,12 +96,11 @@ func (compacted) Check(r *router.EgressRecord) error {
 }
 
 func TestAKeylessRecordIsCheckedAfterALargerOnePassed(t *testing.T) {
-	x := newExecutor(t, functions.StateSpec{Name: "a"})
-	x.Scope.Plan.Clusters[0].Egress = compacted{}
-	for _, value := range []string{"a longer value", "no key"} {
-		x.Queue.Append(&functions.Message{Key: []byte(value), Value: []byte(value)})
-	}
-	if _, err := x.RunQueued(batch.MaxMessages); err != nil || x.Scope.Stats.Failures.Load() != 1 {
-		t.Errorf("%d failures, error %v; want 1 failure", x.Scope.Stats.Failures.Load(), err)
+	d := newDriver(t, functions.StateSpec{Name: "a"})
+	d.Scope.Plan.Clusters[0].Egress = compacted{}
+	b := new(Invocation)
+	effectstest.Fill(&b.Batch, effectstest.Request("a", "a longer value"), effectstest.Request("b", "no key"))
+	if err := d.Run(0, b); err != nil || d.Scope.Stats.Failures.Load() != 1 {
+		t.Errorf("%d failures, error %v; want 1 failure", d.Scope.Stats.Failures.Load(), err)
 	}
 }

@@ -1,4 +1,4 @@
-package executor
+package plain
 
 import (
 	"slices"
@@ -7,7 +7,6 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
-	"github.com/weir-run/weir/statestore"
 )
 
 const (
@@ -19,18 +18,11 @@ const (
 	maxStateBytes = guest.MaxCallBytes - effects.MaxSentBytes - 1<<20
 )
 
-func valueBytes(entries []statestore.Entry) (sum int) {
-	for i := range entries {
-		sum += len(entries[i].Value)
-	}
-	return sum
-}
-
 // sharesLists reports whether several addresses in a batch use the same operator list. They need
 // separate calls, because one address's writes may still be rolled back.
-func (x *Executor) sharesLists(b *invocation) bool {
+func (d *Driver) sharesLists(b *Invocation) bool {
 	for i := 1; i < b.NumGroups; i++ {
-		if x.sharesList(b.Groups[:i], &b.Groups[i]) {
+		if d.sharesList(b.Groups[:i], &b.Groups[i]) {
 			return true
 		}
 	}
@@ -38,34 +30,34 @@ func (x *Executor) sharesLists(b *invocation) bool {
 }
 
 // sharesList reports whether g uses the same operator list as one of others.
-func (x *Executor) sharesList(others []batch.Group, g *batch.Group) bool {
-	if !x.Scope.Plan.Functions[g.Target].HasOperatorLists {
+func (d *Driver) sharesList(others []batch.Group, g *batch.Group) bool {
+	if !d.Scope.Plan.Functions[g.Target].HasOperatorLists {
 		return false
 	}
-	at := functions.GroupOf(g.Hash, x.Scope.Groups)
+	at := functions.GroupOf(g.Hash, d.Scope.Groups)
 	return slices.ContainsFunc(others, func(o batch.Group) bool {
-		return functions.GroupOf(o.Hash, x.Scope.Groups) == at && x.Scope.Plan.Functions[o.Target].HasOperatorLists
+		return functions.GroupOf(o.Hash, d.Scope.Groups) == at && d.Scope.Plan.Functions[o.Target].HasOperatorLists
 	})
 }
 
 // callParts splits a batch whose states are too large or whose addresses share an operator list.
 // Each part reads its states again, because the previous part's writes invalidate them.
-func (x *Executor) callParts(module int, b *invocation) error {
-	part := x.part
+func (d *Driver) callParts(module int, b *Invocation) error {
+	part := d.part
 	if part == nil || part == b { // b is itself a part, whose states have grown
-		part = new(invocation)
-		x.part = part
+		part = new(Invocation)
+		d.part = part
 	}
 	part.Reset()
 	part.Encoder = b.Encoder
 	entries, states := b.States, 0
 	for i := range b.NumGroups {
 		g := &b.Groups[i]
-		reads := len(x.Scope.Plan.Functions[g.Target].Reads)
+		reads := len(d.Scope.Plan.Functions[g.Target].Reads)
 		size := valueBytes(entries[:reads])
 		entries = entries[reads:]
-		if part.Len > 0 && states+size > partBytes || x.sharesList(part.Groups[:part.NumGroups], g) {
-			if err := x.call(module, part); err != nil {
+		if part.Len > 0 && states+size > partBytes || d.sharesList(part.Groups[:part.NumGroups], g) {
+			if err := d.call(module, part); err != nil {
 				return err
 			}
 			part.Reset()
@@ -76,17 +68,17 @@ func (x *Executor) callParts(module int, b *invocation) error {
 			part.Add(&b.Messages[at], g.Hash)
 		}
 	}
-	err := x.call(module, part)
+	err := d.call(module, part)
 	b.Encoder = part.Encoder
 	return err
 }
 
 // callPerFunction splits a batch by function, so that the meter can attribute fuel.
-func (x *Executor) callPerFunction(module int, b *invocation) error {
-	if x.single == nil {
-		x.single = new(invocation)
+func (d *Driver) callPerFunction(module int, b *Invocation) error {
+	if d.single == nil {
+		d.single = new(Invocation)
 	}
-	one := x.single
+	one := d.single
 	var called [batch.MaxMessages]bool
 	for i := range b.NumGroups {
 		if called[i] {
@@ -103,7 +95,7 @@ func (x *Executor) callPerFunction(module int, b *invocation) error {
 				one.Add(&b.Messages[at], g.Hash)
 			}
 		}
-		if err := x.call(module, one); err != nil {
+		if err := d.call(module, one); err != nil {
 			return err
 		}
 	}

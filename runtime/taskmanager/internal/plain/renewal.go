@@ -1,4 +1,4 @@
-package executor
+package plain
 
 import (
 	"slices"
@@ -20,7 +20,7 @@ type renewal struct {
 }
 
 // findRenewals copies the values that need renewing, because they cannot be read after the call.
-func (b *invocation) findRenewals(p *plan.Plan, now int64) {
+func (b *Invocation) findRenewals(p *plan.Plan, now int64) {
 	b.renewals.values = b.renewals.values[:0]
 	entries := b.States
 	for i := range b.NumGroups {
@@ -47,11 +47,11 @@ func (b *invocation) findRenewals(p *plan.Plan, now int64) {
 
 // renew rewrites the values that a group did not write itself, if any of its messages succeeded.
 // The group's writes start at index first.
-func (x *Executor) renew(b *invocation, group, first int) {
+func (d *Driver) renew(b *Invocation, group, first int) {
 	for i := range b.renewals.list {
 		r := &b.renewals.list[i]
-		if r.group == group && b.Result.Done() > 0 && !wrote(x.effects.Writes[first:], r.entry.State) {
-			x.effects.Writes = append(x.effects.Writes, r.entry)
+		if r.group == group && b.Result.Done() > 0 && !wrote(d.effects.Writes[first:], r.entry.State) {
+			d.effects.Writes = append(d.effects.Writes, r.entry)
 		}
 	}
 }

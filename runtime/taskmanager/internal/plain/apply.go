@@ -1,0 +1,102 @@
+package plain
+
+import (
+	"errors"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// apply validates the response to a batch and carries out its effects.
+func (d *Driver) apply(b *Invocation) error {
+	d.effects.Fuel = b.Fuel / int64(b.Len)
+	d.Tracer.SetFuel(d.effects.Fuel)
+	d.Scope.Load.Called(&b.Batch, b.Fuel)
+	if b.Trap != nil {
+		return d.refuse(b, b.Trap)
+	}
+	if d.Scope.Plan.HasCollections {
+		if d.effects.Maps.Full() && b.Len > 1 {
+			d.leaveAll(b)
+			return nil
+		}
+		d.effects.Maps.Resolve()
+	}
+	d.effects.Begin()
+	if err := d.applyAll(b); err != nil {
+		return err
+	}
+	if d.effects.Maps.Err() != nil {
+		return d.effects.Maps.Err()
+	}
+	return d.effects.Commit()
+}
+
+// applyAll applies the effects of all groups, in order.
+func (d *Driver) applyAll(b *Invocation) error {
+	quick := !d.effects.Maps.NeedsCommit() && len(b.renewals.list) == 0 && !d.Tracer.Active() && b.StateBytes <= partBytes && d.Output.DryRun == nil && d.adapter == nil
+	end := 0 // end of the current range of groups that may take the fast path
+	for i := 0; i < b.NumGroups; {
+		if i >= end && quick && d.Capture.Current == nil {
+			end = i + b.runCandidates(b.Groups[i:b.NumGroups])
+		}
+		n, err := d.applyRun(b, i, max(i, end))
+		if n == 0 {
+			b.Result.Next()
+			n, err = 1, d.applyGroup(b, i)
+		}
+		if err != nil {
+			return err
+		}
+		i += n
+	}
+	return nil
+}
+
+// applyGroup applies one group's effects. If any is invalid, none is applied and the group's
+// messages run again one by one.
+func (d *Driver) applyGroup(b *Invocation, i int) error {
+	g := &b.Groups[i]
+	if d.Scope.Plan.HasWorkflows && d.hasReadOnlyCall(b, g) {
+		return d.applyReadOnlyCall(b, g)
+	}
+	before := len(d.effects.Writes)
+	bad, err := d.stage(b, g)
+	if err == nil && d.effects.Maps.NeedsStage() {
+		bad, err = g.First, d.effects.Maps.Stage(i, b.Result.Done())
+	}
+	discarded := false
+	if err == nil && d.adapter != nil {
+		bad = g.First
+		discarded, err = d.adapter.Stage(&b.Batch, i, b.Result.Done(), before)
+	}
+	if err != nil {
+		d.effects.Writes = d.effects.Writes[:before]
+		if g.Count == 1 {
+			return d.Fail(&b.Messages[bad], err, false)
+		}
+		d.leave(b, g.First)
+		return nil
+	}
+	if d.effects.Maps.NeedsCommit() && !discarded {
+		d.effects.Maps.Commit(d.Broadcast, i, b.Result.Done())
+	}
+	if len(b.renewals.list) > 0 && !discarded {
+		d.renew(b, i, before)
+	}
+	if err := d.effects.ApplyGroup(&b.Batch, g, b.Result.Done()); err != nil {
+		return err
+	}
+	code, text, failed := b.Result.Failure()
+	if !failed {
+		return nil
+	}
+	at := b.Nth(g, b.Result.Done())
+	d.leave(b, b.Next[at])
+	m, terminal := &b.Messages[at], abi.TerminalStatus(code) != 0
+	if terminal {
+		if answered, err := d.effects.Reject(m, code, string(text)); answered || err != nil {
+			return err
+		}
+	}
+	return d.Fail(m, errors.New(string(text)), terminal)
+}
