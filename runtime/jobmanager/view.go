@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
@@ -127,7 +128,7 @@ type (
 	ShadowDifference = statequery.ShadowDifference
 	PendingView      = statequery.PendingView
 	PendingItem      = statequery.PendingItem
-	PendingHold      = statequery.PendingHold
+	PendingHold      = stored.PendingHold
 	StateCounts      = statequery.StateCounts
 	FunctionCount    = statequery.FunctionCount
 	KeyRange         = statequery.KeyRange

@@ -51,6 +51,8 @@ var table = []row{
 	{"runtime/internal/held", []string{"functions", "router"}},
 	{"runtime/internal/offsets", []string{"functions", "router"}},
 	{"runtime/internal/mapindex", []string{"functions", "statestore"}},
+	{"runtime/internal/stored", []string{"runtime/internal/deadletter", "runtime/internal/delayed", "runtime/internal/held", "runtime/internal/mapindex",
+		"internal/sqlquery", "internal/statefun", "sdk/abi", "functions", "statestore", "statestore/checkpoint"}},
 	{"runtime/internal/shadow", []string{"functions", "router"}},
 	{"runtime/internal/hosthealth", []string{"runtime/internal/wire", "router", "statestore/checkpoint"}},
 	{"runtime/internal/wire", []string{"internal/share", "runtime/internal/deadletter", "sdk/abi", "runtime/internal/shadow", "runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
@@ -59,7 +61,7 @@ var table = []row{
 		"internal/statefun", "internal/tools/e2e/history", "internal/tools/e2e/workload"}},
 	{"internal/testenv/workflowguest", []string{"sdk/abi"}},
 	{"runtime/runtimetest", []string{"internal/testenv/loopback", "internal/telemetry", "runtime/...", "statestore/...", "router/...", "functions/...", "sdk/abi"}},
-	{"runtime/jobmanager", []string{"runtime/internal/hosthealth", "internal/share", "internal/sqlquery", "sdk/window", "sdk/workflow", "runtime/internal/deadletter", "internal/stacktrace", "runtime/internal/shadow", "runtime/internal/delayed", "runtime/internal/held", "runtime/internal/mapindex", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/jobmanager", []string{"runtime/internal/stored/...", "runtime/internal/hosthealth", "internal/share", "internal/sqlquery", "sdk/window", "sdk/workflow", "runtime/internal/deadletter", "internal/stacktrace", "runtime/internal/shadow", "runtime/internal/delayed", "runtime/internal/held", "runtime/internal/mapindex", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 	{"runtime/election", nil},
 	{"runtime/election/electiontest", []string{"runtime/election"}},
 	{"runtime/election/etcd", []string{"functions", "internal/certs"}},
@@ -69,7 +71,7 @@ var table = []row{
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/kubernetes", []string{"runtime/resourcemanager", "internal/kubeapi"}},
-	{"runtime/taskmanager", []string{"runtime/internal/hosthealth", "internal/share", "runtime/internal/deadletter", "runtime/internal/shadow", "sdk/window", "sdk/workflow", "runtime/internal/delayed", "runtime/internal/held", "runtime/internal/mapindex", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager", []string{"runtime/internal/stored/...", "runtime/internal/hosthealth", "internal/share", "runtime/internal/deadletter", "runtime/internal/shadow", "sdk/window", "sdk/workflow", "runtime/internal/delayed", "runtime/internal/held", "runtime/internal/mapindex", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 	{"runtime/taskmanager/internal/effects/effectstest", []string{"runtime/taskmanager/...", "statestore/memory", "functions"}},
 
 	{"deploy/console", nil},

@@ -114,6 +114,14 @@ func (d *Entry) Parse(name, value []byte) error {
 	return nil
 }
 
+// SplitKey returns the sender in an entry's key, and the token or encoded number that follows it.
+func SplitKey(name []byte) (function uint16, key, rest []byte, ok bool) {
+	r := Decoder{Rest: name}
+	function = r.uint16()
+	key = r.Take(uint64(r.uint16() &^ hasToken))
+	return function, key, r.Rest, !r.bad
+}
+
 // SentBy reports whether the entry with the given key belongs to an address.
 func SentBy(name []byte, function uint16, key string) bool {
 	r := Decoder{Rest: name}

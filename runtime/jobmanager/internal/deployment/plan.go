@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
@@ -116,7 +117,7 @@ func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *regist
 			p.view.Checked = append(p.view.Checked, statesUnchanged)
 		}
 	}
-	if err := dictionary.Room(job); err != nil {
+	if err := stored.Room(dictionary, job); err != nil {
 		return nil, status.Error(status.Conflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
 	}
 	p.next.Dictionary = dictionary.Extend(job)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
@@ -117,7 +118,7 @@ func rollbackTarget(r *registry.Record, number int) (*registry.Version, error) {
 	if err := last.Dictionary.Fits(&target.Job); err != nil {
 		return nil, incompatible(err, r.Current, target.Number, r.Current)
 	}
-	if err := last.Dictionary.Room(&target.Job); err != nil {
+	if err := stored.Room(last.Dictionary, &target.Job); err != nil {
 		return nil, status.Error(status.Conflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
 	}
 	target.Dictionary = last.Dictionary.Extend(&target.Job) // with states that were dropped by name since

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -52,7 +53,7 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 		return nil, err
 	}
 	names := shadow.WithDigests(&saved.Dictionary, next)
-	if err := cmp.Or(checkShadow(base, next), names.Room(next)); err != nil { // the job may have changed since the first check
+	if err := cmp.Or(checkShadow(base, next), stored.Room(names, next)); err != nil { // the job may have changed since the first check
 		return nil, err
 	}
 	from := registry.Origin{Savepoint: saved.Name, Versions: saved.Versions}

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -26,8 +27,8 @@ type PendingView struct {
 	Total      int           `json:"total"`
 	Items      []PendingItem `json:"items" doc:"The earliest 100 items."`
 
-	TotalHolds int           `json:"totalHolds,omitempty"`
-	Holds      []PendingHold `json:"holds,omitempty" doc:"The first 100 tokens of held replies."`
+	TotalHolds int                  `json:"totalHolds,omitempty"`
+	Holds      []stored.PendingHold `json:"holds,omitempty" doc:"The first 100 tokens of held replies."`
 }
 
 // PendingItem is a delayed message or a service call.
@@ -104,5 +105,17 @@ func (v *PendingView) add(e *statestore.Entry, names []functions.TypeName) error
 	})
 	v.Total++
 	v.Items = slices.Insert(v.Items, at, item)[:min(v.Total, maxPending)]
+	return nil
+}
+
+// addHold counts a token if requests wait for it, and lists it if it is among the first.
+func (v *PendingView) addHold(token, value []byte, now int64) error {
+	hold, err := stored.ParseHold(token, value, now)
+	if hold.Requests == 0 {
+		return err
+	}
+	at, _ := slices.BinarySearchFunc(v.Holds, hold, func(a, b stored.PendingHold) int { return cmp.Compare(a.Token, b.Token) })
+	v.TotalHolds++
+	v.Holds = slices.Insert(v.Holds, at, hold)[:min(v.TotalHolds, maxPending)]
 	return nil
 }

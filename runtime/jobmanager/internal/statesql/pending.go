@@ -10,7 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/sqlquery"
 	"github.com/weir-run/weir/runtime/internal/delayed"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -122,7 +122,7 @@ func holdsTable(s *source) sqlquery.Table {
 			if int(function) >= len(s.Dictionary.Functions) {
 				return statestore.ErrBlock
 			}
-			hold, err := statequery.ParseHold(token, e.Value, s.now)
+			hold, err := stored.ParseHold(token, e.Value, s.now)
 			if hold.Requests == 0 {
 				return err
 			}
