@@ -61,12 +61,6 @@ func ResponseKey(function uint16, key, name []byte) []byte {
 	return append(append(b, key...), name...)
 }
 
-// ResponseAddress returns the address's key in a ResponseKey.
-func ResponseAddress(b []byte) (key []byte, ok bool) {
-	key, _, ok = functions.SplitMapEntry(b[min(2, len(b)):])
-	return key, ok
-}
-
 // TokenName returns the name of a token's entry. No Idempotency-Key starts with a zero byte.
 func TokenName(token []byte) []byte { return append([]byte{0}, token...) }
 

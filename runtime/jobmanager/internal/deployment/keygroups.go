@@ -20,7 +20,7 @@ func (d *Deployer) planKeyGroups(ctx context.Context, p *plan) error {
 	}
 	p.view.Checked = append(p.view.Checked, fmt.Sprintf("key groups change from %d to %d", s.KeyGroups, groups))
 	for _, state := range s.Dictionary.States {
-		if groups > s.KeyGroups && regroup.IsOperatorList(state) && p.next.Job.Declares(state) {
+		if groups > s.KeyGroups && state.Shared() && !state.Broadcast() && p.next.Job.Declares(state) {
 			p.view.Checked = append(p.view.Checked, fmt.Sprintf("operator list %q starts empty in the added key groups", state.State))
 		}
 	}

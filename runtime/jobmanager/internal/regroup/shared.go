@@ -7,16 +7,16 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/mapindex"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/statestore"
 )
 
 // replica is the broadcast state of key group 0. That group orders all changes, so it has each one
 // that another group has or is about to receive.
-type replica []statestore.Entry
+type replica []stored.Entry
 
-func (r *replica) keep(e statestore.Entry) {
-	e.Key, e.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
+func (r *replica) keep(e stored.Entry) {
+	e.Item, e.Value = bytes.Clone(e.Item), bytes.Clone(e.Value)
 	*r = append(*r, e)
 }
 
@@ -24,14 +24,12 @@ func (r *replica) keep(e statestore.Entry) {
 func (r replica) addTo(block *statestore.BlockWriter, address []byte) {
 	var key []byte
 	for _, e := range r {
-		if e.State&functions.MapEntries != 0 || e.State == mapindex.State {
-			_, rest, _ := functions.SplitMapEntry(e.Key)
-			key = functions.AppendMapEntry(key[:0], address, rest)
-		} else {
-			key = append(key[:0], address...)
+		e.Key = address
+		if e.Item != nil {
+			key = functions.AppendMapEntry(key[:0], address, e.Item)
+			e.Key = key
 		}
-		e.Key = key
-		block.Add(&e)
+		block.Add(&e.Entry)
 	}
 }
 
@@ -43,22 +41,17 @@ func (r *Request) LargestBroadcast(ctx context.Context) (name string, size int, 
 	}
 	err = r.withState(ctx, func(state *source) error {
 		block, err := state.group(ctx, 0)
-		if err != nil || block == nil {
+		if err != nil {
 			return err
 		}
 		sizes := make([]int, len(r.States))
-		for e, err := range entriesOf(block) {
-			if err != nil {
-				return err
+		return r.newReader(stored.BroadcastItem).Read(block, stored.Each(func(e *stored.Entry) error {
+			sizes[e.Declared.ID] += len(e.Item) + len(e.Value)
+			if sum := sizes[e.Declared.ID]; sum > size {
+				name, size = e.Declared.State, sum
 			}
-			if id := int(e.State ^ functions.MapEntries); id < len(r.States) && r.States[id].Broadcast() {
-				_, key, _ := functions.SplitMapEntry(e.Key)
-				if sizes[id] += len(key) + len(e.Value); sizes[id] > size {
-					name, size = r.States[id].State, sizes[id]
-				}
-			}
-		}
-		return nil
+			return nil
+		}))
 	})
 	return name, size, err
 }
@@ -68,29 +61,28 @@ func (r *Request) LargestBroadcast(ctx context.Context) (name string, size int, 
 type joinedLists map[uint16]int64
 
 // join appends the lists of an old group, given as their roots and items.
-func (l joinedLists) join(block *statestore.BlockWriter, address []byte, entries []statestore.Entry) error {
+func (l joinedLists) join(block *statestore.BlockWriter, address []byte, entries []stored.Entry) error {
 	type span struct{ first, length, start int64 }
 	spans := map[uint16]span{}
 	for _, e := range entries {
-		if e.State&functions.MapEntries == 0 {
+		if e.Kind == stored.OperatorRoot {
 			first, length := functions.ParseSpan(e.Value)
-			spans[e.State|functions.MapEntries] = span{first, length, l[e.State]}
+			spans[e.State] = span{first, length, l[e.State]}
 			l[e.State] += length
 		}
 	}
 	for _, e := range entries {
-		if e.State&functions.MapEntries == 0 {
+		if e.Kind == stored.OperatorRoot {
 			continue
 		}
-		_, key, _ := functions.SplitMapEntry(e.Key)
-		n, ok := functions.ParseMapNumber(key)
+		n, ok := functions.ParseMapNumber(e.Item)
 		if !ok {
-			return damagedUnless(ok, &e)
+			return e.Damaged()
 		}
-		if s := spans[e.State]; n >= s.first && n < s.first+s.length { // no function can reach another item
+		if s := spans[e.Declared.ID]; n >= s.first && n < s.first+s.length { // no function can reach another item
 			number := functions.MapNumber(s.start + n - s.first)
 			e.Key = functions.AppendMapEntry(nil, address, number[:])
-			block.Add(&e)
+			block.Add(&e.Entry)
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -14,6 +15,10 @@ import (
 type source struct {
 	file     *checkpoint.Snapshot
 	sections map[functions.KeyGroup][]checkpoint.Section
+}
+
+func (r *Request) newReader(kinds ...*stored.Kind) *stored.Reader {
+	return stored.NewReader(&functions.Dictionary{States: r.States}, stored.Filter{Kinds: kinds})
 }
 
 func (r *Request) withState(ctx context.Context, do func(*source) error) error {

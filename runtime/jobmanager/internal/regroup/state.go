@@ -3,10 +3,10 @@ package regroup
 import (
 	"context"
 	"fmt"
-	"iter"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -15,6 +15,7 @@ import (
 // joins it, so merging needs no more memory than splitting.
 type stateWriter struct {
 	*conversion
+	reader  *stored.Reader
 	out     *checkpoint.Writer
 	blocks  []*statestore.BlockWriter // for the current old group, by new group divided by the old count
 	replica replica
@@ -26,7 +27,7 @@ func (c *conversion) writeState(ctx context.Context) error {
 	from, to := c.From.KeyGroups, c.KeyGroups
 	return c.withState(ctx, func(state *source) (err error) {
 		c.result.base, err = c.create(ctx, "state", func(out *checkpoint.Writer) error {
-			w := &stateWriter{conversion: c, out: out, blocks: make([]*statestore.BlockWriter, max(to/from, 1))}
+			w := &stateWriter{conversion: c, reader: c.newReader(), out: out, blocks: make([]*statestore.BlockWriter, max(to/from, 1))}
 			for first := range min(from, to) {
 				w.lists = joinedLists{}
 				for old := first; old < from; old += to {
@@ -53,10 +54,9 @@ func (w *stateWriter) convert(old int, block []byte) error {
 	for i := range w.blocks {
 		w.blocks[i] = statestore.NewBlockWriter(functions.KeyGroup(first+i*from), make([]byte, 0, len(block)/len(w.blocks)*9/8))
 	}
-	if block != nil {
-		if err := w.distribute(functions.KeyGroup(old), block); err != nil {
-			return err
-		}
+	err := w.reader.Read(block, func(group stored.Group) error { return w.distribute(functions.KeyGroup(old), group) })
+	if err != nil {
+		return err
 	}
 	if old+to >= from { // no further group joins
 		w.lists.addRoots(w.blocks[0], w.newKeys[first])
@@ -76,28 +76,26 @@ func (w *stateWriter) convert(old int, block []byte) error {
 	return nil
 }
 
-// distribute applies the rule of each entry in a block.
-func (w *stateWriter) distribute(old functions.KeyGroup, block []byte) error {
-	var listed []statestore.Entry
+// distribute applies the rule of each entry in an old group.
+func (w *stateWriter) distribute(old functions.KeyGroup, group stored.Group) error {
+	const byAddress = stored.ByOwner
+	var listed []stored.Entry
 	letters := map[string][]byte{}
-	for e, err := range entriesOf(block) {
-		if err != nil {
-			return err
-		}
-		rule, address, err := w.classify(&e)
-		switch hash := functions.Hash(address); {
-		case err != nil:
-			return err
-		case rule == byLedger:
+	for entry := range group {
+		e, rule := entry.Entry, entry.Regroup
+		switch hash := functions.Hash(entry.Owner); {
+		case rule == stored.ByLedger:
 			letters[string(e.Key)] = e.Value
 		case functions.GroupOf(hash, w.From.KeyGroups) != old:
 			return unknown(fmt.Sprintf("entry %.100q of state %d", e.Key, e.State))
 		case rule == byAddress:
 			w.add(functions.GroupOf(hash, w.KeyGroups), &e)
-		case rule == operatorList:
-			listed = append(listed, e)
-		case rule == broadcast && old == 0:
-			w.replica.keep(e)
+		case rule == stored.Joined:
+			listed = append(listed, *entry)
+		case rule != stored.Replicated:
+			return unknown(entry.Kind.Name)
+		case old == 0:
+			w.replica.keep(*entry)
 		}
 	}
 	if err := w.lists.join(w.blocks[0], w.newKeys[int(old)%w.KeyGroups], listed); err != nil {
@@ -108,9 +106,4 @@ func (w *stateWriter) distribute(old functions.KeyGroup, block []byte) error {
 
 func (w *stateWriter) add(group functions.KeyGroup, e *statestore.Entry) {
 	w.blocks[int(group)/w.From.KeyGroups].Add(e)
-}
-
-// entriesOf is statestore.Entries without the hashes.
-func entriesOf(block []byte) iter.Seq2[statestore.Entry, error] {
-	return statestore.EntriesThat(block, func(*statestore.Entry) bool { return true })
 }
