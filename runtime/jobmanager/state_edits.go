@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/mapindex"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
@@ -19,7 +19,6 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/workflows"
 	"github.com/weir-run/weir/sdk/abi"
-	"github.com/weir-run/weir/statestore"
 )
 
 // StateEdit is what somebody changes in the state of a key, in place of its function.
@@ -227,44 +226,28 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 	}
 	defer c.Release()
 	err = askOwners(ctx, h, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
-		return c.Blocks(ctx, func(block []byte) (more bool, err error) {
-			for values := range slices.Chunk(left(block, freed.IDs, &err), erasedTogether) {
-				for _, v := range values {
-					if v.State != mapindex.State {
-						dropped.Values++
-					}
+		return c.Scan(ctx, stored.Filter{}, func(group stored.Group) error {
+			var erased []wire.Erased
+			var owner []byte // any key of the group routes a query to its task
+			for e := range group {
+				if e.Declared == nil || !slices.Contains(freed.IDs, e.Declared.ID) {
+					continue
 				}
-				address := values[0].Key
-				if values[0].State&functions.MapEntries != 0 || values[0].State == mapindex.State {
-					address, _, _ = functions.SplitMapEntry(address)
+				erased, owner = append(erased, wire.Erased{State: e.State, Key: slices.Clone(e.Key)}), e.Owner
+				if e.Kind != stored.IndexPage {
+					dropped.Values++
 				}
-				ask(&wire.Query{Function: anybody, Key: address, Erase: values})
 			}
-			return err == nil, err
+			for values := range slices.Chunk(erased, erasedTogether) {
+				ask(&wire.Query{Function: anybody, Key: slices.Clone(owner), Erase: values})
+			}
+			return nil
 		})
 	})
 	if err == nil && dropped.Values == 0 {
 		err = freed.InUse
 	}
 	return dropped, err
-}
-
-// left are the values of a block that have one of these numbers. err is why they are not all.
-func left(block []byte, ids []uint16, err *error) (values []wire.Erased) {
-	for e, broken := range statestore.Entries(block) {
-		if broken != nil {
-			*err = broken
-			return nil
-		}
-		id := e.State &^ functions.MapEntries
-		if e.State == mapindex.State {
-			id, _, _ = mapindex.Owner(e.Key)
-		}
-		if e.State < functions.DelayedState && slices.Contains(ids, id) {
-			values = append(values, wire.Erased{State: e.State, Key: slices.Clone(e.Key)})
-		}
-	}
-	return values
 }
 
 const (

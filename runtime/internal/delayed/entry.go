@@ -122,12 +122,6 @@ func SplitKey(name []byte) (function uint16, key, rest []byte, ok bool) {
 	return function, key, r.Rest, !r.bad
 }
 
-// SentBy reports whether the entry with the given key belongs to an address.
-func SentBy(name []byte, function uint16, key string) bool {
-	r := Decoder{Rest: name}
-	return r.uint16() == function && string(r.Take(uint64(r.uint16()&^hasToken))) == key
-}
-
 // NumberIn returns the number in an entry's key, or 0 if the key has a token.
 func NumberIn(name []byte) uint64 {
 	r := Decoder{Rest: name}

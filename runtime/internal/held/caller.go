@@ -1,6 +1,10 @@
 package held
 
-import "github.com/weir-run/weir/functions"
+import (
+	"encoding/binary"
+
+	"github.com/weir-run/weir/functions"
+)
 
 // Extensions that tie a message to a step of a workflow run. Guests cannot set them. A return
 // address is u64 run, u32 step, u16 function, key; all numbers are little-endian.
@@ -16,6 +20,15 @@ func Caller(m *functions.Message) []byte {
 		return nil
 	}
 	return functions.Ext(m.Ext, TagCaller)
+}
+
+// StepOf returns the step in the TagStep of m, if that belongs to the given run.
+func StepOf(m *functions.Message, run uint64) (step int, ok bool) {
+	b := functions.Ext(m.Ext, TagStep)
+	if len(b) < 12 || binary.LittleEndian.Uint64(b) != run {
+		return 0, false
+	}
+	return int(binary.LittleEndian.Uint32(b[8:])), true
 }
 
 // AwaitsReply reports whether m needs exactly one response: it is a request or a workflow's call.

@@ -4,63 +4,75 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/mapindex"
-	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/runtime/internal/stored"
 )
 
-// Count counts the keys and values of every function. It reads the whole snapshot.
+// Count counts the keys and values of every function, and of each other kind that is not hidden. It
+// reads the whole snapshot.
 func (c *Snapshot) Count(ctx context.Context) (StateCounts, error) {
 	counts := StateCounts{Checkpoint: c.Manifest.Number, Age: AgeMillis(c.Manifest.Time), Functions: []FunctionCount{}}
-	places := map[functions.TypeName]int{}
-	of := make([]int, len(c.Dictionary.States)) // function index by state ID
-	states := []int{}                           // number of states by function index
+	rows := map[functions.TypeName]int{}
+	rowOf := func(name functions.TypeName) int {
+		if _, known := rows[name]; !known {
+			rows[name] = len(counts.Functions)
+			counts.Functions = append(counts.Functions, FunctionCount{Function: name.String()})
+		}
+		return rows[name]
+	}
+	stateRows, statesInRow := make([]int, len(c.Dictionary.States)), map[int]int{}
 	for id, s := range c.Dictionary.States {
-		if _, known := places[s.Function]; !known {
-			places[s.Function] = len(counts.Functions)
-			counts.Functions, states = append(counts.Functions, FunctionCount{Function: s.Function.String()}), append(states, 0)
-		}
-		of[id] = places[s.Function]
-		states[of[id]]++
+		stateRows[id] = rowOf(s.Function)
+		statesInRow[stateRows[id]]++
 	}
-	type address struct {
-		function int
-		key      string
-	}
-	err := c.Blocks(ctx, func(block []byte) (bool, error) {
-		seen, maps := map[address]bool{}, mapRows{} // to count each key and each map once
-		for e, err := range statestore.Entries(block) {
-			if err != nil {
-				return false, err
-			}
-			id := int(e.State &^ functions.MapEntries)
-			if e.State == mapindex.State {
-				if owner, _, ok := mapindex.Owner(e.Key); ok && int(owner) < len(of) {
-					counts.Functions[of[owner]].Bytes += int64(len(e.Key) + len(e.Value))
-				}
-			}
-			if e.State >= functions.DelayedState || id >= len(of) {
+	err := c.Scan(ctx, stored.Filter{}, func(group stored.Group) error {
+		keys, collections := ownerSet{}, ownerSet{}
+		for e := range group {
+			var row int
+			switch {
+			case e.Kind.Hidden:
 				continue
+			case e.Declared != nil:
+				row = stateRows[e.Declared.ID]
+			default:
+				row = rowOf(functions.TypeName{Namespace: "weir", Name: e.Kind.Table.Name})
 			}
-			f := &counts.Functions[of[id]]
+			f := &counts.Functions[row]
 			f.Bytes += int64(len(e.Key) + len(e.Value))
-			if e.State&functions.MapEntries != 0 && c.Dictionary.States[id].State == functions.WorkflowState {
-				continue // a run counts once, by its head
-			}
-			key, whole := maps.whole(&e, c.Dictionary.Types)
-			if !whole {
-				continue
-			}
-			f.Values++
-			if states[of[id]] > 1 {
-				a := address{of[id], string(key)}
-				if seen[a] {
-					continue
+			if countsAsValue(e, collections) {
+				f.Values++
+				if statesInRow[row] == 1 || keys.add(row, e.Owner) {
+					f.Keys++
 				}
-				seen[a] = true
 			}
-			f.Keys++
 		}
-		return true, nil
+		return nil
 	})
 	return counts, err
+}
+
+// countsAsValue is true for one entry of each state and key. That is the root, unless there is none,
+// as in windows, or it can outlive the items.
+func countsAsValue(e *stored.Entry, collections ownerSet) bool {
+	switch {
+	case e.Kind == stored.Pane, e.Kind == stored.Item && e.Expires != 0:
+		return collections.add(int(e.State), e.Owner)
+	case e.Kind == stored.Root:
+		return e.Expires == 0
+	}
+	return e.Declared == nil || e.Item == nil
+}
+
+// scopedOwner is a key within a row or a state.
+type scopedOwner struct {
+	scope int
+	key   string
+}
+
+type ownerSet map[scopedOwner]bool
+
+// add reports whether the key is new in its scope.
+func (s ownerSet) add(scope int, key []byte) bool {
+	before := len(s)
+	s[scopedOwner{scope, string(key)}] = true
+	return len(s) > before
 }

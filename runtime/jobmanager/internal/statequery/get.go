@@ -1,70 +1,101 @@
 package statequery
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/stored"
 )
 
 // Get returns the states of one key, in the order of specs.
 func (c *Snapshot) Get(ctx context.Context, function functions.TypeName, specs []functions.StateSpec, key string) ([]StateValue, error) {
-	values := []StateValue{}
-	for _, s := range specs {
-		values = append(values, Value(s, false, nil))
+	columns, found := map[uint16]int{}, make([][]byte, len(specs))
+	for i := range specs {
+		if id, known := stored.ValuesID(&c.Dictionary, function, &specs[i]); known {
+			columns[id] = i
+		}
 	}
-	places := c.places(function, specs, key)
-	rows := slices.Collect(maps.Keys(places)) // a few: each of the group's entries is compared with them
-	wanted := func(e *statestore.Entry) bool {
-		state, address := e.State, e.Key
-		if state&functions.MapEntries != 0 {
-			state &^= functions.MapEntries
-			address, _, _ = functions.SplitMapEntry(address)
-		}
-		for i := range rows {
-			if rows[i].state == state && rows[i].address == string(address) {
-				return true
-			}
-		}
-		return false
+	err := c.Scan(ctx, stored.Filter{IDs: maps.Keys(columns), Owner: []byte(key)}, stored.Each(func(e *stored.Entry) error {
+		collect(&found[columns[e.State]], e)
+		return nil
+	}))
+	values := make([]StateValue, len(specs))
+	for i := range specs {
+		values[i] = Value(specs[i], found[i] != nil, found[i])
 	}
-	group := functions.GroupOf(functions.Hash([]byte(key)), c.Manifest.KeyGroups)
-	found := mapRows{}
-	err := c.scan(ctx, group, group+1, wanted, func(block []byte) (bool, error) {
-		for e, err := range statestore.Entries(block) {
-			if err != nil {
-				return false, err
-			}
-			address, _, _ := functions.SplitMapEntry(e.Key)
-			if _, wanted := places[mapRow{e.State &^ functions.MapEntries, string(address)}]; wanted && found.add(&e) {
-				continue
-			}
-			if i, wanted := places[mapRow{e.State, string(e.Key)}]; wanted && !IsCollection(specs[i].Type) && specs[i].Windows == nil {
-				values[i] = Value(specs[i], true, slices.Clone(e.Value))
-			}
-		}
-		for row, entries := range found {
-			i := places[row]
-			values[i] = Value(specs[i], true, entries)
-		}
-		return false, nil
-	})
 	return values, err
 }
 
-// places maps the rows that hold a key's states to indexes in specs.
-func (c *Snapshot) places(function functions.TypeName, specs []functions.StateSpec, key string) map[mapRow]int {
-	at := map[mapRow]int{}
-	for i, s := range specs {
-		address := key
-		if groups := c.Manifest.KeyGroups; s.Shared() {
-			address = string(functions.CopyKeys(groups)[functions.GroupOf(functions.Hash([]byte(key)), groups)])
+// collect copies an entry into the value of its state, in the form that Value decodes.
+func collect(value *[]byte, e *stored.Entry) {
+	if e.Item == nil {
+		*value = bytes.Clone(e.Value)
+	} else {
+		*value = functions.AppendPart(functions.AppendPart(*value, e.Item), e.Value)
+	}
+}
+
+// Owned visits everything in keyed state that belongs to a stored address, or only the given kinds.
+// Shared state belongs to no address. The parts of dead letters may be in other key groups.
+func (c *Snapshot) Owned(ctx context.Context, function functions.TypeName, key string, visit func(*stored.Entry) error, kinds ...*stored.Kind) error {
+	err := c.Scan(ctx, stored.Filter{Owner: []byte(key), Kinds: kinds}, stored.Each(func(e *stored.Entry) error {
+		if e.Function != function {
+			return nil
 		}
-		if id, known := c.Dictionary.StateID(s.Owner(function), s.Name); known {
-			at[mapRow{id, address}] = i
+		return visit(e)
+	}))
+	if err != nil || kinds != nil && !slices.Contains(kinds, stored.DeadLetter) {
+		return err
+	}
+	name, userKey := functions.UserAddress(function, []byte(key))
+	for _, count := range c.Manifest.Letters {
+		if count.Stored+count.Late == 0 {
+			continue
+		}
+		ledger, err := c.Letters(ctx, count.Group)
+		if err != nil {
+			return err
+		}
+		owned := map[string]bool{}
+		for _, l := range ledger.Letters {
+			if l.Fields[deadletter.HeaderFunction] == name.String() && cmp.Or(l.Fields[deadletter.HeaderKey], string(l.Record.Key)) == string(userKey) {
+				owned[l.Ref.String()] = true
+			}
+		}
+		err = c.scanLedger(ctx, count.Group, func(e *stored.Entry) error {
+			if ref, _, _ := strings.Cut(string(e.Key), "/"); !owned[ref] {
+				return nil
+			}
+			return visit(e)
+		})
+		if err != nil {
+			return err
 		}
 	}
-	return at
+	return nil
+}
+
+// Letters reads the dead-letter state of a key group that the manifest has a count for.
+func (c *Snapshot) Letters(ctx context.Context, group functions.KeyGroup) (*deadletter.Group, error) {
+	entries := map[string][]byte{}
+	err := c.scanLedger(ctx, group, func(e *stored.Entry) error {
+		entries[string(e.Key)] = bytes.Clone(e.Value)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return deadletter.DecodeGroup(group, entries)
+}
+
+// scanLedger visits the dead-letter entries in the key group that stores a ledger.
+func (c *Snapshot) scanLedger(ctx context.Context, ledger functions.KeyGroup, visit func(*stored.Entry) error) error {
+	home := deadletter.Home(ledger, c.Manifest.KeyGroups)
+	return c.scanRange(ctx, home, home+1, stored.Filter{Kinds: []*stored.Kind{stored.DeadLetter}}, stored.Each(visit))
 }

@@ -3,10 +3,11 @@ package statequery
 import (
 	"bytes"
 	"context"
+	"maps"
 	"slices"
-	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -19,7 +20,7 @@ type KeyReader struct {
 	snapshot *Snapshot
 	function functions.TypeName
 	specs    []functions.StateSpec
-	columns  map[uint16]int // index in specs by state ID
+	columns  map[uint16]int // index in specs by the ID of the entries to read
 	first    functions.KeyGroup
 
 	remotePrefix string // starts the stored keys of a remote function, and is not shown
@@ -27,7 +28,17 @@ type KeyReader struct {
 
 // Keys returns a reader for the keys in r of a function with the given states.
 func (c *Snapshot) Keys(function functions.TypeName, specs []functions.StateSpec, r KeyRange) *KeyReader {
-	k := &KeyReader{KeyRange: r, snapshot: c, function: function, specs: specs, columns: c.columns(function, specs)}
+	k := &KeyReader{KeyRange: r, snapshot: c, function: function, specs: specs, columns: map[uint16]int{}}
+	for i, s := range specs {
+		// A root is enough to show that a key exists, unless it can outlive the items.
+		id, known := c.Dictionary.StateID(function, s.Name)
+		if r.Values || s.Expires != nil || s.Windows != nil {
+			id, known = stored.ValuesID(&c.Dictionary, function, &s)
+		}
+		if known && !s.Shared() {
+			k.columns[id] = i
+		}
+	}
 	if r.After != "" {
 		k.first = functions.GroupOf(functions.Hash([]byte(r.After)), c.Manifest.KeyGroups)
 	}
@@ -37,140 +48,80 @@ func (c *Snapshot) Keys(function functions.TypeName, specs []functions.StateSpec
 // Page returns up to Limit keys.
 func (k *KeyReader) Page(ctx context.Context) (KeyPage, error) {
 	page := KeyPage{Function: k.function.String(), Checkpoint: k.snapshot.Manifest.Number, Age: AgeMillis(k.snapshot.Manifest.Time), Keys: []KeyView{}}
-	looked := 0
-	err := k.each(ctx, func(block []byte) (bool, error) {
-		found, last, err := k.in(block)
+	scanned := 0
+	// All kinds count towards pageBytes, and a key of any function can start the next page.
+	err := k.scan(ctx, stored.Filter{Kinds: stored.Kinds}, func(group stored.Group) error {
+		found, last, size := k.keysIn(group)
 		for _, v := range found {
 			if page.More = len(page.Keys) == k.Limit; page.More {
-				return false, err
+				return errStop
 			}
 			page.Keys, page.Last = append(page.Keys, v), v.Key
 		}
-		if looked += len(block); looked > pageBytes && last != "" {
-			page.More, page.Last = true, last
+		if scanned += size; scanned > pageBytes && len(last) > 0 {
+			page.More, page.Last = true, string(last)
+			return errStop
 		}
-		return !page.More, err
+		return nil
 	})
 	return page, err
 }
 
 // All calls yield with each key until it returns false. It ignores Limit.
 func (k *KeyReader) All(ctx context.Context, yield func(KeyView) bool) error {
-	return k.each(ctx, func(block []byte) (bool, error) {
-		found, _, err := k.in(block)
+	return k.scan(ctx, stored.Filter{IDs: maps.Keys(k.columns), Prefix: []byte(k.Prefix)}, func(group stored.Group) error {
+		found, _, _ := k.keysIn(group)
 		for _, v := range found {
 			if !yield(v) {
-				return false, err
+				return errStop
 			}
 		}
-		return err == nil, err
+		return nil
 	})
 }
 
-// each reads the blocks that may have wanted keys, until yield returns false.
-func (k *KeyReader) each(ctx context.Context, yield func(block []byte) (more bool, err error)) error {
-	return k.snapshot.scan(ctx, k.first, functions.KeyGroup(k.snapshot.Manifest.KeyGroups), nil, yield)
+func (k *KeyReader) scan(ctx context.Context, f stored.Filter, yield func(stored.Group) error) error {
+	return k.snapshot.scanRange(ctx, k.first, functions.KeyGroup(k.snapshot.Manifest.KeyGroups), f, yield)
 }
 
-// keyRow is one state of a key.
-type keyRow struct {
-	key    string
-	column int
-	value  []byte
-}
-
-// rows returns the selected states of a block, and the block's last key of any function. It adds
-// the entries of collections and windows to maps.
-func (k *KeyReader) rows(block []byte, maps mapRows) (rows []keyRow, last string, err error) {
-	prefix := []byte(k.Prefix)
-	for e, err := range statestore.Entries(block) {
-		if err != nil {
-			return nil, "", err
-		}
-		if int(e.State) >= len(k.snapshot.Dictionary.States) {
-			id := e.State &^ functions.MapEntries
-			column, wanted := k.columns[id]
-			if !wanted || !k.Values && !k.foundByEntries(column) {
-				continue
-			}
-			if !k.Values { // only its existence matters
-				e.Value = nil
-			}
-			_, seen := maps[mapRow{id, string(addressOf(&e))}]
-			if !maps.add(&e) || seen || k.specs[column].Windows == nil {
-				continue
-			}
-			e.State, e.Key, e.Value = id, addressOf(&e), nil // windows have no key list, so the first pane stands for it
-		}
-		key, own := bytes.CutPrefix(e.Key, []byte(k.remotePrefix))
-		if own && string(key) > last {
-			last = string(key)
+// keysIn returns the selected keys of a group in order, its last key of any function, and its size.
+func (k *KeyReader) keysIn(group stored.Group) (found []KeyView, last []byte, size int) {
+	prefix, remotePrefix := []byte(k.Prefix), []byte(k.remotePrefix)
+	rows := map[string][][]byte{} // values by key and column
+	for e := range group {
+		size += statestore.EntryBytes(&e.Entry)
+		key, own := bytes.CutPrefix(e.Owner, remotePrefix)
+		if own && bytes.Compare(key, last) > 0 {
+			last = key
 		}
 		column, wanted := k.columns[e.State]
-		if !wanted || !bytes.HasPrefix(e.Key, prefix) || k.After != "" && e.Group == k.first && string(e.Key) <= k.After {
+		if !wanted || !bytes.HasPrefix(e.Owner, prefix) || k.After != "" && e.Group == k.first && string(e.Owner) <= k.After {
 			continue
 		}
-		r := keyRow{key: string(key), column: column}
+		row := rows[string(key)]
 		if k.Values {
-			r.value = bytes.Clone(e.Value)
-		}
-		rows = append(rows, r)
-	}
-	return rows, last, nil
-}
-
-// foundByEntries reports whether only its entries show that a state is present.
-func (k *KeyReader) foundByEntries(column int) bool {
-	spec := &k.specs[column]
-	return IsCollection(spec.Type) && spec.Expires != nil || spec.Windows != nil
-}
-
-// in returns the selected keys of a block in order, and the block's last key of any function.
-func (k *KeyReader) in(block []byte) (found []KeyView, last string, err error) {
-	maps := mapRows{}
-	rows, last, err := k.rows(block, maps)
-	if err != nil {
-		return nil, "", err
-	}
-	slices.SortFunc(rows, func(a, b keyRow) int { return strings.Compare(a.key, b.key) })
-	for _, r := range rows {
-		spec := &k.specs[r.column]
-		if IsCollection(spec.Type) && k.Values || k.foundByEntries(r.column) {
-			id, _ := k.snapshot.Dictionary.StateID(k.function, spec.Name)
-			entries, there := maps[mapRow{id, r.key}]
-			if !there {
-				continue
+			if row == nil {
+				row = make([][]byte, len(k.specs))
 			}
-			r.value = entries
+			collect(&row[column], e)
 		}
-		if n := len(found); n == 0 || found[n-1].Key != r.key {
-			found = append(found, keyView(r.key))
-		}
-		if !k.Values {
-			continue
-		}
-		v := &found[len(found)-1]
-		if k.remotePrefix != "" {
-			v.States = readableRemote(r.value)
-			continue
-		}
-		if v.States == nil {
+		rows[string(key)] = row
+	}
+	for _, key := range slices.Sorted(maps.Keys(rows)) {
+		v := keyView(key)
+		if k.Values {
 			v.States = map[string]any{}
 		}
-		v.States[spec.Name] = Value(*spec, true, r.value).Value
-	}
-	return found, last, nil
-}
-
-// columns maps the IDs of a function's unshared states to indexes in specs.
-func (c *Snapshot) columns(function functions.TypeName, specs []functions.StateSpec) map[uint16]int {
-	at := map[uint16]int{}
-	for i, s := range specs {
-		if id, known := c.Dictionary.StateID(function, s.Name); known && !s.Shared() {
-			at[id] = i
+		for column, value := range rows[key] {
+			if spec := k.specs[column]; k.remotePrefix != "" {
+				v.States = readableRemote(value)
+			} else if value != nil {
+				v.States[spec.Name] = Value(spec, true, value).Value
+			}
 		}
+		found = append(found, v)
 	}
-	return at
+	return found, last, size
 }
 
 // KeysWith calls yield, once per key group, with the keys that have a value in any of the states.
@@ -181,20 +132,15 @@ func (c *Snapshot) KeysWith(ctx context.Context, function functions.TypeName, st
 			ids[id] = true
 		}
 	}
-	wanted := func(e *statestore.Entry) bool { return ids[e.State] }
-	return c.scan(ctx, 0, functions.KeyGroup(c.Manifest.KeyGroups), wanted, func(block []byte) (more bool, err error) {
-		seen := map[string]bool{} // a key may have several such states
+	return c.Scan(ctx, stored.Filter{IDs: maps.Keys(ids)}, func(group stored.Group) error {
+		seen := ownerSet{} // a key may have several such states
 		var keys [][]byte
-		for e, err := range statestore.Entries(block) {
-			if err != nil {
-				return false, err
-			}
-			if !seen[string(e.Key)] {
-				seen[string(e.Key)] = true
-				keys = append(keys, slices.Clone(e.Key))
+		for e := range group {
+			if seen.add(0, e.Owner) {
+				keys = append(keys, slices.Clone(e.Owner))
 			}
 		}
 		yield(keys)
-		return true, nil
+		return nil
 	})
 }

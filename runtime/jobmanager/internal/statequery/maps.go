@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/statestore"
 )
 
 // readableMap decodes a map or a list. b holds alternating keys and values.
@@ -57,39 +56,7 @@ func mapKeyText(kind string, key []byte) string {
 	return string(key)
 }
 
-// mapRows collects map entries by state and address, in the form that readable decodes.
-type mapRows map[mapRow][]byte
-
 type mapRow struct {
 	state   uint16
 	address string
-}
-
-// add collects e and returns true if it is a map entry.
-func (m mapRows) add(e *statestore.Entry) bool {
-	if e.State&functions.MapEntries == 0 || e.State >= functions.DelayedState {
-		return false
-	}
-	if address, key, ok := functions.SplitMapEntry(e.Key); ok {
-		row := mapRow{e.State &^ functions.MapEntries, string(address)}
-		m[row] = functions.AppendPart(functions.AppendPart(m[row], key), e.Value)
-	}
-	return true
-}
-
-// whole reports whether an entry counts as a value, and for which key. A map counts once: by its
-// key list, or by its first entry if entries expire or are window panes.
-func (m mapRows) whole(e *statestore.Entry, types []string) (key []byte, counts bool) {
-	if e.State&functions.MapEntries == 0 {
-		return e.Key, e.Expires == 0 || int(e.State) >= len(types) || !IsCollection(types[e.State])
-	}
-	address, _, ok := functions.SplitMapEntry(e.Key)
-	id := int(e.State &^ functions.MapEntries)
-	if pane := id < len(types) && functions.IsWindowLayout(types[id]); !ok || e.Expires == 0 && !pane {
-		return nil, false
-	}
-	row := mapRow{e.State &^ functions.MapEntries, string(address)}
-	_, again := m[row]
-	m[row] = nil
-	return address, !again
 }

@@ -1,21 +1,15 @@
 package statequery
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/hex"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/delayed"
-	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/sdk/abi"
-	"github.com/weir-run/weir/statestore"
 )
 
 // maxPending limits the items of a PendingView.
@@ -47,30 +41,8 @@ type PendingItem struct {
 
 // Pending returns the pending work of an address, or nil if it has none.
 func (c *Snapshot) Pending(ctx context.Context, function functions.TypeName, key string) (*PendingView, error) {
-	id, known := c.Dictionary.FunctionID(function)
-	if !known {
-		return nil, nil
-	}
-	holds := held.ResponseKey(id, []byte(key), held.TokenName(nil))
-	wanted := func(e *statestore.Entry) bool {
-		return e.State == functions.DelayedState && delayed.SentBy(e.Key, id, key) ||
-			e.State == functions.AnswersState && bytes.HasPrefix(e.Key, holds)
-	}
 	view := &PendingView{Checkpoint: c.Manifest.Number, Items: []PendingItem{}}
-	group := functions.GroupOf(functions.Hash([]byte(key)), c.Manifest.KeyGroups)
-	err := c.scan(ctx, group, group+1, wanted, func(block []byte) (bool, error) {
-		for e, err := range statestore.EntriesThat(block, wanted) {
-			if err == nil && e.State == functions.AnswersState {
-				err = view.addHold(e.Key[len(holds):], e.Value, time.Now().UnixMilli())
-			} else if err == nil {
-				err = view.add(&e, c.Dictionary.Functions)
-			}
-			if err != nil {
-				return false, fmt.Errorf("read pending messages of key group %d: %w", group, err)
-			}
-		}
-		return false, nil
-	})
+	err := c.Owned(ctx, function, key, view.add, stored.Timer, stored.ServiceCall, stored.WindowTimer, stored.HeldReply)
 	if err != nil || view.Total+view.TotalHolds == 0 {
 		return nil, err
 	}
@@ -78,27 +50,27 @@ func (c *Snapshot) Pending(ctx context.Context, function functions.TypeName, key
 }
 
 // add counts an entry, and lists it if it is among the earliest.
-func (v *PendingView) add(e *statestore.Entry, names []functions.TypeName) error {
-	var d delayed.Entry
-	if err := d.Parse(e.Key, e.Value); err != nil || int(d.Message.Target) >= len(names) {
-		return delayed.ErrCorrupt
+func (v *PendingView) add(e *stored.Entry) (err error) {
+	if e.Kind == stored.HeldReply {
+		return v.addHold(e.Item, e.Value, time.Now().UnixMilli())
 	}
-	target, key := functions.UserAddress(names[d.Message.Target], d.Message.Key)
+	d := e.Delayed
+	target, key := functions.UserAddress(d.Target, d.Message.Key)
 	item := PendingItem{Token: string(d.Token), Due: time.UnixMilli(d.Due).UTC(), Function: target.String(), Key: string(key), EventTime: d.Event}
-	if call := functions.Ext(d.Message.Ext, functions.TagCall); call != nil {
-		item.Call = new(functions.PendingCall)
-		if err := json.Unmarshal(call, item.Call); err != nil {
-			return err
-		}
-		item.Function += "#" + item.Call.Handler
-	} else if handler := abi.PseudoHeader(d.Message.Ext, abi.HeaderHandler); handler != nil {
+	item.KeyBytes = BinaryKey(item.Key)
+	if handler := abi.PseudoHeader(d.Message.Ext, abi.HeaderHandler); handler != nil {
 		item.Function += "#" + string(handler)
 	}
-	if item.KeyBytes = BinaryKey(item.Key); item.Call == nil {
-		item.ID = timerID(&d)
-	}
-	if functions.Ext(d.Message.Ext, functions.TagWindowTimer) != nil {
-		item.Token, item.ID = "window-"+hex.EncodeToString(d.Token), "" // not editable, because only the timer removes its window
+	switch e.Kind {
+	case stored.ServiceCall:
+		if item.Call, err = d.Call(); err != nil {
+			return e.Damaged()
+		}
+		item.Function = target.String() + "#" + item.Call.Handler
+	case stored.WindowTimer: // not editable, because only the timer removes its window
+		item.Token = "window-" + hex.EncodeToString(d.Token)
+	default:
+		item.ID = timerID(&d.Entry)
 	}
 	at, _ := slices.BinarySearchFunc(v.Items, item, func(a, b PendingItem) int {
 		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.Token, b.Token))

@@ -8,9 +8,10 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
-	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -123,38 +124,33 @@ type RunScan struct {
 }
 
 // Runs calls yield with the selected runs of each key group. They are valid only during the call. Like
-// Groups, it runs at full speed.
+// ScanUnpaced, it runs at full speed.
 func (c *Snapshot) Runs(ctx context.Context, scan RunScan, yield func([]Run) error) error {
-	entries := map[uint16]map[string][]byte{} // by state ID
+	var ids []uint16
+	journals := map[uint16]map[string][]byte{} // by state
 	for _, t := range scan.Workflows {
 		if id, known := c.Dictionary.StateID(t, functions.WorkflowState); known {
-			entries[id] = map[string][]byte{}
+			ids, journals[id] = append(ids, id), map[string][]byte{}
+			if scan.Journals {
+				ids = append(ids, stored.Journal.ID+id)
+			}
 		}
 	}
-	if len(entries) == 0 {
+	if len(ids) == 0 {
 		return nil
 	}
-	wanted := func(e *statestore.Entry) bool {
-		if e.State&functions.MapEntries == 0 {
-			return entries[e.State] != nil && (scan.Key == nil || string(e.Key) == string(scan.Key))
-		}
-		return scan.Journals && entries[e.State&^functions.MapEntries] != nil && (scan.Key == nil || string(addressOf(e)) == string(scan.Key))
-	}
 	var runs []Run
-	return c.Groups(ctx, Filter{Key: scan.Key, Wanted: wanted, Now: scan.Now}, func(block []byte) error {
+	return c.ScanUnpaced(ctx, stored.Filter{IDs: slices.Values(ids), Owner: scan.Key}, scan.Now, func(group stored.Group) (err error) {
 		runs = runs[:0]
-		for _, ofWorkflow := range entries {
-			clear(ofWorkflow)
+		for _, entries := range journals {
+			clear(entries)
 		}
-		for e, err := range statestore.EntriesThat(block, wanted) {
-			if err != nil {
-				return err
-			}
-			if e.State&functions.MapEntries != 0 {
-				entries[e.State&^functions.MapEntries][string(e.Key)] = e.Value
+		for e := range group {
+			if e.Kind == stored.Journal {
+				journals[e.Declared.ID][string(e.Key)] = e.Value
 				continue
 			}
-			r := Run{Workflow: c.Dictionary.States[e.State].Function, Key: e.Key, entries: entries[e.State]}
+			r := Run{Workflow: e.Function, Key: e.Owner, entries: journals[e.Declared.ID]}
 			if r.Run, err = workflow.ParseRun(e.Value); err != nil {
 				return fmt.Errorf("read run %s %.200q: %w", r.Workflow, r.Key, err)
 			}
@@ -162,6 +158,32 @@ func (c *Snapshot) Runs(ctx context.Context, scan RunScan, yield func([]Run) err
 		}
 		return yield(runs)
 	})
+}
+
+// StepRetry describes the failed attempts of an open step.
+type StepRetry struct {
+	Attempts  int
+	LastError string
+	Due       int64 // of the next attempt, in Unix ms
+}
+
+// Retries returns the requests of a run that are being retried, by step number. The journal records
+// only a step's outcome, so they come from the run's pending service calls.
+func (c *Snapshot) Retries(ctx context.Context, r *Run) (map[int]StepRetry, error) {
+	retries := map[int]StepRetry{}
+	if !slices.ContainsFunc(r.Waiting(), func(s workflow.Step) bool { return s.Kind == "request" }) {
+		return retries, nil
+	}
+	return retries, c.Owned(ctx, r.Workflow, string(r.Key), func(e *stored.Entry) error {
+		call, err := e.Delayed.Call()
+		if err != nil {
+			return e.Damaged()
+		}
+		if step, ok := held.StepOf(&e.Delayed.Message, r.ID); ok && call.Attempts > 0 {
+			retries[step] = StepRetry{call.Attempts, call.LastError, e.Delayed.Due}
+		}
+		return nil
+	}, stored.ServiceCall)
 }
 
 // runDiff describes how a run differs between two snapshots. It ignores journals, IDs and times, which

@@ -6,11 +6,12 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/runtime/internal/stored"
 )
 
 // searchTime is how long one step of a search starts reading further key groups.
@@ -66,7 +67,8 @@ func (k *KeyReader) Search(ctx context.Context, s KeySearch) (_ KeyMatches, err 
 		return KeyMatches{}, err
 	}
 	defer func() { err = errors.Join(err, release()) }()
-	state.Only(k.matcher([]byte(s.Contains)))
+	reader := stored.NewReader(&c.Dictionary, stored.Filter{IDs: maps.Keys(k.columns), Prefix: []byte(k.remotePrefix), Contains: []byte(s.Contains)})
+	state.Only(reader.Wanted)
 	first := int(functions.GroupOf(functions.Hash([]byte(k.remotePrefix+s.Contains)), groups))
 	matches, limit := KeyMatches{Checkpoint: c.Manifest.Number, Keys: []KeyView{}}, max(s.Limit, 1)
 	for start := time.Now(); at.done < groups && len(matches.Keys) < limit && time.Since(start) < searchTime; {
@@ -74,7 +76,11 @@ func (k *KeyReader) Search(ctx context.Context, s KeySearch) (_ KeyMatches, err 
 		if err != nil {
 			return KeyMatches{}, err
 		}
-		keys, err := k.shortest(block, at.after, limit-len(matches.Keys))
+		var keys [][]byte
+		err = reader.Read(block, func(group stored.Group) error {
+			keys = k.shortest(group, at.after, limit-len(matches.Keys))
+			return nil
+		})
 		if err != nil {
 			return KeyMatches{}, err
 		}
@@ -94,40 +100,9 @@ func (k *KeyReader) Search(ctx context.Context, s KeySearch) (_ KeyMatches, err 
 	return matches, nil
 }
 
-// matcher selects the function's entries whose address contains text. A map with a TTL is found by
-// its entries, because its key list can outlive them.
-func (k *KeyReader) matcher(text []byte) func(*statestore.Entry) bool {
-	var states []uint16
-	for id, column := range k.columns {
-		if k.foundByEntries(column) {
-			id |= functions.MapEntries
-		}
-		states = append(states, id)
-	}
-	prefix := []byte(k.remotePrefix)
-	return func(e *statestore.Entry) bool {
-		if !slices.Contains(states, e.State) {
-			return false
-		}
-		key, own := bytes.CutPrefix(addressOf(e), prefix)
-		return own && bytes.Contains(key, text)
-	}
-}
-
-func addressOf(e *statestore.Entry) []byte {
-	if e.State&functions.MapEntries == 0 {
-		return e.Key
-	}
-	address, _, _ := functions.SplitMapEntry(e.Key)
-	return address
-}
-
-// shortest returns the first n keys of a block that follow after. They are ordered by length and
+// shortest returns the first n keys of a group that follow after. They are ordered by length and
 // then by bytes, which puts an exact match first.
-func (k *KeyReader) shortest(block []byte, after string, n int) (keys [][]byte, err error) {
-	if block == nil {
-		return nil, nil
-	}
+func (k *KeyReader) shortest(group stored.Group, after string, n int) (keys [][]byte) {
 	compare := func(a, b []byte) int {
 		if len(a) != len(b) {
 			return len(a) - len(b)
@@ -135,11 +110,8 @@ func (k *KeyReader) shortest(block []byte, after string, n int) (keys [][]byte, 
 		return bytes.Compare(a, b)
 	}
 	last := []byte(after)
-	for e, err := range statestore.Entries(block) {
-		if err != nil {
-			return nil, err
-		}
-		key := addressOf(&e)[len(k.remotePrefix):]
+	for e := range group {
+		key := e.Owner[len(k.remotePrefix):]
 		if compare(key, last) <= 0 || len(keys) == n && compare(key, keys[n-1]) >= 0 {
 			continue
 		}
@@ -147,5 +119,5 @@ func (k *KeyReader) shortest(block []byte, after string, n int) (keys [][]byte, 
 			keys = slices.Insert(keys[:min(len(keys), n-1)], i, key)
 		}
 	}
-	return keys, nil
+	return keys
 }

@@ -35,7 +35,8 @@ func BenchmarkSearch(b *testing.B) {
 		b.Fatal(err)
 	}
 	snapshot := &Snapshot{Pool: NewPool(storage), Manifest: &checkpoint.Manifest{KeyGroups: len(blocks), Bases: []checkpoint.FileRef{base}}}
-	keys := &KeyReader{snapshot: snapshot, specs: []functions.StateSpec{{Type: "int64"}}, columns: map[uint16]int{0: 0}}
+	snapshot.Dictionary.States = []functions.StateKey{{State: "n"}}
+	keys := snapshot.Keys(functions.TypeName{}, []functions.StateSpec{{Name: "n", Type: "int64"}}, KeyRange{})
 	for _, text := range []string{"user", "user-7654321", "absent"} {
 		b.Run(text, func(b *testing.B) {
 			for b.Loop() {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -45,27 +45,58 @@ type Snapshot struct {
 	Missing func(context.Context, error) error
 }
 
-// Blocks calls yield with the state of each key group that has any, until it returns false. A block
-// is valid only during the call.
-func (c *Snapshot) Blocks(ctx context.Context, yield func(block []byte) (more bool, err error)) error {
-	return c.scan(ctx, 0, functions.KeyGroup(c.Manifest.KeyGroups), nil, yield)
+// errStop ends a scan early, without an error.
+var errStop = errors.New("stop the scan")
+
+// Scan calls yield with the selected entries of each key group, or only of the group of f.Owner. It
+// waits for room in the Pool, and uses 25% of a core.
+func (c *Snapshot) Scan(ctx context.Context, f stored.Filter, yield func(stored.Group) error) error {
+	from, to := c.groupsOf(f.Owner)
+	return c.scanRange(ctx, from, to, f, yield)
 }
 
-// scan is Blocks for the key groups [from, to) and the entries that wanted accepts (all, if nil).
-func (c *Snapshot) scan(ctx context.Context, from, to functions.KeyGroup, wanted func(*statestore.Entry) bool, yield func(block []byte) (more bool, err error)) error {
+func (c *Snapshot) scanRange(ctx context.Context, from, to functions.KeyGroup, f stored.Filter, yield func(stored.Group) error) error {
 	state, release, err := c.reserve(ctx, from, to)
 	if err != nil {
 		return err
 	}
-	state.Only(wanted)
-	more := true
-	for group := from; group < to && more && err == nil; group++ {
+	return errors.Join(c.read(ctx, state, from, to, f, yield), release())
+}
+
+// ScanUnpaced is Scan at full speed and outside the Pool, so callers must limit themselves. It omits
+// the entries that have expired by now, in Unix ms.
+func (c *Snapshot) ScanUnpaced(ctx context.Context, f stored.Filter, now int64, yield func(stored.Group) error) error {
+	from, to := c.groupsOf(f.Owner)
+	state, err := c.open(ctx, from, to, now)
+	if err != nil {
+		return c.explain(ctx, err)
+	}
+	state.Unpaced()
+	return errors.Join(c.read(ctx, state, from, to, f, yield), state.Close())
+}
+
+// groupsOf returns the range with the key group of a key, or with all groups if the key is nil.
+func (c *Snapshot) groupsOf(key []byte) (from, to functions.KeyGroup) {
+	if key == nil {
+		return 0, functions.KeyGroup(c.Manifest.KeyGroups)
+	}
+	from = functions.GroupOf(functions.Hash(key), c.Manifest.KeyGroups)
+	return from, from + 1
+}
+
+func (c *Snapshot) read(ctx context.Context, state *checkpoint.State, from, to functions.KeyGroup, f stored.Filter, yield func(stored.Group) error) (err error) {
+	reader := stored.NewReader(&c.Dictionary, f)
+	state.Only(reader.Wanted)
+	for group := from; group < to && err == nil; group++ {
 		var block []byte
-		if block, err = state.Group(ctx, group); err == nil && block != nil {
-			more, err = yield(block)
+		if block, err = state.Group(ctx, group); err == nil {
+			err = reader.Read(block, yield)
 		}
 	}
-	return errors.Join(err, release())
+	if errors.Is(err, errStop) {
+		return nil
+	}
+	return err
 }
 
 // reserve waits for room in the pool, and then opens the key groups [from, to).
