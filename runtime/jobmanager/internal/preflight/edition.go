@@ -8,11 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/sdk/abi"
-	"github.com/weir-run/weir/statestore"
 )
 
 // In edition 2, TypeScript writes a value that JSON lacks as a tag, and a message with such values
@@ -61,15 +60,15 @@ func findMisread(ctx context.Context, c *Change, lowered map[string]*function, r
 	}
 	defer release()
 	wanted := jsonStates(state, lowered)
-	wanted[functions.DelayedState] = nil
+	wanted[stored.Timer.ID] = nil
 	misread := ""
-	err = scan(ctx, state, report, wanted, func(group map[uint16][]statestore.Entry) bool {
+	err = scan(ctx, state, report, wanted, func(group map[uint16][]stored.Entry) bool {
 		for id, entries := range group {
 			for _, e := range entries {
 				if s := wanted[id]; s != nil && len(s.values) == 0 && bytes.Contains(e.Value, []byte(valueTag)) {
-					s.addGroup([]statestore.Entry{e})
+					s.addGroup([]stored.Entry{e})
 				}
-				if bytes.Contains(e.Value, []byte(messageEnvelope)) && (id == functions.DelayedState || wanted[id].state.Windows != nil) {
+				if bytes.Contains(e.Value, []byte(messageEnvelope)) && (e.Delayed != nil || wanted[id].state.Windows != nil) {
 					misread = "a message that waits for a timer or in a window"
 				}
 			}
@@ -97,8 +96,8 @@ func jsonStates(state *statequery.Snapshot, of map[string]*function) map[uint16]
 	for _, f := range of {
 		for i := range f.States {
 			if _, element, _ := f.States[i].Map(); element == "json" || f.States[i].Type == "json" {
-				s := &sample{function: f, state: &f.States[i]}
-				samples[s.entryID(state)] = s
+				id, _ := stored.ValuesID(&state.Dictionary, f.Type, &f.States[i])
+				samples[id] = &sample{function: f, state: &f.States[i]}
 			}
 		}
 	}

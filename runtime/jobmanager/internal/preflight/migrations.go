@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/sdk/abi"
-	"github.com/weir-run/weir/statestore"
 )
 
 // hazard is a combination of stored values of which the next version would ignore one.
@@ -120,7 +120,7 @@ func reportHazards(ctx context.Context, state *statequery.Snapshot, hazards []*h
 			}
 		}
 	}
-	err := scan(ctx, state, report, wanted, func(group map[uint16][]statestore.Entry) bool {
+	err := scan(ctx, state, report, wanted, func(group map[uint16][]stored.Entry) bool {
 		for _, h := range hazards {
 			h.countKeys(group, ids[h])
 		}
@@ -136,7 +136,7 @@ func reportHazards(ctx context.Context, state *statequery.Snapshot, hazards []*h
 }
 
 // countKeys adds the affected keys of one key group. ids are those of h.states.
-func (h *hazard) countKeys(group map[uint16][]statestore.Entry, ids []uint16) {
+func (h *hazard) countKeys(group map[uint16][]stored.Entry, ids []uint16) {
 	present := map[string]int{}
 	for _, id := range ids {
 		for _, e := range group[id] {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/sdk/window"
-	"github.com/weir-run/weir/statestore"
 )
 
 const (
@@ -32,20 +32,16 @@ var errEnough = errors.New("the scan has found enough")
 
 // scan passes the entries of each key group to yield, by state ID, until yield returns false. It
 // reads the states that are in wanted, from which yield may delete.
-func scan[V any](ctx context.Context, state *statequery.Snapshot, report *Report, wanted map[uint16]V, yield func(map[uint16][]statestore.Entry) bool) error {
+func scan[V any](ctx context.Context, state *statequery.Snapshot, report *Report, wanted map[uint16]V, yield func(map[uint16][]stored.Entry) bool) error {
 	if len(wanted) == 0 {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, scanTime)
 	defer cancel()
-	selects := func(e *statestore.Entry) bool { _, ok := wanted[e.State]; return ok }
-	err := state.Groups(limited, statequery.Filter{Wanted: selects, Now: time.Now().UnixMilli()}, func(block []byte) error {
-		group := map[uint16][]statestore.Entry{}
-		for e, err := range statestore.EntriesThat(block, selects) {
-			if err != nil {
-				return err
-			}
-			group[e.State] = append(group[e.State], e)
+	err := state.ScanUnpaced(limited, stored.Filter{IDs: maps.Keys(wanted)}, time.Now().UnixMilli(), func(entries stored.Group) error {
+		group := map[uint16][]stored.Entry{}
+		for e := range entries {
+			group[e.State] = append(group[e.State], *e)
 		}
 		if !yield(group) {
 			return errEnough
@@ -77,23 +73,14 @@ func (s *sample) full() bool {
 	return s.keys == sampleKeys || len(s.values) >= sampleEntries || s.bytes >= sampleBytes
 }
 
-// entryID returns the state ID of the entries that hold the sample's values.
-func (s *sample) entryID(state *statequery.Snapshot) uint16 {
-	id, _ := state.Dictionary.StateID(s.state.Owner(s.function.Type), s.state.Name)
-	if statequery.IsCollection(s.state.Type) || s.state.Windows != nil {
-		id |= functions.MapEntries
-	}
-	return id
-}
-
 // fill reads key groups until all samples are full.
 func fill(ctx context.Context, state *statequery.Snapshot, samples []*sample, report *Report) error {
 	byID := map[uint16][]*sample{} // several modules may declare a shared state
 	for _, s := range samples {
-		id := s.entryID(state)
+		id, _ := stored.ValuesID(&state.Dictionary, s.function.Type, s.state)
 		byID[id] = append(byID[id], s)
 	}
-	return scan(ctx, state, report, byID, func(group map[uint16][]statestore.Entry) bool {
+	return scan(ctx, state, report, byID, func(group map[uint16][]stored.Entry) bool {
 		for id, entries := range group {
 			for _, s := range byID[id] {
 				s.addGroup(entries)
@@ -106,12 +93,12 @@ func fill(ctx context.Context, state *statequery.Snapshot, samples []*sample, re
 }
 
 // addGroup samples the state's entries in one key group.
-func (s *sample) addGroup(entries []statestore.Entry) {
+func (s *sample) addGroup(entries []stored.Entry) {
 	var keys []string // in stored order
-	byKey := map[string][]statestore.Entry{}
+	byKey := map[string][]stored.Entry{}
 	for _, e := range entries {
-		key, ok := s.unwrap(&e)
-		if !ok {
+		key := e.Owner
+		if s.state.Windows != nil && !s.unwrapPane(&e) {
 			continue
 		}
 		if byKey[string(key)] == nil {
@@ -129,27 +116,19 @@ func (s *sample) addGroup(entries []statestore.Entry) {
 	}
 }
 
-// unwrap returns the key that owns an entry, and reduces a window's pane to its accumulator. ok is
-// false if the entry holds nothing that the module decodes.
-func (s *sample) unwrap(e *statestore.Entry) (key []byte, ok bool) {
-	if e.State&functions.MapEntries == 0 {
-		return e.Key, true
-	}
-	key, within, ok := functions.SplitMapEntry(e.Key)
-	if !ok || s.state.Windows == nil {
-		return key, ok
-	}
-	id, ok := window.ParseID(within)
+// unwrapPane reduces a pane to its accumulator, and reports whether it has one.
+func (s *sample) unwrapPane(e *stored.Entry) bool {
+	id, ok := window.ParseID(e.Item)
 	var pane window.Pane
 	pane.Parse(id.Pane, e.Value)
 	e.Value = pane.Data
-	return key, ok && id.Chunk == 0 && !id.Kept() && !id.Internal(s.state.Windows) && len(pane.Data) > 0
+	return ok && id.Chunk == 0 && !id.Kept() && !id.Internal(s.state.Windows) && len(pane.Data) > 0
 }
 
 // addKey takes evenly spaced entries of one key. They include the first and the last, which in a
 // list are the oldest and the newest.
-func (s *sample) addKey(key []byte, entries []statestore.Entry) {
-	slices.SortFunc(entries, func(a, b statestore.Entry) int { return bytes.Compare(a.Key, b.Key) })
+func (s *sample) addKey(key []byte, entries []stored.Entry) {
+	slices.SortFunc(entries, func(a, b stored.Entry) int { return bytes.Compare(a.Key, b.Key) })
 	size := 0
 	for i := range entries {
 		size += len(entries[i].Value)
