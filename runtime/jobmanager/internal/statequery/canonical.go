@@ -3,8 +3,10 @@ package statequery
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore"
@@ -15,51 +17,50 @@ import (
 // batched: the number of a list's first entry, that of a count window's first pane, and the
 // division of panes into chunks. Two runs on the same input can differ in all of these.
 func canonicalState(baseline, candidate *Snapshot) checkpoint.Canonical {
-	windows, types := windowOperators(baseline, candidate), candidate.Dictionary.Types
-	isList := func(id int) bool {
-		key, _, _ := functions.MapType(types[id])
-		return key == functions.List
-	}
+	windows, reader := windowOperators(baseline, candidate), stored.NewReader(&candidate.Dictionary, stored.Filter{})
 	return func(entries []statestore.Entry) (result []statestore.Entry) {
-		rows := map[mapRow][]statestore.Entry{}
-		for _, e := range entries {
-			id := int(e.State &^ functions.MapEntries)
-			address, _, ok := functions.SplitMapEntry(e.Key)
-			if ok && e.State&functions.MapEntries != 0 && id < len(types) && (windows[id] != nil || isList(id)) {
-				row := mapRow{uint16(id), string(address)}
+		rows := map[scopedOwner][]stored.Entry{}
+		for _, raw := range entries {
+			// The comparison reports an invalid entry.
+			if e := (stored.Entry{Entry: raw}); reader.Classify(&e) == nil && (e.Kind == stored.Pane || isListItem(&e)) {
+				row := scopedOwner{int(e.Declared.ID), string(e.Owner)}
 				rows[row] = append(rows[row], e)
 			} else {
-				result = append(result, e)
+				result = append(result, raw)
 			}
 		}
-		for row, stored := range rows {
+		for row, items := range rows {
 			add := func(key, value []byte) {
-				key = functions.AppendMapEntry(nil, []byte(row.address), key)
-				result = append(result, statestore.Entry{State: row.state | functions.MapEntries, Key: key, Value: value})
+				key = functions.AppendMapEntry(nil, items[0].Owner, key)
+				result = append(result, statestore.Entry{State: items[0].State, Key: key, Value: value})
 			}
-			if o := windows[int(row.state)]; o != nil {
-				canonicalPanes(o.Spec, stored, add)
+			if o := windows[row.scope]; o != nil {
+				canonicalPanes(o.Spec, items, add)
 			} else {
-				canonicalList(stored, add)
+				canonicalList(items, add)
 			}
 		}
 		return result
 	}
 }
 
+func isListItem(e *stored.Entry) bool {
+	return e.Kind == stored.OperatorItem || e.Kind == stored.Item && strings.HasPrefix(e.Declared.Type, functions.List)
+}
+
 // canonicalList numbers a list's entries from 0.
-func canonicalList(stored []statestore.Entry, add func(key, value []byte)) {
-	slices.SortFunc(stored, func(a, b statestore.Entry) int { return bytes.Compare(a.Key, b.Key) })
-	for i := range stored {
+func canonicalList(items []stored.Entry, add func(key, value []byte)) {
+	slices.SortFunc(items, func(a, b stored.Entry) int { return bytes.Compare(a.Key, b.Key) })
+	for i := range items {
 		index := functions.MapNumber(int64(i))
-		add(index[:], stored[i].Value)
+		add(index[:], items[i].Value)
 	}
 }
 
 // canonicalPanes gives each pane one entry, and numbers the panes of count windows from 0.
-func canonicalPanes(spec *functions.Windows, stored []statestore.Entry, add func(key, value []byte)) {
+func canonicalPanes(spec *functions.Windows, items []stored.Entry, add func(key, value []byte)) {
 	var counted int64
-	for _, p := range windowEntriesOf(stored).whole(spec) {
+	for _, p := range windowEntriesOf(items).whole(spec) {
 		id := window.ID{Pane: p.Number}
 		if spec.Kind == abi.WindowCount && !id.Kept() {
 			id.Pane = counted

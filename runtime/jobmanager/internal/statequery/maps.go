@@ -55,8 +55,3 @@ func mapKeyText(kind string, key []byte) string {
 	}
 	return string(key)
 }
-
-type mapRow struct {
-	state   uint16
-	address string
-}

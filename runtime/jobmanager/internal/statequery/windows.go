@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
-	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -66,16 +66,15 @@ func readableWindows(spec *functions.Windows, b []byte) []OpenWindow {
 }
 
 // OpenWindows decodes the stored entries of one address's window state.
-func OpenWindows(spec *functions.Windows, stored []statestore.Entry) []OpenWindow {
-	return windowEntriesOf(stored).windows(spec)
+func OpenWindows(spec *functions.Windows, panes []stored.Entry) []OpenWindow {
+	return windowEntriesOf(panes).windows(spec)
 }
 
-func windowEntriesOf(stored []statestore.Entry) windowEntries {
+func windowEntriesOf(panes []stored.Entry) windowEntries {
 	entries := windowEntries{}
-	for i := range stored {
-		_, key, _ := functions.SplitMapEntry(stored[i].Key)
-		if id, ok := window.ParseID(key); ok {
-			entries[id] = stored[i].Value
+	for i := range panes {
+		if id, ok := window.ParseID(panes[i].Item); ok {
+			entries[id] = panes[i].Value
 		}
 	}
 	return entries

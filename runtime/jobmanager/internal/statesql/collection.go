@@ -2,12 +2,14 @@ package statesql
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -41,22 +43,23 @@ func collectionTable(s *source, state functions.StateKey, kind string) sqlquery.
 }
 
 func (c *collectionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Rows) error {
-	id, known := c.source.Dictionary.StateID(c.state.Function, c.state.State)
+	spec := functions.StateSpec{Name: c.state.State, Type: c.kind}
+	id, known := stored.ValuesID(&c.source.Dictionary, c.state.Function, &spec)
 	if !known {
 		return nil
 	}
-	if values, ok := c.source.shortcut.read(ctx, c.state.Function, key, []functions.StateSpec{{Name: c.state.State, Type: c.kind}}); ok {
+	if values, ok := c.source.shortcut.read(ctx, c.state.Function, key, []functions.StateSpec{spec}); ok {
 		return c.addParts(rows, key, values[0])
 	}
 	lookup := key != nil
 	if c.state.Broadcast() { // updates reach this copy first
 		key = functions.CopyKeys(c.source.Manifest.KeyGroups)[0]
 	}
-	wanted := func(e *statestore.Entry) bool { return e.State == id|functions.MapEntries && selects(key, owner(e)) }
+	filter := stored.Filter{IDs: slices.Values([]uint16{id}), Owner: key}
 	if c.keys != functions.List && !lookup { // a lookup must have the same order as from a task
-		return c.source.scan(ctx, key, wanted, func(e statestore.Entry) error { return c.add(rows, &e, 0) }, nil)
+		return c.source.scan(ctx, filter, stored.Each(func(e *stored.Entry) error { return c.add(rows, e, 0) }))
 	}
-	return scanByKey(ctx, c.source, key, wanted, func(entries []statestore.Entry) error {
+	return scanByKey(ctx, c.source, filter, func(entries []stored.Entry) error {
 		for i := range entries {
 			if err := c.add(rows, &entries[i], i); err != nil {
 				return err
@@ -74,7 +77,7 @@ func (c *collectionRows) addParts(rows *sqlquery.Rows, key, parts []byte) error 
 		if !ok {
 			return errors.New("the task returned an incomplete entry")
 		}
-		if err := c.add(rows, &statestore.Entry{Key: functions.AppendMapEntry(nil, key, entry), Value: value}, position); err != nil {
+		if err := c.add(rows, &stored.Entry{Entry: statestore.Entry{Value: value}, Owner: key, Item: entry}, position); err != nil {
 			return err
 		}
 		parts = rest
@@ -82,48 +85,40 @@ func (c *collectionRows) addParts(rows *sqlquery.Rows, key, parts []byte) error 
 	return nil
 }
 
-func (c *collectionRows) add(rows *sqlquery.Rows, e *statestore.Entry, position int) error {
-	key, entry, _ := functions.SplitMapEntry(e.Key)
+func (c *collectionRows) add(rows *sqlquery.Rows, e *stored.Entry, position int) error {
 	switch {
 	case !c.state.Shared():
-		rows.Text(key)
+		rows.Text(e.Owner)
 	case !c.state.Broadcast():
 		rows.Int(int64(e.Group))
 	}
-	switch number, _ := functions.ParseMapNumber(entry); c.keys {
+	switch number, _ := functions.ParseMapNumber(e.Item); c.keys {
 	case functions.List:
 		rows.Int(int64(position))
 	case "int64":
 		rows.Int(number)
 	default:
-		rows.Text(entry)
+		rows.Text(e.Item)
 	}
 	c.encode(rows, e.Value)
 	return rows.End()
 }
 
 // scanByKey visits the sorted map entries of each state and key together.
-func scanByKey(ctx context.Context, s *source, key []byte, wanted func(*statestore.Entry) bool, visit func([]statestore.Entry) error) error {
-	var group []statestore.Entry
-	return s.scan(ctx, key, wanted, func(e statestore.Entry) error {
-		group = append(group, e)
-		return nil
-	}, func() error {
-		slices.SortFunc(group, func(a, b statestore.Entry) int {
-			if a.State != b.State {
-				return int(a.State) - int(b.State)
-			}
-			return bytes.Compare(a.Key, b.Key)
-		})
-		for from, to := 0, 0; from < len(group); from = to {
-			for to < len(group) && group[to].State == group[from].State && bytes.Equal(owner(&group[to]), owner(&group[from])) {
+func scanByKey(ctx context.Context, s *source, f stored.Filter, visit func([]stored.Entry) error) error {
+	var all []stored.Entry
+	return s.scan(ctx, f, func(group stored.Group) (err error) {
+		all = all[:0]
+		for e := range group {
+			all = append(all, *e)
+		}
+		slices.SortFunc(all, func(a, b stored.Entry) int { return cmp.Or(cmp.Compare(a.State, b.State), bytes.Compare(a.Key, b.Key)) })
+		for from, to := 0, 0; from < len(all) && err == nil; from = to {
+			for to < len(all) && all[to].State == all[from].State && bytes.Equal(all[to].Owner, all[from].Owner) {
 				to++
 			}
-			if err := visit(group[from:to]); err != nil {
-				return err
-			}
+			err = visit(all[from:to])
 		}
-		group = group[:0]
-		return nil
+		return err
 	})
 }

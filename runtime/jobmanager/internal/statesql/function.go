@@ -3,35 +3,32 @@ package statesql
 import (
 	"context"
 	"hash/maphash"
+	"maps"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
-	"github.com/weir-run/weir/statestore"
 )
 
-// Besides column numbers, functionRows.columns has these values.
-const (
-	unrelated = -1
-	keyOnly   = -2 // a collection or window, whose entries only show that the key exists
-)
+// keyOnly is the column of a collection or window, whose entries only show that the key exists.
+const keyOnly = -1
 
 // functionRows produces a row for each key that has any state of a function.
 type functionRows struct {
 	source   *source
 	spec     *functions.FunctionSpec
 	encoders []encoder
-	columns  []int    // by state ID
-	former   []string // by column: the name of a migration's source, or ""
-	states   int      // that keys do not share
+	columns  map[uint16]int // by the ID of the values, for states that keys do not share
+	former   []string       // by column: the name of a migration's source, or ""
 
 	values, collections []functions.StateSpec // that a task can be asked for
 }
 
 func functionTable(s *source, spec *functions.FunctionSpec) sqlquery.Table {
-	f := &functionRows{source: s, spec: spec, columns: slices.Repeat([]int{unrelated}, len(s.Dictionary.States))}
+	f := &functionRows{source: s, spec: spec, columns: map[uint16]int{}}
 	t := sqlquery.Table{
 		Name: spec.Type.String(), Kind: "function", Description: "One row per key.",
 		Columns: []sqlquery.Column{text(sqlquery.KeyColumn, "")}, Keyed: true, Scan: f.scan,
@@ -48,21 +45,11 @@ func functionTable(s *source, spec *functions.FunctionSpec) sqlquery.Table {
 		} else if state.Windows == nil && !state.Shared() {
 			f.collections = append(f.collections, state)
 		}
-		if id, known := s.Dictionary.StateID(spec.Type, state.Name); known && !state.Shared() {
+		if id, known := stored.ValuesID(&s.Dictionary, spec.Type, &state); known && !state.Shared() {
 			f.columns[id] = at
-			f.states++
 		}
 	}
 	return t
-}
-
-func (f *functionRows) columnOf(state uint16) int {
-	id := int(state &^ functions.MapEntries)
-	// A collection's key list does not count, because it can outlive expired entries.
-	if id >= len(f.columns) || (f.columns[id] == keyOnly) != (state&functions.MapEntries != 0) {
-		return unrelated
-	}
-	return f.columns[id]
 }
 
 // askTask returns the row of a key from its task. If known is false, read the files.
@@ -78,7 +65,7 @@ func (f *functionRows) askTask(ctx context.Context, key []byte) (values [][]byte
 }
 
 func (f *functionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Rows) error {
-	if f.states == 0 {
+	if len(f.columns) == 0 {
 		return nil
 	}
 	former := slices.Clone(f.former)
@@ -101,19 +88,21 @@ func (f *functionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Rows
 	} else if known {
 		return nil
 	}
-	wanted := func(e *statestore.Entry) bool { return f.columnOf(e.State) != unrelated && selects(key, owner(e)) }
-	values := make([][]byte, len(f.encoders))
-	if f.states == 1 && len(values) == 1 && slices.Contains(f.columns, 0) { // each entry is a row
-		return f.source.scan(ctx, key, wanted, func(e statestore.Entry) error {
-			values[0] = e.Value
-			return add(e.Key, values)
-		}, nil)
-	}
-	group := pivot{seed: maphash.MakeSeed()}
-	return f.source.scan(ctx, key, wanted, func(e statestore.Entry) error {
-		group.add(owner(&e), f.columnOf(e.State), e.Value)
-		return nil
-	}, func() error { return group.drain(values, add) })
+	filter, values := stored.Filter{IDs: maps.Keys(f.columns), Owner: key}, make([][]byte, len(f.encoders))
+	byKey := pivot{seed: maphash.MakeSeed()}
+	return f.source.scan(ctx, filter, func(group stored.Group) error {
+		for e := range group {
+			if len(f.columns) > 1 || len(values) != 1 || e.Item != nil {
+				byKey.add(e.Owner, f.columns[e.State], e.Value)
+				continue
+			}
+			values[0] = e.Value // the function's only state, so the entry is a whole row
+			if err := add(e.Owner, values); err != nil {
+				return err
+			}
+		}
+		return byKey.drain(values, add)
+	})
 }
 
 // pivot collects the values of a key group by key. It refers to the group's memory until drain.

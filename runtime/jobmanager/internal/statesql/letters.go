@@ -3,7 +3,9 @@ package statesql
 import (
 	"context"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/statefun"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
 )
 
@@ -30,7 +32,7 @@ func lettersTable(s *source) sqlquery.Table {
 				if l.Value == nil {
 					rows.Null()
 				} else {
-					rows.Text(messageText(l.Value, l.Ext))
+					rows.Text(statefun.MessageText(functions.Ext(l.Ext, functions.TagType), l.Value))
 				}
 				rows.Bool(redriven)
 				return rows.End()

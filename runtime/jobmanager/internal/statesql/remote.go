@@ -9,11 +9,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/sqlquery"
 	"github.com/weir-run/weir/internal/statefun"
-	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -71,12 +72,14 @@ func (c *schemaCache) discover(ctx context.Context, s *source) (remoteSchema, er
 
 func (r remoteSchema) read(ctx context.Context, s *source) error {
 	var values statefun.Values
-	states := s.Dictionary.States
-	wanted := func(e *statestore.Entry) bool {
-		return int(e.State) < len(states) && states[e.State].Function.Name == functions.Wildcard
+	var ids []uint16
+	for id, state := range s.Dictionary.States {
+		if state.Function.Name == functions.Wildcard {
+			ids = append(ids, uint16(id))
+		}
 	}
-	return s.scan(ctx, nil, wanted, func(e statestore.Entry) error {
-		function, _ := functions.UserAddress(states[e.State].Function, e.Key)
+	return s.scan(ctx, stored.Filter{IDs: slices.Values(ids)}, stored.Each(func(e *stored.Entry) error {
+		function, _ := functions.UserAddress(e.Function, e.Owner)
 		err := values.Decode(e.Value, 0)
 		for i := range values {
 			r[functions.StateKey{Function: function, State: string(values[i].Name)}] = true
@@ -85,7 +88,7 @@ func (r remoteSchema) read(ctx context.Context, s *source) error {
 			return sqlquery.Errorf(sqlquery.CodeLimit, "the job's remote functions have more than %d columns; use weir state export", maxRemoteColumns)
 		}
 		return err
-	}, nil)
+	}))
 }
 
 func remoteTables(s *source, schema remoteSchema) (all []sqlquery.Table) {
@@ -118,15 +121,15 @@ func remoteTables(s *source, schema remoteSchema) (all []sqlquery.Table) {
 
 func scanRemote(ctx context.Context, s *source, function functions.TypeName, names []string, key []byte, rows *sqlquery.Rows) error {
 	id, known := s.Dictionary.StateID(function.AnyName(), functions.RemoteState)
+	if !known {
+		return nil
+	}
 	prefix := functions.AppendRemoteKey(nil, function.Name, nil)
 	if key != nil {
 		key = functions.AppendRemoteKey(nil, function.Name, key)
 	}
-	wanted := func(e *statestore.Entry) bool {
-		return known && e.State == id && bytes.HasPrefix(e.Key, prefix) && selects(key, e.Key)
-	}
 	var values statefun.Values
-	return s.scan(ctx, key, wanted, func(e statestore.Entry) error {
+	return s.scan(ctx, stored.Filter{IDs: slices.Values([]uint16{id}), Owner: key, Prefix: prefix}, stored.Each(func(e *stored.Entry) error {
 		if err := values.Decode(e.Value, s.now); err != nil || len(values) == 0 {
 			return err
 		}
@@ -139,7 +142,7 @@ func scanRemote(ctx context.Context, s *source, function functions.TypeName, nam
 			}
 		}
 		return rows.End()
-	}, nil)
+	}))
 }
 
 // remoteValue corrects the forms of Readable that would compare wrongly.
@@ -164,10 +167,6 @@ func remoteValue(v *statefun.Value) any {
 	return f
 }
 
-func messageText(value, ext []byte) []byte {
-	return statefun.MessageText(functions.Ext(ext, functions.TagType), value)
-}
-
 // addReadable adds a value that was decoded for display.
 func addReadable(rows *sqlquery.Rows, value any) {
 	switch v := value.(type) {
@@ -181,6 +180,8 @@ func addReadable(rows *sqlquery.Rows, value any) {
 		rows.Text([]byte(v))
 	case json.RawMessage:
 		rows.JSON(v)
+	case time.Time:
+		rows.Time(v)
 	case []byte:
 		rows.Blob(v)
 	default:

@@ -1,5 +1,5 @@
 // Package statesql presents a checkpoint or savepoint as SQL tables, and serves queries over them. See
-// [Service]. To add a table, return it from a function like timersTable, and list that in tables.
+// [Service]. Each stored.Kind with a decoder is a table.
 package statesql
 
 import (
@@ -12,9 +12,9 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
-	"github.com/weir-run/weir/statestore"
 )
 
 // source is the state that one query sees. Its scans run concurrently.
@@ -52,11 +52,42 @@ func tables(s *source, remote remoteSchema) []sqlquery.Table {
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b sqlquery.Table) int { return strings.Compare(a.Name, b.Name) })
-	all = append(all, lettersTable(s), holdsTable(s), callsTable(s), timersTable(s), windowsTable(s))
-	all = append(all, workflowTables(s)...)
+	system := append(workflowTables(s), lettersTable(s), windowsTable(s))
+	for _, kind := range stored.Kinds {
+		if kind.Decode != nil {
+			system = append(system, kindTable(s, kind))
+		}
+	}
+	byName := func(a, b sqlquery.Table) int { return strings.Compare(a.Name, b.Name) }
+	slices.SortStableFunc(all, byName)
+	slices.SortFunc(system, byName)
+	all = append(all, system...)
 	sqlquery.Disambiguate(all)
 	return all
+}
+
+// kindTable returns a table with a row for each entry of a kind.
+func kindTable(s *source, kind *stored.Kind) sqlquery.Table {
+	t := kind.Table
+	t.Kind, t.Columns = "system", append([]sqlquery.Column{text("function", ""), text(sqlquery.KeyColumn, "")}, t.Columns...)
+	// The key group of a remote function's key also depends on the function's name.
+	t.Keyed = !slices.ContainsFunc(s.Dictionary.Functions, func(f functions.TypeName) bool { return f.Name == functions.Wildcard })
+	t.Scan = func(ctx context.Context, key []byte, rows *sqlquery.Rows) error {
+		return s.scan(ctx, stored.Filter{Kinds: []*stored.Kind{kind}, Owner: key}, stored.Each(func(e *stored.Entry) error {
+			fields, err := e.Fields(s.now)
+			if len(fields) == 0 {
+				return err
+			}
+			function, key := functions.UserAddress(e.Function, e.Owner)
+			rows.Optional(function.String())
+			rows.Text(key)
+			for _, field := range fields {
+				addReadable(rows, field)
+			}
+			return rows.End()
+		}))
+	}
+	return t
 }
 
 func (s *source) warn(format string, args ...any) {
@@ -67,26 +98,12 @@ func (s *source) warn(format string, args ...any) {
 	}
 }
 
-// scan visits the wanted entries in the key group of key, or in all groups if key is nil. It calls done,
-// if set, after each group. The bytes of an entry are valid until then.
-func (s *source) scan(ctx context.Context, key []byte, wanted func(*statestore.Entry) bool, visit func(statestore.Entry) error, done func() error) error {
+// scan reads the pinned checkpoint.
+func (s *source) scan(ctx context.Context, f stored.Filter, yield func(stored.Group) error) error {
 	if err := s.shortcut.usePinned(); err != nil {
 		return err
 	}
-	return s.Groups(ctx, statequery.Filter{Key: key, Wanted: wanted, Now: s.now}, func(block []byte) error {
-		for e, err := range statestore.EntriesThat(block, func(*statestore.Entry) bool { return true }) {
-			if err == nil {
-				err = visit(e)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if done == nil {
-			return nil
-		}
-		return done()
-	})
+	return s.ScanUnpaced(ctx, f, s.now, yield)
 }
 
 // size returns the bytes that a full scan reads.
@@ -96,18 +113,6 @@ func (s *source) size() (sum int64) {
 	}
 	return sum
 }
-
-// owner returns the key of the address that a value or a map entry belongs to.
-func owner(e *statestore.Entry) []byte {
-	if e.State&functions.MapEntries == 0 {
-		return e.Key
-	}
-	address, _, _ := functions.SplitMapEntry(e.Key)
-	return address
-}
-
-// selects reports whether a scan for key, which may be nil, includes a row.
-func selects(key, row []byte) bool { return key == nil || string(key) == string(row) }
 
 func text(name, description string) sqlquery.Column {
 	return sqlquery.Column{Name: name, Type: sqlquery.Text, Description: description}

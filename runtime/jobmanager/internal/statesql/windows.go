@@ -2,12 +2,13 @@ package statesql
 
 import (
 	"context"
+	"maps"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
-	"github.com/weir-run/weir/statestore"
 )
 
 func windowsTable(s *source) sqlquery.Table {
@@ -29,18 +30,16 @@ func scanWindows(ctx context.Context, s *source, key []byte, rows *sqlquery.Rows
 	for i := range s.job.Modules {
 		for _, f := range s.job.Modules[i].Description.Functions {
 			if at := jobspec.WindowState(f.States); at >= 0 {
-				if id, known := s.Dictionary.StateID(f.Type, f.States[at].Name); known {
-					specs[id|functions.MapEntries] = f.States[at].Windows
+				if id, known := stored.ValuesID(&s.Dictionary, f.Type, &f.States[at]); known {
+					specs[id] = f.States[at].Windows
 				}
 			}
 		}
 	}
-	wanted := func(e *statestore.Entry) bool { return specs[e.State] != nil && selects(key, owner(e)) }
-	return scanByKey(ctx, s, key, wanted, func(entries []statestore.Entry) error {
-		state := entries[0].State
-		for _, w := range statequery.OpenWindows(specs[state], entries) {
-			rows.Optional(s.Dictionary.States[state&^functions.MapEntries].Function.String())
-			rows.Text(owner(&entries[0]))
+	return scanByKey(ctx, s, stored.Filter{IDs: maps.Keys(specs), Owner: key}, func(entries []stored.Entry) error {
+		for _, w := range statequery.OpenWindows(specs[entries[0].State], entries) {
+			rows.Optional(entries[0].Function.String())
+			rows.Text(entries[0].Owner)
 			rows.Time(w.From)
 			rows.Time(w.To)
 			addReadable(rows, w.Accumulator)
