@@ -17,7 +17,7 @@ import (
 // batched: the number of a list's first entry, that of a count window's first pane, and the
 // division of panes into chunks. Two runs on the same input can differ in all of these.
 func canonicalState(baseline, candidate *Snapshot) checkpoint.Canonical {
-	windows, reader := windowOperators(baseline, candidate), stored.NewReader(&candidate.Dictionary, stored.Filter{})
+	reader := stored.NewReader(&candidate.Dictionary, stored.Filter{})
 	return func(entries []statestore.Entry) (result []statestore.Entry) {
 		rows := map[scopedOwner][]stored.Entry{}
 		for _, raw := range entries {
@@ -29,13 +29,13 @@ func canonicalState(baseline, candidate *Snapshot) checkpoint.Canonical {
 				result = append(result, raw)
 			}
 		}
-		for row, items := range rows {
+		for _, items := range rows {
 			add := func(key, value []byte) {
 				key = functions.AppendMapEntry(nil, items[0].Owner, key)
 				result = append(result, statestore.Entry{State: items[0].State, Key: key, Value: value})
 			}
-			if o := windows[row.scope]; o != nil {
-				canonicalPanes(o.Spec, items, add)
+			if items[0].Kind == stored.Pane {
+				canonicalPanes(paneOperator(&items[0], baseline, candidate).Spec, items, add)
 			} else {
 				canonicalList(items, add)
 			}

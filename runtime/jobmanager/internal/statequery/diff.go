@@ -3,40 +3,35 @@ package statequery
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/deadletter"
-	"github.com/weir-run/weir/runtime/internal/mapindex"
+	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // Diff compares two snapshots of a job. Unless yield is nil, it is called with each differing value
-// of a declared state, decoded according to types, until it returns false.
+// that is not hidden, until it returns false. Declared states are decoded according to types.
 func Diff(ctx context.Context, from, to *Snapshot, types map[functions.StateKey]string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
 	return compare(ctx, from, to, types, nil, yield)
 }
 
 func compare(ctx context.Context, from, to *Snapshot, types map[functions.StateKey]string, canonical checkpoint.Canonical, yield func(ValueDiff) bool) (CheckpointDiff, error) {
-	states := from.Dictionary.States // one list is a prefix of the other
-	if more := to.Dictionary.States; len(more) > len(states) {
-		states = more
+	names := &from.Dictionary // one dictionary is a prefix of the other
+	if d := &to.Dictionary; len(d.States) > len(names.States) || len(d.Functions) > len(names.Functions) {
+		names = d
 	}
+	values := differ{stored.NewReader(names, stored.Filter{}), types, from, to}
 	var differs func(*checkpoint.Difference) bool
+	var invalid error
 	if yield != nil {
-		windows := windowOperators(from, to)
 		differs = func(d *checkpoint.Difference) bool {
-			id := int(d.State &^ functions.MapEntries)
-			if d.State >= functions.DelayedState || id >= len(states) {
-				return true
-			}
-			if o := windows[id]; o != nil {
-				v, shown := windowDiff(d, states[id], o)
-				return !shown || yield(v)
-			}
-			v, shown := valueDiff(d, states[id], types[states[id]], from.Manifest.KeyGroups)
-			return !shown || yield(v)
+			v, shown, err := values.describe(d)
+			invalid = err
+			return err == nil && (!shown || yield(v))
 		}
 	}
 	select {
@@ -47,24 +42,21 @@ func compare(ctx context.Context, from, to *Snapshot, types map[functions.StateK
 	defer func() { <-from.Pool.scans }()
 	a, b := from.Manifest, to.Manifest
 	changes, err := checkpoint.DiffCanonical(ctx, from.Pool.storage, a, b, time.Now().UnixMilli(), canonical, differs)
-	if err != nil {
+	if err = cmp.Or(err, invalid); err != nil {
 		return CheckpointDiff{}, from.explain(ctx, to.explain(ctx, err))
 	}
 	diff := CheckpointDiff{From: a.Number, To: b.Number, States: []StateDiff{}}
 	for id, c := range changes {
-		s := StateDiff{State: "answers", Added: c.Added, Changed: c.Changed, Removed: c.Removed, Same: c.Same, Bytes: c.Bytes}
-		switch {
-		case id == deadletter.State:
-			s.State = "dead letters"
-		case id == mapindex.State:
-			s.State = "map indexes"
-		case id == functions.DelayedState:
-			s.State = "delayed messages"
-		case int(id&^functions.MapEntries) < len(states) && id&functions.MapEntries != 0 && id != functions.AnswersState:
-			of := states[id&^functions.MapEntries]
-			s.Function, s.State = of.Function.String(), of.State+" (entries)"
-		case int(id) < len(states):
-			s.Function, s.State = states[id].Function.String(), states[id].State
+		kind, state, err := values.reader.Lookup(id)
+		if err != nil {
+			return CheckpointDiff{}, err
+		}
+		s := StateDiff{State: kind.Name, Added: c.Added, Changed: c.Changed, Removed: c.Removed, Same: c.Same, Bytes: c.Bytes}
+		if state != nil {
+			s.Function, s.State = state.Function.String(), state.State
+			if id != state.ID {
+				s.State += " (entries)"
+			}
 		}
 		diff.States = append(diff.States, s)
 	}
@@ -74,29 +66,64 @@ func compare(ctx context.Context, from, to *Snapshot, types map[functions.StateK
 	return diff, nil
 }
 
-// valueDiff describes one difference. shown is false for a map's key list, because its entries are
-// shown.
-func valueDiff(d *checkpoint.Difference, state functions.StateKey, kind string, groups int) (v ValueDiff, shown bool) {
-	if state.State == functions.WorkflowState {
-		return runDiff(d, state)
+// differ describes the differences between two snapshots.
+type differ struct {
+	reader   *stored.Reader
+	types    map[functions.StateKey]string
+	from, to *Snapshot
+}
+
+// describe decodes one difference. shown is false if only bookkeeping differs.
+func (f *differ) describe(d *checkpoint.Difference) (v ValueDiff, shown bool, err error) {
+	if kind, _, err := f.reader.Lookup(d.State); err != nil || kind.Hidden || kind == stored.IndexPage || kind == stored.Journal {
+		return v, false, err
 	}
-	name := d.Key
-	if _, value, mapped := functions.MapType(kind); mapped || d.State&functions.MapEntries != 0 {
-		address, key, ok := functions.SplitMapEntry([]byte(d.Key))
-		if d.State&functions.MapEntries == 0 || !ok {
-			return v, false
-		}
-		if state.Broadcast() && functions.GroupOf(functions.Hash(address), groups) != 0 {
-			return v, false // all copies are equal
-		}
-		name, state.State, kind = string(address), state.State+"["+mapKeyText(kind, key)+"]", value
+	e := stored.Entry{Entry: statestore.Entry{State: d.State, Key: []byte(d.Key)}}
+	if err := f.reader.Classify(&e); err != nil {
+		return v, false, err
 	}
-	v = ValueDiff{Function: state.Function.String(), KeyView: keyView(name), State: state.State, group: d.Group}
+	v = ValueDiff{Function: e.Function.String(), KeyView: keyView(string(e.Owner)), group: d.Group}
+	if e.Declared == nil {
+		v.State = fmt.Sprintf("%s[%s]", e.Kind.Name, e.Item)
+		if v.Before, err = readableFields(e, d.Before); err == nil {
+			v.After, err = readableFields(e, d.After)
+		}
+		return v, true, err
+	}
+	v.State = e.Declared.State
+	valueType := f.types[e.Declared.StateKey]
+	switch {
+	case e.Kind == stored.Pane:
+		shown = v.describePane(d, e.Item, paneOperator(&e, f.from, f.to))
+		return v, shown, nil
+	case e.Kind == stored.Run:
+		v.Before, v.After = runSummary(d.Before), runSummary(d.After)
+		return v, v.Before != v.After, nil
+	case e.Item == nil && IsCollection(valueType), e.Kind == stored.BroadcastItem && d.Group != 0:
+		return v, false, nil // the items of one copy show the difference
+	case e.Item != nil:
+		v.State += "[" + mapKeyText(valueType, e.Item) + "]"
+		_, valueType, _ = functions.MapType(valueType)
+	}
 	if d.Before != nil {
-		v.Before = readable(kind, d.Before)
+		v.Before = readable(valueType, d.Before)
 	}
 	if d.After != nil {
-		v.After = readable(kind, d.After)
+		v.After = readable(valueType, d.After)
 	}
-	return v, true
+	return v, true, nil
+}
+
+// readableFields decodes a value of an entry into its fields by name. It returns nil for nil.
+func readableFields(e stored.Entry, value []byte) (any, error) {
+	if value == nil {
+		return nil, nil
+	}
+	e.Value = value
+	fields, err := e.Fields(time.Now().UnixMilli())
+	byName := map[string]any{}
+	for i, field := range fields {
+		byName[e.Kind.Table.Columns[i].Name] = field
+	}
+	return byName, err
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
-	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // Run is a workflow run in a snapshot.
@@ -186,20 +185,8 @@ func (c *Snapshot) Retries(ctx context.Context, r *Run) (map[int]StepRetry, erro
 	}, stored.ServiceCall)
 }
 
-// runDiff describes how a run differs between two snapshots. It ignores journals, IDs and times, which
-// differ between the forks of a shadow even if their code is the same.
-func runDiff(d *checkpoint.Difference, state functions.StateKey) (v ValueDiff, shown bool) {
-	if d.State&functions.MapEntries != 0 {
-		return v, false
-	}
-	v = ValueDiff{
-		Function: state.Function.String(), KeyView: keyView(d.Key), State: state.State, group: d.Group,
-		Before: runSummary(d.Before), After: runSummary(d.After),
-	}
-	return v, v.Before != v.After
-}
-
-// runSummary returns a string, or nil if there is no run.
+// runSummary returns a string, or nil if there is no run. It omits IDs and times, which differ
+// between the forks of a shadow even if their code is the same.
 func runSummary(stored []byte) any {
 	if stored == nil {
 		return nil

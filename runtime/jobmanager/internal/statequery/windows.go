@@ -145,37 +145,26 @@ func windowValue(spec functions.StateSpec, entries []byte) StateValue {
 	return v
 }
 
-// windowOperators returns an operator for the ID of each window state in either snapshot.
-func windowOperators(from, to *Snapshot) map[int]*window.Operator {
-	operators := map[int]*window.Operator{}
-	for _, c := range []*Snapshot{from, to} {
-		for id, kind := range c.Dictionary.Types {
-			if functions.IsWindowLayout(kind) {
-				function := c.Dictionary.States[id].Function
-				operators[id] = windowOperator(cmp.Or(to.Windows[function], from.Windows[function]))
-			}
-		}
-	}
-	return operators
+// paneOperator returns the operator for a pane that is in one of two snapshots.
+func paneOperator(e *stored.Entry, from, to *Snapshot) *window.Operator {
+	return windowOperator(cmp.Or(to.Windows[e.Function], from.Windows[e.Function]))
 }
 
-// windowDiff describes a difference in an entry of a window state. shown is false if only the
-// operator's bookkeeping differs.
-func windowDiff(d *checkpoint.Difference, state functions.StateKey, o *window.Operator) (v ValueDiff, shown bool) {
-	address, key, _ := functions.SplitMapEntry([]byte(d.Key))
-	id, ok := window.ParseID(key)
-	if d.State&functions.MapEntries == 0 || !ok || id.Internal(o.Spec) || id.Kept() && id.Chunk > 0 {
-		return v, false
+// describePane completes v for an entry of a window state. It returns false if only the operator's
+// bookkeeping differs.
+func (v *ValueDiff) describePane(d *checkpoint.Difference, item []byte, o *window.Operator) bool {
+	id, ok := window.ParseID(item)
+	if !ok || id.Internal(o.Spec) || id.Kept() && id.Chunk > 0 {
+		return false
 	}
 	from, before := windowEntry(o, id, d.Before)
 	to, after := windowEntry(o, id, d.After)
-	v = ValueDiff{Function: state.Function.String(), KeyView: keyView(string(address)), Before: before, After: after, group: d.Group}
 	name := cmp.Or(from, to)
 	if to != "" && to != name {
 		name += " -> " + to
 	}
-	v.State = state.State + "[" + name + "]"
-	return v, from != to || !reflect.DeepEqual(before, after)
+	v.State, v.Before, v.After = v.State+"["+name+"]", before, after
+	return from != to || !reflect.DeepEqual(before, after)
 }
 
 // windowEntry returns the name and the readable value of a stored entry, which may be nil.
