@@ -163,11 +163,11 @@ func (r *Reader) Wanted(e *statestore.Entry) bool {
 		(len(f.Contains) == 0 || bytes.Contains(owner[len(f.Prefix):], f.Contains))
 }
 
-// Read calls yield with a merged block of Wanted entries, unless the block is nil. An invalid entry
+// Read calls yield with a merged block of Wanted entries, or with none if it is nil. An invalid entry
 // ends the Group early, and Read returns the error.
 func (r *Reader) Read(block []byte, yield func(Group) error) (failed error) {
 	if block == nil {
-		return nil
+		return yield(func(func(*Entry) bool) {})
 	}
 	defer r.selectSlots()
 	err := yield(func(visit func(*Entry) bool) {

@@ -2,6 +2,7 @@ package statequery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
@@ -56,48 +57,35 @@ func parsePosition(cursor string, groups int) (position, error) {
 
 // Search runs one step of a search. It starts at the key group of an exact match and wraps around.
 // Entries are filtered before they are merged, so a rare text needs little time and memory.
-func (k *KeyReader) Search(ctx context.Context, s KeySearch) (_ KeyMatches, err error) {
+func (k *KeyReader) Search(ctx context.Context, s KeySearch) (KeyMatches, error) {
 	c, groups := k.snapshot, k.snapshot.Manifest.KeyGroups
 	at, err := parsePosition(s.Cursor, groups)
 	if err != nil {
 		return KeyMatches{}, err
 	}
-	state, release, err := c.reserve(ctx, 0, functions.KeyGroup(groups))
-	if err != nil {
-		return KeyMatches{}, err
-	}
-	defer func() { err = errors.Join(err, release()) }()
-	reader := stored.NewReader(&c.Dictionary, stored.Filter{IDs: maps.Keys(k.columns), Prefix: []byte(k.remotePrefix), Contains: []byte(s.Contains)})
-	state.Only(reader.Wanted)
-	first := int(functions.GroupOf(functions.Hash([]byte(k.remotePrefix+s.Contains)), groups))
+	filter := stored.Filter{IDs: maps.Keys(k.columns), Prefix: []byte(k.remotePrefix), Contains: []byte(s.Contains)}
+	from := functions.GroupOf(functions.Hash([]byte(k.remotePrefix+s.Contains))+uint64(at.done), groups)
 	matches, limit := KeyMatches{Checkpoint: c.Manifest.Number, Keys: []KeyView{}}, max(s.Limit, 1)
-	for start := time.Now(); at.done < groups && len(matches.Keys) < limit && time.Since(start) < searchTime; {
-		block, err := state.Group(ctx, functions.KeyGroup((first+at.done)%groups))
-		if err != nil {
-			return KeyMatches{}, err
-		}
-		var keys [][]byte
-		err = reader.Read(block, func(group stored.Group) error {
-			keys = k.shortest(group, at.after, limit-len(matches.Keys))
-			return nil
-		})
-		if err != nil {
-			return KeyMatches{}, err
-		}
+	var start time.Time // excludes the wait for the pool and the files
+	err = c.scanRange(ctx, from, from+functions.KeyGroup(groups-at.done), filter, func(group stored.Group) error {
+		start = cmp.Or(start, time.Now())
+		keys := k.shortest(group, at.after, limit-len(matches.Keys))
 		for _, key := range keys {
 			matches.Keys, at.after = append(matches.Keys, keyView(string(key))), string(key)
 		}
 		if len(matches.Keys) < limit {
 			at = position{done: at.done + 1}
 		}
-		if len(keys) > 0 && string(keys[0]) == s.Contains { // probably all that the user wants
-			break
+		exact := len(keys) > 0 && string(keys[0]) == s.Contains // probably all that the user wants
+		if exact || len(matches.Keys) == limit || time.Since(start) >= searchTime {
+			return errStop
 		}
-	}
+		return nil
+	})
 	if matches.Progress = float64(at.done) / float64(groups); at.done < groups {
 		matches.Cursor = at.cursor()
 	}
-	return matches, nil
+	return matches, err
 }
 
 // shortest returns the first n keys of a group that follow after. They are ordered by length and

@@ -55,12 +55,23 @@ func (c *Snapshot) Scan(ctx context.Context, f stored.Filter, yield func(stored.
 	return c.scanRange(ctx, from, to, f, yield)
 }
 
+// scanRange is Scan for the key groups [from, to), which wrap around after the last group.
 func (c *Snapshot) scanRange(ctx context.Context, from, to functions.KeyGroup, f stored.Filter, yield func(stored.Group) error) error {
-	state, release, err := c.reserve(ctx, from, to)
-	if err != nil {
-		return err
+	turn := c.Pool.scans
+	if to-from == 1 {
+		turn = c.Pool.lookups
 	}
-	return errors.Join(c.read(ctx, state, from, to, f, yield), release())
+	select {
+	case turn <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-turn }()
+	state, err := c.open(ctx, from, to, time.Now().UnixMilli())
+	if err != nil {
+		return c.explain(ctx, err)
+	}
+	return errors.Join(c.read(ctx, state, from, to, f, yield), state.Close())
 }
 
 // ScanUnpaced is Scan at full speed and outside the Pool, so callers must limit themselves. It omits
@@ -89,7 +100,7 @@ func (c *Snapshot) read(ctx context.Context, state *checkpoint.State, from, to f
 	state.Only(reader.Wanted)
 	for group := from; group < to && err == nil; group++ {
 		var block []byte
-		if block, err = state.Group(ctx, group); err == nil {
+		if block, err = state.Group(ctx, functions.GroupOf(uint64(group), c.Manifest.KeyGroups)); err == nil {
 			err = reader.Read(block, yield)
 		}
 	}
@@ -97,24 +108,6 @@ func (c *Snapshot) read(ctx context.Context, state *checkpoint.State, from, to f
 		return nil
 	}
 	return err
-}
-
-// reserve waits for room in the pool, and then opens the key groups [from, to).
-func (c *Snapshot) reserve(ctx context.Context, from, to functions.KeyGroup) (state *checkpoint.State, release func() error, err error) {
-	turn := c.Pool.scans
-	if to-from == 1 {
-		turn = c.Pool.lookups
-	}
-	select {
-	case turn <- struct{}{}:
-	case <-ctx.Done():
-		return nil, nil, ctx.Err()
-	}
-	if state, err = c.open(ctx, from, to, time.Now().UnixMilli()); err != nil {
-		<-turn
-		return nil, nil, c.explain(ctx, err)
-	}
-	return state, func() error { <-turn; return state.Close() }, nil
 }
 
 // open opens the files of the key groups [from, to).
