@@ -1,8 +1,6 @@
 package statequery
 
 import (
-	"bytes"
-	"slices"
 	"strings"
 
 	"github.com/weir-run/weir/functions"
@@ -19,25 +17,27 @@ import (
 func canonicalState(baseline, candidate *Snapshot) checkpoint.Canonical {
 	reader := stored.NewReader(&candidate.Dictionary, stored.Filter{})
 	return func(entries []statestore.Entry) (result []statestore.Entry) {
-		rows := map[scopedOwner][]stored.Entry{}
-		for _, raw := range entries {
-			// The comparison reports an invalid entry.
-			if e := (stored.Entry{Entry: raw}); reader.Classify(&e) == nil && (e.Kind == stored.Pane || isListItem(&e)) {
-				row := scopedOwner{int(e.Declared.ID), string(e.Owner)}
-				rows[row] = append(rows[row], e)
-			} else {
-				result = append(result, raw)
+		listsAndPanes := func(yield func(*stored.Entry) bool) {
+			var e stored.Entry
+			for _, e.Entry = range entries {
+				if reader.Classify(&e) != nil || e.Kind != stored.Pane && !isListItem(&e) {
+					result = append(result, e.Entry) // the comparison reports an invalid entry
+				} else if !yield(&e) {
+					return
+				}
 			}
 		}
-		for _, items := range rows {
+		for _, c := range Collections(listsAndPanes) {
 			add := func(key, value []byte) {
-				key = functions.AppendMapEntry(nil, items[0].Owner, key)
-				result = append(result, statestore.Entry{State: items[0].State, Key: key, Value: value})
+				result = append(result, statestore.Entry{State: c.State, Key: functions.AppendMapEntry(nil, c.Owner, key), Value: value})
 			}
-			if items[0].Kind == stored.Pane {
-				canonicalPanes(paneOperator(&items[0], baseline, candidate).Spec, items, add)
-			} else {
-				canonicalList(items, add)
+			if c.Kind == stored.Pane {
+				canonicalPanes(paneOperator(&c.Entry, baseline, candidate).Spec, c.Items, add)
+				continue
+			}
+			for i, item := range c.Items {
+				index := functions.MapNumber(int64(i))
+				add(index[:], item.Value)
 			}
 		}
 		return result
@@ -48,17 +48,8 @@ func isListItem(e *stored.Entry) bool {
 	return e.Kind == stored.OperatorItem || e.Kind == stored.Item && strings.HasPrefix(e.Declared.Type, functions.List)
 }
 
-// canonicalList numbers a list's entries from 0.
-func canonicalList(items []stored.Entry, add func(key, value []byte)) {
-	slices.SortFunc(items, func(a, b stored.Entry) int { return bytes.Compare(a.Key, b.Key) })
-	for i := range items {
-		index := functions.MapNumber(int64(i))
-		add(index[:], items[i].Value)
-	}
-}
-
 // canonicalPanes gives each pane one entry, and numbers the panes of count windows from 0.
-func canonicalPanes(spec *functions.Windows, items []stored.Entry, add func(key, value []byte)) {
+func canonicalPanes(spec *functions.Windows, items []Item, add func(key, value []byte)) {
 	var counted int64
 	for _, p := range windowEntriesOf(items).whole(spec) {
 		id := window.ID{Pane: p.Number}

@@ -3,11 +3,14 @@ package statequery
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -90,4 +93,20 @@ func (v *PendingView) addHold(token, value []byte, now int64) error {
 	v.TotalHolds++
 	v.Holds = slices.Insert(v.Holds, at, hold)[:min(v.TotalHolds, maxPending)]
 	return nil
+}
+
+// timerID identifies a delayed message among those of its sender. It includes the due time, so it
+// does not match a later message with the same token.
+func timerID(d *delayed.Entry) string {
+	b := binary.LittleEndian.AppendUint64(nil, uint64(d.Due))
+	return base64.RawURLEncoding.EncodeToString(append(binary.LittleEndian.AppendUint64(b, d.Number), d.Token...))
+}
+
+// ParseTimerID returns the due time, number and token in the ID of a PendingItem.
+func ParseTimerID(id string) (d delayed.Entry, ok bool) {
+	b, err := base64.RawURLEncoding.DecodeString(id)
+	if err != nil || len(b) < 16 || len(b) > 16+abi.MaxToken {
+		return d, false
+	}
+	return delayed.Entry{Due: int64(binary.LittleEndian.Uint64(b)), Number: binary.LittleEndian.Uint64(b[8:]), Token: b[16:]}, true
 }

@@ -2,15 +2,19 @@ package statequery
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/stored"
 )
 
 // AgeMillis returns the time since a commit, in milliseconds.
@@ -99,4 +103,83 @@ func BinaryKey(key string) []byte {
 		return nil
 	}
 	return []byte(key)
+}
+
+// Item is an entry of a collection or window state.
+type Item struct{ Key, Value []byte }
+
+func compareItems(a, b Item) int { return bytes.Compare(a.Key, b.Key) }
+
+// Items decodes the value of a collection or window state, which alternates keys and values. It
+// returns them sorted by key, or false if the last one is incomplete.
+func Items(value []byte) (items []Item, ok bool) {
+	for len(value) > 0 {
+		var e Item
+		e.Key, value, _ = functions.NextPart(value)
+		if e.Value, value, ok = functions.NextPart(value); !ok {
+			return items, false
+		}
+		items = append(items, e)
+	}
+	slices.SortFunc(items, compareItems)
+	return items, true
+}
+
+// readableMap decodes a map or a list.
+func readableMap(kind, value string, b []byte) any {
+	items, _ := Items(b)
+	if of, _, _ := functions.MapType(kind); of == functions.List {
+		list := make([]any, len(items))
+		for i := range items {
+			list[i] = readable(value, items[i].Value)
+		}
+		return list
+	}
+	byKey := map[string]any{}
+	for _, e := range items {
+		byKey[mapKeyText(kind, e.Key)] = readable(value, e.Value)
+	}
+	return byKey
+}
+
+// IsCollection reports whether a state type is a map or a list. Such a state is present only if it
+// has entries, because its key list can outlive expired ones.
+func IsCollection(kind string) bool {
+	_, _, ok := functions.MapType(kind)
+	return ok
+}
+
+// mapKeyText formats a map key. The key of a list entry is its sequence number, not its index.
+func mapKeyText(kind string, key []byte) string {
+	if of, _, _ := functions.MapType(kind); of == "int64" || of == functions.List {
+		if n, ok := functions.ParseMapNumber(key); ok {
+			return strconv.FormatInt(n, 10)
+		}
+	}
+	return string(key)
+}
+
+// Collection has the sorted items of one state and key, and one of their entries.
+type Collection struct {
+	stored.Entry
+	Items []Item
+}
+
+// Collections gathers items and panes by state and key, in the order of their stored keys.
+func Collections(group stored.Group) []*Collection {
+	byOwner := map[scopedOwner]*Collection{}
+	for e := range group {
+		c := byOwner[scopedOwner{int(e.State), string(e.Owner)}]
+		if c == nil {
+			c = &Collection{Entry: *e}
+			byOwner[scopedOwner{int(e.State), string(e.Owner)}] = c
+		}
+		c.Items = append(c.Items, Item{e.Item, e.Value})
+	}
+	for _, c := range byOwner {
+		slices.SortFunc(c.Items, compareItems)
+	}
+	return slices.SortedFunc(maps.Values(byOwner), func(a, b *Collection) int {
+		return cmp.Or(cmp.Compare(a.State, b.State), bytes.Compare(a.Key, b.Key))
+	})
 }

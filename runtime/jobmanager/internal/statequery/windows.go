@@ -51,29 +51,10 @@ func (e windowEntries) panes(spec *functions.Windows) (panes []window.Pane) {
 	return panes
 }
 
-// readableWindows decodes a window state. b holds alternating keys and values.
-func readableWindows(spec *functions.Windows, b []byte) []OpenWindow {
-	entries := windowEntries{}
-	for len(b) > 0 {
-		key, rest, _ := functions.NextPart(b)
-		value, rest, _ := functions.NextPart(rest)
-		if id, ok := window.ParseID(key); ok {
-			entries[id] = value
-		}
-		b = rest
-	}
-	return entries.windows(spec)
-}
-
-// OpenWindows decodes the stored entries of one address's window state.
-func OpenWindows(spec *functions.Windows, panes []stored.Entry) []OpenWindow {
-	return windowEntriesOf(panes).windows(spec)
-}
-
-func windowEntriesOf(panes []stored.Entry) windowEntries {
+func windowEntriesOf(panes []Item) windowEntries {
 	entries := windowEntries{}
 	for i := range panes {
-		if id, ok := window.ParseID(panes[i].Item); ok {
+		if id, ok := window.ParseID(panes[i].Key); ok {
 			entries[id] = panes[i].Value
 		}
 	}
@@ -100,9 +81,10 @@ func (e windowEntries) whole(spec *functions.Windows) (whole []window.Pane) {
 	return whole
 }
 
-func (e windowEntries) windows(spec *functions.Windows) []OpenWindow {
+// OpenWindows decodes the entries of one address's window state.
+func OpenWindows(spec *functions.Windows, panes []Item) []OpenWindow {
 	o, windows := windowOperator(spec), []OpenWindow{}
-	for _, p := range e.whole(spec) {
+	for _, p := range windowEntriesOf(panes).whole(spec) {
 		var w OpenWindow
 		switch {
 		case window.ID{Pane: p.Number}.Kept():
@@ -135,10 +117,11 @@ func boundsText(o *window.Operator, p *window.Pane) (start, end string) {
 	return from.Format(time.RFC3339Nano), to.Format(time.RFC3339Nano)
 }
 
-// windowValue returns the API form of a window state, whose entries are as for readableWindows.
+// windowValue returns the API form of a window state, whose entries are as for Items.
 func windowValue(spec functions.StateSpec, entries []byte) StateValue {
 	v := StateValue{Name: spec.Name, Type: spec.Type, Windows: spec.Windows.Layout()}
-	if windows := readableWindows(spec.Windows, entries); len(windows) > 0 {
+	panes, _ := Items(entries)
+	if windows := OpenWindows(spec.Windows, panes); len(windows) > 0 {
 		v.Stored, _ = json.Marshal(windows) // it holds only strings, bytes and valid JSON
 		v.Present, v.Value = true, json.RawMessage(v.Stored)
 	}

@@ -1,8 +1,6 @@
 package statesql
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,7 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/sqlquery"
 	"github.com/weir-run/weir/runtime/internal/stored"
-	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 
 // collectionRows produces a row for each entry of a map or list.
@@ -49,7 +47,11 @@ func (c *collectionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Ro
 		return nil
 	}
 	if values, ok := c.source.shortcut.read(ctx, c.state.Function, key, []functions.StateSpec{spec}); ok {
-		return c.addParts(rows, key, values[0])
+		items, complete := statequery.Items(values[0])
+		if !complete {
+			return errors.New("the task returned an incomplete entry")
+		}
+		return c.add(rows, &stored.Entry{Owner: key}, items...)
 	}
 	lookup := key != nil
 	if c.state.Broadcast() { // updates reach this copy first
@@ -57,11 +59,11 @@ func (c *collectionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Ro
 	}
 	filter := stored.Filter{IDs: slices.Values([]uint16{id}), Owner: key}
 	if c.keys != functions.List && !lookup { // a lookup must have the same order as from a task
-		return c.source.scan(ctx, filter, stored.Each(func(e *stored.Entry) error { return c.add(rows, e, 0) }))
+		return c.source.scan(ctx, filter, stored.Each(func(e *stored.Entry) error { return c.add(rows, e, statequery.Item{Key: e.Item, Value: e.Value}) }))
 	}
-	return scanByKey(ctx, c.source, filter, func(entries []stored.Entry) error {
-		for i := range entries {
-			if err := c.add(rows, &entries[i], i); err != nil {
+	return c.source.scan(ctx, filter, func(group stored.Group) error {
+		for _, ofKey := range statequery.Collections(group) {
+			if err := c.add(rows, &ofKey.Entry, ofKey.Items...); err != nil {
 				return err
 			}
 		}
@@ -69,56 +71,27 @@ func (c *collectionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Ro
 	})
 }
 
-// addParts adds the entries that a task has returned.
-func (c *collectionRows) addParts(rows *sqlquery.Rows, key, parts []byte) error {
-	for position := 0; len(parts) > 0; position++ {
-		entry, rest, _ := functions.NextPart(parts)
-		value, rest, ok := functions.NextPart(rest)
-		if !ok {
-			return errors.New("the task returned an incomplete entry")
+// add adds items that have the owner and the key group of e.
+func (c *collectionRows) add(rows *sqlquery.Rows, e *stored.Entry, items ...statequery.Item) error {
+	for position, item := range items {
+		switch {
+		case !c.state.Shared():
+			rows.Text(e.Owner)
+		case !c.state.Broadcast():
+			rows.Int(int64(e.Group))
 		}
-		if err := c.add(rows, &stored.Entry{Entry: statestore.Entry{Value: value}, Owner: key, Item: entry}, position); err != nil {
+		switch number, _ := functions.ParseMapNumber(item.Key); c.keys {
+		case functions.List:
+			rows.Int(int64(position))
+		case "int64":
+			rows.Int(number)
+		default:
+			rows.Text(item.Key)
+		}
+		c.encode(rows, item.Value)
+		if err := rows.End(); err != nil {
 			return err
 		}
-		parts = rest
 	}
 	return nil
-}
-
-func (c *collectionRows) add(rows *sqlquery.Rows, e *stored.Entry, position int) error {
-	switch {
-	case !c.state.Shared():
-		rows.Text(e.Owner)
-	case !c.state.Broadcast():
-		rows.Int(int64(e.Group))
-	}
-	switch number, _ := functions.ParseMapNumber(e.Item); c.keys {
-	case functions.List:
-		rows.Int(int64(position))
-	case "int64":
-		rows.Int(number)
-	default:
-		rows.Text(e.Item)
-	}
-	c.encode(rows, e.Value)
-	return rows.End()
-}
-
-// scanByKey visits the sorted map entries of each state and key together.
-func scanByKey(ctx context.Context, s *source, f stored.Filter, visit func([]stored.Entry) error) error {
-	var all []stored.Entry
-	return s.scan(ctx, f, func(group stored.Group) (err error) {
-		all = all[:0]
-		for e := range group {
-			all = append(all, *e)
-		}
-		slices.SortFunc(all, func(a, b stored.Entry) int { return cmp.Or(cmp.Compare(a.State, b.State), bytes.Compare(a.Key, b.Key)) })
-		for from, to := 0, 0; from < len(all) && err == nil; from = to {
-			for to < len(all) && all[to].State == all[from].State && bytes.Equal(all[to].Owner, all[from].Owner) {
-				to++
-			}
-			err = visit(all[from:to])
-		}
-		return err
-	})
 }

@@ -19,13 +19,11 @@ func windowsTable(s *source) sqlquery.Table {
 			untyped("accumulator", "of an aggregating window"), untyped("messages", "JSON array, if the window keeps its messages"),
 			untyped("failed_firing", "contents of a window that awaits a redrive"),
 		},
-		Scan: func(ctx context.Context, key []byte, rows *sqlquery.Rows) error {
-			return scanWindows(ctx, s, key, rows)
-		},
+		Scan: s.scanWindows,
 	}
 }
 
-func scanWindows(ctx context.Context, s *source, key []byte, rows *sqlquery.Rows) error {
+func (s *source) scanWindows(ctx context.Context, key []byte, rows *sqlquery.Rows) error {
 	specs := map[uint16]*functions.Windows{}
 	for i := range s.job.Modules {
 		for _, f := range s.job.Modules[i].Description.Functions {
@@ -36,17 +34,19 @@ func scanWindows(ctx context.Context, s *source, key []byte, rows *sqlquery.Rows
 			}
 		}
 	}
-	return scanByKey(ctx, s, stored.Filter{IDs: maps.Keys(specs), Owner: key}, func(entries []stored.Entry) error {
-		for _, w := range statequery.OpenWindows(specs[entries[0].State], entries) {
-			rows.Optional(entries[0].Function.String())
-			rows.Text(entries[0].Owner)
-			rows.Time(w.From)
-			rows.Time(w.To)
-			addReadable(rows, w.Accumulator)
-			addReadable(rows, w.Messages)
-			addReadable(rows, w.FailedFiring)
-			if err := rows.End(); err != nil {
-				return err
+	return s.scan(ctx, stored.Filter{IDs: maps.Keys(specs), Owner: key}, func(group stored.Group) error {
+		for _, c := range statequery.Collections(group) {
+			for _, w := range statequery.OpenWindows(specs[c.State], c.Items) {
+				rows.Optional(c.Function.String())
+				rows.Text(c.Owner)
+				rows.Time(w.From)
+				rows.Time(w.To)
+				addReadable(rows, w.Accumulator)
+				addReadable(rows, w.Messages)
+				addReadable(rows, w.FailedFiring)
+				if err := rows.End(); err != nil {
+					return err
+				}
 			}
 		}
 		return nil
