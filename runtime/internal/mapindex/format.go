@@ -20,13 +20,13 @@ const maxRuns = 255
 // Paged reports whether the value of a root entry is the top of a tree.
 func Paged(root []byte) bool { return len(root) >= len(marker) && string(root[:len(marker)]) == marker }
 
-// Owner returns the state and address of the map that has the page with the given key.
-func Owner(key []byte) (state uint16, address []byte, ok bool) {
-	address, rest, ok := functions.SplitMapEntry(key)
+// SplitKey returns the state and address of the map that has a page, and the key after the address.
+func SplitKey(key []byte) (state uint16, address, rest []byte, ok bool) {
+	address, rest, ok = functions.SplitMapEntry(key)
 	if !ok || len(rest) < 2 {
-		return 0, nil, false
+		return 0, nil, nil, false
 	}
-	return binary.LittleEndian.Uint16(rest), address, true
+	return binary.LittleEndian.Uint16(rest), address, rest, true
 }
 
 // locate returns an absent entry for a page, whose key it appends to memory.

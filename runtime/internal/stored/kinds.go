@@ -78,6 +78,7 @@ var Kinds []*Kind
 // The table of kinds.
 var (
 	Value   = add(Kind{Name: "values", declared: anyState})
+	Remote  = add(Kind{Name: "values of remote functions", declared: isRemote})
 	Root    = add(Kind{Name: "collection roots", declared: isCollection})
 	Item    = add(Kind{Name: "collection items", ID: items, Owner: splitItem, declared: anyState})
 	Pane    = add(Kind{Name: "window panes", ID: items, Owner: splitItem, declared: isWindow})
@@ -90,7 +91,7 @@ var (
 	OperatorItem  = add(Kind{Name: "operator list items", ID: items, Owner: splitItem, Regroup: Joined, declared: isOperatorList})
 
 	// The key of an IndexPage names its map instead of a function, and the map's rule applies.
-	IndexPage = add(Kind{Name: "map indexes", ID: mapindex.State, Owner: splitPage})
+	IndexPage = add(Kind{Name: "map indexes", ID: mapindex.State, Owner: mapindex.SplitKey})
 	// The owner of a DeadLetter is in its headers; see deadletter.DecodeGroup.
 	DeadLetter = add(Kind{Name: "dead letters", ID: deadletter.State, Owner: noOwner, Regroup: ByLedger, Hidden: true})
 
@@ -151,15 +152,10 @@ func splitItem(key []byte) (_ uint16, owner, item []byte, ok bool) {
 	return 0, owner, item, ok
 }
 
-func splitPage(key []byte) (state uint16, owner, item []byte, ok bool) {
-	state, owner, ok = mapindex.Owner(key)
-	_, item, _ = functions.SplitMapEntry(key)
-	return state, owner, item, ok
-}
-
 func noOwner(key []byte) (_ uint16, owner, item []byte, ok bool) { return 0, nil, key, true }
 
 func anyState(*State) bool         { return true }
+func isRemote(s *State) bool       { return s.Function.Name == functions.Wildcard }
 func isWindow(s *State) bool       { return functions.IsWindowLayout(s.Type) }
 func isWorkflow(s *State) bool     { return s.State == functions.WorkflowState }
 func isOperatorList(s *State) bool { return s.Shared() && !s.Broadcast() }

@@ -39,8 +39,8 @@ func (r *Request) LargestBroadcast(ctx context.Context) (name string, size int, 
 	if !slices.ContainsFunc(r.States, functions.StateKey.Broadcast) {
 		return "", 0, nil
 	}
-	err = r.withState(ctx, func(state *source) error {
-		block, err := state.group(ctx, 0)
+	err = r.withState(ctx, func(read source) error {
+		block, err := read(0)
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,9 @@
 package regroup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
@@ -25,13 +27,13 @@ type stateWriter struct {
 
 func (c *conversion) writeState(ctx context.Context) error {
 	from, to := c.From.KeyGroups, c.KeyGroups
-	return c.withState(ctx, func(state *source) (err error) {
+	return c.withState(ctx, func(read source) (err error) {
 		c.result.base, err = c.create(ctx, "state", func(out *checkpoint.Writer) error {
 			w := &stateWriter{conversion: c, reader: c.newReader(), out: out, blocks: make([]*statestore.BlockWriter, max(to/from, 1))}
 			for first := range min(from, to) {
 				w.lists = joinedLists{}
 				for old := first; old < from; old += to {
-					block, err := state.group(ctx, functions.KeyGroup(old))
+					block, err := read(functions.KeyGroup(old))
 					if err == nil {
 						err = w.convert(old, block)
 					}
@@ -106,4 +108,44 @@ func (w *stateWriter) distribute(old functions.KeyGroup, group stored.Group) err
 
 func (w *stateWriter) add(group functions.KeyGroup, e *statestore.Entry) {
 	w.blocks[int(group)/w.From.KeyGroups].Add(e)
+}
+
+func (r *Request) newReader(kinds ...*stored.Kind) *stored.Reader {
+	return stored.NewReader(&functions.Dictionary{States: r.States}, stored.Filter{Kinds: kinds})
+}
+
+// source returns the block of an old key group, including expired entries, or nil if it has none.
+// Unlike checkpoint.State, it does not copy a group that has a single block.
+type source func(functions.KeyGroup) ([]byte, error)
+
+func (r *Request) withState(ctx context.Context, do func(source) error) (err error) {
+	if len(r.From.Bases) != 1 || len(r.From.Deltas) > 0 {
+		return unknown("state in several files")
+	}
+	file, err := checkpoint.OpenSnapshot(ctx, r.Storage, r.From.Bases[0])
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	sections := map[functions.KeyGroup][]checkpoint.Section{}
+	for _, section := range file.Sections() {
+		if section.Kind != checkpoint.KindBase || int(section.Group) >= r.From.KeyGroups {
+			return unknown("the " + section.String())
+		}
+		sections[section.Group] = append(sections[section.Group], section)
+	}
+	return do(func(group functions.KeyGroup) ([]byte, error) {
+		var blocks [][]byte
+		for _, section := range sections[group] {
+			block, err := file.Read(section)
+			if err = cmp.Or(ctx.Err(), err); err != nil {
+				return nil, err
+			}
+			blocks = append(blocks, block)
+		}
+		if len(blocks) == 1 {
+			return blocks[0], nil
+		}
+		return statestore.Fold(0, nil, blocks...)
+	})
 }

@@ -2,7 +2,6 @@ package statequery
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -50,35 +49,30 @@ func (c *Snapshot) Owned(ctx context.Context, function functions.TypeName, key s
 		}
 		return visit(e)
 	}))
-	if err != nil || kinds != nil && !slices.Contains(kinds, stored.DeadLetter) {
+	for _, count := range c.Manifest.Letters {
+		if err == nil && count.Stored+count.Late > 0 && (kinds == nil || slices.Contains(kinds, stored.DeadLetter)) {
+			err = c.ownedLetters(ctx, count.Group, function, key, visit)
+		}
+	}
+	return err
+}
+
+func (c *Snapshot) ownedLetters(ctx context.Context, group functions.KeyGroup, function functions.TypeName, key string, visit func(*stored.Entry) error) error {
+	ledger, err := c.Letters(ctx, group)
+	if err != nil {
 		return err
 	}
 	name, userKey := functions.UserAddress(function, []byte(key))
-	for _, count := range c.Manifest.Letters {
-		if count.Stored+count.Late == 0 {
-			continue
-		}
-		ledger, err := c.Letters(ctx, count.Group)
-		if err != nil {
-			return err
-		}
-		owned := map[string]bool{}
-		for _, l := range ledger.Letters {
-			if l.Fields[deadletter.HeaderFunction] == name.String() && cmp.Or(l.Fields[deadletter.HeaderKey], string(l.Record.Key)) == string(userKey) {
-				owned[l.Ref.String()] = true
-			}
-		}
-		err = c.scanLedger(ctx, count.Group, func(e *stored.Entry) error {
-			if ref, _, _ := strings.Cut(string(e.Key), "/"); !owned[ref] {
-				return nil
-			}
-			return visit(e)
-		})
-		if err != nil {
-			return err
-		}
+	owned := map[string]bool{}
+	for _, l := range ledger.Letters {
+		owned[l.Ref.String()] = l.Fields[deadletter.HeaderFunction] == name.String() && l.Fields[deadletter.HeaderKey] == string(userKey)
 	}
-	return nil
+	return c.scanLedger(ctx, group, func(e *stored.Entry) error {
+		if ref, _, _ := strings.Cut(string(e.Key), "/"); !owned[ref] {
+			return nil
+		}
+		return visit(e)
+	})
 }
 
 // Letters reads the dead-letter state of a key group that the manifest has a count for.

@@ -45,6 +45,17 @@ func (c *Snapshot) Keys(function functions.TypeName, specs []functions.StateSpec
 	return k
 }
 
+// RemoteKeys is Keys for a remote function.
+func (c *Snapshot) RemoteKeys(function functions.TypeName, specs []functions.StateSpec, r KeyRange) *KeyReader {
+	prefix := string(functions.AppendRemoteKey(nil, function.Name, nil))
+	if r.Prefix = prefix + r.Prefix; r.After != "" {
+		r.After = prefix + r.After
+	}
+	k := c.Keys(function.AnyName(), specs, r)
+	k.function, k.remotePrefix = function, prefix
+	return k
+}
+
 // Page returns up to Limit keys.
 func (k *KeyReader) Page(ctx context.Context) (KeyPage, error) {
 	page := KeyPage{Function: k.function.String(), Checkpoint: k.snapshot.Manifest.Number, Age: AgeMillis(k.snapshot.Manifest.Time), Keys: []KeyView{}}

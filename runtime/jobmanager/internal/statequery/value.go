@@ -10,10 +10,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/statefun"
 	"github.com/weir-run/weir/runtime/internal/stored"
 )
 
@@ -50,6 +52,31 @@ func readable(kind string, b []byte) any {
 		return json.RawMessage(b)
 	}
 	return b
+}
+
+// RemoteValues unpacks the state of a remote function's address, sorted by name.
+func RemoteValues(stored []byte) ([]StateValue, error) {
+	var values statefun.Values
+	err := values.Decode(stored, time.Now().UnixMilli())
+	views := []StateValue{}
+	for _, v := range values {
+		views = append(views, StateValue{Name: string(v.Name), Type: string(v.Type), Present: true, Value: v.Readable(), Stored: v.Bytes})
+	}
+	slices.SortFunc(views, func(a, b StateValue) int { return strings.Compare(a.Name, b.Name) })
+	return views, err
+}
+
+// readableRemote returns a remote function's values by name.
+func readableRemote(stored []byte) map[string]any {
+	values, err := RemoteValues(stored)
+	if err != nil {
+		return map[string]any{functions.RemoteState: stored}
+	}
+	byName := map[string]any{}
+	for _, v := range values {
+		byName[v.Name] = v.Value
+	}
+	return byName
 }
 
 // Encode converts a value to its stored form. It rejects values that the function could not decode.

@@ -72,13 +72,7 @@ func (c *schemaCache) discover(ctx context.Context, s *source) (remoteSchema, er
 
 func (r remoteSchema) read(ctx context.Context, s *source) error {
 	var values statefun.Values
-	var ids []uint16
-	for id, state := range s.Dictionary.States {
-		if state.Function.Name == functions.Wildcard {
-			ids = append(ids, uint16(id))
-		}
-	}
-	return s.scan(ctx, stored.Filter{IDs: slices.Values(ids)}, stored.Each(func(e *stored.Entry) error {
+	return s.scan(ctx, stored.Filter{Kinds: []*stored.Kind{stored.Remote}}, stored.Each(func(e *stored.Entry) error {
 		function, _ := functions.UserAddress(e.Function, e.Owner)
 		err := values.Decode(e.Value, 0)
 		for i := range values {
