@@ -171,11 +171,14 @@ func (r *Reader) Read(block []byte, yield func(Group) error) (failed error) {
 	}
 	defer r.selectSlots()
 	err := yield(func(visit func(*Entry) bool) {
-		for r.entry.Entry, failed = range statestore.EntriesThat(block, func(*statestore.Entry) bool { return true }) {
-			if failed == nil {
-				failed = r.Classify(&r.entry)
+		e := &r.entry
+		for e.Entry, failed = range statestore.EntriesThat(block, func(*statestore.Entry) bool { return true }) {
+			if e.Declared != nil && e.Item == nil && e.Declared.ID == e.State {
+				e.Owner = e.Key // the rest is as for the previous entry (BenchmarkSearch in statequery)
+			} else if failed == nil {
+				failed = r.Classify(e)
 			}
-			if failed != nil || r.selects(r.entry.Kind) && !visit(&r.entry) {
+			if failed != nil || r.selects(e.Kind) && !visit(e) {
 				return
 			}
 		}
