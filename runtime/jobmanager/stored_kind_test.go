@@ -37,7 +37,7 @@ func (f *fixture) owned(s *statequery.Snapshot, function, key string) map[string
 func TestANewKindNeedsOnlyItsRegistration(t *testing.T) {
 	defer func(before []*stored.Kind) { stored.Kinds = before }(stored.Kinds)
 	kind := stored.Register(stored.Kind{
-		Name: "test notes", ID: stored.LastID, Owner: stored.SplitKey,
+		Name: "test notes", ID: stored.FirstID, Owner: stored.SplitKey,
 		Table:  sqlquery.Table{Name: "test_notes", Columns: []sqlquery.Column{{Name: "title", Type: sqlquery.Text}, {Name: "size", Type: sqlquery.Integer}}},
 		Decode: func(e *stored.Entry, _ int64) ([]any, error) { return []any{string(e.Item), int64(len(e.Value))}, nil },
 	})
@@ -76,7 +76,7 @@ func TestANewKindNeedsOnlyItsRegistration(t *testing.T) {
 func TestAnUnknownKindFailsEveryReaderOfAllKinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, ctx := newFixture(t), t.Context()
-		f.add("ann", stored.LastID, []byte("?"), "")
+		f.add("ann", stored.FirstID, []byte("?"), "")
 		s, errs := f.save("newer"), map[string]error{}
 		_, errs["count"] = s.Count(ctx)
 		_, errs["diff"] = statequery.Diff(ctx, s, s, nil, nil)

@@ -30,7 +30,8 @@ import (
 //	0xFFFF         | function | len | owner | name  response, held reply
 //
 // owner is the key of the address; function, len and n have 2 bytes each. A dictionary grows from
-// 0, and [Room] keeps it below the free IDs, so a new kind changes no stored byte.
+// 0, new kinds count down from LastID, and [Room] keeps them apart. So a new kind changes no
+// stored byte.
 //
 // Counts, diffs, SQL and regrouping take all that they need for a new kind from its exported fields.
 type Kind struct {
@@ -120,9 +121,15 @@ func Register(k Kind) *Kind {
 	return add(k)
 }
 
-// Room returns an error unless a dictionary can number the states of a job below FirstID.
+// Room returns an error unless a dictionary can number the states of a job below the IDs of all kinds.
 func Room(d functions.Dictionary, job *functions.Job) error {
-	d.States = make([]functions.StateKey, len(d.States)+LastID-FirstID+1)
+	taken := 0
+	for _, k := range Kinds {
+		if k.ID >= FirstID {
+			taken = max(taken, LastID+1-int(k.ID))
+		}
+	}
+	d.States = make([]functions.StateKey, len(d.States)+taken)
 	return d.Room(job)
 }
 

@@ -39,17 +39,21 @@ func TestRegisterRefusesAnIDThatIsNotFree(t *testing.T) {
 		Register(Kind{Name: "test", ID: id, Owner: SplitKey, Table: holds, Decode: decodeHold})
 		return nil
 	}
-	for i, id := range []uint16{LastID, LastID, FirstID - 1, items + FirstID} {
+	for i, id := range []uint16{FirstID, FirstID, FirstID - 1, items + FirstID} {
 		if refusal := register(id); (refusal == nil) != (i == 0) {
 			t.Errorf("registration %d, of ID %#x: %v", i, id, refusal)
 		}
 	}
 }
 
-func TestADictionaryEndsBeforeTheFreeIDs(t *testing.T) {
-	for states, fits := range map[int]bool{FirstID: true, FirstID + 1: false} {
-		if err := Room(functions.Dictionary{States: make([]functions.StateKey, states)}, &functions.Job{}); (err == nil) != fits {
-			t.Errorf("%d states: %v", states, err)
+func TestADictionaryEndsAtTheLowestIDOfAKind(t *testing.T) {
+	defer func(all []*Kind) { Kinds = all }(Kinds)
+	for _, lowest := range []uint16{DeadLetter.ID, LastID, FirstID} {
+		Kinds = []*Kind{Value, Item, Timer, {ID: lowest}}
+		for _, states := range []uint16{lowest, lowest + 1} {
+			if err := Room(functions.Dictionary{States: make([]functions.StateKey, states)}, &functions.Job{}); (err == nil) != (states == lowest) {
+				t.Errorf("%d states with the ID %d in use: %v", states, lowest, err)
+			}
 		}
 	}
 }

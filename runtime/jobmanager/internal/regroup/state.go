@@ -80,7 +80,6 @@ func (w *stateWriter) convert(old int, block []byte) error {
 
 // distribute applies the rule of each entry in an old group.
 func (w *stateWriter) distribute(old functions.KeyGroup, group stored.Group) error {
-	const byAddress = stored.ByOwner
 	var listed []stored.Entry
 	letters := map[string][]byte{}
 	for entry := range group {
@@ -90,7 +89,7 @@ func (w *stateWriter) distribute(old functions.KeyGroup, group stored.Group) err
 			letters[string(e.Key)] = e.Value
 		case functions.GroupOf(hash, w.From.KeyGroups) != old:
 			return unknown(fmt.Sprintf("entry %.100q of state %d", e.Key, e.State))
-		case rule == byAddress:
+		case rule == stored.ByOwner:
 			w.add(functions.GroupOf(hash, w.KeyGroups), &e)
 		case rule == stored.Joined:
 			listed = append(listed, *entry)
