@@ -1,5 +1,5 @@
 // Package binary runs the built weir as its users do: as a process, with its own data directory and ports, spoken to over
-// its CLI and HTTP.
+// its CLI and HTTP. A [Server] is one process, and a [Cluster] is several.
 //
 // It hides ports, readiness and how the process ends. Its invariant: a Server that was started is ended by Stop or Kill, and
 // keeps its ports and data over a Restart. It belongs to tests and benchmarks that look from outside; it is used from one
@@ -55,6 +55,8 @@ type Config struct {
 	Listen []string
 	// Begin starts the process on a host of its own, which Listen names; nil starts it here.
 	Begin func(*exec.Cmd) error
+
+	clusterEnv []string // Env overrides it, and Setenv keeps it
 }
 
 // Server is a running `weir server`.
@@ -118,7 +120,7 @@ func (s *Server) Restart(ctx context.Context) error {
 		args = append(args, "--insecure-listen")
 	}
 	s.cmd = exec.Command(s.cfg.Path, args...)
-	s.cmd.Env = append(os.Environ(), s.cfg.Env...)
+	s.cmd.Env = slices.Concat(os.Environ(), s.cfg.clusterEnv, s.cfg.Env)
 	s.cmd.Stdout, s.cmd.Stderr = s.cfg.Log, s.cfg.Log
 	begin := s.cfg.Begin
 	if begin == nil {
@@ -166,6 +168,9 @@ func (s *Server) PID() int { return s.cmd.Process.Pid }
 
 // Setenv replaces Config.Env from the next Restart on.
 func (s *Server) Setenv(env ...string) { s.cfg.Env = env }
+
+// SetPath replaces the binary for later restarts and commands, as an upgrade does.
+func (s *Server) SetPath(path string) { s.cfg.Path = path }
 
 // Wait waits until the process has ended by itself, and reports how; Kill or Restart come next.
 func (s *Server) Wait(ctx context.Context) (*os.ProcessState, error) {
