@@ -126,7 +126,7 @@ func (r *brokerRun) inject(ctx context.Context, kind string, b *kafkabroker.Brok
 	group, during := errgroup.WithContext(ctx)
 	group.Go(takeOut) // a controlled shutdown moves the leaders before the process exits
 	if kind == faultCrash {
-		victim := append(slices.Clone(r.world.tasks), r.world.server)[0]
+		victim := append(slices.Clone(r.world.cluster.TaskManagers), r.world.server)[0]
 		if err := errors.Join(victim.Kill(), victim.Restart(ctx)); err != nil {
 			return errors.Join(err, group.Wait())
 		}
@@ -165,7 +165,7 @@ func (r *brokerRun) awaitOutput(ctx context.Context) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, stall)
 	defer cancel()
 	for !r.audit.allPartitionsResumed() {
-		if w := r.world; w.server.Ended() || slices.ContainsFunc(slices.Concat(w.jobs, w.tasks), (*binary.Server).Ended) {
+		if w := r.world; w.server.Ended() || slices.ContainsFunc(slices.Concat(w.cluster.JobManagers, w.cluster.TaskManagers), (*binary.Server).Ended) {
 			return 0, errors.New("a weir process exited; see weir.log")
 		}
 		if err := pause(ctx, lookAgain); err != nil {

@@ -66,7 +66,7 @@ func (r *brokerRun) recoverWithoutBroker(ctx context.Context) error {
 	if err := w.findLeader(ctx); err != nil {
 		return err
 	}
-	victims, began := []*binary.Server{w.server, w.tasks[0], w.tasks[1]}, time.Now()
+	victims, began := []*binary.Server{w.server, w.cluster.TaskManagers[0], w.cluster.TaskManagers[1]}, time.Now()
 	var err error
 	for _, process := range victims {
 		err = errors.Join(err, process.Kill())

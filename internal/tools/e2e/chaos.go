@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -173,7 +172,7 @@ func (w *world) awaitWork(ctx context.Context, a *audit) error {
 // process may refuse to start while a disk is full.
 func (w *world) tend(ctx context.Context, d time.Duration) error {
 	for until := time.Now().Add(d); ; {
-		for _, p := range w.processes() {
+		for _, p := range w.cluster.Servers() {
 			if !p.Ended() {
 				continue
 			}
@@ -190,11 +189,6 @@ func (w *world) tend(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// processes are all of weir's.
-func (w *world) processes() []*binary.Server {
-	return slices.Concat(w.jobs, w.tasks, []*binary.Server{w.resources})
-}
-
 // panicked returns an error when a process that has ended did so with a panic.
 func panicked(ctx context.Context, p *binary.Server) error {
 	end, err := p.Wait(ctx)
@@ -206,18 +200,18 @@ func panicked(ctx context.Context, p *binary.Server) error {
 
 // process is the one of a name, or the leader.
 func (w *world) process(name string, leader *binary.Server) *binary.Server {
-	for n, p := range w.jobs {
-		if jobManagerName(n) == name {
+	for n, p := range w.cluster.JobManagers {
+		if binary.JobManager.Name(n) == name {
 			return p
 		}
 	}
-	for n, p := range w.tasks {
-		if taskManagerName(n) == name {
+	for n, p := range w.cluster.TaskManagers {
+		if binary.TaskManager.Name(n) == name {
 			return p
 		}
 	}
-	if name == resourceManagerName {
-		return w.resources
+	if name == binary.ResourceManager.Name(0) {
+		return w.cluster.ResourceManager
 	}
 	return leader
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weir-run/weir/internal/testenv/binary"
 	"github.com/weir-run/weir/internal/tools/e2e/workload"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -39,12 +40,12 @@ func (w *world) stands(ctx context.Context) (s standing, err error) {
 	if err := w.findLeader(ctx); err != nil {
 		return s, err
 	}
-	for n, jm := range w.jobs {
+	for n, jm := range w.cluster.JobManagers {
 		if leads(ctx, jm) {
-			s.leaders = append(s.leaders, jobManagerName(n))
+			s.leaders = append(s.leaders, binary.JobManager.Name(n))
 		}
 	}
-	for _, p := range w.processes() {
+	for _, p := range w.cluster.Servers() {
 		if !p.Ended() {
 			s.processes = append(s.processes, p.PID())
 		}

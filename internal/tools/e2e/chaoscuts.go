@@ -63,13 +63,13 @@ func (w *world) awaitEffect(ctx context.Context, cut *lasting, leader *binary.Se
 	}
 	victim, next := w.process(cut.victim, leader), -1
 	err := w.tendUntil(ctx, func() bool {
-		next = slices.IndexFunc(w.jobs, func(jm *binary.Server) bool { return jm != victim && leads(ctx, jm) })
+		next = slices.IndexFunc(w.cluster.JobManagers, func(jm *binary.Server) bool { return jm != victim && leads(ctx, jm) })
 		return next >= 0
 	})
 	if err != nil {
 		return fmt.Errorf("no JobManager leads but the one that is cut off from etcd: %w", err)
 	}
-	say("%s is cut off from etcd, and %s leads", jobManagerName(slices.Index(w.jobs, victim)), jobManagerName(next))
+	say("%s is cut off from etcd, and %s leads", binary.JobManager.Name(slices.Index(w.cluster.JobManagers, victim)), binary.JobManager.Name(next))
 	return nil
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/weir-run/weir/internal/testenv/binary"
 )
 
 // What may last for a while in a storm.
@@ -174,10 +176,10 @@ func newForecast(o *options) *forecast {
 		f.lasts = append(f.lasts, kinds...)
 	}
 	for n := range o.jobManagers {
-		f.jobs = append(f.jobs, jobManagerName(n))
+		f.jobs = append(f.jobs, binary.JobManager.Name(n))
 	}
 	for n := range o.taskManagers {
-		f.tasks = append(f.tasks, taskManagerName(n))
+		f.tasks = append(f.tasks, binary.TaskManager.Name(n))
 	}
 	return f
 }
@@ -193,7 +195,7 @@ func (f *forecast) next() storm {
 		s.kills = []killing{{victim: theLeader}}
 		return s
 	case killResources:
-		s.kills = []killing{{victim: resourceManagerName}}
+		s.kills = []killing{{victim: binary.ResourceManager.Name(0)}}
 		return s
 	case killSeveral:
 		s.hold = killSpread
@@ -220,7 +222,7 @@ func (f *forecast) lasting(kind string) lasting {
 	case stopLeader, cutLeader, skewLeader:
 		l.victim = theLeader
 	case stopResources, cutResources:
-		l.victim = resourceManagerName
+		l.victim = binary.ResourceManager.Name(0)
 	case stopTask, cutTask, cutFromKafka, skewTask, fillTask:
 		l.victim = f.oneOf(f.tasks)
 	case cutTasks:
@@ -257,7 +259,7 @@ func (f *forecast) lasting(kind string) lasting {
 func (f *forecast) killings(n int, within time.Duration) []killing {
 	kills := make([]killing, n)
 	for i := range kills {
-		kills[i] = killing{at: f.between(0, within), victim: f.oneOf(slices.Concat(f.jobs, f.tasks, []string{resourceManagerName}))}
+		kills[i] = killing{at: f.between(0, within), victim: f.oneOf(slices.Concat(f.jobs, f.tasks, []string{binary.ResourceManager.Name(0)}))}
 	}
 	slices.SortFunc(kills, func(a, b killing) int { return int(a.at - b.at) })
 	return kills

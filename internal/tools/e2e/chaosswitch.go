@@ -41,7 +41,7 @@ func (w *world) switchOf(ctx context.Context, l *lasting, leader *binary.Server,
 		host := w.hostOf(victim)
 		return either(func() error { return host.Clock.Set(l.ahead) }, func() error { return host.Clock.Set(0) })
 	case fillTask:
-		disk := w.machines.disks[slices.Index(w.tasks, victim)]
+		disk := w.machines.disks[slices.Index(w.cluster.TaskManagers, victim)]
 		return either(disk.Fill, disk.Free)
 	case fillShared:
 		return either(w.machines.shared.Fill, w.machines.shared.Free)
@@ -90,13 +90,13 @@ func halt(p *binary.Server) func(on bool) error {
 
 // hostOf is where a process runs.
 func (w *world) hostOf(p *binary.Server) *network.Host {
-	if p == w.resources {
+	if p == w.cluster.ResourceManager {
 		return w.machines.resources
 	}
-	if n := slices.Index(w.jobs, p); n >= 0 {
+	if n := slices.Index(w.cluster.JobManagers, p); n >= 0 {
 		return w.machines.jobs[n]
 	}
-	return w.machines.tasks[slices.Index(w.tasks, p)]
+	return w.machines.tasks[slices.Index(w.cluster.TaskManagers, p)]
 }
 
 // spoil gives the ways between hosts a fault, and takes it back.

@@ -2,17 +2,14 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/weir-run/weir/internal/testenv/binary"
-	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/tools/e2e/workload"
 )
 
@@ -22,8 +19,6 @@ const (
 	taskManagerSlots = 2
 	// clusterParallelism is the least in a cluster: so that every TaskManager but one always has a task.
 	clusterParallelism = 3
-	// joinToken is the environment variable of the secret that the processes share.
-	joinToken = "WEIR_JOIN_TOKEN"
 )
 
 // inTaskManager says which failpoints are of a TaskManager; the others are of the JobManager.
@@ -31,116 +26,43 @@ func inTaskManager(failpoint string) bool {
 	return slices.Contains([]string{"sealed", "file-written", "published"}, failpoint)
 }
 
-// startCluster starts a JobManager and TaskManagers in place of a server.
-func (w *world) startCluster(ctx context.Context) error {
-	w.env = append(w.env, joinToken+"="+rand.Text())
-	highAvailability := ""
+// startCluster starts a cluster instead of a single server.
+func (w *world) startCluster(ctx context.Context) (err error) {
+	config := binary.ClusterConfig{
+		Path: w.weir, Dir: w.dir, Kafka: w.brokers, Env: w.env,
+		JobManagers: w.jobManagers, Slots: taskManagerSlots,
+	}
 	if w.jobManagers > 1 {
-		var err error
-		if highAvailability, err = w.startElection(ctx); err != nil {
+		if config.Election, err = w.startElection(ctx); err != nil {
 			return err
 		}
 	}
-	addresses, listen, err := w.addresses()
+	if w.machines == nil {
+		config.Log = w.log
+	} else {
+		config.ResourceManager = true
+		config.Customize = func(member *binary.Member) error {
+			return w.machines.place(member, filepath.Join(w.dir, "checkpoints"))
+		}
+	}
+	cluster, err := binary.StartCluster(ctx, config)
 	if err != nil {
 		return err
 	}
-	var common []string
-	checkpoints := filepath.Join(w.dir, "checkpoints")
-	if !w.s3 && !w.topic { // else the environment names it
-		common = []string{"--checkpoint-storage", checkpoints}
-	}
-	if w.machines != nil {
-		if common, err = w.startResources(ctx, common, checkpoints); err != nil {
-			return err
-		}
-	}
-	for n, address := range addresses {
-		config := binary.Config{
-			Path: w.weir, Data: filepath.Join(w.dir, jobManagerName(n)), Kafka: w.brokers, Log: w.log, Env: w.env,
-			Verb: append([]string{"jobmanager"}, common...), Listen: listen[n],
-		}
-		if w.jobManagers > 1 {
-			config.Up = "/healthz"
-			config.Verb = append(config.Verb, "--high-availability", highAvailability)
-		}
-		if w.machines == nil {
-			config.Verb = append(config.Verb, "--rpc", address)
-		} else if err := w.machines.place(&config, w.machines.jobs[n], checkpoints); err != nil {
-			return err
-		}
-		jm, err := binary.Start(ctx, config)
-		if err != nil {
-			return err
-		}
-		w.jobs = append(w.jobs, jm)
-	}
+	w.cluster = *cluster
+	// TaskManagers need a leader, and findLeader restarts JobManagers that exit in the meantime.
 	if err := w.findLeader(ctx); err != nil {
 		return err
 	}
-	for n := range w.taskManagers {
-		name := taskManagerName(n)
-		config := binary.Config{
-			Path: w.weir, Data: filepath.Join(w.dir, name), Kafka: w.brokers, Log: w.log, Env: w.env,
-			Verb:   append([]string{"taskmanager", "--name", name, "--jobmanager", strings.Join(addresses, ","), "--slots", fmt.Sprint(taskManagerSlots)}, common...),
-			Listen: listen[w.jobManagers+n],
-		}
-		if w.machines != nil {
-			if err := w.machines.placeTask(&config, w.machines.tasks[n], checkpoints); err != nil {
-				return err
-			}
-		}
-		tm, err := binary.Start(ctx, config)
-		if err != nil {
-			return err
-		}
-		w.tasks = append(w.tasks, tm)
-	}
-	return nil
-}
-
-// startResources starts a ResourceManager in a process of its own, and gives the settings by which others find it.
-func (w *world) startResources(ctx context.Context, common []string, checkpoints string) ([]string, error) {
-	config := binary.Config{
-		Path: w.weir, Data: filepath.Join(w.dir, resourceManagerName), Kafka: w.brokers, Log: w.log, Env: w.env, Up: "/healthz",
-		Verb: append([]string{"resourcemanager"}, common...),
-	}
-	if err := w.machines.place(&config, w.machines.resources, checkpoints); err != nil {
-		return nil, err
-	}
-	var err error
-	w.resources, err = binary.Start(ctx, config)
-	return append(common, "--resourcemanager", w.machines.reached(w.machines.resources)), err
-}
-
-// resourceManagerName is that of the one which is a process of its own.
-const resourceManagerName = "rm"
-
-func jobManagerName(n int) string  { return fmt.Sprintf("jm%d", n+1) }
-func taskManagerName(n int) string { return fmt.Sprintf("tm%d", n+1) }
-
-// addresses are where the JobManagers take connections of the cluster, and where each process, they first, listens for clients. They
-// are found at once, when all other servers listen: a JobManager that stands by does not hold its address.
-func (w *world) addresses() (jobs []string, clients [][]string, err error) {
-	free, err := loopback.Free(w.jobManagers + 2*(w.jobManagers+w.taskManagers))
-	if err != nil {
-		return nil, nil, err
-	}
-	jobs, clients = free[:w.jobManagers], slices.Collect(slices.Chunk(free[w.jobManagers:], 2))
-	if w.machines != nil {
-		for n, h := range w.machines.jobs {
-			jobs[n] = w.machines.reached(h)
-		}
-	}
-	return jobs, clients, nil
+	return w.cluster.AddTaskManagers(ctx, w.taskManagers)
 }
 
 // dataPlane is where a request goes: to the server, or to any TaskManager.
 func (w *world) dataPlane(random *mathrand.Rand) string {
-	if len(w.tasks) == 0 {
+	if len(w.cluster.TaskManagers) == 0 {
 		return w.server.DataPlane
 	}
-	return w.tasks[random.IntN(len(w.tasks))].DataPlane
+	return w.cluster.TaskManagers[random.IntN(len(w.cluster.TaskManagers))].DataPlane
 }
 
 // leaderLimit is how long a cluster may be without a JobManager that leads, with a broker that was killed too.
@@ -154,7 +76,7 @@ func (w *world) findLeader(ctx context.Context) error {
 		if err := w.supervise(ctx); err != nil {
 			return err
 		}
-		for _, jm := range w.jobs {
+		for _, jm := range w.cluster.JobManagers {
 			if leads(ctx, jm) {
 				w.server = jm
 				return nil
@@ -209,7 +131,7 @@ func (w *world) supervise(ctx context.Context) error {
 	if w.jobManagers == 1 {
 		return nil
 	}
-	for _, jm := range w.jobs {
+	for _, jm := range w.cluster.JobManagers {
 		if !jm.Ended() {
 			continue
 		}
@@ -250,8 +172,10 @@ func (w *world) strikeCluster(ctx context.Context, f *fault, t *tally) error {
 	dying, meanwhile := w.server, (func() error)(nil)
 	switch {
 	case inTaskManager(f.failpoint):
-		dying = w.tasks[f.victim%len(w.tasks)]
-		meanwhile = func() error { return w.killAgain(ctx, w.tasks[(f.victim+1)%len(w.tasks)], t) }
+		dying = w.cluster.TaskManagers[f.victim%len(w.cluster.TaskManagers)]
+		meanwhile = func() error {
+			return w.killAgain(ctx, w.cluster.TaskManagers[(f.victim+1)%len(w.cluster.TaskManagers)], t)
+		}
 	case w.jobManagers > 1:
 		return w.succeedAndDie(ctx, f, t)
 	}
@@ -272,11 +196,11 @@ func (w *world) strikeCluster(ctx context.Context, f *fault, t *tally) error {
 // succeedAndDie has a JobManager that stands by take over from the one that leads, and die at a failpoint: all others are dead
 // meanwhile.
 func (w *world) succeedAndDie(ctx context.Context, f *fault, t *tally) error {
-	dying := w.jobs[0]
+	dying := w.cluster.JobManagers[0]
 	if dying == w.server {
-		dying = w.jobs[1]
+		dying = w.cluster.JobManagers[1]
 	}
-	others := slices.DeleteFunc(slices.Clone(w.jobs), func(jm *binary.Server) bool { return jm == dying })
+	others := slices.DeleteFunc(slices.Clone(w.cluster.JobManagers), func(jm *binary.Server) bool { return jm == dying })
 	t.workerKills++
 	if err := dying.Kill(); err != nil {
 		return err
@@ -304,7 +228,7 @@ func (w *world) succeedAndDie(ctx context.Context, f *fault, t *tally) error {
 
 // victim is a process by a number: one of the JobManagers or of the TaskManagers.
 func (w *world) victim(n int) *binary.Server {
-	all := slices.Concat(w.jobs, w.tasks)
+	all := slices.Concat(w.cluster.JobManagers, w.cluster.TaskManagers)
 	return all[n%len(all)]
 }
 

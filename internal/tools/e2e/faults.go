@@ -192,7 +192,7 @@ func (w *world) strikeOnce(ctx context.Context, f *fault, t *tally) error {
 			return err
 		}
 	}
-	cluster := len(w.tasks) > 0
+	cluster := len(w.cluster.TaskManagers) > 0
 	if f.worker && !cluster {
 		t.workerKills++
 		if err := w.server.Kill(); err != nil {

@@ -94,7 +94,7 @@ func TestAProcessThatIsKilledBecauseItIsNotReadyHasHitNoFailpoint(t *testing.T) 
 
 func TestWhatFailsWithALeaderIsDoneAgainThroughTheNext(t *testing.T) {
 	leader := ready(t, "exec sleep 600\n", func(http.ResponseWriter, *http.Request) {})
-	w, tries := &world{options: &options{jobManagers: 2}, jobs: []*binary.Server{leader}, server: leader}, 0
+	w, tries := &world{options: &options{jobManagers: 2}, cluster: binary.Cluster{JobManagers: []*binary.Server{leader}}, server: leader}, 0
 	err := w.withLeader(t.Context(), func() error {
 		if tries++; tries == 1 {
 			return errors.Join(errors.New("no answer"), syscall.Kill(leader.PID(), syscall.SIGTERM))

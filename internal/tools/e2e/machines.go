@@ -48,8 +48,7 @@ type machines struct {
 	etcd      []*network.Host // by number of the member; none where Kafka chooses
 	disks     []*network.Disk // of the TaskManagers
 	shared    *network.Disk   // of all processes of the cluster, for checkpoints; nil where hosts have no disks
-	logs      []*os.File
-	saved     string // the folder that the shared disk was shown in, and is saved to
+	saved     string          // the folder that the shared disk was shown in, and is saved to
 	end       func() error
 }
 
@@ -156,9 +155,6 @@ func (m *machines) close() error {
 			errs = append(errs, d.Close())
 		}
 	}
-	for _, l := range m.logs {
-		errs = append(errs, l.Close())
-	}
 	return errors.Join(errs...)
 }
 
@@ -183,32 +179,31 @@ func (m *machines) etcdPlaces() (places []etcdserver.Place) {
 	return places
 }
 
-// place has a process of weir run on a host, with a log of its own, and the shared disk, if there is one, in place of a folder.
-func (m *machines) place(c *binary.Config, h *network.Host, shared string) error {
-	log, err := os.Create(c.Data + ".log")
-	if err != nil {
-		return fmt.Errorf("make a log: %w", err)
+// place moves a process to its host. If hosts have disks, it mounts the shared one at checkpoints,
+// and gives a TaskManager another for its data.
+func (m *machines) place(member *binary.Member, checkpoints string) error {
+	h := m.resources
+	switch member.Role {
+	case binary.JobManager:
+		h = m.jobs[member.Index]
+	case binary.TaskManager:
+		h = m.tasks[member.Index]
+		member.Up = "/healthz" // it may restart while it is cut off from the leader
 	}
-	m.logs = append(m.logs, log)
-	c.Listen, c.Begin, c.Log = []string{addressAt(h, controlPort), addressAt(h, dataPort)}, h.Begin, log
-	c.Verb = append(c.Verb, "--rpc", addressAt(h, peerPort), "--rpc-address", m.reached(h))
-	if err := os.MkdirAll(shared, 0o700); err != nil {
+	member.Begin = h.Begin
+	member.Listen = []string{addressAt(h, controlPort), addressAt(h, dataPort)}
+	member.RPC, member.Advertised = addressAt(h, peerPort), m.reached(h)
+	if err := os.MkdirAll(checkpoints, 0o700); err != nil {
 		return fmt.Errorf("make a folder: %w", err)
 	}
 	if m.shared == nil {
 		return nil
 	}
-	m.saved = shared
-	return h.Mount(m.shared, shared)
-}
-
-// placeTask does the same for a TaskManager, whose data is on a disk of its own.
-func (m *machines) placeTask(c *binary.Config, h *network.Host, shared string) error {
-	if err := m.place(c, h, shared); err != nil {
+	m.saved = checkpoints
+	if err := h.Mount(m.shared, checkpoints); err != nil {
 		return err
 	}
-	c.Up = "/healthz" // it may be cut off from who leads
-	if m.shared == nil {
+	if member.Role != binary.TaskManager {
 		return nil
 	}
 	disk, err := network.NewDisk(taskDiskBytes)
@@ -216,10 +211,10 @@ func (m *machines) placeTask(c *binary.Config, h *network.Host, shared string) e
 		return err
 	}
 	m.disks = append(m.disks, disk)
-	if err := os.MkdirAll(c.Data, 0o700); err != nil {
+	if err := os.MkdirAll(member.Data, 0o700); err != nil {
 		return fmt.Errorf("make a folder: %w", err)
 	}
-	return h.Mount(disk, c.Data)
+	return h.Mount(disk, member.Data)
 }
 
 // freeSubnet is the first address of a network that this machine has nothing in. 198.18.0.0/15 is kept for measurements by

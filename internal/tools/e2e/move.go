@@ -99,7 +99,7 @@ func (w *world) stopSaving(ctx context.Context, name string, amid time.Duration,
 	if restarted := server.Restart(ctx); restarted != nil {
 		return restarted
 	}
-	if len(w.jobs) > 0 {
+	if len(w.cluster.JobManagers) > 0 {
 		if unfound := w.findLeader(ctx); unfound != nil {
 			return unfound
 		}

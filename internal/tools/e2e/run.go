@@ -115,7 +115,7 @@ func (w *world) settle(ctx context.Context, r *result) error {
 func (w *world) readBack(ctx context.Context, r *result) error {
 	ctx, cancel := context.WithTimeout(ctx, readLimit)
 	defer cancel()
-	if len(w.jobs) > 0 {
+	if len(w.cluster.JobManagers) > 0 {
 		if err := w.findLeader(ctx); err != nil {
 			return err
 		}

@@ -38,12 +38,12 @@ type upgrade struct {
 func (w *world) proveUpgrade(ctx context.Context) error {
 	u := &upgrade{w, map[*binary.Server]bool{}}
 	var first, second []scenarioStep
-	for n, process := range w.tasks {
-		if first = append(first, u.replace(taskManagerName(n), process)); n == 0 {
+	for n, process := range w.cluster.TaskManagers {
+		if first = append(first, u.replace(binary.TaskManager.Name(n), process)); n == 0 {
 			first = append(first, u.mixedSteps()...)
 		}
 	}
-	for _, process := range w.jobs {
+	for _, process := range w.cluster.JobManagers {
 		if process != w.server {
 			second = append(second, u.replace("a standby", process))
 		}
@@ -66,9 +66,9 @@ func (u *upgrade) mixedSteps() []scenarioStep {
 		}}
 	}
 	return []scenarioStep{
-		u.scale(len(u.tasks)*taskManagerSlots - 1),
-		kill("an old TaskManager", u.tasks[1]),
-		kill("the new TaskManager", u.tasks[0]),
+		u.scale(len(u.cluster.TaskManagers)*taskManagerSlots - 1),
+		kill("an old TaskManager", u.cluster.TaskManagers[1]),
+		kill("the new TaskManager", u.cluster.TaskManagers[0]),
 		u.scale(clusterParallelism),
 	}
 }

@@ -40,9 +40,7 @@ type world struct {
 	kafkaCluster *kafkaCluster       // replaces broker with -broker-faults
 	brokers      string              // address of the broker
 	server       *binary.Server      // in a cluster the JobManager that leads
-	jobs         []*binary.Server    // all JobManagers of a cluster
-	tasks        []*binary.Server    // TaskManagers of a cluster
-	resources    *binary.Server      // its ResourceManager where that is a process of its own; else nil
+	cluster      binary.Cluster      // empty with a single server
 	env          []string            // of every server process
 	machines     *machines           // nil but in chaos
 	objects      *s3server.Server    // nil without S3
@@ -256,18 +254,7 @@ func (w *world) waitRunning(ctx context.Context) error {
 }
 
 func (w *world) close() error {
-	var errs []error
-	for _, tm := range w.tasks {
-		errs = append(errs, tm.Kill())
-	}
-	if w.resources != nil {
-		errs = append(errs, w.resources.Kill())
-	}
-	for _, jm := range w.jobs {
-		if jm != w.server {
-			errs = append(errs, jm.Kill())
-		}
-	}
+	errs := []error{w.cluster.Close()}
 	if w.server != nil {
 		errs = append(errs, w.server.Kill())
 	}

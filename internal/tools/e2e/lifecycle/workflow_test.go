@@ -23,7 +23,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/internal/testenv/binary"
-	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -104,19 +103,12 @@ func newShop(t *testing.T, broker string) *shop {
 	for topic, partitions := range map[string]int32{"orders": 4, "approvals": 2, "cancellations": 1, "effects": 1} {
 		must(kadm.NewClient(s.kafka).CreateTopic(t.Context(), partitions, 1, nil, topic))
 	}
-	checkpoints, rpc := t.TempDir(), must(loopback.Free(1))[0]
-	start := func(verb ...string) *binary.Server {
-		server := must(binary.Start(t.Context(), binary.Config{
-			Path: must(binary.Find()), Data: t.TempDir(), Kafka: broker, Log: t.Output(),
-			Verb: append(verb, "--checkpoint-storage", checkpoints), Env: []string{"WEIR_JOIN_TOKEN=the-join-token-of-this-test"},
-		}))
-		t.Cleanup(func() { s.check(server.Kill()) })
-		return server
-	}
-	s.server = start("jobmanager", "--rpc", rpc)
-	for _, name := range []string{"tm1", "tm2"} { // 3 or 4 tasks need both
-		s.taskManagers = append(s.taskManagers, start("taskmanager", "--name", name, "--jobmanager", rpc, "--slots", "2"))
-	}
+	cluster := must(binary.StartCluster(t.Context(), binary.ClusterConfig{
+		Path: must(binary.Find()), Dir: t.TempDir(), Kafka: broker, Log: t.Output(),
+		TaskManagers: 2, Slots: 2, // 3 or 4 tasks need both
+	}))
+	t.Cleanup(func() { s.check(cluster.Close()) })
+	s.server, s.taskManagers = cluster.JobManagers[0], cluster.TaskManagers
 	s.kafka.AddConsumeTopics("effects")
 	return s
 }

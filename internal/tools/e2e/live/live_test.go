@@ -4,7 +4,6 @@ package live
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"io"
 	"net/http"
@@ -19,7 +18,6 @@ import (
 
 	"github.com/weir-run/weir/internal/testenv/binary"
 	"github.com/weir-run/weir/internal/testenv/guest"
-	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/testenv/sse"
 )
 
@@ -37,25 +35,17 @@ func check(t *testing.T, err error) {
 }
 
 // startCluster returns a JobManager and two TaskManagers.
-func startCluster(t *testing.T) (all []*binary.Server) {
+func startCluster(t *testing.T) []*binary.Server {
 	dir := t.TempDir()
 	check(t, guest.Build(t.Context(), filepath.Join(dir, "live.wasm"), "../../bench/guest/live"))
 	check(t, os.WriteFile(filepath.Join(dir, "module.yaml"), []byte(document), 0o600))
 	weir, err := binary.Find()
 	check(t, err)
-	rpc, err := loopback.Free(1)
+	c, err := binary.StartCluster(t.Context(), binary.ClusterConfig{Path: weir, Dir: t.TempDir(), TaskManagers: 2, Slots: 1})
 	check(t, err)
-	storage, env := t.TempDir(), []string{"WEIR_JOIN_TOKEN=" + rand.Text()}
-	for _, verb := range []string{"jobmanager --rpc", "taskmanager --name a --slots 1 --jobmanager", "taskmanager --name b --slots 1 --jobmanager"} {
-		s, err := binary.Start(t.Context(), binary.Config{
-			Path: weir, Data: t.TempDir(), Env: env, Verb: append(strings.Fields(verb), rpc[0], "--checkpoint-storage", storage),
-		})
-		check(t, err)
-		t.Cleanup(func() { s.Kill() })
-		all = append(all, s)
-	}
-	check(t, all[0].Deploy(t.Context(), dir, "live"))
-	return all
+	t.Cleanup(func() { c.Close() })
+	check(t, c.JobManagers[0].Deploy(t.Context(), dir, "live"))
+	return c.Servers()
 }
 
 // counter is a key that is incremented and followed through every server.

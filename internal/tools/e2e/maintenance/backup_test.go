@@ -61,7 +61,7 @@ func TestClusterIsRestoredFromBackup(t *testing.T) {
 
 func (c *cluster) stop() {
 	standby, leader := c.roles()
-	for _, p := range slices.Concat(c.taskManagers, []process{standby, leader}) {
+	for _, p := range slices.Concat(c.taskManagers, []*binary.Server{standby, leader}) {
 		c.check(p.Stop())
 	}
 }

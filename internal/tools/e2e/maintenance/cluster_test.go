@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,12 +29,6 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// process is a server that runs the binary behind a symbolic link.
-type process struct {
-	*binary.Server
-	link string
-}
-
 // cluster has a Kafka broker, two JobManagers, TaskManagers with two slots each, and authentication.
 type cluster struct {
 	*testing.T
@@ -45,7 +38,7 @@ type cluster struct {
 	admin   string // token
 	broker  string
 
-	jobManagers, taskManagers []process
+	jobManagers, taskManagers []*binary.Server
 }
 
 func startCluster(t *testing.T, weir string, taskManagers int) *cluster {
@@ -56,37 +49,33 @@ func startCluster(t *testing.T, weir string, taskManagers int) *cluster {
 	c := &cluster{T: t, root: t.TempDir(), project: t.TempDir(), cli: weir, admin: rand.Text() + rand.Text(), broker: broker.Address()}
 	c.write(c.root+"/config/admin-token", c.admin)
 	c.check(os.Mkdir(c.root+"/config/secrets", 0o700))
-	free := must(loopback.Free(2 + 2*(2+taskManagers)))
-	rpc, listen := free[:2], slices.Collect(slices.Chunk(free[2:], 2))
-	for n, address := range rpc {
-		c.jobManagers = append(c.jobManagers, c.start(fmt.Sprint("jm", n), listen[n], "/healthz",
-			"jobmanager", "--rpc", address, "--high-availability", "kafka", "--admin-token-file", c.root+"/config/admin-token"))
-	}
-	for n := range taskManagers {
-		name := fmt.Sprint("tm", n)
-		c.taskManagers = append(c.taskManagers, c.start(name, listen[2+n], "/readyz",
-			"taskmanager", "--name", name, "--jobmanager", strings.Join(rpc, ","), "--slots", "2", "--authenticate"))
-	}
+	started, err := binary.StartCluster(t.Context(), binary.ClusterConfig{
+		Path: weir, Dir: c.root, Kafka: c.broker, Env: []string{"WEIR_CHECKPOINT_STORAGE=" + c.root + "/storage"},
+		JobManagers: 2, Election: "kafka", TaskManagers: taskManagers, Slots: 2, Customize: c.customize,
+	})
+	c.check(err)
+	t.Cleanup(func() { started.Close() })
+	c.jobManagers, c.taskManagers = started.JobManagers, started.TaskManagers
 	return c
 }
 
-func (c *cluster) start(name string, listen []string, up string, args ...string) process {
-	link := filepath.Join(c.TempDir(), name)
-	c.check(os.Symlink(c.cli, link))
-	log := must(os.Create(link + ".log"))
+// customize turns on authentication, and keeps the log outside root, which a restore deletes.
+func (c *cluster) customize(m *binary.Member) error {
+	log := must(os.Create(filepath.Join(c.TempDir(), "log")))
 	c.Cleanup(func() {
-		if log.Close(); c.Failed() {
-			c.Logf("log of %s:\n%s", name, must(os.ReadFile(log.Name())))
+		log.Close()
+		if c.Failed() {
+			c.Logf("log of %s:\n%s", m.Role.Name(m.Index), must(os.ReadFile(log.Name())))
 		}
 	})
-	server, err := binary.Start(c.Context(), binary.Config{
-		Path: link, Data: filepath.Join(c.root, name), Kafka: c.broker, Listen: listen, Up: up, Log: log,
-		Env:  []string{"WEIR_JOIN_TOKEN=the-join-token-of-this-test"},
-		Verb: append(args, "--checkpoint-storage", c.root+"/storage", "--secrets-dir", c.root+"/config/secrets"),
-	})
-	c.check(err)
-	c.Cleanup(func() { server.Kill() })
-	return process{server, link}
+	m.Log = log
+	m.Verb = append(m.Verb, "--secrets-dir", c.root+"/config/secrets")
+	if m.Role == binary.JobManager {
+		m.Verb = append(m.Verb, "--admin-token-file", c.root+"/config/admin-token")
+	} else {
+		m.Verb = append(m.Verb, "--authenticate")
+	}
+	return nil
 }
 
 func (c *cluster) check(err error) {
@@ -114,7 +103,7 @@ func (c *cluster) await(condition func() error) {
 }
 
 // roles waits until a JobManager leads.
-func (c *cluster) roles() (standby, leader process) {
+func (c *cluster) roles() (standby, leader *binary.Server) {
 	standby, leader = c.jobManagers[0], c.jobManagers[1]
 	c.await(func() error {
 		standby, leader = leader, standby
@@ -152,7 +141,7 @@ func (c *cluster) wantRefusal(token, command, reason string) {
 
 // post calls a function of the namespace "ads", and returns the status and body. The path and body
 // are the idempotency key.
-func (c *cluster) post(p process, token, path, body string, async bool) (int, string) {
+func (c *cluster) post(p *binary.Server, token, path, body string, async bool) (int, string) {
 	request := must(http.NewRequestWithContext(c.Context(), http.MethodPost, p.DataPlane+"/n/ads/in/ads/"+path, strings.NewReader(body)))
 	request.Header.Set("Authorization", "Bearer "+token)
 	request.Header.Set("Idempotency-Key", path+body)

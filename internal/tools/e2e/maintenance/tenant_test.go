@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weir-run/weir/internal/testenv/binary"
 )
 
 const bankSecret = "the-key-of-the-bank"
@@ -80,7 +82,7 @@ func (a *tenant) checkAccess() {
 }
 
 // submit sends an asynchronous request. Like any client, it repeats it while the job is unavailable.
-func (a *tenant) submit(p process, path, body string) {
+func (a *tenant) submit(p *binary.Server, path, body string) {
 	a.Helper()
 	a.await(func() error {
 		status, text := a.post(p, a.invoker, path, body, true)

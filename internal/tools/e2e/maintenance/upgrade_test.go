@@ -9,7 +9,6 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -111,10 +110,9 @@ func (u *upgrade) replaceTaskManagers() {
 	}
 }
 
-func (u *upgrade) replace(p process, name string) {
+func (u *upgrade) replace(p *binary.Server, name string) {
 	u.check(p.Stop())
-	u.check(os.Remove(p.link))
-	u.check(os.Symlink(must(binary.Find()), p.link))
+	p.SetPath(must(binary.Find()))
 	u.check(p.Restart(u.Context()))
 	u.round("upgraded " + name)
 }

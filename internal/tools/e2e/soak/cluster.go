@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/weir-run/weir/internal/testenv/binary"
@@ -34,6 +33,7 @@ type cluster struct {
 	port     int
 	kafka    kafka
 	database database
+	weir     *binary.Cluster
 	nodes    []*node // the JobManagers come first
 	admin    client
 }
@@ -66,45 +66,38 @@ func (c *cluster) start(ctx context.Context, weir string) error {
 	if err := c.kafka.start(ctx, c.path("kafka"), c.port+kafkaPort); err != nil {
 		return err
 	}
-	joinToken := rand.Text()
-	for i := range jobManagers + taskManagers {
-		if err := c.startNode(ctx, i, joinToken); err != nil {
-			return err
-		}
+	c.weir, err = binary.StartCluster(ctx, binary.ClusterConfig{
+		Path: c.path("weir"), Dir: c.dir, Kafka: strings.Join(c.kafka.seeds, ","), Election: "kafka",
+		JobManagers: jobManagers, TaskManagers: taskManagers, Slots: 4, Customize: c.addNode,
+		// The heap profile grows with each new stack that it samples, and so does the memory to print it.
+		Env: []string{"GODEBUG=" + cmp.Or(os.Getenv("GODEBUG"), "memprofilerate=0")},
+	})
+	if err != nil {
+		c.nodes = nil // none of them runs
+		return err
+	}
+	for i, s := range c.weir.Servers() {
+		c.nodes[i].server = s
 	}
 	return c.awaitReady(ctx)
 }
 
-func (c *cluster) startNode(ctx context.Context, i int, joinToken string) error {
-	name := fmt.Sprint("jm", i+1)
-	verb := []string{"jobmanager", "--high-availability", "kafka", "--admin-token-file", c.path("admin-token"), "--audit-retention", "2m"}
-	if i >= jobManagers {
-		name = fmt.Sprint("tm", i-jobManagers+1)
-		verb = []string{"taskmanager", "--name", name, "--slots", "4", "--authenticate", "--jobmanager", c.address(0) + "," + c.address(portsPerNode)}
+// addNode gives a process its fixed ports, profiling and authentication.
+func (c *cluster) addNode(m *binary.Member) error {
+	port := len(c.nodes) * portsPerNode
+	rpc, control, dataPlane, pprof := c.address(port), c.address(port+1), c.address(port+2), c.address(port+3)
+	m.RPC, m.Listen, m.Up = rpc, []string{control, dataPlane}, "/healthz"
+	m.Verb = append(m.Verb, "--pprof", pprof)
+	if m.Role == binary.JobManager {
+		m.Verb = append(m.Verb, "--admin-token-file", c.path("admin-token"), "--audit-retention", "2m")
+		dataPlane = control
+	} else {
+		m.Verb = append(m.Verb, "--authenticate")
 	}
-	output, err := os.OpenFile(c.path(name+".log"), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	// The heap profile grows with each new stack that it samples, and so does the memory to print it.
-	debug := cmp.Or(os.Getenv("GODEBUG"), "memprofilerate=0")
-	port := i * portsPerNode
-	s, err := binary.Start(ctx, binary.Config{
-		Path: c.path("weir"), Data: c.path(name), Kafka: strings.Join(c.kafka.seeds, ","), Log: output, Up: "/healthz",
-		Verb:   append(verb, "--checkpoint-storage", c.path("storage"), "--rpc", c.address(port), "--pprof", c.address(port+3)),
-		Listen: []string{c.address(port + 1), c.address(port + 2)}, Env: []string{"WEIR_JOIN_TOKEN=" + joinToken, "GODEBUG=" + debug},
+	c.nodes = append(c.nodes, &node{
+		process: process{name: m.Role.Name(m.Index)}, data: m.Data,
+		control: "http://" + control, dataPlane: "http://" + dataPlane, pprof: "http://" + pprof + "/debug/pprof/",
 	})
-	if err != nil {
-		return errors.Join(fmt.Errorf("start %s: %w", name, err), output.Close())
-	}
-	n := &node{
-		process: process{name: name, server: s}, data: c.path(name), log: output,
-		control: s.URL, dataPlane: s.DataPlane, pprof: "http://" + c.address(port+3) + "/debug/pprof/",
-	}
-	if i < jobManagers {
-		n.dataPlane = n.control
-	}
-	c.nodes = append(c.nodes, n)
 	return nil
 }
 
@@ -147,9 +140,5 @@ func (c *cluster) checkProcesses(context.Context) error {
 }
 
 func (c *cluster) close() error {
-	var errs []error
-	for _, n := range slices.Backward(c.nodes) {
-		errs = append(errs, n.server.Kill(), n.log.Close())
-	}
-	return errors.Join(append(errs, c.kafka.close(), c.database.close())...)
+	return errors.Join(c.weir.Close(), c.kafka.close(), c.database.close())
 }

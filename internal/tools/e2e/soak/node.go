@@ -15,9 +15,7 @@ type node struct {
 	process
 	control, dataPlane, pprof string // URLs
 	data                      string // directory
-
-	log     *os.File
-	scanned int64 // bytes of log
+	scanned                   int64  // bytes of its log
 }
 
 // recoveredPanic matches the panics that do not end a process, such as those of HTTP handlers.
@@ -25,7 +23,12 @@ var recoveredPanic = regexp.MustCompile(`panic serving.*|runtime error:.*`)
 
 // scanLog looks for panics in the lines that were logged since the last call.
 func (n *node) scanLog() error {
-	text, err := io.ReadAll(io.NewSectionReader(n.log, n.scanned, math.MaxInt32))
+	log, err := os.Open(n.data + ".log")
+	if err != nil {
+		return err
+	}
+	defer log.Close() // it was only read
+	text, err := io.ReadAll(io.NewSectionReader(log, n.scanned, math.MaxInt32))
 	n.scanned += int64(bytes.LastIndexByte(text, '\n') + 1)
 	if line := recoveredPanic.Find(text); line != nil {
 		return fmt.Errorf("%s panicked: %.300s", n.name, line)

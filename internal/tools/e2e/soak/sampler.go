@@ -78,7 +78,7 @@ func (s *sampler) sample(ctx context.Context) error {
 		}
 		s.record(subject, n.server.PID(), m)
 	}
-	m, err := measureDirectory(s.cluster.path("storage"))
+	m, err := measureDirectory(s.cluster.path("checkpoints"))
 	if err == nil {
 		m[stateValues] = job.Keys
 		s.record("checkpoint storage", 0, m)

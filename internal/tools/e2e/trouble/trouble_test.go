@@ -77,18 +77,12 @@ func startServer(t *testing.T, env ...string) (*binary.Server, *log) {
 // startServerAt starts a server whose own cluster is at an address.
 func startServerAt(t *testing.T, kafka string, env ...string) (*binary.Server, *log) {
 	t.Helper()
-	return startRole(t, nil, kafka, env...)
-}
-
-// startRole is startServerAt for another command, with its flags.
-func startRole(t *testing.T, verb []string, kafka string, env ...string) (*binary.Server, *log) {
-	t.Helper()
 	path, err := binary.Find()
 	if err != nil {
 		t.Fatal(err)
 	}
 	l := &log{}
-	server, err := binary.Start(t.Context(), binary.Config{Path: path, Verb: verb, Data: t.TempDir(), Kafka: kafka, Env: env, Log: l})
+	server, err := binary.Start(t.Context(), binary.Config{Path: path, Data: t.TempDir(), Kafka: kafka, Env: env, Log: l})
 	if err != nil {
 		t.Fatal(err)
 	}
