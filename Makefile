@@ -214,10 +214,6 @@ bench-publish: build ## measure every figure of docs/benchmarks.md at this commi
 bench-large: build ## a gigabyte of state; takes minutes
 	go run ./internal/tools/bench -weir bin/weir -large $(BENCHFLAGS)
 
-.PHONY: bench-sweep
-bench-sweep: build ## how cost grows with keys, values, batches, partitions, functions and epochs
-	go run ./internal/tools/bench -weir bin/weir -sweep $(BENCHFLAGS)
-
 .PHONY: bench-peers
 bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate; PEERFLAGS='-json all' runs only the JSON workloads; PEERFLAGS='-only flink -records 2000000 -write=false'
 	go run ./internal/tools/bench/peers -weir bin/weir $(PEERFLAGS)

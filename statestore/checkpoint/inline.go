@@ -31,7 +31,7 @@ func AppendFiles(b []byte, files map[string][]byte) []byte {
 	for name, content := range files {
 		room += len(name) + len(content) + 2*binary.MaxVarintLen32
 	}
-	b = slices.Grow(b, room) // to grow file by file made two thirds of all garbage in scenario latency
+	b = slices.Grow(b, room) // growing file by file would cause most of the garbage at short intervals
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		b = binary.AppendUvarint(b, uint64(len(name)))
 		b = append(b, name...)

@@ -35,7 +35,7 @@ func (p *pacer) pace(ctx context.Context) error {
 }
 
 // over paces behind each write to out. So a key group of many megabytes goes to a disk piece by piece: the sync of an epoch waits for all
-// that the disk was given before it (scenario updates).
+// that the disk was given before it.
 func (p *pacer) over(ctx context.Context, out io.Writer) io.Writer {
 	return writerFunc(func(b []byte) (int, error) {
 		started := time.Now()

@@ -1,4 +1,4 @@
-// Package issuer is a minimal OpenID provider on loopback, for tests and benchmarks that need many
+// Package issuer is a minimal OpenID provider on loopback, for tests that need many
 // tokens or invalid ones.
 package issuer
 

@@ -16,13 +16,6 @@ func counted(key string, n byte) uint64 {
 	return pair(r)
 }
 
-// inEntry is counted for an entry of the key's map.
-func inEntry(key string, entry, n byte) uint64 {
-	r := feed.Record("out", []byte(key), 0)
-	r.Value[8], r.Value[15] = entry, n
-	return pair(r)
-}
-
 func TestExactFindsWhatIsLostOrDoubled(t *testing.T) {
 	const a, b = "k00000001", "k00000002"
 	for name, c := range map[string]struct {
@@ -35,7 +28,6 @@ func TestExactFindsWhatIsLostOrDoubled(t *testing.T) {
 		"from the middle":   {[]uint64{counted(a, 2), counted(a, 3)}, false, ""},
 		"middle lost":       {[]uint64{counted(a, 1), counted(a, 4), counted(b, 1)}, true, "lost 2, doubled 0"},
 		"doubled":           {[]uint64{counted(a, 1), counted(a, 1), counted(a, 2)}, true, "lost 0, doubled 1"},
-		"entries of a map":  {[]uint64{inEntry(a, 1, 1), inEntry(a, 2, 1), inEntry(a, 1, 3)}, true, "lost 1, doubled 0"},
 		"never counted":     {[]uint64{counted(a, 0)}, true, "without a count"},
 		"key is no number":  {[]uint64{counted("kx", 1)}, true, "without a count"},
 		"nothing came back": {nil, true, ""},
@@ -48,7 +40,7 @@ func TestExactFindsWhatIsLostOrDoubled(t *testing.T) {
 }
 
 func TestScheduleFindsTheRecordOfATime(t *testing.T) {
-	s := schedule{start: 1_700_000_000_123_456_789, total: 100_000, rate: latencyRate}
+	s := schedule{start: 1_700_000_000_123_456_789, total: 100_000, rate: 10_000}
 	for _, i := range []int64{0, 1, 2, 3, 49_999, 99_999} {
 		if got := s.index(s.of(i)); got != i {
 			t.Errorf("index(of(%d)) = %d", i, got)
@@ -69,18 +61,6 @@ func TestQuantileOfNothingIsNoNumber(t *testing.T) {
 	some := timing{millis: []float64{1, 2, 3, 4}}
 	if p50, p100 := some.quantile(0.5), some.quantile(1); p50 != 3 || p100 != 4 {
 		t.Errorf("p50 %v, max %v", p50, p100)
-	}
-}
-
-func TestCalmSecondsAreThoseInWhichOthersTookNothing(t *testing.T) {
-	found := &timing{}
-	for second, millis := range []float64{10, 20, 30, 40, 50} {
-		found.add(time.Duration(second)*time.Second+time.Millisecond, millis)
-		found.add(time.Duration(second)*time.Second+time.Millisecond, millis+1)
-	}
-	c := others{shares: []float64{0.5, 7, 0, 2, 0, 0}} // the second behind one that others took has its queues
-	if got, n := c.calm(found.seconds); n != 3 || !slices.Equal(got.millis, []float64{10, 11, 40, 41, 50, 51}) {
-		t.Errorf("%d seconds with %v", n, got.millis)
 	}
 }
 
@@ -109,8 +89,8 @@ func TestAScenarioTakesThePlaceOfItsEarlierFigures(t *testing.T) {
 		}
 		return all
 	}
-	got := merge(of("old", "latency", "gone", "engine", "http"), of("new", "start", "latency"))
-	want := slices.Concat(of("old", "engine"), of("new", "latency"), of("old", "http"), of("new", "start"))
+	got := merge(of("old", "stores", "gone", "throughput", "idle"), of("new", "start", "stores"))
+	want := slices.Concat(of("old", "throughput"), of("new", "stores"), of("old", "idle"), of("new", "start"))
 	if len(got) != len(want) || !slices.EqualFunc(got, want, func(a, b chapter) bool { return a.Scenario == b.Scenario && a.Date == b.Date }) {
 		t.Errorf("%v, want %v", got, want)
 	}

@@ -189,7 +189,7 @@ func (b *bench) failovers(ctx context.Context, j job, has roles, kind string) (_
 	if err := b.deploy(ctx, leads, j); err != nil {
 		return nil, err
 	}
-	d := b.usual()
+	d := demand{rate: failoverRate, warm: 10 * time.Second, measured: 2 * failovers * betweenFailovers, next: uniform(b.keys)}
 	var pairs []uint64
 	if b.large {
 		if pairs, err = b.fill(ctx, leads, k, j, b.held, keyDigits); err != nil {
@@ -201,7 +201,6 @@ func (b *bench) failovers(ctx context.Context, j job, has roles, kind string) (_
 	if err != nil {
 		return nil, err
 	}
-	d.rate, d.warm, d.measured, d.prompt = failoverRate, 10*time.Second, 2*failovers*betweenFailovers, true
 	var killed []time.Time
 	found, err := newLoad(d, leads, k, j.in(), j.out()).run(ctx, func(ctx context.Context, _ *load) error {
 		killed, err = c.killInTurn(ctx, kind)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -22,7 +21,7 @@ func (b *bench) idle(ctx context.Context) error {
 		return err
 	}
 	defer b.end(s)
-	many, err := b.crowd(ctx, s, s.PID(), idleJob, "")
+	many, err := b.crowd(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -67,82 +66,26 @@ func (b *bench) callEach(ctx context.Context, s *binary.Server) (*timing, error)
 	return answers, nil
 }
 
-// idleCluster measures what idle jobs cost a TaskManager that is a process of its own.
-func (b *bench) idleCluster(ctx context.Context) (err error) {
-	c, err := b.cluster(ctx, "idle-cluster", roles{jobManagers: 1, taskManagers: 1, slots: b.jobs})
-	defer func() { err = errors.Join(err, c.kill()) }()
-	if err != nil {
-		return err
-	}
-	leads, err := c.leader(ctx)
-	if err != nil {
-		return err
-	}
-	const where = " in a TaskManager"
-	if _, err := b.crowd(ctx, leads, c.tasks[0].PID(), idleJob, where); err != nil {
-		return err
-	}
-	answers, err := b.callEach(ctx, c.tasks[0])
-	if err != nil {
-		return err
-	}
-	b.add("idle: first call of a job"+where+" to its answer, p99", answers.quantile(0.99), "ms", "<= 20")
-	return nil
-}
-
-const withTopics = " with topics"
-
-// idleKafka measures what jobs cost that read a topic and write to one exactly once, when no record comes.
-func (b *bench) idleKafka(ctx context.Context) error {
-	s, err := b.server(ctx, "idle-kafka", fmt.Sprintf("WEIR_SLOTS=%d", b.jobs))
-	if err != nil {
-		return err
-	}
-	defer b.end(s)
-	k, err := dial(b.kafka)
-	if err != nil {
-		return err
-	}
-	defer k.Close()
-	idler := func(i int) job {
-		return job{name: fmt.Sprintf("idle-kafka-%d", i), parallelism: 1, interval: "auto", delivery: "exactly-once", kafka: true}
-	}
-	for i := range b.jobs {
-		if err := errors.Join(k.recreate(ctx, idler(i).in()), k.recreate(ctx, idler(i).out())); err != nil {
-			return err
-		}
-	}
-	_, err = b.crowd(ctx, s, s.PID(), idler, withTopics)
-	return err
-}
-
 // crowd deploys b.jobs that rest, and says what one and what all of them take in a process.
-func (b *bench) crowd(ctx context.Context, s *binary.Server, pid int, idler func(i int) job, kind string) (many machine.Usage, err error) {
+func (b *bench) crowd(ctx context.Context, s *binary.Server) (many machine.Usage, err error) {
 	if b.jobs < 2 {
 		return many, fmt.Errorf("-jobs %d: what a further job costs takes two or more", b.jobs)
 	}
-	one, all, memory := "<= 0.1", idleTarget(b.jobs), "<= 30"
-	if kind != "" { // these goals are stated for a server whose jobs have no Kafka
-		one, memory = "", ""
-	}
-	if kind == withTopics {
-		all = ""
-	}
 	var first machine.Usage
 	for i := range b.jobs {
-		if err := b.deploy(ctx, s, idler(i)); err != nil {
+		if err := b.deploy(ctx, s, idleJob(i)); err != nil {
 			return many, err
 		}
 		if i == 0 {
-			if first, err = b.resting(ctx, pid, "1 job"+kind, one, memory); err != nil {
+			if first, err = b.resting(ctx, s.PID(), "1 job", "<= 0.1", "<= 30"); err != nil {
 				return many, err
 			}
 		}
 	}
-	if many, err = b.resting(ctx, pid, fmt.Sprintf("%d jobs%s", b.jobs, kind), all, ""); err != nil {
+	if many, err = b.resting(ctx, s.PID(), fmt.Sprintf("%d jobs", b.jobs), idleTarget(b.jobs), ""); err != nil {
 		return many, err
 	}
-	b.add("idle: memory per further job"+kind, (many.Resident-first.Resident)/1e6/float64(b.jobs-1), "MB", "<= 0.3")
+	b.add("idle: memory per further job", (many.Resident-first.Resident)/1e6/float64(b.jobs-1), "MB", "<= 0.3")
 	return many, nil
 }
 

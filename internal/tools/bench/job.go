@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/binary"
+	"github.com/weir-run/weir/internal/tools/bench/calls"
 	"github.com/weir-run/weir/internal/tools/bench/machine"
 )
 
@@ -22,18 +23,15 @@ type job struct {
 	kafka       bool     // gives the records of topic <name>-in to a function that writes to topic <name>-out
 	function    string   // that function, in namespace bench; empty is count
 	source      string   // a topic in place of <name>-in, which several jobs read
-	functions   int      // so many of them, <function> and <function>-1 and on, each with a topic of its own; 0 is one
 	guest       string   // file of the module in the work directory; empty is that of the Go SDK
 	backend     string   // of its state; empty is memory
-	sleeps      bool     // scales to zero
-	http        string   // the http section, as a flow mapping
 	env         []string // of its server
 }
 
 // The modules of the benchmarks, as prepare leaves them in the work directory.
 const (
 	goGuest = "guest.wasm" // the functions of the Go SDK
-	cGuest  = "count.wasm" // bench/count, bench/pass and bench/hoard, in C and without an SDK
+	cGuest  = "count.wasm" // bench/count in C and without an SDK
 )
 
 // document is the job's module.yaml.
@@ -49,12 +47,6 @@ spec:
 kind: weir.v1/module
 spec: {file: guest.wasm}
 `, j.name, j.parallelism, j.interval, cmp.Or(j.backend, functions.MemoryState))
-	if j.sleeps {
-		text = strings.Replace(text, "spec:\n", "spec:\n  autoscale: {min: 0, max: 1, idleAfter: 2s}\n", 1)
-	}
-	if j.http != "" {
-		text = strings.Replace(text, "spec:\n", "spec:\n  http: "+j.http+"\n", 1)
-	}
 	if j.kafka {
 		text += fmt.Sprintf(`---
 kind: io.statefun.kafka.v1/ingress
@@ -62,34 +54,13 @@ spec:
   id: bench/in
   address: embedded
   consumerGroupId: %[1]s
-  topics: [%[3]s]
+  topics: [{topic: %[3]s, valueType: bench/record, targets: [bench/%[4]s]}]
 ---
 kind: io.statefun.kafka.v1/egress
 spec: {id: out, address: embedded, deliverySemantic: {type: %[2]s}, topic: %[1]s-out, topics: [%[1]s-out], compression: none}
-`, j.name, j.delivery, strings.Join(j.routes(), ", "))
+`, j.name, j.delivery, j.in(), cmp.Or(j.function, "count"))
 	}
 	return text
-}
-
-// routes are the topics that the job reads, each with the function that gets its records.
-func (j job) routes() []string {
-	var routes []string
-	for i := range max(1, j.functions) {
-		function := numbered(cmp.Or(j.function, "count"), i)
-		routes = append(routes, fmt.Sprintf("{topic: %s, valueType: bench/record, targets: [bench/%s]}", j.topic(i), function))
-	}
-	return routes
-}
-
-// topic is what function i reads.
-func (j job) topic(i int) string { return numbered(j.in(), i) }
-
-// numbered is the name of number i of many; the first has none.
-func numbered(name string, i int) string {
-	if i == 0 {
-		return name
-	}
-	return fmt.Sprintf("%s-%d", name, i)
 }
 
 func (j job) in() string  { return cmp.Or(j.source, j.name+"-in") }
@@ -147,4 +118,13 @@ func (b *bench) end(s *binary.Server) {
 	if err := s.Stop(); err != nil {
 		b.log.Warn("server did not stop", "err", err)
 	}
+}
+
+// post sends one request and wants a good answer.
+func post(ctx context.Context, client *http.Client, url, body string) error {
+	_, err := calls.Post(ctx, client, url, body)
+	if err != nil {
+		return fmt.Errorf("invoke: %w", err)
+	}
+	return nil
 }

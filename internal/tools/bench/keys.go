@@ -6,13 +6,6 @@ import (
 	"math/rand/v2"
 )
 
-const (
-	// zipfExponent is a skew as word counts and page views have it: with a million keys the first takes an eighth of the load.
-	zipfExponent = 1.1
-	// hotPart is how many of ten records go to the hot key.
-	hotPart = 9
-)
-
 // Every source of keys gives the same ones in every run.
 
 // uniform draws from n keys.
@@ -21,26 +14,6 @@ func uniform(n int64) func() []byte {
 	return func() []byte {
 		k, _ := bits.Mul64(random.Uint64(), uint64(n))
 		return name(k)
-	}
-}
-
-// zipf draws from n keys, the lower ones more often.
-func zipf(n int64) func() []byte {
-	random := rand.NewZipf(rand.New(rand.NewPCG(1, 2)), zipfExponent, 1, uint64(n-1))
-	return func() []byte { return name(random.Uint64()) }
-}
-
-// same gives one key.
-func same() []byte { return name(0) }
-
-// hot gives key 0 hotPart times of ten, and else one of the n-1 others.
-func hot(n int64) func() []byte {
-	random := rand.New(rand.NewPCG(1, 2))
-	return func() []byte {
-		if random.IntN(10) < hotPart {
-			return same()
-		}
-		return name(1 + random.Uint64N(uint64(n-1)))
 	}
 }
 

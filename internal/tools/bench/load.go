@@ -13,20 +13,10 @@ import (
 
 // demand says what a scheduled load is.
 type demand struct {
-	rate     int64                 // records per second
-	warm     time.Duration         // of load ahead of what is timed
-	measured time.Duration         // of load that is
-	next     func() []byte         // the next record's key
-	counts   func(key []byte) bool // whose latency is timed; nil is every key's
-	prompt   bool                  // the generator sends each record at once, and gathers none
-}
-
-// gathers is how long the generator waits for further records before it sends.
-func (d demand) gathers() time.Duration {
-	if d.prompt {
-		return 0
-	}
-	return feed.Linger
+	rate     int64         // records per second
+	warm     time.Duration // of load ahead of what is timed
+	measured time.Duration // of load that is
+	next     func() []byte // the next record's key
 }
 
 // load is a scheduled run: one goroutine sends, one receives, and at half of what is measured something may happen to the server.
@@ -58,13 +48,8 @@ func (l *load) run(ctx context.Context, meanwhile func(context.Context, *load) e
 	ctx, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	var found *timing
-	var meter others
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return l.send(ctx) })
-	group.Go(func() error {
-		meter.follow(ctx, time.Unix(0, l.schedule.start).Add(l.warm), l.measured)
-		return nil
-	})
 	group.Go(func() (err error) {
 		found, err = l.receive(ctx, consumer)
 		return err
@@ -78,7 +63,6 @@ func (l *load) run(ctx context.Context, meanwhile func(context.Context, *load) e
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	found.others = meter
 	return found, nil
 }
 
@@ -104,7 +88,7 @@ func (l *load) send(ctx context.Context) error {
 func (l *load) sendBulk(ctx context.Context) error {
 	bulk, err := l.topics.Bulk(ctx, l.in)
 	for i := int64(0); i < l.schedule.total && err == nil; {
-		pause(ctx, time.Until(time.Unix(0, l.schedule.of(i)).Add(l.gathers())))
+		pause(ctx, time.Until(time.Unix(0, l.schedule.of(i)).Add(feed.Linger)))
 		for now, room := time.Now().UnixNano(), true; room && i < l.schedule.total && l.schedule.of(i) <= now; i++ {
 			room = bulk.Add(l.next(), l.schedule.of(i))
 		}

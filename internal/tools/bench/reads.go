@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -24,26 +22,8 @@ const (
 )
 
 // reads asks for the state of single keys over HTTP while the job drains a full topic, and shares its cores with the broker.
-func (b *bench) reads(ctx context.Context) error { return b.readBeside(ctx, "full load") }
-
-// readsFirst is reads with a broker that has only the time which weir and the client leave: as near as one machine comes to a broker on another.
-func (b *bench) readsFirst(ctx context.Context) error {
-	if b.broker == nil {
-		return errors.New("the broker has to be one of this run: leave out -kafka")
-	}
-	if out, err := exec.CommandContext(ctx, "chrt", "--idle", "--all-tasks", "--pid", "0", strconv.Itoa(b.broker.PID())).CombinedOutput(); err != nil {
-		return fmt.Errorf("have the broker come last: %w: %s", err, out)
-	}
-	err := b.readBeside(ctx, "full load, whose broker comes last")
-	if err := errors.Join(err, b.broker.Stop()); err != nil {
-		return err
-	}
-	return b.broker.Restart(ctx) // only root may give a process its rank back
-}
-
-// readBeside takes the figures of reads beside a load of that name. In the runs without reads another server is asked whether it lives: that is what
-// waiting for a processor takes.
-func (b *bench) readBeside(ctx context.Context, load string) error {
+// The runs without reads poll an idle server's /healthz, which shows the wait for a processor.
+func (b *bench) reads(ctx context.Context) error {
 	const source = "reads-in"
 	k, err := b.filled(ctx, source, uniform(b.keys))
 	if err != nil {
@@ -87,12 +67,12 @@ func (b *bench) readBeside(ctx context.Context, load string) error {
 		}
 		slices.Sort(took[i].millis)
 		if i == 0 {
-			name := "reads: /healthz of another server, which has nothing to do, beside " + load + ", "
+			name := "reads: /healthz of another server, which has nothing to do, beside full load, "
 			b.add(name+"p50", took[i].quantile(0.5), "ms", "")
 			b.add(name+"p99", took[i].quantile(0.99), "ms", "")
 			continue
 		}
-		name := "reads: " + kind.name + " reads of one key beside " + load + ", "
+		name := "reads: " + kind.name + " reads of one key beside full load, "
 		b.add(name+"p50", took[i].quantile(0.5), "ms", "")
 		b.add(name+"p99", took[i].quantile(0.99), "ms", kind.target)
 		b.add(name+"throughput of the load against that without reads", perCPU[i][readRuns/2]/perCPU[0][readRuns/2], "", ">= 0.98")

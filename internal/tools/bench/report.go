@@ -69,8 +69,7 @@ func (b *bench) chapter(scenario string, figures []result) chapter {
 	return chapter{
 		Scenario: scenario, Date: time.Now().UTC().Format(time.DateOnly),
 		Versions: b.versions(), Machine: page.Machine(),
-		Load: fmt.Sprintf("%d records of %d bytes, %d keys; latency %d s behind a warm-up of %v, the generator lingers %v",
-			b.records, feed.ValueBytes, b.keys, b.seconds, warmUp, feed.Linger),
+		Load:    fmt.Sprintf("%d records of %d bytes, %d keys", b.records, feed.ValueBytes, b.keys),
 		Figures: figures,
 	}
 }

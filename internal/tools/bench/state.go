@@ -48,22 +48,26 @@ type holding struct {
 
 // paced is what epochs took at one rate. Times are in ms.
 type paced struct {
-	updates float64 // made per second
-	pause   float64 // of a task at a seal, 99th percentile
-	epoch   float64 // trigger to commit, 99th percentile
-	epochs  float64 // committed per second
+	pause  float64 // of a task at a seal, 99th percentile
+	epoch  float64 // trigger to commit, 99th percentile
+	epochs float64 // committed per second
 }
 
 // between tells what epochs took from one look at a server to the next.
 func between(before, after series, took time.Duration) paced {
 	return paced{
-		updates: (after.sum(recordsTaken) - before.sum(recordsTaken)) / took.Seconds(), epochs: (after.sum(completed) - before.sum(completed)) / took.Seconds(),
-		pause: 1e3 * quantile(0.99, before, after, epochPhases, `phase="seal"`), epoch: 1e3 * quantile(0.99, before, after, epochPhases, `phase="total"`),
+		epochs: (after.sum(completed) - before.sum(completed)) / took.Seconds(),
+		pause:  1e3 * quantile(0.99, before, after, epochPhases, `phase="seal"`), epoch: 1e3 * quantile(0.99, before, after, epochPhases, `phase="total"`),
 	}
 }
 
 // target is a goal that is stated for stateGoalKeys.
-func (h *holding) target(goal string) string { return goalIf(h.keys >= stateGoalKeys, goal) }
+func (h *holding) target(goal string) string {
+	if h.keys < stateGoalKeys {
+		return ""
+	}
+	return goal
+}
 
 func (h *holding) show(b *bench) {
 	name := fmt.Sprintf("state: %d keys of %d bytes: ", h.keys, userBytes)
@@ -144,8 +148,6 @@ const (
 	keyDigits = 8
 	// epochPhases is the histogram of how long epochs take.
 	epochPhases = "weir_checkpoint_duration_seconds"
-	// recordsTaken counts what tasks have taken from their ingresses.
-	recordsTaken = "weir_task_numRecordsIn_total"
 )
 
 // grow deploys the job and gives it one record of each key. It returns by how many bytes the process grew, and what the job

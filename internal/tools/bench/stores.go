@@ -82,17 +82,3 @@ func (b *bench) holding(keys int64) *bench {
 func (b *bench) littleMemory() []string {
 	return []string{fmt.Sprintf("WEIR_STATE_MEMORY=%dKiB", b.held*userBytes/heldShare>>10)}
 }
-
-// resume is the scenario state with most of that on disk: what images cost a task, and what they spare a recovery.
-func (b *bench) resume(ctx context.Context) error {
-	j := keeper("resume")
-	j.backend, j.env = functions.DiskState, b.littleMemory()
-	h, err := b.hold(ctx, j)
-	if err != nil {
-		return err
-	}
-	name := fmt.Sprintf("resume: %d keys of %d bytes on disk, memory for a tenth, %d updates/s: ", h.keys, userBytes, b.rate)
-	b.add(name+"pause of a task, p99", h.pause, "ms", "")
-	b.add(name+"process start after kill -9 to the first output", h.start, "ms", h.target("<= 2000"))
-	return nil
-}

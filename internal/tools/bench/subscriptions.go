@@ -21,6 +21,8 @@ import (
 )
 
 const (
+	// invokeKeys spreads requests over all key groups.
+	invokeKeys        = 10_000
 	idleSubscriptions = 10_000
 	// A round of either load takes about 150 ms, so that both servers see the same drift of the machine.
 	idleRoundTime     = 150 * time.Millisecond

@@ -16,6 +16,8 @@ const (
 	steadyTo   = 0.95
 	// stall is how long output may stand still before a run is given up.
 	stall = 60 * time.Second
+	// look is the interval between two samples of a run's progress.
+	look = 50 * time.Millisecond
 	// completed counts the epochs of a job that were committed.
 	completed = "weir_checkpoint_numberOfCompletedCheckpoints_total"
 )
@@ -58,7 +60,6 @@ func (b *bench) throughput(ctx context.Context) error {
 type drained struct {
 	perCPU    float64 // records per CPU-second of weir
 	perSecond float64 // records
-	epochs    float64 // committed per second, over the whole run
 	resident  float64 // bytes, at the end
 }
 
@@ -111,15 +112,7 @@ func (b *bench) drainBeside(ctx context.Context, k *topics, j job, beside func(c
 
 // timeDrain measures until progress has reached b.records.
 func (b *bench) timeDrain(ctx context.Context, s *binary.Server, progress func(context.Context) (int64, error)) (drained, error) {
-	before, err := scrape(ctx, s)
-	if err != nil {
-		return drained{}, err
-	}
 	points, err := watch(ctx, s.PID(), b.records, progress)
-	if err != nil {
-		return drained{}, err
-	}
-	after, err := scrape(ctx, s)
 	if err != nil {
 		return drained{}, err
 	}
@@ -132,7 +125,6 @@ func (b *bench) timeDrain(ctx context.Context, s *binary.Server, progress func(c
 	return drained{
 		perCPU:    records / (to.cpu - from.cpu),
 		perSecond: records / to.at.Sub(from.at).Seconds(),
-		epochs:    (after.sum(completed) - before.sum(completed)) / points[len(points)-1].at.Sub(points[0].at).Seconds(),
 		resident:  end.Resident,
 	}, nil
 }

@@ -20,7 +20,7 @@ const (
 	settle = 50 * time.Millisecond
 	// settleTries times settle is longer than a broker takes to delete a topic.
 	settleTries = 400
-	// partitionBytes of a fetch let a consumer get as much of one partition as the library's MiB does of all together: else it is the consumer that falls behind a hot key.
+	// partitionBytes raises the library's fetch limit of 1 MiB, so that the consumer keeps up.
 	partitionBytes = feed.Partitions << 20
 )
 
@@ -36,15 +36,11 @@ func dialWith(address string, linger time.Duration) (*topics, error) {
 
 // recreate makes an empty topic with the usual partitions.
 func (t *topics) recreate(ctx context.Context, topic string) error {
-	return t.recreateWith(ctx, topic, feed.Partitions)
-}
-
-func (t *topics) recreateWith(ctx context.Context, topic string, partitions int32) error {
 	if _, err := t.Admin.DeleteTopics(ctx, topic); err != nil {
 		return fmt.Errorf("delete topic %s: %w", topic, err)
 	}
 	for range settleTries {
-		if err := t.CreateWith(ctx, topic, partitions); !errors.Is(err, kerr.TopicAlreadyExists) {
+		if err := t.Create(ctx, topic); !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err
 		}
 		pause(ctx, settle) // its deletion is under way
@@ -118,14 +114,13 @@ func (t *topics) read(ctx context.Context, topic string, n int64) ([]uint64, err
 	return seen, nil
 }
 
-// pair packs key and count, so that sorting brings the counts of a key together. The first byte of a count tells the entries of a map apart, whose keys are
-// below 2^24.
+// pair packs key and count, so that sorting brings the counts of a key together.
 func pair(r *kgo.Record) uint64 {
 	key, err := strconv.ParseUint(string(r.Key[1:]), 10, 32)
 	if err != nil || len(r.Value) < 16 {
 		return 0 // key 0 with count 0, which exact refuses
 	}
-	return key<<32 | binary.BigEndian.Uint64(r.Value[8:])&0xFF000000_FFFFFFFF
+	return key<<32 | binary.BigEndian.Uint64(r.Value[8:])&0xFFFFFFFF
 }
 
 // exact checks packed pairs; fromOne says that each key's first count must be 1.

@@ -55,13 +55,8 @@ func (k *Kafka) Close() { k.Client.Close() }
 
 // Create makes an empty topic with the usual partitions, and waits until every one has a leader.
 func (k *Kafka) Create(ctx context.Context, topic string) error {
-	return k.CreateWith(ctx, topic, Partitions)
-}
-
-// CreateWith is Create with another number of partitions.
-func (k *Kafka) CreateWith(ctx context.Context, topic string, partitions int32) error {
 	forever := "-1"
-	made, err := k.Admin.CreateTopic(ctx, partitions, 1, map[string]*string{"retention.ms": &forever}, topic)
+	made, err := k.Admin.CreateTopic(ctx, Partitions, 1, map[string]*string{"retention.ms": &forever}, topic)
 	if err == nil {
 		err = made.Err
 	}
@@ -70,7 +65,7 @@ func (k *Kafka) CreateWith(ctx context.Context, topic string, partitions int32) 
 	}
 	for range settleTries {
 		ends, err := k.Admin.ListEndOffsets(ctx, topic)
-		if err == nil && ends.Error() == nil && len(ends[topic]) == int(partitions) {
+		if err == nil && ends.Error() == nil && len(ends[topic]) == Partitions {
 			return nil
 		}
 		select {

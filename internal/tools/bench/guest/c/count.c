@@ -1,6 +1,6 @@
-/* The functions bench/count and bench/pass of ../main.go without an SDK or a library: the layout of package abi, written by hand. It shows what
- * the engine does when the guest costs next to nothing, and that the layout needs no Go. And bench/hoard, which is bench/tally with
- * the state of bench/keep, all of which each record replaces.
+/* The function bench/count of ../main.go without an SDK or a library. It shows what the engine costs
+ * with a minimal guest, and that the layout of package abi needs no Go. Two more functions are
+ * examples: bench/pass sends messages, and bench/hoard keeps bytes in its state.
  *
  *   make guests      compiles it to count.wasm, which is committed: clang is not needed to test.
  */

@@ -34,20 +34,3 @@ func (c *crash) output(found *timing) (time.Time, error) {
 	}
 	return c.killed.Add(took), nil
 }
-
-// recovery kills the server under load and starts it again at once.
-func (b *bench) recovery(ctx context.Context) error {
-	var c crash
-	j := job{name: "recovery", parallelism: 2, interval: "auto", delivery: "exactly-once", kafka: true}
-	found, err := b.timed(ctx, j, b.usual(), c.strike)
-	if err != nil {
-		return err
-	}
-	first, err := c.output(found)
-	if err != nil {
-		return err
-	}
-	b.add("recovery: kill -9 to the first committed record of later input, 10 k records/s", first.Sub(c.killed).Seconds()*1e3, "ms", "<= 700")
-	b.add("recovery: kill -9 to ready", c.ready.Sub(c.killed).Seconds()*1e3, "ms", "")
-	return nil
-}
