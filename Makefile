@@ -215,7 +215,7 @@ bench-large: build ## a gigabyte of state; takes minutes
 	go run ./internal/tools/bench -weir bin/weir -large $(BENCHFLAGS)
 
 .PHONY: bench-peers
-bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate; PEERFLAGS='-json all' runs only the JSON workloads; PEERFLAGS='-only flink -records 2000000 -write=false'
+bench-peers: build ## the same counter on Weir, Flink, StateFun and Restate; PEERFLAGS='-json all' runs only the JSON workloads; PEERFLAGS='-only flink -records 2000000 -write=false'
 	go run ./internal/tools/bench/peers -weir bin/weir $(PEERFLAGS)
 
 .PHONY: release

@@ -19,12 +19,12 @@ func TestChosenRunsAlwaysHaveWeirBesideThem(t *testing.T) {
 		want           string
 	}{
 		{"", "", "weir exactly-once auto, weir, guest in C exactly-once auto, flink exactly-once 1000, flink exactly-once 100, " +
-			"weir, state on disk exactly-once auto, flink-rocksdb exactly-once 1000, kstreams exactly-once 100, statefun exactly-once 1000, statefun exactly-once 100, weir exactly-once auto, weir at-least-once auto, weir, guest in C at-least-once auto, flink at-least-once 1000, kstreams at-least-once 1000, statefun at-least-once 1000, weir at-least-once auto"},
-		{"kstreams", "", "weir exactly-once auto, weir, guest in C exactly-once auto, kstreams exactly-once 100, weir exactly-once auto, weir at-least-once auto, weir, guest in C at-least-once auto, kstreams at-least-once 1000, weir at-least-once auto"},
+			"weir, state on disk exactly-once auto, flink-rocksdb exactly-once 1000, statefun exactly-once 1000, statefun exactly-once 100, weir exactly-once auto, weir at-least-once auto, weir, guest in C at-least-once auto, flink at-least-once 1000, statefun at-least-once 1000, weir at-least-once auto"},
+		{"statefun", "", "weir exactly-once auto, weir, guest in C exactly-once auto, statefun exactly-once 1000, statefun exactly-once 100, weir exactly-once auto, weir at-least-once auto, weir, guest in C at-least-once auto, statefun at-least-once 1000, weir at-least-once auto"},
 		{"flink-rocksdb", exactlyOnce, "weir exactly-once auto, weir, guest in C exactly-once auto, weir, state on disk exactly-once auto, flink-rocksdb exactly-once 1000, weir exactly-once auto"},
-		{"flink,kstreams", atLeastOnce, "weir at-least-once auto, weir, guest in C at-least-once auto, flink at-least-once 1000, kstreams at-least-once 1000, weir at-least-once auto"},
+		{"flink,statefun", atLeastOnce, "weir at-least-once auto, weir, guest in C at-least-once auto, flink at-least-once 1000, statefun at-least-once 1000, weir at-least-once auto"},
 		{"", exactlyOnce, "weir exactly-once auto, weir, guest in C exactly-once auto, flink exactly-once 1000, flink exactly-once 100, " +
-			"weir, state on disk exactly-once auto, flink-rocksdb exactly-once 1000, kstreams exactly-once 100, statefun exactly-once 1000, statefun exactly-once 100, weir exactly-once auto"},
+			"weir, state on disk exactly-once auto, flink-rocksdb exactly-once 1000, statefun exactly-once 1000, statefun exactly-once 100, weir exactly-once auto"},
 	} {
 		chosen, err := choose(c.only, c.delivery)
 		var got []string
@@ -118,7 +118,7 @@ func TestFiguresShowRatiosAgainstTheMeanOfWeirWithTheSameGuarantee(t *testing.T)
 		{entry: weir, Version: "1", Throughput: &throughput{PerCPUSecond: 500, PerSecond: 400, Commits: 9, Checked: 200}, Latency: &latency{P50: 8, P99: 15, Checked: 7}},
 		{entry: entry{System: weirCName, Delivery: exactlyOnce, Interval: auto}, Version: "1", Throughput: &throughput{PerCPUSecond: 800, PerSecond: 900, Commits: 9, Checked: 200}},
 		{entry: flink, Version: "2", Throughput: &throughput{PerCPUSecond: 200, PerSecond: 1000, Commits: 8, Checked: 200}, Latency: &latency{P50: 150, P99: 300, Checked: 7}},
-		{entry: entry{System: "kstreams", Delivery: exactlyOnce, Interval: "100", Timed: true}, Failed: "fetch:\n no network"},
+		{entry: entry{System: "statefun", Delivery: exactlyOnce, Interval: "100", Timed: true}, Failed: "fetch:\n no network"},
 		{entry: weir, Version: "1", Throughput: &throughput{PerCPUSecond: 700, PerSecond: 600, Commits: 9, Checked: 200}, Latency: &latency{P50: 12, P99: 25, Checked: 7}},
 		{entry: entry{System: "flink", Delivery: atLeastOnce, Interval: "1000"}, Version: "2", Throughput: &throughput{PerCPUSecond: 300, PerSecond: 2000, Commits: 7, Checked: 200}},
 	}}
@@ -128,8 +128,8 @@ func TestFiguresShowRatiosAgainstTheMeanOfWeirWithTheSameGuarantee(t *testing.T)
 		"| flink 2 | exactly-once | 100 ms | 200 | 3.00 | 4.00 | 1000 | 0.50 | 0 | 0 | 0 | 0 | 8 | 200 | 0, 0 |\n",
 		"| flink 2 | at-least-once | 1000 ms | 300 |  |  | 2000 |  | 0 | 0 | 0 | 0 | 7 | 200 | 0, 0 |\n", // Weir has no such row here
 		"| flink 2 | exactly-once | 100 ms | 150 | 15.00 | 300 | 15.00 | 0 | 0 | 0 | 0 | 7 | 0, 0 |\n",
-		"| kstreams | exactly-once | 100 ms | failed |",
-		"\nkstreams, exactly-once, 100 ms: fetch: no network\n",
+		"| statefun | exactly-once | 100 ms | failed |",
+		"\nstatefun, exactly-once, 100 ms: fetch: no network\n",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in\n%s", want, got)
