@@ -2,19 +2,16 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/weir-run/weir/internal/testenv/binary"
 	"github.com/weir-run/weir/internal/testenv/etcdserver"
-	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/tools/bench/machine"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -30,96 +27,10 @@ const (
 	etcdMembers = 3
 )
 
-// spares are processes of which one may die at any time: a job of three tasks needs two TaskManagers, and there is room for it on those
-// that are left.
-var spares = roles{jobManagers: 2, taskManagers: 3, slots: 2}
-
-// roles are how many processes a cluster has.
-type roles struct {
-	jobManagers, taskManagers, slots int
-	election                         string // file, kafka or etcd; empty is file
-}
-
-type cluster struct {
-	jobs, tasks []*binary.Server
-	etcd        *etcdserver.Cluster // nil where it chooses nobody
-}
-
-func (b *bench) cluster(ctx context.Context, name string, has roles) (*cluster, error) {
-	c := &cluster{}
-	log, err := os.Create(filepath.Join(b.dir, name+".log"))
-	if err != nil {
-		return c, fmt.Errorf("open log: %w", err)
-	}
-	addresses, err := loopback.Free(has.jobManagers)
-	if err != nil {
-		return c, err
-	}
-	shared := filepath.Join(b.dir, name+".shared")
-	start := func(process, up string, verb ...string) (*binary.Server, error) {
-		return binary.Start(ctx, binary.Config{
-			Path: b.weir, Data: b.data(name + "-" + process), Kafka: b.kafka, Log: log, Up: up,
-			Env: []string{"WEIR_JOIN_TOKEN=" + token}, Verb: append(verb, "--checkpoint-storage", shared),
-		})
-	}
-	election := has.election
-	switch election {
-	case "", "file":
-		election = "file:" + filepath.Join(b.dir, name+".lock")
-	case "etcd":
-		dir := filepath.Join(b.dir, name+".etcd")
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return c, err
-		}
-		if c.etcd, err = etcdserver.Start(ctx, dir, etcdMembers, nil); err != nil {
-			return c, err
-		}
-		election = "etcd://" + strings.Join(c.etcd.Addresses(), ",")
-	}
-	for i, address := range addresses {
-		jm, err := start(fmt.Sprint("jm", i), "/healthz", "jobmanager", "--rpc", address, "--high-availability", election)
-		if err != nil {
-			return c, err
-		}
-		c.jobs = append(c.jobs, jm)
-	}
-	for i := range has.taskManagers {
-		process := fmt.Sprint("tm", i)
-		tm, err := start(process, "", "taskmanager", "--name", process, "--jobmanager", strings.Join(addresses, ","), "--slots", strconv.Itoa(has.slots))
-		if err != nil {
-			return c, err
-		}
-		c.tasks = append(c.tasks, tm)
-	}
-	return c, nil
-}
-
-// token is the secret of the clusters of this process.
-var token = rand.Text()
-
-// kill ends every process.
-func (c *cluster) kill() error {
-	var errs []error
-	for _, s := range slices.Concat(c.jobs, c.tasks) {
-		errs = append(errs, s.Kill())
-	}
-	if c.etcd != nil {
-		errs = append(errs, c.etcd.Stop())
-	}
-	return errors.Join(errs...)
-}
-
-// leader is the JobManager that leads, once one does.
-func (c *cluster) leader(ctx context.Context) (*binary.Server, error) {
-	for ctx.Err() == nil {
-		for _, jm := range c.jobs {
-			if jm.Get(ctx, "/readyz", nil) == nil {
-				return jm, nil
-			}
-		}
-		pause(ctx, tick)
-	}
-	return nil, ctx.Err()
+// startCluster starts a cluster with the size and election in config.
+func (b *bench) startCluster(ctx context.Context, name string, config binary.ClusterConfig) (*binary.Cluster, error) {
+	config.Path, config.Dir, config.Kafka = b.weir, b.data(name), b.kafka
+	return binary.StartCluster(ctx, config)
 }
 
 // failover kills the JobManager that leads, and then TaskManagers, under load, and takes the silence of the output that follows. With -large
@@ -132,16 +43,16 @@ func (b *bench) failover(ctx context.Context) error {
 	}
 	const output = " to the first committed record of later input, "
 	for _, election := range elections {
-		led, has := j, spares
-		led.name, has.election = "failover-"+election, election
-		found, err := b.failovers(ctx, led, has, "jobmanager")
+		led := j
+		led.name = "failover-" + election
+		found, err := b.failovers(ctx, led, election, binary.JobManager)
 		if err != nil {
 			return fmt.Errorf("jobmanager by %s: %w", election, err)
 		}
 		b.add("failover: restarts of tasks after kills of JobManagers that lead by "+election, float64(found.restarts), "", "<= 0")
 		b.addTimes("failover: kill -9 of the JobManager that leads by "+election+output, found.silences, "<= 5")
 	}
-	found, err := b.failovers(ctx, j, spares, "taskmanager")
+	found, err := b.failovers(ctx, j, "file", binary.TaskManager)
 	if err != nil {
 		return fmt.Errorf("taskmanager: %w", err)
 	}
@@ -165,7 +76,7 @@ type failedOver struct {
 }
 
 // failovers kills processes of one kind, one after the other, and starts each again.
-func (b *bench) failovers(ctx context.Context, j job, has roles, kind string) (_ *failedOver, err error) {
+func (b *bench) failovers(ctx context.Context, j job, election string, role binary.Role) (_ *failedOver, err error) {
 	k, err := dialWith(b.kafka, 0)
 	if err != nil {
 		return nil, err
@@ -176,13 +87,29 @@ func (b *bench) failovers(ctx context.Context, j job, has roles, kind string) (_
 			return nil, err
 		}
 	}
+	switch election {
+	case "file":
+		election = "file:" + filepath.Join(b.dir, j.name+".lock")
+	case "etcd":
+		dir := filepath.Join(b.dir, j.name+".etcd")
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return nil, err
+		}
+		var etcd *etcdserver.Cluster
+		if etcd, err = etcdserver.Start(ctx, dir, etcdMembers, nil); err != nil {
+			return nil, err
+		}
+		defer func() { err = errors.Join(err, etcd.Stop()) }()
+		election = "etcd://" + strings.Join(etcd.Addresses(), ",")
+	}
 	machine.Quiet(ctx)
-	c, err := b.cluster(ctx, j.name, has)
-	defer func() { err = errors.Join(err, c.kill()) }()
+	// The job's 3 tasks need 2 TaskManagers, so any one process may die.
+	c, err := b.startCluster(ctx, j.name, binary.ClusterConfig{JobManagers: 2, Election: election, TaskManagers: 3, Slots: 2})
+	defer func() { err = errors.Join(err, c.Close()) }()
 	if err != nil {
 		return nil, err
 	}
-	leads, err := c.leader(ctx)
+	leads, err := c.Leader(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -203,13 +130,13 @@ func (b *bench) failovers(ctx context.Context, j job, has roles, kind string) (_
 	}
 	var killed []time.Time
 	found, err := newLoad(d, leads, k, j.in(), j.out()).run(ctx, func(ctx context.Context, _ *load) error {
-		killed, err = c.killInTurn(ctx, kind)
+		killed, err = killInTurn(ctx, c, role)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	over, err := c.followed(ctx, j, kind, killed, found)
+	over, err := followed(ctx, c, j, role, killed, found)
 	if err != nil {
 		return nil, err
 	}
@@ -218,8 +145,8 @@ func (b *bench) failovers(ctx context.Context, j job, has roles, kind string) (_
 }
 
 // followed finds what has followed kills, in the output and in the job's events.
-func (c *cluster) followed(ctx context.Context, j job, kind string, killed []time.Time, output *timing) (*failedOver, error) {
-	leads, err := c.leader(ctx)
+func followed(ctx context.Context, c *binary.Cluster, j job, role binary.Role, killed []time.Time, output *timing) (*failedOver, error) {
+	leads, err := c.Leader(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -234,7 +161,7 @@ func (c *cluster) followed(ctx context.Context, j job, kind string, killed []tim
 		}
 		over.silences = append(over.silences, silence)
 	}
-	if kind == "jobmanager" {
+	if role == binary.JobManager {
 		return over, nil
 	}
 	var events []jobmanager.Event
@@ -267,11 +194,11 @@ func untilRunning(killed []time.Time, events []jobmanager.Event) ([]time.Duratio
 }
 
 // killInTurn kills processes of one kind and starts each again, and tells when it has killed them.
-func (c *cluster) killInTurn(ctx context.Context, kind string) (killed []time.Time, err error) {
+func killInTurn(ctx context.Context, c *binary.Cluster, role binary.Role) (killed []time.Time, err error) {
 	for n := range failovers {
-		dies := c.tasks[n%len(c.tasks)]
-		if kind == "jobmanager" {
-			if dies, err = c.leader(ctx); err != nil {
+		dies := c.TaskManagers[n%len(c.TaskManagers)]
+		if role == binary.JobManager {
+			if dies, err = c.Leader(ctx); err != nil {
 				return nil, err
 			}
 		}

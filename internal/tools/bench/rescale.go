@@ -23,9 +23,9 @@ const (
 
 var (
 	// roomForFour has one task in each TaskManager, and then two.
-	roomForFour = roles{jobManagers: 1, taskManagers: 2, slots: 2}
+	roomForFour = binary.ClusterConfig{TaskManagers: 2, Slots: 2}
 	// fourApart has two TaskManagers without a task, to which half of the state comes.
-	fourApart = roles{jobManagers: 1, taskManagers: 4, slots: 1}
+	fourApart = binary.ClusterConfig{TaskManagers: 4, Slots: 1}
 )
 
 // rescale gives a job with much state other parallelisms under load, in one process, across two TaskManagers, and from two to four of them.
@@ -53,21 +53,17 @@ func (b *bench) rescale(ctx context.Context) error {
 	return b.rescaleApart(ctx, k, j, fourApart, ", each in a TaskManager of its own,")
 }
 
-func (b *bench) rescaleApart(ctx context.Context, k *topics, j job, has roles, where string) (err error) {
+func (b *bench) rescaleApart(ctx context.Context, k *topics, j job, size binary.ClusterConfig, where string) (err error) {
 	if err := errors.Join(k.recreate(ctx, j.in()), k.recreate(ctx, j.out())); err != nil {
 		return err
 	}
 	machine.Quiet(ctx)
-	c, err := b.cluster(ctx, j.name, has)
-	defer func() { err = errors.Join(err, c.kill()) }()
+	c, err := b.startCluster(ctx, j.name, size)
+	defer func() { err = errors.Join(err, c.Close()) }()
 	if err != nil {
 		return err
 	}
-	leads, err := c.leader(ctx)
-	if err != nil {
-		return err
-	}
-	return b.rescaled(ctx, leads, k, j, where)
+	return b.rescaled(ctx, c.JobManagers[0], k, j, where)
 }
 
 // rescaled deploys and fills the job, changes it, and takes the silence of the output that follows.

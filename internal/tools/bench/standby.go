@@ -109,7 +109,7 @@ func (r *s3Run) failOver(ctx context.Context, task, standbys int) (seconds, requ
 	requests := r.proxy.Requests()
 	pause(ctx, scaleLead)
 	requestRate = float64(r.proxy.Requests()-requests) / scaleLead.Seconds()
-	victim, restarts, began := r.cluster.TaskManagers[number], view.Restarts, time.Now()
+	victim, restarts, began := r.cluster.TaskManagers[number-1], view.Restarts, time.Now()
 	if err := victim.Kill(); err != nil {
 		return 0, 0, err
 	}

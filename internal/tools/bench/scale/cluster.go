@@ -4,18 +4,15 @@ package scale
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 
 	"github.com/weir-run/weir/internal/testenv/binary"
 	"github.com/weir-run/weir/internal/testenv/guest"
-	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/testenv/s3server"
 	"github.com/weir-run/weir/internal/tools/bench/machine"
 )
@@ -37,16 +34,13 @@ type Config struct {
 
 // Cluster is a running cluster.
 type Cluster struct {
-	JobManager   *binary.Server
-	TaskManagers []*binary.Server
-
-	processes []*binary.Server
-	log       *os.File
+	*binary.Cluster
+	JobManager *binary.Server // the only one
 }
 
 // Start starts the processes and deploys the job.
 func Start(ctx context.Context, config Config) (*Cluster, error) {
-	seed := filepath.Join(config.Dir, "scale-seed", "tm0")
+	seed := filepath.Join(config.Dir, "scale-seed", binary.TaskManager.Name(0))
 	if _, err := os.Stat(seed); err != nil { // compile once, instead of in every TaskManager
 		if err := guest.Build(ctx, filepath.Join(config.Dir, "scale.wasm"), "github.com/weir-run/weir/internal/tools/bench/guest/scale"); err != nil {
 			return nil, err
@@ -65,46 +59,31 @@ func Start(ctx context.Context, config Config) (*Cluster, error) {
 }
 
 // start gives each TaskManager a copy of the data directory seed, if there is one.
-func (c *Cluster) start(ctx context.Context, config Config, seed string) error {
+func (c *Cluster) start(ctx context.Context, config Config, seed string) (err error) {
 	dir := filepath.Join(config.Dir, config.Name)
 	if err := writeJob(filepath.Join(dir, "job"), config); err != nil {
 		return err
 	}
-	rpc, err := loopback.Free(1)
+	env := slices.Concat(s3server.Env(), config.Env)
+	if config.S3 != "" {
+		env = append(env, "WEIR_CHECKPOINT_STORAGE=s3://"+s3server.Bucket+"/"+config.Name, "WEIR_S3_ENDPOINT="+config.S3, "WEIR_S3_PATH_STYLE=true")
+	}
+	c.Cluster, err = binary.StartCluster(ctx, binary.ClusterConfig{
+		Path: config.Weir, Dir: dir, Env: env, TaskManagers: config.TaskManagers, Slots: config.Slots,
+		Customize: func(m *binary.Member) error {
+			if seed == "" || m.Role != binary.TaskManager {
+				return nil
+			}
+			if out, err := exec.CommandContext(ctx, "cp", "-a", seed, m.Data).CombinedOutput(); err != nil {
+				return fmt.Errorf("copy the compiled module: %w: %s", err, out)
+			}
+			return nil
+		},
+	})
 	if err != nil {
 		return err
 	}
-	if c.log, err = os.Create(filepath.Join(dir, "cluster.log")); err != nil {
-		return err
-	}
-	storage := []string{"--checkpoint-storage", filepath.Join(dir, "checkpoints")}
-	if config.S3 != "" {
-		storage = []string{"--checkpoint-storage", "s3://" + s3server.Bucket + "/" + config.Name, "--s3-endpoint", config.S3, "--s3-path-style"}
-	}
-	env := slices.Concat(s3server.Env(), config.Env, []string{"WEIR_JOIN_TOKEN=" + rand.Text()})
-	start := func(name string, verb ...string) error {
-		s, err := binary.Start(ctx, binary.Config{Path: config.Weir, Data: filepath.Join(dir, name), Log: c.log, Env: env, Verb: append(verb, storage...)})
-		if err != nil {
-			return fmt.Errorf("start %s (see %s): %w", name, c.log.Name(), err)
-		}
-		c.processes = append(c.processes, s)
-		return nil
-	}
-	if err := start("jm", "jobmanager", "--rpc", rpc[0]); err != nil {
-		return err
-	}
-	for i := range config.TaskManagers {
-		name := fmt.Sprint("tm", i)
-		if seed != "" {
-			if out, err := exec.CommandContext(ctx, "cp", "-a", seed, filepath.Join(dir, name)).CombinedOutput(); err != nil {
-				return fmt.Errorf("copy the compiled module: %w: %s", err, out)
-			}
-		}
-		if err := start(name, "taskmanager", "--name", name, "--jobmanager", rpc[0], "--slots", strconv.Itoa(config.Slots)); err != nil {
-			return err
-		}
-	}
-	c.JobManager, c.TaskManagers = c.processes[0], c.processes[1:]
+	c.JobManager = c.JobManagers[0]
 	return c.JobManager.Deploy(ctx, filepath.Join(dir, "job"), Job)
 }
 
@@ -117,7 +96,7 @@ func writeJob(dir string, config Config) error {
 
 // Usage returns the CPU time and memory of all processes together.
 func (c *Cluster) Usage() (sum machine.Usage, err error) {
-	for _, p := range c.processes {
+	for _, p := range c.Servers() {
 		u, err := machine.Used(p.PID())
 		if err != nil {
 			return sum, err
@@ -125,15 +104,4 @@ func (c *Cluster) Usage() (sum machine.Usage, err error) {
 		sum.CPU, sum.Resident = sum.CPU+u.CPU, sum.Resident+u.Resident
 	}
 	return sum, nil
-}
-
-// Close kills all processes.
-func (c *Cluster) Close() (err error) {
-	for _, p := range c.processes {
-		err = errors.Join(err, p.Kill())
-	}
-	if c.log != nil {
-		err = errors.Join(err, c.log.Close())
-	}
-	return err
 }
