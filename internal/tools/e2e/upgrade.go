@@ -11,32 +11,24 @@ import (
 	"github.com/weir-run/weir/internal/testenv/binary"
 )
 
-// Links to the two binaries have these suffixes. w.weir is a link to one of them.
-const oldSuffix, nextSuffix = ".old", ".next"
-
-// installOldRelease makes w.weir a link to the old binary, and gives the job the old guest.
+// installOldRelease selects the old binary, and gives the job the old guest.
 func (w *world) installOldRelease() error {
 	old, errOld := filepath.Abs(w.upgradeFrom)
 	next, errNext := filepath.Abs(w.weir)
 	module, errModule := os.ReadFile(filepath.Join(old, guestFile))
-	w.weir = filepath.Join(w.dir, "installed-weir")
-	return errors.Join(errOld, errNext, errModule,
-		os.Symlink(filepath.Join(old, "weir"), w.weir+oldSuffix),
-		os.Symlink(next, w.weir+nextSuffix),
-		os.Symlink(w.weir+oldSuffix, w.weir),
-		os.WriteFile(filepath.Join(w.job(), guestFile), module, 0o600))
+	w.weir, w.upgradeTo = filepath.Join(old, "weir"), next
+	return errors.Join(errOld, errNext, errModule, os.WriteFile(filepath.Join(w.job(), guestFile), module, 0o600))
 }
 
 // upgrade is a rolling upgrade in progress.
 type upgrade struct {
 	*world
-	upgraded map[*binary.Server]bool
 }
 
 // proveUpgrade follows the procedure in docs/cluster.md, or upgrades the JobManagers first. After the
 // first TaskManager, it tests the mixed cluster.
 func (w *world) proveUpgrade(ctx context.Context) error {
-	u := &upgrade{w, map[*binary.Server]bool{}}
+	u := &upgrade{w}
 	var first, second []scenarioStep
 	for n, process := range w.cluster.TaskManagers {
 		if first = append(first, u.replace(binary.TaskManager.Name(n), process)); n == 0 {
@@ -79,24 +71,14 @@ func (u *upgrade) scale(parallelism int) scenarioStep {
 
 func (u *upgrade) replace(name string, process *binary.Server) scenarioStep {
 	return scenarioStep{"upgrade " + name, func(ctx context.Context) error {
-		u.upgraded[process] = true
+		process.SetPath(u.upgradeTo)
 		return errors.Join(process.Stop(), u.restart(ctx, process))
 	}}
 }
 
 // restart starts a process with its release. Later commands use the release of the leader.
 func (u *upgrade) restart(ctx context.Context, process *binary.Server) error {
-	err := errors.Join(u.install(process), process.Restart(ctx), u.install(u.server), u.findLeader(ctx))
-	return errors.Join(err, u.waitRunning(ctx))
-}
-
-// install points w.weir at the release of a process.
-func (u *upgrade) install(process *binary.Server) error {
-	target := u.weir + oldSuffix
-	if u.upgraded[process] {
-		target = u.weir + nextSuffix
-	}
-	return errors.Join(os.Remove(u.weir), os.Symlink(target, u.weir))
+	return errors.Join(process.Restart(ctx), u.findLeader(ctx), u.waitRunning(ctx))
 }
 
 // awaitCompaction waits for a new compacted file, and then for output of a later checkpoint.

@@ -42,6 +42,7 @@ type world struct {
 	server       *binary.Server      // in a cluster the JobManager that leads
 	cluster      binary.Cluster      // empty with a single server
 	env          []string            // of every server process
+	upgradeTo    string              // the new binary in an upgrade, where weir is the old one
 	machines     *machines           // nil but in chaos
 	objects      *s3server.Server    // nil without S3
 	network      *s3server.Proxy     // in front of it
