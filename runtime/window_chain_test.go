@@ -321,7 +321,6 @@ func TestAChangeOfEditionOrLatenessCountsNothingTwice(t *testing.T) {
 		"back":                    {[2]int{2, 1}, [2]abi.Windows{late, late}, []string{"5 10", "15 1", "10"}, []string{"6 5"}, 16, ""},
 		"no more lateness":        {[2]int{2, 2}, [2]abi.Windows{late, tumblingOf10(0)}, []string{"5 10", "15 1", "10", "6 5"}, nil, 16, ""},
 		"more lateness":           {[2]int{2, 2}, [2]abi.Windows{late, tumblingOf10(200)}, []string{"5 10", "10"}, []string{"150", "6 5"}, 15, ""},
-		"longer for overlapping":  {[2]int{2, 2}, [2]abi.Windows{shorter, sliding}, []string{"5 10", "15 1", "24"}, []string{"12 2"}, 24, "3"},
 		"shorter for overlapping": {[2]int{2, 2}, [2]abi.Windows{sliding, shorter}, []string{"5 10", "15 1", "20"}, []string{"40"}, 1, "10 10"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -214,17 +214,36 @@ func TestAWorkflowRefusesAResultThatItCannotStartWith(t *testing.T) {
 	}
 }
 
-// The window opens again with only the 3, which a difference would turn into -7.
-func TestAReopenedWindowDoesNotFeedThroughState(t *testing.T) {
+// If the first window opened again with only the 3, the difference would be -7.
+func TestMoreLatenessOpensOnlyUpstreamWindowsThatHadNoResult(t *testing.T) {
+	session := abi.Windows{Kind: abi.WindowSession, Size: 5}
+	for _, w := range []abi.Windows{tumblingOf10(0), tumblingOf10(5), withFinal(tumblingOf10(5)), session} {
+		synctest.Test(t, func(t *testing.T) {
+			j, key := newChainJob(t), "difference"
+			if w.Final {
+				key = "final difference"
+			}
+			j.Deploy(j.forwarding(2, w))
+			j.step(key, "5 10", "50")
+			w.Lateness = 60
+			j.Deploy(j.forwarding(2, w))
+			j.restart()
+			j.step(key, "6 3", "25 12", "1000")
+			j.expect(key+" late 3", "difference 0-100/0 12")
+			j.expectRefusals("")
+		})
+	}
+}
+
+func TestMoreLatenessDoesNotOpenAnOverlappingWindowAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := newChainJob(t)
-		j.Deploy(j.forwarding(2, tumblingOf10(5)))
-		j.step("all", "5 10")
-		j.step("difference", "5 10", "30")
-		j.Deploy(j.forwarding(2, tumblingOf10(50)))
-		j.step("all", "6 3")
-		j.step("difference", "6 3", "45 12", "1000")
-		j.expect("all 0-100/0 13", "difference 0-100/0 12")
-		j.expectRefusals("opened the window again", "-7")
+		j, w := newChainJob(t), abi.Windows{Kind: abi.WindowSliding, Size: 20, Slide: 10, Lateness: 5}
+		j.Deploy(j.forwarding(2, w))
+		j.step("all", "5 10", "15 1", "24")
+		w.Lateness = 50
+		j.Deploy(j.forwarding(2, w))
+		j.step("all", "12 2", "1000")
+		j.expect("all late 2", "all 0-100/0 22")
+		j.expectRefusals("")
 	})
 }

@@ -26,7 +26,6 @@ type Mark struct {
 	From     uint16 // the window function
 	By       uint16 // the function that has caused the Obstacle
 	Start    int64  // of the window
-	Reopened bool   // more lateness has opened the window again, so it may have sent another result
 }
 
 // Stage is the role of a firing. Its values are stored.
@@ -68,7 +67,6 @@ const (
 	ByItself
 	ByEdition1
 	ByLateness
-	ByReopening
 	ByProbe   // the message belongs to a probe
 	ByEnding  // the message reports a final result that has ended on a known way to the window
 	ByFailure // the message reports a pass that failed before any way to a window was known
@@ -179,16 +177,13 @@ func (m Mark) Decide(in Invocation) (v Verdict, err error) {
 		v.Ends = v.Probes && in.Routes&^(1<<Nowhere|1<<ToOutput) == 0
 		m = m.Obstructed(ByState, in.Function)
 	}
-	if m.Reopened && in.Wrote { // the state may hold the window's other result
-		m = m.Obstructed(ByReopening, in.Function)
-	}
 	switch {
 	case m.Stage.Previews():
 		v.Discards = m.Obstacle == NoObstacle && in.Routes&^(1<<Nowhere) == 1<<ToWindow
 		v.Taints = in.Wrote && !v.Discards && m.Obstacle != ByEdition1 // whose earlier firings changed the state too
 	case m.Stage == Pass:
 		v.Discards = m.Obstacle != NoObstacle || !feeds
-		v.Taints = in.Wrote && v.Discards && m.Obstacle != ByProbe && m.Obstacle != ByReopening
+		v.Taints = in.Wrote && v.Discards && m.Obstacle != ByProbe
 		if m.Hops == 0 && m.Obstacle == NoObstacle && in.Routes&(1<<ToFunction) != 0 {
 			return v, ErrEndlessPass
 		}
@@ -254,8 +249,6 @@ func (m Mark) Refusal(from, by, to string) string {
 		why, fix = "it may have added an earlier firing of the same window in edition 1", "correct that total with this value, and delete this dead letter"
 	case ByLateness:
 		why, fix = ShortenedLateness, "correct that total, and delete this dead letter"
-	case ByReopening:
-		why, fix = "a longer allowed lateness has opened the window again, without all of its earlier contents", "correct that total, and delete this dead letter"
 	}
 	return to + " cannot add this result of " + from + " exactly once: " + why + "; " + fix + " (see weir help windows)"
 }
@@ -264,29 +257,22 @@ func (m Mark) Refusal(from, by, to string) string {
 const ShortenedLateness = "the window may be incomplete, because a shorter allowed lateness has let an overlapping window expire first"
 
 // Append appends the stored form of the mark, which has its fields in order and little-endian.
-// Reopened is a bit of the first byte.
 func (m Mark) Append(b []byte) []byte {
 	le := binary.LittleEndian
-	first := byte(m.Stage)
-	if m.Reopened {
-		first |= reopenedBit
-	}
-	b = append(b, first, byte(m.Obstacle), m.Hops)
+	b = append(b, byte(m.Stage), byte(m.Obstacle), m.Hops)
 	return le.AppendUint64(le.AppendUint16(le.AppendUint16(b, m.From), m.By), uint64(m.Start))
 }
 
 // MarkBytes is the size of a stored mark.
 const MarkBytes = 15
 
-const reopenedBit = 0x80
-
 // ParseMark decodes the result of Append. It returns the zero Mark for anything else.
 func ParseMark(b []byte) Mark {
-	if len(b) != MarkBytes || Stage(b[0]&^reopenedBit) > Final {
+	if len(b) != MarkBytes || Stage(b[0]) > Final {
 		return Mark{}
 	}
 	le := binary.LittleEndian
-	return Mark{Stage(b[0] &^ reopenedBit), Obstacle(b[1]), b[2], le.Uint16(b[3:]), le.Uint16(b[5:]), int64(le.Uint64(b[7:])), b[0]&reopenedBit != 0}
+	return Mark{Stage(b[0]), Obstacle(b[1]), b[2], le.Uint16(b[3:]), le.Uint16(b[5:]), int64(le.Uint64(b[7:]))}
 }
 
 // Lag returns how far the watermark is past a window's last millisecond when the window expires.

@@ -34,7 +34,7 @@ const (
 	ChainBegan ChainKind = "began"
 	// ChainAdded: a window has added firings in edition 1, of windows that start up to Until.
 	ChainAdded ChainKind = "added"
-	// ChainExpired: windows have expired with this Lag, up to the watermark Until.
+	// ChainExpired: with this Lag, the watermark reached Until, and windows that end by Start had results.
 	ChainExpired ChainKind = "expired"
 	// ChainTainted: the state of To depends on firings that were not final. Number is a hash of the
 	// key, or 0 for all keys. The record applies while the job has the modules that Program identifies,

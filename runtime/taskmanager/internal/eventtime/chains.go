@@ -47,9 +47,11 @@ func (c *Clock) noteWindows() {
 		if f.Windows.Final && f.Windows.Lateness > 0 {
 			s.Chains = s.Chains.With(wait)
 		}
-		if window.Overlaps(f.Windows) || s.Plan.WindowFunctions > 1 {
-			s.Chains = s.Chains.With(checkpoint.Chain{Kind: checkpoint.ChainExpired, From: f.FullName, Lag: wait.Lag, Until: watermark})
+		expired := checkpoint.Chain{Kind: checkpoint.ChainExpired, From: f.FullName, Lag: wait.Lag, Until: watermark}
+		if len(s.Chains.Of(checkpoint.ChainExpired, f.FullName)) == 0 { // an older release kept no record
+			expired.Start = max(watermark+1, 0)
 		}
+		s.Chains = s.Chains.With(expired)
 		for _, old := range s.Chains.Of(checkpoint.ChainWaits, f.FullName) {
 			if old.To != "" && old.Lag < wait.Lag && old.Until >= watermark { // more lateness has postponed pending passes
 				wait.To = old.To

@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
@@ -205,41 +204,17 @@ func (c Chains) addedInEdition1(id uint16, f *window.Firing) bool {
 	return spec.Lateness > 0 && firstEnd(spec, f)-1+spec.Delay() <= unknown || spec.Early > 0 && f.Start <= unknown+ahead+1
 }
 
-// checkLateness marks the final result of a window that a change of the allowed lateness has left with
-// a part of its contents. The parts of a window add up, unless it shares panes with others.
+// checkLateness obstructs the final result of a window that shares panes with others, if a shorter
+// allowed lateness has left it with only some of them.
 func (c Chains) checkLateness(mark window.Mark, f *window.Firing) window.Mark {
 	spec, name := c.Scope.Plan.Functions[mark.From].Windows, c.name(mark.From)
-	if f.Timing != window.Cleanup {
+	if f.Timing != window.Cleanup || !window.Overlaps(spec) {
 		return mark
 	}
 	for _, r := range c.Scope.Chains.Of(checkpoint.ChainWaits, name) {
-		if window.Overlaps(spec) && r.Lag > window.Lag(spec) && f.End-1+r.Lag <= r.Until {
+		if r.Lag > window.Lag(spec) && f.End-1+r.Lag <= r.Until {
 			return mark.Obstructed(window.ByLateness, mark.From)
 		}
 	}
-	for _, r := range c.Scope.Chains.Of(checkpoint.ChainExpired, name) {
-		if r.Lag < window.Lag(spec) && f.End-1+r.Lag <= r.Until && r.Until < functions.EndOfTime {
-			mark.Reopened = true
-		}
-	}
-	if mark.Reopened && window.Overlaps(spec) {
-		return mark.Obstructed(window.ByReopening, mark.From)
-	}
 	return mark
-}
-
-// LateAdvice explains why a message is late if it is the result of another window.
-func (c Chains) LateAdvice(m *functions.Message) string {
-	mark := c.MarkOf(m)
-	if mark.Stage == window.Unmarked {
-		return ""
-	}
-	stage := func(id uint16) int {
-		return slices.IndexFunc(c.Scope.Plan.EventTime, func(s plan.Stage) bool { return slices.Contains(s.Functions, id) })
-	}
-	advice := "; it is a result of " + c.name(mark.From)
-	if stage(mark.From) >= stage(m.Target) {
-		return advice + ", and a window cannot wait for itself or for one that is registered later; send it to a separate window function that is registered after that one"
-	}
-	return advice + ", which came after the wait for that window; give " + c.name(m.Target) + " more allowed lateness or a late callback, and redrive it"
 }

@@ -4,11 +4,9 @@ package firings
 
 import (
 	"strconv"
-	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
@@ -44,28 +42,3 @@ func KeptID(m *functions.Message) int64 {
 	}
 	return id
 }
-
-// DropsAsLate reports whether a function drops a message with this event time because its windows
-// have expired. It reads no state, so it cannot see an open session that reaches back to that time.
-func DropsAsLate(s *scope.Scope, target uint16, eventTime int64) bool {
-	o := window.Operator{Spec: s.Plan.Functions[target].Windows, Watermark: s.Watermark(target)}
-	return o.Spec != nil && (!o.Spec.HandlesLate && o.Expired(o.Time(eventTime)) || o.PartlyExpired(o.Time(eventTime)))
-}
-
-// KeepsAsLate reports whether a message that DropsAsLate becomes a late record.
-func KeepsAsLate(s *scope.Scope, target uint16, eventTime int64) bool {
-	f := &s.Plan.Functions[target]
-	o := window.Operator{Spec: f.Windows, Watermark: s.Watermark(target)}
-	return f.Edition.KeepsLateRecords() && !o.Spec.HandlesLate && o.Expired(o.Time(eventTime))
-}
-
-// WhyLate explains why a message is late.
-func WhyLate(s *scope.Scope, m *functions.Message) string {
-	watermark := "the input has ended"
-	if at := s.Watermark(m.Target); at < functions.EndOfTime {
-		watermark = "the watermark is " + formatTime(at)
-	}
-	return "its event time is " + formatTime(m.Time) + ", and " + watermark
-}
-
-func formatTime(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339Nano) }

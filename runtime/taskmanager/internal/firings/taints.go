@@ -1,6 +1,7 @@
 package firings
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -173,7 +174,8 @@ func (c Chains) EnterWorkflow(m *functions.Message) *functions.Message {
 // RefuseStart returns an error if m, which starts a run that has another input, must not be ignored.
 func (c Chains) RefuseStart(m *functions.Message) error {
 	if mark := c.MarkOf(m); mark.Stage.Replaces() {
-		return window.RefusedStart(c.name(mark.From), c.name(m.Target))
+		mark.Stage = window.Result // it may be the last firing
+		return fmt.Errorf("%w%s", window.RefusedStart(c.name(mark.From), c.name(m.Target)), c.describe(mark))
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func (w *Driver) takeRound(b *batch.Batch, g *batch.Group, left uint64) (taken u
 func (w *Driver) accepts(o *window.Operator, m *functions.Message, mark window.Mark) bool {
 	t := o.Time(m.Time)
 	switch {
-	case mark.Obstacle != window.NoObstacle || mark.Stage.Previews():
+	case mark.Obstacle != window.NoObstacle || mark.Stage.Previews(), t <= o.Watermark && w.chains.StaysExpired(m.Target, t):
 		return false
 	case mark.Stage > window.Repeated:
 		return !o.Late(t) && !o.PartlyExpired(t)
@@ -162,6 +162,7 @@ func (w *Driver) expire(o *window.Operator, m *functions.Message) (bool, error) 
 		o.Finals = o.Finals || w.chains.ClosedInEdition2(m.Target, timer.At)
 	}
 	f := o.Expire(timer)
+	w.noteExpiry(o, m.Target, timer, &f)
 	if len(f.Parts) == 0 {
 		return false, nil
 	}
@@ -180,6 +181,25 @@ func (w *Driver) expire(o *window.Operator, m *functions.Message) (bool, error) 
 		return false, nil
 	}
 	return w.admit(m)
+}
+
+// noteExpiry records the end of a window that has just expired. All keys share their windows' ends, so
+// it skips a repetition.
+func (w *Driver) noteExpiry(o *window.Operator, function uint16, timer window.Timer, f *window.Firing) {
+	e := expiry{function, f.End}
+	if timer.Action == window.Cleanup {
+		e.end = timer.At
+	}
+	if e != w.expired && o.Spec.EventTime() && e.end-1+window.Lag(o.Spec) <= o.Watermark {
+		w.expired = e
+		w.chains.NoteExpiry(function, e.end)
+	}
+}
+
+// expiry identifies the windows of a function that end at the same time.
+type expiry struct {
+	function uint16
+	end      int64
 }
 
 // address turns a timer into a message for the fire handler.

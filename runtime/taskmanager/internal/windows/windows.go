@@ -43,7 +43,8 @@ type Driver struct {
 	merging  *merge              // nil unless the current call is one
 	warnings warnings
 	chains   firings.Chains
-	began    bool // Run has called Chains.Begin
+	expired  expiry // the last that noteExpiry has recorded
+	began    bool   // Run has called Chains.Begin
 
 	// These fields describe the current call.
 	adding uint64                         // a bit for each group that adds to a pane
