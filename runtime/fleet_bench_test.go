@@ -14,7 +14,7 @@ import (
 
 // BenchmarkFleet is what epochs cost a cluster, all roles together, by how many of its jobs have changed: calls arrive at some
 // of them at once, and each is answered when its epoch is committed. The cost of a changed job must not grow with the number of those that
-// stand beside it. Scenario fleet of the system benchmarks runs it.
+// stand beside it.
 func BenchmarkFleet(b *testing.B) {
 	for _, fleet := range []struct{ taskManagers, jobs int }{{1, 10}, {10, 100}, {100, 1000}} {
 		c := startFleet(b, fleet.taskManagers, fleet.jobs)

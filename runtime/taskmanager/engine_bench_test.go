@@ -20,8 +20,7 @@ import (
 func TestMain(m *testing.M) { guesttest.Main(m) }
 
 // BenchmarkEngine is a record's way through the engine without a broker or a disk: from a fetch through a batch, a WASM guest
-// and its state to the encoded output, with an epoch per 64 fetches. Every key is there before anything is measured. Scenario
-// engine of the system benchmarks runs it.
+// and its state to the encoded output, with an epoch per 64 fetches. Every key is there before anything is measured.
 func BenchmarkEngine(b *testing.B) {
 	for _, guest := range []struct {
 		name string

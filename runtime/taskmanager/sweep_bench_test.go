@@ -17,8 +17,7 @@ const (
 	sweepFetchBytes = 256 << 10
 )
 
-// BenchmarkSweep is BenchmarkEngine with one thing changed from line to line, which the line's name tells. Scenario sweep of the
-// system benchmarks runs it.
+// BenchmarkSweep is BenchmarkEngine with one thing changed from line to line, which the line's name tells.
 func BenchmarkSweep(b *testing.B) {
 	sweep := func(name string, guest func(*testing.B) []byte, of func(int) shape, values ...int) {
 		b.Run(name, func(b *testing.B) {
