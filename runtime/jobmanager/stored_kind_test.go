@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -109,5 +110,33 @@ func TestOwnedReturnsEverythingOfOneAddress(t *testing.T) {
 			f.want(fmt.Sprint(address), f.owned(s, address[0], address[1]), want)
 			f.want(fmt.Sprint(address, " in 1 group"), f.owned(joined, address[0], address[1]), want)
 		}
+	})
+}
+
+func TestANewKindKeepsAddressesAndUnusualValuesApart(t *testing.T) {
+	defer func(before []*stored.Kind) { stored.Kinds = before }(stored.Kinds)
+	kind := stored.Register(stored.Kind{
+		Name: "limits", ID: stored.FirstID, Owner: stored.SplitKey,
+		Table:  sqlquery.Table{Name: "limits", Columns: []sqlquery.Column{{Name: "name", Type: sqlquery.Text}, {Name: "most", Type: sqlquery.Any}}},
+		Decode: func(e *stored.Entry, _ int64) ([]any, error) { return []any{string(e.Item), math.Inf(1)}, nil },
+	})
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		before := f.save("before")
+		for _, name := range []string{"shelf", "docs"} {
+			function, _ := f.dictionary.FunctionID(typeName(name))
+			f.add("ann", kind.ID, stored.Key(function, []byte("ann"), []byte("\xfe")), "v")
+		}
+		after := f.save("after")
+		counts, err := after.Count(t.Context())
+		f.must(err)
+		f.want("count", counts, `{"function":"weir/limits","keys":2,`)
+		var last statequery.ValueDiff
+		_, err = statequery.Diff(t.Context(), before, after, nil, func(v statequery.ValueDiff) bool {
+			last = v
+			return true
+		})
+		f.must(err)
+		f.want("diff", last, `"state":"limits[\"\\xfe\"]","after":{"most":"+Inf","name":"\"\\xfe\""}`)
 	})
 }

@@ -18,7 +18,7 @@ import (
 // Fields decodes an entry whose kind has a Decode, and checks the result against the columns.
 func (e *Entry) Fields(now int64) ([]any, error) {
 	fields, err := e.Kind.Decode(e, now)
-	valid := len(fields) == 0 || len(fields) == len(e.Kind.Table.Columns)
+	valid := len(fields) == 0 && e.Kind.Hidden || len(fields) == len(e.Kind.Table.Columns)
 	for _, field := range fields {
 		switch field.(type) {
 		case nil, bool, int64, float64, string, []byte, time.Time:

@@ -41,15 +41,16 @@ type Kind struct {
 	ID uint16
 	// Owner splits an entry's key; see [SplitKey]. It is nil only for the IDs n.
 	Owner func(key []byte) (function uint16, owner, item []byte, ok bool)
-	// Regroup is ByOwner unless it is set.
+	// Regroup must be ByOwner, the default, for a new kind. Each other rule knows its kinds' format.
 	Regroup Rule
 	// Hidden omits the kind from counts, and its values from diffs, whose summary still has it.
 	Hidden bool
 	// Table has the name, the description and the columns, after function and key, of an SQL table.
 	Table sqlquery.Table
-	// Decode returns a nil, bool, int64, float64, string, []byte or time.Time for each column. It
-	// returns no values if the entry is obsolete at now, in Unix ms. Declared states and dead
-	// letters have none, because their decoders need a declaration or several entries.
+	// Decode returns a nil, bool, int64, float64, string, []byte or time.Time for each column. A
+	// Hidden kind may return none if the entry is obsolete at now, in Unix ms; others must give it an
+	// expiry time, which all readers apply. Declared states and dead letters have no Decode, because
+	// their decoders need a declaration or several entries.
 	Decode func(e *Entry, now int64) ([]any, error)
 
 	// These fields tell apart kinds with the same ID. The last kind that matches applies.

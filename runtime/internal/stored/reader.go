@@ -63,6 +63,11 @@ type Filter struct {
 	Contains []byte // in the owner, after Prefix
 }
 
+// All reports whether the filter selects every entry.
+func (f *Filter) All() bool {
+	return f.IDs == nil && f.Kinds == nil && f.Owner == nil && len(f.Prefix)+len(f.Contains) == 0
+}
+
 // Reader turns blocks into typed entries. It is used from one goroutine.
 type Reader struct {
 	filter    Filter
@@ -147,7 +152,7 @@ func (r *Reader) Wanted(e *statestore.Entry) bool {
 		return s == nil && f.IDs == nil && f.Kinds == nil
 	}
 	owner := e.Key
-	if s.kind.Owner != nil {
+	if s.kind.Owner != nil && (f.Owner != nil || len(f.Prefix)+len(f.Contains) > 0 || !r.selects(s.kind)) {
 		_, key, item, ok := s.kind.Owner(e.Key)
 		possible := func(k *Kind) bool { return r.selects(k) && bytes.HasPrefix(item, k.prefix) }
 		if !ok || !r.selects(s.kind) && !slices.ContainsFunc(s.variants, possible) {

@@ -59,7 +59,7 @@ func TestADictionaryEndsAtTheLowestIDOfAKind(t *testing.T) {
 }
 
 func TestFieldsMustFitTheColumns(t *testing.T) {
-	for _, fields := range [][]any{{"too few"}, {"", uint8(1), nil, nil}} {
+	for _, fields := range [][]any{{}, {"too few"}, {"", uint8(1), nil, nil}} {
 		e := Entry{Kind: &Kind{Table: holds, Decode: func(*Entry, int64) ([]any, error) { return fields, nil }}}
 		if _, err := e.Fields(0); !errors.Is(err, errFields) {
 			t.Errorf("%v: %v", fields, err)

@@ -2,6 +2,7 @@ package statequery
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/stored"
@@ -27,7 +28,7 @@ func (c *Snapshot) Count(ctx context.Context) (StateCounts, error) {
 	err := c.Scan(ctx, stored.Filter{}, func(group stored.Group) error {
 		keys, collections := ownerSet{}, ownerSet{}
 		for e := range group {
-			var row int
+			row, address := 0, e.Owner
 			switch {
 			case e.Kind.Hidden:
 				continue
@@ -35,12 +36,13 @@ func (c *Snapshot) Count(ctx context.Context) (StateCounts, error) {
 				row = stateRows[e.Declared.ID]
 			default:
 				row = rowOf(functions.TypeName{Namespace: "weir", Name: e.Kind.Table.Name})
+				address = fmt.Appendf(nil, "%s/%s", e.Function, e.Owner)
 			}
 			f := &counts.Functions[row]
 			f.Bytes += int64(len(e.Key) + len(e.Value))
 			if countsAsValue(e, collections) {
 				f.Values++
-				if statesInRow[row] == 1 || keys.add(row, e.Owner) {
+				if statesInRow[row] == 1 || keys.add(row, address) {
 					f.Keys++
 				}
 			}
@@ -72,7 +74,9 @@ type ownerSet map[scopedOwner]bool
 
 // add reports whether the key is new in its scope.
 func (s ownerSet) add(scope int, key []byte) bool {
-	before := len(s)
+	if s[scopedOwner{scope, string(key)}] { // a lookup does not copy the key
+		return false
+	}
 	s[scopedOwner{scope, string(key)}] = true
-	return len(s) > before
+	return true
 }

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/stored"
@@ -84,7 +87,7 @@ func (f *differ) describe(d *checkpoint.Difference) (v ValueDiff, shown bool, er
 	}
 	v = ValueDiff{Function: e.Function.String(), KeyView: keyView(string(e.Owner)), group: d.Group}
 	if e.Declared == nil {
-		v.State = fmt.Sprintf("%s[%s]", e.Kind.Name, e.Item)
+		v.State = fmt.Sprintf("%s[%s]", e.Kind.Name, forJSON(string(e.Item)))
 		if v.Before, err = readableFields(e, d.Before); err == nil {
 			v.After, err = readableFields(e, d.After)
 		}
@@ -123,7 +126,22 @@ func readableFields(e stored.Entry, value []byte) (any, error) {
 	fields, err := e.Fields(time.Now().UnixMilli())
 	byName := map[string]any{}
 	for i, field := range fields {
-		byName[e.Kind.Table.Columns[i].Name] = field
+		byName[e.Kind.Table.Columns[i].Name] = forJSON(field)
 	}
 	return byName, err
+}
+
+// forJSON replaces a field that JSON cannot hold with its Go notation.
+func forJSON(field any) any {
+	switch v := field.(type) {
+	case string:
+		if !utf8.ValidString(v) {
+			return strconv.Quote(v)
+		}
+	case float64:
+		if math.IsInf(v, 0) || math.IsNaN(v) {
+			return fmt.Sprint(v)
+		}
+	}
+	return field
 }

@@ -109,14 +109,16 @@ func (k *KeyReader) keysIn(group stored.Group) (found []KeyView, last []byte, si
 		if !wanted || !bytes.HasPrefix(e.Owner, prefix) || k.After != "" && e.Group == k.first && string(e.Owner) <= k.After {
 			continue
 		}
-		row := rows[string(key)]
-		if k.Values {
-			if row == nil {
+		row, seen := rows[string(key)]
+		if !seen {
+			if k.Values {
 				row = make([][]byte, len(k.specs))
 			}
+			rows[string(key)] = row
+		}
+		if k.Values {
 			collect(&row[column], e)
 		}
-		rows[string(key)] = row
 	}
 	for _, key := range slices.Sorted(maps.Keys(rows)) {
 		v := keyView(key)

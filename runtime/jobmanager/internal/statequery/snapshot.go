@@ -97,7 +97,9 @@ func (c *Snapshot) groupsOf(key []byte) (from, to functions.KeyGroup) {
 
 func (c *Snapshot) read(ctx context.Context, state *checkpoint.State, from, to functions.KeyGroup, f stored.Filter, yield func(stored.Group) error) (err error) {
 	reader := stored.NewReader(&c.Dictionary, f)
-	state.Only(reader.Wanted)
+	if !f.All() {
+		state.Only(reader.Wanted)
+	}
 	for group := from; group < to && err == nil; group++ {
 		var block []byte
 		if block, err = state.Group(ctx, functions.GroupOf(uint64(group), c.Manifest.KeyGroups)); err == nil {
