@@ -140,6 +140,12 @@ func compareItems(a, b Item) int { return bytes.Compare(a.Key, b.Key) }
 // Items decodes the value of a collection or window state, which alternates keys and values. It
 // returns them sorted by key, or false if the last one is incomplete.
 func Items(value []byte) (items []Item, ok bool) {
+	items, ok = unsortedItems(value)
+	slices.SortFunc(items, compareItems)
+	return items, ok
+}
+
+func unsortedItems(value []byte) (items []Item, ok bool) {
 	for len(value) > 0 {
 		var e Item
 		e.Key, value, _ = functions.NextPart(value)
@@ -148,14 +154,14 @@ func Items(value []byte) (items []Item, ok bool) {
 		}
 		items = append(items, e)
 	}
-	slices.SortFunc(items, compareItems)
 	return items, true
 }
 
 // readableMap decodes a map or a list.
 func readableMap(kind, value string, b []byte) any {
-	items, _ := Items(b)
+	items, _ := unsortedItems(b)
 	if of, _, _ := functions.MapType(kind); of == functions.List {
+		slices.SortFunc(items, compareItems)
 		list := make([]any, len(items))
 		for i := range items {
 			list[i] = readable(value, items[i].Value)
