@@ -216,7 +216,7 @@ func (u *upload) decide(ctx context.Context, work time.Duration, send func(conte
 				return fmt.Errorf("%w: %w", ended, err)
 			}
 		case unclear:
-			until := began
+			until := time.Now().Add(visible) // the lost response may have said that the name is taken
 			if work > 0 {
 				until = began.Add(u.timeout + work)
 			}

@@ -45,12 +45,17 @@ func storageOver(answer server) *Storage {
 const tokenHeader = "X-Amz-Meta-Weir-Write"
 
 func TestAnotherWritersFileMayBeSeenALittleLaterThanItsName(t *testing.T) {
+	expectALateFile(t, http.StatusPreconditionFailed)
+	expectALateFile(t, http.StatusBadGateway) // a proxy has lost that response
+}
+
+func expectALateFile(t *testing.T, status int) {
 	synctest.Test(t, func(t *testing.T) {
 		taken := time.Now()
 		s := storageOver(func(w http.ResponseWriter, r *http.Request) {
 			switch {
 			case r.Method != http.MethodHead:
-				w.WriteHeader(http.StatusPreconditionFailed)
+				w.WriteHeader(status)
 			case time.Since(taken) < visible/2:
 				w.WriteHeader(http.StatusNotFound)
 			default:
@@ -58,7 +63,7 @@ func TestAnotherWritersFileMayBeSeenALittleLaterThanItsName(t *testing.T) {
 			}
 		})
 		if err := s.Create(t.Context(), "a", func(io.Writer) error { return nil }); !errors.Is(err, checkpoint.ErrExists) {
-			t.Errorf("error %v", err)
+			t.Errorf("status %d: error %v", status, err)
 		}
 	})
 }
