@@ -28,6 +28,9 @@ type ConnectorKind struct {
 	Validate func(*ConnectorSettings) (field string, err error)
 	// Bounded is set if the ingress ends.
 	Bounded bool
+	// Loads is set if the ingress implements router.Loader. Other inputs can wait only for such an
+	// ingress, or for a bounded one.
+	Loads bool
 	// Destination names where an egress writes, without credentials. It is shown to users, and is
 	// part of lane IDs, so it must return the same text in every release.
 	Destination func(*ConnectorSettings) string

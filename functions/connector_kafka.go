@@ -32,7 +32,7 @@ var (
 
 // KafkaIngressKind declares io.statefun.kafka.v1/ingress.
 var KafkaIngressKind = &ConnectorKind{
-	Name: kindKafkaIngress, Role: IngressRole, Replayable: true, read: (*parsing).kafkaIngress, check: checkKafkaIngress,
+	Name: kindKafkaIngress, Role: IngressRole, Replayable: true, Loads: true, read: (*parsing).kafkaIngress, check: checkKafkaIngress,
 	Doc: "Reads Kafka topics. See [TLS](kafka.md#tls), [authentication](kafka.md#authentication), " +
 		"[properties](module-yaml.md#statefun-compatibility) and [offsets](module-yaml.md#offsets).",
 	Uses: func(c Connector, d *Dependencies) {

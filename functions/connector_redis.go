@@ -7,7 +7,7 @@ import (
 
 // RedisKind declares weir.v1/redis-streams.
 var RedisKind = &ConnectorKind{
-	Name: kindRedis, Role: IngressRole, read: (*parsing).redisIngress, check: checkRedis,
+	Name: kindRedis, Role: IngressRole, Loads: true, read: (*parsing).redisIngress, check: checkRedis,
 	Doc: "Reads [Redis streams](sources.md#redis-streams).",
 	Uses: func(c Connector, d *Dependencies) {
 		r := c.Ingress.Redis

@@ -66,6 +66,7 @@ func (p *parsing) schedule(o *object) {
 	s.Key = o.field("key").doc("The key. Default: `id`.").text(s.ID)
 	s.Value = o.field("value").doc("The message, up to 64 KiB. Default: JSON with the schedule and the time.").text("")
 	s.ValueType = o.field("valueType").doc("The type name of `value`.").text("")
+	p.after(o, s.ID)
 	s.Jitter = o.field("jitter").doc("The maximum delay, up to 24h. Each schedule uses one fixed offset within it.").duration(0)
 	s.Missed = MissedPolicy(o.field("missed").
 		doc("The policy for missed runs.", string(MissedOnce), string(MissedSkip), string(MissedAll)).text(string(MissedOnce)))

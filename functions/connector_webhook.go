@@ -41,6 +41,7 @@ func (p *parsing) webhook(o *object) {
 	target := o.required("target", "set the function to invoke, such as shop/payment").doc("The function type, with an optional `#handler`.")
 	w.Target, w.Handler = target.receiver()
 	w.Unsigned = o.field("unsigned").doc("`true` accepts requests without a signature, and replaces `secret`.").flag(false)
+	p.after(o, w.ID)
 	o.done()
 	p.job.Webhooks = append(p.job.Webhooks, w)
 }

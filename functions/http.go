@@ -21,6 +21,8 @@ type HTTPSettings struct {
 	RequestHeaders []string `json:"requestHeaders,omitempty"`
 	// CallsDisabled makes every service call fail without sending a request.
 	CallsDisabled bool `json:"callsDisabled,omitempty"`
+	// After lists the ingresses whose initial data must be processed before requests are accepted.
+	After []string `json:"after,omitempty"`
 	HTTPPolicy
 }
 
@@ -35,6 +37,7 @@ func (p *parsing) httpSettings(o *object) (s HTTPSettings) {
 		s.RequestHeaders = append(s.RequestHeaders, strings.ToLower(name))
 	}
 	s.CallsDisabled = !o.field("calls").flag(true)
+	s.After = o.field("after").doc("Requests get 503 until the initial data of these ingresses is processed.").texts()
 	s.HTTPPolicy = p.httpPolicy(o)
 	o.done()
 	return s

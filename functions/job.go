@@ -40,6 +40,9 @@ type Job struct {
 	Standby int `json:"standby,omitempty"`
 	// After lists bounded jobs that must finish before this job first starts.
 	After []string `json:"after,omitempty"`
+	// InputsAfter maps the ID of an ingress, schedule or webhook to the ingresses whose initial data
+	// must be processed before it starts.
+	InputsAfter map[string][]string `json:"inputsAfter,omitempty"`
 	// StoreDeadLetters keeps the dead letters of a job with only file and Redis ingresses out of
 	// Kafka. The JobManager sets it if the job cannot use its default dead-letter topic.
 	StoreDeadLetters bool `json:"storeDeadLetters,omitempty"`

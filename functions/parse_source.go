@@ -68,6 +68,7 @@ func (j *Job) fillDeadLetterClusters() {
 
 // addIngress reads the fields that all kinds of ingress share, and adds the ingress to the job.
 func (p *parsing) addIngress(o *object, in Ingress) {
+	p.after(o, in.ID)
 	in.Registry = p.registry(o.field("schemaRegistry"))
 	parseWatermark(o.field("watermark").doc("How event time advances."), &in)
 	invalid := o.field("invalid").doc("What happens to records that cannot become messages.").object()

@@ -76,6 +76,7 @@ func (j *Job) check(f *findings) {
 		j.checkModule(f, i)
 	}
 	j.checkConnectors(f)
+	j.checkLoadOrder(f)
 	j.checkDescriptions(f)
 }
 

@@ -196,6 +196,13 @@ func (in *ingress) decode() *router.Fetch {
 
 func (in *ingress) Done() bool { return in.held == nil && in.Ingress.Done() }
 
+// Load implements router.Loader.
+func (in *ingress) Load() router.Load {
+	load := router.LoadOf(in.Ingress)
+	load.Done = load.Done && in.held == nil
+	return load
+}
+
 // Unwrap returns the ingress that provides the records.
 func (in *ingress) Unwrap() router.Ingress { return in.Ingress }
 
