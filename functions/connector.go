@@ -34,6 +34,9 @@ type ConnectorKind struct {
 	// Destination names where an egress writes, without credentials. It is shown to users, and is
 	// part of lane IDs, so it must return the same text in every release.
 	Destination func(*ConnectorSettings) string
+	// Transaction, if set, returns the same text for egresses that can share a transaction. The first
+	// of them in a job then gets the records of all in order, each with its egress's ID as the topic.
+	Transaction func(*ConnectorSettings) string
 
 	registered bool
 	read       func(*parsing, *object)                     // adds a document's spec to the job

@@ -2,6 +2,7 @@ package functions
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"net"
 	"net/url"
@@ -28,12 +29,14 @@ type Field struct {
 	Ports map[string]string
 	// Query lists the parameters that a URLField may have. None may name a host, file or secret.
 	Query []string
+	// MultiHost lets a URLField have several hosts, with commas between them.
+	MultiHost bool
 }
 
 // FieldType determines how a Field is parsed, and what the namespace policy checks.
 type FieldType int
 
-// The types of fields. The policy checks SecretField and all that follow it.
+// The types of fields. The policy checks those from SecretField to FileField.
 const (
 	TextField FieldType = iota
 	IntegerField
@@ -42,8 +45,9 @@ const (
 	SecretField // a reference that the server resolves; a literal is refused
 	TLSField    // must be named tls
 	HostField   // host:port
-	URLField    // has one host and no password
+	URLField    // has a host and no password
 	FileField   // an absolute path in the server's input directory
+	ListField   // of texts that are not empty; its value and Default are JSON arrays
 )
 
 // ConnectorSettings holds the fields of a connector whose kind is registered.
@@ -57,9 +61,24 @@ type ConnectorSettings struct {
 // Text returns the value or the default of a field. For a SecretField, that is the reference. It
 // panics if the kind has no such field. Like the other accessors, it requires valid settings.
 func (s *ConnectorSettings) Text(name string) string {
+	return cmp.Or(s.Values[name], s.field(name).Default)
+}
+
+func (s *ConnectorSettings) field(name string) *Field {
 	fields := connectorKind(s.Kind).Fields
-	i := slices.IndexFunc(fields, func(f Field) bool { return f.Name == name })
-	return cmp.Or(s.Values[name], fields[i].Default)
+	return &fields[slices.IndexFunc(fields, func(f Field) bool { return f.Name == name })]
+}
+
+// List returns a ListField, or nil if it is unset.
+func (s *ConnectorSettings) List(name string) (items []string) {
+	_ = json.Unmarshal([]byte(s.Text(name)), &items)
+	return items
+}
+
+// URL returns a URLField with its last host, and all of its hosts as host:port. These are the hosts
+// that the namespace policy has checked.
+func (s *ConnectorSettings) URL(name string) (u *url.URL, hosts []string) {
+	return s.field(name).parseURL(s.Text(name))
 }
 
 // Int returns an IntegerField, or 0 if it is unset.
@@ -92,6 +111,9 @@ func (f *Field) read(o *object, s *ConnectorSettings) {
 		s.TLS = o.p.tls(v)
 	case f.Type == SecretField:
 		text = v.secret()
+	case f.Type == ListField:
+		list, _ := json.Marshal(v.texts()) // strings cannot fail
+		text = string(list)
 	case f.Type == BooleanField:
 		text = strconv.FormatBool(v.flag(false))
 	case f.Type == IntegerField:
@@ -121,6 +143,10 @@ func (f *Field) inspect(text string, d *Dependencies) (want string) {
 	case DurationField:
 		_, err = parseDuration(text)
 		want = "a duration, such as 10s"
+	case ListField:
+		var items []string
+		err = json.Unmarshal([]byte(text), &items)
+		ok, want = len(items) > 0 && !slices.Contains(items, ""), "a list of one or more names, such as [a, b]"
 	case SecretField:
 		ok, want = !literal(text), "a reference, because the job is stored and shown by the API; "+useReference
 		d.Add(UsesSecret, text)
@@ -143,12 +169,31 @@ func (f *Field) inspect(text string, d *Dependencies) (want string) {
 
 var hostAndPort = regexp.MustCompile(`^([\w.-]+|\[[[:xdigit:]:.]+\]):\d{1,5}$`)
 
+// urlHosts splits a URL before and after its hosts.
+var urlHosts = regexp.MustCompile(`^([^/?#]*//(?:[^/?#]*@)?)([^/?#]*)(.*)$`)
+
+// parseURL returns nil if text is not a URL.
+func (f *Field) parseURL(text string) (u *url.URL, hosts []string) {
+	parts := urlHosts.FindStringSubmatch(text)
+	if parts == nil {
+		return nil, nil
+	}
+	for host := range strings.SplitSeq(parts[2], ",") {
+		var err error
+		if u, err = url.Parse(parts[1] + host + parts[3]); err != nil {
+			return nil, nil
+		}
+		hosts = append(hosts, net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), f.Ports[u.Scheme])))
+	}
+	return u, hosts
+}
+
 func (f *Field) inspectURL(text string, d *Dependencies) (want string) {
-	u, err := url.Parse(text)
-	if err != nil || f.Ports[u.Scheme] == "" || u.Fragment != "" {
+	u, hosts := f.parseURL(text)
+	if u == nil || f.Ports[u.Scheme] == "" || u.Fragment != "" {
 		return "a URL that starts with " + strings.Join(slices.Sorted(maps.Keys(f.Ports)), ":// or ") + "://"
 	}
-	host := net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), f.Ports[u.Scheme]))
+	malformed := slices.ContainsFunc(hosts, func(host string) bool { return !hostAndPort.MatchString(host) })
 	query, err := url.ParseQuery(u.RawQuery)
 	for _, name := range f.Query {
 		query.Del(name)
@@ -156,11 +201,15 @@ func (f *Field) inspectURL(text string, d *Dependencies) (want string) {
 	switch _, password := u.User.Password(); {
 	case password:
 		return "a URL without a password, because the job is stored and shown by the API"
-	case !hostAndPort.MatchString(host):
+	case malformed && f.MultiHost:
+		return "a URL with one host, or several with commas between them"
+	case malformed, len(hosts) > 1 && !f.MultiHost:
 		return "a URL with one host"
 	case err != nil || len(query) > 0:
 		return "a URL without other query parameters than: " + cmp.Or(strings.Join(f.Query, ", "), "none")
 	}
-	d.Add(UsesHost, host)
+	for _, host := range hosts {
+		d.Add(UsesHost, host)
+	}
 	return ""
 }

@@ -19,7 +19,9 @@ func RegisterConnectorKind(k *ConnectorKind) {
 		panic("functions: kind " + k.Name + " is registered twice")
 	case k.Role != IngressRole && (k.Role != EgressRole || k.Destination == nil):
 		panic("functions: kind " + k.Name + " must be an ingress, or an egress with a Destination")
-	case k.Uses == nil && !slices.ContainsFunc(k.Fields, func(f Field) bool { return f.Type >= HostField && (f.Required || f.Default != "") }):
+	case k.Uses == nil && !slices.ContainsFunc(k.Fields, func(f Field) bool {
+		return f.Type >= HostField && f.Type <= FileField && (f.Required || f.Default != "")
+	}):
 		panic("functions: kind " + k.Name + " would escape namespace policies; give it a required host, URL or file, or set Uses")
 	}
 	k.read, k.check, k.registered = k.readFields, k.checkFields, true

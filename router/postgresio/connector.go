@@ -7,35 +7,21 @@
 package postgresio
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"net"
-	"net/url"
-	"slices"
-	"strings"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router/connector"
+	"github.com/weir-run/weir/router/postgresio/internal/pgconnect"
 )
-
-const defaultPort = "5432"
 
 // Connector registers weir.v1/postgres-egress.
 var Connector = &connector.Connector{
 	Kinds: []*functions.ConnectorKind{{
 		Name: "weir.v1/postgres-egress", Role: functions.EgressRole,
 		Doc: "Writes JSON objects as rows of a [PostgreSQL table](postgres.md).",
-		Fields: []functions.Field{
-			{
-				Name: "url", Type: functions.URLField, Required: true, Doc: "The database, as `postgres://user@host:port/database`.",
-				Ports: map[string]string{"postgres": defaultPort, "postgresql": defaultPort},
-				Query: []string{"sslmode", "channel_binding", "application_name"},
-			},
+		Fields: pgconnect.Fields([]functions.Field{
 			{Name: "table", Required: true, Doc: "An existing table, as `name` or `schema.name`."},
-			{Name: "password", Type: functions.SecretField, Doc: "A secret reference."},
-			{Name: "tls", Type: functions.TLSField, Doc: "`true`, or the certificates to use."},
 			{Name: "versionColumn", Doc: "An upsert is ignored if the stored row has a higher value in this column."},
 			{Name: "unknownFields", Default: "dead-letter", Choices: []string{"dead-letter", "ignore"}, Doc: "The policy for a field without a writable column."},
 			{
@@ -49,22 +35,16 @@ var Connector = &connector.Connector{
 			{Name: "connections", Type: functions.IntegerField, Default: "4", Doc: "The maximum for each TaskManager."},
 			{Name: "foreignKeyWait", Type: functions.DurationField, Default: "5s", Doc: "How long a row waits for a related row from the same job."},
 			{Name: "acceptLoss", Doc: "Continues after the database has lost commits. The error gives the value."},
-		},
+		}...),
 		Validate: validate,
 		Destination: func(s *functions.ConnectorSettings) string {
-			u := urlOf(s)
-			return "postgres://" + addressOf(u) + "/" + databaseOf(u) + "/" + s.Text("table")
+			return pgconnect.Location(s) + "/" + s.Text("table")
 		},
 	}},
 	OpenEgress: openEgress,
 	Check:      check,
-	// A login without the password would fill the database's log.
 	Probe: func(ctx context.Context, _ connector.Env, c functions.Cluster) error {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addressOf(urlOf(c.Settings)))
-		if err != nil {
-			return err
-		}
-		return conn.Close()
+		return pgconnect.Probe(ctx, c.Settings)
 	},
 	Login: func(ctx context.Context, env connector.Env, c functions.Cluster) error {
 		conn, err := connect(ctx, env, c.Settings)
@@ -76,37 +56,12 @@ var Connector = &connector.Connector{
 	},
 }
 
-func urlOf(s *functions.ConnectorSettings) *url.URL {
-	u, _ := url.Parse(s.Text("url")) // checked as a URLField
-	return u
-}
-
-func addressOf(u *url.URL) string {
-	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), defaultPort))
-}
-
-func databaseOf(u *url.URL) string { return cmp.Or(strings.TrimPrefix(u.Path, "/"), u.User.Username()) }
-
 func validate(s *functions.ConnectorSettings) (field string, err error) {
-	u := urlOf(s)
-	query := u.Query()
-	switch mode := query.Get("sslmode"); {
-	case u.User.Username() == "":
-		return "url", errors.New("the user is missing; write postgres://user@host/database")
-	case strings.ContainsRune(u.User.Username()+u.Path+query.Get("application_name"), 0):
-		return "url", errors.New("must not contain %00")
-	case portOf(u) == 0:
-		return "url", errors.New("the port must be 1 to 65535")
-	case !slices.Contains([]string{"", "disable", "prefer", "require", "verify-ca", "verify-full"}, mode):
-		return "url", errors.New("sslmode must be disable, prefer, require, verify-ca or verify-full")
-	case !slices.Contains([]string{"", "disable", "prefer", "require"}, query.Get("channel_binding")):
-		return "url", errors.New("channel_binding must be disable, prefer or require")
-	case s.TLS != nil && (mode == "disable" || mode == "prefer"):
-		return "tls", fmt.Errorf("contradicts sslmode=%s in the url; remove one of them", mode)
+	switch {
 	case !tableName.MatchString(s.Text("table")):
 		return "table", errors.New("must be name or schema.name, with double quotes around a part that has a dot")
 	case s.Int("connections") < 1:
 		return "connections", errors.New("must be at least 1")
 	}
-	return "", nil
+	return pgconnect.Validate(s)
 }

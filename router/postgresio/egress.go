@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/internal/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
+	"github.com/weir-run/weir/router/postgresio/internal/pgconnect"
 )
 
 const (
@@ -64,7 +65,7 @@ func openEgress(env connector.Env, r *router.EgressRequest) (router.Egress, erro
 			e.written = append(e.written, spellings(other.Settings)...)
 		}
 	}
-	_, err := configure(env, s)
+	_, err := pgconnect.Config(env, s)
 	return e, err
 }
 

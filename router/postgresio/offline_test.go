@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
+	"github.com/weir-run/weir/router/postgresio/internal/pgconnect"
 )
 
 func settings(url string) *functions.ConnectorSettings {
@@ -20,18 +21,22 @@ func settings(url string) *functions.ConnectorSettings {
 	return &functions.ConnectorSettings{Kind: Connector.Kinds[0].Name, ID: "out", Values: map[string]string{"url": url, "table": "t"}}
 }
 
-func TestURLNamesOnlyOneTCPHost(t *testing.T) {
+func TestURLNamesOnlyTCPHosts(t *testing.T) {
 	for url, want := range map[string]string{
-		"postgres://app:hunter2@db/shop":          "without a password",
-		"postgres://app@db/shop?password=hunter2": "query parameters",
-		"postgres://app@db/shop?host=other":       "query parameters",
-		"postgres://app@db/shop?passfile=file":    "query parameters",
-		"postgres://app@/shop":                    "one host",
-		"postgres://app@a,b/shop":                 "one host",
-		"postgres://db/shop":                      "user is missing",
-		"postgres://app@db/shop%00":               "%00",
-		"postgres://app@db:70000/shop":            "port",
-		"postgres://app@db/shop?sslmode=yes":      "sslmode",
+		"postgres://app:hunter2@db/shop":                 "without a password",
+		"postgres://app@db/shop?password=hunter2":        "query parameters",
+		"postgres://app@db/shop?host=other":              "query parameters",
+		"postgres://app@db/shop?passfile=file":           "query parameters",
+		"postgres://app@/shop":                           "one host",
+		"postgres://app@a,/shop":                         "one host",
+		"postgres://app@a,b:0/shop":                      "port",
+		"postgres://app:hunter2,x@a,b/shop":              "without a password",
+		"postgres://app@db?connect_timeout=1s":           "connect_timeout",
+		"postgres://app@db?target_session_attrs=standby": "primary",
+		"postgres://db/shop":                             "user is missing",
+		"postgres://app@db/shop%00":                      "%00",
+		"postgres://app@db:70000/shop":                   "port",
+		"postgres://app@db/shop?sslmode=yes":             "sslmode",
 	} {
 		err := (&functions.Egress{Cluster: functions.Cluster{Settings: settings(url)}}).Connector().Validate()
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
@@ -47,17 +52,17 @@ func TestNamespacePolicyChecksHostSecretAndFiles(t *testing.T) {
 {kind: weir.v1/module, spec: {file: shop.wasm}}
 ---
 kind: weir.v1/postgres-egress
-spec: {id: out, url: "postgres://app@db/shop", table: t, password: "${env:WEIR_SECRET_PG}", tls: {ca: /certs/ca.pem}}
+spec: {id: out, url: "postgres://app@[::1]:6432,db/shop", table: t, password: "${env:WEIR_SECRET_PG}", tls: {ca: /certs/ca.pem}}
 `), "module.yaml", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	policy := access.Policy{access.Host: {"db:5432"}, access.Secret: {"env:WEIR_SECRET_PG"}, access.File: {"/certs/ca.pem"}}
+	policy := access.Policy{access.Host: {"db:5432", "[::1]:6432"}, access.Secret: {"env:WEIR_SECRET_PG"}, access.File: {"/certs/ca.pem"}}
 	if err := policy.CheckJob(job, access.Environment{}); err != nil {
 		t.Fatal(err)
 	}
 	for kind, allowed := range policy {
-		policy[kind] = []string{allowed[0] + "0"}
+		policy[kind] = append([]string{allowed[0] + "0"}, allowed[1:]...)
 		if err := policy.CheckJob(job, access.Environment{}); err == nil || !strings.Contains(err.Error(), `"`+allowed[0]+`"`) {
 			t.Errorf("without %s: got %v", allowed[0], err)
 		}
@@ -74,7 +79,7 @@ func TestEnvironmentOfTheServerIsIgnored(t *testing.T) {
 	for name := range strings.FieldsSeq("HOST PORT USER DATABASE PASSWORD OPTIONS TZ SSLMODE SSLCERT SSLKEY SSLROOTCERT TARGETSESSIONATTRS REQUIREAUTH") {
 		t.Setenv("PG"+name, filepath.Join(home, "operator"))
 	}
-	c, err := configure(connector.Env{}, settings("postgres://app@db"))
+	c, err := pgconnect.Config(connector.Env{}, settings("postgres://app@db"))
 	if err != nil || c.Host != "db" || c.Port != 5432 || c.User != "app" || c.Database != "app" || c.Password != "" || len(c.RuntimeParams) != 2 {
 		t.Errorf("got %+v, %v", c, err)
 	}

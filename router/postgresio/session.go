@@ -12,6 +12,10 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/connector"
+	"github.com/weir-run/weir/router/postgresio/internal/pgconnect"
 )
 
 // responseTimeout ends the wait for a server that has vanished without closing the connection.
@@ -103,6 +107,16 @@ func textArray(items []string) array {
 
 // session is a connection that uses only unnamed statements. Each method takes one round trip.
 type session struct{ conn *pgconn.PgConn }
+
+func connect(ctx context.Context, env connector.Env, s *functions.ConnectorSettings) (session, error) {
+	config, err := pgconnect.Config(env, s)
+	if err != nil {
+		return session{}, err
+	}
+	config.MaxProtocolMessageBodyLen = 3 * maxRecordBytes // a stored refusal is read in hexadecimal
+	conn, err := pgconnect.Dial(ctx, config)
+	return session{conn}, err
+}
 
 // query runs statements up to the first error, and returns the rows of the last one.
 func (s session) query(ctx context.Context, statements ...statement) ([][][]byte, error) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/postgresio/internal/pgconnect"
 )
 
 //go:embed table.sql
@@ -111,7 +112,7 @@ func loadTable(ctx context.Context, conn session, s *functions.ConnectorSettings
 		return nil, err
 	}
 	if revision == "" {
-		return nil, fmt.Errorf("%w %s: it does not exist in database %s; create it, or name its schema", errUnusable, s.Text("table"), databaseOf(urlOf(s)))
+		return nil, fmt.Errorf("%w %s: it does not exist in database %s; create it, or name its schema", errUnusable, s.Text("table"), pgconnect.Database(s))
 	}
 	oid, _, _ := strings.Cut(revision, " ")
 	description, err := conn.value(ctx, sql("SELECT set_config('jit', 'off', true)"), sql(describeTable, oid, s.Text("markerSchema"), textArray(written)))

@@ -159,6 +159,7 @@ func ingressSpec(in *functions.Ingress) mapping {
 	}
 	m.remove("cluster", "group", "topics", "connector.kind")
 	m.inline("file", "redis", "connector", "values")
+	expandLists(m, in.Connector())
 	if in.Redis != nil {
 		for _, t := range topics {
 			t.(mapping).move("topic", "stream")
@@ -177,11 +178,29 @@ func ingressSpec(in *functions.Ingress) mapping {
 	return m
 }
 
+// expandLists replaces the stored text of a connector's list fields with their items.
+func expandLists(m mapping, c functions.Connector) {
+	kind, err := c.Declaration()
+	if err != nil {
+		return // Format reports the result as inexact
+	}
+	for _, field := range kind.Fields {
+		if field.Type == functions.ListField && c.Settings.Values[field.Name] != "" {
+			var items []any
+			for _, item := range c.Settings.List(field.Name) {
+				items = append(items, item)
+			}
+			m[field.Name] = items
+		}
+	}
+}
+
 func egressSpec(e *functions.Egress) mapping {
 	if s := e.Cluster.Settings; s != nil {
 		m := fieldsOf(s)
 		m.remove("kind")
 		m.inline("values")
+		expandLists(m, e.Connector())
 		m["delivery"] = string(e.Delivery)
 		return m
 	}

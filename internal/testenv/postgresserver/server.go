@@ -39,7 +39,8 @@ type Server struct {
 	gone  <-chan struct{}
 }
 
-// Start creates a database cluster and waits until it accepts queries. A setting is name=value.
+// Start creates a database cluster and waits until it accepts queries. A setting is name=value,
+// such as wal_level=logical.
 func Start(ctx context.Context, settings ...string) (*Server, error) {
 	return StartAt(ctx, "", settings...)
 }
