@@ -15,8 +15,8 @@ import (
 // In an outbox, little-endian, not padded:
 //
 //	 0 u32 length of all, header included     12 u32 value length, or 0xFFFFFFFF for a tombstone
-//	 4 u16 topic length   6 u16 0             16 i64 timestamp, unix ms
-//	 8 u32 key length, or 0xFFFFFFFF: no key  24 u32 extensions length    28 u32 0
+//	 4 u16 topic length   6 u16 invocation    16 i64 timestamp, unix ms
+//	 8 u32 key length, or 0xFFFFFFFF: no key  24 u32 extensions length    28 u32 source
 //	32 topic | key | value | extensions
 type EgressRecord struct {
 	Topic []byte
@@ -24,6 +24,12 @@ type EgressRecord struct {
 	Value []byte // nil: a tombstone
 	Time  int64
 	Ext   []byte
+
+	// Source is a hash of the function key that wrote the record, or 0 if that is unknown. Adjacent
+	// records with the same Source and Invocation are from one invocation. Tasks set both only for a
+	// kind with functions.ConnectorKind.Transaction.
+	Source     uint32
+	Invocation uint16
 }
 
 const egressHeader = 32
@@ -45,6 +51,8 @@ func AppendEgress(b []byte, r *EgressRecord) []byte {
 // PutEgress writes r into b, whose length is exactly its Size.
 func PutEgress(b []byte, r *EgressRecord) {
 	putEgressHeader((*[egressHeader]byte)(b), len(b), len(r.Topic), uint64(optional(r.Key))|uint64(optional(r.Value))<<32, r.Time, len(r.Ext))
+	binary.LittleEndian.PutUint16(b[6:], r.Invocation)
+	binary.LittleEndian.PutUint32(b[28:], r.Source)
 	at := egressHeader + copy(b[egressHeader:], r.Topic)
 	at += copy(b[at:], r.Key)
 	if at += copy(b[at:], r.Value); len(r.Ext) > 0 {
@@ -113,7 +121,7 @@ func ParseEgress(b []byte, r *EgressRecord) (int, error) {
 	if valueBytes == none {
 		r.Value = nil
 	}
-	r.Time = int64(le.Uint64(h[16:]))
+	r.Time, r.Source, r.Invocation = int64(le.Uint64(h[16:])), le.Uint32(h[28:]), le.Uint16(h[6:])
 	return int(n), nil
 }
 

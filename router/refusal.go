@@ -14,6 +14,9 @@ type Refusal struct {
 	ID         string // unique for the EgressRequest.Owner
 	Key, Value []byte
 	Cause      string
+	// Egress is the ID of the record's egress, whose Owner stores the refusal and whose lane gets the
+	// receipt. If it is empty, that is the egress that reports the refusal.
+	Egress string
 }
 
 // ReceiptTopic is the Topic of a receipt in an outbox. Its Key is the ID of a Refusal.

@@ -28,6 +28,16 @@ type EgressRequest struct {
 	Egresses []functions.Egress // all of the job's
 	Owner    string             // identifies the job and the destination; a recreated job has another
 	Restored uint64             // the checkpoint from which the attempt starts
+	// Owners has the Owner of each of Egresses, by ID.
+	Owners map[string]string
+	// Shared lists the IDs of the egresses that share transactions with this one, including its own.
+	// See functions.ConnectorKind.Transaction.
+	Shared []string
+	// Savepoint identifies the savepoint that the job starts from, until its first checkpoint.
+	// SavepointCookies has the cookies of its lanes to this destination, by lane ID. All of their
+	// outboxes were published.
+	Savepoint        string
+	SavepointCookies map[string][]byte
 	// Refuse takes the refusals that Publish or Send has committed, before that reports success.
 	// Recover must not call it.
 	Refuse func([]Refusal)

@@ -132,6 +132,9 @@ type Manifest struct {
 	// PausedRuns counts the paused workflow runs. It is nil if the number is unknown, as in a savepoint
 	// or after an earlier release has run the job.
 	PausedRuns *int64 `json:"pausedRuns,omitempty"`
+	// SavedLanes are lanes of the job that took a savepoint. They remain until the first checkpoint of
+	// a job that starts from it, so that its destinations can detect lost commits.
+	SavedLanes []Lane `json:"savedLanes,omitempty"`
 }
 
 // Lane is one ordered publisher of exactly-once output.
@@ -142,6 +145,8 @@ type Lane struct {
 	Published uint64   `json:"published"`        // the last epoch known to be out
 	Cookie    []byte   `json:"cookie,omitempty"` // the egress's own, as of the seal of the last outbox
 	Outboxes  []Outbox `json:"outboxes,omitempty"`
+	// Carries lists the keys of the destinations whose records the lane writes in one transaction.
+	Carries []string `json:"carries,omitempty"`
 }
 
 // Outbox is the output of one epoch in one lane, committed but not yet known to be published.

@@ -14,6 +14,7 @@ const (
 	// when it names segments: a reader that does not know them would lose their messages. Otherwise the format is
 	// plainManifest. So an earlier release reads what it can.
 	ManifestVersion  = holdsManifest
+	sharedManifest   = 5 // like pagedManifest, for SharesOutput
 	pagedManifest    = 4 // holdsManifest with PagedMaps, and possibly without files
 	holdsManifest    = 3
 	segmentsManifest = 2
@@ -44,7 +45,7 @@ func EncodeManifest(m *Manifest) ([]byte, error) {
 
 // DecodeManifest reads what EncodeManifest writes: ErrDamaged for anything else, ErrNewer for a later format.
 func DecodeManifest(b []byte) (*Manifest, error) {
-	text, format, err := OpenText(manifestWord, pagedManifest, b)
+	text, format, err := OpenText(manifestWord, sharedManifest, b)
 	if err != nil {
 		return nil, err
 	}
@@ -101,9 +102,19 @@ func (m *Manifest) refs(yield func(FileRef) bool) {
 	}
 }
 
+// SharesOutput reports whether the checkpoint may have pending output that mixes the records of
+// several egresses, or that is partly published. An older release would misplace or repeat them.
+func (m *Manifest) SharesOutput() bool {
+	return slices.ContainsFunc(m.Lanes, func(l Lane) bool {
+		return len(l.Carries) > 0 && len(l.Outboxes) > 0 || len(l.Carries) > 1 && !m.Sent
+	})
+}
+
 // format is the version that holds what m says.
 func (m *Manifest) format() int {
 	switch {
+	case m.SharesOutput():
+		return sharedManifest
 	case m.PagedMaps:
 		return pagedManifest
 	case len(m.Inline) > 0:

@@ -83,6 +83,8 @@ type Savepoint struct {
 	// Offsets says which ingresses of the last version take over the positions of earlier ones. The
 	// positions still have the earlier IDs if that version never committed a checkpoint.
 	Offsets json.RawMessage `json:"offsets,omitempty"`
+	// Lanes become Manifest.SavedLanes. They have no outboxes.
+	Lanes []Lane `json:"lanes,omitempty"`
 
 	Namespaced bool `json:"namespaced,omitempty"` // false if a release with cluster-wide names created it
 }
@@ -158,7 +160,12 @@ func (s *Savepoint) heading(failed string) *Savepoint {
 // clocks; here there is one, which may be ahead.
 func (s *Savepoint) Write(ctx context.Context, storage Storage, m *Manifest, keep func(*Section) bool) error {
 	s.Checkpoint, s.KeyGroups, s.Parallelism = m.Number, m.KeyGroups, m.Parallelism
-	s.Letters = m.Letters
+	s.Letters, s.Lanes = m.Letters, slices.Clone(m.SavedLanes)
+	for _, lane := range m.Lanes {
+		if len(lane.Cookie) > 0 {
+			s.Lanes = append(s.Lanes, Lane{ID: lane.ID, Cluster: lane.Cluster, Task: lane.Task, Cookie: lane.Cookie})
+		}
+	}
 	if s.PagedMaps = m.PagedMaps; s.PagedMaps {
 		s.Format = pagedSavepoint
 	}
@@ -326,7 +333,7 @@ func (s *Savepoint) Manifest() *Manifest {
 	}
 	m := &Manifest{
 		Number: s.Checkpoint, KeyGroups: s.KeyGroups, Parallelism: s.Parallelism, Time: s.Time, EventTime: s.EventTime, Letters: s.Letters, Totals: s.Totals,
-		Bases: []FileRef{absolute(s.Base)}, Snapshots: []FileRef{absolute(s.Tasks)}, PagedMaps: s.PagedMaps,
+		Bases: []FileRef{absolute(s.Base)}, Snapshots: []FileRef{absolute(s.Tasks)}, PagedMaps: s.PagedMaps, SavedLanes: s.Lanes,
 	}
 	for _, ref := range s.Segments {
 		m.Segments = append(m.Segments, absolute(ref))

@@ -56,6 +56,8 @@ type (
 		Warm uint64 `json:"warm,omitempty"`
 		// Trunks says that every TaskManager of the attempt has FeatureTrunks, and must use it.
 		Trunks bool `json:"trunks,omitempty"`
+		// SharedTransactions allows FeatureSharedTransactions.
+		SharedTransactions bool `json:"sharedTransactions,omitempty"`
 		// PagedMaps allows FeaturePagedMaps. The JobManager records Acknowledge.PagedMaps in the manifest.
 		PagedMaps bool `json:"pagedMaps,omitempty"`
 	}
@@ -134,6 +136,8 @@ type (
 		// LettersFull means that the stored dead letters are at their limit.
 		LettersFull bool `json:"lettersFull,omitempty"`
 		PagedMaps   bool `json:"pagedMaps,omitempty"` // as in Deploy
+
+		SharedTransactions bool `json:"sharedTransactions,omitempty"` // as in Deploy
 	}
 	// Free answers Leave when no job has tasks there, or is about to have.
 	Free struct{}
@@ -361,7 +365,8 @@ type LaneOutput struct {
 	Cookie  []byte `json:"cookie,omitempty"`
 	Output  bool   `json:"output"`
 	// Published is the epoch up to which everything of the lane was out when its cookie was taken.
-	Published uint64 `json:"published"`
+	Published uint64   `json:"published"`
+	Carries   []string `json:"carries,omitempty"` // as in checkpoint.Lane
 }
 
 // Line is one line that a guest wrote.

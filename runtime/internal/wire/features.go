@@ -16,6 +16,10 @@ const FeatureRegrouped = "regrouped"
 // FeaturePagedMaps covers two layouts of map entries: paged indexes, and the wide panes of sessions.
 const FeaturePagedMaps = "paged-maps"
 
+// FeatureSharedTransactions lets one lane write the records of several egresses. See
+// functions.ConnectorKind.Transaction.
+const FeatureSharedTransactions = "shared-transactions"
+
 // feature is something that an older release would ignore or misread, and so give wrong results.
 // Its name is sent in the handshake and stored in job records, so it never changes.
 type feature struct {
@@ -56,6 +60,7 @@ var features = []feature{
 	{name: featureSubscriptions},
 	{name: FeatureRegrouped, stored: deadletter.Displaced},
 	{name: FeaturePagedMaps, stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},
+	{name: FeatureSharedTransactions, stored: (*checkpoint.Manifest).SharesOutput},
 	{name: "stored-letters", used: func(v *Version) bool { return v.Job.StoreDeadLetters }},
 	{name: "window-chains", stored: func(m *checkpoint.Manifest) bool {
 		return m.EventTime != nil && slices.ContainsFunc(m.EventTime.Chains, checkpoint.Chain.Waits)

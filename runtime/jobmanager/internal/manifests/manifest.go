@@ -37,7 +37,7 @@ func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction,
 	for _, c := range compacted {
 		next.Bases, next.Deltas = c.replace(next.Bases, next.Deltas)
 	}
-	next.Snapshots, next.Segments, next.Lanes = nil, nil, nil
+	next.Snapshots, next.Segments, next.Lanes, next.SavedLanes = nil, nil, nil, nil
 	owed := map[string][]checkpoint.Outbox{}
 	for i := range m.Lanes {
 		owed[m.Lanes[i].ID] = m.Lanes[i].Outboxes
@@ -68,7 +68,7 @@ func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction,
 }
 
 func laneOf(output *wire.LaneOutput, file checkpoint.FileRef, owed []checkpoint.Outbox) checkpoint.Lane {
-	lane := checkpoint.Lane{ID: output.ID, Cluster: output.Cluster, Task: output.Task, Cookie: output.Cookie, Published: output.Published}
+	lane := checkpoint.Lane{ID: output.ID, Cluster: output.Cluster, Task: output.Task, Cookie: output.Cookie, Published: output.Published, Carries: output.Carries}
 	for _, outbox := range owed {
 		if outbox.Number > output.Published {
 			lane.Outboxes = append(lane.Outboxes, outbox)
