@@ -42,6 +42,17 @@ type AccessRule struct {
 // AnySignal is the handler name of the rule for a workflow's signals that have no rule of their own.
 const AnySignal = "signal"
 
+// SharedRule returns the handler name of the rule for a signal, update or query that has no rule of
+// its own, such as [AnySignal]. It returns any other handler unchanged.
+func SharedRule(handler string) string {
+	if kind, _, _ := strings.Cut(handler, "."); slices.Contains(sharedRules, kind) {
+		return kind
+	}
+	return handler
+}
+
+var sharedRules = []string{AnySignal, "update", "query"}
+
 // CORS lists the origins whose pages may call a job.
 type CORS struct {
 	Origins []string `json:"origins"`
@@ -207,7 +218,7 @@ func (j *Job) checkPolicyTargets(f *findings, specs map[TypeName]*FunctionSpec, 
 				if WorkflowAccess(handler) != "" {
 					continue
 				}
-				public = []string{WorkflowResult, WorkflowStatus, WorkflowCancel, AnySignal}
+				public = append([]string{WorkflowResult, WorkflowStatus, WorkflowCancel}, sharedRules...)
 			}
 			if !slices.Contains(public, handler) {
 				f.add(path, didYouMean(handler, public), "%s has no handler %.255q that accepts requests", function, handler)

@@ -23,6 +23,8 @@ const (
 	WorkflowKill      = "kill"
 	WorkflowResume    = "resume"
 	WorkflowSignal    = "signal." // followed by the signal's name
+	WorkflowUpdate    = "update."
+	WorkflowQuery     = "query."
 )
 
 // WorkflowSpec marks a function as a workflow.
@@ -45,10 +47,24 @@ func WorkflowAccess(handler string) string {
 	case WorkflowResult, WorkflowCancel, WorkflowInterrupt, WorkflowKill, WorkflowResume:
 		return abi.AccessWrite
 	}
-	if name, ok := strings.CutPrefix(handler, WorkflowSignal); ok && abi.ValidSignal(name) {
+	switch prefix, _ := SplitWorkflowHandler(handler); prefix {
+	case WorkflowSignal, WorkflowUpdate:
 		return abi.AccessWrite
+	case WorkflowQuery:
+		return abi.AccessRead
 	}
 	return ""
+}
+
+// SplitWorkflowHandler splits the handler of a signal, update or query after its prefix, such as
+// [WorkflowSignal]. It returns empty strings for any other handler.
+func SplitWorkflowHandler(handler string) (prefix, name string) {
+	for _, prefix := range [...]string{WorkflowSignal, WorkflowUpdate, WorkflowQuery} {
+		if name, ok := strings.CutPrefix(handler, prefix); ok && abi.ValidSignal(name) {
+			return prefix, name
+		}
+	}
+	return "", ""
 }
 
 func parseWorkflows(o *object) Workflows {

@@ -12,7 +12,7 @@ import (
 // features are the optional parts of the ABI that this host provides.
 var features = []string{
 	abi.FeatureValues, abi.FeatureWebAPIs, abi.FeatureHTTP, abi.FeatureEventTime, abi.FeatureSteps, abi.FeatureWindows,
-	abi.FeatureCalendarWindows, abi.FeatureWindowFinal, abi.FeatureWorkflows, abi.Edition2.Feature(),
+	abi.FeatureCalendarWindows, abi.FeatureWindowFinal, abi.FeatureWorkflows, abi.FeatureOrderedWorkflows, abi.Edition2.Feature(),
 }
 
 // checkFeatures refuses a module that requires a feature of a later release.

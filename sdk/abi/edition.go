@@ -32,6 +32,13 @@ func (e Edition) KeepsLateRecords() bool { return e >= Edition2 }
 // state quota is reached.
 func (e Edition) SharesStateQuota() bool { return e >= Edition2 }
 
+// ScopesCancellation reports whether a cancelled workflow run can make steps only in a shield. Handlers,
+// conditions and compensations depend on that.
+func (e Edition) ScopesCancellation() bool { return e >= Edition2 }
+
+// RestartsChildren reports whether each call of a child workflow starts a new run.
+func (e Edition) RestartsChildren() bool { return e >= Edition2 }
+
 // EditionSetting is the setting in which a workflow run records the edition that it started in,
 // unless that is the first.
 const EditionSetting = ":edition"

@@ -4,6 +4,10 @@ package abi
 // messages are an [Activation] followed by events, and whose replies are commands.
 const FeatureWorkflows = "workflows"
 
+// FeatureOrderedWorkflows is the feature of a module whose workflows use the arrival times of events,
+// and the records from [RecordQuery] and [RecordReclaim] on.
+const FeatureOrderedWorkflows = "ordered-workflows"
+
 // RecordKind is the kind of a [Record].
 type RecordKind uint8
 
@@ -13,6 +17,7 @@ const (
 	RecordResult  RecordKind = 2 // the outcome of Step; Aux is the error text
 	RecordCancel  RecordKind = 3 // cancellation was requested; Aux is the reason
 	RecordSetting RecordKind = 4 // in both directions: the Value of the setting Name in this run
+	RecordQuery   RecordKind = 5 // asks a reader for the query Name; it is not journaled
 )
 
 // Commands, which a workflow returns. RecordCall to RecordEmit are steps, numbered from 1.
@@ -31,14 +36,28 @@ const (
 	RecordMiss     RecordKind = 27 // the whole reply if the guest does not have the suspended run
 	RecordShield   RecordKind = 28 // postpones cancellation while Status is 1
 	RecordNotice   RecordKind = 29 // the code has seen the cancellation, so later steps are spared
+	RecordReclaim  RecordKind = 30 // the signal Name of Step went to the loser of a race; it is not journaled
+	RecordStop     RecordKind = 31 // the body has failed, which cancels the run's other branches
+	RecordAnswer   RecordKind = 32 // the reply to a query, or to the update that arrived at Time
 )
 
 // Flags of events, and of RecordFail.
 const (
 	FlagReplayed  = 1 // the run has handled this event before
 	FlagFailed    = 2 // the step failed, or the setting has no value
-	FlagCancelled = 4 // the failure is a cancellation
+	FlagCancelled = 4 // the failure is a cancellation; on a step or a drop, the cancellation failed that step
+	FlagOrdered   = 8 // on a start: later events have an arrival time
 )
+
+// Flags of steps.
+const (
+	FlagShielded = 16 // the step was made in a shield
+	FlagEndless  = 32 // a sleep has no timer, and a wait takes every signal until it is dropped
+	FlagMarker   = 64 // a sleep ends as if its result had arrived at Time; see [Record.Arrival]
+)
+
+// UpdatePrefix starts the Name of the wait for an update. No signal's name has a colon.
+const UpdatePrefix = "update:"
 
 // StatusCancelled is the status of a result with [FlagCancelled].
 const StatusCancelled = 499
@@ -55,6 +74,14 @@ type Activation struct {
 	To      uint64 // the run's token after this activation
 	Version uint32
 }
+
+// Reader reports whether the activation is for the copy of a run that answers queries.
+func (a *Activation) Reader() bool { return a.To&readerBit != 0 && a.To&1 == 0 }
+
+// ReaderToken turns a number into a token for a reader.
+func ReaderToken(n uint64) uint64 { return n<<1&(readerBit-1) | readerBit }
+
+const readerBit = 1 << 52
 
 // Append appends the encoded header.
 func (a *Activation) Append(b []byte) []byte {
@@ -79,6 +106,15 @@ type Record struct {
 	Time   int64 // Unix milliseconds in an event, and a duration in a command
 
 	Name, Key, Value, Aux, Ext []byte
+}
+
+// Arrival returns when an event reached its run, in Unix microseconds. It is the event's Time for a
+// start, and for a run without [FlagOrdered].
+func (r *Record) Arrival() int64 {
+	if len(r.Key) != 8 {
+		return r.Time * 1000
+	}
+	return int64(le.Uint64(r.Key))
 }
 
 // Append appends the encoded record.

@@ -92,8 +92,8 @@ func (p *Policy) Authorize(user *User, call *router.Call, method string) error {
 	}
 	at := endpoint{call.Type, call.Handler}
 	workflow := slices.Contains(p.Workflows, call.Type)
-	if workflow && p.rules[at] == nil && strings.HasPrefix(at.handler, functions.WorkflowSignal) {
-		at.handler = functions.AnySignal
+	if workflow && p.rules[at] == nil {
+		at.handler = functions.SharedRule(at.handler)
 	}
 	if err := p.apply(at, user, call.Key, method); err != nil {
 		return err

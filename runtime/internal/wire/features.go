@@ -49,6 +49,7 @@ var features = []feature{
 	abiFeature(abi.FeatureCalendarWindows),
 	abiFeature(abi.FeatureWindowFinal),
 	abiFeature(abi.FeatureWebAPIs),
+	abiFeature(abi.FeatureOrderedWorkflows),
 	abiFeature(abi.Edition2.Feature()),
 	{name: "wide-sessions"}, // named by stored job records; FeaturePagedMaps guards the data
 	{name: "workflows", used: func(v *Version) bool { // runs outlive the version that declared them

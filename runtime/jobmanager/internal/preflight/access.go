@@ -52,8 +52,8 @@ func ruleFor(policy *router.Policy, name string) functions.AccessRule {
 	case own || !slices.Contains(policy.Workflows, function):
 	case handler == functions.WorkflowResult: // a start returns the result
 		return policy.Rules[function]
-	case strings.HasPrefix(handler, functions.WorkflowSignal):
-		return policy.Rules[function+"#"+functions.AnySignal]
+	default:
+		return policy.Rules[function+"#"+functions.SharedRule(handler)]
 	}
 	return rule
 }
