@@ -78,6 +78,7 @@ func (r *registry) workflow(name string, version int, body workflowBody) {
 		hookStandardLibrary()
 	}
 	r.require(abi.FeatureWorkflows)
+	r.require(abi.FeatureOrderedWorkflows)
 	workflowBodies[id], f.handle = body, activateWorkflow
 	f.versions = strconv.AppendInt(comma(f.versions, len(f.versions)), int64(version), 10)
 }

@@ -38,6 +38,7 @@ type runCache struct {
 type runID struct {
 	function *function
 	key      string
+	reader   bool // see abi.Activation.Reader
 }
 
 type cacheEntry struct {
@@ -92,7 +93,7 @@ func activateWorkflow(c *Call, message []byte) error {
 	if cache.reply = cache.reply[:0]; cap(cache.reply) > maxKeptBuffer {
 		cache.reply = nil
 	}
-	if err := cache.activate(runID{c.function, c.Key()}, message); err != nil {
+	if err := cache.activate(runID{function: c.function, key: c.Key()}, message); err != nil {
 		return err
 	}
 	return c.replyValue(cache.reply)
@@ -104,6 +105,7 @@ func (c *runCache) activate(id runID, message []byte) error {
 	if !ok {
 		return errActivation
 	}
+	id.reader = activation.Reader()
 	wf := c.runs[id]
 	if wf != nil && (activation.From == 0 || wf.run.token != activation.From) {
 		c.evict(wf)
@@ -115,7 +117,7 @@ func (c *runCache) activate(id runID, message []byte) error {
 			return errors.New("version " + strconv.Itoa(int(activation.Version)) + " of the workflow is not registered")
 		}
 		wf = new(Workflow)
-		wf.run.cache, wf.run.id = c, runID{id.function, strings.Clone(id.key)}
+		wf.run.cache, wf.run.id = c, runID{id.function, strings.Clone(id.key), id.reader}
 		c.runs[wf.run.id] = wf
 	} else if wf == nil {
 		c.reply = (&abi.Record{Kind: abi.RecordMiss}).Append(c.reply)
@@ -123,7 +125,7 @@ func (c *runCache) activate(id runID, message []byte) error {
 	}
 	wf.run.token = activation.To
 	err := c.advance(wf, events, body)
-	if err != nil || wf.run.ended {
+	if err != nil || wf.run.ended && !id.reader {
 		c.evict(wf)
 	} else {
 		c.keep(wf)
@@ -136,10 +138,13 @@ func (c *runCache) advance(wf *Workflow, events []byte, body workflowBody) (err 
 	defer func() { c.call.edition = registered.edition }()
 	setActiveWorkflow(wf)
 	var event abi.Record
-	for ok := true; len(events) > 0 && err == nil && !wf.run.ended; {
+	for ok := true; len(events) > 0 && err == nil; {
 		switch events, ok = event.Parse(events); {
 		case !ok:
 			err = errActivation
+		case event.Kind == abi.RecordQuery:
+			err = wf.run.query(&event)
+		case wf.run.ended:
 		case event.Kind == abi.RecordSetting:
 			wf.keepSetting(&event)
 		default:

@@ -6,24 +6,20 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// Cancelled reports whether the run was asked to cancel. Cancellation does not interrupt function
-// and service calls, so check it between them. After it has returned true outside a Shield, the calling
-// branch's later steps are not cancelled, so that they can compensate. Other branches' steps are.
+// A stopped run records its first refused steps. After many more, its code is in a loop that ignores errors.
+const recordedRefusals, maxRefusals = 100, 10_000
+
+// Cancelled reports whether the run was asked to cancel, or in edition 2, whether its body has failed.
+//
+// In edition 1, check it between calls. After it has returned true outside a Shield, the calling
+// branch's later steps are not cancelled, so that they can compensate.
 func (wf *Workflow) Cancelled() bool {
 	wf.run.notice()
-	return wf.run.cancelled
+	return wf.run.cancelled || wf.run.stopped
 }
 
-// notice spares the running branch from a cancellation that it has learned of.
-func (r *workflowRun) notice() {
-	if r.cancelled && !r.sparing && r.enter() && (r.shields == 0 || r.running.shields == 0) {
-		r.sparing, r.noticed = true, true
-		r.write(&abi.Record{Kind: abi.RecordNotice})
-	}
-}
-
-// Shield calls fn, and postpones the run's cancellation and its end until fn has returned. Use it for
-// a compensation that must finish. It does not hold off an interrupt or a kill.
+// Shield calls fn. A cancellation does not fail the steps that fn makes, and the run does not end
+// until fn has returned. It does not hold off an interrupt or a kill.
 func (wf *Workflow) Shield(fn func() error) error {
 	wf.run.addShield(1)
 	defer wf.run.addShield(-1)
@@ -31,53 +27,65 @@ func (wf *Workflow) Shield(fn func() error) error {
 }
 
 func (r *workflowRun) addShield(n int) {
-	if r.enter() {
-		r.shields += n
-		r.running.shields += n
+	if !r.enter() {
+		return
+	}
+	r.shields += n
+	r.running.shields += n
+	if !r.edition.ScopesCancellation() {
 		r.write(&abi.Record{Kind: abi.RecordShield, Status: uint16(min(r.shields, 1))})
 	}
 }
 
-// compensating reports whether branches must continue although the body has returned. Later sleeps
-// and waits do not count, because a loop that ignores errors would never end.
-func (r *workflowRun) compensating() bool {
-	return r.shields > 0 || r.noticed && len(r.branches) > 0 && slices.ContainsFunc(r.open, func(p *pending) bool {
-		return len(p.waiters) > 0 && (p.kind < abi.RecordSleep || !p.spared && (r.compensation == 0 || p.step < r.compensation))
+// inShield reports whether the running code makes the shielded steps of edition 2.
+func (r *workflowRun) inShield() bool {
+	return r.running != nil && r.running.shields > 0 && r.edition.ScopesCancellation()
+}
+
+// refuse handles a step that a stopped run makes outside a shield.
+func (r *workflowRun) refuse(command *abi.Record) {
+	r.refusals++
+	if r.refusals <= recordedRefusals {
+		command.Flags |= abi.FlagCancelled
+		r.number(command)
+	}
+}
+
+func (r *workflowRun) cancelStep(p *pending) {
+	p.err, p.status = &CallError{p.name, abi.StatusCancelled, ErrCancelled.Error(), true}, abi.StatusCancelled
+	r.complete(p, r.arrival)
+}
+
+// cancelNext fails the oldest step that a stopped run must not wait for, and reports whether there is
+// one. Sleeps outlast the calls, because they may be their timeouts.
+func (r *workflowRun) cancelNext() bool {
+	i := slices.IndexFunc(r.open, func(p *pending) bool {
+		return !p.shielded && p.kind >= abi.RecordSleep && p.handler == nil && !p.isTimer()
 	})
-}
-
-func (p *pending) shielded() bool {
-	return slices.ContainsFunc(p.waiters, func(b *branch) bool { return b.shields > 0 })
-}
-
-// outsideShield reports whether a shield postpones a cancellation, and waits for steps other than p.
-func (r *workflowRun) outsideShield(p *pending) bool {
-	return r.cancelled && r.compensation == 0 && r.shields > 0 && !p.spared && !p.shielded() && slices.ContainsFunc(r.open, (*pending).shielded)
-}
-
-// park keeps a timer or signal from completing because of another branch's shield. It replaces the
-// step with an endless sleep, which the cancellation then fails.
-func (r *workflowRun) park(p *pending) bool {
-	if p.kind < abi.RecordSleep || len(p.waiters) == 0 || !r.outsideShield(p) {
+	if i < 0 && !r.awaitsCall() {
+		i = slices.IndexFunc(r.open, func(p *pending) bool { return !p.shielded && p.isTimer() })
+	}
+	if i < 0 {
 		return false
 	}
-	if p.kind == abi.RecordWait {
-		r.write(&abi.Record{Kind: abi.RecordDrop, Step: p.step, Name: bytesOf(p.name)})
-	}
-	r.step(&abi.Record{Kind: abi.RecordSleep, Time: abi.MaxDelay})
-	p.step, p.parked, r.open = r.steps, true, append(r.open, p)
+	p := r.open[i]
+	r.drop(p, abi.FlagCancelled)
+	r.cancelStep(p)
 	return true
 }
 
-// unpark restores the parked steps that a shield may now depend on.
-func (r *workflowRun) unpark() {
-	if !r.cancelled || r.shields == 0 || r.compensation > 0 {
-		return
+func (r *workflowRun) awaitsCall() bool {
+	return slices.ContainsFunc(r.open, func(p *pending) bool { return p.kind < abi.RecordSleep && !p.shielded && !p.lost(0) })
+}
+
+// lost reports whether only the losers of races could get the result of a step or branch.
+func (p *pending) lost(depth int) bool {
+	const maxDepth = 32 // branches can wait for each other in a cycle
+	switch {
+	case p == nil || depth > maxDepth:
+		return false
+	case len(p.waiters) > 0:
+		return !slices.ContainsFunc(p.waiters, func(b *branch) bool { return !b.future.lost(depth + 1) })
 	}
-	for _, p := range slices.Clone(r.open) {
-		if p.parked && !r.outsideShield(p) {
-			r.write(&abi.Record{Kind: abi.RecordDrop, Step: r.take(p.step).step})
-			r.arm(p)
-		}
-	}
+	return p.raced && p.order == 0 || p.maker.future.lost(depth+1)
 }

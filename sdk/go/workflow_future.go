@@ -2,13 +2,12 @@ package weir
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// ErrCancelled matches the error of a step that was cancelled; test for it with [errors.Is]. Steps
-// that the run makes in response work normally, so it can compensate before it returns the error.
+// ErrCancelled matches the error of a step that was cancelled; test for it with [errors.Is].
+// Return it, so that the run ends as cancelled; see [Workflow.Compensate].
 var ErrCancelled = errors.New("the run was cancelled")
 
 // CallError is the failure of a workflow's step.
@@ -39,22 +38,29 @@ type Awaitable interface{ state() *pending }
 
 // pending is the part of a Future that does not depend on its type.
 type pending struct {
-	run     *workflowRun
-	name    string
-	result  payload
-	err     error
-	waiters []*branch
-	at      int64  // when it completed; before that, when a timer is due
-	order   uint32 // position among the run's completions, or 0 if incomplete
-	step    uint32
-	status  uint16
-	kind    abi.RecordKind // 0 for a branch
-	dropped bool           // the host was told to forget the step
-	parked  bool           // see workflowRun.park
-	spared  bool           // see workflowRun.notice
-	raced   bool           // it has been passed to Race
-	reused  bool           // it was awaited again after it was dropped
+	run      *workflowRun
+	name     string
+	result   payload
+	err      error
+	waiters  []*branch
+	at       int64 // the arrival that completed it; before that, the millisecond when a timer is due
+	maker    *branch
+	handler  func(*Sender) // of a registration
+	order    uint32        // position among the run's completions, or 0 if incomplete
+	step     uint32
+	status   uint16
+	kind     abi.RecordKind // 0 for a branch
+	dropped  bool           // the host was told to forget the step
+	parked   bool           // see workflowRun.park
+	spared   bool           // see workflowRun.notice
+	raced    bool           // it has been passed to Race
+	reused   bool           // it was awaited again after it was dropped
+	shielded bool
+	endless  bool // a condition without a timeout
+	inert    bool // the turn of its signal made no command
 }
+
+func (p *pending) isTimer() bool { return p.kind == abi.RecordSleep && p.name == "sleep" }
 
 func (p *pending) state() *pending { return p }
 
@@ -125,37 +131,52 @@ func All[T any](futures ...*Future[T]) (values []T, err error) {
 	return values, err
 }
 
-// Race waits for the first future to complete, and returns its index and its error. The others can
-// still be awaited. Their calls and branches continue, but a [Signal] that has lost takes
-// no signal until it is awaited again. Race panics if there are no futures.
-func Race(futures ...Awaitable) (int, error) {
-	if len(futures) == 0 {
-		panic("weir: Race needs at least one future")
-	}
-	run, all := futures[0].state().run, make([]*pending, len(futures))
-	if !run.enter() {
-		return 0, errGoroutine
-	}
-	for i, f := range futures {
-		all[i] = f.state()
-		all[i].raced = true
-	}
-	winner := run.await(all...)
-	run.raced = append(run.raced, all...)
-	return slices.Index(all, winner), winner.err
-}
-
 // Go starts fn as a concurrent branch of the run. Branches take turns in a fixed order, and switch
 // only when one waits, so they can share variables without locks. If the body returns first, the
-// branch makes no further steps, unless it is in a [Workflow.Shield] or handles a cancellation.
+// branch makes no further steps, unless it is in a [Workflow.Shield].
 func Go[T any](wf *Workflow, fn func() (T, error)) *Future[T] {
 	f := &Future[T]{pending: pending{run: &wf.run}, decoded: true}
 	if wf.run.enter() {
+		f.maker = wf.run.running
 		wf.run.fork(&f.pending, func() {
 			f.value, f.err = fn()
 			wf.run.noteReturn(&f.pending, f.value)
-			wf.run.complete(&f.pending, wf.run.now)
+			wf.run.complete(&f.pending, wf.run.arrival)
 		})
 	}
 	return f
+}
+
+// ForEach calls fn for the items in order, in at most limit branches at a time, and returns the results
+// in that order. After an error or a cancellation, it starts no more items. It waits for those that are
+// running, and returns the first error.
+func ForEach[In, Out any](wf *Workflow, items []In, limit int, fn func(In) (Out, error)) (results []Out, err error) {
+	r := &wf.run
+	if !r.enter() {
+		return nil, errGoroutine
+	}
+	if limit < 1 {
+		r.misuse("the limit of ForEach must be at least 1")
+	}
+	results = make([]Out, len(items))
+	next, stoppable := 0, r.running.shields == 0 && !r.noticed
+	work := func() (struct{}, error) {
+		for next < len(items) && err == nil {
+			i, failed := next, ErrCancelled
+			next++
+			if !stoppable || !wf.Cancelled() {
+				results[i], failed = fn(items[i])
+			}
+			if err == nil {
+				err = failed
+			}
+		}
+		return struct{}{}, nil
+	}
+	var workers []*Future[struct{}]
+	for len(workers) < limit && next < len(items) && err == nil {
+		workers = append(workers, Go(wf, work))
+	}
+	_, _ = All(workers...) // they report through err
+	return results, err
 }

@@ -8,12 +8,12 @@ import (
 )
 
 // unreadSignal is a signal that a branch took, typically after it lost a race. The branch made no step with it,
-// and returned while nothing waited for it. The branch may have changed variables, so the signal can
-// be neither withheld nor delivered again.
+// and returned while nothing waited for it. The branch may have changed variables, so only the
+// host can decide whether to deliver the signal again; see abi.RecordReclaim.
 type unreadSignal struct {
 	branch   *pending
-	wait     *pending // set if the branch has not returned, but holds the signal in All
-	name     string
+	wait     *pending
+	partial  bool   // the branch has not returned, but holds the signal in All
 	steps    uint32 // of the run, at that time
 	hasValue bool   // a branch without a result has probably stored the signal
 }
@@ -23,14 +23,14 @@ func (r *workflowRun) noteReturn(branch *pending, value any) {
 	if branch.err != nil && !errors.Is(branch.err, ErrCancelled) {
 		r.unseen = append(r.unseen, branch)
 	}
-	if len(branch.waiters) == 0 && r.unusedSignal != "" {
-		r.unread = append(r.unread, unreadSignal{branch, nil, r.unusedSignal, r.steps, branch.err != nil || value != nil && value != struct{}{}})
+	if len(branch.waiters) == 0 && r.unusedSignal != nil {
+		r.unread = append(r.unread, unreadSignal{branch, r.unusedSignal, false, r.steps, branch.err != nil || value != nil && value != struct{}{}})
 	}
 }
 
 // notePartial watches a wait that the running branch has passed to All, until done is called.
 func (r *workflowRun) notePartial(wait *pending) (done func()) {
-	u := unreadSignal{r.running.future, wait, wait.name, r.steps, true}
+	u := unreadSignal{r.running.future, wait, true, r.steps, true}
 	r.unread = append(r.unread, u)
 	return func() { r.unread = slices.DeleteFunc(r.unread, func(other unreadSignal) bool { return other == u }) }
 }
@@ -38,16 +38,20 @@ func (r *workflowRun) notePartial(wait *pending) (done func()) {
 // checkUnread reports the unread signals that the run waits for again, and all others if it has ended.
 func (r *workflowRun) checkUnread() {
 	r.unread = slices.DeleteFunc(r.unread, func(u unreadSignal) bool {
-		if u.wait != nil && (u.wait.order == 0 || u.wait.err != nil || !u.branch.raced || len(u.branch.waiters) > 0) {
+		if u.partial && (u.wait.order == 0 || u.wait.err != nil || !u.branch.raced || len(u.branch.waiters) > 0) {
 			return false
 		}
 		again := r.continuing || !r.ended && u.branch.raced && slices.ContainsFunc(r.open, func(p *pending) bool {
-			return p.kind == abi.RecordWait && p.step > u.steps && p.name == u.name
+			return p.kind == abi.RecordWait && p.step > u.steps && p.name == u.wait.name
 		})
 		if !again && !r.ended {
 			return false
 		}
-		text := "signal " + quoted(u.name) + " went to a weir.Go branch whose result nothing has read; " +
+		if u.wait.inert {
+			r.write(&abi.Record{Kind: abi.RecordReclaim, Step: u.wait.step, Name: bytesOf(u.wait.name)})
+			return true
+		}
+		text := "signal " + quoted(u.wait.name) + " went to a weir.Go branch whose result nothing has read; " +
 			"await that future before you wait again or continue as new, or pass weir.Signal itself to Race"
 		if again && u.hasValue && r.fault == nil {
 			r.fault = errors.New(text)

@@ -11,10 +11,7 @@ import (
 	"github.com/weir-run/weir/sdk/go/internal/coroutine"
 )
 
-var (
-	errGoroutine    = errors.New("a workflow must not use goroutines, because a replay cannot repeat their order; use weir.Go")
-	errNotContinued = errors.New("the workflow called ContinueAsNew, but did not return its error")
-)
+var errGoroutine = errors.New("a workflow must not use goroutines, because a replay cannot repeat their order; use weir.Go")
 
 // workflowRun turns the events of a run into commands.
 //
@@ -25,10 +22,11 @@ var (
 // The stored journals of live runs depend on the order and the bytes of the commands.
 type workflowRun struct {
 	cacheEntry
-	cache *runCache
-	start payload
-	seed  [32]byte
-	now   int64
+	cache   *runCache
+	start   payload
+	seed    [32]byte
+	now     int64
+	arrival int64 // of this turn's event
 
 	branches []*branch
 	ready    []*branch
@@ -37,29 +35,41 @@ type workflowRun struct {
 	raced    []*pending // contenders of this turn's races
 
 	unseen       []*pending // signals that have arrived and branches that have failed, until they are awaited
-	ending       []byte     // the last command, after the body has returned
-	shields      int
-	compensation uint32 // the first step after the cancellation failed a step, or 0
-	noticed      bool   // some branch has learned of the cancellation
-	sparing      bool   // this turn's branch has checked for it
-
 	unread       []unreadSignal
-	unusedSignal string // the name of this turn's signal, until the turn makes a step
+	unusedSignal *pending    // this turn's signal, until the turn makes a step
+	ending       *abi.Record // the last command, after the body has returned
+	shields      int
 
-	steps, completions           uint32
-	cancelled, continuing, ended bool
-	muted, evicted               bool
-	fault                        error       // fails the turn
-	foreign                      atomic.Bool // another goroutine has used the run
+	steps, completions uint32
+	continuing, ended  bool
+	muted, evicted     bool
+	fault              error       // fails the turn
+	foreign            atomic.Bool // another goroutine has used the run
+	edition            abi.Edition // see pinEdition
+	ordered            bool        // see abi.FlagOrdered
 
-	edition abi.Edition // see pinEdition
+	// Edition 1.
+	compensation uint32 // the first step after the cancellation failed a step, or 0
+	cancelled    bool
+	noticed      bool // some branch has learned of the cancellation
+	sparing      bool // this turn's branch has checked for it
+
+	// Edition 2.
+	stopped       bool // the run was cancelled, or its body has failed
+	lostOutput    bool // a send or emit was refused
+	refusals      int
+	handling      int // the handlers that are running
+	conditions    []*condition
+	compensations []func() error
+	queries       map[string]func(*Sender) abi.Record
 }
 
 type branch struct {
 	routine *coroutine.Routine
-	future  *pending // nil for the body
+	future  *pending // only for a branch of Go
 	blocked bool
-	shields int // including those of the branch that started it
+	shields int     // including those of the branch that started it
+	sender  *Sender // of the handler that it belongs to, or nil
 }
 
 // enter reports whether the caller may make or await a step. In the deferred functions of an
@@ -75,6 +85,14 @@ func (r *workflowRun) enter() bool {
 	return true
 }
 
+func (r *workflowRun) enterEdition2(api string) bool {
+	entered := r.enter()
+	if entered && !r.edition.ScopesCancellation() {
+		r.misuse(api + " needs a run of edition 2; call weir.Edition(2) in an init function")
+	}
+	return entered
+}
+
 // misuse fails the turn, even if the body recovers from the panic.
 func (r *workflowRun) misuse(text string) {
 	r.fault = errors.New(text)
@@ -83,17 +101,42 @@ func (r *workflowRun) misuse(text string) {
 
 func (r *workflowRun) write(command *abi.Record) { r.cache.reply = command.Append(r.cache.reply) }
 
-func (r *workflowRun) step(command *abi.Record) {
-	r.steps, r.unusedSignal = r.steps+1, ""
+func (r *workflowRun) number(command *abi.Record) {
+	r.steps, r.unusedSignal = r.steps+1, nil
 	command.Step = r.steps
 	r.write(command)
+}
+
+// issue makes a step, and returns false if it is refused.
+func (r *workflowRun) issue(command *abi.Record, shielded bool) bool {
+	if shielded {
+		command.Flags |= abi.FlagShielded
+	} else if r.stopped {
+		r.refuse(command)
+		return false
+	}
+	r.number(command)
+	return true
+}
+
+// step makes a step without a result.
+func (r *workflowRun) step(command *abi.Record) {
+	if !r.issue(command, r.inShield()) {
+		r.lostOutput = true
+	}
 }
 
 // begin makes a step whose result completes p.
 func (r *workflowRun) begin(p *pending, command *abi.Record) {
 	command.Kind = p.kind
-	r.step(command)
-	p.step, p.spared, r.open = r.steps, r.sparing, append(r.open, p)
+	if p.maker == nil {
+		p.maker, p.shielded = r.running, r.inShield()
+	}
+	if r.issue(command, p.shielded) {
+		p.step, p.spared, r.open = r.steps, r.sparing, append(r.open, p)
+	} else if r.refusals <= maxRefusals {
+		r.cancelStep(p)
+	}
 }
 
 // arm makes the step of a timer or signal.
@@ -103,31 +146,52 @@ func (r *workflowRun) arm(p *pending) {
 	case p.kind == abi.RecordWait:
 		r.begin(p, &abi.Record{Name: bytesOf(p.name)})
 	case p.reused && p.at <= r.now:
-		r.complete(p, p.at)
+		r.complete(p, p.at*1000)
 	default:
 		r.begin(p, &abi.Record{Time: p.at - r.now})
 	}
 }
 
-// take removes and returns an open step, or returns nil.
-func (r *workflowRun) take(step uint32) *pending {
-	i := sort.Search(len(r.open), func(i int) bool { return r.open[i].step >= step })
-	if i == len(r.open) || r.open[i].step != step {
-		return nil
-	}
-	p := r.open[i]
-	r.open = slices.Delete(r.open, i, i+1)
-	return p
-}
-
-// await suspends the running branch until one of all is complete, and returns the earliest.
-func (r *workflowRun) await(all ...*pending) *pending {
-	r.unread = slices.DeleteFunc(r.unread, func(u unreadSignal) bool { return u.wait == nil && slices.Contains(all, u.branch) })
+// rearm makes new steps for those that were dropped.
+func (r *workflowRun) rearm(all []*pending) {
 	for _, p := range all {
 		if p.dropped {
 			r.arm(p)
 		}
 	}
+}
+
+// find returns the position of an open step, or -1.
+func (r *workflowRun) find(step uint32) int {
+	i := sort.Search(len(r.open), func(i int) bool { return r.open[i].step >= step })
+	if i == len(r.open) || r.open[i].step != step {
+		return -1
+	}
+	return i
+}
+
+// drop closes a step, and reports whether it was open.
+func (r *workflowRun) drop(p *pending, flags uint8) bool {
+	i := r.find(p.step)
+	if i >= 0 {
+		r.open = slices.Delete(r.open, i, i+1)
+		r.write(&abi.Record{Kind: abi.RecordDrop, Flags: flags, Step: p.step})
+	}
+	return i >= 0
+}
+
+func (r *workflowRun) dropAll(match func(*pending) bool) {
+	for i := 0; i < len(r.open); {
+		if !match(r.open[i]) || !r.drop(r.open[i], 0) {
+			i++
+		}
+	}
+}
+
+// await suspends the running branch until one of all is complete, and returns the earliest.
+func (r *workflowRun) await(all ...*pending) *pending {
+	r.unread = slices.DeleteFunc(r.unread, func(u unreadSignal) bool { return !u.partial && slices.Contains(all, u.branch) })
+	r.rearm(all)
 	if p := earliest(all); p != nil {
 		r.forget(p)
 		return p
@@ -188,7 +252,7 @@ func (r *workflowRun) fork(future *pending, body func()) {
 		body()
 	})}
 	if r.running != nil {
-		b.shields = r.running.shields
+		b.shields, b.sender = r.running.shields, r.running.sender
 	}
 	r.branches = append(r.branches, b)
 	r.resume(b)
@@ -206,136 +270,86 @@ func (r *workflowRun) resume(b *branch) {
 
 // turn handles one event. body is needed only for the first.
 func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) error {
-	r.now, r.muted = max(r.now, event.Time), event.Flags&abi.FlagReplayed != 0
+	r.now, r.arrival, r.muted = max(r.now, event.Time), event.Arrival(), event.Flags&abi.FlagReplayed != 0 || r.id.reader
 	r.sparing = false
 	if event.Kind == abi.RecordStart {
 		wf.pinEdition(event)
 	}
 	r.cache.call.edition = r.edition
+	scoped, written := r.edition.ScopesCancellation(), len(r.cache.reply)
 	switch event.Kind {
 	case abi.RecordStart:
-		r.start = copyPayload(event)
+		r.start, r.ordered = copyPayload(event), event.Flags&abi.FlagOrdered != 0
 		copy(r.seed[:], event.Key)
 		r.fork(nil, func() { r.finish(body(wf)) })
 	case abi.RecordCancel:
-		r.cancelled = true
+		r.cancelled, r.stopped = !scoped, scoped
 	case abi.RecordResult:
 		r.deliver(event)
 	}
-	for i := 0; i < len(r.ready) && !r.ended && r.fault == nil; i++ {
-		r.resume(r.ready[i])
+	r.runReady()
+	for scoped && r.fault == nil && (r.meetCondition() || r.stopped && r.cancelNext() || r.advanceEnding()) {
+		r.runReady()
 	}
-	r.ready, r.unusedSignal = r.ready[:0], ""
 	if r.foreign.Load() {
 		return errGoroutine
 	}
-	if !r.ended {
-		r.dropLosers()
+	if !r.ended && !scoped {
 		r.unpark()
 		r.ended = r.ending != nil && !r.compensating()
 	}
-	if r.checkUnread(); r.ended && r.fault == nil {
+	if r.unusedSignal != nil {
+		r.unusedSignal.inert, r.unusedSignal = len(r.cache.reply) == written, nil
+	}
+	r.checkUnread()
+	if r.ended && r.fault == nil {
 		r.end()
 	}
 	r.write(&abi.Record{Kind: abi.RecordYield})
 	return r.fault
 }
 
+// runReady runs the branches until all are blocked.
+func (r *workflowRun) runReady() {
+	for i := 0; i < len(r.ready) && !r.ended && r.fault == nil; i++ {
+		r.resume(r.ready[i])
+	}
+	r.ready = r.ready[:0]
+	if !r.ended {
+		r.dropLosers()
+	}
+}
+
 func (r *workflowRun) deliver(result *abi.Record) {
-	p := r.take(result.Step)
-	if p == nil || result.Flags&abi.FlagFailed == 0 && r.park(p) {
+	i := r.find(result.Step)
+	if i < 0 {
+		return
+	}
+	p := r.open[i]
+	if p.handler != nil {
+		r.handle(p, result)
+		return
+	}
+	r.open = slices.Delete(r.open, i, i+1)
+	if result.Flags&abi.FlagFailed == 0 && r.park(p) {
 		return
 	}
 	p.result, p.status, r.sparing = copyPayload(result), result.Status, p.spared
 	if result.Flags&abi.FlagFailed != 0 {
 		p.err = &CallError{p.name, int(result.Status), string(result.Aux), result.Flags&abi.FlagCancelled != 0}
 	} else if p.kind == abi.RecordWait {
-		r.unusedSignal, r.unseen = p.name, append(r.unseen, p)
+		r.unusedSignal, r.unseen = p, append(r.unseen, p)
 	}
 	if r.cancelled && r.compensation == 0 && result.Flags&abi.FlagCancelled != 0 {
 		r.compensation, r.noticed = r.steps+1, true
 	}
-	r.complete(p, r.now)
-}
-
-// dropLosers closes the waits and timers that lost a race and that no branch awaits. Otherwise a
-// wait would take the next signal, and a loop would accumulate timers. A timer that was reused is
-// probably a loop's deadline, and stays.
-func (r *workflowRun) dropLosers() {
-	for _, p := range r.raced {
-		droppable := p.kind == abi.RecordWait || p.kind == abi.RecordSleep && !p.reused
-		if droppable && len(p.waiters) == 0 && r.take(p.step) != nil {
-			p.dropped = true
-			r.write(&abi.Record{Kind: abi.RecordDrop, Step: p.step})
-		} else if p.kind == abi.RecordWait && r.forget(p) {
-			r.putBack(p)
-		}
-	}
-	r.raced = r.raced[:0]
-}
-
-// putBack returns a signal that no code has seen to the host.
-func (r *workflowRun) putBack(p *pending) {
-	p.dropped, p.order, p.result = true, 0, payload{}
-	r.write(&abi.Record{Kind: abi.RecordDrop, Step: p.step, Name: bytesOf(p.name)})
-}
-
-// end writes the last commands, and reports what the run leaves behind.
-func (r *workflowRun) end() {
-	for _, p := range r.unseen {
-		if p.kind == abi.RecordWait {
-			r.putBack(p)
-		} else {
-			r.warn("a weir.Go branch failed, and nothing awaited it: " + p.err.Error())
-		}
-	}
-	if r.noticed && len(r.branches) > 0 {
-		r.warn("the cancelled run ended while a branch was waiting; if that branch compensates, use wf.Shield")
-	}
-	r.cache.reply = append(r.cache.reply, r.ending...)
+	r.complete(p, r.arrival)
 }
 
 func (r *workflowRun) warn(text string) {
 	if !r.muted {
 		r.cache.call.log(abi.LogWarn, text)
 	}
-}
-
-// finish sets the run's ending to what its body returned, or fails the turn.
-func (r *workflowRun) finish(value any, err error) {
-	r.ended = r.shields == 0 && !r.noticed
-	command := abi.Record{Kind: abi.RecordReturn}
-	if next, ok := errors.AsType[*continuation](err); ok {
-		command.Kind = abi.RecordContinue
-		command.Value, _ = encodeValue(r.cache.call, next.input)
-	} else if err != nil {
-		if command = r.failure(err); command.Status == 0 && r.fault == nil {
-			r.fault = err
-		}
-	} else if r.continuing {
-		r.fault = errNotContinued
-	} else if command.Value, ok = encodeValue(r.cache.call, value); ok {
-		command.Ext = bytesOf(jsonContentType)
-	} else if _, ok := value.(string); ok {
-		command.Ext = bytesOf(textContentType)
-	}
-	r.ending = command.Append(nil)
-}
-
-// failure returns the command for an error. Its status is 0 if the error does not end the run.
-func (r *workflowRun) failure(err error) abi.Record {
-	text := err.Error()
-	command := abi.Record{Kind: abi.RecordFail, Aux: bytesOf(text[:min(len(text), maxFailureText)])}
-	if errors.Is(err, ErrCancelled) {
-		command.Status, command.Flags = abi.StatusCancelled, abi.FlagCancelled
-	} else if status := abi.TerminalStatus(failureCode(err)); status != 0 {
-		command.Status = uint16(status)
-	} else if step, ok := errors.AsType[*CallError](err); ok {
-		if command.Status = 500; step.Status >= 400 && step.Status <= 599 {
-			command.Status = uint16(step.Status)
-		}
-	}
-	return command
 }
 
 // evict ends the run's goroutines, one after the other.

@@ -9,8 +9,8 @@ import (
 )
 
 // Invoke calls a function exactly once, and returns its future reply. function may name a handler,
-// as in "shop/item#reserve". If it names a workflow, that key's run becomes a child of this one: it
-// is started unless it exists, and the future has its result.
+// as in "shop/item#reserve". If it names a workflow, it starts a child run, and fails with 409 if
+// the key has an unfinished one. In edition 1, it gets the result of any run that the key has.
 func Invoke[T any](wf *Workflow, function, key string, value any) *Future[T] {
 	f := &Future[T]{pending: pending{run: &wf.run, kind: abi.RecordCall, name: function}}
 	if wf.run.enter() {
@@ -18,6 +18,11 @@ func Invoke[T any](wf *Workflow, function, key string, value any) *Future[T] {
 		wf.run.begin(&f.pending, &abi.Record{Name: bytesOf(function), Key: bytesOf(key), Value: encoded})
 	}
 	return f
+}
+
+// Child starts a run of a workflow under a new key, and returns its future result.
+func Child[T any](wf *Workflow, workflow string, input any) *Future[T] {
+	return Invoke[T](wf, workflow, "", input)
 }
 
 // Signal returns the future value of the next signal with this name. Each signal completes one

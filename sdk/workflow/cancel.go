@@ -1,105 +1,136 @@
 package workflow
 
 import (
+	"bytes"
+	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// A cancellation is delivered once, to all open sleeps, waits and children together, and later steps
-// work normally. It is pending while a call is in flight: a branch that is in a call would miss it, and
-// a second delivery could hit a compensation. Meanwhile, no sleep or wait completes.
-//
-// A branch that checks for the cancellation takes it only for itself. The host does not know
-// branches, so it spares the rest of that turn's steps, and the steps that their results lead to.
+const (
+	// GracePeriod is how long the calls of a stopped run can still finish, in milliseconds.
+	GracePeriod = 60_000
+	graceStep   = pinStep - 1 // names its timer
+
+	unknownText = "the run was cancelled during this call, whose outcome is unknown"
+)
+
+// Cancel requests cancellation, and resumes the run if it is paused. Calls are left to finish, unless
+// interrupt is set, so that the run knows what to compensate. Only interrupt has an effect if it is repeated.
+func (m *Machine) Cancel(reason string, interrupt bool) error {
+	if err := m.Resume(); err != nil {
+		return err
+	}
+	if r := &m.Run; !r.Cancelled || interrupt && !r.interrupting {
+		m.endDueSleeps()
+		r.Cancelled, r.interrupting = true, interrupt
+		m.enqueue(nil, abi.Record{Kind: abi.RecordCancel, Aux: []byte(prefix(reason, maxCauseBytes))})
+	}
+	return nil
+}
+
+// CancelFrom handles the cancellation of a caller. The caller that started the run cancels it, and
+// any other caller only stops waiting.
+func (m *Machine) CancelFrom(caller []byte) {
+	r := &m.Run
+	i := slices.IndexFunc(r.callers, func(c []byte) bool { return bytes.Equal(c, caller) })
+	if i < 0 || i == 0 && r.hasParent && m.Cancel("the parent run was cancelled", false) == nil {
+		return
+	}
+	r.callers, m.changed = slices.Delete(r.callers, i, i+1), true
+	m.Host.Notify(caller, new(cancellation(0, cancelledText)))
+}
+
+// Kill ends the run without running its code, cancels its children and aborts its requests. If the
+// run has not started, Kill deletes its early signals.
+func (m *Machine) Kill(reason string) error {
+	r := &m.Run
+	if r.Status == NotStarted && len(r.Inbox) > 0 {
+		m.discard(func(Queued) bool { return true })
+		return nil
+	}
+	if err := m.Resume(); err != nil {
+		return err
+	}
+	for i := range r.Open {
+		m.cancelChild(&r.Open[i])
+	}
+	r.Cancelled, r.stopped = true, true
+	m.finish(cancellation(0, "the run was killed: "+cmp.Or(prefix(reason, maxCauseBytes), "no reason given")))
+	return nil
+}
+
+// stop cancels the children of a run of edition 2, and starts the grace period of its calls. The
+// guest fails the sleeps and waits, because only it knows which calls the code still awaits.
+func (m *Machine) stop() {
+	r := &m.Run
+	for i := range r.Open {
+		switch p := &r.Open[i]; {
+		case p.isHandler(), p.decided():
+		case r.interrupting:
+			m.cancelChild(p)
+			m.abort(p, unknownText)
+		case p.shielded:
+		case p.isCall() && !r.inGrace:
+			r.inGrace = true
+			m.Host.SetTimer(r.ID, graceStep, r.Updated+GracePeriod)
+		default:
+			m.cancelChild(p)
+		}
+	}
+	r.stopped, r.interrupting = true, false
+}
+
+func (m *Machine) endGrace() {
+	r := &m.Run
+	r.inGrace, m.changed = false, true
+	for i := range r.Open {
+		if p := &r.Open[i]; p.isCall() && !p.shielded && !p.resolved {
+			m.abort(p, unknownText)
+		}
+	}
+}
+
+// abort fails an open step with the cancellation. A call gets the given text.
+func (m *Machine) abort(p *Pending, text string) {
+	if !p.isCall() {
+		text = cancelledText
+	}
+	m.stopTimer(p)
+	m.giveUp(p)
+	if p.resolved { // a sleep whose end the run has not seen
+		m.discard(func(q Queued) bool { return q.step == p.Step })
+	}
+	p.resolved, p.aborted = true, true
+	m.enqueue(nil, cancellation(p.Step, text))
+}
+
+// giveUp aborts the request of a step whose result a cancelled or stopped run will not get.
+func (m *Machine) giveUp(p *Pending) {
+	if p.Kind != abi.RecordRequest || p.aborted {
+		return
+	}
+	m.abortRequest(p.Step)
+	m.warn("unknown-outcome", fmt.Sprintf("the run stopped waiting for step %d, a request to %s; ask that service whether it took effect", p.Step, p.Name))
+}
+
+// refuse records a step that a stopped run made outside a shield.
+func (m *Machine) refuse(c *abi.Record) {
+	m.Run.Steps = c.Step
+	if c.Kind != abi.RecordSleep && c.Kind != abi.RecordWait {
+		m.warn("step-refused", fmt.Sprintf("step %d (%s %.255s) did not run, because the run was cancelled or had failed; "+
+			"if it is a compensation, use compensate or a shield", c.Step, kindName(c.Kind, false), c.Name))
+	}
+}
+
+func isRefused(c *abi.Record) bool { return isStep(c.Kind) && c.Flags&abi.FlagCancelled != 0 }
 
 const cancelledText = "the run was cancelled"
 
-// maxPostponements limits the turns that start new steps while a cancellation waits for calls.
-// Otherwise a branch that polls would postpone it forever.
-const maxPostponements = 8
-
 func cancellation(step uint32, text string) abi.Record {
 	return abi.Record{Kind: abi.RecordResult, Flags: abi.FlagFailed | abi.FlagCancelled, Status: abi.StatusCancelled, Step: step, Aux: []byte(text)}
-}
-
-// cancelDue reports whether a cancellation is pending, and no shield postpones it.
-func (r *Run) cancelDue() bool { return r.cancelling && (!r.shielded || r.interrupting) }
-
-// cancels reports whether a cancellation is due for a step.
-func (r *Run) cancels(p *Pending) bool { return r.cancelDue() && (!p.spared || r.interrupting) }
-
-// awaitsCall reports whether a step is a call whose result the cancellation waits for.
-func (r *Run) awaitsCall(p *Pending) bool {
-	return p.Kind < abi.RecordSleep && !p.Child && !p.spared && !r.interrupting
-}
-
-// decided reports whether a step has a result that a cancellation cannot replace.
-func (p *Pending) decided() bool { return p.aborted || p.resolved && p.Kind < abi.RecordSleep }
-
-// offerCancel delivers a pending cancellation if the run only waits.
-func (m *Machine) offerCancel() {
-	r := &m.Run
-	if !r.cancelDue() {
-		return
-	}
-	busy := func(p Pending) bool { return p.decided() || r.awaitsCall(&p) }
-	if !slices.ContainsFunc(r.Open, busy) {
-		m.deliverCancel(false)
-	} else if r.postponed >= maxPostponements && !r.interrupting {
-		m.cancelSteps(true)
-	}
-}
-
-// deliverCancel cancels the open steps. Children may still succeed, so unless the run has noticed the
-// cancellation, it goes only to them and stays pending.
-func (m *Machine) deliverCancel(noticed bool) {
-	r := &m.Run
-	if !r.cancelDue() {
-		return
-	}
-	waits := noticed || !slices.ContainsFunc(r.Open, func(p Pending) bool { return p.Child && !p.spared })
-	if m.cancelSteps(waits) || noticed {
-		r.cancelling, r.interrupting = false, false
-	}
-}
-
-// cancelSteps cancels the children, and optionally the sleeps and waits. It reports whether a step
-// has failed.
-func (m *Machine) cancelSteps(waits bool) (failed bool) {
-	r := &m.Run
-	for i := range r.Open {
-		p := &r.Open[i]
-		if !r.cancels(p) || p.decided() {
-			continue
-		}
-		if m.cancelChild(p); waits && p.Kind >= abi.RecordSleep || r.interrupting {
-			if m.stopTimer(p); p.resolved { // a sleep whose end was withheld
-				m.discard(func(q Queued) bool { return q.step == p.Step })
-			}
-			p.resolved, p.aborted, failed = true, true, true
-			m.enqueue(nil, cancellation(p.Step, cancelledText))
-		}
-	}
-	return failed
-}
-
-// withholds reports whether a step's result must wait for the pending cancellation. A cancelled
-// child's failure waits for its siblings and for calls, so that the run knows what to compensate.
-func (r *Run) withholds(step uint32) bool {
-	if !r.cancelDue() {
-		return false
-	}
-	i, open := r.find(step)
-	if !open || !r.cancels(&r.Open[i]) {
-		return false
-	}
-	if r.Open[i].Kind >= abi.RecordSleep {
-		return !r.Open[i].aborted
-	}
-	return r.Open[i].aborted && !r.interrupting && slices.ContainsFunc(r.Open, func(p Pending) bool {
-		return p.forwarded && !p.aborted || r.awaitsCall(&p) && r.postponed < maxPostponements
-	})
 }
 
 func (m *Machine) cancelChild(p *Pending) {

@@ -7,8 +7,9 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// format is the first byte of every stored value. Format 2 adds Run.EventTime.
-const format = 2
+// The first byte of every stored value is its format. Format 2 adds Run.EventTime. Only the heads of
+// ordered runs have format 3, so that older servers can take over the modules that they support.
+const baseFormat, orderedFormat = 2, 3
 
 // ErrCorrupt reports a stored value that is missing or cannot be decoded.
 var ErrCorrupt = errors.New("corrupt workflow state")
@@ -22,10 +23,12 @@ type codec struct {
 	bad      bool
 }
 
-func encoder(size int) codec { return codec{b: append(make([]byte, 0, size), format), format: format} }
+func encoder(format byte, size int) codec {
+	return codec{b: append(make([]byte, 0, size), format), format: format}
+}
 
 func decoder(b []byte) codec {
-	if len(b) == 0 || b[0] < 1 || b[0] > format {
+	if len(b) == 0 || b[0] < 1 || b[0] > orderedFormat {
 		return codec{decoding: true, bad: true}
 	}
 	return codec{b: b[1:], format: b[0], decoding: true}

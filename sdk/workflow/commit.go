@@ -2,19 +2,26 @@ package workflow
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"strconv"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
 
 // commit journals a turn and applies its commands. After an error, nothing has changed.
 func (m *Machine) commit(commands []abi.Record) error {
+	if m.Run.Entries == 0 {
+		m.pinEdition()
+	}
 	e, err := m.check(commands)
 	if err != nil {
 		return err
 	}
 	value := e.Encode()
-	if err := m.checkRoom(commands, len(value)); err != nil {
+	err = m.checkRoom(commands, len(value))
+	stranded := errors.Is(err, errDeadlock) && m.Run.Ordered && m.Run.Cancelled
+	if err != nil && !stranded {
 		return err
 	}
 	m.touch()
@@ -29,24 +36,20 @@ func (m *Machine) commit(commands []abi.Record) error {
 		m.apply(&commands[i], e.Commands[i].Child)
 	}
 	m.offerCancel()
+	if stranded {
+		m.warn("workflow-cancellation", "the cancelled run was ended, because its code waited for something other than a step")
+		m.finish(cancellation(0, cancelledText))
+	}
 	return nil
 }
 
-// putBack returns the signals that the code has dropped unread to the front of the inbox, in order.
-func (m *Machine) putBack(commands []abi.Record) {
-	r, names := &m.Run, map[uint32][]byte{}
-	for i := range commands {
-		if c := &commands[i]; c.Kind == abi.RecordDrop && len(c.Name) > 0 {
-			names[c.Step] = c.Name
-		}
-	}
-	for n := r.Entries - 1; n > 0 && len(names) > 0; n-- {
-		if e, err := ParseEntry(m.Host.Get(ID{Journal, n})); err == nil && names[e.Event.Step] != nil {
-			last, step := len(r.Inbox), e.Event.Step
-			e.Event.Step = 0
-			m.enqueue(names[step], e.Event)
-			r.Inbox = slices.Insert(r.Inbox[:last], 0, r.Inbox[last])
-			delete(names, step)
+// pinEdition reads the edition that the guest has recorded in the first turn.
+func (m *Machine) pinEdition() {
+	m.Run.Edition = 0
+	for i := range m.cursor.settings {
+		if s := &m.cursor.settings[i]; m.Run.Ordered && string(s.Name) == abi.EditionSetting {
+			n, _ := strconv.Atoi(string(s.Value)) // 0 is edition 1
+			m.Run.Edition = abi.Edition(n)
 		}
 	}
 }
@@ -55,10 +58,19 @@ func (m *Machine) putBack(commands []abi.Record) {
 // makes a step.
 func (m *Machine) consume(reacted bool) {
 	r := &m.Run
-	number := r.Inbox[m.queued].Number
-	m.discard(func(q Queued) bool { return q.Number == number })
-	r.cancelling = r.cancelling || m.event.Kind == abi.RecordCancel
+	m.discard(func(q Queued) bool { return q.Number == m.queued })
+	if m.event.Kind == abi.RecordCancel && r.Edition.ScopesCancellation() {
+		m.stop()
+	} else if m.event.Kind == abi.RecordCancel {
+		r.cancelling = true
+	}
 	i, open := r.find(m.event.Step)
+	if open && r.Open[i].isHandler() {
+		if isUpdate(Queued{Signal: r.Open[i].Name}) {
+			r.updates = append(r.updates, m.event.Arrival())
+		}
+		return
+	}
 	m.sparing = open && r.Open[i].spared
 	if reacted && r.cancelDue() && !m.sparing {
 		r.postponed++
@@ -77,10 +89,15 @@ func (m *Machine) apply(c *abi.Record, child bool) {
 	switch c.Kind {
 	case abi.RecordDrop:
 		if i, open := r.find(c.Step); open {
-			m.stopTimer(&r.Open[i])
+			m.close(&r.Open[i])
+			r.closing = r.closing || r.Open[i].isHandler()
 			m.discard(func(q Queued) bool { return q.step == c.Step })
 			r.Open = slices.Delete(r.Open, i, i+1)
 		}
+	case abi.RecordStop:
+		m.stop()
+	case abi.RecordAnswer:
+		m.completeUpdate(c)
 	case abi.RecordShield:
 		r.shielded = c.Status != 0
 	case abi.RecordNotice:
@@ -105,37 +122,65 @@ func (m *Machine) apply(c *abi.Record, child bool) {
 
 // open starts a step.
 func (m *Machine) open(c *abi.Record, child bool) {
+	if isRefused(c) {
+		m.refuse(c)
+		return
+	}
 	r := &m.Run
 	p := Pending{Step: c.Step, Kind: c.Kind, Child: child, Name: c.Name, Key: c.Key, Since: r.Updated, entry: r.Entries - 1, spared: m.sparing}
 	if !child {
 		p.Key = prefix(p.Key, keyPreviewBytes)
 	}
-	if c.Kind == abi.RecordSleep {
+	p.shielded, p.endless = c.Flags&abi.FlagShielded != 0, c.Flags&abi.FlagEndless != 0
+	switch {
+	case c.Kind == abi.RecordWait:
+		r.closing = r.closing && !p.endless
+	case c.Kind != abi.RecordSleep:
+		m.Host.Apply(r.ID, c)
+	case isMarker(c):
+		p.resolved = true
+		m.enqueueAt(c.Time, nil, abi.Record{Kind: abi.RecordResult, Step: c.Step})
+	case !p.endless:
 		p.Due = r.Updated + max(c.Time, 0)
 		m.Host.SetTimer(r.ID, c.Step, p.Due)
-	} else if c.Kind != abi.RecordWait {
-		m.Host.Apply(r.ID, c)
 	}
 	if r.Steps = c.Step; hasResult(c.Kind) {
 		r.Open = append(r.Open, p)
 	}
 }
 
+func isMarker(c *abi.Record) bool { return c.Kind == abi.RecordSleep && c.Flags&abi.FlagMarker != 0 }
+
+// close ends a step whose result the run will not get. Its call continues, unless the run has stopped.
+func (m *Machine) close(p *Pending) {
+	m.stopTimer(p)
+	if m.Run.stopped {
+		m.giveUp(p)
+	}
+}
+
 func (m *Machine) stopTimer(p *Pending) {
-	if p.Kind == abi.RecordSleep && !p.resolved {
+	if p.Kind == abi.RecordSleep && !p.resolved && !p.endless {
 		m.Host.CancelTimer(p.Step)
 	}
 }
 
-// closeSteps abandons all steps. Calls and children keep running.
+// closeSteps abandons all steps.
 func (m *Machine) closeSteps() {
 	r := &m.Run
 	for i := range r.Open {
-		m.stopTimer(&r.Open[i])
+		m.close(&r.Open[i])
 	}
+	if r.stopped {
+		m.abortRequest(0)
+	}
+	if r.inGrace {
+		m.Host.CancelTimer(graceStep)
+	}
+	m.abandonUpdates()
 	m.discard(func(q Queued) bool { return q.Signal == nil })
 	m.Forget()
-	r.Open, r.cancelling, r.shielded = nil, false, false
+	r.Open, r.cancelling, r.shielded, r.inGrace, r.closing = nil, false, false, false, false
 }
 
 // finish stores the result and gives all of the run's values one expiry time, so that a finished
@@ -143,6 +188,7 @@ func (m *Machine) closeSteps() {
 func (m *Machine) finish(result abi.Record) {
 	m.touch()
 	m.closeSteps()
+	m.refuseUpdates(409, "the run ended before it received this update")
 	r := &m.Run
 	r.Status, r.Result, r.Expires = outcome(&result), result, r.Updated+cmp.Or(m.Config.Retention, DefaultRetention)
 	for n := range r.Entries {
@@ -161,13 +207,18 @@ func (m *Machine) finish(result abi.Record) {
 // one, and with its cancellation.
 func (m *Machine) continueAsNew(c *abi.Record) {
 	r := &m.Run
+	if r.Cancelled && r.Edition.ScopesCancellation() {
+		m.finish(cancellation(0, cancelledText))
+		return
+	}
 	m.closeSteps()
 	var ext []byte
 	if first, err := ParseEntry(m.Host.Get(ID{Journal, 0})); err == nil {
 		ext = filterExt(ext, first.Event.Ext, abi.TagHeader, abi.TagCoordinates)
 	}
-	for n := range r.Entries {
-		m.Host.Put(ID{Journal, n}, nil, 0)
+	m.deleteJournal()
+	for i := range r.Inbox {
+		r.Inbox[i].after = 0
 	}
 	r.Generation, r.Entries, r.Steps, r.Bytes, r.Settings = r.Generation+1, 0, 0, 0, nil
 	m.begin(c.Value, filterExt(ext, c.Ext, abi.TagType))
@@ -175,6 +226,12 @@ func (m *Machine) continueAsNew(c *abi.Record) {
 		m.enqueue(nil, abi.Record{Kind: abi.RecordCancel})
 	}
 	m.Suspend(0) // a workflow that always continues must not block its task
+}
+
+func (m *Machine) deleteJournal() {
+	for n := range m.Run.Entries {
+		m.Host.Put(ID{Journal, n}, nil, 0)
+	}
 }
 
 func filterExt(to, ext []byte, tags ...uint8) []byte {

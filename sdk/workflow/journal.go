@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/weir-run/weir/sdk/abi"
@@ -35,7 +36,7 @@ func ParseEntry(b []byte) (e Entry, err error) {
 
 // Encode returns the stored form of the entry.
 func (e *Entry) Encode() []byte {
-	c := encoder(32 + payload(&e.Event) + 96*len(e.Commands))
+	c := encoder(baseFormat, 32+payload(&e.Event)+96*len(e.Commands))
 	e.fields(&c)
 	return c.b
 }
@@ -83,8 +84,10 @@ func hash(r *abi.Record) uint64 {
 	return h
 }
 
+// matches ignores the text of an update's error, so that new code can reword it.
 func (c *Command) matches(r *abi.Record) bool {
-	return c.Kind == r.Kind && c.Step == r.Step && c.Time == r.Time && c.Flags == r.Flags && c.Status == r.Status && c.Hash == hash(r)
+	return c.Kind == r.Kind && c.Step == r.Step && c.Time == r.Time && c.Flags == r.Flags && c.Status == r.Status &&
+		(c.Kind == abi.RecordAnswer && c.Flags != 0 || c.Hash == hash(r))
 }
 
 func isStep(k abi.RecordKind) bool    { return k >= abi.RecordCall && k <= abi.RecordEmit }
@@ -104,6 +107,9 @@ func (c Command) String() string {
 	case abi.RecordRequest:
 		return fmt.Sprintf("request %s %q to %.255s with body %q", c.Aux, c.Key, c.Name, c.Value)
 	case abi.RecordSleep:
+		if c.Flags&(abi.FlagEndless|abi.FlagMarker) != 0 {
+			return fmt.Sprintf("wait for a %.255s", c.Name)
+		}
 		return "sleep " + delay.String()
 	case abi.RecordWait:
 		return fmt.Sprintf("wait for signal %.255q", c.Name)
@@ -113,6 +119,10 @@ func (c Command) String() string {
 		return "enter or leave a shield"
 	case abi.RecordNotice:
 		return "check for cancellation"
+	case abi.RecordStop:
+		return "fail"
+	case abi.RecordAnswer:
+		return fmt.Sprintf("answer an update with %q", append(slices.Clip(c.Value), c.Aux...))
 	case abi.RecordReturn:
 		return fmt.Sprintf("return %q", c.Value)
 	case abi.RecordFail:

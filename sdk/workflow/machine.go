@@ -4,11 +4,9 @@ package workflow
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -40,37 +38,13 @@ const pinStep = 1<<32 - 1
 
 // Reasons why a run refuses an input.
 var (
-	ErrNotFound = errors.New("the run has not started, or has expired")
-	ErrFinished = errors.New("the run has finished")
-	ErrFull     = errors.New("the run is full")
-	ErrTooLarge = errors.New("the value and its headers exceed the limit of 8 MiB")
+	ErrNotFound   = errors.New("the run has not started, or has expired")
+	ErrFinished   = errors.New("the run has finished")
+	ErrUnfinished = errors.New("this key has an unfinished run; give the child another key or none, or call the handler result to wait for that run")
+	ErrNoHandler  = errors.New("the run has no such handler")
+	ErrFull       = errors.New("the run is full")
+	ErrTooLarge   = errors.New("the value and its headers exceed the limit of 8 MiB")
 )
-
-// Store holds the values of one run. nil stands for an absent value.
-type Store interface {
-	// Get returns the last value that was put. It must stay valid until [Machine.Save] returns.
-	Get(ID) []byte
-	// Put takes ownership of value. expires is in Unix milliseconds, or 0 for never.
-	Put(id ID, value []byte, expires int64)
-}
-
-// Host carries out a run's effects. Its methods must not call the Machine, and must copy any
-// arguments that they keep.
-type Host interface {
-	Store
-	// Check validates a call, request, send, emit or return, and reports whether it awaits a workflow.
-	Check(c *abi.Record) (child bool, err error)
-	// Apply carries out a call, request, send or emit. All commands of its turn have passed Check.
-	Apply(run uint64, c *abi.Record)
-	// SetTimer arranges for [Machine.Resolve] of a step. Step 0 is the run's own timer.
-	SetTimer(run uint64, step uint32, due int64)
-	CancelTimer(step uint32)
-	// CancelChild arranges for the child's [Machine.CancelFrom].
-	CancelChild(run uint64, p *Pending)
-	// Notify sends the run's result to a return address.
-	Notify(caller []byte, result *abi.Record)
-	Random(b []byte)
-}
 
 // Config holds the settings of a workflow. Durations are in milliseconds, and zero selects a default.
 type Config struct {
@@ -83,6 +57,8 @@ type Config struct {
 	MaxBackoff int64
 	// Pin gives each unfinished run a distant timer, which keeps a bounded job from finishing.
 	Pin bool
+	// Ordered is set if the module has [abi.FeatureOrderedWorkflows].
+	Ordered bool
 
 	Secrets map[string]string // the settings that a run must not store, with their references
 }
@@ -102,22 +78,28 @@ type Machine struct {
 	Now    int64 // Unix milliseconds
 	Config Config
 	Run    Run
+	Key    []byte // starts the generated keys of children
 
 	cursor  cursor
 	misses  int
 	event   abi.Record // of the next turn
-	queued  int        // its position in the inbox
-	live    bool       // the activation in progress includes it
-	sparing bool       // the turn being committed makes spared steps
+	queued  uint32     // its number in the inbox
+	arrival [8]byte    // its Key
+	trial   trial
+	live    bool // the activation in progress includes it
+	sparing bool // the turn being committed makes spared steps
 	changed bool
 	random  [24]byte // scratch; a local variable would escape to the heap
 }
 
 // Load reads the head, and discards anything that was not saved.
 func (m *Machine) Load() (err error) {
-	m.Run, m.changed, m.misses = Run{}, false, 0
+	m.Run, m.trial, m.changed, m.misses = Run{}, trial{}, false, 0
 	if b := m.Host.Get(ID{}); b != nil {
 		m.Run, err = ParseRun(b)
+	}
+	if m.Run.Entries == 0 && !m.Run.Status.Finished() {
+		m.Run.Ordered = m.Config.Ordered
 	}
 	token := m.Run.token
 	if m.Forget(); token != 0 {
@@ -171,10 +153,27 @@ func (m *Machine) Start(value, ext, caller []byte, eventTime int64) (started boo
 	return started, m.Attach(caller)
 }
 
+// StartNew is Start for a caller that must not get the result of an earlier run. It replaces a
+// finished run.
+func (m *Machine) StartNew(value, ext, caller []byte, eventTime int64) (started bool, err error) {
+	switch r := &m.Run; {
+	case len(value)+len(ext) > MaxPayload:
+		return false, ErrTooLarge
+	case r.Status.Finished():
+		m.discard(func(Queued) bool { return true })
+		m.deleteJournal()
+		*r = Run{ID: r.ID, clock: r.clock} // in a shadow, the next ID derives from this one
+		m.Forget()
+	case r.Status != NotStarted:
+		return false, ErrUnfinished
+	}
+	return m.Start(value, ext, caller, eventTime)
+}
+
 // begin queues the start event of a new generation.
 func (m *Machine) begin(value, ext []byte) {
 	m.Host.Random(m.random[:])
-	m.Run.ID = binary.LittleEndian.Uint64(m.random[:])
+	m.Run.ID, m.Run.Ordered = binary.LittleEndian.Uint64(m.random[:]), m.Config.Ordered
 	m.enqueue(nil, abi.Record{Kind: abi.RecordStart, Key: m.random[8:], Value: value, Ext: ext})
 }
 
@@ -202,38 +201,6 @@ func (m *Machine) Attach(caller []byte) error {
 // Await sets Run.Awaited, by which a host remembers that it holds requests for the result.
 func (m *Machine) Await() { m.Run.Awaited, m.changed = true, true }
 
-// Signal keeps a signal until a step waits for it, even if the run has not started.
-func (m *Machine) Signal(name string, value, ext []byte) error {
-	return m.SignalWithin(name, value, ext, MaxSignals, MaxSignalBytes)
-}
-
-// SignalWithin is Signal with other limits for the signals that the run has not consumed.
-func (m *Machine) SignalWithin(name string, value, ext []byte, maxCount, maxBytes int) error {
-	count, size := 0, len(value)+len(ext)
-	switch {
-	case !abi.ValidSignal(name):
-		return badSignal(name)
-	case m.Run.Status.Finished():
-		return ErrFinished
-	case size > MaxPayload:
-		return ErrTooLarge
-	}
-	for i := range m.Run.Inbox {
-		if q := &m.Run.Inbox[i]; q.Signal != nil {
-			count, size = count+1, size+q.size
-		}
-	}
-	if count >= maxCount || size > maxBytes {
-		return fmt.Errorf("%w: it has %d unconsumed signals, and the limit is %d or %d MiB", ErrFull, count, maxCount, maxBytes>>20)
-	}
-	m.enqueue([]byte(name), abi.Record{Kind: abi.RecordResult, Status: 200, Value: value, Ext: ext})
-	return nil
-}
-
-func badSignal(name string) error {
-	return fmt.Errorf("signal name %.255q must have 1 to 200 letters, digits, '.', '_' or '-'", name)
-}
-
 // Resolve accepts the result of a step. It ignores results for other runs and for closed steps.
 func (m *Machine) Resolve(run uint64, result abi.Record) {
 	r := &m.Run
@@ -241,56 +208,16 @@ func (m *Machine) Resolve(run uint64, result abi.Record) {
 	case run != r.ID:
 	case result.Step == 0 && r.asleep:
 		r.asleep, m.changed = false, true
-	case open && !r.Open[i].resolved:
+	case result.Step == graceStep && r.inGrace:
+		m.endGrace()
+	case !open || r.Open[i].resolved:
+	case r.Ordered && r.Open[i].hasDeadline():
+		m.endSleep(&r.Open[i])
+	default:
 		r.Open[i].aborted = r.Open[i].forwarded && result.Flags&abi.FlagFailed != 0
 		r.Open[i].resolved, result.Kind = true, abi.RecordResult
 		m.enqueue(nil, result)
 	}
-}
-
-// Cancel requests cancellation, and resumes the run if it is paused. Sleeps, signal waits and
-// children are cancelled once, after the calls in flight. Calls are left to finish, unless interrupt
-// is set, so that the run knows what to compensate. Only interrupt has an effect if it is repeated.
-func (m *Machine) Cancel(reason string, interrupt bool) error {
-	if err := m.Resume(); err != nil {
-		return err
-	}
-	if r := &m.Run; !r.Cancelled || interrupt && !r.interrupting {
-		r.Cancelled, r.interrupting = true, interrupt
-		m.enqueue(nil, abi.Record{Kind: abi.RecordCancel, Aux: []byte(prefix(reason, maxCauseBytes))})
-	}
-	return nil
-}
-
-// CancelFrom handles the cancellation of a caller. The caller that started the run cancels it, and
-// any other caller only stops waiting.
-func (m *Machine) CancelFrom(caller []byte) {
-	r := &m.Run
-	i := slices.IndexFunc(r.callers, func(c []byte) bool { return bytes.Equal(c, caller) })
-	if i < 0 || i == 0 && r.hasParent && m.Cancel("the parent run was cancelled", false) == nil {
-		return
-	}
-	r.callers, m.changed = slices.Delete(r.callers, i, i+1), true
-	m.Host.Notify(caller, new(cancellation(0, cancelledText)))
-}
-
-// Kill ends the run without running its code, and cancels its children. If the run has not started,
-// Kill deletes its early signals.
-func (m *Machine) Kill(reason string) error {
-	r := &m.Run
-	if r.Status == NotStarted && len(r.Inbox) > 0 {
-		m.discard(func(Queued) bool { return true })
-		return nil
-	}
-	if err := m.Resume(); err != nil {
-		return err
-	}
-	for i := range r.Open {
-		m.cancelChild(&r.Open[i])
-	}
-	r.Cancelled = true
-	m.finish(cancellation(0, "the run was killed: "+cmp.Or(prefix(reason, maxCauseBytes), "no reason given")))
-	return nil
 }
 
 // Resume makes a run that is paused, or waits for a retry, try its turn again.
@@ -310,32 +237,3 @@ func (m *Machine) Resume() error {
 
 // touch records a change. Updated is also the run's clock, so it never decreases.
 func (m *Machine) touch() { m.Run.Updated, m.changed = max(m.Run.Updated, m.Now), true }
-
-func (m *Machine) enqueue(signal []byte, event abi.Record) {
-	m.touch()
-	event.Time = m.Now
-	r, value := &m.Run, (&Entry{Event: event}).Encode()
-	r.arrivals++
-	r.Inbox = append(r.Inbox, Queued{Number: r.arrivals, Signal: signal, step: event.Step, size: len(value), unsaved: value})
-}
-
-func (m *Machine) read(q *Queued) []byte {
-	if q.unsaved != nil {
-		return q.unsaved
-	}
-	return m.Host.Get(ID{Inbox, q.Number})
-}
-
-// discard removes events from the inbox.
-func (m *Machine) discard(match func(Queued) bool) {
-	m.changed = true
-	m.Run.Inbox = slices.DeleteFunc(m.Run.Inbox, func(q Queued) bool {
-		if !match(q) {
-			return false
-		}
-		if q.unsaved == nil {
-			m.Host.Put(ID{Inbox, q.Number}, nil, 0)
-		}
-		return true
-	})
-}

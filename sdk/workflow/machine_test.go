@@ -154,7 +154,7 @@ func TestCancellationWaitsForCallsAndSparesCompensation(t *testing.T) {
 	for _, s := range workflow.Steps(&h.Run, h.journal()) {
 		steps = append(steps, s.Kind+" "+s.Status)
 	}
-	if got := strings.Join(steps, ","); got != "sleep cancelled,call completed,signal cancelled,sleep completed,call cancelled" || len(h.timers) > 0 {
+	if got := strings.Join(steps, ","); got != "sleep cancelled,call completed,signal cancelled,sleep completed,call unknown" || len(h.timers) > 0 {
 		t.Errorf("steps %s, timers %v", got, h.timers)
 	}
 }

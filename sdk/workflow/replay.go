@@ -43,6 +43,7 @@ type cursor struct {
 	next     uint64       // the token after the activation in progress
 	sent     []Entry      // the entries in that activation
 	commands []abi.Record // scratch for turn
+	claims   []abi.Record // the reclaims of that turn
 }
 
 // activate appends an activation with up to n entries, and reports whether it has room for more.
@@ -70,7 +71,7 @@ func (c *cursor) activate(b []byte, run *Run, to uint64, n int, entry func(uint3
 
 // turn reads the commands of one event into c.commands.
 func (c *cursor) turn(reply []byte) (rest []byte, err error) {
-	c.commands = c.commands[:0]
+	c.commands, c.claims = c.commands[:0], nil
 	for {
 		var r abi.Record
 		var ok bool
@@ -81,6 +82,8 @@ func (c *cursor) turn(reply []byte) (rest []byte, err error) {
 			return reply, nil
 		case r.Kind == abi.RecordMiss:
 			return nil, errMiss
+		case r.Kind == abi.RecordReclaim:
+			c.claims = append(c.claims, r)
 		case r.Kind == abi.RecordSetting:
 			r.Parse(r.Append(nil)) // a copy, which outlives the reply
 			c.settings = append(c.settings, r)

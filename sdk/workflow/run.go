@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -68,12 +69,14 @@ type Run struct {
 	Conflicts  uint32 // those of them with a different input
 	Started    int64
 	Updated    int64
-	EventTime  int64  // of the message that started the run; all of its effects inherit it
-	Expires    int64  // 0 until the run finishes
-	Cause      string // why the run is paused or being retried
-	Cancelled  bool   // cancellation was requested
-	Awaited    bool   // see Machine.Await
-	Link       []byte // belongs to the host: identifies a request that caused the run
+	EventTime  int64       // of the message that started the run; all of its effects inherit it
+	Expires    int64       // 0 until the run finishes
+	Cause      string      // why the run is paused or being retried
+	Cancelled  bool        // cancellation was requested
+	Awaited    bool        // see Machine.Await
+	Ordered    bool        // its events have arrival times; see Config.Ordered
+	Edition    abi.Edition // of an ordered run, from its first turn on
+	Link       []byte      // belongs to the host: identifies a request that caused the run
 
 	Open     []Pending    // sorted by step
 	Inbox    []Queued     // in order of arrival
@@ -91,6 +94,13 @@ type Run struct {
 	postponed    uint32   // see maxPostponements
 	shielded     bool     // see abi.RecordShield
 	interrupting bool     // the cancellation also fails calls
+
+	clock    int64   // the latest arrival
+	revision uint32  // counts the changes to earlier journal entries
+	updates  []int64 // the arrivals of those that the code is handling
+	stopped  bool    // see Machine.stop
+	inGrace  bool    // the timer of the GracePeriod is set
+	closing  bool    // the body has returned, and dropped its handlers
 }
 
 // Pending is a step whose result the run has not handled.
@@ -107,10 +117,32 @@ type Pending struct {
 	forwarded bool   // the child was asked to cancel
 	aborted   bool   // it has failed because of the cancellation
 	spared    bool   // its branch has checked for the cancellation
+	shielded  bool   // see abi.FlagShielded
+	endless   bool   // see abi.FlagEndless
 }
 
+func (p *Pending) isCall() bool      { return p.Kind < abi.RecordSleep && !p.Child }
+func (p *Pending) isHandler() bool   { return p.Kind == abi.RecordWait && p.endless }
+func (p *Pending) hasDeadline() bool { return p.Due > p.Since }
+
 // KindName returns the [Step.Kind] of the step.
-func (p *Pending) KindName() string { return kindName(p.Kind, p.Child) }
+func (p *Pending) KindName() string {
+	kind, _ := p.Describe()
+	return kind
+}
+
+// Describe returns the [Step.Kind] and [Step.Name] of the step.
+func (p *Pending) Describe() (kind, name string) {
+	switch update, isUpdate := bytes.CutPrefix(p.Name, []byte(abi.UpdatePrefix)); {
+	case p.isHandler() && isUpdate:
+		return "update", string(update)
+	case p.isHandler():
+		return "handler", string(p.Name)
+	case p.Kind == abi.RecordSleep && string(p.Name) == "condition":
+		return "condition", ""
+	}
+	return kindName(p.Kind, p.Child), string(p.Name)
+}
 
 // Queued is an event in the inbox.
 type Queued struct {
@@ -118,6 +150,8 @@ type Queued struct {
 	Signal []byte // the name; empty for other events
 
 	step    uint32 // of a result
+	after   uint32 // a reclaimed signal goes only to the waits after this step
+	arrival int64  // see abi.Record.Arrival
 	size    int
 	unsaved []byte // most events are handled before Save, and are never stored in the inbox
 }
@@ -132,7 +166,11 @@ func ParseRun(b []byte) (r Run, err error) {
 
 // Encode returns the stored form of the head.
 func (r *Run) Encode() []byte {
-	c := encoder(96 + 64*len(r.Open) + 16*len(r.Inbox) + payload(&r.Result))
+	format := byte(baseFormat)
+	if r.Ordered {
+		format = orderedFormat
+	}
+	c := encoder(format, 128+64*len(r.Open)+16*len(r.Inbox)+payload(&r.Result))
 	r.fields(&c)
 	return c.b
 }
@@ -165,7 +203,7 @@ func (r *Run) fields(c *codec) {
 		number(c, &p.entry)
 		number(c, &p.Since)
 		number(c, &p.Due)
-		c.flags(&p.Child, &p.resolved, &p.forwarded, &p.aborted, &p.spared)
+		c.flags(&p.Child, &p.resolved, &p.forwarded, &p.aborted, &p.spared, &p.shielded, &p.endless)
 		c.bytes(&p.Name)
 		c.bytes(&p.Key)
 	}
@@ -184,6 +222,23 @@ func (r *Run) fields(c *codec) {
 	}
 	if r.Status.Finished() {
 		c.record(&r.Result)
+	}
+	if c.format >= orderedFormat {
+		r.orderedFields(c)
+	}
+}
+
+func (r *Run) orderedFields(c *codec) {
+	c.flags(&r.Ordered, &r.stopped, &r.inGrace, &r.closing)
+	number(c, &r.Edition)
+	number(c, &r.clock)
+	number(c, &r.revision)
+	for i := range r.Inbox {
+		number(c, &r.Inbox[i].arrival)
+		number(c, &r.Inbox[i].after)
+	}
+	for i := range list(c, &r.updates) {
+		number(c, &r.updates[i])
 	}
 }
 

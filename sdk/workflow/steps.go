@@ -5,18 +5,19 @@ import "github.com/weir-run/weir/sdk/abi"
 // Step describes one step of a run. Times are Unix milliseconds, or 0.
 type Step struct {
 	Number    uint32
-	Kind      string // call, child, request, sleep, signal, send or emit
+	Kind      string // call, child, request, sleep, condition, signal, handler, update, send or emit
 	Name, Key string // the Key of a request is its method and path
-	Status    string // waiting, completed, failed, cancelled or abandoned
+	Status    string // waiting, completed, failed, cancelled, abandoned, refused or unknown
 	Code      int    // the HTTP status of the result
 	Error     string
 	Input     []byte // the first 64 bytes
-	Result    []byte
+	Result    []byte // of a handler, the latest signal or update
+	Received  int    // the signals or updates of a handler
 
 	Started, Finished, Due int64
 }
 
-const waiting = "waiting"
+const waiting, abandoned, refused, unknown = "waiting", "abandoned", "refused", "unknown"
 
 func kindName(kind abi.RecordKind, child bool) string {
 	switch {
@@ -30,47 +31,94 @@ func kindName(kind abi.RecordKind, child bool) string {
 
 // Steps lists the steps in a run's journal.
 func Steps(run *Run, journal []Entry) (steps []Step) {
-	finish := func(number uint32, status string, at int64) *Step {
-		if number-1 >= uint32(len(steps)) || steps[number-1].Status != waiting {
+	find := func(number uint32) *Step {
+		if number-1 >= uint32(len(steps)) {
 			return &Step{}
 		}
-		s := &steps[number-1]
-		s.Status, s.Finished = status, at
-		return s
+		return &steps[number-1]
 	}
 	for i := range journal {
 		event := &journal[i].Event
 		if event.Kind == abi.RecordResult {
-			s := finish(event.Step, outcome(event).String(), event.Time)
-			s.Result, s.Error, s.Code = event.Value, string(event.Aux), int(event.Status)
+			find(event.Step).receive(event)
 		}
 		for _, c := range journal[i].Commands {
-			if c.Kind == abi.RecordDrop && len(c.Name) > 0 && c.Step-1 < uint32(len(steps)) {
-				steps[c.Step-1].Status, steps[c.Step-1].Result = "abandoned", nil
-			} else if c.Kind == abi.RecordDrop {
-				finish(c.Step, "abandoned", event.Time)
-			} else if isStep(c.Kind) {
+			switch s := find(c.Step); {
+			case isStep(c.Kind):
 				steps = append(steps, newStep(&c, event.Time))
+			case c.Kind != abi.RecordDrop:
+			case len(c.Name) > 0:
+				s.Status, s.Result = abandoned, nil
+			case c.Flags&abi.FlagCancelled != 0:
+				s.finish(Cancelled.String(), event.Time)
+			case s.Kind == "condition":
+				s.finish(Completed.String(), event.Time)
+			default:
+				s.abandon(run, event.Time)
 			}
 		}
 	}
 	if run.Status.Finished() {
 		for i := range steps {
-			finish(steps[i].Number, "abandoned", run.Updated)
+			steps[i].abandon(run, run.Updated)
 		}
 	}
 	return steps
 }
 
+func (s *Step) isHandler() bool { return s.Kind == "handler" || s.Kind == "update" }
+
+func (s *Step) receive(result *abi.Record) {
+	if s.Status != waiting {
+		return
+	}
+	s.Result, s.Error, s.Code = result.Value, string(result.Aux), int(result.Status)
+	switch {
+	case s.isHandler():
+		s.Received++
+	case s.Kind == "condition" && outcome(result) == Completed:
+		s.Error = "timed out"
+		s.finish(Failed.String(), result.Time)
+	default:
+		s.finish(outcome(result).String(), result.Time)
+	}
+}
+
+// abandon ends a step without a result. For a handler, that is the normal end.
+func (s *Step) abandon(run *Run, at int64) {
+	switch {
+	case s.isHandler():
+		s.finish(Completed.String(), at)
+	case s.Kind == "request" && (run.stopped || run.Status == Cancelled):
+		s.finish(unknown, at)
+	default:
+		s.finish(abandoned, at)
+	}
+}
+
+func (s *Step) finish(status string, at int64) {
+	if s.Status != waiting {
+		return
+	}
+	if status == Cancelled.String() && (s.Kind == "request" || s.Kind == "call") {
+		status = unknown
+	}
+	s.Status, s.Finished = status, at
+}
+
 func newStep(c *Command, now int64) Step {
-	s := Step{Number: c.Step, Kind: kindName(c.Kind, c.Child), Name: string(c.Name), Key: string(c.Key), Status: waiting, Input: c.Value, Started: now}
+	s := Step{Number: c.Step, Key: string(c.Key), Status: waiting, Input: c.Value, Started: now}
+	p := Pending{Kind: c.Kind, Child: c.Child, Name: c.Name, endless: c.Flags&abi.FlagEndless != 0}
+	s.Kind, s.Name = p.Describe()
 	if c.Kind == abi.RecordRequest {
 		s.Key = string(c.Aux) + " " + s.Key
 	}
-	if c.Kind == abi.RecordSleep || c.Time > 0 {
+	if (c.Kind == abi.RecordSleep || c.Time > 0) && !p.endless && !isMarker(&c.Record) {
 		s.Due = now + max(c.Time, 0)
 	}
-	if !hasResult(c.Kind) {
+	if isRefused(&c.Record) {
+		s.Status, s.Finished = refused, now
+	} else if !hasResult(c.Kind) {
 		s.Status, s.Finished = Completed.String(), now
 	}
 	return s

@@ -31,6 +31,7 @@ func (m *Machine) Ready() bool {
 	}
 	i, step := r.deliverable()
 	if i < 0 {
+		m.refuseUnhandledUpdates()
 		return false
 	}
 	if r.Entries == 0 && len(m.Config.Versions) > 0 {
@@ -45,37 +46,14 @@ func (m *Machine) Ready() bool {
 		m.pause(fmt.Sprintf("inbox entry %d: %v", r.Inbox[i].Number, err))
 		return false
 	}
-	m.event, m.queued = e.Event, i
+	m.event, m.queued = e.Event, r.Inbox[i].Number
 	m.event.Step, m.event.Time = step, max(r.Updated, m.Now)
-	return true
-}
-
-// deliverable returns the position and the step of the oldest event that the run can handle, or -1.
-func (r *Run) deliverable() (int, uint32) {
-	var unwanted []byte
-	for i := range r.Inbox {
-		q := &r.Inbox[i]
-		if r.withholds(q.step) {
-			continue
-		}
-		if q.Signal == nil {
-			return i, q.step
-		}
-		if bytes.Equal(q.Signal, unwanted) {
-			continue
-		}
-		// Later turns go first, because an earlier wait may have lost a race that the SDK did not see.
-		var wait *Pending
-		for k := range r.Open {
-			if p := &r.Open[k]; p.Kind == abi.RecordWait && !p.resolved && bytes.Equal(p.Name, q.Signal) && !r.cancels(p) && (wait == nil || p.entry > wait.entry) {
-				wait = p
-			}
-		}
-		if unwanted = q.Signal; wait != nil {
-			return i, wait.Step
-		}
+	if r.Ordered && m.event.Kind == abi.RecordStart {
+		m.event.Flags |= abi.FlagOrdered
+	} else if r.Ordered {
+		m.event.Key = binary.LittleEndian.AppendUint64(m.arrival[:0], uint64(r.Inbox[i].arrival))
 	}
-	return -1, 0
+	return true
 }
 
 // Activate appends the next activation, with 1 to n events. Ready must have returned true.
@@ -83,20 +61,28 @@ func (m *Machine) Activate(b []byte, n int) []byte {
 	m.Host.Random(m.random[:8])
 	token := binary.LittleEndian.Uint64(m.random[:])>>11 | 1
 	b, live, err := m.cursor.activate(b, &m.Run, token, max(n, 1), func(n uint32) (Entry, error) {
-		return ParseEntry(m.Host.Get(ID{Journal, n}))
+		e, err := ParseEntry(m.Host.Get(ID{Journal, n}))
+		if m.trial.omits(e.Event.Step) {
+			e = blank(e)
+		}
+		return e, err
 	})
 	if err != nil {
 		m.pause(err.Error())
 	}
 	if m.live = live; live {
-		b = m.event.Append(b)
+		event := m.event
+		if m.trial.begun {
+			event.Flags |= abi.FlagReplayed
+		}
+		b = event.Append(b)
 	}
 	return b
 }
 
 // Sent returns the number of replayed and of new events in the activation in progress.
 func (m *Machine) Sent() (replayed, fresh int) {
-	if m.live {
+	if m.live && !m.trial.begun {
 		fresh = 1
 	}
 	return len(m.cursor.sent), fresh
@@ -105,7 +91,7 @@ func (m *Machine) Sent() (replayed, fresh int) {
 // ReplaysFor returns the step whose result is the next event, if a replay must start before that event.
 // Otherwise it returns nil. Ready must have returned true.
 func (m *Machine) ReplaysFor() *Pending {
-	if i, open := m.Run.find(m.event.Step); open && m.cursor.token == 0 {
+	if i, open := m.Run.find(m.event.Step); open && m.cursor.token == 0 && !m.trial.begun {
 		return &m.Run.Open[i]
 	}
 	return nil
@@ -127,14 +113,18 @@ func (m *Machine) Accept(reply []byte) {
 		if err == nil {
 			err = m.checkSecrets()
 		}
-		if err == nil {
+		if err == nil && m.reclaim() {
 			err = m.commit(m.cursor.commands)
 		}
 	}
-	if errors.Is(err, errMiss) && m.misses < maxMisses {
+	switch {
+	case err == nil:
+	case errors.Is(err, errMiss) && m.misses < maxMisses:
 		m.misses++
 		m.Forget()
-	} else if err != nil {
+	case m.trial.claims != nil:
+		m.rejectTrial()
+	default:
 		m.pause(err.Error())
 	}
 }
@@ -143,6 +133,10 @@ func (m *Machine) Accept(reply []byte) {
 func (m *Machine) Fail(cause string) {
 	r, c := &m.Run, &m.Config
 	if r.Status != Running {
+		return
+	}
+	if m.trial.claims != nil {
+		m.rejectTrial()
 		return
 	}
 	if r.Attempts++; int(r.Attempts) >= cmp.Or(c.Attempts, defaultAttempts) {
@@ -169,71 +163,6 @@ func (m *Machine) Forget() {
 func (m *Machine) pause(cause string) {
 	m.touch()
 	m.Forget()
+	m.trial = trial{}
 	m.Run.Status, m.Run.Cause, m.misses = Paused, prefix(cause, maxCauseBytes), 0
-}
-
-// check validates the commands of a turn, and returns its journal entry. It changes nothing.
-func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
-	e = Entry{Event: m.event, Commands: make([]Command, len(commands))}
-	steps, limit := m.Run.Steps, cmp.Or(m.Config.MaxSteps, DefaultMaxSteps)
-	for i := range commands {
-		c, number := &commands[i], steps+1
-		if e.Commands[i] = summarize(c); isStep(c.Kind) {
-			steps++
-		}
-		switch {
-		case c.Kind < abi.RecordCall || c.Kind > abi.RecordNotice, isEnd(c.Kind) && i != len(commands)-1,
-			isStep(c.Kind) && c.Step != steps, c.Step > steps:
-			err = errReply
-		case isStep(c.Kind) && int(steps) > limit:
-			err = fmt.Errorf("the run exceeds the limit of %d steps; raise workflows.maxSteps and resume it, and use continue-as-new in long runs", limit)
-		case payload(c) > MaxPayload:
-			err = ErrTooLarge
-		case c.Time > abi.MaxDelay:
-			err = fmt.Errorf("the delay of %d ms exceeds the limit of 10 years", c.Time)
-		case (c.Kind == abi.RecordWait || c.Kind == abi.RecordDrop && len(c.Name) > 0) && !abi.ValidSignal(string(c.Name)):
-			err = badSignal(string(c.Name))
-		case isStep(c.Kind) && c.Kind != abi.RecordSleep && c.Kind != abi.RecordWait, c.Kind == abi.RecordReturn:
-			e.Commands[i].Child, err = m.Host.Check(c)
-		}
-		if err != nil {
-			return e, fmt.Errorf("step %d: %w", number, err)
-		}
-	}
-	return e, nil
-}
-
-// checkRoom validates the state in which a turn with an entry of the given size would leave the run.
-func (m *Machine) checkRoom(commands []abi.Record, size int) error {
-	if size > maxEntryBytes {
-		return fmt.Errorf("the workflow made %d steps at once, which need more than %d MiB; make fewer at a time", len(commands), maxEntryBytes>>20)
-	}
-	r, closed := &m.Run, map[uint32]bool{m.event.Step: true}
-	waits, used := false, 0
-	for i := len(commands) - 1; i >= 0; i-- {
-		if c := &commands[i]; c.Kind == abi.RecordDrop {
-			closed[c.Step] = true
-		} else if hasResult(c.Kind) {
-			waits, used = waits || !closed[c.Step], used+len(c.Name)+len(c.Key)
-		}
-	}
-	for i := range r.Open {
-		p := &r.Open[i]
-		waits, used = waits || !closed[p.Step], used+len(p.Name)+len(p.Key)
-	}
-	for _, settings := range [...][]abi.Record{r.Settings, m.cursor.settings} {
-		for i := range settings {
-			used += 32 + payload(&settings[i])
-		}
-	}
-	switch limit := cmp.Or(m.Config.MaxBytes, DefaultMaxBytes); {
-	case used > maxOpenBytes:
-		return fmt.Errorf("the names and keys of the run's unfinished steps, and its settings, exceed %d MiB; make fewer steps at a time", maxOpenBytes>>20)
-	case len(commands) > 0 && isEnd(commands[len(commands)-1].Kind):
-	case r.Bytes+int64(size) > limit:
-		return fmt.Errorf("after step %d, the journal exceeds the limit of %d bytes; raise workflows.maxJournal and resume the run, and use continue-as-new in long runs", r.Steps, limit)
-	case !waits:
-		return fmt.Errorf("deadlock after step %d: the workflow is blocked, but waits for no call, sleep or signal", r.Steps)
-	}
-	return nil
 }

@@ -12,18 +12,13 @@ import (
 
 func TestMain(m *testing.M) { guesttest.Main(m) }
 
+func TestGoPrograms(t *testing.T) {
+	module := loadGo(t, "programs")
+	runPrograms(t, module, module)
+}
+
 func TestGoSDK(t *testing.T) {
-	engine, err := wasm.New(wasm.Config{CacheDir: t.TempDir(), CompileTimeout: 10 * time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = engine.Close() })
-	code := guesttest.Build(t, "../../../sdk/go/testdata/traces")
-	module, err := engine.Load(t.Context(), wasm.Digest(code), func() ([]byte, error) { return code, nil }, wasm.Limits{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = module.Close() })
+	module := loadGo(t, "traces")
 	Run(t, module,
 		Trace{"the standard library is stable", "go/stdlib", [][]string{
 			{"start", "log", "call a *"}, {"advance 1500"}, {"reply a 200", "log", "completed 1.5s"},

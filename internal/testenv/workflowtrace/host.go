@@ -15,11 +15,12 @@ import (
 type host struct {
 	abi.Maps // nil: a workflow has no maps
 
-	values  map[workflow.ID][]byte
-	calls   map[string]step // by key or path
-	timers  []step          // ordered by due time
-	setting string
-	effects []string
+	values   map[workflow.ID][]byte
+	calls    map[string]step // by key or path
+	timers   []step          // ordered by due time
+	requests []string        // the paths of those in flight
+	setting  string
+	effects  []string
 }
 
 type step struct {
@@ -54,11 +55,33 @@ func (h *host) Apply(run uint64, c *abi.Record) {
 	case abi.RecordCall:
 		h.effect("call %s %s", c.Key, c.Value)
 	case abi.RecordRequest:
+		h.requests = append(h.requests, string(c.Key))
 		h.effect("request %s %s %s", c.Aux, c.Key, c.Value)
 	case abi.RecordSend:
 		h.effect("send %s %s", c.Key, c.Value)
 	case abi.RecordEmit:
 		h.effect("emit %s", c.Value)
+	}
+}
+
+func (h *host) Answer(_ int64, result *abi.Record) {
+	h.effect("answer %d %s", result.Status, result.Value)
+}
+
+func (h *host) AbortRequest(_ uint64, number uint32) {
+	h.requests = slices.DeleteFunc(h.requests, func(path string) bool {
+		aborted := number == 0 || h.calls[path].number == number
+		if aborted {
+			h.effect("abort %s", path)
+		}
+		return aborted
+	})
+}
+
+// Warn records one effect for consecutive refusals.
+func (h *host) Warn(code, _ string) {
+	if code == "step-refused" && (len(h.effects) == 0 || h.effects[len(h.effects)-1] != "refused") {
+		h.effect("refused")
 	}
 }
 

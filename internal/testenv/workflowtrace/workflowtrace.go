@@ -26,25 +26,49 @@ type Trace struct {
 const (
 	suspended = "suspended"
 	replayed  = "replayed"
-	repeated  = "repeated" // the first batch of each action runs twice, as after a full output buffer
+	repeated  = "repeated"  // the first batch of each action runs twice, as after a full output buffer
+	unordered = "unordered" // as a run that started without abi.FeatureOrderedWorkflows
 )
 
-// Run runs the shared traces, and any that are specific to the module's language.
+// Run runs the shared traces of edition 1, and any that are specific to the module's language.
 func Run(t *testing.T, module *wasm.Module, more ...Trace) {
 	d := NewDriver(t, module)
-	for _, trace := range append(readTraces(t), more...) {
-		for _, d.mode = range []string{suspended, replayed, repeated} {
-			t.Run(trace.Name+"/"+d.mode, func(t *testing.T) { d.NewRun(t, trace.Workflow, "run").Play(trace.Script...) })
-		}
+	for _, trace := range readTraces(t, "traces.json") {
+		d.play(t, trace.Trace)
+		d.mode = unordered
+		t.Run(trace.Name+"/"+d.mode, func(t *testing.T) { d.NewRun(t, trace.Workflow, "run").Play(trace.Script...) })
+	}
+	for _, trace := range more {
+		d.play(t, trace)
 	}
 }
 
-func readTraces(t *testing.T) (traces []Trace) {
-	dir, err := os.Getwd()
-	for ; err == nil && dir != filepath.Dir(dir) && traces == nil; dir = filepath.Dir(dir) {
-		if text, absent := os.ReadFile(filepath.Join(dir, "sdk/testdata/workflow-traces/traces.json")); absent == nil {
-			err = json.Unmarshal(text, &traces)
+func (d *Driver) play(t *testing.T, trace Trace) {
+	for _, d.mode = range []string{suspended, replayed, repeated} {
+		t.Run(trace.Name+"/"+d.mode, func(t *testing.T) { d.NewRun(t, trace.Workflow, "run").Play(trace.Script...) })
+	}
+}
+
+// sdkDir returns the relative path of the repository's directory sdk.
+func sdkDir(t *testing.T) string {
+	for dir := "../sdk"; len(dir) < 40; dir = "../" + dir {
+		if _, err := os.Stat(dir + "/testdata/workflow-traces"); err == nil {
+			return dir
 		}
+	}
+	t.Fatal("cannot find sdk/testdata/workflow-traces")
+	return ""
+}
+
+type storedTrace struct {
+	Trace
+	Program string
+}
+
+func readTraces(t *testing.T, file string) (traces []storedTrace) {
+	text, err := os.ReadFile(filepath.Join(sdkDir(t), "testdata/workflow-traces", file))
+	if err == nil {
+		err = json.Unmarshal(text, &traces)
 	}
 	if err != nil || len(traces) == 0 {
 		t.Fatalf("found no traces: %v", err)
@@ -87,6 +111,7 @@ type ScriptedRun struct {
 	key      string
 	host     *host
 	machine  workflow.Machine
+	reader   workflow.Reader
 	batches  int // of the current action
 }
 
@@ -97,7 +122,7 @@ func (d *Driver) NewRun(t testing.TB, name, key string) *ScriptedRun {
 		t.Fatalf("the module has no workflow %s", name)
 	}
 	h := &host{values: map[workflow.ID][]byte{}, calls: map[string]step{}}
-	config := workflow.Config{Versions: []uint32{1}, Attempts: 1}
+	config := workflow.Config{Versions: []uint32{1}, Attempts: 1, Ordered: d.mode != unordered}
 	return &ScriptedRun{t: t, driver: d, function: uint16(i), key: key, host: h, machine: workflow.Machine{Host: h, Now: 1_700_000_000_000, Config: config}}
 }
 
@@ -107,16 +132,21 @@ func (r *ScriptedRun) Cause() string { return r.machine.Run.Cause }
 // Play performs each line's action, and checks its effects.
 func (r *ScriptedRun) Play(script ...[]string) {
 	r.t.Helper()
-	r.driver.active = r.host
-	r.driver.instance.ServeMaps(r.host)
 	for i, line := range script {
-		r.host.effects, r.batches = nil, 0
-		r.act(line[0])
-		got := r.host.effects
+		got := r.perform(line[0])
 		if !slices.EqualFunc(got, line[1:], matches) {
 			r.t.Fatalf("line %d, %q: got %q, want %q %s%s", i+1, line[0], got, line[1:], r.Cause(), r.machine.Run.Result.Aux)
 		}
 	}
+}
+
+// perform returns the effects of an action.
+func (r *ScriptedRun) perform(action string) []string {
+	r.driver.active = r.host
+	r.driver.instance.ServeMaps(r.host)
+	r.host.effects, r.batches = nil, 0
+	r.act(action)
+	return r.host.effects
 }
 
 func matches(got, want string) bool {
@@ -138,6 +168,15 @@ func (r *ScriptedRun) act(action string) {
 		r.must(m.Signal(name, []byte(value), nil))
 	case "cancel", "interrupt":
 		r.must(m.Cancel("", verb == "interrupt"))
+	case "update":
+		_, err := m.Update(name, []byte(value), nil, workflow.MaxSignals, workflow.MaxSignalBytes)
+		r.must(err)
+	case "query":
+		result, err := m.Query(&r.reader, workflow.Invoke(r.call, r.function, []byte(r.key), m.Now), name, nil, nil)
+		r.must(err)
+		h.Answer(0, result)
+	case "kill":
+		r.must(m.Kill(""))
 	case "resume":
 		r.must(m.Resume())
 	case "reply", "fail":
@@ -149,6 +188,7 @@ func (r *ScriptedRun) act(action string) {
 		if result.Status == abi.StatusCancelled {
 			result.Flags |= abi.FlagCancelled
 		}
+		h.requests = slices.DeleteFunc(h.requests, func(path string) bool { return path == name })
 		m.Resolve(h.calls[name].run, result)
 	case "advance":
 		until += r.number(argument)

@@ -12,6 +12,7 @@ const (
 	TagCaller functions.Tag = 61 // a call: its return address
 	TagStep   functions.Tag = 62 // a step's result: u64 run, u32 step, u16 status, u8 flags
 	TagCancel functions.Tag = 63 // the return address of a cancelled step that waits for the receiving run
+	TagNewRun functions.Tag = 64 // empty: the call must not join an existing run
 )
 
 // Caller returns the return address of a workflow's call, or nil for any other message.

@@ -61,6 +61,7 @@ type ServiceCall struct {
 	mark    window.Mark      // of the firing that caused the call
 	time    int64            // event time of that cause
 	resolve func(abi.Record) // replaces handler in a workflow's call
+	step    uint32           // of a workflow
 }
 
 // Calls returns the service calls that have no result yet, oldest first.

@@ -45,7 +45,8 @@ func (h *Harness) Run(workflowType, key string) Run {
 	m := h.runHost(workflowType, key).load()
 	r := Run{m.Run.Status.String(), int(m.Run.Version), cmp.Or(m.Run.Cause, string(m.Run.Result.Aux)), nil, Value{m.Run.Result.Value}}
 	for _, p := range m.Run.Open {
-		r.WaitingFor = append(r.WaitingFor, strings.TrimSpace(p.KindName()+" "+string(p.Name)))
+		kind, name := p.Describe()
+		r.WaitingFor = append(r.WaitingFor, strings.TrimSpace(kind+" "+name))
 	}
 	return r
 }
@@ -54,6 +55,18 @@ func (h *Harness) Run(workflowType, key string) Run {
 func (h *Harness) Signal(workflowType, key, name string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
 	return h.Invoke(workflowType+"#signal."+name, key, value, headers...)
+}
+
+// Update sends an update to a run. The Outcome is Held until its handler returns.
+func (h *Harness) Update(workflowType, key, name string, value any, headers ...Header) *Outcome {
+	h.t.Helper()
+	return h.Invoke(workflowType+"#update."+name, key, value, headers...)
+}
+
+// Query returns a run's answer to a query.
+func (h *Harness) Query(workflowType, key, name string, value any, headers ...Header) *Outcome {
+	h.t.Helper()
+	return h.Invoke(workflowType+"#query."+name, key, value, headers...)
 }
 
 // Cancel cancels a run. [Harness.Invoke] reaches the other handlers of a workflow, such as "#resume".
@@ -85,18 +98,18 @@ func (h *Harness) runHost(function, key string) *runHost {
 		h.t.Cleanup(h.guest.Close)
 	}
 	if w.runs[address] == nil {
-		w.runs[address] = &runHost{h: h, address: address, values: map[workflow.ID]runValue{}}
+		w.runs[address] = &runHost{h: h, address: address, values: map[workflow.ID]runValue{}, updates: map[int64][]byte{}}
 	}
 	return w.runs[address]
 }
 
 // workflowAccess returns the access level of a workflow's handler, or "" if there is none.
 func workflowAccess(handler string) string {
-	if handler == "status" {
+	kind, name, _ := strings.Cut(handler, ".")
+	if handler == "status" || kind == "query" && abi.ValidSignal(name) {
 		return abi.AccessRead
 	}
-	name, isSignal := strings.CutPrefix(handler, "signal.")
-	if isSignal && abi.ValidSignal(name) || slices.Contains([]string{"result", "cancel", "interrupt", "kill", "resume"}, handler) {
+	if (kind == "signal" || kind == "update") && abi.ValidSignal(name) || slices.Contains([]string{"result", "cancel", "interrupt", "kill", "resume"}, handler) {
 		return abi.AccessWrite
 	}
 	return ""
@@ -118,8 +131,7 @@ func (h *Harness) advanceRun(in *message) {
 			*in.root = Outcome{Failure: new(h.failures[len(h.failures)-1]), Status: refusalStatus(err)}
 		}
 	}
-	guest := workflow.Invoke(h.runBatch, uint16(h.index(in.function)), []byte(in.key), h.now.UnixMilli())
-	h.maps.begin(in, nil)
+	guest := h.workflowGuest(in)
 	before := m.Run
 	host.eventTime = m.Run.EventTime
 	m.Drive(guest)
@@ -140,6 +152,11 @@ func (h *Harness) advanceRun(in *message) {
 			h.reportPause(in, err.Error())
 		}
 	}
+}
+
+func (h *Harness) workflowGuest(in *message) workflow.Guest {
+	h.maps.begin(in, nil)
+	return workflow.Invoke(h.runBatch, uint16(h.index(in.function)), []byte(in.key), h.now.UnixMilli())
 }
 
 func (h *Harness) reportPause(in *message, cause string) {
@@ -173,10 +190,13 @@ func (h *Harness) admit(m *workflow.Machine, in *message) error {
 	if in.root != nil {
 		in.root.Status = 202
 	}
-	switch handler := string(abi.PseudoHeader(ext, abi.HeaderHandler)); handler {
+	switch handler, name, _ := strings.Cut(string(abi.PseudoHeader(ext, abi.HeaderHandler)), "."); handler {
 	case "":
-		conflicts := m.Run.Conflicts
-		_, err := m.Start(value, ext, h.awaitResult(in), in.abi.Time)
+		start, conflicts := m.Start, m.Run.Conflicts
+		if in.caller != "" && h.runHost(string(in.abi.SenderType), string(in.abi.SenderKey)).load().Run.Edition.RestartsChildren() {
+			start = m.StartNew
+		}
+		_, err := start(value, ext, h.awaitResult(in), in.abi.Time)
 		if m.Run.Conflicts > conflicts && in.mark.Stage.Replaces() {
 			return window.RefusedStart(h.functions[in.mark.From].Type, in.function)
 		}
@@ -192,12 +212,24 @@ func (h *Harness) admit(m *workflow.Machine, in *message) error {
 		return m.Kill(string(value))
 	case "resume":
 		return m.Resume()
+	case "update":
+		update, err := m.Update(name, value, ext, workflow.MaxSignals, workflow.MaxSignalBytes)
+		if err == nil {
+			h.runHost(in.function, in.key).updates[update] = h.awaitResult(in)
+		}
+		return err
+	case "query":
+		result, err := m.Query(new(workflow.Reader), h.workflowGuest(in), name, value, ext)
+		if err == nil {
+			m.Host.Notify(h.awaitResult(in), result)
+		}
+		return err
 	default:
-		return m.Signal(strings.TrimPrefix(handler, "signal."), value, ext)
+		return m.Signal(name, value, ext)
 	}
 }
 
-// awaitResult holds a message's outcome until the run ends, and returns its return address.
+// awaitResult holds a message's outcome until the run or its handler ends, and returns its return address.
 func (h *Harness) awaitResult(in *message) []byte {
 	out := in.root
 	if out == nil || in.abi.Kind == abi.KindIngress {
@@ -222,7 +254,8 @@ func (h *Harness) awaitResult(in *message) []byte {
 func statusOf(run *workflow.Run) map[string]any {
 	open := []map[string]any{}
 	for _, p := range run.Open {
-		open = append(open, map[string]any{"step": p.Step, "kind": p.KindName(), "name": string(p.Name)})
+		kind, name := p.Describe()
+		open = append(open, map[string]any{"step": p.Step, "kind": kind, "name": name})
 	}
 	return map[string]any{
 		"status": run.Status.String(), "version": run.Version, "steps": run.Steps, "started": run.Started, "updated": run.Updated, "waitingFor": open,

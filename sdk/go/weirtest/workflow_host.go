@@ -15,8 +15,9 @@ type runHost struct {
 	h            *Harness
 	address      weir.Address
 	values       map[workflow.ID]runValue
-	startVersion uint32 // see StartVersion
-	eventTime    int64  // of the current run
+	updates      map[int64][]byte // their return addresses
+	startVersion uint32           // see StartVersion
+	eventTime    int64            // of the current run
 }
 
 type runValue struct {
@@ -34,7 +35,7 @@ func stepAddress(run uint64, step uint32) string { return fmt.Sprint(run, "/", s
 
 func (r *runHost) load() *workflow.Machine {
 	versions := r.h.functions[r.h.index(r.address.Type)].Workflow.Versions
-	m := &workflow.Machine{Host: r, Now: r.h.now.UnixMilli(), Config: workflow.Config{Versions: versions, Attempts: 1}}
+	m := &workflow.Machine{Host: r, Key: []byte(r.address.Key), Now: r.h.now.UnixMilli(), Config: workflow.Config{Versions: versions, Attempts: 1, Ordered: true}}
 	if err := m.Load(); err != nil {
 		r.h.t.Fatalf("weirtest: load run %v: %v", r.address, err)
 	}
@@ -96,7 +97,7 @@ func (r *runHost) Apply(run uint64, command *abi.Record) {
 	case c.Kind == abi.RecordRequest || h.index(function) < 0 || h.held[function]:
 		h.web.calls = append(h.web.calls, &ServiceCall{
 			From: r.address, Service: string(c.Name), Method: string(c.Aux), Path: string(c.Key), Value: Value{c.Value},
-			Headers: httpHeaders(&op), harness: h, resolve: resolve,
+			Headers: httpHeaders(&op), harness: h, resolve: resolve, step: c.Step,
 		})
 	default:
 		origin := uint8(abi.KindSend)
@@ -133,6 +134,21 @@ func (r *runHost) Notify(caller []byte, result *abi.Record) {
 	r.h.workflows.waiters[string(caller)](result)
 	delete(r.h.workflows.waiters, string(caller))
 }
+
+func (r *runHost) Answer(update int64, result *abi.Record) {
+	if caller := r.updates[update]; caller != nil {
+		delete(r.updates, update)
+		r.Notify(caller, result)
+	}
+}
+
+func (r *runHost) AbortRequest(_ uint64, step uint32) {
+	r.h.web.calls = slices.DeleteFunc(slices.Clone(r.h.web.calls), func(c *ServiceCall) bool {
+		return c.From == r.address && c.Method != "" && (step == 0 || c.step == step)
+	})
+}
+
+func (r *runHost) Warn(code, text string) { r.h.t.Log("weirtest: warning " + code + ": " + text) }
 
 // resolveCalls passes the outcomes that are known after a message to the runs that wait for them.
 func (w *workflows) resolveCalls(delivered *message) {

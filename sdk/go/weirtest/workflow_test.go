@@ -198,7 +198,7 @@ func TestRunCannotSkipTheSignalOfALosingBranch(t *testing.T) {
 		h.Advance(time.Second)
 		h.Signal("flow/test", "k", "s", "late")
 		h.Advance(time.Hour)
-		equal(t, strings.Contains(h.Run("flow/test", "k").Error, `signal "s" went to a weir.Go branch`), !read)
+		equal(t, h.Run("flow/test", "k").String() == "late", !read)
 	}
 }
 
@@ -208,9 +208,10 @@ func TestRunCannotSkipTheSignalsOfALosingAll(t *testing.T) {
 		_, _ = weir.Race(weir.Go(wf, both), wf.Timer(time.Second))
 		return both()
 	})
-	h.Signal("flow/test", "k", "b", "")
+	h.Signal("flow/test", "k", "b", "2")
 	h.Advance(time.Hour)
-	equal(t, strings.Contains(h.Run("flow/test", "k").Error, `signal "b" went to a weir.Go branch`), true)
+	h.Signal("flow/test", "k", "a", "1")
+	equal(t, h.Run("flow/test", "k").String(), `["1","2"]`)
 }
 
 func TestErrorOfAForgottenBranchIsLogged(t *testing.T) {
@@ -235,15 +236,29 @@ func TestCancelledRunFirstLearnsWhichChildrenSucceeded(t *testing.T) {
 	equal(t, out.String(), "2")
 }
 
-func TestRunCannotContinueWithASignalInABranch(t *testing.T) {
+func TestASignalThatALoserHasStoredIsReceivedOnce(t *testing.T) {
 	h, _ := startScript(t, func(wf *weir.Workflow) (any, error) {
-		weir.Go(wf, weir.Signal[string](wf, "s").Get)
-		_ = wf.Sleep(time.Minute)
-		return nil, wf.ContinueAsNew(nil)
+		got := ""
+		for i := range 4 {
+			store := weir.Go(wf, func() (any, error) {
+				s, err := weir.Signal[string](wf, "s").Get()
+				got += s
+				return nil, err
+			})
+			_, _ = weir.Race(store, wf.Timer(time.Second))
+			_ = wf.Sleep(time.Minute)
+			if i == 0 { // the first signal has an effect, and the second has none until the next wait
+				wf.Emit("out", "", got)
+			}
+		}
+		return got, nil
 	})
-	h.Signal("flow/test", "k", "s", "x")
-	h.Advance(time.Minute)
-	equal(t, strings.Contains(h.Run("flow/test", "k").Error, `signal "s" went to`), true)
+	for _, value := range []string{"x", "y"} {
+		h.Advance(40 * time.Second)
+		h.Signal("flow/test", "k", "s", value)
+	}
+	h.Advance(time.Hour)
+	equal(t, []string{h.Egress("out")[0].String(), h.Run("flow/test", "k").String()}, []string{"x", "xy"})
 }
 
 func TestARunKeepsTheEventTimeOfItsStart(t *testing.T) {

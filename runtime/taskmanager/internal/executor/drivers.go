@@ -35,7 +35,7 @@ func (x *Executor) RunReadOnly(m *functions.Message) (router.Answer, error) {
 		return x.effects.FailRead(m, refused), nil
 	}
 	if function.Workflow != nil {
-		return x.workflowDriver().Status(m)
+		return x.workflowDriver().Read(m)
 	}
 	return x.plain.RunReadOnly(&x.batches[function.Module], m)
 }

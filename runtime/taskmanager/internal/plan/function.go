@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
@@ -41,6 +42,7 @@ type Function struct {
 	Step      bool
 
 	Workflow *functions.WorkflowSpec // nil unless it is a workflow in this version
+	Ordered  bool                    // its module has abi.FeatureOrderedWorkflows
 	HasRuns  bool                    // it is or was a workflow
 	RunState uint16                  // the state of its runs
 }
@@ -104,6 +106,7 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 		f.Module, f.Index, f.migrates, f.Retry, f.DeadLetter = i, uint16(index), len(spec.Moves) > 0, module.Retry, module.DeadLetter
 		f.handlers, f.Edition = spec.Handlers, module.Edition()
 		f.EventTime, f.Step, f.Workflow = spec.EventTime, spec.Step, spec.Workflow
+		f.Ordered = slices.Contains(module.Description.Features, abi.FeatureOrderedWorkflows)
 		if override, ok := module.Overrides[spec.Type.String()]; ok {
 			f.Retry = override
 		}

@@ -25,6 +25,7 @@ func (f *Function) PublicHandlers() (names []string) {
 	if f.Workflow != nil {
 		return []string{
 			functions.WorkflowResult, functions.WorkflowStatus, functions.WorkflowSignal + "NAME",
+			functions.WorkflowUpdate + "NAME", functions.WorkflowQuery + "NAME",
 			functions.WorkflowCancel, functions.WorkflowInterrupt, functions.WorkflowKill, functions.WorkflowResume,
 		}
 	}

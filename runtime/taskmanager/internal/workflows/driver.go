@@ -58,7 +58,8 @@ type Driver struct {
 
 	admission admission
 	replays   replayGate
-	fullRuns  map[uint64]share.Tally // by address hash; see run.signal
+	fullRuns  map[uint64]share.Tally     // by address hash; see run.withinShare
+	readers   map[uint64]workflow.Reader // likewise
 
 	memory      scratch.Arena // lives for one runBatch
 	activations scratch.Arena // lives for one call
@@ -96,24 +97,37 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 	}
 	for i := range b.NumGroups {
 		r := &d.runs[i]
-		d.err = errors.Join(d.err, r.respond())
-		r.returnLink()
+		r.conclude()
 		r.machine.Save()
-		r.reportEnd()
-		if r.machine.Run.Status == workflow.Paused {
-			d.Scope.PausedRuns++
-		}
 		d.admission.note(r, d.Scope.Steady)
 		d.replays.note(&r.machine.Run)
-		if r.machine.Run = (workflow.Run{}); len(r.values) > readAhead {
-			r.values = nil // clearing a large map stays slow
-		}
-		clear(r.values)
+		r.release()
 	}
 	if d.err != nil {
 		return d.err
 	}
 	return d.effects.Flush(0)
+}
+
+// conclude responds to the batch's requests, and reports the end of the run.
+func (r *run) conclude() {
+	err := r.respond()
+	r.driver.err = errors.Join(r.driver.err, err)
+	r.waiting, r.resuming, r.querying = r.waiting[:0], r.resuming[:0], r.querying[:0]
+	r.returnLink()
+	r.reportEnd()
+}
+
+// release undoes load.
+func (r *run) release() {
+	if r.machine.Run.Status == workflow.Paused {
+		r.driver.Scope.PausedRuns++
+	}
+	r.machine.Run = workflow.Run{}
+	if len(r.values) > readAhead {
+		r.values = nil // clearing a large map stays slow
+	}
+	clear(r.values)
 }
 
 // load reads the heads of a batch's runs in one backend call.
@@ -123,7 +137,7 @@ func (d *Driver) load(b *batch.Batch) error {
 	for i := range b.NumGroups {
 		g, r := &b.Groups[i], &d.runs[i]
 		r.driver, r.function, r.message, r.hash, r.group = d, &p.Functions[g.Target], *b.First(g), g.Hash, functions.GroupOf(g.Hash, d.Scope.Groups)
-		r.waiting, r.resuming, r.turns = r.waiting[:0], r.resuming[:0], 0
+		r.machine.Key, r.turns = r.message.Key, 0
 		r.machine.Host, r.machine.Now, r.machine.Config = r, d.Scope.Now, configOf(p, r.function)
 		if r.values == nil {
 			r.values = map[workflow.ID][]byte{}
@@ -141,7 +155,7 @@ func (d *Driver) load(b *batch.Batch) error {
 		}
 		r.finished = r.machine.Run.Status.Finished()
 		if r.machine.Run.Status == workflow.Paused {
-			d.Scope.PausedRuns-- // runBatch counts it again if it stays paused
+			d.Scope.PausedRuns-- // release counts it again if it stays paused
 		}
 	}
 	return nil
@@ -152,7 +166,7 @@ func configOf(p *plan.Plan, f *plan.Function) workflow.Config {
 	c := workflow.Config{
 		MaxSteps: limits.MaxSteps, MaxBytes: limits.MaxJournal, Retention: limits.Retention.Milliseconds(), Secrets: p.Job.Secrets,
 		Attempts: f.Retry.Attempts, Backoff: cmp.Or(f.Retry.Backoff, f.Retry.MaxBackoff).Milliseconds(), MaxBackoff: f.Retry.MaxBackoff.Milliseconds(),
-		Pin: p.Shadow == nil && p.Job.Bounded(),
+		Pin: p.Shadow == nil && p.Job.Bounded(), Ordered: f.Ordered,
 	}
 	if f.Workflow != nil {
 		c.Versions = f.Workflow.Versions
@@ -193,7 +207,7 @@ func (d *Driver) advance(module int) error {
 // explainTrap adds advice for a turn that ran out of fuel.
 func explainTrap(trap string) error {
 	if strings.Contains(stacktrace.Strip(trap), "fuel spent") {
-		trap = "the code between two waits exceeded the time limit (if it starts many steps, await them in groups of at most 1,000): " + trap
+		trap = "the code between two waits exceeded the time limit (if it starts many steps, use the SDK's map with a concurrency limit): " + trap
 	}
 	return errors.New(trap)
 }
@@ -216,13 +230,17 @@ func (d *Driver) activate() (events int) {
 		d.activations = r.machine.Activate(d.activations, d.budget-events)
 		replayed, fresh := r.machine.Sent()
 		events, r.turns, alone = events+max(replayed+fresh, 1), r.turns+fresh, crowded
-		d.call.Add(&functions.Message{
-			Target: r.message.Target, Sender: functions.NoSender, Kind: functions.KindRequest, Time: d.Scope.Now, Key: r.message.Key, Value: d.activations[at:],
-		}, r.hash)
+		r.addActivation(d.activations[at:])
 		d.called = append(d.called, r)
 		return false
 	})
 	return events
+}
+
+func (r *run) addActivation(activation []byte) {
+	r.driver.call.Add(&functions.Message{
+		Target: r.message.Target, Sender: functions.NoSender, Kind: functions.KindRequest, Time: r.driver.Scope.Now, Key: r.message.Key, Value: activation,
+	}, r.hash)
 }
 
 func (r *run) ready() bool {
@@ -284,7 +302,9 @@ func (r *run) reportEnd() {
 	switch head.Status {
 	case workflow.Completed:
 		meter.Workflow(r.message.Target, monitor.RunCompleted)
-		if head.Cancelled {
+		if head.Cancelled && head.Edition.ScopesCancellation() {
+			r.warn("workflow-cancellation", "run finished", "it completed although it was cancelled, so its compensations did not run; to run them, return the cancellation error")
+		} else if head.Cancelled {
 			r.warn("workflow-cancellation", "run finished", "it completed although it was cancelled; to stop, return the cancellation error, and check for cancellation between the calls of every branch")
 		}
 	case workflow.Cancelled:

@@ -67,7 +67,7 @@ func TestAnInvalidStepPausesItsRunWithoutAnyEffectOfTheTurn(t *testing.T) {
 	if sent := f.Expect("sent", "called"); string(sent[0].SenderKey) != "good" {
 		t.Errorf("the message is from %s", sent[0].SenderKey)
 	}
-	if status, err := f.driver.Status(&bad); err != nil || !bytes.Contains(status.Body, []byte(`"paused"`)) || f.Scope.PausedRuns != 1 {
+	if status, err := f.driver.Read(&bad); err != nil || !bytes.Contains(status.Body, []byte(`"paused"`)) || f.Scope.PausedRuns != 1 {
 		t.Errorf("got %s, %v and %d paused runs", status.Body, err, f.Scope.PausedRuns)
 	}
 }

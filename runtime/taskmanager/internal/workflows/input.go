@@ -2,22 +2,18 @@ package workflows
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/stepresult"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
-	"github.com/weir-run/weir/statestore"
 )
 
 var (
@@ -41,14 +37,7 @@ func (r *run) receive(m *functions.Message) (err error) {
 	d.ext = appendVisible(d.ext[:0], m.Ext)
 	switch handler := string(abi.PseudoHeader(m.Ext, abi.HeaderHandler)); handler {
 	case "":
-		conflicts := machine.Run.Conflicts
-		started, err := machine.Start(m.Value, d.ext, held.Caller(m), m.Time)
-		if started {
-			d.Meter.Workflow(m.Target, monitor.RunStarted)
-		} else if err == nil {
-			err = r.noteDuplicate(machine.Run.Conflicts > conflicts)
-		}
-		return r.await(m, err)
+		return r.await(m, r.start(m))
 	case functions.WorkflowResult:
 		return r.await(m, machine.Attach(held.Caller(m)))
 	case functions.WorkflowStatus:
@@ -63,12 +52,41 @@ func (r *run) receive(m *functions.Message) (err error) {
 			return nil
 		}
 	default:
-		return r.acknowledge(m, r.signal(m, strings.TrimPrefix(handler, functions.WorkflowSignal), d.ext))
+		switch prefix, name := functions.SplitWorkflowHandler(handler); prefix {
+		case functions.WorkflowQuery:
+			r.querying = append(r.querying, m)
+			return nil
+		case functions.WorkflowUpdate:
+			return r.update(m, name, d.ext)
+		default:
+			return r.acknowledge(m, r.signal(m, name, d.ext))
+		}
 	}
 	if errors.Is(err, workflow.ErrFinished) && !held.AwaitsReply(m) {
 		return nil // unlike a late signal, this loses no data
 	}
 	return r.acknowledge(m, err)
+}
+
+// start returns an error if the run refuses m.
+func (r *run) start(m *functions.Message) error {
+	d, machine := r.driver, &r.machine
+	start, conflicts := machine.Start, machine.Run.Conflicts
+	if functions.Ext(m.Ext, held.TagNewRun) != nil {
+		start = machine.StartNew
+		if machine.Run.Status.Finished() {
+			r.conclude()
+			r.finished = true
+		}
+	}
+	started, err := start(m.Value, d.ext, held.Caller(m), m.Time)
+	if started {
+		r.finished = false
+		d.Meter.Workflow(m.Target, monitor.RunStarted)
+	} else if err == nil {
+		err = r.noteDuplicate(machine.Run.Conflicts > conflicts)
+	}
+	return err
 }
 
 // noteDuplicate counts the start of a run that exists, and returns an error if it cannot be ignored.
@@ -88,6 +106,8 @@ func (r *run) noteDuplicate(conflict bool) error {
 func (r *run) warn(code, outcome, cause string) {
 	r.driver.Output.Warn(code, r.function.Name.String(), string(r.message.Key), outcome, cause)
 }
+
+func (r *run) Warn(code, text string) { r.warn(code, "workflow", text) }
 
 func (r *run) log(level int, outcome, cause string) {
 	r.driver.Output.LogToJob(level, r.function.Name.String(), string(r.message.Key), outcome, cause)
@@ -123,6 +143,10 @@ func (d *Driver) refusal(m *functions.Message, err error) router.Answer {
 		return problem(http.StatusNotFound, "workflow-not-found", "no such workflow run", detail)
 	case errors.Is(err, workflow.ErrFinished):
 		return problem(http.StatusConflict, "workflow-finished", "the workflow run has finished", detail)
+	case errors.Is(err, workflow.ErrUnfinished):
+		return router.Answer{Status: http.StatusConflict, Body: []byte(detail)} // only for a parent
+	case errors.Is(err, workflow.ErrNoHandler):
+		return answerOf(&abi.Record{Kind: abi.RecordAnswer, Flags: abi.FlagFailed, Status: http.StatusNotFound, Aux: []byte(detail)})
 	case errors.Is(err, workflow.ErrFull):
 		return problem(http.StatusTooManyRequests, "workflow-full", "the workflow run cannot accept more", detail)
 	}
@@ -153,6 +177,9 @@ func (r *run) respond() (err error) {
 		}
 		err = errors.Join(err, d.reply(m, answer))
 	}
+	for _, m := range r.querying {
+		err = errors.Join(err, d.reply(m, r.read(m)))
+	}
 	for _, m := range r.waiting {
 		if head.Status.Finished() {
 			answer := answerOf(&head.Result)
@@ -168,40 +195,5 @@ func (r *run) respond() (err error) {
 	if r.finished || !head.Status.Finished() || !head.Awaited {
 		return err
 	}
-	answer := answerOf(&head.Result)
-	clients, failed := d.State.Complete(&r.message, resultToken, answer)
-	for _, correlation := range clients {
-		d.Output.ReplyAtCommit(output.Reply{Correlation: correlation, Answer: answer})
-	}
-	return errors.Join(err, failed)
-}
-
-// Status answers a read-only request for a run's status.
-func (d *Driver) Status(m *functions.Message) (router.Answer, error) {
-	entries := []statestore.Entry{{Group: d.Scope.GroupOf(m.Key), State: d.Scope.Plan.Functions[m.Target].RunState, Hash: functions.Hash(m.Key), Key: m.Key}}
-	var head workflow.Run
-	err := d.State.Read(d.Scope.Now, entries)
-	if err == nil && entries[0].Present {
-		head, err = workflow.ParseRun(entries[0].Value)
-	}
-	return d.status(m, &head), err
-}
-
-// status omits payloads and causes, because end users may read it.
-func (d *Driver) status(m *functions.Message, head *workflow.Run) router.Answer {
-	if head.Status == workflow.NotStarted {
-		return d.refusal(m, workflow.ErrNotFound)
-	}
-	open := make([]map[string]any, len(head.Open))
-	for i, p := range head.Open {
-		open[i] = map[string]any{"step": p.Step, "kind": p.KindName(), "name": string(p.Name)}
-	}
-	body, err := json.Marshal(map[string]any{
-		"status": head.Status.String(), "version": head.Version, "steps": head.Steps, "started": head.Started, "updated": head.Updated, "waitingFor": open,
-		"cancelRequested": head.Cancelled,
-	})
-	if err != nil {
-		panic("workflows: encode status: " + err.Error()) // only strings and numbers
-	}
-	return router.Answer{Status: http.StatusOK, Body: body, Header: [][2]string{{"content-type", "application/json"}}}
+	return errors.Join(err, r.complete(resultToken, &head.Result))
 }

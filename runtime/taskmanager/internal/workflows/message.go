@@ -9,9 +9,11 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// answerOf converts the result of a run to an HTTP response.
+// answerOf converts the result of a run, update or query to an HTTP response.
 func answerOf(result *abi.Record) router.Answer {
 	switch {
+	case result.Kind == abi.RecordAnswer && result.Flags != 0:
+		return problem(int(result.Status), "workflow-handler", "the update or query failed", string(result.Aux))
 	case result.Flags&abi.FlagCancelled != 0:
 		return problem(http.StatusConflict, "workflow-cancelled", "the workflow run was cancelled", string(result.Aux))
 	case result.Flags&abi.FlagFailed != 0:

@@ -34,6 +34,7 @@ type run struct {
 	values   map[workflow.ID][]byte // read or written during this batch
 	waiting  []*functions.Message   // requests for the result
 	resuming []*functions.Message   // requests that learn whether the run pauses again
+	querying []*functions.Message   // calls of queries, which must see the signals sent before them
 	finished bool                   // before this batch
 	turns    int                    // in this batch
 }
@@ -96,12 +97,15 @@ func (r *run) Check(c *abi.Record) (child bool, err error) {
 			return false, fmt.Errorf("call to %.600s: %w", c.Name, err)
 		}
 		d.memory = stepresult.AppendCaller(d.memory, held.TagCaller, &r.message, id, c.Step)
+		if child && r.machine.Run.Edition.RestartsChildren() {
+			d.memory = functions.AppendExt(d.memory, held.TagNewRun, nil)
+		}
 	case abi.RecordRequest:
 		op.Kind, op.Type = abi.Request, c.Aux
 		d.memory = stepresult.AppendStep(d.memory, id, c.Step, 0, 0)
 	case abi.RecordEmit:
 		op.Kind, op.Topic, op.NoKey, op.NoValue = abi.Egress, c.Aux, c.Flags&abi.NoKey != 0, c.Flags&abi.NoValue != 0
-	case abi.RecordReturn:
+	case abi.RecordReturn, abi.RecordAnswer:
 		op.Kind = abi.Reply
 	default:
 		if c.Time > 0 {
@@ -133,6 +137,9 @@ func (r *run) checkCallee(c *abi.Record) (child bool, err error) {
 // Apply carries out the next command that Check has staged.
 func (r *run) Apply(_ uint64, c *abi.Record) {
 	d, m := r.driver, &r.message
+	for d.effects.Staged()[d.applied].Kind == abi.Reply { // an answer, staged only to be checked
+		d.applied++
+	}
 	op := &d.effects.Staged()[d.applied]
 	d.applied++
 	if link := r.shareLink(c); link != nil {

@@ -1,0 +1,84 @@
+package workflows
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/workflow"
+)
+
+// maxReaders bounds Driver.readers. The guests cache no more runs than this.
+const maxReaders = 1024
+
+// Read answers a read-only request for a run's status, or a query.
+func (d *Driver) Read(m *functions.Message) (router.Answer, error) {
+	d.memory.Recycle()
+	d.input.Reset()
+	d.input.Add(m, functions.Hash(m.Key))
+	if err := d.load(&d.input); err != nil {
+		return router.Answer{}, err
+	}
+	r := &d.runs[0]
+	defer r.release()
+	answer := r.read(m)
+	return answer, d.err
+}
+
+func (r *run) read(m *functions.Message) router.Answer {
+	d, id := r.driver, r.hash+uint64(m.Target)
+	_, query := functions.SplitWorkflowHandler(string(abi.PseudoHeader(m.Ext, abi.HeaderHandler)))
+	if query == "" {
+		return d.status(m, &r.machine.Run)
+	}
+	reader := d.readers[id]
+	result, err := r.machine.Query(&reader, r.callGuest, query, m.Value, appendVisible(nil, m.Ext))
+	if err == nil {
+		_, err = r.Check(result)
+		d.effects.Discard()
+	}
+	if err != nil {
+		return d.refusal(m, err)
+	}
+	if d.readers == nil || len(d.readers) > maxReaders {
+		d.readers = map[uint64]workflow.Reader{}
+	}
+	d.readers[id] = reader
+	return answerOf(result)
+}
+
+// callGuest runs one activation alone.
+func (r *run) callGuest(activation []byte) ([]byte, error) {
+	d := r.driver
+	d.call.Reset()
+	r.addActivation(activation)
+	d.err = errors.Join(d.err, d.guest.Run(r.function.Module, &d.call, nil))
+	if err := cmp.Or(d.err, d.call.Trap); err != nil {
+		return nil, err
+	}
+	return workflow.NextReply(&d.call.Result)
+}
+
+// status omits payloads and causes, because end users may read it.
+func (d *Driver) status(m *functions.Message, head *workflow.Run) router.Answer {
+	if head.Status == workflow.NotStarted {
+		return d.refusal(m, workflow.ErrNotFound)
+	}
+	open := make([]map[string]any, len(head.Open))
+	for i, p := range head.Open {
+		kind, name := p.Describe()
+		open[i] = map[string]any{"step": p.Step, "kind": kind, "name": name}
+	}
+	body, err := json.Marshal(map[string]any{
+		"status": head.Status.String(), "version": head.Version, "steps": head.Steps, "started": head.Started, "updated": head.Updated, "waitingFor": open,
+		"cancelRequested": head.Cancelled,
+	})
+	if err != nil {
+		panic("workflows: encode status: " + err.Error()) // only strings and numbers
+	}
+	return router.Answer{Status: http.StatusOK, Body: body, Header: [][2]string{{"content-type", "application/json"}}}
+}

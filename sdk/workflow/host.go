@@ -1,0 +1,59 @@
+package workflow
+
+import "github.com/weir-run/weir/sdk/abi"
+
+// Store holds the values of one run. nil stands for an absent value.
+type Store interface {
+	// Get returns the last value that was put. It must stay valid until [Machine.Save] returns.
+	Get(ID) []byte
+	// Put takes ownership of value. expires is in Unix milliseconds, or 0 for never.
+	Put(id ID, value []byte, expires int64)
+}
+
+// Host carries out a run's effects. Its methods must not call the Machine, and must copy any
+// arguments that they keep.
+type Host interface {
+	Store
+	// Check validates a call, request, send, emit, return or answer, and reports whether it awaits
+	// a workflow.
+	Check(c *abi.Record) (child bool, err error)
+	// Apply carries out a call, request, send or emit. All commands of its turn have passed Check.
+	Apply(run uint64, c *abi.Record)
+	// SetTimer arranges for [Machine.Resolve] of a step. Step 0 is the run's own timer.
+	SetTimer(run uint64, step uint32, due int64)
+	CancelTimer(step uint32)
+	// CancelChild arranges for the child's [Machine.CancelFrom].
+	CancelChild(run uint64, p *Pending)
+	// Notify sends the run's result to a return address.
+	Notify(caller []byte, result *abi.Record)
+	Random(b []byte)
+}
+
+// Aborter is a [Host] that can end service calls.
+type Aborter interface {
+	// AbortRequest ends the request of a step, or with step 0, all requests of the key.
+	AbortRequest(run uint64, step uint32)
+}
+
+// Answerer is a [Host] that supports [Machine.Update].
+type Answerer interface {
+	// Answer is called once for each update.
+	Answer(update int64, result *abi.Record)
+}
+
+// Warner is a [Host] that reports the warnings of docs/warnings.md.
+type Warner interface {
+	Warn(code, text string)
+}
+
+func (m *Machine) abortRequest(step uint32) {
+	if host, ok := m.Host.(Aborter); ok {
+		host.AbortRequest(m.Run.ID, step)
+	}
+}
+
+func (m *Machine) warn(code, text string) {
+	if host, ok := m.Host.(Warner); ok {
+		host.Warn(code, text)
+	}
+}

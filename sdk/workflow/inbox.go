@@ -1,0 +1,183 @@
+package workflow
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// Signal keeps a signal until a step waits for it, even if the run has not started.
+func (m *Machine) Signal(name string, value, ext []byte) error {
+	return m.SignalWithin(name, value, ext, MaxSignals, MaxSignalBytes)
+}
+
+// SignalWithin is Signal with other limits for the signals that the run has not consumed.
+func (m *Machine) SignalWithin(name string, value, ext []byte, maxCount, maxBytes int) error {
+	if !abi.ValidSignal(name) {
+		return badSignal(name)
+	}
+	return m.keep(name, value, ext, maxCount, maxBytes)
+}
+
+// keep adds a signal or an update to the inbox.
+func (m *Machine) keep(name string, value, ext []byte, maxCount, maxBytes int) error {
+	count, size := 0, len(value)+len(ext)
+	switch {
+	case m.Run.Status.Finished():
+		return ErrFinished
+	case size > MaxPayload:
+		return ErrTooLarge
+	}
+	for i := range m.Run.Inbox {
+		if q := &m.Run.Inbox[i]; q.Signal != nil {
+			count, size = count+1, size+q.size
+		}
+	}
+	if count >= maxCount || size > maxBytes {
+		return fmt.Errorf("%w: it has %d unconsumed signals, and the limit is %d or %d MiB", ErrFull, count, maxCount, maxBytes>>20)
+	}
+	m.endDueSleeps()
+	m.enqueue([]byte(name), abi.Record{Kind: abi.RecordResult, Status: 200, Value: value, Ext: ext})
+	return nil
+}
+
+func badSignal(name string) error {
+	return fmt.Errorf("signal name %.255q must have 1 to 200 letters, digits, '.', '_' or '-'", name)
+}
+
+// enqueue adds an event that arrives now.
+func (m *Machine) enqueue(signal []byte, event abi.Record) {
+	m.Run.clock = max(m.Run.clock, max(m.Run.Updated, m.Now)*1000) + 1
+	m.insert(len(m.Run.Inbox), signal, event, m.Run.clock)
+}
+
+// enqueueAt adds an event that arrived earlier, before those that have arrived since.
+func (m *Machine) enqueueAt(arrival int64, signal []byte, event abi.Record) *Queued {
+	at := len(m.Run.Inbox)
+	for at > 0 && m.Run.Inbox[at-1].arrival > arrival {
+		at--
+	}
+	return m.insert(at, signal, event, arrival)
+}
+
+func (m *Machine) insert(at int, signal []byte, event abi.Record, arrival int64) *Queued {
+	m.touch()
+	event.Time = m.Now
+	r, value := &m.Run, (&Entry{Event: event}).Encode()
+	r.arrivals++
+	r.Inbox = slices.Insert(r.Inbox, at, Queued{Number: r.arrivals, Signal: signal, step: event.Step, arrival: arrival, size: len(value), unsaved: value})
+	return &r.Inbox[at]
+}
+
+// endSleep queues the result of a sleep. It counts from its due time, however late the timer is.
+func (m *Machine) endSleep(p *Pending) {
+	p.resolved = true
+	m.enqueueAt(p.Due*1000, nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
+}
+
+// endDueSleeps keeps an input from overtaking a deadline whose timer has not fired, as after an outage.
+func (m *Machine) endDueSleeps() {
+	r := &m.Run
+	for i := range r.Open {
+		if p := &r.Open[i]; r.Ordered && p.hasDeadline() && !p.resolved && p.Due <= m.Now {
+			m.stopTimer(p)
+			m.endSleep(p)
+		}
+	}
+}
+
+// deliverable returns the position and the step of the oldest event that the run can handle, or -1.
+func (r *Run) deliverable() (int, uint32) {
+	unwanted := map[string]bool{}
+	for i := range r.Inbox {
+		q := &r.Inbox[i]
+		if r.withholds(q.step) {
+			continue
+		}
+		if q.Signal == nil {
+			return i, q.step
+		}
+		if unwanted[string(q.Signal)] {
+			continue
+		}
+		if wait := r.waitFor(q); wait != nil {
+			return i, wait.Step
+		}
+		unwanted[string(q.Signal)] = true
+	}
+	return -1, 0
+}
+
+// waitFor returns the wait that takes a signal, or nil. Later turns go first, because an earlier wait
+// may have lost a race.
+func (r *Run) waitFor(q *Queued) (wait *Pending) {
+	for i := range r.Open {
+		p := &r.Open[i]
+		matches := p.Kind == abi.RecordWait && !p.resolved && bytes.Equal(p.Name, q.Signal) && (p.Step > q.after || p.endless)
+		if matches && !r.cancels(p) && (wait == nil || p.entry > wait.entry) {
+			wait = p
+		}
+	}
+	return wait
+}
+
+// putBack returns the signals that the code has dropped unread to the inbox.
+func (m *Machine) putBack(commands []abi.Record) {
+	var unread []abi.Record
+	for i := range commands {
+		if c := &commands[i]; c.Kind == abi.RecordDrop && len(c.Name) > 0 {
+			unread = append(unread, *c)
+		}
+	}
+	m.findSignals(unread, func(_ uint32, name []byte, e Entry) { m.requeue(name, e.Event) })
+}
+
+// findSignals visits the journal entries with the results of the given waits, the latest first.
+func (m *Machine) findSignals(waits []abi.Record, visit func(n uint32, name []byte, e Entry)) {
+	if len(waits) == 0 {
+		return
+	}
+	names := map[uint32][]byte{}
+	for i := range waits {
+		names[waits[i].Step] = waits[i].Name
+	}
+	for n := max(m.Run.Entries, 1) - 1; n > 0 && len(names) > 0; n-- {
+		if e, err := ParseEntry(m.Host.Get(ID{Journal, n})); err == nil && names[e.Event.Step] != nil {
+			visit(n, names[e.Event.Step], e)
+			delete(names, e.Event.Step)
+		}
+	}
+}
+
+// requeue returns a signal from the journal to its place in the inbox.
+func (m *Machine) requeue(name []byte, event abi.Record) *Queued {
+	arrival := event.Arrival()
+	event.Step, event.Key = 0, nil
+	if !m.Run.Ordered {
+		return m.insert(0, name, event, 0)
+	}
+	return m.enqueueAt(arrival, name, event)
+}
+
+func (m *Machine) read(q *Queued) []byte {
+	if q.unsaved != nil {
+		return q.unsaved
+	}
+	return m.Host.Get(ID{Inbox, q.Number})
+}
+
+// discard removes events from the inbox.
+func (m *Machine) discard(match func(Queued) bool) {
+	m.changed = true
+	m.Run.Inbox = slices.DeleteFunc(m.Run.Inbox, func(q Queued) bool {
+		if !match(q) {
+			return false
+		}
+		if q.unsaved == nil {
+			m.Host.Put(ID{Inbox, q.Number}, nil, 0)
+		}
+		return true
+	})
+}
