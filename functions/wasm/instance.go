@@ -102,6 +102,7 @@ type Instance struct {
 	linear *linearMemory
 
 	limits   Limits
+	workflow *workflowLimit
 	rest     int64     // fuel beyond the current slice
 	spent    int64     // by the last call
 	deadline time.Time // of the current call, by the wall clock
@@ -233,6 +234,7 @@ func (i *Instance) Call(in []byte) ([]byte, error) {
 	if i.random.stale != nil {
 		i.reseed()
 	}
+	isWorkflow := i.workflow.apply(&i.limits, in)
 	i.begin()
 	defer i.finish()
 	if len(in) > int(i.in.Size) {
@@ -264,6 +266,9 @@ func (i *Instance) Call(in []byte) ([]byte, error) {
 		// Every replay costs fuel, so guess that the output is as large as the input. The guess is
 		// limited to a small part of the memory.
 		guess := min(len(in), int(i.limits.Memory/32))
+		if isWorkflow { // a small event can start many steps
+			guess = min(1<<20, int(i.limits.Memory/32))
+		}
 		if err := i.buffer("weir_out", &i.out, enough(i.out.Size*2, guess)); err != nil {
 			return nil, err
 		}

@@ -221,6 +221,7 @@ func (m *Module) instantiate(ctx context.Context, within *Allowance, log func(in
 	if m.limits.draft {
 		i.superseded = &m.superseded
 	}
+	i.workflow = m.workflowLimit()
 	return i, nil
 }
 

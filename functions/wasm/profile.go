@@ -125,6 +125,7 @@ type sampler struct {
 
 // CallProfiled is like Call, and adds samples to p. Taking them costs the guest no fuel.
 func (i *Instance) CallProfiled(in []byte, p *Profile) ([]byte, error) {
+	i.workflow.apply(&i.limits, in)
 	s, began := &i.sampler, time.Now()
 	if s.weight = 1; began.Before(s.idleAt) {
 		s.weight = busyOdds
