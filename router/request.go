@@ -16,6 +16,10 @@ type IngressRequest struct {
 	Positions   []Position // all checkpointed positions of the ingress; each task picks its own
 	Started     bool       // the ingress has run before: partitions without a position start at 0
 	Log         *slog.Logger
+
+	// JobUID differs between all jobs, also across clusters and after a job is re-created. It is empty
+	// if the ingress only watches for a sleeping job, and must then not change its source.
+	JobUID string
 }
 
 // EgressRequest asks for a job's connection to one destination.

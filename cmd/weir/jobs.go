@@ -196,6 +196,9 @@ func jobRows(t *table, d *jobDescription) {
 	t.row("tasks", taskCount(&d.JobView))
 	taskRows(t, d.TaskStates)
 	standbyRows(t, d.Standby)
+	for _, r := range d.Retained {
+		t.row("retained", fmt.Sprintf("%s for ingress %s, by %s", size(r.Bytes), r.Ingress, r.Holder))
+	}
 	t.row("values", measured(&d.JobView, fmt.Sprintf("%s, %s (state values and stored idempotent responses)", count(d.Keys), size(d.StateBytes))))
 	t.row("checkpoint", fmt.Sprintf("%s at %s", count(d.Checkpoint), clock(d.CommittedAt)))
 	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters",

@@ -61,6 +61,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 		DecodeLetters: a.DecodeLetters, NoBroker: a.Broker.Address == "", RequestBudget: w.Config.Checkpoints.RequestBudget,
 		Admit:       w.security.admit,
 		AwaitInput:  a.AwaitInput(),
+		Reserver:    a.Reserver(),
 		SQL:         w.Config.SQLLimits(),
 		Sandbox:     cache.Instance,
 		Sample:      true,

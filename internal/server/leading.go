@@ -167,6 +167,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}, replaces uint6
 		DecodeLetters: a.DecodeLetters, NoBroker: a.Broker.Address == "", RequestBudget: l.Config.Checkpoints.RequestBudget,
 		Admit:       l.security.admit,
 		AwaitInput:  a.AwaitInput(),
+		Reserver:    a.Reserver(),
 		SQL:         l.Config.SQLLimits(),
 		Sandbox:     l.member.cache.Instance,
 		Sample:      true,

@@ -35,6 +35,11 @@ type Connector struct {
 	// read until it has a record.
 	NewWaker func(Env) Waker
 
+	// Retention and Release are both required if an ingress makes a router.Reservation. See
+	// router.Reserver.
+	Retention func(context.Context, Env, router.Reservation) (router.Retention, error)
+	Release   func(ctx context.Context, env Env, r router.Reservation, successor *functions.ConnectorSettings) error
+
 	// Probe returns an error if the destination of an egress does not respond, which becomes a
 	// problem of the job. Jobs share probes, so it gets no secrets of a registered kind, and a
 	// refused login counts as a response.

@@ -71,6 +71,8 @@ type Config struct {
 	// AwaitInput blocks until an ingress of a sleeping job has records after the given positions. An
 	// error also wakes the job. If it is nil, jobs with ingresses never sleep.
 	AwaitInput func(ctx context.Context, job *functions.Job, in *functions.Ingress, positions []router.Position) error
+	// Reserver, if set, measures and releases what ingresses reserve at their sources.
+	Reserver router.Reserver
 	// Dispatch delivers redriven dead letters and commands for workflow runs. The default is Manager.Call.
 	Dispatch router.Dispatch
 	// Webhook verifies a request and returns the call that delivers its event, or nil to drop it.
@@ -141,7 +143,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	storage, log, lead := config.Storage, config.Log, admission.Leader{Elected: leadership > 0, Superseded: config.Superseded}
 
 	m := &Manager{config: &config, endpoint: endpoint, background: &errgroup.Group{}, leader: &lead, registry: registry.New(storage)}
-	m.reaper = &reaper.Reaper{Forget: config.Forget, Log: log, Registry: m.registry, Background: m.background}
+	m.reaper = &reaper.Reaper{Forget: config.Forget, Reserver: config.Reserver, Log: log, Registry: m.registry, Background: m.background}
 	m.quotas = quotas.New(storage, endpoint.Send)
 	m.savepoints = savepoints.New(storage, log, m.background)
 	m.snapshots = snapshots.NewReader(storage, m.savepoints)
@@ -158,7 +160,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.Watched,
 		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,
 		Inline: cmp.Or(config.Inline, checkpoint.InlineBytes), Reconcile: cmp.Or(config.Reconcile, defaultReconcile),
-		AwaitInput: config.AwaitInput, RequestBudget: config.RequestBudget, Warnings: config.Warnings,
+		AwaitInput: config.AwaitInput, Reserver: config.Reserver, RequestBudget: config.RequestBudget, Warnings: config.Warnings,
 	}
 	if config.Meter != nil {
 		m.masters.Instruments = metrics.New(config.Meter, m.jobs.Metrics)
@@ -267,7 +269,7 @@ func (m *Manager) load(ctx context.Context) error {
 	m.shadows.Restore(ctx, records, func() {
 		for _, r := range records {
 			if r.Deleted {
-				m.reaper.Schedule(r)
+				m.reaper.Schedule(ctx, r)
 				continue
 			}
 			m.jobs.Add(m.masters.Load(r))

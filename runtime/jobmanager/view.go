@@ -97,6 +97,7 @@ type (
 	JobView        = api.JobView
 	ProgressView   = api.ProgressView
 	ScheduleView   = api.ScheduleView
+	RetentionView  = api.RetentionView
 	StandbyView    = api.StandbyView
 	StandbyHost    = api.StandbyHost
 	RestoredView   = api.RestoredView

@@ -153,6 +153,7 @@ func (s *startup) openIngresses(files snapshot.Files) error {
 			started := s.plan.Shadow != nil || stored.Started(spec.ID, byIngress[spec.ID]) && !restored.Partial[spec.ID]
 			source, err := s.config.Ingress(&IngressRequest{
 				Job: s.plan.Job.Name, Spec: spec, Task: t.scope.ID, Tasks: t.scope.Tasks, Positions: byIngress[spec.ID], Started: started, Log: t.scope.Log,
+				JobUID: s.deploy.Attempt.Job,
 			})
 			if err != nil {
 				return fmt.Errorf("open ingress %s: %w", spec.ID, err)

@@ -50,6 +50,9 @@ func (a *Set) Egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 // AwaitInput returns the function with which a JobManager watches the ingresses of sleeping jobs.
 func (a *Set) AwaitInput() connector.Waker { return a.env().NewWaker() }
 
+// Reserver returns what a JobManager uses to measure and release the reservations of ingresses.
+func (a *Set) Reserver() router.Reserver { return a.env() }
+
 // Login logs in to a destination with the credentials of its job.
 func (a *Set) Login(ctx context.Context, c functions.Cluster) error { return a.env().Login(ctx, c) }
 

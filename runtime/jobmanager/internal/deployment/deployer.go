@@ -233,6 +233,7 @@ func (d *Deployer) register(ctx context.Context, first *registry.Version, from *
 		return nil, err
 	}
 	r := registry.NewRecord(newUID(), above, first, from)
+	r.Releases = d.Masters.Reaper.Unreleased(r.Name)
 	if first.Shadow != nil { // round 0 is complete, and no task starts
 		r.Desired, r.Discard, r.Exhausted = lifecycle.WantCanceled, true, true
 	}

@@ -54,6 +54,7 @@ type Factory struct {
 	Behind        int64
 	Reconcile     time.Duration
 	Warnings      []func(*functions.Job) []functions.Warning
+	Reserver      router.Reserver
 	AwaitInput    func(context.Context, *functions.Job, *functions.Ingress, []router.Position) error
 }
 

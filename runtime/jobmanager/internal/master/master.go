@@ -67,6 +67,7 @@ func (j *master) run(ctx context.Context) error {
 	defer close(j.handle.exited)
 	defer j.handle.Lookups.Close()
 	defer j.sleeper.close()
+	defer j.status.reservations.visitor.stop()
 	defer func() { j.handle.attemptEnded(j.store.Attempt()) }()
 	defer j.saver.close()
 	defer j.regrouper.close()
@@ -112,6 +113,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	j.events.flush(ctx)
 	j.handle.stopped.Store(j.status.stoppedProblem())
 	j.sleeper.endTurn(ctx)
+	j.status.reservations.endTurn(ctx, j.handle, j.store.Record(), j.life.State(), j.rollout.change != nil)
 	j.upstream.endTurn()
 }
 

@@ -38,6 +38,8 @@ type jobStatus struct {
 	oldLetters oldLetters
 	checked    versionWarnings
 
+	reservations reservations
+
 	lastError string // why the last attempt ended
 	fatal     string // why the job will not be restarted
 	restarts  int
@@ -71,6 +73,7 @@ func (s *jobStatus) summary() api.JobView {
 		view.Error = ""
 	}
 	view.LagUnknown = view.State != lifecycle.Sleeping // input would wake it
+	view.Retained = s.reservations.report.retained
 	s.showAttention(&view)
 	return view
 }
@@ -202,6 +205,7 @@ func (s *jobStatus) standing() metrics.Gauges {
 	e := s.epochs
 	now := metrics.Gauges{State: s.life.State(), Attempt: s.store.Attempt().Attempt, CommittedAt: e.committed, Restarts: s.restarts}
 	now.Standby = s.spares.view(s.tasks.since)
+	now.Retained = s.reservations.report.retained
 	if s.life.Phase() == lifecycle.Active {
 		now.RunningSince = s.tasks.since
 	}

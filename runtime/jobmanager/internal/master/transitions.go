@@ -44,6 +44,7 @@ func (j *master) activate(ctx context.Context, next *registry.Version) error {
 	r := before
 	kind, detail := deployment(&r, next)
 	r.Activate(next)
+	r.PlanReleases(before.Reservations(j.env.Reserver), r.Reservations(j.env.Reserver))
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
@@ -157,6 +158,7 @@ func (j *master) discard(ctx context.Context) error {
 	}
 	r := *j.store.Record()
 	r.Deleted, r.DeletedAt = true, time.Now()
+	r.PlanReleases(r.Reservations(j.env.Reserver), nil)
 	if err := j.save(ctx, &r); err != nil {
 		if j.store.DeleteInDoubt() {
 			return fmt.Errorf("%w; the job may have been deleted anyway: check weir jobs in a few seconds", err)

@@ -24,7 +24,7 @@ func (s *jobStatus) showAttention(view *api.JobView) {
 	if v := s.store.Version(); s.checked.version != v.Number {
 		s.checked = versionWarnings{v.Number, attention.OfVersion(&v.Job, s.handle.env.Warnings)}
 	}
-	warnings := slices.Clip(s.checked.list)
+	warnings := slices.Concat(s.checked.list, s.reservations.report.warnings)
 	if m := s.store.Manifest(); m != nil {
 		view.LateRecords = uint64(deadletter.Sum(m.Letters).Late)
 		for _, w := range m.Warnings {

@@ -162,6 +162,7 @@ type Gauges struct {
 	RunningSince, CommittedAt time.Time
 	InProgress, Restarts      int
 	Standby                   *api.StandbyView
+	Retained                  []api.RetentionView
 	LastDuration              time.Duration
 	EventTime                 *checkpoint.EventTime
 	Totals                    *checkpoint.Totals

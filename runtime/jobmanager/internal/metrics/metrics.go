@@ -34,6 +34,7 @@ func Declared() []telemetry.Metric {
 		{Name: "weir.job.numLateRecords", Kind: telemetry.Counter, Attributes: job, Help: "Messages that reached an event-time function at or behind its watermark."},
 		{Name: "weir.job.numLateRecordsDropped", Kind: telemetry.Counter, Attributes: append(job[:1:1], string(telemetry.Function)), Help: "Messages that are in no result because their windows had expired.", Known: "Flink's numLateRecordsDropped"},
 		{Name: "weir.job.records", Kind: telemetry.Counter, Attributes: append(job[:1:1], string(telemetry.Ingress), string(telemetry.Outcome)), Help: "Committed records of an ingress in all attempts: delivered, filtered, skipped or dead-lettered."},
+		{Name: "weir.job.sourceRetained", Kind: telemetry.Gauge, Unit: "By", Attributes: append(job[:1:1], string(telemetry.Ingress)), Help: "WAL that PostgreSQL keeps for an ingress, even while the job is stopped."},
 		{Name: "weir.job.numOutlierTimestamps", Kind: telemetry.Counter, Attributes: job, Help: "Timestamps that the watermark ignored because they were too far ahead."},
 		{Name: "weir.job.numRecordsDropped", Kind: telemetry.Counter, Attributes: job, Help: "At-most-once records given up without an acknowledgement. It excludes those lost with a TaskManager."},
 		{Name: "weir.checkpoint.numberOfAlignedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Committed checkpoints that were aligned."},
@@ -122,6 +123,9 @@ func (i *Instruments) observe(o metric.Observer, c *Job) {
 	gauge("weir.checkpoint.lastCheckpointFullSize", float64(fullSize))
 	gauge("weir.checkpoint.lastCheckpointDuration", l.LastDuration.Seconds())
 	gauge("weir.checkpoint.age", since(l.CommittedAt))
+	for _, r := range l.Retained {
+		gauge("weir.job.sourceRetained", float64(r.Bytes), telemetry.Ingress.String(r.Ingress))
+	}
 	i.observeEventTime(o, job, l.EventTime)
 	i.observeTotals(o, job, l.Totals)
 	i.observeStorage(o, job, c)

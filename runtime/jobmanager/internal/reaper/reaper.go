@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
@@ -17,12 +18,14 @@ import (
 // succeeds.
 type Reaper struct {
 	Forget     func(ctx context.Context, uid string) error // removes external state; optional
+	Reserver   router.Reserver                             // optional
 	Log        *slog.Logger
 	Registry   *registry.Registry
 	Background *errgroup.Group
 
-	mu      sync.Mutex
-	removed []removal
+	mu        sync.Mutex
+	removed   []removal
+	releasing map[registry.Release]bool
 }
 
 // removal is a job that was deleted.
@@ -54,8 +57,8 @@ func (p *Reaper) Sweep(ctx context.Context) {
 				errState = p.Forget(ctx, r.record.UID)
 			}
 			r.state = errState == nil
-			old := r.state && time.Since(r.record.DeletedAt) >= registry.TombstoneRetention
-			if !r.files || old {
+			old := r.state && time.Since(r.record.DeletedAt) >= registry.TombstoneRetention && !p.keepsTombstone(r.record)
+			if !r.files && !p.keepsTombstone(r.record) || old {
 				errFiles = p.Registry.Remove(ctx, r.record)
 				r.files = errFiles == nil
 			}
@@ -70,11 +73,20 @@ func (p *Reaper) Sweep(ctx context.Context) {
 	})
 }
 
+// keepsTombstone reports whether a tombstone has expired, but still lists unreleased reservations.
+func (p *Reaper) keepsTombstone(r *registry.Record) bool {
+	return time.Since(r.DeletedAt) >= registry.TombstoneRetention && len(p.Unreleased(r.Name)) > 0
+}
+
 // Schedule leaves a deleted job to the next sweep.
-func (p *Reaper) Schedule(r *registry.Record) { p.add(removal{record: r}) }
+func (p *Reaper) Schedule(ctx context.Context, r *registry.Record) {
+	p.release(ctx, r)
+	p.add(removal{record: r})
+}
 
 // Remove deletes the files of a job whose tombstone is durable. Sweeps remove the rest.
 func (p *Reaper) Remove(ctx context.Context, r *registry.Record) {
+	p.release(ctx, r)
 	err := p.Registry.Remove(ctx, r)
 	if err != nil {
 		p.Log.Warn("cannot remove the files of a deleted job; retrying later", "job", r.Name, "err", err)

@@ -35,6 +35,7 @@ type Record struct {
 	Discarded []eventlog.Event  `json:"discarded,omitempty"` // output dropped so far
 	Exhausted bool              `json:"exhausted,omitempty"` // the job stops because its bounded input has ended
 	Sleep     *Sleep            `json:"sleep,omitempty"`
+	Releases  []Release         `json:"releases,omitempty"`
 	// Trail lists the deployments that led to the current one, which is last. A rollback removes the
 	// entries after its target. It lacks the changes made by releases that did not record it.
 	Trail    []int    `json:"trail,omitempty"`

@@ -90,7 +90,7 @@ func (g *Registry) Save(ctx context.Context, r *Record) error {
 		if r.fresh && !mine.Deleted {
 			next.UID = mine.UID
 		} else if !r.fresh && mine.Deleted {
-			next.Deleted, next.DeletedAt = true, mine.DeletedAt
+			next.Deleted, next.DeletedAt, next.Releases = true, mine.DeletedAt, mine.Releases
 		}
 	}
 	if err != nil {
