@@ -142,8 +142,8 @@ test-formats: ## random Avro and Protobuf values against fastavro and protobuf; 
 	SEED=$(SEED) sh tools/test-formats.sh
 
 .PHONY: test-postgres
-test-postgres: build ## the PostgreSQL egress against real servers; needs postgresql and pgbouncer
-	go test -tags postgres -count=1 -timeout 5m ./router/postgresio
+test-postgres: build ## the PostgreSQL egress and ingress against real servers; needs postgresql and pgbouncer
+	go test -tags postgres -count=1 -timeout 5m ./router/postgresio/...
 
 .PHONY: test-registry
 test-registry: build ## Avro and Protobuf against Apicurio Registry; needs a JDK and Maven

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/router/fileio"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/router/postgresio"
+	"github.com/weir-run/weir/router/postgresio/cdc"
 	"github.com/weir-run/weir/router/redisio"
 	"github.com/weir-run/weir/router/webhook"
 )
@@ -15,6 +16,7 @@ import (
 // RegisterConnectors registers Weir's connectors. A program must call it before it reads any job.
 var RegisterConnectors = sync.OnceFunc(func() {
 	connector.Register(
+		cdc.Connector,
 		cronio.Connector,
 		fileio.Connector,
 		kafkaio.Connector,

@@ -29,6 +29,7 @@ var libraries = []home{
 	{"github.com/knadh/koanf", []string{"internal/server/config"}, false},
 	{"github.com/fsnotify/fsnotify", []string{"internal/project/watch"}, false},
 	{"github.com/redis/go-redis/v9", []string{"statestore/redis", "router/redisio"}, false},
+	{"github.com/jackc/pglogrepl", []string{"router/postgresio/cdc"}, true},
 	{"github.com/jackc/pgx/v5", []string{"router/postgresio/...", "internal/testenv/postgresserver", "internal/tools/bench/..."}, true},
 	{"github.com/aws/aws-sdk-go-v2", []string{"router/kafkaio/internal/auth", "statestore/checkpoint/s3"}, false},
 	{"github.com/aws/smithy-go", []string{"statestore/checkpoint/s3"}, false},

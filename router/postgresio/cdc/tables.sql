@@ -1,0 +1,64 @@
+-- Describes tables for the type table. $1 has two spellings of each name, and $2 is a publication.
+WITH published AS MATERIALIZED (
+	SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $2
+)
+SELECT json_agg(json_build_object(
+	'oid', c.oid::int8,
+	'schema', n.nspname,
+	'name', c.relname,
+	'quoted', quote_ident(n.nspname) || '.' || quote_ident(c.relname),
+	'kind', c.relkind,
+	'role', quote_ident(current_user),
+	'owned', pg_has_role(c.relowner, 'USAGE'),
+	'readable', has_table_privilege(c.oid, 'SELECT'),
+	'hidesRows', row_security_active(c.oid),
+	'inherited', c.relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid),
+	'deferrable', NOT k.indimmediate,
+	'membership', (SELECT coalesce(m.oid, p.oid)::int8 FROM published WHERE schemaname = n.nspname AND tablename = c.relname),
+	'filtered', coalesce(to_jsonb(m) ->> 'prqual', to_jsonb(m) ->> 'prattrs') IS NOT NULL,
+	'columns', (
+		SELECT json_agg(json_build_object('name', attname, 'type', atttypid::int8) ORDER BY attnum)
+		FROM pg_attribute
+		WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated::text IN ('', to_jsonb(p) ->> 'pubgencols')
+	),
+	'rulesOutFull', (
+		SELECT bool_or(attgenerated = 'v' OR EXISTS (
+			SELECT FROM pg_publication other JOIN pg_publication_tables USING (pubname)
+			WHERE to_jsonb(other) ->> 'pubgencols' = 'n' AND (other.pubupdate OR other.pubdelete) AND schemaname = n.nspname AND tablename = c.relname
+		))
+		FROM pg_attribute WHERE attrelid = c.oid AND NOT attisdropped AND attgenerated <> ''
+	),
+	'key', (
+		SELECT json_agg(json_build_object(
+			'name', attname,
+			'number', attnum,
+			'generated', attgenerated <> '',
+			'cast', format_type(atttypid, atttypmod) || coalesce(' COLLATE ' || nullif(attcollation, 0)::regcollation::text, ''),
+			'operators', (SELECT opcnamespace::regnamespace::text FROM pg_opclass WHERE oid = k.indclass[i])
+		) ORDER BY i)
+		FROM generate_series(0, k.indnkeyatts - 1) i JOIN pg_attribute ON attrelid = c.oid AND attnum = k.indkey[i]
+	),
+	'parts', (
+		-- Unlike pg_partition_tree, this takes no locks.
+		WITH RECURSIVE tree(oid) AS (SELECT c.oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid)
+		SELECT json_agg(json_build_object(
+			'oid', oid::int8,
+			'quoted', relnamespace::regnamespace::text || '.' || quote_ident(relname),
+			'logged', relpersistence = 'p',
+			'full', relreplident = 'f',
+			'identified', relreplident = 'f' OR coalesce(i.indimmediate, false),
+			'byPrimaryKey', i.indisprimary,
+			'toasts', reltoastrelid <> 0,
+			'rewritten', relfilenode <> 0 AND relfilenode IS DISTINCT FROM pg_relation_filenode(oid),
+			'rows', CASE relkind WHEN 'r' THEN greatest(reltuples, 0)::int8 END
+		) ORDER BY oid <> c.oid, oid)
+		FROM tree JOIN pg_class USING (oid)
+		LEFT JOIN pg_index i ON indrelid = oid AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END
+	)
+) ORDER BY place)
+FROM json_array_elements($1) WITH ORDINALITY wanted(names, place)
+LEFT JOIN pg_class c ON c.oid = coalesce(to_regclass(names ->> 0), to_regclass(names ->> 1))
+LEFT JOIN pg_namespace n ON n.oid = c.relnamespace
+LEFT JOIN pg_index k ON k.indrelid = c.oid AND k.indisprimary
+LEFT JOIN pg_publication p ON p.pubname = $2
+LEFT JOIN pg_publication_rel m ON m.prpubid = p.oid AND m.prrelid = c.oid
