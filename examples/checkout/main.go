@@ -43,25 +43,36 @@ func checkout(wf *weir.Workflow, o Order) (_ Order, err error) {
 	if o.Total, err = weir.Invoke[int64](wf, "shop/item#reserve", o.Item, o.Quantity).Get(); err != nil {
 		return o, err
 	}
+	wf.Compensate(func() error {
+		wf.Send("shop/item#release", o.Item, o.Quantity)
+		return nil
+	})
 	payment := map[string]any{"order": wf.Key(), "card": o.Card, "amount": o.Total, "currency": wf.Setting(currency)}
+	// The refund is registered first, because a charge without a response may have succeeded.
+	noRefund := wf.Compensate(func() error { return refund(wf, payment) })
 	charge, _ := wf.Request(provider, weir.Request{Path: "/charges", JSON: payment}).Get() // OK covers the error
-	if charge.OK() && !wf.Cancelled() {
-		return o, nil
-	}
-	wf.Send("shop/item#release", o.Item, o.Quantity)
-	if charge.Status == 402 {
+	switch {
+	case charge.Status == 402:
+		noRefund()
 		return o, weir.Terminal(402, "the card was declined")
-	}
-	for { // the card may have been charged
-		if refund, _ := wf.Request(provider, weir.Request{Path: "/refunds", JSON: payment}).Get(); refund.OK() {
-			break
-		}
-		_ = wf.Sleep(time.Hour) // a cancellation must not stop the refund
-	}
-	if wf.Cancelled() {
+	case wf.Cancelled():
 		return o, weir.ErrCancelled
+	case !charge.OK():
+		return o, weir.Terminal(424, "the payment failed, and any charge was refunded")
 	}
-	return o, weir.Terminal(424, "the payment failed, and any charge was refunded")
+	return o, nil
+}
+
+// refund tries every hour until the provider accepts.
+func refund(wf *weir.Workflow, payment map[string]any) error {
+	for {
+		if response, _ := wf.Request(provider, weir.Request{Path: "/refunds", JSON: payment}).Get(); response.OK() {
+			return nil
+		}
+		if err := wf.Sleep(time.Hour); err != nil {
+			return err
+		}
+	}
 }
 
 func restock(c *weir.Call, delivery Item) error {
