@@ -30,6 +30,9 @@ func (r *workflowRun) awaitCondition(holds func() bool, sleep *abi.Record) (bool
 	if !r.enterEdition2("Condition") {
 		return false, errGoroutine
 	}
+	if r.registered && r.canMark() && holds() { // a signal that is already queued may change that
+		r.await(r.mark(r.now*1000 + 999))
+	}
 	if holds() {
 		return true, nil
 	}

@@ -3,6 +3,7 @@ package weir
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -36,7 +37,10 @@ func (r *workflowRun) finish(value any, err error) {
 		}
 	case err != nil:
 		command = r.failure(err)
-		if command.Status == 0 && r.fault == nil {
+		if command.Status == 0 && r.stopped { // probably the cancellation, formatted with %v
+			r.warn("[weir:workflow-cancellation] the cancelled run ended with another error: " + string(command.Aux))
+			command = r.failure(ErrCancelled)
+		} else if command.Status == 0 && r.fault == nil {
 			r.fault = err
 		}
 	case r.continuing:
@@ -87,8 +91,10 @@ func (r *workflowRun) advanceEnding() bool {
 		r.warn("[weir:workflow-cancellation] the cancelled run was ended, because its code ignores the cancellation error")
 		r.finish(nil, ErrCancelled)
 	}
-	r.dropAll(func(p *pending) bool { return p.handler != nil })
 	failed := r.ending.Kind == abi.RecordFail
+	r.dropAll(func(p *pending) bool { // a compensation may depend on a signal handler
+		return p.handler != nil && (!failed || strings.HasPrefix(p.name, abi.UpdatePrefix))
+	})
 	if failed && !r.stopped {
 		r.stopped = true
 		r.write(&abi.Record{Kind: abi.RecordStop})
@@ -142,6 +148,12 @@ func (r *workflowRun) end() {
 	}
 	if r.handling > 0 {
 		r.warn("[weir:unfinished-handler] the run ended while a handler was waiting; to wait for it, call wf.Condition(wf.HandlersFinished)")
+	}
+	busy := func(p *pending) bool {
+		return (p.kind < abi.RecordSleep || p.shielded) && len(p.waiters) > 0 && !p.lost(0)
+	}
+	if r.edition.ScopesCancellation() && slices.ContainsFunc(r.open, busy) {
+		r.warn("[weir:unfinished-branch] the run ended while a weir.Go branch was at work, so its later steps did not run; call Get on its future")
 	}
 	r.write(r.ending)
 }

@@ -33,7 +33,8 @@ func (s *Sender) Query(name string) string {
 func (s *Sender) RawClaims() []byte { return abi.PseudoHeader(s.ext, abi.HeaderClaims) }
 
 // OnSignal runs fn as a new branch for each signal with this name, from the run's next wait until its
-// body returns. An error of fn counts as the body's. A signal that is not a T is skipped with a
+// body succeeds or the run ends.
+// An error of fn counts as the body's. A signal that is not a T is skipped with a
 // warning. It needs edition 2.
 func OnSignal[T any](wf *Workflow, name string, fn func(T) error) {
 	r := &wf.run
@@ -102,6 +103,7 @@ func (r *workflowRun) register(api, name string, handler func(*Sender)) {
 		return
 	}
 	r.dropAll(func(p *pending) bool { return p.handler != nil && p.name == name })
+	r.registered = true
 	r.number(&abi.Record{Kind: abi.RecordWait, Flags: abi.FlagEndless, Name: bytesOf(name)})
 	r.open = append(r.open, &pending{kind: abi.RecordWait, name: name, step: r.steps, handler: handler})
 }

@@ -41,13 +41,14 @@ func (r *workflowRun) checkUnread() {
 		if u.partial && (u.wait.order == 0 || u.wait.err != nil || !u.branch.raced || len(u.branch.waiters) > 0) {
 			return false
 		}
-		again := r.continuing || !r.ended && u.branch.raced && slices.ContainsFunc(r.open, func(p *pending) bool {
+		next := slices.IndexFunc(r.open, func(p *pending) bool {
 			return p.kind == abi.RecordWait && p.step > u.steps && p.name == u.wait.name
 		})
+		again := r.continuing || !r.ended && u.branch.raced && next >= 0
 		if !again && !r.ended {
 			return false
 		}
-		if u.wait.inert {
+		if u.wait.inert && (u.hasValue || r.ended || r.continuing || r.open[next].inRacedBranch()) {
 			r.write(&abi.Record{Kind: abi.RecordReclaim, Step: u.wait.step, Name: bytesOf(u.wait.name)})
 			return true
 		}
@@ -60,4 +61,10 @@ func (r *workflowRun) checkUnread() {
 		}
 		return true
 	})
+}
+
+// inRacedBranch reports whether a wait may repeat the helper whose branch took a signal. Any other wait
+// wants a second signal if that branch has stored the first.
+func (p *pending) inRacedBranch() bool {
+	return p.maker != nil && p.maker.future != nil && p.maker.future.raced
 }

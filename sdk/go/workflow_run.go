@@ -57,6 +57,7 @@ type workflowRun struct {
 	// Edition 2.
 	stopped       bool // the run was cancelled, or its body has failed
 	lostOutput    bool // a send or emit was refused
+	registered    bool // this turn has registered a handler
 	refusals      int
 	handling      int // the handlers that are running
 	conditions    []*condition
@@ -271,7 +272,7 @@ func (r *workflowRun) resume(b *branch) {
 // turn handles one event. body is needed only for the first.
 func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) error {
 	r.now, r.arrival, r.muted = max(r.now, event.Time), event.Arrival(), event.Flags&abi.FlagReplayed != 0 || r.id.reader
-	r.sparing = false
+	r.sparing, r.registered = false, false
 	if event.Kind == abi.RecordStart {
 		wf.pinEdition(event)
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,6 +36,8 @@ func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
 			err = fmt.Errorf("the delay of %d ms exceeds the limit of 10 years", c.Time)
 		case (c.Kind == abi.RecordWait || c.Kind == abi.RecordDrop && len(c.Name) > 0) && !abi.ValidSignal(waitName(c)):
 			err = badSignal(waitName(c))
+		case c.Kind == abi.RecordWait && c.Flags&abi.FlagEndless == 0 && m.hasHandler(c.Name, commands[:i]):
+			err = fmt.Errorf("signal %q has a handler, which receives every one; set a variable in it, and wait for a condition", c.Name)
 		case c.Kind == abi.RecordCall && len(c.Key) == 0:
 			err = m.checkKeyless(c, &e.Commands[i])
 		case isStep(c.Kind) && c.Kind != abi.RecordSleep && c.Kind != abi.RecordWait, c.Kind == abi.RecordReturn, c.Kind == abi.RecordAnswer:
@@ -89,10 +92,18 @@ func (m *Machine) checkKeyless(c *abi.Record, recorded *Command) (err error) {
 	recorded.Key = c.Key
 	recorded.Child, err = m.Host.Check(c)
 	if err == nil && (!recorded.Child || bytes.ContainsRune(c.Name, '#')) {
-		return fmt.Errorf("the key for %.600s is empty; only a new child workflow needs none", c.Name)
+		return fmt.Errorf("%.600s is not a workflow, so a call to it needs a key", c.Name)
 	}
 	return err
 }
 
 // waitName returns the name of a wait without the prefix of an update.
 func waitName(c *abi.Record) string { return strings.TrimPrefix(string(c.Name), abi.UpdatePrefix) }
+
+// hasHandler reports whether a signal has a handler after the earlier commands of a turn.
+func (m *Machine) hasHandler(name []byte, earlier []abi.Record) bool {
+	return slices.ContainsFunc(m.Run.Open, func(p Pending) bool { return p.isHandler() && bytes.Equal(p.Name, name) }) ||
+		slices.ContainsFunc(earlier, func(c abi.Record) bool {
+			return c.Kind == abi.RecordWait && c.Flags&abi.FlagEndless != 0 && bytes.Equal(c.Name, name)
+		})
+}

@@ -275,3 +275,21 @@ func TestARunKeepsTheEventTimeOfItsStart(t *testing.T) {
 		equal(t, h.Egress("out")[generation].Int64(), weirtest.Epoch.UnixMilli())
 	}
 }
+
+func TestAPlainWaitDoesNotTakeTheSignalThatALoserHasStored(t *testing.T) {
+	h, out := startScript(t, func(wf *weir.Workflow) (any, error) {
+		var stored string
+		_, _ = weir.Race(wf.Timer(time.Second), weir.Go(wf, func() (_ any, err error) {
+			stored, err = weir.Signal[string](wf, "s").Get()
+			return nil, err
+		}))
+		_ = wf.Sleep(time.Minute)
+		second, err := weir.Signal[string](wf, "s").Get()
+		return stored + "," + second, err
+	})
+	for _, value := range []string{"1", "2"} {
+		h.Advance(40 * time.Second)
+		h.Signal("flow/test", "k", "s", value)
+	}
+	equal(t, out.String(), "1,2")
+}

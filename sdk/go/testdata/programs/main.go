@@ -131,6 +131,8 @@ func (in *interpreter) execute(o op) (err error) {
 		}
 	case "fail":
 		return weir.Terminal(422, "no")
+	case "error":
+		return errors.New("an ordinary error")
 	case "shield":
 		return wf.Shield(body)
 	case "compensate":
