@@ -31,6 +31,7 @@ type engine struct {
 	parent *parent
 	tables []*table
 	run    *run
+	groups groups
 }
 
 // current is how SQLite's callbacks, which cannot be closures, find the engine.
@@ -62,7 +63,7 @@ func (p *parent) send(m sqlquery.Message) {
 // Main runs the query on standard input, and returns the exit code.
 func Main() int {
 	p := &parent{in: bufio.NewReader(os.Stdin), out: bufio.NewWriter(os.Stdout)}
-	current = &engine{parent: p}
+	current = &engine{parent: p, groups: groups{byContext: map[uintptr]*group{}}}
 	result, err := current.serve()
 	refusal, explained := errors.AsType[*sqlquery.Error](err)
 	if err != nil && !explained {
@@ -84,6 +85,9 @@ func (e *engine) serve() (_ *sqlquery.Result, err error) {
 	e.SQL = strings.TrimPrefix(e.SQL, "\ufeff")
 	registerModule(e.database)
 	registerHashed(e.database)
+	if err := registerFunctions(e.database); err != nil {
+		return nil, err
+	}
 	text := strings.ToLower(e.SQL)
 	for i := range e.Tables {
 		t := newTable(i, &e.Tables[i])
