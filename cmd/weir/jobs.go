@@ -60,6 +60,9 @@ func jobsTable(t *table, jobs []jobmanager.JobView) {
 		} else if needsRow(j.Problem) {
 			t.row(j.Name + ": " + printable(j.Problem.Reason))
 		}
+		for _, l := range jobs[i].Loading {
+			t.row(jobs[i].Name + " is loading " + describeLoading(&l))
+		}
 		items := jobs[i].Attention.Items()
 		for _, item := range items[:min(len(items), listedItems)] {
 			t.row(jobs[i].Name + ": warning: " + printable(item.String()))
@@ -174,6 +177,7 @@ func jobRows(t *table, d *jobDescription) {
 		}
 		t.row("advice", p.Advice)
 	}
+	loadingRows(t, d.Loading)
 	attentionRows(t, d.Attention.Items())
 	for _, delay := range d.Delays {
 		t.row("delayed by", delay)

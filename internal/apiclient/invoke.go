@@ -49,7 +49,7 @@ func (c *Client) Invoke(ctx context.Context, limit time.Duration, in *Invocation
 	err = Poll(ctx, limit, invokeInterval, func() (bool, error) {
 		refused = nil
 		got, err = c.invokeOnce(ctx, in)
-		if errors.As(err, &refused) && (refused.Type == "job-not-running" || refused.Type == "starting") {
+		if errors.As(err, &refused) && (refused.Type == "job-not-running" || refused.Type == "job-loading" || refused.Type == "starting") {
 			return false, nil
 		}
 		return true, err

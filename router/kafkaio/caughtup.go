@@ -18,7 +18,7 @@ func (i *Ingress) CaughtUp(p router.Partition) bool {
 
 func (s *source) caughtUp() bool {
 	end := s.seenEnd.Load() - 1
-	return end >= 0 && end <= max(s.polled.Load(), s.start.Offset)
+	return end >= 0 && end <= s.unpolled()
 }
 
 // readableEnd returns the offset up to which a read_committed consumer can read.

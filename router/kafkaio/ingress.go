@@ -66,6 +66,7 @@ type Ingress struct {
 
 	fetched  chan struct{} // capacity 1: the task may have fallen behind
 	surveyed chan struct{} // capacity 1: a survey was requested
+	awaited  chan struct{} // capacity 1: Load was called
 
 	mu       sync.Mutex // guards the fields below
 	sources  map[partitionKey]*source
@@ -77,6 +78,8 @@ type Ingress struct {
 	settled  bool
 	bounds   bounds
 	offsets  map[partitionKey]router.Position // committed, not yet told to the group
+
+	initialEnds map[*source]int64 // see Load; nil until they are known
 }
 
 // OpenIngress checks cfg and makes an ingress. It does not connect: Run does.
@@ -96,7 +99,7 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 		cfg: cfg, rules: rules, watch: kconn.NewMonitor(cfg.Log),
 		ready: make(chan struct{}, 1), look: make(chan struct{}, 1), dirty: make(chan struct{}, 1), failed: make(chan error, 1),
 		sources: map[partitionKey]*source{}, fetchers: map[int32]*fetcher{}, offsets: map[partitionKey]router.Position{},
-		fetched: make(chan struct{}, 1), surveyed: make(chan struct{}, 1),
+		fetched: make(chan struct{}, 1), surveyed: make(chan struct{}, 1), awaited: make(chan struct{}, 1),
 		deleted: map[string]time.Time{},
 		bounds:  bounds{topics: map[string]bool{}},
 		reader:  reader{maxBytes: cfg.Ingress.Invalid.MaxBytes, plain: &recordbatch.Arena{}, names: map[string]string{}},
@@ -141,6 +144,7 @@ func (i *Ingress) Run(ctx context.Context) error {
 	}
 	group.Go(func() error { return i.discover(ctx) })
 	i.spawn(endWatcher{i}.run)
+	i.spawn(initialWatcher{i}.run)
 	group.Go(func() error { return i.commitOffsets(ctx) })
 	group.Go(func() error {
 		select {

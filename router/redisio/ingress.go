@@ -41,7 +41,11 @@ type Ingress struct {
 	options *redis.Options
 	streams []*stream // this task's
 	queue   *feed.Queue
+	initial map[int]initialData // by topic, from its first fetch on; belongs to the task
 }
+
+// initialData is the unread range of the entries that a stream had at its first fetch.
+type initialData struct{ next, end int64 }
 
 // OpenIngress checks the credentials and certificates without connecting.
 func OpenIngress(c Config) (*Ingress, error) {
@@ -49,7 +53,7 @@ func OpenIngress(c Config) (*Ingress, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &Ingress{options: options, queue: feed.NewQueue()}
+	in := &Ingress{options: options, queue: feed.NewQueue(), initial: map[int]initialData{}}
 	for i := c.Task; i < len(c.Ingress.Topics); i += c.Tasks {
 		in.streams = append(in.streams, newStream(&c, i))
 	}
@@ -141,7 +145,27 @@ func (in *Ingress) Run(ctx context.Context) error {
 func (in *Ingress) Ready() <-chan struct{} { return in.queue.Ready() }
 
 // Poll returns the next entries of one stream.
-func (in *Ingress) Poll(limit int) *router.Fetch { return in.queue.Poll(limit) }
+func (in *Ingress) Poll(limit int) *router.Fetch {
+	fetch := in.queue.Poll(limit)
+	if fetch == nil {
+		return nil
+	}
+	end := fetch.HighWater
+	if known, ok := in.initial[fetch.Topic]; ok {
+		end = known.end
+	}
+	in.initial[fetch.Topic] = initialData{fetch.Next.Offset, end}
+	return fetch
+}
+
+// Load implements router.Loader.
+func (in *Ingress) Load() router.Load {
+	var remaining int64
+	for _, data := range in.initial {
+		remaining += max(data.end-data.next, 0)
+	}
+	return router.Load{Done: len(in.initial) == len(in.streams) && remaining == 0, Remaining: remaining}
+}
 
 // Positions returns where the task's streams start, as far as that is known.
 func (in *Ingress) Positions() (all []router.Position, settled bool) {

@@ -148,3 +148,40 @@ func TestStreamsAccountForRemovedEntries(t *testing.T) {
 		}
 	}
 }
+
+func TestInitialDataEndsWhereTheStreamsDidAtTheStart(t *testing.T) {
+	s := startServer(t)
+	spec := s.create(t, 2) // the second does not exist
+	add := func() { must(s.Command("XADD", spec.Topics[0].Topic, "*", "v", "x")) }
+	positions := make([]router.Position, 2)
+	load := func(want int, afterRecord func()) {
+		t.Helper()
+		in, read := must(open(routertest.IngressSetup{Ingress: spec, Tasks: 1, Positions: positions})), 0
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		ended := make(chan error, 1)
+		go func() { ended <- in.Run(ctx) }()
+		for !router.LoadOf(in).Done {
+			if fetch := in.Poll(1); fetch != nil {
+				read, positions[fetch.Topic] = read+len(fetch.Records), fetch.Next
+				afterRecord()
+				continue
+			}
+			select {
+			case <-in.Ready():
+			case err := <-ended:
+				t.Fatalf("not loaded after %d entries: %v", read, err)
+			}
+		}
+		if read < want {
+			t.Errorf("loaded after %d entries, want %d", read, want)
+		}
+	}
+	for range 5 {
+		add()
+	}
+	load(5, func() {})
+	load(0, func() {}) // it resumes at the end
+	add()
+	load(1, add) // it never catches up
+}

@@ -36,6 +36,7 @@ type stream struct {
 	latest    bool                   // start at the end
 	start     atomic.Pointer[cursor] // nil until resolved
 	count     int                    // entries to request
+	announced bool                   // a batch has reported the stream's end
 	retry     feed.Retry
 
 	end, startTime atomic.Int64 // see router.Extent
@@ -113,7 +114,7 @@ func (s *stream) advance(ctx context.Context, client *redis.Client, queue *feed.
 		at.last, at.offset = parseID(entry.ID), at.offset+1
 		cursors = append(cursors, *at)
 	}
-	changed := first || len(entries) > 0 || *at != endOf(info)
+	changed := !s.announced || len(entries) > 0 || *at != endOf(info)
 	if idle = len(entries) < s.count; idle {
 		missing = max(info.EntriesAdded-at.offset, 0)
 		*at = endOf(info)
@@ -125,6 +126,7 @@ func (s *stream) advance(ctx context.Context, client *redis.Client, queue *feed.
 			"ingress", s.spec.ID, "stream", s.partition.Topic, "entries", missing, "warning", "input-lost", "subject", s.spec.ID)
 	}
 	if changed {
+		s.announced = true
 		s.count = min(max(fetchBytes/largest, 1), feed.BatchRecords)
 		batch.After = func(n int) router.Position { return s.position(cursors[n]) }
 		s.put(ctx, client, queue, batch)

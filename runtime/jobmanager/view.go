@@ -103,6 +103,7 @@ type (
 	RestoredView   = api.RestoredView
 	TaskView       = api.TaskView
 	EventTimeView  = api.EventTimeView
+	LoadingView    = api.LoadingView
 	JobSummary     = api.JobSummary
 	JobProblem     = api.JobProblem
 	AttentionView  = api.AttentionView

@@ -129,6 +129,7 @@ func (b *Broker) Ingress(r *taskmanager.IngressRequest) (router.Ingress, error) 
 			}
 		}
 		in.next = append(in.next, position)
+		in.initial = append(in.initial, int64(len(b.topics[topic][p])))
 	}
 	in.start = append(in.start, in.next...)
 	b.waiters = append(b.waiters, in.ready)
@@ -140,9 +141,18 @@ type ingress struct {
 	broker      *Broker
 	request     *taskmanager.IngressRequest
 	start, next []router.Position
+	initial     []int64 // the ends when it was opened
 	ready       chan struct{}
 	turn        int
 	fetch       router.Fetch
+}
+
+func (i *ingress) Load() router.Load {
+	var remaining int64
+	for n, end := range i.initial {
+		remaining += max(end-i.next[n].Offset, 0)
+	}
+	return router.Load{Done: remaining == 0, Remaining: remaining}
 }
 
 func (i *ingress) Run(ctx context.Context) error        { <-ctx.Done(); return nil }

@@ -68,6 +68,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	}
 	w.limitAborted(nil)
 	w.advanceWatermarks(c.EventTime)
+	w.commitLoads(c.Loads)
 	w.gateway.setLettersFull(c.LettersFull)
 	w.lanes.Publish(e, c.Number)
 	w.sendOnce(e)

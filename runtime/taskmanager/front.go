@@ -257,6 +257,9 @@ func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router
 		if refused := checkHandler(&p.Functions[id], call); refused != nil {
 			return refused
 		}
+		if refused := g.checkLoaded(p.Job, call); refused != nil {
+			return refused
+		}
 	}
 	switch over := g.tenant.Exhausted(time.Now().UnixMilli()); {
 	case over != "":

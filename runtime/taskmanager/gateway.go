@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // gateway routes calls and state queries to an attempt's tasks without going through the worker's
@@ -26,6 +27,8 @@ type gateway struct {
 	plan    atomic.Pointer[plan.Plan] // the version that receives calls
 	running atomic.Pointer[[]*task]   // nil unless the tasks are running
 	ending  atomic.Bool               // the final epoch is committed
+
+	loads atomic.Pointer[checkpoint.Loads] // committed; set before the tasks run
 }
 
 // tasks returns the local tasks if they are running.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
@@ -99,8 +100,12 @@ func (s *startup) owner(key []byte) *task { return s.worker.taskAt(s.worker.gate
 // returns their number, excluding spilled ones.
 func (s *startup) restoreMessages(files snapshot.Files) (count int64, err error) {
 	local := func(key []byte) bool { return s.owner(key) != nil }
+	unmarked := hasUnmarkedLoad(s.plan.Job, s.deploy.Manifest)
 	err = files.Messages(local, func(m *functions.Message, parked bool) {
 		t := s.owner(m.Key)
+		if unmarked {
+			m.Ext = loading.Mark(slices.Clip(m.Ext), loading.AnyIngress)
+		}
 		t.queue.Restore(m, parked)
 		t.scope.Changed()
 		count++
@@ -164,7 +169,9 @@ func (s *startup) openIngresses(files snapshot.Files) error {
 		if err := s.openSchedules(t, byIngress); err != nil {
 			return err
 		}
+		t.ingress.StartLoads(s.deploy.Manifest.Loads)
 	}
+	s.worker.gateway.loads.Store(new(s.deploy.Manifest.Loads))
 	return nil
 }
 

@@ -97,6 +97,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Positions: positions, Unsettled: unsettled, Settled: settled,
 		Unresolved: t.ingress.Unresolved(),
 		Progress:   t.clock.Seal(positions, t.ingress.Done()),
+		Loads:      t.ingress.SealLoads(),
 		Totals:     t.scope.SealTotals(),
 		Warnings:   t.scope.Warnings.Seal(),
 		PausedRuns: t.scope.PausedRuns,
@@ -109,6 +110,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Output:     t.output.Seal(),
 		Links:      t.tracer.TakeLinks(),
 	}
+	t.ingress.HoldWatermark(t.sealed.Progress)
 	t.limitToRound(t.sealed)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Mailbox)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Queued)
@@ -160,6 +162,7 @@ func (t *task) submitWhenComplete() {
 
 func (t *task) submit() {
 	t.clock.Hold(t.sealed.Progress, queue.AppendRuns(nil, t.sealed.Recorded))
+	t.sealed.FinishLoads()
 	t.worker.snapshots.Put(t.sealed)
 	t.sealed = nil
 }

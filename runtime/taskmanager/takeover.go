@@ -45,7 +45,7 @@ func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
 		switch {
 		case e.Number != 0 && e.Number <= c.Number:
 			w.gateway.committed(e.Trigger, e.Number)
-			if err := w.complete(ctx, &wire.Complete{Attempt: w.attempt, Trigger: e.Trigger, Number: e.Number, EventTime: c.EventTime, LettersFull: c.LettersFull}); err != nil {
+			if err := w.complete(ctx, &wire.Complete{Attempt: w.attempt, Trigger: e.Trigger, Number: e.Number, EventTime: c.EventTime, Loads: c.Loads, LettersFull: c.LettersFull}); err != nil {
 				return err
 			}
 		default:

@@ -117,6 +117,7 @@ type command struct {
 	refused       *refusalBatch
 	pause         *bool
 	eventTime     *checkpoint.EventTime
+	loads         *checkpoint.Loads
 }
 
 // run is the task's loop. It returns nil after a final barrier, or when ctx is done.
@@ -173,7 +174,7 @@ func (t *task) wait() time.Duration {
 		return idleWait
 	}
 	wait := t.queue.Wait(t.scope.Steady, t.reclaiming.wait(t.scope.Steady))
-	wait = t.views.Wait(t.clock.Wait(t.executor.Remote.Wait(wait)))
+	wait = t.views.Wait(t.clock.Wait(t.executor.Remote.Wait(t.ingress.Wait(wait))))
 	switch {
 	case t.takesMessages():
 		wait = t.timers.Wait(t.scope.Now, wait)
@@ -200,7 +201,7 @@ func (t *task) turn() error {
 		return nil
 	}
 	t.beginRound()
-	if t.ingress.CheckStarts() {
+	if started, loaded := t.ingress.CheckStarts(), t.ingress.CheckLoads(); started || loaded {
 		t.worker.want(wire.Want{Now: true})
 	}
 	t.ingress.CheckEnd()
@@ -270,6 +271,8 @@ func (t *task) runCommands() {
 			t.reclaiming.asked = t.reclaiming.asked || t.timers.Used() // fired timers leave free memory in the backend
 		case c.eventTime != nil:
 			t.clock.Commit(c.eventTime)
+		case c.loads != nil:
+			t.ingress.CommitLoads(*c.loads)
 		case c.reclaim:
 			t.reclaiming.asked = true
 		case c.closeLetters != nil:

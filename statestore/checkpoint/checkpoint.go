@@ -135,6 +135,8 @@ type Manifest struct {
 	// SavedLanes are lanes of the job that took a savepoint. They remain until the first checkpoint of
 	// a job that starts from it, so that its destinations can detect lost commits.
 	SavedLanes []Lane `json:"savedLanes,omitempty"`
+	// Loads has the ingresses that other inputs wait for.
+	Loads Loads `json:"loads,omitempty"`
 }
 
 // Lane is one ordered publisher of exactly-once output.

@@ -78,6 +78,7 @@ type Savepoint struct {
 	Letters     []LetterCount        `json:"letters,omitempty"`
 	EventTime   *EventTime           `json:"eventTime,omitempty"`
 	Totals      *Totals              `json:"totals,omitempty"`
+	Loads       Loads                `json:"loads,omitempty"`
 	PagedMaps   bool                 `json:"pagedMaps,omitempty"`
 	Periods     []Period             `json:"periods,omitempty"` // of the job and of those that it continues
 	// Offsets says which ingresses of the last version take over the positions of earlier ones. The
@@ -169,7 +170,7 @@ func (s *Savepoint) Write(ctx context.Context, storage Storage, m *Manifest, kee
 	if s.PagedMaps = m.PagedMaps; s.PagedMaps {
 		s.Format = pagedSavepoint
 	}
-	s.EventTime, s.Totals = m.EventTime, m.Totals
+	s.EventTime, s.Totals, s.Loads = m.EventTime, m.Totals, m.Loads
 	to := &summed{Storage: m.Over(storage), sums: map[string]string{}}
 	base, err := joinFiles(ctx, to, s.file(stateFile), KindBase, m.Bases, m.Deltas, 0, functions.KeyGroup(m.KeyGroups), 0, foldAt(0, nil))
 	if err != nil {
@@ -334,6 +335,7 @@ func (s *Savepoint) Manifest() *Manifest {
 	m := &Manifest{
 		Number: s.Checkpoint, KeyGroups: s.KeyGroups, Parallelism: s.Parallelism, Time: s.Time, EventTime: s.EventTime, Letters: s.Letters, Totals: s.Totals,
 		Bases: []FileRef{absolute(s.Base)}, Snapshots: []FileRef{absolute(s.Tasks)}, PagedMaps: s.PagedMaps, SavedLanes: s.Lanes,
+		Loads: s.Loads,
 	}
 	for _, ref := range s.Segments {
 		m.Segments = append(m.Segments, absolute(ref))

@@ -74,6 +74,9 @@ func documents(job, defaults *functions.Job) (all []mapping) {
 		default:
 			add(c.Kind, withHandler(fieldsOf(c.Webhook)))
 		}
+		if after := job.InputsAfter[c.ID]; len(after) > 0 && c.Egress == nil {
+			all[len(all)-1].set("spec.after", convert(reflect.ValueOf(after), false))
+		}
 	}
 	for _, s := range job.Services {
 		add("weir.v1/service", fieldsOf(s))
@@ -83,7 +86,7 @@ func documents(job, defaults *functions.Job) (all []mapping) {
 
 func jobSpec(job *functions.Job) mapping {
 	m := fieldsOf(job)
-	m.remove("modules", "ingresses", "schedules", "webhooks", "egresses", "services", "storeDeadLetters")
+	m.remove("modules", "ingresses", "schedules", "webhooks", "egresses", "services", "storeDeadLetters", "inputsAfter")
 	m.move("placement.perTask.memoryBytes", "placement.perTask.memory")
 	if m.take("http.callsDisabled") != nil {
 		m.set("http.calls", false)

@@ -73,7 +73,22 @@ func Fork(job *functions.Job, suffix string, parallelism int) *functions.Job {
 			fork.Ingresses = append(fork.Ingresses, forkIngress(in))
 		}
 	}
+	fork.InputsAfter, fork.HTTP.After = orderAmong(fork.Ingresses, job.InputsAfter), nil
 	return &fork
+}
+
+// orderAmong returns the part of Job.InputsAfter that names only the given ingresses.
+func orderAmong(ingresses []functions.Ingress, after map[string][]string) map[string][]string {
+	kept := map[string][]string{}
+	for i := range ingresses {
+		id := ingresses[i].ID
+		for _, name := range after[id] {
+			if slices.ContainsFunc(ingresses, func(in functions.Ingress) bool { return in.ID == name }) {
+				kept[id] = append(kept[id], name)
+			}
+		}
+	}
+	return kept
 }
 
 func forkIngress(in functions.Ingress) functions.Ingress {

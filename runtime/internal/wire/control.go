@@ -101,6 +101,7 @@ type (
 		Folded  uint64 `json:"folded,omitempty"` // the last epoch whose changes are in a base, or on their way into one
 
 		EventTime *checkpoint.EventTime `json:"eventTime,omitempty"` // of the manifest
+		Loads     checkpoint.Loads      `json:"loads,omitempty"`     // of the manifest
 		// LettersFull means that the stored dead letters are at their limit.
 		LettersFull bool `json:"lettersFull,omitempty"`
 		// OverShare has the end users whose requests all tasks refuse.
@@ -133,6 +134,7 @@ type (
 		Trigger uint64 `json:"trigger"` // the last one that any task of the attempt may have sealed for
 
 		EventTime *checkpoint.EventTime `json:"eventTime,omitempty"` // of the manifest
+		Loads     checkpoint.Loads      `json:"loads,omitempty"`     // of the manifest
 		// LettersFull means that the stored dead letters are at their limit.
 		LettersFull bool `json:"lettersFull,omitempty"`
 		PagedMaps   bool `json:"pagedMaps,omitempty"` // as in Deploy
@@ -293,6 +295,8 @@ type (
 		Warnings checkpoint.Warnings `json:"warnings,omitempty"`
 		// PausedRuns is the change in the number of paused workflow runs. Earlier releases send none.
 		PausedRuns *int64 `json:"pausedRuns,omitempty"`
+		// Loads is the progress of the worker's tasks through the awaited ingresses.
+		Loads checkpoint.Loads `json:"loads,omitempty"`
 		// PagedMaps says that a task has used FeaturePagedMaps, which older releases would misread.
 		PagedMaps bool `json:"pagedMaps,omitempty"`
 	}

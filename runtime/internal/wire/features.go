@@ -45,6 +45,7 @@ var features = []feature{
 	{name: "compatibility", used: func(v *Version) bool { return v.Job.SetsCompatibility() && v.InferredCompatibility == "" }},
 	{name: "signatures", used: usesSignatureScheme},
 	{name: "oauth-audience", used: usesOAuthAudience},
+	{name: "load-order", used: func(v *Version) bool { return len(v.Job.Awaited()) > 0 }},
 	{name: "follow-clock", used: anyIngress(func(in functions.Ingress) bool { return in.Watermark.FollowClock })},
 	abiFeature(abi.FeatureCalendarWindows),
 	abiFeature(abi.FeatureWindowFinal),

@@ -68,6 +68,7 @@ type JobView struct {
 type ProgressView struct {
 	Stalled   string             `json:"stalled,omitempty" doc:"Why the job is making no progress. Absent if the job is healthy or is not meant to run."`
 	Delays    []string           `json:"delays,omitempty" doc:"What currently slows the job's ingresses and egresses, such as a broker quota."`
+	Loading   []LoadingView      `json:"loading,omitempty" doc:"Ingresses whose initial data other inputs still wait for, as of the last checkpoint."`
 	EventTime *EventTimeView     `json:"eventTime,omitempty" doc:"Present if the job has event-time functions."`
 	Totals    *checkpoint.Totals `json:"totals,omitempty" doc:"What became of the input in all attempts, as of the last checkpoint."`
 	Dropped   uint64             `json:"dropped,omitempty" doc:"At-most-once records given up without an acknowledgement since the JobManager started. It excludes those lost with a TaskManager."`

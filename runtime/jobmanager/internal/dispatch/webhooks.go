@@ -7,33 +7,38 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// findWebhook finds a webhook in the current version of a job.
-func (d *Dispatcher) findWebhook(namespace, name, id string) (*functions.Job, *functions.Webhook) {
+// findWebhook finds a webhook in the current version of a job, and returns the job's committed loads.
+func (d *Dispatcher) findWebhook(namespace, name, id string) (_ *functions.Job, _ *functions.Webhook, loads checkpoint.Loads) {
 	h := d.Jobs.InNamespace(namespace, name)
 	if h == nil {
 		h = d.Handovers.named(namespace, name)
 	}
 	if h == nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	job := h.Spec()
+	if m := h.LatestManifest(); m != nil {
+		loads = loading.Resume(m.Loads, job)
+	}
 	for i := range job.Webhooks {
 		if job.Webhooks[i].ID == id {
-			return job, &job.Webhooks[i]
+			return job, &job.Webhooks[i], loads
 		}
 	}
-	return nil, nil
+	return nil, nil, nil
 }
 
 // submitWebhook verifies a request and forwards its event. The JobManager does this because it also
 // knows the jobs that are asleep, which a forged request must not wake. Verification reads secrets
 // and evaluates expressions, so it stays off the dispatcher's goroutine.
 func (d *Dispatcher) submitWebhook(request router.Call, name, id string, respond func(router.Answer)) {
-	job, spec := d.findWebhook(request.Namespace, name, id)
+	job, spec, loads := d.findWebhook(request.Namespace, name, id)
 	if request.Anonymous && (spec == nil || spec.Unsigned) {
 		respond(status.Rejection(status.Unauthenticated, "unauthenticated", "not authenticated",
 			"send the header Authorization: Bearer TOKEN; only a deployed webhook with a secret needs no token"))
@@ -59,6 +64,10 @@ func (d *Dispatcher) submitWebhook(request router.Call, name, id string, respond
 			}
 			respond(answer)
 		default:
+			if refused := loading.Refusal(loads, job.InputsAfter[id]); refused != nil {
+				respond(*refused)
+				return
+			}
 			if call.Policy = router.Trusted; spec.Handler != "" { // Call.Handler could not be internal
 				call.Ext = abi.AppendHeader(call.Ext, abi.HeaderHandler, spec.Handler)
 			}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -26,6 +27,7 @@ func (s *Store) NextAttempt() *checkpoint.Manifest {
 	next, job := s.Repeated(), &s.Version().Job
 	next.Version, next.Parallelism, next.Final = s.record.Current, job.Parallelism, false
 	next.EventTime = manifests.ResumeEventTime(next.EventTime, job)
+	next.Loads = loading.Resume(next.Loads, job)
 	next.Begin()
 	if job.State.Kind() != functions.DiskState && job.Standby == 0 { // no other state outlives its attempt
 		next.Origins = nil

@@ -38,6 +38,7 @@ func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction,
 		next.Bases, next.Deltas = c.replace(next.Bases, next.Deltas)
 	}
 	next.Snapshots, next.Segments, next.Lanes, next.SavedLanes = nil, nil, nil, nil
+	next.Loads = nil
 	owed := map[string][]checkpoint.Outbox{}
 	for i := range m.Lanes {
 		owed[m.Lanes[i].ID] = m.Lanes[i].Outboxes
@@ -47,6 +48,7 @@ func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction,
 		ack := e.Acks[worker]
 		inline = append(inline, ack.Inline)
 		next.PagedMaps = next.PagedMaps || ack.PagedMaps
+		next.Loads.Add(ack.Loads)
 		next.Letters = deadletter.Merge(next.Letters, ack.Letters)
 		for _, w := range ack.Warnings {
 			w.Checkpoint, w.Time = next.Number, now

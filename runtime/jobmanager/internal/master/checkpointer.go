@@ -143,7 +143,7 @@ func (c *checkpointer) maintain(ctx context.Context, warming bool) {
 func (c *checkpointer) complete(trigger uint64) {
 	for worker := range c.tasks.workers {
 		c.env.Endpoint.Send(worker, &wire.Complete{Attempt: c.store.Attempt(), Trigger: trigger, Number: c.store.Manifest().Number, Folded: c.compactor.Folded(c.store.Head(), worker), EventTime: c.store.Manifest().EventTime,
-			LettersFull: lettersFull(c.store) != "", OverShare: c.overShare})
+			LettersFull: lettersFull(c.store) != "", OverShare: c.overShare, Loads: c.store.Manifest().Loads})
 	}
 }
 

@@ -82,6 +82,9 @@ func (s *jobStatus) summary() api.JobView {
 func (s *jobStatus) view(answers []*wire.Answer) api.JobView {
 	view := s.summary()
 	view.Waiting, view.EpochMillis = s.waitReason(), medianMillis(s.epochs.epochTook)
+	if m := s.store.Manifest(); m != nil && view.State != lifecycle.Finished {
+		view.Loading = api.NewLoadingViews(&s.store.Version().Job, m)
+	}
 	total := &wire.Stats{}
 	for _, a := range answers {
 		if a.Stats != nil {

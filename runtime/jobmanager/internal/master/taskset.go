@@ -120,7 +120,7 @@ func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	t.holdSlots()
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
 		t.env.Endpoint.Send(worker, &wire.Adopt{PagedMaps: t.allowsPagedMaps(), Attempt: s.Attempt(), Term: s.Term(), Number: s.Manifest().LastEpoch(), Trigger: trigger, EventTime: s.Manifest().EventTime,
-			LettersFull: lettersFull(s) != ""})
+			LettersFull: lettersFull(s) != "", Loads: s.Manifest().Loads})
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/runtime/internal/mapindex"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/statestore"
@@ -118,10 +119,14 @@ func (m *Buffer) Commits(group int) bool {
 
 // Commit carries out what cannot be undone, for the group that was staged last: it submits the
 // broadcast changes of the first done messages, and makes the deletions that are too many to stage.
-func (m *Buffer) Commit(to *keyed.Broadcaster, group, done int) {
+func (m *Buffer) Commit(to *keyed.Broadcaster, b *batch.Batch, group, done int) {
 	for _, c := range m.shared.changes {
 		if c.group == group && c.message < done {
-			to.Submit(c.value)
+			at := b.Groups[group].First
+			for range c.message {
+				at = b.Next[at]
+			}
+			to.Submit(c.value, &b.Messages[at])
 		}
 	}
 	for _, purge := range m.purges {

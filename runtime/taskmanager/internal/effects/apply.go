@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -82,6 +83,9 @@ func (a *Applier) send(m *functions.Message, op *Effect, eventTime int64) {
 		a.ext = user.Append(appendSentExt(a.ext[:0], op))
 		out.Ext = a.ext
 	}
+	if a.Scope.Loading && op.Kind == abi.Send {
+		a.inheritLoad(m, &out)
+	}
 	if a.Tracer != nil {
 		out.Ext = a.Tracer.Sent(m, out.Ext)
 	}
@@ -94,6 +98,12 @@ func (a *Applier) send(m *functions.Message, op *Effect, eventTime int64) {
 		return
 	}
 	a.Deliver(&out)
+}
+
+// inheritLoad passes the mark of initial data from m to out, whose extensions are empty or a.ext.
+func (a *Applier) inheritLoad(m, out *functions.Message) {
+	a.ext = loading.Inherit(a.ext[:len(out.Ext)], m.Ext)
+	out.Ext = a.ext
 }
 
 // request makes a service call that m caused.

@@ -67,6 +67,10 @@ func (a *Applier) sendAll(b *batch.Batch, run []abi.Single, groups []batch.Group
 		m := b.First(&groups[i])
 		both, key := s.KeyValue()
 		out.Time, out.Key, out.SenderKey, out.Value = m.Time, both[:key:key], m.Key, both[key:]
+		if a.Scope.Loading {
+			out.Ext = nil
+			a.inheritLoad(m, &out)
+		}
 		a.Deliver(&out)
 	}
 }

@@ -28,8 +28,9 @@ const (
 // Without maxDrift it is adaptive. Partitions then pause only while the slowest one has a backlog,
 // so the wait always ends. If the drift limits the throughput, it grows with each checkpoint.
 type alignment struct {
-	pauser   router.Pauser // nil if only the whole ingress can pause
-	adaptive bool
+	pauser        router.Pauser // nil if only the whole ingress can pause
+	adaptive      bool
+	held, loading bool // see SetOrder
 
 	watermark   int64  // of the job, at the last checkpoint
 	advance     int64  // of that watermark, in that checkpoint
@@ -39,10 +40,19 @@ type alignment struct {
 	newlyPaused bool   // in the open epoch
 }
 
+// SetOrder says whether the ingress waits for another one, and whether others wait for its next
+// records. A held ingress does not become idle. A loading one never pauses, because the watermark
+// stands still until it is loaded. s may be nil.
+func (s *Source) SetOrder(held, loading bool) {
+	if s != nil {
+		s.held, s.loading = held, loading
+	}
+}
+
 // limitDrift counts the records of a fetch, and pauses their partition if it is too far ahead.
 func (s *Source) limitDrift(p *partition) {
 	// Before the first watermark, the slowest partition is just one that had not been read yet.
-	if p.watermark <= s.driftLimit || s.adaptive && p.name == s.slowest && s.watermark != functions.NoWatermark {
+	if s.loading || p.watermark <= s.driftLimit || s.adaptive && p.name == s.slowest && s.watermark != functions.NoWatermark {
 		return
 	}
 	allowance := driftRecords

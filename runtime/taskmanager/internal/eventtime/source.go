@@ -193,7 +193,7 @@ func (s *Source) tick(steady, now int64, polling bool) (changed bool) {
 	if s.polling {
 		s.polled += steady - s.lastTick
 	}
-	s.lastTick, s.polling = steady, polling && !s.Paused()
+	s.lastTick, s.polling = steady, polling && !s.held && !s.Paused()
 	s.wasDrained, s.drained = s.drained, false
 	due := s.polled >= s.deadline
 	if due {

@@ -61,6 +61,8 @@ type Reader struct {
 	pace     pace
 	done     bool // CheckEnd has seen the end of all sources
 
+	recheckAt int64 // by Scope.Steady, or 0; see recheckMillis
+
 	inputs     []functions.Message // scratch for runSteps
 	taskKeys   [][]byte            // see taskKey
 	rebalanced int                 // outputs distributed in turn
@@ -92,6 +94,7 @@ type Source struct {
 	resolved    bool   // the start offsets are known and part of this or an earlier epoch
 	missed      bool   // a snapshot was taken before its offsets were resolved
 
+	loadOrder
 	gauge      *lag.Gauge
 	watermarks *eventtime.Source // nil if the source does not affect the watermark
 }
@@ -117,7 +120,7 @@ func (rd *Reader) Poll(blocked bool) error {
 	rd.pace.observe(rd.scope.Stats.Fuel.Load(), rd.scope.Stats.Invocations.Load())
 	wait := rd.drainsFirst(blocked) || rd.executor.Crowded()
 	for i := range rd.Sources {
-		if in := &rd.Sources[i]; in.scheduled || !wait && !in.watermarks.Paused() {
+		if in := &rd.Sources[i]; !in.held() && (in.scheduled || !wait && !in.watermarks.Paused()) {
 			if err := rd.poll(in); err != nil {
 				return err
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -19,7 +20,7 @@ import (
 // go to the executor, which the caller must flush; otherwise they are queued.
 func (rd *Reader) Route(in *Source, fetch *router.Fetch, direct bool) error {
 	route := &in.routes[fetch.Topic]
-	in.origin = appendOrigin(in.origin[:0], route, &fetch.Partition)
+	in.origin = in.appendOrigin(in.origin[:0], route, &fetch.Partition)
 	module := -1 // the target's module, if the fast path applies
 	if direct && !in.scheduled && route.KeyHeader == "" && len(route.Targets) == 1 && route.RemoteNames == nil && route.Handlers == nil {
 		module = rd.scope.Plan.Functions[route.Targets[0]].Module
@@ -186,10 +187,13 @@ func (rd *Reader) reject(in *Source, fetch *router.Fetch, record *router.Record,
 	return rd.output.DeadLetter(&letter)
 }
 
-// appendOrigin appends the extensions common to a partition's records: the value type, and
-// coordinates with offset 0.
-func appendOrigin(b []byte, route *plan.Route, from *router.Partition) []byte {
+// appendOrigin appends the extensions common to a partition's records: the value type, the mark of
+// initial data, and coordinates with offset 0.
+func (in *Source) appendOrigin(b []byte, route *plan.Route, from *router.Partition) []byte {
 	b = append(b, route.TypeExt...)
+	if in.readsInitial() {
+		b = loading.Mark(b, in.spec.ID)
+	}
 	b = append(b, byte(functions.TagCoordinates), 0, 0, 0)
 	b = binary.LittleEndian.AppendUint32(b, uint32(12+len(from.Topic)))
 	b = binary.LittleEndian.AppendUint32(b, uint32(from.ID))

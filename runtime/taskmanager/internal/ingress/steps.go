@@ -25,7 +25,7 @@ const maxStepHeaders = functions.MaxMessageBytes / 4
 // runSteps runs a fetch through its topic's steps. generator may be nil.
 func (rd *Reader) runSteps(in *Source, fetch *router.Fetch, generator *eventtime.Generator) error {
 	route := &in.routes[fetch.Topic]
-	in.origin = appendOrigin(in.origin[:0], route, &fetch.Partition)
+	in.origin = in.appendOrigin(in.origin[:0], route, &fetch.Partition)
 	for records := range slices.Chunk(fetch.Records, batch.MaxMessages) {
 		rd.inputs, in.ext = rd.inputs[:0], in.ext[:0]
 		spent := 0

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 )
 
@@ -16,6 +17,7 @@ type Broadcaster struct {
 	state    *Store
 	exchange *exchange.Exchange
 	pending  []byte // changes that have reached the first replica
+	mark     []byte // their extensions; see package loading
 }
 
 // NewBroadcaster returns a Broadcaster for one task.
@@ -23,12 +25,15 @@ func NewBroadcaster(state *Store, x *exchange.Exchange) *Broadcaster {
 	return &Broadcaster{state: state, exchange: x}
 }
 
-// Submit sends a change, encoded by AppendChange, to the first replica.
-func (b *Broadcaster) Submit(change []byte) { b.send(b.state.copyKeys()[0], change) }
+// Submit sends a change, encoded by AppendChange, to the first replica. cause is the message that
+// made it.
+func (b *Broadcaster) Submit(change []byte, cause *functions.Message) {
+	b.send(b.state.copyKeys()[0], change, loading.Inherit(nil, cause.Ext))
+}
 
-func (b *Broadcaster) send(replica, changes []byte) {
+func (b *Broadcaster) send(replica, changes, ext []byte) {
 	s := b.state.scope
-	m := functions.Message{Sender: functions.NoSender, Kind: functions.KindChange, Time: s.Now, Key: replica, Value: changes}
+	m := functions.Message{Sender: functions.NoSender, Kind: functions.KindChange, Time: s.Now, Key: replica, Value: changes, Ext: ext}
 	if b.exchange.Route(&m) {
 		s.Expose()
 	}
@@ -38,6 +43,12 @@ func (b *Broadcaster) send(replica, changes []byte) {
 func (b *Broadcaster) Receive(m *functions.Message) error {
 	if !bytes.Equal(m.Key, b.state.copyKeys()[0]) {
 		return b.state.change(m.Key, m.Value)
+	}
+	if !loading.SameMark(m.Ext, b.mark) {
+		if err := b.Flush(); err != nil {
+			return err
+		}
+		b.mark = loading.Inherit(b.mark[:0], m.Ext)
 	}
 	b.pending = append(b.pending, m.Value...)
 	if len(b.pending) < flushBytes {
@@ -54,7 +65,7 @@ func (b *Broadcaster) Flush() error {
 	}
 	copies := b.state.copyKeys()
 	for _, other := range copies[1:] {
-		b.send(other, b.pending)
+		b.send(other, b.pending, b.mark)
 	}
 	changes := b.pending
 	b.pending = nil

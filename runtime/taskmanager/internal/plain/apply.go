@@ -78,7 +78,7 @@ func (d *Driver) applyGroup(b *Invocation, i int) error {
 		return nil
 	}
 	if d.effects.Maps.NeedsCommit() && !discarded {
-		d.effects.Maps.Commit(d.Broadcast, i, b.Result.Done())
+		d.effects.Maps.Commit(d.Broadcast, &b.Batch, i, b.Result.Done())
 	}
 	if len(b.renewals.list) > 0 && !discarded {
 		d.renew(b, i, before)

@@ -91,7 +91,7 @@ func (q *Queue) Adopt(place checkpoint.Segment) bool {
 		m.over, m.own = &Overflow{}, false
 	}
 	q.store.write(m.over, m.over.shed(), true, q.store.id) // earlier messages must precede the segment
-	s := &segment{store: q.store, length: int(place.File.Length - place.Taken), place: place, referenced: true, restored: true}
+	s := &segment{store: q.store, length: int(place.File.Length - place.Taken), place: place, referenced: true, restored: true, loadMarks: unknownMarks}
 	s.durable.Store(true)
 	m.over.segments = append(m.over.segments, s)
 	m.over.spilled += s.length

@@ -123,7 +123,8 @@ func (st *Store) write(o *Overflow, runs [][]byte, all bool, to int) {
 			continue
 		}
 		s := &segment{store: st, length: size, runs: runs[start : i+1 : i+1]}
-		s.earliest = Earliest(AppendRuns(nil, s.runs), 0)
+		parts := AppendRuns(nil, s.runs)
+		s.earliest, s.loadMarks = Earliest(parts, 0), LoadMarks(parts)
 		s.place.From, s.place.To = functions.KeyGroup(from), functions.KeyGroup(until)
 		var message functions.Message
 		if _, err := functions.ParseMessage(run, &message); err == nil {

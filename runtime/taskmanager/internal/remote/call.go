@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/statefun"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -109,7 +110,8 @@ func (d *Dispatcher) selectBatch(a *address) error {
 		keyed := m.Kind == functions.KindRequest && functions.Ext(m.Ext, functions.TagIdempotency) != nil
 		linked := functions.Ext(m.Ext, held.TagLink) != nil || functions.Ext(d.messages[0].Ext, held.TagLink) != nil
 		otherFiring := string(functions.Ext(m.Ext, functions.TagFiring)) != string(functions.Ext(d.messages[0].Ext, functions.TagFiring))
-		if room -= m.Size(); n > 0 && (keyed || linked || otherFiring || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
+		otherLoad := d.Scope.Loading && !loading.SameMark(m.Ext, d.messages[0].Ext)
+		if room -= m.Size(); n > 0 && (keyed || linked || otherFiring || otherLoad || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
 			d.messages = d.messages[:n]
 			break
 		}

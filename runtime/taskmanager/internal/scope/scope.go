@@ -39,6 +39,7 @@ type Scope struct {
 	Worked  bool   // this turn made progress, so another must follow
 	Dirty   bool   // see Changed
 	Exposed uint64 // see Expose
+	Loading bool   // an awaited ingress is not loaded, so messages pass on the marks of package loading
 	Late    uint64 // late messages in the open epoch
 
 	Totals     checkpoint.Totals // of the open epoch

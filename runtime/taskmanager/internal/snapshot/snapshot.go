@@ -40,6 +40,7 @@ type Snapshot struct {
 	Began      time.Time           // start of the seal
 	Sealing    time.Duration       // duration of the seal
 	Progress   *wire.Progress      // nil in a job without event time
+	Loads      checkpoint.Loads    // of the awaited ingresses
 	Totals     checkpoint.Totals   // since the previous seal
 	Warnings   checkpoint.Warnings // since the previous seal
 	PausedRuns int64               // change since the previous seal

@@ -81,6 +81,7 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 	}
 	for _, s := range e.Snapshots {
 		ack.Cost += s.Sealing
+		ack.Loads.Add(s.Loads)
 		ack.Unresolved = max(ack.Unresolved, s.Unresolved)
 		ack.Seal = max(ack.Seal, s.Sealing)
 	}

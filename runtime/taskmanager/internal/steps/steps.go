@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
@@ -223,6 +224,9 @@ func (c *Chain) apply(times Timestamps) error {
 			continue
 		}
 		m.Target, m.Key, m.Time, m.Ext = op.step, op.cause.Key, op.cause.Time, nil
+		if c.scope.Loading {
+			m.Ext = loading.Inherit(nil, c.inputs[input].Ext)
+		}
 		if err := c.effects.Apply(m, &c.effects.Staged()[op.id], m.Time); err != nil {
 			return err
 		}

@@ -1,0 +1,33 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+// describeLoading returns a line about an ingress that other inputs wait for.
+func describeLoading(l *jobmanager.LoadingView) string {
+	progress := count(l.Read) + " read"
+	switch {
+	case l.Stage == "waiting":
+		progress = "not started"
+	case l.Stage == "processing":
+		progress += ", messages still queued or being retried"
+	case l.Remaining > 0:
+		progress += ", about " + count(l.Remaining) + " left"
+	}
+	held := slices.Clone(l.Holds)
+	if l.HoldsHTTP {
+		held = append(held, "HTTP requests")
+	}
+	return printable(fmt.Sprintf("%s: %s; holds %s", l.Ingress, progress, strings.Join(held, ", ")))
+}
+
+func loadingRows(t *table, loading []jobmanager.LoadingView) {
+	for i := range loading {
+		t.row("loading", describeLoading(&loading[i]))
+	}
+}

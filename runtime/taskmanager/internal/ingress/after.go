@@ -1,0 +1,112 @@
+package ingress
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// recheckMillis is the time after a checkpoint with marked messages until the task asks for another.
+// They can disappear without a change, as in a restored segment that has none for this task.
+const recheckMillis = 1000
+
+// loadOrder is a source's part in the order that "after" sets; see package loading.
+type loadOrder struct {
+	waitsFor []string // the source is not polled until these ingresses are loaded
+	awaited  bool
+	stage    checkpoint.LoadStage // only a commit makes it LoadDone
+}
+
+func (o *loadOrder) held() bool { return len(o.waitsFor) > 0 }
+
+// readsInitial reports whether the source's next records count as initial data.
+func (o *loadOrder) readsInitial() bool { return o.awaited && o.stage == checkpoint.LoadReading }
+
+// StartLoads holds the sources that wait for others. Call it after all sources are added.
+func (rd *Reader) StartLoads(restored checkpoint.Loads) {
+	awaited := rd.scope.Plan.Job.Awaited()
+	for i := range rd.Sources {
+		in := &rd.Sources[i]
+		in.awaited = slices.Contains(awaited, in.spec.ID)
+	}
+	rd.CommitLoads(restored)
+}
+
+// CommitLoads adopts the loads of a committed checkpoint, and releases the sources that they allow.
+func (rd *Reader) CommitLoads(committed checkpoint.Loads) {
+	rd.scope.Loading, rd.recheckAt = false, 0
+	for i := range rd.Sources {
+		in := &rd.Sources[i]
+		wasHeld, stage := in.held(), committed.Of(in.spec.ID).Stage
+		in.waitsFor, in.stage = committed.Pending(rd.scope.Plan.Job.InputsAfter[in.spec.ID]), max(in.stage, stage)
+		in.watermarks.SetOrder(in.held(), in.readsInitial())
+		rd.scope.Loading = rd.scope.Loading || in.awaited && stage != checkpoint.LoadDone
+		if stage == checkpoint.LoadProcessing {
+			rd.recheckAt = rd.scope.Steady + recheckMillis
+		}
+		if wasHeld && !in.held() { // a checkpoint must free the watermark, even if no record follows
+			rd.scope.Changed()
+		}
+	}
+}
+
+// CheckLoads reports whether a source has just delivered the last of its initial data. A held source
+// never has, even if it is empty, so the inputs after it also wait for those before it.
+func (rd *Reader) CheckLoads() (delivered bool) {
+	if rd.recheckAt != 0 && rd.scope.Steady >= rd.recheckAt {
+		rd.recheckAt = 0
+		rd.scope.Changed()
+	}
+	for i := 0; rd.scope.Loading && i < len(rd.Sources); i++ {
+		if in := &rd.Sources[i]; in.readsInitial() && !in.held() && router.LoadOf(in.Ingress).Done {
+			in.stage, delivered = checkpoint.LoadProcessing, true
+			in.watermarks.SetOrder(false, false)
+			rd.scope.Changed()
+		}
+	}
+	return delivered
+}
+
+// Wait shortens an idle task's sleep so that it wakes when CheckLoads has work.
+func (rd *Reader) Wait(wait time.Duration) time.Duration {
+	if rd.recheckAt == 0 {
+		return wait
+	}
+	return min(wait, time.Duration(rd.recheckAt-rd.scope.Steady)*time.Millisecond)
+}
+
+// SealLoads returns the task's loads for a snapshot, without regard to pending messages.
+func (rd *Reader) SealLoads() (loads checkpoint.Loads) {
+	for i := range rd.Sources {
+		if in := &rd.Sources[i]; in.awaited {
+			loads = append(loads, checkpoint.Load{Ingress: in.spec.ID, Topics: loading.Topics(in.spec), Stage: in.stage, Remaining: in.remaining()})
+		}
+	}
+	return loads
+}
+
+// remaining estimates the unread initial records. If the ingress cannot, its lag stands in.
+func (in *Source) remaining() (records int64) {
+	if !in.readsInitial() || in.held() {
+		return 0
+	}
+	if records = router.LoadOf(in.Ingress).Remaining; records == 0 {
+		records, _ = in.gauge.Read(time.Now())
+	}
+	return records
+}
+
+// HoldWatermark stops event time while a source is held, so that waiting makes no record late.
+// progress may be nil.
+func (rd *Reader) HoldWatermark(progress *wire.Progress) {
+	for i := range rd.Sources {
+		if in := &rd.Sources[i]; in.held() && progress != nil {
+			progress.Hold(functions.NoWatermark, in.spec.ID, loading.Reason(in.waitsFor), false)
+		}
+	}
+}

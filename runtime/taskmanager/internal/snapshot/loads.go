@@ -1,0 +1,24 @@
+package snapshot
+
+import (
+	"slices"
+
+	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// FinishLoads ends the loads that the task has read, and for which the snapshot has no message. Call
+// it after all messages in flight are recorded.
+func (s *Snapshot) FinishLoads() {
+	processing := func(load checkpoint.Load) bool { return load.Stage == checkpoint.LoadProcessing }
+	if !slices.ContainsFunc(s.Loads, processing) {
+		return
+	}
+	marks := queue.LoadMarks(queue.AppendRuns(slices.Concat(s.Mailbox, s.Queued), s.Recorded))
+	for i, load := range s.Loads {
+		if processing(load) && !slices.Contains(marks, load.Ingress) && !slices.Contains(marks, loading.AnyIngress) {
+			s.Loads[i].Stage = checkpoint.LoadDone
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package taskmanager
+
+import (
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// commitLoads passes the loads of a committed checkpoint to the gateway and the tasks, until all
+// are done.
+func (w *worker) commitLoads(committed checkpoint.Loads) {
+	if len(committed) == 0 {
+		return
+	}
+	unfinished := func(load checkpoint.Load) bool { return load.Stage != checkpoint.LoadDone }
+	if before := w.gateway.loads.Swap(&committed); slices.Equal(*before, committed) && !slices.ContainsFunc(committed, unfinished) {
+		return
+	}
+	for _, t := range w.tasks {
+		t.commands.Put(command{loads: &committed})
+	}
+}
+
+// checkLoaded returns the refusal for a request that http.after holds back, or nil. Webhooks have
+// their own setting, and operators are never held back.
+func (g *gateway) checkLoaded(job *functions.Job, call *router.Call) *router.Answer {
+	if len(job.HTTP.After) == 0 || call.Redrive || call.Policy == router.Trusted {
+		return nil
+	}
+	loads := g.loads.Load()
+	if loads == nil {
+		return new(notDelivered())
+	}
+	return loading.Refusal(*loads, job.HTTP.After)
+}
+
+// hasUnmarkedLoad reports whether the job awaits an ingress that an earlier version read without
+// marking its messages. Any message in the checkpoint may then belong to the initial data.
+func hasUnmarkedLoad(job *functions.Job, m *checkpoint.Manifest) bool {
+	return slices.ContainsFunc(job.Awaited(), func(id string) bool {
+		return m.Loads.Of(id).Ingress == "" && (m.Totals == nil || m.Totals.Incomplete || m.Totals.Ingresses[id].Read > 0)
+	})
+}
