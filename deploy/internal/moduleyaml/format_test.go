@@ -111,3 +111,20 @@ func TestFormatUsesUnitsAndOmitsDefaults(t *testing.T) {
 		t.Errorf("a job that does not parse: exact %v, error %v:\n%s", exact, err, got)
 	}
 }
+
+func TestAfterRoundTrips(t *testing.T) {
+	job, err := parse(module + `---
+kind: weir.v1/file
+spec: {id: rates, path: rates.csv, targets: [a/b]}
+---
+kind: weir.v1/schedule
+spec: {id: nightly, schedule: "0 0 * * *", target: a/b, after: [rates]}
+---
+kind: weir.v1/job
+spec: {http: {after: [rates]}}
+`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkRoundTrip(t, "after", job)
+}
