@@ -166,6 +166,9 @@ func TestEveryMetricIsDeclaredWithItsAttributes(t *testing.T) {
 			if m.Name == "weir.checkpoint.numStorageRequests" || strings.Contains(m.Name, "requestBudget") { // see TestS3RequestsAreCountedAndLimited
 				continue
 			}
+			if m.Name == "weir.job.sourceRetained" { // see TestExampleEnrichesEveryOrder
+				continue
+			}
 			if m.Name == "weir.workflow.runs" { // see TestWorkflowRunsAreCounted
 				continue
 			}

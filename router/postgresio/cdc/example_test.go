@@ -3,8 +3,11 @@
 package cdc_test
 
 import (
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -46,6 +49,12 @@ func TestExampleEnrichesEveryOrder(t *testing.T) {
 
 	command("stop")
 	await(t, "the retained WAL", func() bool { return strings.Contains(command("jobs"), "for ingress orders, by replication slot weir_") })
+	response, err := http.Get(weir.URL + "/metrics")
+	must(t, err)
+	defer response.Body.Close()
+	if text, err := io.ReadAll(response.Body); !regexp.MustCompile(`sourceRetained.*ingress="orders".* [1-9]`).Match(text) {
+		t.Errorf("no metric has the retained WAL: %v", err)
+	}
 	command("delete")
 	s.awaitTrue("SELECT count(*) = 0" + mySlots)
 }

@@ -110,7 +110,7 @@ func (s *schema) job(settings, fields string) *functions.Job {
 	}
 	text := "kind: weir.v1/job\nspec: {" + settings + "}\n---\nkind: weir.v1/module\nspec: {file: shop.wasm}\n"
 	if fields != "" {
-		text += fmt.Sprintf("---\nkind: weir.v1/postgres-ingress\nspec: {id: in, url: 'postgres://MINE@%s/postgres?sslmode=disable', "+
+		text += fmt.Sprintf("---\nkind: weir.v1/postgres-ingress\nspec: {id: in, url: 'postgres://MINE@%s/postgres', "+
 			"password: '${env:WEIR_SECRET_PG}', targets: [shop/row], %s}", s.server.Address, fields)
 	}
 	job, err := functions.ParseJob([]byte(s.expand(text)), "module.yaml", nil)

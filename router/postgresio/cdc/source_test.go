@@ -3,7 +3,10 @@
 package cdc_test
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -119,6 +122,19 @@ func TestTableThatLosesItsKeyIsUnpublished(t *testing.T) {
 	r.query("UPDATE t SET v = 1")
 }
 
+// requireTLS takes effect at the server's next start.
+func requireTLS(t *testing.T, s *postgresserver.Server) {
+	web := httptest.NewTLSServer(nil) // for its certificate
+	web.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(web.TLS.Certificates[0].PrivateKey)
+	must(t, err)
+	_, err = s.Query(t.Context(), "ALTER SYSTEM SET ssl = on")
+	must(t, errors.Join(err,
+		s.WriteFile("server.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))),
+		s.WriteFile("server.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw}))),
+		s.WriteFile("pg_hba.conf", "host all postgres samenet trust\nhostssl all all samenet scram-sha-256\n")))
+}
+
 func TestServerSetupCrashShutdownAndInvalidation(t *testing.T) {
 	t.Parallel()
 	own, err := postgresserver.Start(t.Context(), "fsync=off", "max_slot_wal_keep_size=1MB")
@@ -130,6 +146,7 @@ func TestServerSetupCrashShutdownAndInvalidation(t *testing.T) {
 	wantError(t, s.check("table: t"), fix)
 	_, err = own.Query(t.Context(), fix)
 	must(t, err)
+	requireTLS(t, own)
 	crash()
 
 	r := s.read("table: t")

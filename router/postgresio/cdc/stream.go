@@ -181,7 +181,7 @@ func (s *stream) send(ctx context.Context) error {
 }
 
 // report confirms the last checkpoint, and then reports what was received with no flush position.
-// A server that is shutting down accepts that, and would otherwise wait for another checkpoint.
+// A server that is shutting down accepts that, and would otherwise wait until the session fails.
 // pglogrepl cannot send it: it would confirm everything that was received.
 func (s *stream) report() error {
 	s.reported = time.Now()

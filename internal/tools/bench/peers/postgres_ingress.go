@@ -57,7 +57,7 @@ type startReader func(ctx context.Context, dir string) (changeReader, error)
 
 func (c *contest) runPostgresIngress(ctx context.Context) (err error) {
 	if c.records < changesPerTransaction || c.records > 1_000_000 || c.records%changesPerTransaction != 0 {
-		return errors.New("-postgres-ingress needs -records to be a multiple of 10 up to 1000000, such as 400000")
+		return errors.New("-postgres-ingress needs -records to be a multiple of 10 up to 1000000, such as 300000")
 	}
 	b := ingressBench{contest: c, weir: &weirSystem{binary: c.weir, dir: c.dir}, debezium: c.java("debezium", "debezium-embedded", "Changes")}
 	version, err := b.debezium.prepare(ctx)
@@ -78,7 +78,7 @@ func (c *contest) runPostgresIngress(ctx context.Context) (err error) {
 	}
 	fmt.Printf("changes per CPU-second: Weir %.0f, Debezium %s %.0f: %.2fx (target: at least 3)\n", ours, version, theirs, ours/theirs)
 	for _, kind := range []string{"table", "transaction"} {
-		rows := c.records / 2
+		rows := c.records / 4
 		small, smallErr := b.memory(ctx, kind, rows)
 		large, largeErr := b.memory(ctx, kind, 10*rows)
 		if err := errors.Join(smallErr, largeErr); err != nil {
