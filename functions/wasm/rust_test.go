@@ -50,6 +50,30 @@ func TestRustWorkflows(t *testing.T) {
 	first.Play([]string{"signal item end", "completed i"})
 }
 
+func TestRustWorkflowPrograms(t *testing.T) {
+	module := rustExample(t, "programs")
+	workflowtrace.RunPrograms(t, module)
+
+	fanOut := func(calls int) (fuel int64) {
+		program, script := fmt.Sprint("map ", calls), [][]string{{"start "}}
+		for i := range calls {
+			program += fmt.Sprintf(" {call k%d}", i)
+			script[0] = append(script[0], fmt.Sprint("call k", i))
+			script = append(script, []string{fmt.Sprintf("reply k%d 200", i)})
+		}
+		script[0][0] += workflowtrace.Compile(program)
+		script[calls] = append(script[calls], "completed *")
+		d := workflowtrace.NewDriver(t, module)
+		d.NewRun(t, "trace/program", "run").Play(script...)
+		t.Logf("%d calls: %d units of fuel, and %d in the largest batch", calls, d.Fuel, d.MaxFuel)
+		return d.Fuel
+	}
+	// Both sizes overflow the first output buffer, so that their first turn runs twice.
+	if small, large := fanOut(2500), fanOut(5000); large > small*22/10 {
+		t.Error("the cost of a fan-out is not linear")
+	}
+}
+
 // rustOrderBatches returns the input of BenchmarkOrders.
 func rustOrderBatches(records int) []abi.Batch {
 	r := rand.New(rand.NewPCG(1, 1))

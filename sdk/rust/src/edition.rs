@@ -38,6 +38,11 @@ impl Edition {
         self.0 >= 2
     }
 
+    /// Reports whether a cancelled workflow run refuses new steps outside a shield.
+    pub fn scopes_cancellation(self) -> bool {
+        self.0 >= 2
+    }
+
     /// Reports whether chained windows count the repeated firings of a window once.
     #[cfg(not(target_arch = "wasm32"))]
     pub fn counts_firings_once(self) -> bool {

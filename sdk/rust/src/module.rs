@@ -188,6 +188,7 @@ impl Function {
         [
             self.upstream.as_ref().map(|_| "event-time"),
             self.workflow.as_ref().map(|_| "workflows"),
+            self.workflow.as_ref().map(|_| "ordered-workflows"),
             self.step.then_some("steps"),
             self.windows.map(|_| "windows"),
             self.windows.and_then(|windows| windows.calendar).map(|_| "calendar-windows"),

@@ -100,8 +100,8 @@ pub struct Outcome {
     /// window without [`on_late`](Function::on_late).
     pub late_records: Vec<Output>,
     reply: Option<Output>,
-    /// The workflow run whose result is the reply.
-    requested: Option<Address>,
+    /// The workflow run whose result is the reply, or the run and the arrival of an update.
+    requested: Option<(Address, Option<i64>)>,
 }
 
 impl Outcome {

@@ -2,18 +2,17 @@
 //!
 //! ```
 //! use std::time::Duration;
-//! use weir::workflow::{Either, race};
 //! use weir::{Error, Result, Workflow};
 //!
 //! async fn review(wf: Workflow, title: String) -> Result<String> {
-//!     match race(wf.signal::<String>("approved"), wf.sleep(Duration::from_secs(3600))).await? {
-//!         Either::Left(name) => Ok(format!("{name} approved {title}")),
-//!         Either::Right(()) => Err(Error::terminal(408, "no approval")),
+//!     match wf.signal_within::<String>("approved", Duration::from_secs(3600)).await? {
+//!         Some(name) => Ok(format!("{name} approved {title}")),
+//!         None => Err(Error::terminal(408, "no approval")),
 //!     }
 //! }
 //!
 //! let mut h = weir::testing::Harness::new(|module| {
-//!     module.workflow("docs/review", review);
+//!     module.edition(2).workflow("docs/review", review);
 //! });
 //! h.invoke("docs/review", "r1", "the draft")?;
 //! h.signal("docs/review", "r1", "approved", "ann")?;
@@ -22,18 +21,32 @@
 //! ```
 
 mod activation;
-mod future;
-mod order;
-mod partial;
+mod edition1;
+mod ending;
+mod group;
+mod handlers;
+mod race;
 pub(crate) mod record;
 pub(crate) mod run;
+mod scope;
+mod shared;
+mod step;
+mod table;
+mod tasks;
+mod var;
+mod wake;
 
-pub use future::{Either, Step, all, join, race, race_all};
+pub use ending::Compensation;
+pub use group::{all, join, try_join};
+pub use handlers::Sender;
+pub use race::{Either, race, race_all};
+pub use step::Step;
+pub use var::Var;
 
 use crate::context::system_time;
 use crate::effects::{Op, Sink, delay_millis};
 use crate::http::Headers;
-use crate::{CallResult, Decode, Encode, Error, Level, Record, Result, Source, wire};
+use crate::{CallResult, Decode, Encode, Error, Level, Record, Result, Source};
 use std::time::{Duration, SystemTime};
 use std::{fmt::Display, panic::Location, rc::Rc};
 
@@ -45,7 +58,7 @@ pub(crate) use activation::Versions;
 /// After a restart, the code runs again with those results, and must make the same steps. It must
 /// not depend on statics, on the order of a `HashMap`, or on a `select!` that picks at random.
 #[derive(Clone)]
-pub struct Workflow(Rc<run::Shared>);
+pub struct Workflow(Rc<shared::Shared>);
 
 impl Workflow {
     /// Returns the run's ID.
@@ -60,50 +73,43 @@ impl Workflow {
 
     /// Returns the time of the latest event.
     pub fn now(&self) -> SystemTime {
-        system_time(self.0.state.borrow().now)
+        system_time(self.0.state().now)
     }
 
-    /// Reports whether the run has been cancelled. Calls are not interrupted, so check it between
-    /// them. After it has returned true outside a shield, the calling branch's later steps are not
-    /// cancelled.
+    /// Reports whether the run has been cancelled or has failed. New steps then fail, except in a
+    /// shield.
+    ///
+    /// In edition 1, new steps still work, so check it between calls. After it has returned true
+    /// outside a shield, the calling branch's later steps are not cancelled.
     pub fn is_cancelled(&self) -> bool {
-        self.0.notice();
-        self.0.state.borrow().cancelled
+        edition1::notice(&mut self.0.state());
+        self.0.state().stopped
     }
 
-    /// Postpones the run's cancellation while it awaits `body`. Use it for a compensation.
+    /// Runs `body`, whose steps a cancellation does not affect. In edition 1, it postpones the
+    /// cancellation of the whole run.
     pub async fn shield<T>(&self, body: impl Future<Output = T>) -> T {
-        let mut shield = run::Shield::new(&self.0);
-        let mut body = std::pin::pin!(body);
-        let output = std::future::poll_fn(|cx| {
-            let outer = self.0.in_shield.replace(true);
-            let output = body.as_mut().poll(cx);
-            self.0.in_shield.set(outer);
-            output
-        })
-        .await;
-        shield.finished = true;
-        output
+        scope::shield(&self.0, body).await
     }
 
     /// Returns a header of the request or record that started the run.
     pub fn header(&self, name: &str) -> Option<&[u8]> {
-        wire::header(&self.0.extensions, name)
+        self.0.starter.header(name)
     }
 
     /// Returns a query parameter of the request that started the run.
     pub fn query(&self, name: &str) -> Option<String> {
-        crate::http::query_value(wire::pseudo_header(&self.0.extensions, ":query")?, name)
+        self.0.starter.query(name)
     }
 
     /// Returns the position of the record that started the run, if one did.
     pub fn source(&self) -> Option<Source<'_>> {
-        crate::context::source(&self.0.extensions)
+        crate::context::source(&self.0.starter.0)
     }
 
     /// Like [`Context::claims`](crate::Context::claims), for the request that started the run.
     pub fn claims<'a, T: serde::Deserialize<'a>>(&'a self) -> Result<T> {
-        crate::Payload { extensions: &self.0.extensions, ..Default::default() }.claims()
+        self.0.starter.claims()
     }
 
     /// Returns an unpredictable number that is the same on replay.
@@ -145,7 +151,12 @@ impl Workflow {
         value: impl Encode,
     ) -> Step<T> {
         let op = Op { kind: record::CALL, target: function, key: key.as_ref(), ..Op::default() };
-        Step::begin(self, Ok(op), value)
+        self.step(Ok(op), value)
+    }
+
+    /// Like [`call`](Self::call), for a new run of a workflow, with a generated key.
+    pub fn child<T: Decode>(&self, workflow: &str, value: impl Encode) -> Step<T> {
+        self.call(workflow, "", value)
     }
 
     /// Starts a call to a service in module.yaml. The percent-encoded path and query are appended
@@ -159,7 +170,7 @@ impl Workflow {
     /// Waits for at most 10 years. It fails on cancellation.
     pub fn sleep(&self, duration: Duration) -> Step<()> {
         let op = millis(duration).map(|delay| Op { kind: record::SLEEP, delay, ..Op::default() });
-        Step::begin(self, op, ())
+        self.step(op, ())
     }
 
     /// Like [`sleep`](Self::sleep), until a time, which may have passed.
@@ -168,11 +179,36 @@ impl Workflow {
     }
 
     /// Returns the next signal with this name, which may have arrived earlier. It fails on
-    /// cancellation. A step that is dropped, as the loser of a [`race`] is, takes no signal.
+    /// cancellation. A step that is dropped, as the loser of a [`race()`] is, takes no signal.
     pub fn signal<T: Decode>(&self, name: &str) -> Step<T> {
         let op =
             check_signal(name).map(|target| Op { kind: record::WAIT, target, ..Op::default() });
-        Step::begin(self, op, ())
+        self.step(op, ())
+    }
+
+    /// Like [`signal`](Self::signal), but returns `None` after a timeout. With a timeout of zero, it
+    /// only takes a signal that has already arrived.
+    pub fn signal_within<T: Decode>(
+        &self,
+        name: &str,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Option<T>>> + use<T> {
+        before(self.signal(name), self.sleep(timeout))
+    }
+
+    /// Like [`signal_within`](Self::signal_within), with a deadline. If that has passed, it only
+    /// takes a signal that arrived in time.
+    pub fn signal_until<T: Decode>(
+        &self,
+        name: &str,
+        deadline: SystemTime,
+    ) -> impl Future<Output = Result<Option<T>>> + use<T> {
+        let signal = self.signal(name);
+        if deadline >= self.now() || !self.0.state().allows_markers() {
+            return before(signal, self.sleep_until(deadline));
+        }
+        let past = deadline.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        before(signal, Step::begin(&self.0, Ok(race::marker(past.as_micros() as i64))))
     }
 
     /// Sends a message to a function, or starts a workflow without waiting for it.
@@ -211,13 +247,29 @@ impl Workflow {
     /// Restarts the run with a new input, an empty journal and the highest version:
     /// `return wf.continue_as_new(input).await`. It only returns if the input cannot be encoded.
     pub async fn continue_as_new<T>(&self, input: impl Encode) -> Result<T> {
-        self.0.end(Op { kind: record::CONTINUE, ..Op::default() }, &input)?;
+        let op = Op { kind: record::CONTINUE, ..Op::default() };
+        let command = record::Record::command(op, &input)?;
+        ending::body_ended(&self.0, Ok(command))?;
         std::future::pending().await
     }
 
+    /// Makes a step that has no result.
     pub(crate) fn issue(&self, op: Op, value: &dyn Encode) -> Result<()> {
-        self.0.issue(op, value).map(drop)
+        let command = record::Record::command(op, value)?;
+        step::issue(&mut self.0.state(), command);
+        Ok(())
     }
+
+    fn step<T>(&self, op: Result<Op>, value: impl Encode) -> Step<T> {
+        Step::begin(&self.0, op.and_then(|op| record::Record::command(op, &value)))
+    }
+}
+
+async fn before<T: Decode>(signal: Step<T>, timeout: Step<()>) -> Result<Option<T>> {
+    Ok(match race(signal, timeout).await? {
+        Either::Left(value) => Some(value),
+        Either::Right(()) => None,
+    })
 }
 
 fn millis(duration: Duration) -> Result<i64> {
@@ -251,10 +303,8 @@ impl Request<'_> {
     /// is a result. The step fails if Weir gives up; the service may still have acted.
     pub fn send(self, body: impl Encode) -> Step<CallResult> {
         match self.headers.finish(&body) {
-            Ok(ref extensions) => {
-                Step::begin(self.workflow, Ok(Op { extensions, ..self.op }), body)
-            }
-            Err(error) => Step::begin(self.workflow, Err(error), body),
+            Ok(ref extensions) => self.workflow.step(Ok(Op { extensions, ..self.op }), body),
+            Err(error) => self.workflow.step(Err(error), body),
         }
     }
 }

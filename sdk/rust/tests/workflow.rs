@@ -1,3 +1,5 @@
+#[path = "../examples/programs/src/lib.rs"]
+mod programs;
 #[path = "../examples/traces/src/lib.rs"]
 mod traces;
 
@@ -5,16 +7,22 @@ use std::{cell::Cell, time::Duration};
 use weir::testing::{Harness, Outcome, RunStatus, ServiceCall};
 use weir::{Error, Json, Result};
 
+const PROGRAM: &str = "trace/program";
+
 #[derive(serde::Deserialize)]
 struct Trace {
     name: String,
+    #[serde(default)]
     workflow: String,
+    #[serde(default)]
+    program: String,
     script: Vec<Vec<String>>,
 }
 
 struct Player<'a> {
     h: Harness,
     workflow: &'a str,
+    program: Vec<programs::Op>,
     requests: Vec<ServiceCall>,
 }
 
@@ -22,6 +30,11 @@ impl<'a> Player<'a> {
     fn new(workflow: &'a str) -> Self {
         let h = Harness::new(|module| {
             traces::register(module);
+            if workflow == PROGRAM {
+                programs::register(module);
+            }
+            // Without a waiting request, every response is an answer.
+            module.function("trace/start", |ctx, input: String| ctx.send(PROGRAM, "run", input));
             // It reports each message as an effect, and holds its reply for the script.
             module.function("trace/fn", |ctx, value: String| {
                 ctx.egress("out").put(ctx.key(), value)?;
@@ -31,14 +44,18 @@ impl<'a> Player<'a> {
                 ctx.complete("reply", status).send(body)
             });
         });
-        Self { h, workflow, requests: Vec::new() }
+        Self { h, workflow, program: Vec::new(), requests: Vec::new() }
     }
 
     fn act(&mut self, action: &str) -> Result<Outcome> {
-        let Self { h, workflow, requests } = self;
+        let Self { h, workflow, program, requests } = self;
         let mut words = action.splitn(4, ' ');
         let [verb, first, second, rest] = [(); 4].map(|()| words.next().unwrap_or_default());
         match (verb, requests.iter().position(|call| call.path == first)) {
+            ("start", _) if *workflow == PROGRAM => h.invoke("trace/start", "run", Json(program)),
+            ("update" | "query", _) => {
+                h.invoke(&format!("{workflow}#{verb}.{first}"), "run", second)
+            }
             ("start", _) => h.invoke(workflow, "run", first),
             ("signal", _) => h.signal(workflow, "run", first, second),
             ("advance", _) => h.advance(Duration::from_millis(first.parse()?)),
@@ -69,9 +86,23 @@ impl<'a> Player<'a> {
         let before = self.status()?;
         let outcome = match self.act(action) {
             Err(_) if self.status()? == "paused" => Outcome::default(),
+            Err(error) if action.starts_with("query") => {
+                return Ok(vec![format!("answer {}", error.status())]);
+            }
             outcome => outcome?,
         };
-        let mut effects = vec!["log".to_owned(); outcome.logs.len()];
+        let name = |line: &String| {
+            [("trace-log", "log"), ("step-refused", "refused")]
+                .into_iter()
+                .find_map(|(text, effect)| line.contains(text).then(|| effect.to_owned()))
+        };
+        let mut effects = Vec::from_iter(outcome.logs.iter().filter_map(name));
+        effects.dedup_by(|a, b| a == b && a == "refused");
+        let responses = outcome.response().into_iter().chain(&outcome.completed);
+        for answer in responses.filter(|_| self.workflow == PROGRAM) {
+            let value = if answer.status() == 200 { answer.decode()? } else { String::new() };
+            effects.push(format!("answer {} {value}", answer.status()));
+        }
         for record in outcome.records {
             let verb = if record.key.is_empty() { "emit" } else { "call " };
             effects.push(format!(
@@ -100,12 +131,47 @@ fn shared_traces() -> Result<()> {
         serde_json::from_str(include_str!("../../testdata/workflow-traces/traces.json"))?;
     // The harness runs real children, and has no deployments.
     traces.retain(|t| t.workflow != "trace/parent" && t.name != "a run keeps its version");
+    play(traces)
+}
+
+#[test]
+fn shared_programs() -> Result<()> {
+    let mut traces: Vec<Trace> =
+        serde_json::from_str(include_str!("../../testdata/workflow-traces/programs.json"))?;
+    traces.retain(|trace| !trace.program.contains("child"));
+    for trace in &mut traces {
+        trace.workflow = PROGRAM.into();
+        trace.script.iter_mut().for_each(|line| line.retain(|effect| !effect.starts_with("abort")));
+    }
+    play(traces)
+}
+
+/// Reads the notation of programs.json, up to a closing brace.
+fn parse(words: &mut std::str::SplitWhitespace) -> Vec<programs::Op> {
+    let mut program = vec![programs::Op::default()];
+    while let Some(word) = words.next().filter(|&word| word != "}") {
+        let op = program.last_mut().unwrap();
+        match (word, word.trim_end_matches("ms").parse()) {
+            (";", _) => program.push(programs::Op::default()),
+            ("{", _) => op.programs.push(parse(words)),
+            _ if op.op.is_empty() => op.op = word.into(),
+            (_, Err(_)) => op.name = word.into(),
+            (_, Ok(ms)) if word.ends_with("ms") => op.ms = ms,
+            (_, Ok(n)) => op.n = n as usize,
+        }
+    }
+    program
+}
+
+fn play(traces: Vec<Trace>) -> Result<()> {
     let matches = |(got, want): (&String, &String)| match want.strip_suffix('*') {
         Some(prefix) => got.starts_with(prefix),
         None => got.trim() == want.replace("send ", "call "),
     };
-    for Trace { name, workflow, script } in traces {
+    for Trace { name, workflow, program, script } in traces {
         let mut player = Player::new(&workflow);
+        let program = program.replace('{', " { ").replace('}', " } ").replace(';', " ; ");
+        player.program = parse(&mut program.split_whitespace());
         for line in script {
             let (got, want) = (player.effects(&line[0])?, &line[1..]);
             assert!(

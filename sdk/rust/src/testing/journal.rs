@@ -23,22 +23,26 @@ pub struct Journal {
 impl Journal {
     /// Returns the commands that follow the next event, and checks them with a replay.
     pub fn execute(&mut self, ctx: &Context, event: &Record) -> Result<Vec<Record>> {
-        let program = ctx.function.workflow.as_ref().and_then(|w| w.programs.values().last());
-        let program = program.ok_or("the function is not a workflow")?;
+        let program = program(ctx)?;
         let (length, mut settings) = (self.turns.len(), Vec::new());
         self.settings.retain(|&(turn, _)| turn < length);
         let mut run = self.live.take().map_or_else(|| self.replay(ctx, program, None), Ok)?;
         let commands = deliver(&mut run, ctx, program, event.clone(), &mut settings)?;
         self.settings.extend(settings.into_iter().map(|setting| (length, setting)));
         let turn = (event.clone(), commands);
-        if length < ALWAYS_REPLAYED
-            || length.is_power_of_two()
-            || turn.1.iter().any(|c| c.kind >= record::RETURN)
-        {
+        if length < ALWAYS_REPLAYED || length.is_power_of_two() || turn.1.iter().any(is_ending) {
             self.replay(ctx, program, Some(&turn))?;
         }
         self.live = Some(run);
         Ok(turn.1)
+    }
+
+    /// Answers a query with a new copy of the run.
+    pub fn query(&self, ctx: &Context, query: Record) -> Result<Record> {
+        let program = program(ctx)?;
+        let mut reader = self.replay(ctx, program, None)?;
+        let answer = deliver(&mut reader, ctx, program, query, &mut Vec::new())?.pop();
+        Ok(answer.ok_or("the query has no answer")?)
     }
 
     fn replay(&self, ctx: &Context, program: &Program, last: Option<&Turn>) -> Result<Run> {
@@ -64,6 +68,15 @@ impl Journal {
     }
 }
 
+fn program<'a>(ctx: &Context<'a>) -> Result<&'a Program> {
+    let latest = ctx.function.workflow.as_ref().and_then(|w| w.programs.values().last());
+    Ok(latest.ok_or("the function is not a workflow")?)
+}
+
+pub fn is_ending(command: &Record) -> bool {
+    (record::RETURN..=record::CONTINUE).contains(&command.kind)
+}
+
 fn deliver(
     run: &mut Run,
     ctx: &Context,
@@ -87,12 +100,20 @@ fn deliver(
 pub fn kind_name(command: &Record) -> &'static str {
     ["call", "request", "sleep", "signal", "send", "emit", "abandon", "return", "fail", "continue"]
         .get(usize::from(command.kind - record::CALL))
-        .unwrap_or(&"shield or check for cancellation")
+        .unwrap_or(match command.kind {
+            record::STOP => &"fail",
+            record::ANSWER => &"answer",
+            _ => &"shield or check for cancellation",
+        })
 }
 
 fn describe(command: Option<&Record>) -> String {
     let Some(c) = command else { return "wait for an earlier step".into() };
-    let delay = if c.time > 0 { format!("{} ms", c.time) } else { String::new() };
+    let delay = if c.time > 0 && c.kind != record::ANSWER {
+        format!("{} ms", c.time)
+    } else {
+        String::new()
+    };
     let parts = [
         kind_name(c).as_bytes(),
         c.name.as_bytes(),

@@ -1,9 +1,13 @@
 //! A model of the server's state machine for one run, sdk/workflow. The shared traces test both.
 
-use super::Address;
+mod cancel;
+mod edition1;
+mod inbox;
+
+use super::{Address, journal::is_ending};
 use crate::workflow::record::{self, Record};
-use crate::{Result, wire};
-use std::collections::BTreeMap;
+use crate::{Error, Result, wire};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The server's default for workflows.maxSteps.
 const MAX_STEPS: usize = 10_000;
@@ -24,14 +28,18 @@ pub enum Action {
     CancelChild(usize, Record),
     /// Returns the run's result to a step, or to a request.
     Notify(Option<Caller>, Record),
+    /// Like `Notify`, for the update that arrived at this time.
+    Answer(i64, Option<Caller>, Record),
+    /// Reports a step that a stopped run made outside a shield.
+    Refuse(Record),
 }
 
-/// The number of turns that may start steps while a cancellation waits for calls.
-const MAX_POSTPONEMENTS: usize = 8;
-
+#[derive(Default)]
 pub struct OpenStep {
     pub command: Record,
     turn: usize,
+    /// When a sleep of more than 0 ms ends.
+    due: Option<i64>,
     resolved: bool,
     child: bool,
     /// The child has been cancelled.
@@ -43,6 +51,18 @@ pub struct OpenStep {
 }
 
 impl OpenStep {
+    fn has(&self, flag: u8) -> bool {
+        self.command.flags & flag != 0
+    }
+
+    fn is_call(&self) -> bool {
+        self.command.kind < record::SLEEP && !self.child
+    }
+
+    pub fn is_handler(&self) -> bool {
+        self.command.kind == record::WAIT && self.has(record::ENDLESS)
+    }
+
     /// Whether it has a result that a cancellation cannot replace.
     fn decided(&self) -> bool {
         self.aborted || self.resolved && self.command.kind < record::SLEEP
@@ -51,6 +71,9 @@ impl OpenStep {
 
 #[derive(Default)]
 pub struct Machine {
+    pub now: i64,
+    /// The run has the rules of edition 2.
+    pub scoped: bool,
     /// 0 until the run starts.
     pub generation: usize,
     /// The event time of the message that started the run.
@@ -63,34 +86,53 @@ pub struct Machine {
     pub journal: super::journal::Journal,
     pub open: BTreeMap<usize, OpenStep>,
     pub actions: Vec<Action>,
-    /// Only signals have a name.
-    inbox: Vec<Record>,
+    /// Only signals and updates have a name.
+    inbox: VecDeque<Record>,
+    /// The latest arrival.
+    clock: i64,
+    /// The senders that wait for an answer, by arrival.
+    updates: BTreeMap<i64, Option<Caller>>,
+    /// The body has returned, and has dropped its handlers.
+    closing: bool,
     callers: Vec<Option<Caller>>,
     parent: Option<Caller>,
     cancelled: bool,
-    /// Set from the cancellation until it is delivered.
-    cancelling: bool,
     interrupting: bool,
-    shielded: bool,
-    sparing: bool,
-    postponed: usize,
+    edition1: edition1::Cancellation,
 }
 
 pub fn failure(status: u16, text: impl ToString) -> Record {
     Record { flags: record::FAILED, status, aux: text.to_string(), ..Record::new(record::RESULT) }
 }
 
-fn cancellation(text: impl ToString) -> Record {
-    Record { flags: record::FAILED | record::CANCELLED, ..failure(499, text) }
+/// Returns the result that the sender of an update or a query gets.
+pub fn result_of(answer: Record) -> Record {
+    match (answer.flags & record::FAILED, answer.status) {
+        (0, _) => Record { kind: record::RESULT, status: 200, ..answer },
+        (_, 499) => failure(409, answer.aux),
+        (_, status) => failure(status, answer.aux),
+    }
+}
+
+fn is_refused(command: &Record) -> bool {
+    command.kind <= record::EMIT && command.flags & record::CANCELLED != 0
 }
 
 impl Machine {
+    /// Starts the first run of the key, or replaces a finished one.
     pub fn start(&mut self, input: Record, parent: Option<Caller>, event_time: i64) {
-        if self.generation == 0 {
-            (self.event_time, self.start_value) = (event_time, input.value.clone());
-            (self.generation, self.parent) = (1, parent);
-            self.inbox.push(Record { kind: record::START, ..input });
+        if self.result.is_some() {
+            let Self { now, scoped, generation, clock, .. } = *self;
+            *self = Self { now, scoped, generation, clock, ..Self::default() };
         }
+        (self.event_time, self.start_value, self.parent) =
+            (event_time, input.value.clone(), parent);
+        self.begin(input);
+    }
+
+    fn begin(&mut self, input: Record) {
+        self.generation += 1;
+        self.enqueue(Record { kind: record::START, flags: record::ORDERED, ..input });
     }
 
     pub fn attach(&mut self, caller: Option<Caller>) {
@@ -100,89 +142,46 @@ impl Machine {
         }
     }
 
-    pub fn signal(&mut self, name: &str, content: Record) {
-        self.inbox.push(Record { name: name.into(), ..content });
-    }
-
-    /// Ignores a result for an earlier generation or a closed step.
-    pub fn resolve(&mut self, generation: usize, step: usize, result: Record) {
-        if let Some(open) =
-            self.open.get_mut(&step).filter(|open| !open.resolved && generation == self.generation)
-        {
-            open.resolved = true;
-            open.aborted = open.forwarded && result.flags != 0;
-            self.inbox.push(Record { step, ..result });
-        }
-    }
-
-    pub fn cancel(&mut self, interrupt: bool) {
-        self.cause = None;
-        if !self.cancelled || interrupt && !self.interrupting {
-            (self.cancelled, self.interrupting) = (true, interrupt);
-            self.inbox.push(Record::new(record::CANCEL));
-        }
-    }
-
-    /// The caller that started the run cancels it. Any other only stops waiting.
-    pub fn cancel_from(&mut self, caller: Option<Caller>) {
-        match self.callers.iter().position(|other| *other == caller) {
-            Some(_) if caller == self.parent => self.cancel(false),
-            Some(i) => self.actions.push(Action::Notify(
-                self.callers.remove(i),
-                cancellation(crate::Error::cancelled()),
-            )),
-            None => {}
-        }
-    }
-
-    pub fn kill(&mut self, reason: &str) {
-        self.interrupting = true;
-        self.cancel_steps(true);
-        self.finish(cancellation(format_args!("the run was killed: {reason}")));
-    }
-
-    /// Returns the oldest event that the run can handle, and its position in the inbox.
-    pub fn next_event(&self) -> Option<(usize, Record)> {
-        let running = self.result.is_none() && self.cause.is_none();
-        self.inbox.iter().enumerate().filter(|(_, e)| running && !self.withholds(e.step)).find_map(
-            |(position, event)| {
-                let step =
-                    if event.name.is_empty() { event.step } else { self.wait_for(&event.name)? };
-                Some((position, Record { step, name: String::new(), ..event.clone() }))
-            },
-        )
-    }
-
-    /// Waits of later turns go first.
-    fn wait_for(&self, signal: &str) -> Option<usize> {
-        let waits = self
-            .open
-            .values()
-            .filter(|s| s.command.kind == record::WAIT && s.command.name == signal && !s.resolved)
-            .filter(|s| !self.cancels(s));
-        waits.rev().max_by_key(|step| step.turn).map(|step| step.command.step)
+    fn steps(&self, matches: impl Fn(&OpenStep) -> bool) -> std::vec::IntoIter<usize> {
+        Vec::from_iter(self.open.values().filter(|s| matches(s)).map(|s| s.command.step))
+            .into_iter()
     }
 
     pub fn check(&self, event: &Record, commands: &[Record]) -> Result<()> {
-        let count = |kinds: std::ops::RangeInclusive<u8>| {
-            commands.iter().filter(|c| kinds.contains(&c.kind)).count()
-        };
-        let closed = usize::from(self.open.contains_key(&event.step))
-            + commands.iter().filter(|c| c.kind == record::DROP && c.name.is_empty()).count();
-        if self.open.len()
-            + count(record::CALL..=record::WAIT)
-            + count(record::RETURN..=record::CONTINUE)
-            == closed
+        let dropped = commands.iter().filter(|c| c.kind == record::DROP).map(|c| c.step);
+        let closed = BTreeSet::from_iter(dropped.chain([event.step]));
+        let waits =
+            |c: &Record| c.kind <= record::WAIT && !is_refused(c) && !closed.contains(&c.step);
+        if !self.cancelled
+            && !self.open.values().any(|step| step.is_handler() || waits(&step.command))
+            && !commands.iter().any(|command| is_ending(command) || waits(command))
         {
             return Err(
                 "deadlock: the workflow is blocked, but waits for no call, sleep or signal".into(),
             );
         }
-        if commands.iter().any(|command| command.step > MAX_STEPS) {
+        if commands.iter().any(|c| c.step > MAX_STEPS && !is_refused(c)) {
             return Err(format!(
                 "the run exceeds the limit of {MAX_STEPS} steps; use continue-as-new in long runs"
             )
             .into());
+        }
+        self.check_waits(commands)
+    }
+
+    fn check_waits(&self, commands: &[Record]) -> Result<()> {
+        if commands.iter().all(|command| command.kind != record::WAIT) {
+            return Ok(());
+        }
+        let handlers = self.open.values().filter(|step| step.is_handler());
+        let mut handled = BTreeSet::from_iter(handlers.map(|step| &step.command.name));
+        for wait in commands.iter().filter(|c| c.kind == record::WAIT && !is_refused(c)) {
+            if wait.flags & record::ENDLESS != 0 {
+                handled.insert(&wait.name);
+            } else if handled.contains(&wait.name) {
+                let fix = "set a variable in it, and wait for a condition";
+                return Err(format!("signal {:?} has a handler; {fix}", wait.name).into());
+            }
         }
         Ok(())
     }
@@ -196,131 +195,72 @@ impl Machine {
         is_child: impl Fn(&str) -> bool,
     ) {
         self.inbox.remove(position);
-        self.cancelling |= event.kind == record::CANCEL;
-        let reacted = commands.iter().any(|c| c.kind <= record::EMIT);
-        self.sparing = self.open.get(&event.step).is_some_and(|step| step.spared);
-        self.postponed += usize::from(reacted && !self.sparing && self.cancel_due());
-        let forwarded = self.open.remove(&event.step).is_some_and(|step| step.forwarded);
-        let cancelled =
-            event.flags & if forwarded { record::FAILED } else { record::CANCELLED } != 0;
-        if cancelled && (forwarded || reacted) {
-            self.deliver_cancel(true);
+        let is_handler = self.open.get(&event.step).is_some_and(OpenStep::is_handler);
+        let step = if is_handler { None } else { self.open.remove(&event.step) };
+        if !self.scoped {
+            self.track_cancel(&event, step, commands.iter().any(|c| c.kind <= record::EMIT));
+        } else if event.kind == record::CANCEL {
+            self.stop();
         }
+        let ends = commands.last().is_some_and(is_ending);
         self.journal.turns.push((event, commands.clone()));
         self.put_back(&commands);
         for command in commands {
             self.apply(command.kind == record::CALL && is_child(&command.name), command);
         }
         self.offer_cancel();
+        if !ends && self.open.is_empty() {
+            self.finish(Record::cancellation(Error::cancelled())); // see `check`
+        }
     }
 
     fn apply(&mut self, child: bool, command: Record) {
         match command.kind {
             record::DROP => {
-                self.open.remove(&command.step);
-                self.inbox.retain(|event| event.step != command.step);
+                let Some(step) = self.open.remove(&command.step) else { return };
+                self.closing |= step.is_handler();
+                if step.resolved {
+                    self.inbox.retain(|event| event.step != command.step);
+                }
             }
-            record::SHIELD => self.shielded = command.status != 0,
+            record::STOP => self.stop(),
+            record::ANSWER => self.answer(command.time, result_of(command)),
+            record::SHIELD => self.edition1.shielded = command.status != 0,
             record::NOTICE => {
-                self.sparing = true;
+                self.edition1.sparing = true;
                 self.offer_cancel();
             }
             record::RETURN => self.finish(Record { kind: record::RESULT, status: 200, ..command }),
             record::FAIL if command.flags != 0 && self.cancelled => {
-                self.finish(cancellation(command.aux))
+                self.finish(Record::cancellation(command.aux))
             }
             record::FAIL => self.finish(failure(command.status, command.aux)),
+            record::CONTINUE if self.cancelled && self.scoped => {
+                self.finish(Record::cancellation(Error::cancelled()))
+            }
             record::CONTINUE => self.continue_as_new(command),
-            kind => {
-                self.actions.push(Action::Start(self.generation, command.clone()));
-                if kind <= record::WAIT {
-                    let turn = self.journal.turns.len();
-                    self.open.insert(
-                        command.step,
-                        OpenStep {
-                            command,
-                            turn,
-                            child,
-                            resolved: false,
-                            forwarded: false,
-                            aborted: false,
-                            spared: self.sparing,
-                        },
-                    );
-                }
+            record::SLEEP | record::WAIT if is_refused(&command) => {}
+            _ if is_refused(&command) => self.actions.push(Action::Refuse(command)),
+            record::SEND | record::EMIT => {
+                self.actions.push(Action::Start(self.generation, command))
             }
+            _ => self.open_step(child, command),
         }
     }
 
-    /// Returns the signals that the code has dropped unread to the front of the inbox.
-    fn put_back(&mut self, commands: &[Record]) {
-        let drops = commands.iter().filter(|c| c.kind == record::DROP && !c.name.is_empty());
-        let names = BTreeMap::from_iter(drops.map(|c| (c.step, &c.name)));
-        for (event, _) in self.journal.turns.iter().rev().take_while(|_| !names.is_empty()) {
-            if let Some(&name) = names.get(&event.step) {
-                self.inbox.insert(0, Record { step: 0, name: name.clone(), ..event.clone() });
-            }
+    fn open_step(&mut self, child: bool, command: Record) {
+        let Record { step, time, .. } = command;
+        let (turn, spared) = (self.journal.turns.len(), self.edition1.sparing);
+        let mut open = OpenStep { command, turn, child, spared, ..OpenStep::default() };
+        self.closing &= !open.is_handler();
+        if open.has(record::MARKER) {
+            open.resolved = true;
+            self.enqueue_at(time, Record { step, ..Record::new(record::RESULT) });
+        } else if !open.has(record::ENDLESS) {
+            open.due = (time > 0).then_some(self.now + time);
+            self.actions.push(Action::Start(self.generation, open.command.clone()));
         }
-    }
-
-    fn cancel_due(&self) -> bool {
-        self.cancelling && (!self.shielded || self.interrupting)
-    }
-
-    fn cancels(&self, step: &OpenStep) -> bool {
-        self.cancel_due() && (!step.spared || self.interrupting)
-    }
-
-    fn awaits_call(&self, step: &OpenStep) -> bool {
-        step.command.kind < record::SLEEP && !step.child && !step.spared && !self.interrupting
-    }
-
-    fn withholds(&self, step: usize) -> bool {
-        let Some(step) = self.open.get(&step).filter(|s| self.cancels(s)) else { return false };
-        if step.command.kind >= record::SLEEP {
-            return !step.aborted;
-        }
-        let unknown = |s: &OpenStep| {
-            s.forwarded && !s.aborted || self.awaits_call(s) && self.postponed < MAX_POSTPONEMENTS
-        };
-        step.aborted && !self.interrupting && self.open.values().any(unknown)
-    }
-
-    fn offer_cancel(&mut self) {
-        if !self.cancel_due() {
-            return;
-        }
-        if !self.open.values().any(|s| s.decided() || self.awaits_call(s)) {
-            self.deliver_cancel(false);
-        } else if self.postponed >= MAX_POSTPONEMENTS && !self.interrupting {
-            self.cancel_steps(true);
-        }
-    }
-
-    fn deliver_cancel(&mut self, noticed: bool) {
-        let waits = noticed || !self.open.values().any(|s| s.child && !s.spared);
-        if self.cancel_due() && (self.cancel_steps(waits) || noticed) {
-            (self.cancelling, self.interrupting) = (false, false);
-        }
-    }
-
-    /// Reports whether a step has failed.
-    fn cancel_steps(&mut self, waits: bool) -> bool {
-        let mut failed = false;
-        for (&step, open) in &mut self.open {
-            if open.decided() || open.spared && !self.interrupting {
-                continue;
-            }
-            if open.child && !std::mem::replace(&mut open.forwarded, true) {
-                self.actions.push(Action::CancelChild(self.generation, open.command.clone()));
-            }
-            if waits && open.command.kind >= record::SLEEP || self.interrupting {
-                (open.resolved, open.aborted, failed) = (true, true, true);
-                self.inbox.retain(|event| event.step != step);
-                self.inbox.push(Record { step, ..cancellation(crate::Error::cancelled()) });
-            }
-        }
-        failed
+        self.open.insert(step, open);
     }
 
     fn continue_as_new(&mut self, mut input: Record) {
@@ -329,15 +269,22 @@ impl Machine {
             wire::extensions(&first.extensions, tag)
                 .for_each(|value| wire::push_extension(&mut input.extensions, tag, &[value]));
         }
-        self.open.clear();
-        (self.generation, self.cancelling) = (self.generation + 1, false);
+        self.close_steps();
+        self.begin(input);
+        if self.cancelled {
+            self.enqueue(Record::new(record::CANCEL));
+        }
+    }
+
+    fn close_steps(&mut self) {
+        self.abandon_updates();
         self.inbox.retain(|event| !event.name.is_empty());
-        self.inbox.push(Record { kind: record::START, ..input });
-        self.inbox.extend(self.cancelled.then(|| Record::new(record::CANCEL)));
+        (self.open, self.edition1, self.closing) = Default::default();
     }
 
     fn finish(&mut self, result: Record) {
-        self.open.clear();
+        self.close_steps();
+        self.refuse_updates(409, "the run ended before it received this update");
         self.actions
             .extend(self.callers.drain(..).map(|caller| Action::Notify(caller, result.clone())));
         (self.result, self.cause) = (Some(result), None);

@@ -1,6 +1,6 @@
 //! Connects workflow runs to the rest of the harness: requests, functions, services and timers.
 
-use super::machine::{Action, Caller, Machine, failure};
+use super::machine::{Action, Caller, Machine, failure, result_of};
 use super::{Address, Clock, Delivery, Harness, Input, Outcome, Output, Timer, http, journal};
 use crate::workflow::record::{self, Record};
 use crate::{Decode, Encode, Error, Result};
@@ -39,7 +39,7 @@ pub enum RunStatus {
 pub struct WorkflowRun {
     /// The run's status.
     pub status: RunStatus,
-    /// Its unfinished steps, such as `sleep` and `signal approved`.
+    /// Its unfinished steps, such as `sleep`, `condition` and `signal approved`.
     pub waiting_for: Vec<String>,
     outcome: Record,
 }
@@ -72,6 +72,21 @@ fn output(record: Record) -> Output {
     Output { target: record.name, key: record.key, topic: record.aux, content }
 }
 
+fn response(mut result: Record) -> Output {
+    let status = if result.flags & record::CANCELLED != 0 { 409 } else { result.status };
+    result.value.extend(std::mem::take(&mut result.aux).bytes());
+    let response = output(result);
+    Output { content: response.content.header(":status", status.to_string()), ..response }
+}
+
+/// Returns a message as an event, with the query of its target.
+fn content(delivery: &Delivery) -> Record {
+    match http::split_target(&delivery.to.0).2 {
+        "" => delivery.input.to_record(200),
+        query => delivery.input.clone().header(":query", query).to_record(200),
+    }
+}
+
 impl Harness {
     /// Returns the state of a run. [`invoke`](Self::invoke) starts one.
     pub fn workflow(&self, workflow: &str, key: impl AsRef<[u8]>) -> Result<WorkflowRun> {
@@ -80,10 +95,13 @@ impl Harness {
         }
         let absent = Machine::default();
         let run = self.runs.get(&(workflow.into(), key.as_ref().into())).unwrap_or(&absent);
-        let name = |step: &Record| {
-            format!("{} {}", journal::kind_name(step), step.name).trim_end().to_owned()
+        let name = |step: &Record| match step.name.as_str() {
+            "" => journal::kind_name(step).to_owned(),
+            name if step.kind == record::SLEEP => name.to_owned(),
+            name => format!("{} {name}", journal::kind_name(step)),
         };
-        let waiting_for = Vec::from_iter(run.open.values().map(|step| name(&step.command)));
+        let steps = run.open.values().filter(|step| !step.is_handler());
+        let waiting_for = Vec::from_iter(steps.map(|step| name(&step.command)));
         let (status, outcome) = match (run.result.clone(), &run.cause) {
             (Some(result @ Record { flags: 0, .. }), _) => (RunStatus::Completed, result),
             (Some(result @ Record { flags: record::FAILED, .. }), _) => (RunStatus::Failed, result),
@@ -109,6 +127,29 @@ impl Harness {
         value: impl Encode,
     ) -> Result<Outcome> {
         self.invoke(&format!("{workflow}#signal.{name}"), key, value)
+    }
+
+    /// Sends an update to a run. Its answer is the outcome's [response](Outcome::response) or, if
+    /// the handler has to wait, among the [completed](Outcome::completed) ones of a later outcome.
+    pub fn update(
+        &mut self,
+        workflow: &str,
+        key: impl AsRef<[u8]>,
+        name: &str,
+        value: impl Encode,
+    ) -> Result<Outcome> {
+        self.invoke(&format!("{workflow}#update.{name}"), key, value)
+    }
+
+    /// Returns a run's answer to a query.
+    pub fn query<T: Decode>(
+        &mut self,
+        workflow: &str,
+        key: impl AsRef<[u8]>,
+        name: &str,
+        value: impl Encode,
+    ) -> Result<T> {
+        self.invoke(&format!("{workflow}#query.{name}"), key, value)?.reply()
     }
 
     /// Cancels a run, and lets it compensate.
@@ -137,11 +178,16 @@ impl Harness {
             let address = (http::split_target(&delivery.to.0).0.to_owned(), delivery.to.1.clone());
             self.enter_workflow(&address.0, delivery.mark.as_ref());
             let mut run = self.runs.remove(&address).unwrap_or_default();
-            let result = self.update(&mut run, &address, delivery, outcome);
+            (run.now, run.scoped) = (self.now, self.module.edition.scopes_cancellation());
+            let result = self.accept(&mut run, &address, delivery, outcome);
+            let idle = run.next_event().is_none();
+            if idle {
+                run.refuse_unhandled_updates();
+            }
             for action in run.actions.drain(..) {
                 self.carry_out(&address, run.event_time, action, queue, outcome);
             }
-            if run.next_event().is_some() {
+            if !idle {
                 queue.push_back(Delivery {
                     to: address.clone(),
                     role: Role::Turn,
@@ -158,7 +204,7 @@ impl Harness {
         Ok(())
     }
 
-    fn update(
+    fn accept(
         &mut self,
         run: &mut Machine,
         address: &Address,
@@ -166,13 +212,49 @@ impl Harness {
         outcome: &mut Outcome,
     ) -> Result<()> {
         match delivery.role {
-            Role::Message | Role::Call(_) => handle(run, delivery, outcome)?,
+            Role::Message | Role::Call(_) => {
+                match http::split_target(&delivery.to.0).1.strip_prefix("query.") {
+                    Some(name) if run.generation > 0 => {
+                        self.ask(run, address, name, &delivery, outcome)?
+                    }
+                    _ => handle(run, delivery, outcome)?,
+                }
+            }
             Role::Result(caller, result) => run.resolve(caller.generation, caller.step, result),
             Role::CancelChild(caller) => run.cancel_from(Some(caller)),
             Role::Turn => self.turn(run, address, outcome).map_err(|cause| {
                 (run.cause, run.journal.live) = (Some(cause.to_string()), None);
                 format!("run {} of {} is paused: {cause}", address.1.escape_ascii(), address.0)
             })?,
+        }
+        Ok(())
+    }
+
+    fn ask(
+        &mut self,
+        run: &mut Machine,
+        address: &Address,
+        name: &str,
+        delivery: &Delivery,
+        outcome: &mut Outcome,
+    ) -> Result<()> {
+        if run.journal.turns.is_empty() {
+            // it has not registered its handlers yet
+            self.accept(
+                run,
+                address,
+                Delivery { role: Role::Turn, ..Delivery::default() },
+                outcome,
+            )?;
+        }
+        let query = Record { kind: record::QUERY, name: name.into(), ..content(delivery) };
+        let read = |ctx: &crate::Context| run.journal.query(ctx, query);
+        let result = result_of(self.transact(address, None, &mut outcome.logs, read)?);
+        match delivery.caller() {
+            _ if result.flags != 0 => return Err(Error::of_step(&result)),
+            None if delivery.from.0.is_empty() => outcome.reply = Some(response(result)),
+            None => return Err("a query needs a request or a workflow's call".into()),
+            caller => run.actions.push(Action::Notify(caller, result)),
         }
         Ok(())
     }
@@ -187,13 +269,17 @@ impl Harness {
         let commands = self
             .transact(address, None, &mut outcome.logs, |ctx| run.journal.execute(ctx, &event))?;
         run.check(&event, &commands)?;
-        for Record { step, name, .. } in commands.iter().filter(|c| c.kind == record::CALL) {
+        for Record { step, name, key, .. } in commands.iter().filter(|c| c.kind == record::CALL) {
             let (function, handler, _) = http::split_target(name);
             if !self
                 .find(function)
                 .is_some_and(|f| f.workflow.is_some() || f.access.contains_key(handler))
             {
                 return Err(format!("step {step}: function {name} is not registered").into());
+            }
+            if key.is_empty() && !(self.is_workflow(name) && handler.is_empty()) {
+                let why = "only a new child workflow needs none";
+                return Err(format!("step {step}: the key for {name} is empty; {why}").into());
             }
         }
         let is_child = |name: &str| {
@@ -216,12 +302,27 @@ impl Harness {
         outcome: &mut Outcome,
     ) {
         let caller = |generation, step| Caller { run: from.clone(), generation, step };
+        let keyed = |generation, mut step: Record| {
+            if step.kind == record::CALL && step.key.is_empty() {
+                let suffix = format!("-{}-{generation}-{}", from.0.replace('/', "."), step.step);
+                step.key = [&from.1, suffix.as_bytes()].concat();
+            }
+            step
+        };
+        let mut notify = |update, caller, result| match caller {
+            Some(caller) => queue.push_back(answer(caller, result)),
+            None => match outcome.requested.take_if(|request| *request == (from.clone(), update)) {
+                Some(_) => outcome.reply = Some(response(result)),
+                None => outcome.completed.push(response(result)),
+            },
+        };
         match action {
             Action::Start(generation, command) => {
                 let caller = caller(generation, command.step);
-                self.start_step(caller, event_time, command, queue, outcome)
+                self.start_step(caller, event_time, keyed(generation, command), queue, outcome)
             }
             Action::CancelChild(generation, call) => {
+                let call = keyed(generation, call);
                 let role = Role::CancelChild(caller(generation, call.step));
                 queue.push_back(Delivery {
                     to: (call.name, call.key),
@@ -229,18 +330,15 @@ impl Harness {
                     ..Delivery::default()
                 });
             }
-            Action::Notify(Some(caller), result) => queue.push_back(answer(caller, result)),
-            Action::Notify(None, mut result) => {
-                let status =
-                    if result.flags & record::CANCELLED != 0 { 409 } else { result.status };
-                result.value.extend(std::mem::take(&mut result.aux).bytes());
-                let mut response = output(result);
-                response.content = response.content.header(":status", status.to_string());
-                match outcome.requested.take_if(|run| run == from) {
-                    Some(_) => outcome.reply = Some(response),
-                    None => outcome.completed.push(response),
-                }
-            }
+            Action::Notify(caller, result) => notify(None, caller, result),
+            Action::Answer(update, caller, result) => notify(Some(update), caller, result),
+            Action::Refuse(step) => outcome.logs.push(format!(
+                "[weir:step-refused] step {} ({} {}) did not run, because the run was cancelled or \
+                 had failed; if it is a compensation, use compensate or a shield",
+                step.step,
+                journal::kind_name(&step),
+                step.name
+            )),
         }
     }
 
@@ -276,10 +374,10 @@ impl Harness {
 
 /// Implements the handlers of a workflow type.
 fn handle(run: &mut Machine, delivery: Delivery, outcome: &mut Outcome) -> Result<()> {
-    let (caller, Delivery { from, to, time, input, mark, .. }) = (delivery.caller(), delivery);
-    let (workflow, handler, query) = http::split_target(&to.0);
-    let content =
-        if query.is_empty() { input } else { input.header(":query", query) }.to_record(200);
+    let (caller, content) = (delivery.caller(), content(&delivery));
+    let Delivery { from, to, time, mark, .. } = delivery;
+    let (workflow, handler, _) = http::split_target(&to.0);
+    let is_new_child = run.scoped && caller.is_some();
     let refuse = |status, why| {
         Err(Error::terminal(
             status,
@@ -287,14 +385,34 @@ fn handle(run: &mut Machine, delivery: Delivery, outcome: &mut Outcome) -> Resul
         ))
     };
     match (handler, handler.strip_prefix("signal.")) {
-        ("", _) if run.generation > 0 && run.start_value != content.value => {
+        ("", _) if run.generation == 0 || is_new_child && run.result.is_some() => {
+            run.start(content, caller.clone(), time)
+        }
+        ("", _) if is_new_child => {
+            return refuse(
+                409,
+                "is unfinished; give the child another key or none, or call #result",
+            );
+        }
+        ("", _) if run.start_value != content.value => {
             mark.map_or(Ok(()), |mark| mark.refuse_start(workflow))?;
         }
-        ("", _) => run.start(content, caller.clone(), time),
+        ("", _) => {}
         (_, None) if run.generation == 0 => return refuse(404, "has not started"),
         ("result", _) => {}
         _ if run.result.is_some() => return refuse(409, "has finished"),
-        (_, Some(name)) => run.signal(crate::workflow::check_signal(name)?, content),
+        (_, Some(name)) => _ = run.signal(crate::workflow::check_signal(name)?, content),
+        _ if handler.starts_with("update.") => {
+            let update =
+                run.signal(&handler.replacen("update.", record::UPDATE_PREFIX, 1), content);
+            if from.0.is_empty() {
+                outcome.requested = Some(((workflow.into(), to.1), Some(update)));
+            }
+            if from.0.is_empty() || caller.is_some() {
+                run.await_answer(update, caller);
+            }
+            return Ok(());
+        }
         ("cancel" | "interrupt", _) => run.cancel(handler == "interrupt"),
         ("kill", _) => run.kill(&String::from_utf8_lossy(&content.value)),
         ("resume", _) => run.cause = None,
@@ -307,7 +425,7 @@ fn handle(run: &mut Machine, delivery: Delivery, outcome: &mut Outcome) -> Resul
     }
     match (matches!(handler, "" | "result"), caller) {
         (true, None) if from.0.is_empty() => {
-            outcome.requested = Some((workflow.into(), to.1));
+            outcome.requested = Some(((workflow.into(), to.1), None));
             run.attach(None);
         }
         (_, None) => {}

@@ -1,15 +1,18 @@
 //! Registers workflows, and keeps their active runs in memory so that they need no replay.
 
-use super::Workflow;
 use super::record::{self, Record};
 use super::run::{Program, Run};
+use super::{Workflow, ending, handlers};
 use crate::wire::Reader;
-use crate::{Context, Decode, Encode, Error, Function, Module, Result, effects::Op};
+use crate::{Context, Decode, Encode, Function, Module, Result};
 use std::{cell::RefCell, collections::BTreeMap, mem::take, rc::Rc};
 
 // The limits of each of the cache's two generations.
 const MAX_RUNS: usize = 1024;
 const MAX_BYTES: usize = 2 << 20;
+
+/// Set in the even token of a reader, which is the copy of a run that answers queries.
+const READER: i64 = 1 << 52;
 
 /// The code and the cached runs of one workflow type.
 #[derive(Default)]
@@ -58,8 +61,10 @@ impl Versions {
             Record::new(record::MISS).write(&mut out);
             return Ok(out);
         };
+        let is_reader = header.i64(8) & (READER | 1) == READER;
         while !input.0.is_empty() {
-            if run.turn(ctx, program, Record::read(&mut input).ok_or(DAMAGED)?, &mut out)? {
+            let event = Record::read(&mut input).ok_or(DAMAGED)?;
+            if run.turn(ctx, program, event, &mut out)? && !is_reader {
                 return Ok(out);
             }
         }
@@ -118,14 +123,11 @@ impl Module {
 fn program<T: Decode + 'static, R: Encode + 'static>(
     body: Rc<impl AsyncFn(Workflow, T) -> Result<R> + 'static>,
 ) -> Program {
-    Box::new(move |wf, payload| {
-        let (body, input) = (body.clone(), T::decode(payload));
+    Box::new(move |wf, start| {
+        let (body, input) = (body.clone(), handlers::input(start));
         Box::pin(async move {
-            let input =
-                input.map_err(|e| Error::terminal(400, format_args!("invalid input: {e}")))?;
-            let result = (*body)(wf.clone(), input).await?;
-            let extensions = crate::http::content_type(&result, || true);
-            wf.0.end(Op { kind: record::RETURN, extensions, ..Op::default() }, &result)
+            let result = async { Record::reply(&(*body)(wf.clone(), input?).await?) }.await;
+            ending::body_ended(&wf.0, result)
         })
     })
 }

@@ -1,12 +1,13 @@
-//! The records that a run exchanges with its host. docs/internals/abi.md defines them.
+//! The records that a run exchanges with its host. docs/internals/workflow-protocol.md defines them.
 
-use crate::Payload;
 use crate::wire::{self, Reader};
+use crate::{Encode, Error, Payload, Result, effects::Op};
 
 pub const START: u8 = 1;
 pub const RESULT: u8 = 2;
 pub const CANCEL: u8 = 3;
 pub const SETTING: u8 = 4;
+pub const QUERY: u8 = 5;
 pub const CALL: u8 = 16;
 pub const REQUEST: u8 = 17;
 pub const SLEEP: u8 = 18;
@@ -21,13 +22,22 @@ pub const YIELD: u8 = 26;
 pub const MISS: u8 = 27;
 pub const SHIELD: u8 = 28;
 pub const NOTICE: u8 = 29;
+pub const STOP: u8 = 31;
+pub const ANSWER: u8 = 32;
 
 pub const REPLAYED: u8 = 1;
 pub const FAILED: u8 = 2;
 pub const CANCELLED: u8 = 4;
+pub const ORDERED: u8 = 8;
+pub const SHIELDED: u8 = 16;
+pub const ENDLESS: u8 = 32;
+pub const MARKER: u8 = 64;
+
+pub const UPDATE_PREFIX: &str = "update:";
 
 pub const TAG_TYPE: u8 = 1;
 pub const HEADER: usize = 36;
+pub const FLAGS_OFFSET: usize = 1;
 
 /// An event or a command.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -49,12 +59,51 @@ impl Record {
         Self { kind, ..Self::default() }
     }
 
+    pub fn command(op: Op, value: &dyn Encode) -> Result<Self> {
+        let mut record = Self {
+            flags: op.flags,
+            time: op.delay,
+            name: op.target.into(),
+            key: op.key.into(),
+            aux: op.topic.into(),
+            extensions: op.extensions.into(),
+            ..Self::new(op.kind)
+        };
+        if let name @ [_, ..] = value.value_type().as_bytes() {
+            wire::push_extension(&mut record.extensions, TAG_TYPE, &[name]);
+        }
+        value.encode(&mut record.value).map(|()| record)
+    }
+
+    /// Returns the command that completes a run.
+    pub fn reply(value: &impl Encode) -> Result<Self> {
+        let extensions = crate::http::content_type(value, || true);
+        Self::command(Op { kind: RETURN, extensions, ..Op::default() }, value)
+    }
+
+    /// Returns the command that fails a run.
+    pub fn failure(error: &Error) -> Self {
+        let flags = if error.is_cancelled() { CANCELLED } else { 0 };
+        let status = Some(error.status()).filter(|s| (400..600).contains(s)).unwrap_or(500);
+        Self { flags, status, aux: error.to_string(), ..Self::new(FAIL) }
+    }
+
+    /// Returns the result of a cancelled step.
+    pub fn cancellation(text: impl ToString) -> Self {
+        Self { flags: FAILED | CANCELLED, status: 499, aux: text.to_string(), ..Self::new(RESULT) }
+    }
+
+    /// Returns when an event reached its run, in Unix microseconds.
+    pub fn arrival(&self) -> i64 {
+        self.key.as_slice().try_into().map_or(self.time * 1000, i64::from_le_bytes)
+    }
+
     pub fn read(input: &mut Reader) -> Option<Self> {
         let header = input.header::<HEADER>()?;
         let mut part = |at| input.take(header.u32(at));
         Some(Self {
             kind: header.0[0],
-            flags: header.0[1],
+            flags: header.0[FLAGS_OFFSET],
             status: header.u16(2) as u16,
             step: header.u32(4),
             time: header.i64(8),
