@@ -91,6 +91,9 @@ func (r *workflowRun) advanceEnding() bool {
 		r.warn("[weir:workflow-cancellation] the cancelled run was ended, because its code ignores the cancellation error")
 		r.finish(nil, ErrCancelled)
 	}
+	if r.stopped && r.ending.Kind == abi.RecordContinue { // cancelled while it waited for a handler
+		r.finish(nil, ErrCancelled)
+	}
 	failed := r.ending.Kind == abi.RecordFail
 	r.dropAll(func(p *pending) bool { // a compensation may depend on a signal handler
 		return p.handler != nil && (!failed || strings.HasPrefix(p.name, abi.UpdatePrefix))
