@@ -27,4 +27,4 @@ cp "$root/internal/tools/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
 
 npm run lint
 npm test
-go -C "$root" test -tags typescript -run 'Zod|AgreeWithNode' -timeout 2m ./internal/tsbuild
+go -C "$root" test -tags typescript -run 'Zod|PLimit|AgreeWithNode' -timeout 2m ./internal/tsbuild

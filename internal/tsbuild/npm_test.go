@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/testenv/workflowtrace"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -20,6 +21,12 @@ func TestZod(t *testing.T) {
 	if o.code != abi.CodeValue || !strings.Contains(o.failure, "Invalid URL") {
 		t.Errorf("got %+v, want an invalid message", o)
 	}
+}
+
+func TestPLimit(t *testing.T) {
+	module := loadWorkflows(t, "limit")
+	workflowtrace.NewDriver(t, module).Play(t, readTraces(t, "limit/traces.json")...)
+	checkFanOut(t, module, "trace/fan-limit")
 }
 
 func TestPackagesAgreeWithNode(t *testing.T) {

@@ -38,7 +38,12 @@ func Run(t *testing.T, module *wasm.Module, more ...Trace) {
 		d.mode = unordered
 		t.Run(trace.Name+"/"+d.mode, func(t *testing.T) { d.NewRun(t, trace.Workflow, "run").Play(trace.Script...) })
 	}
-	for _, trace := range more {
+	d.Play(t, more...)
+}
+
+// Play runs traces with suspended runs, with replays, and with repeated batches.
+func (d *Driver) Play(t *testing.T, traces ...Trace) {
+	for _, trace := range traces {
 		d.play(t, trace)
 	}
 }

@@ -11,6 +11,23 @@ static uint64_t monotonic_clock_ns(void);
 #define js__gettimeofday_us() wall_clock_us()
 #define js__hrtime_ns() monotonic_clock_ns()
 
+// QuickJS calls these three functions through promise_hooks.h. The first token of the arguments
+// distinguishes a definition, which is renamed to plain_*, from a call.
+#include "quickjs.h"
+static int hooked_then(JSContext *, JSValueConst, JSValueConst *, JSValueConst *);
+static void hooked_settle(JSContext *, JSValueConst, JSValueConst, bool);
+static int hooked_enqueue(JSContext *, JSJobFunc *, int, JSValueConst *);
+#define perform_promise_then(first, ...) THEN_##first, __VA_ARGS__)
+#define THEN_JSContext plain_then(JSContext
+#define THEN_ctx hooked_then(ctx
+#define fulfill_or_reject_promise(first, ...) SETTLE_##first, __VA_ARGS__)
+#define SETTLE_JSContext plain_settle(JSContext
+#define SETTLE_ctx hooked_settle(ctx
+#define JS_EnqueueJob(first, ...) ENQUEUE_##first, __VA_ARGS__)
+#define ENQUEUE_JSContext plain_enqueue(JSContext
+#define ENQUEUE_ctx hooked_enqueue(ctx
+#define ENQUEUE_fre plain_enqueue(fre
+
 #include "quickjs.c"
 
 #include <malloc.h>
@@ -38,6 +55,7 @@ static JSValue bridge; // globalThis.__weir
 #include "batch.h"
 #include "message.h"
 #include "effects.h"
+#include "promise_hooks.h"
 #include "workflow.h"
 #include "maps.h"
 #include "stdhost.h"
@@ -117,6 +135,13 @@ static const JSCFunctionListEntry natives[] = {
     JS_CFUNC_DEF("command", 6, host_command),
     JS_CFUNC_DEF("deactivate", 0, host_deactivate),
     JS_CFUNC_DEF("heapBytes", 0, host_heap_bytes),
+    JS_CFUNC_DEF("setClock", 1, host_set_clock),
+    JS_CFUNC_DEF("scope", 0, host_scope),
+    JS_CFUNC_DEF("setScope", 1, host_set_scope),
+    JS_CFUNC_DEF("arrivalOf", 1, host_arrival_of),
+    JS_CFUNC_DEF("setArrival", 2, host_set_arrival),
+    JS_CFUNC_DEF("dependents", 1, host_dependents),
+    JS_CFUNC_DEF("lateResolves", 0, host_late_resolves),
     JS_CFUNC_DEF("mapGet", 3, host_map_get),
     JS_CFUNC_DEF("mapSet", 4, host_map_set),
     JS_CFUNC_DEF("mapDelete", 2, host_map_delete),

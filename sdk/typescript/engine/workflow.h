@@ -64,6 +64,7 @@ NATIVE(host_activate) {
     if (call.message->value < ACTIVATION_HEADER) return JS_ThrowTypeError(ctx, "the message is not a workflow activation");
     activation.message = call.message;
     activation.next = ACTIVATION_HEADER;
+    enable_hooks(ctx, true);
     activation.reply = output_block(sizeof(Effect));
     ctx->time_origin = floor(ctx->time_origin); // so that monotonic_clock_ns cancels it exactly
     u8 *p = call.message->data;
@@ -95,8 +96,16 @@ NATIVE(host_next_event) {
         js_int32(r->step),
         r->name ? text_at(ctx, r->data, r->name) : text_at(ctx, aux, r->aux),
         (u8)r->head == RECORD_START ? decode(ctx, FORMAT_BYTES, key, r->key) : JS_UNDEFINED,
+        js_int64(r->key == 8 ? get_u64(key) : r->time * 1000),
     };
-    return JS_NewObjectFromStr(ctx, countof(fields), (const char *[]){"kind", "flags", "status", "step", "text", "seed"}, fields);
+    return JS_NewObjectFromStr(ctx, countof(fields), (const char *[]){"kind", "flags", "status", "step", "text", "seed", "arrival"}, fields);
+}
+
+NATIVE(host_set_clock) {
+    int64_t time;
+    if (JS_ToInt64(ctx, &time, argv[0])) return JS_EXCEPTION;
+    activation.event->time = time;
+    return JS_UNDEFINED;
 }
 
 static void output_bytes(const void *data, u32 n) {
@@ -109,7 +118,7 @@ NATIVE(host_command) {
     JSValueConst name = argv[2], key = argv[3], value = argv[4], details = argv[5];
     Record r = {.head = JS_VALUE_GET_INT(argv[0]), .step = JS_VALUE_GET_INT(argv[1])};
     Effect parts = {0};
-    bool emit = r.head == RECORD_EMIT;
+    bool emit = (u8)r.head == RECORD_EMIT;
 
     // The value is encoded first, because its toJSON may overwrite scratch.
     scratch.length = 0;
@@ -154,6 +163,9 @@ NATIVE(host_deactivate) {
             .length = sizeof(Effect) + pad8(length), .kind = EFFECT_REPLY, .message = call.message_index, .value = length};
         call.ops++;
     }
+    enable_hooks(ctx, false);
+    // A collection that is nearly due runs now, because a function has less time for it than a workflow.
+    js_trigger_gc(ctx->rt, ctx->rt->malloc_state.malloc_size / 8);
     call.message = activation.message;
     free(activation.event);
     activation.message = activation.event = NULL;

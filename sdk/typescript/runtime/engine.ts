@@ -1,10 +1,11 @@
 import type { Form } from "../src/exact/write.ts";
 import type { Effect, Format, Host } from "../src/host.ts";
 import type { Definition } from "../src/registry.ts";
+import type { PromiseHooks } from "../src/workflow/hooks.ts";
 import type { Command, Event } from "../src/workflow/protocol.ts";
 
 /** The object that engine/engine.c shares with the bundle. */
-interface Engine extends Host {
+interface Engine extends Host, PromiseHooks {
   log(level: number, line: string): void;
   /** Runs an operation of internal/stdhost. A negative result means that the server declined it. */
   library(operation: number, n: number, ...buffers: Uint8Array[]): number;
@@ -25,6 +26,8 @@ interface Engine extends Host {
   nextEvent(): (Event & { seed?: Uint8Array }) | undefined;
   /** Seeds Math.random and crypto for one event. */
   seed(seed: Uint8Array, turn: number): void;
+  /** Replaces the time of the current event. */
+  setClock(time: number): void;
   /** Runs all microtasks, and returns the reasons of unhandled rejections. */
   drain(): unknown[];
   readonly command: Command;

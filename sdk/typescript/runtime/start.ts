@@ -12,7 +12,7 @@ if (all.length === 0) throw new Error("main.ts registers no function; call weir.
 const named = ({ handlers }: Definition) => [...handlers].flatMap(([name, { access }]) => (name ? { name, access } : []));
 if (all.flatMap(named).length + declaredServices.length + declaredSettings.length > 0) features.push("http");
 if (all.some(({ eventTime }) => eventTime)) features.push("event-time");
-if (all.some(({ workflow }) => workflow)) features.push("workflows");
+if (all.some(({ workflow }) => workflow)) features.push("workflows", "ordered-workflows");
 if (all.some(({ step }) => step)) features.push("steps");
 if (all.some(({ window }) => window)) features.push("windows");
 if (all.some(({ window }) => window?.windows.kind === "calendar")) features.push("calendar-windows");

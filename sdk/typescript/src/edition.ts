@@ -9,6 +9,10 @@ export interface Rules {
   readonly countsFiringsOnce: boolean;
   /** The records that a window drops as late are kept for recovery. */
   readonly keepsLateRecords: boolean;
+  /** A cancelled workflow run can make steps only in a shield. */
+  readonly scopesCancellation: boolean;
+  /** Each call of a child workflow starts a new run. */
+  readonly restartsChildren: boolean;
 }
 
 let declared: number | undefined;
@@ -35,7 +39,7 @@ export function edition(n: 1 | 2): void {
 export const isDeclared = () => declared !== undefined;
 
 function rulesOf(n: number): Rules {
-  return { edition: n, exactJson: n >= 2, countsFiringsOnce: n >= 2, keepsLateRecords: n >= 2 };
+  return { edition: n, exactJson: n >= 2, countsFiringsOnce: n >= 2, keepsLateRecords: n >= 2, scopesCancellation: n >= 2, restartsChildren: n >= 2 };
 }
 
 /** Returns the rules of the running code. The first call fixes the edition, so declarations must not call it. */

@@ -23,6 +23,6 @@ export type { Collector, StepOptions } from "./step.ts";
 export { calendar, count, handleFullWindow, handleWindow, session, sliding, slidingCalendar, tumbling } from "./window.ts";
 export type { Aggregation, CalendarUnit, TimeWindowOptions, Window, WindowOptions } from "./window.ts";
 export { workflow } from "./workflow/index.ts";
-export type { Workflow, WorkflowOptions } from "./workflow/index.ts";
+export type { WaitOptions, Workflow, WorkflowOptions } from "./workflow/index.ts";
 export { CallError, CancelledError } from "./workflow/result.ts";
 export type { StepResult } from "./workflow/result.ts";

@@ -26,7 +26,7 @@ const paths: Record<string, (schema: weir.Schema<unknown>) => unknown> = {
   richJson: (schema) => received(weir.richJson(schema)),
   "a full window": (schema) => received(weir.json(schema), true),
   "a service's response": (schema) => callResult.read(response, false).json(schema),
-  "a step's result": (schema) => new StepResult("step", 200, bytes, []).json(schema),
+  "a step's result": (schema) => new StepResult("step", "a", 200, bytes, []).json(schema),
 };
 
 for (const [name, read] of Object.entries(paths)) {
@@ -49,7 +49,7 @@ test("exact state refuses a number that would read back as a string", async () =
 
 test("edition 1 reads a reply from edition 2 in its own form", (t) => {
   const warn = t.mock.method(console, "warn", () => {}).mock;
-  const reply = (value: string) => new StepResult("step", 200, new TextEncoder().encode(JSON.stringify({ $weir: "Message", value })), []);
+  const reply = (value: string) => new StepResult("step", "a", 200, new TextEncoder().encode(JSON.stringify({ $weir: "Message", value })), []);
   const at = "1970-01-01T00:00:00.005Z";
   const date = `{"$weir":"Date","value":"${at}"}`;
   const list = `[${date},{"$weir":"undefined"},{"$weir":"Uint8Array","value":[7]},1000000000000000000]`;

@@ -1,58 +1,14 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import * as weir from "@weir/sdk";
 import { Harness } from "@weir/sdk/testing";
+import { act, describeStatus, play, readTraces } from "./script.ts";
+import { call, trace } from "./workflows/common.ts";
 import "./workflows/main.ts";
-import { call, trace } from "./workflows/traces.ts";
 
-// It reports each message as an effect, and holds its reply for the script.
-weir.handle("trace/fn", { input: weir.string }, (ctx, value) => {
-  ctx.emit("out", ctx.key, value);
-  ctx.hold("reply");
-});
-weir.handle("trace/fn#finish", { input: weir.json<[number, string]>() }, (ctx, [status, body]) => ctx.complete("reply", body, { status }));
-
-async function act(h: Harness, type: string, action: string): Promise<unknown> {
-  const [verb, first = "", second = "", ...rest] = action.split(" ");
-  if (verb === "start") return h.invoke(type, "run", first);
-  if (verb === "signal") return h.signal(type, "run", first, second);
-  if (verb === "advance") return h.advance(Number(first));
-  if (verb === "set") return h.setConfig("mode", first);
-  if (verb === "versions") return;
-  if (verb !== "reply" && verb !== "fail") return h.invoke(`${type}#${verb}`, "run", "");
-  const request = h.calls().find(({ path }) => path === first);
-  if (!request) return h.invoke("trace/fn#finish", first, [Number(second), rest.join(" ")]);
-  return verb === "fail" ? request.fail(rest.join(" ")) : request.respond(Number(second), rest.join(" "));
-}
-
-async function describeStatus(h: Harness, type: string): Promise<string> {
-  const { status, result } = h.workflow(type, "run");
-  return `${status} ${status === "failed" ? (await h.invoke(type, "run", ""))!.status : (result?.text() ?? "")}`;
-}
-
-const traces = ["../../testdata/workflow-traces/traces.json", "workflows/traces.json"].flatMap((file) => {
-  return JSON.parse(readFileSync(new URL(file, import.meta.url), "utf8")) as { name: string; workflow: string; script: string[][] }[];
-});
-
-// The harness runs real children, and has no deployments.
-for (const { name, workflow, script } of traces.filter((t) => t.workflow !== "trace/parent" && t.name !== "a run keeps its version")) {
-  await test(`trace: ${name}`, async (t) => {
-    const h = new Harness();
-    const effects: string[] = [];
-    t.mock.method(console, "log", () => effects.push("log"));
-    t.mock.method(console, "warn", () => undefined);
-    for (const [action = "", ...want] of script) {
-      const before = { records: h.records("out").length, calls: h.calls(), status: await describeStatus(h, workflow) };
-      await (want.includes("paused") ? assert.rejects(act(h, workflow, action), /is paused/) : act(h, workflow, action));
-      for (const { key, value } of h.records("out").slice(before.records)) effects.push(`${key ? `call ${key}` : "emit"} ${value!.text()}`);
-      for (const c of h.calls()) if (!before.calls.includes(c)) effects.push(`request ${c.method} ${c.path} ${c.body.text()}`);
-      const status = await describeStatus(h, workflow);
-      if (status !== before.status && status !== "running ") effects.push(status);
-      const got = effects.splice(0).map((effect, i) => (want[i]?.endsWith("*") ? `${effect.slice(0, want[i].length - 1)}*` : effect.trim()));
-      assert.deepEqual(got, want.map((effect) => effect.replace(/^send/, "call")), action);
-    }
-  });
+for (const t of readTraces("../../testdata/workflow-traces/traces.json", "workflows/traces.json", "workflows/both.json")) {
+  // The harness runs real children, and has no deployments.
+  if (t.workflow !== "trace/parent" && t.name !== "a run keeps its version") await play(t);
 }
 
 await test("cancelling a parent compensates its child", async () => {
@@ -66,7 +22,7 @@ await test("cancelling a parent compensates its child", async () => {
 });
 
 await test("a mistake pauses the run with advice", async () => {
-  const advice = { foreign: /deadlock/, rejection: /unhandled rejection.*a bug/, unawaited: /add await/, continuation: /must return/, key: /not number/, sleep: /NaN/, state: /no state/ };
+  const advice = { foreign: /deadlock/, rejection: /unhandled rejection.*a bug/, unawaited: /add await/, continuation: /must return/, key: /not number/, sleep: /NaN/, state: /no state/, edition: /weir.edition\(2\)/, concurrency: /at least 1/, keyless: /only a new child/ };
   for (const [name, pattern] of Object.entries(advice)) await assert.rejects(new Harness().invoke("trace/mistake", "run", name), pattern);
 });
 
@@ -76,18 +32,12 @@ await test("a replay finds a global variable", async () => {
   await assert.rejects(new Harness().invoke("trace/global", "run", ""), /diverged at step 2: .*"0".*"1"/);
 });
 
-await test("a signal that goes to a losing async function is reported", async (t) => {
+await test("a loser's signal that cannot be reclaimed is reported", async (t) => {
   const warn = t.mock.method(console, "warn", () => undefined);
-  const play = async (input: string) => {
-    const h = new Harness();
-    for (const action of [`start ${input}`, "advance 1000", "signal item 1", "advance 1000"]) await act(h, "trace/loser", action);
-  };
-  await play("await");
-  await play("race");
-  await assert.rejects(play("forget"), /signal "item" went to an async function/);
-  assert.equal(warn.mock.callCount(), 0);
-  await play("return");
-  assert.match(String(warn.mock.calls[0]?.arguments[0]), /signal "item" went to an async function/);
+  trace("nested", (wf) => Promise.race([(async () => await wf.signal("a", { timeout: 50 }))(), wf.sleep(10)]).then(() => wf.sleep(10)));
+  const h = new Harness();
+  for (const action of ["start", "advance 10", "signal a", "advance 10"]) await act(h, "trace/nested", action);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /unread-signal/);
 });
 
 await test("concurrent harnesses keep their own clocks, and restore the globals", async () => {
@@ -116,30 +66,6 @@ await test("a cancelled run first learns which children succeeded", async () => 
   const h = new Harness();
   for (const action of ["start", "cancel", "advance 10"]) await act(h, "trace/children", action);
   assert.equal(await describeStatus(h, "trace/children"), "completed done");
-});
-
-await test("continuing with a signal in a callback is reported", async (t) => {
-  trace("mapped", (wf) => [wf.signal("a").then(Boolean), wf.sleep(10).then(() => wf.continueAsNew(""))][1]);
-  const [h, warn] = [new Harness(), t.mock.method(console, "warn", () => undefined)];
-  for (const action of ["start", "signal a", "advance 10"]) await act(h, "trace/mapped", action);
-  assert.match(String(warn.mock.calls[0]?.arguments[0]), /does not carry over/);
-});
-
-await test("a select loop pauses instead of continuing without its last signal", async () => {
-  trace("select", async (wf, style) => {
-    const wait = style === "then" ? () => wf.signal("a").then(Boolean) : async () => Boolean(await wf.signal("a"));
-    await Promise.race([wait()]);
-    const next = wait();
-    await wf.sleep(10);
-    if (style === "drain") await Promise.race([next]);
-    return wf.continueAsNew("");
-  });
-  const play = async (style: string) => {
-    const h = new Harness();
-    for (const action of [`start ${style}`, "signal a", "signal a", "advance 10"]) await act(h, "trace/select", action);
-  };
-  for (const style of ["then", "async"]) await assert.rejects(play(style), /does not carry over/);
-  await play("drain");
 });
 
 await test("a run keeps the event time of its start", async () => {

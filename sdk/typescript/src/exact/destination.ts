@@ -20,7 +20,7 @@ function receiverOf(target: string): Receiver {
   if (target === "") return {}; // the output of a step, whose receivers only module.yaml knows
   const [type = "", handler = ""] = target.split("#");
   const definition = definitions.get(type);
-  if (definition?.workflow && handler.startsWith("signal.")) return unchecked;
+  if (definition?.workflow && /^(signal|update|query)\./.test(handler)) return unchecked;
   const input = definition?.handlers.get(handler)?.input;
   return { ...readerOf(input?.json), input };
 }

@@ -10,6 +10,7 @@ import { type Program, reportUnhandled, Run } from "../workflow/run.ts";
 import { text } from "./formats.ts";
 import { consoleMethods } from "./globals.ts";
 import { Invocation, type PendingEffect } from "./invocation.ts";
+import { NodePromiseHooks } from "./promise-hooks.ts";
 import { holdSandbox } from "./sandbox.ts";
 
 export interface JournalEvent extends Event {
@@ -48,6 +49,7 @@ let previous: Promise<unknown> = Promise.resolve();
 
 export class Execution {
   private readonly run: Run;
+  private readonly hooks = new NodePromiseHooks();
   private invocation!: Invocation;
   private commands: Command[] = [];
   private draws = 0;
@@ -64,7 +66,7 @@ export class Execution {
       const effect = this.invocation.effects.pop()!;
       if (kind === Kind.Setting) settings.set(effect.target, flags & Flag.Failed ? undefined : text(effect.value!));
       else this.commands.push({ kind, flags, status: head >> 16, step, effect });
-    });
+    }, this.hooks);
     for (const [name, value] of settings) this.run.remember(name, value);
   }
 
@@ -83,13 +85,14 @@ export class Execution {
 
   private async turns(events: JournalEvent[], replaying: boolean): Promise<Command[][]> {
     const { type, key, config } = this.setup;
-    const restore = patch([...this.stableApis(), ...(replaying ? consoleMethods.map((name): Patch => [console, name, ignore]) : [])]);
+    const restore = patch([...this.stableApis(), ...this.hooks.patches(), ...(replaying ? consoleMethods.map((name): Patch => [console, name, ignore]) : [])]);
     const turns = [];
+    const stopHooks = this.hooks.start();
     this.run.enter();
     try {
       for (const event of events) {
         turns.push((this.commands = []));
-        if (this.run.finished) continue;
+        if (this.run.finished && event.kind !== Kind.Query) continue;
         this.invocation = new Invocation({ ...event, type, key, eventTime: event.time }, event.time, [], [], config);
         this.run.deliver(event, this.invocation);
         do await new Promise((resolve) => nextTick(resolve)); // a tick that a microtask requests follows all microtasks
@@ -99,6 +102,7 @@ export class Execution {
       return turns;
     } finally {
       this.run.leave();
+      stopHooks();
       restore();
     }
   }

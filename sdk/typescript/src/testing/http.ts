@@ -105,7 +105,8 @@ export class Exchanges {
     return true;
   }
 
-  addCall(effect: PendingEffect, result: (body: Uint8Array, headers: Header[]) => Message): void {
+  /** Returns a function that aborts the call. */
+  addCall(effect: PendingEffect, result: (body: Uint8Array, headers: Header[]) => Message): () => void {
     const { ":tag": tag = "", ...headers } = headersOf(effect);
     const call: ServiceCall = {
       service: effect.target,
@@ -115,7 +116,7 @@ export class Exchanges {
       body: new Body(effect.value!),
       tag,
       respond: async (status, body = "", more = {}) => {
-        if (!this.calls.delete(call)) throw new Error(`the call to ${call.service} already has a result`);
+        if (!this.calls.delete(call)) throw new Error(`the call to ${call.service} already has a result, or was aborted`);
         const all = Object.entries({ ...more, ":status": String(status), ":tag": tag });
         const encoded = all.map(([name, value]): Header => [name.toLowerCase(), encodeKey(value)]);
         await this.deliver(result(encodePayload(body), encoded));
@@ -123,5 +124,6 @@ export class Exchanges {
       fail: (cause) => call.respond(0, "", { ":error": cause }),
     };
     this.calls.add(call);
+    return () => void this.calls.delete(call);
   }
 }

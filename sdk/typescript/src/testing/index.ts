@@ -145,6 +145,16 @@ export class Harness {
     await this.invoke(`${type}#signal.${name}`, key, value, options);
   }
 
+  /** Sends an update to a run. The reply is held until its handler returns. */
+  async update(type: string, key: Key, name: string, value: Payload = "", options?: MessageOptions): Promise<Reply> {
+    return (await this.invoke(`${type}#update.${name}`, key, value, options))!;
+  }
+
+  /** Returns a run's answer to a query. The name can have URL parameters, as in "items?limit=10". */
+  async query(type: string, key: Key, name: string, value: Payload = "", options?: MessageOptions): Promise<Reply> {
+    return (await this.invoke(`${type}#query.${name}`, key, value, options))!;
+  }
+
   /** Cancels a run, and lets it compensate. */
   async cancel(type: string, key: Key): Promise<void> {
     await this.invoke(`${type}#cancel`, key, "");

@@ -9,20 +9,37 @@ const alwaysReplayed = 64;
 
 export const isStep = ({ kind }: Command): boolean => kind >= Kind.Call && kind <= Kind.Emit;
 export const isEnd = ({ kind }: Command): boolean => kind >= Kind.Return && kind <= Kind.Continue;
+const isClaim = ({ kind }: Command) => kind === Kind.Reclaim;
 
 export class Journal {
-  private readonly events: JournalEvent[] = [];
+  private events: JournalEvent[] = [];
   private readonly turns: Command[][] = [];
   private settings = new Map<string, string | undefined>();
   private execution?: Execution;
 
   constructor(private readonly setup: RunSetup) {}
 
-  /** Runs and records one turn. If the code, `check` or the replay throws, nothing is recorded. */
-  async append(event: JournalEvent, check: (commands: Command[]) => void): Promise<Command[]> {
-    const execution = this.execution ?? (await this.replay(this.events, this.turns));
+  /**
+   * Runs and records one turn. If the code, `check` or the replay throws, it is not recorded. `reclaim` gets
+   * each wait whose signal has been taken out of the journal.
+   */
+  async append(event: JournalEvent, check: (commands: Command[]) => void, reclaim: (wait: number) => void): Promise<Command[]> {
+    let execution = this.execution ?? (await this.replay(this.events, this.turns));
     this.execution = undefined;
-    const [commands = []] = await execution.deliver([event], false);
+    const [all = []] = await execution.deliver([event], false);
+    const commands = all.filter((command) => !isClaim(command));
+    const claims = all.filter(isClaim).map(({ step }) => step);
+    const trials = claims.map((wait) => [wait]);
+    for (const waits of claims.length > 1 ? [claims, ...trials] : trials) {
+      const events = this.events.map((e) => (waits.includes(e.step) ? { ...e, step: 0 } : e));
+      // If the replay differs or fails, the run has used one of the signals.
+      const without = await this.replay([...events, event], [...this.turns, commands]).catch(() => undefined);
+      if (!without) continue;
+      this.events = events;
+      execution = without;
+      waits.forEach(reclaim);
+      if (waits === claims) break;
+    }
     check(commands);
     const { length } = this.events;
     if (length < alwaysReplayed || (length & (length - 1)) === 0 || commands.some(isEnd)) {
@@ -35,10 +52,17 @@ export class Journal {
     return commands;
   }
 
+  /** Delivers events that end with a query to a copy of the run, and returns the answer. */
+  async read(events: JournalEvent[]): Promise<Command> {
+    const reader = await this.replay(this.events, this.turns);
+    return (await reader.deliver(events, false)).at(-1)![0]!;
+  }
+
   private async replay(events: JournalEvent[], turns: Command[][]): Promise<Execution> {
     const execution = new Execution(this.setup, new Map(this.settings));
     let step = 1;
-    for (const [turn, got] of (await execution.deliver(events, true)).entries()) {
+    for (const [turn, all] of (await execution.deliver(events, true)).entries()) {
+      const got = all.filter((command) => !isClaim(command));
       const recorded = turns[turn]!;
       for (let i = 0; i < Math.max(recorded.length, got.length); i++) {
         if (!isDeepStrictEqual(recorded[i], got[i])) {

@@ -1,13 +1,12 @@
 // A model of the server's state machine for one run, sdk/workflow. The shared traces test both.
+import { rules } from "../edition.ts";
 import { Flag, Kind } from "../workflow/protocol.ts";
+import { Edition1Cancellation } from "./cancel-edition1.ts";
 import type { Command, JournalEvent } from "./execution.ts";
 import { isEnd, isStep, type Journal } from "./journal.ts";
+import { type Caller, cancellation, eventOf, isCall, isDecided, isHandler, type OpenStep, OpenSteps, type Queued, type Result, type Started } from "./open-steps.ts";
 
 export type RunStatus = "pending" | "running" | "paused" | "completed" | "failed" | "cancelled";
-
-/** The outcome of a step or of a run. */
-export type Result = Partial<JournalEvent>;
-export type Caller = (result: Result) => void;
 
 /** Carries out the effects of one run. */
 export interface RunHost {
@@ -15,34 +14,27 @@ export interface RunHost {
   newJournal(): Journal;
   /** Throws if a command is invalid. */
   check(command: Command): void;
-  /** Starts a step. It returns a function that stops its timer or cancels its child, if it has one. */
-  apply(command: Command, resolve: Caller): (() => void) | undefined;
+  /** Starts a call, request, send or emit. */
+  apply(command: Command, resolve: Caller): Started;
+  /** Returns a function that stops the timer. */
+  setTimer(name: string, delay: number, fire: () => void): () => void;
   /** Arranges for a call of Machine.turn. */
   wake(): void;
 }
 
-interface OpenStep {
-  command: Command;
-  turn: number;
-  stop?: (() => void) | undefined;
-  resolved?: true;
-  /** The step's child has been cancelled. */
-  forwarded?: true;
-  /** It has failed because of the cancellation. */
-  aborted?: boolean;
-  /** Its branch has checked for the cancellation. */
-  spared: boolean;
-}
-
 /** The server's default for workflows.maxSteps. */
 const maxSteps = 10_000;
-/** The number of turns that may start steps while a cancellation waits for calls. */
-const maxPostponements = 8;
+/** How long the calls of a stopped run can still finish, in milliseconds. */
+const gracePeriod = 60_000;
 
-const cancellation = (text = "the run was cancelled"): Result => ({ flags: Flag.Failed | Flag.Cancelled, status: 499, text });
+const unknownOutcome = "the run was cancelled during this call, whose outcome is unknown";
 
-/** Whether a step has a result that a cancellation cannot replace. */
-const isDecided = (step: OpenStep) => !!step.aborted || (!!step.resolved && step.command.kind < Kind.Sleep);
+const failure = (status: number, text: string): Result => ({ flags: Flag.Failed, status, text });
+const isRefused = (command: Command) => isStep(command) && (command.flags & Flag.Cancelled) !== 0;
+
+function resultOf({ flags, status, effect: { value, headers, topicOrToken } }: Command): Result {
+  return flags & Flag.Failed ? failure(status === 499 ? 409 : status, topicOrToken) : { status: 200, value, headers };
+}
 
 export class Machine {
   status: RunStatus = "pending";
@@ -54,24 +46,28 @@ export class Machine {
   /** The value of that message. */
   startValue?: Uint8Array;
   steps = 0;
-  readonly open = new Map<number, OpenStep>();
+  interrupting = false;
+  readonly open: OpenSteps;
+  private readonly edition1: Edition1Cancellation;
   private journal!: Journal;
   private input: Result = {};
   private turns = 0;
-  private inbox: { event: JournalEvent; signal?: string }[] = [];
   private readonly callers = new Set<Caller>();
   private parent?: Caller;
   private cancelled = false;
-  /** Set from the cancellation until it is delivered. */
-  private cancelling = false;
-  private interrupting = false;
-  private shielded = false;
-  private sparing = false;
-  private postponed = 0;
-  /** The signals that waits have taken, the latest first. */
-  private taken: JournalEvent[] = [];
+  private stopped = false;
+  /** Whether the code has dropped its handlers, and so is about to end. */
+  private closing = false;
+  private stopGrace?: () => void;
+  /** The signals that waits have taken, by step. */
+  private readonly taken = new Map<number, { wait: OpenStep; queued: Queued }>();
+  /** The senders of the updates that the code is handling, by arrival. */
+  private readonly updates = new Map<number, Caller>();
 
-  constructor(private readonly host: RunHost) {}
+  constructor(private readonly host: RunHost) {
+    this.open = new OpenSteps(host);
+    this.edition1 = new Edition1Cancellation(this.open, this);
+  }
 
   start(input: Result, caller: Caller, eventTime: number): void {
     if (this.status === "pending") {
@@ -88,8 +84,15 @@ export class Machine {
     else this.callers.add(caller);
   }
 
-  signal(name: string, content: Result): void {
-    this.enqueue({ ...content, status: 200 }, name);
+  /** Keeps a signal, or with a caller an update. */
+  signal(signal: string, content: Result, caller?: Caller): void {
+    this.open.endDueSleeps();
+    this.open.enqueue({ ...content, status: 200 }, { signal, caller });
+  }
+
+  async query(name: string, content: Result): Promise<Result> {
+    const start = this.open.inbox.filter(({ event }) => event.kind === Kind.Start).map(({ event }) => ({ ...event, time: this.host.now() }));
+    return resultOf(await this.journal.read([...start, eventOf({ ...content, kind: Kind.Query, text: name })]));
   }
 
   resume(): void {
@@ -103,7 +106,8 @@ export class Machine {
     if (this.cancelled && (!interrupt || this.interrupting)) return;
     this.cancelled = true;
     this.interrupting = interrupt;
-    this.enqueue({ kind: Kind.Cancel });
+    this.open.endDueSleeps();
+    this.open.enqueue({ kind: Kind.Cancel });
   }
 
   /** The caller that started the run cancels it. Any other only stops waiting. */
@@ -114,36 +118,33 @@ export class Machine {
   }
 
   kill(reason: string): void {
-    for (const step of this.open.values()) step.stop?.();
+    for (const step of this.open.values()) this.open.cancelChild(step);
+    this.stopped = true;
     this.finish(cancellation(`the run was killed: ${reason || "no reason given"}`));
   }
 
   /** Delivers the oldest event that the run can handle, if there is one. If it throws, the run is paused. */
   async turn(): Promise<void> {
-    const queued = this.inbox.find(({ event, signal }) => (signal === undefined ? !this.withholds(event.step) : this.waitFor(signal)));
-    if (!queued || this.status !== "running") return;
-    const step = queued.signal === undefined ? queued.event.step : this.waitFor(queued.signal)!.command.step;
-    const event = { ...queued.event, step, time: this.host.now() };
+    if (this.status !== "running") return;
+    const queued = this.open.inbox.find((q) => (q.signal === undefined ? !this.edition1.withholds(q.event.step) : this.waitFor(q)));
+    if (!queued) return this.closing ? undefined : this.refuseUpdates(404, "the run has no handler for this update; check its name, and register it before the first wait");
+    const step = queued.signal === undefined ? this.open.get(queued.event.step) : this.waitFor(queued);
+    const event = { ...queued.event, step: step?.command.step ?? 0, time: this.host.now() };
     let commands;
     try {
-      commands = await this.journal.append(event, (commands) => this.check(event, commands));
+      commands = await this.journal.append(event, (commands) => this.check(step, commands), (wait) => this.reclaim(wait));
     } catch (error) {
       this.status = "paused";
       this.cause = String(error);
       throw error;
     }
-    this.inbox.splice(this.inbox.indexOf(queued), 1);
-    this.turns++;
-    this.cancelling ||= event.kind === Kind.Cancel;
-    this.sparing = !!this.open.get(step)?.spared;
-    if (this.cancelDue && !this.sparing && commands.some(isStep)) this.postponed++;
-    const noticed = this.open.get(step)?.forwarded ? event.flags & Flag.Failed : event.flags & Flag.Cancelled && commands.some(isStep);
-    this.open.delete(step);
-    if (noticed) this.deliverCancel(true);
-    if (queued.signal !== undefined) this.taken.unshift(event);
-    this.putBack(commands);
+    this.consume(queued, event, step, commands.some(isStep));
     for (const command of commands) this.apply(command);
-    this.offerCancel();
+    this.edition1.offer();
+    if (this.open.size === 0 && !commands.some(isEnd)) {
+      console.warn("[weir:workflow-cancellation] the cancelled run was ended, because its code waited for something other than a step");
+      this.finish(cancellation());
+    }
     this.host.wake();
   }
 
@@ -152,141 +153,145 @@ export class Machine {
     this.input = input;
     this.steps = 0;
     this.journal = this.host.newJournal();
-    this.enqueue({ ...input, kind: Kind.Start });
-  }
-
-  private enqueue(event: Result, signal?: string): void {
-    this.inbox.push({ event: { kind: Kind.Result, flags: 0, status: 0, step: 0, text: "", time: 0, value: new Uint8Array(), ...event }, signal });
-    this.host.wake();
+    this.open.enqueue({ ...input, kind: Kind.Start, flags: Flag.Ordered, arrival: this.host.now() * 1000 });
   }
 
   /** Later turns go first, because an earlier wait may be in an async function that has lost a race. */
-  private waitFor(signal: string): OpenStep | undefined {
-    const waits = [...this.open.values()].filter((s) => s.command.kind === Kind.Wait && s.command.effect.target === signal && !s.resolved && !this.cancels(s));
-    return waits.find(({ turn }) => turn === waits.at(-1)!.turn);
+  private waitFor({ signal, after = 0 }: Queued): OpenStep | undefined {
+    let wait: OpenStep | undefined;
+    for (const [number, step] of this.open) {
+      const matches = step.command.kind === Kind.Wait && step.command.effect.target === signal && !step.resolved && (number > after || isHandler(step));
+      if (matches && !this.edition1.cancels(step) && (!wait || (step.turn - wait.turn || wait.command.step - number) > 0)) wait = step;
+    }
+    return wait;
   }
 
-  private check(event: JournalEvent, commands: Command[]): void {
-    let waiting = this.open.size - Number(this.open.has(event.step));
-    for (const command of commands) {
+  private check(step: OpenStep | undefined, commands: Command[]): void {
+    let waiting = this.open.size - Number(!!step && !isHandler(step));
+    for (const command of commands.filter((command) => !isRefused(command))) {
       if (command.step > maxSteps) throw new Error(`the run exceeds the limit of ${maxSteps} steps; use continue-as-new in long runs`);
       this.host.check(command);
       waiting += Number(command.kind <= Kind.Wait) - Number(command.kind === Kind.Drop && !command.effect.target);
     }
-    if (waiting === 0 && !commands.some(isEnd)) {
+    if (waiting === 0 && !commands.some(isEnd) && !this.cancelled) {
       throw new Error(`deadlock after step ${this.steps}: the workflow is blocked, but waits for no call, sleep or signal`);
     }
   }
 
+  private consume(queued: Queued, event: JournalEvent, step: OpenStep | undefined, reacted: boolean): void {
+    this.open.inbox.splice(this.open.inbox.indexOf(queued), 1);
+    this.turns++;
+    if (queued.caller) this.updates.set(event.arrival, queued.caller);
+    if (step && isHandler(step)) return;
+    if (queued.signal !== undefined) this.taken.set(event.step, { wait: step!, queued });
+    this.open.delete(event.step);
+    if (!rules().scopesCancellation) this.edition1.consume(event, step, reacted);
+    else if (event.kind === Kind.Cancel) this.stop();
+  }
+
   private apply(command: Command): void {
-    const { value, valueType, headers, topicOrToken: text } = command.effect;
+    const { value, valueType, delay, target, topicOrToken: text } = command.effect;
     switch (command.kind) {
       case Kind.Drop:
-        return command.effect.target ? undefined : this.close(this.open.get(command.step)!);
+        return target ? this.putBack(command.step) : this.close(this.open.get(command.step)!);
+      case Kind.Stop:
+        return this.stop();
+      case Kind.Answer:
+        this.updates.get(delay)!(resultOf(command));
+        this.updates.delete(delay);
+        return;
       case Kind.Shield:
-        this.shielded = command.status !== 0;
+        this.edition1.shielded = command.status !== 0;
         return;
       case Kind.Notice:
-        this.sparing = true;
-        return this.offerCancel();
+        this.edition1.sparing = true;
+        return this.edition1.offer();
       case Kind.Return:
-        return this.finish({ status: 200, value, headers });
+        return this.finish(resultOf(command));
       case Kind.Fail: // a child's cancellation fails its parent
-        return this.finish(command.flags && this.cancelled ? cancellation(text) : { flags: Flag.Failed, status: command.status, text });
+        return this.finish(command.flags && this.cancelled ? cancellation(text) : failure(command.status, text));
       case Kind.Continue:
+        if (this.cancelled && rules().scopesCancellation) return this.finish(cancellation());
         this.closeAll();
         this.begin({ ...this.input, value, valueType });
-        if (this.cancelled) this.enqueue({ kind: Kind.Cancel });
+        if (this.cancelled) this.open.enqueue({ kind: Kind.Cancel });
         return;
     }
-    const step: OpenStep = { command, turn: this.turns, spared: this.sparing };
-    if (command.kind <= Kind.Wait) this.open.set(command.step, step);
     this.steps = command.step;
-    step.stop = this.host.apply(command, (result) => this.resolve(step, result));
+    if (!isRefused(command)) return this.startStep(command);
+    if (command.kind === Kind.Sleep || command.kind === Kind.Wait) return;
+    console.warn(`[weir:step-refused] step ${command.step} (${target}) did not run, because the run was cancelled or had failed; if it is a compensation, use compensate or a shield`);
   }
 
-  private resolve(step: OpenStep, result: Result): void {
-    if (step.resolved) return;
-    step.resolved = true;
-    step.aborted = step.forwarded && !!result.flags;
-    this.enqueue({ ...result, step: step.command.step });
-  }
-
-  /** Returns the signals that the code has dropped unread to the front of the inbox. */
-  private putBack(commands: Command[]): void {
-    const names = new Map(commands.filter((c) => c.kind === Kind.Drop && c.effect.target).map((c) => [c.step, c.effect.target]));
-    for (const event of names.size > 0 ? this.taken : []) {
-      if (names.has(event.step)) this.inbox.unshift({ event: { ...event, step: 0 }, signal: names.get(event.step) });
+  private startStep(command: Command): void {
+    const { kind, flags, effect } = command;
+    const step: OpenStep = { command, turn: this.turns, spared: this.edition1.sparing };
+    const resolve = (result: Result = {}) => this.open.resolve(step, result);
+    if (kind <= Kind.Wait) this.open.set(command.step, step);
+    if (kind === Kind.Wait) {
+      this.closing &&= !isHandler(step);
+    } else if (kind !== Kind.Sleep) {
+      Object.assign(step, this.host.apply(command, resolve));
+    } else if (flags & Flag.Marker) {
+      resolve({ arrival: effect.delay });
+    } else if (!(flags & Flag.Endless)) {
+      if (effect.delay > 0) step.due = this.host.now() + effect.delay;
+      step.stopTimer = this.host.setTimer(String(command.step), effect.delay, resolve);
     }
   }
 
-  private get cancelDue(): boolean {
-    return this.cancelling && (!this.shielded || this.interrupting);
+  /** Returns the signal of a wait to the inbox. */
+  private putBack(wait: number, after?: number): void {
+    const { event, signal } = this.taken.get(wait)!.queued;
+    this.open.enqueue(event, { signal, after });
   }
 
-  private cancels(step: OpenStep): boolean {
-    return this.cancelDue && (!step.spared || this.interrupting);
+  /** Reopens a wait whose signal the journal no longer has. */
+  private reclaim(wait: number): void {
+    this.open.set(wait, { ...this.taken.get(wait)!.wait, turn: 0 });
+    this.putBack(wait, this.steps);
   }
 
-  private awaitsCall(step: OpenStep): boolean {
-    return step.command.kind < Kind.Sleep && !step.stop && !step.spared && !this.interrupting;
-  }
-
-  private withholds(number: number): boolean {
-    const step = this.open.get(number);
-    if (!step || !this.cancels(step)) return false;
-    if (step.command.kind >= Kind.Sleep) return !step.aborted;
-    const unknown = (s: OpenStep) => (!!s.forwarded && !s.aborted) || (this.awaitsCall(s) && this.postponed < maxPostponements);
-    return !!step.aborted && !this.interrupting && [...this.open.values()].some(unknown);
-  }
-
-  private offerCancel(): void {
-    if (!this.cancelDue) return;
-    if (![...this.open.values()].some((s) => isDecided(s) || this.awaitsCall(s))) this.deliverCancel(false);
-    else if (this.postponed >= maxPostponements && !this.interrupting) this.cancelSteps(true);
-  }
-
-  private deliverCancel(noticed: boolean): void {
-    if (!this.cancelDue) return;
-    const waits = noticed || ![...this.open.values()].some((s) => s.command.kind === Kind.Call && !s.spared);
-    if (this.cancelSteps(waits) || noticed) this.cancelling = this.interrupting = false;
-  }
-
-  /** Returns whether a step has failed. */
-  private cancelSteps(waits: boolean): boolean {
-    let failed = false;
-    for (const [number, step] of this.open) {
-      if (!this.cancels(step) || isDecided(step)) continue;
-      if (step.command.kind === Kind.Call && step.stop && !step.forwarded) {
-        step.forwarded = true;
-        step.stop();
-      }
-      if (!(waits && step.command.kind >= Kind.Sleep) && !this.interrupting) continue;
-      if (step.command.kind === Kind.Sleep) step.stop!();
-      step.resolved = step.aborted = failed = true;
-      this.inbox = this.inbox.filter(({ event }) => event.step !== number);
-      this.enqueue({ ...cancellation(), step: number });
+  /** Cancels the children, and starts the grace period of calls. The code fails its own sleeps and waits. */
+  private stop(): void {
+    const unshielded = (step: OpenStep) => !(step.command.flags & Flag.Shielded);
+    for (const step of this.open.values()) {
+      if (isHandler(step) || isDecided(step)) continue;
+      if (this.interrupting || unshielded(step)) this.open.cancelChild(step);
+      if (this.interrupting) this.open.abort(step, isCall(step) ? unknownOutcome : undefined);
     }
-    return failed;
+    this.stopGrace ??= this.host.setTimer("grace", gracePeriod, () => {
+      for (const step of this.open.values()) if (isCall(step) && unshielded(step) && !step.resolved) this.open.abort(step, unknownOutcome);
+    });
+    this.stopped = true;
+    this.interrupting = false;
   }
 
-  /** Abandons a step. A call or child keeps running. */
+  private refuseUpdates(status: number, text: string): void {
+    const updates = this.open.inbox.filter(({ caller }) => caller);
+    this.open.inbox = this.open.inbox.filter(({ caller }) => !caller);
+    for (const { caller } of updates) caller!(failure(status, text));
+  }
+
   private close(step: OpenStep): void {
-    if (step.command.kind === Kind.Sleep) step.stop!();
-    step.resolved = true;
-    this.open.delete(step.command.step);
-    this.inbox = this.inbox.filter(({ event }) => event.step !== step.command.step);
+    this.open.close(step);
+    this.closing ||= isHandler(step);
+    if (this.stopped) step.abortRequest?.();
   }
 
   private closeAll(): void {
     for (const step of this.open.values()) this.close(step);
-    this.inbox = this.inbox.filter(({ signal }) => signal !== undefined);
-    this.cancelling = this.shielded = false;
-    this.taken = [];
+    for (const caller of this.updates.values()) caller(failure(409, "the run ended while it handled this update, which may have taken effect in part"));
+    this.open.inbox = this.open.inbox.flatMap((queued) => (queued.signal === undefined ? [] : { ...queued, after: 0 }));
+    this.edition1.pending = this.edition1.shielded = this.closing = false;
+    this.stopGrace?.();
+    this.updates.clear();
+    this.taken.clear();
   }
 
   private finish(result: Result): void {
     this.closeAll();
+    this.refuseUpdates(409, "the run ended before it received this update");
     this.result = result;
     this.status = !result.flags ? "completed" : result.flags & Flag.Cancelled ? "cancelled" : "failed";
     for (const caller of this.callers) caller(result);

@@ -6,9 +6,17 @@ import { Format, type Header, type Host, type Key, type Payload, type Source } f
 import { httpBody, httpDetails, TerminalError } from "../http.ts";
 import { definitions, type FunctionOptions, register } from "../registry.ts";
 import type { Service, ServiceRequest } from "../service.ts";
-import { Kind } from "./protocol.ts";
-import type { StepResult } from "./result.ts";
-import { Continuation, type Run } from "./run.ts";
+import { Edition2 } from "./edition2.ts";
+import type { MessageHandler } from "./handlers.ts";
+import { mapLimited } from "./map.ts";
+import { Kind, updatePrefix } from "./protocol.ts";
+import { Continuation, type StepResult } from "./result.ts";
+import type { Run } from "./run.ts";
+
+export interface WaitOptions {
+  /** Milliseconds, or a deadline. The default is to wait without limit. */
+  timeout?: number | Date;
+}
 
 export interface WorkflowOptions<T> extends Pick<FunctionOptions<T>, "input" | "ingresses" | "egresses"> {
   /** A run keeps the version that it started with, and new runs get the highest. The default is 1. */
@@ -45,21 +53,68 @@ export class Workflow {
   }
 
   /**
-   * Whether the run has been cancelled. Calls are not interrupted, so check it between them. After it has
-   * been true outside a shield, this async function's later steps are not cancelled, so that they can compensate.
+   * Whether the run has been cancelled or, in edition 2, its body has failed. In edition 1, check it between
+   * calls: after it has been true outside a shield, this async function's later steps are not cancelled.
    */
   get cancelled(): boolean {
-    return this.run.checkCancelled();
+    return this.run.lifecycle.cancelled();
   }
 
-  /** Postpones the run's cancellation and its end until `body` has finished. Use it for a compensation. */
-  async shield<T>(body: () => Promise<T>): Promise<T> {
-    this.run.addShield(1);
-    try {
-      return await this.run.enterShield(body);
-    } finally {
-      this.run.addShield(-1);
-    }
+  /** Calls `body`. A cancellation does not fail its steps, and the run does not end until it has finished. */
+  shield<T>(body: () => T | Promise<T>): Promise<T> {
+    return this.run.lifecycle.shield(body);
+  }
+
+  /**
+   * Registers `undo` for a run that fails or is cancelled, and returns a function that withdraws it. Compensations
+   * run after the calls in flight, the latest first, and each in a shield. It needs edition 2.
+   */
+  compensate(undo: () => unknown): () => void {
+    return this.edition2("compensate").compensate(checkFunction("compensate", undo));
+  }
+
+  /**
+   * Calls `handler` for each signal with this name, until the body returns. Its error counts as the body's, except
+   * that a signal whose `json` throws is skipped with a warning. It needs edition 2.
+   */
+  onSignal(name: string, handler: MessageHandler): void {
+    this.edition2("onSignal").handlers.register(checkName(name), checkFunction("onSignal", handler));
+  }
+
+  /** Like onSignal for "update.NAME", whose sender gets the handler's result. An error fails only the update. */
+  onUpdate(name: string, handler: MessageHandler): void {
+    this.edition2("onUpdate").handlers.register(updatePrefix + checkName(name, "update"), checkFunction("onUpdate", handler));
+  }
+
+  /** Answers "query.NAME", even after the run has finished. `handler` runs on a copy of the run, and cannot make steps. It needs edition 2. */
+  onQuery(name: string, handler: MessageHandler): void {
+    this.edition2("onQuery").handlers.queries.set(checkName(name, "query"), checkFunction("onQuery", handler));
+  }
+
+  /** Whether no signal or update handler is running. It needs edition 2. */
+  get handlersFinished(): boolean {
+    return this.edition2("handlersFinished").handlers.running === 0;
+  }
+
+  /**
+   * Waits until `holds` returns true, or returns false after the timeout. Weir calls it whenever the run's code
+   * is blocked, so it must only read variables. It needs edition 2.
+   */
+  condition(holds: () => boolean, options?: WaitOptions): Promise<boolean> {
+    this.edition2("condition");
+    const ms = this.timeout(options);
+    const met: unknown = checkFunction("condition", holds)();
+    if (met instanceof Promise) throw new TypeError("the function of wf.condition must not be async; it can only read variables");
+    return met ? Promise.resolve(true) : (this.run.sleep(ms, holds) as Promise<boolean>);
+  }
+
+  /**
+   * Calls `body` for the items in order, at most `concurrency` at a time, and returns the results in that order. After
+   * an error or a cancellation it starts no more items, waits for the running ones, and rejects with the first error.
+   */
+  map<T, R>(items: Iterable<T>, body: (item: T, index: number) => R | Promise<R>, { concurrency = 100 }: { concurrency?: number } = {}): Promise<R[]> {
+    if (!(concurrency >= 1)) throw new RangeError(`the concurrency of wf.map must be at least 1, not ${concurrency}`);
+    return mapLimited(this.run, [...items], checkFunction("map", body), Math.floor(concurrency));
   }
 
   /** The position of the record that started the run, if one did. */
@@ -87,7 +142,12 @@ export class Workflow {
    * with a CallError after a terminal error, a status of 400 or more, or the last retry.
    */
   call(type: string, key: Key, value: Payload = "", options?: SendOptions): Promise<StepResult> {
-    return this.run.begin(Kind.Call, type, key, value, options && ["", options.valueType ?? "", 0, undefined]) as Promise<StepResult>;
+    return this.run.begin(Kind.Call, type, key, value, options && ["", options.valueType ?? "", 0, undefined]);
+  }
+
+  /** Starts a child workflow with a generated run ID, and returns its result. */
+  child(type: string, value: Payload = "", options?: SendOptions): Promise<StepResult> {
+    return this.call(type, "", value, options);
   }
 
   /**
@@ -97,23 +157,27 @@ export class Workflow {
   request(service: Service, request: Omit<ServiceRequest, "handler" | "tag"> = {}): Promise<StepResult> {
     if (!service?.id) throw new TypeError("wf.request needs a service; declare it at the top level with weir.service(id)");
     const { method = "POST", path = "", headers, body = "" } = request;
-    return this.run.begin(Kind.Request, service.id, path, httpBody(body), httpDetails(method, "", body, headers)) as Promise<StepResult>;
+    return this.run.begin(Kind.Request, service.id, path, httpBody(body), httpDetails(method, "", body, headers));
   }
 
   /** Waits for a number of milliseconds, or until a date. It rejects with a CancelledError on cancellation. */
   sleep(time: number | Date): Promise<undefined> {
-    const ms = time instanceof Date ? time.getTime() - this.now : time;
-    if (typeof ms !== "number" || !(ms <= tenYears)) throw new RangeError(`the sleep is ${ms} ms; it must be a number, and at most 10 years`);
-    const delay = Math.max(Math.ceil(ms), 0);
-    return this.run.begin(Kind.Sleep, "", "", "", ["", "", delay, undefined]) as Promise<undefined>;
+    return this.run.sleep(this.millis("sleep", time)) as Promise<undefined>;
   }
 
   /**
    * Returns the next signal with this name, which may have arrived earlier. It rejects with a CancelledError
-   * on cancellation. After losing a race, it takes no signal unless it is awaited again.
+   * on cancellation. After losing a race, it takes no signal unless it is awaited again or, in edition 2, has a callback.
    */
-  signal(name: string): Promise<StepResult> {
-    return this.run.begin(Kind.Wait, checkSignal(name), "", "") as Promise<StepResult>;
+  signal(name: string): Promise<StepResult>;
+  /** Returns undefined if no signal arrives in time. With a deadline in the past, it takes only a signal from before then. */
+  signal(name: string, options: WaitOptions): Promise<StepResult | undefined>;
+  signal(name: string, options?: WaitOptions): Promise<unknown> {
+    const { run } = this;
+    const ms = this.timeout(options);
+    const signal = run.begin(Kind.Wait, checkName(name), "", "");
+    if (ms === Infinity) return signal;
+    return Promise.race([signal, ms < 0 && run.lifecycle.canMark() ? run.mark(Math.max(run.now + ms, 1) * 1000).tracked! : run.sleep(ms)]);
   }
 
   /** Sends a message to a function, or starts a workflow without waiting for it. */
@@ -128,7 +192,7 @@ export class Workflow {
 
   /** Sends a signal to another run. */
   sendSignal(type: string, key: Key, name: string, value: Payload = ""): void {
-    this.send(`${type}#signal.${checkSignal(name)}`, key, value);
+    this.send(`${type}#signal.${checkName(name)}`, key, value);
   }
 
   /** Writes a record to an egress. An empty key means no key, and a null value is a tombstone. */
@@ -139,6 +203,25 @@ export class Workflow {
   /** Return its value to restart the run with a new input, an empty journal and the highest version. */
   continueAsNew(input: Payload): Continuation {
     return (this.run.continuation = new Continuation(input));
+  }
+
+  private edition2(member: string): Edition2 {
+    if (this.run.lifecycle instanceof Edition2) return this.run.lifecycle;
+    throw new Error(`wf.${member} needs a run of edition 2; declare weir.edition(2) at the top level`);
+  }
+
+  private timeout(options: WaitOptions = {}): number {
+    if (this.run.lifecycle instanceof Edition2 && (typeof options !== "object" || options instanceof Date)) {
+      throw new TypeError("pass a timeout as an option: { timeout: 1000 }"); // edition 1 allows names.map(wf.signal, wf)
+    }
+    const { timeout = Infinity } = options;
+    return timeout === Infinity ? timeout : this.millis("timeout", timeout);
+  }
+
+  private millis(noun: string, time: number | Date): number {
+    const ms = time instanceof Date ? time.getTime() - this.now : time;
+    if (typeof ms !== "number" || !(ms <= tenYears)) throw new RangeError(`the ${noun} is ${ms} ms; it must be a number, and at most 10 years`);
+    return Math.ceil(ms);
   }
 
   /** @internal States read this from their context. */
@@ -172,9 +255,14 @@ class StartingMessage {
   }
 }
 
-function checkSignal(name: string): string {
+function checkFunction<F>(method: string, callback: F): F {
+  if (typeof callback === "function") return callback;
+  throw new TypeError(`wf.${method} needs a function, not ${callback instanceof Promise ? "a promise" : typeof callback}; write () => ...`);
+}
+
+function checkName(name: string, noun = "signal"): string {
   if (typeof name === "string" && /^[\w.-]{1,200}$/.test(name)) return name;
-  throw new TypeError(`signal name "${name}" must have 1 to 200 letters, digits, ".", "_" and "-"`);
+  throw new TypeError(`${noun} name "${name}" must have 1 to 200 letters, digits, ".", "_" and "-"`);
 }
 
 /**

@@ -1,65 +1,130 @@
-// Detects signals that are lost in an async function that has lost a race. Such a function keeps running,
-// and may have changed variables, so its signal can be neither withheld nor delivered again.
+// Follows the async functions and callbacks that have lost a race. They keep running, so one may take a
+// signal that the workflow never sees. Only the host can tell, by a replay without that signal.
+import { Kind } from "./protocol.ts";
+import type { Run } from "./run.ts";
+import type { Step } from "./step.ts";
 
-/** A native promise that has been passed to a race. */
-interface Contender {
-  /** The number of its races that are undecided. */
-  races: number;
-  awaited: boolean;
+/** A promise that has been passed to a race. */
+export interface Contender {
+  /** Its undecided races. */
+  readonly races: Set<Promise<unknown>>;
+  won: boolean;
 }
 
-/** The contenders of one run. */
+/** A signal after which the run made no step. */
+interface Taken {
+  readonly wait: Step;
+  /** Those that depend on it. */
+  readonly contenders: Contender[];
+  /** Its turn made no command at all, so the host can take it out of the journal. */
+  inert?: boolean;
+  /** Its turn resolved a promise for the second time, as the loser of a hand-made race does. */
+  resolvedLate?: boolean;
+}
+
+const isLoser = ({ races, won }: Contender) => races.size === 0 && !won;
+
 export class Losers {
-  private readonly contenders = new WeakMap<Promise<unknown>, Contender>();
-  /** Those that took a signal, made no step with it, and returned while nothing waited for them. */
-  private readonly unread = new Map<Contender, { signal: string; hasValue: boolean }>();
-  private racing = false;
+  declare private contenders?: WeakMap<Promise<unknown>, Contender>;
+  /** By arrival. */
+  private readonly taken = new Map<number, Taken>();
+  /** The signals that the code reads through the contenders of races. */
+  declare private raced?: Set<string>;
 
-  /** `unusedSignal` returns the name of the current turn's signal, unless the turn has made a step. */
-  constructor(private readonly unusedSignal: () => string | undefined) {}
+  // These describe the current turn.
+  declare private fresh?: Taken;
+  private lateResolves = 0;
+  declare private awaited?: Set<string>;
 
-  /** Calls start, which races the inputs. */
-  race(inputs: Promise<unknown>[], start: () => Promise<unknown>): Promise<unknown> {
-    this.racing = true;
-    const contenders = inputs.map((input) => this.contenders.get(input) ?? this.watch(input));
-    const race = start();
-    this.racing = false;
-    for (const contender of contenders) contender.races++;
-    const decide = () => contenders.forEach((contender) => contender.races--);
-    race.then(decide, decide);
-    return race;
+  constructor(private readonly run: Run) {}
+
+  enter(promise: Promise<unknown>, race: Promise<unknown>): Contender {
+    const contender = (this.contenders ??= new WeakMap()).get(promise) ?? { races: new Set(), won: false };
+    this.contenders.set(promise, contender);
+    contender.races.add(race);
+    return contender;
   }
 
-  /** Reports the unread signals that the run now waits for again, and all others if it has finished. */
-  check(waitsAgain: (signal: string) => boolean, finished: boolean): void {
-    for (const [contender, { signal, hasValue }] of this.unread) {
-      if (!finished && !waitsAgain(signal)) continue;
-      const text =
-        `signal "${signal}" went to an async function that had lost a race, and nothing has read its result; ` +
-        "await that promise again instead of starting another wait, or race wf.signal(name).then(...)";
-      if (hasValue && waitsAgain(signal)) throw new Error(text);
-      console.warn(text); // a function without a result has probably stored the signal
-      this.unread.delete(contender);
+  settled(contender: Contender, arrival: number): void {
+    const taken = this.taken.get(arrival);
+    if (!taken) return;
+    taken.contenders.push(contender);
+    (this.raced ??= new Set()).add(taken.wait.name);
+  }
+
+  arrived(wait: Step): void {
+    this.lateResolves = this.run.hooks.lateResolves();
+    this.taken.set(wait.arrival, (this.fresh = { wait, contenders: [] }));
+    this.follow(wait);
+  }
+
+  /** Notes the contenders that wait for a held signal. */
+  follow(wait: Step): void {
+    if (this.contenders) this.taken.get(wait.arrival)?.contenders.push(...this.contendersOf(this.downstream(wait.native)));
+  }
+
+  putBack(wait: Step): void {
+    this.taken.delete(wait.arrival);
+  }
+
+  waitsFor(name: string): void {
+    if (this.taken.size > 0) (this.awaited ??= new Set()).add(name);
+  }
+
+  /** Whether the host may yet be asked to take back any signal, or the one with this arrival. */
+  mayReclaim(arrival?: number): boolean {
+    return arrival === undefined ? this.taken.size > 0 : this.taken.has(arrival);
+  }
+
+  /** Whether a pending promise leads to the loser of a race, and not to the body. */
+  hasLost(promise: Promise<unknown>, body: Promise<unknown>): boolean {
+    if (!this.contenders) return false;
+    const promises = this.downstream(promise);
+    return !promises.has(body) && this.contendersOf(promises).some(isLoser);
+  }
+
+  /** Reclaims the signals of losers if the run waits for their names again, or has finished. */
+  endTurn(madeStep: boolean, madeCommand: boolean): void {
+    const { fresh, awaited, run } = this;
+    this.fresh = this.awaited = undefined;
+    if (fresh && (madeStep || run.finished)) {
+      this.taken.delete(run.arrival);
+    } else if (fresh) {
+      fresh.inert = !madeCommand;
+      fresh.resolvedLate = run.hooks.lateResolves() !== this.lateResolves;
+    }
+    if (!awaited && !run.finished) return;
+    for (const [arrival, taken] of this.taken) {
+      if (!run.finished && !awaited!.has(taken.wait.name)) continue;
+      if (this.isUnread(taken)) this.reclaim(taken);
+      else if (taken.wait.held) continue;
+      this.taken.delete(arrival);
     }
   }
 
-  private watch(promise: Promise<unknown>): Contender {
-    const contender = { races: 0, awaited: false };
-    this.contenders.set(promise, contender);
-    const settled = (value: unknown) => {
-      const signal = this.unusedSignal();
-      if (signal && contender.races === 0 && !contender.awaited) this.unread.set(contender, { signal, hasValue: value !== undefined });
-    };
-    promise.then(settled, settled);
-    // await does not call the then method of a native promise, but both read its constructor.
-    const { constructor } = promise;
-    Reflect.defineProperty(promise, "constructor", {
-      get: () => {
-        contender.awaited ||= !this.racing;
-        this.unread.delete(contender);
-        return constructor;
-      },
-    });
-    return contender;
+  private isUnread({ wait, contenders, resolvedLate, inert }: Taken): boolean {
+    if (resolvedLate || contenders.some(isLoser)) return true;
+    // A select loop has started its next wait, but continues as new before the race.
+    return !!inert && !!this.run.continuation && contenders.length === 0 && !!this.raced?.has(wait.name);
+  }
+
+  private reclaim({ wait, inert, contenders }: Taken): void {
+    if (inert) return this.run.write(Kind.Reclaim, wait.number, wait.name);
+    if (contenders.some(({ won }) => won)) return;
+    console.warn(`[weir:unread-signal] signal "${wait.name}" went to a promise that had lost a race; await that promise again, or race wf.signal itself`);
+  }
+
+  private contendersOf(promises: Set<Promise<unknown>>): Contender[] {
+    return [...promises].flatMap((promise) => this.contenders!.get(promise) ?? []);
+  }
+
+  /** Returns a promise and all that wait for it. */
+  private downstream(first: Promise<unknown>): Set<Promise<unknown>> {
+    const promises = new Set([first]);
+    for (const promise of promises) {
+      for (const next of this.run.hooks.dependents(promise)) promises.add(next);
+      for (const race of this.contenders!.get(promise)?.races ?? []) promises.add(race);
+    }
+    return promises;
   }
 }

@@ -1,4 +1,4 @@
-// The records that a run exchanges with its host. docs/internals/abi.md defines them.
+// The records that a run exchanges with its host. docs/internals/workflow-protocol.md defines them.
 import type { Details, Key, Payload } from "../host.ts";
 
 export enum Kind {
@@ -6,6 +6,7 @@ export enum Kind {
   Result,
   Cancel,
   Setting,
+  Query,
   Call = 16,
   Request,
   Sleep,
@@ -20,13 +21,23 @@ export enum Kind {
   Miss,
   Shield,
   Notice,
+  Reclaim,
+  Stop,
+  Answer,
 }
 
 export enum Flag {
   Replayed = 1,
   Failed = 2,
   Cancelled = 4,
+  Ordered = 8,
+  Shielded = 16,
+  Endless = 32,
+  Marker = 64,
 }
+
+/** Starts the name of the wait for an update. */
+export const updatePrefix = "update:";
 
 /** An entry of the journal. Its time, value and headers are those of the host's current message. */
 export interface Event {
@@ -34,12 +45,17 @@ export interface Event {
   flags: number;
   status: number;
   step: number;
-  /** The text of a failure, or the name of a setting. */
+  /** The text of a failure, or the name of a setting or query. */
   text: string;
+  /** Unix microseconds. */
+  arrival: number;
 }
 
 /** Passes a command to the host. `head` is its kind, or the result of packHead. */
 export type Command = (head: number, step: number, name: string, key: Key, value: Payload, details?: Details) => void;
+
+/** Returns the details of a command that has only a time. */
+export const timed = (time: number): Details => ["", "", time, undefined];
 
 export function packHead(kind: Kind, flags: number, status = 0): number {
   return kind | (flags << 8) | (status << 16);

@@ -6,12 +6,16 @@ import { envelope, jsonText, readJson } from "../exact/read.ts";
 import { validate } from "../exact/schema.ts";
 import { outside, transparent, writeJson } from "../exact/write.ts";
 import { Format, type Header, type Payload } from "../host.ts";
-import { TerminalError } from "../http.ts";
+import { queryValue, TerminalError } from "../http.ts";
 
-/** The reply of a function, the result of a child workflow, the response of a service, or a signal. */
+/** The reply of a function, the result of a child workflow, the response of a service, or a signal, update or query. */
 export class StepResult {
+  declare private decodeError?: unknown;
+
   constructor(
-    private readonly subject: string,
+    private readonly noun: string,
+    /** The name of a signal, update or query, or the target of a call or request. */
+    readonly name: string,
     /** The HTTP status of a response or reply. */
     readonly status: number,
     private readonly received: Uint8Array,
@@ -44,7 +48,7 @@ export class StepResult {
     return this.status >= 200 && this.status < 300;
   }
 
-  /** The verified claims of the end user who sent a signal, if one did. */
+  /** The verified claims of the end user who sent a signal, update or query, if one did. */
   get claims(): Claims | undefined {
     const claims = this.header(":claims");
     return claims ? parseClaims(claims) : undefined;
@@ -56,17 +60,36 @@ export class StepResult {
     return found && new TextDecoder().decode(found[1]);
   }
 
+  /** Returns a parameter from the URL of a signal, update or query. */
+  query(name: string): string | undefined {
+    return queryValue(this.header(":query") ?? "", name);
+  }
+
   text(): string {
     return new TextDecoder().decode(this.bytes);
   }
 
   json<T = unknown>(schema?: Schema<T>): T {
+    try {
+      return this.decode(schema);
+    } catch (error) {
+      this.decodeError = error;
+      throw error;
+    }
+  }
+
+  /** @internal Whether json has thrown this error. */
+  isDecodeError(error: unknown): boolean {
+    return error !== undefined && error === this.decodeError;
+  }
+
+  private decode<T>(schema?: Schema<T>): T {
     const text = jsonText(this.received);
     let value: unknown;
     try {
       value = parseFor(schema, text);
     } catch (cause) {
-      throw new SyntaxError(`the value of ${this.subject} is not JSON: ${JSON.stringify(text.slice(0, 64))}`, { cause });
+      throw new SyntaxError(`the value of ${this.noun} ${this.name} is not JSON: ${JSON.stringify(text.slice(0, 64))}`, { cause });
     }
     return schema ? validate(schema, value) : (value as T);
   }
@@ -82,6 +105,11 @@ export class StepResult {
   }
 }
 
+/** The value of wf.continueAsNew, which the workflow returns. */
+export class Continuation {
+  constructor(/** @internal */ readonly input: Payload) {}
+}
+
 /** The final failure of a step. If the workflow does not catch it, the run fails with its status. */
 export class CallError extends Error {
   override name = "CallError";
@@ -95,7 +123,7 @@ export class CallError extends Error {
   }
 }
 
-/** The failure of a step that a cancellation has ended. Catch it to compensate, and then throw it again. */
+/** The failure of a step that a cancellation has ended or refused. If you catch it, throw it again. */
 export class CancelledError extends CallError {
   override name = "CancelledError";
 

@@ -1,23 +1,22 @@
 // One execution of a workflow's code, which turns the events of a journal into commands.
 import { rules, useEdition } from "../edition.ts";
 import { isOwnChild, messageTo, resultForParent } from "../exact/destination.ts";
-import { tenYears } from "../duration.ts";
 import { configMap, type Details, Format, type Host, type Key, type Payload } from "../host.ts";
 import { httpBody, httpDetails, pseudoHeader } from "../http.ts";
-import { IdleSignals } from "./idle.ts";
+import { install, trackingCombinators } from "./combinators.ts";
+import { Edition1 } from "./edition1.ts";
+import { Edition2 } from "./edition2.ts";
+import { Query } from "./handlers.ts";
+import type { PromiseHooks } from "./hooks.ts";
+import type { Lifecycle, Outcome } from "./lifecycle.ts";
 import { Losers } from "./losers.ts";
-import { ignore, nativeCombinators, trackingCombinators } from "./promise.ts";
-import { type Command, type Event, Flag, Kind, packHead } from "./protocol.ts";
-import { CallError, CancelledError, failureOf, StepResult } from "./result.ts";
+import { nativeCombinators } from "./promise.ts";
+import { type Command, type Event, Flag, Kind, packHead, timed } from "./protocol.ts";
+import { CallError, CancelledError, Continuation, failureOf, StepResult } from "./result.ts";
 import { Step } from "./step.ts";
 
 /** Starts a workflow's code. The host's current message is the input. */
 export type Program = (run: Run, host: Host) => Promise<unknown>;
-
-/** The value of wf.continueAsNew, which the workflow returns. */
-export class Continuation {
-  constructor(/** @internal */ readonly input: Payload) {}
-}
 
 const maxFailureLength = 4096;
 
@@ -31,11 +30,7 @@ const fromParent = (details: Details = ["", "", 0, undefined]): Details => [...d
 /** The run whose code is executing. */
 let current: Run | undefined;
 
-const combinators = /* @__PURE__ */ trackingCombinators(
-  () => current?.watchLosers(),
-  () => current?.raceDecided(),
-  (error, inputs) => current?.join(error, inputs),
-);
+const combinators = /* @__PURE__ */ trackingCombinators(() => current);
 
 /**
  * A run lives in memory between events, as pending promises. For each event, its host calls deliver, runs
@@ -43,60 +38,64 @@ const combinators = /* @__PURE__ */ trackingCombinators(
  *
  * A signal or sleep that has lost a race is dropped at the end of the turn, so that the host keeps later
  * signals and deletes the timer. If the code awaits it again, it continues as a new step.
+ *
+ * Optional fields here and in related classes use `declare`, so that they cost nothing until they are set.
  */
 export class Run {
   now = 0;
+  /** When the current event reached the run. Without Flag.Ordered, it is a position among the results. */
+  arrival = 0;
+  ordered = false;
+  turns = 0;
+  steps = 0;
   finished = false;
   continuation?: Continuation;
-  private edition?: number;
-  private ownParent = false;
-  private cancelled = false;
-  /** Whether any code has learned of the cancellation. */
-  private noticed = false;
-  /** See join. */
-  private joins?: (() => void)[];
-  /** The first step after the cancellation failed a step, or 0. */
-  private compensation = 0;
-  private shields = 0;
-  private steps = 0;
-  private arrivals = 0;
+  lifecycle!: Lifecycle;
+  readonly open = new Map<number, Step>();
   /** The waits whose signals no code has asked for, in order of arrival. They can still be put back. */
-  private held: Step[] = [];
-  private readonly open = new Map<number, Step>();
+  readonly held: Step[] = [];
+  declare private edition?: number;
+  private results = 0;
+  private ownParent = false;
   private readonly settings = new Map<string, string | undefined>();
-  private idleSignals?: IdleSignals;
-  private losers?: Losers;
-  private outcome?: { value: unknown } | { error: unknown };
+  declare private watched?: Losers;
 
   // These describe the current turn.
   private host!: Host;
-  private candidates: Step[] = [];
-  private postponed?: (() => void)[];
+  declare private query?: Query;
+  declare private candidates?: Step[];
+  declare private expedited?: (() => void)[];
+  declare private comparisons?: (() => void)[];
+  declare private branchings?: (() => void)[];
   private stepsBefore = 0;
-  /** Whether the code is in a shield: it is starting one, or a step of one has caused the turn. */
-  private inShield = false;
-  /** Whether the code has checked for the cancellation, in this turn or one that led to it. */
-  private sparing = false;
-  private signal?: string;
-  private decided = false;
+  private wrote = false;
 
   constructor(
     private readonly type: string,
     private readonly program: Program,
     private readonly command: Command,
+    readonly hooks: PromiseHooks,
   ) {}
+
+  get active(): boolean {
+    return current === this;
+  }
+
+  get losers(): Losers {
+    return (this.watched ??= new Losers(this));
+  }
 
   enter(): void {
     // eslint-disable-next-line @typescript-eslint/no-this-alias -- the global combinators need it
     current = this;
     useEdition(this.edition);
-    Object.assign(Promise, combinators);
+    install(combinators);
   }
 
   leave(): void {
     current = undefined;
     useEdition(undefined);
-    Object.assign(Promise, nativeCombinators);
+    install(nativeCombinators);
   }
 
   /** Restores a setting from the journal. */
@@ -104,17 +103,25 @@ export class Run {
     this.settings.set(name, value);
   }
 
+  /** Breaks the reference cycles of a finished run, so that it is freed without a garbage collection. */
+  dispose(): void {
+    this.lifecycle = this.watched = undefined as never;
+  }
+
   deliver(event: Event, host: Host): void {
     this.host = host;
+    this.query &&= undefined;
+    if (event.kind === Kind.Query) return this.ask(event.text);
     this.now = host.eventTime();
     this.stepsBefore = this.steps;
-    this.signal = undefined;
-    this.decided = false;
-    this.inShield = this.shields > 0 && !!this.open.get(event.step)?.shielded;
-    this.sparing = this.cancelled && !!this.open.get(event.step)?.spared;
-    if (event.kind === Kind.Result) this.settle(event);
-    else if (event.kind === Kind.Cancel) this.cancelled = true;
-    else this.start(event);
+    this.wrote = false;
+    if (this.turns++ === 0) this.ordered = (event.flags & Flag.Ordered) !== 0;
+    this.arrival = this.ordered ? event.arrival : ++this.results;
+    this.hooks.setArrival(this.arrival);
+    if (event.kind === Kind.Start) return this.start(event);
+    const step = this.open.get(event.step);
+    this.open.delete(event.step);
+    if (this.lifecycle.receive(event, step) && step) this.settle(step, event);
   }
 
   /** A run keeps the edition that it started in, because another one could change the values of its steps. */
@@ -124,242 +131,212 @@ export class Run {
     if (!replayed && this.edition > 1) this.command(Kind.Setting, 0, editionSetting, "", String(this.edition));
     useEdition(this.edition);
     this.ownParent = rules().exactJson && pseudoHeader(this.host, parentHeader) !== undefined;
-    this.program(this, this.host).then((value) => (this.outcome = { value }), (error: unknown) => (this.outcome = { error }));
+    this.lifecycle = this.ordered && rules().scopesCancellation ? new Edition2(this) : new Edition1(this);
+    this.lifecycle.start(this.program(this, this.host));
   }
 
-  /** Lets the code see one more signal, so that a race is decided before its losers get theirs. */
-  proceed(): boolean {
-    const resume = this.postponed?.shift() ?? (this.joins && !this.calling() ? this.joins.shift() : undefined);
-    resume?.();
-    if (resume || this.held.length === 0) return resume !== undefined;
-    const step = this.outcome && !this.shields ? undefined : this.held.find(({ tracked }) => tracked!.demanded());
-    if (step) this.release(step);
-    return step !== undefined;
+  private ask(name: string): void {
+    this.query = new Query(this);
+    void this.query.ask(name, this.lifecycle instanceof Edition2 ? this.lifecycle.handlers.queries.get(name) : undefined);
   }
 
-  expedite(step: Step): Promise<void> {
-    this.release(step);
-    return new Promise((resolve) => (this.postponed ??= []).push(resolve));
+  private settle(step: Step, { flags, status, text }: Event): void {
+    if (flags & Flag.Failed) return step.fail(flags & Flag.Cancelled ? new CancelledError(text || undefined) : new CallError(status, text));
+    if (step.kind === Kind.Sleep) return step.complete(step.holds && false, this.arrival);
+    if (step.kind !== Kind.Wait) return step.complete(this.message("the call to", step.name, status), this.arrival);
+    step.arrival = this.arrival;
+    step.held = this.message("signal", step.name);
+    this.held.push(step);
+    this.losers.arrived(step);
   }
 
-  endTurn(): void {
-    this.losers?.check((signal) => this.waitsAgain(signal), this.outcome !== undefined);
-    for (const step of this.candidates) if ((step.held || this.open.has(step.number)) && !step.wanted()) this.drop(step);
-    this.candidates = [];
-    if (this.postponing()) this.unpark();
-    if (this.signal && !this.outcome && this.steps === this.stepsBefore) (this.idleSignals ??= new IdleSignals()).add(this.signal, this.decided);
-    if (this.outcome && !this.compensating(this.outcome)) this.finish(this.outcome);
-  }
-
-  /** Returns whether the run is cancelled, and if so spares the caller's later steps. */
-  checkCancelled(): boolean {
-    if (this.cancelled && !this.sparing && !this.inShield && current === this) {
-      this.sparing = this.noticed = true;
-      this.command(Kind.Notice, 0, "", "", "");
-    }
-    return this.cancelled;
-  }
-
-  /** Keeps a cancelled Promise.all from rejecting while one of its inputs may be in a call. */
-  join(error: unknown, inputs: unknown[]): Promise<void> | undefined {
-    if (!this.cancelled || !(error instanceof CancelledError)) return undefined;
-    return new Promise<void>((resolve) => {
-      (this.joins ??= []).push(resolve);
-      void nativeCombinators.allSettled.call(Promise, inputs).then(() => resolve());
-    }).then(() => void this.checkCancelled());
-  }
-
-  /** Calls the body of a shield. */
-  enterShield<T>(body: () => T): T {
-    const { inShield } = this;
-    this.inShield = true;
-    try {
-      return body();
-    } finally {
-      this.inShield = inShield;
-    }
-  }
-
-  addShield(n: number): void {
-    this.shields += n;
-    this.inShield &&= this.shields > 0;
-    this.command(packHead(Kind.Shield, 0, Math.min(this.shields, 1)), 0, "", "", "");
-  }
-
-  /** Makes a step, and returns its number. */
-  issue(kind: Kind, name: string, key: Key, value: Payload, details?: Details): number {
-    if (current !== this) throw new Error("wf can only be used by its own run; do not share it or its promises through global variables");
-    if (typeof key !== "string" && !(key instanceof Uint8Array)) {
-      throw new TypeError(`the key or path for ${name} must be a string or a Uint8Array, not ${typeof key}`);
-    }
-    const payload = kind === Kind.Call || kind === Kind.Send ? messageTo(this.host, name, unwrap(value)) : unwrap(value);
-    this.command(kind, this.steps + 1, name, key, payload, kind === Kind.Call && isOwnChild(name) ? fromParent(details) : details);
-    if (kind === Kind.Wait) this.idleSignals?.delete(name);
-    return ++this.steps;
-  }
-
-  /** Makes a step, and returns its result. */
-  begin(kind: Kind, name: string, key: Key, value: Payload, details?: Details): Promise<StepResult | undefined> {
-    const step = new Step(this, kind, name, this.now + (details?.[2] ?? 0));
-    step.shielded = this.inShield;
-    this.arm(step, this.issue(kind, name, key, value, details));
-    return step.tracked ?? step.native;
-  }
-
-  setting(name: string): string | undefined {
-    if (!this.settings.has(name)) {
-      const value = this.host.mapGet(configMap, name, Format.String) as string | undefined;
-      this.command(packHead(Kind.Setting, value === undefined ? Flag.Failed : 0), 0, name, "", value ?? "");
-      this.remember(name, value);
-    }
-    return this.settings.get(name);
-  }
-
-  reconsider(step: Step): void {
-    this.candidates.push(step);
-    step.shielded ||= this.inShield;
-    if (step.number !== 0 || !step.wanted()) return;
-    const remaining = Math.max(step.due - this.now, 0);
-    if (step.kind === Kind.Sleep && remaining === 0) {
-      step.arrival = ++this.arrivals;
-      step.tracked!.close();
-      step.resolve(undefined);
-    } else {
-      this.arm(step, this.issue(step.kind, step.name, "", "", ["", "", remaining, undefined]));
-    }
-  }
-
-  raceDecided(): void {
-    this.decided = true;
-    (this.signal ? (this.idleSignals ??= new IdleSignals()) : this.idleSignals)?.raceDecided(this.signal);
-  }
-
-  watchLosers(): Losers {
-    return (this.losers ??= new Losers(() => (this.steps === this.stepsBefore ? this.signal : undefined)));
-  }
-
-  private arm(step: Step, number: number): void {
-    step.spared = this.sparing;
-    this.open.set((step.number = number), step);
-  }
-
-  private calling(): boolean {
-    return [...this.open.values()].some(({ kind }) => kind < Kind.Sleep);
-  }
-
-  /** Whether this turn has started a wait for the signal, or a new generation that could start one. */
-  private waitsAgain(signal: string): boolean {
-    if (this.outcome) return this.continuation !== undefined;
-    return [...this.open.values()].some(({ number, kind, name }) => number > this.stepsBefore && kind === Kind.Wait && name === signal);
-  }
-
-  private settle({ step: number, flags, status, text }: Event): void {
-    const step = this.open.get(number);
-    if (!step) return;
-    this.open.delete(number);
-    if (step.kind >= Kind.Sleep && !(flags & Flag.Failed) && this.outsideShield(step)) return this.park(step);
-    step.arrival = ++this.arrivals;
-    if (this.cancelled && flags & Flag.Cancelled && !this.compensation) {
-      this.compensation = this.steps + 1;
-      this.noticed = true;
-      if (step.kind >= Kind.Sleep && [...this.open.values()].some(({ kind, spared }) => kind < Kind.Sleep && !spared)) {
-        console.warn("a wait was cancelled during a call; await that call before compensating, for example with Promise.all");
-      }
-    }
-    if (step.kind !== Kind.Wait || flags & Flag.Failed) step.tracked?.close();
-    if (flags & Flag.Failed) {
-      step.native.catch(ignore); // the code may await it later, or never
-      return step.reject(flags & Flag.Cancelled ? new CancelledError(text || undefined) : new CallError(status, text));
-    }
-    if (step.kind === Kind.Sleep) return step.resolve(undefined);
+  /** Returns the content of the current event. `noun` describes it in errors. */
+  message(noun: string, name: string, status = 0): StepResult {
     const { host } = this;
     // A Kafka producer must not be able to forge claims.
-    const headers = host.source() ? host.headers().filter(([name]) => !name.startsWith(":")) : host.headers();
-    const subject = `${step.kind === Kind.Wait ? "signal" : "the call to"} ${step.name}`;
-    const result = new StepResult(subject, status || 200, host.input(Format.Bytes) as Uint8Array, headers);
-    if (step.kind !== Kind.Wait) return step.resolve(result);
-    step.held = result;
-    this.held.push(step);
+    const all = host.headers();
+    const headers = all.length > 0 && host.source() ? all.filter(([name]) => !name.startsWith(":")) : all;
+    return new StepResult(noun, name, status || 200, host.input(Format.Bytes) as Uint8Array, headers);
   }
 
-  /** Whether a shield postpones a cancellation. */
-  private postponing(): boolean {
-    return this.cancelled && !this.compensation && this.shields > 0;
+  /** Called when all code is blocked. It returns true if it has let some continue. */
+  proceed(): boolean {
+    const next = this.expedited?.shift();
+    next?.();
+    return next !== undefined || (this.query ? this.resume() : this.lifecycle.proceed());
   }
 
-  private outsideShield(step: Step): boolean {
-    return this.postponing() && !step.spared && !step.shielded && [...this.open.values()].some(({ shielded }) => shielded);
-  }
-
-  /**
-   * Keeps a sleep or signal from completing because of another branch's shield. It replaces the step with an
-   * endless sleep, which the cancellation then fails.
-   */
-  private park(step: Step): void {
-    if (step.kind === Kind.Wait) this.command(Kind.Drop, step.number, step.name, "", "");
-    step.parked = true;
-    this.arm(step, this.issue(Kind.Sleep, "", "", "", ["", "", tenYears, undefined]));
-  }
-
-  /** Restores the parked steps that a shield may now depend on. */
-  private unpark(): void {
-    for (const step of [...this.open.values()].filter((step) => step.parked && !this.outsideShield(step))) {
-      this.drop(step);
-      this.arm(step, this.issue(step.kind, step.name, "", "", ["", "", 0, undefined]));
+  /** Releases one signal, so that a race is decided before its losers get theirs, or continues one race or map. */
+  resume(): boolean {
+    const step = this.held.length > 0 && this.held.find((step) => !step.pins && step.demanded());
+    if (step) {
+      this.release(step);
+      return true;
     }
+    const next = this.comparisons?.shift() ?? this.branchings?.pop();
+    next?.();
+    return next !== undefined;
   }
 
-  private release(step: Step): void {
-    this.signal = step.name;
-    step.tracked!.close();
-    step.resolve(this.unhold(step));
+  whenBlocked(compare: () => void): void {
+    (this.comparisons ??= []).push(compare);
+  }
+
+  /** Resolves when the branch that the caller starts next is blocked, with all branches of its own. */
+  afterBranch(): Promise<void> {
+    return new Promise((resolve) => (this.branchings ??= []).push(resolve));
+  }
+
+  /** Releases a signal. The result resolves after all consequences have run. */
+  expedite(step: Step): Promise<void> {
+    this.release(step);
+    return new Promise((resolve) => (this.expedited ??= []).push(resolve));
+  }
+
+  /** Lets the code see a held signal. */
+  release(step: Step): void {
+    if (step.arrival !== this.arrival) this.losers.follow(step);
+    step.complete(this.unhold(step), step.arrival);
   }
 
   private unhold(step: Step): StepResult | undefined {
     const { held } = step;
     if (held) this.held.splice(this.held.indexOf(step), 1);
-    step.held = undefined;
+    step.held &&= undefined;
     return held;
   }
 
-  /** Closes a step, and puts back its signal if it holds one. */
-  private drop(step: Step): void {
-    this.open.delete(step.number);
-    this.command(Kind.Drop, step.number, this.unhold(step) ? step.name : "", "", "");
-    step.number = step.arrival = 0;
-    step.parked = false;
+  endTurn(): void {
+    if (this.query) return this.query.end();
+    const outcome = this.lifecycle.endTurn();
+    this.finished = outcome !== undefined;
+    while (outcome && this.held.length > 0) this.drop(this.held[0]!);
+    this.watched?.endTurn(this.steps > this.stepsBefore, this.wrote);
+    if (outcome) this.finish(outcome);
   }
 
-  /**
-   * Whether async functions must continue although the body has returned. Later sleeps and waits do not count,
-   * because a loop that ignores errors would never end.
-   */
-  private compensating({ error }: { error?: unknown; value?: unknown }): boolean {
-    if (error !== undefined && !failureOf(error)) return false; // a bug must fail the turn that has it
-    const { shields, compensation, open } = this;
-    return shields > 0 || (this.noticed && [...open.values()].some(({ number, kind, spared }) => kind < Kind.Sleep || (!spared && number < (compensation || Infinity))));
+  /** Throws unless the calling code can make steps. */
+  checkAccess(): void {
+    if (current !== this) throw new Error("wf can only be used by its own run; do not share it or its promises through global variables");
+    if (this.query) throw new Error("a query cannot make steps; use an update");
   }
 
-  private finish(outcome: NonNullable<Run["outcome"]>): void {
-    this.finished = true;
-    while (this.held.length > 0) this.drop(this.held[0]!);
-    if (this.continuation) this.idleSignals?.report();
-    if (this.noticed && this.open.size > 0) {
-      console.warn("the cancelled run ended while an async function was waiting; if that function compensates, use wf.shield");
+  /** Makes a step, unless the run refuses it. `head` is its kind with any flags, and `step` gets its result. */
+  issue(head: number, name: string, key: Key, value: Payload, details?: Details, step?: Step): void {
+    this.checkAccess();
+    if (typeof key !== "string" && !(key instanceof Uint8Array)) {
+      throw new TypeError(`the key or path for ${name} must be a string or a Uint8Array, not ${typeof key}`);
     }
+    const kind: Kind = head & 0xff;
+    const payload = kind === Kind.Call || kind === Kind.Send ? messageTo(this.host, name, unwrap(value)) : unwrap(value);
+    const flags = this.lifecycle.admit(kind, step);
+    if (flags === undefined) return;
+    const number = this.number(head | (flags << 8), name, key, payload, kind === Kind.Call && isOwnChild(name) ? fromParent(details) : details);
+    if (step && !(flags & Flag.Cancelled)) this.open.set((step.number = number), step);
+  }
+
+  /** Writes the command of a step, and returns its number. */
+  number(head: number, name: string, key: Key, value: Payload, details?: Details): number {
+    const kind: Kind = head & 0xff;
+    this.command(head, this.steps + 1, name, key, value, details);
+    if (kind === Kind.Wait) this.watched?.waitsFor(name);
+    return ++this.steps;
+  }
+
+  /** Makes a call, request or wait, and returns its result. */
+  begin(kind: Kind, name: string, key: Key, value: Payload, details?: Details): Promise<StepResult> {
+    const step = new Step(this, kind, name);
+    this.issue(kind, name, key, value, details, step);
+    return (step.tracked ?? step.native) as Promise<StepResult>;
+  }
+
+  /** Makes a sleep, or with `holds` a condition. */
+  sleep(ms: number, holds?: () => unknown): Promise<unknown> {
+    const step = new Step(this, Kind.Sleep, holds ? "condition" : "", this.now + Math.max(ms, 0));
+    if (holds) step.holds = holds;
+    this.arm(step);
+    return step.tracked!;
+  }
+
+  /** Makes a step that completes after the events up to an arrival. */
+  mark(arrival: number): Step {
+    const step = new Step(this, Kind.Sleep, "race", arrival / 1000);
+    this.issue(packHead(Kind.Sleep, Flag.Marker), step.name, "", "", timed(arrival), step);
+    return step;
+  }
+
+  private arm(step: Step): void {
+    if (step.due === Infinity) this.issue(packHead(step.kind, Flag.Endless), step.name, "", "", undefined, step);
+    else this.issue(step.kind, step.name, "", "", timed(Math.max(step.due - this.now, 0)), step);
+  }
+
+  hasOpen(matches: (step: Step) => unknown): boolean {
+    for (const step of this.open.values()) if (matches(step)) return true;
+    return false;
+  }
+
+  reconsider(step: Step): void {
+    (this.candidates ??= []).push(step);
+    this.lifecycle?.touch?.(step); // undefined if a global variable has kept the promise of a finished run
+    if (step.number !== 0 || !step.wanted()) return;
+    if (step.kind === Kind.Sleep && step.due <= this.now) step.complete(step.holds && !!step.holds(), this.ordered ? step.due * 1000 : ++this.results);
+    else this.arm(step);
+  }
+
+  dropLosers(): void {
+    const { candidates } = this;
+    this.candidates &&= undefined;
+    if (candidates) for (const step of candidates) if ((step.held || this.open.has(step.number)) && !step.wanted()) this.drop(step);
+  }
+
+  /** Closes a step, and puts back its signal if it holds one. */
+  drop(step: Step, flags = 0): void {
+    this.open.delete(step.number);
+    if (step.held) this.losers.putBack(step);
+    this.write(packHead(Kind.Drop, flags), step.number, this.unhold(step) ? step.name : "");
+    step.number = step.arrival = 0;
+  }
+
+  setting(name: string): string | undefined {
+    if (this.settings.has(name)) return this.settings.get(name);
+    const value = this.host.mapGet(configMap, name, Format.String) as string | undefined;
+    if (this.query) return value;
+    this.command(packHead(Kind.Setting, value === undefined ? Flag.Failed : 0), 0, name, "", value ?? "");
+    this.remember(name, value);
+    return value;
+  }
+
+  /** Writes a command that is not a step. */
+  write(head: number, step = 0, name = "", value: Payload = "", details?: Details): void {
+    this.command(head, step, name, "", value, details);
+    this.wrote = true;
+  }
+
+  /** Writes the result of the run, of a query, or of the update with this arrival. */
+  writeValue(kind: Kind, result: unknown = "", update = 0): void {
+    const value = unwrap(result as Payload);
+    const type = result instanceof StepResult ? result.header("content-type") : typeof result === "string" && result && "text/plain; charset=utf-8";
+    const details = httpDetails("", "", value, type ? { "content-type": type } : []);
+    details[2] = update;
+    this.write(kind, 0, "", kind === Kind.Return && this.ownParent ? resultForParent(httpBody(value)) : httpBody(value), details);
+  }
+
+  writeFailure(kind: Kind, failure: CallError, update = 0): void {
+    const status = failure.status >= 400 && failure.status < 600 ? failure.status : 500;
+    const flags = kind === Kind.Answer ? Flag.Failed : failure instanceof CancelledError ? Flag.Cancelled : 0;
+    this.write(packHead(kind, flags, status), 0, "", "", [failure.message.slice(0, maxFailureLength), "", update, undefined]);
+  }
+
+  private finish(outcome: Outcome): void {
     if ("error" in outcome) {
       const failure = failureOf(outcome.error);
       if (!failure) throw outcome.error;
-      const status = failure.status >= 400 && failure.status < 600 ? failure.status : 500;
-      const head = packHead(Kind.Fail, failure instanceof CancelledError ? Flag.Cancelled : 0, status);
-      return this.command(head, 0, "", "", "", [failure.message.slice(0, maxFailureLength), "", 0, undefined]);
+      return this.writeFailure(Kind.Fail, failure);
     }
-    const { value = "" } = outcome as { value?: Payload };
-    if (value instanceof Continuation) return this.command(Kind.Continue, 0, "", "", messageTo(this.host, this.type, unwrap(value.input)));
+    const { value } = outcome;
+    if (value instanceof Continuation) return this.write(Kind.Continue, 0, "", messageTo(this.host, this.type, unwrap(value.input)));
     if (this.continuation) throw new Error("the workflow must return the value of wf.continueAsNew");
-    const type = value instanceof StepResult ? value.header("content-type") : typeof value === "string" && value && "text/plain; charset=utf-8";
-    const body = httpBody(unwrap(value));
-    this.command(Kind.Return, 0, "", "", this.ownParent ? resultForParent(body) : body, httpDetails("", "", unwrap(value), type ? { "content-type": type } : []));
+    this.writeValue(Kind.Return, value);
   }
 }
 

@@ -1,6 +1,8 @@
 // The workflows of traces.json, which covers what only JavaScript has.
 import * as weir from "@weir/sdk";
-import { call, emit, trace } from "./traces.ts";
+import "./both.ts";
+import { call, emit, trace } from "./common.ts";
+import "./traces.ts";
 
 const text = (result: weir.StepResult) => result.text();
 
@@ -55,6 +57,9 @@ const mistakes: Record<string, (wf: weir.Workflow) => unknown> = {
   continuation: (wf) => void wf.continueAsNew(""),
   key: (wf) => wf.call("trace/fn", 5 as never),
   sleep: (wf) => wf.sleep(NaN),
+  edition: (wf) => wf.onSignal("a", String),
+  concurrency: (wf) => wf.map([], String, { concurrency: 0 }),
+  keyless: (wf) => wf.child("trace/fn"),
   state: (wf) => count.get(wf as never),
 };
 

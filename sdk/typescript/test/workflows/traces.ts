@@ -1,15 +1,8 @@
 // The workflows of sdk/testdata/workflow-traces/README.md.
 import * as weir from "@weir/sdk";
+import { call, emit, svc, trace } from "./common.ts";
 
-const svc = weir.service("svc");
 const mode = weir.config("mode", "none");
-
-export function trace(name: string, body: (wf: weir.Workflow, input: string) => unknown, version = 1): void {
-  weir.workflow(`trace/${name}`, { input: weir.string, egresses: ["out"], version }, body);
-}
-
-export const call = async (wf: weir.Workflow, key: string, value = "") => (await wf.call("trace/fn", key, value)).text();
-export const emit = (wf: weir.Workflow, value: string) => wf.emit("out", "", value);
 
 trace("sequence", async (wf, input) => {
   const response = await wf.request(svc, { path: "/charge", body: await call(wf, "a", input) });

@@ -1,0 +1,210 @@
+// Conditions, cancellation and the ending in edition 2; see docs/internals/workflow-protocol.md.
+import { Handlers } from "./handlers.ts";
+import { inScope, type Scope } from "./hooks.ts";
+import type { Lifecycle, Outcome } from "./lifecycle.ts";
+import { type Event, Flag, Kind } from "./protocol.ts";
+import { CallError, CancelledError, Continuation, failureOf } from "./result.ts";
+import type { Run } from "./run.ts";
+import type { Step } from "./step.ts";
+
+const recordedRefusals = 100;
+/** After this many refused steps, the code is in a loop that ignores errors. */
+const maxRefusals = 10_000;
+
+const unshielded: Scope = { shielded: false };
+
+/** Whether an open step belongs to a running handler, and ends without further input. */
+const occupiesHandler = ({ kind, due, scope }: Step) => kind !== Kind.Wait && due !== Infinity && scope!.handler?.running;
+
+/** A run stops when it is cancelled or its body fails. From then on, only shields can make steps. */
+export class Edition2 implements Lifecycle {
+  readonly runsAllCallbacks = true;
+  declare private outcome?: Outcome;
+  private ended = false;
+  /** The unshielded steps that were open when the run stopped, the oldest last. */
+  declare private stopped?: Record<"calls" | "waits" | "sleeps", Step[]>;
+  declare private error?: CancelledError;
+  private refusals = 0;
+  /** Whether a send or emit was refused. */
+  private lostOutput = false;
+  private shields = 0;
+  declare private conditions?: Set<Step>;
+  declare private compensations?: { undo?: () => unknown }[];
+  declare private registered?: Handlers;
+  private body!: Promise<unknown>;
+
+  constructor(private readonly run: Run) {}
+
+  get handlers(): Handlers {
+    return (this.registered ??= new Handlers(this.run, (error) => {
+      if (!(this.stopped && failureOf(error) instanceof CancelledError)) this.fail(error);
+    }));
+  }
+
+  start(body: Promise<unknown>): void {
+    this.body = body;
+    body.then((value) => this.succeed(value), (error: unknown) => this.fail(error));
+  }
+
+  receive(event: Event, step: Step | undefined): boolean {
+    if (event.kind === Kind.Cancel) this.stop();
+    else if (!step) this.registered?.handle(event);
+    return true;
+  }
+
+  admit(kind: Kind, step: Step | undefined): number | undefined {
+    const scope = step?.scope ?? this.run.hooks.scope() ?? unshielded;
+    if (step) step.scope = scope;
+    if (step?.holds) (this.conditions ??= new Set()).add(step);
+    if (scope.shielded) return Flag.Shielded;
+    if (!this.stopped) return 0;
+    this.lostOutput ||= kind >= Kind.Send;
+    if (++this.refusals <= maxRefusals) step?.fail(this.cancellation());
+    else step?.tracked?.close();
+    return this.refusals <= recordedRefusals ? Flag.Cancelled : undefined;
+  }
+
+  proceed(): boolean {
+    if (this.run.resume()) return true;
+    this.run.dropLosers();
+    if (this.conditions && this.meetCondition(this.conditions)) return true;
+    return this.stopped ? this.cancelNext() || this.advanceEnding() : this.outcome !== undefined && this.advanceEnding();
+  }
+
+  endTurn(): Outcome | undefined {
+    if (!this.ended) return undefined;
+    this.warnOfHandlers("ended");
+    return this.outcome;
+  }
+
+  cancelled(): boolean {
+    return this.stopped !== undefined;
+  }
+
+  cancellable(): boolean {
+    return !this.run.hooks.scope()?.shielded;
+  }
+
+  canMark(): boolean {
+    return !this.stopped || !this.cancellable();
+  }
+
+  async shield<T>(body: () => T | Promise<T>): Promise<T> {
+    const { hooks } = this.run;
+    this.shields++;
+    try {
+      return await inScope(hooks, { shielded: true, handler: hooks.scope()?.handler }, body);
+    } finally {
+      this.shields--;
+    }
+  }
+
+  compensate(undo: () => unknown): () => void {
+    const compensation: { undo?: () => unknown } = { undo };
+    (this.compensations ??= []).push(compensation);
+    return () => (compensation.undo = undefined);
+  }
+
+  /** Steps share one error, because thousands can fail in one turn, and a stack trace is expensive. */
+  private cancellation(): CancelledError {
+    return (this.error ??= new CancelledError());
+  }
+
+  private succeed(value: unknown): void {
+    const continues = value instanceof Continuation;
+    if (continues ? this.stopped : this.lostOutput) return this.fail(new CancelledError());
+    if (continues) this.warnOfHandlers("continued as new");
+    this.outcome ??= { value };
+  }
+
+  /** The first failure counts, but a bug always fails its turn. */
+  private fail(error: unknown): void {
+    if (!this.outcome || "value" in this.outcome || !failureOf(error)) this.outcome = { error };
+  }
+
+  private warnOfHandlers(what: string): void {
+    if (!this.registered?.running) return;
+    console.warn(`[weir:unfinished-handler] the run ${what} while a handler was running; first await wf.condition(() => wf.handlersFinished)`);
+  }
+
+  private stop(): void {
+    const { calls, waits, sleeps } = (this.stopped = { calls: [] as Step[], waits: [] as Step[], sleeps: [] as Step[] });
+    for (const step of [...this.run.open.values()].reverse()) {
+      if (!step.scope!.shielded) (step.kind < Kind.Sleep ? calls : step.name ? waits : sleeps).push(step);
+    }
+  }
+
+  /** Completes one condition, so that its code runs before another can make it false again. */
+  private meetCondition(conditions: Set<Step>): boolean {
+    for (const step of conditions) {
+      if (!this.run.open.has(step.number)) conditions.delete(step);
+      else if (this.check(step)) return true;
+    }
+    return false;
+  }
+
+  private check(condition: Step): boolean {
+    try {
+      if (!condition.holds!()) return false;
+      this.run.drop(condition);
+      condition.complete(true, this.run.arrival);
+    } catch (error) {
+      this.run.drop(condition);
+      condition.fail(error);
+    }
+    return true;
+  }
+
+  /** Fails one step of a stopped run. Sleeps outlast the calls, because they may be their timeouts. */
+  private cancelNext(): boolean {
+    const step = this.oldest(this.stopped!.waits) ?? (this.awaitsCall() ? undefined : this.oldest(this.stopped!.sleeps));
+    if (!step) return false;
+    this.run.drop(step, Flag.Cancelled);
+    step.fail(this.cancellation());
+    return true;
+  }
+
+  private oldest(steps: Step[]): Step | undefined {
+    while (steps.length > 0 && !this.run.open.has(steps.at(-1)!.number)) steps.pop();
+    return steps.at(-1);
+  }
+
+  private awaitsCall(): boolean {
+    const { calls } = this.stopped!;
+    const { open, losers } = this.run;
+    return !!this.oldest(calls) && calls.findLastIndex((call) => open.has(call.number) && !losers.hasLost(call.native, this.body)) >= 0;
+  }
+
+  /** Takes the next step toward the end. It returns false if the run has to wait, or has ended. */
+  private advanceEnding(): boolean {
+    const { run } = this;
+    if (!this.outcome) {
+      if (this.refusals <= maxRefusals && run.open.size > 0) return false;
+      console.warn("[weir:workflow-cancellation] the cancelled run was ended, because its code ignores the CancelledError or waits for something other than a step");
+      this.outcome = { error: new CancelledError() };
+    }
+    if ("error" in this.outcome && !failureOf(this.outcome.error)) throw this.outcome.error;
+    this.registered?.close();
+    const failed = "error" in this.outcome;
+    if (failed && !this.stopped) {
+      this.stop();
+      run.write(Kind.Stop);
+      return true;
+    }
+    if (this.shields > 0 || (this.stopped ? this.awaitsCall() : this.registered && run.hasOpen(occupiesHandler))) return false;
+    if (failed) for (let call; (call = this.oldest(this.stopped!.calls)); ) run.drop(call);
+    const compensation = failed ? this.compensations?.pop() : undefined;
+    if (compensation?.undo) this.shield(compensation.undo).catch((error: unknown) => this.compensationFailed(error));
+    this.ended = !compensation;
+    return !this.ended;
+  }
+
+  private compensationFailed(error: unknown): void {
+    const [first, failure] = [failureOf((this.outcome as { error: unknown }).error), failureOf(error)];
+    if (!first || !failure) return this.fail(error);
+    const text = `a compensation failed: ${failure.message}`;
+    console.warn(`[weir:compensation-failed] ${text}`);
+    const message = `${first.message}; ${text}`;
+    this.outcome = { error: first instanceof CancelledError ? new CancelledError(message) : new CallError(first.status, message) };
+  }
+}
