@@ -67,6 +67,6 @@ export class Client {
 
   /** Returns a handle for the run with the given ID. It sends no request. */
   workflow<Input = unknown, Output = unknown>(type: string, key: string): WorkflowRun<Input, Output> {
-    return new WorkflowRun(this.#transport, type, key);
+    return new WorkflowRun(this.#transport, type, key, (handler, listener) => this.subscribe(type, key, handler, listener));
   }
 }

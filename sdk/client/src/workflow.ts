@@ -1,4 +1,5 @@
 import { bytes } from "./codec.js";
+import type { SubscribeOptions, Subscription } from "./subscription.js";
 import { type InvokeOptions, type ReadOptions, type Transport, sleep } from "./transport.js";
 
 export type CommandOptions = Omit<InvokeOptions<never>, "decode" | "method">;
@@ -21,6 +22,7 @@ export class WorkflowRun<Input = unknown, Output = unknown> {
     private readonly transport: Transport,
     readonly type: string,
     readonly key: string,
+    private readonly follow: <T>(handler: string, listener: SubscribeOptions<T> | ((value: T) => void)) => Subscription,
   ) {}
 
   /** Starts the run unless it exists, and resolves after the start is committed. */
@@ -38,6 +40,21 @@ export class WorkflowRun<Input = unknown, Output = unknown> {
   /** Sends a signal exactly once. The run keeps a signal that arrives early. */
   signal(name: string, value?: unknown, options: CommandOptions = {}): Promise<void> {
     return this.#send(`signal.${name}`, value, options);
+  }
+
+  /** Sends an update exactly once, and returns the reply of its handler. */
+  async update<T = unknown>(name: string, value?: unknown, options: Omit<InvokeOptions<T>, "method"> = {}): Promise<T> {
+    return this.transport.write(this.transport.target(this.type, this.key, `update.${name}`, options.query), value, options);
+  }
+
+  /** Returns the answer to a query, even after the run has finished. Pass arguments in `options.query`. */
+  async query<T = unknown>(name: string, options: ReadOptions<T> = {}): Promise<T> {
+    return this.transport.read(this.transport.target(this.type, this.key, `query.${name}`, options.query), options);
+  }
+
+  /** Follows the answer to a query, like Client.subscribe. */
+  subscribe<T = unknown>(name: string, listener: SubscribeOptions<T> | ((value: T) => void)): Subscription {
+    return this.follow(`query.${name}`, listener);
   }
 
   /** Requests cancellation, which lets the run compensate. */

@@ -165,6 +165,20 @@ test("a workflow's string result stays a string", async () => {
   for (const value of ["123", "paid", "null"]) assert.equal(await weir.workflow("t/echo", value).run(value), value);
 });
 
+test("a workflow answers updates and live queries", async (t) => {
+  const run = weir.workflow("t/order", "updated");
+  await run.start({ total: 1 });
+  const emitter = new EventEmitter();
+  const totals = on(emitter, "total");
+  const subscription = run.subscribe<number>("total", (total) => emitter.emit("total", total));
+  t.after(() => subscription.close());
+  assert.deepEqual((await totals.next()).value, [1]);
+  assert.equal(await run.update("add", 2), 3);
+  assert.deepEqual((await totals.next()).value, [3]);
+  assert.equal(await run.query("total", { query: { times: 2 } }), 6);
+  await assert.rejects(run.update("other"), { status: 404 });
+});
+
 test("a workflow can be cancelled, and a wait can be aborted", async () => {
   const run = weir.workflow("t/order", "cancelled");
   await assert.rejects(run.result(), { type: "workflow-not-found" });
@@ -181,7 +195,7 @@ test("subscriptions, invocations and workflows continue after kill -9", async (t
   await waits.expect("404 workflow-not-found");
   const run = weir.workflow("t/order", "crash");
   const result = run.run({ total: 7 });
-  await waits.expect(["approved"]);
+  await waits.expect(["add", "approved"]);
   await server.kill();
   const [sum] = await Promise.all([weir.invoke("t/item", "crash", "add", 2), server.start()]);
   assert.equal(sum, 2);

@@ -1,5 +1,7 @@
 import * as weir from "@weir/sdk";
 
+weir.edition(2);
+
 const count = weir.value("count", weir.int);
 const note = weir.value("note", weir.bytes);
 const greeting = weir.config("greeting");
@@ -23,6 +25,8 @@ weir.handleRead("t/item#greet", {}, (ctx) => {
 });
 
 weir.workflow("t/order", { input: weir.json<{ total: number }>() }, async (wf, order) => {
+  wf.onUpdate("add", (s) => (order.total += s.json<number>()));
+  wf.onQuery("total", (s) => order.total * Number(s.query("times") ?? 1));
   return { total: order.total, approval: (await wf.signal("approved")).json() };
 });
 
