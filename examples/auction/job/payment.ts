@@ -1,4 +1,4 @@
-// After an auction: wait for the winner, charge, ship, and refund if a step fails.
+// After an auction: wait for the winner, charge, ship, and refund if a step fails or the run is cancelled.
 import * as weir from "@weir/sdk";
 import type { Outcome } from "./model.ts";
 
@@ -13,22 +13,30 @@ const backoffice = weir.service("backoffice");
 const salesTable = weir.config("salesTable", "false");
 
 async function collect(wf: weir.Workflow, sale: Sale): Promise<Outcome> {
-  if (!(await Promise.race([wf.signal("pay"), wf.sleep(payWithinMs)]))) return "unpaid";
+  if (!(await wf.signal("pay", { timeout: payWithinMs }))) return "unpaid";
   const post = (path: string) => wf.request(backoffice, { path, body: sale });
+  const refund = async () => {
+    if (!(await post("/refunds")).ok) throw new weir.TerminalError(409, "The refund was refused.");
+  };
+  // Registered first, because a charge that fails with a CallError may still have succeeded.
+  const withdraw = wf.compensate(refund);
+  let outcome: Outcome = "refunded";
   try {
-    if (!(await post("/charges")).ok) return "declined";
-    if ((await post("/shipments")).ok) return "paid";
+    if (!(await post("/charges")).ok) outcome = "declined";
+    else if ((await post("/shipments")).ok) outcome = "paid";
   } catch (error) {
-    // After a CallError the charge may have succeeded, so refund it.
-    if (!(error instanceof weir.CallError)) throw error;
+    if (wf.cancelled || !(error instanceof weir.CallError)) throw error;
   }
-  if (!(await post("/refunds")).ok) throw new weir.TerminalError(409, "The refund was refused.");
-  return "refunded";
+  withdraw();
+  if (outcome === "refunded") await wf.shield(refund);
+  return outcome;
 }
 
 weir.workflow("auction/payment", { input: weir.json<Sale>() }, async (wf, sale) => {
   const status = await collect(wf, sale);
-  await wf.call("auction/lot#settle", sale.lot, { status });
-  if (salesTable.get(wf) === "true") wf.emit("sales", sale.lot, { ...sale, status });
+  await wf.shield(async () => {
+    await wf.call("auction/lot#settle", sale.lot, { status });
+    if (salesTable.get(wf) === "true") wf.emit("sales", sale.lot, { ...sale, status });
+  });
   return { status };
 });
