@@ -48,7 +48,8 @@ await test("each call of a child starts a new run", async () => {
     const first = wf.call("trace/echo", "k", "a");
     const conflict = await wf.call("trace/echo", "k", "b").catch((error: weir.CallError) => error.status);
     const joined = await wf.call("trace/echo#result", "k");
-    return Promise.all([first, conflict, joined, wf.call("trace/echo", "k", "c"), wf.child("trace/echo", "d"), wf.child("trace/echo", "e")]);
+    const later = await Promise.all([wf.call("trace/echo", "k", "c"), wf.child("trace/echo", "d"), wf.child("trace/echo", "e")]);
+    return [await first, conflict, joined, ...later];
   });
   const h = new Harness();
   const reply = await h.invoke("trace/children", "run", "");

@@ -22,7 +22,7 @@ await test("cancelling a parent compensates its child", async () => {
 });
 
 await test("a mistake pauses the run with advice", async () => {
-  const advice = { foreign: /deadlock/, rejection: /unhandled rejection.*a bug/, unawaited: /add await/, continuation: /must return/, key: /not number/, sleep: /NaN/, state: /no state/, edition: /weir.edition\(2\)/, concurrency: /at least 1/, keyless: /only a new child/ };
+  const advice = { foreign: /deadlock/, rejection: /unhandled rejection.*a bug/, unawaited: /add await/, continuation: /must return/, key: /not number/, sleep: /NaN/, state: /no state/, edition: /weir.edition\(2\)/, concurrency: /at least 1/, keyless: /needs a key/ };
   for (const [name, pattern] of Object.entries(advice)) await assert.rejects(new Harness().invoke("trace/mistake", "run", name), pattern);
 });
 

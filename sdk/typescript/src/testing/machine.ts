@@ -168,10 +168,16 @@ export class Machine {
 
   private check(step: OpenStep | undefined, commands: Command[]): void {
     let waiting = this.open.size - Number(!!step && !isHandler(step));
+    const handled = new Set([...this.open.values()].filter(isHandler).map(({ command }) => command.effect.target));
     for (const command of commands.filter((command) => !isRefused(command))) {
+      const { target } = command.effect;
+      if (command.kind === Kind.Wait && command.flags & Flag.Endless) handled.add(target);
+      else if (command.kind === Kind.Wait && handled.has(target)) {
+        throw new Error(`signal "${target}" has a handler, which receives every one; set a variable in it, and wait for a condition`);
+      }
       if (command.step > maxSteps) throw new Error(`the run exceeds the limit of ${maxSteps} steps; use continue-as-new in long runs`);
       this.host.check(command);
-      waiting += Number(command.kind <= Kind.Wait) - Number(command.kind === Kind.Drop && !command.effect.target);
+      waiting += Number(command.kind <= Kind.Wait) - Number(command.kind === Kind.Drop && !target);
     }
     if (waiting === 0 && !commands.some(isEnd) && !this.cancelled) {
       throw new Error(`deadlock after step ${this.steps}: the workflow is blocked, but waits for no call, sleep or signal`);

@@ -178,7 +178,7 @@ export class Workflows {
 
 function check({ kind, step, effect: { target, key } }: Command, self: Message): void {
   if (kind === Kind.Call && key.length === 0 && !definitions.get(target)?.workflow) {
-    throw new Error(`step ${step}: the key for ${target} is empty; only a new child workflow needs none`);
+    throw new Error(`step ${step}: ${target} is not a workflow, so a call to it needs a key`);
   }
   if (kind === Kind.Call && isChild(target) && splitTarget(target).type === self.type && sortable(key) === sortable(self.key)) {
     throw new Error(`step ${step}: a run cannot wait for its own result; give the child another key`);

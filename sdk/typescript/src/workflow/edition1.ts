@@ -65,7 +65,7 @@ export class Edition1 implements Lifecycle {
   proceed(): boolean {
     const resume = this.joins && !this.run.hasOpen(({ kind }) => kind < Kind.Sleep) ? this.joins.shift() : undefined;
     resume?.();
-    return resume !== undefined || ((!this.outcome || this.shields > 0) && this.run.resume());
+    return resume !== undefined || this.run.resume(!this.outcome || this.shields > 0);
   }
 
   endTurn(): Outcome | undefined {

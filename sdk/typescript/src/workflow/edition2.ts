@@ -74,6 +74,9 @@ export class Edition2 implements Lifecycle {
   endTurn(): Outcome | undefined {
     if (!this.ended) return undefined;
     this.warnOfHandlers("ended");
+    if (this.run.open.size > 0 && this.run.hasOpen((step) => this.occupiesBranch(step))) {
+      console.warn("[weir:unfinished-branch] the run ended while an async function was at work, so its later steps did not run; await its promise");
+    }
     return this.outcome;
   }
 
@@ -99,6 +102,18 @@ export class Edition2 implements Lifecycle {
     }
   }
 
+  condition(holds: () => unknown, ms: number): Promise<boolean> {
+    const { run } = this;
+    const wait = () => run.sleep(ms, holds) as Promise<boolean>;
+    const met = holds();
+    if (met instanceof Promise) throw new TypeError("the function of wf.condition must not be async; it can only read variables");
+    if (!met) return wait();
+    if (this.registered?.lastTurn !== run.turns || !this.canMark()) return Promise.resolve(true);
+    // A new handler may have queued signals, which can change the answer.
+    const recheck = () => !!holds() || wait();
+    return run.mark(run.now * 1000 + 999).native.then(recheck, recheck);
+  }
+
   compensate(undo: () => unknown): () => void {
     const compensation: { undo?: () => unknown } = { undo };
     (this.compensations ??= []).push(compensation);
@@ -117,9 +132,17 @@ export class Edition2 implements Lifecycle {
     this.outcome ??= { value };
   }
 
-  /** The first failure counts, but a bug always fails its turn. */
+  /** The first failure counts, but a bug in a run that has not stopped fails its turn. */
   private fail(error: unknown): void {
+    if (this.stopped && !failureOf(error)) {
+      console.warn(`[weir:workflow-cancellation] the cancelled run ended with another error: ${String(error)}`);
+      error = this.cancellation();
+    }
     if (!this.outcome || "value" in this.outcome || !failureOf(error)) this.outcome = { error };
+  }
+
+  private occupiesBranch({ kind, scope, native }: Step): boolean {
+    return (kind < Kind.Sleep || scope!.shielded) && this.run.hooks.dependents(native).length > 0 && !this.run.losers.hasLost(native, this.body);
   }
 
   private warnOfHandlers(what: string): void {
@@ -184,8 +207,8 @@ export class Edition2 implements Lifecycle {
       this.outcome = { error: new CancelledError() };
     }
     if ("error" in this.outcome && !failureOf(this.outcome.error)) throw this.outcome.error;
-    this.registered?.close();
     const failed = "error" in this.outcome;
+    this.registered?.close(failed);
     if (failed && !this.stopped) {
       this.stop();
       run.write(Kind.Stop);
@@ -201,7 +224,10 @@ export class Edition2 implements Lifecycle {
 
   private compensationFailed(error: unknown): void {
     const [first, failure] = [failureOf((this.outcome as { error: unknown }).error), failureOf(error)];
-    if (!first || !failure) return this.fail(error);
+    if (!first || !failure) {
+      this.outcome = { error };
+      return;
+    }
     const text = `a compensation failed: ${failure.message}`;
     console.warn(`[weir:compensation-failed] ${text}`);
     const message = `${first.message}; ${text}`;

@@ -16,6 +16,8 @@ export function refusalOf(error: unknown, message: StepResult): CallError {
 
 export class Handlers {
   running = 0;
+  /** The turn of the latest registration. */
+  lastTurn = 0;
   readonly queries = new Map<string, MessageHandler>();
   /** By step. */
   private readonly waits = new Map<number, { name: string; handler: MessageHandler }>();
@@ -27,13 +29,14 @@ export class Handlers {
 
   register(name: string, handler: MessageHandler): void {
     this.run.checkAccess();
+    this.lastTurn = this.run.turns;
     for (const [step, wait] of this.waits) if (wait.name === name) this.drop(step);
     this.waits.set(this.run.number(packHead(Kind.Wait, Flag.Endless), name, "", ""), { name, handler });
   }
 
-  /** Ends the registrations for signals and updates. */
-  close(): void {
-    for (const step of this.waits.keys()) this.drop(step);
+  /** Ends the registrations for updates, and unless a compensation may need them, those for signals. */
+  close(compensating: boolean): void {
+    for (const [step, { name }] of this.waits) if (!compensating || name.startsWith(updatePrefix)) this.drop(step);
   }
 
   /** Starts a handler, if the event is for one. */

@@ -74,8 +74,8 @@ export class Workflow {
   }
 
   /**
-   * Calls `handler` for each signal with this name, until the body returns. Its error counts as the body's, except
-   * that a signal whose `json` throws is skipped with a warning. It needs edition 2.
+   * Calls `handler` for each signal with this name, until the body succeeds or the run ends. Its error counts as
+   * the body's, except that a signal whose `json` throws is skipped with a warning. It needs edition 2.
    */
   onSignal(name: string, handler: MessageHandler): void {
     this.edition2("onSignal").handlers.register(checkName(name), checkFunction("onSignal", handler));
@@ -101,11 +101,7 @@ export class Workflow {
    * is blocked, so it must only read variables. It needs edition 2.
    */
   condition(holds: () => boolean, options?: WaitOptions): Promise<boolean> {
-    this.edition2("condition");
-    const ms = this.timeout(options);
-    const met: unknown = checkFunction("condition", holds)();
-    if (met instanceof Promise) throw new TypeError("the function of wf.condition must not be async; it can only read variables");
-    return met ? Promise.resolve(true) : (this.run.sleep(ms, holds) as Promise<boolean>);
+    return this.edition2("condition").condition(checkFunction("condition", holds), this.timeout(options));
   }
 
   /**

@@ -20,6 +20,8 @@ interface Taken {
   inert?: boolean;
   /** Its turn resolved a promise for the second time, as the loser of a hand-made race does. */
   resolvedLate?: boolean;
+  /** A contender has finished without a result, so it has probably stored the signal. */
+  stored?: boolean;
 }
 
 const isLoser = ({ races, won }: Contender) => races.size === 0 && !won;
@@ -34,7 +36,8 @@ export class Losers {
   // These describe the current turn.
   declare private fresh?: Taken;
   private lateResolves = 0;
-  declare private awaited?: Set<string>;
+  /** The first new wait for each name. */
+  declare private awaited?: Map<string, number>;
 
   constructor(private readonly run: Run) {}
 
@@ -45,10 +48,11 @@ export class Losers {
     return contender;
   }
 
-  settled(contender: Contender, arrival: number): void {
+  settled(contender: Contender, arrival: number, result: unknown): void {
     const taken = this.taken.get(arrival);
     if (!taken) return;
     taken.contenders.push(contender);
+    taken.stored = result === undefined;
     (this.raced ??= new Set()).add(taken.wait.name);
   }
 
@@ -67,8 +71,8 @@ export class Losers {
     this.taken.delete(wait.arrival);
   }
 
-  waitsFor(name: string): void {
-    if (this.taken.size > 0) (this.awaited ??= new Set()).add(name);
+  waitsFor(name: string, step: number): void {
+    if (this.taken.size > 0 && !this.awaited?.has(name)) (this.awaited ??= new Map()).set(name, step);
   }
 
   /** Whether the host may yet be asked to take back any signal, or the one with this arrival. */
@@ -96,7 +100,7 @@ export class Losers {
     if (!awaited && !run.finished) return;
     for (const [arrival, taken] of this.taken) {
       if (!run.finished && !awaited!.has(taken.wait.name)) continue;
-      if (this.isUnread(taken)) this.reclaim(taken);
+      if (this.isUnread(taken)) this.reclaim(taken, run.open.get(awaited?.get(taken.wait.name) ?? 0));
       else if (taken.wait.held) continue;
       this.taken.delete(arrival);
     }
@@ -108,8 +112,9 @@ export class Losers {
     return !!inert && !!this.run.continuation && contenders.length === 0 && !!this.raced?.has(wait.name);
   }
 
-  private reclaim({ wait, inert, contenders }: Taken): void {
-    if (inert) return this.run.write(Kind.Reclaim, wait.number, wait.name);
+  private reclaim({ wait, inert, stored, contenders }: Taken, next: Step | undefined): void {
+    // After a stored signal, the next wait wants another, unless it repeats the helper that lost.
+    if (inert && (!stored || this.run.finished || (next && this.contendersOf(this.downstream(next.native)).length > 0))) return this.run.write(Kind.Reclaim, wait.number, wait.name);
     if (contenders.some(({ won }) => won)) return;
     console.warn(`[weir:unread-signal] signal "${wait.name}" went to a promise that had lost a race; await that promise again, or race wf.signal itself`);
   }

@@ -66,7 +66,7 @@ export class Race {
   private settled(entrant: Entrant, native: Promise<unknown>, value: unknown, failed: boolean): void {
     const { run, entrants } = this;
     const arrival = run.hooks.arrivalOf(native);
-    if (entrant.contender) run.losers.settled(entrant.contender, arrival);
+    if (entrant.contender) run.losers.settled(entrant.contender, arrival, value);
     if (!entrants) return;
     unpin(entrant);
     entrant.value = value;

@@ -167,8 +167,8 @@ export class Run {
   }
 
   /** Releases one signal, so that a race is decided before its losers get theirs, or continues one race or map. */
-  resume(): boolean {
-    const step = this.held.length > 0 && this.held.find((step) => !step.pins && step.demanded());
+  resume(releases = true): boolean {
+    const step = releases && this.held.length > 0 && this.held.find((step) => !step.pins && step.demanded());
     if (step) {
       this.release(step);
       return true;
@@ -239,7 +239,7 @@ export class Run {
   number(head: number, name: string, key: Key, value: Payload, details?: Details): number {
     const kind: Kind = head & 0xff;
     this.command(head, this.steps + 1, name, key, value, details);
-    if (kind === Kind.Wait) this.watched?.waitsFor(name);
+    if (kind === Kind.Wait) this.watched?.waitsFor(name, this.steps + 1);
     return ++this.steps;
   }
 

@@ -9,14 +9,14 @@ export function unorderedRace(run: Run, combinator: Combinator, inputs: unknown[
   first?.native.catch(ignore); // the race may start later
   const natives = (first ? [first, ...inputs.filter((input) => input !== first)] : inputs).map(nativeOf);
   const combine = () => combinator.call(Promise, natives);
-  const race = first?.source!.held ? run.expedite(first.source!).then(combine) : combine();
+  const race = first?.source!.held ? run.expedite(first.source).then(combine) : combine();
   for (const input of inputs) {
     if (!(input instanceof Promise) || (input instanceof Tracked && input === input.source?.tracked)) continue;
     const native = nativeOf(input) as Promise<unknown>;
     const contender = run.losers.enter(native, race);
-    const settled = () => {
+    const settled = (result: unknown) => {
       contender.won ||= contender.races.has(race);
-      run.losers.settled(contender, run.hooks.arrivalOf(native));
+      run.losers.settled(contender, run.hooks.arrivalOf(native), result);
     };
     const decided = () => contender.races.delete(race);
     native.then(settled, settled);

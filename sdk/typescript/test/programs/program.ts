@@ -47,6 +47,8 @@ class Interpreter {
         return this.run(programs[0]).catch((error: unknown) => this.logAndRun(error instanceof weir.CancelledError ? "cancelled" : "failed", programs[1]));
       case "fail":
         throw new weir.TerminalError(422, "no");
+      case "error":
+        throw new Error("an ordinary error");
       case "shield":
       case "compensate":
         return wf[op](() => this.run(programs[0]));

@@ -48,6 +48,8 @@ trace("store", async (wf) => {
   return items;
 });
 
+trace("second", (wf) => helpers.flag!(wf).then(() => wf.sleep(1000)).then(() => next(wf)));
+
 trace("prefetch", async (wf) => {
   emit(wf, await Promise.race([next(wf)]));
   void next(wf);
