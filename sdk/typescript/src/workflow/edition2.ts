@@ -206,6 +206,7 @@ export class Edition2 implements Lifecycle {
       console.warn("[weir:workflow-cancellation] the cancelled run was ended, because its code ignores the CancelledError or waits for something other than a step");
       this.outcome = { error: new CancelledError() };
     }
+    if (this.stopped && "value" in this.outcome && this.outcome.value instanceof Continuation) this.outcome = { error: this.cancellation() };
     if ("error" in this.outcome && !failureOf(this.outcome.error)) throw this.outcome.error;
     const failed = "error" in this.outcome;
     this.registered?.close(failed);
