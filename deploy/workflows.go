@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -72,9 +73,13 @@ type describeRunInput struct {
 
 type signalInput struct {
 	RunQuery
-	Name        string `query:"name" required:"true" maxLength:"255" doc:"Signal name."`
-	Idempotency string `header:"Idempotency-Key" maxLength:"255" doc:"A repeated request with the same key sends no second signal."`
+	Name        string `query:"name" required:"true" maxLength:"255" doc:"Name of the signal or handler."`
+	Idempotency string `header:"Idempotency-Key" maxLength:"255" doc:"A repeated request with the same key has no second effect."`
 	RawBody     []byte
+}
+
+func (in *signalInput) message() jobmanager.Signal {
+	return jobmanager.Signal{Name: in.Name, Value: bytes.Clone(in.RawBody), Idempotency: in.Idempotency}
 }
 
 type cancelRunInput struct {
@@ -94,13 +99,21 @@ func registerWorkflows(api huma.API, c workflowOperator) {
 		})
 	workflowRoute(api, c, "get-workflow-run", http.MethodGet, "/run", "Describe a workflow run and its steps",
 		func(ctx context.Context, w *jobmanager.Workflows, in *describeRunInput) (detail, error) {
-			return w.Describe(ctx, in.id(), in.At)
+			run, err := w.Describe(ctx, in.id(), in.At)
+			if !callerOf(ctx).Can(access.Deployer, run.Namespace) {
+				run.HideRequestBodies()
+			}
+			return run, err
 		})
 	workflowRoute(api, c, "signal-workflow-run", http.MethodPost, "/run/signal", "Send a signal to a workflow run",
 		func(ctx context.Context, w *jobmanager.Workflows, in *signalInput) (detail, error) {
-			return w.Signal(ctx, in.id(), jobmanager.Signal{Name: in.Name, Value: bytes.Clone(in.RawBody), Idempotency: in.Idempotency})
+			return w.Signal(ctx, in.id(), in.message())
 		})
-	api.OpenAPI().Paths["/v1/jobs/{job}/workflows/run/signal"].Post.RequestBody.Required = false // a signal needs no value
+	workflowRoute(api, c, "query-workflow-run", http.MethodPost, "/run/query", "Call a query handler of a workflow run", ask(functions.WorkflowQuery))
+	workflowRoute(api, c, "update-workflow-run", http.MethodPost, "/run/update", "Call an update handler of a workflow run", ask(functions.WorkflowUpdate))
+	for _, kind := range []string{"signal", "query", "update"} {
+		api.OpenAPI().Paths["/v1/jobs/{job}/workflows/run/"+kind].Post.RequestBody.Required = false
+	}
 	workflowRoute(api, c, "cancel-workflow-run", http.MethodPost, "/run/cancel", "Cancel a workflow run",
 		func(ctx context.Context, w *jobmanager.Workflows, in *cancelRunInput) (detail, error) {
 			return w.Cancel(ctx, in.id(), jobmanager.Cancellation{Reason: in.Reason, Interrupt: in.Interrupt, Force: in.Force})
@@ -113,6 +126,13 @@ func registerWorkflows(api huma.API, c workflowOperator) {
 		func(ctx context.Context, w *jobmanager.Workflows, in *WorkflowQuery) (jobmanager.ResumedRuns, error) {
 			return w.ResumeAll(ctx, in.Job, in.workflow)
 		})
+	registerRepairs(api, c)
+}
+
+func ask(prefix string) func(context.Context, *jobmanager.Workflows, *signalInput) (jobmanager.WorkflowValue, error) {
+	return func(ctx context.Context, w *jobmanager.Workflows, in *signalInput) (jobmanager.WorkflowValue, error) {
+		return w.Ask(ctx, in.id(), prefix, in.message())
+	}
 }
 
 func workflowRoute[I, V any](api huma.API, c workflowOperator, id, method, path, summary string, call func(context.Context, *jobmanager.Workflows, *I) (V, error)) {

@@ -35,12 +35,13 @@ const (
 	MissedAll  MissedPolicy = "all"  // the last MaxMissed, in order
 )
 
-// OverlapPolicy says what becomes of a run while the one before has failed and waits to be tried again.
+// OverlapPolicy applies to a run that is due before the previous one has finished.
 type OverlapPolicy string
 
 const (
 	OverlapQueue OverlapPolicy = "queue" // the default: it waits for its turn
 	OverlapSkip  OverlapPolicy = "skip"
+	OverlapAllow OverlapPolicy = "allow" // only for a workflow
 )
 
 const (
@@ -72,7 +73,7 @@ func (p *parsing) schedule(o *object) {
 		doc("The policy for missed runs.", string(MissedOnce), string(MissedSkip), string(MissedAll)).text(string(MissedOnce)))
 	s.MaxMissed = o.field("maxMissed").doc("The limit for `missed: all`, up to 1,000.").integer(defaultMaxMissed)
 	s.Overlap = OverlapPolicy(o.field("overlap").
-		doc("`skip` omits a run while the previous run's own message is queued or being retried.", string(OverlapQueue), string(OverlapSkip)).text(string(OverlapQueue)))
+		doc("The policy for a run that is due [before the previous one has finished](sources.md#overlapping-runs).", string(OverlapQueue), string(OverlapSkip), string(OverlapAllow)).text(string(OverlapQueue)))
 	o.done()
 	p.job.Schedules = append(p.job.Schedules, s)
 }
@@ -99,5 +100,5 @@ func checkSchedule(f *findings, path string, c Connector) {
 	}
 	oneOf(f, path+".missed", string(s.Missed), string(MissedOnce), string(MissedSkip), string(MissedAll))
 	within(f, path+".maxMissed", int64(s.MaxMissed), 1, maxMissed)
-	oneOf(f, path+".overlap", string(s.Overlap), string(OverlapQueue), string(OverlapSkip))
+	oneOf(f, path+".overlap", string(s.Overlap), string(OverlapQueue), string(OverlapSkip), string(OverlapAllow))
 }

@@ -121,9 +121,20 @@ func (s *FunctionSpec) storedStates() []StateSpec {
 func (j *Job) checkScheduledRuns(f *findings, specs map[TypeName]*FunctionSpec) {
 	for i := range j.Schedules {
 		s := &j.Schedules[i]
-		if spec := specs[s.Target]; spec != nil && spec.Workflow != nil && s.Handler == "" && s.Overlap == OverlapSkip {
-			f.add(fmt.Sprintf("schedules[%d].overlap", i), "remove it, or use one run that sleeps in a loop",
-				"overlap: skip does not apply to workflow %s, because each firing starts an independent run", s.Target)
+		if spec := specs[s.Target]; s.Overlap == OverlapAllow && (spec == nil || spec.Workflow == nil || s.Handler != "") {
+			f.add(fmt.Sprintf("schedules[%d].overlap", i), "use queue or skip",
+				"overlap: allow applies only to a schedule that starts a workflow; %s handles the messages of a key in order", s.Target)
 		}
 	}
+}
+
+// SerializesRuns reports whether a schedule starts a workflow whose runs must not overlap.
+func (j *Job) SerializesRuns(s *Schedule) bool {
+	isTarget := func(f FunctionSpec) bool { return f.Type == s.Target && f.Workflow != nil && s.Handler == "" }
+	for i := range j.Modules {
+		if m := &j.Modules[i]; m.Description != nil && slices.ContainsFunc(m.Description.Functions, isTarget) {
+			return s.Overlap == OverlapSkip || s.Overlap == OverlapQueue && m.Edition().QueuesScheduledRuns()
+		}
+	}
+	return false
 }

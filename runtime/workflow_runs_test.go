@@ -31,6 +31,13 @@ func scriptedRun(r *guests.Run) abi.Record {
 		case "call":
 		case "wait":
 			c.Kind = abi.RecordWait
+		case "request":
+			c = guests.Command(abi.RecordRequest, "pay", w[1], w[2])
+		case "drop":
+			r.Write(abi.Record{Kind: abi.RecordDrop, Step: r.Step(guests.Command(abi.RecordRequest, "pay", w[1], ""))})
+			continue
+		case "continue":
+			return guests.Command(abi.RecordContinue, "", "", w[1]+" "+w[2])
 		case "sleep":
 			c = guests.Sleep(60_000)
 		case "send":

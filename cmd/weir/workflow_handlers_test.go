@@ -27,11 +27,16 @@ func TestWorkflowHandlersOnAServer(t *testing.T) {
 
 	await := followQuery(t, a.server, "t/cart/c/query.sorted")
 	await("[6]")
-	a.want(t, "4", "invoke", "t/cart#update.add", "c", "2") // from a new run of the same child
+	a.want(t, "4", "workflows", "update", "t/cart", "c", "add", "2") // from a new run of the same child
 	await("[4,6]")
 	a.want(t, "2", "invoke", "t/cart#update.add", "c", "1")
 	await("[2,4,6]")
 	a.want(t, "[6,4,2]", "invoke", "t/cart#result", "c", "") // the query has sorted only its copy
+	a.want(t, "[2,4,6]", "workflows", "query", "t/cart", "c", "sorted")
+	a.says(t, 0, "workflows describe t/cart c", "1 update add completed", "4 received", "2 condition until")
+	wantParts(t, a.fails(t, "workflows", "restart", "t/cart", "c"), "the child of step 3 has expired or was replaced")
+	a.says(t, 0, "workflows reset t/cart c --to-step 5", "puts back 1 signal", "joins the existing child")
+	a.want(t, "[6,4,2]", "invoke", "t/cart#result", "c", "")
 	a.want(t, "5000", "invoke", "t/fan", "f", `{"Type": "t/child", "N": 5000, "Limit": 5000}`)
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net/http"
@@ -17,10 +16,11 @@ import (
 )
 
 func workflowsCommand(s *shell) *cobra.Command {
-	return parentCommand("workflows", "Inspect, signal, cancel and resume workflow runs",
+	return parentCommand("workflows", "Inspect, signal, cancel and repair workflow runs",
 		"A run is named by its workflow type and its key. list and describe read the latest checkpoint, so\nthey also work if the job is stopped or asleep.",
 		"  weir workflows list --status paused\n  weir workflows describe shop/checkout order-17",
-		workflowsListCommand(s), workflowsDescribeCommand(s), workflowsSignalCommand(s), workflowsCancelCommand(s), workflowsResumeCommand(s))
+		workflowsListCommand(s), workflowsDescribeCommand(s), workflowsSignalCommand(s), workflowsQueryCommand(s), workflowsUpdateCommand(s),
+		workflowsCancelCommand(s), workflowsResumeCommand(s), workflowsRestartCommand(s), workflowsResetCommand(s), workflowsPurgeCommand(s))
 }
 
 // incompatibleWorkflowsFlag adds the override of the replay check to a command that changes a job's
@@ -88,13 +88,10 @@ func workflowsListCommand(s *shell) *cobra.Command {
   weir workflows list shop/checkout --version 1 --prefix order-`,
 		Args: arguments(0, 1),
 	}
-	cmd.Flags().StringSliceVar(&f.Statuses, "status", nil, "only these statuses: unfinished, pending, running, paused, completed, failed, cancelled")
-	cmd.Flags().StringVar(&f.Prefix, "prefix", "", "only keys with this prefix")
-	cmd.Flags().IntVar(&f.Version, "version", 0, "only runs of this workflow version")
+	runFilterFlags(cmd, &f)
 	cmd.Flags().IntVarP(&f.Limit, "limit", "n", 100, "number of runs to list, at most 10000")
 	cmd.Flags().StringVar(&f.Cursor, "cursor", "", "continue after the page that printed this cursor")
 	cutFlag(cmd, &f.At)
-	acceptKeys(cmd, &f.Prefix)
 	return withRuns(s, cmd, func(ctx context.Context, target runTarget, _ []string) (err error) {
 		if target.job == "" {
 			if target.job, err = soleWorkflowJob(ctx, target.api); err != nil {
@@ -112,6 +109,13 @@ func workflowsListCommand(s *shell) *cobra.Command {
 		}
 		return err
 	})
+}
+
+func runFilterFlags(cmd *cobra.Command, f *jobmanager.RunFilter) {
+	cmd.Flags().StringSliceVar(&f.Statuses, "status", nil, "only these statuses: unfinished, pending, running, paused, completed, failed, cancelled")
+	cmd.Flags().StringVar(&f.Prefix, "prefix", "", "only keys with this prefix")
+	cmd.Flags().IntVar(&f.Version, "version", 0, "only runs of this workflow version")
+	acceptKeys(cmd, &f.Prefix)
 }
 
 func soleWorkflowJob(ctx context.Context, api *apiclient.Client) (string, error) {
@@ -157,19 +161,9 @@ func workflowsSignalCommand(s *shell) *cobra.Command {
 	}
 	idempotency := cmd.Flags().String("idempotency-key", "", "makes the command safe to repeat")
 	acceptKeys(cmd)
-	return withRuns(s, cmd, func(ctx context.Context, target runTarget, args []string) (err error) {
-		var value []byte
-		if len(args) == 4 {
-			if value, err = s.argument(ctx, args[3]); err != nil {
-				return err
-			}
-		}
-		header := http.Header{"Content-Type": {"application/octet-stream"}}
-		if *idempotency != "" {
-			header.Set("Idempotency-Key", *idempotency)
-		}
+	return withRuns(s, cmd, func(ctx context.Context, target runTarget, args []string) error {
 		var run jobmanager.WorkflowRunDetail
-		if err := target.api.Do(ctx, http.MethodPost, target.path("/run/signal", "name", args[2]), header, bytes.NewReader(value), &run); err != nil {
+		if err := target.send(ctx, s, "signal", args[2:], *idempotency, &run); err != nil {
 			return err
 		}
 		if run.Status == "pending" {
@@ -190,7 +184,7 @@ service calls in flight complete first. Use --force for a run whose code can no 
 	}
 	reason := cmd.Flags().String("reason", "", "reason to record in the run")
 	interrupt := cmd.Flags().Bool("interrupt", false, "also stop waiting for calls in flight, which may still take effect")
-	force := cmd.Flags().Bool("force", false, "end the run at once, without compensation")
+	force := cmd.Flags().Bool("force", false, "end the run at once, without compensation, and abort its requests")
 	acceptKeys(cmd)
 	return withRuns(s, cmd, func(ctx context.Context, target runTarget, _ []string) error {
 		var run jobmanager.WorkflowRunDetail

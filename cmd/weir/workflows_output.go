@@ -35,6 +35,11 @@ func runStatusRows(t *table, label string, r *jobmanager.WorkflowRunDetail) {
 			t.row(row[0], row[1])
 		}
 	}
+	for i := range r.Steps {
+		if step := &r.Steps[i]; step.Status == "unknown" {
+			t.row("unknown outcome", fmt.Sprintf("step %d, %s, may have taken effect", step.Number, stepText(step)))
+		}
+	}
 }
 
 func runDetailRows(t *table, r *jobmanager.WorkflowRunDetail) {
@@ -49,6 +54,9 @@ func runDetailRows(t *table, r *jobmanager.WorkflowRunDetail) {
 	if r.Generation > 0 {
 		t.row("continued", plural(r.Generation, "time"))
 	}
+	if r.Resets > 0 {
+		t.row("reset", plural(r.Resets, "time"))
+	}
 	if r.Duplicates > 0 {
 		t.row("ignored", fmt.Sprintf("%s, %s with a different input", plural(r.Duplicates, "duplicate start"), count(r.Conflicts)))
 	}
@@ -59,21 +67,34 @@ func runDetailRows(t *table, r *jobmanager.WorkflowRunDetail) {
 		return
 	}
 	t.row()
-	t.row("STEP", "ACTION", "STATUS", "STARTED", "TOOK", "RESULT")
+	t.row("STEP", "ACTION", "STATUS", "STARTED", "TOOK", "RESULT", "SENT")
 	for i := range r.Steps {
 		step, took := &r.Steps[i], "-"
 		if !step.Ended.IsZero() {
 			took = span(step.Ended.Sub(step.Started))
 		}
-		status, outcome := step.Status, cmp.Or(runCell(step.Error), runValue(step.Result))
+		outcome := cmp.Or(runCell(step.Error), runValue(step.Result))
 		if step.Attempts > 0 {
-			status, outcome = "retrying", fmt.Sprintf("%s: %s; next at %s", plural(step.Attempts, "failed attempt"), runCell(step.LastError), clock(step.Due))
+			outcome = fmt.Sprintf("%s: %s; next at %s", plural(step.Attempts, "failed attempt"), runCell(step.LastError), clock(step.Due))
+		} else if step.Received > 0 {
+			outcome = fmt.Sprintf("%s received, last: %s", count(step.Received), outcome)
 		}
-		if step.Kind == "request" && step.Code != 0 {
-			status += fmt.Sprintf(" (%d)", step.Code)
+		sent := runValue(step.Input)
+		if step.Truncated && !strings.HasSuffix(sent, "…") {
+			sent += "…"
 		}
-		t.row(step.Number, stepText(step), status, clock(step.Started), took, outcome)
+		t.row(step.Number, stepText(step), stepStatus(step), clock(step.Started), took, cmp.Or(outcome, "-"), sent)
 	}
+}
+
+func stepStatus(step *jobmanager.WorkflowStep) string {
+	switch {
+	case step.Attempts > 0:
+		return "retrying"
+	case step.Kind == "request" && step.Code != 0 && step.Status != "unknown":
+		return fmt.Sprintf("%s (%d)", step.Status, step.Code)
+	}
+	return step.Status
 }
 
 func runKey(r *jobmanager.WorkflowRun) string {
@@ -100,8 +121,8 @@ func waitingText(r *jobmanager.WorkflowRun) string {
 }
 
 func stepText(step *jobmanager.WorkflowStep) string {
-	if step.Kind == "sleep" && !step.Due.IsZero() {
-		return "sleep until " + clock(step.Due)
+	if (step.Kind == "sleep" || step.Kind == "condition") && !step.Due.IsZero() {
+		return step.Kind + " until " + clock(step.Due)
 	}
 	return runCell(strings.TrimSpace(step.Kind + " " + step.Target + " " + cmp.Or(string(step.KeyBytes), step.Key)))
 }

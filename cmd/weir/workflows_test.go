@@ -147,7 +147,7 @@ func (a *upgradeApp) stopped(t *testing.T) {
 	a.says(t, usererr.ExitFailed, "deploy --savepoint before --allow-non-restored-state "+a.next, `test/order "late": diverged at step 2`)
 }
 
-func TestDescribeShowsARequestThatIsBeingRetried(t *testing.T) {
+func TestDescribeAndRepairRunsWithRequests(t *testing.T) {
 	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/no" {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -158,7 +158,7 @@ func TestDescribeShowsARequestThatIsBeingRetried(t *testing.T) {
 	write(t, a.dir, "main.ts", `import * as weir from "@weir/sdk";
 const pay = weir.service("pay");
 weir.workflow("t/order", { input: weir.string }, async (wf, path) => {
-  await wf.request(pay, { path: "/ok" });
+  await wf.request(pay, { path: "/ok", body: "x".repeat(80) + "end" });
   await wf.request(pay, { path });
   throw new Error("a bug");
 });`)
@@ -179,8 +179,35 @@ weir.workflow("t/order", { input: weir.string }, async (wf, path) => {
 		if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, shown); err != nil {
 			t.Errorf("waiting for %q: %v", run.await, err)
 		}
-		a.says(t, 0, "workflows describe t/order "+run.key, run.step)
+		a.says(t, 0, "workflows describe t/order "+run.key, run.step, "xend")
 	}
+	a.repair(t)
+}
+
+func (a *upgradeApp) repair(t *testing.T) {
+	a.says(t, 0, "workflows restart t/order ok --new-keys 2 --dry-run", "1 request pay POST /ok completed (200) same idempotency key",
+		"2 request pay POST /ok completed (200) new idempotency key", "would be restarted 1 run")
+	a.says(t, 0, "workflows reset t/order --status paused --to-step 2", "discards 1 step", "reset 1 run")
+	a.query(t, "SELECT key, resets FROM workflow_runs ORDER BY 1", "no 0 ok 1")
+	a.says(t, 0, "workflows cancel t/order no --force", "unknown outcome step 2")
+	a.query(t, "SELECT status, input, length(idempotency_key) FROM workflow_steps WHERE key = 'no'", "completed NULL 26 unknown NULL 26")
+	for line, want := range map[string]string{
+		"reset t/order no --to-step 9":    "from 1 to 3",
+		"reset t/order no --to-step 3":    "did not record the outcome of step 2",
+		"restart t/order no --new-keys x": "invalid steps",
+		"restart t/order no --new-keys 7": "names step 7",
+		"restart t/order none":            "no such run",
+		"purge t/order --status stuck":    "invalid run status",
+		"query t/order ok a/b":            "invalid handler name",
+	} {
+		a.says(t, usererr.ExitFailed, "workflows "+line, want)
+	}
+	for _, line := range []string{"purge t/order", "purge t/order ok --all", "reset t/order ok"} {
+		a.says(t, usererr.ExitUsage, "workflows "+line, "pass ")
+	}
+	a.says(t, usererr.ExitFailed, "workflows purge t/order --all", "purged 1 run", "cannot purge 1 run", "--force")
+	a.says(t, 0, "workflows purge t/order ok --force", "purged 1 run")
+	a.says(t, usererr.ExitFailed, "workflows describe t/order ok", "no such run")
 }
 
 func TestWorkflowRoutesNeedRolesAndAreAudited(t *testing.T) {
@@ -190,10 +217,12 @@ func TestWorkflowRoutesNeedRolesAndAreAudited(t *testing.T) {
 	viewer, deployer, outsider := s.token("viewer", "ads"), s.token("deployer", "ads"), s.token("admin", "shop")
 	s.weir(viewer, "workflows list billing --namespace ads", "^WORKFLOW")
 	s.weir(outsider, "workflows list billing", "error: no such job")
-	for _, command := range []string{"signal a/b k go", "cancel a/b k --force", "resume a/b k", "resume a/b --all"} {
+	for _, command := range []string{"signal a/b k go", "cancel a/b k --force", "resume a/b k", "resume a/b --all",
+		"restart a/b k", "reset a/b --all --to-step 2 --dry-run", "purge a/b k", "query a/b k q", "update a/b k u"} {
 		for token, want := range map[string]string{viewer: "error: forbidden", outsider: "error: no such job", deployer: "error: no such workflow"} {
 			s.weir(token, "workflows "+command+" --job billing", want)
 		}
 	}
 	s.weir(firstToken, "audit", "cancel-workflow-run.*force=true&key=k")
+	s.weir(firstToken, "audit", "purge-workflow-runs.*key=k")
 }

@@ -185,7 +185,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Storage: storage, Leader: lead, Policy: config.Admit, Log: log,
 	})
 	m.sql = newSQL(m)
-	m.workflows = workflows.NewService(m.jobs.Find, m.snapshots, m.dispatcher.CallJob)
+	m.workflows = workflows.NewService(m.jobs.Find, m.snapshots, m.dispatcher.CallJob, endpoint.AllSupport)
 	return m
 }
 

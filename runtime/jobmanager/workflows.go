@@ -31,6 +31,10 @@ type (
 	WorkflowValue = workflows.WorkflowValue
 	// ResumedRuns is the result of resuming all paused runs of a workflow.
 	ResumedRuns = workflows.ResumedRuns
+	// Repair selects runs, and describes how they are reset or purged.
+	Repair = workflows.Repair
+	// RepairedRuns is the result of a Repair.
+	RepairedRuns = workflows.RepairedRuns
 
 	// SwitchOptions changes what a rollback or the promotion of a shadow does.
 	SwitchOptions = deployment.SwitchOptions

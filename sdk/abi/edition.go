@@ -39,6 +39,10 @@ func (e Edition) ScopesCancellation() bool { return e >= Edition2 }
 // RestartsChildren reports whether each call of a child workflow starts a new run.
 func (e Edition) RestartsChildren() bool { return e >= Edition2 }
 
+// QueuesScheduledRuns reports whether a schedule's default overlap policy makes a workflow's run wait for
+// the previous one.
+func (e Edition) QueuesScheduledRuns() bool { return e >= Edition2 }
+
 // EditionSetting is the setting in which a workflow run records the edition that it started in,
 // unless that is the first.
 const EditionSetting = ":edition"

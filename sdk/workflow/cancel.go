@@ -136,6 +136,6 @@ func cancellation(step uint32, text string) abi.Record {
 func (m *Machine) cancelChild(p *Pending) {
 	if p.Child && !p.forwarded && !p.resolved {
 		p.forwarded = true
-		m.Host.CancelChild(m.Run.ID, p)
+		m.Host.CancelChild(m.Run.IDOf(p.Step), p)
 	}
 }

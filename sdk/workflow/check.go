@@ -14,14 +14,20 @@ import (
 
 var errDeadlock = errors.New("the workflow is blocked, but waits for no call, sleep or signal")
 
-// check validates the commands of a turn, and returns its journal entry. It does not change the run.
+// check validates the commands of a turn, and returns its journal entry. It changes only the
+// heirs of discarded steps, which the next check releases unless the turn is committed.
 func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
 	e = Entry{Event: m.event, Commands: make([]Command, len(commands))}
 	steps, limit := m.Run.Steps, cmp.Or(m.Config.MaxSteps, DefaultMaxSteps)
+	m.Run.lineage.release(steps)
 	for i := range commands {
 		c, number := &commands[i], steps+1
 		if e.Commands[i] = summarize(c); isStep(c.Kind) {
 			steps++
+		}
+		if (c.Kind == abi.RecordCall || c.Kind == abi.RecordRequest) && !isRefused(c) {
+			e.Commands[i].derivedKey = c.Kind == abi.RecordRequest && m.Config.DerivedKeys
+			m.Run.lineage.inherit(&e.Commands[i])
 		}
 		switch {
 		case c.Kind < abi.RecordCall || c.Kind > abi.RecordAnswer, isEnd(c.Kind) && i != len(commands)-1,
@@ -88,7 +94,8 @@ func (m *Machine) checkRoom(commands []abi.Record, size int) error {
 // checkKeyless gives a child without a key one that no other step has.
 func (m *Machine) checkKeyless(c *abi.Record, recorded *Command) (err error) {
 	parent := strings.ToValidUTF8(string(prefix(m.Key, previewBytes)), "")
-	c.Key = fmt.Appendf(nil, "%s-%s-%d", parent, strconv.FormatUint(m.Run.ID, 36), c.Step)
+	origin := m.Run.originOf(c.Step)
+	c.Key = fmt.Appendf(nil, "%s-%s-%d", parent, strconv.FormatUint(origin.run, 36), origin.step)
 	recorded.Key = c.Key
 	recorded.Child, err = m.Host.Check(c)
 	if err == nil && (!recorded.Child || bytes.ContainsRune(c.Name, '#')) {

@@ -8,7 +8,7 @@ import (
 )
 
 // The first byte of every stored value is its format. Format 2 adds Run.EventTime. Only the heads of
-// ordered runs have format 3, so that older servers can take over the modules that they support.
+// runs that are ordered or were reset have format 3, so that older servers can take over the others.
 const baseFormat, orderedFormat = 2, 3
 
 // ErrCorrupt reports a stored value that is missing or cannot be decoded.

@@ -18,18 +18,15 @@ func (m *Machine) commit(commands []abi.Record) error {
 	if err != nil {
 		return err
 	}
-	value := e.Encode()
-	err = m.checkRoom(commands, len(value))
+	value, size := e.store()
+	err = m.checkRoom(commands, size)
 	stranded := errors.Is(err, errDeadlock) && m.Run.Ordered && m.Run.Cancelled
 	if err != nil && !stranded {
 		return err
 	}
-	m.touch()
-	r := &m.Run
-	m.Host.Put(ID{Journal, r.Entries}, value, 0)
-	r.Entries, r.Bytes, r.Attempts, r.Cause = r.Entries+1, r.Bytes+int64(len(value)), 0, ""
-	r.token, r.Settings = m.cursor.token, append(r.Settings, m.cursor.settings...)
-	m.cursor.position, m.cursor.settings, m.misses = r.Entries, nil, 0
+	m.Host.Put(ID{Journal, m.Run.Entries}, value, 0)
+	m.Run.Entries++
+	m.journaled(size)
 	m.consume(slices.ContainsFunc(commands, func(c abi.Record) bool { return isStep(c.Kind) }))
 	m.putBack(commands)
 	for i := range commands {
@@ -41,6 +38,15 @@ func (m *Machine) commit(commands []abi.Record) error {
 		m.finish(cancellation(0, cancelledText))
 	}
 	return nil
+}
+
+// journaled records a successful turn, which has added size bytes to the journal.
+func (m *Machine) journaled(size int) {
+	m.touch()
+	r := &m.Run
+	r.Bytes, r.Attempts, r.Cause = r.Bytes+int64(size), 0, ""
+	r.token, r.Settings = m.cursor.token, append(r.Settings, m.cursor.settings...)
+	m.cursor.position, m.cursor.settings, m.misses = r.Entries, nil, 0
 }
 
 // pinEdition reads the edition that the guest has recorded in the first turn.
@@ -220,7 +226,7 @@ func (m *Machine) continueAsNew(c *abi.Record) {
 	for i := range r.Inbox {
 		r.Inbox[i].after = 0
 	}
-	r.Generation, r.Entries, r.Steps, r.Bytes, r.Settings = r.Generation+1, 0, 0, 0, nil
+	r.Generation, r.Entries, r.Steps, r.Bytes, r.Settings, r.lineage = r.Generation+1, 0, 0, 0, nil, lineage{}
 	m.begin(c.Value, filterExt(ext, c.Ext, abi.TagType))
 	if r.Cancelled {
 		m.enqueue(nil, abi.Record{Kind: abi.RecordCancel})

@@ -74,6 +74,32 @@ func TestStoredFormIsStable(t *testing.T) {
 	golden(h, "testdata/completed-v2.hex")
 }
 
+// repaired returns an ordered run that was reset, and has not completed its cut turn.
+func repaired(t testing.TB) *host {
+	h := newHost(t, everyField)
+	h.Config.Ordered, h.Config.DerivedKeys = true, true
+	h.start().then(h.Attach([]byte("caller")))
+	h.signal("a", "early")
+	h.resolve(2, "paid")
+	how := workflow.Repair{ToStep: 2, Run: h.Run.ID}
+	h.Reset(&how, how.Plan(&h.Run, h.Get, h.Now, 0))
+	h.Save()
+	return h
+}
+
+func TestFormat3IsStableAndContinues(t *testing.T) {
+	golden(repaired(t), "testdata/running-v3.hex")
+	h := load(t, "testdata/running-v3.hex")
+	if want := "HWQASLNCXO2JU67ZZVFBW6FJN7"; h.keys[0] != want || repaired(t).keys[0] != want {
+		t.Errorf("the repeated request has the key %s, want %s", h.keys[0], want)
+	}
+	h.resolve(2, "paid")
+	h.resolve(3, "shipped")
+	h.expect("completed: paid;shipped;early;", "pay(body) child() caller<-200")
+	golden(h, "testdata/completed-v3.hex")
+	load(t, "testdata/completed-v3.hex").expect("completed: paid;shipped;early;", "")
+}
+
 func TestAStoredRunOfEachFormatContinues(t *testing.T) {
 	for _, format := range []string{"v1", "v2"} {
 		h := load(t, "testdata/running-"+format+".hex")
@@ -90,6 +116,7 @@ func FuzzStoredValues(f *testing.F) {
 	for _, value := range halfway(f).values {
 		f.Add(value)
 	}
+	f.Add(repaired(f).values[workflow.ID{}])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if run, err := workflow.ParseRun(b); err == nil {
 			if again, err := workflow.ParseRun(run.Encode()); err != nil || !reflect.DeepEqual(run, again) {

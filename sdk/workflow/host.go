@@ -48,7 +48,7 @@ type Warner interface {
 
 func (m *Machine) abortRequest(step uint32) {
 	if host, ok := m.Host.(Aborter); ok {
-		host.AbortRequest(m.Run.ID, step)
+		host.AbortRequest(m.Run.IDOf(step), step)
 	}
 }
 

@@ -21,6 +21,7 @@ type host struct {
 	expires map[workflow.ID]int64
 	timers  map[uint32]int64
 	effects []string
+	keys    []string // of the requests
 	random  *rand.ChaCha8
 	traffic int // bytes read and written
 }
@@ -58,7 +59,13 @@ func (h *host) Check(c *abi.Record) (bool, error) {
 	return string(c.Name) == "child", nil
 }
 
-func (h *host) Apply(_ uint64, c *abi.Record)             { h.note("%s(%s)", c.Name, c.Value) }
+func (h *host) Apply(_ uint64, c *abi.Record) {
+	h.note("%s(%s)", c.Name, c.Value)
+	if c.Kind == abi.RecordRequest {
+		h.keys = append(h.keys, h.Run.RequestKey(c))
+	}
+}
+
 func (h *host) SetTimer(_ uint64, step uint32, due int64) { h.timers[step] = due }
 func (h *host) CancelTimer(step uint32)                   { delete(h.timers, step) }
 func (h *host) CancelChild(_ uint64, p *workflow.Pending) { h.note("cancel(%s)", p.Key) }

@@ -8,7 +8,7 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// The journal keeps a hash of each command, and only these prefixes of its arguments.
+// The journal keeps a hash of each command, and only these prefixes of its arguments; see also sentLimit.
 const (
 	previewBytes    = 64
 	keyPreviewBytes = 256
@@ -25,6 +25,9 @@ type Command struct {
 	abi.Record
 	Child bool
 	Hash  uint64 // of the complete arguments
+
+	derivedKey bool // see Config.DerivedKeys
+	whole      bool // Value is complete, although it has previewBytes or more
 }
 
 // ParseEntry decodes an entry. The result refers to b.
@@ -46,7 +49,7 @@ func (e *Entry) fields(c *codec) {
 	for i := range list(c, &e.Commands) {
 		command := &e.Commands[i]
 		c.record(&command.Record)
-		c.flags(&command.Child)
+		c.flags(&command.Child, &command.derivedKey, &command.whole)
 		c.fixed(&command.Hash)
 	}
 }
@@ -65,7 +68,8 @@ func ReadJournal(run *Run, get func(ID) []byte) (journal []Entry, err error) {
 
 func summarize(r *abi.Record) Command {
 	c := Command{Record: *r, Hash: hash(r)}
-	c.Key, c.Value, c.Aux, c.Ext = prefix(r.Key, keyPreviewBytes), prefix(r.Value, previewBytes), prefix(r.Aux, previewBytes), nil
+	c.Key, c.Value, c.Aux, c.Ext = prefix(r.Key, keyPreviewBytes), prefix(r.Value, sentLimit(r)), prefix(r.Aux, previewBytes), nil
+	c.whole = len(r.Value) >= previewBytes && len(c.Value) == len(r.Value)
 	return c
 }
 
@@ -96,6 +100,7 @@ func isEnd(k abi.RecordKind) bool     { return k >= abi.RecordReturn && k <= abi
 
 // String describes the command for an error message.
 func (c Command) String() string {
+	c.Value = prefix(c.Value, previewBytes)
 	delay := time.Duration(c.Time) * time.Millisecond
 	switch c.Kind {
 	case abi.RecordCall, abi.RecordSend, abi.RecordEmit:

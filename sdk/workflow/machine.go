@@ -59,6 +59,8 @@ type Config struct {
 	Pin bool
 	// Ordered is set if the module has [abi.FeatureOrderedWorkflows].
 	Ordered bool
+	// DerivedKeys is set if the host sends each request with [Run.RequestKey].
+	DerivedKeys bool
 
 	Secrets map[string]string // the settings that a run must not store, with their references
 }
@@ -160,10 +162,7 @@ func (m *Machine) StartNew(value, ext, caller []byte, eventTime int64) (started 
 	case len(value)+len(ext) > MaxPayload:
 		return false, ErrTooLarge
 	case r.Status.Finished():
-		m.discard(func(Queued) bool { return true })
-		m.deleteJournal()
-		*r = Run{ID: r.ID, clock: r.clock} // in a shadow, the next ID derives from this one
-		m.Forget()
+		m.Purge()
 	case r.Status != NotStarted:
 		return false, ErrUnfinished
 	}
@@ -205,7 +204,7 @@ func (m *Machine) Await() { m.Run.Awaited, m.changed = true, true }
 func (m *Machine) Resolve(run uint64, result abi.Record) {
 	r := &m.Run
 	switch i, open := r.find(result.Step); {
-	case run != r.ID:
+	case run != r.IDOf(result.Step):
 	case result.Step == 0 && r.asleep:
 		r.asleep, m.changed = false, true
 	case result.Step == graceStep && r.inGrace:

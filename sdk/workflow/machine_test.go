@@ -76,7 +76,7 @@ func TestDivergenceNamesTheStepAndBothSides(t *testing.T) {
 	long := strings.Repeat("x", 100)
 	for want, changed := range map[string]body{
 		`[call c with key "key"`:  sequence(call("a"), call("c")),
-		`differs after byte 64`:   sequence(call("a"), guests.Call("b", "key", long+"y")),
+		`differs after byte 100`:  sequence(call("a"), guests.Call("b", "key", long+"y")),
 		`the code has [return ";`: sequence(call("a")),
 		`[wait for an earlier`:    func(r *guests.Run) abi.Record { r.Do(call("a")); return r.Await() },
 	} {

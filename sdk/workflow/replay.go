@@ -44,6 +44,7 @@ type cursor struct {
 	sent     []Entry      // the entries in that activation
 	commands []abi.Record // scratch for turn
 	claims   []abi.Record // the reclaims of that turn
+	afterCut []abi.Record // the commands that the code has made in place of recordCut
 }
 
 // activate appends an activation with up to n entries, and reports whether it has room for more.
@@ -101,6 +102,13 @@ func (c *cursor) verify(reply []byte) (rest []byte, err error) {
 		}
 		recorded, got := c.sent[i].Commands, c.commands
 		for ; len(recorded)+len(got) > 0; recorded, got = recorded[1:], got[1:] {
+			if len(recorded) > 0 && recorded[0].Kind == recordCut {
+				for _, r := range got {
+					r.Parse(r.Append(nil)) // a copy, which outlives the reply
+					c.afterCut = append(c.afterCut, r)
+				}
+				break
+			}
 			if len(recorded) == 0 || len(got) == 0 || !recorded[0].matches(&got[0]) {
 				return nil, c.divergence(recorded, got)
 			}
@@ -115,13 +123,13 @@ func (c *cursor) verify(reply []byte) (rest []byte, err error) {
 func (c *cursor) divergence(recorded []Command, got []abi.Record) *Divergence {
 	const nothing = "wait for an earlier step"
 	d := &Divergence{Step: c.steps + 1, Recorded: nothing, Got: nothing}
-	if len(recorded) > 0 {
+	switch {
+	case len(recorded) > 0 && len(got) > 0:
+		d.Recorded, d.Got = contrast(recorded[0], &got[0])
+	case len(recorded) > 0:
 		d.Recorded = recorded[0].String()
-	}
-	if len(got) > 0 {
-		if d.Got = summarize(&got[0]).String(); d.Got == d.Recorded {
-			d.Got += fmt.Sprintf(", with other headers or options, or a value that differs after byte %d", previewBytes)
-		}
+	case len(got) > 0:
+		d.Got = summarize(&got[0]).String()
 	}
 	return d
 }

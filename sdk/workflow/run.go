@@ -61,6 +61,7 @@ type Run struct {
 	Status     Status
 	Version    uint32
 	Generation uint32 // how often the run has continued as new
+	Resets     uint32 // how often it was reset
 	Entries    uint32 // length of the journal
 	Bytes      int64  // size of the journal
 	Steps      uint32
@@ -101,6 +102,7 @@ type Run struct {
 	stopped  bool    // see Machine.stop
 	inGrace  bool    // the timer of the GracePeriod is set
 	closing  bool    // the body has returned, and dropped its handlers
+	lineage  lineage
 }
 
 // Pending is a step whose result the run has not handled.
@@ -167,7 +169,7 @@ func ParseRun(b []byte) (r Run, err error) {
 // Encode returns the stored form of the head.
 func (r *Run) Encode() []byte {
 	format := byte(baseFormat)
-	if r.Ordered {
+	if r.Ordered || r.Resets > 0 {
 		format = orderedFormat
 	}
 	c := encoder(format, 128+64*len(r.Open)+16*len(r.Inbox)+payload(&r.Result))
@@ -239,6 +241,10 @@ func (r *Run) orderedFields(c *codec) {
 	}
 	for i := range list(c, &r.updates) {
 		number(c, &r.updates[i])
+	}
+	number(c, &r.Resets)
+	if r.Resets > 0 {
+		r.lineage.fields(c)
 	}
 }
 

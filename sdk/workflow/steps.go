@@ -10,9 +10,12 @@ type Step struct {
 	Status    string // waiting, completed, failed, cancelled, abandoned, refused or unknown
 	Code      int    // the HTTP status of the result
 	Error     string
-	Input     []byte // the first 64 bytes
+	Input     []byte
+	Truncated bool   // Input is only the start of the value
 	Result    []byte // of a handler, the latest signal or update
 	Received  int    // the signals or updates of a handler
+
+	IdempotencyKey string // of a request, if it is known
 
 	Started, Finished, Due int64
 }
@@ -45,7 +48,7 @@ func Steps(run *Run, journal []Entry) (steps []Step) {
 		for _, c := range journal[i].Commands {
 			switch s := find(c.Step); {
 			case isStep(c.Kind):
-				steps = append(steps, newStep(&c, event.Time))
+				steps = append(steps, newStep(run, &c, event.Time))
 			case c.Kind != abi.RecordDrop:
 			case len(c.Name) > 0:
 				s.Status, s.Result = abandoned, nil
@@ -106,12 +109,15 @@ func (s *Step) finish(status string, at int64) {
 	s.Status, s.Finished = status, at
 }
 
-func newStep(c *Command, now int64) Step {
-	s := Step{Number: c.Step, Key: string(c.Key), Status: waiting, Input: c.Value, Started: now}
+func newStep(run *Run, c *Command, now int64) Step {
+	s := Step{Number: c.Step, Key: string(c.Key), Status: waiting, Input: c.Value, Truncated: c.truncated(), Started: now}
 	p := Pending{Kind: c.Kind, Child: c.Child, Name: c.Name, endless: c.Flags&abi.FlagEndless != 0}
 	s.Kind, s.Name = p.Describe()
 	if c.Kind == abi.RecordRequest {
 		s.Key = string(c.Aux) + " " + s.Key
+	}
+	if c.derivedKey {
+		s.IdempotencyKey = run.originOf(c.Step).key(c.Hash)
 	}
 	if (c.Kind == abi.RecordSleep || c.Time > 0) && !p.endless && !isMarker(&c.Record) {
 		s.Due = now + max(c.Time, 0)

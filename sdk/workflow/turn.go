@@ -30,7 +30,7 @@ func (m *Machine) Ready() bool {
 		return false
 	}
 	i, step := r.deliverable()
-	if i < 0 {
+	if i < 0 && !r.lineage.cut {
 		m.refuseUnhandledUpdates()
 		return false
 	}
@@ -40,6 +40,10 @@ func (m *Machine) Ready() bool {
 	if !slices.Contains(m.Config.Versions, r.Version) {
 		m.pause(fmt.Sprintf("the deployed code does not have version %d of this workflow; deploy code that has it, and resume the run", r.Version))
 		return false
+	}
+	if r.lineage.cut { // the replay completes that turn
+		m.event = abi.Record{}
+		return true
 	}
 	e, err := ParseEntry(m.read(&r.Inbox[i]))
 	if err != nil {
@@ -70,7 +74,8 @@ func (m *Machine) Activate(b []byte, n int) []byte {
 	if err != nil {
 		m.pause(err.Error())
 	}
-	if m.live = live; live {
+	m.live = live && !m.Run.lineage.cut
+	if m.live {
 		event := m.event
 		if m.trial.begun {
 			event.Flags |= abi.FlagReplayed
@@ -106,7 +111,9 @@ func (m *Machine) Accept(reply []byte) {
 		return
 	}
 	rest, err := m.cursor.verify(reply)
-	if err == nil && m.live {
+	if err == nil && m.Run.lineage.cut && m.cursor.position == m.Run.Entries {
+		err = m.completeCut(m.cursor.afterCut)
+	} else if err == nil && m.live {
 		if rest, err = m.cursor.turn(bytes.Clone(rest)); err == nil && len(rest) > 0 {
 			err = errReply
 		}

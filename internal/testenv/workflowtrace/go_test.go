@@ -15,6 +15,7 @@ func TestMain(m *testing.M) { guesttest.Main(m) }
 func TestGoPrograms(t *testing.T) {
 	module := loadGo(t, "programs")
 	runPrograms(t, module, module)
+	t.Run("resets", func(t *testing.T) { testResets(t, module) })
 }
 
 func TestGoSDK(t *testing.T) {

@@ -15,6 +15,13 @@ const (
 	TagNewRun functions.Tag = 64 // empty: the call must not join an existing run
 )
 
+// Extensions by which Weir itself controls runs. Neither guests nor clients can set them.
+const (
+	TagRepair   functions.Tag = 80 // a request from the JobManager: a workflow.Repair as JSON
+	TagRepeat   functions.Tag = 81 // empty: a child or a request that may be in progress from before a repair
+	TagSchedule functions.Tag = 82 // a firing whose run must not overlap another: the key of that run
+)
+
 // Caller returns the return address of a workflow's call, or nil for any other message.
 func Caller(m *functions.Message) []byte {
 	if m.Kind != functions.KindSend {
@@ -23,13 +30,19 @@ func Caller(m *functions.Message) []byte {
 	return functions.Ext(m.Ext, TagCaller)
 }
 
-// StepOf returns the step in the TagStep of m, if that belongs to the given run.
-func StepOf(m *functions.Message, run uint64) (step int, ok bool) {
-	b := functions.Ext(m.Ext, TagStep)
-	if len(b) < 12 || binary.LittleEndian.Uint64(b) != run {
-		return 0, false
+// Step identifies a step among all runs of a key.
+type Step struct {
+	Run    uint64
+	Number uint32
+}
+
+// StepIn returns the step in the TagStep of a message's extensions.
+func StepIn(ext []byte) (step Step, ok bool) {
+	b := functions.Ext(ext, TagStep)
+	if len(b) < 12 {
+		return Step{}, false
 	}
-	return int(binary.LittleEndian.Uint32(b[8:])), true
+	return Step{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint32(b[8:])}, true
 }
 
 // AwaitsReply reports whether m needs exactly one response: it is a request or a workflow's call.

@@ -20,6 +20,9 @@ const FeaturePagedMaps = "paged-maps"
 // functions.ConnectorKind.Transaction.
 const FeatureSharedTransactions = "shared-transactions"
 
+// FeatureWorkflowRepair means that a process can reset and purge runs, and read a run that was reset.
+const FeatureWorkflowRepair = "workflow-repair"
+
 // feature is something that an older release would ignore or misread, and so give wrong results.
 // Its name is sent in the handshake and stored in job records, so it never changes.
 type feature struct {
@@ -56,6 +59,12 @@ var features = []feature{
 	{name: "workflows", used: func(v *Version) bool { // runs outlive the version that declared them
 		return slices.ContainsFunc(v.Dictionary.States, func(s functions.StateKey) bool { return s.State == functions.WorkflowState }) ||
 			anyFunction(func(f functions.FunctionSpec) bool { return f.Workflow != nil })(v)
+	}},
+	{name: FeatureWorkflowRepair},
+	{name: "schedule-overlap", used: func(v *Version) bool {
+		return slices.ContainsFunc(v.Job.Schedules, func(s functions.Schedule) bool {
+			return s.Overlap == functions.OverlapAllow || v.Job.SerializesRuns(&s)
+		})
 	}},
 	{name: FeatureTrunks},
 	{name: FeatureHealth},

@@ -23,14 +23,15 @@ type Run struct {
 	entries map[string][]byte // of the workflow's runs in the key group, by stored key
 }
 
-func (r *Run) stored(id workflow.ID) []byte {
+// Stored returns one of the run's values. It needs RunScan.Journals.
+func (r *Run) Stored(id workflow.ID) []byte {
 	var room [128]byte
 	return r.entries[string(id.Append(functions.AppendMapEntry(room[:0], r.Key, nil)))]
 }
 
 // Journal decodes the run's journal. It needs RunScan.Journals.
 func (r *Run) Journal() ([]workflow.Entry, error) {
-	journal, err := workflow.ReadJournal(&r.Run, r.stored)
+	journal, err := workflow.ReadJournal(&r.Run, r.Stored)
 	if err != nil {
 		return nil, fmt.Errorf("read journal of %s %.200q: %w", r.Workflow, r.Key, err)
 	}
@@ -54,7 +55,7 @@ func (r *Run) History() ([]workflow.Entry, error) {
 
 // Event returns the event of a journal or inbox entry. It needs RunScan.Journals.
 func (r *Run) Event(id workflow.ID) (abi.Record, error) {
-	e, err := workflow.ParseEntry(r.stored(id))
+	e, err := workflow.ParseEntry(r.Stored(id))
 	if err != nil {
 		return e.Event, fmt.Errorf("read event of %s %.200q: %w", r.Workflow, r.Key, err)
 	}
@@ -80,7 +81,8 @@ func (r *Run) Waiting() []workflow.Step {
 	steps := make([]workflow.Step, len(r.Open))
 	for i := range r.Open {
 		p := &r.Open[i]
-		steps[i] = workflow.Step{Number: p.Step, Kind: p.KindName(), Name: string(p.Name), Key: string(p.Key), Status: "waiting", Started: p.Since, Due: p.Due}
+		kind, name := p.Describe()
+		steps[i] = workflow.Step{Number: p.Step, Kind: kind, Name: name, Key: string(p.Key), Status: "waiting", Started: p.Since, Due: p.Due}
 	}
 	return steps
 }
@@ -178,8 +180,8 @@ func (c *Snapshot) Retries(ctx context.Context, r *Run) (map[int]StepRetry, erro
 		if err != nil {
 			return e.Damaged()
 		}
-		if step, ok := held.StepOf(&e.Delayed.Message, r.ID); ok && call.Attempts > 0 {
-			retries[step] = StepRetry{call.Attempts, call.LastError, e.Delayed.Due}
+		if step, ok := held.StepIn(e.Delayed.Message.Ext); ok && step.Run == r.IDOf(step.Number) && call.Attempts > 0 {
+			retries[int(step.Number)] = StepRetry{call.Attempts, call.LastError, e.Delayed.Due}
 		}
 		return nil
 	}, stored.ServiceCall)

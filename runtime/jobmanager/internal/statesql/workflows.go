@@ -25,12 +25,14 @@ func workflowTables(s *source) []sqlquery.Table {
 		text("started", ""), text("updated", ""), text("ended", ""), text("waiting_for", "the open steps"),
 		integer("steps", ""), integer("journal_bytes", ""), integer("generation", "times that the run continued as new"),
 		integer("attempts", "consecutive failures"), text("error", "why it failed, is paused or is retrying"), text("input", ""), text("result", ""),
-		integer("unread_signals", ""), integer("duplicate_starts", ""), integer("conflicting_starts", "duplicate starts with another input"))
+		integer("unread_signals", ""), integer("duplicate_starts", ""), integer("conflicting_starts", "duplicate starts with another input"),
+		integer("resets", "times that the run was reset or restarted"))
 	steps := runTable(s, "workflow_steps", "The steps of workflow runs.", addSteps,
 		func(*sqlquery.Rows) bool { return true },
-		integer("step", "from 1"), text("kind", "call, child, request, sleep, signal, send or emit"), text("target", ""), text("target_key", "or the path of a request"),
-		text("status", "waiting, completed, failed, cancelled or abandoned"), text("started", ""), text("ended", ""), integer("millis", "from started to ended"),
-		text("due", "of a sleep"), integer("code", "HTTP status of the result"), text("error", ""), text("result", ""))
+		integer("step", "from 1"), text("kind", "call, child, request, sleep, condition, signal, handler, update, send or emit"), text("target", ""), text("target_key", "or the path of a request"),
+		text("status", "waiting, completed, failed, cancelled, abandoned, refused or unknown"), text("started", ""), text("ended", ""), integer("millis", "from started to ended"),
+		text("due", "of a sleep"), integer("code", "HTTP status of the result"), text("error", ""), text("result", ""),
+		text("input", "the value sent, or its start; NULL for a request"), text("idempotency_key", "of a request"))
 	return []sqlquery.Table{runs, steps}
 }
 
@@ -87,6 +89,7 @@ func addRun(rows *sqlquery.Rows, r *statequery.Run) (err error) {
 	rows.Int(int64(r.UnreadSignals()))
 	rows.Int(int64(r.Duplicates))
 	rows.Int(int64(r.Conflicts))
+	rows.Int(int64(r.Resets))
 	return rows.End()
 }
 
@@ -108,6 +111,11 @@ func addSteps(rows *sqlquery.Rows, r *statequery.Run) error {
 		addIntIf(rows, step.Code != 0, int64(step.Code))
 		rows.Optional(step.Error)
 		rows.Optional(string(step.Result))
+		if step.Kind == "request" { // its body may hold credentials, which a viewer must not see
+			step.Input = nil
+		}
+		rows.Optional(string(step.Input))
+		rows.Optional(step.IdempotencyKey)
 		if err := rows.End(); err != nil {
 			return err
 		}

@@ -23,8 +23,8 @@ import (
 const (
 	// commandLimit bounds one command, in addition to the job's checkpoint interval.
 	commandLimit = time.Minute
-	// concurrentResumes is the number of runs that are resumed at once, and so share a commit.
-	concurrentResumes = 256
+	// concurrentCommands is the number of runs that are changed at once, and so share a commit.
+	concurrentCommands = 256
 )
 
 // Signal is a signal to send to a run.
@@ -41,6 +41,23 @@ func (s *Service) Signal(ctx context.Context, id RunID, signal Signal) (Workflow
 			fmt.Sprintf("%.256q: use 1 to 200 letters, digits, '.', '_' and '-'", signal.Name))
 	}
 	return s.command(ctx, id, router.Call{Handler: functions.WorkflowSignal + signal.Name, Body: signal.Value, Idempotency: signal.Idempotency})
+}
+
+// Ask sends a query or an update, and returns the reply. prefix is [functions.WorkflowQuery] or
+// [functions.WorkflowUpdate].
+func (s *Service) Ask(ctx context.Context, id RunID, prefix string, message Signal) (WorkflowValue, error) {
+	if !abi.ValidSignal(message.Name) {
+		return WorkflowValue{}, status.Error(status.Malformed, "bad-handler", "invalid handler name",
+			fmt.Sprintf("%.256q: use 1 to 200 letters, digits, '.', '_' and '-'", message.Name))
+	}
+	call := router.Call{Handler: prefix + message.Name, Body: message.Value, Idempotency: message.Idempotency}
+	h, release, err := s.reach(ctx, id, call.Handler)
+	if err != nil {
+		return WorkflowValue{}, err
+	}
+	defer release()
+	reply, err := s.send(ctx, h, id, call)
+	return *cmp.Or(valueOf(reply), &WorkflowValue{}), err
 }
 
 // Cancellation describes how a run is cancelled.
@@ -81,9 +98,9 @@ func (s *Service) ResumeAll(ctx context.Context, job string, workflowType functi
 	defer state.Release()
 	var resumed, paused atomic.Int64
 	senders, ctx := errgroup.WithContext(ctx)
-	senders.SetLimit(concurrentResumes)
+	senders.SetLimit(concurrentCommands)
 	resume := func(key string) error {
-		switch err := s.send(ctx, h, RunID{job, workflowType, key}, router.Call{Handler: functions.WorkflowResume}); {
+		switch _, err := s.send(ctx, h, RunID{job, workflowType, key}, router.Call{Handler: functions.WorkflowResume}); {
 		case status.Is(err, "workflow-finished") || status.Is(err, "workflow-not-found"): // since the checkpoint
 			return nil
 		case status.Is(err, "workflow-paused"):
@@ -119,7 +136,7 @@ func (s *Service) command(ctx context.Context, id RunID, call router.Call) (Work
 		return WorkflowRunDetail{}, err
 	}
 	defer release()
-	if err := s.send(ctx, h, id, call); err != nil {
+	if _, err := s.send(ctx, h, id, call); err != nil {
 		return WorkflowRunDetail{}, err
 	}
 	detail, err := s.Describe(ctx, id, "")
@@ -168,9 +185,9 @@ func (s *Service) checkCommand(ctx context.Context, h *master.Handle, id RunID, 
 	return nil
 }
 
-func (s *Service) send(ctx context.Context, h *master.Handle, id RunID, call router.Call) error {
+func (s *Service) send(ctx context.Context, h *master.Handle, id RunID, call router.Call) (body []byte, _ error) {
 	if stopped := h.StoppedProblem(); stopped != nil && !h.Holding() {
-		return stopped
+		return nil, stopped
 	}
 	job := h.Spec()
 	ctx, cancel := context.WithTimeout(ctx, commandLimit+job.Checkpoints.Interval)
@@ -178,7 +195,7 @@ func (s *Service) send(ctx context.Context, h *master.Handle, id RunID, call rou
 	call.Namespace, call.Type, call.Key, call.Policy = job.Namespace, id.Workflow.String(), []byte(id.Key), router.Trusted
 	answer, err := s.dispatch(ctx, h, &call)
 	if err == nil && answer.Problem != nil {
-		return answer.Problem
+		return nil, answer.Problem
 	}
-	return err
+	return answer.Body, err
 }

@@ -29,8 +29,8 @@ func summaryOf(r *statequery.Run) WorkflowRun {
 		Workflow: r.Workflow.String(), Key: string(r.Key), KeyBytes: statequery.BinaryKey(string(r.Key)),
 		Version: int(r.Version), Status: r.Status.String(), Started: timeOf(cmp.Or(r.Started, r.Updated)), Updated: timeOf(r.Updated),
 		Cancelling: r.Cancelled && !r.Status.Finished(), Attempts: int(r.Attempts), Generation: int(r.Generation),
-		Error:      fmt.Sprintf("%.*s", maxSummaryError, stacktrace.Strip(r.Failure())),
-		Duplicates: int(r.Duplicates), Conflicts: int(r.Conflicts), Unread: r.UnreadSignals(),
+		Error:  fmt.Sprintf("%.*s", maxSummaryError, stacktrace.Strip(r.Failure())),
+		Resets: int(r.Resets), Duplicates: int(r.Duplicates), Conflicts: int(r.Conflicts), Unread: r.UnreadSignals(),
 		StepCount: int(r.Steps), JournalBytes: r.Bytes, Waiting: stepsOf(waiting[:min(len(waiting), maxWaiting)]),
 	}
 }
@@ -84,16 +84,27 @@ func addRetries(steps []WorkflowStep, retries map[int]statequery.StepRetry) {
 
 func stepsOf(steps []workflow.Step) []WorkflowStep {
 	views := make([]WorkflowStep, len(steps))
-	for i, s := range steps {
-		views[i] = WorkflowStep{
-			Number: int(s.Number), Kind: s.Kind, Target: s.Name, Key: s.Key, KeyBytes: statequery.BinaryKey(s.Key), Status: s.Status, Code: s.Code, Error: s.Error,
-			Started: timeOf(s.Started), Ended: timeOf(s.Finished), Due: timeOf(s.Due), Result: valueOf(s.Result),
-		}
-		if s.Kind != "request" { // its body may hold credentials, which a viewer must not see
-			views[i].Input = valueOf(s.Input)
-		}
+	for i := range steps {
+		views[i] = stepOf(&steps[i])
 	}
 	return views
+}
+
+func stepOf(s *workflow.Step) WorkflowStep {
+	return WorkflowStep{
+		Number: int(s.Number), Kind: s.Kind, Target: s.Name, Key: s.Key, KeyBytes: statequery.BinaryKey(s.Key), Status: s.Status, Code: s.Code, Error: s.Error,
+		Started: timeOf(s.Started), Ended: timeOf(s.Finished), Due: timeOf(s.Due), Result: valueOf(s.Result), Received: s.Received,
+		Input: valueOf(s.Input), Truncated: s.Truncated && s.Input != nil, IdempotencyKey: s.IdempotencyKey,
+	}
+}
+
+// HideRequestBodies removes what a viewer must not see, because it may hold credentials.
+func (d *WorkflowRunDetail) HideRequestBodies() {
+	for i := range d.Steps {
+		if s := &d.Steps[i]; s.Kind == "request" {
+			s.Input, s.Truncated = nil, false
+		}
+	}
 }
 
 func valueOf(b []byte) *WorkflowValue {

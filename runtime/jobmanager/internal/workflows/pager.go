@@ -71,10 +71,8 @@ func newPager(f Filter) (*pager, error) {
 	if p.Limit <= 0 {
 		p.Limit = defaultLimit
 	}
-	for _, name := range f.Statuses {
-		if !slices.Contains(statusNames, name) {
-			return nil, status.Error(status.Malformed, "bad-status", "invalid run status", fmt.Sprintf("%.64q is not one of %s", name, strings.Join(statusNames, ", ")))
-		}
+	if err := f.check(); err != nil {
+		return nil, err
 	}
 	if f.Cursor != "" {
 		document, err := base64.RawURLEncoding.DecodeString(f.Cursor)
@@ -89,7 +87,20 @@ func (f *Filter) matches(r *statequery.Run) bool {
 	return (f.Workflow == functions.TypeName{} || f.Workflow == r.Workflow) &&
 		(f.Version == 0 || f.Version == int(r.Version)) &&
 		bytes.HasPrefix(r.Key, []byte(f.Prefix)) &&
-		(len(f.Statuses) == 0 || slices.Contains(f.Statuses, r.Status.String()) || !r.Status.Finished() && slices.Contains(f.Statuses, "unfinished"))
+		f.admits(r.Status)
+}
+
+func (f *Filter) admits(s workflow.Status) bool {
+	return len(f.Statuses) == 0 || slices.Contains(f.Statuses, s.String()) || !s.Finished() && slices.Contains(f.Statuses, "unfinished")
+}
+
+func (f *Filter) check() error {
+	for _, name := range f.Statuses {
+		if !slices.Contains(statusNames, name) {
+			return status.Error(status.Malformed, "bad-status", "invalid run status", fmt.Sprintf("%.64q is not one of %s", name, strings.Join(statusNames, ", ")))
+		}
+	}
+	return nil
 }
 
 func (p *pager) add(runs []statequery.Run) error {

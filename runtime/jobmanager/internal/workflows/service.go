@@ -21,7 +21,7 @@ import (
 // concurrentReads limits the listings, and separately the lookups, that hold a key group in memory.
 const concurrentReads = 4
 
-// Service lists, describes, signals, cancels and resumes runs.
+// Service lists, describes, signals, cancels, resumes and repairs runs.
 //
 // Reads use a checkpoint or savepoint, so they work for stopped jobs and do not wake sleeping ones.
 // Changes are calls to the handlers that tasks provide for every workflow, and return after the commit.
@@ -29,6 +29,7 @@ type Service struct {
 	find           func(job string) (*master.Handle, error)
 	snapshots      *snapshots.Reader
 	dispatch       Dispatch
+	allSupport     func(feature string) bool // of the cluster's processes
 	scans, lookups *semaphore.Weighted
 }
 
@@ -36,8 +37,8 @@ type Service struct {
 type Dispatch func(context.Context, *master.Handle, *router.Call) (router.Answer, error)
 
 // NewService returns a Service.
-func NewService(find func(job string) (*master.Handle, error), reader *snapshots.Reader, dispatch Dispatch) *Service {
-	return &Service{find, reader, dispatch, semaphore.NewWeighted(concurrentReads), semaphore.NewWeighted(concurrentReads)}
+func NewService(find func(job string) (*master.Handle, error), reader *snapshots.Reader, dispatch Dispatch, allSupport func(string) bool) *Service {
+	return &Service{find, reader, dispatch, allSupport, semaphore.NewWeighted(concurrentReads), semaphore.NewWeighted(concurrentReads)}
 }
 
 // RunID identifies a run.
@@ -73,21 +74,26 @@ func (s *Service) List(ctx context.Context, job string, filter Filter) (Workflow
 // Describe returns a run with its steps. at is a checkpoint number, a savepoint, or empty for the latest
 // checkpoint.
 func (s *Service) Describe(ctx context.Context, id RunID, at string) (detail WorkflowRunDetail, err error) {
-	err = s.read(ctx, s.lookups, id, at, func(_ *master.Handle, state *statequery.Snapshot) error {
+	err = s.read(ctx, s.lookups, id, at, func(h *master.Handle, state *statequery.Snapshot) error {
 		scan := statequery.RunScan{Workflows: []functions.TypeName{id.Workflow}, Key: []byte(id.Key), Journals: true, Now: time.Now().UnixMilli()}
 		err := state.Runs(ctx, scan, func(runs []statequery.Run) (err error) {
 			if len(runs) > 0 {
 				detail, err = detailOf(ctx, state, &runs[0])
+				detail.Namespace = h.Spec().Namespace
 			}
 			return err
 		})
 		if detail.Checkpoint = state.Manifest.Number; err == nil && detail.Status == "" {
-			return status.Error(status.NotFound, "workflow-not-found", "no such run", fmt.Sprintf(
-				"%s has no run %.200q as of checkpoint %d; it has not started, or has finished and expired", id.Workflow, id.Key, detail.Checkpoint))
+			return noSuchRun(id, detail.Checkpoint)
 		}
 		return err
 	})
 	return detail, err
+}
+
+func noSuchRun(id RunID, checkpoint uint64) error {
+	return status.Error(status.NotFound, "workflow-not-found", "no such run", fmt.Sprintf(
+		"%s has no run %.200q as of checkpoint %d; it has not started, or has finished and expired", id.Workflow, id.Key, checkpoint))
 }
 
 // read waits for its turn, and calls do while the state is pinned. id.Workflow may be empty.
@@ -130,5 +136,5 @@ func RefuseState(h *master.Handle, function functions.TypeName) error {
 		return nil
 	}
 	return status.Error(status.Conflict, "workflow-state", "a workflow has runs instead of state", fmt.Sprintf(
-		"%s is a workflow\nread its runs with weir workflows list or describe, and change them with signal, cancel or resume", function))
+		"%s is a workflow\nread its runs with weir workflows list or describe, and change them with signal, cancel, resume, reset or purge", function))
 }

@@ -32,6 +32,7 @@ type WorkflowRun struct {
 	Error        string         `json:"error,omitempty" doc:"Why the run has failed, is paused or is retrying."`
 	Attempts     int            `json:"attempts,omitempty" doc:"Consecutive failures of the run's code."`
 	Generation   int            `json:"generation,omitempty" doc:"Number of times that the run has continued as new."`
+	Resets       int            `json:"resets,omitempty" doc:"Number of times that the run was reset or restarted."`
 	Duplicates   int            `json:"duplicateStarts,omitempty" doc:"Number of later starts that found this run and started nothing."`
 	Conflicts    int            `json:"conflictingStarts,omitempty" doc:"Number of duplicate starts whose input differed, and was ignored."`
 	Unread       int            `json:"unreadSignals,omitempty" doc:"Number of signals that no step has received."`
@@ -44,6 +45,7 @@ type WorkflowRun struct {
 type WorkflowRunDetail struct {
 	WorkflowRun
 	Checkpoint   uint64           `json:"checkpoint"`
+	Namespace    string           `json:"-"` // of the job
 	CancelReason string           `json:"cancelReason,omitempty"`
 	Where        string           `json:"where,omitempty" doc:"Location of the error in the workflow's source code, if known."`
 	Input        *WorkflowValue   `json:"input,omitempty"`
@@ -55,11 +57,11 @@ type WorkflowRunDetail struct {
 // WorkflowStep is one step of a run.
 type WorkflowStep struct {
 	Number   int       `json:"number"`
-	Kind     string    `json:"kind" enum:"call,child,request,sleep,signal,send,emit"`
+	Kind     string    `json:"kind" enum:"call,child,request,sleep,condition,signal,handler,update,send,emit" doc:"A handler or update step registers a handler for signals or updates."`
 	Target   string    `json:"target,omitempty" doc:"Name of the function, workflow, service, signal or egress."`
 	Key      string    `json:"key,omitempty" doc:"Key of the target, or the path of a request."`
 	KeyBytes []byte    `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
-	Status   string    `json:"status" enum:"waiting,completed,failed,cancelled,abandoned" doc:"An abandoned step lost a race, or was open when the run ended."`
+	Status   string    `json:"status" enum:"waiting,completed,failed,cancelled,abandoned,refused,unknown" doc:"An abandoned step lost a race, or was open when the run ended. A refused step did not run, because the run was cancelled or had failed. An unknown step may have taken effect."`
 	Started  time.Time `json:"started"`
 	Ended    time.Time `json:"ended,omitzero"`
 	Due      time.Time `json:"due,omitzero" doc:"When a sleep ends, or a request is retried."`
@@ -69,8 +71,11 @@ type WorkflowStep struct {
 	Attempts  int    `json:"attempts,omitempty" doc:"Failed attempts of a request that is being retried. Absent in a list of runs."`
 	LastError string `json:"lastError,omitempty" doc:"Why the last of those attempts failed."`
 
-	Input  *WorkflowValue `json:"input,omitempty" doc:"The first 64 bytes of the value sent. Absent for a request."`
-	Result *WorkflowValue `json:"result,omitempty"`
+	Input          *WorkflowValue `json:"input,omitempty" doc:"The value sent. The body of a request needs the deployer role."`
+	Truncated      bool           `json:"inputTruncated,omitempty" doc:"True if the journal has only the start of the input."`
+	IdempotencyKey string         `json:"idempotencyKey,omitempty" doc:"The Idempotency-Key of a request."`
+	Received       int            `json:"received,omitempty" doc:"Number of signals or updates that a handler has received. The result is the latest."`
+	Result         *WorkflowValue `json:"result,omitempty"`
 }
 
 // WorkflowSignal is a signal that a run has not received yet.
@@ -80,7 +85,7 @@ type WorkflowSignal struct {
 	Value *WorkflowValue `json:"value,omitempty"`
 }
 
-// WorkflowValue is a non-empty payload. Exactly one field is set.
+// WorkflowValue is a payload. At most one field is set.
 type WorkflowValue struct {
 	Text  string `json:"text,omitempty" doc:"The value, if it is valid UTF-8."`
 	Bytes []byte `json:"bytes,omitempty" doc:"The value in base64, otherwise."`
@@ -90,4 +95,31 @@ type WorkflowValue struct {
 type ResumedRuns struct {
 	Resumed int `json:"resumed" doc:"Number of runs resumed, including those that paused again."`
 	Paused  int `json:"paused" doc:"Number of runs that paused again at once."`
+}
+
+// RepairedRuns is the result of a restart, reset or purge.
+type RepairedRuns struct {
+	DryRun     bool          `json:"dryRun,omitempty"`
+	Checkpoint uint64        `json:"checkpoint" doc:"Checkpoint from which the runs were selected and their effects listed."`
+	Repaired   int           `json:"repaired" doc:"Number of runs that were changed, or would be."`
+	Refused    int           `json:"refused" doc:"Number of selected runs that cannot be changed."`
+	Runs       []RepairedRun `json:"runs" doc:"Up to 100 of the runs, the refused ones first."`
+}
+
+// RepairedRun describes the repair of one run.
+type RepairedRun struct {
+	Key       string           `json:"key"`
+	KeyBytes  []byte           `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
+	Status    string           `json:"status" doc:"Status before the repair."`
+	Refusal   string           `json:"refusal,omitempty" doc:"Why the run cannot be changed."`
+	Discarded int              `json:"discardedSteps"`
+	Signals   int              `json:"signals" doc:"Number of signals and updates that the run receives again, or of unread ones that a purge deletes."`
+	Effects   []RepeatedEffect `json:"effects" doc:"The discarded steps that acted outside the run, without their values."`
+	Notes     []string         `json:"notes,omitempty"`
+}
+
+// RepeatedEffect is a discarded step, and what happens if the code makes it again.
+type RepeatedEffect struct {
+	WorkflowStep
+	Repeat string `json:"repeat" enum:"again,same-key,new-key,join" doc:"If the code makes the step again, it takes effect again, has the same or a new Idempotency-Key, or joins the existing child."`
 }

@@ -61,6 +61,9 @@ func (p *Pool[R]) Take(done []*R) []*R {
 	return done
 }
 
+// Busy returns the number of requests that Take has not returned.
+func (p *Pool[R]) Busy() int { return p.busy }
+
 // InFlight yields the requests that Take has not returned, in a reproducible order.
 func (p *Pool[R]) InFlight(yield func(*R) bool) {
 	for _, w := range p.workers[:p.busy] {

@@ -90,6 +90,7 @@ type Source struct {
 	origins     []byte // one copy of origin per batch slot, for takeUsual
 	scheduled   bool   // runs do not wait for the queue to drain
 	skipOverlap bool   // skip a run while the previous one is pending
+	gated       bool   // the workflow driver applies the overlap policy, at the schedule's key
 	started     bool   // an earlier attempt resolved the start offsets
 	resolved    bool   // the start offsets are known and part of this or an earlier epoch
 	missed      bool   // a snapshot was taken before its offsets were resolved

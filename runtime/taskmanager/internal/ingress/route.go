@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
@@ -85,7 +86,7 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 	}
 	rd.account.Charge(quota.IngressBytes, int64(len(record.Key)+len(record.Value)))
 	route := &in.routes[fetch.Topic]
-	if in.scheduled {
+	if in.scheduled && !in.gated {
 		record.Key = firingKey(rd.scope.Plan, route, record)
 	}
 	key, bad, policy := admit(in.spec, route, record)
@@ -100,6 +101,9 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 		in.ext = rd.tracer.Sample(in.ext, record)
 	}
 	in.ext = appendRecordExt(in.ext, in.origin, len(fetch.Partition.Topic), record)
+	if in.gated {
+		in.ext = functions.AppendExt(in.ext, held.TagSchedule, firingKey(rd.scope.Plan, route, record))
+	}
 	var message functions.Message // filled field by field, as in Batch.Add
 	message.Sender, message.Kind, message.Time = functions.NoSender, functions.KindIngress, record.Time
 	message.Key, message.Value, message.Ext = key, record.Value, in.ext[from:len(in.ext):len(in.ext)]

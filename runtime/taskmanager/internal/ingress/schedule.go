@@ -12,7 +12,8 @@ import (
 
 // AddSchedule adds a schedule, whose runs spec routes like the records of a topic.
 func (rd *Reader) AddSchedule(s *functions.Schedule, spec *functions.Ingress, source router.Ingress) {
-	rd.add(Source{spec: spec, Ingress: source, scheduled: true, skipOverlap: s.Overlap == functions.OverlapSkip})
+	gated := rd.scope.Plan.Job.SerializesRuns(s)
+	rd.add(Source{spec: spec, Ingress: source, scheduled: true, gated: gated, skipOverlap: !gated && s.Overlap == functions.OverlapSkip})
 }
 
 // overlaps reports whether an earlier run is still queued or parked. It scans the queue, which is

@@ -74,6 +74,7 @@ type call struct {
 	user    functions.User
 	headers []byte // as extensions
 	link    []byte // the extensions that the result inherits, or nil
+	repeats bool   // see held.TagRepeat; only until its first attempt ends
 }
 
 func newCall(m *functions.Message, op *abi.Op, idempotencyKey string, now int64) *call {
@@ -110,6 +111,7 @@ func decodeCall(e *statestore.Entry) (*call, error) {
 		return nil, fmt.Errorf("decode a pending call in key group %d: %w", e.Group, err)
 	}
 	c.headers, c.user = output.Headers(c.timer.Message.Ext), functions.UserOf(c.timer.Message.Ext)
+	c.repeats = functions.Ext(c.timer.Message.Ext, held.TagRepeat) != nil
 	if link, ok := held.LinkOf(c.timer.Message.Ext); ok {
 		c.link = link.Append(nil)
 	} else if step := functions.Ext(c.timer.Message.Ext, held.TagStep); step != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -58,6 +59,7 @@ type Dispatcher struct {
 	Config
 	tickets     map[string]*ticket // by entry key
 	uncommitted []*ticket          // in order of creation
+	steps       stepIndex
 	lines       []*line
 	bytes       int
 	userBytes   int // the part of bytes that end users caused
@@ -67,7 +69,6 @@ type Dispatcher struct {
 	committed atomic.Uint64 // the last committed trigger
 	awaited   atomic.Bool   // a call waits for a commit
 	pool      *dispatch.Pool[attempt]
-	cancel    context.CancelFunc // ends the requests in flight
 }
 
 // ticket tracks a pending call. The request itself stays in the state until it is sent.
@@ -81,6 +82,11 @@ type ticket struct {
 	created uint64 // the last trigger sealed before the call was made
 	backoff bool   // it waits for the alarm of a retry
 	failed  bool   // an attempt has failed
+	aborted bool   // it is forgotten, but may still be in a queue or in flight
+
+	cancel context.CancelFunc // ends the attempt in flight
+	owner  address            // only for a workflow's request
+	step   held.Step
 
 	eventTime int64  // of its result
 	function  uint16 // receives its result
@@ -96,6 +102,7 @@ type line struct {
 
 // attempt is one request of a call, and its outcome.
 type attempt struct {
+	ctx      context.Context
 	request  *router.ServiceRequest
 	ticket   *ticket
 	response router.ServiceResponse
@@ -104,13 +111,12 @@ type attempt struct {
 
 // New returns a Dispatcher without calls. Restored calls arrive through Restore or Due.
 func New(c Config) *Dispatcher {
-	ctx, cancel := context.WithCancel(context.Background())
 	pool := dispatch.NewPool(c.Wake, func(a *attempt) {
 		began := time.Now()
-		a.response, a.err = c.Send(ctx, a.request)
-		a.ticket.line.meter.Requested(ctx, a.response.Status, time.Since(began))
+		a.response, a.err = c.Send(a.ctx, a.request)
+		a.ticket.line.meter.Requested(a.ctx, a.response.Status, time.Since(began))
 	})
-	return &Dispatcher{Config: c, tickets: map[string]*ticket{}, pool: pool, cancel: cancel}
+	return &Dispatcher{Config: c, tickets: map[string]*ticket{}, steps: stepIndex{}, pool: pool}
 }
 
 // Pending returns the number of calls without a result.
@@ -138,9 +144,13 @@ func (d *Dispatcher) AwaitsCommit() bool {
 }
 
 // Add registers the call that the invocation of m made with op, which has passed Check. The caller
-// must write the returned entry to the state.
+// must write the returned entry to the state. The Idempotency-Key is random, unless link has one.
 func (d *Dispatcher) Add(m *functions.Message, op *abi.Op, link []byte) statestore.Entry {
-	c := newCall(m, op, rand.Text(), d.Scope.Now)
+	key := string(functions.Ext(link, functions.TagIdempotency))
+	if key == "" {
+		key = rand.Text()
+	}
+	c := newCall(m, op, key, d.Scope.Now)
 	c.link = link
 	entry := d.Timers.Schedule(d.Scope.GroupOf(m.Key), c.encode())
 	t := d.track(&entry, c)
@@ -174,6 +184,7 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	t := &ticket{key: string(e.Key), group: e.Group, due: c.timer.Due, size: 2*len(e.Key) + len(e.Value) + ticketBytes, line: d.lineOf(c.Service)}
 	t.eventTime, t.function = c.timer.Message.Time, c.timer.Message.Target
 	d.tickets[t.key] = t
+	d.steps.add(t, c)
 	t.user = c.user
 	d.charge(t.user, t.size)
 	t.line.meter.AddPending(1)
@@ -185,6 +196,7 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 
 func (d *Dispatcher) forget(t *ticket) {
 	delete(d.tickets, t.key)
+	d.steps.remove(t)
 	d.charge(t.user, -t.size)
 	t.line.meter.AddPending(-1)
 	d.health.count(t, -1)
@@ -213,12 +225,13 @@ func (d *Dispatcher) Committed(trigger uint64) {
 
 // Turn handles finished attempts and starts new ones, unless the queue has no room for results.
 func (d *Dispatcher) Turn() error {
-	if len(d.tickets) == 0 {
+	if len(d.tickets)+len(d.uncommitted)+d.pool.Busy() == 0 {
 		d.pool.Shrink()
 		return nil
 	}
 	for _, r := range d.pool.Take(nil) {
 		r.ticket.line.inFlight--
+		r.ticket.cancel()
 		if err := d.finish(r); err != nil {
 			return err
 		}
@@ -255,6 +268,9 @@ func (d *Dispatcher) share(s *functions.Service) int {
 
 // load reads a ticket's call. If the entry is gone, it forgets the ticket and returns nil.
 func (d *Dispatcher) load(t *ticket) (*call, error) {
+	if t.aborted { // a new call may have its key
+		return nil, nil
+	}
 	entries := []statestore.Entry{t.entry()}
 	if err := d.State.Read(d.Scope.Now, entries); err != nil {
 		return nil, err
@@ -284,7 +300,9 @@ func (d *Dispatcher) start(t *ticket, service *functions.Service) error {
 		return err
 	}
 	t.line.inFlight++
-	d.pool.Start(&attempt{ticket: t, request: c.request(job.Namespace, service)})
+	a := &attempt{ticket: t, request: c.request(job.Namespace, service)}
+	a.ctx, t.cancel = context.WithCancel(context.Background())
+	d.pool.Start(a)
 	return nil
 }
 
@@ -330,7 +348,9 @@ func (d *Dispatcher) reportFailure(c *call, retry bool) {
 // Close cancels the requests in flight. It restores the alarms of their calls, because the next
 // attempt may adopt the timer index instead of rebuilding it.
 func (d *Dispatcher) Close() {
-	d.cancel()
+	for a := range d.pool.InFlight {
+		a.ticket.cancel()
+	}
 	d.pool.Close()
 	for _, key := range slices.Sorted(maps.Keys(d.tickets)) { // sorted, so that simulated runs replay
 		t := d.tickets[key]

@@ -44,7 +44,7 @@ func (c *call) mayBeInProgress() bool {
 	if status, responded := strings.CutPrefix(c.LastError, "status "); responded {
 		return status == "409" || status == "502" || status == "504"
 	}
-	return c.LastError != "" && !strings.HasPrefix(c.LastError, "dial ")
+	return c.repeats || c.LastError != "" && !strings.HasPrefix(c.LastError, "dial ")
 }
 
 // retryDelay doubles with each attempt. Up to 20% of jitter spreads the calls that failed together.

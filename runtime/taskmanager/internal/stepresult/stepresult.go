@@ -28,6 +28,11 @@ func AppendCaller(ext []byte, tag functions.Tag, m *functions.Message, run uint6
 	return functions.AppendExt(ext, tag, append(le.AppendUint16(le.AppendUint32(le.AppendUint64(room[:0], run), step), m.Target), m.Key...))
 }
 
+// SameAddress reports whether two return addresses have the same workflow and key.
+func SameAddress(a, b []byte) bool {
+	return min(len(a), len(b)) > stepBytes && string(a[stepBytes:]) == string(b[stepBytes:])
+}
+
 // AppendStep appends the extension that makes a message the result of a step.
 func AppendStep(ext []byte, run uint64, step uint32, status uint16, flags uint8) []byte {
 	var room [TagBytes]byte

@@ -27,12 +27,22 @@ func (r *run) receive(m *functions.Message) (err error) {
 	r.message = *m
 	r.message.Kind = functions.KindSend
 	if step := functions.Ext(m.Ext, held.TagStep); len(step) == stepresult.TagBytes {
-		machine.Resolve(stepresult.Parse(m, step))
+		id, result := stepresult.Parse(m, step)
+		if result.Step == gateStep {
+			return r.gate().advance()
+		}
+		machine.Resolve(id, result)
 		return nil
 	}
 	if caller := functions.Ext(m.Ext, held.TagCancel); caller != nil {
 		machine.CancelFrom(caller)
 		return nil
+	}
+	if request := functions.Ext(m.Ext, held.TagRepair); request != nil {
+		return r.repair(m, request)
+	}
+	if key := functions.Ext(m.Ext, held.TagSchedule); key != nil {
+		return r.gate().fire(m, key)
 	}
 	d.ext = appendVisible(d.ext[:0], m.Ext)
 	switch handler := string(abi.PseudoHeader(m.Ext, abi.HeaderHandler)); handler {
@@ -71,6 +81,9 @@ func (r *run) receive(m *functions.Message) (err error) {
 // start returns an error if the run refuses m.
 func (r *run) start(m *functions.Message) error {
 	d, machine := r.driver, &r.machine
+	if joined, err := r.rejoin(m); joined {
+		return err
+	}
 	start, conflicts := machine.Start, machine.Run.Conflicts
 	if functions.Ext(m.Ext, held.TagNewRun) != nil {
 		start = machine.StartNew

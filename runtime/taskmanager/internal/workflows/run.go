@@ -145,6 +145,7 @@ func (r *run) Apply(_ uint64, c *abi.Record) {
 	if link := r.shareLink(c); link != nil {
 		op.Link = link
 	}
+	op.Link = r.identify(op.Link, c)
 	if c.Kind == abi.RecordSend || c.Kind == abi.RecordCall {
 		op.Mark = d.Chains().LeaveWorkflow(m.Target)
 	}
@@ -177,6 +178,11 @@ func (r *run) CancelChild(run uint64, p *workflow.Pending) {
 		Target: d.Scope.Plan.IDs[string(name)], Key: p.Key, Sender: m.Target, SenderKey: m.Key, Kind: functions.KindSend, Time: m.Time,
 		Ext: stepresult.AppendCaller(nil, held.TagCancel, m, run, p.Step),
 	})
+}
+
+func (r *run) AbortRequest(run uint64, step uint32) {
+	d := r.driver
+	d.effects.Writes = d.Calls.Abort(d.effects.Writes, r.message.Target, r.message.Key, held.Step{Run: run, Number: step})
 }
 
 func (r *run) Notify(caller []byte, result *abi.Record) {

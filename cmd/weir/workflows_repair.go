@@ -1,0 +1,125 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+const newKeysUsage = "requests and children that must take effect again: all, none, or `STEPS` such as 2,5"
+
+func workflowsRestartCommand(s *shell) *cobra.Command {
+	var how jobmanager.Repair
+	cmd := &cobra.Command{
+		Use:   "restart TYPE [KEY]",
+		Short: "Start a run again from its input, with the newest version",
+		Long: `Discards all steps of a run, even a finished one. Function calls and messages take effect again.
+Identical requests keep their idempotency keys. Use --dry-run first.`,
+		Example: `  weir workflows restart shop/checkout order-17 --dry-run
+  weir workflows restart shop/checkout --status failed`,
+	}
+	cmd.Flags().StringVar(&how.NewKeys, "new-keys", "", newKeysUsage)
+	return withRepair(s, cmd, &how, "restarted")
+}
+
+func workflowsResetCommand(s *shell) *cobra.Command {
+	var how jobmanager.Repair
+	cmd := &cobra.Command{
+		Use:   "reset TYPE [KEY] --to-step N",
+		Short: "Continue a run from an earlier step",
+		Long: `Discards step N and all later steps, and continues with the deployed code. Earlier steps keep their
+results. Use --dry-run to see what would happen again.`,
+		Example: `  weir workflows reset shop/checkout order-17 --to-step 3 --dry-run
+  weir workflows reset shop/checkout --status paused --to-step 3`,
+	}
+	cmd.Flags().Uint32Var(&how.ToStep, "to-step", 0, "the first step to discard, as describe numbers them")
+	cmd.Flags().StringVar(&how.NewKeys, "new-keys", "", newKeysUsage)
+	return withRepair(s, cmd, &how, "reset")
+}
+
+func workflowsPurgeCommand(s *shell) *cobra.Command {
+	var how jobmanager.Repair
+	cmd := &cobra.Command{
+		Use:   "purge TYPE [KEY]",
+		Short: "Delete a run and free its key",
+		Long:  "Deletes a finished or pending run. The key's next run repeats all effects, with new idempotency keys.",
+		Example: `  weir workflows purge shop/checkout order-17
+  weir workflows purge shop/checkout --prefix test- --force`,
+	}
+	cmd.Flags().BoolVar(&how.Force, "force", false, "also delete unfinished runs, without compensation")
+	return withRepair(s, cmd, &how, "purged")
+}
+
+// withRepair adds the selection of runs to cmd, and makes it call the route of its name.
+func withRepair(s *shell, cmd *cobra.Command, how *jobmanager.Repair, pastTense string) *cobra.Command {
+	var f jobmanager.RunFilter
+	cmd.Args = arguments(1, 2)
+	runFilterFlags(cmd, &f)
+	cmd.Flags().BoolVar(&how.All, "all", false, "every run of the workflow")
+	cmd.Flags().BoolVar(&how.DryRun, "dry-run", false, "show what would happen, and change nothing")
+	return withRuns(s, cmd, func(ctx context.Context, target runTarget, _ []string) error {
+		if filtered := how.All || len(f.Statuses) > 0 || f.Prefix != "" || f.Version != 0; filtered == (target.key != "") {
+			return usererr.Usagef("pass either a key, or a filter: --status, --prefix, --version or --all")
+		}
+		if cmd.Name() == "reset" && how.ToStep == 0 {
+			return usererr.Usagef("pass --to-step with the first step to discard, from 1; weir workflows describe lists the steps")
+		}
+		path := target.path("/"+cmd.Name(), "status", strings.Join(f.Statuses, ","), "prefix", f.Prefix, "version", ifSet(f.Version), "all", ifSet(how.All),
+			"dryRun", ifSet(how.DryRun), "toStep", ifSet(int(how.ToStep)), "newKeys", how.NewKeys, "force", ifSet(how.Force))
+		var done jobmanager.RepairedRuns
+		if err := s.withProgress("waiting for the runs", func() error { return target.api.Post(ctx, path, nil, &done) }); err != nil {
+			return err
+		}
+		if done.DryRun {
+			pastTense = "would be " + pastTense
+		}
+		if err := s.show(done, func(t *table) { repairRows(t, &done, pastTense, cmd.Name() == "purge") }); err != nil || done.Refused == 0 {
+			return err
+		}
+		return usererr.New("cannot "+cmd.Name()+" "+plural(done.Refused, "run"), done.Runs[0].Refusal)
+	})
+}
+
+var repeatTexts = map[string]string{
+	"again":    "takes effect again",
+	"same-key": "same idempotency key",
+	"new-key":  "new idempotency key",
+	"join":     "joins the existing child",
+}
+
+func repairRows(t *table, done *jobmanager.RepairedRuns, outcome string, purge bool) {
+	for i := range done.Runs {
+		r := &done.Runs[i]
+		t.row("run", fmt.Sprintf("%s (%s)", recordtext.FormatKey(cmp.Or(string(r.KeyBytes), r.Key)), r.Status))
+		if r.Refusal != "" {
+			t.row("refused", r.Refusal)
+		} else if purge {
+			t.row("deletes", plural(r.Discarded, "step")+" and "+plural(r.Signals, "unread signal"))
+		} else {
+			t.row("discards", plural(r.Discarded, "step")+", and puts back "+plural(r.Signals, "signal"))
+		}
+		for _, note := range r.Notes {
+			t.row("note", note)
+		}
+		t.row()
+		if len(r.Effects) == 0 {
+			continue
+		}
+		t.row("STEP", "ACTION", "STATUS", "IF MADE AGAIN")
+		for _, e := range r.Effects {
+			t.row(e.Number, stepText(&e.WorkflowStep), stepStatus(&e.WorkflowStep), repeatTexts[e.Repeat])
+		}
+		t.row()
+	}
+	if omitted := done.Repaired + done.Refused - len(done.Runs); omitted > 0 {
+		t.row("not listed", plural(omitted, "run"))
+	}
+	t.row(outcome, plural(done.Repaired, "run"))
+}

@@ -1,0 +1,63 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+// RepairQuery selects the runs to repair.
+type RepairQuery struct {
+	WorkflowQuery
+	Key     string   `query:"key" doc:"The key of one run. Without it, status, prefix, version or all is required."`
+	Status  []string `query:"status" doc:"Only runs with one of these statuses, separated by commas."`
+	Prefix  string   `query:"prefix" doc:"Only runs whose key starts with these bytes."`
+	Version int      `query:"version" minimum:"0" doc:"Only runs of this workflow version."`
+	All     bool     `query:"all" doc:"Select all runs of the workflow."`
+	DryRun  bool     `query:"dryRun" doc:"Report what would happen, and change nothing."`
+}
+
+// RestartQuery is a RepairQuery for runs that will make steps again.
+type RestartQuery struct {
+	RepairQuery
+	NewKeys string `query:"newKeys" maxLength:"4096" doc:"Discarded requests and children that must take effect again: all, none, or step numbers separated by commas."`
+}
+
+type resetRunsInput struct {
+	RestartQuery
+	ToStep uint32 `query:"toStep" required:"true" minimum:"1" maximum:"1000000" doc:"The first step to discard."`
+}
+
+type purgeRunsInput struct {
+	RepairQuery
+	Force bool `query:"force" doc:"Also delete unfinished runs, without compensation."`
+}
+
+func (q *RepairQuery) repair(ctx context.Context, w *jobmanager.Workflows, how jobmanager.Repair) (jobmanager.RepairedRuns, error) {
+	how.RunID = jobmanager.RunID{Job: q.Job, Workflow: q.workflow, Key: q.Key}
+	how.Statuses, how.Prefix, how.Version, how.All, how.DryRun = q.Status, q.Prefix, q.Version, q.All, q.DryRun
+	done, err := w.Repair(ctx, how)
+	if !q.DryRun {
+		callerOf(ctx).audit.Detail = fmt.Sprintf("%d changed, %d refused", done.Repaired, done.Refused)
+	}
+	return done, err
+}
+
+func registerRepairs(api huma.API, c workflowOperator) {
+	workflowRoute(api, c, "restart-workflow-runs", http.MethodPost, "/restart", "Start workflow runs again from their input",
+		func(ctx context.Context, w *jobmanager.Workflows, in *RestartQuery) (jobmanager.RepairedRuns, error) {
+			return in.repair(ctx, w, jobmanager.Repair{ToStep: 1, NewKeys: in.NewKeys})
+		})
+	workflowRoute(api, c, "reset-workflow-runs", http.MethodPost, "/reset", "Continue workflow runs from an earlier step",
+		func(ctx context.Context, w *jobmanager.Workflows, in *resetRunsInput) (jobmanager.RepairedRuns, error) {
+			return in.repair(ctx, w, jobmanager.Repair{ToStep: in.ToStep, NewKeys: in.NewKeys})
+		})
+	workflowRoute(api, c, "purge-workflow-runs", http.MethodPost, "/purge", "Delete workflow runs and free their keys",
+		func(ctx context.Context, w *jobmanager.Workflows, in *purgeRunsInput) (jobmanager.RepairedRuns, error) {
+			return in.repair(ctx, w, jobmanager.Repair{Purge: true, Force: in.Force})
+		})
+}

@@ -1,0 +1,200 @@
+package workflows
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/sdk/workflow"
+)
+
+// maxReported limits the runs that the result of a repair lists.
+const maxReported = 100
+
+// Repair selects runs of one workflow, and describes how they are reset or purged.
+type Repair struct {
+	RunID    // without a key, the following fields select the runs
+	Statuses []string
+	Prefix   string
+	Version  int
+	All      bool
+
+	ToStep  uint32 // the first step to discard; 1 restarts the run
+	NewKeys string // "all", "none", step numbers separated by commas, or empty
+	Purge   bool
+	Force   bool // a purge kills unfinished runs
+	DryRun  bool
+}
+
+func (r *Repair) parse() (how workflow.Repair, filter Filter, err error) {
+	how = workflow.Repair{ToStep: r.ToStep, Purge: r.Purge, Force: r.Force}
+	filter = Filter{Workflow: r.Workflow, Statuses: r.Statuses, Prefix: r.Prefix, Version: r.Version}
+	if filtered := r.All || len(r.Statuses) > 0 || r.Prefix != "" || r.Version != 0; filtered == (r.Key != "") {
+		return how, filter, status.Error(status.Malformed, "bad-selection", "invalid selection of runs", "pass either a key, or a filter: status, prefix, version or all")
+	}
+	for s := range workflow.Cancelled + 1 {
+		if filter.admits(s) {
+			how.Statuses = append(how.Statuses, s)
+		}
+	}
+	how.NewKeys, err = parseSteps(r.NewKeys)
+	return how, filter, cmp.Or(err, filter.check())
+}
+
+func parseSteps(text string) (*workflow.StepSet, error) {
+	set := &workflow.StepSet{All: text == "all"}
+	switch text {
+	case "":
+		return nil, nil
+	case "all", "none":
+		return set, nil
+	}
+	for part := range strings.SplitSeq(text, ",") {
+		step, err := strconv.ParseUint(strings.TrimSpace(part), 10, 32)
+		if err != nil {
+			return nil, status.Error(status.Malformed, "bad-steps", "invalid steps for new keys", fmt.Sprintf("%.64q is not all, none, or step numbers such as 2,5", text))
+		}
+		set.Steps = append(set.Steps, uint32(step))
+	}
+	return set, nil
+}
+
+// Repair resets or purges the selected runs of the latest checkpoint. Each run changes atomically. If
+// a single run refuses, that is an error, except in a dry run.
+func (s *Service) Repair(ctx context.Context, request Repair) (RepairedRuns, error) {
+	how, filter, err := request.parse()
+	if err != nil {
+		return RepairedRuns{}, err
+	}
+	p := &repairer{service: s, request: request, how: how, filter: filter, result: RepairedRuns{DryRun: request.DryRun, Runs: []RepairedRun{}}}
+	turn := s.scans
+	if request.Key != "" {
+		turn = s.lookups
+	}
+	if !request.DryRun {
+		_, release, err := s.reach(ctx, request.RunID, p.handler())
+		if err != nil {
+			return RepairedRuns{}, err
+		}
+		defer release()
+		if !s.allSupport(wire.FeatureWorkflowRepair) {
+			return RepairedRuns{}, status.Error(status.Conflict, "upgrade-in-progress", "the cluster cannot repair runs yet", "a process runs an earlier release; finish the upgrade first")
+		}
+	}
+	err = s.read(ctx, turn, request.RunID, "", func(h *master.Handle, state *statequery.Snapshot) error { return p.scan(ctx, h, state) })
+	switch done := &p.result; {
+	case err != nil && done.Repaired > 0 && !request.DryRun: // not wrapped, because its code would suggest that nothing has happened
+		err = fmt.Errorf("stopped after changing at least %d run(s); list the runs before you repeat the command: %v", done.Repaired, err)
+	case err != nil || request.Key == "":
+	case len(done.Runs) == 0:
+		err = noSuchRun(request.RunID, done.Checkpoint)
+	case done.Refused > 0 && !request.DryRun:
+		err = status.Error(status.Conflict, "repair-refused", "the run was not changed", done.Runs[0].Refusal)
+	}
+	return p.result, err
+}
+
+// repairer carries out one Repair.
+type repairer struct {
+	service *Service
+	request Repair
+	how     workflow.Repair
+	filter  Filter
+
+	mu     sync.Mutex
+	result RepairedRuns
+}
+
+// handler returns the handler whose call carries the repair. A repair has no handler of its own, so
+// that no route, access rule or function can name it.
+func (p *repairer) handler() string {
+	if p.how.Purge {
+		return functions.WorkflowKill // also reaches the runs of a removed workflow
+	}
+	return functions.WorkflowResume
+}
+
+func (p *repairer) scan(ctx context.Context, h *master.Handle, state *statequery.Snapshot) error {
+	p.result.Checkpoint = state.Manifest.Number
+	scan := statequery.RunScan{Workflows: []functions.TypeName{p.request.Workflow}, Journals: !p.how.Purge, Now: time.Now().UnixMilli()}
+	if p.request.Key != "" {
+		scan.Key = []byte(p.request.Key)
+	}
+	senders, ctx := errgroup.WithContext(ctx)
+	senders.SetLimit(concurrentCommands)
+	err := state.Runs(ctx, scan, func(runs []statequery.Run) error {
+		for i := 0; i < len(runs) && ctx.Err() == nil; i++ {
+			r, how := &runs[i], p.how
+			if !p.filter.matches(r) {
+				continue
+			}
+			how.Run = r.ID
+			view := repairOf(r, how.Plan(&r.Run, r.Stored, scan.Now, h.Spec().Workflows.Retention.Milliseconds()))
+			if p.request.DryRun || view.Refusal != "" {
+				p.report(view)
+			} else {
+				senders.Go(func() error { return p.send(ctx, h, &how, view) })
+			}
+		}
+		return ctx.Err()
+	})
+	return cmp.Or(senders.Wait(), err)
+}
+
+// send asks the run's task, which decides again from the current state.
+func (p *repairer) send(ctx context.Context, h *master.Handle, how *workflow.Repair, view RepairedRun) error {
+	request, _ := json.Marshal(how) // no field can fail
+	call := router.Call{Handler: p.handler(), Ext: functions.AppendExt(nil, held.TagRepair, request)}
+	body, err := p.service.send(ctx, h, RunID{p.request.Job, p.request.Workflow, view.Key}, call)
+	if err != nil {
+		return err
+	}
+	var done workflow.Plan
+	if err := json.Unmarshal(body, &done); err != nil {
+		return fmt.Errorf("decode the outcome for run %.200q: %w", view.Key, err)
+	}
+	view.Discarded, view.Signals, view.Notes, view.Refusal = done.Discarded, done.Signals, done.Notes, done.Refusal
+	p.report(view)
+	return nil
+}
+
+func (p *repairer) report(view RepairedRun) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := &p.result
+	if view.Refusal == "" {
+		r.Repaired++
+	} else {
+		r.Refused++
+	}
+	at, _ := slices.BinarySearchFunc(r.Runs, view, func(a, b RepairedRun) int {
+		return cmp.Or(cmp.Compare(b.Refusal, a.Refusal), cmp.Compare(a.Key, b.Key))
+	})
+	r.Runs = slices.Insert(r.Runs, at, view)[:min(len(r.Runs)+1, maxReported)]
+}
+
+func repairOf(r *statequery.Run, plan *workflow.Plan) RepairedRun {
+	view := RepairedRun{
+		Key: string(r.Key), KeyBytes: statequery.BinaryKey(string(r.Key)), Status: r.Status.String(),
+		Discarded: plan.Discarded, Signals: plan.Signals, Notes: plan.Notes, Refusal: plan.Refusal, Effects: []RepeatedEffect{},
+	}
+	for i := range plan.Effects {
+		view.Effects = append(view.Effects, RepeatedEffect{stepOf(&plan.Effects[i].Step), plan.Effects[i].Repeat})
+	}
+	return view
+}

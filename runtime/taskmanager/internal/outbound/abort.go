@@ -1,0 +1,61 @@
+package outbound
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/statestore"
+)
+
+// address is the key of a workflow. Its requests can belong to several generations of a run.
+type address struct {
+	function uint16
+	key      string
+}
+
+// stepIndex finds the pending requests of workflows. It is derived from the stored calls.
+type stepIndex map[address]map[held.Step]*ticket
+
+func (x stepIndex) add(t *ticket, c *call) {
+	step, ok := held.StepIn(c.link)
+	if !ok {
+		return
+	}
+	t.owner, t.step = address{t.function, string(c.timer.Message.Key)}, step
+	if x[t.owner] == nil {
+		x[t.owner] = map[held.Step]*ticket{}
+	}
+	x[t.owner][step] = t
+}
+
+func (x stepIndex) remove(t *ticket) {
+	steps := x[t.owner]
+	delete(steps, t.step)
+	if len(steps) == 0 {
+		delete(x, t.owner)
+	}
+}
+
+// Abort ends the request of a workflow's step without a result, or all requests of the key if the
+// step's number is 0. It cancels an attempt in flight, which may still take effect. It appends the
+// deletions that the caller must write to the state.
+func (d *Dispatcher) Abort(writes []statestore.Entry, function uint16, key []byte, step held.Step) []statestore.Entry {
+	steps := d.steps[address{function, string(key)}]
+	var tickets []*ticket
+	if step.Number == 0 { // sorted, so that simulated runs replay
+		tickets = slices.SortedFunc(maps.Values(steps), func(a, b *ticket) int { return strings.Compare(a.key, b.key) })
+	} else if t := steps[step]; t != nil {
+		tickets = append(tickets, t)
+	}
+	for _, t := range tickets {
+		t.aborted = true
+		if t.cancel != nil {
+			t.cancel()
+		}
+		d.forget(t)
+		writes = append(writes, t.entry())
+	}
+	return writes
+}

@@ -1,0 +1,202 @@
+package workflow
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// Repair is an operator's request to reset or delete a run.
+type Repair struct {
+	// ToStep is the first step that a reset discards. 1 restarts the run.
+	ToStep uint32 `json:"toStep,omitempty"`
+	// NewKeys is nil unless the operator has decided which steps must take effect again.
+	NewKeys *StepSet `json:"newKeys,omitempty"`
+	Purge   bool     `json:"purge,omitempty"`
+	Force   bool     `json:"force,omitempty"` // a purge kills an unfinished run
+
+	// The repair is refused unless the run has this ID, so it takes effect at most once.
+	Run uint64 `json:"run"`
+	// Statuses, unless it is empty, must include that of the run.
+	Statuses []Status `json:"statuses,omitempty"`
+}
+
+// StepSet selects steps by number.
+type StepSet struct {
+	All   bool     `json:"all,omitempty"`
+	Steps []uint32 `json:"steps,omitempty"`
+}
+
+func (s *StepSet) all() bool { return s != nil && s.All }
+
+func (s *StepSet) has(step uint32) bool { return s != nil && (s.All || slices.Contains(s.Steps, step)) }
+
+// What happens if the code makes a discarded step again.
+const (
+	RepeatAgain   = "again"    // it takes effect again
+	RepeatSameKey = "same-key" // the request has its earlier Idempotency-Key
+	RepeatNewKey  = "new-key"  // the request has a new one
+	RepeatJoin    = "join"     // the run gets the result of the existing child
+)
+
+// Effect is a discarded step that has acted outside the run. It has no Input or Result.
+type Effect struct {
+	Step
+	Repeat string
+}
+
+// Plan describes what a repair does to a run.
+type Plan struct {
+	Discarded int // steps
+	Signals   int // received signals and updates that a reset puts back, or unread ones that a purge deletes
+	Effects   []Effect
+	Notes     []string
+	Refusal   string // why the repair cannot be made, or empty
+
+	rewind *rewind
+	heirs  []discardedStep
+}
+
+func (p *Plan) refuse(format string, args ...any) {
+	p.Refusal = cmp.Or(p.Refusal, fmt.Sprintf(format, args...))
+}
+
+func (p *Plan) note(text string) {
+	if !slices.Contains(p.Notes, text) {
+		p.Notes = append(p.Notes, text)
+	}
+}
+
+// Plan decides a repair without changing the run. get reads the run's values. now and retention are
+// as in a [Machine].
+func (how *Repair) Plan(r *Run, get func(ID) []byte, now, retention int64) *Plan {
+	p := &Plan{}
+	switch {
+	case r.ID != how.Run || len(how.Statuses) > 0 && !slices.Contains(how.Statuses, r.Status):
+		p.refuse("the run has changed since the last checkpoint; describe it, and repeat the command if it still applies")
+	case how.Purge:
+		p.Discarded = int(r.Steps)
+		p.Signals = len(slices.DeleteFunc(slices.Clone(r.Inbox), func(q Queued) bool { return q.Signal == nil }))
+		if !how.Force && (r.Status == Running || r.Status == Paused) {
+			p.refuse("the run is %s; cancel it first, or use --force to end it without compensation", r.Status)
+		}
+	case r.Status == NotStarted:
+		p.refuse("the run has not started")
+	case how.ToStep < 1 || how.ToStep > r.Steps+1:
+		p.refuse("the run has %d step(s), so the step must be from 1 to %d", r.Steps, r.Steps+1)
+	default:
+		w, err := newRewind(r, get, how.ToStep)
+		if err != nil {
+			p.refuse("%v; purge the run", err)
+			return p
+		}
+		p.rewind, p.Discarded, p.Signals = w, int(r.Steps+1-how.ToStep), w.putBack
+		if step := w.lostResult(); step != 0 {
+			p.refuse("the run did not record the outcome of step %d; reset it to that step or an earlier one", step)
+		}
+		if w.cancelled {
+			p.note("The run stays cancelled.")
+		} else if r.Cancelled {
+			p.note("The run's cancellation is withdrawn.")
+		}
+		if !how.NewKeys.all() && slices.ContainsFunc(r.lineage.discarded, func(d discardedStep) bool { return d.heir == 0 && d.step != 0 }) {
+			p.note("Steps that an earlier repair discarded also keep their keys, unless you pass --new-keys all.")
+		}
+		p.listEffects(how, now-cmp.Or(retention, DefaultRetention))
+	}
+	return p
+}
+
+// listEffects decides the key of each discarded step. Children that ended by the time expired are gone.
+func (p *Plan) listEffects(how *Repair, expired int64) {
+	r, history := p.rewind.run, p.rewind.history()
+	steps := Steps(r, history)
+	latest := map[[2]string]uint32{} // the last step that started each child
+	for _, s := range steps {
+		if s.Kind == "child" {
+			latest[[2]string{s.Name, s.Key}] = s.Number
+		}
+	}
+	var stopped bool
+	var reused uint32 // the first step whose earlier effect would count
+	for i := range history {
+		stopped = stopped || history[i].Event.Kind == abi.RecordCancel
+		for _, c := range history[i].Commands {
+			stopped = stopped || c.Kind == abi.RecordStop
+			if c.Step < how.ToStep || !hasEffect(&c.Record) {
+				continue
+			}
+			e := Effect{Step: steps[c.Step-1], Repeat: RepeatAgain}
+			e.Input, e.Result = nil, nil
+			if c.Kind == abi.RecordRequest && string(c.Aux) != "GET" && string(c.Aux) != "HEAD" {
+				p.planRequest(how, &e, &c)
+			} else if c.Child && !bytes.ContainsRune(c.Name, '#') {
+				replaced := r.Edition.RestartsChildren() && latest[[2]string{e.Name, e.Key}] != e.Number
+				p.planChild(how, &e, &c, replaced || e.Status != waiting && e.Finished <= expired)
+			}
+			if stopped && reused != 0 && how.NewKeys == nil {
+				p.refuse("step %d is a compensation, which may have undone step %d; name the steps that must take effect again with --new-keys STEPS, all or none", c.Step, reused)
+			}
+			if !stopped && (e.Repeat == RepeatSameKey || e.Repeat == RepeatJoin) {
+				reused = cmp.Or(reused, c.Step)
+			}
+			p.Effects = append(p.Effects, e)
+		}
+	}
+	if how.NewKeys == nil {
+		return
+	}
+	for _, step := range how.NewKeys.Steps {
+		if !slices.ContainsFunc(p.Effects, func(e Effect) bool { return e.Number == step }) {
+			p.refuse("--new-keys names step %d, which is not among the discarded effects", step)
+		}
+	}
+}
+
+func hasEffect(c *abi.Record) bool {
+	return isStep(c.Kind) && c.Kind != abi.RecordSleep && c.Kind != abi.RecordWait && !isRefused(c)
+}
+
+func (p *Plan) planRequest(how *Repair, e *Effect, c *Command) {
+	d := discardedStep{hash: c.Hash}
+	e.Repeat = RepeatNewKey
+	switch {
+	case how.NewKeys.has(c.Step):
+	case !c.derivedKey:
+		p.refuse("an earlier release sent step %d and did not keep its idempotency key; reset to a later step, or let it take effect again with --new-keys", c.Step)
+	default:
+		e.Repeat, d.origin, d.unsettled = RepeatSameKey, p.rewind.run.originOf(c.Step), e.Status != Completed.String()
+		p.note("A request keeps its key only if it is identical. The service may then return its stored response, even if that was a refusal or was undone later; see --new-keys.")
+	}
+	p.heirs = append(p.heirs, d)
+}
+
+func (p *Plan) planChild(how *Repair, e *Effect, c *Command, gone bool) {
+	d := discardedStep{hash: c.Hash}
+	switch {
+	case how.NewKeys.has(c.Step):
+		if !gone && !p.rewind.run.Edition.RestartsChildren() {
+			p.note("In edition 1, a child with a key runs again only if you purge it first.")
+		}
+	case gone:
+		p.refuse("the child of step %d has expired or was replaced; reset to a later step, or let it run again with --new-keys", c.Step)
+	default:
+		e.Repeat, d.origin, d.unsettled = RepeatJoin, p.rewind.run.originOf(c.Step), true
+		if e.Status != Completed.String() && e.Status != waiting {
+			p.note("A child that failed or was cancelled returns the same error, unless you repair it first.")
+		}
+	}
+	p.heirs = append(p.heirs, d)
+}
+
+// Purge deletes a run that has finished or has not started, so that its key can start a new one.
+func (m *Machine) Purge() {
+	r := &m.Run
+	m.discard(func(Queued) bool { return true })
+	m.deleteJournal()
+	*r = Run{ID: r.ID, clock: r.clock, pinned: r.pinned, Ordered: m.Config.Ordered} // in a shadow, the next ID derives from this one
+	m.Forget()
+}
