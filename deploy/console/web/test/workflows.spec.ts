@@ -25,6 +25,20 @@ test("a run is started, signalled and followed to its child", async ({ page, ui,
   await page.goBack();
   await expect(ui.panel("Result")).toContainText("approved by <b>ann</b>");
   await expect(ui.button("Cancel run")).toBeDisabled();
+
+  await ui.button("Repair").click();
+  await page.getByRole("dialog").getByRole("combobox").selectOption("reset");
+  await page.getByLabel("First step to discard").fill("2");
+  await expect(page.getByRole("dialog").locator("tbody tr")).toHaveText([/again/, /Same idempotency key/, /Joins/]);
+  await ui.screenshot("repair");
+  await ui.confirm("Reset 1 run");
+  await expect(page.getByText("reset 1 time")).toBeVisible();
+  await expect(ui.panel("Result")).toContainText("approved by <b>ann</b>");
+  await page.goto(market.page("workflows?workflow=market/checkout&status=completed&prefix=order"));
+  await ui.screenshot("repair-all");
+  await ui.button("Repair all").click();
+  await page.getByRole("dialog").getByRole("combobox").selectOption("purge");
+  await ui.confirm("Purged 1 run");
 });
 
 test("a run of 1,000 steps is searched and cancelled", async ({ page, ui, market }) => {
@@ -55,6 +69,7 @@ test("a retrying step shows its error, and a cancellation is stated once", async
   await page.getByRole("dialog").getByRole("combobox").selectOption("interrupt");
   await ui.submit();
   await expect(page.locator("main .notice", { hasText: "was cancelled" })).toHaveText("The run was cancelled");
+  await expect(ui.row("Steps", "payments")).toContainText("unknown");
 });
 
 test("runs are listed, a diverging version is refused, and a paused run resumes after a fix", async ({

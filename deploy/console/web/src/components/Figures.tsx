@@ -20,6 +20,8 @@ const stateTones: Record<string, Tone> = {
   restarting: "warning",
   reconciling: "warning",
   suspended: "warning",
+  unknown: "warning",
+  refused: "warning",
   failing: "error",
   failed: "error",
   damaged: "error",

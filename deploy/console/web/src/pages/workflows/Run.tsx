@@ -118,7 +118,11 @@ function Started({ job, run, now }: { job: string; run: Detail; now: number }) {
           value={duration(end - start)}
           note={`${isFinished(run) ? "ended" : "last change"} ${time(run.updated)}`}
         />
-        <Stat label="Steps" value={count(run.stepCount)} note={`${bytes(run.journalBytes)} of journal`} />
+        <Stat
+          label="Steps"
+          value={count(run.stepCount)}
+          note={`${bytes(run.journalBytes)} of journal${run.resets ? `, reset ${plural(run.resets, "time")}` : ""}`}
+        />
       </dl>
       <div class="columns even">
         <Panel title="Input">

@@ -3,13 +3,14 @@ import { api, rawBody, unwrap, type JobProps } from "../../api/client";
 import { Action, field } from "../../components/Action";
 import { plural } from "../../format";
 import type { KeyProps } from "../keys/KeyFrame";
+import { Repair } from "./Repair";
 import { isFinished, type Run } from "./runs";
 
 export function RunActions({ job, address, run }: KeyProps & { run: Run }) {
   const path = { job: job.name };
   const query = { workflow: address.function, key: address.key };
   const ended = isFinished(run) && "The run has finished";
-  const awaited = [...new Set(run.waiting?.filter((s) => s.kind === "signal").map((s) => s.target))];
+  const awaited = [...new Set(run.waiting?.filter((s) => ["signal", "handler"].includes(s.kind)).map((s) => s.target))];
   const signal = async (form: FormData) => {
     const name = field(form, "name");
     const body = rawBody(field(form, "value"), "application/octet-stream");
@@ -102,6 +103,7 @@ export function RunActions({ job, address, run }: KeyProps & { run: Run }) {
       >
         <p>It continues with the job's current code. Completed steps are not repeated.</p>
       </Action>
+      <Repair job={job} runs={query} />
     </>
   );
 }

@@ -106,25 +106,35 @@ function Retry({ step: { attempts = 0, lastError, due } }: { step: Step }) {
   );
 }
 
-function Outcome({ step: { kind, code = 0, error, input, result } }: { step: Step }) {
+function Outcome({ step }: { step: Step }) {
+  const { kind, status, code = 0, error, input, result, received, idempotencyKey } = step;
   const value = error ? { text: error } : result;
   const text = value ? oneLine(value.text ?? "binary", 60) : "";
   // A service's response completes the step whatever its status.
   const summary = (
     <code class={error || code >= 400 ? "alarm" : ""}>
-      {kind === "request" && code > 0 && `HTTP ${code} `}
+      {kind === "request" && code > 0 && status !== "unknown" && `HTTP ${code} `}
+      {!!received && `${count(received)} received, last: `}
       {text}
     </code>
   );
-  if (!input && (!value || text === value.text)) return summary;
+  if (!input && !idempotencyKey && (!value || text === value.text)) return summary;
   return (
-    <Disclosure summary={value ? summary : <span class="muted">none</span>}>
+    <Disclosure summary={value || (kind === "request" && code) ? summary : <span class="muted">none</span>}>
       <dl>
         {input && (
           <>
-            <dt>Start of the input</dt>
+            <dt>{step.inputTruncated ? "Start of the value sent" : "Sent"}</dt>
             <dd>
               <Payload of={input} />
+            </dd>
+          </>
+        )}
+        {idempotencyKey && (
+          <>
+            <dt>Idempotency key</dt>
+            <dd>
+              <code>{idempotencyKey}</code>
             </dd>
           </>
         )}

@@ -9,6 +9,7 @@ import { Table, type Column } from "../../components/Table";
 import { KeyLink } from "../../components/Value";
 import { count, oneLine, plural, sentence, time } from "../../format";
 import { jobPath, keyPath, useParam } from "../../routes";
+import { Repair } from "./Repair";
 import { ResumeAll } from "./RunActions";
 import { runCount, RunStatus, StepLabel, useRuns, type Counts, type Run } from "./runs";
 
@@ -16,6 +17,7 @@ const pageSize = 50;
 const shownPaused = 5;
 const shownWaits = 3;
 const statuses: Run["status"][] = ["running", "paused", "pending", "completed", "failed", "cancelled"];
+const statusesOf = (status: string) => (status === "all" ? undefined : [status || "unfinished"]);
 
 export function Workflows({ job }: JobProps) {
   const types = useWorkflowTypes(job);
@@ -46,7 +48,16 @@ export function Workflows({ job }: JobProps) {
           </>
         )}
       </Loaded>
-      <Panel title="Runs" hint="Newest first" tools={<Filters job={job.name} types={types} />}>
+      <Panel
+        title="Runs"
+        hint="Newest first"
+        tools={
+          <>
+            <Filters job={job.name} types={types} />
+            <Repair job={job} runs={{ ...filter, status: statusesOf(filter.status), all: true }} />
+          </>
+        }
+      >
         <Pages key={JSON.stringify(filter)} job={job} {...filter} />
       </Panel>
     </>
@@ -142,7 +153,7 @@ function Pages({ job, workflow, status, prefix }: JobProps & Record<"workflow" |
   const query = useRuns(job, {
     workflow,
     prefix,
-    status: status === "all" ? undefined : [status || "unfinished"],
+    status: statusesOf(status),
     cursor: cursors.at(-1),
     limit: pageSize,
   });
