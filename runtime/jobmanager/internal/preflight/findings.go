@@ -86,7 +86,7 @@ func (f *findings) report(override bool, report *Report) error {
 	if f.stuck.count > 0 {
 		report.Warnings = append(report.Warnings, fmt.Sprintf(
 			"this version cannot continue %s that had already paused or diverged\n%s\n"+
-				"deploy code that matches and run weir workflows resume, or end a run with weir workflows cancel --force", count(f.stuck.count, "run"), &f.stuck))
+				"deploy code that matches and run weir workflows resume, go back to a step with weir workflows reset, or end a run with weir workflows cancel --force", count(f.stuck.count, "run"), &f.stuck))
 	}
 	if f.passed > 0 {
 		checked := count(f.passed, "workflow run") + " replayed"
