@@ -3,7 +3,7 @@
 SHELL   := /bin/sh
 VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' | grep . || echo 0.1.0)
 TOOL     = go tool -modfile=tools/go.mod
-TAGS     = e2e,upgrade,kubernetes,postgres,statefun,rust,typescript,formats,docs,failpoint,planted,record
+TAGS     = e2e,upgrade,kubernetes,postgres,postgres18,statefun,rust,typescript,formats,docs,failpoint,planted,record
 
 # Tests and tools compile as the binary does, so that they share its entries in the build cache.
 export CGO_ENABLED = 0
@@ -144,6 +144,12 @@ test-formats: ## random Avro and Protobuf values against fastavro and protobuf; 
 .PHONY: test-postgres
 test-postgres: build ## the PostgreSQL egress and ingress against real servers; needs postgresql and pgbouncer
 	go test -tags postgres -count=1 -timeout 5m ./router/postgresio/...
+
+.PHONY: test-postgres-18 bench-postgres-output
+test-postgres-18: build ## the PostgreSQL tests on version 18, with 200 random schemas and an upgrade; needs a full clone, micromamba, locales and pgbouncer
+	sh tools/postgres.sh test
+bench-postgres-output: build ## rows per CPU-second of the PostgreSQL egress, against release 89cca49c; needs Linux, a full clone and postgresql
+	sh tools/postgres.sh bench
 
 .PHONY: test-registry
 test-registry: build ## Avro and Protobuf against Apicurio Registry; needs a JDK and Maven

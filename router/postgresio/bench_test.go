@@ -29,3 +29,20 @@ func BenchmarkPublish(b *testing.B) {
 		})
 	}
 }
+
+func BenchmarkOrdersWithLines(b *testing.B) {
+	k := newSchema(b, fmt.Sprintf(ordersDDL, "")).orders("lane", "").recovered()
+	var records []string
+	for i := 1; i <= 5000; i++ {
+		records = append(records, fmt.Sprintf("%d.0 out| %[1]d => {}", i))
+		for n := range 3 {
+			records = append(records, fmt.Sprintf(`%d.0 lines| %d => {"p":%[1]d}`, i, 3*i+n))
+		}
+	}
+	box := outbox(records...)
+	for b.Loop() {
+		k.number++
+		must(b, k.lane.Publish(b.Context(), k.number, box))
+	}
+	b.ReportMetric(float64(b.N*len(records))/b.Elapsed().Seconds(), "rows/s")
+}

@@ -45,8 +45,8 @@ func refusedByPooler(err error) bool {
 	return strings.Contains(err.Error(), "authentication failed") || strings.Contains(err.Error(), "no such ")
 }
 
-// missingGrants returns what to grant for table $1. $2 is whether it is upserted, and $3 and $4 are
-// Weir's tables.
+// missingGrants returns what to grant for table $1. $2 is whether it is upserted, $3 and $4 are
+// Weir's tables, and $5 lists the schemas of its types.
 const missingGrants = `
 SELECT format('GRANT %s TO %I', what, current_user) FROM (
 	SELECT string_agg(p, ', ') || ' ON ' || $1::text FROM unnest('{INSERT,SELECT,UPDATE}'::text[]) p
@@ -60,10 +60,12 @@ SELECT format('GRANT %s TO %I', what, current_user) FROM (
 	SELECT string_agg(p, ', ') || ' ON ' || name
 	FROM (VALUES ($3::text, 'UPDATE'), ($4::text, 'DELETE')) own(name, change), unnest(ARRAY['SELECT', 'INSERT', change]) p
 	WHERE NOT has_table_privilege(to_regclass(name), p) GROUP BY name
+	UNION ALL
+	SELECT DISTINCT 'USAGE ON SCHEMA ' || name FROM unnest($5::text[]) name WHERE NOT has_schema_privilege(to_regnamespace(name), 'USAGE')
 ) missing(what) WHERE what IS NOT NULL`
 
 func inspect(ctx context.Context, conn session, s *functions.ConnectorSettings) (note string, err error) {
-	t, err := loadTable(ctx, conn, s, nil)
+	t, err := (&target{settings: s}).inspect(ctx, conn)
 	if err != nil {
 		return "", err
 	}
@@ -71,7 +73,13 @@ func inspect(ctx context.Context, conn session, s *functions.ConnectorSettings) 
 	for _, c := range t.key {
 		upserts = upserts && (!c.HasDefault || t.omittedKey == "record-key")
 	}
-	grants, err := conn.query(ctx, sql(missingGrants, t.Name, upserts, t.markers(), t.refusals()))
+	var schemas []string
+	for _, c := range t.Columns {
+		if c.writable() || !t.CanInsert {
+			schemas = append(schemas, c.TypeSchema)
+		}
+	}
+	grants, err := conn.query(ctx, sql(missingGrants, t.Name, upserts, t.markers(), t.refusals(), textArray(schemas)))
 	switch {
 	case err != nil:
 		return "", err
@@ -86,15 +94,58 @@ func inspect(ctx context.Context, conn session, s *functions.ConnectorSettings) 
 		return "", fmt.Errorf("cannot create Weir's tables in schema %s; grant CREATE on it, set markerSchema to another schema, or run:\n%s;\n"+
 			"GRANT SELECT, INSERT, UPDATE, DELETE ON %s, %s TO %s;", t.MarkerSchema, strings.Join(t.markerDDL(), ";\n"), t.markers(), t.refusals(), t.Role)
 	}
+	if err := conn.exec(ctx, t.trials(upserts)...); err != nil {
+		return "", fmt.Errorf("%w %s: %w", errUnusable, t.Name, err)
+	}
+	note = t.summary(upserts)
+	readers, err := conn.value(ctx, sql(publicReaders, t.MarkerSchema, t.refusals()))
+	if readers != "" {
+		note += fmt.Sprintf("; warning: %s can access Weir's tables in schema %s, including refused rows; revoke that, or use a private markerSchema", readers, t.MarkerSchema)
+	}
+	return note, err
+}
+
+// publicReaders lists the roles of untrusted clients that have privileges on table $2, or will have
+// them when it is created in schema $1. The names are those of PostgREST and Supabase.
+const publicReaders = `
+SELECT string_agg(DISTINCT coalesce(rolname, 'PUBLIC'), ', ') FROM (
+	SELECT relacl FROM pg_class WHERE oid = to_regclass($2) AND NOT relrowsecurity
+	UNION ALL
+	SELECT defaclacl FROM pg_default_acl WHERE to_regclass($2) IS NULL AND defaclobjtype = 'r'
+		AND pg_get_userbyid(defaclrole) = current_user AND defaclnamespace IN (0, to_regnamespace($1))
+) a(acl), aclexplode(acl) LEFT JOIN pg_roles r ON r.oid = grantee
+WHERE grantee = 0 OR rolname IN ('anon', 'web_anon', 'authenticated')`
+
+// trials returns the statements for a whole row, a partial one and a tombstone, without effect.
+func (t *table) trials(upserts bool) (script []statement) {
+	try := func(op operation, include func(*column) bool) {
+		written := make([]byte, len(t.Columns))
+		for i := range t.Columns {
+			if include(&t.Columns[i]) {
+				written[i] = 1
+			}
+		}
+		script = append(script, t.newShape(op, written).trial())
+	}
+	try(insert, (*column).writable)
+	if upserts {
+		try(upsert, func(c *column) bool { return c.writable() && (c.CanUpdate || c.keyPosition > 0 || c == t.version) })
+		try(upsert, func(c *column) bool { return c.writable() && (c.keyPosition > 0 || c == t.version) })
+	}
+	if upserts && t.CanDelete {
+		try(remove, func(c *column) bool { return c.keyPosition > 0 })
+	}
+	return script
+}
+
+// summary describes what the egress does with the table.
+func (t *table) summary(upserts bool) (note string) {
 	if note = "appends to " + t.Name; len(t.key) > 0 {
 		note = fmt.Sprintf("upserts into %s by (%s)", t.Name, list(t.key, ", ", quotedName))
 		if slices.ContainsFunc(t.key, func(c *column) bool { return c.AlwaysIdentity }) {
 			note = "appends to " + t.Name + ", whose key is GENERATED ALWAYS"
 		} else if !upserts {
-			note += ", and appends rows that omit the key; to upsert those by the record's key, set omittedKey"
-		}
-		if t.Cascades && !t.cascadeDeletes {
-			note += "; tombstones that cascade to another table of the job need cascadeDeletes"
+			note += ", and appends rows that omit the key; to upsert and delete by the record's key, set key"
 		}
 		if !t.CanDelete {
 			note += "; without the DELETE privilege, tombstones become dead letters"
@@ -103,5 +154,5 @@ func inspect(ctx context.Context, conn session, s *functions.ConnectorSettings) 
 	if t.Unlogged {
 		note += "; the table is unlogged, so a crash of PostgreSQL empties it"
 	}
-	return note, nil
+	return note
 }

@@ -33,12 +33,14 @@ func TestDeploymentErrorsGiveTheSQLThatFixesThem(t *testing.T) {
 }
 
 func TestDeploymentCheck(t *testing.T) {
-	s := newSchema(t, `CREATE TABLE t (); CREATE TABLE "Mixed Case" (); CREATE TABLE "a.""b" (); CREATE VIEW v AS SELECT 1`)
+	s := newSchema(t, `CREATE TABLE t (); CREATE TABLE "Mixed Case" (); CREATE TABLE "a.""b" ();
+		CREATE TABLE u (a int); CREATE UNIQUE INDEX ON u (a) WHERE a > 0; CREATE VIEW v AS SELECT 1`)
 	for _, name := range []string{"T", "Mixed Case", `"a.""b"`} {
 		_, err := s.check(name, "")
 		must(t, err)
 	}
-	for _, c := range [][3]string{{`"T"`, "", "does not exist"}, {"v", "", "view"}, {"t", "versionColumn: x", "versionColumn"}, {"t", "markerSchema: nowhere", "schema nowhere"}} {
+	for _, c := range [][3]string{{`"T"`, "", "does not exist"}, {"v", "", "view"}, {"t", "key: [x]", "not a column"}, {"u", "key: [a]", "CREATE UNIQUE INDEX"},
+		{"t", "versionColumn: x", "versionColumn"}, {"t", "markerSchema: nowhere", "schema nowhere"}} {
 		_, err := s.check(c[0], c[1])
 		wantError(t, err, c[2])
 	}
@@ -47,6 +49,26 @@ func TestDeploymentCheck(t *testing.T) {
 		_, err := s.asRole().check("t", "")
 		wantError(t, err, c[1])
 	}
+}
+
+func TestDeploymentTriesTheStatements(t *testing.T) {
+	s := newSchema(t, `CREATE SCHEMA ME_types; CREATE TYPE ME_types.mood AS ENUM ('ok'); CREATE TABLE t (k int PRIMARY KEY, m ME_types.mood, n serial);
+		GRANT ALL ON SCHEMA ME TO ME; GRANT INSERT, UPDATE (m), SELECT (m) ON t TO ME; ALTER DEFAULT PRIVILEGES FOR ROLE ME GRANT SELECT ON TABLES TO PUBLIC`).asRole()
+	_, err := s.check("t", "")
+	wantError(t, err, "GRANT USAGE ON SCHEMA")
+	_, fix, _ := strings.Cut(err.Error(), "run:")
+	s.query(fix)
+	_, err = s.check("t", "")
+	wantError(t, err, "permission denied for table")
+	s.query("GRANT SELECT ON t TO ME")
+	if note, err := s.check("t", ""); err != nil || !strings.Contains(note, "PUBLIC can access Weir's tables") {
+		t.Fatalf("got %q, %v", note, err)
+	}
+	s.want("TABLE t; SELECT to_regclass('weir_markers')", "NULL")
+	k := s.sink("")
+	k.publish(`1 => {"m":"ok"}`, `1 => {"n":5}`)
+	k.want("TABLE t", "1|ok|1")
+	k.wantRefusals("UPDATE privilege")
 }
 
 func TestTLS(t *testing.T) {

@@ -77,8 +77,6 @@ func appendNumeric(c *column, dst, text []byte, _ bool) ([]byte, error) {
 	if modifier := c.Typmod - typmodOffset; modifier >= 0 {
 		scale = (modifier&0x7FF ^ 0x400) - 0x400 // 11 bits with a sign
 		whole = modifier>>16 - scale
-	} else if c.Scalar == "money" {
-		scale = 2
 	}
 	switch d, ok := parseDecimal(make([]byte, 0, 40), text); {
 	case !ok && (!nonFinite(text) || c.Typmod >= 0 && text[0] != 'N'):
@@ -86,7 +84,7 @@ func appendNumeric(c *column, dst, text []byte, _ bool) ([]byte, error) {
 	case len(d.digits) == 0:
 	case len(d.digits)+d.exponent > whole:
 		return nil, errRange
-	case -d.exponent > scale && (!c.round || c.KeyPosition > 0):
+	case -d.exponent > scale && (!c.round || c.keyPosition > 0):
 		return nil, errRounded
 	}
 	return append(dst, text...), nil

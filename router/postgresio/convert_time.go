@@ -62,7 +62,7 @@ func appendTimestamp(c *column, dst, text []byte, _ bool) ([]byte, error) {
 	case c.Scalar == "timestamptz" && !zoned:
 		return nil, errors.New("the time has no zone; add Z or an offset")
 	case c.roundsTime(text):
-		if !c.round || c.KeyPosition > 0 {
+		if !c.round || c.keyPosition > 0 {
 			return nil, errRounded
 		}
 		t = t.Round(time.Duration(math.Pow10(9 - c.secondDigits())))
@@ -82,7 +82,7 @@ func rangeOf(scalar string) scalarType {
 		if !quoted {
 			return nil, errors.New(`expected a string such as "[start,end)"`)
 		}
-		element, end := &column{Scalar: scalar, Typmod: -1, KeyPosition: c.KeyPosition, round: c.round}, 0
+		element, end := &column{Scalar: scalar, Typmod: -1, keyPosition: c.keyPosition, round: c.round}, 0
 		for _, at := range rangeBound.FindAllIndex(text, -1) {
 			if bound := text[at[0]:at[1]]; !bytes.EqualFold(bound, []byte("empty")) {
 				if dst, err = appendTimestamp(element, append(dst, text[end:at[0]]...), bound, true); err != nil {
@@ -121,7 +121,7 @@ func appendClock(c *column, dst, text []byte, quoted bool) ([]byte, error) {
 		return nil, errors.New(`expected a time without a date or zone, such as "13:30:00"`)
 	case c.Scalar == "timetz" && (len(zone) == 0 || len(zone) > len("+00:00") || !bytes.ContainsAny(zone[:1], "Z+-")):
 		return nil, errors.New(`expected a time with an offset, such as "13:30:00+01:00"`)
-	case c.roundsTime(text) && (!c.round || c.KeyPosition > 0):
+	case c.roundsTime(text) && (!c.round || c.keyPosition > 0):
 		return nil, errRounded
 	}
 	return append(dst, text...), nil

@@ -3,6 +3,7 @@ package postgresio
 import (
 	"net"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -32,7 +33,7 @@ func TestCrashDuringAQueryCountsAsUnavailable(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, when := range []string{"during", "after"} {
-		if err := (session{conn}).exec(t.Context(), sql("SELECT 1")); !unavailable(err) {
+		if err := (session{conn, time.Minute}).exec(t.Context(), sql("SELECT 1")); !unavailable(err) {
 			t.Errorf("%s the crash: %v would refuse a deployment", when, err)
 		}
 	}

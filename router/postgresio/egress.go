@@ -30,21 +30,24 @@ const (
 
 // begin starts a transaction that is durable and ends if Weir freezes, whatever the role's defaults.
 func begin(then ...statement) []statement {
-	return append([]statement{sql("BEGIN ISOLATION LEVEL READ COMMITTED"), sql(`SELECT
+	return append([]statement{sql("BEGIN ISOLATION LEVEL READ COMMITTED"), sql("SET LOCAL statement_timeout = 0"), sql(`SELECT
+		CASE WHEN current_setting('transaction_timeout', true) <> '0' THEN set_config('transaction_timeout', '0', true) END,
 		set_config('idle_in_transaction_session_timeout', '30s', true), set_config('lock_timeout', '2s', true),
-		set_config('statement_timeout', '0', true), set_config('jit', 'off', true),
+		set_config('exit_on_error', 'off', true), set_config('row_security', 'on', true),
+		set_config('array_nulls', 'on', true), set_config('jit', 'off', true),
 		CASE current_setting('synchronous_commit') WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END`)}, then...)
 }
 
-// egress is one job's connection to one table.
+// egress is one job's connection to a database. Its lanes also write the tables of the egresses
+// that share its transactions.
 type egress struct {
 	request  *router.EgressRequest
 	settings *functions.ConnectorSettings
-	written  []string // see loadTable
+	targets  map[string]*target
 	pool     pool
 	sets     chan *rowSet // spare buffers, which a sync.Pool would lose between checkpoints
 
-	table      atomic.Pointer[table]     // nil after an error
+	lastTook   atomic.Int64              // the duration of the last successful try
 	deadlocked atomic.Pointer[time.Time] // the last time
 	delays     sync.Map                  // the cause for each transaction that is being retried
 
@@ -56,15 +59,10 @@ type egress struct {
 
 func openEgress(env connector.Env, r *router.EgressRequest) (router.Egress, error) {
 	s := r.Cluster.Settings
-	e := &egress{request: r, settings: s, wake: make(chan struct{}, 1)}
+	e := &egress{request: r, settings: s, targets: targetsOf(r), wake: make(chan struct{}, 1)}
 	e.pool.slots = make(chan struct{}, s.Int("connections"))
 	e.pool.connect = func(ctx context.Context) (session, error) { return connect(ctx, env, s) }
 	e.sets = make(chan *rowSet, spareSets)
-	for i := range r.Egresses {
-		if other := r.Egresses[i].Connector(); other.Kind == s.Kind && other.Validate() == nil {
-			e.written = append(e.written, spellings(other.Settings)...)
-		}
-	}
 	_, err := pgconnect.Config(env, s)
 	return e, err
 }
@@ -74,12 +72,12 @@ func (e *egress) takeSet() *rowSet {
 	case s := <-e.sets:
 		return s
 	default:
-		return &rowSet{ignoreUnknown: e.settings.Text("unknownFields") == "ignore"}
+		return new(rowSet)
 	}
 }
 
 func (e *egress) releaseSet(s *rowSet) {
-	s.reset(s.table)
+	s.reset(nil)
 	select {
 	case e.sets <- s:
 	default:
@@ -92,7 +90,7 @@ func (e *egress) Check(r *router.EgressRecord) error {
 	case size > maxRecordBytes:
 		return fmt.Errorf("the row has %d bytes; the limit is %d MiB", size, maxRecordBytes>>20)
 	case r.Value == nil && len(r.Key) == 0:
-		return errors.New("a tombstone needs the row's primary key as its key")
+		return errors.New("a tombstone needs the row's key as its key")
 	case r.Value != nil && !bytes.HasPrefix(bytes.TrimSpace(r.Value), []byte("{")):
 		return errNotObject
 	}
@@ -100,7 +98,7 @@ func (e *egress) Check(r *router.EgressRecord) error {
 }
 
 func (e *egress) Adopt(router.Lane) bool { return false }
-func (e *egress) Close() error           { e.pool.trim(true); return nil }
+func (e *egress) Close() error           { e.pool.close(); return nil }
 
 func (e *egress) Send(batch []byte, done func(error)) {
 	e.mu.Lock()
@@ -121,7 +119,7 @@ func (e *egress) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-			e.pool.trim(false)
+			e.pool.trim(maxIdle)
 			e.takeSet() // so that an idle egress keeps none
 		case <-e.wake:
 			e.sendQueued(ctx)
@@ -131,21 +129,37 @@ func (e *egress) Run(ctx context.Context) error {
 
 func (e *egress) sendQueued(ctx context.Context) {
 	e.mu.Lock()
-	w, callbacks := &writer{egress: e, outbox: e.batches, number: e.request.Restored + 1}, e.done
+	batches, callbacks := e.batches, e.done
 	e.batches, e.done = nil, nil
 	e.mu.Unlock()
 	if len(callbacks) == 0 {
 		return
 	}
-	err := e.retry(ctx, permanent, func(conn session, t *table) error {
-		return w.commit(ctx, conn, t, begin()...)
-	})
-	if err == nil && len(w.refusals) > 0 {
-		e.request.Refuse(w.refusals)
-	}
+	err := e.write(ctx, batches)
 	for _, done := range callbacks {
 		done(err)
 	}
+}
+
+// write commits at-least-once output, without a marker.
+func (e *egress) write(ctx context.Context, batches [][]byte) error {
+	w, err := e.newWriter(e.request.Restored+1, batches)
+	if err != nil {
+		return err
+	}
+	err = e.retry(ctx, permanent, func(conn session, t *table) error {
+		if err := w.loadTables(ctx, conn); err != nil {
+			return err
+		}
+		if err := conn.exec(ctx, begin()...); err != nil {
+			return err
+		}
+		return w.commit(ctx, t, func(tails) []statement { return nil })
+	})
+	if err == nil && len(w.committed.refusals) > 0 {
+		e.request.Refuse(w.committed.refusals)
+	}
+	return err
 }
 
 // Delay implements router.Delayer.
@@ -160,33 +174,52 @@ func permanent(err error) bool {
 	return errors.Is(err, errFenced) || errors.Is(err, router.ErrMarker) || errors.Is(err, router.ErrOutbox)
 }
 
-// retry calls try until it succeeds, or until fatal accepts its error.
+// routine reports whether an error leaves the connection and the descriptions of the tables valid.
+func routine(err error) bool {
+	return errors.Is(err, errAgain) || hasState(err, foreignKeyViolation, restrictViolation)
+}
+
+func (e *egress) forgetTables() {
+	for _, g := range e.targets {
+		g.cached.Store(nil)
+	}
+}
+
+// retry calls try with the egress's own table until it succeeds, or until fatal accepts its error.
+// A slow statement looks like a frozen server, so each timeout doubles the next.
 func (e *egress) retry(ctx context.Context, fatal func(error) bool, try func(session, *table) error) error {
 	id := new(int)
 	defer e.delays.Delete(id)
-	for n := 1; ; n++ {
-		err := e.pool.with(ctx, func(conn session) (err error) {
-			t := e.table.Load()
-			if t == nil {
-				if t, err = loadTable(ctx, conn, e.settings, e.written); err != nil {
-					return err
-				}
-				e.table.Store(t)
+	timeout := max(e.settings.Duration("timeout"), 2*time.Duration(e.lastTook.Load()))
+	for n := 0; ; {
+		err := e.pool.with(ctx, func(conn session) error {
+			conn.timeout = timeout
+			began := time.Now()
+			t, err := e.targets[e.settings.ID].load(ctx, conn)
+			if err == nil {
+				err = try(conn, t)
 			}
-			return try(conn, t)
-		})
-		if err == nil || fatal(err) {
+			if err == nil {
+				e.lastTook.Store(int64(time.Since(began)))
+			}
 			return err
+		})
+		switch {
+		case err == nil || fatal(err):
+			return err
+		case errors.Is(err, errAgain):
+			continue
+		case errors.Is(err, errSilent):
+			timeout *= 2
 		}
-		if !hasState(err, foreignKeyViolation) { // which is routine while another lane writes the parent
-			e.table.Store(nil)
+		if !routine(err) {
+			e.forgetTables()
 		}
 		if hasState(err, deadlockDetected) {
 			e.deadlocked.Store(new(time.Now()))
 		}
-		if !errors.Is(err, errAgain) {
-			e.delays.Store(id, "egress "+e.settings.ID+": "+oneLine(err))
-		}
+		e.delays.Store(id, "egress "+e.settings.ID+": "+oneLine(err))
+		n++
 		select {
 		case <-time.After(backoff.Delay(firstRetry, maxRetry, n)):
 		case <-ctx.Done():
@@ -198,7 +231,7 @@ func (e *egress) retry(ctx context.Context, fatal func(error) bool, try func(ses
 // takeTurns returns the statements that precede the rows of a transaction. Rows wait longer for locks
 // than markers do. Lanes that have deadlocked would do so again, so they write one at a time.
 func (e *egress) takeTurns(t *table) []statement {
-	script := []statement{sql("SET LOCAL lock_timeout = '10s'")}
+	script := []statement{sql("SET LOCAL lock_timeout = '5s'")}
 	if at := e.deadlocked.Load(); at != nil && time.Since(*at) < turnsAfterDeadlock {
 		script = append(script, advisoryLock(t.Name))
 	}

@@ -139,28 +139,10 @@ func TestTableChangesWhileRunning(t *testing.T) {
 	k.wantRefusals()
 }
 
-func TestChildRowWaitsForTheEgressOfItsParent(t *testing.T) {
-	s := newSchema(t, "CREATE TABLE t (k int PRIMARY KEY); CREATE TABLE child (k int REFERENCES t)")
-	child := s.open("child", s.document("child", "child", "foreignKeyWait: 1h")+s.document("out", "t", "")).recovered()
-	done := child.start(`{"k":1}`)
-	child.awaitDelay("foreign key")
-	s.sink("").publish(`{"k":1}`)
-	must(t, <-done)
-	alone := s.open("alone", s.document("child", "child", "foreignKeyWait: 1h")).recovered()
-	alone.publish(`{"k":2}`)
-	alone.wantRefusals("column k")
-	s.want("TABLE child", "1")
-}
-
-func TestDeleteDoesNotCascadeToTheChildrenOfANewRow(t *testing.T) {
-	s := newSchema(t, `CREATE TABLE t (k int PRIMARY KEY); CREATE TABLE child (k int REFERENCES t ON DELETE CASCADE);
-		INSERT INTO t VALUES (1), (2); INSERT INTO child VALUES (1), (2)`)
-	parent := s.open("parent", s.document("out", "t", "cascadeDeletes: true")+s.document("child", "child", "")).recovered()
-	parent.publish(`1 => `, `1 => {}`, `2 => {}`, `2 => `)
-	parent.wantRefusals("could cascade")
-	s.want("TABLE child", "1")
-	s.sink("").publish(`1 => `, `1 => {}`) // this job does not write the children
-	s.want("TABLE child")
+func TestRowDoesNotWaitForATableOutsideTheJob(t *testing.T) {
+	k := newSchema(t, "CREATE TABLE parent (k int PRIMARY KEY); CREATE TABLE t (k int REFERENCES parent)").sink("foreignKeyWait: 1h")
+	k.publish(`{"k":2}`)
+	k.wantRefusals("column k")
 }
 
 func TestLanesRecoverFromADeadlock(t *testing.T) {
@@ -184,10 +166,10 @@ func TestLanesRecoverFromADeadlock(t *testing.T) {
 }
 
 // A later checkpoint may write the parent again, and its children may already be in their table.
-func TestCascadeToAnotherEgressNeedsTheSetting(t *testing.T) {
+func TestCascadeToAnotherTransactionNeedsTheSetting(t *testing.T) {
 	s := newSchema(t, `CREATE TABLE t (k int PRIMARY KEY); CREATE TABLE child (k int REFERENCES t ON DELETE CASCADE);
 		INSERT INTO t VALUES (1); INSERT INTO child VALUES (1)`)
-	parent := s.open("parent", s.document("out", "t", "")+s.document("child", "child", "")).recovered()
+	parent := s.open("parent", s.document("out", "t", "")+s.document("child", "child", "delivery: at-least-once")).recovered()
 	parent.publish("1 => ")
 	parent.wantRefusals("cascadeDeletes")
 	s.want("TABLE child", "1")

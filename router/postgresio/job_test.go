@@ -14,10 +14,12 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/server/adapters"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/runtime/taskmanager"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // shop is a cluster whose function writes each message as a row.
@@ -38,6 +40,11 @@ func newShop(t *testing.T, ddl string, a *adapters.Set) *shop {
 	}
 	s.Log, s.Modules["shop"] = io.Discard, runtimetest.Module{{Type: "shop/order", Run: func(c *runtimetest.Call) error {
 		c.Put("out", c.Key, c.Value)
+		return nil
+	}}, {Type: "shop/rows", Run: func(c *runtimetest.Call) error {
+		for r := range router.EgressRecords(outbox(split(string(c.Value))...)[0]) {
+			c.Effect(abi.Op{Kind: abi.Egress, Target: r.Topic, Key: r.Key, Value: r.Value, NoValue: r.Value == nil})
+		}
 		return nil
 	}}}
 	s.Start()
@@ -66,7 +73,8 @@ func (s *shop) awaitState(state string) (view jobmanager.JobView) {
 func TestLostCommitsFailTheJobUntilTheyAreAccepted(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "CREATE TABLE t (n int)", &adapters.Set{})
-	s.Deploy(s.spec("", ""))
+	other := s.document("other", "t", "") // which needs no acceptLoss of its own
+	s.Deploy(s.spec("", other))
 	// Only the last commit is lost, and no checkpoint follows it. Then all markers are lost.
 	for _, loss := range []string{"UPDATE weir_markers SET epoch = 0", "DROP TABLE weir_markers"} {
 		epoch := s.Call("shop/order", "k", `{"n":1}`).Epoch
@@ -78,11 +86,29 @@ func TestLostCommitsFailTheJobUntilTheyAreAccepted(t *testing.T) {
 		if !strings.Contains(cause, "the database has lost commits") {
 			t.Fatal(cause)
 		}
-		s.Deploy(s.spec(regexp.MustCompile(`acceptLoss: [\w-]+`).FindString(cause), ""))
+		s.Deploy(s.spec(regexp.MustCompile(`acceptLoss: [\w-]+`).FindString(cause), other))
 		s.awaitState("running")
 	}
 	s.Call("shop/order", "k", `{"n":2}`)
 	s.awaitTrue("SELECT sum(n) = 2 FROM t")
+}
+
+func TestSavepointDoesNotHideLostCommits(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "CREATE TABLE t (n int)", &adapters.Set{})
+	s.Deploy(s.spec("", ""))
+	s.Call("shop/order", "k", `{"n":1}`)
+	s.must(s.Jobs.StopWithSavepoint(t.Context(), "shop", "last"))
+	must(t, s.Jobs.Delete(t.Context(), "shop"))
+	s.query("TRUNCATE t; UPDATE weir_markers SET epoch = 0")
+	from := jobmanager.DeployOptions{Savepoint: "last"}
+	_, err := s.Jobs.Deploy(t.Context(), s.spec("", ""), from)
+	wantError(t, err, "the database has lost commits")
+	s.must(s.Jobs.Deploy(t.Context(), s.spec(regexp.MustCompile(`acceptLoss: [\w-]+`).FindString(err.Error()), ""), from))
+	s.Call("shop/order", "k", `{"n":2}`)
+	s.Deploy(s.spec("", ""))
+	s.awaitState("running")
+	s.want("TABLE t", "2")
 }
 
 func TestRecreatedJobHasItsOwnMarkers(t *testing.T) {

@@ -1,17 +1,14 @@
 package postgresio
 
 import (
-	"cmp"
 	"context"
-	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
-	"strings"
 	"sync/atomic"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 )
 
@@ -40,26 +37,6 @@ func (l *lane) Discard(context.Context)                   {}
 func (l *lane) Close() error                              { return nil }
 func (l *lane) Cookie() []byte                            { return l.CookieWith(nil) }
 
-// CookieWith implements router.LossDetector.
-func (l *lane) CookieWith(unpublished []uint64) []byte {
-	cookie := binary.LittleEndian.AppendUint64(nil, l.marker.Load())
-	cookie = binary.LittleEndian.AppendUint64(cookie, l.previous.Load())
-	for _, number := range unpublished {
-		cookie = binary.LittleEndian.AppendUint64(cookie, number)
-	}
-	return cookie
-}
-
-// lastPublished returns the newest outbox that the database must have, because the job no longer does.
-func lastPublished(cookie []byte, pending []router.Pending) (last uint64) {
-	for ; len(cookie) >= 8; cookie = cookie[8:] {
-		if number := binary.LittleEndian.Uint64(cookie); len(pending) == 0 || number < pending[0].Number {
-			last = max(last, number)
-		}
-	}
-	return last
-}
-
 // blocksRecovery also accepts errors that need an operator, because a job that is still starting
 // cannot show the cause of a delay.
 func blocksRecovery(err error) bool {
@@ -69,10 +46,6 @@ func blocksRecovery(err error) bool {
 func (l *lane) Recover(ctx context.Context, known bool, last uint64, cookie []byte, pending []router.Pending) error {
 	required := lastPublished(cookie, pending)
 	err := l.retry(ctx, blocksRecovery, func(conn session, t *table) error {
-		if !t.HasMarkers {
-			ddl := t.markerDDL()
-			return cmp.Or(conn.exec(ctx, begin(advisoryLock(t.markers()), sql(ddl[0]), sql(ddl[1]), sql("COMMIT"))...), errAgain)
-		}
 		// A new row has the epoch -1 until the end of this transaction.
 		marker, err := l.lock(ctx, conn, t, last, sql("INSERT INTO "+t.markers()+` (lane, job, fence, epoch) VALUES ($1, $2, $3, -1)
 			ON CONFLICT (lane) DO UPDATE SET fence = excluded.fence RETURNING epoch`, l.id, l.request.Job, l.fence))
@@ -82,46 +55,99 @@ func (l *lane) Recover(ctx context.Context, known bool, last uint64, cookie []by
 		case marker > int64(last):
 			return fmt.Errorf("%w: %s has the output of checkpoint %d, but the job restored checkpoint %d; the checkpoint storage is an older copy", router.ErrMarker, t.Name, marker, last)
 		case known && marker < int64(required) && !l.acceptsLoss(required):
-			return l.lossError(t, marker, required, last)
+			return lossError(t, marker, required, fmt.Sprint(l.jobPrefix(), last))
+		}
+		if err := l.checkSavepoint(ctx, conn, t); err != nil {
+			return err
 		}
 		l.marker.Store(uint64(max(marker, int64(required))))
 		return conn.exec(ctx, l.advance(t, l.marker.Load()), sql("COMMIT"))
 	})
 	for _, p := range pending {
 		if err == nil && p.Number > l.marker.Load() {
-			_, err = l.publish(ctx, blocksRecovery, p.Number, p.Outbox)
+			_, err = l.publish(ctx, true, p.Number, p.Outbox)
 		}
 	}
 	return err
 }
 
 func (l *lane) Publish(ctx context.Context, number uint64, outbox [][]byte) error {
-	refusals, err := l.publish(ctx, permanent, number, outbox)
+	refusals, err := l.publish(ctx, false, number, outbox)
 	if err == nil && len(refusals) > 0 {
 		l.request.Refuse(refusals)
 	}
 	return err
 }
 
-func (l *lane) publish(ctx context.Context, fatal func(error) bool, number uint64, outbox [][]byte) ([]router.Refusal, error) {
-	w := &writer{egress: l.egress, outbox: outbox, number: number}
-	err := l.retry(ctx, fatal, func(conn session, t *table) error {
+// publish commits an outbox. If recovering is set, an earlier attempt may have committed a part.
+func (l *lane) publish(ctx context.Context, recovering bool, number uint64, outbox [][]byte) ([]router.Refusal, error) {
+	w, err := l.newWriter(number, outbox)
+	if err != nil {
+		return nil, err
+	}
+	fatal := permanent
+	if recovering {
+		fatal = blocksRecovery
+	}
+	err = l.retry(ctx, fatal, func(conn session, t *table) error {
+		if err := w.loadTables(ctx, conn); err != nil {
+			return err
+		}
 		marker, err := l.lock(ctx, conn, t, number, sql("SELECT epoch FROM "+t.markers()+" WHERE lane = $1 AND fence = $2 FOR UPDATE", l.id, l.fence))
 		switch {
 		case err != nil:
 			return err
 		case marker == int64(number): // the previous try has committed; writing again waits for replicas
-			return conn.exec(ctx, l.advance(t, number), sql("COMMIT"))
+			err := conn.exec(ctx, l.advance(t, number), sql("COMMIT"))
+			if err == nil {
+				w.confirm()
+			}
+			return err
 		case marker != int64(l.marker.Load()):
 			return errFenced
 		}
-		return w.commit(ctx, conn, t, l.advance(t, number))
+		if err := l.resume(ctx, t, w, recovering); err != nil {
+			return err
+		}
+		return w.commit(ctx, t, func(remaining tails) []statement { return l.mark(t, w, remaining) })
 	})
 	if err == nil {
 		l.previous.Store(l.marker.Load())
 		l.marker.Store(number)
 	}
-	return w.refusals, err
+	return w.committed.refusals, err
+}
+
+// mark returns the statements that record a commit. If a part of the outbox remains, they describe
+// it in a row of weir_refusals that the lane owns, and the marker does not move.
+func (l *lane) mark(t *table, w *writer, remaining tails) (script []statement) {
+	if len(remaining)+len(w.committed.remaining) > 0 {
+		script = append(script, sql("DELETE FROM "+t.refusals()+" WHERE owner = $1", l.id))
+	}
+	if len(remaining) == 0 {
+		return append(script, l.advance(t, w.number))
+	}
+	return append(script, sql("INSERT INTO "+t.refusals()+" (owner, id, job, epoch, value) VALUES ($1, 'remaining', $2, $3, $4)",
+		l.id, l.request.Job, w.number, remaining))
+}
+
+// resume finds out which part of an outbox remains. The marker must be locked.
+func (l *lane) resume(ctx context.Context, t *table, w *writer, recovering bool) error {
+	if !recovering && len(w.committed.remaining)+len(w.proposed.remaining) == 0 {
+		return nil
+	}
+	stored, err := w.conn.value(ctx, sql("SELECT encode(value, 'escape') FROM "+t.refusals()+" WHERE owner = $1 AND epoch = $2", l.id, w.number))
+	switch {
+	case err != nil || stored == w.committed.remaining.String():
+		return err
+	case stored != "" && stored == w.proposed.remaining.String():
+		w.confirm()
+	case !recovering || len(w.committed.remaining) > 0:
+		return errFenced
+	case json.Unmarshal([]byte(stored), &w.committed.remaining) != nil:
+		return fmt.Errorf("%w: the row of lane %s in %s is damaged", router.ErrMarker, l.id, t.refusals())
+	}
+	return nil
 }
 
 func (l *lane) advance(t *table, number uint64) statement {
@@ -145,25 +171,4 @@ func (l *lane) lock(ctx context.Context, conn session, t *table, newest uint64, 
 		return 0, err
 	}
 	return strconv.ParseInt(marker, 10, 64)
-}
-
-// lossPrefix ties a value of acceptLoss to this job, whose successor counts checkpoints from 1 again.
-func (l *lane) lossPrefix() string {
-	return fmt.Sprintf("job-%08x-through-", uint32(functions.Hash([]byte(l.request.Owner))))
-}
-
-func (l *lane) acceptsLoss(required uint64) bool {
-	text, ours := strings.CutPrefix(l.settings.Text("acceptLoss"), l.lossPrefix())
-	through, err := strconv.ParseUint(text, 10, 64)
-	return ours && err == nil && required <= through
-}
-
-func (l *lane) lossError(t *table, marker int64, required, last uint64) error {
-	found := fmt.Sprintf("its marker in %s is %d", t.markers(), marker)
-	if marker < 0 {
-		found = "it has no marker in " + t.markers()
-	}
-	return fmt.Errorf("%w: the database has lost commits: the lane wrote checkpoint %d to %s, but %s; "+
-		"restore the database and restart the job, or continue without those rows by deploying egress %s with acceptLoss: %s%d",
-		router.ErrMarker, required, t.Name, found, l.settings.ID, l.lossPrefix(), last)
 }

@@ -108,14 +108,15 @@ func FuzzDecode(f *testing.F) {
 		f.Add(byte(i), []byte(`[`+value+`]`), []byte(`{"v":`+value+`}`))
 	}
 	f.Fuzz(func(t *testing.T, kind byte, key, value []byte) {
-		target := &table{Kind: "r", Columns: []column{{Name: "v", Scalar: scalars[int(kind)%len(scalars)], Typmod: -1, Array: kind > 200, CanInsert: true, KeyPosition: 1}}}
+		target := &table{Kind: "r", Columns: []column{{Name: "v", Scalar: scalars[int(kind)%len(scalars)], Typmod: -1, Array: kind > 200, CanInsert: true}}}
+		target.Indexes = []index{{Columns: []string{"v"}, Equals: []string{"="}, Primary: true, Plain: true, Arbiter: true}}
 		if err := target.link(settings("")); err != nil {
 			t.Fatal(err)
 		}
 		var s rowSet
-		s.reset(target)
-		s.add(nil, &router.EgressRecord{Key: key, Value: value})
-		if s.add(nil, &router.EgressRecord{Key: key, Value: []byte("{}")}); s.rows[0].cause != nil {
+		s.reset([]*table{target})
+		s.add(0, origin{}, nil, &router.EgressRecord{Key: key, Value: value})
+		if s.add(0, origin{}, nil, &router.EgressRecord{Key: key, Value: []byte("{}")}); s.rows[0].cause != nil {
 			return
 		}
 		if !json.Valid(value) {

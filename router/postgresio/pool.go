@@ -2,6 +2,7 @@ package postgresio
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 )
@@ -41,7 +42,10 @@ func (p *pool) with(ctx context.Context, use func(session) error) (err error) {
 		}
 	}
 	err = use(s)
-	reusable := err == nil || hasState(err, foreignKeyViolation) && s.exec(ctx, sql("ROLLBACK")) == nil
+	if errors.Is(err, errSilent) {
+		p.trim(0) // or each would cost another timeout
+	}
+	reusable := err == nil || routine(err) && (s.conn.TxStatus() == 'I' || s.exec(ctx, sql("ROLLBACK")) == nil)
 	if !reusable || !p.put(s) {
 		s.close()
 	}
@@ -66,13 +70,19 @@ func (p *pool) put(s session) bool {
 	return !p.closed
 }
 
-// trim closes the connections that have been idle for too long. If final is set, it closes the pool.
-func (p *pool) trim(final bool) {
+// trim closes the connections that have been idle for at least a duration.
+func (p *pool) trim(idle time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.closed = p.closed || final
-	for len(p.idle) > 0 && (final || time.Since(p.idle[0].since) >= maxIdle) {
+	for len(p.idle) > 0 && time.Since(p.idle[0].since) >= idle {
 		p.idle[0].close()
 		p.idle = p.idle[1:]
 	}
+}
+
+func (p *pool) close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.trim(0)
 }

@@ -19,7 +19,7 @@ import (
 
 func (r *row) refusal() router.Refusal {
 	record := r.parse()
-	return router.Refusal{Key: bytes.Clone(record.Key), Value: bytes.Clone(record.Value), Cause: r.cause.Error()}
+	return router.Refusal{Egress: string(record.Topic), Key: bytes.Clone(record.Key), Value: bytes.Clone(record.Value), Cause: r.cause.Error()}
 }
 
 // explain rewrites the database's errors so that they name columns. An error in a conversion does
@@ -34,7 +34,7 @@ func (w *writer) explain(ctx context.Context, rows []*row) error {
 	var scripts [][]statement
 	for _, r := range rows {
 		e, ok := errors.AsType[*pgconn.PgError](r.cause)
-		if !ok {
+		if !ok || w.waiter.awaits(r) {
 			continue
 		}
 		for _, c := range r.shape.columns {
@@ -44,10 +44,10 @@ func (w *writer) explain(ctx context.Context, rows []*row) error {
 				suspects = append(suspects, suspect{r, c, e.Code})
 			}
 		}
-		t := w.set.table
+		t := r.shape.table
 		r.cause = t.describe(e)
 		if e.Code == uniqueViolation && r.shape.operation == insert && len(t.key) > 0 {
-			r.cause = fmt.Errorf("%w; the row was appended, because an upsert needs the fields (%s)", r.cause, list(t.key, ", ", quotedName))
+			r.cause = fmt.Errorf("%w; the row was appended, because an upsert needs the fields (%s); to upsert by other columns, set key", r.cause, list(t.key, ", ", quotedName))
 		}
 	}
 	if len(scripts) == 0 {
@@ -56,7 +56,7 @@ func (w *writer) explain(ctx context.Context, rows []*row) error {
 	failures, err := w.conn.each(ctx, scripts)
 	for i, s := range slices.Backward(suspects) {
 		if e, ok := errors.AsType[*pgconn.PgError](failures[i]); ok && e.Code == s.code {
-			s.row.cause = s.column.refuse(w.set.table.describe(e))
+			s.row.cause = s.column.refuse(s.row.shape.table.describe(e))
 		}
 	}
 	return err
@@ -65,6 +65,9 @@ func (w *writer) explain(ctx context.Context, rows []*row) error {
 func (t *table) describe(e *pgconn.PgError) error {
 	if strings.Contains(e.Message, notDeleted) {
 		return errors.New("the tombstone deleted nothing: the row does not exist, or row-level security hides it; check the role's policies")
+	}
+	if strings.Contains(e.Message, keyIgnored) {
+		return errIgnoredKey
 	}
 	text := fmt.Sprintf("%.500s", e.Message)
 	// The omitted details list the whole row, with columns that the job did not write.
@@ -79,22 +82,25 @@ func (t *table) describe(e *pgconn.PgError) error {
 
 // storeRefusals assigns IDs to the refusals. It returns the statements that store them, and that
 // delete those with receipts.
-func (w *writer) storeRefusals(t *table, receipts []string) (script []statement) {
-	if len(receipts) > 0 {
-		script = append(script, sql("DELETE FROM "+t.refusals()+" WHERE owner = $1 AND id IN (SELECT unnest($2::text[]))", w.request.Owner, textArray(receipts)))
+func (w *writer) storeRefusals(own *table) (script []statement) {
+	if len(w.receipts) > 0 {
+		script = append(script, sql("DELETE FROM "+own.refusals()+" WHERE owner = $1 AND id IN (SELECT unnest($2::text[]))", w.request.Owner, textArray(w.receipts)))
 	}
 	now, unique := time.Now().UnixMicro(), rand.Uint32()
 	for i := range w.refusals {
 		w.refusals[i].ID = fmt.Sprintf("%014x%08x%08x", now, unique, i)
 	}
-	for part := range slices.Chunk(w.refusals, tripRows) {
-		script = append(script, sql("INSERT INTO "+t.refusals()+` (owner, job, epoch, id, key, value, cause)
+	for _, t := range w.tables {
+		refusals := slices.DeleteFunc(slices.Clone(w.refusals), func(r router.Refusal) bool { return r.Egress != t.settings.ID })
+		for part := range slices.Chunk(refusals, tripRows) {
+			script = append(script, sql("INSERT INTO "+t.refusals()+` (owner, job, epoch, id, key, value, cause)
 			SELECT $1, $2, $3, unnest($4::text[]), unnest($5::bytea[]), unnest($6::bytea[]), unnest($7::bytea[])`,
-			w.request.Owner, w.request.Job, w.number,
-			arrayOf(textOID, part, func(r router.Refusal) []byte { return []byte(r.ID) }),
-			arrayOf(byteaOID, part, func(r router.Refusal) []byte { return r.Key }),
-			arrayOf(byteaOID, part, func(r router.Refusal) []byte { return r.Value }),
-			arrayOf(byteaOID, part, func(r router.Refusal) []byte { return []byte(r.Cause) })))
+				t.owner, w.request.Job, w.number,
+				arrayOf(textOID, part, func(r router.Refusal) []byte { return []byte(r.ID) }),
+				arrayOf(byteaOID, part, func(r router.Refusal) []byte { return r.Key }),
+				arrayOf(byteaOID, part, func(r router.Refusal) []byte { return r.Value }),
+				arrayOf(byteaOID, part, func(r router.Refusal) []byte { return []byte(r.Cause) })))
+		}
 	}
 	return script
 }
@@ -103,9 +109,12 @@ func (w *writer) storeRefusals(t *table, receipts []string) (script []statement)
 func (e *egress) Refusals(ctx context.Context) (refusals []router.Refusal, _ error) {
 	var rows [][][]byte
 	err := e.retry(ctx, permanent, func(conn session, t *table) (err error) {
-		rows, err = conn.query(ctx, sql("SELECT id, encode(key, 'hex'), encode(value, 'hex'), encode(cause, 'hex') FROM "+t.refusals()+
-			` WHERE owner = $1 AND epoch <= $2 ORDER BY epoch, id COLLATE "C"`, e.request.Owner, e.request.Restored))
-		return err
+		rows, err = conn.query(ctx, begin(sql("SELECT id, encode(key, 'hex'), encode(value, 'hex'), encode(cause, 'hex') FROM "+t.refusals()+
+			` WHERE owner = $1 AND epoch <= $2 ORDER BY epoch, id COLLATE "C"`, e.request.Owner, e.request.Restored))...)
+		if err != nil {
+			return err
+		}
+		return conn.exec(ctx, sql("COMMIT"))
 	})
 	for _, r := range rows {
 		for i := 1; i < len(r) && err == nil; i++ {

@@ -19,19 +19,25 @@ const (
 	insert operation = iota
 	upsert
 	remove
+	removeIfSafe // becomes remove with a guard; see table.tombstoneCondition
 )
 
 // shape is an operation and its columns. Rows of one shape can share a statement.
 type shape struct {
-	operation
+	class
 	columns     []*column
 	updateFirst bool   // see table.upsertSQL
 	infallible  bool   // the database has no reason to refuse such a row, and no trigger sees it
+	alone       bool   // a trigger would notice two rows of one function key in a statement
+	copies      bool   // COPY has the same result
+	guard       string // if set, precedes sql and fails if the rows must be refused
+	denied      error  // why the role may not write these columns
 	sql         string // takes an array for each column
 }
 
 // row is a decoded record.
 type row struct {
+	origin
 	record []byte // as encoded in the outbox
 	shape  *shape // nil if the record could not be decoded
 	cells  int    // index of its first cell
@@ -50,26 +56,31 @@ type field struct {
 	column *column
 }
 
-// rowSet decodes records for a table. Its buffers are reused.
+// rowSet decodes records. Its buffers are reused.
 type rowSet struct {
-	table         *table
-	ignoreUnknown bool
-
 	rows  []row
 	cells []cell // one for each row and column
 	text  []byte
 
-	fields    []field // of the previous record, which the next one usually repeats
-	shapes    map[string]*shape
+	*decoding // for the record that is being added
+	decodings []*decoding
 	signature []byte
 	encoded   []byte // for COPY
 }
 
-func (s *rowSet) reset(t *table) {
-	if clear(s.rows); s.table != t {
-		s.table, s.fields = t, nil
+// decoding is what a rowSet remembers about one table.
+type decoding struct {
+	table  *table
+	fields []field // of the previous record, which the next one usually repeats
+	shapes map[string]*shape
+}
+
+func (s *rowSet) reset(tables []*table) {
+	clear(s.rows)
+	s.rows, s.cells, s.text, s.decodings = s.rows[:0], s.cells[:0], slices.Grow(s.text[:0], 1), nil
+	for _, t := range tables {
+		s.decodings = append(s.decodings, &decoding{table: t, shapes: map[string]*shape{}})
 	}
-	s.rows, s.cells, s.text, s.shapes = s.rows[:0], s.cells[:0], slices.Grow(s.text[:0], 1), map[string]*shape{}
 }
 
 // value returns nil for NULL.
@@ -80,29 +91,23 @@ func (s *rowSet) value(r *row, c *column) []byte {
 	return nil
 }
 
-func (s *rowSet) add(encoded []byte, record *router.EgressRecord) {
-	r := row{record: encoded, cells: len(s.cells)}
+// add decodes a record for the table at an index of those given to reset.
+func (s *rowSet) add(table int, from origin, encoded []byte, record *router.EgressRecord) {
+	s.decoding = s.decodings[table]
+	r := row{origin: from, record: encoded, cells: len(s.cells)}
 	s.cells = append(s.cells, make([]cell, len(s.table.Columns))...)
 	op, err := s.decode(s.cells[r.cells:], record)
 	if r.cause = err; err == nil {
 		r.shape = s.shapeOf(op, s.cells[r.cells:])
+		r.cause = r.shape.denied
 	}
 	s.rows = append(s.rows, r)
 }
 
 func (s *rowSet) decode(cells []cell, record *router.EgressRecord) (operation, error) {
 	t := s.table
-	switch {
-	case record.Value != nil:
-	case len(t.key) == 0:
-		return 0, fmt.Errorf("a tombstone cannot delete from %s, which has no primary key", t.Name)
-	case !t.CanDelete:
-		return 0, fmt.Errorf("a tombstone needs the DELETE privilege on %s", t.Name)
-	case t.CascadesTo != "" && !t.cascadeDeletes:
-		return 0, fmt.Errorf("the delete would cascade to %s, whose egress may be ahead and have newer rows for this key; "+
-			"if deleted keys are not reused, set cascadeDeletes: true and redrive", t.CascadesTo)
-	default:
-		return remove, s.decodeKey(cells, record.Key)
+	if record.Value == nil {
+		return s.decodeTombstone(cells, record.Key)
 	}
 	if err := s.decodeObject(cells, record.Value); err != nil || len(t.key) == 0 {
 		return insert, err
@@ -131,6 +136,24 @@ func (s *rowSet) decode(cells []cell, record *router.EgressRecord) (operation, e
 	return upsert, nil
 }
 
+func (s *rowSet) decodeTombstone(cells []cell, key []byte) (operation, error) {
+	switch t := s.table; {
+	case len(t.key) == 0:
+		return 0, fmt.Errorf("a tombstone cannot delete from %s, which has no primary key; set key to the columns of a unique index", t.Name)
+	case !t.CanDelete:
+		return 0, fmt.Errorf("a tombstone needs the DELETE privilege on %s", t.Name)
+	case t.CascadesApart != "" && !t.cascadeDeletes:
+		return 0, fmt.Errorf("the delete would cascade to %s, which the job writes in other transactions; "+
+			"give both egresses the same url, tls and delivery, or set cascadeDeletes: true if deleted keys are not reused", t.CascadesApart)
+	case t.deletesIf == "", bytes.HasPrefix(key, []byte("{")) && t.splitKey(key) != nil:
+		return remove, s.decodeKey(cells, key)
+	}
+	if err := s.decodeKey(cells, key); err != nil {
+		return 0, fmt.Errorf("%w; %w", err, errIgnoredKey)
+	}
+	return removeIfSafe, nil
+}
+
 // ambiguousKey returns an error if a record's key could be the UUID that its row omits.
 func (t *table) ambiguousKey(key []byte) error {
 	c := t.key[0]
@@ -154,13 +177,13 @@ func (s *rowSet) decodeObject(cells []cell, object []byte) (err error) {
 	valid := values.EachField(object, func(name, value []byte) bool {
 		c := s.columnAt(position, name)
 		switch position++; {
-		case c == nil && !s.ignoreUnknown:
+		case c == nil && !s.table.ignoreUnknown:
 			err = fmt.Errorf("table %s has no column %.100s; add it, or set unknownFields: ignore", s.table.Name, name)
 		case c == nil, string(value) == `{"$weir":"undefined"}`:
-		case c.AlwaysIdentity && c.KeyPosition > 0 && !isNull(value):
+		case c.AlwaysIdentity && c.keyPosition > 0 && !isNull(value):
 			err = c.refuse(errors.New("it is GENERATED ALWAYS; to upsert, make it GENERATED BY DEFAULT; to append, omit the field"))
 		case !c.writable():
-			if !isNull(value) && (!s.ignoreUnknown || !c.Generated && (c.KeyPosition > 0 || !c.AlwaysIdentity)) {
+			if !isNull(value) && (!s.table.ignoreUnknown || !c.Generated && (c.keyPosition > 0 || !c.AlwaysIdentity)) {
 				err = c.refuse(errors.New("it is generated, or lacks the INSERT privilege; omit the field"))
 			}
 		case !unicode && !utf8.Valid(value):
@@ -196,9 +219,11 @@ func (s *rowSet) set(cells []cell, c *column, value []byte) error {
 	case !isNull(value):
 		text, err := c.appendValue(s.text, value)
 		return s.fill(cells, c, text, err)
-	case c.KeyPosition > 0 && c.HasDefault: // an unset optional ID
-	case c.NotNull && (!s.table.Triggers || c.KeyPosition > 0): // a trigger may supply the value
+	case c.keyPosition > 0 && c.HasDefault: // an unset optional ID
+	case c.NotNull && (!s.table.Triggers || c.keyPosition > 0): // a trigger may supply the value
 		return c.refuse(errors.New("null violates its not-null constraint"))
+	case c.keyPosition > 0:
+		return c.refuse(errors.New("it is in the key, and null identifies no row"))
 	default:
 		cells[c.index].present = true
 	}
@@ -214,10 +239,10 @@ func (s *rowSet) fill(cells []cell, c *column, text []byte, err error) error {
 	return nil
 }
 
-// decodeKey takes the missing columns of the primary key from a record's key.
+// decodeKey takes the missing columns of the key from a record's key.
 func (s *rowSet) decodeKey(cells []cell, key []byte) error {
 	columns := s.table.key
-	if c := columns[0]; len(columns) == 1 && len(key) > 0 && !c.Array {
+	if c := s.table.plainKeyColumn(cells, key); c != nil {
 		if c.Scalar == "bytea" {
 			return s.fill(cells, c, fmt.Appendf(s.text, `\x%x`, key), nil)
 		}
@@ -235,7 +260,7 @@ func (s *rowSet) decodeKey(cells []cell, key []byte) error {
 			continue
 		}
 		if len(parts) != len(columns) || parts[i] == nil || isNull(parts[i]) {
-			return c.refuse(fmt.Errorf("it is in the primary key, but is not a field, and the record's key is not a JSON array or object of (%s)", list(columns, ", ", quotedName)))
+			return c.refuse(fmt.Errorf("it is in the key, but is not a field, and the record's key is not a JSON array or object of (%s)", list(columns, ", ", quotedName)))
 		}
 		if err := s.set(cells, c, parts[i]); err != nil {
 			return err
@@ -244,7 +269,24 @@ func (s *rowSet) decodeKey(cells []cell, key []byte) error {
 	return nil
 }
 
-// splitKey returns the values in a JSON array or object in the order of the primary key, or nil.
+// plainKeyColumn returns the only missing key column, if a record's key can be its value.
+func (t *table) plainKeyColumn(cells []cell, key []byte) (missing *column) {
+	if len(key) == 0 || len(t.key) > 1 && bytes.ContainsAny(key, "[{") && json.Valid(key) {
+		return nil
+	}
+	for _, c := range t.key {
+		switch {
+		case cells[c.index].present:
+		case missing != nil || c.Array:
+			return nil
+		default:
+			missing = c
+		}
+	}
+	return missing
+}
+
+// splitKey returns the values in a JSON array or object in the order of the key, or nil.
 func (t *table) splitKey(key []byte) (parts []json.RawMessage) {
 	if !utf8.Valid(key) || json.Unmarshal(key, &parts) == nil {
 		return parts

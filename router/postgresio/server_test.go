@@ -140,8 +140,14 @@ func (s *schema) open(lane, documents string) *sink {
 	s.t.Helper()
 	k, job := &sink{schema: s}, s.job(documents)
 	var err error
+	var shared []string
+	for _, e := range job.Egresses {
+		if e.Delivery == job.Egresses[0].Delivery {
+			shared = append(shared, e.ID)
+		}
+	}
 	k.egress, err = env.OpenEgress(&router.EgressRequest{
-		Job: job.Name, Owner: s.name, Cluster: job.Egresses[0].Cluster, Egresses: job.Egresses,
+		Job: job.Name, Owner: s.name, Cluster: job.Egresses[0].Cluster, Egresses: job.Egresses, Shared: shared,
 		Refuse: func(r []router.Refusal) { k.refusals = append(k.refusals, r...) },
 	})
 	must(s.t, err)
@@ -164,10 +170,15 @@ func (s *schema) sink(fields string) *sink {
 }
 
 // outbox encodes records that are written as "value", "key => value" or "key => " for a tombstone.
+// Each may start with "source.invocation egress| ".
 func outbox(records ...string) [][]byte {
 	var encoded []byte
 	for _, text := range records {
 		r := router.EgressRecord{Topic: []byte("out"), Value: []byte(text)}
+		if head, rest, found := strings.Cut(text, "| "); found {
+			fmt.Sscanf(head, "%d.%d %s", &r.Source, &r.Invocation, &r.Topic)
+			text, r.Value = rest, []byte(rest)
+		}
 		if key, value, keyed := strings.Cut(text, " => "); keyed {
 			r.Key, r.Value = []byte(key), append([]byte(nil), value...)
 		}
@@ -222,7 +233,7 @@ func TestConformance(t *testing.T) {
 				s.url = url
 				return s.name
 			},
-			Open:   func(string) (router.Egress, error) { return s.open("", s.document("out", "t", "")).egress, nil },
+			Open:   func(id string) (router.Egress, error) { return s.open("", s.document(id, "t", "")).egress, nil },
 			Encode: func(key, number []byte) []byte { return fmt.Appendf(nil, `{"k":%q,"n":%s}`, key, number) },
 			Read: func(testing.TB, string) (records []routertest.Record) {
 				for _, row := range s.query("SELECT k, n FROM t ORDER BY id") {

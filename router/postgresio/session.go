@@ -18,19 +18,19 @@ import (
 	"github.com/weir-run/weir/router/postgresio/internal/pgconnect"
 )
 
-// responseTimeout ends the wait for a server that has vanished without closing the connection.
-const responseTimeout = 5 * time.Minute
-
 // SQLSTATE codes.
 const (
-	notNullViolation    = "23502"
-	foreignKeyViolation = "23503"
-	uniqueViolation     = "23505"
-	checkViolation      = "23514"
-	idleTimeout         = "25P03"
-	deadlockDetected    = "40P01"
-	undefinedTable      = "42P01"
-	lockNotAvailable    = "55P03"
+	restrictViolation     = "23001"
+	notNullViolation      = "23502"
+	foreignKeyViolation   = "23503"
+	uniqueViolation       = "23505"
+	checkViolation        = "23514"
+	idleTimeout           = "25P03"
+	deadlockDetected      = "40P01"
+	insufficientPrivilege = "42501"
+	limitExceeded         = "53400"
+	undefinedTable        = "42P01"
+	lockNotAvailable      = "55P03"
 )
 
 func sqlState(err error) string {
@@ -106,7 +106,10 @@ func textArray(items []string) array {
 }
 
 // session is a connection that uses only unnamed statements. Each method takes one round trip.
-type session struct{ conn *pgconn.PgConn }
+type session struct {
+	conn    *pgconn.PgConn
+	timeout time.Duration // for a round trip
+}
 
 func connect(ctx context.Context, env connector.Env, s *functions.ConnectorSettings) (session, error) {
 	config, err := pgconnect.Config(env, s)
@@ -115,29 +118,50 @@ func connect(ctx context.Context, env connector.Env, s *functions.ConnectorSetti
 	}
 	config.MaxProtocolMessageBodyLen = 3 * maxRecordBytes // a stored refusal is read in hexadecimal
 	conn, err := pgconnect.Dial(ctx, config)
-	return session{conn}, err
+	return session{conn, s.Duration("timeout")}, err
 }
 
-// query runs statements up to the first error, and returns the rows of the last one.
-func (s session) query(ctx context.Context, statements ...statement) ([][][]byte, error) {
-	if len(statements) == 0 {
-		return nil, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+// run runs statements up to the first error, and returns the result of each.
+func (s session) run(ctx context.Context, statements []statement) ([]*pgconn.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	var batch pgconn.Batch
 	for _, st := range statements {
 		batch.ExecParams(st.text, st.params, nil, st.formats, nil)
 	}
 	results, err := s.conn.ExecBatch(ctx, &batch).ReadAll()
-	if err != nil || len(results) == 0 {
-		return nil, err
-	}
-	last := results[len(results)-1]
-	if slices.ContainsFunc(last.Rows, func(row [][]byte) bool { return len(row) == 0 }) {
+	if err == nil && len(results) != len(statements) {
 		return nil, errResponse
 	}
-	return last.Rows, last.Err
+	for _, result := range results {
+		err = cmp.Or(err, result.Err)
+		if slices.ContainsFunc(result.Rows, func(row [][]byte) bool { return len(row) == 0 }) {
+			return nil, errResponse
+		}
+	}
+	return results, s.late(ctx, err)
+}
+
+// query returns the rows of the last statement.
+func (s session) query(ctx context.Context, statements ...statement) ([][][]byte, error) {
+	if len(statements) == 0 {
+		return nil, nil
+	}
+	results, err := s.run(ctx, statements)
+	if err != nil {
+		return nil, err
+	}
+	return results[len(results)-1].Rows, nil
+}
+
+var errSilent = errors.New("no response from the database")
+
+// late replaces the error of a round trip that has timed out.
+func (s session) late(ctx context.Context, err error) error {
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("%w at %s: %w", errSilent, s.conn.Conn().RemoteAddr(), ctx.Err())
+	}
+	return err
 }
 
 var errResponse = errors.New("unexpected response from the database")
@@ -158,7 +182,7 @@ func (s session) value(ctx context.Context, statements ...statement) (string, er
 
 // each runs every script, even after one has failed, and returns their errors.
 func (s session) each(ctx context.Context, scripts [][]statement) ([]error, error) {
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	p := s.conn.StartPipeline(ctx)
 	for _, script := range scripts {
@@ -187,14 +211,14 @@ func (s session) each(ctx context.Context, scripts [][]statement) ([]error, erro
 	if err != nil {
 		_ = s.conn.Conn().Close() // or each remaining script might wait for the same lock
 	}
-	return failures, cmp.Or(err, p.Close())
+	return failures, s.late(ctx, cmp.Or(err, p.Close()))
 }
 
 func (s session) copy(ctx context.Context, text string, data []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	_, err := s.conn.CopyFrom(ctx, bytes.NewReader(data), text)
-	return err
+	return s.late(ctx, err)
 }
 
 // close also aborts an open transaction.

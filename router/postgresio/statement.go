@@ -1,22 +1,38 @@
 package postgresio
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 )
 
-// notDeleted is cast to a number to raise an error, because DELETE skips the rows that a policy hides.
-const notDeleted = "weir: fewer rows deleted: "
+// These texts are cast to a number to raise an error.
+const (
+	notDeleted = "weir: fewer rows deleted: " // DELETE skips the rows that a policy hides
+	keyIgnored = "weir: keys are generated: "
+)
 
 // newShape returns the shape with the columns whose entries in written are not 0.
 func (t *table) newShape(op operation, written []byte) *shape {
 	guarded := t.Checks || t.Triggers || t.RowSecurity
-	s := &shape{operation: op, updateFirst: t.DeferrableKey, infallible: !guarded && !t.Constrained}
+	var guard string
+	if op == removeIfSafe {
+		op, guard = remove, fmt.Sprintf("SELECT ('%s' || count(*))::int HAVING (%s) IS NOT TRUE", keyIgnored, t.deletesIf)
+	}
+	s := &shape{class: class{t, op}, guard: guard, updateFirst: t.noArbiter, infallible: !guarded && !t.Constrained}
 	for i := range t.Columns {
 		if c := &t.Columns[i]; written[i] != 0 {
 			s.columns, s.infallible = append(s.columns, c), s.infallible && c.checked
 		} else if guarded || t.Constrained && c.Generated || (c.NotNull || c.Domain) && !c.HasDefault {
 			s.updateFirst, s.infallible = !t.generatedKey(), false
+		}
+	}
+	s.alone = t.Triggers && !t.skipReplaced && (t.AfterTriggers || op == remove || op == upsert && s.updateFirst)
+	s.copies = op == insert && len(s.columns) > 0 && !t.RowSecurity && !t.Rules
+	for _, c := range s.columns {
+		s.copies = s.copies && c.Scalar != "money"
+		if op == upsert && t.CanUpdate && !c.CanUpdate && c.keyPosition == 0 {
+			s.denied = c.refuse(errors.New("it lacks the SELECT or UPDATE privilege; omit the field"))
 		}
 	}
 	switch {
@@ -41,13 +57,20 @@ func source(columns []*column) string {
 	n := 0
 	return "SELECT " + list(columns, ", ", func(c *column) string {
 		n++
-		return fmt.Sprintf("unnest($%d::text[])::%s AS %s", n, c.Base, c.Quoted)
+		via := ""
+		switch { // the text of money depends on the locale
+		case c.Scalar == "money" && c.Array:
+			via = "::numeric[]"
+		case c.Scalar == "money":
+			via = "::numeric"
+		}
+		return fmt.Sprintf("unnest($%d::text[])%s::%s AS %s", n, via, c.Base, c.Quoted)
 	})
 }
 
 func (t *table) sameKey() string {
 	return list(t.key, " AND ", func(c *column) string {
-		return fmt.Sprintf("t.%s::%s %s v.%[1]s", c.Quoted, c.Base, c.Equals)
+		return fmt.Sprintf("t.%s::%s %s v.%[1]s", c.Quoted, c.Base, c.equals)
 	})
 }
 
@@ -58,7 +81,7 @@ func (t *table) insertSQL(s *shape) string {
 // upsertSQL changes only the shape's columns of an existing row. ON CONFLICT checks the proposed row
 // before it finds the conflict, so a shape that may not be a valid row by itself updates first.
 func (t *table) upsertSQL(s *shape) string {
-	changed := slices.DeleteFunc(slices.Clone(s.columns), func(c *column) bool { return c.KeyPosition > 0 })
+	changed := slices.DeleteFunc(slices.Clone(s.columns), func(c *column) bool { return c.keyPosition > 0 })
 	assign := func(from string) string {
 		return list(changed, ", ", func(c *column) string { return c.Quoted + " = " + from + "." + c.Quoted })
 	}
@@ -80,7 +103,7 @@ func (t *table) upsertSQL(s *shape) string {
 		update = ", u AS (" + update + ")"
 	}
 	conflict := fmt.Sprintf(" ON CONFLICT (%s) DO %s", list(t.key, ", ", quotedName), action)
-	if t.DeferrableKey { // which ON CONFLICT does not support
+	if t.noArbiter {
 		conflict = ""
 	}
 	if !s.updateFirst {
@@ -106,13 +129,24 @@ func (s *rowSet) arrays(rows []*row, columns []*column) (params []any) {
 	return params
 }
 
-// statement writes rows of one shape.
-func (s *rowSet) statement(rows []*row) statement {
+// appendWrite appends the statements that write rows of one shape.
+func (s *rowSet) appendWrite(script []statement, rows []*row) []statement {
 	sh := rows[0].shape
-	if len(sh.columns) == 0 {
-		return sql(sh.sql, len(rows))
+	if sh.guard != "" {
+		script = append(script, sql(sh.guard))
 	}
-	return sql(sh.sql, s.arrays(rows, sh.columns)...)
+	if len(sh.columns) == 0 {
+		return append(script, sql(sh.sql, len(rows)))
+	}
+	return append(script, sql(sh.sql, s.arrays(rows, sh.columns)...))
+}
+
+// trial plans the statement and checks its privileges, but has no effect.
+func (s *shape) trial() statement {
+	if len(s.columns) == 0 {
+		return sql("EXPLAIN "+s.sql, 0)
+	}
+	return sql("EXPLAIN "+s.sql, slices.Repeat([]any{"{}"}, len(s.columns))...)
 }
 
 var copyEscapes = [256]byte{'\\': '\\', '\t': 't', '\n': 'n', '\r': 'r'}

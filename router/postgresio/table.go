@@ -1,17 +1,15 @@
 package postgresio
 
 import (
-	"context"
 	_ "embed" // for table.sql
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router/postgresio/internal/pgconnect"
 )
 
 //go:embed table.sql
@@ -23,25 +21,36 @@ type table struct {
 	Columns                        []column
 	Constraints                    map[string]string // the columns of each
 
-	Checks        bool // has CHECK constraints
-	Constrained   bool // may refuse a row whose values fit their types
-	Linked        bool // has a foreign key to or from a table that the job writes
-	DeferrableKey bool
+	Indexes     []index
+	ForeignKeys []foreignKey
 
-	// A delete can delete or change rows of another table, of this one, or of the job's other tables.
-	Cascades, CascadesToSelf bool
-	CascadesTo               string
+	Root        uint32 // its OID, or that of the table whose partition it is
+	Depth       int    // counts it and the tables that its foreign keys lead to, directly or not
+	Cyclic      bool   // they lead back to it
+	Checks      bool   // has CHECK constraints
+	Constrained bool   // may refuse a row whose values fit their types
 
-	Triggers, Rules, RowSecurity, Unlogged                bool
-	ReadOnly, CanInsert, CanDelete, CanCreate, HasMarkers bool
+	// A delete can change other rows: any, those with triggers, or those of tables that the job writes
+	// in other transactions.
+	Cascades, CascadesToTriggers bool
+	CascadesApart                string
 
-	revision       string // see revisionOf
-	skipReplaced   bool   // the setting
-	cascadeDeletes bool   // the setting
-	omittedKey     string // the setting
-	key            []*column
-	version        *column
-	exact, folded  map[string]*column // a folded name is nil if it is ambiguous
+	Triggers, AfterTriggers, Rules, RowSecurity, Unlogged            bool
+	ReadOnly, CanInsert, CanUpdate, CanDelete, CanCreate, HasMarkers bool
+
+	*target
+	skipReplaced, cascadeDeletes, ignoreUnknown bool
+	omittedKey                                  string
+	foreignKeyWait                              time.Duration
+
+	revision          string // see revisionOf
+	noArbiter         bool   // ON CONFLICT does not support the key
+	rowsInteract      bool   // through a constraint or a sequence
+	changesReferences bool   // an upsert can change a column that a foreign key refers to
+	deletesIf         string // see tombstoneCondition
+	key               []*column
+	version           *column
+	exact, folded     map[string]*column // a folded name is nil if it is ambiguous
 }
 
 // column is a column of a table.
@@ -49,18 +58,20 @@ type column struct {
 	Name, Quoted string
 	Declared     string // the type as declared
 	// Base is the type without domains and modifiers. A cast to Declared would truncate text silently.
-	Base        string
-	Scalar      string // the built-in type of the value or its elements, "enum", or ""
-	Typmod      int    // of Scalar, or -1
-	Collate     string // a COLLATE clause if the collation is nondeterministic
-	KeyPosition int    // in the primary key, from 1
-	Equals      string // the primary key's operator
+	Base       string
+	Scalar     string // the built-in type of the value or its elements, "enum", or ""
+	Typmod     int    // of Scalar, or -1
+	Collate    string // a COLLATE clause if the collation is nondeterministic
+	TypeSchema string
+	Sequence   uint32 // the OID of the one in its default, or 0
 
-	Array, Domain, NotNull, HasDefault, Generated, AlwaysIdentity, CanInsert bool
+	Array, Domain, NotNull, HasDefault, Generated, AlwaysIdentity, CanInsert, CanUpdate bool
 
 	scalarType
-	index int
-	round bool
+	keyPosition int    // from 1, or 0
+	equals      string // the key's operator
+	index       int
+	round       bool
 }
 
 func (c *column) writable() bool { return !c.Generated && !c.AlwaysIdentity && c.CanInsert }
@@ -105,33 +116,10 @@ func revisionOf(s *functions.ConnectorSettings) statement {
 
 var errUnusable = errors.New("cannot write to table")
 
-// loadTable reads the catalog. written has the spellings of all tables that the job writes.
-func loadTable(ctx context.Context, conn session, s *functions.ConnectorSettings, written []string) (*table, error) {
-	revision, err := conn.value(ctx, revisionOf(s))
-	if err != nil {
-		return nil, err
-	}
-	if revision == "" {
-		return nil, fmt.Errorf("%w %s: it does not exist in database %s; create it, or name its schema", errUnusable, s.Text("table"), pgconnect.Database(s))
-	}
-	oid, _, _ := strings.Cut(revision, " ")
-	description, err := conn.value(ctx, sql("SELECT set_config('jit', 'off', true)"), sql(describeTable, oid, s.Text("markerSchema"), textArray(written)))
-	if err != nil {
-		return nil, err
-	}
-	t := &table{revision: revision}
-	if err = json.Unmarshal([]byte(description), t); err == nil {
-		err = t.link(s)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w %s: %w", errUnusable, s.Text("table"), err)
-	}
-	return t, nil
-}
-
 // link derives the unexported fields, and checks the table against the settings.
 func (t *table) link(s *functions.ConnectorSettings) error {
 	t.skipReplaced, t.cascadeDeletes, t.omittedKey = s.Bool("skipReplaced"), s.Bool("cascadeDeletes"), s.Text("omittedKey")
+	t.ignoreUnknown, t.foreignKeyWait = s.Text("unknownFields") == "ignore", s.Duration("foreignKeyWait")
 	t.exact, t.folded = map[string]*column{}, map[string]*column{}
 	for i := range t.Columns {
 		c := &t.Columns[i]
@@ -140,22 +128,26 @@ func (t *table) link(s *functions.ConnectorSettings) error {
 		if t.folded[fold(c.Name)] = c; taken {
 			t.folded[fold(c.Name)] = nil
 		}
-		if c.KeyPosition > 0 {
-			t.key = append(t.key, c)
-		}
 	}
-	slices.SortFunc(t.key, func(a, b *column) int { return a.KeyPosition - b.KeyPosition })
-	switch {
-	case t.Kind != "r" && t.Kind != "p":
+	if t.Kind != "r" && t.Kind != "p" {
 		return errors.New("it is a view or another kind of relation; name an ordinary or partitioned table")
+	}
+	if err := t.chooseKey(s.List("key")); err != nil {
+		return err
+	}
+	if s.Text("key") != "" && t.omittedKey == "auto" && !t.generatedKey() {
+		t.omittedKey = "record-key"
+	}
+	t.deletesIf = t.tombstoneCondition()
+	switch {
 	case t.omittedKey == "record-key" && (len(t.key) == 0 || slices.ContainsFunc(t.key, func(c *column) bool { return !c.writable() })):
-		return errors.New("omittedKey: record-key needs a primary key that the role can write, and that is not GENERATED ALWAYS")
+		return errors.New("key and omittedKey: record-key need key columns that the role can write, and that are not GENERATED ALWAYS")
 	case t.Rules && len(t.key) > 0:
 		return errors.New("PostgreSQL cannot upsert into a table with INSERT or UPDATE rules; use triggers instead")
 	}
 	if name := s.Text("versionColumn"); name != "" {
-		if t.version = t.column(name); t.version == nil || len(t.key) == 0 || t.version.KeyPosition > 0 || !t.version.writable() {
-			return fmt.Errorf("versionColumn needs a primary key, and a writable column %q outside that key", name)
+		if t.version = t.column(name); t.version == nil || len(t.key) == 0 || t.version.keyPosition > 0 || !t.version.writable() {
+			return fmt.Errorf("versionColumn needs a key, and a writable column %q outside that key", name)
 		}
 	}
 	return nil

@@ -42,6 +42,7 @@ var typeCases = [][]string{
 	{"mood[]", `["ok"]`, "{ok}", `["sad"]`, "!enum"},
 	{"code", `"ab"`, "ab", `"abc"`, "!too long", `"no"`, "!code_check"},
 	{"code[]", `["ab"]`, "{ab}", `["abc"]`, "!too long"},
+	{"regconfig", `"german"`, "german", `"klingon"`, "!does not exist"},
 	{"tsvector", `"a b"`, "'a' 'b'", `"'"`, "!syntax"},
 }
 
@@ -99,6 +100,16 @@ var tableCases = []struct{ name, ddl, fields, records, rows, causes string }{
 	{"ambiguous key", "(id uuid PRIMARY KEY DEFAULT '" + uuidA + "', a int)", "", uuidB + ` => {"a":1}; k => {"a":2}`, uuidA + "|2", "omittedKey"},
 	{"key from its default", "(id uuid PRIMARY KEY DEFAULT '" + uuidA + "', a int)", "omittedKey: default", uuidB + ` => {"a":1}`, uuidA + "|1", ""},
 	{"key from the record", "(id serial PRIMARY KEY, a int)", "omittedKey: record-key", `7 => {"a":1}; 7 => {"a":2}; 8 => {}; 8 => ; k => {}`, "7|2", "column id"},
+	{"ignored key", "(id serial PRIMARY KEY, a int UNIQUE); INSERT INTO t (a) VALUES (2), (1), (3)", "", `2 => ; {"id":3} => `, "1|2; 2|1", "set key"},
+	{"ignored UUID", "(id uuid PRIMARY KEY DEFAULT '" + uuidA + "')", "omittedKey: default", uuidB + ` => {}; ` + uuidA + ` => `, uuidA, "set key"},
+	{"unused sequence", "(id serial PRIMARY KEY)", "", `1 => {"id":1}; 2 => {"id":2}; 2 => `, "1", ""},
+	{"natural key", "(id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, email text UNIQUE, n int)", "key: [email]",
+		`b => {"n":1}; a => {"n":1}; x => {"email":"b","n":2}; a => ; {"email":null}`, "1|b|2", "null identifies no row"},
+	{"key in its own order", "(a int, b int, UNIQUE (a, b))", "key: [b, a]", `[1,2] => {}; [1,2] => {}; [2,1] => {}; [2,1] => `, "2|1", ""},
+	{"one omitted key column", "(name text, day int, n int, PRIMARY KEY (name, day))", "", `ann => {"day":5,"n":1}; ann => {"day":5,"n":2}`, "ann|5|2", ""},
+	{"broken branch of a trigger", `(k int); CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS
+		'BEGIN IF new.k = 2 THEN DELETE FROM absent; ELSIF new.k = 3 THEN RAISE disk_full; END IF; RETURN new; END';
+		CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()`, "", `{"k":2}; {"k":3}; {"k":1}`, "1", "absent; disk_full"},
 	{"hstore", "(); CREATE EXTENSION hstore; ALTER TABLE t ADD h hstore", "", `{"h":"a=>1"}; {"h":{"a":1}}`, `"a"=>"1"`, "expected a string"},
 	{"only defaults", "(id serial)", "", `{}; {}; 1 => `, "1; 2", "no primary key"},
 	{"generated key", "(k text GENERATED ALWAYS AS (lower(a)) STORED PRIMARY KEY, a text)", "", `{"a":"x"}; {"a":"X"}; {"a":"y"}; y => `, "x|X", ""},

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/weir-run/weir/router"
 )
@@ -16,23 +15,6 @@ const (
 	// An outbox is decoded in parts of this many values or bytes.
 	maxCells     = 1 << 20
 	maxTextBytes = 16 << 20
-	// One round trip has about this many rows, and at most this many statements.
-	tripRows       = 20_000
-	tripStatements = 256
-	// copyRows is the number of rows from which COPY is worth its own round trips.
-	copyRows = 200
-	// A refused range is split into fanOut parts. Up to singleRows rows are tried one by one.
-	fanOut     = 8
-	singleRows = 32
-)
-
-// The savepoint always follows the last accepted row. A try starts with undo and ends with accept, so
-// it can be sent before the result of the previous try is known.
-var (
-	savepoint     = sql("SAVEPOINT weir")
-	undo          = sql("ROLLBACK TO weir")
-	release       = sql("RELEASE weir")
-	checkDeferred = sql("SET CONSTRAINTS ALL IMMEDIATE")
 )
 
 // errAgain starts a transaction again with what it has learned.
@@ -41,80 +23,173 @@ var errAgain = errors.New("the transaction must be repeated")
 // writer writes one outbox, in as many tries as it takes.
 type writer struct {
 	*egress
-	outbox [][]byte
-	number uint64
+	outbox   [][]byte
+	number   uint64
+	used     []*target // those with records
+	receipts []string
 
-	strict   bool      // a deferred constraint has failed, so each range is checked
-	violated time.Time // since when a foreign key has been violated
+	strict bool // a deferred constraint has failed, so each range is checked
+	waiter waiter
+	// What is known to be committed, and what the last COMMIT adds if it has succeeded.
+	committed, proposed outcome
 
 	// These belong to the current transaction.
 	conn     session
+	tables   []*table // for used
 	set      *rowSet
 	refusals []router.Refusal
 }
 
-// commit runs the first statements, writes the outbox, and commits the transaction.
-func (w *writer) commit(ctx context.Context, conn session, t *table, first ...statement) error {
-	if !t.CanInsert { // or every row would become a dead letter
-		return fmt.Errorf("%w %s: role %s lacks the INSERT privilege", errUnusable, t.Name, t.Role)
+// outcome is the result of one or more commits.
+type outcome struct {
+	remaining tails // empty unless only a part of the outbox is committed
+	refusals  []router.Refusal
+}
+
+func (e *egress) newWriter(number uint64, outbox [][]byte) (*writer, error) {
+	w := &writer{egress: e, outbox: outbox, number: number, waiter: waiter{held: tails{}, reordered: map[uint32]bool{}}}
+	for _, chunk := range outbox {
+		for record, err := range router.EgressRecords(chunk) {
+			switch {
+			case err != nil:
+				return nil, err
+			case w.indexOf(record.Topic) >= 0:
+			case string(record.Topic) == router.ReceiptTopic:
+				w.receipts = append(w.receipts, string(record.Key))
+			case e.targets[string(record.Topic)] == nil:
+				return nil, fmt.Errorf("%w: it has rows for egress %q, which no longer writes to this database; roll back until they are written", router.ErrOutbox, record.Topic)
+			default:
+				w.used = append(w.used, e.targets[string(record.Topic)])
+			}
+		}
 	}
-	if err := conn.exec(ctx, slices.Concat(first, w.takeTurns(t), []statement{savepoint})...); err != nil {
+	return w, nil
+}
+
+// indexOf returns the position of an egress in used, or -1.
+func (w *writer) indexOf(id []byte) int {
+	return slices.IndexFunc(w.used, func(g *target) bool { return g.settings.ID == string(id) })
+}
+
+// loadTables must precede each transaction.
+func (w *writer) loadTables(ctx context.Context, conn session) error {
+	w.conn, w.tables = conn, nil
+	for _, g := range w.used {
+		t, err := g.load(ctx, conn)
+		if err != nil {
+			return err
+		}
+		if !t.CanInsert { // or every row would become a dead letter
+			return fmt.Errorf("%w %s: role %s lacks the INSERT privilege", errUnusable, t.Name, t.Role)
+		}
+		w.tables = append(w.tables, t)
+	}
+	return nil
+}
+
+// commit writes what remains of the outbox in an open transaction, and commits it with the
+// statements from mark. It returns errAgain if a part still remains. own is the lane's table.
+func (w *writer) commit(ctx context.Context, own *table, mark func(remaining tails) []statement) error {
+	if err := w.conn.exec(ctx, append(w.takeTurns(own), savepoint)...); err != nil {
 		return err
 	}
-	w.conn, w.set, w.refusals = conn, w.takeSet(), nil
+	w.set, w.refusals = w.takeSet(), nil
 	defer w.releaseSet(w.set)
-	w.set.reset(t)
-	receipts, err := w.writeRecords(ctx)
+	w.set.reset(w.tables)
+	if err := w.writeRecords(ctx); err != nil {
+		return err
+	}
+	if err := w.verify(ctx); err != nil {
+		return err
+	}
+	script := slices.Concat(w.storeRefusals(own), mark(w.waiter.held), []statement{sql("COMMIT")})
+	w.proposed = outcome{maps.Clone(w.waiter.held), w.refusals}
+	if err := w.conn.exec(ctx, script...); err != nil {
+		return err
+	}
+	w.confirm()
+	if len(w.committed.remaining) > 0 {
+		return errAgain
+	}
+	return nil
+}
+
+// confirm records that the last COMMIT has succeeded.
+func (w *writer) confirm() {
+	w.committed = outcome{w.proposed.remaining, append(w.committed.refusals, w.proposed.refusals...)}
+	w.proposed, w.waiter.held, w.waiter.stalled = outcome{}, tails{}, time.Time{}
+}
+
+// verify checks deferred constraints and the definitions of the tables. The writes have locked the
+// tables, so they cannot change afterwards.
+func (w *writer) verify(ctx context.Context) error {
+	script := []statement{undo, checkDeferred}
+	for _, t := range w.tables {
+		script = append(script, revisionOf(t.settings))
+	}
+	results, err := w.conn.run(ctx, append(script, release))
+	if rowError(err) && !w.strict {
+		w.strict = true
+		return errAgain
+	}
 	if err != nil {
 		return err
 	}
-	// The writes have locked the table, so its definition cannot change after this check.
-	script := slices.Concat([]statement{undo, checkDeferred}, w.storeRefusals(t, receipts), []statement{revisionOf(w.settings)})
-	switch revision, err := conn.value(ctx, script...); {
-	case rowError(err) && !w.strict:
-		w.strict = true
-		return errAgain
-	case err != nil:
-		return err
-	case revision != t.revision:
-		return errAgain
+	for i, t := range w.tables {
+		if rows := results[2+i].Rows; len(rows) == 0 || string(rows[0][0]) != t.revision {
+			w.forgetTables() // a new foreign key also changes what is known about the others
+			return errAgain
+		}
 	}
-	return conn.exec(ctx, sql("COMMIT"))
+	return nil
 }
 
-func (w *writer) writeRecords(ctx context.Context) (receipts []string, _ error) {
+func (w *writer) writeRecords(ctx context.Context) error {
 	var record router.EgressRecord
+	var from origin
+	var counter uint16
+	remaining, idle := w.committed.remaining, true
 	for _, chunk := range w.outbox {
 		for len(chunk) > 0 {
-			n, err := router.ParseEgress(chunk, &record)
-			if err != nil {
-				return nil, err
+			n, _ := router.ParseEgress(chunk, &record) // newWriter has checked it
+			encoded, table := chunk[:n], w.indexOf(record.Topic)
+			chunk = chunk[n:]
+			if record.Source != from.source || record.Invocation != counter {
+				from, counter = origin{record.Source, from.invocation + 1}, record.Invocation
 			}
-			if string(record.Topic) == router.ReceiptTopic {
-				receipts = append(receipts, string(record.Key))
-			} else {
-				w.set.add(chunk[:n], &record)
+			if table < 0 || len(remaining) > 0 && !remaining.has(from) || w.waiter.held.has(from) {
+				continue
 			}
-			if chunk = chunk[n:]; len(w.set.cells) >= maxCells || len(w.set.text) >= maxTextBytes {
+			idle = false
+			w.set.add(table, from, encoded, &record)
+			if len(w.set.cells) >= maxCells || len(w.set.text) >= maxTextBytes {
 				if err := w.flush(ctx); err != nil {
-					return nil, err
+					return err
 				}
 			}
 		}
 	}
-	return receipts, w.flush(ctx)
+	if idle && len(w.waiter.held) > 0 {
+		return w.waiter.stall()
+	}
+	return w.flush(ctx)
 }
 
 // flush writes or refuses the decoded rows.
 func (w *writer) flush(ctx context.Context) error {
-	w.set.refuseRacingDeletes()
 	valid := make([]*row, 0, len(w.set.rows))
 	for i := range w.set.rows {
 		if r := &w.set.rows[i]; r.cause == nil {
 			valid = append(valid, r)
 		}
 	}
-	if err := w.writeRange(ctx, valid); err != nil {
+	if len(w.tables) > 1 {
+		w.waiter.arrange(valid)
+	}
+	if err := w.writeRange(ctx, valid); err != nil && !errors.Is(err, errViolation) {
+		return err
+	}
+	if err := w.waiter.review(valid); err != nil {
 		return err
 	}
 	for i := range w.set.rows {
@@ -122,106 +197,6 @@ func (w *writer) flush(ctx context.Context) error {
 			w.refusals = append(w.refusals, r.refusal())
 		}
 	}
-	w.set.reset(w.set.table)
+	w.set.reset(w.tables)
 	return nil
-}
-
-// writeRange writes consecutive rows, and sets the cause of those that the database refuses.
-func (w *writer) writeRange(ctx context.Context, rows []*row) error {
-	if len(rows) == 0 {
-		return nil
-	}
-	if err := w.writeAll(ctx, rows); !rowError(err) {
-		return err
-	}
-	if len(rows) <= singleRows {
-		return w.writeEach(ctx, rows)
-	}
-	for part := range slices.Chunk(rows, max(len(rows)/fanOut+1, singleRows)) {
-		if err := w.writeRange(ctx, part); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (w *writer) accept(script ...statement) []statement {
-	if w.strict {
-		script = append(script, checkDeferred, sql("SET CONSTRAINTS ALL DEFERRED"))
-	}
-	return append(script, release, savepoint)
-}
-
-// writeAll writes all rows or none.
-func (w *writer) writeAll(ctx context.Context, rows []*row) error {
-	groups, err := w.set.planAroundDeletes(ctx, w.conn, rows)
-	if err != nil {
-		return err
-	}
-	t, script, queued := w.set.table, []statement{undo}, 0
-	for _, g := range groups {
-		for part := range slices.Chunk(g, tripRows) {
-			sh := part[0].shape
-			copies := sh.operation == insert && len(part) >= copyRows && len(sh.columns) > 0 && !t.RowSecurity && !t.Rules
-			if copies || queued >= tripRows || len(script) >= tripStatements {
-				if err := w.conn.exec(ctx, script...); err != nil {
-					return err
-				}
-				script, queued = nil, 0
-			}
-			if !copies {
-				script, queued = append(script, w.set.statement(part)), queued+len(part)
-				continue
-			}
-			w.set.encoded = w.set.appendCopy(w.set.encoded[:0], part)
-			if err := w.conn.copy(ctx, fmt.Sprintf("COPY %s (%s) FROM STDIN", t.Name, list(sh.columns, ", ", quotedName)), w.set.encoded); err != nil {
-				return err
-			}
-		}
-	}
-	return w.conn.exec(ctx, w.accept(script...)...)
-}
-
-func (w *writer) writeEach(ctx context.Context, rows []*row) error {
-	scripts := make([][]statement, len(rows))
-	for i := range rows {
-		scripts[i] = w.accept(undo, w.set.statement(rows[i:i+1]))
-	}
-	failures, err := w.conn.each(ctx, scripts)
-	if err != nil {
-		return err
-	}
-	for i, r := range rows {
-		if r.cause = failures[i]; hasState(r.cause, foreignKeyViolation) && w.awaitsRelatedRow(r) {
-			return r.cause
-		}
-	}
-	return w.explain(ctx, rows)
-}
-
-// awaitsRelatedRow reports whether another lane may yet satisfy a foreign key. A delete gives up
-// first, because the other lane may be waiting for a row in the same transaction.
-func (w *writer) awaitsRelatedRow(r *row) bool {
-	if w.violated.IsZero() {
-		w.violated = time.Now()
-	}
-	wait := w.settings.Duration("foreignKeyWait")
-	if r.shape.operation == remove {
-		wait /= 2
-	}
-	return w.set.table.Linked && time.Since(w.violated) < wait
-}
-
-// rowError reports whether an error is caused by the values of a row. All others are retried.
-func rowError(err error) bool {
-	e, ok := errors.AsType[*pgconn.PgError](err)
-	if !ok || e.SeverityUnlocalized != "ERROR" || unavailable(err) {
-		return false
-	}
-	// Triggers can raise any code, and the input functions of extensions report bad text as a
-	// syntax error without a position, or as an internal error.
-	return hasState(err, "09", "20", "21", "22", "23", "27", "2F", "38", "39", "44", "54", "P0") || e.Routine == "exec_stmt_raise" ||
-		e.Routine == "ExecWithCheckOptions" || // row-level security
-		e.Code == "42601" && e.Position == 0 && e.InternalPosition == 0 ||
-		e.Code == "XX000" && (e.File == "hstore_io.c" || e.File == "lwgeom_pg.c")
 }

@@ -145,11 +145,16 @@ func egressRequest(p *plan.Plan, cluster int) *EgressRequest {
 	r := &EgressRequest{
 		Job: p.Job.Name, Cluster: c.Spec, Topics: p.Topics(cluster), Compression: map[string]string{},
 		Prefix: p.Job.KafkaPrefix, DeadLettersOnly: true, DeadLetterTopic: p.DefaultDeadLetter(),
-		Egresses: p.Job.Egresses, Owner: p.UID + "-" + c.Key,
+		Egresses: p.Job.Egresses, Owner: p.UID + "-" + c.Key, Owners: map[string]string{},
 	}
 	for i := range p.Job.Egresses {
 		e := &p.Job.Egresses[i]
-		if wire.ClusterKey(e.Cluster) != c.Key {
+		key := wire.ClusterKey(e.Cluster)
+		r.Owners[e.ID] = p.UID + "-" + key
+		if p.Egresses[e.ID].Cluster == cluster {
+			r.Shared = append(r.Shared, e.ID)
+		}
+		if key != c.Key {
 			continue
 		}
 		r.TxnTimeout = max(r.TxnTimeout, e.TxnTimeout)

@@ -80,6 +80,22 @@ func (s *startup) recoverLanes(ctx context.Context) (int, error) {
 	return s.worker.lanes.Recover(ctx, s.plan, s.deploy)
 }
 
+// savedCookies returns EgressRequest.Savepoint and SavepointCookies for a destination.
+func savedCookies(m *checkpoint.Manifest, key string) (savepoint string, cookies map[string][]byte) {
+	if len(m.SavedLanes) == 0 {
+		return "", nil
+	}
+	var all []byte
+	cookies = map[string][]byte{}
+	for _, lane := range m.SavedLanes {
+		all = append(append(all, lane.ID...), lane.Cookie...)
+		if lane.Cluster == key {
+			cookies[lane.ID] = lane.Cookie
+		}
+	}
+	return fmt.Sprintf("%08x", uint32(functions.Hash(all))), cookies
+}
+
 // destinations describes what lane recovery is waiting for.
 func (s *startup) destinations() string {
 	var addresses []string
@@ -127,7 +143,7 @@ func (s *startup) restoreUnsent(files snapshot.Files) error {
 		if t == nil || len(records) == 0 {
 			return nil
 		}
-		cluster := slices.IndexFunc(s.plan.Clusters, func(c *plan.Cluster) bool { return c.Key == key })
+		cluster := s.plan.Carrier(key)
 		if cluster < 0 {
 			return plan.Fatal(fmt.Errorf("task %d has unsent at-least-once output for a destination that version %d no longer names; roll back, wait until it is sent, and deploy again",
 				t.scope.ID, s.plan.Version))

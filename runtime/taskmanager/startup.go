@@ -95,6 +95,9 @@ func (s *startup) link(ctx context.Context) (err error) {
 	if err != nil {
 		return loadError{err}
 	}
+	if s.deploy.SharedTransactions && s.plan.Shadow == nil {
+		s.plan.ShareTransactions()
+	}
 	w.gateway.plan.Store(s.plan)
 	w.writer = snapshot.Writer{
 		Job: s.plan.Job.Name, Storage: &w.recent, Send: w.send, Tracing: s.config.Tracing,
@@ -120,6 +123,7 @@ func (s *startup) openEgresses(ctx context.Context) error {
 		request := egressRequest(s.plan, i)
 		request.Tasks, request.Log = len(s.deploy.Tasks), s.worker.log
 		request.Restored = s.deploy.Manifest.Number
+		request.Savepoint, request.SavepointCookies = savedCookies(s.deploy.Manifest, c.Key)
 		request.Refuse = func(refusals []router.Refusal) { w.refuse(i, refusals) }
 		egress, err := s.config.Egress(request)
 		if err != nil {

@@ -39,6 +39,9 @@ func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
 			return errors.New("part of the cluster runs an older release, without paged maps; restarting from the last checkpoint")
 		}
 	}
+	if !c.SharedTransactions && w.versions.current.SharesTransactions() {
+		return errors.New("part of the cluster runs an older release, without shared transactions; restarting from the last checkpoint")
+	}
 	w.term.Store(c.Term)
 	w.cancelAlignment()
 	for _, e := range w.epochs.Live() {

@@ -24,3 +24,20 @@ func TestAManifestWithPagedMapsHasFormat4(t *testing.T) {
 		}
 	}
 }
+
+func TestAManifestWithSharedOutputHasFormat5(t *testing.T) {
+	log, _ := begin(t, &checkpoint.MemoryStorage{})
+	m := full(1)
+	m.Lanes[0].Carries, m.SavedLanes = []string{m.Lanes[0].Cluster, "other"}, []checkpoint.Lane{{ID: "saved", Cookie: []byte{1}}}
+	if err := log.Append(t.Context(), m); err != nil || m.Format != 5 {
+		t.Fatalf("format %d, error %v", m.Format, err)
+	}
+	b, err := checkpoint.EncodeManifest(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "manifest-v5", b)
+	if got, err := checkpoint.DecodeManifest(b); err != nil || !reflect.DeepEqual(got, m) {
+		t.Errorf("decoded %+v, error %v", got, err)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 func TestMain(m *testing.M) {
@@ -37,5 +38,17 @@ func TestClusterKeysNeverChange(t *testing.T) {
 		if got := ClusterKey(c); got != want {
 			t.Errorf("the key of %s is %s, want %s", c.Address, got, want)
 		}
+	}
+}
+
+func TestSharedOutputIsKeptOffOlderTaskManagers(t *testing.T) {
+	m := &checkpoint.Manifest{Sent: true, Lanes: []checkpoint.Lane{{Carries: []string{"a", "b"}}}}
+	older := &Peer{Level: 1}
+	if cause := older.cannotRun(&Version{}, m); cause != "" {
+		t.Errorf("without pending output: %s", cause)
+	}
+	m.Lanes[0].Outboxes = []checkpoint.Outbox{{Number: 1}}
+	if cause := older.cannotRun(&Version{}, m); !strings.Contains(cause, FeatureSharedTransactions) {
+		t.Errorf("got %q, want a refusal", cause)
 	}
 }

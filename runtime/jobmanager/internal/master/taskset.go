@@ -101,6 +101,7 @@ func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
 			Attempt: s.Attempt(), Version: s.Version().Version, Prefix: registry.FilesPrefix(s.Record().UID),
 			Term: s.Term(), Manifest: s.Manifest(), Orphans: orphans, Divert: s.Diverting(), Trunks: trunks,
 			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, PagedMaps: t.allowsPagedMaps(),
+			SharedTransactions: t.allowsSharedTransactions(),
 		})
 		orphans = nil
 	}
@@ -112,6 +113,11 @@ func (t *taskSet) allowsPagedMaps() bool {
 	return t.store.Manifest().PagedMaps || t.env.Endpoint.AllSupport(wire.FeaturePagedMaps)
 }
 
+// allowsSharedTransactions is like allowsPagedMaps, for output.
+func (t *taskSet) allowsSharedTransactions() bool {
+	return t.store.Manifest().SharesOutput() || t.env.Endpoint.AllSupport(wire.FeatureSharedTransactions)
+}
+
 // adopt takes over tasks that are already running.
 func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	s := t.store
@@ -120,7 +126,7 @@ func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	t.holdSlots()
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
 		t.env.Endpoint.Send(worker, &wire.Adopt{PagedMaps: t.allowsPagedMaps(), Attempt: s.Attempt(), Term: s.Term(), Number: s.Manifest().LastEpoch(), Trigger: trigger, EventTime: s.Manifest().EventTime,
-			LettersFull: lettersFull(s) != "", Loads: s.Manifest().Loads})
+			LettersFull: lettersFull(s) != "", Loads: s.Manifest().Loads, SharedTransactions: t.allowsSharedTransactions()})
 	}
 }
 

@@ -71,6 +71,7 @@ type Applier struct {
 	ext     []byte              // scratch for a sent message
 	record  router.EgressRecord // scratch; a local variable would escape to the heap
 
+	invocation   uint16          // see router.EgressRecord
 	links        []byte          // backs the links of effects
 	marked       []byte          // scratch for addMark
 	lastRequest  uint64          // the last held.Link.Request; starts at a random number

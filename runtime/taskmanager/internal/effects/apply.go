@@ -23,6 +23,7 @@ func (a *Applier) ApplyGroup(b *batch.Batch, g *batch.Group, done int) error {
 	ops, at := a.staged, g.First
 	for n := range done {
 		m := &b.Messages[at]
+		a.invocation++
 		eventTime, unanswered := m.Time, held.AwaitsReply(m)
 		for ; len(ops) > 0 && ops[0].Message == n; ops = ops[1:] {
 			switch op := &ops[0]; op.Kind {
@@ -124,7 +125,10 @@ func (a *Applier) emit(m *functions.Message, op *Effect) {
 		a.Output.DryRun.Emit(m, &a.record)
 		return
 	}
-	a.record.Time = recordTime(op.Ext, a.Scope.Now)
+	a.record.Time, a.record.Source, a.record.Invocation = recordTime(op.Ext, a.Scope.Now), 0, 0
+	if egress.Shared {
+		a.record.Source, a.record.Invocation = max(uint32(functions.Hash(m.Key)), 1), a.invocation
+	}
 	if a.Tracer != nil {
 		a.Tracer.Emitted(m, egress.Delivery, &a.record, a.Scope.Plan.Clusters[egress.Cluster].Egress)
 	}

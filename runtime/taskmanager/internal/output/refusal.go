@@ -9,6 +9,9 @@ import (
 // Refused writes the dead letter and the receipt of a refusal in the open epoch.
 func (o *Buffer) Refused(cluster int, r *router.Refusal) error {
 	p := o.scope.Plan
+	if e := p.Egresses[r.Egress]; e != nil {
+		cluster = e.Home
+	}
 	receipt := router.EgressRecord{Topic: []byte(router.ReceiptTopic), Key: []byte(r.ID)}
 	router.PutEgress(o.Reserve(cluster, functions.ExactlyOnce, 0, receipt.Size(), 0), &receipt)
 	return o.DeadLetter(&Letter{

@@ -13,10 +13,12 @@ import (
 type Egress struct {
 	ID       string
 	Index    uint16 // in Job.Egresses
-	Cluster  int
+	Cluster  int    // gets its records
+	Home     int    // the cluster of its own destination, which differs if another carries them
 	Delivery functions.Delivery
 	Topic    []byte
 	Encoder  router.Encoder // set by the worker if the egress has a format
+	Shared   bool           // see Plan.ShareTransactions
 
 	topics      map[string]bool // the declared topics
 	anyTopic    bool            // other topics are allowed too, except deadLetters
@@ -26,9 +28,10 @@ type Egress struct {
 
 // Cluster is a destination: a Kafka cluster, which egresses share, or the target of another egress.
 type Cluster struct {
-	Key    string
-	Spec   functions.Cluster
-	Egress router.Egress // set by the worker before tasks start
+	Key     string
+	Spec    functions.Cluster
+	Egress  router.Egress // set by the worker before tasks start
+	Carries []string      // as in checkpoint.Lane
 
 	lanePrefix string
 }
@@ -43,6 +46,7 @@ func (p *Plan) linkEgresses(job *functions.Job) {
 	for i := range job.Egresses {
 		e := &job.Egresses[i]
 		target := &Egress{ID: e.ID, Index: uint16(i), Cluster: p.ClusterIndex(e.Cluster), Delivery: e.Delivery, Topic: []byte(e.Topic), topics: map[string]bool{}}
+		target.Home = target.Cluster
 		for _, topic := range e.Topics {
 			target.topics[topic] = true
 		}

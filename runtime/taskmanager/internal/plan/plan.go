@@ -134,7 +134,7 @@ func (p *Plan) HandOver(next *Plan) error {
 	}
 	for id, e := range p.Egresses {
 		if successor := next.Egresses[id]; successor != nil {
-			successor.Encoder = e.Encoder
+			successor.Encoder, successor.Cluster, successor.Shared = e.Encoder, e.Cluster, e.Shared
 		}
 	}
 	return nil

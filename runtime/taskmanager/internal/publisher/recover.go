@@ -82,7 +82,11 @@ func (s *Set) newPublisher(p *plan.Plan, r *laneRecovery, lane router.Lane) *Pub
 func (s *Set) toRecover(p *plan.Plan, d *wire.Deploy) ([]laneRecovery, error) {
 	known := map[string]*checkpoint.Lane{}
 	for i := range d.Manifest.Lanes {
-		known[d.Manifest.Lanes[i].ID] = &d.Manifest.Lanes[i]
+		lane := &d.Manifest.Lanes[i]
+		known[lane.ID] = lane
+		if len(lane.Outboxes) > 0 && slices.ContainsFunc(lane.Carries, func(key string) bool { return p.Carrier(key) < 0 }) {
+			return nil, stranded(lane, d)
+		}
 	}
 	var lanes []laneRecovery
 	for _, task := range s.config.Tasks {
@@ -110,11 +114,15 @@ func (s *Set) toRecover(p *plan.Plan, d *wire.Deploy) ([]laneRecovery, error) {
 			}
 		}
 		if !found && len(orphan.Outboxes) > 0 {
-			return nil, plan.Fatal(fmt.Errorf("lane %s has %d unpublished outboxes for a destination that version %d no longer names; roll back, wait until they are published, and deploy again",
-				orphan.ID, len(orphan.Outboxes), d.Version.Number))
+			return nil, stranded(orphan, d)
 		}
 	}
 	return lanes, nil
+}
+
+func stranded(lane *checkpoint.Lane, d *wire.Deploy) error {
+	return plan.Fatal(fmt.Errorf("lane %s has %d unpublished outboxes for a destination that version %d no longer names; roll back, wait until they are published, and deploy again",
+		lane.ID, len(lane.Outboxes), d.Version.Number))
 }
 
 // readOutboxes reads the pending outboxes of all lanes concurrently.

@@ -10,12 +10,17 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-// appendKey appends the primary key of a row, or the record's key if the row is appended.
+// appendKey appends the table and key of a row, or the record's key if the row is appended.
 func (s *rowSet) appendKey(dst []byte, r *row) []byte {
+	t := r.shape.table
+	dst = binary.LittleEndian.AppendUint16(dst, t.number)
+	if t.generatedKey() { // any two rows may have the same key
+		return dst
+	}
 	if r.shape.operation == insert {
 		return append(append(dst, r.parse().Key...), 1)
 	}
-	for _, c := range s.table.key {
+	for _, c := range t.key {
 		dst = append(append(dst, s.value(r, c)...), 0)
 	}
 	return dst
@@ -46,7 +51,7 @@ func (s *rowSet) findTargets(writes []write) {
 }
 
 func (s *rowSet) compareKeys(a, b *row) int {
-	for _, c := range s.table.key {
+	for _, c := range a.shape.table.key {
 		x, y := s.value(a, c), s.value(b, c)
 		if order := cmp.Or(len(x)-len(y), bytes.Compare(x, y)); order != 0 {
 			return order
@@ -62,7 +67,7 @@ func (s *rowSet) sortByKey(rows []*row) {
 		key uint64
 		row *row
 	}
-	c := s.table.key[0]
+	c := rows[0].shape.table.key[0]
 	prefix := s.value(rows[0], c)
 	for _, r := range rows {
 		value, n := s.value(r, c), 0
