@@ -36,7 +36,7 @@ func (r *workflowRun) race(all []*pending) *pending {
 		return r.await(all...)
 	}
 	incomplete := slices.DeleteFunc(slices.Clone(all), func(p *pending) bool { return p.order != 0 })
-	if len(incomplete) > 0 && slices.ContainsFunc(r.open, func(p *pending) bool { return p.kind == abi.RecordWait && p.handler == nil }) {
+	if len(incomplete) > 0 && r.waitsForSignal() {
 		marker := r.mark(first.at)
 		if winner := r.await(append(incomplete, marker)...); winner != marker {
 			r.drop(marker, 0)
@@ -44,6 +44,12 @@ func (r *workflowRun) race(all []*pending) *pending {
 		}
 	}
 	return r.await(first)
+}
+
+// waitsForSignal counts a wait whose signal may be reclaimed, so that the run makes the same markers
+// without that signal.
+func (r *workflowRun) waitsForSignal() bool {
+	return len(r.unread) > 0 || slices.ContainsFunc(r.open, func(p *pending) bool { return p.kind == abi.RecordWait && p.handler == nil })
 }
 
 func (r *workflowRun) canMark() bool {

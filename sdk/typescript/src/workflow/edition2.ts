@@ -10,6 +10,8 @@ import type { Step } from "./step.ts";
 const recordedRefusals = 100;
 /** After this many refused steps, the code is in a loop that ignores errors. */
 const maxRefusals = 10_000;
+/** Such a loop continues in another turn after this many, so that it does not exceed the time limit. */
+const refusalsPerTurn = 250;
 
 const unshielded: Scope = { shielded: false };
 
@@ -25,6 +27,7 @@ export class Edition2 implements Lifecycle {
   declare private stopped?: Record<"calls" | "waits" | "sleeps", Step[]>;
   declare private error?: CancelledError;
   private refusals = 0;
+  declare private refusedSteps?: number;
   /** Whether a send or emit was refused. */
   private lostOutput = false;
   private shields = 0;
@@ -59,8 +62,8 @@ export class Edition2 implements Lifecycle {
     if (scope.shielded) return Flag.Shielded;
     if (!this.stopped) return 0;
     this.lostOutput ||= kind >= Kind.Send;
-    if (++this.refusals <= maxRefusals) step?.fail(this.cancellation());
-    else step?.tracked?.close();
+    if (++this.refusals > maxRefusals) step?.tracked?.close();
+    else if (step) this.refuse(step);
     return this.refusals <= recordedRefusals ? Flag.Cancelled : undefined;
   }
 
@@ -118,6 +121,14 @@ export class Edition2 implements Lifecycle {
     const compensation: { undo?: () => unknown } = { undo };
     (this.compensations ??= []).push(compensation);
     return () => (compensation.undo = undefined);
+  }
+
+  private refuse(step: Step): void {
+    const { run } = this;
+    const fail = () => step.fail(this.cancellation());
+    this.refusedSteps = (this.refusedSteps ?? 0) + 1;
+    if (this.refusedSteps % refusalsPerTurn !== 0) return fail();
+    void inScope(run.hooks, { shielded: true }, () => run.mark(run.arrival)).native.then(fail, fail);
   }
 
   /** Steps share one error, because thousands can fail in one turn, and a stack trace is expensive. */
