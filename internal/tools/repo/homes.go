@@ -59,6 +59,7 @@ var libraries = []home{
 	{"github.com/bufbuild/protocompile", []string{"router/internal/registry"}, false},
 	{"github.com/standard-webhooks/standard-webhooks", []string{"router/webhook"}, true},
 	{"github.com/apache/flink-statefun/statefun-sdk-go/v3", []string{"internal/tools/bench/peers"}, true},
+	{"go.temporal.io/sdk", []string{"bench/peers/temporal"}, false}, // a module of its own
 	{"github.com/go-jose/go-jose/v4", []string{"internal/access"}, true},
 	{"github.com/coreos/go-oidc/v3", []string{"internal/access", "internal/testenv/issuer"}, true},
 	{"golang.org/x/term", []string{"cmd/weir"}, false},

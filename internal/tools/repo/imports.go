@@ -130,6 +130,7 @@ var table = []row{
 	{"internal/testenv/guest/guesttest", []string{"internal/testenv/guest", "functions/wasm"}},
 	// Test servers and tools may use everything. No row of the product lists them.
 	{"internal/testenv", everything},
+	{"bench/peers/temporal", nil},
 	{"internal/tools", everything},
 	{"internal/tools/e2e/statefun", append([]string{"internal/tools/bench/machine"}, everything...)},
 }

@@ -111,6 +111,7 @@ func TestDerivedFigures(t *testing.T) {
 		{"system": "weir", "delivery": "exactly-once", "failed": "crashed"},
 		{"system": "weir", "delivery": "at-least-once", "latency": {"p50": 1, "p99": 1}},
 		{"system": "flink", "delivery": "exactly-once", "latency": {}}], "calls": [`)
+	write(t, filepath.Join(page.LocalDir, "peers-temporal.json"), `{"versions": "weir abc", "weir": 900, "activities": 20, "localActivities": 60}`)
 	if err := page.Publish(page.LocalDir); err != nil {
 		t.Fatal(err)
 	}
@@ -118,6 +119,7 @@ func TestDerivedFigures(t *testing.T) {
 	for _, want := range []string{
 		"| 800 | 100 | 8 | 30 | 90 | 4 | 1.5 |", "| 1,230,000 | 617,000 | 2 |", "mean of the ratios is 2.\n",
 		"| Go | 146 |  |", "| Go | 40 | 0.8 |", "| Weir | 10,000 | 7 | 20 |",
+		"at commit abc ", "| Activities | 900 | 20 | 45 |", "| Local activities | 900 | 60 | 15 |",
 		"| Flink | Faster: 2x to 8x |", "(large values) | Flink | **Slower: 0.5x** |",
 	} {
 		if !strings.Contains(pages, want) {

@@ -2,6 +2,7 @@ package page
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -40,6 +41,7 @@ type results struct {
 	Nexmark   MixRun
 	Postgres  PostgresRun
 	Workflows WorkflowRun
+	Temporal  *TemporalRun // nil if it was not measured
 	Peers     peerRuns
 	Scenarios scenarios
 
@@ -66,7 +68,25 @@ func load(dir string) (*results, error) {
 		}
 		r.files[name] = text
 	}
-	return r, nil
+	return r, r.loadTemporal(dir)
+}
+
+// loadTemporal reads the comparison with Temporal. Its table names its own commit and machine, so
+// it can be published without the others.
+func (r *results) loadTemporal(dir string) error {
+	const name = "peers-temporal.json"
+	text, err := os.ReadFile(filepath.Join(dir, name))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = errors.Join(json.Unmarshal(text, &r.Temporal), new(results).checkOrigin(text))
+	}
+	if err != nil {
+		return fmt.Errorf("read %s in %s: %w", name, dir, err)
+	}
+	r.files[name] = text
+	return nil
 }
 
 // checkOrigin compares a file's run, or list of runs, with the first run that was read.

@@ -27,3 +27,12 @@ type WorkflowRates struct {
 	PerCPUSecond float64 `json:"perCPUSecond"`
 	P99          float64 `json:"p99"` // ms
 }
+
+// TemporalRun has the median runs per CPU-second of the workflow with three HTTP calls.
+type TemporalRun struct {
+	Versions        string  `json:"versions"`
+	Machine         string  `json:"machine"`
+	Weir            float64 `json:"weir"`
+	Activities      float64 `json:"activities"`
+	LocalActivities float64 `json:"localActivities"`
+}

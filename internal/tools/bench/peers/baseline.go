@@ -87,6 +87,11 @@ func (c *contest) runBaseline(ctx context.Context, kafka, baseline string, round
 	return nil
 }
 
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
+
 func (c *contest) printMedians(title string, figure func(row) float64) {
 	var medians [2]float64
 	for i, name := range binaryNames {
@@ -96,8 +101,7 @@ func (c *contest) printMedians(title string, figure func(row) float64) {
 				all = append(all, figure(r))
 			}
 		}
-		slices.Sort(all)
-		medians[i] = (all[(len(all)-1)/2] + all[len(all)/2]) / 2
+		medians[i] = median(all)
 	}
 	fmt.Printf("median %s: %.1f, baseline %.1f, ratio %.2f\n", title, medians[0], medians[1], medians[0]/medians[1])
 }

@@ -14,9 +14,10 @@ import (
 )
 
 // isolatedTask is a measurement that runs in a child process, in a network namespace with only
-// loopback. Restate needs one, because it contacts the internet even if telemetry is off.
+// loopback. Restate and Temporal need one, because they can contact the internet.
 type isolatedTask struct {
-	Workflows        bool // otherwise, calls of Restate's counter
+	Temporal         *temporalTask // if set, the other kinds do not run
+	Workflows        bool          // otherwise, calls of Restate's counter
 	Dir              string
 	Weir, Guest      string
 	Restate, Handler string
@@ -54,9 +55,12 @@ func serveIsolated(ctx context.Context, log *slog.Logger) (err error) {
 	os.Stdout = os.Stderr // progress must not mix with the result
 	restate := &restateSystem{server: t.Restate, counter: t.Handler}
 	var result any
-	if t.Workflows {
+	switch {
+	case t.Temporal != nil:
+		result, err = measureTemporal(ctx, t)
+	case t.Workflows:
 		result, err = measureWorkflows(ctx, t, restate)
-	} else {
+	default:
 		c := contest{seconds: t.Seconds, tasks: t.Tasks, log: log, answer: map[string]answering{restateName: restate}}
 		result, err = c.called(ctx, restateName, t.Dir)
 	}
@@ -71,7 +75,7 @@ func checkIsolated() error {
 	interfaces, err := net.Interfaces()
 	for _, i := range interfaces {
 		if i.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp {
-			return fmt.Errorf("restate must run in a network namespace with only loopback, but %s is up", i.Name)
+			return fmt.Errorf("this peer must run in a network namespace with only loopback, but %s is up", i.Name)
 		}
 	}
 	return err

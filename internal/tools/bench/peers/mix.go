@@ -96,9 +96,9 @@ type mixBench struct {
 func (c *contest) mixFlags() *mixBench {
 	b := &mixBench{contest: c, prefix: fmt.Sprint("mix", time.Now().Unix())}
 	flag.StringVar(&b.selection, "mix", "", "run only the everyday functions, where -records is the topic's size: six, extras or function names, comma separated")
-	flag.StringVar(&b.baseline, "baseline", "", "another weir binary to compare with: on the functions of -mix, or else on the counter")
+	flag.StringVar(&b.baseline, "baseline", "", "another weir binary to compare with: on the functions of -mix, the workflows of -temporal, or else on the counter")
 	flag.DurationVar(&b.warmUp, "warm-up", mixWarmUp, "Flink's warm-up with -mix; Weir gets a tenth")
-	flag.IntVar(&b.rounds, "rounds", mixRounds, "turns of each system with -mix or -baseline")
+	flag.IntVar(&b.rounds, "rounds", mixRounds, "turns of each system with -mix, -temporal or -baseline")
 	return b
 }
 

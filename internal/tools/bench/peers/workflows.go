@@ -66,9 +66,16 @@ func (c *contest) runWorkflows(ctx context.Context, publish bool) error {
 
 // workflowServer is a running system with the benchmark's workflows.
 type workflowServer interface {
-	callee
+	// pids returns the processes whose CPU time counts.
+	pids() []int
+	stop() error
 	// runURL takes a POST that starts a run and returns its result.
 	runURL(workflow, id string) string
+}
+
+func (w *weirSystem) serveWorkflows(ctx context.Context, dir string, tasks int, service string) (*weirProcess, error) {
+	job := fmt.Sprintf(weirJob, callJob, tasks, auto, functions.MemoryState) + fmt.Sprintf(incrementerService, service)
+	return w.run(ctx, dir, callJob, job, "")
 }
 
 func (p *weirProcess) runURL(workflow, id string) string {
@@ -94,14 +101,13 @@ func measureWorkflows(ctx context.Context, t isolatedTask, restate *restateSyste
 	service := httptest.NewServer(http.HandlerFunc(increment))
 	defer service.Close()
 	startWeir := func(dir string) (workflowServer, error) {
-		job := fmt.Sprintf(weirJob+"%[5]s", callJob, t.Tasks, auto, functions.MemoryState, fmt.Sprintf(incrementerService, service.URL))
-		return (&weirSystem{binary: t.Weir, module: t.Guest}).run(ctx, dir, callJob, job, "")
+		return (&weirSystem{binary: t.Weir, module: t.Guest}).serveWorkflows(ctx, dir, t.Tasks, service.URL)
 	}
 	startRestate := func(dir string) (workflowServer, error) { return restate.start(ctx, dir, service.URL) }
 	measure := func(start func(string) (workflowServer, error), loads []workflowLoad) (rates []page.WorkflowRates, err error) {
 		err = withServer(t.Dir, start, func(s workflowServer) error {
 			for _, load := range loads {
-				r, err := load.measure(ctx, s, time.Duration(t.Seconds)*time.Second)
+				r, err := load.measure(ctx, s, 0, time.Duration(t.Seconds)*time.Second)
 				if err != nil {
 					return fmt.Errorf("%+v: %w", load, err)
 				}
@@ -156,14 +162,14 @@ type workflowLoad struct {
 	steps, connections int
 }
 
-func (l workflowLoad) measure(ctx context.Context, s workflowServer, pass time.Duration) (page.WorkflowRates, error) {
+func (l workflowLoad) measure(ctx context.Context, s workflowServer, round int, pass time.Duration) (page.WorkflowRates, error) {
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: l.connections}, Timeout: stall}
 	defer client.CloseIdleConnections()
-	if _, err := l.run(ctx, client, s, "warm", pass/callWarmPart); err != nil {
+	if _, err := l.run(ctx, client, s, fmt.Sprint("warm", round), pass/callWarmPart); err != nil {
 		return page.WorkflowRates{}, err
 	}
 	before, beforeErr := metersOf(s.pids())
-	millis, err := l.run(ctx, client, s, "pass", pass)
+	millis, err := l.run(ctx, client, s, fmt.Sprint("pass", round), pass)
 	after, afterErr := metersOf(s.pids())
 	if err := errors.Join(beforeErr, err, afterErr); err != nil {
 		return page.WorkflowRates{}, err
@@ -208,7 +214,7 @@ func measureWaiting(ctx context.Context, s workflowServer, runs int64) (float64,
 		_, err = calls.Post(ctx, http.DefaultClient, s.runURL("launch", fmt.Sprint(batch)), strconv.Itoa(launchBatch))
 	}
 	for started := ""; started != fmt.Sprint(runs) && err == nil; {
-		started, err = calls.Post(ctx, http.DefaultClient, s.url("waiting"), "0")
+		started, err = calls.Post(ctx, http.DefaultClient, s.runURL("hit", "waiting"), "0")
 		err = errors.Join(err, pause(ctx, look))
 	}
 	after, afterErr := meters(s.pids()[0])
