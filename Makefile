@@ -125,6 +125,10 @@ e2e-hosts: build ## availability under partial faults, on hosts in network names
 test-statefun: build ## remote functions on StateFun's own SDKs, under kill -9; needs Python 3, Node.js, a JDK and Maven
 	sh tools/test-statefun.sh
 
+.PHONY: test-temporal
+test-temporal: build ## the same workflow patterns on Weir and Temporal; SEED=n, ORDERS=n, ONLY=regexp; needs Linux, Node.js and micromamba
+	SEED=$(SEED) sh tools/test-temporal.sh
+
 .PHONY: test-kubernetes e2e-kubernetes e2e-upgrade
 test-kubernetes: build ## the chart, Lease and driver on a real API server, and the alerts on Prometheus; needs micromamba, and promtool or apt-get
 	sh tools/kubernetes.sh test
@@ -210,6 +214,7 @@ bench-publish: build ## measure every figure of docs/benchmarks.md at this commi
 	go run ./internal/tools/bench/peers -mix six
 	go run ./internal/tools/bench/peers -json all
 	go run ./internal/tools/bench/peers -workflows -seconds 4
+	go run ./internal/tools/bench/peers -temporal -seconds 2 -rounds 6
 	go run ./internal/tools/bench/peers -postgres -records 1500000
 	go run ./internal/tools/bench/peers -only flink,restate -delivery exactly-once -records 0 -seconds 30
 	go run ./internal/tools/bench/peers -nexmark measure -queries q5,q7,q8,q11 -heap 512m
