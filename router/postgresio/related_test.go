@@ -69,7 +69,7 @@ func TestPartOfAnOutboxIsCommittedOnce(t *testing.T) {
 			must(t, err)
 			k.wantRefusals(`no column "x"`, "foreign key")
 		}
-		s.want("SELECT count(*) FROM t; SELECT count(*) FROM weir_refusals; SELECT epoch FROM weir_markers", "2", "2", "1")
+		s.want("SELECT count(*) FROM t; SELECT count(*) FROM weir_refusals; SELECT max(epoch) FROM weir_markers", "2", "2", "1")
 	}
 }
 

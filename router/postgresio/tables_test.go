@@ -100,9 +100,9 @@ var tableCases = []struct{ name, ddl, fields, records, rows, causes string }{
 	{"ambiguous key", "(id uuid PRIMARY KEY DEFAULT '" + uuidA + "', a int)", "", uuidB + ` => {"a":1}; k => {"a":2}`, uuidA + "|2", "omittedKey"},
 	{"key from its default", "(id uuid PRIMARY KEY DEFAULT '" + uuidA + "', a int)", "omittedKey: default", uuidB + ` => {"a":1}`, uuidA + "|1", ""},
 	{"key from the record", "(id serial PRIMARY KEY, a int)", "omittedKey: record-key", `7 => {"a":1}; 7 => {"a":2}; 8 => {}; 8 => ; k => {}`, "7|2", "column id"},
-	{"ignored key", "(id serial PRIMARY KEY, a int UNIQUE); INSERT INTO t (a) VALUES (2), (1), (3)", "", `2 => ; {"id":3} => `, "1|2; 2|1", "set key"},
+	{"ignored key", "(id serial PRIMARY KEY, a int UNIQUE)", "", `2 => {"a":2}; 1 => {"a":1}; 3 => {"a":3}; 2 => ; {"id":6} => `, "4|2; 5|1", "set key"}, // the first try uses up 1 to 3
 	{"ignored UUID", "(id uuid PRIMARY KEY DEFAULT '" + uuidA + "')", "omittedKey: default", uuidB + ` => {}; ` + uuidA + ` => `, uuidA, "set key"},
-	{"unused sequence", "(id serial PRIMARY KEY)", "", `1 => {"id":1}; 2 => {"id":2}; 2 => `, "1", ""},
+	{"sequence that others use", "(id serial PRIMARY KEY); INSERT INTO t DEFAULT VALUES", "", `1 => {"id":1}; 2 => {"id":2}; 2 => `, "1", ""},
 	{"natural key", "(id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, email text UNIQUE, n int)", "key: [email]",
 		`b => {"n":1}; a => {"n":1}; x => {"email":"b","n":2}; a => ; {"email":null}`, "1|b|2", "null identifies no row"},
 	{"key in its own order", "(a int, b int, UNIQUE (a, b))", "key: [b, a]", `[1,2] => {}; [1,2] => {}; [2,1] => {}; [2,1] => `, "2|1", ""},

@@ -17,6 +17,7 @@ import (
 type target struct {
 	settings *functions.ConnectorSettings
 	number   uint16 // unique in the job
+	job      string
 	owner    string // of its refusals
 	// The spellings of the job's tables, and of those in other transactions.
 	written, apart []string
@@ -91,7 +92,7 @@ func targetsOf(r *router.EgressRequest) map[string]*target {
 	}
 	targets[own.ID] = &target{settings: own, owner: r.Owner}
 	for _, g := range targets {
-		g.written, g.apart = written, apart
+		g.job, g.written, g.apart = r.Job, written, apart
 	}
 	return targets
 }
