@@ -122,10 +122,15 @@ func (p *Plan) listEffects(how *Repair, expired int64) {
 	}
 	var stopped bool
 	var reused uint32 // the first step whose earlier effect would count
+	clock, made := clockReadings{}, uint32(0)
 	for i := range history {
+		if made >= how.ToStep-1 {
+			clock.add(history[i].Event.Time)
+		}
 		stopped = stopped || history[i].Event.Kind == abi.RecordCancel
 		for _, c := range history[i].Commands {
 			stopped = stopped || c.Kind == abi.RecordStop
+			made = max(made, c.Step)
 			if c.Step < how.ToStep || !hasEffect(&c.Record) {
 				continue
 			}
@@ -140,7 +145,12 @@ func (p *Plan) listEffects(how *Repair, expired int64) {
 			if stopped && reused != 0 && how.NewKeys == nil {
 				p.refuse("step %d is a compensation, which may have undone step %d; name the steps that must take effect again with --new-keys STEPS, all or none", c.Step, reused)
 			}
-			if !stopped && (e.Repeat == RepeatSameKey || e.Repeat == RepeatJoin) {
+			reuses := e.Repeat == RepeatSameKey || e.Repeat == RepeatJoin
+			if reuses && how.NewKeys == nil && (clock.occurIn(steps[c.Step-1].Input) || clock.occurIn(c.Key)) {
+				p.refuse("step %d seems to contain the run's clock, so it would differ and take effect again; reset to a later step, "+
+					"accept that with --new-keys %[1]d, or pass --new-keys none if the time comes from the input", c.Step)
+			}
+			if !stopped && reuses {
 				reused = cmp.Or(reused, c.Step)
 			}
 			p.Effects = append(p.Effects, e)

@@ -185,3 +185,12 @@ func TestADivergenceShowsThePartThatDiffers(t *testing.T) {
 		}
 	}
 }
+
+func TestARequestWithTheTimeIsNotRepeatedUnasked(t *testing.T) {
+	for _, now := range []string{"1800000000000", `"2027-01-15T08:00:00.000Z"`} {
+		h := newHost(t, sequence(pay(`{"at":`+now+`}`)))
+		h.Config.DerivedKeys = true
+		h.start().reset(1, nil, "step 1 seems to contain the run's clock")
+		h.reset(1, &workflow.StepSet{Steps: []uint32{1}}, "")
+	}
+}
