@@ -25,7 +25,9 @@ export async function startTemporal(): Promise<System> {
   await until("Temporal to start", () => client.workflow.count().catch(() => undefined));
   Runtime.install({ logger: new DefaultLogger("ERROR"), telemetryOptions: { logging: { filter: { core: "ERROR", other: "ERROR" } } } });
   const connection = await NativeConnection.connect({ address });
-  const worker = await Worker.create({ connection, taskQueue, activities, workflowsPath: join(import.meta.dirname, "workflows.ts") });
+  const workflowsPath = join(import.meta.dirname, "workflows.ts");
+  // Debug mode lifts the limit of 5 seconds per activation, which a busy machine can exceed.
+  const worker = await Worker.create({ connection, taskQueue, activities, workflowsPath, debugMode: true });
   const working = worker.run();
   return {
     run: (pattern, id) => new TemporalRun(client.workflow, pattern, client.workflow.getHandle(id)),
