@@ -30,7 +30,7 @@ func (m *Machine) commit(commands []abi.Record) error {
 	m.consume(slices.ContainsFunc(commands, func(c abi.Record) bool { return isStep(c.Kind) }))
 	m.putBack(commands)
 	for i := range commands {
-		m.apply(&commands[i], e.Commands[i].Child)
+		m.apply(&commands[i], &e.Commands[i])
 	}
 	m.offerCancel()
 	if stranded {
@@ -90,7 +90,7 @@ func (m *Machine) consume(reacted bool) {
 	}
 }
 
-func (m *Machine) apply(c *abi.Record, child bool) {
+func (m *Machine) apply(c *abi.Record, recorded *Command) {
 	r := &m.Run
 	switch c.Kind {
 	case abi.RecordDrop:
@@ -122,30 +122,33 @@ func (m *Machine) apply(c *abi.Record, child bool) {
 	case abi.RecordContinue:
 		m.continueAsNew(c)
 	default:
-		m.open(c, child)
+		m.open(c, recorded)
 	}
 }
 
 // open starts a step.
-func (m *Machine) open(c *abi.Record, child bool) {
+func (m *Machine) open(c *abi.Record, recorded *Command) {
 	if isRefused(c) {
 		m.refuse(c)
 		return
 	}
 	r := &m.Run
-	p := Pending{Step: c.Step, Kind: c.Kind, Child: child, Name: c.Name, Key: c.Key, Since: r.Updated, entry: r.Entries - 1, spared: m.sparing}
-	if !child {
+	p := Pending{Step: c.Step, Kind: c.Kind, Child: recorded.Child, Name: c.Name, Key: c.Key, Since: r.Updated, entry: r.Entries - 1, spared: m.sparing}
+	if !p.Child {
 		p.Key = prefix(p.Key, keyPreviewBytes)
 	}
 	p.shielded, p.endless = c.Flags&abi.FlagShielded != 0, c.Flags&abi.FlagEndless != 0
+	if r.lineage.retrace.until != 0 {
+		p.place = m.placeOf(c, recorded.Hash, p.Child)
+	}
 	switch {
 	case c.Kind == abi.RecordWait:
 		r.closing = r.closing && !p.endless
 	case c.Kind != abi.RecordSleep:
 		m.Host.Apply(r.ID, c)
-	case isMarker(c):
+	case isMarker(c) || p.place != 0:
 		p.resolved = true
-		m.enqueueAt(c.Time, nil, abi.Record{Kind: abi.RecordResult, Step: c.Step})
+		m.enqueueAt(cmp.Or(p.place, c.Time), nil, abi.Record{Kind: abi.RecordResult, Step: c.Step})
 	case !p.endless:
 		p.Due = r.Updated + max(c.Time, 0)
 		m.Host.SetTimer(r.ID, c.Step, p.Due)

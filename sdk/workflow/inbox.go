@@ -90,10 +90,12 @@ func (m *Machine) endDueSleeps() {
 
 // deliverable returns the position and the step of the oldest event that the run can handle, or -1.
 func (r *Run) deliverable() (int, uint32) {
-	unwanted := map[string]bool{}
+	unwanted, awaited, retracing := map[string]bool{}, r.awaitedPlace(), false
 	for i := range r.Inbox {
 		q := &r.Inbox[i]
-		if r.withholds(q.step) {
+		held := q.arrival > awaited && (q.arrival <= r.lineage.retrace.until || retracing && q.Signal != nil)
+		retracing = retracing || held
+		if held || r.withholds(q.step) {
 			continue
 		}
 		if q.Signal == nil {

@@ -18,6 +18,7 @@ import (
 type lineage struct {
 	kept      []origin // the last step of each earlier ID, in order
 	discarded []discardedStep
+	retrace   retrace
 	cut       bool // the last journal entry ends with recordCut
 	sparing   bool // Machine.sparing at that point
 }
@@ -113,18 +114,18 @@ func (o origin) key(request uint64) string {
 	return base32.StdEncoding.EncodeToString(sum[:20])[:26]
 }
 
-// Rejoin attaches a parent that repeats its call after a reset. It returns false if the key has no
-// run with that input. isFormer recognizes the parent's earlier return address.
-func (m *Machine) Rejoin(value, caller []byte, isFormer func([]byte) bool) (joined bool, err error) {
+// Rejoin attaches a parent that repeats its call after a reset. It never starts a run, which would
+// repeat the child's effects. isFormer recognizes the parent's earlier return address.
+func (m *Machine) Rejoin(value, caller []byte, isFormer func([]byte) bool) error {
 	r := &m.Run
 	switch {
 	case r.Status == NotStarted || r.input != hash(&abi.Record{Value: value}):
-		return false, nil
+		return ErrReplaced
 	case r.Status.Finished() || r.hasParent && !isFormer(r.callers[0]):
-		return true, m.Attach(caller)
+		return m.Attach(caller)
 	case r.hasParent:
 		r.callers = r.callers[1:]
 	}
 	r.callers, r.hasParent, m.changed = slices.Insert(r.callers, 0, bytes.Clone(caller)), true, true
-	return true, nil
+	return nil
 }

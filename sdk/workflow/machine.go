@@ -41,6 +41,7 @@ var (
 	ErrNotFound   = errors.New("the run has not started, or has expired")
 	ErrFinished   = errors.New("the run has finished")
 	ErrUnfinished = errors.New("this key has an unfinished run; give the child another key or none, or call the handler result to wait for that run")
+	ErrReplaced   = errors.New("the child that this step started before the repair was purged or replaced; to run it again, repair the parent with --new-keys")
 	ErrNoHandler  = errors.New("the run has no such handler")
 	ErrFull       = errors.New("the run is full")
 	ErrTooLarge   = errors.New("the value and its headers exceed the limit of 8 MiB")
@@ -215,7 +216,11 @@ func (m *Machine) Resolve(run uint64, result abi.Record) {
 	default:
 		r.Open[i].aborted = r.Open[i].forwarded && result.Flags&abi.FlagFailed != 0
 		r.Open[i].resolved, result.Kind = true, abi.RecordResult
-		m.enqueue(nil, result)
+		if place := r.Open[i].place; place != 0 {
+			m.enqueueAt(place, nil, result)
+		} else {
+			m.enqueue(nil, result)
+		}
 	}
 }
 

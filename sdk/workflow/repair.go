@@ -131,6 +131,9 @@ func (p *Plan) listEffects(how *Repair, expired int64) {
 		for _, c := range history[i].Commands {
 			stopped = stopped || c.Kind == abi.RecordStop
 			made = max(made, c.Step)
+			if c.Step < how.ToStep && hasEffect(&c.Record) && !p.rewind.cancelled && !p.rewind.past.Run.stopped {
+				reused = cmp.Or(reused, c.Step)
+			}
 			if c.Step < how.ToStep || !hasEffect(&c.Record) {
 				continue
 			}
@@ -142,8 +145,10 @@ func (p *Plan) listEffects(how *Repair, expired int64) {
 				replaced := r.Edition.RestartsChildren() && latest[[2]string{e.Name, e.Key}] != e.Number
 				p.planChild(how, &e, &c, replaced || e.Status != waiting && e.Finished <= expired)
 			}
-			if stopped && reused != 0 && how.NewKeys == nil {
-				p.refuse("step %d is a compensation, which may have undone step %d; name the steps that must take effect again with --new-keys STEPS, all or none", c.Step, reused)
+			undoes := stopped || c.Flags&abi.FlagShielded != 0 && r.Status != Completed
+			if undoes && reused != 0 && how.NewKeys == nil {
+				p.refuse("step %d is a compensation, which may have undone step %d; "+
+					"reset to the first step that was undone, and name those that must take effect again with --new-keys STEPS, all or none", c.Step, reused)
 			}
 			reuses := e.Repeat == RepeatSameKey || e.Repeat == RepeatJoin
 			if reuses && how.NewKeys == nil && (clock.occurIn(steps[c.Step-1].Input) || clock.occurIn(c.Key)) {

@@ -153,6 +153,7 @@ func TestAResetOfACompensatedRun(t *testing.T) {
 	h.reset(3, nil, "") // so does one that repeats its compensation
 	h.resolve(3, "")
 	h.expect("cancelled", "pay(refund)")
+	h.reset(2, nil, "step 3 is a compensation, which may have undone step 1")
 	h.reset(1, nil, "step 3 is a compensation, which may have undone step 1")
 	h.reset(1, &workflow.StepSet{All: true}, "")
 	h.resolve(1, "")

@@ -10,6 +10,7 @@ import (
 // Reset carries out a reset. plan must be its plan for the current m.Run, without a refusal.
 func (m *Machine) Reset(how *Repair, plan *Plan) {
 	r, w, past := &m.Run, plan.rewind, &plan.rewind.past.Run
+	r.lineage.retrace = newRetrace(plan)
 	m.endDiscarded(plan)
 	m.discard(func(Queued) bool { return true })
 	m.cutJournal(w.kept)
@@ -170,7 +171,7 @@ func (m *Machine) completeCut(commands []abi.Record) error {
 		if c.Kind == abi.RecordSleep {
 			r.Updated = e.Event.Time
 		}
-		m.apply(c, rest.Commands[i].Child)
+		m.apply(c, &rest.Commands[i])
 		m.touch()
 	}
 	m.endDueSleeps()

@@ -80,7 +80,7 @@ func (w *rewind) replayKept() {
 		m.consume(slices.ContainsFunc(e.Commands, func(c Command) bool { return isStep(c.Kind) }))
 		n := 0
 		for ; n < len(e.Commands) && r.Steps < w.to-1; n++ {
-			m.apply(&e.Commands[n].Record, e.Commands[n].Child)
+			m.apply(&e.Commands[n].Record, &e.Commands[n])
 		}
 		w.kept = append(w.kept, Entry{e.Event, e.Commands[:n:n]})
 	}

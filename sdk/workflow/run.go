@@ -115,6 +115,7 @@ type Pending struct {
 	Due       int64 // of a sleep
 
 	entry     uint32 // the journal entry that made the step
+	place     int64  // see retrace
 	resolved  bool   // its result is in the inbox
 	forwarded bool   // the child was asked to cancel
 	aborted   bool   // it has failed because of the cancellation
@@ -245,6 +246,7 @@ func (r *Run) orderedFields(c *codec) {
 	number(c, &r.Resets)
 	if r.Resets > 0 {
 		r.lineage.fields(c)
+		r.lineage.retrace.fields(c, r.Open)
 	}
 }
 

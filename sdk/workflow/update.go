@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/weir-run/weir/sdk/abi"
@@ -63,9 +64,9 @@ func (m *Machine) abandonUpdates() {
 }
 
 // refuseUnhandledUpdates fails the updates of an idle run. Those of a run that is about to end wait,
-// because it may continue as new.
+// because it may continue as new, and so do those that a retrace holds.
 func (m *Machine) refuseUnhandledUpdates() {
-	if !m.Run.closing {
+	if !m.Run.closing && m.Run.awaitedPlace() == math.MaxInt64 {
 		m.refuseUpdates(404, "the run has no handler for this update; check its name, and register it before the first wait")
 	}
 }

@@ -16,6 +16,7 @@ func TestGoPrograms(t *testing.T) {
 	module := loadGo(t, "programs")
 	runPrograms(t, module, module)
 	t.Run("resets", func(t *testing.T) { testResets(t, module) })
+	testRestartsKeepTheOrder(t, module)
 }
 
 func TestGoSDK(t *testing.T) {

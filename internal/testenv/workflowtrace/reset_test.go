@@ -55,3 +55,29 @@ func testResets(t *testing.T, module *wasm.Module) {
 		}
 	}
 }
+
+// testRestartsKeepTheOrder restarts finished runs, whose calls then respond late or in another order.
+func testRestartsKeepTheOrder(t *testing.T, module *wasm.Module) {
+	for program, actions := range map[string][2]string{
+		"within ok 1000ms; signal end":          {"advance 2000; signal ok late; signal end e", "advance 0"},
+		"until bid 1000ms {call a}; signal end": {"signal bid 1; reply a 200; advance 2000; signal bid 2; signal end e", "reply a 200"},
+		"update u {call a}; signal end":         {"update u 1; reply a 200 x; update u 2; reply a 200 y; signal end e", "reply a 200 x; reply a 200 y"},
+		"settle {call a} {call b}":              {"reply b 200 b; reply a 200 a", "reply a 200 a; reply b 200 b"},
+		"race {call a; sleep 10ms}; signal end": {"advance 10; reply a 200; signal end e", "reply a 200"},
+	} {
+		r := NewDriver(t, module).NewRun(t, "trace/program", "run")
+		r.perform("start " + Compile(program))
+		var results []string
+		for _, script := range actions {
+			for action := range strings.SplitSeq(script, "; ") {
+				r.perform(action)
+			}
+			results = append(results, string(r.machine.Run.Result.Value))
+			r.perform("advance 5000")
+			r.reset(1)
+		}
+		if results[0] == "" || results[0] != results[1] {
+			t.Errorf("%s: the results are %q", program, results)
+		}
+	}
+}

@@ -156,7 +156,7 @@ func (d *Driver) refusal(m *functions.Message, err error) router.Answer {
 		return problem(http.StatusNotFound, "workflow-not-found", "no such workflow run", detail)
 	case errors.Is(err, workflow.ErrFinished):
 		return problem(http.StatusConflict, "workflow-finished", "the workflow run has finished", detail)
-	case errors.Is(err, workflow.ErrUnfinished):
+	case errors.Is(err, workflow.ErrUnfinished), errors.Is(err, workflow.ErrReplaced):
 		return router.Answer{Status: http.StatusConflict, Body: []byte(detail)} // only for a parent
 	case errors.Is(err, workflow.ErrNoHandler):
 		return answerOf(&abi.Record{Kind: abi.RecordAnswer, Flags: abi.FlagFailed, Status: http.StatusNotFound, Aux: []byte(detail)})

@@ -51,7 +51,7 @@ func (r *run) rejoin(m *functions.Message) (joined bool, err error) {
 	if caller == nil || functions.Ext(m.Ext, held.TagRepeat) == nil {
 		return false, nil
 	}
-	return r.machine.Rejoin(m.Value, caller, func(former []byte) bool { return stepresult.SameAddress(former, caller) })
+	return true, r.machine.Rejoin(m.Value, caller, func(former []byte) bool { return stepresult.SameAddress(former, caller) })
 }
 
 // identify adds to the link of a step what makes its repetition after a reset harmless.
