@@ -48,7 +48,7 @@ func (x *fixture) commit(done ...int) {
 		if err := x.Stage(group, n); err != nil {
 			x.t.Fatal(err)
 		}
-		x.Commit(nil, group, n)
+		x.Commit(nil, nil, group, n)
 	}
 	if err := errors.Join(x.Err(), x.state.Write(x.output)); err != nil {
 		x.t.Fatal(err)
