@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -109,6 +110,42 @@ func TestSavepointDoesNotHideLostCommits(t *testing.T) {
 	s.Deploy(s.spec("", ""))
 	s.awaitState("running")
 	s.want("TABLE t", "2")
+}
+
+func TestChangedEgressesDoNotHideLostCommits(t *testing.T) {
+	t.Parallel()
+	for _, change := range []string{"carrier", "address", "savepoint", "database"} {
+		t.Run(change, func(t *testing.T) {
+			s := newShop(t, "CREATE TABLE t (n int)", &adapters.Set{})
+			carrier := newSchema(t, "CREATE TABLE t (n int)") // which has the markers that move
+			job := s.spec("", carrier.document("first", "t", ""))
+			slices.Reverse(job.Egresses)
+			s.Deploy(job)
+			s.Call("shop/order", "k", `{"n":1}`)
+			s.must(s.Jobs.StopWithSavepoint(t.Context(), "shop", "last"))
+			carrier.query("UPDATE weir_markers SET epoch = 0")
+			var options jobmanager.DeployOptions
+			switch change {
+			case "address":
+				s.url = bouncer.URL()
+			case "savepoint":
+				must(t, s.Jobs.Delete(t.Context(), "shop"))
+				options.Savepoint = "last"
+			case "database": // another one has no markers of the job
+				s.url = bouncer.URL()
+				s.query("DROP TABLE weir_markers, " + carrier.name + ".weir_markers")
+			}
+			_, err := s.Jobs.Deploy(t.Context(), s.spec("", ""), options)
+			if change != "database" {
+				wantError(t, err, "the database has lost commits")
+				wantError(t, err, "/postgres")
+				_, err = s.Jobs.Deploy(t.Context(), s.spec(regexp.MustCompile(`acceptLoss: [\w-]+`).FindString(err.Error()), ""), options)
+			}
+			must(t, err)
+			s.Call("shop/order", "k", `{"n":2}`)
+			s.awaitTrue("SELECT max(n) = 2 FROM t")
+		})
+	}
 }
 
 func TestRecreatedJobHasItsOwnMarkers(t *testing.T) {

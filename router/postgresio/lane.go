@@ -55,9 +55,9 @@ func (l *lane) Recover(ctx context.Context, known bool, last uint64, cookie []by
 		case marker > int64(last):
 			return fmt.Errorf("%w: %s has the output of checkpoint %d, but the job restored checkpoint %d; the checkpoint storage is an older copy", router.ErrMarker, t.Name, marker, last)
 		case known && marker < int64(required) && !l.acceptsLoss(required):
-			return lossError(t, marker, required, fmt.Sprint(l.jobPrefix(), last))
+			return l.lossError(marker, required, fmt.Sprint(l.jobPrefix(), last))
 		}
-		if err := l.checkSavepoint(ctx, conn, t); err != nil {
+		if err := l.checkFormerLanes(ctx, conn, t, last); err != nil {
 			return err
 		}
 		l.marker.Store(uint64(max(marker, int64(required))))

@@ -80,20 +80,27 @@ func (s *startup) recoverLanes(ctx context.Context) (int, error) {
 	return s.worker.lanes.Recover(ctx, s.plan, s.deploy)
 }
 
-// savedCookies returns EgressRequest.Savepoint and SavepointCookies for a destination.
-func savedCookies(m *checkpoint.Manifest, key string) (savepoint string, cookies map[string][]byte) {
-	if len(m.SavedLanes) == 0 {
-		return "", nil
-	}
-	var all []byte
+// formerCookies returns EgressRequest.Savepoint and SavepointCookies for a destination. It includes the
+// lanes of removed destinations, because only the egress can tell whether they wrote to the same place.
+func formerCookies(p *plan.Plan, m *checkpoint.Manifest, key string) (savepoint string, cookies map[string][]byte) {
+	var saved []byte
 	cookies = map[string][]byte{}
 	for _, lane := range m.SavedLanes {
-		all = append(append(all, lane.ID...), lane.Cookie...)
-		if lane.Cluster == key {
+		saved = append(append(saved, lane.ID...), lane.Cookie...)
+		if lane.Cluster == key || p.Carrier(lane.Cluster) < 0 {
 			cookies[lane.ID] = lane.Cookie
 		}
 	}
-	return fmt.Sprintf("%08x", uint32(functions.Hash(all))), cookies
+	for _, lane := range m.Lanes {
+		removed := p.Carrier(lane.Cluster) < 0 || lane.Cluster == key && lane.Task >= p.Job.Parallelism
+		if removed && len(lane.Outboxes) == 0 { // otherwise its own recovery checks it
+			cookies[lane.ID] = lane.Cookie
+		}
+	}
+	if saved != nil {
+		savepoint = fmt.Sprintf("%08x", uint32(functions.Hash(saved)))
+	}
+	return savepoint, cookies
 }
 
 // destinations describes what lane recovery is waiting for.

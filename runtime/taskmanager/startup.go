@@ -123,7 +123,7 @@ func (s *startup) openEgresses(ctx context.Context) error {
 		request := egressRequest(s.plan, i)
 		request.Tasks, request.Log = len(s.deploy.Tasks), s.worker.log
 		request.Restored = s.deploy.Manifest.Number
-		request.Savepoint, request.SavepointCookies = savedCookies(s.deploy.Manifest, c.Key)
+		request.Savepoint, request.SavepointCookies = formerCookies(s.plan, s.deploy.Manifest, c.Key)
 		request.Refuse = func(refusals []router.Refusal) { w.refuse(i, refusals) }
 		egress, err := s.config.Egress(request)
 		if err != nil {
