@@ -19,11 +19,12 @@ func (t *table) newShape(op operation, written []byte) *shape {
 	if op == removeIfSafe {
 		op, guard = remove, fmt.Sprintf("SELECT ('%s' || count(*))::int HAVING (%s) IS NOT TRUE", keyIgnored, t.deletesIf)
 	}
-	s := &shape{class: class{t, op}, guard: guard, updateFirst: t.noArbiter, infallible: !guarded && !t.Constrained}
+	s := &shape{class: class{t, op}, guard: guard, infallible: !guarded && !t.Constrained}
+	s.updateFirst = t.noArbiter || t.BeforeInsert && !t.generatedKey()
 	for i := range t.Columns {
 		if c := &t.Columns[i]; written[i] != 0 {
 			s.columns, s.infallible = append(s.columns, c), s.infallible && c.checked
-		} else if guarded || t.Constrained && c.Generated || (c.NotNull || c.Domain) && !c.HasDefault {
+		} else if guarded || c.Sequence != 0 || t.Constrained && c.Generated || (c.NotNull || c.Domain) && !c.HasDefault {
 			s.updateFirst, s.infallible = !t.generatedKey(), false
 		}
 	}
@@ -78,8 +79,8 @@ func (t *table) insertSQL(s *shape) string {
 	return fmt.Sprintf("INSERT INTO %s AS t (%s) ", t.Name, list(s.columns, ", ", quotedName))
 }
 
-// upsertSQL changes only the shape's columns of an existing row. ON CONFLICT checks the proposed row
-// before it finds the conflict, so a shape that may not be a valid row by itself updates first.
+// upsertSQL changes only the shape's columns of an existing row. ON CONFLICT builds and checks a new row
+// before it finds the conflict. So a shape updates first if that could fail, run a trigger or advance a sequence.
 func (t *table) upsertSQL(s *shape) string {
 	changed := slices.DeleteFunc(slices.Clone(s.columns), func(c *column) bool { return c.keyPosition > 0 })
 	assign := func(from string) string {
@@ -109,7 +110,11 @@ func (t *table) upsertSQL(s *shape) string {
 	if !s.updateFirst {
 		return t.insertSQL(s) + source(s.columns) + conflict
 	}
-	return fmt.Sprintf("WITH v AS (%s)%s %s SELECT * FROM v WHERE %s%s", source(s.columns), update, t.insertSQL(s), missing, conflict)
+	added := "SELECT * FROM v WHERE " + missing
+	if t.rowsInteract { // the join may reorder rows; no table can have a column named ctid
+		added = fmt.Sprintf("SELECT %s FROM (SELECT *, row_number() OVER () ctid FROM v) v WHERE %s ORDER BY ctid", list(s.columns, ", ", quotedName), missing)
+	}
+	return fmt.Sprintf("WITH v AS (%s)%s %s%s%s", source(s.columns), update, t.insertSQL(s), added, conflict)
 }
 
 // arrays returns the parameters of source.

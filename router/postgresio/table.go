@@ -35,8 +35,8 @@ type table struct {
 	Cascades, CascadesToTriggers bool
 	CascadesApart                string
 
-	Triggers, AfterTriggers, Rules, RowSecurity, Unlogged            bool
-	ReadOnly, CanInsert, CanUpdate, CanDelete, CanCreate, HasMarkers bool
+	Triggers, BeforeInsert, AfterTriggers, Rules, RowSecurity, Unlogged bool
+	ReadOnly, CanInsert, CanUpdate, CanDelete, CanCreate, HasMarkers    bool
 
 	*target
 	skipReplaced, cascadeDeletes, ignoreUnknown bool

@@ -91,6 +91,7 @@ SELECT json_build_object(
 		OR EXISTS (SELECT FROM columns WHERE generated) OR getdatabaseencoding() <> 'UTF8',
 	'triggers', EXISTS (TABLE triggers),
 	'afterTriggers', EXISTS (SELECT FROM triggers WHERE tgtype & 3 = 1),
+	'beforeInsert', EXISTS (SELECT FROM triggers WHERE tgtype & 7 = 7),
 	'rules', EXISTS (SELECT FROM pg_rewrite WHERE ev_class = $1 AND ev_type IN ('2', '3')),
 	'rowSecurity', row_security_active(c.oid),
 	'indexes', (SELECT json_agg(indexes) FROM indexes),

@@ -129,6 +129,10 @@ var tableCases = []struct{ name, ddl, fields, records, rows, causes string }{
 	{"trigger that omits a case", `(k int); CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS
 		'BEGIN CASE new.k WHEN 1 THEN RETURN new; WHEN 2 THEN NULL; END CASE; END';
 		CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()`, "", `{"k":1}; {"k":2}; {"k":3}`, "1", "without RETURN; case not found"},
+	{"update skips the insert trigger", `(k int PRIMARY KEY, a int); CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS
+		'BEGIN new.a = 0; RETURN new; END';
+		CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()`, "", `1 => {"a":1}; 1 => {"a":2}; 2 => {"a":3}`, "1|2; 2|0", ""},
+	{"update takes no serial ID", "(id serial PRIMARY KEY, k text UNIQUE, a int)", "key: [k]", `z => {"a":1}; z => {"a":2}; y => {"a":3}; x => {"a":4}`, "1|z|2; 2|y|3; 3|x|4", ""},
 	{"trigger", `(k int PRIMARY KEY, a int); CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS
 		'BEGIN IF new.a = 0 THEN RAISE ''zero'' USING errcode = ''AB123''; END IF; new.a = old.a + new.a; RETURN new; END';
 		CREATE TRIGGER f BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f()`, "", `1 => {"a":1}; 1 => {"a":2}; 1 => {"a":0}; 1 => {"a":4}`, "1|7", "zero"},
