@@ -37,11 +37,15 @@ func (w *writer) writeRange(ctx context.Context, rows []*row) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	if err := w.writeAll(ctx, rows); !rowError(err) {
-		return err
+	cause := w.writeAll(ctx, rows)
+	if !rowError(cause) {
+		return cause
 	}
 	parts := w.split(rows)
 	if len(parts) == 1 {
+		if w.strict && len(rows) > 2 && hasState(cause, "22", "23") {
+			return w.writeAllButOne(ctx, rows, cause)
+		}
 		return w.writeEach(ctx, rows)
 	}
 	for _, part := range parts {
@@ -106,6 +110,35 @@ func (w *writer) writeAll(ctx context.Context, rows []*row) error {
 		}
 	}
 	return w.conn.exec(ctx, w.accept(script...)...)
+}
+
+// writeAllButOne handles an invocation whose rows may be valid only together. It refuses the last row
+// that ends an invalid prefix and without which the rest is valid. If there is none, it separates all.
+func (w *writer) writeAllButOne(ctx context.Context, rows []*row, cause error) error {
+	inOrder := func(rows []*row) []statement {
+		script := []statement{undo}
+		for i := range rows {
+			script = w.set.appendWrite(script, rows[i:i+1])
+		}
+		return script
+	}
+	for i, r := range slices.Backward(rows) {
+		err := w.conn.exec(ctx, append(inOrder(rows[:i+1]), checkDeferred, undo)...)
+		if err == nil {
+			break // so no earlier row is at fault
+		}
+		if rowError(err) {
+			err = w.conn.exec(ctx, w.accept(inOrder(slices.Concat(rows[:i], rows[i+1:]))...)...)
+		}
+		if err == nil {
+			r.cause = cause
+			return w.explain(ctx, rows)
+		}
+		if !rowError(err) {
+			return err
+		}
+	}
+	return w.writeEach(ctx, rows)
 }
 
 func (w *writer) writeEach(ctx context.Context, rows []*row) error {

@@ -80,6 +80,17 @@ func TestRowsThatAreValidOnlyTogetherSurviveAnotherRefusal(t *testing.T) {
 	k.wantRefusals("foreign key")
 }
 
+func TestDeferredViolationSparesTheRestOfItsInvocation(t *testing.T) {
+	k := newSchema(t, fmt.Sprintf(ordersDDL, "INITIALLY DEFERRED")+"ALTER TABLE t ADD v int").orders("lane", "foreignKeyWait: 0s").recovered()
+	k.publish(`1 => {"v":1}`, `2 => {}`, `0.0 lines| 1 => {"p":1}`)
+	k.publish(`1 => `, `0.0 lines| 9 => {"p":99}`, `1 => {}`)
+	k.wantRefusals("(99)")
+	// The tombstone is valid, although refusing it would save two rows.
+	k.publish(`2 => `, `0.0 lines| 2 => {"p":2}`, `0.0 lines| 3 => {"p":2}`)
+	k.wantRefusals("column p", "column p")
+	k.want("TABLE t; TABLE lines", "1|NULL", "1|1")
+}
+
 func TestJobWritesItsTablesInOneTransaction(t *testing.T) {
 	t.Parallel()
 	for _, fields := range []string{"", "delivery: at-least-once"} {
