@@ -40,7 +40,7 @@ var Connector = &connector.Connector{
 			{Name: "skipReplaced", Type: functions.BooleanField, Default: "false", Doc: "Skips a write that the same checkpoint replaces, even if a trigger or constraint would see it."},
 			{Name: "markerSchema", Doc: "The schema of Weir's own two tables, if not that of `table`."},
 			{Name: "connections", Type: functions.IntegerField, Default: "4", Doc: "The maximum for each TaskManager."},
-			{Name: "foreignKeyWait", Type: functions.DurationField, Default: "5s", Doc: "How long a row waits for a related row from another function key."},
+			{Name: "foreignKeyWait", Type: functions.DurationField, Default: "5s", Doc: "How long a row waits for a related row that another function key wrote in the same or an earlier checkpoint."},
 			{Name: "timeout", Type: functions.DurationField, Default: "10s", Doc: "How long to wait for a response before reconnecting; at least 3s. It doubles for each retry."},
 			{Name: "acceptLoss", Doc: "Continues after the database has lost commits. The error gives the value."},
 		}...),
