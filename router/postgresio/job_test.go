@@ -148,6 +148,18 @@ func TestChangedEgressesDoNotHideLostCommits(t *testing.T) {
 	}
 }
 
+func TestScalingDownDoesNotHideLostCommits(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "CREATE TABLE t (n int)", &adapters.Set{})
+	s.Deploy(s.spec("", ""))
+	s.Call("shop/order", "k", `{"n":1}`)
+	s.query("DELETE FROM weir_markers WHERE lane LIKE '%-1'")
+	job := s.spec("", "")
+	job.Parallelism = 1
+	_, err := s.Jobs.Deploy(t.Context(), job, jobmanager.DeployOptions{})
+	wantError(t, err, "the database has lost commits")
+}
+
 func TestRecreatedJobHasItsOwnMarkers(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "CREATE TABLE t (n int)", &adapters.Set{})
