@@ -41,10 +41,16 @@ func SameMark(a, b []byte) bool {
 	return (x == nil) == (y == nil) && string(x) == string(y)
 }
 
-// Topics returns checkpoint.Load.Topics for an ingress.
+// Topics returns checkpoint.Load.Topics for an ingress. Any setting of a registered kind may select
+// more initial data. If it does not, the ingress reports at once that it is loaded.
 func Topics(in *functions.Ingress) (sum uint64) {
 	for i := range in.Topics {
 		sum += functions.Hash([]byte(in.Topics[i].Topic + "\x00" + in.Topics[i].Pattern))
+	}
+	if in.Settings != nil {
+		for name, value := range in.Settings.Values {
+			sum += functions.Hash([]byte(name + "\x00" + value))
+		}
 	}
 	return sum
 }
