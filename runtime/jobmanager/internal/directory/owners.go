@@ -134,7 +134,8 @@ func (d *Directory) checkFunctionsLocked(job *functions.Job) error {
 	for _, h := range d.byName {
 		for _, f := range slices.Concat(functionsOf(h.Spec()), d.reserved[h]) {
 			if mine[f] && h.Name != job.Name {
-				return taken("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", f.function, h.Name, f.namespace)
+				return taken("function %s belongs to job %s of namespace %s; deploy to another namespace, or give the function another name. "+
+					"Deleting that job also frees the name, but drops any replication slot that its savepoints need", f.function, h.Name, f.namespace)
 			}
 		}
 	}
