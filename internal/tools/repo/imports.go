@@ -28,7 +28,7 @@ var table = []row{
 	{"router/internal", []string{"router/connector", "internal/regexcost", "router", "functions", "internal/values"}},
 	{"router/redisio", []string{"router/connector", "router", "router/internal/...", "functions", "internal/certs"}},
 	{"router/postgresio", []string{"router/postgresio/internal/...", "router/connector", "router", "functions", "internal/certs", "internal/values"}},
-	{"router/postgresio/cdc", []string{"router/postgresio/internal/...", "router/connector", "router", "router/internal/feed", "functions"}},
+	{"router/postgresio/cdc", []string{"router/postgresio/internal/...", "router/connector", "router/format", "router", "router/internal/feed", "functions"}},
 	{"router/fileio", []string{"router/connector", "router", "router/internal/...", "functions"}},
 	{"router/webhook", []string{"router/connector", "router", "router/format", "router/internal/...", "functions"}},
 	{"router/cronio", []string{"router/connector", "router", "functions"}},

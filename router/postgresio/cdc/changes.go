@@ -12,13 +12,35 @@ import (
 // changes turns pgoutput messages into events. PostgreSQL sends whole transactions in commit order,
 // so nothing needs to be buffered.
 type changes struct {
-	session   *session
-	relations map[uint32]*relation // only of tables that the job has rows of
+	session    *session
+	relations  map[uint32]*relation // only of tables that the job has rows of
+	partitions partitionIdentities
 
 	done    place // everything up to here is in the output
 	current place // zero between transactions; before done while a transaction is sent again
 	origin  origin
 	change  rowChange
+}
+
+// partitionIdentities finds the partitions that log only the keys of old rows. If their table has
+// REPLICA IDENTITY FULL, pgoutput presents such a key as a whole row with nulls. A change does not name
+// its partition, but the first one follows the Relation messages of the table and the partition.
+type partitionIdentities struct {
+	table   uint32                     // of the previous message, if that was a Relation
+	keyOnly map[uint32]map[uint32]bool // by table and partition
+}
+
+func (p *partitionIdentities) note(m *pglogrepl.RelationMessage) {
+	switch {
+	case p.table == 0:
+	case m.ReplicaIdentity == 'f':
+		delete(p.keyOnly[p.table], m.RelationID)
+	case p.keyOnly[p.table] == nil:
+		p.keyOnly[p.table] = map[uint32]bool{m.RelationID: true}
+	default:
+		p.keyOnly[p.table][m.RelationID] = true
+	}
+	p.table = m.RelationID
 }
 
 // idleUntil notes that no further transaction commits before an LSN.
@@ -37,7 +59,8 @@ func (c *changes) decode(ctx context.Context, data []byte) error {
 		if err := c.change.parse(data[1:]); err != nil {
 			return err
 		}
-		return c.row(kind)
+		c.partitions.table = 0
+		return c.row(ctx, kind)
 	}
 	message, err := parseOther(data)
 	switch m := message.(type) {
@@ -49,8 +72,10 @@ func (c *changes) decode(ctx context.Context, data []byte) error {
 		c.current = place{}
 		c.idleUntil(m.TransactionEndLSN)
 	case *pglogrepl.RelationMessage:
+		c.partitions.note(m)
 		return c.define(ctx, m)
 	case *pglogrepl.TruncateMessage:
+		c.partitions.table = 0
 		for _, id := range m.RelationIDs {
 			if r := c.relations[id]; c.step(2, r, &event{op: 't'}) {
 				c.session.warnings.Warn("table-truncated", "table "+r.setting, "it was truncated, which sends no deletes; the job may still have state for its rows")
@@ -83,7 +108,7 @@ func (c *changes) step(steps int64, r *relation, e *event) bool {
 	return r != nil
 }
 
-func (c *changes) row(kind pglogrepl.MessageType) error {
+func (c *changes) row(ctx context.Context, kind pglogrepl.MessageType) error {
 	change := &c.change
 	r := c.relations[change.relation]
 	if r == nil {
@@ -98,6 +123,10 @@ func (c *changes) row(kind pglogrepl.MessageType) error {
 	if hasOld && r.lacksKey(change.old) || hasNew && r.lacksKey(change.new) {
 		return gap{fmt.Errorf("a change to table %s was logged without its primary key, because the table had another replica identity", r.setting)}
 	}
+	if len(c.partitions.keyOnly[change.relation]) > 0 && r.hasOnlyKey(change.old) {
+		change.oldIsKey = true
+	}
+	wholeOld := hasOld && !change.oldIsKey
 	deleted := event{op: 'd', before: change.old, beforeIsKey: change.oldIsKey}
 	written := event{op: 'c', after: change.new, unchanged: change.unchanged}
 	if len(change.unchanged) > 0 && !omitsUnchanged(c.session.settings) {
@@ -108,13 +137,16 @@ func (c *changes) row(kind pglogrepl.MessageType) error {
 		c.step(2, r, &written)
 	case kind == pglogrepl.MessageTypeDelete:
 		c.step(2, r, &deleted)
-	case hasOld && !r.sameKey(change.old, change.new):
+	case hasOld && !r.sameKey(change.old, change.new), wholeOld && c.session.key.differs(ctx, r, change.old, change.new, &c.origin):
 		c.step(1, r, &deleted)
 		c.step(1, r, &written)
 	default:
 		written.op = 'u'
-		if hasOld && !change.oldIsKey {
+		if wholeOld {
 			written.before = change.old
+		} else if c.session.key.needsOldRow(ctx, r, change.new, &c.origin) {
+			c.session.warnings.Warn("replica-identity", "key for table "+r.setting,
+				"it reads columns whose old values are not logged, so a row's old key gets no delete; set REPLICA IDENTITY FULL on the table and its partitions")
 		}
 		c.step(2, r, &written)
 	}

@@ -99,6 +99,15 @@ func (r *relation) lacksKey(values row) bool {
 	return slices.ContainsFunc(r.key, func(i int) bool { return values[i] == nil })
 }
 
+func (r *relation) hasOnlyKey(values row) bool {
+	for i, value := range values {
+		if value != nil && !slices.Contains(r.key, i) {
+			return false
+		}
+	}
+	return true
+}
+
 func (r *relation) sameKey(a, b row) bool {
 	return !slices.ContainsFunc(r.key, func(i int) bool { return !bytes.Equal(a[i], b[i]) })
 }

@@ -246,3 +246,57 @@ func TestTablesAndPublicationCanChange(t *testing.T) {
 	r.want(`c 7 null {"id":7}`)
 	r.awaitTrue("SELECT count(*) = 1 FROM pg_publication_tables WHERE schemaname = 'MINE'")
 }
+
+func TestRowThatMovesToAnotherKeyIsDeletedFromTheOld(t *testing.T) {
+	t.Parallel()
+	r := newSchema(t, oneRow+"ALTER TABLE t REPLICA IDENTITY FULL").read(`table: t, key: 'value.op == "d" ? value.before.v : value.after.v'`)
+	r.want(firstRow)
+	r.query("UPDATE t SET v = 8; UPDATE t SET v = 8; ALTER TABLE t REPLICA IDENTITY DEFAULT; UPDATE t SET v = 9")
+	r.want(`d 1 {"id":1,"v":0} null`)
+	r.restart()
+	r.want(`c 1 null {"id":1,"v":8}`, `u 1 {"id":1,"v":8} {"id":1,"v":8}`, `u 1 null {"id":1,"v":9}`)
+	r.stop()
+	if !strings.Contains(r.log.String(), "old key gets no delete") {
+		t.Errorf("no warning in %q", r.log.String())
+	}
+}
+
+const partitioned = `CREATE TABLE t (id int PRIMARY KEY, v int) PARTITION BY LIST (id);
+	CREATE TABLE p1 PARTITION OF t FOR VALUES IN (1); INSERT INTO t VALUES (1, 0);`
+
+func TestNewPartitionInventsNoNulls(t *testing.T) {
+	t.Parallel()
+	r := newSchema(t, partitioned+"ALTER TABLE t REPLICA IDENTITY FULL; ALTER TABLE p1 REPLICA IDENTITY FULL").read("table: t")
+	r.want(firstRow)
+	r.query(`CREATE TABLE p2 PARTITION OF t DEFAULT; INSERT INTO t VALUES (2, 5); DELETE FROM t;
+		ALTER TABLE p2 REPLICA IDENTITY FULL; INSERT INTO t VALUES (2); DELETE FROM t`)
+	r.want(`c 2 null {"id":2,"v":5}`, `d 1 {"id":1,"v":0} null`, `d 2 {"id":2} null`, `c 2 null {"id":2,"v":null}`, `d 2 {"id":2,"v":null} null`)
+}
+
+func TestUnsentChangesAreReportedOnce(t *testing.T) {
+	t.Parallel()
+	r := newSchema(t, partitioned+"CREATE TABLE rest PARTITION OF t DEFAULT").read("table: t")
+	r.want(firstRow)
+	for i, c := range []struct{ sql, cause string }{
+		{"CLUSTER p1 USING p1_pkey", ""}, // VACUUM FULL that can run in a transaction
+		{"CREATE TABLE p2 PARTITION OF t FOR VALUES IN (2); INSERT INTO t VALUES (2)", ""},
+		{"TRUNCATE p1; INSERT INTO t VALUES (1); ANALYZE p1", "p1 appears to have been truncated"},
+		{"CREATE TABLE p3 (LIKE t); INSERT INTO p3 VALUES (3); ALTER TABLE t ATTACH PARTITION p3 FOR VALUES IN (3)", "p3 was attached with rows"},
+		{"ALTER TABLE t DETACH PARTITION p2", "detached or dropped"},
+		{"ALTER TABLE t ATTACH PARTITION p2 FOR VALUES IN (2)", "p2 was attached with rows"},
+		{"ALTER TABLE t ALTER v TYPE int USING v * 100", "a column was altered"},
+		{"ALTER TABLE t ADD w int", ""},
+	} {
+		r.stop()
+		r.log.Reset()
+		last := fmt.Sprint(100 + i)
+		r.query(c.sql + "; INSERT INTO t VALUES (" + last + ")")
+		r.restart()
+		for r.take(1)[0].Key != last {
+		}
+		r.stop()
+		if log := r.log.String(); !strings.Contains(log, c.cause) || strings.Count(log, "set snapshot: 2") != min(len(c.cause), 1) {
+			t.Errorf("%s: got %q, want %q", c.sql, log, c.cause)
+		}
+	}
+}

@@ -34,6 +34,7 @@ type ingress struct {
 	pacing   pacing
 	log      *slog.Logger
 	warnings feed.Warnings
+	key      *keyExpression
 
 	slot        string
 	publication publication
@@ -72,6 +73,9 @@ func open(env connector.Env, r *router.IngressRequest) (router.Ingress, error) {
 		source: source{env, s}, pacing: defaultPacing, log: r.Log, warnings: feed.Warnings{Log: r.Log, Input: s.ID},
 		slot: slotName(router.Reservation{Job: r.Job, JobUID: r.JobUID, Ingress: s}), watching: r.JobUID == "",
 		out: newOutput(r.Spec, start, at), polled: make(chan struct{}, 1),
+	}
+	if in.key, err = newKeyExpression(r.Spec); err != nil {
+		return nil, err
 	}
 	if in.watching {
 		in.slot = at.Slot

@@ -155,6 +155,8 @@ func TestSavepointContinuesWhileItsSlotHasTheChanges(t *testing.T) {
 	s.awaitHistory("r0")
 	s.must(s.Jobs.StopWithSavepoint(t.Context(), s.name, "saved"))
 	s.query("UPDATE t SET v = 1")
+	_, err := s.Jobs.Deploy(t.Context(), s.spec("name: MINE-fork", "table: t"), jobmanager.DeployOptions{Savepoint: "saved"})
+	wantError(t, err, "deploy to another namespace")
 	fork := s.spec("name: MINE-fork, namespace: trial", "table: t")
 	s.must(s.Jobs.Deploy(t.Context(), fork, jobmanager.DeployOptions{Savepoint: "saved"}))
 	s.awaitHistory("r0u1")
@@ -179,4 +181,15 @@ func TestSleepingJobWakesForChangesAndToAdvanceItsSlot(t *testing.T) {
 	s.awaitAdvance(2 << 20)
 	s.awaitView(s.name, `"state":"sleeping"`)
 	s.update("r0u1")
+}
+
+func TestStoppedJobUnpublishesATableThatLosesItsKey(t *testing.T) {
+	t.Parallel()
+	s := newShop(newSchema(t, oneRow+"CREATE TABLE u (id int PRIMARY KEY)"))
+	s.Deploy(s.spec("", "tables: [t, u]"))
+	s.awaitHistory("r0")
+	s.must(s.Jobs.Stop(t.Context(), s.name))
+	s.query(`ALTER TABLE t DROP CONSTRAINT t_pkey; ALTER TABLE t RENAME TO "Old.t"`)
+	s.awaitTrue("SELECT array_agg(tablename) = '{u}' FROM pg_publication_tables WHERE schemaname = 'MINE'")
+	s.query(`UPDATE "Old.t" SET v = 1`)
 }

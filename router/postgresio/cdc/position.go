@@ -49,6 +49,10 @@ type progress struct {
 	KeyNumbers []int    `json:"keyNumbers"`
 	Order      []string `json:"order,omitempty"` // the casts that order Cursor
 	Copied     bool     `json:"copied,omitempty"`
+
+	// These are from the last comparison with the catalog; see unsent.go.
+	Published revision `json:"published,omitzero"`
+	Layout    layout   `json:"layout,omitzero"`
 }
 
 func (p *position) encode() router.State {

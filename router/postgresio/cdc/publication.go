@@ -70,18 +70,40 @@ func (p publication) ensure(ctx context.Context, db conn, tables []*table) error
 	})
 }
 
-// retain removes all other tables from Weir's own publication, if it exists.
-func (p publication) retain(ctx context.Context, db conn, tables []*table) error {
-	var members []*table
+func (p publication) members(ctx context.Context, db conn) (members []*table, _ error) {
 	err := db.get(ctx, &members, `SELECT json_agg(json_build_object('oid', prrelid::int8, 'quoted', prrelid::regclass::text))
 		FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $1`, p.name)
-	members = slices.DeleteFunc(members, func(m *table) bool {
-		return slices.ContainsFunc(tables, func(t *table) bool { return t.OID == m.OID })
-	})
+	return members, err
+}
+
+// dropHarmful removes the tables whose updates fail because they are in Weir's own publication. It
+// does not use the settings, because a table may have been renamed.
+func (p publication) dropHarmful(ctx context.Context, db conn) error {
+	members, err := p.members(ctx, db)
 	if err != nil || len(members) == 0 {
 		return err
 	}
-	err = db.Exec(ctx, "SET LOCAL lock_timeout = '2s'; ALTER PUBLICATION "+quote(p.name)+" DROP TABLE "+quotedNames(members)).Close()
+	members, err = describe(ctx, db, each(members, func(t *table) string { return t.Quoted }), p.name)
+	if err != nil {
+		return err
+	}
+	return p.drop(ctx, db, slices.DeleteFunc(members, func(t *table) bool { return !t.breaksUpdates() }))
+}
+
+// retain removes all other tables from Weir's own publication, if it exists.
+func (p publication) retain(ctx context.Context, db conn, tables []*table) error {
+	members, err := p.members(ctx, db)
+	if err != nil {
+		return err
+	}
+	return p.drop(ctx, db, slices.DeleteFunc(members, func(m *table) bool { return findTable(tables, m.OID) != nil }))
+}
+
+func (p publication) drop(ctx context.Context, db conn, members []*table) error {
+	if len(members) == 0 {
+		return nil
+	}
+	err := db.Exec(ctx, "SET LOCAL lock_timeout = '2s'; ALTER PUBLICATION "+quote(p.name)+" DROP TABLE "+quotedNames(members)).Close()
 	if sqlState(err) == lockNotAvailable { // as during VACUUM; the next check tries again
 		return nil
 	}

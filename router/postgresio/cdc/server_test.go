@@ -137,6 +137,7 @@ type reader struct {
 	positions []router.Position
 	ended     chan error
 	stop      func()
+	log       strings.Builder // read it only after stop
 }
 
 func (s *schema) read(fields string) *reader {
@@ -149,7 +150,7 @@ func (s *schema) read(fields string) *reader {
 func (r *reader) restart() {
 	r.stop()
 	in, err := env.OpenIngress(&router.IngressRequest{
-		Job: r.name, JobUID: "uid", Spec: &r.job("", r.fields).Ingresses[0], Tasks: 1, Positions: r.positions, Log: env.Log,
+		Job: r.name, JobUID: "uid", Spec: &r.job("", r.fields).Ingresses[0], Tasks: 1, Positions: r.positions, Log: slog.New(slog.NewTextHandler(&r.log, nil)),
 	})
 	must(r.t, err)
 	ctx, cancel := context.WithCancel(r.t.Context())

@@ -88,8 +88,8 @@ func (s *session) readableTables(ctx context.Context, publicationName string) ([
 	if err != nil {
 		return nil, err
 	}
-	if harmless := slices.DeleteFunc(slices.Clone(tables), (*table).breaksUpdates); len(harmless) < len(tables) && !s.watching {
-		if err := (publication{name: s.slot}).retain(ctx, s.db, harmless); err != nil {
+	if slices.ContainsFunc(tables, (*table).breaksUpdates) && !s.watching {
+		if err := (publication{name: s.slot}).dropHarmful(ctx, s.db); err != nil {
 			return nil, err
 		}
 	}
@@ -118,7 +118,12 @@ func (s *session) copyRound(ctx context.Context) error {
 	at := s.out.sent
 	at.place, at.Slot, at.Publication, at.Tables = place{LSN: snap.lsn}, s.slot, s.publication.name, slices.Clone(at.Tables)
 	for i := range at.Tables {
-		at.Tables[i].Membership = findTable(snap.tables, at.Tables[i].OID).Membership
+		p := &at.Tables[i]
+		t := findTable(snap.tables, p.OID)
+		p.Membership, p.Published = t.Membership, t.Published
+		if i >= len(at.started()) {
+			p.Layout = layoutOf(t, snap.tables)
+		}
 	}
 	if err := s.out.send(ctx, at, snap.remaining(s.out), func() {}); err != nil {
 		return err
@@ -144,6 +149,9 @@ func (s *session) verify(ctx context.Context) error {
 		if why := t.incomplete(omitsUnchanged(s.settings)); why != "" {
 			s.warnings.Warn("replica-identity", "table "+t.Setting, "it %s", why)
 		}
+	}
+	if err := s.checkUnsent(ctx, tables); err != nil {
+		return err
 	}
 	durable := s.durable()
 	if s.watching || durable.Publication != s.publication.name || !reflect.DeepEqual(durable.Tables, at.Tables) {

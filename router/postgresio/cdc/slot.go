@@ -100,12 +100,16 @@ func dropSlot(ctx context.Context, db conn, name string) error {
 	return db.exec(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1", name)
 }
 
+// retention also protects the application, because it is called while the job does not run.
 func retention(ctx context.Context, env connector.Env, r router.Reservation) (router.Retention, error) {
 	db, err := source{env, r.Ingress}.connect(ctx, sqlProtocol)
 	if err != nil {
 		return router.Retention{}, err
 	}
 	defer db.close()
+	if err := (publication{name: slotName(r)}).dropHarmful(ctx, db); err != nil {
+		return router.Retention{}, fmt.Errorf("check publication %s: %w", slotName(r), err)
+	}
 	status, err := inspectSlot(ctx, db, slotName(r))
 	if !status.Exists {
 		return router.Retention{}, err

@@ -82,7 +82,9 @@ func TestMissedChangesStopTheIngressUntilANewSnapshot(t *testing.T) {
 		"older than the slot":      "SELECT pg_replication_slot_advance(slot_name, pg_current_wal_lsn())" + mySlots,
 		"was replaced":             "SET ROLE MINE; DROP TABLE t;" + oneRow + "UPDATE t SET v = 1",
 		"removed from publication": "DO $$ BEGIN EXECUTE 'DROP PUBLICATION ' || slot_name" + mySlots + "; END $$",
-		"primary key of table t":   "ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (v)",
+		"was altered": `DO $$ BEGIN EXECUTE format('ALTER PUBLICATION %1$s SET (publish = ''insert'');
+			ALTER PUBLICATION %1$s SET (publish = ''insert, update, delete, truncate'')', slot_name)` + mySlots + "; END $$",
+		"primary key of table t": "ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (v)",
 	} {
 		r := newSchema(t, oneRow).read("table: t")
 		r.want(firstRow)

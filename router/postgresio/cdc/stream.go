@@ -36,6 +36,7 @@ func runStream(ctx context.Context, session *session, until *snapshot) error {
 	defer sender.close()
 	at := session.out.sent
 	s := &stream{session: session, sender: sender, until: until, changes: changes{session: session, done: at.place, relations: map[uint32]*relation{}}}
+	s.changes.partitions.keyOnly = map[uint32]map[uint32]bool{}
 	starting, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	err = pglogrepl.StartReplication(starting, sender.PgConn, quote(s.slot), at.LSN, pglogrepl.StartReplicationOptions{

@@ -25,11 +25,14 @@ type table struct {
 	Deferrable                 bool // its primary key
 	RulesOutFull               bool // by an unpublished generated column, from PostgreSQL 18 on
 	// Membership is 0 if the publication lacks the table, and changes if it is removed and added.
-	Membership uint32
-	Filtered   bool // the publication omits rows or columns
-	Columns    []column
-	Key        []keyColumn
-	Parts      []part // the table, and then its partitions
+	Membership     uint32
+	Filtered       bool // the publication omits rows or columns
+	Published      revision
+	AllActions     bool  // the publication has every kind of change
+	ColumnsVersion int32 // changes with any column's definition
+	Columns        []column
+	Key            []keyColumn
+	Parts          []part // the table, and then its partitions
 }
 
 type column struct {
@@ -48,8 +51,11 @@ type keyColumn struct {
 type part struct {
 	OID    uint32
 	Quoted string
-	Logged bool
-	Toasts bool // may store values outside their rows
+	File   uint32 // 0 if it has partitions
+	// These are the transaction and its command that made it a part of the table.
+	AttachedBy, AttachedAt uint32
+	Logged                 bool
+	Toasts                 bool // may store values outside their rows
 	// These describe the replica identity.
 	Identified, Full, ByPrimaryKey bool
 	Rewritten                      bool // since the transaction's snapshot, which then sees no rows

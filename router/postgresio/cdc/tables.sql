@@ -16,6 +16,9 @@ SELECT json_agg(json_build_object(
 	'deferrable', NOT k.indimmediate,
 	'membership', (SELECT coalesce(m.oid, p.oid)::int8 FROM published WHERE schemaname = n.nspname AND tablename = c.relname),
 	'filtered', coalesce(to_jsonb(m) ->> 'prqual', to_jsonb(m) ->> 'prattrs') IS NOT NULL,
+	'published', json_build_object('xmin', p.xmin::text::int8, 'others', hashtext(concat(p.pubowner, p.pubviaroot, to_jsonb(p) ->> 'pubgencols'))),
+	'allActions', p.pubinsert AND p.pubupdate AND p.pubdelete AND p.pubtruncate,
+	'columnsVersion', (SELECT hashtext(string_agg(a.xmin::text, ',' ORDER BY attnum)) FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0),
 	'columns', (
 		SELECT json_agg(json_build_object('name', attname, 'type', atttypid::int8) ORDER BY attnum)
 		FROM pg_attribute
@@ -40,10 +43,18 @@ SELECT json_agg(json_build_object(
 	),
 	'parts', (
 		-- Unlike pg_partition_tree, this takes no locks.
-		WITH RECURSIVE tree(oid) AS (SELECT c.oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid)
+		WITH RECURSIVE tree(oid, attached_by, attached_at) AS (
+			SELECT c.oid, NULL::xid, NULL::cid
+			UNION ALL
+			SELECT inhrelid, CASE WHEN earlier THEN attached_by ELSE h.xmin END, CASE WHEN earlier THEN attached_at ELSE h.cmin END
+			FROM pg_inherits h JOIN tree ON inhparent = tree.oid, LATERAL (SELECT age(h.xmin) > age(attached_by) AS earlier) link
+		)
 		SELECT json_agg(json_build_object(
 			'oid', oid::int8,
 			'quoted', relnamespace::regnamespace::text || '.' || quote_ident(relname),
+			'file', relfilenode::int8,
+			'attachedBy', attached_by::text::int8,
+			'attachedAt', attached_at::text::int8,
 			'logged', relpersistence = 'p',
 			'full', relreplident = 'f',
 			'identified', relreplident = 'f' OR coalesce(i.indimmediate, false),

@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// A source is visited soon after a change of the job, and then at doubling intervals.
-	minVisitInterval, maxVisitInterval = time.Second, 30 * time.Second
+	// A source is visited soon after a change of the job, and then at doubling intervals. A visit
+	// also removes what has begun to harm the source, so the longest interval is short.
+	minVisitInterval, maxVisitInterval = time.Second, 10 * time.Second
 	// retentionWarningBytes applies to a job that is meant to run. A stopped job always has the warning.
 	retentionWarningBytes = 1 << 30
 )
