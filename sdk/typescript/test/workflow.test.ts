@@ -82,3 +82,11 @@ await test("a run keeps the event time of its start", async () => {
   for (const action of ["start", "signal a", "advance 10", "signal a"]) await act(h, "trace/timed", action);
   assert.deepEqual(times, [77, 77, 77, 77]);
 });
+
+await test("edition 1 reports a callback that it skips", async (t) => {
+  const warn = t.mock.method(console, "warn", () => undefined);
+  trace("skipped", (wf) => Promise.race([wf.signal("a").then(() => 1), wf.sleep(10)]).then(() => wf.sleep(10)));
+  const h = new Harness();
+  for (const action of ["start", "advance 10"]) await act(h, "trace/skipped", action);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /skipped-callback/);
+});

@@ -49,6 +49,7 @@ export class Run {
   turns = 0;
   steps = 0;
   finished = false;
+  declare private skipsCallback?: boolean;
   continuation?: Continuation;
   lifecycle!: Lifecycle;
   readonly open = new Map<number, Step>();
@@ -286,7 +287,15 @@ export class Run {
   dropLosers(): void {
     const { candidates } = this;
     this.candidates &&= undefined;
-    if (candidates) for (const step of candidates) if ((step.held || this.open.has(step.number)) && !step.wanted()) this.drop(step);
+    if (candidates) for (const step of candidates) if ((step.held || this.open.has(step.number)) && !step.wanted()) this.dropLoser(step);
+  }
+
+  private dropLoser(step: Step): void {
+    if (!this.skipsCallback && step.kind === Kind.Wait && step.tracked!.wanted(true)) { // only in edition 1
+      this.skipsCallback = true;
+      console.warn(`[weir:skipped-callback] signal "${step.name}" lost a race, so its then callback runs only if you await it again; in edition 2, it always runs`);
+    }
+    this.drop(step);
   }
 
   /** Closes a step, and puts back its signal if it holds one. */
