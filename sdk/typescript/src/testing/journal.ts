@@ -42,7 +42,9 @@ export class Journal {
     }
     check(commands);
     const { length } = this.events;
-    if (length < alwaysReplayed || (length & (length - 1)) === 0 || commands.some(isEnd)) {
+    const due = length < alwaysReplayed || (length & (length - 1)) === 0;
+    const continues = commands.some(({ kind, name }) => kind === Kind.Sleep && name === "race"); // a marker ends at once
+    if ((due && !continues) || commands.some(isEnd)) {
       await this.replay([...this.events, event], [...this.turns, commands]);
     }
     this.events.push(event);
