@@ -1,6 +1,6 @@
 // The journal of a run in the harness, which checks that the workflow's code repeats it.
 import { isDeepStrictEqual } from "node:util";
-import { Kind } from "../workflow/protocol.ts";
+import { Flag, Kind } from "../workflow/protocol.ts";
 import { type Command, Execution, type JournalEvent, type RunSetup } from "./execution.ts";
 import { text } from "./formats.ts";
 
@@ -43,7 +43,7 @@ export class Journal {
     check(commands);
     const { length } = this.events;
     const due = length < alwaysReplayed || (length & (length - 1)) === 0;
-    const continues = commands.some(({ kind, name }) => kind === Kind.Sleep && name === "race"); // a marker ends at once
+    const continues = commands.some(({ kind, flags }) => kind === Kind.Sleep && flags & Flag.Marker); // a marker ends at once
     if ((due && !continues) || commands.some(isEnd)) {
       await this.replay([...this.events, event], [...this.turns, commands]);
     }
