@@ -38,8 +38,8 @@ type EgressRequest struct {
 	// See functions.ConnectorKind.Transaction.
 	Shared []string
 	// Savepoint identifies the savepoint that the job starts from, until its first checkpoint.
-	// SavepointCookies has the cookies of its lanes to this destination, by lane ID. All of their
-	// outboxes were published.
+	// SavepointCookies has, by lane ID, the cookies of its lanes and of other lanes that no longer run,
+	// to any destination. All of their outboxes were published.
 	Savepoint        string
 	SavepointCookies map[string][]byte
 	// Refuse takes the refusals that Publish or Send has committed, before that reports success.
