@@ -67,7 +67,7 @@ var Connector = &connector.Connector{
 
 func validate(s *functions.ConnectorSettings) (field string, err error) {
 	switch {
-	case !tableName.MatchString(s.Text("table")):
+	case !pgconnect.TableName.MatchString(s.Text("table")):
 		return "table", errors.New("must be name or schema.name, with double quotes around a part that has a dot")
 	case s.Duration("timeout") < minTimeout:
 		return "timeout", fmt.Errorf("must be at least %v", minTimeout)

@@ -4,12 +4,12 @@ import (
 	_ "embed" // for table.sql
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/postgresio/internal/pgconnect"
 )
 
 //go:embed table.sql
@@ -87,26 +87,9 @@ func list(columns []*column, separator string, format func(*column) string) stri
 	return strings.Join(parts, separator)
 }
 
-const namePart = `("(?:[^"\x00]|"")+"|[^".\x00]+)`
-
-var tableName = regexp.MustCompile(`^(?:` + namePart + `\.)?` + namePart + `$`)
-
-// spellings returns the quoted name of the table as written, and as SQL would fold it.
-func spellings(s *functions.ConnectorSettings) []string {
-	var exact, lower []string
-	for _, part := range tableName.FindStringSubmatch(s.Text("table"))[1:] {
-		if strings.HasPrefix(part, `"`) {
-			exact, lower = append(exact, part), append(lower, part)
-		} else if part != "" {
-			exact, lower = append(exact, `"`+part+`"`), append(lower, `"`+strings.ToLower(part)+`"`)
-		}
-	}
-	return []string{strings.Join(exact, "."), strings.Join(lower, ".")}
-}
-
 // revisionOf selects the table's OID, followed by a text that changes with its definition.
 func revisionOf(s *functions.ConnectorSettings) statement {
-	names := spellings(s)
+	names := pgconnect.Spellings(s.Text("table"))
 	return sql(`SELECT concat_ws(' ', c.oid, c.xmin, has_table_privilege(c.oid, 'INSERT'), has_table_privilege(c.oid, 'DELETE'),
 		ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum),
 		ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid ORDER BY indexrelid),

@@ -82,9 +82,9 @@ func targetsOf(r *router.EgressRequest) map[string]*target {
 			continue
 		}
 		// Another address may lead to the same database.
-		written = append(written, spellings(c.Settings)...)
+		written = append(written, pgconnect.Spellings(c.Settings.Text("table"))...)
 		if c.ID != own.ID && !slices.Contains(r.Shared, c.ID) {
-			apart = append(apart, spellings(c.Settings)...)
+			apart = append(apart, pgconnect.Spellings(c.Settings.Text("table"))...)
 		}
 		if pgconnect.Location(c.Settings) == pgconnect.Location(own) {
 			targets[c.ID] = &target{settings: c.Settings, number: uint16(i + 1), owner: r.Owners[c.ID]}

@@ -82,7 +82,7 @@ func (s source) checkTables(ctx context.Context, db conn, server serverStatus) e
 
 // checkSchemas adds the missing grant to the error from resolving the tables' names.
 func (s source) checkSchemas(ctx context.Context, db conn, denied error) error {
-	for _, name := range slices.Concat(each(tablesOf(s.settings), spellings)...) {
+	for _, name := range slices.Concat(each(tablesOf(s.settings), pgconnect.Spellings)...) {
 		var sql string
 		err := db.get(ctx, &sql, `SELECT to_json(format('GRANT USAGE ON SCHEMA %I TO %I;', nspname, current_user))
 			FROM pg_namespace WHERE nspname = (parse_ident($1))[1] AND NOT has_schema_privilege(oid, 'USAGE')`, name)

@@ -66,7 +66,7 @@ func validate(s *functions.ConnectorSettings) (field string, err error) {
 		return "snapshot", errors.New("must be at least 1")
 	}
 	for _, name := range tablesOf(s) {
-		if !tableName.MatchString(name) {
+		if !pgconnect.TableName.MatchString(name) {
 			return field, fmt.Errorf("%.80q must be name or schema.name, with double quotes around a part that has a dot", name)
 		}
 	}

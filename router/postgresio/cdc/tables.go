@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
+
+	"github.com/weir-run/weir/router/postgresio/internal/pgconnect"
 )
 
 //go:embed tables.sql
@@ -62,26 +62,9 @@ type part struct {
 	Rows                           int64
 }
 
-const namePart = `("(?:[^"\x00]|"")+"|[^".\x00]+)`
-
-var tableName = regexp.MustCompile(`^(?:` + namePart + `\.)?` + namePart + `$`)
-
-// spellings returns the quoted name of a table as written, and as SQL would fold it.
-func spellings(name string) []string {
-	var exact, lower []string
-	for _, part := range tableName.FindStringSubmatch(name)[1:] {
-		if strings.HasPrefix(part, `"`) {
-			exact, lower = append(exact, part), append(lower, part)
-		} else if part != "" {
-			exact, lower = append(exact, quote(part)), append(lower, quote(strings.ToLower(part)))
-		}
-	}
-	return []string{strings.Join(exact, "."), strings.Join(lower, ".")}
-}
-
 // describe returns a table for each name.
 func describe(ctx context.Context, db conn, names []string, publication string) (tables []*table, _ error) {
-	list, _ := json.Marshal(each(names, spellings)) // strings cannot fail
+	list, _ := json.Marshal(each(names, pgconnect.Spellings)) // strings cannot fail
 	if err := db.get(ctx, &tables, describeTables, string(list), publication); err != nil {
 		return nil, fmt.Errorf("describe the tables: %w", err)
 	}
