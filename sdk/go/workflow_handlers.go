@@ -33,9 +33,8 @@ func (s *Sender) Query(name string) string {
 func (s *Sender) RawClaims() []byte { return abi.PseudoHeader(s.ext, abi.HeaderClaims) }
 
 // OnSignal runs fn as a new branch for each signal with this name, from the run's next wait until its
-// body succeeds or the run ends.
-// An error of fn counts as the body's. A signal that is not a T is skipped with a
-// warning. It needs edition 2.
+// body succeeds or the run ends. An error from fn is handled as if the body had returned it. A signal
+// that is not a T is skipped with a warning. It needs edition 2.
 func OnSignal[T any](wf *Workflow, name string, fn func(T) error) {
 	r := &wf.run
 	r.register("OnSignal", name, func(s *Sender) {

@@ -40,7 +40,7 @@ const pinStep = 1<<32 - 1
 var (
 	ErrNotFound   = errors.New("the run has not started, or has expired")
 	ErrFinished   = errors.New("the run has finished")
-	ErrUnfinished = errors.New("this key has an unfinished run; give the child another key or none, or call the handler result to wait for that run")
+	ErrUnfinished = errors.New("this key has an unfinished run; give the child another key or none, or call TYPE#result to wait for that run")
 	ErrReplaced   = errors.New("the child that this step started before the repair was purged or replaced; to run it again, repair the parent with --new-keys")
 	ErrNoHandler  = errors.New("the run has no such handler")
 	ErrFull       = errors.New("the run is full")
@@ -156,8 +156,8 @@ func (m *Machine) Start(value, ext, caller []byte, eventTime int64) (started boo
 	return started, m.Attach(caller)
 }
 
-// StartNew is Start for a caller that must not get the result of an earlier run. It replaces a
-// finished run.
+// StartNew starts a new run, and replaces the key's finished run if there is one. It returns
+// [ErrUnfinished] if the key has an unfinished run.
 func (m *Machine) StartNew(value, ext, caller []byte, eventTime int64) (started bool, err error) {
 	switch r := &m.Run; {
 	case len(value)+len(ext) > MaxPayload:

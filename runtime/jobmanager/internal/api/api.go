@@ -51,7 +51,7 @@ type JobView struct {
 	Savepoint   string             `json:"savepoint,omitempty" doc:"Savepoint that was created. Present only in the response to a stop with a savepoint."`
 	TaskStates  []TaskView         `json:"taskStates,omitempty" doc:"State of each task. Omitted in the list of jobs."`
 	Schedules   []ScheduleView     `json:"schedules,omitempty" doc:"Schedules of a running job. Omitted in the list of jobs."`
-	Retained    []RetentionView    `json:"retained,omitempty" doc:"What sources keep for the job, even while it is stopped. It is measured every 30 seconds."`
+	Retained    []RetentionView    `json:"retained,omitempty" doc:"What sources keep for the job, even while it is stopped. It is measured every 10 seconds."`
 	ProgressView
 	AttentionView
 
