@@ -109,8 +109,10 @@ func (r *Refusal) next() string {
 			return "fix the module's start-up code"
 		}
 		return "do less work in the module's start-up code"
-	case CompileFailed, CompileTimeout:
+	case CompileFailed:
 		return "make its largest functions smaller"
+	case CompileTimeout:
+		return "try again when the server is less busy, or make its largest functions smaller"
 	}
 	panic("wasm: a refusal with the code " + string(r.Code))
 }

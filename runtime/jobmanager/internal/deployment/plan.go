@@ -112,7 +112,7 @@ func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		p.view.Dropped = functions.Dropped(&running.Job, job)
 		switch retyped := functions.Retyped(&running.Job, job); {
 		case len(retyped) > 0:
-			p.view.Checked = append(p.view.Checked, fmt.Sprintf("rollback will not be possible: changed type of %s", strings.Join(retyped, ", ")))
+			p.view.Checked = append(p.view.Checked, fmt.Sprintf("rollback will not be possible without --with-state: changed type of %s", strings.Join(retyped, ", ")))
 		case len(p.view.Dropped) == 0:
 			p.view.Checked = append(p.view.Checked, statesUnchanged)
 		}
