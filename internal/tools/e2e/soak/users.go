@@ -64,17 +64,20 @@ func (u *users) takeTicket(ctx context.Context) error {
 }
 
 // subscribe follows an account. Odd subscribers change servers regularly. Even ones keep a stream
-// until it ends, so that a stream that silently stops is noticed.
+// until it ends, so that a stream that silently stops is noticed. They always use the same server,
+// because they would otherwise collect on the servers that faults spare, which looks like a leak.
 func (u *users) subscribe(ctx context.Context, i int) error {
 	account, lastID := accountName(i), ""
 	u.model.Watch(subscriptionViewer, account)
 	return every(ctx, pollInterval, func(ctx context.Context) error {
+		server := u.cluster.nodes[i/2%len(u.cluster.nodes)].dataPlane
 		if i%2 == 1 {
+			server = u.dataURL()
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, time.Duration(10+i)*time.Second)
 			defer cancel()
 		}
-		url := u.dataURL() + shopPath + "account/" + account + "/get"
+		url := server + shopPath + "account/" + account + "/get"
 		stream, err := sse.Open(ctx, http.DefaultClient, url, "Authorization", "Bearer "+u.token, "Last-Event-ID", lastID)
 		if err != nil {
 			return checkStreamEnd(url, err)
