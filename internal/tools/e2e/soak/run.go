@@ -54,7 +54,8 @@ func runTest(ctx context.Context, c *cluster, summary *report) error {
 	ctx, end := context.WithCancelCause(ctx)
 	r := &run{options: summary.options, cluster: c, model: model.New(), end: end}
 	b := &bank{model: r.model, fail: end}
-	service := &http.Server{Handler: b.handler()}
+	// Without the timeout, samples would count the idle connections that the last round's backlog opened.
+	service := &http.Server{Handler: b.handler(), IdleTimeout: time.Second}
 	go func() { end(service.Serve(listener)) }() // ends with Close
 	defer service.Close()
 	r.app = application{model: r.model, bankURL: "http://" + c.hosts.address(c.hosts.service, frontPort), state: r.state}
