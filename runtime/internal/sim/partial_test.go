@@ -282,6 +282,30 @@ func TestEveryFaultOfAllHostsMovesNothing(t *testing.T) {
 	}
 }
 
+func TestTheLeaderStaysReadyAfterRepeatedStorageOutagesOfAllHosts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLoaded(t)
+		leader, _ := l.leader()
+		for i, how := range []failure{dropped, refused, oneWay, slow} {
+			for _, host := range slices.Concat(jobManagerHosts, taskManagerHosts) {
+				l.fail(host, "storage", how)
+			}
+			l.run(time.Duration(30+i) * time.Second)
+			l.heal()
+			for second := range 25 {
+				if err := leader.Fit(); err != nil {
+					t.Fatalf("%d s after outage %d: %v", second, i+1, err)
+				}
+				l.run(time.Second)
+			}
+		}
+		if _, terms := l.leader(); terms != 1 {
+			t.Errorf("%d terms", terms)
+		}
+		l.exact()
+	})
+}
+
 func TestAFaultOfAllJobManagersChangesTheLeaderRarely(t *testing.T) {
 	for dependency, want := range map[string]int{"storage": 1, "storage-writes": 1, "taskmanagers": 5} {
 		synctest.Test(t, func(t *testing.T) {

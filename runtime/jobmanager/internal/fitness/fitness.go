@@ -26,6 +26,8 @@ const (
 	complaintLifetime = 30 * time.Second
 	// complaintMemory covers the time until a TaskManager renews a complaint that has expired.
 	complaintMemory = 15 * time.Second
+	// settleTime is how long the checks of all hosts may take to pass after a common storage outage.
+	settleTime = 15 * time.Second
 )
 
 // Leader checks the storage, responds to the TaskManagers' pings, and plays the leader's part for a
@@ -43,6 +45,7 @@ type Leader struct {
 	pings     map[string]ping
 	complaint hosthealth.Complaint // the last one that was not dismissed
 	aloneFor  time.Duration
+	commonAt  time.Time // the last tick at which no host could read the storage
 	firstSeen time.Time
 	lastSeen  time.Time
 	read      bool // false before the first read, which can only find a complaint about a predecessor
@@ -85,9 +88,13 @@ func (l *Leader) tick() {
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.pings, func(_ string, p ping) bool { return time.Since(p.at) > memberLifetime })
 	connected, reading := l.count(func(ping) bool { return true }), l.count(func(p ping) bool { return p.Storage })
-	l.aloneFor += hosthealth.Tick
-	if l.monitor.Problem(wire.DependencyStorage) == "" || connected > 0 && reading == 0 {
+	switch {
+	case l.monitor.Problem(wire.DependencyStorage) == "":
 		l.aloneFor = 0
+	case connected > 0 && reading == 0:
+		l.aloneFor, l.commonAt = 0, time.Now()
+	default:
+		l.aloneFor += hosthealth.Tick
 	}
 }
 
@@ -153,10 +160,14 @@ func (l *Leader) Respond(from string, p *wire.Ping) *wire.Pong {
 }
 
 // Err returns an error if another JobManager might do better. It is nil in an outage of the storage
-// that affects the TaskManagers too, so that clients can still ask what is wrong.
+// that affects the TaskManagers too, so that clients can still ask what is wrong. It stays nil while
+// the hosts recover, because those that recover first complain, and no standby acts on that.
 func (l *Leader) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if time.Since(l.commonAt) < settleTime {
+		return nil
+	}
 	if time.Since(l.lastSeen) < complaintMemory && !l.fit() {
 		return errors.New(l.complaint.Cause)
 	}
