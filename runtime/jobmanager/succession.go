@@ -10,13 +10,8 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-const (
-	// dismissalTime is how long a standby leaves a complaint for the leader to dismiss.
-	dismissalTime = 3 * time.Second
-	// recoveryTime is how long a standby ignores complaints after it could not use the storage. The
-	// outage may have been the leader's too.
-	recoveryTime = 12 * time.Second
-)
+// dismissalTime is how long a standby leaves a complaint for the leader to dismiss.
+const dismissalTime = 3 * time.Second
 
 // ErrLeaderChanged is returned by Lead if the leadership that it was to replace is not the latest.
 var ErrLeaderChanged = errors.New("another JobManager has become the leader")
@@ -44,7 +39,7 @@ func AwaitFailedLeader(ctx context.Context, storage checkpoint.Storage, process 
 			}
 		}
 		if err != nil {
-			due = time.Now().Add(recoveryTime)
+			due = time.Now().Add(hosthealth.SettleTime) // the outage may have been the leader's too
 		}
 	}
 	return 0, "", ctx.Err()

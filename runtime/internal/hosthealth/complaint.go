@@ -28,6 +28,11 @@ const (
 	maxSuccessors  = 3
 )
 
+// SettleTime is how long complaints mean nothing after a host has seen a storage outage of all hosts.
+// The leader may count as flaky, and four steps can each take a whole check: the rest of the outage,
+// the leader's first success, the TaskManagers' confirmation, and the complaint's dismissal.
+const SettleTime = flakyFor + 4*(checkTimeout+Tick)
+
 // Complaint is a TaskManager's statement that the leader does not work for it. It is a file in the
 // checkpoint storage, which is all that a TaskManager and a standby JobManager have in common.
 //

@@ -292,15 +292,15 @@ func TestTheLeaderStaysReadyAfterRepeatedStorageOutagesOfAllHosts(t *testing.T) 
 			}
 			l.run(time.Duration(30+i) * time.Second)
 			l.heal()
-			for second := range 25 {
-				if err := leader.Fit(); err != nil {
-					t.Fatalf("%d s after outage %d: %v", second, i+1, err)
+			l.fail("jm1", "storage", dropped) // the leader's last check runs into its timeout
+			l.run(4 * time.Second)
+			l.heal()
+			for second := range 30 {
+				if _, terms := l.leader(); terms != 1 || leader.Fit() != nil {
+					t.Fatalf("%d s after outage %d: %d terms, and the leader reports %v", second, i+1, terms, leader.Fit())
 				}
 				l.run(time.Second)
 			}
-		}
-		if _, terms := l.leader(); terms != 1 {
-			t.Errorf("%d terms", terms)
 		}
 		l.exact()
 	})

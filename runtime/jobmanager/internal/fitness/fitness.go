@@ -26,8 +26,6 @@ const (
 	complaintLifetime = 30 * time.Second
 	// complaintMemory covers the time until a TaskManager renews a complaint that has expired.
 	complaintMemory = 15 * time.Second
-	// settleTime is how long the checks of all hosts may take to pass after a common storage outage.
-	settleTime = 15 * time.Second
 )
 
 // Leader checks the storage, responds to the TaskManagers' pings, and plays the leader's part for a
@@ -165,7 +163,7 @@ func (l *Leader) Respond(from string, p *wire.Ping) *wire.Pong {
 func (l *Leader) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.commonAt) < settleTime {
+	if time.Since(l.commonAt) < hosthealth.SettleTime {
 		return nil
 	}
 	if time.Since(l.lastSeen) < complaintMemory && !l.fit() {
