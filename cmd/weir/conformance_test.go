@@ -132,7 +132,12 @@ func newApp(t *testing.T, language string) *app {
 
 func (a *app) startDev(t *testing.T) {
 	t.Helper()
-	a.dev = begin(t, shellIn(a.dir, server.Assemble), "stdout", "dev", "--timeout", patience.String(),
+	a.startDevIn(t, shellIn(a.dir, server.Assemble))
+}
+
+func (a *app) startDevIn(t *testing.T, s *shell) {
+	t.Helper()
+	a.dev = begin(t, s, "stdout", "dev", "--timeout", patience.String(),
 		"--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0", "--kafka", "127.0.0.1:0")
 	a.server = a.dev.until(t, `^  api +(\S+)`)[1]
 	a.await(t, "deployed")

@@ -3,21 +3,29 @@ package main
 import (
 	"bufio"
 	"context"
+	"log/slog"
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/weir-run/weir/internal/server"
 )
 
 func TestWorkflowHandlersOnAServer(t *testing.T) {
 	a := &upgradeApp{app: *newApp(t, "go")}
 	write(t, a.dir, "main.go", string(readFile(t, "testdata/handlers/main.go")))
 	write(t, a.dir, "module.yaml", "kind: weir.v1/job\nspec: {name: app}\n---\nkind: weir.v1/module\nspec: {file: app.wasm}\n")
-	a.startDev(t)
+	log := &decided{Handler: slog.DiscardHandler, modules: make(chan struct{}, 8)}
+	a.startDevIn(t, shellIn(a.dir, func(ctx context.Context, r server.Resources) (*server.Node, error) {
+		r.Log, r.PrepareLimit = slog.New(log), patience
+		return server.Assemble(ctx, r)
+	}))
 	go func() { // weir dev blocks unless its output is read
 		for a.dev.lines.Scan() {
 		}
 	}()
 	a.weir(t, "invoke", "t/cart", "c", "", "--async")
+	<-log.modules // in the interpreter, t/fan could outlast its request's timeout
 	for range 2 {
 		a.want(t, "6", "invoke", "t/cart#update.add", "c", "3", "--idempotency-key", "once")
 	}
