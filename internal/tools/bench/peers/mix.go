@@ -110,7 +110,7 @@ func (c *contest) mixFlags() *mixBench {
 	b := &mixBench{contest: c, prefix: fmt.Sprint("mix", time.Now().Unix())}
 	flag.StringVar(&b.selection, "mix", "", "run only the everyday functions, where -records is the topic's size: six, extras, more, cluster, disk or function names, comma separated")
 	flag.StringVar(&b.baseline, "baseline", "", "another weir binary to compare with: with -mix, -json, -nexmark baseline or -temporal, or else on the counter")
-	flag.DurationVar(&b.warmUp, "warm-up", mixWarmUp, "Flink's warm-up with -mix; Weir gets a tenth")
+	flag.DurationVar(&b.warmUp, "warm-up", mixWarmUp, "Flink's minimum warm-up with -mix; Weir gets a tenth")
 	flag.DurationVar(&b.turn, "turn", mixTurn, "the least time for which a system runs in a round of -mix")
 	flag.StringVar(&b.profiles, "profiles", "", "a directory for CPU profiles of Weir with -mix")
 	flag.IntVar(&b.rounds, "rounds", mixRounds, "turns of each system with -mix, -temporal or -baseline")
@@ -137,7 +137,8 @@ func (b *mixBench) run(ctx context.Context, kafka, only string, publish bool) er
 	var flink *javaSystem
 	if only == "" {
 		// The timeouts outlast the other systems' turns, during which Flink is suspended.
-		flink = b.flink("Mix", "-Dschema="+payments.Schema, "-Dflink.heartbeat.timeout=10min", "-Dflink.pekko.ask.timeout=10min")
+		flink = b.flink("Mix", "-Dschema="+payments.Schema, "-Dflink.heartbeat.timeout=10min", "-Dflink.pekko.ask.timeout=10min",
+			"-XX:-UseDynamicNumberOfCompilerThreads") // the warm-up cannot read the time of threads that have ended
 		if b.versions[page.Flink], err = flink.prepare(ctx); err != nil {
 			return err
 		}

@@ -49,7 +49,7 @@ func (t *topics) alternate(ctx context.Context, runners []*runner, rounds int, r
 		if _, err := t.watch(ctx, r.out, r.fill, 0, r.process); err != nil {
 			return fmt.Errorf("start %s: %w", r.System, err)
 		}
-		if err := t.turn(ctx, r, r.warmUp, records); err != nil {
+		if err := t.warmUp(ctx, r, records); err != nil {
 			return fmt.Errorf("warm up %s: %w", r.System, err)
 		}
 	}
@@ -66,6 +66,26 @@ func (t *topics) alternate(ctx context.Context, runners []*runner, rounds int, r
 		}
 	}
 	return err
+}
+
+// warmUp runs r for r.warmUp, and then until its JIT compilers are almost idle. A fixed time would
+// understate a JVM on a slow machine.
+func (t *topics) warmUp(ctx context.Context, r *runner, records int64) error {
+	const step, idleShare = 10 * time.Second, 0.05
+	var cpu, compiling float64
+	for began, d := time.Now(), r.warmUp; ; d = step {
+		r.readings = nil
+		if err := t.turn(ctx, r, d, records); err != nil { // the input's end bounds the loop
+			return err
+		}
+		cpuNow, compilingNow := r.readings[0].cpu, machine.CompilerCPU(r.process.pids()...)
+		share := (compilingNow - compiling) / (cpuNow - cpu)
+		if share < idleShare {
+			return nil
+		}
+		fmt.Printf("%s: after %.0f s of warm-up, compiling takes %.0f%% of the CPU time\n", r.System, time.Since(began).Seconds(), 100*share)
+		cpu, compiling = cpuNow, compilingNow
+	}
 }
 
 // turn resumes a runner, and suspends it at its first commit after d.

@@ -95,7 +95,6 @@ func (b *mixBench) useFlink(r *runner, flink *javaSystem, f mixFunction, s setup
 		r.start = flink.start
 	case clustered:
 		r.start = flink.startCluster
-		r.warmUp *= 1 + clusterHosts // the JVMs compile on the same cores
 	case onDisk:
 		const rocks = "-Dflink.state.backend.rocksdb."
 		r.start = flink.with("-Dflink.state.backend.type=rocksdb", "-Dflink.execution.checkpointing.incremental=true",
