@@ -29,7 +29,7 @@ func (x *erasure) usedBackend(kind string) bool {
 func (x *erasure) listCopies() {
 	r := &x.result
 	if !x.Purge {
-		r.Add("checkpoints", "", "files of checkpoints, restore points and the state backend keep any bytes that no purge has removed; add --purge")
+		r.Add("checkpoints", "", "files of checkpoints, restore points and the state backend may still hold the data; --purge removes it")
 	} else {
 		r.Add("storage", "", "backups, old object versions, and a checkpoint topic until Kafka compacts it")
 		if x.usedBackend(functions.DiskState) {
