@@ -219,16 +219,16 @@ bench: build ## system scenarios; results go to .cache/results
 	go run ./internal/tools/bench -weir bin/weir $(BENCHFLAGS)
 
 .PHONY: bench-publish
-bench-publish: build ## measure every figure of docs/benchmarks.md at this commit, and rewrite the page; about 60 minutes
+bench-publish: build ## measure every figure of docs/benchmarks.md at this commit, and rewrite the page; about 100 minutes
 	@git diff --quiet HEAD || { echo 'commit your changes first: published figures name their commit' >&2; exit 1; }
 	rm -rf .cache/results
-	go run ./internal/tools/bench/peers -mix six,more,cluster,disk
+	go run ./internal/tools/bench/peers -mix six,more,cluster,disk -records 28000000
 	go run ./internal/tools/bench/peers -json all
 	go run ./internal/tools/bench/peers -workflows -seconds 4
 	go run ./internal/tools/bench/peers -temporal -seconds 2 -rounds 6
-	go run ./internal/tools/bench/peers -postgres -records 1500000
+	go run ./internal/tools/bench/peers -postgres -records 4000000
 	go run ./internal/tools/bench/peers -only flink,restate -delivery exactly-once -records 0 -seconds 30
-	go run ./internal/tools/bench/peers -nexmark measure -queries q5,q7,q8,q11 -heap 512m
+	go run ./internal/tools/bench/peers -nexmark measure -queries q5,q7,q8,q11 -events 6000000 -heap 512m
 	go run ./internal/tools/bench -only stores,memory,idle,standby -write
 	go run ./internal/tools/bench -publish
 

@@ -22,7 +22,7 @@ import (
 // longer for its JIT compiler.
 const (
 	weirLimit  = 30 * time.Second
-	flinkLimit = 60 * time.Second
+	flinkLimit = 150 * time.Second
 )
 
 // withTopic creates a topic, calls use and deletes the topic. It fails if the topic exists. The
