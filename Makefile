@@ -219,10 +219,11 @@ bench: build ## system scenarios; results go to .cache/results
 	go run ./internal/tools/bench -weir bin/weir $(BENCHFLAGS)
 
 .PHONY: bench-publish
-bench-publish: build ## measure every figure of docs/benchmarks.md at this commit, and rewrite the page; about 100 minutes
+bench-publish: build ## measure every figure of docs/benchmarks.md at this commit, and rewrite the page; about 2 hours
 	@git diff --quiet HEAD || { echo 'commit your changes first: published figures name their commit' >&2; exit 1; }
 	rm -rf .cache/results
-	go run ./internal/tools/bench/peers -mix six,more,cluster,disk -records 28000000
+	go run ./internal/tools/bench/peers -mix six,more,disk -records 28000000
+	go run ./internal/tools/bench/peers -mix cluster -records 48000000
 	go run ./internal/tools/bench/peers -json all
 	go run ./internal/tools/bench/peers -workflows -seconds 4
 	go run ./internal/tools/bench/peers -temporal -seconds 2 -rounds 6
