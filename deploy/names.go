@@ -14,7 +14,7 @@ import (
 
 	"github.com/weir-run/weir/deploy/internal/names"
 	"github.com/weir-run/weir/internal/access"
-	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )

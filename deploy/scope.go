@@ -9,7 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/base/qualified"
 )
 
 // scopePrefix replaces /v1 in a second copy of each job and savepoint route, which is limited to one

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/internal/yamlfile"
+	"github.com/weir-run/weir/internal/base/yamlfile"
 )
 
 // Field declares one setting of a registered ConnectorKind.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/internal/yamlfile"
+	"github.com/weir-run/weir/internal/base/yamlfile"
 )
 
 // HTTPPolicy says who may invoke a job's functions over HTTP. The zero value leaves that to the

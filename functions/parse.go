@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-run/weir/internal/yamlfile"
+	"github.com/weir-run/weir/internal/base/yamlfile"
 )
 
 // The kinds of documents in module.yaml.

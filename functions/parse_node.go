@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/weir-run/weir/internal/yamlfile"
+	"github.com/weir-run/weir/internal/base/yamlfile"
 )
 
 // jobPaths translates a field of module.yaml to its path in Job, where the two differ; "" means the part around it.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"regexp/syntax"
 
-	"github.com/weir-run/weir/internal/regexcost"
+	"github.com/weir-run/weir/internal/base/regexcost"
 )
 
 // Limits for a whole job, because each task compiles all of its expressions and patterns.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/base/qualified"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/short"
+	"github.com/weir-run/weir/internal/base/short"
 )
 
 // EgressRecord is one record on its way out. Headers are functions.TagHeader extensions in Ext.

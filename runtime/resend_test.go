@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/runtime"

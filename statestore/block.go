@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/short"
+	"github.com/weir-run/weir/internal/base/short"
 )
 
 // A block is the entries of one key group in bytes, the same for a base and for a delta. All integers are little endian.

@@ -12,7 +12,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"

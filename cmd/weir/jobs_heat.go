@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/apiclient"
-	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/weir-run/weir/functions/wasm"
-	"github.com/weir-run/weir/internal/cgroup"
+	"github.com/weir-run/weir/internal/base/cgroup"
 	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/sqlquery"
 	"github.com/weir-run/weir/internal/sqlquery/engine"

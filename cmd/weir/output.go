@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/base/recordtext"
 )
 
 // show writes an answer: the value itself as JSON or YAML, or the table that draw makes of it.

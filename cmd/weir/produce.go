@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/internal/apiclient"
-	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/apiclient"
-	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/internal/recordtext"
-	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/internal/base/recordtext"
+	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

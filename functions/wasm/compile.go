@@ -19,7 +19,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"golang.org/x/sys/unix"
 
-	"github.com/weir-run/weir/internal/cgroup"
+	"github.com/weir-run/weir/internal/base/cgroup"
 )
 
 // CompilerCommand is the argument that makes an executable the compiler child: its main calls RunCompiler with the

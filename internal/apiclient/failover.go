@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/router"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/yamlfile"
+	"github.com/weir-run/weir/internal/base/yamlfile"
 )
 
 // Error describes a problem in a file, with optional hints.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions/wasm"
-	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/runtime/taskmanager"
 )
 

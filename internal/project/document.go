@@ -8,8 +8,8 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/weir-run/weir/internal/base/yamlfile"
 	"github.com/weir-run/weir/internal/hostenv"
-	"github.com/weir-run/weir/internal/yamlfile"
 )
 
 // DocumentName is the file that describes a job.

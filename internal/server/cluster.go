@@ -7,7 +7,7 @@ import (
 	"net"
 	"os"
 
-	"github.com/weir-run/weir/internal/cgroup"
+	"github.com/weir-run/weir/internal/base/cgroup"
 	"github.com/weir-run/weir/internal/modulecache"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"

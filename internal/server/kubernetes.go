@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"net"
 
-	"github.com/weir-run/weir/internal/kubeapi"
+	"github.com/weir-run/weir/internal/base/kubeapi"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 )

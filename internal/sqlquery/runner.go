@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/weir-run/weir/internal/cgroup"
+	"github.com/weir-run/weir/internal/base/cgroup"
 )
 
 // The defaults of Limits.

@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/router"
 )
 

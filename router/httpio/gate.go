@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/access"
-	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/router"
 )

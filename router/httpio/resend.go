@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/router"
 )
 

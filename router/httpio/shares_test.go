@@ -13,7 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/access"
-	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/router"
 )
 

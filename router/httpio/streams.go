@@ -6,7 +6,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/weir-run/weir/internal/gcroom"
+	"github.com/weir-run/weir/internal/base/gcroom"
 	"github.com/weir-run/weir/router"
 )
 

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/qualified"
-	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/backoff"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
 	"github.com/weir-run/weir/router/postgresio/internal/pgconnect"

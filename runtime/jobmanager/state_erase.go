@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/erasures"
 )
 

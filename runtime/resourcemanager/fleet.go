@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/backoff"
+	"github.com/weir-run/weir/internal/base/backoff"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"runtime/pprof"
 
-	"github.com/weir-run/weir/internal/storagewatch"
+	"github.com/weir-run/weir/internal/base/storagewatch"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/failpoint"
+	"github.com/weir-run/weir/internal/base/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"

@@ -3,7 +3,7 @@ package taskmanager
 import (
 	"context"
 
-	"github.com/weir-run/weir/internal/storagewatch"
+	"github.com/weir-run/weir/internal/base/storagewatch"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 

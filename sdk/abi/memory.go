@@ -24,7 +24,7 @@ func storeBytes(p unsafe.Pointer, at int, b []byte) int {
 }
 
 // storeShort is storeBytes for what is mostly one or two words long, as keys and numbers are: these are not worth a call. It is
-// Copy of internal/short, which the SDK cannot import.
+// Copy of internal/base/short, which the SDK cannot import.
 func storeShort(p unsafe.Pointer, b []byte) {
 	last := len(b) - 8
 	if uint(last) > 8 {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/statestore"
 )
 

@@ -3,7 +3,7 @@ package memory
 import (
 	"encoding/binary"
 
-	"github.com/weir-run/weir/internal/short"
+	"github.com/weir-run/weir/internal/base/short"
 	"github.com/weir-run/weir/statestore"
 )
 

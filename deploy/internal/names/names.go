@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/base/qualified"
 )
 
 // Catalog is the set of jobs, or that of savepoints. It stores nothing: the name N in namespace S

@@ -22,13 +22,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/resend"
+	"github.com/weir-run/weir/internal/base/yamlfile"
 	"github.com/weir-run/weir/internal/flagfile"
 	"github.com/weir-run/weir/internal/hostenv"
-	"github.com/weir-run/weir/internal/resend"
 	"github.com/weir-run/weir/internal/sqlquery"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/internal/usererr"
-	"github.com/weir-run/weir/internal/yamlfile"
 	"github.com/weir-run/weir/statestore/disk"
 )
 

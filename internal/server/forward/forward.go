@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/internal/certs"
-	"github.com/weir-run/weir/internal/resend"
 	"github.com/weir-run/weir/router"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/internal/share"
 	"github.com/weir-run/weir/router"
 )

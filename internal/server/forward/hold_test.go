@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/base/resend"
 )
 
 func post(h http.Handler, path, header, body string) *httptest.ResponseRecorder {

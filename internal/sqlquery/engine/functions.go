@@ -8,7 +8,7 @@ import (
 	"modernc.org/libc"
 	sqlite "modernc.org/sqlite/lib"
 
-	"github.com/weir-run/weir/internal/regexcost"
+	"github.com/weir-run/weir/internal/base/regexcost"
 )
 
 // function is an SQL function that SQLite's core lacks. It is either a scalar function of two

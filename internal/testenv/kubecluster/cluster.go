@@ -22,7 +22,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/internal/kubeapi"
+	"github.com/weir-run/weir/internal/base/kubeapi"
 	"github.com/weir-run/weir/internal/testenv/child"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 )

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/weir-run/weir/internal/kubeapi"
+	"github.com/weir-run/weir/internal/base/kubeapi"
 )
 
 // Pod has the fields of a Kubernetes Pod that the node supports.

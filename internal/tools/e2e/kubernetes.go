@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/internal/kubeapi"
+	"github.com/weir-run/weir/internal/base/kubeapi"
 	"github.com/weir-run/weir/internal/testenv/kubecluster"
 	"github.com/weir-run/weir/internal/tools/e2e/workload"
 	"github.com/weir-run/weir/runtime/jobmanager"

@@ -20,7 +20,7 @@ import (
 const (
 	patchFile     = "runtime/internal/sim/testdata/planted.txt"
 	outputDir     = ".cache/planted"
-	plantedImport = `"github.com/weir-run/weir/internal/planted"`
+	plantedImport = `"github.com/weir-run/weir/internal/base/planted"`
 )
 
 // hunk replaces consecutive lines of a file. Indentation is ignored.

@@ -16,8 +16,8 @@ type home struct {
 // libraries lists every third-party module that this one imports, and packages of the standard library that cost too much
 // to be everywhere. The longest matching module counts.
 var libraries = []home{
-	{"github.com/goccy/go-yaml", []string{"internal/yamlfile", "deploy/internal/moduleyaml", "cmd/weir"}, false}, // module.yaml; and `-o yaml`
-	{"github.com/netresearch/go-cron", []string{"functions"}, false},                                             // schedules
+	{"github.com/goccy/go-yaml", []string{"internal/base/yamlfile", "deploy/internal/moduleyaml", "cmd/weir"}, false}, // module.yaml; and `-o yaml`
+	{"github.com/netresearch/go-cron", []string{"functions"}, false},                                                  // schedules
 	{"github.com/tetratelabs/wazero", []string{"functions/wasm"}, false},
 	{"github.com/twmb/franz-go", []string{"router/kafkaio/...", "internal/testenv/kafkabroker", "internal/testenv/corpus", "internal/tools/e2e/...", "internal/tools/bench/..."}, true}, // checks look from outside
 	{"github.com/valyala/fasthttp", []string{"router/httpio", "internal/statefun/transport"}, false},
@@ -50,7 +50,7 @@ var libraries = []home{
 	{"github.com/evanw/esbuild", []string{"internal/tsbuild"}, false},
 	{"github.com/pierrec/lz4/v4", []string{"internal/tools/bench/feed"}, false},
 	{"golang.org/x/oauth2", []string{"router/kafkaio/internal/auth"}, true},
-	{"golang.org/x/text", []string{"internal/recordtext", "internal/yamlfile", "router/fileio"}, true},
+	{"golang.org/x/text", []string{"internal/base/recordtext", "internal/base/yamlfile", "router/fileio"}, true},
 	{"github.com/pavlo-v-chernykh/keystore-go/v4", []string{"internal/certs"}, true},
 	{"software.sslmate.com/src/go-pkcs12", []string{"internal/certs"}, true},
 	{"github.com/youmark/pkcs8", []string{"internal/certs"}, true},

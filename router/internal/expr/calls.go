@@ -14,7 +14,7 @@ import (
 	"cel.dev/cel-go/common/types/traits"
 	"cel.dev/cel-go/interpreter"
 
-	"github.com/weir-run/weir/internal/regexcost"
+	"github.com/weir-run/weir/internal/base/regexcost"
 )
 
 // maxKeptPattern limits the instructions that repeats may add to a pattern that stays in memory.

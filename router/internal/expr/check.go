@@ -14,7 +14,7 @@ import (
 	"cel.dev/cel-go/common/types/ref"
 	"cel.dev/cel-go/ext"
 
-	"github.com/weir-run/weir/internal/regexcost"
+	"github.com/weir-run/weir/internal/base/regexcost"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-run/weir/internal/kubeapi"
+	"github.com/weir-run/weir/internal/base/kubeapi"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-run/weir/internal/kubeapi/kubeapitest"
+	"github.com/weir-run/weir/internal/base/kubeapi/kubeapitest"
 	"github.com/weir-run/weir/runtime/election"
 	"github.com/weir-run/weir/runtime/election/electiontest"
 )

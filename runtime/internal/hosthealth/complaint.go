@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/internal/backoff"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/taskmanager"

@@ -11,7 +11,7 @@
 //	                                                 checks after every step, and of the whole history at the end
 //
 // It hides how a schedule is made. Its invariant: it reports only what contradicts docs/internals/testing.md, and knows no bug
-// by name; the bugs of internal/planted are found by the same checks as any other. Several processes may live at once: a
+// by name; the bugs of internal/base/planted are found by the same checks as any other. Several processes may live at once: a
 // crash ends one at an instant, a pause leaves one behind whose operations still arrive after its successor has begun.
 //
 // Reduce makes of a run that has failed, also over another broker, the least one that fails alike.

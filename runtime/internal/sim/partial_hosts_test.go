@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/storagewatch"
+	"github.com/weir-run/weir/internal/base/storagewatch"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"syscall"
 
-	"github.com/weir-run/weir/internal/storagewatch"
+	"github.com/weir-run/weir/internal/base/storagewatch"
 )
 
 const (

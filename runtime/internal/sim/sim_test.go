@@ -11,7 +11,7 @@ import (
 	"testing/cryptotest"
 	"testing/synctest"
 
-	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/runtime/internal/sim"
 )
 

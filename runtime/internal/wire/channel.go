@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/weir-run/weir/internal/buffers"
+	"github.com/weir-run/weir/internal/base/buffers"
 )
 
 // shareBytes is what one channel sends before it is the turn of the next, and of control messages.

@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/weir-run/weir/internal/backoff"
+	"github.com/weir-run/weir/internal/base/backoff"
 )
 
 const (

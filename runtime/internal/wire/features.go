@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore/checkpoint"

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/buffers"
+	"github.com/weir-run/weir/internal/base/buffers"
 )
 
 // packetKind says what the payload of a packet is.

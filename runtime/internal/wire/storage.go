@@ -1,6 +1,6 @@
 package wire
 
-import "github.com/weir-run/weir/internal/storagewatch"
+import "github.com/weir-run/weir/internal/base/storagewatch"
 
 // ReportStorage sends what w has observed, if anything. A TaskManager does so with every heartbeat,
 // and before it reports a failure, so that the JobManager can attribute that to an outage.

@@ -8,7 +8,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/weir-run/weir/internal/kubeapi"
+	"github.com/weir-run/weir/internal/base/kubeapi"
 	"github.com/weir-run/weir/runtime/resourcemanager"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/weir-run/weir/internal/kubeapi"
-	"github.com/weir-run/weir/internal/kubeapi/kubeapitest"
+	"github.com/weir-run/weir/internal/base/kubeapi"
+	"github.com/weir-run/weir/internal/base/kubeapi/kubeapitest"
 	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/resourcemanager/drivertest"
 )

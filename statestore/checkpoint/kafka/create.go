@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/internal/storagewatch"
+	"github.com/weir-run/weir/internal/base/storagewatch"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 

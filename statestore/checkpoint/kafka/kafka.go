@@ -23,7 +23,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-run/weir/internal/storagewatch"
+	"github.com/weir-run/weir/internal/base/storagewatch"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/internal/storagewatch"
+	"github.com/weir-run/weir/internal/base/storagewatch"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/weir-run/weir/internal/backoff"
-	"github.com/weir-run/weir/internal/storagewatch"
+	"github.com/weir-run/weir/internal/base/backoff"
+	"github.com/weir-run/weir/internal/base/storagewatch"
 )
 
 const (

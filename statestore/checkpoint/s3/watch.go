@@ -11,7 +11,7 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/weir-run/weir/internal/storagewatch"
+	"github.com/weir-run/weir/internal/base/storagewatch"
 )
 
 // countRequest reports a request to the watch in its context.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/kubeapi"
+	"github.com/weir-run/weir/internal/base/kubeapi"
 	"github.com/weir-run/weir/internal/testenv/kubecluster"
 	"github.com/weir-run/weir/runtime/election"
 	"github.com/weir-run/weir/runtime/election/electiontest"

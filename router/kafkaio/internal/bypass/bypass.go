@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weir-run/weir/internal/buffers"
+	"github.com/weir-run/weir/internal/base/buffers"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 

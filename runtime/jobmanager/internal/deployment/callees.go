@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/base/qualified"
 )
 
 // calleeWarnings describes the services of a job that name a job which it cannot call yet. They do not

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"

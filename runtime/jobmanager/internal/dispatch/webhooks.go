@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/resend"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"

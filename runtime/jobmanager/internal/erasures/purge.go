@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/failpoint"
+	"github.com/weir-run/weir/internal/base/failpoint"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/points"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/runtime/internal/mapindex"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"

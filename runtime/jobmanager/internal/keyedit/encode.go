@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/internal/statefun"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )

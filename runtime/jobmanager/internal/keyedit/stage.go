@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weir-run/weir/internal/failpoint"
+	"github.com/weir-run/weir/internal/base/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/weir-run/weir/internal/failpoint"
+	"github.com/weir-run/weir/internal/base/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-run/weir/internal/failpoint"
+	"github.com/weir-run/weir/internal/base/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/weir-run/weir/internal/backoff"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 

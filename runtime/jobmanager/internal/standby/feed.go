@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-run/weir/internal/backoff"
-	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/base/backoff"
+	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )

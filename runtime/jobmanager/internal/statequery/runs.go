@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/sdk/abi"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/internal/sqlquery"
-	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/sdk/workflow"
 )

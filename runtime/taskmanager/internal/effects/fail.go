@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/backoff"
-	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/internal/base/backoff"
+	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"

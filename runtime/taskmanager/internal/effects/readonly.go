@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/items"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"

@@ -2,7 +2,7 @@ package eventtime
 
 import (
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 

@@ -13,8 +13,8 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/buffers"
-	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/base/buffers"
+	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 )

@@ -1,6 +1,6 @@
 package output
 
-import "github.com/weir-run/weir/internal/buffers"
+import "github.com/weir-run/weir/internal/base/buffers"
 
 // Chunks double from firstChunkBytes to ChunkBytes, so that an epoch with one record stays small.
 const (

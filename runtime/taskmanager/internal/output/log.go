@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/sdk/abi"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/buffers"
+	"github.com/weir-run/weir/internal/base/buffers"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/sdk/abi"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/buffers"
+	"github.com/weir-run/weir/internal/base/buffers"
 )
 
 // Chunks double from firstChunkBytes to chunkBytes, so a nearly empty mailbox stays small and a

@@ -13,7 +13,7 @@ import (
 	"unsafe"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/buffers"
+	"github.com/weir-run/weir/internal/base/buffers"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )

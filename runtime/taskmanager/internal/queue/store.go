@@ -2,7 +2,7 @@ package queue
 
 import (
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 

@@ -4,7 +4,7 @@ package scratch
 import (
 	"slices"
 
-	"github.com/weir-run/weir/internal/buffers"
+	"github.com/weir-run/weir/internal/base/buffers"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 )
 

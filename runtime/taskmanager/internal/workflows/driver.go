@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/internal/share"
-	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"

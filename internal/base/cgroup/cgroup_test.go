@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/weir-run/weir/internal/cgroup"
+	"github.com/weir-run/weir/internal/base/cgroup"
 )
 
 func TestReadFindsTheTightestLimits(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"runtime/debug"
 	"testing"
 
-	"github.com/weir-run/weir/internal/buffers"
+	"github.com/weir-run/weir/internal/base/buffers"
 )
 
 func TestWhatIsTakenIsEmptyAndHasRoomWhateverWasPutBack(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/weir-run/weir/internal/cgroup"
+	"github.com/weir-run/weir/internal/base/cgroup"
 )
 
 func TestLowMemory(t *testing.T) {

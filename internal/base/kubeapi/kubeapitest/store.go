@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/weir-run/weir/internal/kubeapi"
+	"github.com/weir-run/weir/internal/base/kubeapi"
 )
 
 // Object is a stored object of any kind.

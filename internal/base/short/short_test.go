@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/weir-run/weir/internal/short"
+	"github.com/weir-run/weir/internal/base/short"
 )
 
 const letters = "abcdefghijklmnopqrstuvwxyz"

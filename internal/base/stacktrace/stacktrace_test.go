@@ -3,7 +3,7 @@ package stacktrace_test
 import (
 	"testing"
 
-	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/internal/base/stacktrace"
 )
 
 func TestStripKeepsEveryLineOfTheMessage(t *testing.T) {
