@@ -3,7 +3,7 @@ package disk
 import (
 	"unsafe"
 
-	"github.com/weir-run/weir/internal/pages"
+	"github.com/weir-run/weir/statestore/internal/pages"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/weir-run/weir/internal/pages"
+	"github.com/weir-run/weir/statestore/internal/pages"
 )
 
 const (

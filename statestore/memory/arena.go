@@ -8,8 +8,8 @@ import (
 	"sync"
 	"unsafe"
 
-	"github.com/weir-run/weir/internal/pages"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/internal/pages"
 )
 
 const (

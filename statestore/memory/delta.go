@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"unsafe"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
 // Load applies a block; see statestore.Backend.

@@ -5,8 +5,8 @@ import (
 	"unsafe"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
 // candidate is the entry that a state and key seem to have, before the key's bytes were compared.

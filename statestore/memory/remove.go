@@ -5,8 +5,8 @@ import (
 	"unsafe"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
 // remove takes an entry out of the table: its slot, its memory and, when others share its key, its part in that.

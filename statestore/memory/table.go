@@ -7,8 +7,8 @@ import (
 	"unsafe"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
 // minCompactBytes keeps small tables from compacting, which would save little.

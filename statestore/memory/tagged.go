@@ -4,8 +4,8 @@ import (
 	"unsafe"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
 // maxViewBytes of keys and values that were put together are kept for the next ones; more are the garbage collector's.

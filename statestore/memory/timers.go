@@ -6,8 +6,8 @@ import (
 	"hash/maphash"
 	"unsafe"
 
-	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
 const (

@@ -3,8 +3,8 @@ package prefetch_test
 import (
 	"testing"
 
-	"github.com/weir-run/weir/internal/pages"
-	"github.com/weir-run/weir/internal/prefetch"
+	"github.com/weir-run/weir/statestore/internal/pages"
+	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
 func TestPlacesThatAreNilOrGoneDoNoHarm(t *testing.T) {
