@@ -56,7 +56,7 @@ run: build ## the 60-second tour: start weir dev, deploy the counter, send it ev
 .PHONY: test
 test: ## every test that needs no server
 	go test -timeout $(TESTTIMEOUT) ./...
-	go test -timeout $(TESTTIMEOUT) -tags purego ./internal/values
+	go test -timeout $(TESTTIMEOUT) -tags purego ./internal/guest/values
 	overlay=$$(go run ./internal/tools/plant) && \
 		go test -timeout $(TESTTIMEOUT) -tags planted -overlay $$overlay -run '^TestEverySeedThatFoundABug' ./runtime/internal/sim
 

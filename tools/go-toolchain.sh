@@ -1,7 +1,7 @@
 #!/bin/sh
 # If Weir is not tested with the installed Go release, prints a GOTOOLCHAIN that selects one it is
-# tested with. It explains the choice on standard error. internal/stdpatch does the same for guests.
-list=$(dirname "$0")/../internal/gorelease/tested.txt
+# tested with. It explains the choice on standard error. internal/guest/stdpatch does the same for guests.
+list=$(dirname "$0")/../internal/guest/gorelease/tested.txt
 installed=$(go env GOVERSION 2>/dev/null) || exit 0 # the build reports it
 case $installed in
 *devel*) ;;

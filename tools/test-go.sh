@@ -3,8 +3,8 @@
 # every tested release but the installed one, which make test covers.
 # For a new release, it tests a copy of the checkout in which that release counts as tested.
 set -eu
-list=internal/gorelease/tested.txt
-guests='./internal/stdpatch ./internal/stdhost ./internal/values ./internal/project ./functions/wasm/... ./sdk ./sdk/abi ./sdk/go/... ./internal/testenv/workflowtrace'
+list=internal/guest/gorelease/tested.txt
+guests='./internal/guest/stdpatch ./internal/guest/stdhost ./internal/guest/values ./internal/project ./functions/wasm/... ./sdk ./sdk/abi ./sdk/go/... ./internal/testenv/workflowtrace'
 server='./router/httpio ./router/format ./internal/tools/repo'
 
 minor() { expr "$1" : 'go1\.\([0-9]*\)'; }

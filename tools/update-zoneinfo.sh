@@ -21,4 +21,4 @@ gzip -9n <"$work/zoneinfo.zip" >zoneinfo.zip.gz
 cd ../typescript
 [ -d node_modules ] || npm ci --ignore-scripts
 LC_ALL=C sort "$work/tzdata/zones" | npx tsx tools/zone-names.ts >"$work/names.json"
-gzip -9n <"$work/names.json" >../../internal/stdhost/zonenames.json.gz
+gzip -9n <"$work/names.json" >../../internal/guest/stdhost/zonenames.json.gz

@@ -13,8 +13,8 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/experimental"
 
-	"github.com/weir-run/weir/internal/stdhost"
-	"github.com/weir-run/weir/internal/values"
+	"github.com/weir-run/weir/internal/guest/stdhost"
+	"github.com/weir-run/weir/internal/guest/values"
 	"github.com/weir-run/weir/sdk/abi"
 )
 

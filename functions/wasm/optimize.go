@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions/wasm/internal/goopt"
-	"github.com/weir-run/weir/internal/gorelease"
+	"github.com/weir-run/weir/internal/guest/gorelease"
 )
 
 // optimize returns the module with faster code if a supported Go compiler built it, and the plans

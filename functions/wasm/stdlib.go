@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weir-run/weir/internal/stdhost"
+	"github.com/weir-run/weir/internal/guest/stdhost"
 )
 
 // stdlibName is the import through which a patched Go standard library calls the host. Every release

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/weir-run/weir/internal/stdpatch"
+	"github.com/weir-run/weir/internal/guest/stdpatch"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/sdk"
 )

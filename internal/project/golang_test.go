@@ -13,7 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/functions/wasm"
-	"github.com/weir-run/weir/internal/gorelease"
+	"github.com/weir-run/weir/internal/guest/gorelease"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/sdk/abi"
 )

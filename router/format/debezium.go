@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"unicode"
 
-	"github.com/weir-run/weir/internal/values"
+	"github.com/weir-run/weir/internal/guest/values"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/internal/registry"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/weir-run/weir/internal/values"
+	"github.com/weir-run/weir/internal/guest/values"
 )
 
 // scalarType converts JSON values to the input text of a type. It refuses what PostgreSQL would

@@ -11,7 +11,7 @@ import (
 	"os/exec"
 	"slices"
 
-	"github.com/weir-run/weir/internal/stdpatch"
+	"github.com/weir-run/weir/internal/guest/stdpatch"
 )
 
 // Command is the build of the package in directory source into a file, to be run where the caller sets its Dir, or here. What

@@ -19,15 +19,15 @@ type row struct {
 // table is the drawing in ARCHITECTURE.md. Its order does not matter.
 var table = []row{
 	{"functions", []string{"internal/base/regexcost", "sdk/abi", "sdk/zoneinfo", "internal/base/yamlfile"}},
-	{"functions/wasm", []string{"functions", "sdk/abi", "internal/base/cgroup", "internal/gorelease", "internal/stdhost", "internal/values"}},
+	{"functions/wasm", []string{"functions", "sdk/abi", "internal/base/cgroup", "internal/guest/gorelease", "internal/guest/stdhost", "internal/guest/values"}},
 
 	{"router", []string{"functions", "internal/base/short"}},
 	{"router/routertest", []string{"router", "functions"}},
 	{"router/kafkaio", []string{"router/connector", "router", "functions", "internal/base/buffers", "internal/certs", "internal/base/planted"}},
-	{"router/format", []string{"router", "router/internal/...", "functions", "internal/certs", "internal/values"}},
-	{"router/internal", []string{"router/connector", "internal/base/regexcost", "router", "functions", "internal/values"}},
+	{"router/format", []string{"router", "router/internal/...", "functions", "internal/certs", "internal/guest/values"}},
+	{"router/internal", []string{"router/connector", "internal/base/regexcost", "router", "functions", "internal/guest/values"}},
 	{"router/redisio", []string{"router/connector", "router", "router/internal/...", "functions", "internal/certs"}},
-	{"router/postgresio", []string{"router/postgresio/internal/...", "router/connector", "router", "functions", "internal/certs", "internal/values"}},
+	{"router/postgresio", []string{"router/postgresio/internal/...", "router/connector", "router", "functions", "internal/certs", "internal/guest/values"}},
 	{"router/postgresio/cdc", []string{"router/postgresio/internal/...", "router/connector", "router/format", "router", "router/internal/feed", "functions"}},
 	{"router/fileio", []string{"router/connector", "router", "router/internal/...", "functions"}},
 	{"router/webhook", []string{"router/connector", "router", "router/format", "router/internal/...", "functions"}},
@@ -88,7 +88,7 @@ var table = []row{
 		"internal/certs", "internal/base/kubeapi", "internal/statefun/...", "internal/modulecache", "internal/base/stacktrace", "internal/telemetry", "internal/usererr", "internal/base/yamlfile"}},
 	{"internal/modulecache", []string{"sdk/abi", "deploy", "runtime/taskmanager", "statestore/checkpoint", "router", "functions/...", "internal/base/stacktrace"}},
 	{"internal/apiclient", []string{"internal/hostenv", "deploy", "runtime/jobmanager", "router", "functions", "internal/usererr"}},
-	{"internal/project", []string{"router/format", "deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/stdpatch", "internal/tsbuild", "internal/usererr", "internal/base/yamlfile"}},
+	{"internal/project", []string{"router/format", "deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/guest/stdpatch", "internal/tsbuild", "internal/usererr", "internal/base/yamlfile"}},
 	{"docs", nil}, // the pages, for weir help
 
 	{"sdk", nil},
@@ -117,7 +117,7 @@ var table = []row{
 	{"internal/flagfile", []string{"functions", "internal/base/yamlfile"}},
 	{"internal/hostenv", []string{"functions", "internal/usererr"}},
 	{"internal/tsbuild", []string{"sdk/typescript"}},
-	{"internal/values", []string{"sdk/abi"}},
+	{"internal/guest/values", []string{"sdk/abi"}},
 	{"internal/statefun", []string{"functions", "router", "sdk/abi"}},
 	{"internal/base/cgroup", nil},
 	{"internal/base/gcroom", nil},
@@ -128,10 +128,10 @@ var table = []row{
 	{"internal/base/stacktrace", nil},
 	{"internal/usererr", nil},
 	{"internal/base/yamlfile", nil},
-	{"internal/stdhost", []string{"sdk/zoneinfo"}},
-	{"internal/gorelease", nil},
-	{"internal/stdpatch", []string{"internal/gorelease"}},
-	{"internal/testenv/guest", []string{"internal/stdpatch"}},
+	{"internal/guest/stdhost", []string{"sdk/zoneinfo"}},
+	{"internal/guest/gorelease", nil},
+	{"internal/guest/stdpatch", []string{"internal/guest/gorelease"}},
+	{"internal/testenv/guest", []string{"internal/guest/stdpatch"}},
 	{"internal/testenv/guest/guesttest", []string{"internal/testenv/guest", "functions/wasm"}},
 	// Test servers and tools may use everything. No row of the product lists them.
 	{"internal/testenv", everything},

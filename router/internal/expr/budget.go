@@ -10,7 +10,7 @@ import (
 	"cel.dev/cel-go/common/types/traits"
 	"cel.dev/cel-go/interpreter"
 
-	"github.com/weir-run/weir/internal/values"
+	"github.com/weir-run/weir/internal/guest/values"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"cel.dev/cel-go/common/ast"
 
-	"github.com/weir-run/weir/internal/values"
+	"github.com/weir-run/weir/internal/guest/values"
 )
 
 // reads is the tree of the fields that an expression mentions. cel-go receives only those, so its

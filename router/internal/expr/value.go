@@ -9,7 +9,7 @@ import (
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 
-	"github.com/weir-run/weir/internal/values"
+	"github.com/weir-run/weir/internal/guest/values"
 )
 
 type kind uint8

@@ -7,7 +7,7 @@ import type { Command, Event } from "../src/workflow/protocol.ts";
 /** The object that engine/engine.c shares with the bundle. */
 interface Engine extends Host, PromiseHooks {
   log(level: number, line: string): void;
-  /** Runs an operation of internal/stdhost. A negative result means that the server declined it. */
+  /** Runs an operation of internal/guest/stdhost. A negative result means that the server declined it. */
   library(operation: number, n: number, ...buffers: Uint8Array[]): number;
   encodeText(text: string): Uint8Array;
   decodeText(data: Uint8Array, fatal: boolean): string;

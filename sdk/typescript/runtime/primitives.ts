@@ -1,4 +1,4 @@
-// The primitives of the web APIs, implemented by the server's internal/stdhost.
+// The primitives of the web APIs, implemented by the server's internal/guest/stdhost.
 import type { Cryptography, Jwk, Zones } from "../src/web/primitives.ts";
 import { engine, features } from "./engine.ts";
 

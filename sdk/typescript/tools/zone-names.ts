@@ -1,5 +1,5 @@
 // Reads IANA zone names from standard input, and prints the English names that Node.js gives them
-// over time, in the form of internal/stdhost/zone.go.
+// over time, in the form of internal/guest/stdhost/zone.go.
 import { readFileSync } from "node:fs";
 import { nodeZones } from "../src/testing/primitives.ts";
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/weir-run/weir/internal/values"
+	"github.com/weir-run/weir/internal/guest/values"
 	"github.com/weir-run/weir/sdk/abi"
 )
 

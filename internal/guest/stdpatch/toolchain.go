@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/weir-run/weir/internal/gorelease"
+	"github.com/weir-run/weir/internal/guest/gorelease"
 )
 
 // toolchain is a part of the output of go env.

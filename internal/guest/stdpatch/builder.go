@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-run/weir/internal/gorelease"
+	"github.com/weir-run/weir/internal/guest/gorelease"
 )
 
 // OptOut is the environment variable that disables the patches if its value is "stock".

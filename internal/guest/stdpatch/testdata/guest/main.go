@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"strconv"
 
-	"github.com/weir-run/weir/internal/stdpatch/testdata/cases"
+	"github.com/weir-run/weir/internal/guest/stdpatch/testdata/cases"
 	weir "github.com/weir-run/weir/sdk/go"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions/wasm"
-	"github.com/weir-run/weir/internal/stdhost"
-	"github.com/weir-run/weir/internal/stdpatch/testdata/cases"
+	"github.com/weir-run/weir/internal/guest/stdhost"
+	"github.com/weir-run/weir/internal/guest/stdpatch/testdata/cases"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/sdk/abi"

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/weir-run/weir/internal/gorelease"
+	"github.com/weir-run/weir/internal/guest/gorelease"
 )
 
 func goroot(t *testing.T) string {
