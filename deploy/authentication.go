@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/shared/access"
 )
 
 // recheckInterval bounds how long a stream outlives its token.

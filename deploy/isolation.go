@@ -12,8 +12,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/weir-run/weir/deploy/internal/names"
-	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/weir-run/weir/deploy/internal/names"
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

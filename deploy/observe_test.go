@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )

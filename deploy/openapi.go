@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/shared/access"
 )
 
 // describeOthers adds to the OpenAPI document what other handlers serve on this port.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/weir-run/weir/deploy/internal/names"
-	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

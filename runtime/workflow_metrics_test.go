@@ -3,7 +3,7 @@ package runtime_test
 import (
 	"testing"
 
-	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 )
 
 func TestWorkflowRunsAreCounted(t *testing.T) {

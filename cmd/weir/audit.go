@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/shared/access"
 )
 
 func auditCommand(s *shell) *cobra.Command {

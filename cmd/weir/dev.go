@@ -19,7 +19,7 @@ import (
 	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/internal/project/watch"
 	"github.com/weir-run/weir/internal/server/config"
-	"github.com/weir-run/weir/internal/statefun/playground"
+	"github.com/weir-run/weir/internal/shared/statefun/playground"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"

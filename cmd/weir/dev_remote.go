@@ -15,7 +15,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/project"
-	"github.com/weir-run/weir/internal/statefun/playground"
+	"github.com/weir-run/weir/internal/shared/statefun/playground"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 )

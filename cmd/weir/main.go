@@ -18,8 +18,8 @@ import (
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/base/cgroup"
 	"github.com/weir-run/weir/internal/server"
-	"github.com/weir-run/weir/internal/sqlquery"
-	"github.com/weir-run/weir/internal/sqlquery/engine"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery/engine"
 )
 
 func main() {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/server/config"
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 )
 

@@ -14,7 +14,7 @@ import (
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 
 	"github.com/weir-run/weir/internal/server/exporter"
-	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/taskmanager"

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/internal/usererr"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/internal/server/config"
-	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/internal/usererr"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/election"

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/server/adapters"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
 	"github.com/weir-run/weir/router/internal/testconnector/ledger"

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/internal/enduser"
 )

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/base/resend"
-	"github.com/weir-run/weir/internal/share"
+	"github.com/weir-run/weir/internal/shared/access"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/base/resend"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/router"
 )

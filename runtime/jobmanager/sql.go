@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/sqlquery"
-	"github.com/weir-run/weir/internal/sqlquery/engine"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery/engine"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/delayed"

@@ -15,7 +15,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/internal/wire"

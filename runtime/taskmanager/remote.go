@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
 )

@@ -12,7 +12,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"

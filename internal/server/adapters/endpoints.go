@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/certs"
-	"github.com/weir-run/weir/internal/statefun/transport"
+	"github.com/weir-run/weir/internal/shared/certs"
+	"github.com/weir-run/weir/internal/shared/statefun/transport"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager"
 )

@@ -26,8 +26,8 @@ import (
 	"github.com/weir-run/weir/internal/base/yamlfile"
 	"github.com/weir-run/weir/internal/flagfile"
 	"github.com/weir-run/weir/internal/hostenv"
-	"github.com/weir-run/weir/internal/sqlquery"
-	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/statestore/disk"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/internal/usererr"
 )
 

@@ -27,7 +27,7 @@ import (
 
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/exporter/promnames"
-	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 )
 
 // scopeName is what OpenTelemetry calls the library that measures.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/base/resend"
-	"github.com/weir-run/weir/internal/certs"
+	"github.com/weir-run/weir/internal/shared/certs"
 	"github.com/weir-run/weir/router"
 )
 

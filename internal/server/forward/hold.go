@@ -12,7 +12,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/resend"
-	"github.com/weir-run/weir/internal/share"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 )
 

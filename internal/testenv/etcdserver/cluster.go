@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/certs"
+	"github.com/weir-run/weir/internal/shared/certs"
 	"github.com/weir-run/weir/internal/testenv/child"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 )

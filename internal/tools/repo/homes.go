@@ -20,7 +20,7 @@ var libraries = []home{
 	{"github.com/netresearch/go-cron", []string{"functions"}, false},                                                  // schedules
 	{"github.com/tetratelabs/wazero", []string{"functions/wasm"}, false},
 	{"github.com/twmb/franz-go", []string{"router/kafkaio/...", "internal/testenv/kafkabroker", "internal/testenv/corpus", "internal/tools/e2e/...", "internal/tools/bench/..."}, true}, // checks look from outside
-	{"github.com/valyala/fasthttp", []string{"router/httpio", "internal/statefun/transport"}, false},
+	{"github.com/valyala/fasthttp", []string{"router/httpio", "internal/shared/statefun/transport"}, false},
 	{"github.com/coder/websocket", []string{"router/httpio"}, true},
 	{"github.com/danielgtaylor/huma/v2", []string{"deploy"}, false},
 	{"github.com/spf13/cobra", []string{"cmd/weir"}, false},
@@ -37,23 +37,23 @@ var libraries = []home{
 	{"go.etcd.io/etcd", []string{"runtime/election/etcd"}, false},
 	{"google.golang.org/grpc", []string{"runtime/election/etcd"}, false}, // etcd's client takes its options
 	{"go.uber.org/zap", []string{"runtime/election/etcd"}, false},        // and its logger
-	{"github.com/klauspost/compress", []string{"internal/statefun/transport", "router/kafkaio", "statestore/checkpoint"}, false},
-	{"go.opentelemetry.io/otel", []string{"internal/server/...", "deploy", "functions/...", "router/...", "runtime/...", "internal/telemetry/..."}, true}, // the API: each package's metrics.go
+	{"github.com/klauspost/compress", []string{"internal/shared/statefun/transport", "router/kafkaio", "statestore/checkpoint"}, false},
+	{"go.opentelemetry.io/otel", []string{"internal/server/...", "deploy", "functions/...", "router/...", "runtime/...", "internal/shared/telemetry/..."}, true}, // the API: each package's metrics.go
 	{"go.opentelemetry.io/otel/sdk", []string{"internal/server/exporter"}, true},
 	{"go.opentelemetry.io/otel/exporters", []string{"internal/server/exporter"}, true},
 	{"go.opentelemetry.io/proto/otlp", nil, true},
-	{"google.golang.org/protobuf", []string{"internal/statefun", "runtime/internal/sim", "router/internal/registry"}, true},
+	{"google.golang.org/protobuf", []string{"internal/shared/statefun", "runtime/internal/sim", "router/internal/registry"}, true},
 	{"github.com/prometheus", []string{"internal/server/exporter/..."}, true}, // the way from the SDK to /metrics
 	{"golang.org/x/sync", []string{"cmd/...", "deploy/...", "functions/...", "internal/...", "router/...", "runtime/...", "statestore/..."}, true},
 	{"golang.org/x/sys", []string{"cmd/weir", "functions/wasm", "router/kafkaio", "statestore/...", "internal/..."}, false},
-	{"modernc.org", []string{"internal/sqlquery/engine", "internal/tools/bench"}, false},
+	{"modernc.org", []string{"internal/shared/sqlquery/engine", "internal/tools/bench"}, false},
 	{"github.com/evanw/esbuild", []string{"internal/tsbuild"}, false},
 	{"github.com/pierrec/lz4/v4", []string{"internal/tools/bench/feed"}, false},
 	{"golang.org/x/oauth2", []string{"router/kafkaio/internal/auth"}, true},
 	{"golang.org/x/text", []string{"internal/base/recordtext", "internal/base/yamlfile", "router/fileio"}, true},
-	{"github.com/pavlo-v-chernykh/keystore-go/v4", []string{"internal/certs"}, true},
-	{"software.sslmate.com/src/go-pkcs12", []string{"internal/certs"}, true},
-	{"github.com/youmark/pkcs8", []string{"internal/certs"}, true},
+	{"github.com/pavlo-v-chernykh/keystore-go/v4", []string{"internal/shared/certs"}, true},
+	{"software.sslmate.com/src/go-pkcs12", []string{"internal/shared/certs"}, true},
+	{"github.com/youmark/pkcs8", []string{"internal/shared/certs"}, true},
 	{"cel.dev/cel-go", []string{"router/internal/expr"}, false},
 	{"github.com/twmb/avro", nil, true},
 	{"github.com/twmb/franz-go/pkg/sr", []string{"router/internal/registry"}, true},
@@ -61,8 +61,8 @@ var libraries = []home{
 	{"github.com/standard-webhooks/standard-webhooks", []string{"router/webhook"}, true},
 	{"github.com/apache/flink-statefun/statefun-sdk-go/v3", []string{"internal/tools/bench/peers"}, true},
 	{"go.temporal.io/sdk", []string{"bench/peers/temporal"}, false}, // a module of its own
-	{"github.com/go-jose/go-jose/v4", []string{"internal/access"}, true},
-	{"github.com/coreos/go-oidc/v3", []string{"internal/access", "internal/testenv/issuer"}, true},
+	{"github.com/go-jose/go-jose/v4", []string{"internal/shared/access"}, true},
+	{"github.com/coreos/go-oidc/v3", []string{"internal/shared/access", "internal/testenv/issuer"}, true},
 	{"golang.org/x/arch", []string{"functions/wasm/..."}, false}, // only in tests
 	{"golang.org/x/term", []string{"cmd/weir"}, false},
 	{"github.com/alicebob/miniredis/v2", nil, true},

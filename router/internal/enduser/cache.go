@@ -8,7 +8,7 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router"
 )
 

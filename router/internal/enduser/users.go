@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router/internal/expr"
 )
 

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/weir-run/weir/internal/certs"
+	"github.com/weir-run/weir/internal/shared/certs"
 )
 
 const (

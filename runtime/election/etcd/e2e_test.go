@@ -18,7 +18,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/certs"
+	"github.com/weir-run/weir/internal/shared/certs"
 	"github.com/weir-run/weir/internal/testenv/child"
 	"github.com/weir-run/weir/internal/testenv/etcdserver"
 	"github.com/weir-run/weir/internal/testenv/kafkabroker"

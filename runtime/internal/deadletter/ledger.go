@@ -16,7 +16,7 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/share"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/storagewatch"
-	"github.com/weir-run/weir/internal/share"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/offsets"

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/certs"
+	"github.com/weir-run/weir/internal/shared/certs"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/certs"
+	"github.com/weir-run/weir/internal/shared/certs"
 	"github.com/weir-run/weir/router/connector"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/recordtext"
-	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 

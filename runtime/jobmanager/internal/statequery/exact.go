@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/internal/shared/statefun"
 )
 
 // addExact adds what an import needs, besides States, to rebuild the stored bytes of a value.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/sqlquery"
-	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
+	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
 )
 

@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-run/weir/internal/sqlquery"
-	"github.com/weir-run/weir/internal/sqlquery/engine"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery/engine"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )

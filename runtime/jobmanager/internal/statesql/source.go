@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/base/stacktrace"
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/sdk/workflow"
 )

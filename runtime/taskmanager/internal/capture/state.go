@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore"

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/share"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"

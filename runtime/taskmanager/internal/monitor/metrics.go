@@ -1,6 +1,6 @@
 package monitor
 
-import "github.com/weir-run/weir/internal/telemetry"
+import "github.com/weir-run/weir/internal/shared/telemetry"
 
 // Metrics declares the metrics of the TaskManager role.
 func Metrics() []telemetry.Metric {

@@ -4,7 +4,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 )
 
 // RunEvent is something that happens to a workflow run.

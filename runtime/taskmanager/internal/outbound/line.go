@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/share"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 )
 

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/statestore/checkpoint"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/backoff"
-	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/internal/shared/statefun"
 )
 
 // Times in this file are milliseconds of Scope.Steady.

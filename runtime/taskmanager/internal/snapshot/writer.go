@@ -12,7 +12,7 @@ import (
 
 	"github.com/weir-run/weir/internal/base/failpoint"
 	"github.com/weir-run/weir/internal/base/storagewatch"
-	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/wire"

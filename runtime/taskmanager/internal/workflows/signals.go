@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/share"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/sdk/workflow"
 )
 

@@ -13,7 +13,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/certs"
+	"github.com/weir-run/weir/internal/shared/certs"
 	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 )
 

@@ -8,7 +8,7 @@ import (
 	"modernc.org/libc/sys/types"
 	sqlite "modernc.org/sqlite/lib"
 
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 )
 
 // transient is SQLITE_TRANSIENT: SQLite copies the value.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/internal/shared/statefun"
 )
 
 // Ingress passes PUT or POST /{namespace}/{name}/{id} to the data plane at address, which also

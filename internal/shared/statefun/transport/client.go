@@ -20,7 +20,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/internal/shared/statefun"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"modernc.org/libc"
 	sqlite "modernc.org/sqlite/lib"
 
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 )
 
 // form is how SQLite reads a table. A table only moves to a later form, which bounds the restarts.

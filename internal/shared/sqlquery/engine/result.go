@@ -11,7 +11,7 @@ import (
 	"modernc.org/libc"
 	sqlite "modernc.org/sqlite/lib"
 
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 )
 
 // collect runs the statement and encodes its rows as JSON.

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"modernc.org/libc"
 	sqlite "modernc.org/sqlite/lib"
 
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 )
 
 // SQLite cannot use an index on a TEXT or ANY column to compare it with an INTEGER column, because 42

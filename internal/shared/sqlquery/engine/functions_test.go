@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 )
 
 const payments = `WITH p(amount) AS (SELECT value ->> 'amount' FROM json_each('[{"amount":"9.99"},{"amount":"250.00"},{},{"amount":"-0.09"}]')) SELECT `

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/certs"
+	"github.com/weir-run/weir/internal/shared/certs"
 	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 )
 

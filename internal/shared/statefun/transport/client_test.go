@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/internal/shared/statefun"
 )
 
 // connect returns a client for url that always dials server, and what it was asked to dial.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
 )
 
 // Comparing all pairs of rows would exceed the time limit.

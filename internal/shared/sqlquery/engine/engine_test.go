@@ -17,8 +17,8 @@ import (
 
 	_ "modernc.org/sqlite"
 
-	"github.com/weir-run/weir/internal/sqlquery"
-	"github.com/weir-run/weir/internal/sqlquery/engine"
+	"github.com/weir-run/weir/internal/shared/sqlquery"
+	"github.com/weir-run/weir/internal/shared/sqlquery/engine"
 )
 
 func TestMain(m *testing.M) {
