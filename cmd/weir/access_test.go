@@ -16,7 +16,7 @@ import (
 
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
-	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/router"

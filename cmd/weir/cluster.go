@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
 )
 
 // jobManagerCommand runs the JobManager of a cluster, with the ResourceManager inside.

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/testenv/child"
 	"github.com/weir-run/weir/internal/testenv/loopback"
-	"github.com/weir-run/weir/internal/usererr"
 )
 
 // realCollector starts the receiver of OpenTelemetry's collector; end ends it, and returns a line for each thing that it has accepted.

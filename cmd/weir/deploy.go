@@ -15,9 +15,9 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/command/apiclient"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/project"
-	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )

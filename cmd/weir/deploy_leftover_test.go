@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 func TestDeployIgnoresALeftoverDocumentUnlessAJobHasSettings(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/testenv/issuer"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 // jobManagerConfig prints the configuration of a JobManager whose leader etcd chooses.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/command/apiclient"
 )
 
 func TestGoEventTimeConformance(t *testing.T) { testEventTimeConformance(t, "go", "main.go") }

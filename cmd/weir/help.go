@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/docs"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 // helpCommand shows a command, or a page of the documentation: errors name pages, and whoever has the binary alone has no file.

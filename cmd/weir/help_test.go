@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/docs"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 // pageLink is a heading of a page as errors name it.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/base/recordtext"
+	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/command/apiclient"
 )
 
 func TestABusyJobIsDescribedWithItsHotKeys(t *testing.T) {

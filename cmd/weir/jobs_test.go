@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/deploy/deploytest"
-	"github.com/weir-run/weir/internal/apiclient"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/apiclient"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

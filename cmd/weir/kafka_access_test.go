@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/weir-run/weir/internal/server/config"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/config"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 func TestCommandsReachABrokerWithCredentials(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/term"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/apiclient"
-	"github.com/weir-run/weir/internal/hostenv"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/apiclient"
+	"github.com/weir-run/weir/internal/command/hostenv"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 const (

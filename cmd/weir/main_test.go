@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/shared/sqlquery"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/internal/base/qualified"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 // checkNamespace reports a global --namespace that cmd would ignore.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 func TestStandardInputThatDoesNotEndIsReadForAsLongAsTheCommandMayTake(t *testing.T) {

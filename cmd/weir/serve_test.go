@@ -16,9 +16,9 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/deploy/deploytest"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/server/datadir"
-	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 // statefulEdition is a guest whose editions differ in the schema and in the declaration of the price.

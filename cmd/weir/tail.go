@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/base/recordtext"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/apiclient"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/apiclient"
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/apiclient"
+	"github.com/weir-run/weir/internal/command/config"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/testenv/loopback"
-	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

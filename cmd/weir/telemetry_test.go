@@ -20,8 +20,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/server"
-	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )
 

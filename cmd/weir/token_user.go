@@ -10,8 +10,8 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/apiclient"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/apiclient"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 const claimUsage = "claim of the test user as `NAME=VALUE`, where VALUE is JSON or text; repeatable"

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/command/apiclient"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/testenv/guest"
-	"github.com/weir-run/weir/internal/usererr"
 )
 
 // upgradeApp runs the old edition of testdata/upgrade. old and next are the documents of both editions.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions/wasm"
-	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/command/hostenv"
 	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/internal/testenv/workflowtrace"

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/internal/base/yamlfile"
-	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/command/hostenv"
 )
 
 // DocumentName is the file that describes a job.

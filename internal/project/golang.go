@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/guest/stdpatch"
-	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/sdk"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/yamlfile"
-	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/command/hostenv"
 )
 
 // Leftover returns the path of the module.yaml next to a module if it names none of the module's

@@ -16,8 +16,8 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/yamlfile"
-	"github.com/weir-run/weir/internal/hostenv"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/hostenv"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 // Plan lists the modules to build and deploy. Its job comes from module.yaml or, without one, from

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/usererr"
 	rustsdk "github.com/weir-run/weir/sdk/rust"
 )
 

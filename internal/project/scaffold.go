@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 //go:embed scaffold

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/modulecache"
-	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/router/jobcall"
 	roles "github.com/weir-run/weir/runtime"

@@ -8,9 +8,9 @@ import (
 	"os"
 
 	"github.com/weir-run/weir/internal/base/cgroup"
+	"github.com/weir-run/weir/internal/command/config"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/modulecache"
-	"github.com/weir-run/weir/internal/server/config"
-	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/jobcall"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/resourcemanager"

@@ -6,7 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/resourcemanager/command"

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
 )
 
 func TestProcessesOfADriverShareTheirHost(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"net"
 
 	"github.com/weir-run/weir/internal/base/kubeapi"
-	"github.com/weir-run/weir/internal/server/config"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/config"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 // openKubernetes returns a client of the cluster in which this process runs.

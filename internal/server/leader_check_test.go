@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	roles "github.com/weir-run/weir/runtime"

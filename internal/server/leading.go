@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/shared/telemetry"
-	"github.com/weir-run/weir/internal/usererr"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/election"
 	"github.com/weir-run/weir/runtime/jobmanager"

@@ -13,8 +13,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/modulecache"
-	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/runtime/jobmanager"

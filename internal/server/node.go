@@ -7,9 +7,9 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/hostenv"
-	"github.com/weir-run/weir/internal/server/adapters"
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/adapters"
+	"github.com/weir-run/weir/internal/command/config"
+	"github.com/weir-run/weir/internal/command/hostenv"
 	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"

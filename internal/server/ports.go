@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/server/config"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/config"
+	"github.com/weir-run/weir/internal/command/usererr"
 )
 
 // portFailure explains a failure to listen on address, and names the flag that changes it.

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/server/datadir"
 )
 

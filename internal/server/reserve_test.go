@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
 )
 
 func TestReserveIsReleasedInPartsAndRefilled(t *testing.T) {

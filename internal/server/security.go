@@ -11,11 +11,11 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/yamlfile"
-	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/command/hostenv"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/internal/shared/certs"
-	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/statestore/disk"
 	"github.com/weir-run/weir/statestore/redis"

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/runtime/election"
 	"github.com/weir-run/weir/runtime/jobmanager"

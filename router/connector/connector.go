@@ -1,5 +1,5 @@
 // Package connector is the extension point for ingresses and egresses. A connector is a package
-// that exports one Connector, and one line in internal/server/adapters that registers it.
+// that exports one Connector, and one line in internal/command/adapters that registers it.
 // docs/internals/writing-a-connector.md describes the steps.
 package connector
 

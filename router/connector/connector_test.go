@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/server/adapters"
+	"github.com/weir-run/weir/internal/command/adapters"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"

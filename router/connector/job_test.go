@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/server/adapters"
+	"github.com/weir-run/weir/internal/command/adapters"
 	"github.com/weir-run/weir/router/internal/testconnector/ledger"
 	"github.com/weir-run/weir/router/internal/testconnector/tape"
 	"github.com/weir-run/weir/runtime/jobmanager"

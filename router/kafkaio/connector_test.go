@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/command/hostenv"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
 )

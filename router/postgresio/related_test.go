@@ -8,7 +8,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/weir-run/weir/internal/server/adapters"
+	"github.com/weir-run/weir/internal/command/adapters"
 	"github.com/weir-run/weir/router"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/project"
-	"github.com/weir-run/weir/internal/usererr"
 )
 
 // quiet is how long a folder must rest before its change counts: editors save in several steps, and a build in between

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/command/hostenv"
 )
 
 // identityName is the file in a data directory that tells it from all others. A process that holds the directory's lock knows that

@@ -15,7 +15,7 @@ import (
 	_ "modernc.org/sqlite" // the baseline
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/testenv/binary"
 	"github.com/weir-run/weir/internal/testenv/guest"
 	"github.com/weir-run/weir/internal/tools/bench/machine"

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/server/adapters"
+	"github.com/weir-run/weir/internal/command/adapters"
 	"github.com/weir-run/weir/internal/testenv/postgresserver"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"

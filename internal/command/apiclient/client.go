@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/router"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
 	"github.com/weir-run/weir/runtime/taskmanager"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"

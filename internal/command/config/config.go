@@ -24,11 +24,11 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/internal/base/yamlfile"
-	"github.com/weir-run/weir/internal/flagfile"
-	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/command/flagfile"
+	"github.com/weir-run/weir/internal/command/hostenv"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/shared/sqlquery"
 	"github.com/weir-run/weir/internal/shared/telemetry"
-	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/statestore/disk"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weir-run/weir/internal/flagfile"
+	"github.com/weir-run/weir/internal/command/flagfile"
 )
 
 func FuzzConfigurationFile(f *testing.F) {

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/hostenv"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/command/hostenv"
+	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
