@@ -65,7 +65,7 @@ test-go: ## the tests that depend on the Go release, with the other tested one; 
 	TESTTIMEOUT=$(TESTTIMEOUT) sh tools/test-go.sh $(GO)
 
 .PHONY: test-rust test-typescript test-api-clients test-client typescript-engine
-test-rust: ## tests and clippy of the Rust SDK; needs Rust with the wasm32-unknown-unknown target
+test-rust: build ## tests and clippy of the Rust SDK; needs Rust with the wasm32-unknown-unknown target
 	sh tools/test-rust.sh
 test-typescript: ## tests, ESLint and tsc of the TypeScript SDK; needs Node.js 20.19 or later
 	bash tools/test-typescript.sh

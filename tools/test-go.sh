@@ -4,7 +4,7 @@
 # For a new release, it tests a copy of the checkout in which that release counts as tested.
 set -eu
 list=internal/guest/gorelease/tested.txt
-guests='./internal/guest/stdpatch ./internal/guest/stdhost ./internal/guest/values ./internal/project ./functions/wasm/... ./sdk ./sdk/abi ./sdk/go/... ./internal/testenv/workflowtrace'
+guests='./internal/guest/stdpatch ./internal/guest/stdhost ./internal/guest/values ./cmd/weir/internal/project ./functions/wasm/... ./sdk ./sdk/abi ./sdk/go/... ./internal/testenv/workflowtrace'
 server='./router/httpio ./router/format ./internal/tools/repo'
 
 minor() { expr "$1" : 'go1\.\([0-9]*\)'; }

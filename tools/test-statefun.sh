@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 version=3.3.0
 sdks=${XDG_CACHE_HOME:-$HOME/.cache}/weir-statefun-$version
 tests=internal/tools/e2e/statefun
-scaffold=internal/project/scaffold/python
+scaffold=cmd/weir/internal/project/scaffold/python
 
 if ! cmp -s $scaffold/requirements.txt.tmpl "$sdks/venv/requirements.txt"; then
   python3 -m venv "$sdks/venv"

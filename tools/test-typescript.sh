@@ -28,4 +28,4 @@ cp "$root/internal/tools/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
 npm run lint
 sh "$root/tools/test-api-clients.sh" lint
 npm test
-go -C "$root" test -tags typescript -run 'Zod|PLimit|AgreeWithNode' -timeout 2m ./internal/tsbuild
+go -C "$root" test -tags typescript -run 'Zod|PLimit|AgreeWithNode' -timeout 2m ./cmd/weir/internal/tsbuild

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/weir-run/weir/internal/project"
+	"github.com/weir-run/weir/cmd/weir/internal/project"
 )
 
 func buildCommand(s *shell) *cobra.Command {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/cmd/weir/internal/server"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/server"
 )
 
 func TestGoConformance(t *testing.T) { testConformance(t, "go", "main.go") }

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-run/weir/cmd/weir/internal/project"
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/internal/shared/statefun/playground"
 	"github.com/weir-run/weir/router/kafkaio"
 )

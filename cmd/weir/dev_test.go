@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-run/weir/cmd/weir/internal/project"
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )

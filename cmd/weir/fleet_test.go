@@ -15,11 +15,11 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/weir-run/weir/cmd/weir/internal/server"
+	"github.com/weir-run/weir/cmd/weir/internal/server/datadir"
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/server"
-	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/resourcemanager/subprocess"

@@ -18,7 +18,7 @@ var pageLink = regexp.MustCompile(`docs/[a-z-]+\.md#[a-z0-9-]+`)
 func TestEveryHeadingThatTheCodeNamesCanBeReadWithTheBinaryAlone(t *testing.T) {
 	named := map[string]bool{}
 	root := filepath.Join("..", "..")
-	for _, dir := range []string{"cmd", "deploy", "functions", "internal/modulecache", "internal/server", "router", "runtime"} {
+	for _, dir := range []string{"cmd", "deploy", "functions", "internal/command", "router", "runtime"} {
 		err := filepath.WalkDir(filepath.Join(root, dir), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err

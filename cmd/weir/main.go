@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/weir-run/weir/cmd/weir/internal/server"
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/base/cgroup"
-	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/shared/sqlquery"
 	"github.com/weir-run/weir/internal/shared/sqlquery/engine"
 )

@@ -13,7 +13,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 
-	"github.com/weir-run/weir/internal/server/exporter"
+	"github.com/weir-run/weir/cmd/weir/internal/server/exporter"
 	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/runtime/jobmanager"

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/cmd/weir/internal/server"
+	"github.com/weir-run/weir/cmd/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/server"
-	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )

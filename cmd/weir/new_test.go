@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/cmd/weir/internal/project"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/project"
 )
 
 // offline is an environment in which the go command finds no module and may not ask for one.

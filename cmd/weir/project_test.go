@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/project"
+	"github.com/weir-run/weir/cmd/weir/internal/project"
 )
 
 func TestSDKUpdateKeepsEveryUserFile(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/weir-run/weir/internal/server"
+	"github.com/weir-run/weir/cmd/weir/internal/server"
 )
 
 func TestRunPrintsTheOutputAndExitsWithTheJobStatus(t *testing.T) {

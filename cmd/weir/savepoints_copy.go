@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/weir-run/weir/cmd/weir/internal/server"
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/weir-run/weir/cmd/weir/internal/server"
+	"github.com/weir-run/weir/cmd/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/server"
-	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

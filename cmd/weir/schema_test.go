@@ -17,8 +17,8 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
+	"github.com/weir-run/weir/cmd/weir/internal/project"
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/project"
 )
 
 // TestConnectorReferenceIsCurrent compares the checked-in schema and its reference page with the

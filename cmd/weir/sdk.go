@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/weir-run/weir/internal/project"
+	"github.com/weir-run/weir/cmd/weir/internal/project"
 )
 
 func sdkCommand(s *shell) *cobra.Command {

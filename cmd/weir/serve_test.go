@@ -14,11 +14,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/cmd/weir/internal/server"
+	"github.com/weir-run/weir/cmd/weir/internal/server/datadir"
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/server"
-	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/router"
 )
 

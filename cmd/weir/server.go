@@ -10,8 +10,8 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/cmd/weir/internal/server"
 	"github.com/weir-run/weir/internal/command/config"
-	"github.com/weir-run/weir/internal/server"
 )
 
 // serverCommand runs Weir for production: one process, jobs and state in its data directory, Kafka elsewhere.

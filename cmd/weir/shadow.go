@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/cmd/weir/internal/project"
 	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

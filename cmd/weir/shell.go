@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/cmd/weir/internal/server"
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/hostenv"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/server"
 )
 
 // shell holds the streams, environment and global flags of one command.

@@ -19,9 +19,9 @@ import (
 	traces "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/weir-run/weir/cmd/weir/internal/server"
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/internal/command/usererr"
-	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/internal/server"
+	"github.com/weir-run/weir/cmd/weir/internal/server"
 )
 
 func TestWorkflowHandlersOnAServer(t *testing.T) {

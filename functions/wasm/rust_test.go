@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/weir-run/weir/functions/wasm"
-	"github.com/weir-run/weir/internal/command/hostenv"
-	"github.com/weir-run/weir/internal/project"
+	"github.com/weir-run/weir/internal/testenv/binary"
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/internal/testenv/workflowtrace"
 	"github.com/weir-run/weir/sdk/abi"
@@ -21,11 +21,16 @@ import (
 
 func rustExample(t testing.TB, name string) *wasm.Module {
 	t.Helper()
-	plan := project.LoadForBuild(hostenv.Env{}, "../../sdk/rust/examples/"+name, filepath.Join(t.TempDir(), name+".wasm"))
-	if _, err := plan.Build(t.Context(), os.Environ()); err != nil {
-		t.Fatalf("%#v", err)
+	weir, err := binary.Find()
+	if err != nil {
+		t.Fatal(err)
 	}
-	module, err := plan.Modules[0].Read()
+	file := filepath.Join(t.TempDir(), name+".wasm")
+	build := exec.CommandContext(t.Context(), weir, "build", "../../sdk/rust/examples/"+name, "--file", file)
+	if output, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	module, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ var libraries = []home{
 	{"github.com/ianlancetaylor/demangle", []string{"cmd/weir"}, false},
 	{"github.com/spf13/pflag", []string{"cmd/weir", "internal/command/flagfile", "internal/command/config"}, false},
 	{"github.com/knadh/koanf", []string{"internal/command/config"}, false},
-	{"github.com/fsnotify/fsnotify", []string{"internal/project/watch"}, false},
+	{"github.com/fsnotify/fsnotify", []string{"cmd/weir/internal/project/watch"}, false},
 	{"github.com/redis/go-redis/v9", []string{"statestore/redis", "router/redisio"}, false},
 	{"github.com/jackc/pglogrepl", []string{"router/postgresio/cdc"}, true},
 	{"github.com/jackc/pgx/v5", []string{"router/postgresio/...", "internal/testenv/postgresserver", "internal/tools/bench/..."}, true},
@@ -38,16 +38,16 @@ var libraries = []home{
 	{"google.golang.org/grpc", []string{"runtime/election/etcd"}, false}, // etcd's client takes its options
 	{"go.uber.org/zap", []string{"runtime/election/etcd"}, false},        // and its logger
 	{"github.com/klauspost/compress", []string{"internal/shared/statefun/transport", "router/kafkaio", "statestore/checkpoint"}, false},
-	{"go.opentelemetry.io/otel", []string{"internal/server/...", "deploy", "functions/...", "router/...", "runtime/...", "internal/shared/telemetry/..."}, true}, // the API: each package's metrics.go
-	{"go.opentelemetry.io/otel/sdk", []string{"internal/server/exporter"}, true},
-	{"go.opentelemetry.io/otel/exporters", []string{"internal/server/exporter"}, true},
+	{"go.opentelemetry.io/otel", []string{"cmd/weir/internal/server/...", "deploy", "functions/...", "router/...", "runtime/...", "internal/shared/telemetry/..."}, true}, // the API: each package's metrics.go
+	{"go.opentelemetry.io/otel/sdk", []string{"cmd/weir/internal/server/exporter"}, true},
+	{"go.opentelemetry.io/otel/exporters", []string{"cmd/weir/internal/server/exporter"}, true},
 	{"go.opentelemetry.io/proto/otlp", nil, true},
 	{"google.golang.org/protobuf", []string{"internal/shared/statefun", "runtime/internal/sim", "router/internal/registry"}, true},
-	{"github.com/prometheus", []string{"internal/server/exporter/..."}, true}, // the way from the SDK to /metrics
+	{"github.com/prometheus", []string{"cmd/weir/internal/server/exporter/..."}, true}, // the way from the SDK to /metrics
 	{"golang.org/x/sync", []string{"cmd/...", "deploy/...", "functions/...", "internal/...", "router/...", "runtime/...", "statestore/..."}, true},
 	{"golang.org/x/sys", []string{"cmd/weir", "functions/wasm", "router/kafkaio", "statestore/...", "internal/..."}, false},
 	{"modernc.org", []string{"internal/shared/sqlquery/engine", "internal/tools/bench"}, false},
-	{"github.com/evanw/esbuild", []string{"internal/tsbuild"}, false},
+	{"github.com/evanw/esbuild", []string{"cmd/weir/internal/tsbuild"}, false},
 	{"github.com/pierrec/lz4/v4", []string{"internal/tools/bench/feed"}, false},
 	{"golang.org/x/oauth2", []string{"router/kafkaio/internal/auth"}, true},
 	{"golang.org/x/text", []string{"internal/base/recordtext", "internal/base/yamlfile", "router/fileio"}, true},

@@ -186,7 +186,7 @@ static JSValue must(JSValue value) {
     exit(1);
 }
 
-// load_program moves the program to the heap. internal/tsbuild/link.go describes its placement.
+// load_program moves the program to the heap. tsbuild/link.go describes its placement.
 static u8 *load_program(void) {
     u8 *trailer = (u8 *)(__builtin_wasm_memory_size(0) * 65536 - 256);
     u32 length = get_u32(trailer);

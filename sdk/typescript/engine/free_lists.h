@@ -1,4 +1,4 @@
-// Free lists in front of QuickJS's allocator (BenchmarkOrders in internal/tsbuild).
+// Free lists in front of QuickJS's allocator (BenchmarkOrders in tsbuild).
 //
 // Each message allocates and frees much the same small blocks as the one before. QuickJS updates an
 // arena and its statistics for each, and in the sandbox every such access has a bounds check. It

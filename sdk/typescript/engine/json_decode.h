@@ -1,4 +1,4 @@
-// A fast path for JSON.parse (BenchmarkOrders in internal/tsbuild).
+// A fast path for JSON.parse (BenchmarkOrders in tsbuild).
 //
 // Most of QuickJS's parsing time goes into interning keys and growing objects one property at a
 // time. This parser remembers the shape for each list of keys and creates objects in one step. It

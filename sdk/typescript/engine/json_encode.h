@@ -1,4 +1,4 @@
-// A fast path for JSON.stringify (BenchmarkOrders in internal/tsbuild).
+// A fast path for JSON.stringify (BenchmarkOrders in tsbuild).
 //
 // It writes plain data straight to scratch and never runs JavaScript. If it meets anything else,
 // such as a getter or toJSON, it returns false and the slow path starts over.

@@ -28,7 +28,7 @@ static Decimal read_decimal(const u8 *p) {
 }
 
 // is_shortest reports whether value, the double nearest to d, certainly prints as d. It spares
-// ordinary doubles the cost of printing (BenchmarkNumbers in internal/tsbuild).
+// ordinary doubles the cost of printing (BenchmarkNumbers in tsbuild).
 static bool is_shortest(Decimal d, double value) {
     int exponent;
     u64 mantissa = frexp(value, &exponent) * 0x1p53, fives = 1;

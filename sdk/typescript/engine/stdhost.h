@@ -1,4 +1,4 @@
-// Calls to internal/stdhost, which does cryptography and time zone lookups for the guest.
+// Calls to stdhost, which does cryptography and time zone lookups for the guest.
 
 __attribute__((import_module("wasi_snapshot_preview1"), import_name("sock_send")))
 int stdhost_call(u32 descriptor, u32 operation, int n, void *buffers, u32 count);

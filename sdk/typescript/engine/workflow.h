@@ -27,7 +27,7 @@ static uint64_t monotonic_clock_ns(void) {
 }
 
 // QuickJS appends to a string of up to 8,192 characters by copying it. A stream's reader that keeps
-// the text so far with each token would need up to 64 MiB (BenchmarkStreamedAnswer in internal/tsbuild).
+// the text so far with each token would need up to 64 MiB (BenchmarkStreamedAnswer in tsbuild).
 static inline JSValue sharing_concat(JSContext *ctx, JSValue a, JSValue b) {
     if (unlikely(JS_VALUE_GET_STRING(a)->len > 1024) && activation.event) return js_new_string_rope(ctx, a, b);
     return plain_concat(ctx, a, b);

@@ -16,7 +16,7 @@ interface Engine extends Host, PromiseHooks {
   setExactJson(on: boolean): void;
   random(data: Uint8Array): void;
   readonly commonPrefix: (a: string, b: string) => number;
-  /** The line table of internal/tsbuild/lines.go. The SDK's own files have empty names. */
+  /** The line table of cmd/weir/internal/tsbuild/lines.go. The SDK's own files have empty names. */
   readonly files: string[];
   readonly lines: ArrayBuffer;
 

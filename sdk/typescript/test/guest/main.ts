@@ -1,4 +1,4 @@
-// The guest of the engine's tests in internal/tsbuild.
+// The guest of the engine's tests in cmd/weir/internal/tsbuild.
 import * as weir from "@weir/sdk";
 import { stringify } from "../../src/json.ts";
 import "./checks.ts";

@@ -74,7 +74,7 @@ trace("random", async (wf) => {
 
 weir.workflow("trace/typed", { input: weir.int }, (_, n) => n + 1);
 
-// These two are for internal/tsbuild.
+// These two are for cmd/weir/internal/tsbuild.
 trace("bytes", () => crypto.getRandomValues(new Uint8Array(8)));
 
 trace("large", async (wf, size) => {

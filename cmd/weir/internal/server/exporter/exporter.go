@@ -1,0 +1,161 @@
+// Package exporter sends a process's metrics and traces to Prometheus and OTLP collectors. It is
+// the only package that uses the OpenTelemetry SDK.
+package exporter
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetrichttp"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	scrape "go.opentelemetry.io/otel/exporters/prometheus"
+	"go.opentelemetry.io/otel/metric"
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/exemplar"
+	"go.opentelemetry.io/otel/sdk/resource"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+
+	"github.com/weir-run/weir/cmd/weir/internal/server/exporter/promnames"
+	"github.com/weir-run/weir/internal/command/config"
+	"github.com/weir-run/weir/internal/shared/telemetry"
+)
+
+// scopeName is what OpenTelemetry calls the library that measures.
+const scopeName = "github.com/weir-run/weir"
+
+// flushLimit bounds how long a process that ends waits for a collector to take what is left: less than orchestrators wait
+// beyond the drain of jobs.
+const flushLimit = 3 * time.Second
+
+// Exporter owns the meter and tracer of a process. The zero value exports nothing.
+type Exporter struct {
+	Meter          metric.Meter       // nil if metrics are off
+	Tracing        *telemetry.Tracing // nil if tracing is off
+	MetricsHandler http.Handler       // serves /metrics; nil with --metrics=false
+	spans          *spanQueue         // nil: no traces
+	log            *slog.Logger
+	flushes        []func(context.Context) error
+	closers        []func(context.Context) error
+}
+
+// Open starts the configured exporters. They also follow the standard OTEL_* environment variables.
+func Open(ctx context.Context, c *config.Config, version string, log *slog.Logger) (_ *Exporter, err error) {
+	out := &Exporter{log: log}
+	if !c.Metrics && c.OTLP == "" {
+		return out, nil
+	}
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("telemetry: %w", err)
+			out.Close()
+		}
+	}()
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("cannot export telemetry", "err", err) }))
+	about, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithHost(), resource.WithProcessPID(),
+		resource.WithAttributes(attribute.String("service.name", "weir"), attribute.String("service.version", version)),
+		// Prometheus derives the instance label from this. Without it, the series of all processes collide.
+		resource.WithAttributes(attribute.String("service.instance.id", rand.Text())),
+		resource.WithAttributes(c.Member.Attributes()...), resource.WithFromEnv())
+	if errors.Is(err, resource.ErrPartialResource) {
+		log.Warn("ignoring invalid resource attributes; check OTEL_RESOURCE_ATTRIBUTES", "err", err)
+	} else if err != nil {
+		return nil, err
+	}
+	if err := out.openMetrics(ctx, c, version, about); err != nil {
+		return nil, err
+	}
+	return out, out.openTraces(ctx, c, about)
+}
+
+func (out *Exporter) openMetrics(ctx context.Context, c *config.Config, version string, about *resource.Resource) error {
+	options := []sdkmetric.Option{
+		sdkmetric.WithResource(about),
+		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter),
+		sdkmetric.WithCardinalityLimit(0), // attributes name what is deployed, and never what users send
+	}
+	if c.Metrics {
+		registry := prometheus.NewRegistry()
+		reader, err := scrape.New(scrape.WithRegisterer(registry), scrape.WithoutScopeInfo(),
+			scrape.WithResourceAsConstantLabels(attribute.NewAllowKeysFilter(config.KeyRole, config.KeyProcess)))
+		if err != nil {
+			return err
+		}
+		options = append(options, sdkmetric.WithReader(reader))
+		var gatherer prometheus.Gatherer = registry
+		if c.ConventionalMetrics {
+			gatherer = promnames.Conventional(registry)
+		}
+		out.MetricsHandler = promhttp.HandlerFor(gatherer, promhttp.HandlerOpts{})
+	}
+	if c.OTLP != "" {
+		exporter, err := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpointURL(endpoint(c.OTLP, "v1/metrics")))
+		if err != nil {
+			return err
+		}
+		options = append(options, sdkmetric.WithReader(sdkmetric.NewPeriodicReader(exporter)))
+	}
+	provider := sdkmetric.NewMeterProvider(options...)
+	out.flushes, out.closers = append(out.flushes, provider.ForceFlush), append(out.closers, provider.Shutdown)
+	out.Meter = provider.Meter(scopeName, metric.WithInstrumentationVersion(version))
+	observeProcess(out.Meter)
+	return nil
+}
+
+// openTraces sends spans to the collector. Who makes them has decided what is sampled: see telemetry.Tracing.
+func (out *Exporter) openTraces(ctx context.Context, c *config.Config, about *resource.Resource) error {
+	if c.OTLP == "" {
+		return nil
+	}
+	exporter, err := otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(endpoint(c.OTLP, "v1/traces")))
+	if err != nil {
+		return err
+	}
+	out.spans = newSpanQueue(exporter, out.log)
+	provider := sdktrace.NewTracerProvider(sdktrace.WithResource(about), sdktrace.WithSampler(sdktrace.AlwaysSample()), sdktrace.WithSpanProcessor(out.spans))
+	out.closers = append(out.closers, provider.Shutdown)
+	out.Tracing = &telemetry.Tracing{Tracer: provider.Tracer(scopeName), Ratio: c.TraceRatio}
+	return nil
+}
+
+// endpoint is where a signal goes, below the URL of a collector.
+func endpoint(base, path string) string {
+	u, err := url.Parse(base)
+	if err != nil {
+		panic(fmt.Sprintf("weir: unchecked endpoint %q", base)) // checkTelemetry has accepted it
+	}
+	return u.JoinPath(path).String()
+}
+
+// Run sends spans until ctx is done.
+func (out *Exporter) Run(ctx context.Context) {
+	if out.spans != nil {
+		out.spans.run(ctx)
+	}
+}
+
+// Flush exports metrics. Call it before tasks stop, because their counters disappear with them.
+func (out *Exporter) Flush() { out.finish(out.flushes) }
+
+// Close exports the remaining data and stops the exporters. Call it once.
+func (out *Exporter) Close() { out.finish(out.closers) }
+
+// finish warns of what a collector does not take: a process does not fail for that.
+func (out *Exporter) finish(steps []func(context.Context) error) {
+	ctx, cancel := context.WithTimeout(context.Background(), flushLimit)
+	defer cancel()
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			out.log.Warn("cannot export telemetry", "err", err)
+		}
+	}
+}
