@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weir-run/weir/internal/tools/e2e/history"
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/history"
+	"github.com/weir-run/weir/internal/testenv/workload"
 )
 
 // look is how long outputs are waited for before the audit looks whether it should end.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weir-run/weir/internal/tools/e2e/history"
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/history"
+	"github.com/weir-run/weir/internal/testenv/workload"
 )
 
 // stage is a broker with the topics of the workload, and what a perfect platform would write.

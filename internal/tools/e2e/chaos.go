@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/internal/testenv/binary"
-	"github.com/weir-run/weir/internal/tools/e2e/history"
+	"github.com/weir-run/weir/internal/testenv/history"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/internal/tools/e2e/history"
+	"github.com/weir-run/weir/internal/testenv/history"
+	"github.com/weir-run/weir/internal/testenv/workload"
 	"github.com/weir-run/weir/internal/tools/e2e/network"
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
 )
 
 func storms(seed uint64, n int) []storm {

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/workload"
 )
 
 func TestAPlanHitsEveryFailpointAndKillsAsOftenAsAsked(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/internal/testenv/loopback"
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/workload"
 )
 
 const (

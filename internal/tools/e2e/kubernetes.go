@@ -15,7 +15,7 @@ import (
 
 	"github.com/weir-run/weir/internal/base/kubeapi"
 	"github.com/weir-run/weir/internal/testenv/kubecluster"
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/workload"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-run/weir/internal/tools/e2e/history"
+	"github.com/weir-run/weir/internal/testenv/history"
 )
 
 // resumption measures how a disturbance shows to who reads the effects: how long it takes until an input that was given after

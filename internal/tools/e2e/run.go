@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/internal/tools/e2e/history"
+	"github.com/weir-run/weir/internal/testenv/history"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/internal/tools/e2e/history"
+	"github.com/weir-run/weir/internal/testenv/history"
 )
 
 // scenarioStep is an operation on a cluster under load.

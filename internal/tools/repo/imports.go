@@ -64,7 +64,7 @@ var table = []row{
 	{"runtime/internal/wire", []string{"internal/shared/share", "runtime/internal/deadletter", "sdk/abi", "runtime/internal/shadow", "runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/base/buffers", "internal/shared/certs"}}, // messages carry positions and file names
 	// The simulation is judged by the checker of the e2e proof.
 	{"runtime/internal/sim", []string{"internal/testenv/workflowguest", "runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/base/planted",
-		"internal/shared/statefun", "internal/tools/e2e/history", "internal/tools/e2e/workload"}},
+		"internal/shared/statefun", "internal/testenv/history", "internal/testenv/workload"}},
 	{"internal/testenv/workflowguest", []string{"sdk/abi"}},
 	{"runtime/runtimetest", []string{"internal/testenv/loopback", "internal/shared/telemetry", "runtime/...", "statestore/...", "router/...", "functions/...", "sdk/abi"}},
 	{"runtime/jobmanager", []string{"internal/base/recordtext", "runtime/internal/erased", "runtime/internal/stepresult", "runtime/internal/loading", "runtime/internal/stored/...", "runtime/internal/hosthealth", "internal/shared/share", "internal/shared/sqlquery", "sdk/window", "sdk/workflow", "runtime/internal/deadletter", "internal/base/stacktrace", "runtime/internal/shadow", "runtime/internal/delayed", "runtime/internal/held", "runtime/internal/mapindex", "internal/shared/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/base/failpoint", "internal/shared/telemetry", "internal/base/planted"}},

@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/workload"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )

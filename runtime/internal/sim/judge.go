@@ -6,8 +6,8 @@ import (
 	"hash/fnv"
 	"slices"
 
-	"github.com/weir-run/weir/internal/tools/e2e/history"
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/history"
+	"github.com/weir-run/weir/internal/testenv/workload"
 )
 
 // judge compares the whole history with what its inputs cause, by the checker of the e2e proof.

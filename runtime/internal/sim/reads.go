@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/workload"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

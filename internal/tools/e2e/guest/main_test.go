@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/internal/tools/e2e/history"
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/history"
+	"github.com/weir-run/weir/internal/testenv/workload"
 	"github.com/weir-run/weir/sdk/go/weirtest"
 )
 

@@ -1,3 +1,3 @@
 package functions_test
 
-import _ "github.com/weir-run/weir/internal/tools/e2e/history"
+import _ "github.com/weir-run/weir/internal/testenv/history"

@@ -1,4 +1,4 @@
 // Command e2e may use its own parts.
 package main
 
-import _ "github.com/weir-run/weir/internal/tools/e2e/history"
+import _ "github.com/weir-run/weir/internal/testenv/history"

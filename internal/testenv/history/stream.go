@@ -3,7 +3,7 @@ package history
 import (
 	"fmt"
 
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/workload"
 )
 
 // maxOpen bounds the inputs of one source, and the requests of one client, of which something is missing: some minutes of

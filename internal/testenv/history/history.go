@@ -8,7 +8,7 @@ package history
 import (
 	"fmt"
 
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/workload"
 )
 
 // History is a run as seen from outside, after everything has come to rest.

@@ -3,7 +3,7 @@ package workload_test
 import (
 	"testing"
 
-	"github.com/weir-run/weir/internal/tools/e2e/workload"
+	"github.com/weir-run/weir/internal/testenv/workload"
 )
 
 func TestTextsAreReadBack(t *testing.T) {

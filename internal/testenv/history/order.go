@@ -1,6 +1,6 @@
 package history
 
-import "github.com/weir-run/weir/internal/tools/e2e/workload"
+import "github.com/weir-run/weir/internal/testenv/workload"
 
 // order checks the records of one topic: those of an address come in the order of its own numbers, and those that one sender
 // caused there in the order of the sender's.
