@@ -2,7 +2,7 @@
 
 SHELL   := /bin/sh
 VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' | grep . || sed -n 's/^const sourceVersion = "\(.*\)"/\1/p' cmd/weir/version.go)
-TOOL     = go tool -modfile=tools/go.mod
+TOOL     = go tool -modfile=tools/lint/go.mod
 TAGS     = e2e,goclient,upgrade,kubernetes,postgres,postgres18,statefun,rust,typescript,formats,docs,failpoint,planted,record
 
 # Tests and tools compile as the binary does, so that they share its entries in the build cache.

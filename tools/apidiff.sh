@@ -6,7 +6,7 @@ if [ $# -eq 0 ]; then exec xargs -n 1 sh "$0" <tools/releases.txt; fi
 release=$1
 module=$(go list -m)
 baseline=$PWD/.cache/api-$release
-apidiff=$(go tool -modfile=tools/go.mod -n apidiff)
+apidiff=$(go tool -modfile=tools/lint/go.mod -n apidiff)
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 

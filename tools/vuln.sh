@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs govulncheck. A database that cannot be reached is not a clean bill: exit 2 says that nothing was checked.
 set -u
-: "${TOOL:=go tool -modfile=tools/go.mod}"
+: "${TOOL:=go tool -modfile=tools/lint/go.mod}"
 out=$(eval "$TOOL govulncheck ./..." 2>&1)
 code=$?
 echo "$out"

@@ -1,4 +1,4 @@
-module github.com/weir-run/weir/tools
+module github.com/weir-run/weir/tools/lint
 
 go 1.26.0
 
