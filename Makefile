@@ -43,7 +43,7 @@ KAFKA       ?= 127.0.0.1:9092
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-# Without its traces, grpc does not link html/template, which keeps every method of every type: 12 of 53 MB (internal/tools/repo/homes.go).
+# Without its traces, grpc does not link html/template, which keeps every method of every type: 12 of 53 MB (tools/internal/repo/homes.go).
 # grpc comes with the OTLP exporter and is never called.
 .PHONY: build
 build: ## build bin/weir
@@ -57,7 +57,7 @@ run: build ## the 60-second tour: start weir dev, deploy the counter, send it ev
 test: ## every test that needs no server
 	go test -timeout $(TESTTIMEOUT) ./...
 	go test -timeout $(TESTTIMEOUT) -tags purego ./internal/guest/values
-	overlay=$$(go run ./internal/tools/plant) && \
+	overlay=$$(go run ./tools/internal/plant) && \
 		go test -timeout $(TESTTIMEOUT) -tags planted -overlay $$overlay -run '^TestEverySeedThatFoundABug' ./runtime/internal/sim
 
 .PHONY: test-go
@@ -104,7 +104,7 @@ staticcheck:
 apidiff:
 	sh tools/apidiff.sh
 rules:
-	go test -count=1 ./internal/tools/repo
+	go test -count=1 ./tools/internal/repo
 
 # With instrumentation, wazero's compiler and interpreter are so slow that deployments time out.
 # Without intrinsics, the detector still sees the atomic operations in their copies of generic code.
@@ -126,7 +126,7 @@ e2e: build ## exactly-once under kill -9 against a real Apache Kafka (fetched wi
 
 .PHONY: e2e-hosts
 e2e-hosts: build ## availability under partial faults, on hosts in network namespaces; HOSTSFLAGS='-run tm/storage'; needs Linux, a JDK, Maven, redis-server and postgresql
-	go run ./internal/tools/e2e/hosts $(HOSTSFLAGS)
+	go run ./tools/internal/e2e/hosts $(HOSTSFLAGS)
 
 .PHONY: test-statefun
 test-statefun: build ## remote functions on StateFun's own SDKs, under kill -9; needs Python 3, Node.js, a JDK and Maven
@@ -174,20 +174,20 @@ test-registry: build ## Avro and Protobuf against Apicurio Registry; needs a JDK
 e2e-redis: ## what e2e does with Redis, for trying another release of it, or Valkey: the first redis-server of PATH
 	redis-server --version
 	go test -tags e2e -count=1 -timeout 15m ./statestore/redis
-	set -e; for state in redis redis-sentinel redis-cluster; do go run ./internal/tools/e2e -embedded -state $$state -kills 10 -records 12000; done
+	set -e; for state in redis redis-sentinel redis-cluster; do go run ./tools/internal/e2e -embedded -state $$state -kills 10 -records 12000; done
 
 .PHONY: soak
 soak: build ## one application on a cluster for DURATION=90m under faults; checks every result and looks for leaks; SEED=n; needs Linux, a JDK, Maven and postgresql; writes .cache/soak.md
-	go run ./internal/tools/e2e/soak -duration $(DURATION) $(if $(SEED),-seed $(SEED)) $(SOAKFLAGS)
+	go run ./tools/internal/e2e/soak -duration $(DURATION) $(if $(SEED),-seed $(SEED)) $(SOAKFLAGS)
 
 .PHONY: chaos
 chaos: DURATION = 2m30s
 chaos: ## a cluster on hosts of its own for DURATION=2m30s: kills, stops, cut and slow networks, full disks, wrong clocks; needs Linux; without root and namespaces, or with CHAOSFLAGS=-loopback, behind a proxy and without full disks; writes .cache/chaos.md
-	go run ./internal/tools/e2e -chaos $(DURATION) -rate 300 $(CHAOSFLAGS)
+	go run ./tools/internal/e2e -chaos $(DURATION) -rate 300 $(CHAOSFLAGS)
 
 .PHONY: docs
 docs: build ## run every command of the README and of docs, and compare what it prints
-	go test -count=1 -tags docs -timeout 14m ./internal/tools/repo/transcript
+	go test -count=1 -tags docs -timeout 14m ./tools/internal/repo/transcript
 
 .PHONY: reference
 reference: metrics ## regenerate the reference pages and the schema of module.yaml; `make test` compares them
@@ -199,7 +199,7 @@ metrics: ## write docs/metrics.md from the declarations in the code; `make test`
 
 .PHONY: guests
 guests: ## rebuild the C guest; needs clang and lld
-	cd internal/tools/bench/guest/c && clang --target=wasm32 -O2 -mbulk-memory -nostdlib -Wl,--no-entry -Wl,--strip-all \
+	cd tools/internal/bench/guest/c && clang --target=wasm32 -O2 -mbulk-memory -nostdlib -Wl,--no-entry -Wl,--strip-all \
 		-Wl,-z,stack-size=8192 -o count.wasm count.c && chmod 644 count.wasm
 
 .PHONY: fuzz
@@ -216,30 +216,30 @@ sim-large: ## simulates up to 100 TaskManagers under faults; WRITE=1 updates doc
 
 .PHONY: bench
 bench: build ## system scenarios; results go to .cache/results
-	go run ./internal/tools/bench -weir bin/weir $(BENCHFLAGS)
+	go run ./tools/internal/bench -weir bin/weir $(BENCHFLAGS)
 
 .PHONY: bench-publish
 bench-publish: build ## measure every figure of docs/benchmarks.md at this commit, and rewrite the page; about 2 hours
 	@git diff --quiet HEAD || { echo 'commit your changes first: published figures name their commit' >&2; exit 1; }
 	rm -rf .cache/results
-	go run ./internal/tools/bench/peers -mix six,more,disk -records 28000000
-	go run ./internal/tools/bench/peers -mix cluster -records 48000000
-	go run ./internal/tools/bench/peers -json all
-	go run ./internal/tools/bench/peers -workflows -seconds 4
-	go run ./internal/tools/bench/peers -temporal -seconds 2 -rounds 6
-	go run ./internal/tools/bench/peers -postgres -records 4000000
-	go run ./internal/tools/bench/peers -only flink,restate -delivery exactly-once -records 0 -seconds 30
-	go run ./internal/tools/bench/peers -nexmark measure -queries q5,q7,q8,q11 -events 6000000 -heap 512m
-	go run ./internal/tools/bench -only stores,memory,idle,standby -write
-	go run ./internal/tools/bench -publish
+	go run ./tools/internal/bench/peers -mix six,more,disk -records 28000000
+	go run ./tools/internal/bench/peers -mix cluster -records 48000000
+	go run ./tools/internal/bench/peers -json all
+	go run ./tools/internal/bench/peers -workflows -seconds 4
+	go run ./tools/internal/bench/peers -temporal -seconds 2 -rounds 6
+	go run ./tools/internal/bench/peers -postgres -records 4000000
+	go run ./tools/internal/bench/peers -only flink,restate -delivery exactly-once -records 0 -seconds 30
+	go run ./tools/internal/bench/peers -nexmark measure -queries q5,q7,q8,q11 -events 6000000 -heap 512m
+	go run ./tools/internal/bench -only stores,memory,idle,standby -write
+	go run ./tools/internal/bench -publish
 
 .PHONY: bench-large
 bench-large: build ## a gigabyte of state; takes minutes
-	go run ./internal/tools/bench -weir bin/weir -large $(BENCHFLAGS)
+	go run ./tools/internal/bench -weir bin/weir -large $(BENCHFLAGS)
 
 .PHONY: bench-peers
 bench-peers: build ## the same counter on Weir, Flink, StateFun and Restate; PEERFLAGS='-json all' runs only the JSON workloads; PEERFLAGS='-only flink -records 2000000 -write=false'
-	go run ./internal/tools/bench/peers -weir bin/weir $(PEERFLAGS)
+	go run ./tools/internal/bench/peers -weir bin/weir $(PEERFLAGS)
 
 .PHONY: release
 release: ## archives and static binaries for linux and darwin, amd64 and arm64, with checksums, in dist; PLATFORMS=linux/amd64 for one
@@ -254,7 +254,7 @@ image: ARCH ?= $(shell go env GOARCH)
 image: ## a non-root OCI image archive in dist, without a daemon; ARCH=arm64, IMAGEFLAGS="-ca-bundle FILE"
 	GOOS=linux GOARCH=$(ARCH) go build -tags grpcnotrace -ldflags "-s -X main.version=$(VERSION)" -o dist/image/weir ./cmd/weir
 	{ cat LICENSE && GOOS=linux GOARCH=$(ARCH) sh tools/notices.sh -tags grpcnotrace ./cmd/weir; } >dist/image/LICENSES
-	go run ./internal/tools/image -binary dist/image/weir -licenses dist/image/LICENSES -arch $(ARCH) -tag $(VERSION) -o dist/weir-image-$(ARCH).tar $(IMAGEFLAGS)
+	go run ./tools/internal/image -binary dist/image/weir -licenses dist/image/LICENSES -arch $(ARCH) -tag $(VERSION) -o dist/weir-image-$(ARCH).tar $(IMAGEFLAGS)
 
 .PHONY: vuln
 vuln: ## known vulnerabilities; says so when the database cannot be reached

@@ -2,13 +2,13 @@
 # Upgrades a cluster from each release to bin/weir, one process at a time and in both orders, under the
 # exactly-once workload, and then with open windows, pending calls, tokens, waiting workflows, paged maps,
 # subscriptions and pending PostgreSQL rows. Also restores a backup.
-# Needs a full clone. RELEASES selects commits, and arguments go to internal/tools/e2e.
+# Needs a full clone. RELEASES selects commits, and arguments go to tools/internal/e2e.
 set -eu
 cd "$(dirname "$0")/.."
 sources=$(mktemp -d)
 trap 'rm -rf "$sources"' EXIT
 
-tests=internal/tools/e2e/maintenance
+tests=tools/internal/e2e/maintenance
 
 # upgrade GUEST TEST builds a guest with the old release's SDK, and runs its test.
 upgrade() {
@@ -20,16 +20,17 @@ upgrade() {
 go test -tags upgrade -count=1 -v -skip ^TestRollingUpgrade ./$tests
 for release in ${RELEASES:-$(cat tools/releases.txt)}; do
   old=$PWD/.cache/release-$release
-  source=$sources/$release guest=internal/tools/e2e/guest
+  source=$sources/$release guest=tools/internal/e2e/guest
   mkdir "$source"
   git archive "$release" | tar -x -C "$source"
   if [ ! -s "$old/e2e.wasm" ]; then
+    [ -d "$source/$guest" ] || guest=internal/tools/e2e/guest
     [ -d "$source/$guest" ] || guest=internal/e2e/guest
     go build -C "$source" -tags grpcnotrace -o "$old/weir" ./cmd/weir
     GOOS=wasip1 GOARCH=wasm go build -C "$source" -buildmode=c-shared -o "$old/e2e.wasm" "./$guest"
   fi
   for first in false true; do
-    go run ./internal/tools/e2e -jobmanagers-first=$first -upgrade-from "$old" -weir bin/weir -taskmanagers 3 -jobmanagers 2 -election kafka -rate 100 "$@"
+    go run ./tools/internal/e2e -jobmanagers-first=$first -upgrade-from "$old" -weir bin/weir -taskmanagers 3 -jobmanagers 2 -election kafka -rate 100 "$@"
   done
   [ ! -d "$source/sdk/window" ] || upgrade pending KeepsPendingWork # since 0.2.0
   [ ! -d "$source/sdk/workflow" ] || upgrade waiting KeepsWorkflows # since 0.3.0

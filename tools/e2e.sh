@@ -4,7 +4,7 @@
 #   -short    one short run of most configurations, with fixed seeds
 #   -ci       two short runs: one broker, and three brokers with SASL and ACLs
 #   -brokers  the three-broker runs
-# Other arguments go to the harness: see go run ./internal/tools/e2e -help.
+# Other arguments go to the harness: see go run ./tools/internal/e2e -help.
 set -eu
 files=$(grep -rl --exclude-dir='.?*' --include='*_test.go' '^//go:build .*e2e' .)
 names=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' $files | sort -u | paste -s -d '|' -)
@@ -18,7 +18,7 @@ go test -skip "$short" -tags e2e -count=1 -p 2 -timeout 15m -run "^($names)\$" $
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 CGO_ENABLED=0 go build -trimpath -tags grpcnotrace,failpoint -o "$dir/weir" ./cmd/weir
-run() { go run ./internal/tools/e2e -weir "$dir/weir" "$@"; }
+run() { go run ./tools/internal/e2e -weir "$dir/weir" "$@"; }
 three() { run -rate 300 -taskmanagers 3 -jobmanagers 2 -election kafka "$@"; }
 brokers() {
   three -secure -broker-faults freeze,freeze,freeze,kill,kill,kill,restart,restart,restart,revoke,crash "$@"

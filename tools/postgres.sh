@@ -2,7 +2,7 @@
 # Compares bin/weir with the release in which each PostgreSQL egress had its own transactions.
 # Needs a full clone.
 #   test   the PostgreSQL tests on version 18, with the upgrade; arguments go to go test
-#   bench  rows per CPU-second of both; arguments go to internal/tools/bench/pgoutput
+#   bench  rows per CPU-second of both; arguments go to tools/internal/bench/pgoutput
 # If PostgreSQL 18 is not in PATH, the test installs it with micromamba.
 set -eu
 cd "$(dirname "$0")/.."
@@ -17,7 +17,7 @@ if [ ! -s "$RELEASED_WEIR" ]; then
   go build -C "$scratch/source" -tags grpcnotrace -o "$RELEASED_WEIR" ./cmd/weir
 fi
 if [ "$mode" = bench ]; then
-  go run ./internal/tools/bench/pgoutput -release "$RELEASED_WEIR" "$@"
+  go run ./tools/internal/bench/pgoutput -release "$RELEASED_WEIR" "$@"
   exit
 fi
 if ! postgres --version 2>/dev/null | grep -q ' 18\.'; then

@@ -5,7 +5,7 @@
 # Seeds are dealt in turn; a failure names the one command that makes it again.
 set -eu
 
-overlay=$(go run ./internal/tools/plant)
+overlay=$(go run ./tools/internal/plant)
 
 if [ -n "${SEED:-}" ]; then
 	exec go test -count=1 -tags planted -overlay "$overlay" -v ./runtime/internal/sim -run '^TestSeed$' -args -seed "$SEED" -workload "${WORKLOAD:-0}" -generation "${GENERATION:-0}" \

@@ -5,7 +5,7 @@
 set -eu
 list=internal/guest/gorelease/tested.txt
 guests='./internal/guest/stdpatch ./internal/guest/stdhost ./internal/guest/values ./cmd/weir/internal/project ./functions/wasm/... ./sdk ./sdk/abi ./sdk/go/... ./internal/testenv/workflowtrace'
-server='./router/httpio ./router/format ./internal/tools/repo'
+server='./router/httpio ./router/format ./tools/internal/repo'
 
 minor() { expr "$1" : 'go1\.\([0-9]*\)'; }
 

@@ -14,4 +14,4 @@ if [ ! -f "$dir/complete" ]; then
   rm "$dir/$name-$version-all.tar.gz"
   touch "$dir/complete"
 fi
-go test -tags e2e -count=1 -timeout 9m -run TestFormatsInAJob "$@" ./internal/tools/e2e/connectors -args -apicurio "$dir/$name-$version-runner.jar"
+go test -tags e2e -count=1 -timeout 9m -run TestFormatsInAJob "$@" ./tools/internal/e2e/connectors -args -apicurio "$dir/$name-$version-runner.jar"

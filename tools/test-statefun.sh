@@ -5,7 +5,7 @@ set -eu
 cd "$(dirname "$0")/.."
 version=3.3.0
 sdks=${XDG_CACHE_HOME:-$HOME/.cache}/weir-statefun-$version
-tests=internal/tools/e2e/statefun
+tests=tools/internal/e2e/statefun
 scaffold=cmd/weir/internal/project/scaffold/python
 
 if ! cmp -s $scaffold/requirements.txt.tmpl "$sdks/venv/requirements.txt"; then

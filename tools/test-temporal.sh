@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 root=$PWD
 TEMPORAL_BIN=$(sh tools/install-temporal.sh)
 export TEMPORAL_BIN WEIR_BIN="${WEIR_BIN:-$PWD/bin/weir}"
-cd internal/tools/e2e/temporal
+cd tools/internal/e2e/temporal
 npm ci --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel=error
 npm run -s lint
 exec sh "$root/tools/offline.sh" node --import tsx --test-reporter spec compare.test.ts

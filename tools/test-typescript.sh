@@ -12,7 +12,7 @@ mkdir copies
 trap 'rm -rf copies' EXIT
 cp "$root/cmd/weir/testdata/conformance/main.ts" copies/conformance.ts
 cp "$root/deploy/console/web/test/shop/main.ts" copies/shop.ts
-cp "$root/internal/tools/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
+cp "$root/tools/internal/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
 (
 	cd copies
 	go run "$root/cmd/weir" new app --lang typescript >/dev/null

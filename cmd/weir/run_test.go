@@ -18,7 +18,7 @@ spec: {id: out, address: embedded, topic: out}
 `
 	const input = "---\nkind: weir.v1/file\nspec: {id: in, path: in.txt, format: text, targets: [bench/count], "
 	dir := t.TempDir()
-	write(t, dir, "count.wasm", string(readFile(t, filepath.Join("..", "..", "internal", "tools", "bench", "guest", "c", "count.wasm"))))
+	write(t, dir, "count.wasm", string(readFile(t, filepath.Join("..", "..", "tools", "internal", "bench", "guest", "c", "count.wasm"))))
 	write(t, dir, "in.txt", "12345678........\nshort\n12345678........\n") // the guest replaces the dots with a count
 	const counts = "12345678\x00\x00\x00\x00\x00\x00\x00\x01\n12345678\x00\x00\x00\x00\x00\x00\x00\x02\n"
 	for _, test := range []struct {

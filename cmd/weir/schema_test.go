@@ -164,7 +164,7 @@ func validateYAML(t *testing.T, schema *jsonschema.Schema, text []byte) (problem
 func TestSchemaAcceptsEveryExample(t *testing.T) {
 	schema := compileSchema(t, "../../docs/module.schema.json")
 	block := regexp.MustCompile("(?s)```(?:yaml|text)\n(kind: (?:weir|io\\.statefun)\\..*?)```")
-	for _, pattern := range []string{"../../examples/*/module.yaml", "testdata/*/module.yaml", "../../internal/tools/e2e/*/testdata/module.yaml", "../../docs/*.md"} {
+	for _, pattern := range []string{"../../examples/*/module.yaml", "testdata/*/module.yaml", "../../tools/internal/e2e/*/testdata/module.yaml", "../../docs/*.md"} {
 		paths, _ := filepath.Glob(pattern)
 		checked := 0
 		for _, path := range paths {

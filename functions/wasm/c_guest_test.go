@@ -11,10 +11,10 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// guestInC is bench/count of internal/tools/bench/guest in C, without an SDK.
+// guestInC is bench/count of tools/internal/bench/guest in C, without an SDK.
 func guestInC(t testing.TB) []byte {
 	t.Helper()
-	b, err := os.ReadFile("../../internal/tools/bench/guest/c/count.wasm")
+	b, err := os.ReadFile("../../tools/internal/bench/guest/c/count.wasm")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func guestInC(t testing.TB) []byte {
 func TestAGuestInCAnswersAsOneOfTheGoSDK(t *testing.T) {
 	e := newEngine(t)
 	inC := instance(t, load(t, e, guestInC(t), wasm.Limits{}), nil)
-	inGo := instance(t, load(t, e, build(t, "../../../internal/tools/bench/guest"), wasm.Limits{}), nil)
+	inGo := instance(t, load(t, e, build(t, "../../../tools/internal/bench/guest"), wasm.Limits{}), nil)
 	record := func(bytes int) *abi.Message { return &abi.Message{Kind: abi.KindIngress, Value: make([]byte, bytes)} }
 	var b abi.Batch
 	b.Reset(1_700_000_000_000, 1)

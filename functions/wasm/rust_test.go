@@ -100,7 +100,7 @@ func rustOrderBatches(records int) []abi.Batch {
 
 func TestRustOrdersGiveTheSameBytesAsGo(t *testing.T) {
 	rust := rustOrders(t)
-	reference := instance(t, load(t, newEngine(t), build(t, "../../../internal/tools/bench/guest/orders"), wasm.Limits{}), nil)
+	reference := instance(t, load(t, newEngine(t), build(t, "../../../tools/internal/bench/guest/orders"), wasm.Limits{}), nil)
 	for _, batch := range rustOrderBatches(4) {
 		want, err := reference.Call(batch.Bytes())
 		if err != nil {

@@ -39,7 +39,7 @@ func recordBatch(perKey int) *abi.Batch {
 // In one run on a busy machine, each at its best of 12 turns, the second row took 1450 ns and 797 ns a record, the fourth 311
 // and 155. The same with the steps in Go (tag purego) took 5248 and 3701 units.
 func BenchmarkRecordsOfTheGoSDK(b *testing.B) {
-	benchmarkRecords(b, build(b, "../../../internal/tools/bench/guest"))
+	benchmarkRecords(b, build(b, "../../../tools/internal/bench/guest"))
 }
 
 // BenchmarkRecordsOfAGuestInC is what a record costs the engine when the guest does little more than copy it.

@@ -135,7 +135,7 @@ func BenchmarkOrders(b *testing.B) {
 				`{"id":"o-%09d","customer":%q,"country":"US","time":1790000000000,"gift":%v,"items":[%s]}`, n, key, r.IntN(9) == 0, strings.Join(items, ","))})
 		}
 	}
-	i := instance(b, load(b, newEngine(b), build(b, "../../../internal/tools/bench/guest/orders"), wasm.Limits{}), nil)
+	i := instance(b, load(b, newEngine(b), build(b, "../../../tools/internal/bench/guest/orders"), wasm.Limits{}), nil)
 	began, fuel := processor.Time(), int64(0)
 	for n := 0; b.Loop(); n++ {
 		if _, err := i.Call(batches[n%len(batches)].Bytes()); err != nil {

@@ -162,7 +162,7 @@ func loadGuest(b testing.TB, guest []byte) loaded {
 	return loaded{m}
 }
 
-const benchGuest = "../../internal/tools/bench/guest"
+const benchGuest = "../../tools/internal/bench/guest"
 
 func guestInC(b *testing.B) []byte {
 	code, err := os.ReadFile(benchGuest + "/c/count.wasm")

@@ -14,7 +14,7 @@ import (
 const lookupIdle = 10 * time.Second
 
 // Lookups reads single key groups of one job's checkpoints, again and again. A checkpoint shares most files with the one before it, and to
-// open them takes most of the time of such a read (scenario reads of internal/tools/bench): those of the newest checkpoint that was asked
+// open them takes most of the time of such a read (scenario reads of tools/internal/bench): those of the newest checkpoint that was asked
 // for stay open. Safe for several goroutines.
 type Lookups struct {
 	storage Storage

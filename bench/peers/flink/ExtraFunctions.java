@@ -10,7 +10,7 @@ import javax.crypto.spec.SecretKeySpec;
 import org.apache.flink.api.common.typeinfo.Types;
 import org.apache.flink.shaded.jackson2.com.fasterxml.jackson.databind.JsonNode;
 
-/** The functions of internal/tools/bench/guest/extras as a Flink user writes them. */
+/** The functions of tools/internal/bench/guest/extras as a Flink user writes them. */
 public class ExtraFunctions {
   static Mix.Shape<?> named(String name) {
     return switch (name) {

@@ -8,7 +8,7 @@ import org.apache.avro.io.*;
 import org.apache.flink.api.common.state.*;
 import org.apache.flink.api.common.typeinfo.Types;
 
-/** The functions of internal/tools/bench/guest/mix as a Flink user writes them. */
+/** The functions of tools/internal/bench/guest/mix as a Flink user writes them. */
 public class MixFunctions {
   public static class Payment { public String id, merchant; public long cents; }
   public static class Tracked { public String at; public Map<String, Object> properties; }

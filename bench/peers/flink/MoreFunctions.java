@@ -4,7 +4,7 @@ import org.apache.flink.api.common.typeinfo.*;
 import org.apache.flink.api.java.tuple.Tuple2;
 import org.apache.flink.util.Collector;
 
-/** The functions of internal/tools/bench/guest/more and archive as a Flink user writes them. */
+/** The functions of tools/internal/bench/guest/more and archive as a Flink user writes them. */
 public class MoreFunctions {
   public static class Event { public String id, merchant, request; public long cents; }
   public static class Idle { public long count, due; }

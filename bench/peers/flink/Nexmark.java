@@ -32,7 +32,7 @@ import org.apache.flink.util.Collector;
 import org.apache.kafka.clients.producer.ProducerRecord;
 
 /**
- * The queries of internal/tools/bench/guest/nexmark on the DataStream API. It runs those in
+ * The queries of tools/internal/bench/guest/nexmark on the DataStream API. It runs those in
  * -Dqueries in turn, writes the nth to topic OUT-n, and then the CPU-seconds of each to DIR/cpu.json.
  */
 public final class Nexmark {

@@ -8,7 +8,7 @@ import org.apache.flink.shaded.jackson2.com.fasterxml.jackson.databind.ObjectMap
 import org.apache.flink.streaming.api.functions.KeyedProcessFunction;
 import org.apache.flink.util.Collector;
 
-/** The function in internal/tools/bench/guest/orders, with Jackson and POJOs. */
+/** The function in tools/internal/bench/guest/orders, with Jackson and POJOs. */
 public final class Orders {
   public static class Item { public String sku; public long qty, cents; }
   public static class Order { public String id, customer, country; public long time; public boolean gift; public Item[] items; }

@@ -13,7 +13,7 @@ import org.apache.flink.shaded.jackson2.com.fasterxml.jackson.datatype.jsr310.Ja
 import org.apache.flink.streaming.api.functions.KeyedProcessFunction;
 import org.apache.flink.util.Collector;
 
-/** The function in internal/tools/bench/guest/pageviews, with Jackson and POJOs. */
+/** The function in tools/internal/bench/guest/pageviews, with Jackson and POJOs. */
 public final class PageViews {
   public static class Page { public String url, title, referrer; public String[] tags; }
   public static class Screen { public int width, height; public double density; }

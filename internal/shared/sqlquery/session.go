@@ -10,7 +10,7 @@ import (
 )
 
 // chunksAhead is how far a scan may run ahead of the engine. It is enough to keep the engine busy
-// while the scan prepares its next key group (scenario sql of internal/tools/bench).
+// while the scan prepares its next key group (scenario sql of tools/internal/bench).
 const chunksAhead = 128
 
 // session serves the scans of one engine. Each scan has a goroutine.

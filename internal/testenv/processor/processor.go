@@ -1,5 +1,5 @@
 // Package processor tells what this process has used of the processors: benchmarks beside the code compare that, because the machine does
-// other work. It is for tests alone; internal/tools/bench/machine looks at processes from outside.
+// other work. It is for tests alone; tools/internal/bench/machine looks at processes from outside.
 package processor
 
 import (

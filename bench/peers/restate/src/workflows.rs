@@ -1,4 +1,4 @@
-//! The workflows of internal/tools/bench/guest/workflows. The input is the number of steps.
+//! The workflows of tools/internal/bench/guest/workflows. The input is the number of steps.
 use http_body_util::BodyExt;
 use hyper_util::client::legacy::{connect::HttpConnector, Client};
 use hyper_util::rt::TokioExecutor;

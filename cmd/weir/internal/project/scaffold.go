@@ -89,7 +89,7 @@ func (p *Scaffold) fill(folder string) error {
 }
 
 // expand writes a tree of templates to folder. It avoids text/template; see
-// internal/tools/repo/homes.go.
+// tools/internal/repo/homes.go.
 func (p *Scaffold) expand(templates, folder string) error {
 	values := strings.NewReplacer("{{.Name}}", p.Name, "{{.Function}}", p.Function, "{{.EgressOptions}}", p.language.egressOptions, "{{.GoVersion}}", p.GoVersion)
 	names := strings.NewReplacer(templates, "", ".tmpl", "", "gitignore", ".gitignore")

@@ -108,7 +108,7 @@ func (f *functionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Rows
 // pivot collects the values of a key group by key. It refers to the group's memory until drain.
 type pivot struct {
 	// index has positions in keys, plus 1, by open addressing. Unlike a map, it fits the CPU's cache
-	// (scenario sql of internal/tools/bench).
+	// (scenario sql of tools/internal/bench).
 	index []int32
 	seed  maphash.Seed
 	keys  []pivotKey

@@ -1,4 +1,0 @@
-// Command e2e may use its own parts.
-package main
-
-import _ "github.com/weir-run/weir/internal/testenv/history"
