@@ -67,7 +67,7 @@ func TestAJobMovesOutOfATopicAndIntoAnother(t *testing.T) {
 func TestACopyChangesNothingButTheSavepointThatItMakes(t *testing.T) {
 	dir, old := t.TempDir(), time.Now().Add(-time.Hour).Truncate(time.Second)
 	source := filepath.Join(dir, "data", datadir.Checkpoints)
-	if err := os.CopyFS(filepath.Join(source, "savepoints", "s"), os.DirFS("../../runtime/testdata/savepoint-v1")); err != nil {
+	if err := os.CopyFS(filepath.Join(source, "savepoints", "s"), os.DirFS("../../runtime/integration/testdata/savepoint-v1")); err != nil {
 		t.Fatal(err)
 	}
 	untouched := []string{filepath.Join(dir, "data", datadir.LockFile), filepath.Join(source, ".tmp-weir-1"), filepath.Join(dir, ".tmp-1")}

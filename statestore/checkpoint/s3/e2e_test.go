@@ -370,7 +370,7 @@ func TestAFailedUploadLeavesNoParts(t *testing.T) {
 
 func TestASavepointIsCopiedThroughABucketThatIsOnlyReadOnTheWayBack(t *testing.T) {
 	here, there := t.TempDir(), checkpoint.DirectoryAsItIs(t.TempDir())
-	if err := os.CopyFS(filepath.Join(here, "savepoints", "s"), os.DirFS("../../../runtime/testdata/savepoint-v1")); err != nil {
+	if err := os.CopyFS(filepath.Join(here, "savepoints", "s"), os.DirFS("../../../runtime/integration/testdata/savepoint-v1")); err != nil {
 		t.Fatal(err)
 	}
 	c := config(server.URL())
