@@ -38,14 +38,14 @@ var libraries = []home{
 	{"google.golang.org/grpc", []string{"runtime/election/etcd"}, false}, // etcd's client takes its options
 	{"go.uber.org/zap", []string{"runtime/election/etcd"}, false},        // and its logger
 	{"github.com/klauspost/compress", []string{"internal/shared/statefun/transport", "router/kafkaio", "statestore/checkpoint"}, false},
-	{"go.opentelemetry.io/otel", []string{"cmd/weir/internal/server/...", "deploy", "functions/...", "router/...", "runtime/...", "internal/shared/telemetry/..."}, true}, // the API: each package's metrics.go
+	{"go.opentelemetry.io/otel", []string{"cmd/weir/internal/server/...", "internal/command/config", "deploy", "functions/...", "router/...", "runtime/...", "internal/shared/telemetry/..."}, true}, // the API: each package's metrics.go
 	{"go.opentelemetry.io/otel/sdk", []string{"cmd/weir/internal/server/exporter"}, true},
 	{"go.opentelemetry.io/otel/exporters", []string{"cmd/weir/internal/server/exporter"}, true},
 	{"go.opentelemetry.io/proto/otlp", nil, true},
 	{"google.golang.org/protobuf", []string{"internal/shared/statefun", "runtime/internal/sim", "router/internal/registry"}, true},
 	{"github.com/prometheus", []string{"cmd/weir/internal/server/exporter/..."}, true}, // the way from the SDK to /metrics
-	{"golang.org/x/sync", []string{"cmd/...", "deploy/...", "functions/...", "internal/...", "router/...", "runtime/...", "statestore/..."}, true},
-	{"golang.org/x/sys", []string{"cmd/weir", "functions/wasm", "router/kafkaio", "statestore/...", "internal/..."}, false},
+	{"golang.org/x/sync", []string{"cmd/...", "deploy/...", "functions/...", "internal/...", "router/...", "runtime/...", "statestore/...", "tools/..."}, true},
+	{"golang.org/x/sys", []string{"cmd/...", "functions/wasm", "router/kafkaio", "statestore/...", "internal/...", "tools/..."}, false},
 	{"modernc.org", []string{"internal/shared/sqlquery/engine", "tools/internal/bench"}, false},
 	{"github.com/evanw/esbuild", []string{"cmd/weir/internal/tsbuild"}, false},
 	{"github.com/pierrec/lz4/v4", []string{"tools/internal/bench/feed"}, false},
