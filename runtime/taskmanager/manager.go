@@ -23,7 +23,7 @@ import (
 const (
 	// heartbeat is how often slots are offered; the ResourceManager forgets a TaskManager after several missed ones.
 	heartbeat = time.Second
-	// DefaultSlots lets a laptop run a handful of jobs of a few tasks; a task that is idle costs nothing.
+	// DefaultSlots applies if Config.Slots is 0. A server always sets that, by default to 4096.
 	DefaultSlots = 64
 )
 

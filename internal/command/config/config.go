@@ -70,10 +70,9 @@ type Config struct {
 
 const (
 	envPrefix = "WEIR_"
-	// maxSlots bounds one process: a task is a goroutine with its own WASM instances, and a thousand idle ones are small.
+	// maxSlots is the most tasks that one process runs. It is also the default, so that memory
+	// decides how many jobs fit. It equals wire.MaxSlots.
 	maxSlots = 4096
-	// defaultSlots runs a few jobs on any machine.
-	defaultSlots = 64
 )
 
 // The values of kafka-records.
@@ -93,7 +92,7 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags.String("kafka-records", ownRecords, "Kafka consumer and producer: own (Weir's) or library (franz-go's, slower)")
 	flags.String("kafka-prefix", "", "prefix for the Kafka topics, consumer groups and transactional IDs that Weir names; applies to new jobs and to the leader election")
 	flags.Bool("qualify-names", false, "include the namespace in the ID, default consumer group and dead-letter topic of every new job, and in the ID of every new savepoint")
-	flags.Int("slots", defaultSlots, "maximum number of tasks per TaskManager")
+	flags.Int("slots", maxSlots, "maximum number of tasks per TaskManager; memory also limits them")
 	flags.String(keyStateMemory, defaultStateMemory, "memory shared by jobs that use the disk state backend and reserve none of their own")
 	flags.String("secrets-dir", "", "directory of the credential files that jobs may read (default: none)")
 	flags.String("log-level", logLevel, "debug, info, warn or error")

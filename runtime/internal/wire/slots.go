@@ -2,6 +2,10 @@ package wire
 
 import "github.com/weir-run/weir/functions"
 
+// MaxSlots is the most slots that a TaskManager offers, and its default. With so many, its memory and
+// cores decide how many tasks it takes.
+const MaxSlots = 4096
+
 // Between ResourceManager and the others.
 type (
 	// Offer is a TaskManager's registration and heartbeat.

@@ -61,6 +61,7 @@ type Handle struct {
 	writing atomic.Pointer[manifestWrite] // nil unless a manifest is being written
 	summary atomic.Pointer[api.JobView]   // as of the master's last use of the storage
 	holds   atomic.Bool
+	waits   atomic.Pointer[string]
 	outcome atomic.Pointer[outcome]
 
 	commitFailed atomic.Bool
@@ -87,6 +88,15 @@ func (h *Handle) Deleted() bool { return h.env.Jobs.Get(h.Name) != h }
 
 // Holding reports whether requests must wake the job and wait until it runs.
 func (h *Handle) Holding() bool { return h.holds.Load() }
+
+// WaitReason returns what keeps the job from running, such as slots, a quota or an outage, or "". The
+// text completes "waiting for ".
+func (h *Handle) WaitReason() string {
+	if reason := h.waits.Load(); reason != nil {
+		return *reason
+	}
+	return ""
+}
 
 // StoppedProblem returns the error for requests to a stopped job, or nil if it is meant to run.
 func (h *Handle) StoppedProblem() *router.Problem { return h.stopped.Load() }

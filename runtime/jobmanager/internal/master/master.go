@@ -120,6 +120,9 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	j.status.oldLetters.endTurn(ctx, j.handle, j.store, j.life.State())
 	j.events.flush(ctx)
 	j.handle.stopped.Store(j.status.stoppedProblem())
+	if reason := j.status.waitReason(); reason != j.handle.WaitReason() {
+		j.handle.waits.Store(new(reason))
+	}
 	j.sleeper.endTurn(ctx)
 	j.status.reservations.endTurn(ctx, j.handle, j.store.Record(), j.life.State(), j.rollout.change != nil)
 	j.upstream.endTurn()
