@@ -26,3 +26,19 @@ func AwaitRecord(ctx context.Context, in Ingress) error {
 		}
 	}
 }
+
+type watchReportKey struct{}
+
+// WithWatchReport returns a context for the watch of a sleeping job's ingress, on which ReportWatch
+// calls report. report must not block.
+func WithWatchReport(ctx context.Context, report func(error)) context.Context {
+	return context.WithValue(ctx, watchReportKey{}, report)
+}
+
+// ReportWatch lets a watch that waits through an outage show its cause in the job's status. Call it
+// with nil after the outage. It does nothing for other contexts.
+func ReportWatch(ctx context.Context, cause error) {
+	if report, ok := ctx.Value(watchReportKey{}).(func(error)); ok {
+		report(cause)
+	}
+}
