@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -37,6 +38,8 @@ type Config struct {
 	Precompile func(context.Context, *functions.Module) error
 	// LowMemory, if set, reports whether standbys must give up their memory.
 	LowMemory func() bool
+	// Memory is the budget of the process. If it is nil, memory has no limit.
+	Memory *membudget.Budget
 	// Secrets resolves the references in a job's secret settings.
 	Secrets func(reference string) (string, error)
 	// CallService sends functions' calls to HTTP services. If it is nil, they fail.

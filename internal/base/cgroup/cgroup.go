@@ -38,13 +38,16 @@ func Read(root fs.FS) Limits {
 	for _, line := range words("proc/self", "cgroup") {
 		_, rest, _ := strings.Cut(line, ":")
 		controllers, group, _ := strings.Cut(rest, ":") // v2 names no controllers
+		if controllers != "" && !slices.ContainsFunc(strings.Split(controllers, ","), hasLimits) {
+			continue
+		}
 		// A container sees its own group at the top of the hierarchy.
 		for group = path.Join("/", group); ; group = path.Dir(group) {
 			dir := path.Join("sys/fs/cgroup", controllers, group)
 			if cpu := words(dir, "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"); number(cpu, 0) > 0 {
 				l.Cores = min(l.Cores, float64(number(cpu, 0))/float64(number(cpu, 1)))
 			}
-			if limit := number(words(dir, "memory.max", "memory.limit_in_bytes"), 0); limit > 0 {
+			if limit := number(words(dir, "memory.max", "memory.limit_in_bytes"), 0); limit > 0 && limit < Unlimited {
 				l.Memory = min(l.Memory, limit)
 				l.Free = min(l.Free, max(0, limit-used(words(dir, "memory.stat"))))
 			}
@@ -55,6 +58,8 @@ func Read(root fs.FS) Limits {
 	}
 	return l
 }
+
+func hasLimits(controller string) bool { return controller == "cpu" || controller == "memory" }
 
 // used returns the anonymous and shared memory listed in memory.stat.
 func used(stat []string) int64 {

@@ -29,7 +29,6 @@ import (
 	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/shared/sqlquery"
 	"github.com/weir-run/weir/internal/shared/telemetry"
-	"github.com/weir-run/weir/statestore/disk"
 )
 
 // Config holds the settings of a server process. The flag definitions describe the fields.
@@ -45,6 +44,7 @@ type Config struct {
 	QualifyNames   bool          `koanf:"qualify-names"`
 	Slots          int           `koanf:"slots"`
 	StateMemory    string        `koanf:"state-memory"`
+	MemoryLimit    string        `koanf:"memory-limit"`
 	SecretsDir     string        `koanf:"secrets-dir"`
 	AnyInputFile   bool          `koanf:"-"` // set by weir dev and weir run
 	LogLevel       string        `koanf:"log-level"`
@@ -93,7 +93,8 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags.String("kafka-prefix", "", "prefix for the Kafka topics, consumer groups and transactional IDs that Weir names; applies to new jobs and to the leader election")
 	flags.Bool("qualify-names", false, "include the namespace in the ID, default consumer group and dead-letter topic of every new job, and in the ID of every new savepoint")
 	flags.Int("slots", maxSlots, "maximum number of tasks per TaskManager; memory also limits them")
-	flags.String(keyStateMemory, defaultStateMemory, "memory shared by jobs that use the disk state backend and reserve none of their own")
+	flags.String(keyStateMemory, "", "memory shared by jobs that use the disk state backend and reserve none of their own (default: a quarter of the memory limit, up to 512MiB)")
+	flags.String(keyMemoryLimit, "", "memory, such as 2GiB, that this process may use on Linux (default: the machine's or cgroup's limit)")
 	flags.String("secrets-dir", "", "directory of the credential files that jobs may read (default: none)")
 	flags.String("log-level", logLevel, "debug, info, warn or error")
 	flags.String("log-format", "text", "text or json")
@@ -208,7 +209,7 @@ func Load(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, er
 func resolveEarly(env hostenv.Env, merged *koanf.Koanf) error {
 	for _, key := range []string{
 		"log-level", "log-format", "kafka-records", "kafka-prefix", "checkpoint-topic-allow", keyProtocol, keyMechanism,
-		keyStateMemory, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
+		keyStateMemory, keyMemoryLimit, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
 		keySQLTimeout, keySQLMemory, keySQLDisk, keyRequestHold,
 		keyDriver, keyTaskManagers, keyIdle, keyPodTemplate, keyServiceAccount, "allowed-hosts", "audit-retention",
 	} {
@@ -247,6 +248,9 @@ func loadConfigFile(env hostenv.Env, into *koanf.Koanf, file string, flags *pfla
 // Resolve replaces references in addresses and paths, and makes paths absolute.
 func (c *Config) Resolve(env hostenv.Env) error {
 	c.Member.Fleet.inherited = inherited{values: c.Values(), environ: env.Vars}
+	if c.StateMemory == "" { // each TaskManager derives its own
+		delete(c.Member.Fleet.inherited.values, keyStateMemory)
+	}
 	fields := append(c.Redis.files(), &c.Redis.Address, &c.Listen, &c.DataPlane, &c.Data, &c.SecretsDir, &c.Kafka, &c.OTLP, &c.PProf,
 		&c.Member.RPC, &c.Member.rpcAddress, &c.Member.ca, &c.Member.cert, &c.Member.key, &c.Member.HA,
 		&c.Member.Etcd.ca, &c.Member.Etcd.cert, &c.Member.Etcd.key)
@@ -316,6 +320,12 @@ func (c *Config) Values() map[string]any {
 		"kafka": c.Kafka, "slots": c.Slots, keyStateMemory: c.StateMemory, "log-level": c.LogLevel, "log-format": c.LogFormat,
 		"metrics": c.Metrics, "conventional-metrics": c.ConventionalMetrics, "otlp": c.OTLP, "trace-ratio": c.TraceRatio, "pprof": c.PProf,
 	}
+	if bytes, err := c.StateMemoryBytes(); c.StateMemory == "" && err == nil {
+		values[keyStateMemory] = functions.FormatSize(bytes)
+	}
+	if c.MemoryLimit != "" {
+		values[keyMemoryLimit] = c.MemoryLimit
+	}
 	if c.KafkaRecords != ownRecords {
 		values["kafka-records"] = c.KafkaRecords
 	}
@@ -359,22 +369,6 @@ func (c *Config) Logger(w io.Writer) *slog.Logger {
 		return slog.New(slog.NewJSONHandler(w, options))
 	}
 	return slog.New(slog.NewTextHandler(w, options))
-}
-
-const (
-	keyStateMemory = "state-memory"
-	// defaultStateMemory is disk.DefaultMemory.
-	defaultStateMemory = "512MiB"
-)
-
-// StateMemoryBytes returns the parsed state-memory setting.
-func (c *Config) StateMemoryBytes() (int64, error) {
-	bytes, err := functions.ParseSize(c.StateMemory)
-	if err != nil || bytes < disk.MinMemory {
-		return 0, usererr.New(fmt.Sprintf("configuration: %s is %q; want a size of %dKiB or more, such as %s", keyStateMemory, c.StateMemory,
-			disk.MinMemory>>10, defaultStateMemory))
-	}
-	return bytes, nil
 }
 
 const keyRequestHold = "request-hold"

@@ -55,7 +55,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 		Slots: w.Config.Slots, Storage: storage, CheckDisk: w.checkDisk, Log: w.Log,
 		Secrets: a.JobSecrets,
 		State:   a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: calls.Call, Reach: a.Reach, Watch: a.Watch, Modules: cache.Load, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
-		Rested: freeMemory, QuietFailures: w.Dev,
+		Memory: w.Memory, Rested: freeMemory, QuietFailures: w.Dev,
 	})
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})
 	jobs := jobmanager.New(network.Join(roles.JobManager), jobmanager.Config{

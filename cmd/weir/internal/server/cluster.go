@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 
 	"github.com/weir-run/weir/cmd/weir/internal/modulecache"
-	"github.com/weir-run/weir/internal/base/cgroup"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/router/jobcall"
@@ -108,7 +106,7 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 		Slots: w.Config.Slots, Storage: m.storage, CheckStorage: check.recheck, CheckDisk: w.checkDisk, CheckRedis: a.CheckRedis, Login: a.Login, Log: w.Log,
 		Secrets: a.JobSecrets,
 		State:   a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: calls.Call, Reach: a.Reach, Watch: a.Watch, Modules: m.cache.Load,
-		Precompile: m.cache.Precompile, LowMemory: func() bool { return cgroup.LowMemory(os.DirFS("/")) },
+		Precompile: m.cache.Precompile, LowMemory: w.Memory.Low, Memory: w.Memory,
 		Host: m.host, Address: m.address, Labels: w.Config.Member.Labels, Offers: w.Config.Member.Offered(1),
 		Resources: w.Config.Member.ResourceEndpoint(), Hung: func() { w.Exit(usererr.ExitFailed) },
 		Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing, Rested: freeMemory,

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/cmd/weir/internal/server/exporter"
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/command/adapters"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/hostenv"
@@ -26,7 +27,8 @@ type Resources struct {
 	Telemetry *exporter.Exporter
 	// Broker is the default Kafka cluster. Its address is empty if there is none.
 	Broker functions.Cluster
-	Redis  *redis.Store // nil without --redis
+	Redis  *redis.Store      // nil without --redis
+	Memory *membudget.Budget // nil if the process has no known limit
 	// Secrets resolves the server's own credentials.
 	Secrets kafkaio.Secrets
 	// PrepareLimit overrides the time limit for compiling a module.

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/cmd/weir/internal/server/forward"
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/hostenv"
 	"github.com/weir-run/weir/router"
@@ -52,6 +53,7 @@ type Server struct {
 	telemetry *exporter.Exporter
 	redis     *redis.Store // nil without --redis
 	security  security
+	memory    *membudget.Budget
 	node      *Node
 	control   *deploy.Server
 	dataPlane *httpio.Server // nil if the process runs no tasks
@@ -85,6 +87,12 @@ func Open(ctx context.Context, c *config.Config, o Options) (_ *Server, err erro
 		return nil, err
 	}
 	w := Resources{Config: *c, Env: o.Env, Log: s.log, Telemetry: s.telemetry, Broker: broker, Dev: o.Dev, Secrets: o.Env.Expand, Exit: o.Exit}
+	limit, err := c.MemoryLimitBytes()
+	if err != nil {
+		return nil, err
+	}
+	s.memory = membudget.ForProcess(limit, s.log)
+	w.Memory = s.memory
 	if s.redis, err = openRedis(&w); err != nil {
 		return nil, err
 	}
@@ -213,6 +221,7 @@ func (s *Server) Run(ctx context.Context) error {
 			all.Go(func() error { a.Store.Audit().Expire(roles, retention, s.log); return nil })
 		}
 	}
+	all.Go(func() error { return s.memory.Run(roles) })
 	all.Go(func() error { s.telemetry.Run(roles); return nil })
 	all.Go(func() error {
 		defer endRoles()
