@@ -253,12 +253,17 @@ func TestSlowBrokerIsNotTreatedAsFrozen(t *testing.T) {
 func TestSlowBootstrapAliasIsNotTreatedAsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFreezer(t)
+		var slowDials atomic.Int32 // that were left to finish
 		cl := f.client(t, "127.0.0.1:9092", func(ctx context.Context, network, address string) (net.Conn, error) {
-			if strings.HasPrefix(address, "127.") && kconn.Sleep(ctx, 3*time.Second) != nil {
-				return nil, ctx.Err()
+			if strings.HasPrefix(address, "127.") {
+				if err := kconn.Sleep(ctx, 3*time.Second); err != nil {
+					return nil, err
+				}
+				slowDials.Add(1)
 			}
 			return f.dial(ctx, network, address)
 		})
+		before := slowDials.Load()
 		second, err := kgo.NewClient(cl.Opts()...)
 		noError(t, err)
 		defer second.Close()
@@ -266,6 +271,9 @@ func TestSlowBootstrapAliasIsNotTreatedAsFrozen(t *testing.T) {
 			if n == 20 || kconn.Pause(t.Context(), n) != nil {
 				t.Fatal("the second client never connects")
 			}
+		}
+		if after := slowDials.Load(); before == 0 || after == before {
+			t.Errorf("the clients completed %d and %d slow dials; each must complete one", before, after-before)
 		}
 	})
 }
