@@ -3,6 +3,7 @@ package kafkaio
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -20,38 +20,71 @@ import (
 )
 
 const (
-	// offsetPoll is the interval between ListOffsets requests. It adds to the time to wake a job.
-	offsetPoll = 250 * time.Millisecond
 	// watchedMetadataAge is how long a new topic or partition may go unnoticed.
 	watchedMetadataAge = 5 * time.Second
-	// offsetWatchTimeout is how long offsets may be unavailable before Await fails. The job then wakes,
-	// because its TaskManagers may be able to read them.
-	offsetWatchTimeout = 10 * time.Second
+	// misconfiguredAfter is how long a topic must be missing, or the settings be refused, before Await
+	// fails. A broker that has just started can respond in that way for a few seconds.
+	misconfiguredAfter = 10 * time.Second
+	// outageAfter is how long a watch must fail before it reports an outage.
+	outageAfter = 10 * time.Second
 )
 
-// OffsetWatcher waits for new records on behalf of ingresses that are not running. They share one
-// client and one ListOffsets request per broker, and no record is fetched.
+// OffsetWatcher waits for new records on behalf of idle ingresses and those of sleeping jobs. They
+// share one client, one Metadata request, and one pending Fetch request per broker.
 type OffsetWatcher struct {
-	client *kgo.Client
-	except []string
+	client  *kgo.Client
+	monitor *kconn.Monitor
+	except  []string
+	log     *slog.Logger
+	look    chan struct{}  // capacity 1: requests a discovery
+	running sync.WaitGroup // the goroutines of Run
 
-	mu      sync.Mutex // guards watches
+	mu      sync.Mutex // guards the fields below, and the changing fields of watches and pollers
 	watches map[*offsetWatch]bool
+	pollers map[int32]*poller      // by broker
+	failing map[partitionKey]error // partitions whose last fetch failed
+	err     error                  // of the last Metadata request
 }
 
-// offsetWatch is one call of Await. Run owns its fields.
+// offsetWatch waits for the input of one ingress.
 type offsetWatch struct {
 	rules     rules
 	positions map[partitionKey]router.Position
-	topics    map[string]kconn.TopicMetadata // those that the rules match; nil before the first poll
-	healthy   time.Time                      // when all offsets were last known
-	result    chan error                     // capacity 1
+	// owns selects the partitions of a running ingress, and is nil for a sleeping job. A running
+	// ingress must also learn of empty new partitions, and decides itself what an error means.
+	owns   func(partitionKey) bool
+	result chan error  // capacity 1
+	report func(error) // see router.ReportWatch
+
+	partitions    map[partitionKey]placement // nil before the first discovery
+	topicErr      error                      // why a topic or a leader is missing from partitions
+	healthy       time.Time                  // when it last had no problem
+	outage        bool                       // the last report was an error
+	misconfigured time.Time                  // since when; zero if it is not
+}
+
+// placement is where a partition is fetched from.
+type placement struct {
+	topicID [16]byte
+	leader  int32
+}
+
+func newOffsetWatch(r rules, positions []router.Position, owns func(partitionKey) bool) *offsetWatch {
+	w := &offsetWatch{
+		rules: r, positions: map[partitionKey]router.Position{}, owns: owns,
+		result: make(chan error, 1), report: func(error) {}, healthy: time.Now(),
+	}
+	for _, p := range positions {
+		w.positions[partitionKey{p.Topic, p.ID}] = p
+	}
+	return w
 }
 
 // NewOffsetWatcher returns a watcher, on which Run must be called. Patterns do not match the topics
 // in except.
 func NewOffsetWatcher(cfg WatchConfig, except []string, log *slog.Logger) (*OffsetWatcher, error) {
-	opts, err := kconn.Options(cfg.Cluster, cfg.Secrets, "weir-wake", kconn.NewMonitor(log), cfg.Dial)
+	monitor := kconn.NewMonitor(log)
+	opts, err := kconn.Options(cfg.Cluster, cfg.Secrets, "weir-wake", monitor, cfg.Dial)
 	if err != nil {
 		return nil, fmt.Errorf("watch offsets: %w", err)
 	}
@@ -59,23 +92,25 @@ func NewOffsetWatcher(cfg WatchConfig, except []string, log *slog.Logger) (*Offs
 	if err != nil {
 		return nil, fmt.Errorf("watch offsets: %w", err)
 	}
-	return &OffsetWatcher{client: client, except: except, watches: map[*offsetWatch]bool{}}, nil
+	return &OffsetWatcher{
+		client: client, monitor: monitor, except: except, log: log.With("cluster", cfg.Cluster.Address), look: make(chan struct{}, 1),
+		watches: map[*offsetWatch]bool{}, pollers: map[int32]*poller{}, failing: map[partitionKey]error{},
+	}, nil
 }
 
-// Await returns nil when the last stable offset of a partition is after its position, or a topic
-// has been recreated. A partition without a position starts at 0.
+// Await returns nil when the last stable offset of a partition is after its position, a position
+// is outside its log, or a topic has been recreated. A partition without a position starts at 0.
+//
+// It waits through an outage, which it passes to router.ReportWatch. It returns an error if a named
+// topic is missing, or the cluster refuses the credentials or TLS settings, for 10 seconds.
 func (o *OffsetWatcher) Await(ctx context.Context, in *functions.Ingress, positions []router.Position) error {
 	rules, err := compileRules(in.Topics, append([]string{markerTopic, in.Invalid.DeadLetter}, o.except...))
 	if err != nil {
 		return err
 	}
-	w := &offsetWatch{rules: rules, positions: map[partitionKey]router.Position{}, healthy: time.Now(), result: make(chan error, 1)}
-	for _, p := range positions {
-		w.positions[partitionKey{p.Topic, p.ID}] = p
-	}
-	o.mu.Lock()
-	o.watches[w] = true
-	o.mu.Unlock()
+	w := newOffsetWatch(rules, positions, nil)
+	w.report = func(cause error) { router.ReportWatch(ctx, cause) }
+	o.add(w)
 	defer o.remove(w)
 	select {
 	case err := <-w.result:
@@ -85,50 +120,80 @@ func (o *OffsetWatcher) Await(ctx context.Context, in *functions.Ingress, positi
 	}
 }
 
+func (o *OffsetWatcher) add(w *offsetWatch) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.watches[w] = true
+	token(o.look)
+}
+
 func (o *OffsetWatcher) remove(w *offsetWatch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.watches, w)
 }
 
-// Run polls until ctx ends, and then closes the client.
+// finish ends a watch that is in o.watches. The caller holds mu.
+func (o *OffsetWatcher) finish(w *offsetWatch, err error) {
+	delete(o.watches, w)
+	w.result <- err
+}
+
+// Run watches until ctx ends, and then closes the client.
 func (o *OffsetWatcher) Run(ctx context.Context) {
-	defer o.client.Close()
-	var discovered time.Time
+	defer o.running.Wait()
+	o.running.Go(func() { // a handshake ends with its client, but not with its request
+		<-ctx.Done()
+		o.client.Close()
+	})
 	for {
+		began := time.Now()
+		wait := o.discover(ctx)
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(offsetPoll):
-		}
-		o.mu.Lock()
-		watches := slices.Collect(maps.Keys(o.watches))
-		o.mu.Unlock()
-		if len(watches) == 0 {
-			continue
-		}
-		var discoveryErr error
-		if time.Since(discovered) >= watchedMetadataAge || slices.ContainsFunc(watches, func(w *offsetWatch) bool { return w.topics == nil }) {
-			if discoveryErr = o.discover(ctx, watches); discoveryErr == nil {
-				discovered = time.Now()
-			}
-		}
-		ends, listErr := o.stableOffsets(ctx, watches)
-		for _, w := range watches {
-			found, err := w.check(ends, listErr)
-			if err = cmp.Or(discoveryErr, err); err == nil || found {
-				w.healthy, err = time.Now(), nil
-			}
-			if found || time.Since(w.healthy) >= offsetWatchTimeout {
-				o.remove(w)
-				w.result <- err
-			}
+		case <-time.After(wait):
+		case <-o.look:
+			_ = kconn.Sleep(ctx, joinWait-time.Since(began)) // the next round finds that ctx has ended
 		}
 	}
 }
 
-// discover updates the topics of each watch.
-func (o *OffsetWatcher) discover(ctx context.Context, watches []*offsetWatch) error {
+// discover updates the partitions of each watch, and returns when to do so again.
+func (o *OffsetWatcher) discover(ctx context.Context) time.Duration {
+	o.mu.Lock()
+	watches := slices.Collect(maps.Keys(o.watches))
+	o.mu.Unlock()
+	if len(watches) == 0 {
+		return watchedMetadataAge
+	}
+	topics, err := o.metadata(ctx, watches)
+	if ctx.Err() != nil {
+		return 0
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err != nil && o.err == nil {
+		o.log.Warn("cannot watch the input of idle jobs; they continue when the cluster responds", "err", err)
+	}
+	o.err = err
+	wait := watchedMetadataAge
+	for _, w := range watches {
+		if err == nil && o.watches[w] {
+			o.update(ctx, w, topics)
+		}
+		if o.watches[w] && !o.checkHealth(w) {
+			wait = goneInterval
+		}
+	}
+	maps.DeleteFunc(o.failing, func(key partitionKey, _ error) bool {
+		return !slices.ContainsFunc(watches, func(w *offsetWatch) bool { _, ok := w.partitions[key]; return ok })
+	})
+	return wait
+}
+
+// metadata describes the topics that the watches may read.
+func (o *OffsetWatcher) metadata(ctx context.Context, watches []*offsetWatch) (map[string]kconn.TopicMetadata, error) {
 	ctx, cancel := context.WithTimeout(ctx, watchedMetadataAge)
 	defer cancel()
 	var names []string
@@ -141,83 +206,132 @@ func (o *OffsetWatcher) discover(ctx context.Context, watches []*offsetWatch) er
 	}
 	slices.Sort(names)
 	topics, err := kconn.Metadata(ctx, o.client, slices.Compact(names))
-	if err != nil {
-		return err
-	}
-	for _, w := range watches {
-		w.topics = map[string]kconn.TopicMetadata{}
-		for name, t := range topics {
-			if !t.Internal && w.rules.match(name) >= 0 {
-				w.topics[name] = t
-			}
-		}
-	}
-	return nil
+	return topics, o.monitor.Explain(err)
 }
 
-// stableOffsets returns the last stable offsets of all watched partitions. If there is an error,
-// some are missing.
-func (o *OffsetWatcher) stableOffsets(ctx context.Context, watches []*offsetWatch) (ends map[partitionKey]int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, watchedMetadataAge)
-	defer cancel()
-	request, seen := kmsg.NewPtrListOffsetsRequest(), map[string]bool{}
-	request.IsolationLevel = 1 // read_committed
-	for _, w := range watches {
-		for name, t := range w.topics {
-			if seen[name] || len(t.Leaders) == 0 {
-				continue
-			}
-			seen[name] = true
-			topic := kmsg.ListOffsetsRequestTopic{Topic: name}
-			for id := range t.Leaders {
-				p := kmsg.NewListOffsetsRequestTopicPartition()
-				p.Partition, p.Timestamp = int32(id), -1 // latest
-				topic.Partitions = append(topic.Partitions, p)
-			}
-			request.Topics = append(request.Topics, topic)
+// update hands the partitions of a watch to the pollers of their leaders, or ends the watch if the
+// metadata alone shows that its ingress must run. The caller holds mu.
+func (o *OffsetWatcher) update(ctx context.Context, w *offsetWatch, topics map[string]kconn.TopicMetadata) {
+	before := w.partitions
+	w.locate(topics)
+	if w.changed(topics) {
+		o.finish(w, nil)
+		return
+	}
+	for key, at := range w.partitions {
+		if was, ok := before[key]; (!ok || was != at) && at.leader >= 0 {
+			o.poller(ctx, at.leader).interrupt()
 		}
 	}
-	if len(request.Topics) == 0 {
-		return nil, nil
-	}
-	ends = map[partitionKey]int64{}
-	for _, shard := range o.client.RequestSharded(ctx, request) {
-		if shard.Err != nil {
-			err = shard.Err
+}
+
+// locate sets the partitions of a watch.
+func (w *offsetWatch) locate(topics map[string]kconn.TopicMetadata) {
+	w.partitions, w.topicErr = map[partitionKey]placement{}, nil
+	for _, r := range w.rules {
+		if r.pattern == nil {
+			w.locateTopic(r.topic, topics[r.topic])
 			continue
 		}
-		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
-			for _, p := range t.Partitions {
-				if err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); p.ErrorCode == 0 && p.Offset >= 0 {
-					ends[partitionKey{t.Topic, p.Partition}] = p.Offset
-				}
+		for name, t := range topics {
+			if !t.Internal && w.rules.match(name) >= 0 {
+				w.locateTopic(name, t)
 			}
 		}
 	}
-	return ends, err
 }
 
-// check reports whether there is something to read, or returns an error if an offset is unknown.
-func (w *offsetWatch) check(ends map[partitionKey]int64, listErr error) (found bool, err error) {
-	for _, r := range w.rules {
-		if t := w.topics[r.topic]; r.pattern == nil && len(t.Leaders) == 0 {
-			err = unanswered("end", partitionKey{topic: r.topic}, t.Err)
+func (w *offsetWatch) locateTopic(name string, t kconn.TopicMetadata) {
+	switch {
+	case t.Unsure() || kconn.IsAuth(t.Err):
+		w.topicErr = gravest(w.topicErr, fmt.Errorf("read topic %s: %w", name, kconn.AuthError(t.Err)))
+	case len(t.Leaders) == 0:
+		w.topicErr = gravest(w.topicErr, fmt.Errorf("%w: %s", router.ErrUnknownTopic, name))
+	}
+	for id, leader := range t.Leaders {
+		key := partitionKey{name, int32(id)}
+		if w.owns != nil && !w.owns(key) {
+			continue
+		}
+		w.partitions[key] = placement{t.ID, leader}
+		if leader < 0 {
+			w.topicErr = gravest(w.topicErr, fetchError(key, kerr.LeaderNotAvailable))
 		}
 	}
-	for name, t := range w.topics {
-		for id := range t.Leaders {
-			key := partitionKey{name, int32(id)}
-			at := w.positions[key]
-			switch end, known := ends[key]; {
-			case !known:
-				err = unanswered("end", key, listErr)
-			case end > at.Offset, at.TopicID != t.ID && at.TopicID != [16]byte{} && t.ID != [16]byte{}:
-				return true, nil
-			case end < at.Offset: // the log was truncated, so the next record has a lower offset
-				at.Offset = end
-				w.positions[key] = at
-			}
+}
+
+// changed reports whether a topic has been recreated, or a running ingress has gained or lost a
+// partition.
+func (w *offsetWatch) changed(topics map[string]kconn.TopicMetadata) bool {
+	for key, now := range w.partitions {
+		at, known := w.positions[key]
+		recreated := at.TopicID != now.topicID && at.TopicID != [16]byte{} && now.topicID != [16]byte{}
+		if recreated || !known && w.owns != nil {
+			return true
 		}
 	}
-	return false, err
+	for key := range w.positions {
+		if _, exists := w.partitions[key]; !exists && w.owns != nil && !topics[key.topic].Unsure() {
+			return true
+		}
+	}
+	return false
+}
+
+// checkHealth reports whether all partitions of a watch are being polled, and ends a watch that is
+// misconfigured. The caller holds mu.
+func (o *OffsetWatcher) checkHealth(w *offsetWatch) bool {
+	err := o.problemOf(w)
+	if err == nil {
+		w.healthy = time.Now()
+	}
+	if outage := time.Since(w.healthy) >= outageAfter; outage || w.outage {
+		w.outage = outage
+		w.report(err)
+	}
+	switch {
+	case !misconfigured(err):
+		w.misconfigured = time.Time{}
+	case w.owns != nil, !w.misconfigured.IsZero() && time.Since(w.misconfigured) >= misconfiguredAfter:
+		o.finish(w, err)
+	case w.misconfigured.IsZero():
+		w.misconfigured = time.Now()
+	}
+	return err == nil
+}
+
+// problemOf returns why a watch may not notice new records, or nil. The caller holds mu.
+func (o *OffsetWatcher) problemOf(w *offsetWatch) error {
+	if o.err != nil {
+		return o.err
+	}
+	err := w.topicErr
+	for key := range w.partitions {
+		err = gravest(err, o.failing[key])
+	}
+	return err
+}
+
+// misconfigured reports whether err needs an operator, as opposed to being nil or an outage.
+func misconfigured(err error) bool {
+	return err != nil && (errors.Is(err, router.ErrUnknownTopic) || kconn.Misconfigured(err))
+}
+
+// gravest prefers a misconfiguration to an outage. Its choice does not depend on the order.
+func gravest(a, b error) error {
+	switch {
+	case a == nil || b == nil:
+		return cmp.Or(a, b)
+	case misconfigured(a) != misconfigured(b):
+		if misconfigured(a) {
+			return a
+		}
+	case a.Error() <= b.Error():
+		return a
+	}
+	return b
+}
+
+func fetchError(key partitionKey, err error) error {
+	return fmt.Errorf("cannot fetch %s[%d]: %w", key.topic, key.id, kconn.AuthError(err))
 }

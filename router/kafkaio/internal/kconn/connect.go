@@ -162,6 +162,24 @@ func (w *Monitor) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn
 	}
 }
 
+// Explain returns a refusal or misfit since the last call in place of err, which may be only the
+// timeout that followed it. It returns nil if err is nil. It reads both channels.
+func (w *Monitor) Explain(err error) error {
+	cause := err
+	select {
+	case cause = <-w.Misfits:
+	default:
+	}
+	select {
+	case cause = <-w.Refused:
+	default:
+	}
+	if err == nil {
+		return nil
+	}
+	return cause
+}
+
 func (w *Monitor) fits(addr string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

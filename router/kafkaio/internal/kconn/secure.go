@@ -83,6 +83,15 @@ func (e *ConnectionError) Error() string {
 // Unwrap gives the cause to errors.Is: a refused identity is router.ErrAuth.
 func (e *ConnectionError) Unwrap() error { return e.Err }
 
+// Misconfigured reports whether err shows that a cluster refuses the settings or the request. A
+// connection that closes or hangs does not count, because a stopping or frozen broker causes that too.
+func Misconfigured(err error) bool {
+	if m, ok := errors.AsType[*ConnectionError](err); ok {
+		return m.Misfit != NoTLS && m.Misfit != WantsTLS && m.Misfit != Silent
+	}
+	return !Retriable(err)
+}
+
 // keys are the certificates of one cluster.
 type keys struct{ *certs.Files }
 
