@@ -10,7 +10,7 @@ type aheadKey struct{}
 
 func isAhead(ctx context.Context) bool { return ctx.Value(aheadKey{}) != nil }
 
-// PrepareAhead compiles a module into the cache at low priority, unless it is there. If Prepare or
+// PrepareAhead compiles a module into the cache, unless it is there. If Prepare or
 // Load needs the compiler meanwhile, this compilation is canceled and starts again afterwards.
 func (e *Engine) PrepareAhead(ctx context.Context, digest string, module func() ([]byte, error)) error {
 	read := sync.OnceValues(module)
@@ -24,9 +24,12 @@ func (e *Engine) PrepareAhead(ctx context.Context, digest string, module func() 
 		}
 		turn, cancel := context.WithCancel(context.WithValue(ctx, aheadKey{}, true))
 		stop := context.AfterFunc(quiet, cancel)
-		_, err = e.prepare(turn, digest, read)
+		m, err := e.Load(turn, digest, read, Limits{})
 		stop()
 		cancel()
+		if err == nil {
+			return m.Close()
+		}
 		if quiet.Err() == nil {
 			return err
 		}

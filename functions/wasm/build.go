@@ -1,83 +1,62 @@
 package wasm
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"runtime"
 	"syscall"
 
-	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/experimental"
 )
 
-// draftSnapshotFuel replaces snapshotFuel in the interpreter. It fits a small TypeScript project,
-// whose SDK alone takes about 50 million.
-const draftSnapshotFuel = 65_000_000
-
-// build is the pipeline from uploaded bytes to a module that may run. It belongs into the compiler child: wazero is the first
-// code that a stranger's bytes reach beyond this package's own decoder, and the guest runs for the first time. cache takes
-// the compiled code; without one the interpreter does all, and its result is of use to the interpreter only. The error of a
-// module that is not run is a *Refusal.
-func build(ctx context.Context, cache wazero.CompilationCache, b []byte) (_ *preparedFile, err error) {
+// build is the pipeline from uploaded bytes to a code directory, or to a draft. It belongs in the
+// compiler child, because wazero is the first code that a stranger's function bodies reach. The
+// error of a module that is not run is a *Refusal.
+func build(dir string, b []byte, draft bool) (err error) {
 	m, refusal := decode(b)
 	if refusal != nil {
-		return nil, refusal
+		return refusal
 	}
 	plans, refusal := m.plan(pieceCost)
 	if refusal != nil {
-		return nil, refusal
+		return refusal
 	}
 	w := rewrite(m.optimize(plans))
-	p := &preparedFile{module: w.encode(), signatures: w.signatures}
-	limits, snapshot := trialLimits(), w.bakeable && m.snapshot
-	if snapshot {
-		p.Script = m.script()
+	module, codeDir := w.encode(), dir
+	if draft {
+		codeDir = ""
 	}
-	if w.bakeable {
-		limits.Memory = p.Script.memory(maxImage)
-	}
-	config := runtimeConfig(wazero.NewRuntimeConfigCompiler())
-	if cache == nil {
-		limits = limits.interpreted()
-		config = runtimeConfig(wazero.NewRuntimeConfigInterpreter())
-		if snapshot {
-			limits.Fuel = draftSnapshotFuel
-		}
-	} else {
-		config = config.WithCompilationCache(cache)
-		if snapshot {
-			limits.Fuel = p.Script.fuel()
-		}
-	}
-	rt := wazero.NewRuntimeWithConfig(ctx, config)
-	defer func() { err = errors.Join(err, rt.Close(unbounded)) }()
-	if err := instantiateHost(ctx, rt); err != nil {
-		return nil, err
-	}
-	code, err := rt.CompileModule(experimental.WithCompilationWorkers(ctx, runtime.GOMAXPROCS(0)), p.module)
+	p, err := newProgram(experimental.WithCompilationWorkers(unbounded, runtime.GOMAXPROCS(0)), codeDir, module)
 	if errors.As(err, new(syscall.Errno)) { // the cache's disk, not the module
-		return nil, fmt.Errorf("store the compiled code: %w; check the disk of the data directory", err)
+		return fmt.Errorf("store the compiled code: %w; check the disk of the data directory", err)
 	}
 	if err != nil {
-		return nil, &Refusal{Code: Invalid, Detail: err.Error(), cause: err}
+		return &Refusal{Code: Invalid, Detail: err.Error(), cause: err}
 	}
-	t, err := try(ctx, rt, code, w, limits)
-	if snapshot && limits.draft && errors.Is(err, ErrFuel) {
-		// Compiling is faster than interpreting the rest of a long initialisation.
-		return nil, initFailed("initialisation", ErrInterpreter)
+	defer func() { err = errors.Join(err, p.close()) }()
+	if draft {
+		t, err := firstRun(unbounded, p, m, w.bakeable, trialMemory)
+		if err != nil {
+			return err
+		}
+		t.Digest = Digest(b)
+		f, err := os.Create(filepath.Join(dir, draftFile))
+		if err != nil {
+			return err
+		}
+		return writeCacheFile(f, &t.preparedMeta, t.image, module)
 	}
+	i, err := launchTrial(p, m, trialLimits()) // if this makes wazero panic, only the child ends
 	if err != nil {
-		return nil, p.Script.explain(err)
+		return err
 	}
-	p.image, p.Globals, p.In, p.Out = t.image, t.globals, t.in, t.out
-	p.Generators, p.InitEach = t.generators, t.initEach
-	p.Prepared = Prepared{Digest: Digest(b), Description: t.description, Standard: w.bakeable, Memory: int64(m.memory.min) * wasmPage}
-	p.Description.UnknownGo = m.unknownGo(&p.Description)
-	if p.Standard {
-		p.Memory = int64(len(t.image))
+	i.Close()
+	if err := improveCode(dir, w.signatures); err != nil {
+		return fmt.Errorf("optimize the compiled code: %w", err)
 	}
-	return p, nil
+	return writeSkeleton(dir, w)
 }
 
 // bakeable reports whether a module is pre-initialised: it is a standard Go guest or asks for it,
@@ -112,22 +91,22 @@ type globalValue struct {
 
 // bake takes memory and globals of an instance that has run. If instances must not share that
 // state, the image holds only the data segments.
-func (t *trial) bake(w *metered, i *Instance) {
-	unknownRuntime := i.random.reads > 0 && len(t.generators) < runtimeGenerators
-	if t.initEach = !w.m.snapshot && (unknownRuntime || w.m.mayHoldRandomState(i)); t.initEach {
-		t.image = make([]byte, i.memory.Size())
-		for _, s := range w.m.segments {
-			copy(t.image[s.at:], s.data)
-		}
-		return
-	}
+func (t *trial) bake(m *module, i *Instance) {
 	memory, _ := i.memory.Read(0, i.memory.Size()) // all of it: cannot fail
-	t.image = append([]byte(nil), memory...)
-	for k, g := range w.m.globals {
-		if g.mutable {
-			name := globalName(k)
-			t.globals = append(t.globals, globalValue{name, i.guest.ExportedGlobal(name).Get()})
+	unknownRuntime := i.random.reads > 0 && len(t.Generators) < runtimeGenerators
+	t.InitEach = !m.snapshot && (unknownRuntime || m.mayHoldRandomState(i))
+	if t.InitEach {
+		clear(memory)
+		_ = m.fill(i) // it has succeeded before
+	} else {
+		for k, g := range m.globals {
+			if g.mutable {
+				name := globalName(k)
+				t.Globals = append(t.Globals, globalValue{name, i.guest.ExportedGlobal(name).Get()})
+			}
 		}
+		t.In, t.Out = i.in, i.out
 	}
-	t.in, t.out = i.in, i.out
+	t.Memory = int64(len(memory))
+	t.Extents, t.image = pack(memory)
 }

@@ -9,14 +9,12 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
 
-	"github.com/tetratelabs/wazero"
-	"github.com/tetratelabs/wazero/api"
 	"golang.org/x/sys/unix"
 
 	"github.com/weir-run/weir/internal/base/cgroup"
@@ -51,10 +49,9 @@ type verdict struct {
 	Refusal *Refusal `json:"refusal,omitempty"`
 	Cause   string   `json:"cause,omitempty"` // which of the errors of Call stopped the module
 	Err     string   `json:"err,omitempty"`
+	// NoMemory means that the child reached its memory limit.
+	NoMemory bool `json:"noMemory,omitempty"`
 }
-
-// preparedFileName is where the child leaves the prepared module, in the directory of its cache.
-const preparedFileName = "prepared"
 
 const (
 	// maxCode bounds the compiled code of a module; a standard-Go guest of 3.5 MB has 12 MB.
@@ -62,11 +59,6 @@ const (
 	// maxVerdict bounds what the child prints; one that dies of memory prints every goroutine.
 	maxVerdict = 16 << 10
 )
-
-// runtimeConfig is what every runtime here has in common. Not WithCloseOnContextDone: it costs a goroutine per call.
-func runtimeConfig(c wazero.RuntimeConfig) wazero.RuntimeConfig {
-	return c.WithCoreFeatures(api.CoreFeaturesV2).WithDebugInfoEnabled(false)
-}
 
 // draftMark is the argument of the child that interprets the module and compiles nothing.
 const draftMark = "draft"
@@ -85,6 +77,9 @@ func RunCompiler(args []string, stdin io.Reader, stdout io.Writer) int {
 }
 
 func verdictOn(err error) verdict {
+	if errors.Is(err, syscall.ENOMEM) {
+		return verdict{NoMemory: true}
+	}
 	v := verdict{}
 	if !errors.As(err, &v.Refusal) {
 		return verdict{Err: err.Error()}
@@ -111,7 +106,7 @@ func (v *verdict) err() error {
 	return v.Refusal
 }
 
-func runCompiler(args []string, stdin io.Reader) (err error) {
+func runCompiler(args []string, stdin io.Reader) error {
 	draft := len(args) == 3 && args[2] == draftMark
 	if len(args) != 2 && !draft {
 		return fmt.Errorf("%s takes a directory, a limit and optionally %q; got %q", CompilerCommand, draftMark, args)
@@ -129,27 +124,7 @@ func runCompiler(args []string, stdin io.Reader) (err error) {
 	if err != nil {
 		return fmt.Errorf("read module: %w", err)
 	}
-	var cache wazero.CompilationCache
-	if !draft {
-		if cache, err = wazero.NewCompilationCacheWithDir(args[0]); err != nil {
-			return fmt.Errorf("open cache: %w", err)
-		}
-		defer func() { err = errors.Join(err, cache.Close(unbounded)) }()
-	}
-	p, err := build(unbounded, cache, module)
-	if err != nil {
-		return err
-	}
-	if !draft {
-		if err := improveCode(args[0], p.signatures); err != nil {
-			return fmt.Errorf("optimize the compiled code: %w", err)
-		}
-	}
-	b, err := p.append(nil)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(args[0], preparedFileName), b, 0o600)
+	return build(args[0], module, draft)
 }
 
 // compilerGC is how much garbage a child makes before it collects, in percent of what it holds.
@@ -189,43 +164,30 @@ func lowerLimit(resource int, to uint64) error {
 	return unix.Setrlimit(resource, &unix.Rlimit{Cur: to, Max: to})
 }
 
-// compile has a child prepare a module.
-func (e *Engine) compile(ctx context.Context, digest string, module []byte) (p *preparedFile, err error) {
-	err = e.inChild(ctx, module, func(dir string) error {
-		p, err = e.adopt(dir, digest)
-		return err
-	})
-	return p, err
-}
-
 // inChild has a child take a module through the pipeline, and hands the directory of its results to adopt. The child gets
 // an empty directory of its own, so that nothing but its results is taken.
 func (e *Engine) inChild(ctx context.Context, module []byte, adopt func(dir string) error, options ...string) error {
 	if os.Getenv(compilerMark) != "" {
 		return fmt.Errorf("compile module: this process is a compiler child that did not dispatch %s", CompilerCommand)
 	}
-	if _, refusal := decode(module); refusal != nil { // most damaged files need no child
-		return refusal
-	}
 	dir, err := os.MkdirTemp(e.path(tempDir), "compile-")
 	if err != nil {
 		return fmt.Errorf("compile module: %w", err)
 	}
 	defer os.RemoveAll(dir) // what stays behind is swept when the engine starts
-	limited, cancel := context.WithTimeout(ctx, e.cfg.CompileTimeout)
-	defer cancel()
-	cmd := e.child(limited, dir, options)
+	budget := e.memoryBudget()
+	cmd := e.child(ctx, dir, budget, options)
 	cmd.Stdin = bytes.NewReader(module)
 	stdout, stderr := limitedBuffer{}, limitedBuffer{}
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	err = e.runChild(cmd, e.cfg.Drafts && len(options) == 0 || isAhead(ctx))
+	err = runChild(cmd, len(options) == 0)
 	v := verdict{}
 	heard := json.Unmarshal(stdout.b, &v) == nil && (v.Done == (err == nil)) && (v.Done || v.Refusal != nil || v.Err != "")
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("compile module: %w", ctx.Err())
-	case err != nil && limited.Err() != nil:
-		return &Refusal{Code: CompileTimeout, Detail: fmt.Sprintf("compiling took longer than %v", e.cfg.CompileTimeout), cause: limited.Err()}
+		return ctx.Err()
+	case v.NoMemory, err != nil && !heard && lackOfMemory.Match(stderr.b):
+		return outOfMemory(budget)
 	case heard && !v.Done:
 		return v.err()
 	case err != nil:
@@ -236,15 +198,24 @@ func (e *Engine) inChild(ctx context.Context, module []byte, adopt func(dir stri
 	return adopt(dir)
 }
 
+// lackOfMemory matches the ways in which the Go runtime and wazero report a failed allocation.
+var lackOfMemory = regexp.MustCompile(`out of memory|cannot allocate memory`)
+
+// outOfMemory refuses a module for which budget bytes were not enough.
+func outOfMemory(budget int64) *Refusal {
+	return &Refusal{Code: CompileFailed, Where: "memory", cause: ErrMemory,
+		Detail: fmt.Sprintf("preparing the module needs more than the %d MiB of memory that are available", budget>>20)}
+}
+
 // child is the command of a child whose results go into dir.
-func (e *Engine) child(ctx context.Context, dir string, options []string) *exec.Cmd {
+func (e *Engine) child(ctx context.Context, dir string, budget int64, options []string) *exec.Cmd {
 	limit := e.cfg.CompileMemory
 	if raceEnabled {
 		limit = 0 // the race detector reserves terabytes of addresses
 	}
 	args := append(e.cfg.Compiler[1:len(e.cfg.Compiler):len(e.cfg.Compiler)], dir, strconv.FormatInt(limit, 10))
 	cmd := exec.CommandContext(ctx, e.cfg.Compiler[0], append(args, options...)...)
-	cmd.Env = []string{compilerMark + "=1", compilerBudget + "=" + strconv.FormatInt(e.memoryBudget(), 10)}
+	cmd.Env = []string{compilerMark + "=1", compilerBudget + "=" + strconv.FormatInt(budget, 10)}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a signal to the server's terminal is not for the child
 	// Its own children, if it has some, would hold its output open.
 	cmd.Cancel = func() error {
@@ -256,59 +227,20 @@ func (e *Engine) child(ctx context.Context, dir string, options []string) *exec.
 	return cmd
 }
 
-// patientNice is the nice value of a compiler that nobody waits for: beside another process it gets a quarter of a core, which
-// is behind what a person waits for, and still in time when the machine is busy for long.
-const patientNice = 5
+// compilerNice makes the compiler yield to requests. It still gets a quarter of a busy core, so
+// that it finishes within CompileTimeout on a saturated host.
+const compilerNice = 5
 
-// runChild runs a child to its end. Nobody waits for a background child, so it gets a lower priority.
-func (e *Engine) runChild(cmd *exec.Cmd, background bool) error {
+// runChild runs a child to its end.
+func runChild(cmd *exec.Cmd, background bool) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 	if background {
 		// Of all threads; it fails when the child has ended, and is a matter of speed only.
-		_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, patientNice)
+		_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, compilerNice)
 	}
 	return cmd.Wait()
-}
-
-// adopt takes the results of a child: it moves the compiled code into the engine's directory.
-func (e *Engine) adopt(dir, digest string) (*preparedFile, error) {
-	found, err := codeFile(dir)
-	if err != nil {
-		return nil, fmt.Errorf("compile module: %w", err)
-	}
-	p, err := readChild(filepath.Join(dir, preparedFileName))
-	if err != nil {
-		return nil, fmt.Errorf("compile module: %w", err)
-	}
-	if p.Digest != digest {
-		return nil, fmt.Errorf("compile module %s: the child prepared %s", digest, p.Digest)
-	}
-	if p.CodeFile, err = filepath.Rel(dir, found); err != nil {
-		return nil, fmt.Errorf("compile module: %w", err)
-	}
-	if p.CodeSum, err = sumFile(found); err != nil {
-		return nil, fmt.Errorf("compile module: %w", err)
-	}
-	to := e.path(codeDir, p.CodeFile)
-	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), os.Rename(found, to)); err != nil {
-		return nil, fmt.Errorf("compile module: %w", err)
-	}
-	return p, nil
-}
-
-func readChild(path string) (*preparedFile, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close() // it was only read
-	b, err := io.ReadAll(io.LimitReader(f, maxPrepared))
-	if err != nil {
-		return nil, err
-	}
-	return parsePrepared(b)
 }
 
 func firstLine(outputs ...[]byte) string {

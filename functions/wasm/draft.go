@@ -14,8 +14,12 @@ import (
 // standard-Go guest, and never in the cache: what is there is compiled.
 type Draft struct {
 	Prepared
-	file *preparedFile
+	meta          preparedMeta
+	image, module []byte
 }
+
+// draftFile is a draft child's result: a cacheFile whose payload is the image and the module.
+const draftFile = "draft"
 
 // errNoDrafts is the answer of a server: figures and limits hold for compiled code.
 var errNoDrafts = errors.New("wasm: interpreted code is disabled in this engine")
@@ -29,38 +33,38 @@ func (e *Engine) Draft(ctx context.Context, module []byte) (*Draft, error) {
 	if len(module) > MaxModuleBytes {
 		return nil, tooLarge(module)
 	}
-	select {
-	case <-e.draft:
-	case <-ctx.Done():
-		return nil, fmt.Errorf("interpret module: %w", ctx.Err())
+	if _, refusal := decode(module); refusal != nil { // most damaged files need no child
+		refusal.shorten()
+		return nil, refusal
 	}
-	defer func() { e.draft <- struct{}{} }()
-	began, digest, d := time.Now(), Digest(module), &Draft{}
-	err := e.inChild(ctx, module, func(dir string) (err error) {
-		d.file, err = adoptDraft(dir, digest)
-		return err
-	}, draftMark)
+	release, err := e.draft.Take(ctx)
 	if err != nil {
-		if r := new(Refusal); errors.As(err, &r) {
-			r.shorten()
-		}
+		return nil, fmt.Errorf("interpret module: %w", err)
+	}
+	defer release()
+	began, digest, d := time.Now(), Digest(module), &Draft{}
+	err = e.timed(ctx, func(ctx context.Context) error {
+		return e.inChild(ctx, module, func(dir string) error { return d.adopt(dir, digest) }, draftMark)
+	})
+	if err != nil {
 		return nil, err
 	}
-	d.Prepared = d.file.Prepared
 	e.cfg.Log.Info("module drafted", "module", digest, "bytes", len(module), "standard_go", d.Standard, "took", time.Since(began))
 	return d, nil
 }
 
-// adoptDraft takes the one result of a child that interprets.
-func adoptDraft(dir, digest string) (*preparedFile, error) {
-	p, err := readChild(filepath.Join(dir, preparedFileName))
+// adopt takes the one result of a child that interprets.
+func (d *Draft) adopt(dir, digest string) error {
+	payload, err := readCacheFile(filepath.Join(dir, draftFile), &d.meta)
 	if err != nil {
-		return nil, fmt.Errorf("interpret module: %w", err)
+		return fmt.Errorf("interpret module: %w", err)
 	}
-	if p.Digest != digest {
-		return nil, fmt.Errorf("interpret module %s: the child prepared %s", digest, p.Digest)
+	size := d.meta.imageBytes()
+	if d.meta.Digest != digest || size < 0 || size > int64(len(payload)) {
+		return fmt.Errorf("interpret module %s: the child prepared %s", digest, d.meta.Digest)
 	}
-	return p, nil
+	d.Prepared, d.image, d.module = d.meta.Prepared, payload[:size], payload[size:]
+	return nil
 }
 
 // Interpret makes a draft ready to run, in the interpreter. Its instances answer as those of compiled code do, for the same
@@ -69,7 +73,14 @@ func (e *Engine) Interpret(ctx context.Context, d *Draft, limits Limits) (*Modul
 	if !e.cfg.Drafts {
 		return nil, errNoDrafts
 	}
-	return e.open(ctx, d.file, limits.withDefaults().interpreted())
+	p, err := newProgram(ctx, "", d.module)
+	if err != nil {
+		return nil, fmt.Errorf("load module %s: %w", d.Digest, err)
+	}
+	return &Module{
+		preparedMeta: d.meta, program: p, release: p.close, image: &image{extents: d.meta.Extents, data: d.image},
+		limits: limits.withDefaults().interpreted(), secret: e.secret,
+	}, nil
 }
 
 // Has says whether the cache holds a module, so that Load need not prepare it.

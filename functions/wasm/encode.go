@@ -37,6 +37,34 @@ func (w *metered) encode() []byte {
 	return out
 }
 
+// skeleton returns the metered module with a stub in place of each function body.
+func (w *metered) skeleton() []byte {
+	stub, n := []byte{3, 0, opUnreachable, opEnd}, len(w.m.bodies)+helpers
+	stubs := *w
+	stubs.code = append(appendUint(nil, uint64(n)), slices.Repeat(stub, n)...)
+	return stubs.encode()
+}
+
+// withoutData returns b, from which m was decoded, without its data and with a memory of at most one
+// page. That removes everything in which two TypeScript modules with the same engine differ.
+func (m *module) withoutData(b []byte) []byte {
+	small := *m
+	small.memory.min = min(m.memory.min, 1)
+	out := append(make([]byte, 0, len(b)-len(m.data)), header...)
+	for c := (&cursor{b: b, at: len(header)}); !c.done(); {
+		id := c.u8()
+		content := c.take(c.u32())
+		switch id {
+		case secData, secDataCount:
+		case secMemory:
+			out = appendSection(out, id, small.memorySectionBytes())
+		default:
+			out = appendSection(out, id, content)
+		}
+	}
+	return out
+}
+
 func appendExports(b []byte, all []export) []byte {
 	b = appendUint(b, uint64(len(all)))
 	for _, e := range all {

@@ -11,12 +11,12 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"sync"
 	"time"
 
 	"github.com/tetratelabs/wazero"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/turns"
 )
 
 // Config is what an Engine needs. Zero values mean the defaults.
@@ -28,9 +28,9 @@ type Config struct {
 	// Compiler is the command line of the compiler child; the directory and the limit are appended. The default is this
 	// executable with CompilerCommand.
 	Compiler       []string
-	CompileTimeout time.Duration // of one module; 60 s
+	CompileTimeout time.Duration // of one module, from the start of its turn; 60 s
 	CompileMemory  int64         // address space of the child in bytes; 4 GiB, at least 2 GiB
-	// Drafts allows interpreted code, and has the compiler stand back for whatever else runs: weir dev sets it.
+	// Drafts allows interpreted code. weir dev sets it.
 	Drafts bool
 }
 
@@ -38,6 +38,8 @@ const (
 	defaultCompileTimeout = time.Minute // 60 times what a standard-Go guest takes on an idle machine
 	defaultCompileMemory  = 4 << 30     // a guest of 3.5 MB takes 100 MB, beside what Go's runtime reserves
 	minCompileMemory      = 2 << 30     // at 1 GiB Go's runtime does not start
+	// maxUnusedCode limits the code that stays loaded without a user. A Go guest has about 13 MB.
+	maxUnusedCode = 128 << 20
 )
 
 // Directories below CacheDir.
@@ -52,13 +54,10 @@ type Engine struct {
 	cfg    Config
 	root   fs.FS    // where cgroup limits are read
 	secret [32]byte // keys the random bytes of guests
-	cache  wazero.CompilationCache
-	turn   chan struct{} // holds one token: who takes it may prepare
-	draft  chan struct{} // the same for drafts, which do not wait for a compiler
-	demand demand        // for turn, apart from PrepareAhead
-	// loading has a lock for each module, by its hash, which others may share. wazero 1.12.0 lets a second load of a module find its
-	// code before the first one has made the entries to it (getCompiledModule), and a call without an entry ends the process.
-	loading [64]sync.Mutex
+	codes  codeCache
+	turn   turns.Queue // to prepare a module
+	draft  turns.Queue // the same for drafts, which do not wait for a compiler
+	demand demand      // for turn, apart from PrepareAhead
 }
 
 // New opens the cache directory. It fails where wazero has no compiler: its interpreter is ten times slower and more, and
@@ -89,22 +88,17 @@ func New(cfg Config) (*Engine, error) {
 	if err := probeCompiler(); err != nil {
 		return nil, err
 	}
-	e := &Engine{cfg: cfg, root: os.DirFS("/"), turn: make(chan struct{}, 1), draft: make(chan struct{}, 1)}
+	e := &Engine{cfg: cfg, root: os.DirFS("/")}
+	e.codes = codeCache{dir: e.path(codeDir), keep: maxUnusedCode, byKey: map[string]*code{}}
 	_, _ = rand.Read(e.secret[:]) // never fails
-	e.turn <- struct{}{}
-	e.draft <- struct{}{}
 	if err := e.openDirs(); err != nil {
 		return nil, err
-	}
-	var err error
-	if e.cache, err = wazero.NewCompilationCacheWithDir(e.path(codeDir)); err != nil {
-		return nil, fmt.Errorf("open code cache: %w", err)
 	}
 	return e, nil
 }
 
 // Close releases the compiled code. Every Module must be closed before.
-func (e *Engine) Close() error { return e.cache.Close(unbounded) }
+func (e *Engine) Close() error { return e.codes.close() }
 
 // probeCompiler finds out whether wazero can compile here: it panics where it cannot.
 func probeCompiler() (err error) {
@@ -137,36 +131,31 @@ func (e *Engine) Prepare(ctx context.Context, module []byte) (*Prepared, error) 
 	if len(module) > MaxModuleBytes {
 		return nil, tooLarge(module)
 	}
-	p, err := e.prepare(ctx, Digest(module), func() ([]byte, error) { return module, nil })
+	m, err := e.Load(ctx, Digest(module), func() ([]byte, error) { return module, nil }, Limits{})
 	if err != nil {
 		return nil, err
 	}
-	prepared := p.Prepared // a pointer into the file would keep its module and image in memory
-	return &prepared, nil
+	return new(m.Prepared), m.Close()
 }
 
 func tooLarge(module []byte) error {
 	return &Refusal{Code: Limit, Detail: "bytes: " + ofLimit(int64(len(module)), MaxModuleBytes)}
 }
 
-// prepare reads a prepared module from the cache, or makes it.
-func (e *Engine) prepare(ctx context.Context, digest string, module func() ([]byte, error)) (*preparedFile, error) {
-	p, err := e.readPrepared(digest)
-	if err == nil {
-		return p, nil
-	}
+// prepare waits for the compiler's turn, puts a module into the cache, and loads it.
+func (e *Engine) prepare(ctx context.Context, digest string, module func() ([]byte, error)) (*Module, error) {
 	if !isAhead(ctx) {
 		e.demand.add(1)
 		defer e.demand.add(-1)
 	}
-	select {
-	case <-e.turn:
-	case <-ctx.Done():
-		return nil, fmt.Errorf("prepare module %s: %w", digest, ctx.Err())
+	release, err := e.turn.Take(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("prepare module %s: %w", digest, err)
 	}
-	defer func() { e.turn <- struct{}{} }()
-	if p, err = e.readPrepared(digest); err == nil { // someone else prepared it meanwhile
-		return p, nil
+	defer release()
+	m, err := e.openPrepared(digest)
+	if err == nil { // someone else prepared it meanwhile
+		return m, nil
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		e.cfg.Log.Warn("cached module is corrupt; compiling it again", "module", digest, "err", err)
@@ -179,15 +168,55 @@ func (e *Engine) prepare(ctx context.Context, digest string, module func() ([]by
 		return nil, fmt.Errorf("read module %s: its bytes have the digest %s", digest, got)
 	}
 	began := time.Now()
-	if p, err = e.compile(ctx, digest, b); err != nil {
-		if r := new(Refusal); errors.As(err, &r) {
-			r.shorten()
-		}
+	err = e.timed(ctx, func(ctx context.Context) (err error) {
+		m, err = e.compileAndRun(ctx, digest, b)
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
-	if err := e.writePrepared(p); err != nil {
+	e.cfg.Log.Info("module prepared", "module", digest, "bytes", len(b), "standard_go", m.Standard, "took", time.Since(began))
+	return m, nil
+}
+
+// compileAndRun gets the code of a module, runs it for the first time, and caches the result. The
+// first run is metered like any call, so it needs no child.
+func (e *Engine) compileAndRun(ctx context.Context, digest string, b []byte) (*Module, error) {
+	m, refusal := decode(b)
+	if refusal != nil {
+		return nil, refusal
+	}
+	code, err := e.codeFor(ctx, m, digest, b)
+	if err != nil {
 		return nil, err
 	}
-	e.cfg.Log.Info("module prepared", "module", digest, "bytes", len(b), "standard_go", p.Standard, "took", time.Since(began))
-	return p, nil
+	defer func() { _ = code.release() }()                                       // a failure to close other code does not concern this module
+	t, err := firstRun(ctx, code.program, m, code.Bakeable, e.memoryBudget()/2) // and a copy as the image
+	if err != nil {
+		return nil, err
+	}
+	t.Digest, t.Code = digest, code.key
+	if err := e.writePrepared(&t.preparedMeta, t.image); err != nil {
+		return nil, err
+	}
+	return e.openPrepared(digest)
+}
+
+// timed runs the work on one module within CompileTimeout.
+func (e *Engine) timed(ctx context.Context, work func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, e.cfg.CompileTimeout)
+	defer cancel()
+	err := work(limited)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("compile module: %w", ctx.Err())
+	case limited.Err() != nil:
+		return &Refusal{Code: CompileTimeout, Detail: fmt.Sprintf("compiling took longer than %v", e.cfg.CompileTimeout), cause: limited.Err()}
+	}
+	if r, ok := errors.AsType[*Refusal](err); ok {
+		r.shorten()
+	}
+	return err
 }

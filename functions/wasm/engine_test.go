@@ -155,14 +155,14 @@ func TestADamagedCacheIsMadeAgain(t *testing.T) {
 		"an empty file":    func(path string, _ []byte) error { return os.WriteFile(path, nil, 0o600) },
 		"a missing file":   func(path string, _ []byte) error { return os.Remove(path) },
 	} {
-		for _, kind := range []string{"prepared", "code"} {
+		for kind, pattern := range map[string]string{"prepared": "prepared/*", "skeleton": "code/*/skeleton", "code": "code/*/wazero-*/*"} {
 			t.Run(name+" of "+kind, func(t *testing.T) {
 				dir := t.TempDir()
 				if _, err := open(t, wasm.Config{CacheDir: dir}).Prepare(t.Context(), b); err != nil {
 					t.Fatal(err)
 				}
-				found := files(t, filepath.Join(dir, kind))
-				if len(found) != 1 {
+				found, err := filepath.Glob(filepath.Join(dir, pattern))
+				if err != nil || len(found) != 1 {
 					t.Fatalf("the cache holds %q", found)
 				}
 				content, err := os.ReadFile(found[0])

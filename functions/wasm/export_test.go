@@ -43,25 +43,17 @@ func CheckMetered(b []byte) error {
 
 // SameButForCode compares a draft with what the cache holds of the module: all but the compiled code is the same.
 func SameButForCode(e *Engine, d *Draft, digest string) error {
-	p, err := e.readPrepared(digest)
+	var meta preparedMeta
+	image, err := readCacheFile(e.preparedPath(digest), &meta)
 	if err != nil {
 		return err
 	}
-	if d.file.CodeFile != "" || d.file.CodeSum != "" {
-		return fmt.Errorf("the draft has code %s", d.file.CodeFile)
+	if !bytes.Equal(d.image, image) {
+		return fmt.Errorf("the image of %d bytes differs from the draft's of %d", len(image), len(d.image))
 	}
-	for at := range p.image {
-		if at >= len(d.file.image) || d.file.image[at] != p.image[at] {
-			return fmt.Errorf("the image of %d bytes differs from the draft's of %d at %#x", len(p.image), len(d.file.image), at)
-		}
-	}
-	if !bytes.Equal(d.file.module, p.module) || len(d.file.image) != len(p.image) {
-		return errors.New("modules or the lengths of images differ")
-	}
-	meta := p.preparedMeta
-	meta.CodeFile, meta.CodeSum = "", ""
-	if !reflect.DeepEqual(d.file.preparedMeta, meta) || !reflect.DeepEqual(d.Prepared, meta.Prepared) {
-		return fmt.Errorf("compiled: %+v\ndraft: %+v", meta, d.file.preparedMeta)
+	meta.Code = ""
+	if !reflect.DeepEqual(d.meta, meta) || !reflect.DeepEqual(d.Prepared, meta.Prepared) {
+		return fmt.Errorf("compiled: %+v\ndraft: %+v", meta, d.meta)
 	}
 	return nil
 }
@@ -105,3 +97,9 @@ func OptimizedShare(b []byte) float64 {
 	}
 	return float64(n) / float64(len(m.bodies))
 }
+
+// SameProgram reports whether two modules run the same loaded code.
+func SameProgram(a, b *Module) bool { return a.program == b.program }
+
+// EvictOneByte lowers the budget for unused code to just below what is loaded.
+func EvictOneByte(e *Engine) error { return e.codes.trim(e.codes.unusedBytes - 1) }

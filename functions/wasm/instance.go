@@ -117,7 +117,7 @@ type Instance struct {
 	dead     error
 	sampler  sampler
 
-	superseded *atomic.Bool // of interpreted code; nil otherwise
+	superseded *atomic.Bool // ends the call; nil except for interpreted code and a first run
 	// onReadArgs is called when the guest first reads its arguments or environment. The Go runtime
 	// does so after it has seeded its generators and before it runs package initialisers.
 	onReadArgs func()
@@ -164,13 +164,21 @@ func (i *Instance) boot() error {
 	return i.buffer("weir_out", &i.out, bufferBytes)
 }
 
-// resume makes the instance what it was when its image was taken. The memory is in place, but wazero knows only of as much
-// as the module declares.
-func (i *Instance) resume(p *preparedMeta) error {
-	if missing := uint32(p.Memory/wasmPage) - i.memory.Size()/wasmPage; missing > 0 {
+// growTo tells wazero of memory that is already in place. It knows only as much as the program
+// declares.
+func (i *Instance) growTo(bytes int64) error {
+	if missing := uint32(bytes/wasmPage) - i.memory.Size()/wasmPage; missing > 0 {
 		if _, ok := i.memory.Grow(missing); !ok {
-			return fmt.Errorf("%w: its image has %d bytes", ErrMemory, p.Memory)
+			return fmt.Errorf("%w: it starts with %d bytes", ErrMemory, bytes)
 		}
+	}
+	return nil
+}
+
+// resume makes the instance what it was when its image was taken.
+func (i *Instance) resume(p *preparedMeta) error {
+	if err := i.growTo(p.Memory); err != nil {
+		return err
 	}
 	for _, g := range p.Globals {
 		global, ok := i.guest.ExportedGlobal(g.Name).(api.MutableGlobal)

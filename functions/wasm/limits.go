@@ -110,6 +110,9 @@ func (r *Refusal) next() string {
 		}
 		return "do less work in the module's start-up code"
 	case CompileFailed:
+		if errors.Is(r.cause, ErrMemory) {
+			return "give the server more memory, or make the module smaller"
+		}
 		return "make its largest functions smaller"
 	case CompileTimeout:
 		return "try again when the server is less busy, or make its largest functions smaller"

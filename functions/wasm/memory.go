@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
-	"unsafe"
 
 	"github.com/tetratelabs/wazero/experimental"
 	"golang.org/x/sys/unix"
@@ -57,12 +56,11 @@ func reserve(initial, limit int64, within *Allowance, image *image) (*linearMemo
 		return nil, fmt.Errorf("reserve %d bytes for an instance: %w", limit, err)
 	}
 	l := &linearMemory{reserved: b, usable: uint64(initial), within: within}
-	switch {
-	case initial == 0:
-	case image != nil:
-		err = image.mapAt(b)
-	default:
+	if initial > 0 {
 		err = unix.Mprotect(b[:initial], unix.PROT_READ|unix.PROT_WRITE)
+	}
+	if err == nil && image != nil {
+		err = image.restore(b[:initial])
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("map %d bytes for an instance: %w", initial, err), l.unmap())
@@ -107,52 +105,4 @@ func (l *linearMemory) unmap() error {
 	l.within.give(int64(l.usable))
 	l.reserved, l.usable = nil, 0
 	return unix.Munmap(b)
-}
-
-// image is the memory of a pre-initialised guest, in a file without a name, which instances map privately.
-type image struct {
-	fd    int
-	bytes int
-}
-
-func (m *image) mapAt(b []byte) error {
-	at := unsafe.Pointer(unsafe.SliceData(b))
-	_, err := unix.MmapPtr(m.fd, 0, at, uintptr(m.bytes), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_FIXED)
-	return err
-}
-
-func (m *image) close() error { return unix.Close(m.fd) }
-
-// newImage copies b into an anonymous file. Pages of zeros stay holes.
-func newImage(b []byte) (*image, error) {
-	fd, err := anonymousFile()
-	if err != nil {
-		return nil, fmt.Errorf("create a memory image: %w", err)
-	}
-	m := &image{fd: fd, bytes: len(b)}
-	if err := m.fill(b); err != nil {
-		return nil, errors.Join(fmt.Errorf("write a memory image of %d bytes: %w", len(b), err), m.close())
-	}
-	return m, nil
-}
-
-func (m *image) fill(b []byte) error {
-	if err := unix.Ftruncate(m.fd, int64(len(b))); err != nil {
-		return err
-	}
-	var zero [4096]byte
-	for at := 0; at < len(b); at += len(zero) {
-		page := b[at:min(at+len(zero), len(b))]
-		if string(page) == string(zero[:len(page)]) {
-			continue
-		}
-		for len(page) > 0 {
-			n, err := unix.Pwrite(m.fd, page, int64(at+len(zero)-len(page)))
-			if err != nil {
-				return err
-			}
-			page = page[n:]
-		}
-	}
-	return seal(m.fd)
 }

@@ -1,6 +1,7 @@
 package wasm
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -186,33 +187,33 @@ func TestRandomProgramsAnswerAsTheOriginal(t *testing.T) {
 
 // TestNoArmIsPaidByTheOther has ways past a cut, at every distance from it: whichever runs, its own pieces are paid.
 func TestNoArmIsPaidByTheOther(t *testing.T) {
-	for name, write := range map[string]func(p *program, arm func()){
-		"if and else": func(p *program, arm func()) {
+	for name, write := range map[string]func(p *programWriter, arm func()){
+		"if and else": func(p *programWriter, arm func()) {
 			p.emit(opLocalGet, 0, opIf, 0x40)
 			arm()
 			p.emit(opElse)
 			arm()
 			p.emit(opEnd)
 		},
-		"behind a block that a branch left": func(p *program, arm func()) {
+		"behind a block that a branch left": func(p *programWriter, arm func()) {
 			p.emit(opBlock, 0x40, opLocalGet, 0, opI32Eqz, opBrIf, 0)
 			arm()
 			p.emit(opEnd)
 			arm()
 		},
-		"behind a guard": func(p *program, arm func()) {
+		"behind a guard": func(p *programWriter, arm func()) {
 			p.emit(opBlock, 0x40, opBlock, 0x40, opLocalGet, 0, opBrIf, 0, opBr, 1, opEnd)
 			arm()
 			p.emit(opEnd)
 			arm()
 		},
-		"behind a loop": func(p *program, arm func()) {
+		"behind a loop": func(p *programWriter, arm func()) {
 			p.emit(opBlock, 0x40, opLoop, 0x40, opLocalGet, 0, opI32Eqz, opBrIf, 1)
 			arm()
 			p.emit(opEnd, opEnd)
 			arm()
 		},
-		"behind a branch that is always taken": func(p *program, arm func()) {
+		"behind a branch that is always taken": func(p *programWriter, arm func()) {
 			p.emit(opBlock, 0x40, opBr, 0, opEnd)
 			arm()
 		},
@@ -220,7 +221,7 @@ func TestNoArmIsPaidByTheOther(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for before := range smallPiece {
 				for length := range smallPiece {
-					p := &program{}
+					p := &programWriter{}
 					p.work(before)
 					write(p, func() { p.work(smallPiece + length) })
 					p.emit(opLocalGet, 2, opEnd)
@@ -244,7 +245,7 @@ func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[int]string{13: "sha256:1d16ef9e35b1005794fcaf49b28fc29ad111c77f36bf782f606ef16b9406664b"}
+	want := map[int]string{14: "sha256:1d16ef9e35b1005794fcaf49b28fc29ad111c77f36bf782f606ef16b9406664b"}
 	if got := Digest(out); want[rewriterVersion] != got {
 		t.Errorf("version %d writes %s: give it a new version, and put this digest here", rewriterVersion, got)
 	}
@@ -294,25 +295,25 @@ func FuzzRewrite(f *testing.F) {
 }
 
 func FuzzPrepared(f *testing.F) {
-	p := &preparedFile{module: []byte("module"), image: []byte("image")}
-	p.Digest = Digest(nil)
-	whole, err := p.append(nil)
-	if err != nil {
+	file, err := os.Create(filepath.Join(f.TempDir(), "prepared"))
+	if err == nil {
+		err = writeCacheFile(file, &preparedMeta{Code: Digest(nil), Extents: []extent{{0, 5}}}, []byte("image"))
+	}
+	whole, readErr := os.ReadFile(file.Name())
+	if err := errors.Join(err, readErr); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(whole)
 	f.Add(whole[:40])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p, err := parsePrepared(b)
-		if err != nil {
-			return
+		var meta preparedMeta
+		r, size := bytes.NewReader(b), int64(len(b))
+		payload, err := readMeta(r, size, &meta)
+		if err == nil && (payload < 0 || payload > size) {
+			t.Errorf("a file of %d bytes has a payload of %d", size, payload)
 		}
-		again, err := p.append(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if q, err := parsePrepared(again); err != nil || string(q.module) != string(p.module) || string(q.image) != string(p.image) {
-			t.Errorf("%v, written again: %v", p, errors.Join(err))
+		if err := errors.Join(err, verify(r, size)); bytes.Equal(b, whole) && (err != nil || payload != 5 || meta.Code != Digest(nil)) {
+			t.Errorf("the intact file has a payload of %d bytes and %+v: %v", payload, meta, err)
 		}
 	})
 }

@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tetratelabs/wazero"
-
 	"github.com/weir-run/weir/functions"
 )
 
@@ -93,9 +91,9 @@ func (l *Limits) tooLong() error {
 // Module is code from which instances are made: compiled, or for weir dev interpreted. It is safe for concurrent use.
 type Module struct {
 	preparedMeta
-	runtime wazero.Runtime
-	code    wazero.CompiledModule
-	image   *image // nil when the module initialises itself
+	program *program
+	release func() error // of program; nil after Close
+	image   *image       // nil if the memory starts with zeros
 	limits  Limits
 	secret  [32]byte // the engine's
 	// pinSeed is set once the module's description has turned out to depend on its first random read.
@@ -104,75 +102,31 @@ type Module struct {
 	superseded atomic.Bool
 }
 
-// Load makes a module ready from the cache, or prepares it again from the bytes that module returns. Loading a
-// standard-Go guest from the cache takes about 40 ms, most of it wazero's.
+// Load makes a module ready from the cache, or prepares it again from the bytes that module returns.
+// It is cheap if the code is loaded, because it then only verifies the image.
 func (e *Engine) Load(ctx context.Context, digest string, module func() ([]byte, error), limits Limits) (*Module, error) {
 	if err := checkDigest(digest); err != nil {
 		return nil, err
 	}
-	limits = limits.withDefaults()
-	p, err := e.prepare(ctx, digest, module)
+	m, err := e.openPrepared(digest)
+	if err != nil {
+		m, err = e.prepare(ctx, digest, module)
+	}
 	if err != nil {
 		return nil, err
 	}
-	m, err := e.open(ctx, p, limits)
-	if err == nil {
-		return m, nil
-	}
-	e.cfg.Log.Warn("cannot load cached module; compiling it again", "module", digest, "err", err)
-	if err := e.forget(p); err != nil {
-		return nil, err
-	}
-	if p, err = e.prepare(ctx, digest, module); err != nil {
-		return nil, err
-	}
-	return e.open(ctx, p, limits)
-}
-
-func (e *Engine) open(ctx context.Context, p *preparedFile, limits Limits) (_ *Module, err error) {
-	m := &Module{preparedMeta: p.preparedMeta, limits: limits, secret: e.secret}
-	config := runtimeConfig(wazero.NewRuntimeConfigCompiler()).WithCompilationCache(e.cache)
-	if limits.draft {
-		config = runtimeConfig(wazero.NewRuntimeConfigInterpreter())
-	}
-	m.runtime = wazero.NewRuntimeWithConfig(ctx, config)
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, m.Close())
-		}
-	}()
-	if err := instantiateHost(ctx, m.runtime); err != nil {
-		return nil, err
-	}
-	if m.code, err = e.code(ctx, m.runtime, p.module); err != nil {
-		return nil, fmt.Errorf("load module %s: %w", p.Digest, err)
-	}
-	if p.Standard {
-		if m.image, err = newImage(p.image); err != nil {
-			return nil, err
-		}
-	}
+	m.limits = limits.withDefaults()
 	return m, nil
-}
-
-// code has wazero load a module, in its turn.
-func (e *Engine) code(ctx context.Context, rt wazero.Runtime, module []byte) (wazero.CompiledModule, error) {
-	turn := &e.loading[functions.Hash(module)%uint64(len(e.loading))]
-	turn.Lock()
-	defer turn.Unlock()
-	return rt.CompileModule(ctx, module)
 }
 
 // Close releases the code. Every instance must be closed before.
 func (m *Module) Close() error {
-	var errs []error
-	if m.code != nil {
-		errs = append(errs, m.code.Close(unbounded))
+	release := m.release
+	if release == nil {
+		return nil
 	}
-	if m.image != nil {
-		errs = append(errs, m.image.close())
-	}
-	return errors.Join(append(errs, m.runtime.Close(unbounded))...)
+	m.release = nil
+	return errors.Join(m.image.close(), release())
 }
 
 // Functions are the function types of the module, in the order of their indices in the ABI.
@@ -204,7 +158,7 @@ func (m *Module) instantiate(ctx context.Context, within *Allowance, log func(in
 	if err != nil {
 		return nil, err
 	}
-	i, err := launch(ctx, m.runtime, m.code, linear, m.limits, log)
+	i, err := launch(ctx, m.program.runtime, m.program.compiled, linear, m.limits, log)
 	if err != nil {
 		return nil, err
 	}

@@ -272,6 +272,9 @@ func prepareHere(t *testing.T, b []byte) (v string, err error) {
 func callMutant(t *testing.T, e *wasm.Engine, b []byte) (string, error) {
 	t.Helper()
 	m, err := e.Load(t.Context(), wasm.Digest(b), func() ([]byte, error) { return b, nil }, wasm.Limits{Fuel: hostileFuel, Memory: 16 << 20})
+	if r, ok := errors.AsType[*wasm.Refusal](err); ok && r.Detail != "" { // in its first run
+		return string(r.Code), nil
+	}
 	if err != nil {
 		return "", err
 	}

@@ -6,9 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
-
-	"github.com/tetratelabs/wazero"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/sdk/abi"
@@ -23,6 +22,9 @@ const (
 	snapshotSection = "weir:snapshot"
 	// snapshotFuel replaces trialFuel for such a module. Loading zod in QuickJS takes 200 million.
 	snapshotFuel = 4_000_000_000
+	// draftSnapshotFuel replaces snapshotFuel in the interpreter. It fits a small TypeScript project,
+	// whose SDK alone takes about 50 million.
+	draftSnapshotFuel = 65_000_000
 	// trialMemory bounds the memory of that run.
 	trialMemory = 256 << 20
 	// maxImage bounds it for a guest that is pre-initialised: all of its memory becomes a file of the cache, whatever the size of the
@@ -37,14 +39,10 @@ const (
 	maxDescribed = 1024
 )
 
-// trial is what a first run found out about a module.
+// trial is the result of a module's first run.
 type trial struct {
-	description functions.Description
-	image       []byte // of a bakeable module
-	globals     []globalValue
-	in, out     buffer
-	generators  []uint32
-	initEach    bool
+	preparedMeta
+	image []byte // the content of Extents
 }
 
 // trialLimits are those of a first run.
@@ -52,38 +50,85 @@ func trialLimits() Limits {
 	return Limits{Memory: trialMemory, ModuleMemory: trialMemory, Fuel: trialFuel, belt: trialBelt}.withDefaults()
 }
 
-// try runs a metered module: its start function, _initialize, weir_abi, weir_describe, and for a guest that will be
-// pre-initialised an empty batch, so that what a guest does only once is part of the image.
-func try(ctx context.Context, rt wazero.Runtime, code wazero.CompiledModule, w *metered, limits Limits) (*trial, error) {
-	linear, err := reserve(int64(w.m.memory.min)*wasmPage, limits.Memory, limits.Allowance(), nil)
+// firstRun tries module m with its program, in at most room bytes of memory. The error of a module
+// that is not run is a *Refusal.
+func firstRun(ctx context.Context, p *program, m *module, bakeable bool, room int64) (*trial, error) {
+	t, limits, snapshot := &trial{}, trialLimits(), bakeable && m.snapshot
+	if snapshot {
+		t.Script = m.script()
+		limits.Fuel = t.Script.fuel()
+	}
+	if bakeable {
+		limits.Memory = t.Script.memory(maxImage)
+	}
+	if p.cache == nil {
+		limits = limits.interpreted()
+		limits.Fuel = min(limits.Fuel, draftSnapshotFuel)
+	}
+	crowded := room < limits.Memory
+	limits.Memory = min(limits.Memory, room/wasmPage*wasmPage)
+	t.Standard, t.Memory = bakeable, int64(m.memory.min)*wasmPage
+	err := t.try(ctx, p, m, limits)
+	switch {
+	case snapshot && limits.draft && errors.Is(err, ErrFuel):
+		// Compiling is faster than interpreting the rest of a long initialisation.
+		return nil, initFailed("initialisation", ErrInterpreter)
+	case crowded && errors.Is(err, ErrMemory):
+		return nil, outOfMemory(room)
+	case err != nil:
+		return nil, t.Script.explain(err)
+	}
+	t.Description.UnknownGo = m.unknownGo(&t.Description)
+	return t, nil
+}
+
+// launchTrial instantiates a program with the memory that module m declares. Nothing of the guest runs.
+func launchTrial(p *program, m *module, limits Limits) (*Instance, error) {
+	initial := int64(m.memory.min) * wasmPage
+	linear, err := reserve(initial, limits.Memory, limits.Allowance(), nil)
 	if err != nil {
 		return nil, &Refusal{Code: Limit, Where: "memory", Detail: err.Error(), cause: err}
 	}
-	i, err := launch(ctx, rt, code, linear, limits, nil)
+	i, err := launch(unbounded, p.runtime, p.compiled, linear, limits, nil)
 	if err != nil {
 		return nil, &Refusal{Code: InitFailed, Where: "instantiation", Detail: err.Error(), cause: err}
 	}
+	if err := i.growTo(initial); err != nil {
+		i.Close()
+		return nil, &Refusal{Code: Invalid, Where: "memory", Detail: "the minimum size is above the maximum"}
+	}
+	return i, nil
+}
+
+// try runs a module's start function, _initialize, weir_abi and weir_describe. A guest that will be
+// pre-initialised also gets an empty batch, so that what it does only once is part of the image.
+func (t *trial) try(ctx context.Context, p *program, m *module, limits Limits) error {
+	i, err := launchTrial(p, m, limits)
+	if err != nil {
+		return err
+	}
 	defer i.Close()
-	t := &trial{}
-	i.random.pinned = true
-	if w.m.standard {
+	canceled := new(atomic.Bool)
+	defer context.AfterFunc(ctx, func() { canceled.Store(true) })()
+	i.superseded, i.random.pinned = canceled, true
+	if m.standard {
 		i.onReadArgs = func() {
 			memory, _ := i.memory.Read(0, i.memory.Size()) // always in range
-			t.generators = findGenerators(memory)
+			t.Generators = findGenerators(memory)
 		}
 	}
-	if w.bakeable {
-		if r := w.m.fill(i); r != nil {
-			return nil, r
+	if t.Standard {
+		if r := m.fill(i); r != nil {
+			return r
 		}
 	}
-	if err := t.run(i, w.bakeable); err != nil {
-		return nil, err
+	if err := t.run(i, t.Standard); err != nil {
+		return err
 	}
-	if w.bakeable {
-		t.bake(w, i)
+	if t.Standard {
+		t.bake(m, i)
 	}
-	return t, nil
+	return nil
 }
 
 func (t *trial) run(i *Instance, warm bool) error {
@@ -104,10 +149,10 @@ func (t *trial) run(i *Instance, warm bool) error {
 	if err != nil {
 		return initFailed("weir_describe", err)
 	}
-	if t.description, err = describe(i, place); err != nil {
+	if t.Description, err = describe(i, place); err != nil {
 		return err
 	}
-	t.in, t.out = i.in, i.out
+	t.In, t.Out = i.in, i.out
 	if !warm {
 		return nil
 	}

@@ -2,46 +2,28 @@ package wasm
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/cpu"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/functions/wasm/internal/x86opt"
 )
 
-// preparedFile is a module in the cache, ready to be instantiated.
-//
-//	 0 8 bytes "weirprep"            24 u64 image length
-//	 8 u32 rewriter version          32 meta (JSON) | module | image
-//	12 u32 meta length               ... sha256 of all before
-//	16 u64 module length
-//
-// The name has everything that its content depends on; the file is written aside and renamed, so it is whole or absent.
-type preparedFile struct {
-	preparedMeta
-	module []byte
-	image  []byte // empty when the module initialises itself
-
-	signatures []x86opt.Signature // not stored
-}
-
+// preparedMeta is what a first run found out about a module. In the cache, it is the meta of a
+// cacheFile whose payload is the image.
 type preparedMeta struct {
 	Prepared
-	CodeFile string        `json:"codeFile"` // compiled code, below codeDir
-	CodeSum  string        `json:"codeSum"`  // its sha256: wazero's own checksum leaves out where functions begin
-	In       buffer        `json:"in"`       // of a pre-initialised guest, as its image has them
-	Out      buffer        `json:"out"`
-	Globals  []globalValue `json:"globals,omitempty"`
+	Code    string        `json:"code"`              // the key of its code; empty for a draft
+	Extents []extent      `json:"extents,omitempty"` // of its image
+	In      buffer        `json:"in"`                // of a pre-initialised guest, as its image has them
+	Out     buffer        `json:"out"`
+	Globals []globalValue `json:"globals,omitempty"`
 	// Generators are the addresses of the Go runtime's random number generators.
 	Generators []uint32 `json:"generators,omitempty"`
 	// InitEach means that the image holds only static data, and each instance initialises itself.
@@ -49,12 +31,16 @@ type preparedMeta struct {
 	Script   script `json:"script,omitempty"`
 }
 
-const (
-	preparedMagic  = "weirprep"
-	preparedHeader = 32
-	// maxPrepared bounds a file of the cache: a rewritten module and its image.
-	maxPrepared = 8*MaxModuleBytes + 2*maxImage
-)
+// imageBytes returns the size of the image's data, or -1 if an extent is invalid.
+func (p *preparedMeta) imageBytes() (size int64) {
+	for _, x := range p.Extents {
+		if x.Size == 0 || int64(x.At)+int64(x.Size) > p.Memory {
+			return -1
+		}
+		size += int64(x.Size)
+	}
+	return size
+}
 
 // wazeroVersion is the version that is linked in; compiled code is of one version only.
 func wazeroVersion() string {
@@ -68,16 +54,17 @@ func wazeroVersion() string {
 	return "unknown"
 }
 
-// processor names what the processor has, of which wazero uses some: on another one it would not find its code, and compile a
-// stranger's module in this process.
-func processor() string {
-	return fmt.Sprintf("%016x", functions.Hash(fmt.Append(nil, cpu.X86, cpu.ARM64)))
-}
+// cacheSuffix names everything that a cache entry depends on, other than its module. That includes
+// the processor's features, some of which wazero uses.
+var cacheSuffix = sync.OnceValue(func() string {
+	processor := functions.Hash(fmt.Append(nil, cpu.X86, cpu.ARM64))
+	return fmt.Sprintf("-r%d-wazero-%s-%s-%s-%016x", rewriterVersion, wazeroVersion(), runtime.GOOS, runtime.GOARCH, processor)
+})
 
-func (e *Engine) preparedPath(digest string) string {
-	name := fmt.Sprintf("%s-r%d-wazero-%s-%s-%s-%s", strings.TrimPrefix(digest, "sha256:"), rewriterVersion, wazeroVersion(), runtime.GOOS, runtime.GOARCH, processor())
-	return e.path(preparedDir, name)
-}
+// entryName returns the name in the cache for a digest.
+func entryName(digest string) string { return strings.TrimPrefix(digest, "sha256:") + cacheSuffix() }
+
+func (e *Engine) preparedPath(digest string) string { return e.path(preparedDir, entryName(digest)) }
 
 // checkDigest keeps a digest that came from elsewhere from naming another file.
 func checkDigest(digest string) error {
@@ -88,111 +75,39 @@ func checkDigest(digest string) error {
 	return nil
 }
 
-// readPrepared fails with fs.ErrNotExist when the module, or its compiled code, is not in the cache.
-func (e *Engine) readPrepared(digest string) (*preparedFile, error) {
-	if err := checkDigest(digest); err != nil {
+// openPrepared loads a module from the cache. The error is fs.ErrNotExist if the module or its code
+// is not there.
+func (e *Engine) openPrepared(digest string) (*Module, error) {
+	m := &Module{secret: e.secret}
+	f, err := openCacheFile(e.preparedPath(digest), &m.preparedMeta)
+	if err != nil {
 		return nil, err
 	}
-	path := e.preparedPath(digest)
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("read prepared module: %w", err)
-	}
-	p, err := parsePrepared(b)
-	if err != nil {
-		return nil, fmt.Errorf("read prepared module %s: %w", path, err)
-	}
-	if p.Digest != digest || !filepath.IsLocal(p.CodeFile) {
-		return nil, fmt.Errorf("read prepared module %s: it belongs to another module", path)
-	}
-	sum, err := sumFile(e.path(codeDir, p.CodeFile))
-	if err != nil {
-		return nil, fmt.Errorf("read compiled module: %w", err)
-	}
-	if sum != p.CodeSum {
-		return nil, fmt.Errorf("read compiled module %s: %w: checksum mismatch", p.CodeFile, errPrepared)
-	}
-	return p, nil
-}
-
-// sumFile is the sha256 of a file, in hexadecimal.
-func sumFile(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
 	defer f.Close() // it was only read
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
-		return "", err
+	if m.Digest != digest || checkDigest(m.Code) != nil || m.imageBytes() != f.payload {
+		return nil, fmt.Errorf("read %s: %w: it describes another module", f.Name(), errCorrupt)
 	}
-	return fmt.Sprintf("%x", h.Sum(nil)), nil
-}
-
-var errPrepared = errors.New("prepared module is corrupt")
-
-func parsePrepared(b []byte) (*preparedFile, error) {
-	if len(b) < preparedHeader+sha256.Size || string(b[:8]) != preparedMagic || le.Uint32(b[8:]) != rewriterVersion {
-		return nil, errPrepared
-	}
-	content, sum := b[:len(b)-sha256.Size], b[len(b)-sha256.Size:]
-	if got := sha256.Sum256(content); string(got[:]) != string(sum) {
-		return nil, fmt.Errorf("%w: checksum mismatch", errPrepared)
-	}
-	meta, module, image := uint64(le.Uint32(b[12:])), le.Uint64(b[16:]), le.Uint64(b[24:])
-	body := content[preparedHeader:]
-	n := uint64(len(body))
-	if meta > n || module > n || image > n || meta+module+image != n {
-		return nil, fmt.Errorf("%w: length mismatch", errPrepared)
-	}
-	p := &preparedFile{module: body[meta : meta+module], image: body[meta+module:]}
-	if err := json.Unmarshal(body[:meta], &p.preparedMeta); err != nil {
-		return nil, fmt.Errorf("%w: %w", errPrepared, err)
-	}
-	return p, nil
-}
-
-func (p *preparedFile) append(b []byte) ([]byte, error) {
-	meta, err := json.Marshal(&p.preparedMeta)
+	code, err := e.codes.acquire(m.Code)
 	if err != nil {
-		return nil, fmt.Errorf("describe prepared module: %w", err)
+		return nil, err
 	}
-	b = append(b, preparedMagic...)
-	b = le.AppendUint32(b, rewriterVersion)
-	b = le.AppendUint32(b, uint32(len(meta)))
-	b = le.AppendUint64(b, uint64(len(p.module)))
-	b = le.AppendUint64(b, uint64(len(p.image)))
-	b = append(append(append(b, meta...), p.module...), p.image...)
-	sum := sha256.Sum256(b)
-	return append(b, sum[:]...), nil
+	m.program, m.release = code.program, code.release
+	if m.image, err = openImage(f, m.Extents); err != nil {
+		return nil, errors.Join(err, m.Close())
+	}
+	return m, nil
 }
 
-func (e *Engine) writePrepared(p *preparedFile) error {
-	b, err := p.append(nil)
-	if err != nil {
-		return err
-	}
+func (e *Engine) writePrepared(p *preparedMeta, image []byte) error {
 	f, err := os.CreateTemp(e.path(tempDir), "prepared-")
 	if err != nil {
 		return fmt.Errorf("write prepared module: %w", err)
 	}
-	_, err = f.Write(b)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+	if err = writeCacheFile(f, p, image); err == nil {
 		err = os.Rename(f.Name(), e.preparedPath(p.Digest))
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("write prepared module: %w", err), os.Remove(f.Name()))
 	}
 	return nil
-}
-
-// forget removes what the cache has of a module that could not be loaded.
-func (e *Engine) forget(p *preparedFile) error {
-	var errs []error
-	for _, path := range []string{e.preparedPath(p.Digest), e.path(codeDir, p.CodeFile)} {
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, fmt.Errorf("remove damaged module: %w", err))
-		}
-	}
-	return errors.Join(errs...)
 }

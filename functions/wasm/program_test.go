@@ -8,8 +8,8 @@ const (
 	outAt = 2 << 16
 )
 
-// program writes one random function of two i32 parameters and an i32 result. Locals: 0 and 1 parameters, 2 a value, 3 and 4 wide ones.
-type program struct {
+// programWriter writes one random function of two i32 parameters and an i32 result. Locals: 0 and 1 parameters, 2 a value, 3 and 4 wide ones.
+type programWriter struct {
 	random *rand.Rand
 	code   []byte
 	open   int      // labels of blocks that are open; the function's own is one more
@@ -28,12 +28,12 @@ const (
 	typeBinary   = 3
 )
 
-func (p *program) emit(b ...byte) { p.code = append(p.code, b...) }
+func (p *programWriter) emit(b ...byte) { p.code = append(p.code, b...) }
 
-func (p *program) number(v int64) { p.code = appendSigned(append(p.code, opI32Const), v) }
+func (p *programWriter) number(v int64) { p.code = appendSigned(append(p.code, opI32Const), v) }
 
 // count adds one to the statements run, and ends the function when there were too many: every program ends.
-func (p *program) count() {
+func (p *programWriter) count() {
 	p.emit(opGlobalGet, globalSteps, opI32Const, 1, opI32Add, opGlobalSet, globalSteps)
 	p.emit(opGlobalGet, globalSteps)
 	p.number(20_000)
@@ -41,7 +41,7 @@ func (p *program) count() {
 }
 
 // work is n+2 instructions that leave nothing on the stack.
-func (p *program) work(n int) {
+func (p *programWriter) work(n int) {
 	p.emit(opLocalGet, 2)
 	for range n {
 		p.emit(opI32Eqz)
@@ -49,7 +49,7 @@ func (p *program) work(n int) {
 	p.emit(opLocalSet, 2)
 }
 
-func (p *program) expression() {
+func (p *programWriter) expression() {
 	p.emit(opLocalGet, byte(p.random.IntN(3)))
 	for range p.random.IntN(3) {
 		p.emit(opLocalGet, byte(p.random.IntN(3)))
@@ -59,7 +59,7 @@ func (p *program) expression() {
 	}
 }
 
-func (p *program) statements() {
+func (p *programWriter) statements() {
 	for n := p.random.IntN(5); n >= 0 && p.budget > 0; n-- {
 		p.budget--
 		p.count()
@@ -67,7 +67,7 @@ func (p *program) statements() {
 	}
 }
 
-func (p *program) statement() {
+func (p *programWriter) statement() {
 	switch p.random.IntN(21) {
 	case 0, 1:
 		p.expression()
@@ -114,13 +114,13 @@ func (p *program) statement() {
 	}
 }
 
-func (p *program) wide() byte { return byte(3 + p.random.IntN(2)) }
+func (p *programWriter) wide() byte { return byte(3 + p.random.IntN(2)) }
 
 // memoryEnd is the size of the memory of a random module.
 const memoryEnd = 3 << 16
 
 // accesses loads and stores words through locals 2 to 4, up to the last byte of the memory and never behind it: a probe that reaches further traps.
-func (p *program) accesses() {
+func (p *programWriter) accesses() {
 	var room [5]int // by local: the highest offset of a word
 	point := func(local byte, op byte) {
 		room[local] = 4 * p.random.IntN(8)
@@ -156,7 +156,7 @@ func (p *program) accesses() {
 const maxParts = 5
 
 // dispatcher has the shape of a function of the Go toolchain, with local 1 as its pc; or nearly that shape.
-func (p *program) dispatcher() {
+func (p *programWriter) dispatcher() {
 	if p.open > 12 {
 		return
 	}
@@ -189,7 +189,7 @@ func (p *program) dispatcher() {
 }
 
 // jump goes to a basic block of a dispatcher that is open, under a condition.
-func (p *program) jump() {
+func (p *programWriter) jump() {
 	if len(p.loops) == 0 {
 		return
 	}
@@ -200,7 +200,7 @@ func (p *program) jump() {
 }
 
 // bulk fills or copies a few bytes that nobody reads.
-func (p *program) bulk() {
+func (p *programWriter) bulk() {
 	p.number(64)
 	p.number(p.random.Int64N(64))
 	p.number(p.random.Int64N(64))
@@ -211,7 +211,7 @@ func (p *program) bulk() {
 	}
 }
 
-func (p *program) inside(begin func(), otherwise bool) {
+func (p *programWriter) inside(begin func(), otherwise bool) {
 	if p.open > 12 {
 		return
 	}
@@ -227,7 +227,7 @@ func (p *program) inside(begin func(), otherwise bool) {
 }
 
 // leave branches for sure, inside a condition: by br or br_table to any label, or out of the function.
-func (p *program) leave() {
+func (p *programWriter) leave() {
 	p.expression()
 	p.emit(opIf, 0x40)
 	switch kind := p.random.IntN(4); {
@@ -256,7 +256,7 @@ func randomModule(seed uint64) []byte {
 	var programs [][]byte
 	for n := range uint32(5) {
 		calls = append(calls, firstProgram+n)
-		p := &program{random: random, budget: 60, calls: calls}
+		p := &programWriter{random: random, budget: 60, calls: calls}
 		p.statements()
 		p.emit(opLocalGet, 2, opEnd)
 		programs = append(programs, p.code)
@@ -275,7 +275,7 @@ func programModule(programs [][]byte) []byte {
 	m.funcs = []uint32{typeProduce, typeDescribe, typeConvert, typeConvert, typeConvert}
 	constant := func(v int64) []byte { return append(appendSigned([]byte{opI32Const}, v), opEnd) }
 	bodies := [][]byte{constant(1), {opI64Const, 0, opEnd}, constant(inAt), constant(outAt)}
-	batch := &program{}
+	batch := &programWriter{}
 	batch.emit(opI32Const, 0, opGlobalSet, globalSteps)
 	batch.number(outAt)
 	for _, at := range []int64{inAt, inAt + 4} {

@@ -9,7 +9,7 @@ import (
 
 // rewriterVersion is part of every cache key: change it whenever rewritten code, machine code or
 // images change.
-const rewriterVersion = 13
+const rewriterVersion = 14
 
 // Names that the rewriter exports to the host.
 const (

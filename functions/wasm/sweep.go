@@ -1,12 +1,9 @@
 package wasm
 
 import (
-	"encoding/json"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 )
@@ -26,7 +23,7 @@ func (e *Engine) sweep(stored map[string]bool, before time.Time) error {
 		return err
 	}
 	var errs []error
-	needed := map[string]bool{} // files of code: modules that differ in what is not run share one
+	needed := map[string]bool{} // names of code directories
 	for _, entry := range prepared {
 		path := e.path(preparedDir, entry.Name())
 		hexDigits, _, _ := strings.Cut(entry.Name(), "-")
@@ -37,24 +34,24 @@ func (e *Engine) sweep(stored map[string]bool, before time.Time) error {
 				continue
 			}
 		}
-		needed[codeOf(path)] = true
+		needed[entryName(codeOf(path))] = true
 	}
-	code, err := fs.Glob(os.DirFS(e.path(codeDir)), "*/*")
+	code, err := os.ReadDir(e.path(codeDir))
 	errs = append(errs, err)
-	for _, name := range code {
-		if !needed[filepath.FromSlash(name)] {
-			_, err := removeOld(e.path(codeDir, name), before)
+	for _, entry := range code {
+		if !needed[entry.Name()] {
+			_, err := removeOld(e.path(codeDir, entry.Name()), before)
 			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// removeOld removes a file that was written before the given time.
+// removeOld removes a file or directory that was written before the given time.
 func removeOld(path string, before time.Time) (removed bool, err error) {
 	stat, err := os.Stat(path)
 	if err == nil && stat.ModTime().Before(before) {
-		err = os.Remove(path)
+		err = os.RemoveAll(path)
 		removed = err == nil
 	}
 	if errors.Is(err, fs.ErrNotExist) { // a module that does not load is removed at any time
@@ -63,7 +60,7 @@ func removeOld(path string, before time.Time) (removed bool, err error) {
 	return removed, err
 }
 
-// codeOf is the file of code that a prepared module names. One that cannot be read is made again when it is needed, and its code
+// codeOf is the key of the code that a prepared module names. One that cannot be read is made again when it is needed, and its code
 // with it.
 func codeOf(path string) string {
 	f, err := os.Open(path)
@@ -72,8 +69,8 @@ func codeOf(path string) string {
 	}
 	defer f.Close() // it was only read
 	var meta preparedMeta
-	if _, err := f.Seek(preparedHeader, io.SeekStart); err != nil || json.NewDecoder(f).Decode(&meta) != nil {
-		return ""
+	if info, err := f.Stat(); err == nil {
+		_, _ = readMeta(f, info.Size(), &meta)
 	}
-	return meta.CodeFile
+	return meta.Code
 }

@@ -13,20 +13,19 @@ import (
 func TestASweepLeavesWhatStoredModulesNeed(t *testing.T) {
 	dir, later := t.TempDir(), time.Now().Add(time.Hour)
 	e := open(t, wasm.Config{CacheDir: dir})
-	gone, other := guest(t, "hostile"), guest(t, "control")
-	kept := append(guest(t, "hostile"), 0, 2, 1, 'x') // a custom section: the same code in another module
+	gone, kept, other := withData("gone", 1), withData("kept", 1), guest(t, "control")
 	for _, b := range [][]byte{gone, other, kept} {
 		if _, err := e.Prepare(t.Context(), b); err != nil {
 			t.Fatal(err)
 		}
 	}
 	e.Sweep(nil, time.Now().Add(-time.Hour))
-	if left := files(t, dir); len(left) != 3+2 {
+	if left := files(t, dir); len(left) != 3+2*filesOfCode {
 		t.Fatalf("young files are swept: %q is left", left)
 	}
 	inUse := load(t, e, other, wasm.Limits{})
 	e.Sweep(map[string]bool{wasm.Digest(kept): true}, later)
-	if left := files(t, dir); len(left) != 1+1 || e.Has(wasm.Digest(gone)) || !e.Has(wasm.Digest(kept)) {
+	if left := files(t, dir); len(left) != 1+filesOfCode || e.Has(wasm.Digest(gone)) || !e.Has(wasm.Digest(kept)) {
 		t.Errorf("%q is left", left)
 	}
 	m, err := e.Load(t.Context(), wasm.Digest(kept), func() ([]byte, error) { return nil, errGone }, wasm.Limits{})
@@ -34,7 +33,7 @@ func TestASweepLeavesWhatStoredModulesNeed(t *testing.T) {
 		t.Fatal(err)
 	}
 	closing(t, m)
-	if got := call(t, instance(t, m, nil), "ehello"); got != "ehello" {
+	if got := call(t, instance(t, m, nil), "mine"); !strings.HasPrefix(got, "kept") {
 		t.Errorf("the stored module answers %q", got)
 	}
 	call(t, instance(t, inUse, nil), "00000000") // a module that is swept goes on where it is loaded

@@ -3,14 +3,11 @@
 package modulecache
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
-	"runtime/debug"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,10 +22,6 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// keptModules is the number of unused modules that stay loaded. It saves a restarted job the 60 to
-// 90 ms that loading a Go module takes.
-const keptModules = 4
-
 // Config configures a Cache.
 type Config struct {
 	ModuleDir string // uploaded modules
@@ -39,7 +32,8 @@ type Config struct {
 	Tiered bool
 	// Profiled adds the names of a module's functions to the pprof labels of its calls.
 	Profiled bool
-	// PrepareLimit limits the time to compile an uploaded module. The default is one minute.
+	// PrepareLimit limits the time to compile a module, without the wait for its turn. The default is
+	// one minute.
 	PrepareLimit time.Duration
 	Log          *slog.Logger
 }
@@ -51,18 +45,17 @@ type Cache struct {
 	read     func(digest string) ([]byte, error)
 	tiered   bool
 	profiled bool
-	limit    time.Duration // of prepare
 	log      *slog.Logger
 
 	loading singleflight.Group // loads each module once, without blocking other modules
 	wake    chan struct{}      // signals Run that there is work
 
-	mu       sync.Mutex // guards the following fields
-	loaded   []*loadedModule
-	released map[string]bool // digests released since the last call of inUse
+	mu       sync.Mutex                  // guards the following fields
+	loaded   map[moduleKey]*loadedModule // a module leaves with its last user; the engine keeps its code
+	loads    int                         // the number of modules that were ever loaded
+	released map[string]bool             // digests released since the last call of inUse
 	drafts   []*wasm.Draft
 	checked  map[*loadedModule]*time.Timer // each entry is one user; see linger
-	swept    bool                          // interpreted code was closed, and its memory is not yet returned to the OS
 }
 
 // Open opens the module store and the WASM engine.
@@ -72,7 +65,7 @@ func Open(config Config) (*Cache, error) {
 		return nil, err
 	}
 	c := newCache(engine, config.Tiered, config.Log)
-	c.limit, c.profiled = cmp.Or(config.PrepareLimit, prepareLimit), config.Profiled
+	c.profiled = config.Profiled
 	if c.store, err = deploy.OpenModules(config.ModuleDir, c.prepare); err != nil {
 		return nil, errors.Join(err, engine.Close())
 	}
@@ -87,7 +80,10 @@ func Open(config Config) (*Cache, error) {
 }
 
 func newCache(engine *wasm.Engine, tiered bool, log *slog.Logger) *Cache {
-	return &Cache{engine: engine, tiered: tiered, log: log, released: map[string]bool{}, wake: make(chan struct{}, 1)}
+	return &Cache{
+		engine: engine, tiered: tiered, log: log, wake: make(chan struct{}, 1),
+		loaded: map[moduleKey]*loadedModule{}, released: map[string]bool{},
+	}
 }
 
 // Store returns the store that the control API uploads modules to.
@@ -104,6 +100,7 @@ func (c *Cache) Load(ctx context.Context, m *functions.Module) (taskmanager.Modu
 // loadedModule is a module from which instances are made. users and closed are guarded by Cache.mu.
 type loadedModule struct {
 	key         moduleKey
+	order       int // by the time of loading
 	users       int
 	closed      bool
 	compiled    atomic.Pointer[wasm.Module] // nil while it is interpreted; set once
@@ -133,7 +130,8 @@ func (c *Cache) load(ctx context.Context, m *functions.Module) (taskmanager.Modu
 			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.loaded = append(c.loaded, l)
+			c.loads++
+			l.order, c.loaded[key] = c.loads, l
 			return nil, nil
 		})
 		if err != nil {
@@ -156,7 +154,6 @@ func (c *Cache) open(ctx context.Context, key moduleKey) (*loadedModule, error) 
 		return nil, err
 	}
 	l.compiled.Store(module)
-	debug.FreeOSMemory() // as in prepare: decoding leaves as much
 	return l, nil
 }
 
@@ -164,7 +161,7 @@ func (c *Cache) open(ctx context.Context, key moduleKey) (*loadedModule, error) 
 func (c *Cache) use(key moduleKey) taskmanager.Module {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := c.find(key)
+	l := c.loaded[key]
 	if l == nil {
 		return nil
 	}
@@ -176,16 +173,7 @@ func (c *Cache) use(key moduleKey) taskmanager.Module {
 func (c *Cache) holds(key moduleKey) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.find(key) != nil
-}
-
-// find is called with the lock held.
-func (c *Cache) find(key moduleKey) *loadedModule {
-	at := slices.IndexFunc(c.loaded, func(l *loadedModule) bool { return l.key == key })
-	if at < 0 {
-		return nil
-	}
-	return c.loaded[at]
+	return c.loaded[key] != nil
 }
 
 func (c *Cache) release(l *loadedModule) {
@@ -197,20 +185,19 @@ func (c *Cache) release(l *loadedModule) {
 func (c *Cache) releaseLocked(l *loadedModule) {
 	l.users--
 	c.released[l.key.digest] = true
-	if l.users == 0 && l.compiled.Load() == nil {
-		// Nobody waits for its compiler, and it is as large as ten that are compiled.
-		if l.interpreted.stop != nil {
-			l.interpreted.stop()
-		}
-		c.loaded = slices.DeleteFunc(c.loaded, func(other *loadedModule) bool { return other == l })
-		_ = c.closeModule(l) // as below
+	if l.users > 0 {
+		return
 	}
-	_ = c.trim(keptModules) // what cannot be closed is lost memory, and no reason to fail who goes
+	if l.interpreted != nil && l.interpreted.stop != nil { // nobody waits for its compiler
+		l.interpreted.stop()
+	}
+	_ = c.closeModule(l) // what cannot be closed is lost memory, and no reason to fail the caller
 }
 
 // closeModule closes the code of a module without instances. It is called with the lock held.
 func (c *Cache) closeModule(l *loadedModule) error {
 	l.closed = true
+	delete(c.loaded, l.key)
 	var errs []error
 	if module := l.compiled.Load(); module != nil {
 		errs = append(errs, module.Close())
@@ -221,26 +208,6 @@ func (c *Cache) closeModule(l *loadedModule) error {
 	return errors.Join(errs...)
 }
 
-// trim closes unused modules, the oldest first, until no more than keep are left of them.
-func (c *Cache) trim(keep int) error {
-	unused := 0
-	for _, l := range c.loaded {
-		if l.users == 0 {
-			unused++
-		}
-	}
-	var errs []error
-	c.loaded = slices.DeleteFunc(c.loaded, func(l *loadedModule) bool {
-		if l.users > 0 || unused <= keep {
-			return false
-		}
-		unused--
-		errs = append(errs, c.closeModule(l))
-		return true
-	})
-	return errors.Join(errs...)
-}
-
 // Close closes the engine. All attempts must have closed their modules.
 func (c *Cache) Close() error {
 	c.mu.Lock()
@@ -248,7 +215,7 @@ func (c *Cache) Close() error {
 	for l := range c.checked {
 		c.endLinger(l)
 	}
-	return errors.Join(c.trim(0), c.engine.Close())
+	return c.engine.Close()
 }
 
 // inUse are the digests of the modules that attempts have, or have given back since it was last asked.
@@ -263,13 +230,8 @@ func (c *Cache) inUse() map[string]bool {
 	return digests
 }
 
-// prepareLimit bounds how long a deployment waits for its module.
-const prepareLimit = time.Minute
-
 // prepare takes an uploaded module through the deploy pipeline.
 func (c *Cache) prepare(ctx context.Context, module []byte) (*functions.Description, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.limit)
-	defer cancel()
 	if c.tiered && !c.engine.Has(wasm.Digest(module)) {
 		d, err := c.draft(ctx, module)
 		if err == nil {
@@ -280,9 +242,6 @@ func (c *Cache) prepare(ctx context.Context, module []byte) (*functions.Descript
 			return nil, moduleRefused(err)
 		}
 	}
-	// The module and its image leave some 20 MB of garbage: it goes back to the system at once, and not in the minutes that
-	// the runtime would take.
-	defer debug.FreeOSMemory()
 	p, err := c.engine.Prepare(ctx, module)
 	if err != nil {
 		return nil, moduleRefused(err)

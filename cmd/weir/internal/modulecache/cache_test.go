@@ -52,6 +52,7 @@ func TestATaskManagerGivesUpCopiesOfModulesThatItHasNotUsedForADay(t *testing.T)
 			t.Fatal(err)
 		}
 		cache, names := newCache(nil, false, slog.New(slog.DiscardHandler)), map[string]string{}
+		var used *loadedModule // the last
 		for _, name := range []string{"alone", "idle", "used"} {
 			stored, err := modules.Put(t.Context(), strings.NewReader("\x00asm"+name))
 			if err == nil {
@@ -62,7 +63,8 @@ func TestATaskManagerGivesUpCopiesOfModulesThatItHasNotUsedForADay(t *testing.T)
 			}
 			modules.Share(storage) // not the first
 			names[stored.Digest] = name
-			cache.loaded = append(cache.loaded, &loadedModule{key: moduleKey{digest: stored.Digest}})
+			used = &loadedModule{key: moduleKey{digest: stored.Digest}}
+			cache.loaded[used.key] = used
 		}
 		cache.store = modules
 		var left []string
@@ -81,7 +83,7 @@ func TestATaskManagerGivesUpCopiesOfModulesThatItHasNotUsedForADay(t *testing.T)
 			takes time.Duration
 			want  string
 		}{{1, evictAfter - evictEvery, "alone idle used"}, {1, evictAfter, "alone used"}, {0, evictAfter - evictEvery, "alone used"}, {0, evictAfter, "alone"}} {
-			cache.loaded[2].users = day.users
+			used.users = day.users
 			ctx, cancel := context.WithTimeout(t.Context(), day.takes+time.Second)
 			if err := (Evictor{cache}).Run(ctx); err != nil || strings.Join(left, " ") != day.want {
 				t.Errorf("left are %v, want %s; error %v", left, day.want, err)

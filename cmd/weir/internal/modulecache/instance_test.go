@@ -23,7 +23,10 @@ func TestACheckedModuleStaysLoadedForItsDeployment(t *testing.T) {
 	if len(c.loaded) != 1 {
 		t.Fatalf("%d modules are loaded after two checks, want 1", len(c.loaded))
 	}
-	if c.endLinger(c.loaded[0]); len(c.loaded) != 0 {
+	for _, l := range c.loaded {
+		c.endLinger(l)
+	}
+	if len(c.loaded) != 0 {
 		t.Error("the module stays loaded without a deployment")
 	}
 }

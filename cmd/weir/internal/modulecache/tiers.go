@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
 
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -84,9 +83,6 @@ func (c *Cache) Run(ctx context.Context) error {
 			c.endCompilation(l)
 			continue
 		}
-		if c.sweep() {
-			debug.FreeOSMemory()
-		}
 		select {
 		case <-ctx.Done():
 		case <-c.wake:
@@ -95,27 +91,20 @@ func (c *Cache) Run(ctx context.Context) error {
 	return nil
 }
 
-// sweep says whether interpreted code was closed since it was last asked: it leaves some 100 MB of garbage.
-func (c *Cache) sweep() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	closed := c.swept
-	c.swept = false
-	return closed
-}
-
 // next is the module to compile, with the context of its compiler.
 func (c *Cache) next(ctx context.Context) (*loadedModule, context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for at := len(c.loaded) - 1; at >= 0; at-- {
-		l := c.loaded[at]
-		if l.users > 0 && l.compiled.Load() == nil && l.interpreted.refused == nil {
-			ctx, l.interpreted.stop = context.WithCancel(ctx)
-			return l, ctx
+	var newest *loadedModule
+	for _, l := range c.loaded {
+		if l.users > 0 && l.compiled.Load() == nil && l.interpreted.refused == nil && (newest == nil || l.order > newest.order) {
+			newest = l
 		}
 	}
-	return nil, nil
+	if newest != nil {
+		ctx, newest.interpreted.stop = context.WithCancel(ctx)
+	}
+	return newest, ctx
 }
 
 // endCompilation ends what next began.
@@ -165,8 +154,7 @@ func (c *Cache) closeInterpreted(l *loadedModule) error {
 		return nil
 	}
 	err := code.module.Close()
-	code.module, c.swept = nil, true
-	c.notify()
+	code.module = nil
 	return err
 }
 

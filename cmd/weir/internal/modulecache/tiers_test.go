@@ -66,7 +66,6 @@ func cacheOf(t *testing.T, compiler string, modules ...[]byte) (c *Cache, warnin
 	}
 	warnings = &bytes.Buffer{}
 	c = newCache(engine, true, slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn})))
-	c.limit = patience
 	c.read = func(digest string) ([]byte, error) {
 		for _, b := range modules {
 			if wasm.Digest(b) == digest {
@@ -140,7 +139,7 @@ func TestAnInterpretedInstanceIsReplacedBetweenTwoBatches(t *testing.T) {
 		t.Errorf("a long call was left to the interpreter: %v", err)
 	}
 	other.Close() // without a batch
-	if m.loaded.interpreted.module != nil || !c.sweep() || c.sweep() {
+	if m.loaded.interpreted.module != nil {
 		t.Error("interpreted code is kept, and nothing runs on it")
 	}
 	third := instanceIn(t, m)

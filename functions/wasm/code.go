@@ -1,0 +1,153 @@
+package wasm
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+)
+
+// code is a compiled program that all modules with the same key share.
+//
+// The key is the digest of the compiler child's input, and the parent computes it. The child gets
+// nothing else from a tenant, and runs no guest. Code is therefore only used by those who supplied
+// the very bytes from which it was made. See docs/decisions/107-shared-code.md.
+type code struct {
+	cache *codeCache
+	key   string
+
+	loading sync.Mutex // guards the next three fields until program is set
+	program *program
+	codeMeta
+	size int64 // bytes of memory
+
+	users  int           // guarded by codeCache.mu
+	unused *list.Element // guarded by codeCache.mu
+}
+
+// codeCache loads each code once, and keeps the most recently used after their last user is gone.
+type codeCache struct {
+	dir  string
+	keep int64 // limit of unusedBytes
+
+	mu          sync.Mutex
+	byKey       map[string]*code
+	unused      list.List // of *code, oldest first
+	unusedBytes int64
+}
+
+func (c *codeCache) path(key string) string { return filepath.Join(c.dir, entryName(key)) }
+
+// acquire returns loaded code, which the caller must release.
+func (c *codeCache) acquire(key string) (*code, error) {
+	c.mu.Lock()
+	found := c.byKey[key]
+	if found == nil {
+		found = &code{cache: c, key: key}
+		c.byKey[key] = found
+	}
+	found.users++
+	c.unlist(found)
+	c.mu.Unlock()
+
+	found.loading.Lock()
+	defer found.loading.Unlock()
+	if found.program == nil {
+		if err := found.load(c.path(key)); err != nil {
+			return nil, errors.Join(err, found.release())
+		}
+	}
+	return found, nil
+}
+
+func (c *code) release() error {
+	cache := c.cache
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	c.users--
+	switch {
+	case c.users > 0:
+		return nil
+	case c.program == nil:
+		delete(cache.byKey, c.key)
+		return nil
+	}
+	c.unused = cache.unused.PushBack(c)
+	cache.unusedBytes += c.size
+	return cache.trim(cache.keep)
+}
+
+// unlist removes code from the unused list, if it is there. It is called with the lock held.
+func (c *codeCache) unlist(found *code) {
+	if found.unused != nil {
+		c.unused.Remove(found.unused)
+		c.unusedBytes -= found.size
+		found.unused = nil
+	}
+}
+
+// trim closes unused code until at most keep bytes are left. It is called with the lock held.
+func (c *codeCache) trim(keep int64) (err error) {
+	for c.unusedBytes > keep {
+		oldest := c.unused.Front().Value.(*code)
+		c.unlist(oldest)
+		delete(c.byKey, oldest.key)
+		err = errors.Join(err, oldest.program.close())
+	}
+	return err
+}
+
+func (c *codeCache) close() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.trim(0)
+}
+
+// codeFor returns the code of module m, whose binary is b. It is called in the compiler's turn.
+func (e *Engine) codeFor(ctx context.Context, m *module, digest string, b []byte) (*code, error) {
+	if !m.snapshot || m.standard || !m.bakeable() {
+		return e.compiled(ctx, digest, b)
+	}
+	bare := m.withoutData(b)
+	c, err := e.compiled(ctx, Digest(bare), bare)
+	refusal, refused := errors.AsType[*Refusal](err)
+	switch {
+	case err == nil && c.Bakeable, err != nil && (!refused || refusal.Code == CompileFailed):
+		return c, err
+	case err == nil:
+		if err := c.release(); err != nil {
+			return nil, err
+		}
+	}
+	// The instructions need the data segments, or are refused at an offset that must be one in b.
+	return e.compiled(ctx, digest, b)
+}
+
+// compiled returns the code for a compiler's input, and compiles it unless it is in the cache.
+func (e *Engine) compiled(ctx context.Context, key string, input []byte) (*code, error) {
+	if c, err := e.codes.acquire(key); err == nil {
+		return c, nil
+	}
+	to := e.codes.path(key)
+	if err := os.RemoveAll(to); err != nil {
+		return nil, fmt.Errorf("remove damaged code: %w", err)
+	}
+	err := e.inChild(ctx, input, func(dir string) error {
+		_, err := codeFile(dir)
+		if err == nil {
+			err = errors.Join(os.MkdirAll(e.codes.dir, 0o700), os.Rename(dir, to))
+		}
+		if err != nil && !errors.Is(err, fs.ErrExist) { // another process has compiled the same
+			return fmt.Errorf("compile module: %w", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return e.codes.acquire(key)
+}

@@ -1,0 +1,145 @@
+package wasm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/tetratelabs/wazero"
+	"github.com/tetratelabs/wazero/api"
+)
+
+// program is a rewritten module in a wazero runtime of its own, from which any number of instances
+// can be made. It holds nothing that an instance can change.
+//
+// Programs share no runtime or cache directory, because wazero would then share code by a hash of
+// bytes that a compiler child chose.
+type program struct {
+	cache    wazero.CompilationCache // nil if the program is interpreted
+	runtime  wazero.Runtime
+	compiled wazero.CompiledModule
+}
+
+// runtimeConfig is what every runtime here has in common. Not WithCloseOnContextDone: it costs a goroutine per call.
+func runtimeConfig(c wazero.RuntimeConfig) wazero.RuntimeConfig {
+	return c.WithCoreFeatures(api.CoreFeaturesV2).WithDebugInfoEnabled(false)
+}
+
+// newProgram validates a module, and compiles it into dir unless its code is there. If dir is
+// empty, the program is interpreted.
+func newProgram(ctx context.Context, dir string, module []byte) (_ *program, err error) {
+	p, config := &program{}, wazero.NewRuntimeConfigInterpreter()
+	if dir != "" {
+		if p.cache, err = wazero.NewCompilationCacheWithDir(dir); err != nil {
+			return nil, fmt.Errorf("open code cache: %w", err)
+		}
+		config = wazero.NewRuntimeConfigCompiler().WithCompilationCache(p.cache)
+	}
+	p.runtime = wazero.NewRuntimeWithConfig(ctx, runtimeConfig(config))
+	if err = instantiateHost(ctx, p.runtime); err == nil {
+		p.compiled, err = p.runtime.CompileModule(ctx, module)
+	}
+	if err != nil {
+		return nil, errors.Join(err, p.close())
+	}
+	return p, nil
+}
+
+// close releases the program. wazero unmaps the machine code after the next garbage collection.
+func (p *program) close() error {
+	err := p.runtime.Close(unbounded)
+	if p.cache != nil {
+		err = errors.Join(err, p.cache.Close(unbounded))
+	}
+	return err
+}
+
+// A code directory is the result of a compiler child. It holds a wazero cache with one file of
+// machine code, and a cacheFile with the skeleton of the rewritten module.
+//
+// wazero needs a module in order to load machine code. It decodes, validates and keeps all of that
+// module, although it never reads the function bodies again. So the skeleton has a stub for each
+// body, and the child stores the machine code under the name that wazero expects for the skeleton.
+const skeletonFile = "skeleton"
+
+// codeMeta is the meta of skeletonFile.
+type codeMeta struct {
+	Bakeable bool   `json:"bakeable"`
+	Checksum uint32 `json:"checksum"` // of the machine code; wazero's own omits the function offsets
+}
+
+// writeSkeleton completes a code directory that holds the machine code of w.
+func writeSkeleton(dir string, w *metered) error {
+	path, err := codeFile(dir)
+	if err != nil {
+		return err
+	}
+	aside, skeleton := filepath.Join(dir, "machine-code"), w.skeleton()
+	if err := os.Rename(path, aside); err != nil {
+		return err
+	}
+	stubs, err := newProgram(unbounded, dir, skeleton) // only to learn the name of its file
+	if err != nil {
+		return err
+	}
+	if path, err = codeFile(dir); err == nil {
+		err = os.Rename(aside, path)
+	}
+	if err := errors.Join(err, stubs.close()); err != nil {
+		return err
+	}
+	code, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer code.Close() // it was only read
+	meta := codeMeta{Bakeable: w.bakeable}
+	if meta.Checksum, err = checksum(code, maxCode); err != nil {
+		return err
+	}
+	f, err := os.Create(filepath.Join(dir, skeletonFile))
+	if err != nil {
+		return err
+	}
+	return writeCacheFile(f, meta, skeleton)
+}
+
+// load reads the code's directory. The error is fs.ErrNotExist if there is none.
+func (c *code) load(dir string) error {
+	skeleton, err := readCacheFile(filepath.Join(dir, skeletonFile), &c.codeMeta)
+	if err != nil {
+		return err
+	}
+	path, err := codeFile(dir)
+	if err != nil {
+		return err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close() // it was only read
+	info, err := f.Stat()
+	if err == nil {
+		err = expectChecksum(f, maxCode, c.Checksum)
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
+	}
+	p, err := newProgram(unbounded, dir, skeleton)
+	if err != nil {
+		return fmt.Errorf("load %s: %w", path, err)
+	}
+	// If wazero does not find the machine code, it compiles the stubs into another file.
+	path, _ = codeFile(dir)
+	if now, err := os.Stat(path); err != nil || !os.SameFile(info, now) {
+		return errors.Join(fmt.Errorf("load %s: the machine code was removed, or is for another processor", dir), p.close())
+	}
+	c.program, c.size = p, info.Size()+skeletonOverhead*int64(len(skeleton))
+	return nil
+}
+
+// skeletonOverhead estimates the heap that wazero needs for each byte of a skeleton.
+const skeletonOverhead = 8
