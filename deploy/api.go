@@ -134,7 +134,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	api.UseMiddleware(refuseShadowChanges)
 	a.registerModules(api)
 	a.registerTestTokens(api, c.Versions)
-	jobRoutes{a, c, extension[moduleKeeper](c)}.register(api)
+	jobRoutes{a, c}.register(api)
 	a.registerVerbs(api, c)
 	registerRollbackTo(api, extension[versionSwitcher](c))
 	registerDeleteLetters(api, extension[letterDeleter](c))

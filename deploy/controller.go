@@ -112,7 +112,6 @@ var _ interface {
 	grapher
 	keyEraser
 	letterDeleter
-	moduleKeeper
 	observer
 	shadower
 	versionSwitcher

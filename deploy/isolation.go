@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/internal/base/turns"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -151,11 +152,11 @@ func (g *guard) describeOwn(ctx context.Context, digest string) (*functions.Desc
 
 // upload stores a module for the namespaces in which the caller may deploy.
 func (g *guard) upload(ctx context.Context, module io.Reader) (Uploaded, error) {
-	uploaded, err := g.modules.Put(ctx, module)
+	c := callerOf(ctx)
+	uploaded, err := g.modules.Put(turns.For(ctx, strings.Join(c.Namespaces(access.Deployer), ",")), module)
 	if err != nil || g.access == nil {
 		return uploaded, err
 	}
-	c := callerOf(ctx)
 	c.audit.Detail = uploaded.Digest
 	uploaded.Existed = uploaded.Existed && g.checkModule(ctx, uploaded.Digest) == nil
 	for _, namespace := range c.Namespaces(access.Deployer) {

@@ -11,11 +11,11 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/turns"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -26,20 +26,13 @@ type jobStore interface {
 	Deploy(ctx context.Context, job *functions.Job, options jobmanager.DeployOptions) (jobmanager.DeployedView, error)
 	Jobs(ctx context.Context) ([]jobmanager.JobView, error)
 	Job(ctx context.Context, job string) (jobmanager.JobView, error)
-	Versions(ctx context.Context, job string) ([]jobmanager.VersionView, error)
 	Delete(ctx context.Context, job string) error
-}
-
-// moduleKeeper is an optional extension of Controller. It returns the digests that savepoints use.
-type moduleKeeper interface {
-	SavepointModules(ctx context.Context) (map[string]bool, error)
 }
 
 // jobRoutes deploys, lists and deletes jobs.
 type jobRoutes struct {
 	*API
 	controller jobStore
-	savepoints moduleKeeper // may be nil
 }
 
 // deployInput is PUT /v1/jobs/{job}: a job as JSON, or the text of a module.yaml.
@@ -113,7 +106,7 @@ func (a jobRoutes) deploy(request context.Context, in *deployInput) (none jobman
 		err = a.guard.authorizeDeployment(ctx, job, in.Savepoint)
 	}
 	if err == nil {
-		err = a.complete(ctx, in.Job, job)
+		err = a.complete(turns.For(ctx, job.Namespace), in.Job, job)
 	}
 	if err != nil {
 		return none, err
@@ -144,7 +137,6 @@ func (a jobRoutes) deploy(request context.Context, in *deployInput) (none jobman
 	}
 	if err == nil && !in.DryRun {
 		a.guard.recordDeployment(ctx, job, view.Version)
-		a.sweep(ctx)
 	}
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return view, err
@@ -159,46 +151,6 @@ func (a jobRoutes) providerWarnings(ctx context.Context, job *functions.Job) []s
 		config.Admission = a.cfg.Access.Admission
 	}
 	return config.ProviderWarnings(ctx, job)
-}
-
-// unusedAge is how long a module that no version names is kept: a client uploads, and deploys in a later request.
-const unusedAge = time.Hour
-
-// sweep removes modules of versions that are gone. The deployment has succeeded whether or not that works.
-func (a jobRoutes) sweep(ctx context.Context) {
-	keep, err := a.used(ctx)
-	if err == nil {
-		err = a.cfg.Modules.Sweep(keep, time.Now().Add(-unusedAge))
-	}
-	if err != nil {
-		a.cfg.Log.Warn("cannot remove unused modules", "err", err)
-	}
-}
-
-// used are the digests that any savepoint or any version of any job names.
-func (a jobRoutes) used(ctx context.Context) (map[string]bool, error) {
-	jobs, err := a.controller.Jobs(ctx)
-	if err != nil {
-		return nil, err
-	}
-	keep := map[string]bool{}
-	if a.savepoints != nil {
-		if keep, err = a.savepoints.SavepointModules(ctx); err != nil {
-			return nil, err
-		}
-	}
-	for i := range jobs {
-		versions, err := a.controller.Versions(ctx, jobs[i].Name)
-		if err != nil {
-			return nil, err
-		}
-		for v := range versions {
-			for m := range versions[v].Spec.Modules {
-				keep[versions[v].Spec.Modules[m].Digest] = true
-			}
-		}
-	}
-	return keep, nil
 }
 
 // decodeJob reads the body of a deployment.

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/turns"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -56,7 +57,8 @@ type Modules struct {
 	shared  checkpoint.Storage // nil: this process alone has the modules
 	also    SweepMade          // nil: nothing is made of modules
 
-	copies sync.Map // digests that Evict has seen in the cluster's storage
+	uploads turns.Queue // an upload stays on disk until its turn, so that a backlog takes no memory
+	copies  sync.Map    // digests that Evict has seen in the cluster's storage
 
 	mu          sync.Mutex // guards the maps, and files from being swept while they are renewed
 	described   map[string]*functions.Description
@@ -122,13 +124,9 @@ func (m *Modules) Put(ctx context.Context, r io.Reader) (Uploaded, error) {
 		d, err := m.Describe(ctx, digest)
 		return Uploaded{Digest: digest, Bytes: size, Existed: true, Description: d}, err
 	}
-	module, err := os.ReadFile(temp.Name())
+	module, description, err := m.prepareFile(ctx, temp.Name())
 	if err != nil {
-		return Uploaded{}, fmt.Errorf("read uploaded module: %w", err)
-	}
-	description, err := m.prepare(ctx, module)
-	if err != nil {
-		return Uploaded{}, moduleRefused(err)
+		return Uploaded{}, err
 	}
 	if err := temp.Sync(); err != nil {
 		return Uploaded{}, fmt.Errorf("sync module %s: %w", digest, err)
@@ -144,6 +142,24 @@ func (m *Modules) Put(ctx context.Context, r io.Reader) (Uploaded, error) {
 	}
 	m.remember(digest, description)
 	return Uploaded{Digest: digest, Bytes: size, Description: description}, nil
+}
+
+// prepareFile waits for the turn of an upload, and then reads and prepares it.
+func (m *Modules) prepareFile(ctx context.Context, path string) ([]byte, *functions.Description, error) {
+	release, err := m.uploads.Take(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer release()
+	module, err := os.ReadFile(path)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read uploaded module: %w", err)
+	}
+	description, err := m.prepare(ctx, module)
+	if err != nil {
+		return nil, nil, moduleRefused(err)
+	}
+	return module, description, nil
 }
 
 // receive copies r to w while it computes the digest, and refuses what is no module or too large.

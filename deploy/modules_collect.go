@@ -11,8 +11,15 @@ import (
 	"time"
 )
 
-// collectInterval is the time between two passes of a ModuleCollector.
-const collectInterval = 10 * time.Minute
+const (
+	// collectInterval is the time between two passes of a ModuleCollector.
+	collectInterval = 10 * time.Minute
+	// unusedAge is how long an unused module is kept. A client uploads it and deploys it in separate requests.
+	unusedAge = time.Hour
+	// leftoverDelay is the time from the start of a single server until it removes the modules that
+	// earlier runs left unused. weir dev rarely runs for unusedAge.
+	leftoverDelay = time.Minute
+)
 
 // ModuleCollector deletes unused modules from the data directory and from a cluster's storage. Only
 // the leading JobManager may run one.
@@ -32,16 +39,30 @@ func (c ModuleCollector) Run(ctx context.Context) error {
 	clear(c.Modules.unusedSince)
 	clear(c.Modules.described) // another leader may have deleted them, so Describe must share them again
 	c.Modules.mu.Unlock()
+	delay, pass := collectInterval, c.collect
+	if c.Modules.shared == nil {
+		delay, pass = leftoverDelay, c.removeLeftovers
+	}
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(collectInterval):
+		case <-time.After(delay):
 		}
-		if err := c.collect(ctx); err != nil && ctx.Err() == nil {
+		if err := pass(ctx); err != nil && ctx.Err() == nil {
 			c.Log.Warn("cannot remove unused modules; retrying later", "err", err)
 		}
+		delay, pass = collectInterval, c.collect
 	}
+}
+
+// removeLeftovers deletes the unused modules that were last requested over an hour ago.
+func (c ModuleCollector) removeLeftovers(ctx context.Context) error {
+	keep, err := c.InUse(ctx)
+	if err != nil {
+		return err
+	}
+	return c.Modules.Sweep(keep, time.Now().Add(-unusedAge))
 }
 
 func (c ModuleCollector) collect(ctx context.Context) error {

@@ -59,6 +59,33 @@ func TestTheCollectorDeletesOnlyModulesUnusedForAnHour(t *testing.T) {
 	})
 }
 
+func TestASingleServerSoonDeletesWhatEarlierRunsLeftUnused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := open(t, t.TempDir())
+		upload := func(name string) string {
+			u, err := m.Put(t.Context(), strings.NewReader("\x00asm "+name))
+			if err == nil {
+				_, err = m.Describe(t.Context(), u.Digest) // which dates its file by this clock
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			return u.Digest
+		}
+		deployed, left := upload("deployed"), upload("left")
+		time.Sleep(2 * time.Hour)
+		recent := upload("recent")
+		c := deploy.ModuleCollector{Modules: m, Log: slog.New(slog.DiscardHandler), InUse: func(context.Context) (map[string]bool, error) {
+			return map[string]bool{deployed: true}, nil
+		}}
+		go func() { _ = c.Run(t.Context()) }()
+		time.Sleep(2 * time.Minute)
+		if !m.Has(deployed) || m.Has(left) || !m.Has(recent) {
+			t.Errorf("deployed: %v, left: %v, recent: %v", m.Has(deployed), m.Has(left), m.Has(recent))
+		}
+	})
+}
+
 func TestATaskManagerEvictsItsCopyOfACollectedModule(t *testing.T) {
 	m, storage, ctx := open(t, t.TempDir()), &checkpoint.MemoryStorage{}, t.Context()
 	private, privateErr := m.Put(ctx, strings.NewReader("\x00asm never shared"))

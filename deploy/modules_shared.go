@@ -18,7 +18,7 @@ import (
 const (
 	// sharedModules is where modules are in a cluster's storage.
 	sharedModules = "modules/"
-	// fetchLimit bounds how long a module of MaxModuleBytes may take from the storage: a job that waits longer restarts.
+	// fetchLimit bounds how long a module of MaxModuleBytes may take to or from the storage: a job that waits longer restarts.
 	fetchLimit = time.Minute
 )
 
@@ -32,6 +32,8 @@ func (m *Modules) share(ctx context.Context, digest string, module []byte) error
 	if m.shared == nil {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, fetchLimit)
+	defer cancel()
 	create := func() error {
 		return m.shared.Create(ctx, sharedName(digest), func(w io.Writer) error {
 			_, err := w.Write(module)

@@ -41,7 +41,8 @@ func (a *API) registerModules(api huma.API) {
 		}},
 		Errors: []int{http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity},
 	}, func(ctx context.Context, in *uploadInput) (*body[Uploaded], error) {
-		return bounded(ctx, func(ctx context.Context) (Uploaded, error) { return a.guard.upload(ctx, in.body) })
+		// Each step has its own time limit, apart from the wait for the compiler.
+		return unbounded(ctx, func(ctx context.Context) (Uploaded, error) { return a.guard.upload(ctx, in.body) })
 	})
 	huma.Register(api, huma.Operation{
 		OperationID: "get-module",

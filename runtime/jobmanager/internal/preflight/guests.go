@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/turns"
 )
 
 // Guest is an instance of a module. Call passes it a batch (see sdk/abi), and returns a result that is
@@ -35,7 +36,7 @@ func (g *guests) call(ctx context.Context, m *functions.Module, batch []byte, no
 	}
 	guest := g.open[m]
 	if guest == nil {
-		if guest, err = g.sandbox(ctx, m, g.job.Config); err != nil {
+		if guest, err = g.sandbox(turns.For(ctx, g.job.Namespace), m, g.job.Config); err != nil {
 			return nil, nil, fmt.Errorf("load module %s: %w", m.File, err)
 		}
 		g.open[m] = guest

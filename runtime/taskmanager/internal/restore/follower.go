@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/turns"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -288,7 +289,7 @@ func loadModules(ctx context.Context, job *functions.Job, load plan.Loader) (mod
 		if job.Modules[i].Remote() {
 			continue
 		}
-		module, err := load(ctx, &job.Modules[i])
+		module, err := load(turns.For(ctx, job.Namespace), &job.Modules[i])
 		if err != nil {
 			closeModules(modules)
 			return nil, fmt.Errorf("load module %s: %w", job.Modules[i].File, err)
