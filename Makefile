@@ -194,7 +194,7 @@ reference: metrics ## regenerate the reference pages and the schema of module.ya
 	go test -count=1 ./cmd/weir -run 'TestReferencePagesAreCurrent|TestConnectorReferenceIsCurrent' -rewrite
 
 .PHONY: metrics
-metrics: ## write docs/metrics.md from the declarations in the code; `make test` compares it
+metrics: ## write docs/reference/metrics.md from the declarations in the code; `make test` compares it
 	go test -count=1 ./cmd/weir -run TestTheMetricsPageIsTrue -rewrite
 
 .PHONY: guests

@@ -208,7 +208,7 @@ func TestProblemsOfTheControllerPassUnchanged(t *testing.T) {
 func TestADamagedFileOfAJobIsAProblemOfItsOwnThatNamesTheFile(t *testing.T) {
 	server := serve(t, &deploytest.Controller{Refuse: fmt.Errorf("manifest jobs/ab12/manifest-0000000000000006: %w: it ends early", checkpoint.ErrDamaged)})
 	r := call(t, server, "PUT", "/v1/jobs/ads", "application/json", jobDocument(t, "ads", upload(t, server, "one")))
-	for _, want := range []string{`"type":"damaged"`, `manifest jobs/ab12/manifest-0000000000000006: damaged: it ends early`, "docs/troubleshooting.md#corrupt-checkpoint"} {
+	for _, want := range []string{`"type":"damaged"`, `manifest jobs/ab12/manifest-0000000000000006: damaged: it ends early`, "docs/reference/diagnostics.md#corrupt-checkpoint"} {
 		if r.status != http.StatusInternalServerError || !strings.Contains(r.body, want) {
 			t.Errorf("%q is not in %d %s", want, r.status, r.body)
 		}

@@ -52,13 +52,13 @@ func damaged(err error) problem {
 	p := newProblem(http.StatusInternalServerError, "damaged", "a checkpoint file is corrupt",
 		err.Error()+"\nthe file is in the checkpoint storage (by default, checkpoints/ in the data directory); the job cannot run without it\n"+
 			"restore the file or follow the recovery steps, then run weir restart")
-	p.Docs = "docs/troubleshooting.md#corrupt-checkpoint"
+	p.Docs = "docs/reference/diagnostics.md#corrupt-checkpoint"
 	return p
 }
 
 // newProblem makes a problem of the API's own.
 func newProblem(status int, kind, title, detail string) problem {
-	return problem{&router.Problem{Status: status, Type: kind, Title: title, Detail: detail, Docs: "docs/errors.md#" + kind}}
+	return problem{&router.Problem{Status: status, Type: kind, Title: title, Detail: detail, Docs: "docs/reference/errors.md#" + kind}}
 }
 
 // write sends a problem from outside of huma's handlers.

@@ -1,13 +1,12 @@
-// Package docs carries the pages of this folder in the binary, for who has nothing else: weir help prints them.
-//
-// It hides that they are files. Pages hold what the files held when the binary was built. It does not know Markdown.
+// Package docs embeds the manual in the binary, for weir help.
 package docs
 
 import "embed"
 
-// Pages are the files of this folder, by name: errors.md.
+// Pages has the guides at its root, and the folders reference and internals. No two pages have the
+// same file name, because weir help finds a page by that name alone.
 //
-//go:embed *.md internals/*.md
+//go:embed *.md reference/*.md internals/*.md
 var Pages embed.FS
 
 // Moved has a line "old current" for each page or page#heading of a release that has moved. An

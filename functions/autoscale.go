@@ -66,7 +66,7 @@ func (j *Job) checkAutoscale(f *findings) {
 	a := j.Autoscale.WithDefaults()
 	switch {
 	case a.Max < 1 || a.Max > j.KeyGroups:
-		f.add("autoscale.max", "for more tasks, raise keyGroups: docs/savepoints.md#changing-key-groups", "autoscale.max %d is not between 1 and the job's %d key groups", a.Max, j.KeyGroups)
+		f.add("autoscale.max", "for more tasks, raise keyGroups: docs/reference/savepoints.md#changing-key-groups", "autoscale.max %d is not between 1 and the job's %d key groups", a.Max, j.KeyGroups)
 	case a.Min < 0 || a.Min > a.Max:
 		f.add("autoscale.min", "", "autoscale.min %d is not between 0 and max (%d)", a.Min, a.Max)
 	case j.Parallelism > 0 && a.Clamp(j.Parallelism) != j.Parallelism:

@@ -81,7 +81,7 @@ func checkCluster(f *findings, path string, c *Cluster) {
 	}
 	if s := c.SASL; s != nil {
 		if err := s.Check(fieldName); err != nil {
-			f.add(path+".sasl", "see docs/kafka.md#authentication", "sasl: %v", err)
+			f.add(path+".sasl", "see docs/reference/kafka.md#authentication", "sasl: %v", err)
 		}
 		for _, field := range s.fields() {
 			if field.kind == secretField && field.value != &s.Password {

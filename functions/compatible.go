@@ -119,10 +119,10 @@ func (e *Incompatible) tell(old, new string) string {
 		lines = append(lines, fmt.Sprintf("state %q of %s is %s %s and %s %s", c.State, c.Function, c.Old, old, c.New, new))
 	}
 	if keyGroups {
-		lines = append(lines, "  keep the number, or run weir stop --savepoint, weir delete and weir deploy --savepoint (docs/savepoints.md#changing-key-groups)")
+		lines = append(lines, "  keep the number, or run weir stop --savepoint, weir delete and weir deploy --savepoint (docs/reference/savepoints.md#changing-key-groups)")
 	}
 	if states {
-		lines = append(lines, "  keep the type, or move the values with weir.Migrate: docs/state-migration.md")
+		lines = append(lines, "  keep the type, or move the values with weir.Migrate: docs/state.md#changing-state")
 	}
 	if windows {
 		lines = append(lines, "  open windows cannot be converted; register the new windows under another function name: docs/windows.md")

@@ -5,7 +5,7 @@ import "time"
 // ScheduleKind declares weir.v1/schedule.
 var ScheduleKind = &ConnectorKind{
 	Name: kindSchedule, Role: scheduleRole, read: (*parsing).schedule, check: checkSchedule,
-	Doc:  "Invokes a function [at set times](sources.md#schedules).",
+	Doc:  "Invokes a function [at set times](../inputs.md#schedules).",
 	Uses: func(Connector, *Dependencies) {},
 }
 

@@ -3,7 +3,7 @@ package functions
 // WebhookKind declares weir.v1/webhook.
 var WebhookKind = &ConnectorKind{
 	Name: kindWebhook, Role: webhookRole, read: (*parsing).webhook, check: checkWebhook,
-	Doc: "Verifies the events that a [webhook](sources.md#webhooks) receives, and passes them to a function. " +
+	Doc: "Verifies the events that a [webhook](../inputs.md#webhooks) receives, and passes them to a function. " +
 		"`format` is `json`, `text` or `cloudevents`; `keyFormat` and the fields of other formats do not apply.",
 	Uses: func(c Connector, d *Dependencies) { d.Add(UsesSecret, c.Webhook.Secret) },
 }

@@ -73,7 +73,7 @@ func TestAStateKeepsItsType(t *testing.T) {
 	old := bound(t, describe("int64"))
 	err := new(functions.Dictionary).Compatible(old, bound(t, describe("string")))
 	want := `state "seen" of ads/impression is int64 in version 1 and string in version 2
-  keep the type, or move the values with weir.Migrate: docs/state-migration.md`
+  keep the type, or move the values with weir.Migrate: docs/state.md#changing-state`
 	if bad, ok := err.(*functions.Incompatible); !ok || bad.Between(1, 2) != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
@@ -105,7 +105,7 @@ func TestAStateIsDroppedWithItsNameOrThatOfItsFunction(t *testing.T) {
 func TestKeyGroupsAreFixed(t *testing.T) {
 	old, next := bound(t, describe("int64")), bound(t, describe("int64"))
 	next.KeyGroups = 256
-	want := "keyGroups is 128 in the running version and 256 in this one\n  keep the number, or run weir stop --savepoint, weir delete and weir deploy --savepoint (docs/savepoints.md#changing-key-groups)"
+	want := "keyGroups is 128 in the running version and 256 in this one\n  keep the number, or run weir stop --savepoint, weir delete and weir deploy --savepoint (docs/reference/savepoints.md#changing-key-groups)"
 	if err := new(functions.Dictionary).Compatible(old, next); err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}

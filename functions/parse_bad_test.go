@@ -99,7 +99,7 @@ func TestBadFieldsAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
 		"unknown backend":       {"parallelism: 2", "state: {backend: rocksdb}", "3:43: state.backend \"rocksdb\" is not known\n  use one of memory, disk, redis"},
 		"interval too short":    {"interval: auto", "interval: 1ms", "3:66: checkpoints.interval 1ms is not between 10ms and 1h0m0s\n  use auto, or a fixed interval in that range"},
 		"too many tasks": {"parallelism: 2", "parallelism: 200", `3:39: parallelism 200 is above the 128 key groups of the job
-  lower it, or raise keyGroups; an existing job needs a savepoint for that: docs/savepoints.md#changing-key-groups`},
+  lower it, or raise keyGroups; an existing job needs a savepoint for that: docs/reference/savepoints.md#changing-key-groups`},
 		"no tasks": {"parallelism: 2", "parallelism: 0", "3:39: parallelism 0 is below 1\n  omit it to keep the job's current parallelism"},
 		"key groups": {"parallelism: 2", "keyGroups: 100", `3:37: keyGroups 100 is invalid
   use a power of two from 1 to 32768; 128 suits most jobs`},
@@ -120,7 +120,7 @@ func TestBadKafkaSettingsAreRefused(t *testing.T) {
 		"unknown property":      {"consumerGroupId: ad-billing", "properties: [interceptor.classes: x]", "12:37: property interceptor.classes is not supported"},
 		"isolation":             {"consumerGroupId: ad-billing", "properties: [isolation.level: read_uncommitted]", "12:33: \"read_uncommitted\" is not supported\n  Weir reads committed records only"},
 		"key store":             {"consumerGroupId: ad-billing", "properties: [ssl.keystore.type: BKS]", "12:35: \"BKS\" is not supported\n  use one of PEM, JKS, PKCS12"},
-		"no password":           {"consumerGroupId: ad-billing", "sasl: {mechanism: PLAIN, username: a}", "12:9: sasl: password is missing\n  see docs/kafka.md#authentication"},
+		"no password":           {"consumerGroupId: ad-billing", "sasl: {mechanism: PLAIN, username: a}", "12:9: sasl: password is missing\n  see docs/reference/kafka.md#authentication"},
 		"malformed reference":   {"consumerGroupId: ad-billing", "consumerGroupId: \"${HOME}\"", "12:20: consumerGroupId: malformed reference"},
 	})
 }

@@ -90,7 +90,7 @@ func (p *parsing) jaas(v value, s *SASL) {
 		return
 	}
 	if err := s.applyJAAS(line); err != nil {
-		v.problem("see docs/kafka.md#authentication", "%s: %v", v.name, err)
+		v.problem("see docs/reference/kafka.md#authentication", "%s: %v", v.name, err)
 	}
 	p.warnIfLiteral(v, s.Password)
 }

@@ -120,7 +120,7 @@ func standardClass(v value) {
 		"DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever",
 	}
 	if class, ok := v.scalar(); ok && !slices.Contains(standard, simpleClassName(class)) {
-		v.problem("use client credentials, a token file or AWS_MSK_IAM; see docs/kafka.md#authentication",
+		v.problem("use client credentials, a token file or AWS_MSK_IAM; see docs/reference/kafka.md#authentication",
 			"Weir cannot run the Java class %q", class)
 	}
 }

@@ -10,7 +10,7 @@ type Quota struct {
 	Modules   int64 `json:"modules,omitempty" minimum:"0" doc:"Number of modules in all jobs, running or not."`
 	Memory    int64 `json:"memoryBytes,omitempty" minimum:"0" doc:"Maximum WASM memory in bytes: the job's module memory limits, summed over all slots."`
 	State     int64 `json:"stateBytes,omitempty" minimum:"0" doc:"Memory used by keyed state at the latest checkpoints, in bytes."`
-	Fuel      int64 `json:"fuelPerSecond,omitempty" minimum:"0" maximum:"1000000000000000" doc:"Fuel units per second. See docs/sandbox.md."`
+	Fuel      int64 `json:"fuelPerSecond,omitempty" minimum:"0" maximum:"1000000000000000" doc:"Fuel units per second. See docs/reference/sandbox.md."`
 	In        int64 `json:"ingressBytesPerSecond,omitempty" minimum:"0" maximum:"1000000000000000" doc:"Key and value bytes per second in consumed records and HTTP requests."`
 	Out       int64 `json:"egressBytesPerSecond,omitempty" minimum:"0" maximum:"1000000000000000" doc:"Key and value bytes per second in produced records, including dead letters."`
 

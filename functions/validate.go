@@ -101,7 +101,7 @@ func (j *Job) checkSettings(f *findings) {
 	case j.Parallelism < 0:
 		f.add("parallelism", "", "parallelism %d is below 1", j.Parallelism)
 	case j.Parallelism > j.KeyGroups:
-		f.add("parallelism", "lower it, or raise keyGroups; an existing job needs a savepoint for that: docs/savepoints.md#changing-key-groups",
+		f.add("parallelism", "lower it, or raise keyGroups; an existing job needs a savepoint for that: docs/reference/savepoints.md#changing-key-groups",
 			"parallelism %d is above the %d key groups of the job", j.Parallelism, j.KeyGroups)
 	}
 	if c := j.Checkpoints; c.Interval != 0 && (c.Interval < minInterval || c.Interval > maxInterval) {

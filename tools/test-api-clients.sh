@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs openai, ai and stripe in workflows, on bin/weir and in the harness. They default to real hosts,
 # so the network namespace has only loopback. The PID namespace ends the server with the test.
-# With the argument "lint", it only checks the sources of the tests and the examples in docs/fetch.md.
+# With the argument "lint", it only checks the sources of the tests and the examples in the pages on services.
 set -eu
 cd "$(dirname "$0")/.."
 root=$PWD
@@ -13,7 +13,7 @@ cd clients
 $install
 if [ "${1:-}" = lint ]; then
 	trap 'rm -f example*.ts' EXIT
-	awk '/^```/ { file = "" } file { print >file } /^```ts/ { file = "example" (++n) ".ts" }' ../../../docs/fetch.md
+	awk '/^```/ { file = "" } file { print >file } /^```ts/ { file = "example" (++n) ".ts" }' "$root/docs/services.md" "$root/docs/reference/service-calls.md"
 	../node_modules/.bin/tsc
 	../node_modules/.bin/eslint .
 	exit

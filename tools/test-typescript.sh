@@ -17,9 +17,9 @@ cp "$root/tools/internal/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
 	cd copies
 	go run "$root/cmd/weir" new app --lang typescript >/dev/null
 	cd app
-	# The examples of the documentation. The first is cart.ts, which the test imports.
-	awk '/^```ts/ { getline; n++; file = n == 1 ? "cart.ts" : "example" n (/node:assert/ ? ".test.ts" : ".ts") }
-		/^```/ { file = "" } file { print >file }' "$root"/docs/{typescript,state-migration}.md
+	# The examples of the documentation.
+	awk '/^```ts/ { getline; n++; file = "example" n (/node:assert/ ? ".test.ts" : ".ts") }
+		/^```/ { file = "" } file { print >file }' "$root"/docs/{typescript,state}.md
 	npm test
 	npm run check
 	rm -r weir-sdk tsconfig.json

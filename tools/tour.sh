@@ -86,5 +86,5 @@ That was a function with state, called over HTTP and through Kafka, and a crash 
   bin/weir dev examples/counter keeps it running, with the web console at http://127.0.0.1:8088/ui/
   bin/weir new hello            your own: a folder that builds, tests and reloads
   examples/ad-billing           functions that ask each other
-  README.md                     the same tour, to type
+  docs/tutorial.md              a longer tour, to type
 E2

@@ -26,7 +26,7 @@ import (
 const settleTimeout = 30 * time.Second
 
 // restDocs tells what to do about a job that does not run.
-const restDocs = "docs/errors.md#why-a-job-does-not-run"
+const restDocs = "docs/reference/errors.md#why-a-job-does-not-run"
 
 // deployed is the answer of weir deploy.
 type deployed struct {

@@ -149,7 +149,7 @@ func showRedrive(s *shell, done jobmanager.RedriveView) error {
 		return usererr.New(plural(done.Late, "message")+" dropped as late",
 			"the expired window's result is unchanged; correct it downstream, then run weir dlq delete",
 			"or deploy a late callback or more allowed lateness, and redrive again",
-			"if more lateness has not helped, the window may have had a result, and only a late callback can recover them", "see "+see("docs/dead-letters.md"))
+			"if more lateness has not helped, the window may have had a result, and only a late callback can recover them", "see "+see("docs/debugging.md#dead-letters"))
 	}
 	return nil
 }

@@ -21,9 +21,10 @@ func helpCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND... | PAGE [HEADING]]",
 		Short: "Show help for a command, or a page of the manual",
-		Long:  "Shows help for a command, or a page or section of the built-in manual. It also accepts the links\nin error messages.\n\nPages: " + strings.Join(pages(), ", "),
+		Long: "Shows help for a command, or a page or section of the built-in manual. It also accepts the links\n" +
+			"in error messages.\n\nGuides: " + strings.Join(pagesIn("."), ", ") + "\n\nReferences: " + strings.Join(pagesIn("reference"), ", "),
 		Example: `  weir help errors job-at-rest
-  weir help docs/operations.md#backups
+  weir help docs/backup.md#backing-up-a-cluster
   weir help deploy`,
 		ValidArgsFunction: completeHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -42,16 +43,28 @@ func helpCommand(s *shell) *cobra.Command {
 	}
 }
 
-// pages returns the names of the user pages. The index also lists the contributor pages.
-func pages() []string {
-	files, err := fs.Glob(docs.Pages, "*.md")
+// pages returns the names of the user pages, guides first. The index also lists the contributor pages.
+func pages() []string { return append(pagesIn("."), pagesIn("reference")...) }
+
+func pagesIn(folder string) []string {
+	files, err := fs.Glob(docs.Pages, path.Join(folder, "*.md"))
 	if err != nil {
-		panic(fmt.Sprintf("weir: list pages: %v", err)) // the pattern is a constant
+		panic(fmt.Sprintf("weir: list pages: %v", err)) // the pattern is well-formed
 	}
 	for i := range files {
-		files[i] = strings.TrimSuffix(files[i], ".md")
+		files[i] = strings.TrimSuffix(path.Base(files[i]), ".md")
 	}
 	return files
+}
+
+// readPage returns the text of a page, whichever folder has it.
+func readPage(name string) (text string, found bool) {
+	for _, folder := range []string{".", "reference", "internals"} {
+		if page, err := fs.ReadFile(docs.Pages, path.Join(folder, name+".md")); err == nil {
+			return string(page), true
+		}
+	}
+	return "", false
 }
 
 // linkGuides adds a pointer to each page that a command of the same name hides.
@@ -59,7 +72,7 @@ func linkGuides(root *cobra.Command) {
 	names := pages()
 	for _, c := range root.Commands() {
 		if slices.Contains(names, c.Name()) {
-			c.Long = cmp.Or(c.Long, c.Short+".") + "\n\nGuide: weir help " + c.Name() + ".md"
+			c.Long = cmp.Or(c.Long, c.Short+".") + "\n\nManual: weir help " + c.Name() + ".md"
 		}
 	}
 }
@@ -71,8 +84,8 @@ func suggestTopics(word string) []string {
 	var whole, sections []string
 	word = strings.TrimSuffix(anchor(word), "s")
 	for _, name := range pages() {
-		page, _ := fs.ReadFile(docs.Pages, name+".md") // pages has just listed it
-		for i, line := range strings.Split(string(page), "\n") {
+		page, _ := readPage(name)
+		for i, line := range strings.Split(page, "\n") {
 			if i == 0 && strings.Contains(name+anchor(line), word) {
 				whole = append(whole, "try weir help "+name+".md")
 				break
@@ -98,20 +111,17 @@ func section(args []string) (string, error) {
 		name = "index"
 	}
 	name, heading = currentTopic(name, anchor(heading))
-	page, err := fs.ReadFile(docs.Pages, name+".md")
-	if err != nil {
-		page, err = fs.ReadFile(docs.Pages, "internals/"+name+".md")
-	}
-	if err != nil {
+	page, exists := readPage(name)
+	if !exists {
 		return "", &usererr.Error{
 			Code: usererr.ExitUsage, Message: fmt.Sprintf("unknown command or page %q", args[0]),
 			Hints: append(suggestTopics(name), "weir --help lists the commands, and weir help index lists the pages"),
 		}
 	}
 	if heading == "" {
-		return string(page), nil
+		return page, nil
 	}
-	found := below(string(page), heading)
+	found := below(page, heading)
 	if found == "" {
 		return "", &usererr.Error{
 			Code: usererr.ExitUsage, Message: fmt.Sprintf("page %s has no heading %q", name, heading),
@@ -157,10 +167,10 @@ func anchor(heading string) string {
 	}, strings.TrimSpace(heading))
 }
 
-// see is the line that sends to a page: where it stands, and how who has the binary alone reads it.
+// see returns a link to a section, followed by the command that prints it.
 func see(link string) string {
-	name, heading, _ := strings.Cut(strings.TrimPrefix(link, "docs/"), "#")
-	name, isPage := strings.CutSuffix(name, ".md")
+	name, heading, _ := strings.Cut(link, "#")
+	name, isPage := strings.CutSuffix(path.Base(name), ".md")
 	if !isPage || heading == "" {
 		return link
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // pageLink is a heading of a page as errors name it.
-var pageLink = regexp.MustCompile(`docs/[a-z-]+\.md#[a-z0-9-]+`)
+var pageLink = regexp.MustCompile(`docs/(reference/)?[a-z-]+\.md#[a-z0-9-]+`)
 
 func TestEveryHeadingThatTheCodeNamesCanBeReadWithTheBinaryAlone(t *testing.T) {
 	named := map[string]bool{}
@@ -33,19 +33,22 @@ func TestEveryHeadingThatTheCodeNamesCanBeReadWithTheBinaryAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	errorsPage, err := fs.ReadFile(docs.Pages, "errors.md")
+	errorsPage, err := fs.ReadFile(docs.Pages, "reference/errors.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, heading := range regexp.MustCompile(`(?m)^### (\S+)$`).FindAllStringSubmatch(string(errorsPage), -1) {
-		named["docs/errors.md#"+heading[1]] = true
+		named["docs/reference/errors.md#"+heading[1]] = true
 	}
 	if len(named) < 50 {
 		t.Fatalf("found only %d links", len(named))
 	}
 	s := newStage(t)
 	for link := range named {
-		_, heading, _ := strings.Cut(link, "#")
+		file, heading, _ := strings.Cut(link, "#")
+		if _, err := os.Stat(filepath.Join(root, file)); err != nil {
+			t.Errorf("the code links to %s: %v", link, err)
+		}
 		code, out, stderr := s.run(t.Context(), []string{"weir", "help", link})
 		first, _, _ := strings.Cut(out, "\n")
 		if code != usererr.ExitOK || anchor(strings.TrimLeft(first, "#")) != heading || strings.Count(out, "\n") < 2 {
@@ -63,11 +66,21 @@ func TestMovedHelpTopicsStillResolve(t *testing.T) {
 	}
 }
 
+func TestNoPageHidesAnother(t *testing.T) {
+	seen, moved := map[string]bool{}, movedTopics()
+	for _, name := range append(pages(), pagesIn("internals")...) {
+		if seen[name] || moved[name] != "" {
+			t.Errorf("weir help cannot print %s.md: another page or an entry of moved.txt has that name", name)
+		}
+		seen[name] = true
+	}
+}
+
 func TestHelpLeadsToTheGuide(t *testing.T) {
 	s := newStage(t)
 	for topic, want := range map[string]string{
-		"workflows": "help workflows.md", "sql": "help sql.md", "avro": "help record-formats.md",
-		"postgresql": "help postgres.md", "subscriptions": "help live-updates.md", "window": "help windows.md",
+		"workflows": "help workflows.md", "sql": "help sql.md", "avro": "help inputs.md",
+		"postgresql": "help postgres.md", "subscriptions": "help client.md", "window": "help windows.md",
 		"workflow-failed": "help errors.md workflow-failed", "README": "(tutorial.md)",
 	} {
 		if _, out, stderr := s.run(t.Context(), []string{"weir", "help", topic}); !strings.Contains(out+stderr, want) {

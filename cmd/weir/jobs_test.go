@@ -61,7 +61,7 @@ func TestAJobThatHasFailedIsDescribedWithThePageThatHelps(t *testing.T) {
 	want := `job         ads
 state       failed
 last error  manifest jobs/ab12/manifest-6: damaged
-see         docs/errors.md#why-a-job-does-not-run: weir help errors why-a-job-does-not-run
+see         docs/reference/errors.md#why-a-job-does-not-run: weir help errors why-a-job-does-not-run
 tasks       0 of 1
 values      120, 2.1 kB (state values and stored idempotent responses)
 checkpoint  6 at 2026-11-21 07:14:03

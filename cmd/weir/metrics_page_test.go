@@ -20,9 +20,9 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager"
 )
 
-const metricsPage = "../../docs/metrics.md"
+const metricsPage = "../../docs/reference/metrics.md"
 
-// TestTheMetricsPageIsTrue writes docs/metrics.md with -rewrite, and else compares it.
+// TestTheMetricsPageIsTrue writes docs/reference/metrics.md with -rewrite, and else compares it.
 func TestTheMetricsPageIsTrue(t *testing.T) {
 	var page strings.Builder
 	page.Write(readFile(t, "testdata/reference/metrics.md.in"))
@@ -69,7 +69,7 @@ func TestTheMetricsPageIsTrue(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(written) != page.String() {
-		t.Errorf("docs/metrics.md is not what the code declares: run make metrics")
+		t.Errorf("docs/reference/metrics.md is not what the code declares: run make metrics")
 	}
 }
 

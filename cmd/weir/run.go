@@ -94,7 +94,7 @@ func (r *runner) build(ctx context.Context, path string) (err error) {
 	job := r.plan.Job
 	if job == nil || !job.Bounded() {
 		return usererr.New("the job is not bounded, so it would never finish",
-			"give every ingress in module.yaml an end, and remove any schedule", "or run it with weir dev", "see "+see("docs/bounded-jobs.md"))
+			"give every ingress in module.yaml an end, and remove any schedule", "or run it with weir dev", "see "+see("docs/inputs.md#files-and-jobs-that-end"))
 	}
 	if len(job.After) > 0 {
 		r.warn("weir run ignores after; run the upstream jobs first")

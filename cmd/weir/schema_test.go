@@ -32,13 +32,13 @@ func TestConnectorReferenceIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"module.schema.json": schema.String(), "connectors.md": connectorReference(t, schema.Bytes())} {
-		path := filepath.Join("..", "..", "docs", name)
+		path := filepath.Join("..", "..", "docs", "reference", name)
 		if *rewrite {
 			if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		} else if string(readFile(t, path)) != want {
-			t.Errorf("docs/%s is out of date; run make reference", name)
+			t.Errorf("docs/reference/%s is out of date; run make reference", name)
 		}
 	}
 }
@@ -162,9 +162,9 @@ func validateYAML(t *testing.T, schema *jsonschema.Schema, text []byte) (problem
 }
 
 func TestSchemaAcceptsEveryExample(t *testing.T) {
-	schema := compileSchema(t, "../../docs/module.schema.json")
+	schema := compileSchema(t, "../../docs/reference/module.schema.json")
 	block := regexp.MustCompile("(?s)```(?:yaml|text)\n(kind: (?:weir|io\\.statefun)\\..*?)```")
-	for _, pattern := range []string{"../../examples/*/module.yaml", "testdata/*/module.yaml", "../../tools/internal/e2e/*/testdata/module.yaml", "../../docs/*.md"} {
+	for _, pattern := range []string{"../../examples/*/module.yaml", "testdata/*/module.yaml", "../../tools/internal/e2e/*/testdata/module.yaml", "../../docs/*.md", "../../docs/reference/*.md"} {
 		paths, _ := filepath.Glob(pattern)
 		checked := 0
 		for _, path := range paths {
@@ -186,7 +186,7 @@ func TestSchemaAcceptsEveryExample(t *testing.T) {
 }
 
 func TestSchemaAgreesWithTheParser(t *testing.T) {
-	schema := compileSchema(t, "../../docs/module.schema.json")
+	schema := compileSchema(t, "../../docs/reference/module.schema.json")
 	const egress = "kind: io.statefun.kafka.v1/egress\nspec: {id: out, address: embedded, "
 	for document, valid := range map[string]bool{
 		egress + "create: true, tls: yes, topic: 7, compression: null}":       true,
@@ -222,4 +222,35 @@ func TestNewProjectPointsAtItsSchema(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The schema has no descriptions for these kinds, so their reference pages are written by hand.
+func TestReferencePagesNameEveryField(t *testing.T) {
+	var root struct{ AllOf []schemaNode }
+	if err := json.Unmarshal(readFile(t, "../../docs/reference/module.schema.json"), &root); err != nil {
+		t.Fatal(err)
+	}
+	for kind, topic := range map[string]string{
+		"weir.v1/job": "module-yaml#weirv1job", "weir.v1/module": "module-yaml#weirv1module",
+		"weir.v1/service": "service-calls#fields", "io.statefun.endpoints.v2/http": "remote-functions#endpoints",
+	} {
+		text, err := section([]string{topic})
+		if err != nil {
+			t.Fatal(err)
+		}
+		i := slices.IndexFunc(root.AllOf, func(n schemaNode) bool { return slices.Contains(n.If.Properties["kind"].Enum, kind) })
+		for _, field := range fieldPaths("", root.AllOf[i].Then.Properties["spec"]) {
+			name := field[strings.LastIndex(field, ".")+1:]
+			if !regexp.MustCompile("`[^`]*\\b" + name + "\\b[^`]*`").MatchString(text) {
+				t.Errorf("%s does not describe the field %s of %s", topic, field, kind)
+			}
+		}
+	}
+}
+
+func fieldPaths(prefix string, parent schemaNode) (paths []string) {
+	for name, field := range parent.Properties {
+		paths = append(append(paths, prefix+name), fieldPaths(prefix+name+".", field)...)
+	}
+	return paths
 }

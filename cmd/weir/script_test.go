@@ -255,11 +255,11 @@ func TestAProblemOfTheServerIsShownWithWhatToDo(t *testing.T) {
 	s.controller.Refuse = &router.Problem{
 		Status: http.StatusConflict, Type: "state-incompatible", Title: "refused",
 		Detail: "state \"count\" of example/counter is int64 in version 1 and string in version 2\nkeep the type, or give the state a new name",
-		Docs:   "docs/state-migration.md#migration",
+		Docs:   "docs/state.md#migration",
 	}
 	code, out, stderr := s.run(t.Context(), []string{"weir", "deploy"})
 	want := "error: refused: state \"count\" of example/counter is int64 in version 1 and string in version 2\n" +
-		"  keep the type, or give the state a new name\n  see docs/state-migration.md#migration: weir help state-migration migration\n"
+		"  keep the type, or give the state a new name\n  see docs/state.md#migration: weir help state migration\n"
 	if code != usererr.ExitFailed || out != "" || stderr != want {
 		t.Errorf("exit %d, stdout %q, stderr:\n%s", code, out, stderr)
 	}

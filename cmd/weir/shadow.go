@@ -120,7 +120,7 @@ func compareShadow(ctx context.Context, api *apiclient.Client, job string, limit
 		err = &usererr.Error{Code: usererr.ExitTimeout, Message: "the comparison is still in progress: " + cmp.Or(view.Detail, "starting"),
 			Hints: []string{"weir shadow status " + job + " will show the result"}}
 	case err == nil && view.State != jobmanager.ShadowCompared:
-		err = usererr.New("cannot compare: "+view.Detail, "see "+see("docs/shadow.md"))
+		err = usererr.New("cannot compare: "+view.Detail, "see "+see("docs/debugging.md#trying-a-version-on-live-input"))
 	}
 	return view, err
 }

@@ -11,7 +11,7 @@ func TestEveryFileNamesTheSameRelease(t *testing.T) {
 		"CHANGELOG.md":                "## ",
 		"Dockerfile":                  "VERSION=",
 		"deploy/helm/weir/Chart.yaml": "appVersion: ",
-		"docs/install.md":             "weir_",
+		"docs/reference/install.md":   "weir_",
 	} {
 		text, err := os.ReadFile("../../" + path)
 		if err != nil {

@@ -62,7 +62,7 @@ func posing() *assembly {
 
 func bombs() []refusal {
 	bomb := func(name string, m *assembly, where, why string) refusal {
-		return refusal{name, m.bytes(), wasm.Limit, where, why, "docs/sandbox.md has all limits"}
+		return refusal{name, m.bytes(), wasm.Limit, where, why, "docs/reference/limits.md#modules has all limits"}
 	}
 	many := func(section byte, n int, entry []byte) *assembly {
 		m := plain()

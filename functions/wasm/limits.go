@@ -9,7 +9,7 @@ import (
 
 // Static limits of a module. They hold before anything is compiled, because validation and compilation are the first
 // code that a stranger's bytes reach. A standard-Go guest with json, fmt, regexp and text/template stays below half of
-// each; the figures stand in docs/sandbox.md.
+// each; the figures are in docs/reference/limits.md.
 const (
 	// MaxModuleBytes bounds an upload: a Go guest with json and fmt has 3.3 MB, one with gRPC stubs 20 MB.
 	MaxModuleBytes = 32 << 20
@@ -91,9 +91,9 @@ func (r *Refusal) next() string {
 	case Malformed, Invalid:
 		return "the file is corrupt or its toolchain has a bug: build it again"
 	case Limit:
-		return "make the module smaller or split it: docs/sandbox.md has all limits"
+		return "make the module smaller or split it: docs/reference/limits.md#modules has all limits"
 	case ForbiddenInstruction:
-		return "turn this feature off in the toolchain: docs/sandbox.md lists unsupported features"
+		return "turn this feature off in the toolchain: docs/reference/sandbox.md lists unsupported features"
 	case ForbiddenImport:
 		return "import only weir.* and WASI preview 1"
 	case ForbiddenExport:

@@ -130,10 +130,10 @@ func connectionProblem(env connector.Env, address string, err error) error {
 	switch {
 	case errors.As(err, &connection) && !errors.Is(err, router.ErrAuth):
 		return &router.Problem{Type: "kafka-connection", Title: "the broker cannot be used with these settings", Status: http.StatusUnprocessableEntity,
-			Detail: connection.Error() + "\n" + place, Docs: "docs/errors.md#kafka-connection"}
+			Detail: connection.Error() + "\n" + place, Docs: "docs/reference/errors.md#kafka-connection"}
 	case errors.Is(err, router.ErrAuth):
 		return &router.Problem{Type: "kafka-credentials", Title: "the broker rejected the credentials", Status: http.StatusUnprocessableEntity,
-			Detail: fmt.Sprintf("%s: %v\n%s", address, err, place), Docs: "docs/errors.md#kafka-credentials"}
+			Detail: fmt.Sprintf("%s: %v\n%s", address, err, place), Docs: "docs/reference/errors.md#kafka-credentials"}
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func missingTopic(address, topic string, near []string) error {
 		detail += fmt.Sprintf("; a similar topic is %q", near[0])
 	}
 	return &router.Problem{Type: "unknown-topic", Title: "a topic does not exist", Status: http.StatusUnprocessableEntity,
-		Detail: detail + "; create the topic, or add create: 1 to its entry in module.yaml", Docs: "docs/errors.md#unknown-topic"}
+		Detail: detail + "; create the topic, or add create: 1 to its entry in module.yaml", Docs: "docs/reference/errors.md#unknown-topic"}
 }
 
 // checkSecrets resolves a cluster's credentials, so that a deployment fails before it connects.
@@ -154,7 +154,7 @@ func checkSecrets(env connector.Env, c functions.Cluster) error {
 	}
 	if _, err := c.SASL.Resolve(clusterSecrets(env, c)); err != nil {
 		return &router.Problem{Type: "kafka-credentials", Title: "cannot resolve the Kafka credentials", Status: http.StatusUnprocessableEntity,
-			Detail: fmt.Sprintf("%s: %v", c.Address, err), Docs: "docs/errors.md#kafka-credentials"}
+			Detail: fmt.Sprintf("%s: %v", c.Address, err), Docs: "docs/reference/errors.md#kafka-credentials"}
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ type EmbeddedConfig struct {
 	Log     *slog.Logger
 }
 
-// Embedded is an in-process Kafka broker for development. docs/kafka.md#embedded-broker lists its limits.
+// Embedded is an in-process Kafka broker for development. docs/reference/kafka.md#embedded-broker lists its limits.
 type Embedded struct{ broker *devbroker.Broker }
 
 // StartEmbedded starts a broker and creates the marker topic. If the process dies before Close, no

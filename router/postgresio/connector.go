@@ -1,4 +1,4 @@
-// Package postgresio is the PostgreSQL egress. docs/postgres.md describes its behavior.
+// Package postgresio is the PostgreSQL egress. docs/reference/postgres-egress.md describes its behavior.
 //
 // A lane commits an outbox and its marker in one transaction, for all egresses to a database
 // (lane.go). Within it, a writer decodes the records into rows (rows.go, convert.go), groups them
@@ -25,7 +25,7 @@ const minTimeout = 3 * time.Second
 var Connector = &connector.Connector{
 	Kinds: []*functions.ConnectorKind{{
 		Name: "weir.v1/postgres-egress", Role: functions.EgressRole,
-		Doc: "Writes JSON objects as rows of a [PostgreSQL table](postgres.md).",
+		Doc: "Writes JSON objects as rows of a [PostgreSQL table](../postgres.md).",
 		Fields: pgconnect.Fields([]functions.Field{
 			{Name: "table", Required: true, Doc: "An existing table, as `name` or `schema.name`."},
 			{Name: "key", Type: functions.ListField, Doc: "The columns of the unique index by which rows are upserted and deleted. Default: the primary key."},

@@ -55,7 +55,7 @@ func New(spec *functions.Webhook, requestHeaders []string, secrets func(referenc
 
 func badSignature(detail string) *router.Problem {
 	return &router.Problem{Type: "bad-signature", Title: "the webhook signature is not valid", Status: http.StatusUnauthorized,
-		Detail: detail, Docs: "docs/errors.md#bad-signature"}
+		Detail: detail, Docs: "docs/reference/errors.md#bad-signature"}
 }
 
 // Receive returns the call that delivers the event in request, or nil if the filter drops it. A
@@ -80,7 +80,7 @@ func (e *Endpoint) Receive(request *router.Call) (*router.Call, *router.Problem)
 			err = fmt.Errorf("%w; the body is form-encoded, so set the webhook's content type on GitHub to application/json", err)
 		}
 		return e.deadLetter(request, id, err), &router.Problem{Type: "bad-event", Title: "the event cannot be decoded", Status: http.StatusUnprocessableEntity,
-			Detail: err.Error(), Docs: "docs/errors.md#bad-event"}
+			Detail: err.Error(), Docs: "docs/reference/errors.md#bad-event"}
 	}
 	if event == nil {
 		return nil, nil

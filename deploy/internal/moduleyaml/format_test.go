@@ -46,7 +46,7 @@ func checkRoundTrip(t *testing.T, name string, job *functions.Job) {
 // A new setting whose JSON form differs from module.yaml fails here once it has an example.
 func TestExamplesRoundTrip(t *testing.T) {
 	block, checked := regexp.MustCompile("(?s)```yaml\n(.*?)```"), 0
-	for _, pattern := range []string{"docs/*.md", "examples/*/*.yaml", "functions/testdata/*.yaml", "functions/testdata/*/*.yaml"} {
+	for _, pattern := range []string{"docs/*.md", "docs/reference/*.md", "examples/*/*.yaml", "functions/testdata/*.yaml", "functions/testdata/*/*.yaml"} {
 		files, _ := filepath.Glob("../../../" + pattern)
 		for _, file := range files {
 			content, err := os.ReadFile(file)

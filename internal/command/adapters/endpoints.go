@@ -39,7 +39,7 @@ func (a *Set) checkEndpoints(job *functions.Job) error {
 		client, err := a.Endpoint(job.Namespace, e)
 		if err != nil {
 			return &router.Problem{Type: "endpoint-unusable", Title: "cannot use an endpoint", Status: http.StatusUnprocessableEntity,
-				Detail: fmt.Sprintf("endpoint %s: %v", e.Functions, err), Docs: "docs/errors.md#endpoint-unusable"}
+				Detail: fmt.Sprintf("endpoint %s: %v", e.Functions, err), Docs: "docs/reference/errors.md#endpoint-unusable"}
 		}
 		client.Close()
 	}

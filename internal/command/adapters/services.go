@@ -20,7 +20,7 @@ func (a *Set) checkServices(job *functions.Job) error {
 	for i := range job.Services {
 		if _, err := a.Services().Headers(&job.Services[i]); err != nil {
 			return &router.Problem{Type: "service-credentials", Title: "cannot resolve the headers of a service", Status: http.StatusUnprocessableEntity,
-				Detail: fmt.Sprintf("service %s: %v", job.Services[i].ID, err), Docs: "docs/errors.md#service-credentials"}
+				Detail: fmt.Sprintf("service %s: %v", job.Services[i].ID, err), Docs: "docs/reference/errors.md#service-credentials"}
 		}
 	}
 	return nil

@@ -51,7 +51,7 @@ func (a *Set) Webhook(job *functions.Job, spec *functions.Webhook, request *rout
 	if err != nil { // the client is not authenticated, so only the log has the cause
 		a.Log.Error("cannot verify a webhook request", "job", job.Name, "webhook", spec.ID, "err", err)
 		return nil, &router.Problem{Type: "bad-connector", Title: "the webhook's secret is unavailable", Status: http.StatusServiceUnavailable,
-			Detail: "see the server's log", Docs: "docs/errors.md#bad-connector"}
+			Detail: "see the server's log", Docs: "docs/reference/errors.md#bad-connector"}
 	}
 	endpoint.Log = slog.New(webhookHandler{a.Log.Handler(), &a.webhookWarnings, job.Name, spec.ID})
 	return endpoint.Receive(request)

@@ -24,7 +24,7 @@ func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 	}
 	if _, err := job.ResolveConfig(a.JobSecrets); err != nil {
 		return nil, &router.Problem{Type: "secret-unavailable", Title: "cannot resolve a secret setting", Status: http.StatusUnprocessableEntity,
-			Detail: err.Error(), Docs: "docs/errors.md#secret-unavailable"}
+			Detail: err.Error(), Docs: "docs/reference/errors.md#secret-unavailable"}
 	}
 	if err := a.checkServices(job); err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (a *Set) checkConnectors(ctx context.Context, job *functions.Job) (notes []
 	}
 	if err := errors.Join(failures...); err != nil {
 		return nil, &router.Problem{Type: "bad-connector", Title: "an ingress, egress or webhook cannot be used", Status: http.StatusUnprocessableEntity,
-			Detail: err.Error(), Docs: "docs/errors.md#bad-connector"}
+			Detail: err.Error(), Docs: "docs/reference/errors.md#bad-connector"}
 	}
 	return notes, nil
 }

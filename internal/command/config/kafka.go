@@ -145,7 +145,7 @@ func accessOf(value func(key string) string) (KafkaSecurity, error) {
 		return a, nil // checked by cluster, once the URL is known
 	}
 	if err := a.sasl.Check(func(field string) string { return keys[field] }); err != nil {
-		return a, usererr.New("configuration: "+err.Error(), "see docs/kafka.md#authentication")
+		return a, usererr.New("configuration: "+err.Error(), "see docs/reference/kafka.md#authentication")
 	}
 	return a, nil
 }

@@ -38,7 +38,7 @@ func Problem(err error) *router.Problem {
 		if errors.Is(err, known.err) {
 			title := known.err.Error()
 			return &router.Problem{Type: known.code, Status: known.status, Title: title,
-				Detail: strings.ReplaceAll(err.Error(), title+": ", ""), Docs: "docs/errors.md#" + known.code}
+				Detail: strings.ReplaceAll(err.Error(), title+": ", ""), Docs: "docs/reference/errors.md#" + known.code}
 		}
 	}
 	return nil

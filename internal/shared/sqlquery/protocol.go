@@ -72,7 +72,7 @@ type Result struct {
 	Warnings  []string
 }
 
-// The codes of an Error, as in docs/errors.md.
+// The codes of an Error, as in docs/reference/errors.md.
 const (
 	CodeInvalid = "sql-invalid"
 	CodeLimit   = "sql-limit"

@@ -1,5 +1,5 @@
 // Package telemetry is how a package declares its metrics: one list of what they are called and mean, from which the
-// instruments are made and docs/metrics.md is written, so that the two cannot differ.
+// instruments are made and docs/reference/metrics.md is written, so that the two cannot differ.
 //
 // It hides the instruments of OpenTelemetry behind the declarations; the invariant is that nothing is measured that is not
 // declared. A package's declarations and instruments stand in its metrics.go; a list belongs to who calls for it and is

@@ -1,4 +1,4 @@
-// Package cdc is the PostgreSQL ingress. docs/postgres-ingress.md describes its behavior.
+// Package cdc is the PostgreSQL ingress. docs/reference/postgres-ingress.md describes its behavior.
 //
 // One task copies the tables in key order, and then follows a logical replication slot. Every
 // position keeps one invariant: the job has received exactly the copied rows, as they were at the
@@ -26,7 +26,7 @@ const maxTables = 100
 var Connector = &connector.Connector{
 	Kinds: []*functions.ConnectorKind{{
 		Name: "weir.v1/postgres-ingress", Role: functions.IngressRole, Loads: true,
-		Doc: "Reads a snapshot of [PostgreSQL tables](postgres-ingress.md), and then their changes. The fields for formats do not apply.",
+		Doc: "Reads a snapshot of [PostgreSQL tables](../postgres.md#reading-a-table), and then their changes. The fields for formats do not apply.",
 		Fields: pgconnect.Fields([]functions.Field{
 			{Name: "table", Doc: "A table with a primary key, as `name` or `schema.name`. Set either this or `tables`."},
 			{Name: "tables", Type: functions.ListField, Doc: "Several tables, which share one replication slot."},

@@ -25,7 +25,7 @@ type upgrade struct {
 	*world
 }
 
-// proveUpgrade follows the procedure in docs/cluster.md, or upgrades the JobManagers first. After the
+// proveUpgrade follows the procedure in docs/upgrading.md, or upgrades the JobManagers first. After the
 // first TaskManager, it tests the mixed cluster.
 func (w *world) proveUpgrade(ctx context.Context) error {
 	u := &upgrade{w}

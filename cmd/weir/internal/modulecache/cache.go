@@ -256,5 +256,5 @@ func moduleRefused(err error) error {
 		return err
 	}
 	const kind = "module-refused"
-	return &router.Problem{Type: kind, Title: "the module was rejected", Status: http.StatusUnprocessableEntity, Detail: r.Reason(), Docs: "docs/errors.md#" + kind}
+	return &router.Problem{Type: kind, Title: "the module was rejected", Status: http.StatusUnprocessableEntity, Detail: r.Reason(), Docs: "docs/reference/errors.md#" + kind}
 }

@@ -28,7 +28,7 @@ func TestARefusedModuleSaysSoOnceAndWhereToReadOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = "init-failed: initialisation: guest trapped: unreachable; fix the module's start-up code"
-	if !strings.HasPrefix(p.Detail, want) || p.Type != "module-refused" || p.Docs != "docs/errors.md#module-refused" {
+	if !strings.HasPrefix(p.Detail, want) || p.Type != "module-refused" || p.Docs != "docs/reference/errors.md#module-refused" {
 		t.Errorf("%+v, want %s", p, want)
 	}
 }

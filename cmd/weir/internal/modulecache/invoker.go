@@ -69,9 +69,9 @@ func (i *invoker) Call(in []byte, now int64, seed uint64) ([]byte, error) {
 func limitHint(err error) string {
 	switch {
 	case errors.Is(err, wasm.ErrFuel):
-		return ": do less in one call, or raise limits.time in module.yaml (docs/sandbox.md#how-fuel-is-counted)"
+		return ": do less in one call, or raise limits.time in module.yaml (docs/reference/sandbox.md#how-fuel-is-counted)"
 	case errors.Is(err, wasm.ErrMemory):
-		return ": use less memory, or raise limits.memory in module.yaml (docs/sandbox.md#what-a-running-guest-may-use)"
+		return ": use less memory, or raise limits.memory in module.yaml (docs/reference/sandbox.md#what-a-running-guest-may-use)"
 	}
 	return ""
 }

@@ -29,7 +29,7 @@ const (
 	embeddedPartitions = 4
 )
 
-// Broker is a Kafka broker within this process, for development: docs/kafka.md#embedded-broker says what it does not promise.
+// Broker is a Kafka broker within this process, for development: docs/reference/kafka.md#embedded-broker says what it does not promise.
 type Broker struct {
 	cluster *kfake.Cluster
 	guard   *guard

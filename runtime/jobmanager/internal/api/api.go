@@ -25,7 +25,7 @@ type JobView struct {
 	Held        []string           `json:"held,omitempty" doc:"Quota limits that throttled the job's tasks in the last few seconds."`
 	Error       string             `json:"error,omitempty" doc:"Why the last attempt failed."`
 	Version     int                `json:"version"`
-	Edition     int                `json:"edition,omitempty" doc:"Lowest edition that the job's modules declare. See docs/editions.md."`
+	Edition     int                `json:"edition,omitempty" doc:"Lowest edition that the job's modules declare. See docs/upgrading.md#editions."`
 	Parallelism int                `json:"parallelism"`
 	KeyGroups   int                `json:"keyGroups"`
 	Tasks       int                `json:"tasks" doc:"Number of running tasks."`
@@ -37,7 +37,7 @@ type JobView struct {
 	In          uint64             `json:"in" doc:"Messages read from ingresses in this attempt. The counters remain after the job stops with a final checkpoint."`
 	Out         uint64             `json:"out" doc:"Egress records published in this attempt."`
 	Invocations uint64             `json:"invocations" doc:"Messages delivered to functions in this attempt."`
-	Fuel        uint64             `json:"fuel" doc:"Fuel used by functions in this attempt. See docs/sandbox.md for the unit."`
+	Fuel        uint64             `json:"fuel" doc:"Fuel used by functions in this attempt. See docs/reference/sandbox.md for the unit."`
 	InRate      float64            `json:"inRate" doc:"Messages read per second since the previous request."`
 	OutRate     float64            `json:"outRate"`
 	Lag         int64              `json:"lag" doc:"Records between the job's offsets and the high watermarks. It is measured only while tasks run."`

@@ -7,7 +7,7 @@ import (
 )
 
 const rulesChange = "the previous version has the expression and format rules of 0.2.0, and this one has today's, which can change keys and filters\n" +
-	"to keep the old results, add compatibility: 0.2.0 to its topics, files, streams, webhooks and Avro egresses: docs/compatibility.md"
+	"to keep the old results, add compatibility: 0.2.0 to its topics, files, streams, webhooks and Avro egresses: docs/upgrading.md#expressions-and-formats"
 
 // inheritCompatibility keeps the rules of the release that deployed the running version if the plan
 // changes at most its parallelism. Any other version gets the rules that it asks for. Leaving those

@@ -70,7 +70,7 @@ func previousVersion(ctx context.Context, r *registry.Record, history *eventlog.
 	if v == nil {
 		detail := fmt.Sprintf("job %s retains no version that ran before version %d; weir jobs %[1]s lists the versions for --to", r.Name, r.Current)
 		if r.From != nil && r.From.Regrouped {
-			detail += fmt.Sprintf("\nit was created from savepoint %s; to change keyGroups back, restore a new savepoint: docs/savepoints.md#changing-key-groups", r.From.Savepoint)
+			detail += fmt.Sprintf("\nit was created from savepoint %s; to change keyGroups back, restore a new savepoint: docs/reference/savepoints.md#changing-key-groups", r.From.Savepoint)
 		}
 		return 0, status.Error(status.Conflict, "no-older-version", "there is nothing to roll back to", detail)
 	}

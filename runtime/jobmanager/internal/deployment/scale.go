@@ -32,7 +32,7 @@ func (d *Deployer) Scale(ctx context.Context, name string, parallelism int, opti
 	if parallelism < 1 || parallelism > job.KeyGroups {
 		return api.DeployedView{}, status.Error(status.Invalid, "parallelism", "invalid parallelism", fmt.Sprintf(
 			"job %s has %d key groups, so its parallelism must be from 1 to %d; nothing was changed\n"+
-				"for more tasks, raise keyGroups through a savepoint: docs/savepoints.md#changing-key-groups", name, job.KeyGroups, job.KeyGroups))
+				"for more tasks, raise keyGroups through a savepoint: docs/reference/savepoints.md#changing-key-groups", name, job.KeyGroups, job.KeyGroups))
 	}
 	if a := job.Autoscale; a != nil && a.Clamp(parallelism) != parallelism {
 		return api.DeployedView{}, status.Error(status.Invalid, "parallelism", "invalid parallelism", fmt.Sprintf(

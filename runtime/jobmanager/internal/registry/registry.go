@@ -270,7 +270,7 @@ func (g *Registry) read(ctx context.Context, name string) (*Record, error) {
 	}
 	r, err := decodeRecord(body)
 	if err != nil {
-		return nil, fmt.Errorf("job record %s: %w: restore it, or move it away to use the previous record (docs/troubleshooting.md#corrupt-checkpoint)", name, err)
+		return nil, fmt.Errorf("job record %s: %w: restore it, or move it away to use the previous record (docs/reference/diagnostics.md#corrupt-checkpoint)", name, err)
 	}
 	r.inferCompatibility()
 	return r, nil

@@ -142,7 +142,7 @@ func AtTime(ctx context.Context, h *master.Handle, text string) (Moment, error) 
 	case next.Checkpoint == 0:
 		return none("job %s has no checkpoint yet", h.Name)
 	}
-	return none("job %s keeps no state from %s or earlier; the oldest is %s\nto keep more, set restorePoints.every: docs/restore.md", h.Name, FormatTime(at), next)
+	return none("job %s keeps no state from %s or earlier; the oldest is %s\nto keep more, set restorePoints.every: docs/reference/restore.md", h.Name, FormatTime(at), next)
 }
 
 // searchLog bisects the log, so isAfter sees the checkpoints on both sides of its boundary.

@@ -43,9 +43,9 @@ var httpStatus = []int{
 	TimedOut:        http.StatusGatewayTimeout,
 }
 
-// Problem returns a failure whose code has a section in docs/errors.md.
+// Problem returns a failure whose code has a section in docs/reference/errors.md.
 func Problem(kind Kind, code, title, detail string) *router.Problem {
-	return &router.Problem{Type: code, Title: title, Status: httpStatus[kind], Detail: detail, Docs: "docs/errors.md#" + code}
+	return &router.Problem{Type: code, Title: title, Status: httpStatus[kind], Detail: detail, Docs: "docs/reference/errors.md#" + code}
 }
 
 // Error returns Problem as an error.

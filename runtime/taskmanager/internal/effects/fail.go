@@ -137,7 +137,7 @@ func FailureAnswer(function string, attempts uint8, cause string) router.Answer 
 	return router.Answer{Status: http.StatusInternalServerError, Problem: &router.Problem{
 		Type: "invocation-failed", Title: "the function failed", Status: http.StatusInternalServerError,
 		Detail: fmt.Sprintf("%s failed after %d attempt(s), and none of its effects were applied: %s", function, attempts, cause[:min(len(cause), output.MaxCauseBytes)]),
-		Docs:   "docs/errors.md#invocation-failed",
+		Docs:   "docs/reference/errors.md#invocation-failed",
 	}}
 }
 

@@ -50,11 +50,11 @@ func (s *Server) edit(m *functions.Message, edits []byte, specs []functions.Stat
 	for _, v := range values {
 		at := stateIndex(specs, v.Name)
 		if at >= 0 && v.Type != specs[at].Type {
-			return &router.Problem{Type: "state-value", Title: "the value does not match the state's type", Status: http.StatusUnprocessableEntity, Docs: "docs/errors.md#state-value",
+			return &router.Problem{Type: "state-value", Title: "the value does not match the state's type", Status: http.StatusUnprocessableEntity, Docs: "docs/reference/errors.md#state-value",
 				Detail: fmt.Sprintf("state %q has type %s in the running version, not %s; nothing was changed", v.Name, specs[at].Type, v.Type)}, nil
 		}
 		if at < 0 {
-			return &router.Problem{Type: "unknown-state", Title: "no such state", Status: http.StatusNotFound, Docs: "docs/errors.md#unknown-state",
+			return &router.Problem{Type: "unknown-state", Title: "no such state", Status: http.StatusNotFound, Docs: "docs/reference/errors.md#unknown-state",
 				Detail: fmt.Sprintf("the running version has no state %q in this function; nothing was changed", v.Name)}, nil
 		}
 		if at >= len(places) { // the JobManager allows only deletion of maps

@@ -136,14 +136,14 @@ func (s *Server) serveRedrive(m *functions.Message, key []byte) error {
 // UnknownFunction is the error for a function that the running version does not have.
 func UnknownFunction(name functions.TypeName) *router.Problem {
 	return &router.Problem{Type: "unknown-function", Title: "no such function", Status: http.StatusNotFound,
-		Detail: fmt.Sprintf("the running version has no function %s", name), Docs: "docs/errors.md#unknown-function"}
+		Detail: fmt.Sprintf("the running version has no function %s", name), Docs: "docs/reference/errors.md#unknown-function"}
 }
 
 // TooLarge is the error for state that exceeds MaxBytes.
 func TooLarge(function functions.TypeName, size int) *router.Problem {
 	return &router.Problem{Type: "state-too-large", Title: "the state is too large to show", Status: http.StatusUnprocessableEntity,
 		Detail: fmt.Sprintf("state of %s for this key has at least %d bytes as text, and the limit is %d; read a single state from the last checkpoint instead", function, size, MaxBytes),
-		Docs:   "docs/errors.md#state-too-large"}
+		Docs:   "docs/reference/errors.md#state-too-large"}
 }
 
 // Encode returns the JSON form in which values travel in messages and responses.

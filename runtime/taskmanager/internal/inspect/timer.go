@@ -30,7 +30,7 @@ func (s *Server) editTimer(m *functions.Message, edit *wire.TimerEdit) (*router.
 		}
 	}
 	if !found[0].Present || d.Due != edit.Due || functions.Ext(d.Message.Ext, functions.TagCall) != nil {
-		return &router.Problem{Type: "unknown-timer", Title: "no such timer", Status: http.StatusNotFound, Docs: "docs/errors.md#unknown-timer",
+		return &router.Problem{Type: "unknown-timer", Title: "no such timer", Status: http.StatusNotFound, Docs: "docs/reference/errors.md#unknown-timer",
 			Detail: "the timer has fired, or was canceled or replaced; list the key's timers again"}, nil
 	}
 	writes := []statestore.Entry{place}
@@ -46,6 +46,6 @@ func (s *Server) editTimer(m *functions.Message, edit *wire.TimerEdit) (*router.
 }
 
 func fixedTimer(reason string) *router.Problem {
-	return &router.Problem{Type: "state-value", Title: "cannot edit this timer", Status: http.StatusUnprocessableEntity, Docs: "docs/errors.md#state-value",
+	return &router.Problem{Type: "state-value", Title: "cannot edit this timer", Status: http.StatusUnprocessableEntity, Docs: "docs/reference/errors.md#state-value",
 		Detail: reason + "; nothing was changed"}
 }

@@ -168,5 +168,5 @@ func (r *Response) Whole(limit int) (router.Answer, error) {
 }
 
 func problem(kind, title, detail string) *router.Problem {
-	return &router.Problem{Type: kind, Title: title, Status: http.StatusInternalServerError, Detail: detail, Docs: "docs/errors.md#" + kind}
+	return &router.Problem{Type: kind, Title: title, Status: http.StatusInternalServerError, Detail: detail, Docs: "docs/reference/errors.md#" + kind}
 }

@@ -121,7 +121,7 @@ func (l *listing) textFrom(next int64) (text []byte, end int64) {
 	return text, next
 }
 
-// encodeUpdate returns the data of an event; see docs/following-lists.md.
+// encodeUpdate returns the data of an event; see docs/reference/client.md#protocol.
 func encodeUpdate(reset bool, dropped int64, more bool, text []byte) []byte {
 	b := append(make([]byte, 0, len(text)+64), '{')
 	if reset {

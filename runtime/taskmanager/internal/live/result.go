@@ -45,7 +45,7 @@ func stamp(a *router.Answer, now int64) router.Answer {
 }
 
 func problem(status int, kind, title, detail string) router.Answer {
-	return router.Answer{Status: status, Problem: &router.Problem{Type: kind, Title: title, Status: status, Detail: detail, Docs: "docs/errors.md#" + kind}}
+	return router.Answer{Status: status, Problem: &router.Problem{Type: kind, Title: title, Status: status, Detail: detail, Docs: "docs/reference/errors.md#" + kind}}
 }
 
 func restarted() router.Answer {

@@ -48,7 +48,7 @@ func (w *Driver) expand(o *window.Operator, m *functions.Message, id int64) (boo
 // refuseRedrive responds to a redrive that has had no effect.
 func (w *Driver) refuseRedrive(m *functions.Message, problem, title string) error {
 	return w.effects.Answer(m, router.Answer{Status: http.StatusConflict, Problem: &router.Problem{
-		Type: problem, Title: title, Status: http.StatusConflict, Docs: "docs/windows.md#failures",
+		Type: problem, Title: title, Status: http.StatusConflict, Docs: "docs/reference/event-time.md#failures",
 	}})
 }
 

@@ -124,9 +124,9 @@ func TestDerivedFigures(t *testing.T) {
 	for _, want := range []string{
 		"| 800 | 100 | 8 | 30 | 90 | 4 | 1.5 |", "| 1,230,000 | 617,000 | 2 |", "mean of the ratios is 2.\n",
 		"| Go | 146 |  |", "| Go | 40 | 0.8 |", "| Weir | 10,000 | 7 | 20 |",
-		"commit more, on M.", "commit cluster, on M.", "commit disk, on M.", "have 65 MB", "| 90 | 30 | 3 | 80 | 50 |", "RocksDB | Faster: 3x |",
+		"commit more, on M.", "commit cluster, on M.", "commit disk, on M.", "have 65 MB", "| 90 | 30 | 3 | 80 | 50 |", "RocksDB | 3x |",
 		"at commit abc ", "| Activities | 900 | 20 | 45 |", "| Local activities | 900 | 60 | 15 |",
-		"| Flink | Faster: 2x to 8x |", "(large values) | Flink | **Slower: 0.5x** |", "| About equal: 0.8x |",
+		"| Everyday Go functions | Flink | 0.5x to 8x |",
 	} {
 		if !strings.Contains(pages, want) {
 			t.Errorf("the pages lack %q", want)

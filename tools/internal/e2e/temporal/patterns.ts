@@ -47,7 +47,7 @@ export const same: Record<string, [trace: string, extras?: string]> = {
   fanOut: ["=499500"],
 };
 
-/** The deliberate differences. docs/coming-from-temporal.md explains each. */
+/** The deliberate differences. docs/reference/migrating.md#from-temporal explains each. */
 export const different: { pattern: string; weir: string; temporal: string }[] = [
   { pattern: "invoice", weir: "+bill0 ok =0 start ok", temporal: "+bill0 ok =0 start +bill1 ok =1" },
   { pattern: "refund", weir: '+refund cancel ok ="refund"', temporal: "+refund cancel =cancelled ok" },

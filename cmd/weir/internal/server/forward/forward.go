@@ -151,7 +151,7 @@ func fail(w http.ResponseWriter, leader string, connected bool, err error) {
 		p.Type, p.Title = "leader-lost", "lost the connection to the leader"
 		p.Detail = "the request may have taken effect; check the job before you repeat a command, or retry an invocation with the same Idempotency-Key"
 	}
-	p.Docs = "docs/errors.md#" + p.Type
+	p.Docs = "docs/reference/errors.md#" + p.Type
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.Header().Set("Retry-After", "1")
 	w.WriteHeader(p.Status)

@@ -24,7 +24,7 @@ func find(t *testing.T, path, pattern string) [][]string {
 // gather translates every metric of the generated reference page. Each has the value 250.
 func gather(t *testing.T) map[string]*dto.MetricFamily {
 	registry, value := prometheus.NewRegistry(), func() float64 { return 250 }
-	rows := find(t, "docs/metrics.md", "`(\\w+)` \\| (counter|gauge|histogram) ")
+	rows := find(t, "docs/reference/metrics.md", "`(\\w+)` \\| (counter|gauge|histogram) ")
 	for _, row := range rows {
 		switch name := row[1]; row[2] {
 		case "counter":
