@@ -43,6 +43,7 @@ type results struct {
 	Postgres            PostgresRun
 	Workflows           WorkflowRun
 	Temporal            *TemporalRun // nil if it was not measured
+	Density             *DensityRun  // likewise
 	Peers               peerRuns
 	Scenarios           scenarios
 
@@ -67,6 +68,7 @@ func load(dir string) (*results, error) {
 		"peers-more.json":      {into: &r.More, ownOrigin: true, optional: true},
 		"peers-cluster.json":   {into: &r.Cluster, ownOrigin: true, optional: true},
 		"peers-disk.json":      {into: &r.Disk, ownOrigin: true, optional: true},
+		"peers-density.json":   {into: &r.Density, ownOrigin: true, optional: true},
 		"peers-temporal.json":  {into: &r.Temporal, ownOrigin: true, optional: true},
 	} {
 		path, origin := filepath.Join(dir, name), r
