@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -92,29 +93,56 @@ func TestTwoRefusedRecordsOfOneOutboxAreDiverted(t *testing.T) {
 	t.Fatalf("three diversions, %d dead letters of 2", len(c.Broker.Records("dead")))
 }
 
+// countedRefusals counts the records that its egress refuses as too large.
+type countedRefusals struct {
+	router.Egress
+	count *atomic.Int64
+}
+
+func (e countedRefusals) Check(r *router.EgressRecord) error {
+	err := e.Egress.Check(r)
+	if errors.Is(err, router.ErrTooLarge) {
+		e.count.Add(1)
+	}
+	return err
+}
+
 func TestADeadLetterThatDoesNotFitDoesNotEndTheJob(t *testing.T) {
+	var refusals atomic.Int64
 	c := wired(t, counter, func(config *taskmanager.Config) {
 		open := config.Egress
 		config.Egress = func(r *taskmanager.EgressRequest) (router.Egress, error) {
 			e, err := open(r)
-			return &smallTopics{e}, err
+			return countedRefusals{&smallTopics{e}, &refusals}, err
 		}
 	})
 	c.Deploy(c.Job("job", "v1", 1))
-	if a := c.Call("t/counter", "ann", strings.Repeat("x", 900)); a.Status != 500 {
-		t.Fatalf("%+v", a)
+	calls := []struct {
+		large, key, value string
+		ext               []byte
+	}{
+		{"value", "ann", strings.Repeat("x", 900), nil},
+		{"coordinates", "ann", "x", functions.AppendExt(nil, functions.TagCoordinates, make([]byte, 2000))},
+		{"type", "ann", "x", functions.AppendExt(nil, functions.TagType, make([]byte, 2000))},
+		{"key", strings.Repeat("k", 2000), "x", nil},
 	}
-	for _, tag := range []functions.Tag{functions.TagCoordinates, functions.TagType} {
-		if a := c.CallWith("t/counter", "ann", "x", functions.AppendExt(nil, tag, make([]byte, 2000))); a.Status != 500 {
-			t.Fatalf("%+v", a)
+	for _, call := range calls {
+		if a := c.CallWith("t/counter", call.key, call.value, call.ext); a.Status != 500 {
+			t.Fatalf("large %s: %+v", call.large, a)
 		}
-	}
-	if a := c.Call("t/counter", strings.Repeat("k", 2000), "x"); a.Status != 500 {
-		t.Fatalf("%+v", a)
+		if refusals.Swap(0) == 0 {
+			t.Errorf("the topic did not refuse the letter with a large %s", call.large)
+		}
 	}
 	view, err := c.Jobs.Job(t.Context(), "job")
 	if err != nil || view.State != jobmanager.Running || view.Attempt != 1 {
 		t.Fatalf("%+v %v", view, err)
+	}
+	if _, err := c.Jobs.Stop(limited(t), "job"); err != nil {
+		t.Fatal(err)
+	}
+	if got := c.Broker.Count("dead"); got != len(calls) {
+		t.Errorf("the topic has %d shortened letters, want %d", got, len(calls))
 	}
 }
 

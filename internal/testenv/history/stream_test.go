@@ -168,14 +168,29 @@ func TestALossLongAgoEndsAStream(t *testing.T) {
 }
 
 func TestAnInputThatIsNotTheNextIsRefused(t *testing.T) {
-	for _, seqs := range [][]uint32{{1, 1}, {1, 3}, {2}, {0}} {
+	for _, c := range []struct {
+		accepted, refused uint32
+		want              string
+	}{
+		{1, 1, "input 1 of source 3: the next one is 2"},
+		{1, 3, "input 3 of source 3: the next one is 2"},
+		{0, 2, "input 2 of source 3: the next one is 1"},
+		{0, 0, "input 0 of source 3: the next one is 1"},
+	} {
 		s := history.NewStream()
-		var err error
-		for _, seq := range seqs {
-			err = s.Input(history.Input{Source: 3, Input: workload.Input{Seq: seq, Fanout: 1}})
+		input := func(seq uint32) error {
+			return s.Input(history.Input{Source: 3, Input: workload.Input{Seq: seq, Fanout: 1}})
 		}
-		if err == nil {
-			t.Errorf("inputs %v are taken", seqs)
+		for seq := range c.accepted {
+			if err := input(seq + 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := input(c.refused); err == nil || err.Error() != c.want {
+			t.Errorf("got %v, want %s", err, c.want)
+		}
+		if err := input(c.accepted + 1); err != nil {
+			t.Errorf("after the refusal of input %d: %v", c.refused, err)
 		}
 	}
 }
