@@ -37,6 +37,11 @@ LISTEN      ?= 127.0.0.1:8088
 DATA_PLANE  ?= 127.0.0.1:8089
 KAFKA       ?= 127.0.0.1:9092
 
+# The compiler and the linker need a fifth less CPU time if they collect garbage less often.
+LESS_GC = GOGC=400 GOMEMLIMIT=1536MiB
+# The tests themselves run with the default collector, and make check vets them.
+GOTEST  = $(LESS_GC) go test -exec 'env -u GOGC -u GOMEMLIMIT' -vet=off -timeout $(TESTTIMEOUT)
+
 .DEFAULT_GOAL := help
 
 .PHONY: help
@@ -47,7 +52,7 @@ help: ## list the targets
 # grpc comes with the OTLP exporter and is never called.
 .PHONY: build
 build: ## build bin/weir
-	CGO_ENABLED=0 go build -trimpath -tags grpcnotrace -ldflags '-X main.version=$(VERSION)' -o bin/weir ./cmd/weir
+	$(LESS_GC) CGO_ENABLED=0 go build -trimpath -tags grpcnotrace -ldflags '-X main.version=$(VERSION)' -o bin/weir ./cmd/weir
 
 .PHONY: run
 run: build ## the 60-second tour: start weir dev, deploy the counter, send it events; LISTEN=, DATA_PLANE=, KAFKA=host:port for other ports
@@ -55,10 +60,9 @@ run: build ## the 60-second tour: start weir dev, deploy the counter, send it ev
 
 .PHONY: test
 test: ## every test that needs no server
-	go test -timeout $(TESTTIMEOUT) ./...
-	go test -timeout $(TESTTIMEOUT) -tags purego ./internal/guest/values
-	overlay=$$(go run ./tools/internal/plant) && \
-		go test -timeout $(TESTTIMEOUT) -tags planted -overlay $$overlay -run '^TestEverySeedThatFoundABug' ./runtime/internal/sim
+	$(GOTEST) -tags grpcnotrace ./...
+	$(GOTEST) -tags purego ./internal/guest/values
+	go run ./tools/internal/plant >/dev/null # only checks that the patches of make sim apply
 
 .PHONY: test-go
 test-go: ## the tests that depend on the Go release, with the other tested one; GO=go1.N.0 reports what a new release breaks

@@ -129,7 +129,7 @@ func buildGuest(t *testing.T, source string) []byte {
 	write("go.mod", []byte("module guest\n\ngo 1.26.0\n\nrequire github.com/weir-run/weir v0.0.0\n\nreplace github.com/weir-run/weir => ./weir-sdk\n"))
 	build := guest.Command(t.Context(), "guest.wasm", ".")
 	build.Dir = dir
-	build.Env = append(build.Env, "GOFLAGS=", "GOPROXY=off", "GOMODCACHE="+t.TempDir(), "GOWORK=off")
+	build.Env = append(build.Env, "GOFLAGS=-trimpath", "GOPROXY=off", "GOMODCACHE="+t.TempDir(), "GOWORK=off")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

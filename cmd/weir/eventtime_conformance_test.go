@@ -12,7 +12,7 @@ import (
 func TestGoEventTimeConformance(t *testing.T) { testEventTimeConformance(t, "go", "main.go") }
 
 func TestGoHarnessEventTimeConformance(t *testing.T) {
-	if out, err := exec.CommandContext(t.Context(), "go", "test", "./testdata/eventtime").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "./testdata/eventtime").CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
 }

@@ -14,12 +14,13 @@ import (
 )
 
 // offline is an environment in which the go command finds no module and may not ask for one.
+// Without -trimpath, it would compile the standard library and the SDK again.
 func offline(t *testing.T) []string {
 	t.Helper()
 	environment := slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		return strings.HasPrefix(entry, "GOFLAGS=") || strings.HasPrefix(entry, "GOPROXY=") || strings.HasPrefix(entry, "GOMODCACHE=")
 	})
-	return append(environment, "GOFLAGS=", "GOPROXY=off", "GOWORK=off", "GOMODCACHE="+t.TempDir())
+	return append(environment, "GOFLAGS=-trimpath", "GOPROXY=off", "GOWORK=off", "GOMODCACHE="+t.TempDir())
 }
 
 func TestAScaffoldBuildsAndPassesItsTestWithNothingButGo(t *testing.T) {

@@ -161,7 +161,7 @@ func (w *world) build(ctx context.Context) error {
 }
 
 func (w *world) buildWeir(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-tags", "failpoint", "-o", w.weir, "./cmd/weir")
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", "grpcnotrace,failpoint", "-o", w.weir, "./cmd/weir")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build weir: %w: %s", err, out)
