@@ -280,8 +280,9 @@ func TestSleepingJobsShareAQuota(t *testing.T) {
 			t.Errorf("stalled: %q", view.Stalled)
 		}
 		increment(t, c, 2)
-		if _, err := c.Jobs.Resume(t.Context(), "other"); err == nil {
-			t.Error("both jobs run, beyond the quota")
+		if _, err := c.Jobs.Resume(t.Context(), "other"); err != nil {
+			t.Error(err)
 		}
+		stateAfter(t, c, 0, "job", jobmanager.Sleeping) // early, to make room
 	})
 }

@@ -69,8 +69,9 @@ type Config struct {
 	// Forget removes a deleted job's state from external backends, by UID. It is retried, and must
 	// be idempotent.
 	Forget func(ctx context.Context, job string) error
-	// AwaitInput blocks until an ingress of a sleeping job has records after the given positions. An
-	// error also wakes the job. If it is nil, jobs with ingresses never sleep.
+	// AwaitInput blocks until an ingress of a sleeping job has records after the given positions. It
+	// waits through an outage, and may call router.ReportWatch. An error wakes the job, so that its tasks
+	// report the problem. If it is nil, jobs with ingresses never sleep.
 	AwaitInput func(ctx context.Context, job *functions.Job, in *functions.Ingress, positions []router.Position) error
 	// Reserver, if set, measures and releases what ingresses reserve at their sources.
 	Reserver router.Reserver
@@ -166,7 +167,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	})
 	m.masters = &master.Factory{
 		Endpoint: endpoint, Resources: resources, RemoteResources: remote, ChecksHosts: config.Replaced != nil, Background: m.background,
-		Leader: lead, Policy: config.Admit, Registry: m.registry, Quotas: m.quotas, Reaper: m.reaper,
+		Leader: lead, Policy: config.Admit, Registry: m.registry, Quotas: m.quotas, Reaper: m.reaper, Starts: make(chan struct{}, master.MaxStarts),
 		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.Watched,
 		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,
 		Inline: cmp.Or(config.Inline, checkpoint.InlineBytes), Reconcile: cmp.Or(config.Reconcile, defaultReconcile),

@@ -197,6 +197,7 @@ type demand struct {
 	jobs    int  // TaskManagers for jobs that wait
 	standby int  // for standbys without a slot
 	spare   int  // for slots that are to be free beside them
+	relief  int  // 1 if all are busy or out of memory
 	waits   bool // a job waits for those that are on their way, or are missing
 }
 
@@ -211,7 +212,7 @@ func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 	}
 	for i := range s.waiting {
 		r := &s.waiting[i]
-		if now.Sub(r.since) < demandAfter {
+		if now.Sub(r.since) < demandAfter || r.outage != "" {
 			continue
 		}
 		n := 0
@@ -233,6 +234,9 @@ func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 	f.forStranded(s, &d, vacant)
 	d.standby = f.forStandbys(s, trial, vacant-d.jobs)
 	d.spare = filled(f.Spare-trial.room(), f.Slots)
+	if d.jobs+d.standby+d.spare == 0 && trial.crowded() {
+		d.relief = 1
+	}
 	return d
 }
 
@@ -277,8 +281,10 @@ func (f *fleet) hire(now time.Time, missing demand) []order {
 	if now.Before(f.resume) {
 		return nil
 	}
-	n, why := missing.jobs+missing.standby+missing.spare, "jobs are waiting for slots"
-	if missing.jobs == 0 && missing.standby > 0 {
+	n, why := missing.jobs+missing.standby+missing.spare+missing.relief, "jobs are waiting for slots"
+	if missing.relief > 0 {
+		why = "the others are busy or out of memory"
+	} else if missing.jobs == 0 && missing.standby > 0 {
 		why = "standbys are waiting for slots"
 	} else if missing.jobs == 0 {
 		why = fmt.Sprintf("keeping %d slots free", f.Spare)
@@ -340,7 +346,8 @@ func (f *fleet) dismiss(now time.Time, s *slots) []order {
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(f.hired))) {
 		h := f.hired[name]
 		if more > 0 && h.stage == there && !h.calling && now.Sub(h.busy) >= f.Idle && free-s.managers[name].free() >= f.Spare {
-			if s.neededForStandbys(name) {
+			others := s.managers.where(func(m *taskManager) bool { return m != s.managers[name] })
+			if s.neededForStandbys(name) || others.crowded() {
 				h.busy = now
 				continue
 			}

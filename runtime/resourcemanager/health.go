@@ -270,12 +270,20 @@ func (s *slots) dependency(key string, m *taskManager) (wire.Dependency, bool) {
 	if wire.NeededByAll(key) {
 		return wire.Dependency{Key: key}, true
 	}
+	among := func(destinations map[string]functions.Cluster) wire.Dependency {
+		if cluster, ok := destinations[path.Base(key)]; ok {
+			return wire.Dependency{Key: key, Cluster: &cluster, Login: key != path.Base(key)}
+		}
+		return wire.Dependency{Key: key}
+	}
 	for _, held := range s.grants {
 		if slices.Contains(held.clusters, key) && m.takes(&held.placement) {
-			if cluster, ok := held.destinations[path.Base(key)]; ok {
-				return wire.Dependency{Key: key, Cluster: &cluster, Login: key != path.Base(key)}, true
-			}
-			return wire.Dependency{Key: key}, true
+			return among(held.destinations), true
+		}
+	}
+	for i := range s.waiting { // it may be waiting for the end of this outage
+		if r := &s.waiting[i]; slices.Contains(r.Clusters, key) && m.takes(&r.Placement) {
+			return among(r.Destinations), true
 		}
 	}
 	return wire.Dependency{}, false

@@ -48,6 +48,8 @@ func (s *slots) follow(jobs string) {
 	s.jobs, s.waiting, s.began = jobs, nil, time.Time{}
 	clear(s.grants)
 	clear(s.spares)
+	clear(s.standbyJobs)
+	clear(s.yieldable)
 	for _, m := range s.managers {
 		clear(m.tasks)
 		m.reserved = functions.Resources{}

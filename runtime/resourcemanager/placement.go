@@ -14,7 +14,7 @@ type table map[string]*taskManager
 
 // choose finds a place for every task of a job, or none when they do not fit, and takes nothing. Among places that are as good as one
 // another it looks where the job's state is: before are those that its tasks had, if it had any. TaskManagers that do not reach one
-// another are tried together only when there is no room without.
+// another are tried together only when there is no room without, and the same holds for busy ones that are new to the job.
 func (t table) choose(tasks int, p *functions.Placement, before []string) []string {
 	if t.roomFor(p) < tasks {
 		return nil
@@ -22,6 +22,11 @@ func (t table) choose(tasks int, p *functions.Placement, before []string) []stri
 	open := t.where(func(m *taskManager) bool { return m.takes(p) && m.freeFor(p) > 0 })
 	if together := open.company(); together.roomFor(p) >= tasks {
 		open = together
+	}
+	calm := maps.Clone(open)
+	maps.DeleteFunc(calm, func(name string, m *taskManager) bool { return m.busy && !slices.Contains(before, name) })
+	if calm.roomFor(p) >= tasks {
+		open = calm
 	}
 	candidates := make([]*candidate, 0, len(open))
 	for name, m := range open {
@@ -149,6 +154,19 @@ func (t table) company() table {
 		}
 		delete(together, worst)
 	}
+}
+
+func (t table) isBusy(name string) bool { return t[name] != nil && t[name].busy }
+
+// crowded reports whether a TaskManager is busy or out of memory, and no other can relieve it.
+func (t table) crowded() (crowded bool) {
+	for _, m := range t {
+		if !m.busy && m.free() > 0 {
+			return false
+		}
+		crowded = crowded || !m.closed && (m.busy || m.ceiling > 0)
+	}
+	return crowded
 }
 
 // room is how many tasks they can be given that need nothing but a slot.

@@ -1,6 +1,7 @@
 package resourcemanager
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,6 +17,9 @@ const byHand = "lower the parallelism, stop another job, or start a TaskManager"
 // shortage says what a request waits for, and what may help.
 func (s *slots) shortage(r *request) string {
 	p := &r.Placement
+	if why := cmp.Or(r.outage, s.memoryShortage(&r.Request)); why != "" {
+		return why
+	}
 	why := fmt.Sprintf("slots: %d needed%s", r.Tasks, wishes(p))
 	able := s.managers.where(func(m *taskManager) bool { return m.labels.Have(p.Labels) })
 	if len(able) == 0 && len(p.Labels) > 0 {
@@ -28,8 +32,38 @@ func (s *slots) shortage(r *request) string {
 	return why + ": " + s.advice(p)
 }
 
+// refusal says why a single server gives up on a request.
+func (s *slots) refusal(r *request) string {
+	why := fmt.Sprintf("%d slots needed, %d of %d are free: %s", r.Tasks, s.managers.room(), s.managers.total(), s.advice(&r.Placement))
+	if r.outage != "" {
+		why += "; idle jobs do not make room, because " + r.outage
+	}
+	return cmp.Or(s.memoryShortage(&r.Request), why)
+}
+
+// memoryShortage returns the reason for a request that would fit if no TaskManager were full, or "".
+func (s *slots) memoryShortage(r *wire.Request) string {
+	trial := s.managers.copied()
+	var full []string
+	for _, name := range slices.Sorted(maps.Keys(trial)) {
+		if m := trial[name]; m.ceiling > 0 && m.takes(&r.Placement) {
+			full, m.ceiling = append(full, name), 0
+		}
+	}
+	if s.managers.roomFor(&r.Placement) >= r.Tasks || trial.roomFor(&r.Placement) < r.Tasks {
+		return ""
+	}
+	if s.fixed {
+		return wire.MemoryShortage + "the server has too little for more tasks: stop another job, or give the server more memory"
+	}
+	return fmt.Sprintf("%stoo little is left for more tasks on %s: %s", wire.MemoryShortage, strings.Join(full, ", "), s.advice(&r.Placement))
+}
+
 // missing says how many slots a job lacks that is to have so many tasks, and what may be done about it, or expected.
 func (s *slots) missing(more *wire.Request, tasks int) string {
+	if why := s.memoryShortage(more); why != "" {
+		return why
+	}
 	p := &more.Placement
 	free := s.managers.roomFor(p)
 	return fmt.Sprintf("%d slots needed%s, of which the job has %d, and %d of %d are free%s: %d missing; %s",

@@ -2,7 +2,6 @@ package resourcemanager
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -46,7 +45,11 @@ type slots struct {
 	stepped   time.Time // when the last event was applied
 	explained time.Time // when it was last looked at why requests wait
 
+	yieldable  map[string]*yieldable     // by job uid
+	conditions map[string]wire.Condition // the best of each dependency that fails somewhere
+
 	spares          map[string]wire.Spares // by job uid, as last sent
+	standbyJobs     map[string]bool        // uids of the grants that need standbys
 	missingStandbys int
 	stranded        []wire.Request // the slots that jobs lack in order to leave hosts with faults
 	began           time.Time      // of the first event under this leader
@@ -54,6 +57,8 @@ type slots struct {
 
 type taskManager struct {
 	slots     int
+	ceiling   int            // while it has no memory for more tasks, how many it may have; otherwise 0
+	busy      bool           // its tasks use nearly all of its cores
 	tasks     map[string]int // that hold some, by slot group
 	running   int            // tasks, as it says itself: more than hold slots here until a takeover has found them
 	groups    []string       // slot groups of those
@@ -103,7 +108,7 @@ func (m *taskManager) free() int {
 	if m.closed || m.away {
 		return 0
 	}
-	return max(0, m.slots-m.used())
+	return max(0, min(m.slots, cmp.Or(m.ceiling, m.slots))-m.used())
 }
 
 // freeFor is how many tasks of a job it can be given, by slots, cores and memory.
@@ -129,14 +134,16 @@ type grant struct {
 	needs        wire.SpareNeeds
 	kept         keeping   // for the next attempt beside these
 	spread       time.Time // when it was looked at last
+	woken        time.Time // when it was granted, if the job scales to zero
 }
 
 type request struct {
 	wire.Request
-	since time.Time
-	asked time.Time     // when others were asked last to make way
-	told  string        // why it waits, as the JobManager knows
-	ahead *wire.Reserve // nil: it is of an attempt that has none
+	since  time.Time
+	asked  time.Time     // when others were asked last to make way
+	told   string        // why it waits, as the JobManager knows
+	outage string        // a dependency of the job that no TaskManager reaches
+	ahead  *wire.Reserve // nil: it is of an attempt that has none
 }
 
 // action is a message to send.
@@ -146,7 +153,10 @@ type action struct {
 }
 
 func newSlots(fixed bool, jobs string) *slots {
-	return &slots{fixed: fixed, jobs: jobs, outlook: byHand, settle: settleAfter, managers: table{}, closed: map[string]bool{}, grants: map[string]grant{}, spares: map[string]wire.Spares{}}
+	return &slots{
+		fixed: fixed, jobs: jobs, outlook: byHand, settle: settleAfter, managers: table{}, closed: map[string]bool{}, grants: map[string]grant{},
+		spares: map[string]wire.Spares{}, standbyJobs: map[string]bool{}, yieldable: map[string]*yieldable{},
+	}
 }
 
 // step applies one event: a message from a role, or nil for the passing of time.
@@ -157,7 +167,10 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 	case *wire.Offer:
 		known := s.manager(from, now)
 		known.slots, known.running, known.groups, known.address, known.labels, known.seen = m.Slots, m.Running, m.Groups, m.Address, m.Labels, now
-		known.resources, known.spare = m.Resources, m.Spare
+		known.resources, known.spare, known.busy, known.ceiling = m.Resources, m.Spare, m.Busy, 0
+		if m.Full { // a job may still restart here, or replace one that has yielded
+			known.ceiling = max(known.used(), 1)
+		}
 		known.away = m.Leader != "" && m.Leader != s.jobs
 		known.offered(m)
 		if s.fixed { // every job has its tasks here, whatever its slot group
@@ -173,17 +186,7 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 		if held, ok := s.grants[m.Job]; ok && held.attempt == m.Attempt.Attempt && !slices.Contains(held.places, "") { // it was asked twice
 			return []action{{to: s.jobs, message: &wire.Grant{Attempt: m.Attempt, Places: s.located(held.places)}}}
 		}
-		s.waiting = slices.DeleteFunc(s.waiting, func(r request) bool { return r.Job == m.Job })
-		next, at, held := request{Request: *m, since: now}, len(s.waiting), s.grants[m.Job]
-		next.Clusters = needs(m.Job, m.Clusters)
-		if s.release(m.Job, m.Attempt.Attempt) { // what it gives back is for others only when it does not need it any more
-			at, next.Before = 0, held.places
-			s.managers.vacated(held.places)
-		}
-		if s.fixed { // there is nothing to choose from
-			next.Placement = functions.Placement{}
-		}
-		s.waiting = slices.Insert(s.waiting, at, next)
+		s.enqueue(now, m)
 	case *wire.Reserve:
 		switch {
 		case m.Evade:
@@ -198,22 +201,29 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 	case *wire.Survey:
 		actions = append(actions, action{to: s.jobs, message: s.answer(m)})
 	case *wire.Release:
-		s.release(m.Job, m.Attempt.Attempt)
-		s.waiting = slices.DeleteFunc(s.waiting, func(r request) bool { return r.Job == m.Job && r.Attempt.Attempt <= m.Attempt.Attempt })
+		s.dismiss(m.Attempt)
+	case *wire.Yieldable:
+		s.noteYieldable(now, m)
 	}
+	return append(actions, s.decide(now, message)...)
+}
+
+// decide follows each event. Only a tick or a heartbeat visits every job.
+func (s *slots) decide(now time.Time, message wire.Message) []action {
 	s.closeWays(func(w *way) bool {
 		return !slices.ContainsFunc(s.waiting, func(r request) bool { return r.Job == w.job })
 	})
-	actions = append(actions, s.expire(now)...)
-	best := s.managers.judge(now)
-	if message == nil && !s.fixed {
-		actions = append(actions, s.assess(now, best)...)
+	actions := s.expire(now)
+	s.conditions = s.managers.judge(now)
+	if message == nil && (!s.fixed || len(s.conditions) > 0) { // a single server must also notice the end of an outage
+		actions = append(actions, s.assess(now, s.conditions)...)
 	}
-	actions = append(actions, s.place(now)...)
-	if _, heartbeat := message.(*wire.Offer); (!heartbeat || len(actions) > 0) && !s.registering(now) {
-		actions = append(actions, s.assignSpares(message == nil)...)
+	actions = slices.Concat(actions, s.place(now), s.reclaim(now))
+	_, heartbeat := message.(*wire.Offer)
+	if (!heartbeat || len(actions) > 0) && !s.registering(now) {
+		actions = append(actions, s.assignSpares(message == nil, actions)...)
 	}
-	return append(actions, s.rebalance(now)...)
+	return append(actions, s.rebalance(now, message == nil || heartbeat)...)
 }
 
 // wake leaves out of everybody's silence what this process has stood still itself, for time passes in ticks while it runs: what others
@@ -231,7 +241,7 @@ func (s *slots) wake(now time.Time) {
 
 // rebalance finds jobs that would be spread better, when the TaskManagers have settled and nobody waits for slots, since a move takes a
 // job's tasks down for a moment. A job that cannot move is told again later.
-func (s *slots) rebalance(now time.Time) []action {
+func (s *slots) rebalance(now time.Time, everyJob bool) []action {
 	switch {
 	case s.fixed || now.Sub(s.changed) < s.settle:
 		return nil
@@ -239,6 +249,8 @@ func (s *slots) rebalance(now time.Time) []action {
 		return nil
 	case len(s.waiting) > 0:
 		return s.makeWay(now)
+	case !everyJob:
+		return nil
 	}
 	var actions []action
 	for _, job := range slices.Sorted(maps.Keys(s.grants)) {
@@ -258,14 +270,16 @@ func (s *slots) rebalance(now time.Time) []action {
 }
 
 // uneven says that a job would be better spread if its slots were given anew. TaskManagers of the fleet that are empty are left to be
-// stopped.
+// stopped, unless the job is on a busy one.
 func (s *slots) uneven(held *grant) bool {
 	p := &held.placement
 	if p.Strategy == functions.PackTasks || slices.Contains(held.places, "") { // of one that is gone
 		return false
 	}
 	without := s.managers.cautious()
-	maps.DeleteFunc(without, func(_ string, m *taskManager) bool { return m.hired && m.used() == 0 })
+	if !slices.ContainsFunc(held.places, s.managers.isBusy) {
+		maps.DeleteFunc(without, func(_ string, m *taskManager) bool { return m.hired && m.used() == 0 })
+	}
 	without.leave(held.places, p)
 	places := without.preferring(held.clusters, len(held.places), p).choose(len(held.places), p, held.places)
 	return places != nil && slices.Compare(s.managers.crowding(places, p.SpreadOver), s.managers.crowding(held.places, p.SpreadOver)) < 0
@@ -302,8 +316,16 @@ func (s *slots) hold(now time.Time, m *wire.Hold) {
 		}
 		held.places = append(held.places, place.Endpoint)
 	}
+	s.admit(m.Job, held)
+}
+
+// admit enters a job's slots.
+func (s *slots) admit(job string, held grant) {
 	s.managers.take(held.places, &held.placement)
-	s.grants[m.Job] = held
+	s.grants[job] = held
+	if held.needs.Standby > 0 {
+		s.standbyJobs[job] = true
+	}
 }
 
 // release frees a job's slots unless a later attempt holds them, and says whether it did.
@@ -315,6 +337,8 @@ func (s *slots) release(job string, attempt uint64) bool {
 	s.managers.leave(held.places, &held.placement)
 	s.managers.keep(-1, &held.kept)
 	delete(s.grants, job)
+	delete(s.yieldable, job)
+	delete(s.standbyJobs, job)
 	return true
 }
 
@@ -398,54 +422,4 @@ func (s *slots) vacate(name string) {
 			}
 		}
 	}
-}
-
-// place grants waiting requests in the order they came; one that does not fit does not hold back those behind it.
-func (s *slots) place(now time.Time) []action {
-	var actions []action
-	s.waiting = slices.DeleteFunc(s.waiting, func(r request) bool {
-		if r.ahead != nil {
-			answer := s.keep(now, &r)
-			if answer != nil {
-				actions = append(actions, action{to: s.jobs, message: answer})
-			}
-			return answer != nil
-		}
-		if s.awaitsState(now, &r) {
-			return false
-		}
-		if places := s.kept(&r).preferring(r.Clusters, r.Tasks, &r.Placement).failOver(r.Job, r.Tasks, &r.Placement, r.Before); places != nil {
-			s.managers.take(places, &r.Placement)
-			s.grants[r.Job] = grant{attempt: r.Attempt.Attempt, places: places, placement: r.Placement, clusters: r.Clusters, destinations: r.Destinations, needs: r.Spares, spread: now}
-			actions = append(actions, action{to: s.jobs, message: &wire.Grant{Attempt: r.Attempt, Places: s.located(places)}})
-			return true
-		}
-		if total := s.managers.total(); s.fixed && (total > 0 && r.Tasks > total || now.Sub(r.since) > waitLimit) {
-			short := fmt.Sprintf("%d slots needed, %d of %d are free: lower the parallelism, stop another job, or add slots", r.Tasks, s.managers.room(), total)
-			actions = append(actions, action{to: s.jobs, message: &wire.Refuse{Attempt: r.Attempt, Reason: short}})
-			return true
-		}
-		return false
-	})
-	return append(actions, s.explain(now)...)
-}
-
-// explain tells the JobManager why requests wait, once they have for a while, and when that changes.
-func (s *slots) explain(now time.Time) []action {
-	if s.fixed || now.Sub(s.explained) < tick {
-		return nil
-	}
-	s.explained = now
-	var actions []action
-	for i := range s.waiting {
-		r := &s.waiting[i]
-		if r.ahead != nil || now.Sub(r.since) < explainAfter { // ahead: the job runs
-			continue
-		}
-		if why := s.shortage(r); why != r.told {
-			r.told = why
-			actions = append(actions, action{to: s.jobs, message: &wire.Waiting{Attempt: r.Attempt, For: why}})
-		}
-	}
-	return actions
 }

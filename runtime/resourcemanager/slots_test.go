@@ -31,6 +31,8 @@ func words(actions []action) string {
 			all = append(all, "waiting "+m.Job+": "+m.For)
 		case *wire.Rebalance:
 			all = append(all, "rebalance "+m.Job)
+		case *wire.Yield:
+			all = append(all, "yield "+m.Job)
 		case *wire.Lost:
 			all = append(all, "lost "+m.TaskManager)
 		}

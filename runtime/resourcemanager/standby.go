@@ -34,13 +34,12 @@ type jobStandbys struct {
 // planStandbys makes a plan for the TaskManagers in free, which it modifies.
 func (s *slots) planStandbys(free table) *standbyPlan {
 	p := &standbyPlan{free: free, jobs: map[string]*jobStandbys{}}
-	for uid, held := range s.grants {
-		if held.needs.Standby > 0 {
-			if s.fixed {
-				held.placement = functions.Placement{}
-			}
-			p.jobs[uid] = &jobStandbys{grant: held, hosts: map[string][]int{}, copies: make([]int, len(held.places)), credit: tally(held.kept.places)}
+	for uid := range s.standbyJobs {
+		held := s.grants[uid]
+		if s.fixed {
+			held.placement = functions.Placement{}
 		}
+		p.jobs[uid] = &jobStandbys{grant: held, hosts: map[string][]int{}, copies: make([]int, len(held.places)), credit: tally(held.kept.places)}
 	}
 	uids, names := slices.Sorted(maps.Keys(p.jobs)), slices.Sorted(maps.Keys(free))
 	for _, uid := range uids {
@@ -179,15 +178,30 @@ func (m *taskManager) loaded(uid string, parallelism int) []int {
 }
 
 // assignSpares tells the JobManager about each job whose standbys or compilers have changed. The
-// compilers of a known attempt are updated only on a tick.
-func (s *slots) assignSpares(tick bool) (actions []action) {
+// compilers of a known attempt are updated only on a tick. sent holds the other messages of this event.
+func (s *slots) assignSpares(tick bool, sent []action) (actions []action) {
 	plan := s.planStandbys(s.managers.copied())
 	s.missingStandbys = plan.missing
 	for name, m := range s.managers {
 		m.standbys = plan.free[name].used() - m.used()
 	}
-	maps.DeleteFunc(s.spares, func(uid string, _ wire.Spares) bool { return s.grants[uid].needs == wire.SpareNeeds{} })
-	for uid, held := range s.grants {
+	affected := maps.Clone(s.standbyJobs)
+	for _, a := range sent {
+		if g, ok := a.message.(*wire.Grant); ok {
+			affected[g.Job] = true
+		}
+	}
+	if tick && (len(s.managers) > 1 || len(s.spares) > 0) { // a sole TaskManager has all tasks, and so compiles for no job
+		for uid := range s.grants {
+			affected[uid] = true
+		}
+	}
+	for uid := range affected {
+		held := s.grants[uid]
+		if held.needs == (wire.SpareNeeds{}) {
+			delete(s.spares, uid)
+			continue
+		}
 		last, told := s.spares[uid]
 		next := wire.Spares{Attempt: wire.Attempt{Job: uid, Attempt: held.attempt}, Compilers: last.Compilers}
 		if tick || told && last.Attempt != next.Attempt {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"runtime/pprof"
+	"slices"
+	"time"
 
 	"github.com/weir-run/weir/internal/base/storagewatch"
 	"github.com/weir-run/weir/router"
@@ -25,6 +27,7 @@ type deployment struct {
 	outages       map[string]bool // by key: the JobManager was told that the destination is down
 	progress      progress
 	invocations   map[int]uint64 // by task, at the last idle check
+	busy          time.Duration  // of all its tasks, when the saturation was last measured
 	hung          int            // heartbeats for which storage has delayed the attempt's end
 	forwarded     uint64         // sequence number of the last log line sent
 	halting       bool           // the JobManager asked it to end
@@ -38,8 +41,8 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 	if m.deployments[d.Attempt] != nil {
 		return
 	}
-	for attempt, dep := range m.deployments {
-		if attempt.Job == d.Attempt.Job && attempt.Attempt < d.Attempt.Attempt { // the JobManager that should have halted it is gone
+	for _, dep := range m.byJob[d.Attempt.Job] {
+		if dep.worker.attempt.Attempt < d.Attempt.Attempt { // the JobManager that should have halted it is gone
 			dep.cancel()
 		}
 	}
@@ -54,6 +57,7 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 	dep.worker.promoted = m.spare.promote(ctx, d)
 	delete(m.kept, d.Attempt.Job)
 	m.deployments[d.Attempt] = dep
+	m.byJob[d.Attempt.Job] = append(m.byJob[d.Attempt.Job], dep)
 	ctx = pprof.WithLabels(ctx, pprof.Labels("job", d.Version.Job.Name))
 	m.group.Go(func() error {
 		defer cancel()
@@ -107,10 +111,19 @@ func (m *Manager) halt(h *wire.Halt) {
 	dep.worker.halt(dep.cancel)
 }
 
+func (m *Manager) remove(dep *deployment) {
+	job := dep.worker.attempt.Job
+	delete(m.deployments, dep.worker.attempt)
+	m.byJob[job] = slices.DeleteFunc(m.byJob[job], func(other *deployment) bool { return other == dep })
+	if len(m.byJob[job]) == 0 {
+		delete(m.byJob, job)
+	}
+}
+
 // reap removes the attempts that have ended.
 func (m *Manager) reap() {
 	for _, dep := range m.ended.Take(nil) {
-		delete(m.deployments, dep.worker.attempt)
+		m.remove(dep)
 		for m.forwardLogs(dep) {
 		}
 		m.keep(dep.worker)

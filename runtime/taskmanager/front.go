@@ -4,9 +4,9 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,7 +28,8 @@ type front struct {
 
 	mu      sync.Mutex // guards what follows; a leaf
 	owners  map[string]*gateway
-	known   map[string]string // functions of jobs that have been here, by uid, though no task may run now
+	known   map[string]string   // functions of jobs that have been here, by uid, though no task may run now
+	keys    map[string][]string // by uid: those of owners and known that may be the job's
 	waiters map[uint64]waiter
 	users   share.Tally // the size of the waiters' requests
 	next    uint64
@@ -54,7 +55,7 @@ func newFront(endpoint *wire.Endpoint) *front {
 	// A late answer of another TaskManager to this one's life before must find nobody.
 	// Held requests store the number in decimal. With a fixed length, simulated runs replay exactly.
 	first := 1e19 + rand.Uint64N(8e18)
-	return &front{endpoint: endpoint, owners: map[string]*gateway{}, known: map[string]string{}, waiters: map[uint64]waiter{}, next: first}
+	return &front{endpoint: endpoint, owners: map[string]*gateway{}, known: map[string]string{}, keys: map[string][]string{}, waiters: map[uint64]waiter{}, next: first}
 }
 
 func ownerKey(tenant, functionType string) string { return tenant + "\x00" + functionType }
@@ -64,7 +65,14 @@ func (f *front) expect(uid string, job *functions.Job) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, key := range callable(job) {
+		f.know(uid, key)
+	}
+}
+
+func (f *front) know(uid, key string) {
+	if f.known[key] != uid {
 		f.known[key] = uid
+		f.keys[uid] = append(slices.DeleteFunc(f.keys[uid], func(other string) bool { return other == key }), key)
 	}
 }
 
@@ -72,7 +80,15 @@ func (f *front) expect(uid string, job *functions.Job) {
 func (f *front) gone(uid string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	maps.DeleteFunc(f.known, func(_, job string) bool { return job == uid })
+	for _, key := range f.keys[uid] {
+		if f.known[key] == uid {
+			delete(f.known, key)
+		}
+		if g := f.owners[key]; g != nil && g.attempt.Job == uid {
+			delete(f.owners, key)
+		}
+	}
+	delete(f.keys, uid)
 }
 
 // open lets calls in for the functions of a worker that has started, or that switches to another version.
@@ -81,7 +97,8 @@ func (f *front) open(g *gateway, p *plan.Plan) {
 	defer f.mu.Unlock()
 	f.disown(g)
 	for _, key := range callable(p.Job) {
-		f.owners[key], f.known[key] = g, g.attempt.Job
+		f.owners[key] = g
+		f.know(g.attempt.Job, key)
 	}
 }
 
@@ -89,7 +106,11 @@ func (f *front) open(g *gateway, p *plan.Plan) {
 func (f *front) settle(g *gateway) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	maps.DeleteFunc(f.known, func(key, job string) bool { return job == g.attempt.Job && f.owners[key] != g })
+	for _, key := range f.keys[g.attempt.Job] {
+		if f.known[key] == g.attempt.Job && f.owners[key] != g {
+			delete(f.known, key)
+		}
+	}
 }
 
 // close turns calls away, and tells those who wait that their attempt has ended.
@@ -131,8 +152,8 @@ func (f *front) end(over func(*waiter) bool) {
 }
 
 func (f *front) disown(g *gateway) {
-	for key, owner := range f.owners {
-		if owner == g {
+	for _, key := range f.keys[g.attempt.Job] {
+		if f.owners[key] == g {
 			delete(f.owners, key)
 		}
 	}

@@ -12,8 +12,8 @@ func (m *Manager) keep(w *worker) {
 		return
 	}
 	later := m.kept[w.attempt.Job] != nil && m.kept[w.attempt.Job].Attempt > w.attempt.Attempt
-	for other := range m.deployments {
-		later = later || other.Job == w.attempt.Job && other.Attempt > w.attempt.Attempt
+	for _, other := range m.byJob[w.attempt.Job] {
+		later = later || other.worker.attempt.Attempt > w.attempt.Attempt
 	}
 	if later { // it has read all that it needs
 		m.free(w.retained)

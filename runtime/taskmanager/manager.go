@@ -36,6 +36,8 @@ type Manager struct {
 	instruments      *monitor.Instruments // nil without a Meter
 	stale            atomic.Uint64        // control messages dropped
 	deployments      map[wire.Attempt]*deployment
+	byJob            map[string][]*deployment // the same
+	saturation       saturation
 	ended            *wire.Inbox[*deployment]
 	kept             map[string]*restore.Retained // by job: state of tasks that have ended, for the next attempt
 	standbys         map[string]*restore.Standby  // by job
@@ -72,7 +74,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		config: config, endpoint: endpoint, front: newFront(endpoint), log: config.Log,
 		deployments: map[wire.Attempt]*deployment{}, kept: map[string]*restore.Retained{}, standbys: map[string]*restore.Standby{}, ended: wire.NewInbox[*deployment](nil), failures: map[string]*wire.Failed{},
 		tenants: map[string]*quota.Tenant{}, prefetchFailures: wire.NewInbox[prefetchFailure](nil),
-		leave: make(chan struct{}, 1), left: make(chan struct{}), watches: storageWatches{},
+		byJob: map[string][]*deployment{}, leave: make(chan struct{}, 1), left: make(chan struct{}), watches: storageWatches{},
 	}
 	m.spare, m.health = newSpare(m), newHealth(m)
 	if config.Host == nil {
@@ -113,6 +115,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.offer()
 			m.sayLeave()
 			m.relieve()
+			m.measureSaturation(now)
 			m.makeRoom()
 			m.endGrace(now)
 			m.expireKept(now)
@@ -165,7 +168,8 @@ func (m *Manager) offer() {
 		}
 	}
 	offer := wire.Offer{Leader: l.jobManager, Slots: max(slots, 0), Running: running, Address: m.config.Address, Labels: m.config.Labels, Resources: m.config.Offers, Groups: groups}
-	offer.Spare = m.spare.offer()
+	offer.Spare, offer.Busy = m.spare.offer(), m.saturation.busy()
+	offer.Full = m.config.Memory.Full()
 	m.health.describe(&offer)
 	m.endpoint.Send(l.resourceManager, &offer)
 }

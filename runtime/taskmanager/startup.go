@@ -89,7 +89,11 @@ func (s *startup) run(ctx context.Context) (*wire.Deployed, error) {
 // link loads the deployed version.
 func (s *startup) link(ctx context.Context) (err error) {
 	w := s.worker
-	s.plan, err = s.config.linkPlan(ctx, w.attempt.Job, &s.deploy.Version)
+	config := *s.config
+	if s.deploy.Lazy {
+		config.Modules = plan.Lazily(config.Modules)
+	}
+	s.plan, err = config.linkPlan(ctx, w.attempt.Job, &s.deploy.Version)
 	w.versions.current = s.plan
 	w.versions.hold(s.plan)
 	if err != nil {
@@ -191,8 +195,10 @@ func (s *startup) makeTasks(ctx context.Context) error {
 		}
 		t := s.newTask(state, request.Log)
 		w.tasks, inboxes[id] = append(w.tasks, t), t.inbox
-		if err := t.executor.Start(); err != nil {
-			return err
+		if !s.deploy.Lazy {
+			if err := t.executor.Start(); err != nil {
+				return err
+			}
 		}
 		if err := t.executor.OpenRemote(s.config.Endpoint, t.wake); err != nil {
 			return err

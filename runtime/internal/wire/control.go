@@ -60,6 +60,8 @@ type (
 		SharedTransactions bool `json:"sharedTransactions,omitempty"`
 		// PagedMaps allows FeaturePagedMaps. The JobManager records Acknowledge.PagedMaps in the manifest.
 		PagedMaps bool `json:"pagedMaps,omitempty"`
+		// Lazy lets the tasks load their modules when they first have work.
+		Lazy bool `json:"lazy,omitempty"`
 	}
 	// Start lets the tasks run: every TaskManager of the attempt has answered Deployed.
 	Start struct{ Attempt }
@@ -392,6 +394,7 @@ var messages = func() map[string]reflect.Type {
 		Deployed{}, Running{}, Adopted{}, Leave{}, Prepared{}, Warmed{}, Failed{}, Waiting{}, Want{}, Acknowledge{}, Published{}, Folded{}, Halted{}, Finished{}, Answer{},
 		Offer{}, Request{}, Grant{}, Refuse{}, Reserve{}, Reserved{}, Hold{}, Release{}, Rebalance{}, Lost{}, Survey{}, Surveyed{},
 		Verdict{}, Unfit{}, Ping{}, Pong{},
+		Yieldable{}, Yield{},
 		Align{}, Aligned{}, Dropped{},
 		Spares{}, Precompile{}, Follow{}, Followed{},
 		Call{}, Reply{}} {

@@ -79,6 +79,7 @@ var features = []feature{
 	{name: FeatureRestore},
 	{name: FeatureTrunks},
 	{name: FeatureHealth},
+	{name: FeatureYield},
 	{name: featureSubscriptions},
 	{name: FeatureRegrouped, stored: deadletter.Displaced},
 	{name: FeaturePagedMaps, stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},

@@ -2,6 +2,23 @@ package wire
 
 import "github.com/weir-run/weir/functions"
 
+// FeatureYield is the ability to receive Yieldable. A JobManager that sends it can receive Yield.
+const FeatureYield = "yield"
+
+// MemoryShortage begins the reason for a wait or a refusal if TaskManagers have slots but no memory.
+const MemoryShortage = "memory: "
+
+// YieldCondition says when a job gives up its slots for another. If it is empty, the job keeps them.
+type YieldCondition string
+
+const (
+	// WhenIdle is for a job that may scale to zero and seems to have no work.
+	WhenIdle YieldCondition = "idle"
+	// InOutage is for a job that makes no progress. It applies while no TaskManager reaches one of the
+	// job's dependencies.
+	InOutage YieldCondition = "outage"
+)
+
 // MaxSlots is the most slots that a TaskManager offers, and its default. With so many, its memory and
 // cores decide how many tasks it takes.
 const MaxSlots = 4096
@@ -27,6 +44,11 @@ type (
 		Unreached []string `json:"unreached,omitempty"`
 		Shaky     []string `json:"shaky,omitempty"`
 
+		// Full means that it has no memory for more tasks. Busy means that its tasks use nearly all of
+		// its cores, and is only reported with MaxSlots.
+		Full bool `json:"full,omitempty"`
+		Busy bool `json:"busy,omitempty"`
+
 		Spare SpareOffer `json:"spare,omitzero"`
 		// Health replaces Apart, Unreached and Shaky, which only older releases read.
 		Health *Health `json:"health,omitempty"`
@@ -45,6 +67,9 @@ type (
 		Destinations map[string]functions.Cluster `json:"destinations"`
 
 		Spares SpareNeeds `json:"spares,omitzero"`
+		// OnDemand means that the job scales to zero, and no deployment waits for the response. Such a
+		// request keeps its place in the queue instead of being refused.
+		OnDemand bool `json:"onDemand,omitempty"`
 	}
 	Grant struct {
 		Attempt
@@ -85,6 +110,14 @@ type (
 	}
 	// Release gives a job's slots back.
 	Release struct{ Attempt }
+	// Yieldable tells the ResourceManager whether it may ask for an attempt's slots.
+	Yieldable struct {
+		Attempt
+		When YieldCondition `json:"when,omitempty"`
+	}
+	// Yield asks a job to give up its slots. It responds with Release or a new Request, or declines
+	// with Yieldable.
+	Yield struct{ Attempt }
 	// Rebalance tells the JobManager that an attempt's tasks are to get other slots.
 	Rebalance struct {
 		Attempt

@@ -43,8 +43,13 @@ func (s *Sample) Follows(earlier *Sample) bool {
 // IdleSince reports whether the job has had no work since an earlier sample. A job that cannot read
 // its input is not idle.
 func (s *Sample) IdleSince(earlier *Sample) bool {
+	return s.UnusedSince(earlier) && len(s.Stats.Delays) == 0
+}
+
+// UnusedSince is IdleSince, whether or not the job can read its input.
+func (s *Sample) UnusedSince(earlier *Sample) bool {
 	return s.Follows(earlier) && s.Stats.In == earlier.Stats.In && s.Stats.Invocations == earlier.Stats.Invocations &&
-		s.Load.Calls == 0 && len(s.Stats.Delays) == 0 && s.Stats.UnsentFor == 0
+		s.Load.Calls == 0 && s.Stats.UnsentFor == 0
 }
 
 // Since returns the window from an earlier sample of the same attempt.

@@ -101,6 +101,8 @@ type DeployOptions struct {
 	automatic bool
 	// promotes is the shadow whose version this is, or nil.
 	promotes *registry.Shadow
+	// releaseRoom is set by the plan. It releases the quota that idle jobs have made room for.
+	releaseRoom func()
 }
 
 // ForShadow returns the options of the dry run that precedes a shadow.
@@ -134,6 +136,9 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		return api.DeployedView{}, err
 	}
 	plan, err := d.plan(ctx, job, current, &options)
+	if options.releaseRoom != nil {
+		defer options.releaseRoom()
+	}
 	if err == nil {
 		err = checkPlan(ctx, d, plan, current, &options)
 	}

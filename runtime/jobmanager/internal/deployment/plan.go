@@ -124,6 +124,9 @@ func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *regist
 	if err := d.Jobs.CheckFunctions(ctx, job); err != nil {
 		return nil, err
 	}
+	if !options.DryRun {
+		options.releaseRoom = d.Quotas.MakeRoom(ctx, job.Name, quotas.UsageOf(job, true))
+	}
 	quota, err := d.Quotas.Check(job.Name, quotas.UsageOf(job, true))
 	if err != nil {
 		return nil, err

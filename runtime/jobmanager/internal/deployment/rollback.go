@@ -45,6 +45,7 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, 
 		return nil, err
 	}
 	carry, _ := d.planOffsets(ctx, planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
+	defer h.MakeRoom(ctx, &older.Job)()
 	_, err = h.Deploy(ctx, api.DeployedView{}, func(r *registry.Record) (*registry.Version, error) {
 		target, err := rollbackTarget(r, version)
 		if err == nil && r.Current != planned.Current {

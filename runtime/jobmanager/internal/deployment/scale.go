@@ -67,7 +67,7 @@ func (d *Deployer) previewMoves(ctx context.Context, h *master.Handle, view *api
 		return err
 	}
 	if found.Places == nil {
-		view.Waiting = "slots: " + found.Short
+		view.Waiting = master.Shortage(found.Short)
 		return nil
 	}
 	m, _, release, err := h.PinLatest(ctx)

@@ -2,7 +2,6 @@
 package directory
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -29,10 +28,11 @@ import (
 type Directory struct {
 	registry *registry.Registry
 	ready    chan struct{} // closed when all stored jobs are loaded
-	owners   ownerCache
 
-	mu        sync.Mutex // guards the fields below; no other lock is taken under it
+	mu        sync.RWMutex     // guards the fields below; no other lock is taken under it
+	sorted    []*master.Handle // by name
 	byName    map[string]*master.Handle
+	index     index
 	byUID     map[string]*master.Handle
 	deploying map[string][]ownedFunction         // functions of the deployments in progress, by job
 	reserved  map[*master.Handle][]ownedFunction // functions of both versions during a rollout
@@ -44,7 +44,7 @@ type Directory struct {
 // New returns an empty directory.
 func New(records *registry.Registry) *Directory {
 	return &Directory{
-		registry: records, ready: make(chan struct{}), byName: map[string]*master.Handle{}, byUID: map[string]*master.Handle{},
+		index: newIndex(), registry: records, ready: make(chan struct{}), byName: map[string]*master.Handle{}, byUID: map[string]*master.Handle{},
 		deploying: map[string][]ownedFunction{}, reserved: map[*master.Handle][]ownedFunction{}, inDoubt: map[ownedFunction]*registry.Record{},
 	}
 }
@@ -85,9 +85,11 @@ func (d *Directory) Accepting() bool {
 func (d *Directory) Add(h *master.Handle) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.unlist(h.Name)
 	d.byName[h.Name], d.byUID[h.UID] = h, h
+	d.sorted = insertByName(d.sorted, h)
+	d.index.add(h)
 	maps.DeleteFunc(d.inDoubt, func(_ ownedFunction, r *registry.Record) bool { return r.Name == h.Name })
-	d.owners.changes.Add(1)
 	if d.start == nil {
 		h.Abandon()
 		return
@@ -98,11 +100,19 @@ func (d *Directory) Add(h *master.Handle) {
 // Remove removes a deleted job.
 func (d *Directory) Remove(h *master.Handle) {
 	d.mu.Lock()
-	delete(d.byName, h.Name)
+	defer d.mu.Unlock()
+	d.unlist(h.Name)
 	delete(d.byUID, h.UID)
 	delete(d.reserved, h)
-	d.mu.Unlock()
-	d.owners.changes.Add(1)
+}
+
+// unlist removes the job with a name, if there is one, from the lookups by name. The caller holds mu.
+func (d *Directory) unlist(name string) {
+	if h := d.byName[name]; h != nil {
+		delete(d.byName, name)
+		d.sorted = deleteByName(d.sorted, h)
+		d.index.remove(h)
+	}
 }
 
 // Get returns the job with a name, or nil.
@@ -123,7 +133,7 @@ func (d *Directory) ByUID(uid string) *master.Handle {
 func (d *Directory) All() []*master.Handle {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.SortedFunc(maps.Values(d.byName), func(a, b *master.Handle) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.Clone(d.sorted)
 }
 
 // Record returns a copy of a job's record, or nil if there is no such job.
@@ -244,15 +254,10 @@ func (d *Directory) DeletePointsOf(ctx context.Context, savepoint string) error 
 }
 
 // DownstreamOf returns the jobs whose After list contains name.
-func (d *Directory) DownstreamOf(name string) (jobs []*master.Handle) {
+func (d *Directory) DownstreamOf(name string) []*master.Handle {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, h := range d.byName {
-		if slices.Contains(h.Spec().After, qualified.Name(name)) {
-			jobs = append(jobs, h)
-		}
-	}
-	return jobs
+	return slices.Clone(d.index.downstream[qualified.Name(name)])
 }
 
 // InNamespace returns the job with a name, or nil if the namespace has none.

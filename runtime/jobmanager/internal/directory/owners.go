@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -15,19 +14,6 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
-
-// ownerCache lets a call find its job without a lock or a scan (BenchmarkFleet). The first call after a
-// change rebuilds the index.
-type ownerCache struct {
-	changes atomic.Uint64 // incremented after each change of a job or its version
-	known   atomic.Pointer[ownerIndex]
-}
-
-// ownerIndex is the immutable index as of a number of changes.
-type ownerIndex struct {
-	changes uint64
-	jobs    map[ownedFunction]*master.Handle
-}
 
 type ownedFunction struct{ namespace, function string }
 
@@ -82,7 +68,14 @@ func (d *Directory) ReleaseFunctions(h *master.Handle) {
 }
 
 // VersionChanged must be called after a job's current version may have changed.
-func (d *Directory) VersionChanged() { d.owners.changes.Add(1) }
+func (d *Directory) VersionChanged(h *master.Handle) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.byName[h.Name] == h {
+		d.index.remove(h)
+		d.index.add(h)
+	}
+}
 
 // ReserveInDoubt reserves the functions of a job whose first write failed. If it took effect anyway,
 // the next JobManager will run the job.
@@ -123,19 +116,27 @@ func (d *Directory) checkFunctionsLocked(job *functions.Job) error {
 	taken := func(format string, args ...any) error {
 		return status.Error(status.Conflict, "function-taken", "another job has this function", fmt.Sprintf(format, args...))
 	}
+	belongs := func(f ownedFunction, h *master.Handle) error {
+		return taken("function %s belongs to job %s of namespace %s; deploy to another namespace, or give the function another name. "+
+			"Deleting that job also frees the name, but drops any replication slot that its savepoints need", f.function, h.Name, f.namespace)
+	}
 	mine := map[ownedFunction]bool{}
 	for _, f := range functionsOf(job) {
 		if r := d.inDoubt[f]; r != nil && r.Name != job.Name {
 			return taken("job %s of namespace %s may have been created with function %s, although its deployment failed; deploy that job again, then delete it if you do not need it",
 				r.Name, f.namespace, f.function)
 		}
+		for _, h := range d.index.owners[f] {
+			if h.Name != job.Name {
+				return belongs(f, h)
+			}
+		}
 		mine[f] = true
 	}
-	for _, h := range d.byName {
-		for _, f := range slices.Concat(functionsOf(h.Spec()), d.reserved[h]) {
+	for h, reserved := range d.reserved {
+		for _, f := range reserved {
 			if mine[f] && h.Name != job.Name {
-				return taken("function %s belongs to job %s of namespace %s; deploy to another namespace, or give the function another name. "+
-					"Deleting that job also frees the name, but drops any replication slot that its savepoints need", f.function, h.Name, f.namespace)
+				return belongs(f, h)
 			}
 		}
 	}
@@ -151,23 +152,21 @@ func (d *Directory) checkFunctionsLocked(job *functions.Job) error {
 
 // Owner returns the job that has the function of a call, or nil.
 func (d *Directory) Owner(call *router.Call) *master.Handle {
-	changes := d.owners.changes.Load()
-	known := d.owners.known.Load()
-	if known == nil || known.changes != changes {
-		known = &ownerIndex{changes: changes, jobs: map[ownedFunction]*master.Handle{}}
-		for _, h := range slices.Backward(d.All()) { // if two leaders gave a function to two jobs, the first wins
-			for _, f := range functionsOf(h.Spec()) {
-				known.jobs[f] = h
-			}
-		}
-		d.owners.known.Store(known)
-	}
-	if h := known.jobs[ownedFunction{call.Namespace, call.Type}]; h != nil {
+	if h := d.ownerOf(ownedFunction{call.Namespace, call.Type}); h != nil {
 		return h
 	}
-	h := known.jobs[ownedFunction{call.Namespace, functions.WildcardOf(call.Type)}]
+	h := d.ownerOf(ownedFunction{call.Namespace, functions.WildcardOf(call.Type)})
 	if t, err := functions.ParseTypeName(call.Type); h == nil || err != nil || !h.IsRemote(t) {
 		return nil
 	}
 	return h
+}
+
+func (d *Directory) ownerOf(f ownedFunction) *master.Handle {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	if owners := d.index.owners[f]; len(owners) > 0 {
+		return owners[0]
+	}
+	return nil
 }

@@ -209,6 +209,7 @@ func hasFunction(job *functions.Job, call *router.Call) bool {
 
 // notRunning returns the response to a call of a job without tasks.
 func (d *Dispatcher) notRunning(h *master.Handle, call *router.Call) router.Answer {
+	h.Expedite() // the call will be sent again
 	if rests := h.StoppedProblem(); rests != nil {
 		answer := router.Answer{Status: rests.Status, Problem: rests}
 		if d.Jobs.InNamespace(h.Spec().Namespace, qualified.Name(h.Name)) != h { // deleted

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
@@ -18,10 +19,15 @@ import (
 // more of them.
 const maxSampleInterval = 10 * time.Second
 
+// idleProbe is how long the tasks must be without work before the job sleeps early. That finds work which
+// causes no commit, such as reads.
+const idleProbe = 50 * time.Millisecond
+
 // autoscaler samples the load of a running job, rescales it, and asks it to sleep when it is idle.
 // It has its own goroutine, because it waits for the master.
 type autoscaler struct {
-	handle *Handle
+	handle  *Handle
+	hurried <-chan bool // see sleeper
 
 	spec      functions.Autoscale
 	policy    *autoscale.Policy
@@ -31,14 +37,21 @@ type autoscaler struct {
 
 // run returns when ctx ends.
 func (a *autoscaler) run(ctx context.Context) {
+	var next <-chan time.Time
 	for {
 		if spec := a.handle.Spec().Autoscale; spec != nil && spec.WithDefaults() != a.spec {
 			a.spec, a.policy = spec.WithDefaults(), autoscale.NewPolicy(spec)
 		}
+		if next == nil {
+			next = time.After(min(max(min(a.spec.CoolDown, a.spec.IdleAfter), time.Second)/4, maxSampleInterval))
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(min(max(min(a.spec.CoolDown, a.spec.IdleAfter), time.Second)/4, maxSampleInterval)):
+		case needsInput := <-a.hurried:
+			a.sleepEarly(ctx, needsInput)
+		case <-next:
+			next = nil
 			a.observe(ctx)
 		}
 	}
@@ -63,7 +76,7 @@ func (a *autoscaler) observe(ctx context.Context) {
 	case d.Reason != "":
 		a.note("parallelism stays %d: %s", w.Tasks, d.Reason)
 	case job.ScalesToZero() && time.Since(a.idleSince) >= a.spec.IdleAfter:
-		a.trySleep(ctx)
+		a.trySleep(ctx, func(last *autoscale.Sample) bool { return last.IdleSince(now) })
 	}
 }
 
@@ -96,13 +109,34 @@ func (a *autoscaler) rescale(ctx context.Context, from int, d autoscale.Decision
 	a.policy.Rescaled(time.Now())
 }
 
+// sleepEarly puts the job to sleep for the sake of another, if it has no work. Unlike after idleAfter,
+// it also does so if the job cannot read its input.
+func (a *autoscaler) sleepEarly(ctx context.Context, needsInput bool) {
+	before := a.handle.Sample(ctx, "")
+	select {
+	case <-ctx.Done():
+		return
+	case <-time.After(idleProbe):
+	}
+	unused := func(now *autoscale.Sample) bool { return now.UnusedSince(before) && (!needsInput || now.Stats.In > 0) }
+	if unused(a.handle.Sample(ctx, "")) { // otherwise its calls need not take a detour
+		a.trySleep(ctx, unused)
+	}
+	a.handle.post(func(_ context.Context, j *master) error {
+		if !j.sleeper.fallingAsleep() && j.life.Phase() == lifecycle.Active {
+			j.sleeper.early, j.yielder.declined = wire.Attempt{}, time.Now()
+		}
+		return nil
+	})
+}
+
 // trySleep routes all calls through the JobManager, which holds them, and then confirms that none
 // is in progress. So the final checkpoint interrupts no call.
-func (a *autoscaler) trySleep(ctx context.Context) {
+func (a *autoscaler) trySleep(ctx context.Context, isIdle func(*autoscale.Sample) bool) {
 	if ready, _ := ask(ctx, a.handle, func(j *master) (bool, error) { return j.sleeper.prepare(), nil }); !ready {
 		return
 	}
-	idle := a.handle.Sample(ctx, wire.CallsViaJobManager).IdleSince(a.last)
+	idle := isIdle(a.handle.Sample(ctx, wire.CallsViaJobManager))
 	a.handle.post(func(ctx context.Context, j *master) error { return j.sleeper.confirm(ctx, idle) })
 }
 

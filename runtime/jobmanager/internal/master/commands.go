@@ -23,6 +23,7 @@ func (h *Handle) End(ctx context.Context, to lifecycle.Desired) error {
 
 // Resume starts a job that is not running.
 func (h *Handle) Resume(ctx context.Context) error {
+	defer h.MakeRoom(ctx, h.Spec())()
 	return h.change(ctx, func(ctx context.Context, j *master) error {
 		if !j.life.Inactive() || j.takeover != nil {
 			return status.Error(status.Conflict, "job-running", "the job is already running", fmt.Sprintf("job %s is %s", j.name, j.life.State()))
@@ -33,6 +34,7 @@ func (h *Handle) Resume(ctx context.Context) error {
 
 // Restart starts a new attempt.
 func (h *Handle) Restart(ctx context.Context) error {
+	defer h.MakeRoom(ctx, h.Spec())()
 	return h.change(ctx, func(ctx context.Context, j *master) error {
 		if j.life.Phase() == lifecycle.Idle {
 			return j.resume(ctx)

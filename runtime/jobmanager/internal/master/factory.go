@@ -35,6 +35,7 @@ type Factory struct {
 	Registry        *registry.Registry
 	Quotas          *quotas.Ledger
 	Reaper          *reaper.Reaper
+	Starts          chan struct{}        // capacity MaxStarts
 	Instruments     *metrics.Instruments // nil if metrics are off
 
 	// These lead to the parts that are built on masters.
@@ -66,7 +67,7 @@ type Directory interface {
 	DownstreamOf(name string) []*Handle
 	ReserveFunctions(h *Handle, next *functions.Job) error
 	ReleaseFunctions(*Handle)
-	VersionChanged()
+	VersionChanged(*Handle)
 	Remove(*Handle)
 }
 
@@ -84,7 +85,9 @@ func (e *Factory) askResources(request wire.Message) bool {
 
 // Load returns the handle of a stored job. Its master is not running yet.
 func (e *Factory) Load(r *registry.Record) *Handle {
-	return newMaster(e, r, e.Leader.Elected).handle
+	h := newMaster(e, r, e.Leader.Elected).handle
+	h.queued.Store(true)
+	return h
 }
 
 // Create is Load for a job whose first record this JobManager has just written.
@@ -119,7 +122,7 @@ func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 			starts: &epochs.starts, nextQuery: rand.Uint64(),
 		},
 		saver:  &saver{env: env, handle: h, store: store, pinned: pinned, life: life, epochs: epochs, events: events},
-		status: &jobStatus{handle: h, store: store, life: life, tasks: tasks, epochs: epochs, events: events, outages: outages},
+		status: &jobStatus{handle: h, store: store, life: life, tasks: tasks, epochs: epochs, events: events, outages: outages, unwatched: map[destinationPath]string{}},
 	}
 	j := h.master
 	j.paused = &pausedRuns{handle: h, store: store, pinned: pinned}
@@ -127,6 +130,7 @@ func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 	j.spares = newSpares(env, store, pinned, life, alarm)
 	j.rollout.spares, j.status.spares = j.spares, j.spares
 	j.sleeper = &sleeper{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, saver: j.saver, driver: j}
+	j.yielder = &yielder{sleeper: j.sleeper, tasks: tasks}
 	j.upstream = &upstreamGate{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, driver: j}
 	h.holds.Store(r.Sleep != nil) // until the log has been read
 	j.publishRecord()

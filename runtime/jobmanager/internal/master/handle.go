@@ -50,7 +50,9 @@ type Handle struct {
 	log    *slog.Logger
 	master *master // only for functions that run in its goroutine
 	inbox  *wire.Inbox[func(context.Context) error]
+	ready  chan struct{} // of inbox
 	exited chan struct{}
+	queued atomic.Bool // see startTicket
 
 	// The master publishes these values.
 	current atomic.Pointer[functions.Job]
@@ -68,10 +70,10 @@ type Handle struct {
 }
 
 func newHandle(env *Factory, r *registry.Record) *Handle {
-	log := env.Log.With("job", r.Name)
+	log, ready := env.Log.With("job", r.Name), make(chan struct{}, 1)
 	return &Handle{
 		env: env, Name: r.Name, UID: r.UID, log: log, exited: make(chan struct{}), Tasks: tasklink.New(env.Endpoint), Metrics: env.Instruments.ForJob(r.Name),
-		inbox:   wire.NewInbox[func(context.Context) error](nil),
+		inbox: wire.NewInbox[func(context.Context) error](ready), ready: ready,
 		History: eventlog.New(env.Storage, r.UID, r.Discarded, log),
 		Lookups: checkpoint.NewLookups(env.Storage), Stages: make(chan struct{}, 1), Namespaced: r.Namespaced,
 	}
@@ -287,6 +289,7 @@ func (h *Handle) ResourcesConnected() {
 			j.requestSlots()
 		case j.tasks.slotsOf != wire.Attempt{}:
 			j.tasks.holdSlots()
+			j.yielder.send()
 		}
 		return nil
 	})

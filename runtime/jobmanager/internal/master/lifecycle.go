@@ -175,7 +175,7 @@ func (j *master) recordAttempt(ctx context.Context) error {
 }
 
 func (j *master) requestSlots() {
-	if !j.tasks.requestSlots() {
+	if !j.tasks.requestSlots(j.rollout.change != nil) {
 		j.resourcesLost()
 	}
 }

@@ -34,6 +34,7 @@ type master struct {
 	inbox  *wire.Inbox[func(context.Context) error]
 
 	loadError error // the record needed repair, so the job must not start by itself
+	continues bool  // the log that was read last has checkpoints of the current version
 
 	life     *lifecycle.Machine
 	restarts lifecycle.RestartStrategy
@@ -51,6 +52,8 @@ type master struct {
 	outages  outages
 	status   *jobStatus
 	sleeper  *sleeper
+	yielder  *yielder
+	ticket   startTicket
 	upstream *upstreamGate
 	finish   finishHold
 	takeover *takeover // nil unless one is in progress
@@ -73,6 +76,7 @@ func (j *master) run(ctx context.Context) error {
 	defer func() { j.handle.attemptEnded(j.store.Attempt()) }()
 	defer j.saver.close()
 	defer j.regrouper.close()
+	j.awaitStart(ctx)
 	j.handle.History.Persist(ctx, j.env.Background)
 	j.endTurn(ctx, j.open(ctx))
 	for !j.life.Done() {
@@ -124,6 +128,8 @@ func (j *master) endTurn(ctx context.Context, err error) {
 		j.handle.waits.Store(new(reason))
 	}
 	j.sleeper.endTurn(ctx)
+	j.yielder.endTurn()
+	j.ticket.endTurn(j.life.State())
 	j.status.reservations.endTurn(ctx, j.handle, j.store.Record(), j.life.State(), j.rollout.change != nil)
 	j.upstream.endTurn()
 }
@@ -169,7 +175,9 @@ func (j *master) read(ctx context.Context) error {
 	if err := j.store.Load(ctx); err != nil {
 		return err
 	}
-	j.rollout.found(j.store.Manifest())
+	m := j.store.Manifest()
+	j.continues = m.LastEpoch() > 0 && j.store.RunsCurrent(m) && j.store.Record().Desired == lifecycle.WantRunning
+	j.rollout.found(m)
 	return nil
 }
 
@@ -190,7 +198,7 @@ func (j *master) publishRecord() {
 	j.sleeper.countQuota()
 	j.handle.current.Store(new(j.store.Version().Job))
 	j.handle.record.Store(new(*j.store.Record()))
-	j.env.Jobs.VersionChanged()
+	j.env.Jobs.VersionChanged(j.handle)
 }
 
 // save makes r the job's record.

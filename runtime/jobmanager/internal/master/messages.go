@@ -3,6 +3,7 @@ package master
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/weir-run/weir/internal/base/failpoint"
@@ -51,6 +52,8 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 			return j.advance(ctx, j.rollout.move(m.Why))
 		}
 		return j.evacuate(ctx)
+	case *wire.Yield:
+		j.yield(ctx)
 	case *wire.Unfit:
 		j.unfit(m)
 	case *wire.Prepared:
@@ -162,6 +165,13 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	return actions, nil
 }
 
+// startsIdle reports whether the attempt only continues what ran before this JobManager started. Most
+// such jobs have no work, so their tasks need no code yet.
+func (j *master) startsIdle() bool {
+	job := &j.store.Version().Job
+	return j.tasks.restored == nil && j.status.lastError == "" && j.rollout.change == nil && j.continues && job.Standby == 0
+}
+
 // granted deploys the tasks to their slots.
 func (j *master) granted(ctx context.Context, places []wire.Place) {
 	if j.life.Phase() != lifecycle.Requesting {
@@ -173,20 +183,36 @@ func (j *master) granted(ctx context.Context, places []wire.Place) {
 	j.rollout.leftSince = time.Time{}
 	j.notify(ctx, lifecycle.SlotsGranted)
 	j.events.note(eventlog.Starting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.store.Manifest().Number, len(places)))
-	j.tasks.deploy(j.store.TakeOrphans(), warm)
+	j.tasks.deploy(j.store.TakeOrphans(), warm, j.startsIdle())
 	for _, name := range away {
 		j.inbox.Put(func(ctx context.Context) error { return j.lost(ctx, name) })
 	}
+}
+
+// Shortage returns the ResourceManager's reason for a refusal as what the job waits for.
+func Shortage(reason string) string {
+	if strings.HasPrefix(reason, wire.MemoryShortage) {
+		return reason
+	}
+	return "slots: " + reason
+}
+
+// noRoom returns the API error for that reason.
+func noRoom(reason string) error {
+	if detail, ok := strings.CutPrefix(reason, wire.MemoryShortage); ok {
+		return status.Error(status.Exhausted, "no-slots", "not enough memory", detail)
+	}
+	return status.Error(status.Exhausted, "no-slots", "not enough slots", reason)
 }
 
 func (j *master) refused(ctx context.Context, reason string) error {
 	if j.life.Phase() != lifecycle.Requesting { // a late response
 		return nil
 	}
-	j.events.startWaiting("slots: " + reason)
+	j.events.startWaiting(Shortage(reason))
 	j.log.Warn("no slots", "err", reason)
 	if j.rollout.change != nil {
-		j.rollout.change.failure = status.Error(status.Exhausted, "no-slots", "not enough slots", reason)
+		j.rollout.change.failure = noRoom(reason)
 	}
 	return j.fire(ctx, lifecycle.SlotsRefused)
 }

@@ -28,6 +28,7 @@ func (h *Handle) Restore(ctx context.Context, checkpoint uint64, records erased.
 		return api.DeployedView{}, err
 	}
 	defer release()
+	defer h.MakeRoom(ctx, &point.Version.Job)()
 	done := make(chan changed, 1)
 	h.post(func(ctx context.Context, j *master) error {
 		r, target, current := j.store.Record(), point.Version, *j.store.Version()

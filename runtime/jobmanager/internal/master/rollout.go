@@ -242,7 +242,7 @@ func (r *rollout) slotError(response *wire.Reserved) error {
 	if response.Reason == "" {
 		return nil
 	}
-	return status.Error(status.Exhausted, "no-slots", "not enough slots", response.Reason+"; "+r.unchanged())
+	return noRoom(response.Reason + "; " + r.unchanged())
 }
 
 func (r *rollout) unchanged() string {

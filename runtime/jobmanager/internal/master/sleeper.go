@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -21,8 +20,11 @@ const (
 	wakeLead = 2 * time.Second
 	// clockCheck limits one wait for that time, because timers ignore changes of the wall clock.
 	clockCheck = time.Minute
-	// quotaRetry is the interval at which a job tries to wake while its namespace has no room.
+	// quotaRetry is the pause if a job has lost the room that it was given in its namespace's quota.
 	quotaRetry = time.Second
+	// inputLimit is how long a job that woke for new records stays awake until it has read one.
+	// Otherwise a slow consumer could be sent back to sleep every time.
+	inputLimit = 10 * time.Second
 )
 
 // driver is the part of the master that components use to start and end attempts.
@@ -51,6 +53,11 @@ type sleeper struct {
 	preparing bool        // between prepare and confirm
 	sleeping  bool        // the job has no tasks until it wakes
 	requested bool        // a request is waiting for the job to run
+	forInput  bool        // the job woke because an ingress has records
+
+	early   wire.Attempt // another job needs the slots of this attempt
+	leaving wire.Attempt // this attempt ends in order to sleep
+	hurried chan bool    // to the autoscaler; true if the job must first read a record
 
 	autoscaler, watcher, retrier routine
 }
@@ -107,9 +114,27 @@ func (s *sleeper) prepare() bool {
 	// Work can end without causing a checkpoint. So does the alarm of a canceled or replaced timer.
 	outdated := s.quiet == nil || s.quiet.Due != 0 && s.quiet.Due < time.Now().UnixMilli()
 	if outdated && s.undisturbed() {
-		s.handle.inbox.Put(func(ctx context.Context) error { return s.driver.step(ctx, coordinator.Wanted{}) })
+		wanted := coordinator.Wanted{Now: s.early == s.store.Attempt()}
+		s.handle.inbox.Put(func(ctx context.Context) error { return s.driver.step(ctx, wanted) })
 	}
 	return s.preparing
+}
+
+// hurry has the autoscaler check now whether the job is idle.
+func (s *sleeper) hurry() {
+	if s.fallingAsleep() {
+		return
+	}
+	select {
+	case s.hurried <- s.forInput && time.Since(s.status.tasks.since) < inputLimit:
+		s.early = s.store.Attempt()
+	default:
+	}
+}
+
+// fallingAsleep reports whether the job is taking its final checkpoint before a sleep, or halting.
+func (s *sleeper) fallingAsleep() bool {
+	return s.leaving == s.store.Attempt() && (s.life.Finishing() || s.life.Phase() == lifecycle.Halting)
 }
 
 // confirm starts the final checkpoint if the tasks are still idle.
@@ -118,6 +143,7 @@ func (s *sleeper) confirm(ctx context.Context, idle bool) error {
 	if !idle || !s.undisturbed() || !s.nothingDue() {
 		return nil
 	}
+	s.leaving, s.forInput = s.store.Attempt(), false
 	return s.driver.fire(ctx, lifecycle.Sleep)
 }
 
@@ -133,6 +159,9 @@ func (s *sleeper) record(ctx context.Context) error {
 		return err
 	}
 	detail := fmt.Sprintf("idle for %v", s.store.Version().Job.Autoscale.WithDefaults().IdleAfter)
+	if s.early == s.store.Attempt() {
+		detail = "idle, and another job needs its slots"
+	}
 	if r.Sleep.Due != 0 {
 		detail += "; the next timer or schedule is due at " + time.UnixMilli(r.Sleep.Due).UTC().Format(time.RFC3339)
 	}
@@ -146,9 +175,14 @@ func (s *sleeper) wake(ctx context.Context, why string) error {
 	if s.life.State() != lifecycle.Sleeping {
 		return nil
 	}
-	release, err := s.handle.env.Quotas.Reserve(s.handle.Name, quotas.UsageOf(&s.store.Version().Job, true))
+	ledger, usage := s.handle.env.Quotas, quotas.UsageOf(&s.store.Version().Job, true)
+	if ledger.Queued(s.handle.Name, usage) {
+		s.awaitQuota(ctx, usage, why)
+		return nil
+	}
+	release, err := ledger.Reserve(s.handle.Name, usage)
 	if err != nil {
-		s.awaitQuota(ctx, why)
+		s.awaitQuota(ctx, usage, why)
 		return nil
 	}
 	defer release()
@@ -157,20 +191,23 @@ func (s *sleeper) wake(ctx context.Context, why string) error {
 	return s.driver.fire(ctx, lifecycle.Resume)
 }
 
-// awaitQuota repeats a wake that the quota has refused, for as long as the job sleeps.
-func (s *sleeper) awaitQuota(ctx context.Context, why string) {
+// awaitQuota repeats a wake when the namespace's quota has room, unless the sleep ends first.
+func (s *sleeper) awaitQuota(ctx context.Context, usage quotas.Usage, why string) {
 	if s.retrier.cancel != nil {
 		return
 	}
 	s.events.startWaiting("room in the quota of namespace " + s.store.Version().Job.Namespace + "; stop another job or raise the quota")
 	s.retrier.start(ctx, s.handle.env, func(ctx context.Context) {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(quotaRetry):
+		for ctx.Err() == nil {
+			release := s.handle.env.Quotas.Await(ctx, s.handle.Name, usage)
+			if ctx.Err() == nil {
 				s.handle.Wake(why)
 			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(quotaRetry):
+			}
+			release()
 		}
 	})
 }
@@ -203,10 +240,12 @@ func (s *sleeper) endTurn(ctx context.Context) {
 		s.autoscaler.stop()
 		s.preparing = false
 	} else if s.autoscaler.cancel == nil {
-		s.autoscaler.start(ctx, h.env, (&autoscaler{handle: h}).run)
+		s.hurried = make(chan bool, 1)
+		s.autoscaler.start(ctx, h.env, (&autoscaler{handle: h, hurried: s.hurried}).run)
 	}
 	if sleep := s.store.Record().Sleep; state != lifecycle.Sleeping || sleep == nil {
 		s.watcher.stop()
+		clear(s.status.unwatched)
 	} else if s.watcher.cancel == nil {
 		s.watcher.start(ctx, h.env, func(ctx context.Context) { h.watch(ctx, job, sleep) })
 	}
@@ -226,42 +265,6 @@ func (s *sleeper) close() {
 	s.retrier.stop()
 	s.handle.holds.Store(false)
 	s.handle.env.Calls.ReleaseCalls(s.handle)
-}
-
-// Wake asks the master to run the job. Any goroutine may call it.
-func (h *Handle) Wake(why string) {
-	h.post(func(ctx context.Context, j *master) error { return j.sleeper.wake(ctx, why) })
-}
-
-// watch wakes a sleeping job when it has input or a timer is due, unless ctx ends first.
-func (h *Handle) watch(ctx context.Context, job *functions.Job, sleep *registry.Sleep) {
-	for i := range job.Ingresses {
-		in, await := &job.Ingresses[i], h.env.AwaitInput
-		if in.Bounded != nil || await == nil { // a bounded ingress ended before the job slept
-			continue
-		}
-		h.env.Background.Go(func() error {
-			switch err := await(ctx, job, in, sleep.PositionsOf(in.ID)); {
-			case ctx.Err() != nil:
-			case err != nil: // running tasks report the problem and recover from it
-				h.Wake(fmt.Sprintf("cannot watch ingress %s: %v", in.ID, err))
-			default:
-				h.Wake("ingress " + in.ID + " has new records")
-			}
-			return nil
-		})
-	}
-	if sleep.Due == 0 {
-		return
-	}
-	for at := time.UnixMilli(sleep.Due).Add(-wakeLead); time.Now().Before(at); {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(min(time.Until(at), clockCheck)):
-		}
-	}
-	h.Wake("a timer or schedule is due")
 }
 
 // stayAwakeForTimers withdraws the tasks' consent to sleep if the epoch has advanced the watermark,

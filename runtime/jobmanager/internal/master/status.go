@@ -35,6 +35,8 @@ type jobStatus struct {
 	spares  *spares
 	paused  *pausedRuns
 
+	unwatched outages // of the ingresses of a sleeping job
+
 	oldLetters oldLetters
 	checked    versionWarnings
 
@@ -72,7 +74,7 @@ func (s *jobStatus) summary() api.JobView {
 	if s.life.State() == lifecycle.Running {
 		view.Error = ""
 	}
-	view.LagUnknown = view.State != lifecycle.Sleeping // input would wake it
+	view.LagUnknown = view.State != lifecycle.Sleeping || len(s.unwatched) > 0 // input would wake it
 	view.Retained = s.reservations.report.retained
 	s.showAttention(&view)
 	return view
@@ -126,7 +128,7 @@ func medianMillis(took []time.Duration) float64 {
 // progress collects what is known about the job's progress.
 func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress {
 	p := &health.Progress{
-		State: s.life.State(), LastError: s.lastError, WaitingFor: cmp.Or(s.events.waitingFor, s.epochs.starts.waiting(now)), Outage: s.outages.cause(),
+		State: s.life.State(), LastError: s.lastError, WaitingFor: cmp.Or(s.events.waitingFor, s.unwatched.cause(), s.epochs.starts.waiting(now)), Outage: s.outages.cause(),
 		Delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), UnsentFor: stats.UnsentFor, LettersFull: lettersFull(s.store),
 	}
 	p.Services, p.ServicesStall = health.ServiceTrouble(stats)
@@ -155,7 +157,7 @@ func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress 
 func (s *jobStatus) waitReason() string {
 	switch {
 	case s.store.Record().Desired == lifecycle.WantRunning && !s.life.Draining():
-		return cmp.Or(s.outages.cause(), s.events.waitingFor, s.epochs.starts.waiting(time.Now()))
+		return cmp.Or(s.outages.cause(), s.events.waitingFor, s.unwatched.cause(), s.epochs.starts.waiting(time.Now()))
 	case s.life.Phase() == lifecycle.Halting:
 		return "its tasks to stop"
 	case s.life.Phase() != lifecycle.Active || s.epochs.coordinator == nil:

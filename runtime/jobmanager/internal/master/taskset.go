@@ -38,10 +38,11 @@ type taskSet struct {
 }
 
 // requestSlots asks for one slot per task, and reports whether the ResourceManager is connected.
-func (t *taskSet) requestSlots() bool {
+func (t *taskSet) requestSlots(deploying bool) bool {
 	job := &t.store.Version().Job
 	request := &wire.Request{Attempt: t.store.Attempt(), Namespace: job.Namespace, Tasks: job.Parallelism, Placement: job.Placement, Clusters: dependencyKeys(job), Destinations: wire.Clusters(job)}
 	request.Spares = spareNeeds(&t.store.Version().Version)
+	request.OnDemand = job.ScalesToZero() && !deploying
 	before := t.placeOf
 	if before == nil {
 		before = t.survivors
@@ -93,7 +94,7 @@ func (t *taskSet) disconnected() (names []string) {
 }
 
 // deploy tells the workers to restore their tasks. The first also recovers the orphaned lanes.
-func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
+func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64, lazy bool) {
 	s := t.store
 	trunks := !slices.ContainsFunc(t.placeOf, func(p wire.Place) bool { return !t.env.Endpoint.Supports(p.Endpoint, wire.FeatureTrunks) })
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
@@ -101,7 +102,7 @@ func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
 			Attempt: s.Attempt(), Version: s.Version().Version, Prefix: registry.FilesPrefix(s.Record().UID),
 			Term: s.Term(), Manifest: s.Manifest(), Orphans: orphans, Divert: s.Diverting(), Trunks: trunks,
 			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, PagedMaps: t.allowsPagedMaps(),
-			SharedTransactions: t.allowsSharedTransactions(),
+			SharedTransactions: t.allowsSharedTransactions(), Lazy: lazy,
 		})
 		orphans = nil
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
@@ -30,11 +31,14 @@ type Ledger struct {
 	mu    sync.Mutex // guards the fields below; no other lock is taken under it
 	table quotaTable
 	jobs  map[string]*account // by job
+	// members holds the accounts that have ever used or reserved something, by namespace and job.
+	members map[string]map[string]*account
+	queues  map[string][]*claim // by namespace
 }
 
 // New returns a ledger without limits or jobs. send must not block.
 func New(storage checkpoint.Storage, send func(to string, message wire.Message)) *Ledger {
-	return &Ledger{storage: storage, send: send, jobs: map[string]*account{}}
+	return &Ledger{storage: storage, send: send, jobs: map[string]*account{}, members: map[string]map[string]*account{}, queues: map[string][]*claim{}}
 }
 
 // Load reads the stored limits.
@@ -63,12 +67,18 @@ func (q *Ledger) Set(ctx context.Context, l admission.Leader, namespace string, 
 type account struct {
 	uses     Usage
 	reserved *Usage         // usage after the change in progress, or nil
+	claimed  *Usage         // room that was made for a wake or a change, or nil
 	tasks    map[string]int // by TaskManager; of the namespace in uses
+	started  time.Time      // when it last began to use slots
+	idle     *idleJob       // nil unless it can sleep early
+
+	namespaces []string // of which it is a member
 }
 
 // Usage holds the resources of a job that are known before it runs.
 type Usage struct {
 	namespace string
+	sleeps    bool // the job scales to zero
 	functions.Quota
 }
 
@@ -79,6 +89,7 @@ func UsageOf(job *functions.Job, runs bool) Usage {
 	}
 	u := Usage{namespace: shadow.Tenant(job), Quota: functions.Quota{Functions: int64(len(jobspec.FunctionNames(job))), Modules: int64(len(job.Modules))}}
 	if runs {
+		u.sleeps = job.ScalesToZero()
 		u.Slots = int64(job.Parallelism)
 		for i := range job.Modules {
 			u.Memory += u.Slots * job.Modules[i].Memory
@@ -90,7 +101,7 @@ func UsageOf(job *functions.Job, runs bool) Usage {
 
 // in returns the job's usage in a namespace. During a change, the larger value counts.
 func (h *account) in(namespace string) (q functions.Quota) {
-	for _, u := range [...]*Usage{&h.uses, h.reserved} {
+	for _, u := range [...]*Usage{&h.uses, h.reserved, h.claimed} {
 		if u != nil && u.namespace == namespace {
 			q.Slots, q.Functions = max(q.Slots, u.Slots), max(q.Functions, u.Functions)
 			q.Modules, q.Memory = max(q.Modules, u.Modules), max(q.Memory, u.Memory)
@@ -99,21 +110,33 @@ func (h *account) in(namespace string) (q functions.Quota) {
 	return q
 }
 
-// accountOf returns a job's account, creating it if needed. The caller holds mu.
-func (q *Ledger) accountOf(job string) *account {
-	if q.jobs[job] == nil {
-		q.jobs[job] = &account{}
+// accountOf returns a job's account, and makes it a member of a namespace. The caller holds mu.
+func (q *Ledger) accountOf(job, namespace string) *account {
+	h := q.jobs[job]
+	if h == nil {
+		h = &account{}
+		q.jobs[job] = h
 	}
-	return q.jobs[job]
+	if q.members[namespace] == nil {
+		q.members[namespace] = map[string]*account{}
+	}
+	if q.members[namespace][job] == nil {
+		q.members[namespace][job], h.namespaces = h, append(h.namespaces, namespace)
+	}
+	return h
 }
 
 // Record sets a job's usage. After a change of namespace, the next attempt places its tasks again.
 func (q *Ledger) Record(job string, u Usage) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	h := q.accountOf(job)
+	h := q.accountOf(job, u.namespace)
 	before := h.uses.namespace
+	if h.uses.Slots == 0 {
+		h.started = time.Now()
+	}
 	h.uses = u
+	q.serve(before)
 	if before != u.namespace && len(h.tasks) > 0 {
 		h.tasks = nil
 		q.sendShares(before)
@@ -124,16 +147,35 @@ func (q *Ledger) Record(job string, u Usage) {
 func (q *Ledger) Forget(job string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	delete(q.jobs, job)
+	q.forget(job)
 }
 
-// used returns the total usage of a namespace without one job. The caller holds mu.
-func (q *Ledger) used(namespace, but string) (sum functions.Quota) {
-	for job, h := range q.jobs {
+func (q *Ledger) forget(job string) {
+	h := q.jobs[job]
+	if h == nil {
+		return
+	}
+	delete(q.jobs, job)
+	for _, namespace := range h.namespaces {
+		delete(q.members[namespace], job)
+		if len(q.members[namespace]) == 0 {
+			delete(q.members, namespace)
+		}
+		q.serve(namespace)
+	}
+}
+
+// used returns the total usage of a namespace without one job, and as if the jobs that asleep selects
+// were sleeping. asleep may be nil. The caller holds mu.
+func (q *Ledger) used(namespace, but string, asleep func(*account) bool) (sum functions.Quota) {
+	for job, h := range q.members[namespace] {
 		if job == but {
 			continue
 		}
 		u := h.in(namespace)
+		if asleep != nil && h.reserved == nil && h.claimed == nil && asleep(h) {
+			u.Slots, u.Memory = 0, 0
+		}
 		sum.Slots += u.Slots
 		sum.Functions += u.Functions
 		sum.Modules += u.Modules
@@ -142,39 +184,54 @@ func (q *Ledger) used(namespace, but string) (sum functions.Quota) {
 	return sum
 }
 
-// Reserve is Check that also holds the resources, until the returned function is called or the job
-// makes another reservation.
+// Reserve holds the resources of a change that fits now, until the returned function is called or the
+// job makes another reservation.
 func (q *Ledger) Reserve(job string, next Usage) (func(), error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if _, err := q.checkLocked(job, next); err != nil {
+	if _, err := q.check(job, next, nil); err != nil {
 		return nil, err
 	}
-	wants := &next
-	q.accountOf(job).reserved = wants
+	h := q.accountOf(job, next.namespace)
+	return q.hold(job, h, &h.reserved, next), nil
+}
+
+// hold puts a usage in a field of a job's account, and returns the function that removes it. The caller
+// holds mu.
+func (q *Ledger) hold(job string, h *account, field **Usage, u Usage) (release func()) {
+	*field = &u
 	return func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		h := q.jobs[job]
-		if h == nil || h.reserved != wants {
+		if q.jobs[job] != h || *field != &u {
 			return
 		}
-		if h.reserved = nil; h.uses.namespace == "" { // the job was never created
-			delete(q.jobs, job)
+		*field = nil
+		if h.uses.namespace == "" && h.reserved == nil && h.claimed == nil { // the job was never created
+			q.forget(job)
 		}
-	}, nil
+		q.serve(u.namespace)
+	}
 }
 
-// Check refuses a change that increases a job's usage beyond its namespace's limits. It returns a
-// summary of the slots in use, if those are limited.
+// Check refuses a change that increases a job's usage beyond its namespace's limits, even if the idle
+// jobs sleep. It returns a summary of the slots in use, if those are limited.
 func (q *Ledger) Check(job string, next Usage) (string, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.checkLocked(job, next)
+	if summary, err := q.check(job, next, nil); err == nil {
+		return summary, nil
+	}
+	return q.check(job, next, func(h *account) bool { return h.idle != nil })
 }
 
-func (q *Ledger) checkLocked(job string, next Usage) (string, error) {
-	limit, others := q.table.Limits[shadow.LiveName(next.namespace)], q.used(next.namespace, job)
+// check is Check as if exactly the jobs that asleep selects were sleeping. The caller holds mu.
+func (q *Ledger) check(job string, next Usage, asleep func(*account) bool) (string, error) {
+	limit := q.table.Limits[shadow.LiveName(next.namespace)]
+	if limit == (functions.Quota{}) {
+		return "", nil
+	}
+	others := q.used(next.namespace, job, asleep)
 	var before functions.Quota
 	if h := q.jobs[job]; h != nil && h.uses.namespace == next.namespace {
 		before = h.uses.Quota
@@ -232,7 +289,7 @@ func (q *Ledger) sendShares(namespace string) {
 		return
 	}
 	tasks, all := map[string]int{}, 0
-	for _, h := range q.jobs {
+	for _, h := range q.members[namespace] {
 		if h.uses.namespace != namespace {
 			continue
 		}
@@ -267,6 +324,7 @@ func (q *Ledger) apply(table *quotaTable) {
 		if was, known := before[namespace]; !known || was != limit {
 			q.sendShares(namespace)
 			q.sendShares(namespace + shadow.Candidate)
+			q.serve(namespace)
 		}
 	}
 }
@@ -283,13 +341,13 @@ type QuotaView struct {
 func (q *Ledger) View(namespace string) (view QuotaView, jobs []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for job, c := range q.jobs {
+	for job, c := range q.members[namespace] {
 		if c.uses.namespace == namespace && len(c.tasks) > 0 {
 			jobs = append(jobs, job)
 		}
 	}
 	slices.Sort(jobs)
-	return QuotaView{Namespace: namespace, Limits: q.table.Limits[namespace], Used: q.used(namespace, "")}, jobs
+	return QuotaView{Namespace: namespace, Limits: q.table.Limits[namespace], Used: q.used(namespace, "", nil)}, jobs
 }
 
 // Namespaces returns the sorted namespaces that have limits or jobs.

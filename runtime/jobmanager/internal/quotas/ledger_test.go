@@ -57,10 +57,10 @@ func FuzzQuotas(f *testing.F) {
 
 func TestTaskManagersShareAQuotaByTheTasksThatTheyHave(t *testing.T) {
 	told := map[string]functions.Quota{}
-	q := Ledger{jobs: map[string]*account{}, send: func(to string, m wire.Message) {
+	q := New(nil, func(to string, m wire.Message) {
 		share := m.(*wire.Share)
 		told[to+" of "+share.Namespace] = share.Quota
-	}}
+	})
 	for _, job := range []string{"a", "b"} {
 		q.Record(job, Usage{namespace: "ads"})
 	}

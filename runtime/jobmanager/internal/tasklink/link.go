@@ -189,6 +189,8 @@ func AttemptOf(message wire.Message) wire.Attempt {
 		return a.Attempt
 	case *wire.Unfit:
 		return a.Attempt
+	case *wire.Yield:
+		return a.Attempt
 	case *wire.Rebalance:
 		return a.Attempt
 	}
