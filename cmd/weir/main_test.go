@@ -17,7 +17,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && slices.Contains([]string{"server", "deploy", sqlquery.EngineCommand, config.RoleTaskManager, config.RoleJobManager, config.RoleResourceManager}, os.Args[1]) {
 		main()
 	}
-	guesttest.Main(m)
+	guesttest.MainOfServers(m)
 }
 
 func readFile(t *testing.T, path string) []byte {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/weir-run/weir/functions/wasm"
@@ -23,22 +24,32 @@ var scratch string
 
 // Main runs the tests, or, in a child of theirs, the compiler. It does not return.
 func Main(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == wasm.CompilerCommand {
+	if isCompiler() {
 		os.Exit(wasm.RunCompiler(os.Args[2:], os.Stdin, os.Stdout))
 	}
-	dir, err := os.MkdirTemp("", "weir-guests-")
+	os.Exit(runTests(m))
+}
+
+func isCompiler() bool { return len(os.Args) > 1 && os.Args[1] == wasm.CompilerCommand }
+
+func runTests(m *testing.M) (code int) {
+	var err error
+	scratch, err = os.MkdirTemp("", "weir-guests-")
+	exitOn(err)
+	code = m.Run()
+	exitOn(os.RemoveAll(scratch))
+	return code
+}
+
+func exitOn(err error) {
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "make a directory for guests:", err)
+		fmt.Fprintln(os.Stderr, "guesttest:", err)
 		os.Exit(1)
 	}
-	scratch = dir
-	code := m.Run()
-	if err := os.RemoveAll(dir); err != nil {
-		fmt.Fprintln(os.Stderr, "remove the directory of guests:", err)
-		code = max(code, 1)
-	}
-	os.Exit(code)
 }
+
+// building keeps parallel tests from reading a module that another one is still writing.
+var building sync.Mutex
 
 // Scratch is a directory that all tests of the package share. It is empty at first.
 func Scratch(t testing.TB) string {
@@ -54,6 +65,8 @@ func Build(t testing.TB, source string, flags ...string) []byte {
 	t.Helper()
 	name := strings.NewReplacer("/", "_", ".", "_").Replace(strings.Join(append(flags, source), " "))
 	path := filepath.Join(Scratch(t), name+".wasm")
+	building.Lock()
+	defer building.Unlock()
 	b, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		if err := guest.Build(t.Context(), path, source, flags...); err != nil {
