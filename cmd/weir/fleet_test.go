@@ -114,6 +114,7 @@ func succeeds(t *testing.T, dir string, args ...string) {
 }
 
 func TestTaskManagersComeForAJobAndGoWithIt(t *testing.T) {
+	t.Parallel()
 	s, arguments := fleetIn(t, "--rpc=127.0.0.1:0", "--taskmanagers=1..3", "--taskmanager-idle=1s")
 	manager := begin(t, s, "stderr", arguments...)
 	to := "--server=http://" + manager.until(t, `server is listening.* control=(\S+)`)[1]
@@ -144,6 +145,7 @@ func TestTaskManagersComeForAJobAndGoWithIt(t *testing.T) {
 }
 
 func TestTaskManagersOutliveAJobManagerThatIsKilledAndAreTheNextOnes(t *testing.T) {
+	t.Parallel()
 	rpc, err := loopback.Free(1)
 	if err != nil {
 		t.Fatal(err)

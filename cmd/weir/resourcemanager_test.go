@@ -14,6 +14,7 @@ import (
 
 // A ResourceManager has TaskManagers started for a job, is killed, and comes back. The job runs on, and gets other slots from the next one.
 func TestAResourceManagerInAProcessOfItsOwnIsKilledAndFollowed(t *testing.T) {
+	t.Parallel()
 	rpc, err := loopback.Free(2)
 	if err != nil {
 		t.Fatal(err)

@@ -23,6 +23,7 @@ spec: {file: control.wasm}
 `
 
 func TestTasksRunInTheProcessesThatTheirJobsAskFor(t *testing.T) {
+	t.Parallel()
 	rpc, err := loopback.Free(1)
 	if err != nil {
 		t.Fatal(err)
