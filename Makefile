@@ -3,7 +3,8 @@
 SHELL   := /bin/sh
 VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' | grep . || sed -n 's/^const sourceVersion = "\(.*\)"/\1/p' cmd/weir/version.go)
 TOOL     = go tool -modfile=tools/lint/go.mod
-TAGS     = e2e,goclient,upgrade,kubernetes,postgres,postgres18,statefun,rust,typescript,formats,docs,failpoint,planted,record
+# These tags only add tests. The linters then find the product in the build cache.
+TAGS     = e2e,goclient,upgrade,kubernetes,postgres,postgres18,statefun,rust,typescript,formats,docs,record,lint,grpcnotrace
 
 # Tests and tools compile as the binary does, so that they share its entries in the build cache.
 export CGO_ENABLED = 0
@@ -24,6 +25,7 @@ FROM        ?= 1
 SEEDS       ?= 10000
 SCENARIOS   ?= 1000
 SEED        ?=
+SLOW        ?=
 WORKLOAD    ?= 0
 E2EFLAGS    ?=
 BENCHFLAGS  ?=
@@ -39,8 +41,6 @@ KAFKA       ?= 127.0.0.1:9092
 
 # The compiler and the linker need a fifth less CPU time if they collect garbage less often.
 LESS_GC = GOGC=400 GOMEMLIMIT=1536MiB
-# The tests themselves run with the default collector, and make check vets them.
-GOTEST  = $(LESS_GC) go test -exec 'env -u GOGC -u GOMEMLIMIT' -vet=off -timeout $(TESTTIMEOUT)
 
 .DEFAULT_GOAL := help
 
@@ -58,11 +58,10 @@ build: ## build bin/weir
 run: build ## the 60-second tour: start weir dev, deploy the counter, send it events; LISTEN=, DATA_PLANE=, KAFKA=host:port for other ports
 	@LISTEN=$(LISTEN) DATA_PLANE=$(DATA_PLANE) KAFKA=$(KAFKA) sh tools/tour.sh
 
+# The tests themselves run with the default collector, and make check vets them.
 .PHONY: test
-test: ## every test that needs no server
-	$(GOTEST) -tags grpcnotrace ./...
-	$(GOTEST) -tags purego ./internal/guest/values
-	go run ./tools/internal/plant >/dev/null # only checks that the patches of make sim apply
+test: ## the fast tests that need no server; SLOW=1 adds the slow ones, as CI does
+	SLOW=$(SLOW) $(LESS_GC) sh tools/test.sh go test -exec 'env -u GOGC -u GOMEMLIMIT' -vet=off -timeout $(TESTTIMEOUT)
 
 .PHONY: test-go
 test-go: ## the tests that depend on the Go release, with the other tested one; GO=go1.N.0 reports what a new release breaks
@@ -71,7 +70,7 @@ test-go: ## the tests that depend on the Go release, with the other tested one; 
 .PHONY: test-rust test-typescript test-api-clients test-client typescript-engine
 test-rust: build ## tests and clippy of the Rust SDK; needs Rust with the wasm32-unknown-unknown target
 	sh tools/test-rust.sh
-test-typescript: ## tests, ESLint and tsc of the TypeScript SDK; needs Node.js 20.19 or later
+test-typescript: build ## tests, ESLint and tsc of the TypeScript SDK; needs Node.js 20.19 or later
 	bash tools/test-typescript.sh
 test-api-clients: build ## the npm packages openai, ai and stripe in workflows, against mocks; needs Node.js, unshare and ip
 	sh tools/test-api-clients.sh
@@ -100,20 +99,21 @@ check: rules vet staticcheck apidiff ## repository rules, gofmt, vet, staticchec
 
 .PHONY: vet staticcheck rules apidiff
 vet:
-	go vet ./...
-	go vet -tags $(TAGS) ./...
+	$(LESS_GC) go vet -tags $(TAGS) ./...
+	go vet -tags failpoint,planted ./internal/base/...
 	GOOS=wasip1 GOARCH=wasm go vet ./sdk/go ./examples/...
 staticcheck:
-	$(TOOL) staticcheck -tags $(TAGS) ./...
+	GOGC=200 $(TOOL) staticcheck -tags $(TAGS) ./...
+	$(TOOL) staticcheck -tags failpoint,planted ./internal/base/...
 apidiff:
-	sh tools/apidiff.sh
+	$(LESS_GC) sh tools/apidiff.sh
 rules:
-	go test -count=1 ./tools/internal/repo
+	go test -count=1 -vet=off ./tools/internal/repo
 
 # With instrumentation, wazero's compiler and interpreter are so slow that deployments time out.
 # Without intrinsics, the detector still sees the atomic operations in their copies of generic code.
 .PHONY: race
-race: ## the same tests under the race detector
+race: ## the fast and slow tests under the race detector
 	CGO_ENABLED=1 go test -race -gcflags 'github.com/tetratelabs/wazero/internal/...=-race=false -d=ssa/intrinsics/off' -timeout $(TESTTIMEOUT) ./...
 
 .PHONY: race-short
@@ -153,7 +153,7 @@ e2e-upgrade: build ## exactly-once during a rolling upgrade from each release, a
 	sh tools/e2e-upgrade.sh
 
 .PHONY: corpus
-corpus: ## record the outputs of each release, which `make test` compares; needs a full clone
+corpus: ## record the outputs of each release, which `make test SLOW=1` compares; needs a full clone
 	sh tools/record-corpus.sh
 
 .PHONY: test-formats
@@ -162,7 +162,7 @@ test-formats: ## random Avro and Protobuf values against fastavro and protobuf; 
 
 .PHONY: test-postgres
 test-postgres: build ## the PostgreSQL egress and ingress against real servers; needs postgresql and pgbouncer
-	go test -tags postgres -count=1 -timeout 5m ./router/postgresio/...
+	go test -vet=off -tags postgres -count=1 -timeout 5m ./router/postgresio/...
 
 .PHONY: test-postgres-18 bench-postgres-output
 test-postgres-18: build ## the PostgreSQL tests on version 18, with 200 random schemas and an upgrade; needs a full clone, micromamba, locales and pgbouncer
@@ -191,7 +191,7 @@ chaos: ## a cluster on hosts of its own for DURATION=2m30s: kills, stops, cut an
 
 .PHONY: docs
 docs: build ## run every command of the README and of docs, and compare what it prints
-	go test -count=1 -tags docs -timeout 14m ./tools/internal/repo/transcript
+	go test -vet=off -count=1 -tags docs -timeout 14m ./tools/internal/repo/transcript
 
 .PHONY: reference
 reference: metrics ## regenerate the reference pages and the schema of module.yaml; `make test` compares them

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Fails if an exported Go API has changed incompatibly since a release in tools/releases.txt.
+# Fails if an exported Go API has changed incompatibly since a release. The default is the last one
+# in tools/releases.txt, which passed this check against the earlier ones.
 set -eu
 
-if [ $# -eq 0 ]; then exec xargs -n 1 sh "$0" <tools/releases.txt; fi
-release=$1
+release=${1:-$(tail -n 1 tools/releases.txt)}
 module=$(go list -m)
 baseline=$PWD/.cache/api-$release
 apidiff=$(go tool -modfile=tools/lint/go.mod -n apidiff)
@@ -17,7 +17,8 @@ if [ ! -s "$baseline" ]; then
 	fi
 	mkdir -p .cache
 	git archive "$release" | tar -x -C "$dir"
-	(cd "$dir" && "$apidiff" -m -w api "$module")
+	# apidiff compiles the release, but reads only its types.
+	(cd "$dir" && GOFLAGS="${GOFLAGS-} '-gcflags=$module/...=-N -l'" "$apidiff" -m -w api "$module")
 	mv "$dir/api" "$baseline"
 fi
 

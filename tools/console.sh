@@ -19,7 +19,7 @@ if ! diff -rq "$built" ../assets; then
 	echo "deploy/console/assets does not match the source; run make console and commit the result" >&2
 	exit 1
 fi
-go test .. # includes the size limit
+go test -vet=off .. # includes the size limit
 npm run -s lint &
 lint=$!
 status=0

@@ -2,7 +2,7 @@
 # Runs the tests tagged e2e, then the fault-injection harness, against real servers.
 #   (none)    every configuration, with random seeds
 #   -short    one short run of most configurations, with fixed seeds
-#   -ci       two short runs: one broker, and three brokers with SASL and ACLs
+#   -ci       one short run, and no test of .ci/long-tests.txt
 #   -brokers  the three-broker runs
 # Other arguments go to the harness: see go run ./tools/internal/e2e -help.
 set -eu
@@ -13,11 +13,11 @@ short=
 # Subtest patterns go last, because go test stops at the first pattern that matches a test's parent.
 [ "${1-}" != -ci ] || short=$(grep '^[^#]' .ci/long-tests.txt | LC_ALL=C sort -r | paste -s -d '|' -)
 # Two packages at a time, each with a broker on ports of its own: most of the time is waiting for one to start.
-go test -skip "$short" -tags e2e -count=1 -p 2 -timeout 15m -run "^($names)\$" $(dirname $files | sort -u)
+go test -vet=off -skip "$short" -tags e2e,grpcnotrace -count=1 -p 2 -timeout 15m -run "^($names)\$" $(dirname $files | sort -u)
 # All runs share one weir with failpoints, which is built as `make build` does: so most of it is compiled already.
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-CGO_ENABLED=0 go build -trimpath -tags grpcnotrace,failpoint -o "$dir/weir" ./cmd/weir
+GOGC=400 CGO_ENABLED=0 go build -trimpath -tags grpcnotrace,failpoint -o "$dir/weir" ./cmd/weir
 run() { go run ./tools/internal/e2e -weir "$dir/weir" "$@"; }
 three() { run -rate 300 -taskmanagers 3 -jobmanagers 2 -election kafka "$@"; }
 brokers() {
@@ -30,7 +30,6 @@ case ${1-} in
 -ci)
   shift
   run -seed 398 -kills 10 -broker-kills 1 -records 15000 "$@"
-  three -seed 1 -secure -broker-faults revoke,kill "$@"
   ;;
 -brokers)
   shift

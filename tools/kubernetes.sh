@@ -1,5 +1,6 @@
 #!/bin/sh
 # Tests bin/weir with a real Kubernetes control plane, Helm and Prometheus.
+#   fetch only installs the programs
 #   test  the chart, the conformance suites, the alerts and the dashboard; arguments go to go test
 #   e2e   the exactly-once workload on the chart; arguments go to tools/internal/e2e
 # If any of the programs is not in PATH, micromamba installs them into the user cache (900 MB).
@@ -29,7 +30,8 @@ fetch_promtool() (
 [ "${1-}" != test ] || command -v promtool >/dev/null || fetch_promtool
 
 case ${1-} in
-test) shift && go test -tags kubernetes -count=1 -timeout 9m ./tools/internal/e2e/chart "$@" ;;
+fetch) ;;
+test) shift && go test -vet=off -tags kubernetes -count=1 -timeout 9m ./tools/internal/e2e/chart "$@" ;;
 e2e) shift && go run ./tools/internal/e2e -kubernetes -weir bin/weir -rate 100 "$@" ;;
-*) echo "usage: tools/kubernetes.sh test|e2e [ARGUMENT...]" >&2; exit 2 ;;
+*) echo "usage: tools/kubernetes.sh fetch|test|e2e [ARGUMENT...]" >&2; exit 2 ;;
 esac

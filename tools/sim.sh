@@ -14,7 +14,7 @@ fi
 
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-go test -tags planted -overlay "$overlay" -c -o "$dir/sim.test" ./runtime/internal/sim
+GOGC=400 go test -vet=off -tags planted -overlay "$overlay" -c -o "$dir/sim.test" ./runtime/internal/sim
 
 export GOGC=800 GOMEMLIMIT=512MiB # a run keeps little and makes much garbage: collecting it as usual takes a third of the time
 shards=$(getconf _NPROCESSORS_ONLN)

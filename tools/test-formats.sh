@@ -13,4 +13,4 @@ fi
 "$venv/bin/ruff" check --no-cache testdata
 "$venv/bin/mypy" --cache-dir "$venv/mypy" --disallow-untyped-defs --ignore-missing-imports testdata/interop.py
 
-go test -tags formats -count=1 -v -run TestPythonLibraries . -args -python "$venv/bin/python" -seed "${SEED:-1}"
+go test -vet=off -tags formats -count=1 -v -run TestPythonLibraries . -args -python "$venv/bin/python" -seed "${SEED:-1}"

@@ -6,4 +6,4 @@ root=$PWD
 export ISOLATED_WEIR_BIN="${WEIR_BIN:-$PWD/bin/weir}"
 cd tools/internal/e2e/goclient
 go -C testdata/app mod download
-exec sh "$root/tools/offline.sh" go test -tags goclient -count=1 .
+exec sh "$root/tools/offline.sh" go test -vet=off -tags goclient -count=1 .

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the tests that depend on the Go release, with each toolchain in the arguments. The default is
-# every tested release but the installed one, which make test covers.
+# every tested release but the installed one, which make test SLOW=1 covers.
 # For a new release, it tests a copy of the checkout in which that release counts as tested.
 set -eu
 list=internal/guest/gorelease/tested.txt

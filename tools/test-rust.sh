@@ -12,4 +12,4 @@ for crate in sdk/rust sdk/rust/examples/*; do
 done
 cargo clippy --manifest-path sdk/rust/Cargo.toml --quiet --all-targets -- -D warnings
 cargo test --manifest-path sdk/rust/Cargo.toml --quiet
-go test -tags rust -count 1 -run '^TestRust' ./cmd/weir ./functions/wasm
+go test -vet=off -tags rust,grpcnotrace -count 1 -run '^TestRust' ./cmd/weir ./functions/wasm

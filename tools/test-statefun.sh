@@ -21,4 +21,4 @@ cp $scaffold/main.py.tmpl "$sdks/main.py"
 "$sdks/venv/bin/ruff" check --no-cache "$sdks/main.py" $tests/testdata/hop.py
 "$sdks/venv/bin/mypy" --cache-dir "$sdks/mypy" --disallow-untyped-defs --ignore-missing-imports "$sdks/main.py" $tests/testdata/hop.py
 
-go test -tags statefun -count=1 -timeout 9m "$@" ./$tests -args -sdks "$sdks"
+go test -vet=off -tags statefun -count=1 -timeout 9m "$@" ./$tests -args -sdks "$sdks"

@@ -15,7 +15,7 @@ cp "$root/deploy/console/web/test/shop/main.ts" copies/shop.ts
 cp "$root/tools/internal/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
 (
 	cd copies
-	go run "$root/cmd/weir" new app --lang typescript >/dev/null
+	"${WEIR_BIN:-$root/bin/weir}" new app --lang typescript >/dev/null
 	cd app
 	# The examples of the documentation.
 	awk '/^```ts/ { getline; n++; file = "example" n (/node:assert/ ? ".test.ts" : ".ts") }
@@ -28,4 +28,4 @@ cp "$root/tools/internal/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
 npm run lint
 sh "$root/tools/test-api-clients.sh" lint
 npm test
-go -C "$root" test -tags typescript -run 'Zod|PLimit|AgreeWithNode' -timeout 2m ./cmd/weir/internal/tsbuild
+go -C "$root" test -vet=off -tags typescript -run 'Zod|PLimit|AgreeWithNode' -timeout 2m ./cmd/weir/internal/tsbuild

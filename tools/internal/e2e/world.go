@@ -162,7 +162,7 @@ func (w *world) build(ctx context.Context) error {
 
 func (w *world) buildWeir(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", "grpcnotrace,failpoint", "-o", w.weir, "./cmd/weir")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOGC=400")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build weir: %w: %s", err, out)
 	}
