@@ -116,6 +116,7 @@ type Instance struct {
 	stack    [1]uint64
 	dead     error
 	sampler  sampler
+	pause    func() time.Duration // see PauseWith
 
 	superseded *atomic.Bool // ends the call; nil except for interpreted code and a first run
 	// onReadArgs is called when the guest first reads its arguments or environment. The Go runtime
@@ -228,6 +229,10 @@ func (i *Instance) SetTime(ms int64, seed uint64) {
 	i.clock.wall = ms * int64(time.Millisecond)
 	i.random.reset(ms, seed)
 }
+
+// PauseWith makes later calls run pause after each slice of fuel. It may block, and returns for how
+// long it did, which does not count against the time limit. It may be nil.
+func (i *Instance) PauseWith(pause func() time.Duration) { i.pause = pause }
 
 // Call hands a batch to the guest and returns its result, a view of guest memory that holds until the next Call or
 // Close. When the guest says that its output buffer is too small, the buffer is enlarged and the batch handed over again,
@@ -367,6 +372,9 @@ func (i *Instance) yield([]uint64) {
 	if i.superseded != nil && i.superseded.Load() {
 		i.fuel.Set(0)
 		panic(fmt.Errorf("%w: compiled code is ready", ErrInterpreter))
+	}
+	if i.pause != nil {
+		i.deadline = i.deadline.Add(i.pause())
 	}
 	if time.Now().After(i.deadline) {
 		i.fuel.Set(0)

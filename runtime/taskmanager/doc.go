@@ -14,6 +14,7 @@
 //	output    holds records and replies until they may be released
 //	inspect   serves state reads and edits
 //	quota     throttles a namespace
+//	cpu       lets namespaces take turns on the cores
 //	monitor   produces metrics and spans
 //
 // The drivers are plain, windows, workflows, remote and steps. They share these packages:

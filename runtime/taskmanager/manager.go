@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/hosthealth"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/cpu"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -47,6 +49,7 @@ type Manager struct {
 	resting          resting
 	tenants          map[string]*quota.Tenant // by namespace: all that had a task here
 	rates            outbound.Rates
+	cpu              *cpu.Scheduler
 	health           *health
 	prefetchFailures *wire.Inbox[prefetchFailure]
 	group            *errgroup.Group
@@ -76,6 +79,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		tenants: map[string]*quota.Tenant{}, prefetchFailures: wire.NewInbox[prefetchFailure](nil),
 		byJob: map[string][]*deployment{}, leave: make(chan struct{}, 1), left: make(chan struct{}), watches: storageWatches{},
 	}
+	m.cpu = cpu.NewScheduler(runtime.GOMAXPROCS(0))
 	m.spare, m.health = newSpare(m), newHealth(m)
 	if config.Host == nil {
 		m.leader.Store(m.newLeader(0))

@@ -63,7 +63,6 @@ type task struct {
 	meter      *monitor.Meter
 	tracer     *monitor.Tracer
 	reclaiming reclaiming
-	yielder    yielder
 
 	views       *live.Evaluator
 	subscribers *live.Board
@@ -128,8 +127,6 @@ func (t *task) run(ctx context.Context) error {
 	t.meter.Start(ctx)
 	t.tracer.Start(ctx)
 	defer func() { t.account.Close(time.Now().UnixMilli()) }()
-	t.yielder.resume(0)
-	defer t.yielder.close()
 	defer t.subscribers.Close()
 	defer t.calls.Close()
 	defer t.executor.Remote.Close()
@@ -139,6 +136,9 @@ func (t *task) run(ctx context.Context) error {
 	if err := t.calls.Restore(); err != nil {
 		return err
 	}
+	t.scope.CPU.Join(t.worker.manager.cpu, t.scope.Plan.Job.Namespace, &t.scope.Load.Clock)
+	defer t.scope.CPU.Leave()
+	t.scope.CPU.Resume()
 	began := time.Now()
 	for ctx.Err() == nil {
 		t.scope.Worked = false
@@ -151,11 +151,12 @@ func (t *task) run(ctx context.Context) error {
 			return nil
 		}
 		if t.scope.Worked {
-			t.yielder.pace(now)
+			t.scope.CPU.Pace(now)
 			continue
 		}
 		timer.Reset(t.account.Wait(t.wait()))
 		t.scope.Load.Clock.Pause(t.hasRoom())
+		t.scope.CPU.Release()
 		select {
 		case <-t.wake:
 		case <-timer.C:
@@ -163,7 +164,7 @@ func (t *task) run(ctx context.Context) error {
 		}
 		t.catchUp.idle += time.Since(now)
 		t.scope.Load.Clock.Resume()
-		t.yielder.resume(0)
+		t.scope.CPU.Resume()
 	}
 	return nil
 }
@@ -396,7 +397,7 @@ func (t *task) serveControl(messages []functions.Message) error {
 		}
 	}
 	if served {
-		t.yielder.handOver()
+		t.scope.CPU.HandOver()
 	}
 	if err := t.state.Trim(); err != nil {
 		return err
@@ -421,7 +422,7 @@ func (t *task) serveCommittedReads() error {
 		t.worker.send(answer)
 	}
 	t.committedReads = t.committedReads[:0]
-	t.yielder.handOver()
+	t.scope.CPU.HandOver()
 	if !read {
 		return nil
 	}
@@ -471,7 +472,7 @@ func (t *task) rest() {
 	t.queue.Shrink()
 	t.timers.Shrink()
 	t.state.Shrink()
-	t.yielder.close()
+	t.scope.CPU.Shrink()
 }
 
 func (t *task) restorable() *restore.State {

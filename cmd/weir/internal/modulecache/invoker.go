@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/base/stacktrace"
@@ -39,6 +40,7 @@ type invoker struct {
 	profile  *atomic.Pointer[wasm.Profile]
 	maps     *taskmanager.Maps
 	settings *settings // replaces maps outside a task
+	pause    func() time.Duration
 }
 
 func (i *invoker) serveSettings(s *settings) { i.settings = s }
@@ -46,8 +48,12 @@ func (i *invoker) serveSettings(s *settings) { i.settings = s }
 // ServeMaps sets who keeps the maps of functions.
 func (i *invoker) ServeMaps(m *taskmanager.Maps) { i.maps = m }
 
+// PauseWith sets the function with which a long call waits for its turn on the CPU.
+func (i *invoker) PauseWith(pause func() time.Duration) { i.pause = pause }
+
 func (i *invoker) Call(in []byte, now int64, seed uint64) ([]byte, error) {
 	i.instance.SetTime(now, seed)
+	i.instance.PauseWith(i.pause)
 	if i.maps != nil {
 		i.instance.ServeMaps(i.maps)
 	} else if i.settings != nil {

@@ -4,6 +4,7 @@ package guest
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/collections"
@@ -52,6 +53,7 @@ type Runner struct {
 	config Config
 	maps   *collections.Buffer
 	log    *functionLog
+	pause  func() time.Duration // Scope.CPU.Check, allocated once
 
 	invokers []plan.Invoker // by module; nil until needed
 	scouts   []scout        // by module; only with a remote backend
@@ -63,7 +65,10 @@ type Runner struct {
 // unless Start does so first.
 func NewRunner(a *effects.Applier, c Config) *Runner {
 	p := a.Scope.Plan
-	return &Runner{Task: a.Task, config: c, maps: &a.Maps, log: &functionLog{plan: p, write: c.Log}, invokers: make([]plan.Invoker, len(p.Modules))}
+	return &Runner{
+		Task: a.Task, config: c, maps: &a.Maps, log: &functionLog{plan: p, write: c.Log}, pause: a.Scope.CPU.Check,
+		invokers: make([]plan.Invoker, len(p.Modules)),
+	}
 }
 
 // Start creates the instances.
@@ -109,7 +114,7 @@ func (r *Runner) Invoke(module int, c *Call, memory *scratch.Arena) error {
 	if r.Scope.Plan.HasCollections {
 		out, c.Trap = r.callWithMaps(&c.Batch, req, invoker)
 	} else {
-		out, c.Trap = invoker.Call(req.input, req.now, req.seed)
+		out, c.Trap = r.call(invoker, req)
 	}
 	r.log.running, r.log.record = nil, nil
 	c.Fuel = fuelOf(invoker)
@@ -131,6 +136,21 @@ func (r *Runner) Invoke(module int, c *Call, memory *scratch.Arena) error {
 		return r.replace(module, c.Trap)
 	}
 	return nil
+}
+
+// pausable is an Invoker that calls pause regularly during a long Call, and does not count the
+// returned time against the guest.
+type pausable interface {
+	PauseWith(pause func() time.Duration)
+}
+
+// call runs a guest in the task's turns on the CPU.
+func (r *Runner) call(invoker plan.Invoker, req request) ([]byte, error) {
+	r.Scope.CPU.Check()
+	if guest, ok := invoker.(pausable); ok {
+		guest.PauseWith(r.pause)
+	}
+	return invoker.Call(req.input, req.now, req.seed)
 }
 
 // instance returns the instance of a module, creating it if necessary.

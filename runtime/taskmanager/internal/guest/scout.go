@@ -32,11 +32,11 @@ type scout struct {
 func (r *Runner) callWithMaps(b *batch.Batch, req request, invoker plan.Invoker) ([]byte, error) {
 	if _, remote := r.State.Backend.(statestore.Remote); !remote {
 		r.maps.Serve(b, invoker)
-		return invoker.Call(req.input, req.now, req.seed)
+		return r.call(invoker, req)
 	}
 	found, scouted := r.runScout(b, req)
 	r.maps.Serve(b, invoker)
-	out, err := invoker.Call(req.input, req.now, req.seed)
+	out, err := r.call(invoker, req)
 	r.scouts[req.module].record(r.maps.RemoteReads(found), scouted, fuelOf(invoker))
 	return out, err
 }
@@ -79,7 +79,7 @@ func (r *Runner) runScout(b *batch.Batch, req request) (found int, spent int64) 
 	}
 	r.maps.Serve(b, s.invoker)
 	var err error
-	found = r.maps.Scout(func() { _, err = s.invoker.Call(req.input, req.now, req.seed) })
+	found = r.maps.Scout(func() { _, err = r.call(s.invoker, req) })
 	spent = fuelOf(s.invoker)
 	r.Account.Charge(quota.Fuel, spent)
 	if err != nil { // a real failure recurs in the real call

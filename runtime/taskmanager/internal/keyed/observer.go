@@ -11,6 +11,7 @@ type Observer interface {
 // Read is Backend.Read, and notifies the Observer. Nothing expires during a replay.
 func (st *Store) Read(now int64, entries []statestore.Entry) error {
 	st.cache.setTime(st.scope.Now)
+	st.releaseCPU(entries)
 	err := st.Backend.Read(st.scope.Held(now), entries)
 	if st.Observer != nil && err == nil {
 		st.Observer.Read(entries)
@@ -26,5 +27,20 @@ func (st *Store) Write(entries []statestore.Entry) error {
 	if len(st.cache.collections) > 0 {
 		st.cache.write(entries)
 	}
+	st.releaseCPU(entries)
 	return st.Backend.Write(entries)
+}
+
+// releaseCPU ends the task's turn if the backend must fetch one of the entries from its server.
+func (st *Store) releaseCPU(entries []statestore.Entry) {
+	if !st.scope.CPU.Holding() {
+		return
+	}
+	remote, ok := st.Backend.(statestore.Remote)
+	for i := 0; ok && i < len(entries); i++ {
+		if !remote.Cached(&entries[i]) {
+			st.scope.CPU.Release()
+			return
+		}
+	}
 }

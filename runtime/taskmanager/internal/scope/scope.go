@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/cpu"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/warnings"
@@ -49,6 +50,7 @@ type Scope struct {
 
 	Stats Stats
 	Load  load.Recorder
+	CPU   cpu.Task
 }
 
 // Stats are written by the task and may be read by any goroutine.

@@ -1,4 +1,4 @@
-package taskmanager
+package cpu
 
 import (
 	"net"
@@ -58,11 +58,11 @@ func TestWhoIsAnsweredRunsBeforeTheTaskGoesOn(t *testing.T) {
 	for range answers {
 		y.resume(0)
 		told <- struct{}{}
-		y.handOver()
+		y.handOver(yieldAfter, yieldBy)
 		atOnce += len(heard)
 		<-heard
 		next := y.next
-		if y.handOver(); y.next != next {
+		if y.handOver(yieldAfter, yieldBy); y.next != next {
 			t.Fatal("the task hands over twice between two yields")
 		}
 	}
@@ -78,7 +78,7 @@ func TestATaskYieldsSeldomWhereAProcessorIsIdle(t *testing.T) {
 		var y yielder
 		times := 0
 		for ; y.from == nil && times <= want; times++ {
-			y.pace(y.next)
+			y.pause(y.crowded(), yieldAfter, yieldBy)
 		}
 		if y.close(); times != want {
 			t.Errorf("alone on %d processors: a yield when it was time for %d, want %d", processors, times, want)
