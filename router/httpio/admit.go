@@ -91,15 +91,7 @@ func policyChanged(answer *router.Answer) bool {
 
 // probe returns the current policy for the function of a call, given the cached one.
 func (g *gate) probe(ctx context.Context, call *router.Call, cached *enduser.Policy) (*enduser.Policy, error) {
-	select {
-	case g.probes <- struct{}{}:
-		defer func() { <-g.probes }()
-	default:
-		return nil, access.ErrUnavailable
-	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	answer, err := g.dispatch(ctx, &router.Call{Namespace: call.Namespace, Type: call.Type, Key: call.Key, Method: router.MethodProbe, Policy: cached.Digest()})
+	answer, err := g.sendProbe(ctx, call, cached.Digest(), probeTimeout)
 	switch {
 	case err != nil:
 		return nil, err

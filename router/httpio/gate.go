@@ -53,7 +53,7 @@ type gate struct {
 
 	authenticator *access.Authenticator // nil admits everyone
 	users         *EndUsers
-	probes        chan struct{} // one token per probe in flight
+	probes        *share.Pool // those in flight
 	streams       *streams
 
 	held    *share.Pool
@@ -73,7 +73,7 @@ func newGate(cfg Config, dispatch router.Dispatch) *gate {
 
 		authenticator: cfg.Authenticator,
 		users:         cfg.EndUsers,
-		probes:        make(chan struct{}, maxProbes),
+		probes:        share.NewPool(maxProbes, 0),
 		streams:       newStreams(),
 	}
 }
@@ -105,26 +105,25 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 
 // invoke dispatches an admitted call and waits for its response.
 func (g *gate) invoke(ctx context.Context, r *request, call *router.Call, deadline time.Time) response {
-	if !g.slots.Acquire(r.endUser, 0) {
-		return unavailable("too-many-calls", "too many calls are waiting for a commit", "try again; the call was not accepted")
+	holder := share.Holder{Namespace: call.Namespace, User: r.endUser}
+	if !g.slots.Acquire(holder, 0) {
+		return unavailable("too-many-calls", "too many calls are waiting for a commit",
+			fmt.Sprintf("namespace %.200s has used up its share of this port's calls in progress; try again, the call was not accepted", call.Namespace))
 	}
-	defer g.slots.Release(r.endUser, 0)
+	defer g.slots.Release(holder, 0)
 	bounded, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	answer, err := g.dispatch(bounded, call)
 	switch {
 	case err == nil && answer.Problem != nil:
-		return response{status: answer.Problem.Status, problem: answer.Problem, answer: answer}
+		return response{status: answer.Problem.Status, problem: explained(r, &answer), answer: answer}
 	case err == nil:
 		answer.Header = confinedHeaders(&answer, r.path, call.Namespace)
 		return response{status: answer.Status, answer: answer, async: call.Async}
 	case ctx.Err() != nil:
 		return unavailable("shutting-down", "the server is shutting down", "the call may still take effect; retry with the same Idempotency-Key")
 	}
-	return response{status: http.StatusGatewayTimeout, problem: refuse(http.StatusGatewayTimeout, "timed-out", "timed out waiting for a commit",
-		fmt.Sprintf("no reply within %v: the workflow run is still running or is paused (see weir workflows describe), "+
-			"the function still holds the reply (weir state get lists holds), or no checkpoint was committed (check weir jobs and checkpoints.interval). "+
-			"The call may still take effect; retry with the same Idempotency-Key", g.timeout))}
+	return g.timedOut(ctx, r, call)
 }
 
 func unavailable(kind, title, detail string) response {

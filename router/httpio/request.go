@@ -81,6 +81,12 @@ func (r *request) call() (router.Call, *router.Problem) {
 	return call, nil
 }
 
+// namespace returns the namespace that the path selects, even if the rest of it is malformed.
+func (r *request) namespace() string {
+	call, _ := parsePath(r.path)
+	return call.Namespace
+}
+
 // visible reports whether s is 1 or more printable ASCII characters.
 func visible(s string) bool {
 	for i := range len(s) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/base/resend"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 )
 
@@ -34,11 +35,14 @@ func (d *delivery) run(ctx context.Context) response {
 
 func (d *delivery) tryWhileHeld(ctx context.Context) response {
 	done := d.try(ctx)
-	g, user, size := d.gate, d.request.endUser, len(d.request.body)
-	if !d.mayResend(&done) || !g.held.Acquire(user, size) {
+	if !d.mayResend(&done) {
 		return done
 	}
-	defer g.held.Release(user, size)
+	g, holder, size := d.gate, share.Holder{Namespace: d.request.namespace(), User: d.request.endUser}, len(d.request.body)
+	if !g.held.Acquire(holder, size) {
+		return done
+	}
+	defer g.held.Release(holder, size)
 	for d.mayResend(&done) && resend.Pause(ctx, d.began, g.hold) && !g.retired.Load() {
 		if done.outcome() == resend.InDoubt {
 			d.inDoubt = new(done)

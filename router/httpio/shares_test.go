@@ -17,7 +17,7 @@ import (
 	"github.com/weir-run/weir/router"
 )
 
-func TestRequestsInProgressRefuseOnlyTheUserWhoHasTooMany(t *testing.T) {
+func TestRequestsInProgressRefuseOnlyTheUserAndNamespaceThatHaveTooMany(t *testing.T) {
 	job, err := functions.ParseJob([]byte("kind: weir.v1/job\nspec: {name: j, http: {rules: {a/b: anonymous}}}\n---\nkind: weir.v1/module\nspec: {file: a.wasm}"), "module.yaml", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -37,20 +37,22 @@ func TestRequestsInProgressRefuseOnlyTheUserWhoHasTooMany(t *testing.T) {
 				time.Sleep(time.Until(ready))
 				return answerOf("ok")
 			})
-			post := func(from, want string) {
-				w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://localhost/in/a/b/c", nil)
+			postTo := func(namespace, from, want string) {
+				w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://localhost/n/"+namespace+"/in/a/b/c", nil)
 				r.RemoteAddr = from + ":1"
 				h.ServeHTTP(w, r)
 				if !strings.Contains(w.Body.String(), `"`+want+`"`) {
 					t.Errorf("%s got %s, want %s", from, w.Body, want)
 				}
 			}
+			post := func(from, want string) { postTo("default", from, want) }
 			var heavy sync.WaitGroup
 			for range limit {
 				heavy.Go(func() { post("127.0.0.2", "ok") })
 				synctest.Wait()
 			}
 			post("127.0.0.2", refusal)
+			heavy.Go(func() { postTo("blue", "127.0.0.2", "ok") })
 			post("127.0.0.3", "ok")
 			heavy.Wait()
 			post("127.0.0.2", "ok")

@@ -72,12 +72,13 @@ func (s *socket) run(ctx context.Context, conn net.Conn) {
 	context.AfterFunc(ctx, func() { s.conn.CloseNow() }) // also interrupts writes
 	untrack := s.gate.streams.track(s, s.close)
 	defer untrack()
+	counted := subscriber{namespace: s.handshake.namespace()}
 	if s.refusal == nil {
-		s.refusal = s.gate.streams.add("") // it takes a file descriptor, like a stream
+		s.refusal = s.gate.streams.add(counted) // it takes a file descriptor, like a stream
 	}
 	timeout := readTimeout
 	if s.refusal == nil {
-		defer s.gate.streams.remove("")
+		defer s.gate.streams.remove(counted)
 		timeout = idleTimeout
 	}
 	s.idle = time.AfterFunc(timeout, s.close)

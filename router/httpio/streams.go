@@ -2,16 +2,18 @@ package httpio
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"sync"
 	"syscall"
 
 	"github.com/weir-run/weir/internal/base/gcroom"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 )
 
 const (
-	// maxSubscriptions limits the subscriptions of one listener.
+	// maxSubscriptions limits the subscriptions of one namespace on one listener.
 	maxSubscriptions = 65536
 	// maxUserSubscriptions keeps one end user from taking them all. It allows 10 pages with 200 each,
 	// even while all of them replace their streams.
@@ -23,43 +25,42 @@ const (
 
 // streams limits a listener's subscriptions, and ends them when it stops.
 type streams struct {
-	limit int
+	shares *share.Pool
+	most   int // for all namespaces together
 
 	mu      sync.Mutex // guards the fields below
 	total   int
-	byUser  map[string]int
+	byUser  map[subscriber]int
 	running map[any]func() // by stream or socket
 	ended   bool
 }
 
-// newStreams leaves a quarter of the process's file descriptors to checkpoints and requests.
-func newStreams() *streams {
-	s := &streams{limit: maxSubscriptions, byUser: map[string]int{}, running: map[any]func(){}}
-	var files syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
-		s.limit = int(min(maxSubscriptions, files.Cur/4*3))
-	}
-	return s
-}
+// subscriber identifies an end user, or only a namespace if subject is empty.
+type subscriber struct{ namespace, subject string }
 
-// userOf identifies the end user of a call, or returns "" if it has none.
-func userOf(call *router.Call) string {
-	if call.Subject == "" {
-		return ""
+// newStreams leaves a quarter of the process's file descriptors to checkpoints and requests. Half of
+// that quarter can go to other namespaces if one has reached its limit.
+func newStreams() *streams {
+	files := syscall.Rlimit{Cur: math.MaxInt32}
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // if it fails, only maxSubscriptions applies
+	return &streams{
+		shares: share.NewPool(int(min(maxSubscriptions, files.Cur/4*3)), 0), most: int(min(2*maxSubscriptions, files.Cur/8*7)),
+		byUser: map[subscriber]int{}, running: map[any]func(){},
 	}
-	return call.Namespace + " " + call.Subject
 }
 
 // add counts a subscription, or returns the limit that it would exceed.
-func (s *streams) add(user string) *router.Problem {
+func (s *streams) add(user subscriber) *router.Problem {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var detail string
 	switch {
-	case s.total >= s.limit:
-		detail = fmt.Sprintf("this server has reached its limit of %d; retry later, or add servers", s.limit)
-	case user != "" && s.byUser[user] >= maxUserSubscriptions:
+	case s.total >= s.most:
+		detail = fmt.Sprintf("this server has reached its limit of %d; retry later, or add servers", s.most)
+	case user.subject != "" && s.byUser[user] >= maxUserSubscriptions:
 		detail = fmt.Sprintf("one user can have %d; close those that you no longer need", maxUserSubscriptions)
+	case !s.shares.Acquire(share.Holder{Namespace: user.namespace}, 0):
+		detail = fmt.Sprintf("namespace %.200s has used up its share of this server's subscriptions; retry later, or add servers", user.namespace)
 	default:
 		s.total++
 		gcroom.Add(garbageBytes)
@@ -73,9 +74,10 @@ func tooManySubscriptions(detail string) *router.Problem {
 	return refuse(http.StatusTooManyRequests, "too-many-subscriptions", "too many subscriptions", detail)
 }
 
-func (s *streams) remove(user string) {
+func (s *streams) remove(user subscriber) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.shares.Release(share.Holder{Namespace: user.namespace}, 0)
 	s.total--
 	gcroom.Add(-garbageBytes)
 	if s.byUser[user]--; s.byUser[user] == 0 {

@@ -1,19 +1,29 @@
 package httpio
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/weir-run/weir/internal/shared/share"
+)
 
 func TestStreamLimits(t *testing.T) {
 	s := newStreams()
-	s.limit = maxUserSubscriptions + 1
-	admitted := 0
-	for s.add("ann") == nil {
-		admitted++
+	s.shares, s.most = share.NewPool(maxUserSubscriptions+1, 0), maxUserSubscriptions+10
+	fill := func(user subscriber) (admitted int) {
+		for s.add(user) == nil {
+			admitted++
+		}
+		return admitted
 	}
-	if admitted != maxUserSubscriptions || s.add("bob") != nil || s.add("") == nil {
-		t.Fatalf("one user has %d subscriptions, and the listener %d of %d", admitted, s.total, s.limit)
+	ann := subscriber{"red", "ann"}
+	if user, other, rest := fill(ann), fill(subscriber{"red", "bob"}), fill(subscriber{namespace: "red"}); user != maxUserSubscriptions || other != 1 || rest != 0 {
+		t.Fatalf("the users of one namespace got %d, %d and %d subscriptions", user, other, rest)
 	}
-	s.remove("ann")
-	if problem := s.add("ann"); problem != nil {
+	s.remove(ann)
+	if problem := s.add(ann); problem != nil {
 		t.Errorf("after one has ended: %v", problem)
+	}
+	if got := fill(subscriber{namespace: "blue"}); got != 9 {
+		t.Errorf("another namespace got %d subscriptions, want the remaining 9", got)
 	}
 }

@@ -44,7 +44,7 @@ type subscription struct {
 	invalid *router.Problem // ends it at the next poll
 
 	closing *router.Call // ends it at the task; nil until it is admitted and counted
-	user    string       // as counted
+	user    subscriber   // as counted
 
 	out      *eventWriter   // nil until the stream is open
 	deadline time.Time      // of the last poll
@@ -100,7 +100,7 @@ func (s *subscription) register(call *router.Call) *router.Problem {
 	case call.Handler == "":
 		return badSubscription("a subscription needs the path of a read-only handler")
 	}
-	s.user = userOf(call)
+	s.user = subscriber{call.Namespace, call.Subject}
 	if problem := s.gate.streams.add(s.user); problem != nil {
 		return problem
 	}

@@ -17,11 +17,12 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/base/resend"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
 )
 
-// Limits for releases. One that is dropped or lost costs only the storage of its response.
+// Limits for a namespace's releases. One that is dropped or lost costs only the storage of its response.
 const (
 	maxQueuedReleases  = 1 << 14
 	concurrentReleases = 16
@@ -34,31 +35,54 @@ type Client struct {
 	Dispatch router.Dispatch
 
 	external router.CallService
-	releases chan *router.Call
+	queued   *share.Pool  // the releases that have no sender yet
+	releases chan release // has room for all of them
+}
+
+type release struct {
+	caller share.Holder
+	call   *router.Call
 }
 
 // New returns a Client that passes the calls of services with a URL to external.
 func New(external router.CallService) *Client {
-	return &Client{external: external, releases: make(chan *router.Call, maxQueuedReleases)}
+	return &Client{external: external, queued: share.NewPool(maxQueuedReleases, 0), releases: make(chan release, 2*maxQueuedReleases)}
 }
 
-// Run sends releases until ctx ends.
+// Run sends releases until ctx ends. Each calling namespace has its own senders, so that a callee that
+// does not respond delays no other namespace.
 func (c *Client) Run(ctx context.Context) error {
 	var senders sync.WaitGroup
-	for range concurrentReleases {
-		senders.Go(func() {
-			for {
+	defer senders.Wait()
+	lines, sending, sent := map[share.Holder][]*router.Call{}, map[share.Holder]int{}, make(chan share.Holder)
+	for {
+		var caller share.Holder
+		select {
+		case r := <-c.releases:
+			caller = r.caller
+			lines[caller] = append(lines[caller], r.call)
+		case caller = <-sent:
+			sending[caller]--
+		case <-ctx.Done():
+			return nil
+		}
+		if line := lines[caller]; len(line) > 0 && sending[caller] < concurrentReleases {
+			call := line[0]
+			line[0], lines[caller] = nil, line[1:]
+			sending[caller]++
+			c.queued.Release(caller, 0)
+			senders.Go(func() {
+				_, _ = c.dispatch(ctx, call, releaseTimeout) // see maxQueuedReleases
 				select {
-				case call := <-c.releases:
-					_, _ = c.dispatch(ctx, call, releaseTimeout) // see maxQueuedReleases
+				case sent <- caller:
 				case <-ctx.Done():
-					return
 				}
-			}
-		})
+			})
+		} else if sending[caller] == 0 {
+			delete(lines, caller)
+			delete(sending, caller)
+		}
 	}
-	senders.Wait()
-	return nil
 }
 
 // Call implements router.CallService.
@@ -95,9 +119,8 @@ func (c *Client) release(r router.ServiceRequest) {
 		return // the call was never sent
 	}
 	call.Ext = functions.AppendExt(nil, router.TagRelease, nil)
-	select {
-	case c.releases <- call:
-	default:
+	if caller := (share.Holder{Namespace: r.Namespace}); c.queued.Acquire(caller, 0) {
+		c.releases <- release{caller, call}
 	}
 }
 

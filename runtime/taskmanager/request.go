@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
@@ -16,7 +18,24 @@ import (
 
 // checkPolicy returns the response to a call that was not admitted under the policy of p, or nil.
 func (g *gateway) checkPolicy(p *plan.Plan, call *router.Call) *router.Answer {
-	return g.policy.Intercept(p.Job, call)
+	answer := g.policy.Intercept(p.Job, call)
+	if answer != nil && call.Method == router.MethodProbe {
+		answer.Header = resend.CauseHeader(g.delayCause(call))
+	}
+	return answer
+}
+
+// delayCause names the limit that delays the replies of a running job, or returns "".
+func (g *gateway) delayCause(call *router.Call) string {
+	if over := g.tenant.Exhausted(time.Now().UnixMilli()); over != "" {
+		return fmt.Sprintf("namespace %s has exceeded its quota of %s (see weir quota %[1]s)", call.Namespace, over)
+	}
+	if tasks := g.tasks(); len(tasks) > 0 {
+		if delayed := tasks[0].worker.delayedClusters(); len(delayed) > 0 {
+			return "the job's output is delayed: " + delayOf(delayed[0].Egress)
+		}
+	}
+	return ""
 }
 
 // killsOrphan reports whether an operator ends a run of a workflow that p, which may be nil, no longer has.

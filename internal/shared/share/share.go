@@ -1,8 +1,8 @@
-// Package share keeps one end user from using up a store or a limit that all users depend on.
+// Package share keeps one namespace or end user from using up a store or a limit that others depend on.
 //
-// There is one rule. In a job with end users, a store that reaches its limit refuses the users who
-// hold more than 1% of that limit, and serves everyone else from a reserve of the same size. Where
-// users wait for the same resource, they take turns.
+// [Pool] has the rule for namespaces. There is one rule for end users. In a job with end users, a store
+// that reaches its limit refuses the users who hold more than 1% of that limit, and serves everyone else
+// from a reserve of the same size. Where users wait for the same resource, they take turns.
 package share
 
 import (

@@ -29,7 +29,7 @@ func TestATallyFindsAHeavyUserAmongMany(t *testing.T) {
 func TestAPoolHasAReserveOnlyForWhatUsersHold(t *testing.T) {
 	p := NewPool(200, 1<<20)
 	fill := func(user functions.User) (n int) {
-		for ; p.Acquire(user, 1); n++ {
+		for ; p.Acquire(Holder{User: user}, 1); n++ {
 		}
 		return n
 	}
@@ -38,7 +38,7 @@ func TestAPoolHasAReserveOnlyForWhatUsersHold(t *testing.T) {
 	}
 	for user, n := range map[functions.User]int{1: 200, 2: 3, functions.NoUser: 197} {
 		for range n {
-			p.Release(user, 1)
+			p.Release(Holder{User: user}, 1)
 		}
 	}
 	if others, light := fill(functions.NoUser), fill(2); others != 200 || light != 0 || len(p.byUser) != 0 {

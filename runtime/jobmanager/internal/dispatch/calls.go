@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -46,7 +47,7 @@ type callTable struct {
 type waitingCall struct {
 	attempt wire.Attempt
 	held    *heldCall // nil once the call has been sent
-	user    functions.User
+	holder  share.Holder
 	bytes   int
 	poll    bool
 	since   time.Time
@@ -54,7 +55,8 @@ type waitingCall struct {
 }
 
 func newWaitingCall(call *router.Call, respond func(router.Answer)) *waitingCall {
-	return &waitingCall{user: functions.UserOf(call.Ext), bytes: len(call.Body) + len(call.Ext), poll: call.Watch != nil, respond: respond}
+	holder := share.Holder{Namespace: call.Namespace, User: functions.UserOf(call.Ext)}
+	return &waitingCall{holder: holder, bytes: len(call.Body) + len(call.Ext), poll: call.Watch != nil, respond: respond}
 }
 
 // newCallTable starts the IDs at random, so that a response to another leader matches nothing.
@@ -85,7 +87,7 @@ func (c *callTable) add(w *waitingCall) (id uint64, ok bool) {
 func (c *callTable) tryAdd(w *waitingCall) (id uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.poolOf(w).Acquire(w.user, w.bytes) {
+	if !c.poolOf(w).Acquire(w.holder, w.bytes) {
 		return 0, false
 	}
 	c.next++
@@ -97,7 +99,7 @@ func (c *callTable) tryAdd(w *waitingCall) (id uint64, ok bool) {
 func (c *callTable) remove(id uint64) *waitingCall {
 	w := c.waiting[id]
 	if w != nil {
-		c.poolOf(w).Release(w.user, w.bytes)
+		c.poolOf(w).Release(w.holder, w.bytes)
 		delete(c.waiting, id)
 	}
 	return w
@@ -151,6 +153,28 @@ func (c *callTable) failWhere(which func(*waitingCall) bool, answer router.Answe
 	for _, w := range left {
 		w.respond(answer)
 	}
+}
+
+func shareUsed(call *router.Call) string {
+	return "namespace " + call.Namespace + " has used up its share of the JobManager's pending calls, and the request was not sent"
+}
+
+// withCause adds the limit that keeps a job from running, if there is one, to a refusal or to the
+// response to a probe.
+func withCause(h *master.Handle, answer router.Answer) router.Answer {
+	if reason := h.WaitReason(); reason != "" {
+		answer.Header = resend.CauseHeader("the job is waiting for " + reason)
+	}
+	return answer
+}
+
+// intercept returns the response to a probe, or to a call that the job's policy refuses, or nil.
+func intercept(h *master.Handle, call *router.Call) *router.Answer {
+	answer := h.Policy.Intercept(h.Spec(), call)
+	if answer != nil && call.Method == router.MethodProbe {
+		return new(withCause(h, *answer))
+	}
+	return answer
 }
 
 func recovering() router.Answer {
@@ -218,8 +242,8 @@ func (d *Dispatcher) notRunning(h *master.Handle, call *router.Call) router.Answ
 		answer.AwaitsSuccessor = d.Handovers.owner(call) == h
 		return answer
 	}
-	return status.Rejection(status.Unavailable, "job-not-running", "the job is not running",
-		"the job with function "+call.Type+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one")
+	return withCause(h, status.Rejection(status.Unavailable, "job-not-running", "the job is not running",
+		"the job with function "+call.Type+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one"))
 }
 
 // Wrap is Waking that also takes webhooks, and explains why next has no task for a call. A
@@ -238,7 +262,7 @@ func (d *Dispatcher) Wrap(next router.Dispatch) router.Dispatch {
 			return starting(), nil
 		}
 		if h := d.owner(call); h != nil {
-			if answer := h.Policy.Intercept(h.Spec(), call); answer != nil {
+			if answer := intercept(h, call); answer != nil {
 				return *answer, nil
 			}
 			return d.notRunning(h, call), nil
@@ -273,7 +297,7 @@ func (d *Dispatcher) submit(call *router.Call, respond func(router.Answer)) (id 
 func (d *Dispatcher) submitTo(h *master.Handle, call *router.Call, respond func(router.Answer)) (id uint64) {
 	holding, r := h.Holding(), h.Tasks.Route()
 	if holding || r == nil { // otherwise the task checks, against the version that it runs
-		if answer := h.Policy.Intercept(h.Spec(), call); answer != nil {
+		if answer := intercept(h, call); answer != nil {
 			respond(*answer)
 			return 0
 		}
@@ -290,7 +314,7 @@ func (d *Dispatcher) submitTo(h *master.Handle, call *router.Call, respond func(
 	id, ok := d.calls.add(w)
 	if !ok {
 		respond(status.Rejection(status.Unavailable, "overloaded", "the JobManager has too many calls to forward",
-			"the request was not sent: try again, preferably on a TaskManager's data plane"))
+			shareUsed(call)+": try again, preferably on a TaskManager's data plane"))
 		return 0
 	}
 	d.forward(h, r, id, call)
@@ -310,7 +334,7 @@ func (d *Dispatcher) hold(h *master.Handle, call *router.Call, respond func(rout
 	w.held, w.bytes = &heldCall{h, c}, w.bytes+len(c.Header)+len(c.Claims)
 	id, ok := d.calls.add(w)
 	if !ok {
-		respond(status.Rejection(status.Unavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
+		respond(withCause(h, status.Rejection(status.Unavailable, "overloaded", "too many calls are waiting for jobs to start", shareUsed(call)+": try again")))
 	}
 	h.Wake("function " + c.Type + " was called")
 	return id

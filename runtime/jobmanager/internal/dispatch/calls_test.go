@@ -44,3 +44,19 @@ func TestAFullTableRefusesOnlyTheUserWhoFilledIt(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullTableRefusesOnlyTheNamespaceThatFilledIt(t *testing.T) {
+	for _, call := range []router.Call{{}, {Body: make([]byte, 1<<20)}, {Body: make([]byte, 1<<20), Watch: &router.Watch{}}} {
+		c := newCallTable()
+		put := func(namespace string) bool {
+			call.Namespace = namespace
+			_, ok := c.add(newWaitingCall(&call, nil))
+			return ok
+		}
+		for put("red") {
+		}
+		if !put("blue") || put("red") {
+			t.Errorf("calls of %d bytes: want only red refused", len(call.Body))
+		}
+	}
+}

@@ -76,7 +76,7 @@ const timelineWait = 10 * time.Second
 
 // Timeline returns the invocations of an address, given in its stored form, after cursor.
 func (o *Observer) Timeline(ctx context.Context, h *master.Handle, function functions.TypeName, key, cursor string, wait bool) (timeline.Timeline, error) {
-	w, err := o.watches.Open(h.UID, function.String(), []byte(key))
+	w, err := o.watches.Open(h.Spec().Namespace, h.UID, function.String(), []byte(key))
 	if err != nil {
 		return timeline.Timeline{}, status.Error(status.Exhausted, "too-many-watches", "too many keys are being watched", err.Error())
 	}

@@ -93,7 +93,7 @@ func (r *Reader) Open(ctx context.Context, h *master.Handle, at string) (*Snapsh
 	if at != "" && err != nil {
 		return r.openSavepoint(ctx, h, at)
 	}
-	c := &Snapshot{Snapshot: statequery.Snapshot{Pool: r.pool}, Job: h.Spec()}
+	c := &Snapshot{Snapshot: r.empty(h), Job: h.Spec()}
 	if at == "" {
 		c.Lookups = h.Lookups
 		c.Manifest, c.Dictionary, c.Release, err = h.PinLatest(ctx)
@@ -107,10 +107,15 @@ func (r *Reader) Open(ctx context.Context, h *master.Handle, at string) (*Snapsh
 	return c, err
 }
 
+// empty returns a snapshot without state, whose reads use the share of a job's namespace.
+func (r *Reader) empty(h *master.Handle) statequery.Snapshot {
+	return statequery.Snapshot{Pool: r.pool, Namespace: h.Spec().Namespace}
+}
+
 // OpenStored opens a checkpoint or restore point as it is stored, with any keys that were erased
 // later. It is for restores, which repeat the erasures.
 func (r *Reader) OpenStored(ctx context.Context, h *master.Handle, number uint64) (*Snapshot, error) {
-	c := &Snapshot{Snapshot: statequery.Snapshot{Pool: r.pool}}
+	c := &Snapshot{Snapshot: r.empty(h)}
 	return c, c.openNumber(ctx, h, number)
 }
 
@@ -155,7 +160,9 @@ func (r *Reader) openSavepoint(ctx context.Context, h *master.Handle, name strin
 		release()
 		return nil, err
 	}
-	return &Snapshot{Snapshot: statequery.Snapshot{Pool: r.pool, Manifest: s.Manifest(), Dictionary: names, Windows: jobspec.Windows(h.Spec())}, Release: release, Job: h.Spec(), other: s.Spec()}, nil
+	c := &Snapshot{Snapshot: r.empty(h), Release: release, Job: h.Spec(), other: s.Spec()}
+	c.Manifest, c.Dictionary, c.Windows = s.Manifest(), names, jobspec.Windows(h.Spec())
+	return c, nil
 }
 
 // currentNames returns the current names of a savepoint's states. It refuses a savepoint whose state IDs

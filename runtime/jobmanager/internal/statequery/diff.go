@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -37,12 +38,11 @@ func compare(ctx context.Context, from, to *Snapshot, types map[functions.StateK
 			return err == nil && (!shown || yield(v))
 		}
 	}
-	select {
-	case from.Pool.scans <- struct{}{}:
-	case <-ctx.Done():
-		return CheckpointDiff{}, ctx.Err()
+	holder := share.Holder{Namespace: from.Namespace}
+	if err := from.Pool.scans.Wait(ctx, holder); err != nil {
+		return CheckpointDiff{}, err
 	}
-	defer func() { <-from.Pool.scans }()
+	defer from.Pool.scans.Release(holder, 0)
 	a, b := from.Manifest, to.Manifest
 	changes, err := checkpoint.DiffCanonical(ctx, from.Pool.storage, a, b, time.Now().UnixMilli(), canonical, differs)
 	if err = cmp.Or(err, invalid); err != nil {

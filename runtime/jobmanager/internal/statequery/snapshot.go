@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -21,21 +22,22 @@ const (
 	stateLookups = 4
 )
 
-// Pool limits concurrent reads of a storage.
+// Pool limits concurrent reads of a storage, with a share for each namespace.
 type Pool struct {
 	storage        checkpoint.Storage
-	scans, lookups chan struct{} // semaphores
+	scans, lookups *share.Pool
 }
 
 // NewPool returns a Pool for storage.
 func NewPool(storage checkpoint.Storage) *Pool {
-	return &Pool{storage: storage, scans: make(chan struct{}, stateScans), lookups: make(chan struct{}, stateLookups)}
+	return &Pool{storage: storage, scans: share.NewPool(stateScans, 0), lookups: share.NewPool(stateLookups, 0)}
 }
 
 // Snapshot is the immutable state of a job in one checkpoint or savepoint. The caller keeps its
 // files from being deleted while it is in use.
 type Snapshot struct {
 	Pool       *Pool
+	Namespace  string // whose share of Pool the reads use
 	Manifest   *checkpoint.Manifest
 	Dictionary functions.Dictionary
 	// Windows, if set, lets Diff show the bounds of windows.
@@ -62,12 +64,11 @@ func (c *Snapshot) scanRange(ctx context.Context, from, to functions.KeyGroup, f
 	if to-from == 1 {
 		turn = c.Pool.lookups
 	}
-	select {
-	case turn <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
+	holder := share.Holder{Namespace: c.Namespace}
+	if err := turn.Wait(ctx, holder); err != nil {
+		return err
 	}
-	defer func() { <-turn }()
+	defer turn.Release(holder, 0)
 	state, err := c.open(ctx, from, to, loading.Cutoff(c.Manifest, time.Now().UnixMilli()))
 	if err != nil {
 		return c.explain(ctx, err)

@@ -183,7 +183,7 @@ func (v *Service) openSavepoint(ctx context.Context, name, token string) (*sourc
 		release()
 		return nil, status.Error(status.NotFound, "unknown-savepoint", "no such savepoint", "savepoint "+name+" was replaced while the query waited")
 	}
-	c := &statequery.Snapshot{Pool: v.Pool, Manifest: saved.Manifest(), Dictionary: saved.Dictionary}
+	c := &statequery.Snapshot{Pool: v.Pool, Namespace: saved.Spec().Namespace, Manifest: saved.Manifest(), Dictionary: saved.Dictionary}
 	s := &source{Snapshot: c, id: saved.Directory() + saved.UID + token, job: saved.Spec(), release: release}
 	s.letters = func(ctx context.Context, visit deadletters.Visitor) error {
 		if s.job.UsesKafka() {

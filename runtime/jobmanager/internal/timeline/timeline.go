@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -27,7 +28,7 @@ const (
 )
 
 // ErrLimit reports that no more keys can be watched.
-var ErrLimit = fmt.Errorf("at most %d keys per job and %d per server can be watched; close a timeline and try again after %v", maxWatchesPerJob, maxWatches, Lease)
+var ErrLimit = fmt.Errorf("at most %d keys per job and %d per namespace can be watched; close a timeline and try again after %v", maxWatchesPerJob, maxWatches, Lease)
 
 // Timeline is the part of a key's timeline that follows a cursor.
 type Timeline struct {
@@ -41,8 +42,9 @@ type Timeline struct {
 
 // Hub holds the watches. The zero value is ready to use, and it is safe for concurrent use.
 type Hub struct {
-	mu      sync.Mutex // guards watches and their mutable fields
+	mu      sync.Mutex // guards the fields below, and the mutable fields of watches
 	watches []*Watch
+	shares  *share.Pool // nil until the first watch
 }
 
 // Watch is the timeline of one address.
@@ -50,6 +52,7 @@ type Watch struct {
 	Request wire.Watch
 	hub     *Hub
 	job     string
+	holder  share.Holder
 
 	opened    time.Time
 	attempt   wire.Attempt // whose tasks have confirmed the watch
@@ -62,7 +65,7 @@ type Watch struct {
 }
 
 // Open returns the watch of a stored address, which it creates if necessary, and renews its lease.
-func (h *Hub) Open(job, function string, key []byte) (*Watch, error) {
+func (h *Hub) Open(namespace, job, function string, key []byte) (*Watch, error) {
 	h.Expire()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -76,11 +79,15 @@ func (h *Hub) Open(job, function string, key []byte) (*Watch, error) {
 			return w, nil
 		}
 	}
-	if ofJob >= maxWatchesPerJob || len(h.watches) >= maxWatches {
+	if h.shares == nil {
+		h.shares = share.NewPool(maxWatches, 0)
+	}
+	holder := share.Holder{Namespace: namespace}
+	if ofJob >= maxWatchesPerJob || !h.shares.Acquire(holder, 0) {
 		return nil, ErrLimit
 	}
 	request := wire.Watch{ID: rand.Uint64(), Function: function, Key: key, Lease: Lease + renewAfter}
-	w := &Watch{Request: request, hub: h, job: job, opened: time.Now(), added: make(chan struct{})}
+	w := &Watch{Request: request, hub: h, job: job, holder: holder, opened: time.Now(), added: make(chan struct{})}
 	h.watches = append(h.watches, w)
 	return w, nil
 }
@@ -89,7 +96,13 @@ func (h *Hub) Open(job, function string, key []byte) (*Watch, error) {
 func (h *Hub) Expire() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.watches = slices.DeleteFunc(h.watches, func(w *Watch) bool { return time.Since(w.opened) > Lease })
+	h.watches = slices.DeleteFunc(h.watches, func(w *Watch) bool {
+		expired := time.Since(w.opened) > Lease
+		if expired {
+			h.shares.Release(w.holder, 0)
+		}
+		return expired
+	})
 }
 
 // Requests returns the watches that a job's new tasks must start with.

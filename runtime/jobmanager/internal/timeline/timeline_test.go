@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
@@ -12,7 +13,7 @@ import (
 func TestASlowReaderLearnsWhatItMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var h Hub
-		w, _ := h.Open("job", "t/a", []byte("ann"))
+		w, _ := h.Open("red", "job", "t/a", []byte("ann"))
 		first, _ := w.Read("")
 		for range 10 {
 			for _, job := range []string{"job", "other"} {
@@ -34,9 +35,16 @@ func TestTheServerLimitsWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var h Hub
 		for i := range maxWatches + 1 {
-			if _, err := h.Open(strconv.Itoa(i), "t/a", []byte("ann")); errors.Is(err, ErrLimit) != (i == maxWatches) {
+			if _, err := h.Open("red", strconv.Itoa(i), "t/a", []byte("ann")); errors.Is(err, ErrLimit) != (i == maxWatches) {
 				t.Errorf("watch %d: %v", i, err)
 			}
+		}
+		if _, err := h.Open("blue", "job", "t/a", []byte("ann")); err != nil {
+			t.Errorf("another namespace: %v", err)
+		}
+		time.Sleep(2 * Lease)
+		if _, err := h.Open("red", "job", "t/a", []byte("ann")); err != nil {
+			t.Errorf("after the leases have ended: %v", err)
 		}
 	})
 }

@@ -7,9 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
@@ -30,7 +29,7 @@ type Service struct {
 	snapshots      *snapshots.Reader
 	dispatch       Dispatch
 	allSupport     func(feature string) bool // of the cluster's processes
-	scans, lookups *semaphore.Weighted
+	scans, lookups *share.Pool
 }
 
 // Dispatch sends a call to a task of a job, which it wakes if necessary.
@@ -38,7 +37,7 @@ type Dispatch func(context.Context, *master.Handle, *router.Call) (router.Answer
 
 // NewService returns a Service.
 func NewService(find func(job string) (*master.Handle, error), reader *snapshots.Reader, dispatch Dispatch, allSupport func(string) bool) *Service {
-	return &Service{find, reader, dispatch, allSupport, semaphore.NewWeighted(concurrentReads), semaphore.NewWeighted(concurrentReads)}
+	return &Service{find, reader, dispatch, allSupport, share.NewPool(concurrentReads, 0), share.NewPool(concurrentReads, 0)}
 }
 
 // RunID identifies a run.
@@ -97,15 +96,16 @@ func noSuchRun(id RunID, checkpoint uint64) error {
 }
 
 // read waits for its turn, and calls do while the state is pinned. id.Workflow may be empty.
-func (s *Service) read(ctx context.Context, turn *semaphore.Weighted, id RunID, at string, do func(*master.Handle, *statequery.Snapshot) error) error {
+func (s *Service) read(ctx context.Context, turn *share.Pool, id RunID, at string, do func(*master.Handle, *statequery.Snapshot) error) error {
 	h, err := s.find(id.Job)
 	if err != nil {
 		return err
 	}
-	if err := turn.Acquire(ctx, 1); err != nil {
+	holder := share.Holder{Namespace: h.Spec().Namespace}
+	if err := turn.Wait(ctx, holder); err != nil {
 		return err
 	}
-	defer turn.Release(1)
+	defer turn.Release(holder, 0)
 	state, err := s.snapshots.Open(ctx, h, at)
 	if err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
@@ -28,7 +27,7 @@ type Holder struct {
 	next    http.Handler
 	maxBody int
 	hold    time.Duration
-	held    *share.Pool // without shares, because only the leader can identify end users
+	held    *share.Pool // by namespace only, because only the leader can identify end users
 }
 
 // NewHolder returns a holder for bodies of up to maxBody bytes; 0 selects the ingress's default. It
@@ -67,11 +66,11 @@ func (h *Holder) deliver(w http.ResponseWriter, r *http.Request, body []byte) *i
 	}
 	began, hasKey := time.Now(), r.Header.Get("Idempotency-Key") != ""
 	idempotent := resend.Idempotent(r.Method, hasKey)
-	last := try()
-	if !last.outcome().Allows(idempotent) || !h.held.Acquire(functions.NoUser, len(body)) {
+	last, holder := try(), share.Holder{Namespace: namespaceOf(r)}
+	if !last.outcome().Allows(idempotent) || !h.held.Acquire(holder, len(body)) {
 		return last
 	}
-	defer h.held.Release(functions.NoUser, len(body))
+	defer h.held.Release(holder, len(body))
 	var inDoubt *interceptor
 	for last.outcome().Allows(idempotent) && resend.Pause(r.Context(), began, h.hold) {
 		if hasKey && last.outcome() == resend.InDoubt {
@@ -83,6 +82,16 @@ func (h *Holder) deliver(w http.ResponseWriter, r *http.Request, body []byte) *i
 		return inDoubt // the refusal would claim that the request had no effect
 	}
 	return last
+}
+
+// namespaceOf returns the namespace in the path of an invocation.
+func namespaceOf(r *http.Request) string {
+	rest, named := strings.CutPrefix(r.URL.Path, "/n/")
+	if !named {
+		return "default"
+	}
+	namespace, _, _ := strings.Cut(rest, "/")
+	return namespace
 }
 
 func withBody(r *http.Request, body io.Reader) *http.Request {
