@@ -103,6 +103,9 @@ func (r *Runner) Run(module int, c *Call, memory *scratch.Arena) error {
 // Invoke calls the guest with an encoded batch, and charges its fuel. The result is valid until the
 // next call, or is a copy in memory if that is not nil. An error ends the attempt.
 func (r *Runner) Invoke(module int, c *Call, memory *scratch.Arena) error {
+	if r.invokers[module] == nil { // loading the module may wait for the storage or the compiler
+		r.Scope.CPU.Release()
+	}
 	invoker, err := r.instance(module)
 	if err != nil {
 		return err
