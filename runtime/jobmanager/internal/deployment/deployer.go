@@ -101,8 +101,6 @@ type DeployOptions struct {
 	automatic bool
 	// promotes is the shadow whose version this is, or nil.
 	promotes *registry.Shadow
-	// releaseRoom is set by the plan. It releases the quota that idle jobs have made room for.
-	releaseRoom func()
 }
 
 // ForShadow returns the options of the dry run that precedes a shadow.
@@ -135,10 +133,9 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 	if job, err = d.admitted(job, current, options.scales != 0); err != nil {
 		return api.DeployedView{}, err
 	}
-	plan, err := d.plan(ctx, job, current, &options)
-	if options.releaseRoom != nil {
-		defer options.releaseRoom()
-	}
+	releaseRoom := func() {}
+	plan, err := d.plan(ctx, job, current, &options, func() { releaseRoom = d.Quotas.MakeRoom(ctx, job.Name, quotas.UsageOf(job, true)) })
+	defer releaseRoom()
 	if err == nil {
 		err = checkPlan(ctx, d, plan, current, &options)
 	}

@@ -73,7 +73,8 @@ func withKafkaPrefix(job *functions.Job, current *registry.Record, serverPrefix 
 }
 
 // plan checks a job against everything that could refuse it, and changes nothing.
-func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *registry.Record, options *DeployOptions) (*plan, error) {
+// It calls makeRoom before it checks the quota for a real change.
+func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *registry.Record, options *DeployOptions, makeRoom func()) (*plan, error) {
 	p := &plan{next: &registry.Version{Version: wire.Version{Number: 1, Job: *job}, CreatedAt: time.Now(), KnowsCompatibility: true}}
 	p.view = api.DeployedView{Job: job.Name, Version: 1, Tasks: job.Parallelism}
 	var dictionary functions.Dictionary
@@ -125,7 +126,7 @@ func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		return nil, err
 	}
 	if !options.DryRun {
-		options.releaseRoom = d.Quotas.MakeRoom(ctx, job.Name, quotas.UsageOf(job, true))
+		makeRoom()
 	}
 	quota, err := d.Quotas.Check(job.Name, quotas.UsageOf(job, true))
 	if err != nil {
