@@ -7,10 +7,6 @@ import (
 	"strings"
 )
 
-// TagLoading marks a message that the initial data of an awaited ingress has caused. Its value is
-// the ID of that ingress.
-const TagLoading Tag = 70
-
 // after reads the field "after" of the ingress, schedule or webhook with an ID.
 func (p *parsing) after(o *object, id string) {
 	names := o.field("after").doc("Ingresses whose initial data must be processed first.").texts()

@@ -8,13 +8,6 @@ import (
 	"unicode/utf8"
 )
 
-// Extensions of HTTP requests and service calls.
-const (
-	TagReadOnly Tag = 40 // KindRequest, empty: the handler is read-only
-	TagAsync    Tag = 41 // KindRequest, empty: the client does not wait for a held response
-	TagCall     Tag = 42 // a delayed message that stands for a service call: PendingCall as JSON
-)
-
 // HTTPSettings is the http section of a job.
 type HTTPSettings struct {
 	// RequestHeaders lists the request headers that functions can read, in lower case.

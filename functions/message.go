@@ -5,6 +5,8 @@ import (
 	"errors"
 	"iter"
 	"slices"
+
+	"github.com/weir-run/weir/internal/base/tags"
 )
 
 // Kind says where a message comes from and so who waits for its answer.
@@ -101,19 +103,27 @@ func ParseMessage(b []byte, m *Message) (int, error) {
 // Tag names an extension of a message or of an egress record.
 type Tag uint8
 
+// The package internal/base/tags lists all tags, and describes their values.
 const (
-	TagType        Tag = 1  // value type name, such as io.statefun.types/long
-	TagHeader      Tag = 2  // one header: u16 key length, key, value; may repeat, order kept
-	TagCoordinates Tag = 3  // where an ingress record came from: i32 partition, i64 offset, topic
-	TagCorrelation Tag = 4  // KindRequest and KindRead: opaque bytes that bring the answer back to who waits
-	TagIdempotency Tag = 5  // KindRequest: the Idempotency-Key
-	TagRedrive     Tag = 6  // KindRequest: a dead letter that is tried again, in place of an answer that was a failure
-	TagTrace       Tag = 7  // the trace context of a sampled message: before all others, see AppendTrace
-	TagAlone       Tag = 8  // KindRequest: no other message is in its guest call, so that what it spent is known exactly
-	TagEdit        Tag = 9  // KindRead: values that are written first, as JSON
-	TagErase       Tag = 10 // KindRead: values that go instead, as JSON
-	TagTombstone   Tag = 11 // empty: the input record has a null value
-	TagTimestamp   Tag = 12 // the timestamp of an egress record: i64 Unix milliseconds
+	TagType        Tag = tags.Type
+	TagHeader      Tag = tags.Header
+	TagCoordinates Tag = tags.Coordinates
+	TagCorrelation Tag = tags.Correlation
+	TagIdempotency Tag = tags.Idempotency
+	TagRedrive     Tag = tags.Redrive
+	TagTrace       Tag = tags.Trace
+	TagAlone       Tag = tags.Alone
+	TagEdit        Tag = tags.Edit
+	TagErase       Tag = tags.Erase
+	TagTombstone   Tag = tags.Tombstone
+	TagTimestamp   Tag = tags.Timestamp
+	TagWindowTimer Tag = tags.WindowTimer
+	TagFiring      Tag = tags.Firing
+	TagReadOnly    Tag = tags.ReadOnly
+	TagAsync       Tag = tags.Async
+	TagCall        Tag = tags.Call
+	TagUser        Tag = tags.User
+	TagLoading     Tag = tags.Loading
 )
 
 // AppendExt appends one extension: u8 tag, u8 0, u16 0, u32 length, value.

@@ -2,9 +2,6 @@ package functions
 
 import "encoding/binary"
 
-// TagUser is the extension with the User whose request caused a message.
-const TagUser Tag = 43
-
 // User is a hash that identifies an end user of a job. It serves to share limits, not to authorize.
 type User uint64
 

@@ -8,13 +8,6 @@ import (
 	"github.com/weir-run/weir/sdk/zoneinfo"
 )
 
-// TagWindowTimer marks a timer of the window operator. It is empty, and never reaches a guest.
-const TagWindowTimer Tag = 24
-
-// TagFiring is the mark of the firing that has caused a message. See
-// docs/internals/window-protocol.md.
-const TagFiring Tag = 25
-
 // Windows describes how a window function's messages are grouped.
 type Windows = abi.Windows
 

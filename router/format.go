@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 )
 
 // ErrUnreadable marks input that an ingress cannot read until an operator repairs it.
@@ -36,7 +37,7 @@ const WebhookPrefix = "webhook\t"
 
 // TagRefused marks a call that only records why a request to a webhook was refused. Its value is the
 // cause.
-const TagRefused functions.Tag = 97
+const TagRefused functions.Tag = tags.Refused
 
 // Webhook returns the job and the ID of the webhook that the call addresses, if any.
 func (c *Call) Webhook() (job, id string, ok bool) {

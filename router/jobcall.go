@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/internal/base/tags"
 )
 
 const (
@@ -16,7 +17,7 @@ const (
 	JobPrefix = "job\t"
 	// TagRelease marks a call that runs nothing. It reports that the calling job will not repeat the
 	// idempotency key, so that the stored response may expire.
-	TagRelease functions.Tag = 96
+	TagRelease functions.Tag = tags.Release
 	// MethodRelease is the ServiceRequest.Method that sends such a call. It does not block.
 	MethodRelease = "RELEASE"
 	// ProblemPending responds to a job's call that has taken effect, but has no result yet.

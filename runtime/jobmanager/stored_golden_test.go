@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/delayed"
-	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/preflight"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/regroup"
@@ -130,7 +130,7 @@ func (r *transcript) retries(run statequery.Run) (map[int]statequery.StepRetry, 
 	function, _ := r.dictionary.FunctionID(run.Workflow)
 	for i := range uint64(2) {
 		step := binary.LittleEndian.AppendUint64(nil, run.ID+i)
-		ext := functions.AppendExt(nil, held.TagStep, append(step, byte(i+1), 0, 0, 0, 0, 0, 0))
+		ext := functions.AppendExt(nil, tags.Step, append(step, byte(i+1), 0, 0, 0, 0, 0, 0))
 		ext = functions.AppendExt(ext, functions.TagCall, []byte(`{"attempts":2,"lastError":"status 503"}`))
 		d := delayed.Entry{Message: functions.Message{Sender: function, SenderKey: run.Key, Ext: ext}, Due: 5, Token: step}
 		r.add(string(run.Key), functions.DelayedState, d.AppendKey(nil), string(d.AppendValue(nil)))

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -259,6 +260,7 @@ func TestTagsAndKindsAreThoseOfFunctions(t *testing.T) {
 		{abi.TagCoordinates, int(functions.TagCoordinates)},
 		{abi.TagTombstone, int(functions.TagTombstone)},
 		{abi.TagTimestamp, int(functions.TagTimestamp)},
+		{abi.TagWatermark, tags.Watermark},
 		{abi.KindSend, int(functions.KindSend)},
 		{abi.KindIngress, int(functions.KindIngress)},
 		{abi.KindRequest, int(functions.KindRequest)},

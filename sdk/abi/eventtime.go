@@ -16,9 +16,6 @@ const (
 	Stamp     OpKind = 11 // sets the event time of the invocation's following messages
 )
 
-// TagWatermark is on every message to an event-time function: its watermark as an i64.
-const TagWatermark = 16
-
 // The range of watermarks, in Unix milliseconds. They match those of package functions.
 const (
 	NoWatermark = -1

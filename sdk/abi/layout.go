@@ -46,6 +46,7 @@ const (
 	TagCoordinates = 3
 	TagTombstone   = 11 // on a message, empty: the input record has a null value
 	TagTimestamp   = 12 // on an egress op: the record's timestamp, i64 Unix milliseconds, at least 0
+	TagWatermark   = 16 // on every message to an event-time function: its watermark as an i64
 )
 
 // OpKind is the kind of an [Op].

@@ -13,11 +13,9 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 )
-
-// TagLink is the message extension that holds a Link.
-const TagLink functions.Tag = 60
 
 // FullCredit is the credit of all the messages of one request together.
 const FullCredit = 1 << 63
@@ -88,12 +86,12 @@ func (l *Link) Append(ext []byte) []byte {
 	var room [128]byte
 	b := le.AppendUint16(le.AppendUint64(le.AppendUint64(room[:0], l.Request), l.Credit), l.Function)
 	b = append(append(append(b, byte(len(l.Token))), l.Token...), l.Key...)
-	return functions.AppendExt(ext, TagLink, b)
+	return functions.AppendExt(ext, tags.Link, b)
 }
 
 // LinkOf returns a view of the link in a message's extensions, if there is one.
 func LinkOf(ext []byte) (Link, bool) {
-	b, le := functions.Ext(ext, TagLink), binary.LittleEndian
+	b, le := functions.Ext(ext, tags.Link), binary.LittleEndian
 	if len(b) < linkHeader {
 		return Link{}, false
 	}
@@ -107,5 +105,5 @@ func LinkOf(ext []byte) (Link, bool) {
 // IsReport reports whether m returns credit to a request. Its value is a router.Problem as JSON, or
 // empty. A report is a state read without a caller, so that earlier releases ignore it.
 func IsReport(m *functions.Message) bool {
-	return m.Kind == functions.KindRead && functions.Ext(m.Ext, TagLink) != nil
+	return m.Kind == functions.KindRead && functions.Ext(m.Ext, tags.Link) != nil
 }

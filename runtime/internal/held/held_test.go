@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 )
 
 const goldenLink = "\x07\x00\x00\x00\x00\x00\x00\x00" + "\x00\x00\x00\x00\x00\x00\x00\x80" + "\x02\x00" + "\x03payann"
@@ -21,7 +22,7 @@ func FuzzLink(f *testing.F) {
 	f.Add([]byte(goldenLink))
 	f.Add([]byte(goldenLink[:20]))
 	f.Fuzz(func(t *testing.T, value []byte) {
-		ext := functions.AppendExt(nil, TagLink, value)
+		ext := functions.AppendExt(nil, tags.Link, value)
 		if link, ok := LinkOf(ext); ok && !bytes.Equal(link.Append(nil), ext) {
 			t.Errorf("%q decodes as %+v, which encodes differently", value, link)
 		}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -18,7 +18,7 @@ var le = binary.LittleEndian
 const (
 	stepBytes    = 8 + 4
 	callerHeader = stepBytes + 2
-	// TagBytes is the size of a held.TagStep.
+	// TagBytes is the size of a tags.Step.
 	TagBytes = stepBytes + 2 + 1
 )
 
@@ -36,7 +36,7 @@ func SameAddress(a, b []byte) bool {
 // AppendStep appends the extension that makes a message the result of a step.
 func AppendStep(ext []byte, run uint64, step uint32, status uint16, flags uint8) []byte {
 	var room [TagBytes]byte
-	return functions.AppendExt(ext, held.TagStep, append(le.AppendUint16(le.AppendUint32(le.AppendUint64(room[:0], run), step), status), flags))
+	return functions.AppendExt(ext, tags.Step, append(le.AppendUint16(le.AppendUint32(le.AppendUint64(room[:0], run), step), status), flags))
 }
 
 // Message returns the message that brings a result from the address of m to a return address.
@@ -62,7 +62,7 @@ func appendHTTPHeaders(to, ext []byte) []byte {
 	return to
 }
 
-// Parse decodes a message from Message, a timer or a service, whose held.TagStep is step.
+// Parse decodes a message from Message, a timer or a service, whose tags.Step is step.
 func Parse(m *functions.Message, step []byte) (run uint64, result abi.Record) {
 	result = abi.Record{
 		Step: le.Uint32(step[8:]), Status: le.Uint16(step[stepBytes:]), Flags: step[TagBytes-1],

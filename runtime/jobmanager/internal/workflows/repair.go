@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
@@ -159,7 +159,7 @@ func (p *repairer) scan(ctx context.Context, h *master.Handle, state *statequery
 // send asks the run's task, which decides again from the current state.
 func (p *repairer) send(ctx context.Context, h *master.Handle, how *workflow.Repair, view RepairedRun) error {
 	request, _ := json.Marshal(how) // no field can fail
-	call := router.Call{Handler: p.handler(), Ext: functions.AppendExt(nil, held.TagRepair, request)}
+	call := router.Call{Handler: p.handler(), Ext: functions.AppendExt(nil, tags.Repair, request)}
 	body, err := p.service.send(ctx, h, RunID{p.request.Job, p.request.Workflow, view.Key}, call)
 	if err != nil {
 		return err

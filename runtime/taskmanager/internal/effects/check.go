@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -81,7 +81,7 @@ func (a *Applier) checkSend(op *Effect) error {
 		return fmt.Errorf("send to %s: the message's type name is longer than 65535 bytes", op.Target)
 	}
 	if op.handler != nil {
-		if functions.Ext(op.Link, held.TagCaller) != nil && a.targets.function.Access(string(op.handler)) == abi.AccessRead {
+		if functions.Ext(op.Link, tags.Caller) != nil && a.targets.function.Access(string(op.handler)) == abi.AccessRead {
 			return nil
 		}
 		return a.targets.function.CheckReceiver(op.handler)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
@@ -30,7 +31,7 @@ func MayLink(m *functions.Message) bool {
 
 func isLinked(ext []byte) bool {
 	for tag := range functions.Exts(ext) {
-		if tag == held.TagLink || tag == held.TagCaller || tag == functions.TagUser || tag == outbound.TagPart {
+		if tag == tags.Link || tag == tags.Caller || tag == functions.TagUser || tag == tags.Part {
 			return true
 		}
 	}
@@ -128,7 +129,7 @@ func (a *Applier) ReportFailure(m *functions.Message, problem router.Problem) {
 	a.report(m, link, failure)
 	var ext []byte
 	for tag, value := range functions.Exts(m.Ext) {
-		if tag != held.TagLink {
+		if tag != tags.Link {
 			ext = functions.AppendExt(ext, tag, value)
 		}
 	}
@@ -137,7 +138,7 @@ func (a *Applier) ReportFailure(m *functions.Message, problem router.Problem) {
 
 // reportDeadLetter is ReportFailure for a failure without a status of its own.
 func (a *Applier) reportDeadLetter(m *functions.Message, cause string) {
-	if functions.Ext(m.Ext, held.TagLink) == nil {
+	if functions.Ext(m.Ext, tags.Link) == nil {
 		return
 	}
 	function, _ := functions.UserAddress(a.Scope.Plan.Functions[m.Target].Name, m.Key)

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
@@ -106,7 +106,7 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 	}
 	in.ext = appendRecordExt(in.ext, in.origin, len(fetch.Partition.Topic), record)
 	if in.gated {
-		in.ext = functions.AppendExt(in.ext, held.TagSchedule, firingKey(rd.scope.Plan, route, record))
+		in.ext = functions.AppendExt(in.ext, tags.Schedule, firingKey(rd.scope.Plan, route, record))
 	}
 	var message functions.Message // filled field by field, as in Batch.Add
 	message.Sender, message.Kind, message.Time = functions.NoSender, functions.KindIngress, record.Time

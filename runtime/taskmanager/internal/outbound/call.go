@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
@@ -41,7 +41,7 @@ type call struct {
 	user    functions.User
 	headers []byte // as extensions
 	link    []byte // the extensions that the result inherits, or nil
-	repeats bool   // see held.TagRepeat; only until its first attempt ends
+	repeats bool   // see tags.Repeat; only until its first attempt ends
 }
 
 func newCall(m *functions.Message, op *abi.Op, idempotencyKey string, now int64) *call {
@@ -62,7 +62,7 @@ func (c *call) encode() *timers.Delayed {
 	}
 	c.timer.Message.Ext = slices.Concat(functions.AppendExt(nil, functions.TagCall, text), c.headers, c.link, c.user.Append(nil))
 	if c.repeats && c.Attempts == 0 {
-		c.timer.Message.Ext = functions.AppendExt(c.timer.Message.Ext, held.TagRepeat, nil)
+		c.timer.Message.Ext = functions.AppendExt(c.timer.Message.Ext, tags.Repeat, nil)
 	}
 	return &c.timer
 }
@@ -81,7 +81,7 @@ func decodeCall(e *statestore.Entry) (*call, error) {
 		return nil, fmt.Errorf("decode a pending call in key group %d: %w", e.Group, err)
 	}
 	c.headers, c.user = output.Headers(c.timer.Message.Ext), functions.UserOf(c.timer.Message.Ext)
-	c.repeats = functions.Ext(c.timer.Message.Ext, held.TagRepeat) != nil
+	c.repeats = functions.Ext(c.timer.Message.Ext, tags.Repeat) != nil
 	c.link = appendLink(nil, c.timer.Message.Ext, true)
 	return c, nil
 }

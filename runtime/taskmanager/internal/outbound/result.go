@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/sdk/abi"
@@ -70,8 +71,8 @@ func appendLink(to, ext []byte, credit bool) []byte {
 			link.Credit = 0
 		}
 		to = link.Append(to)
-	} else if step := functions.Ext(ext, held.TagStep); step != nil {
-		to = functions.AppendExt(to, held.TagStep, step)
+	} else if step := functions.Ext(ext, tags.Step); step != nil {
+		to = functions.AppendExt(to, tags.Step, step)
 	}
 	if origin := functions.Ext(ext, functions.TagFiring); origin != nil {
 		to = functions.AppendExt(to, functions.TagFiring, origin)

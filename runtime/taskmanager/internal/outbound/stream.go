@@ -6,13 +6,11 @@ import (
 	"io"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
 )
-
-// TagPart marks a part that is on its way to a function or a run. Its value is the call's token.
-const TagPart functions.Tag = 44
 
 // streamingMark ends the stored path of a call whose response has begun. A path with a fragment is
 // invalid, so a release without streams does not send the request again either.
@@ -44,7 +42,7 @@ func (s *streams) take(m *functions.Message) *ticket {
 	if len(s.unhandled) == 0 {
 		return nil
 	}
-	t := s.unhandled[string(functions.Ext(m.Ext, TagPart))]
+	t := s.unhandled[string(functions.Ext(m.Ext, tags.Part))]
 	if t != nil {
 		delete(s.unhandled, t.stream.token)
 	}
@@ -99,7 +97,7 @@ func (d *Dispatcher) continueStream(t *ticket, c *call, read *attempt) error {
 
 func (d *Dispatcher) deliverPart(t *ticket, c *call, response *router.ServiceResponse) error {
 	m := c.message(result{ServiceResponse: *response, more: true})
-	m.Ext = functions.AppendExt(m.Ext, TagPart, c.timer.Token)
+	m.Ext = functions.AppendExt(m.Ext, tags.Part, c.timer.Token)
 	d.streams.unhandled[t.stream.token] = t
 	d.Queue.Append(m)
 	c.Parts++

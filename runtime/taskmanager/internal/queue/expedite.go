@@ -3,6 +3,7 @@ package queue
 import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/planted"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -108,7 +109,7 @@ func (e *expediter) selectKey(hash uint64, end int, room *int) bool {
 // isStep reports whether a held request or a workflow run waits for m.
 func isStep(m *functions.Message) bool {
 	return m.Kind != functions.KindIngress && len(m.Ext) > 0 &&
-		(functions.Ext(m.Ext, held.TagLink) != nil || held.Caller(m) != nil || held.ForRun(m))
+		(functions.Ext(m.Ext, tags.Link) != nil || held.Caller(m) != nil || held.ForRun(m))
 }
 
 // take reports whether the message at an offset moves, and counts it if so. Broadcast changes move

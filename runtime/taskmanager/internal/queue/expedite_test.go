@@ -10,7 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/buffers"
-	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -19,10 +19,10 @@ func scripted(word string) *functions.Message {
 	kinds := map[string]functions.Kind{"?": functions.KindRequest, "*": functions.KindChange, "^": functions.KindMigrate}
 	m := &functions.Message{Key: []byte(word[:1]), Kind: kinds[word[1:]], Value: []byte(word)}
 	if word[1:] == "+" {
-		m.Ext = functions.AppendExt(nil, held.TagLink, []byte("link"))
+		m.Ext = functions.AppendExt(nil, tags.Link, []byte("link"))
 	}
 	if word[1:] == "~" {
-		m.Ext = abi.AppendHeader(functions.AppendExt(nil, held.TagStep, []byte("step")), abi.HeaderPart, "1")
+		m.Ext = abi.AppendHeader(functions.AppendExt(nil, tags.Step, []byte("step")), abi.HeaderPart, "1")
 	}
 	return m
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/statefun"
-	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/statestore"
 )
@@ -108,7 +108,7 @@ func (d *Dispatcher) selectBatch(a *address) error {
 		d.messages = append(d.messages, nextMessage(&rest))
 		m := &d.messages[n]
 		keyed := m.Kind == functions.KindRequest && functions.Ext(m.Ext, functions.TagIdempotency) != nil
-		linked := functions.Ext(m.Ext, held.TagLink) != nil || functions.Ext(d.messages[0].Ext, held.TagLink) != nil
+		linked := functions.Ext(m.Ext, tags.Link) != nil || functions.Ext(d.messages[0].Ext, tags.Link) != nil
 		otherFiring := string(functions.Ext(m.Ext, functions.TagFiring)) != string(functions.Ext(d.messages[0].Ext, functions.TagFiring))
 		otherLoad := d.Scope.Loading && !loading.SameMark(m.Ext, d.messages[0].Ext)
 		if room -= m.Size(); n > 0 && (keyed || linked || otherFiring || otherLoad || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {

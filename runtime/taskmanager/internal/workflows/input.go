@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
@@ -26,7 +27,7 @@ func (r *run) receive(m *functions.Message) (err error) {
 	d, machine := r.driver, &r.machine
 	r.message = *m
 	r.message.Kind = functions.KindSend
-	if step := functions.Ext(m.Ext, held.TagStep); len(step) == stepresult.TagBytes {
+	if step := functions.Ext(m.Ext, tags.Step); len(step) == stepresult.TagBytes {
 		id, result := stepresult.Parse(m, step)
 		switch result.Step {
 		case gateStep:
@@ -39,14 +40,14 @@ func (r *run) receive(m *functions.Message) (err error) {
 		}
 		return nil
 	}
-	if caller := functions.Ext(m.Ext, held.TagCancel); caller != nil {
+	if caller := functions.Ext(m.Ext, tags.Cancel); caller != nil {
 		machine.CancelFrom(caller)
 		return nil
 	}
-	if request := functions.Ext(m.Ext, held.TagRepair); request != nil {
+	if request := functions.Ext(m.Ext, tags.Repair); request != nil {
 		return r.repair(m, request)
 	}
-	if key := functions.Ext(m.Ext, held.TagSchedule); key != nil {
+	if key := functions.Ext(m.Ext, tags.Schedule); key != nil {
 		return r.gate().fire(m, key)
 	}
 	d.ext = appendVisible(d.ext[:0], m.Ext)
@@ -90,7 +91,7 @@ func (r *run) start(m *functions.Message) error {
 		return err
 	}
 	start, conflicts := machine.Start, machine.Run.Conflicts
-	if functions.Ext(m.Ext, held.TagNewRun) != nil {
+	if functions.Ext(m.Ext, tags.NewRun) != nil {
 		start = machine.StartNew
 		if machine.Run.Status.Finished() {
 			r.conclude()

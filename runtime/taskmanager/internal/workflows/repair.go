@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
@@ -48,7 +49,7 @@ func (r *run) repair(m *functions.Message, request []byte) error {
 // rejoin handles the start of a child that its parent had started before a reset.
 func (r *run) rejoin(m *functions.Message) (joined bool, err error) {
 	caller := held.Caller(m)
-	if caller == nil || functions.Ext(m.Ext, held.TagRepeat) == nil {
+	if caller == nil || functions.Ext(m.Ext, tags.Repeat) == nil {
 		return false, nil
 	}
 	return true, r.machine.Rejoin(m.Value, caller, func(former []byte) bool { return stepresult.SameAddress(former, caller) })
@@ -61,7 +62,7 @@ func (r *run) identify(link []byte, c *abi.Record) []byte {
 		link = functions.AppendExt(slices.Clip(link), functions.TagIdempotency, []byte(head.RequestKey(c)))
 	}
 	if head.Rejoins(c.Step) {
-		link = functions.AppendExt(slices.Clip(link), held.TagRepeat, nil)
+		link = functions.AppendExt(slices.Clip(link), tags.Repeat, nil)
 	}
 	return link
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -99,9 +100,9 @@ func (r *run) Check(c *abi.Record) (child bool, err error) {
 		if child, err = r.checkCallee(c); err != nil {
 			return false, fmt.Errorf("call to %.600s: %w", c.Name, err)
 		}
-		d.memory = stepresult.AppendCaller(d.memory, held.TagCaller, &r.message, id, c.Step)
+		d.memory = stepresult.AppendCaller(d.memory, tags.Caller, &r.message, id, c.Step)
 		if child && r.machine.Run.Edition.RestartsChildren() {
-			d.memory = functions.AppendExt(d.memory, held.TagNewRun, nil)
+			d.memory = functions.AppendExt(d.memory, tags.NewRun, nil)
 		}
 	case abi.RecordRequest:
 		op.Kind, op.Type = abi.Request, c.Aux
@@ -179,7 +180,7 @@ func (r *run) CancelChild(run uint64, p *workflow.Pending) {
 	name, _, _ := bytes.Cut(p.Name, []byte("#"))
 	d.effects.Deliver(&functions.Message{
 		Target: d.Scope.Plan.IDs[string(name)], Key: p.Key, Sender: m.Target, SenderKey: m.Key, Kind: functions.KindSend, Time: m.Time,
-		Ext: stepresult.AppendCaller(nil, held.TagCancel, m, run, p.Step),
+		Ext: stepresult.AppendCaller(nil, tags.Cancel, m, run, p.Step),
 	})
 }
 

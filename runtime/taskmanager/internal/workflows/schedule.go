@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
@@ -119,7 +119,7 @@ func (g *gate) advance() error {
 func (g *gate) start(firing *abi.Record) {
 	g.driver.effects.Deliver(&functions.Message{
 		Target: g.message.Target, Key: firing.Key, Sender: functions.NoSender, Kind: functions.KindSend, Time: firing.Time, Value: firing.Value,
-		Ext: stepresult.AppendCaller(bytes.Clone(firing.Ext), held.TagCaller, &g.message, 0, gateStep),
+		Ext: stepresult.AppendCaller(bytes.Clone(firing.Ext), tags.Caller, &g.message, 0, gateStep),
 	})
 }
 

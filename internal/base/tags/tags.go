@@ -1,0 +1,53 @@
+// Package tags numbers the extensions of messages and output records, and describes their values.
+//
+// Tags are stored, so a number never changes and is never reused. Integers are little-endian. The
+// packages functions and router export some of the tags, and sdk/abi repeats those that guests read.
+package tags
+
+// Tags of any message or record.
+const (
+	Type        = 1  // the name of the value's type, such as io.statefun.types/long
+	Header      = 2  // u16 key length, key, value; it may repeat, and the order is kept
+	Coordinates = 3  // the source of an ingress record: i32 partition, i64 offset, topic
+	Trace       = 7  // the trace context of a sampled message; it precedes all other tags
+	Tombstone   = 11 // empty: the input record has a null value
+	Timestamp   = 12 // of an egress record: i64 Unix milliseconds
+	Watermark   = 16 // of the event-time function that receives the message: i64 Unix milliseconds
+	WindowTimer = 24 // empty: a timer of the window operator, which never reaches a guest
+	Call        = 42 // a delayed message that stands for a service call: a PendingCall as JSON
+	Part        = 44 // a part of a streamed response: the token of its call
+)
+
+// Tags of requests and reads.
+const (
+	Correlation = 4  // opaque bytes that route the response to the waiting client
+	Idempotency = 5  // the Idempotency-Key
+	Redrive     = 6  // a dead letter that is retried, and replaces a stored failure
+	Alone       = 8  // the guest call has no other message, so that its cost is known exactly
+	Edit        = 9  // values that a read writes first, as JSON
+	Erase       = 10 // values that a read deletes first, as JSON
+	ReadOnly    = 40 // empty: the handler is read-only
+	Async       = 41 // empty: the client does not wait for a held response
+	Release     = 96 // runs nothing: the calling job will not repeat the idempotency key
+	Refused     = 97 // runs nothing: the reason why a webhook refused a request
+)
+
+// Tags that name the cause of a message. The messages that it sends can inherit them.
+const (
+	Firing  = 25 // the mark of a window's firing; see docs/internals/window-protocol.md
+	User    = 43 // u64 hash of the end user who made the request
+	Link    = 60 // a held request: a held.Link
+	Loading = 70 // the ID of an awaited ingress, for its initial data
+)
+
+// Tags of workflows. Neither guests nor clients can set them. A return address is u64 run, u32 step,
+// u16 function, key.
+const (
+	Caller   = 61 // a step's call: its return address
+	Step     = 62 // a step's result: u64 run, u32 step, u16 status, u8 flags
+	Cancel   = 63 // the return address of a cancelled step that waits for the receiving run
+	NewRun   = 64 // empty: the call must not join an existing run
+	Repair   = 80 // a request from the JobManager: a workflow.Repair as JSON
+	Repeat   = 81 // empty: a child or a request that may be in progress from before a repair
+	Schedule = 82 // a firing whose run must not overlap another: the key of that run
+)
