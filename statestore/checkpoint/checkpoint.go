@@ -94,6 +94,9 @@ var (
 )
 
 // Manifest is one entry of a job's manifest log. JSON and a checksum line, with small files between them; version in Format.
+//
+// A new field needs a row in runtime/jobmanager/internal/facts/table.go. A savepoint can hold it if
+// its tag "savepoint" names a new feature, which releases without the field then refuse.
 type Manifest struct {
 	Format      int       `json:"format"`
 	Number      uint64    `json:"number"`          // dense, from 1; never reused. Also the number of the epoch it commits
@@ -119,14 +122,14 @@ type Manifest struct {
 	// the JSON as they are.
 	Inline map[string][]byte `json:"-"`
 	// Letters has an entry for each key group that has had dead letters.
-	Letters []LetterCount `json:"letters,omitempty"`
+	Letters []LetterCount `json:"letters,omitempty" savepoint:"field"`
 	// EventTime is nil unless the job has had an event-time function.
-	EventTime *EventTime `json:"eventTime,omitempty"`
+	EventTime *EventTime `json:"eventTime,omitempty" savepoint:"field"`
 	// Totals is nil before the first epoch, and in the manifests of earlier releases.
-	Totals *Totals `json:"totals,omitempty"`
+	Totals *Totals `json:"totals,omitempty" savepoint:"field"`
 	// PagedMaps is true if the index of a map has ever been stored in pages, or if session windows
 	// may have wide panes.
-	PagedMaps bool `json:"pagedMaps,omitempty"`
+	PagedMaps bool `json:"pagedMaps,omitempty" savepoint:"field"`
 	// Warnings are those that tasks have raised since the job's code or settings last changed.
 	Warnings Warnings `json:"warnings,omitempty"`
 	// PausedRuns counts the paused workflow runs. It is nil if the number is unknown, as in a savepoint
@@ -136,16 +139,16 @@ type Manifest struct {
 	// a job that starts from it, so that its destinations can detect lost commits.
 	SavedLanes []Lane `json:"savedLanes,omitempty"`
 	// Loads has the ingresses that other inputs wait for.
-	Loads Loads `json:"loads,omitempty"`
+	Loads Loads `json:"loads,omitempty" savepoint:"field"`
 	// Patches holds the snapshots of the last epoch, if the JobManager has added deltas since. State
 	// that a host has kept from that epoch lacks only those deltas.
 	Patches []FileRef `json:"patches,omitempty"`
 	// Replaced lists the checkpoints at which versions were replaced, until they are restore points.
 	Replaced []Replaced `json:"replaced,omitempty"`
 	// Restored is the ID of the job's last restore.
-	Restored uint64 `json:"restored,omitempty"`
+	Restored uint64 `json:"restored,omitempty" savepoint:"saved-restore"`
 	// Erasures are the files that list erased keys, so that no restore brings them back.
-	Erasures []FileRef `json:"erasures,omitempty"`
+	Erasures []FileRef `json:"erasures,omitempty" savepoint:"saved-erasures"`
 }
 
 // Replaced names the last checkpoint with the state of a version.

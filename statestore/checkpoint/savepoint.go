@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"maps"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	// SavepointVersion is what this package writes, unless the state has paged maps.
+	// SavepointVersion is what this package writes, unless the state has paged maps or the job has erasures.
 	SavepointVersion = 1
 	pagedSavepoint   = 2
+	factsSavepoint   = 3
 
 	savepointPrefix = "savepoints/"
 	savepointWord   = "weir-savepoint" // of SealText
@@ -38,6 +39,7 @@ const (
 	stateFile   = "state"
 	tasksFile   = "tasks"
 	segmentFile = "segment-%d"
+	erasureFile = "erasures-%d"
 )
 
 // SavepointState is how far a savepoint has come.
@@ -88,6 +90,8 @@ type Savepoint struct {
 	Lanes []Lane `json:"lanes,omitempty"`
 
 	Namespaced bool `json:"namespaced,omitempty"` // false if a release with cluster-wide names created it
+
+	facts Manifest // only those without a field above; see eachFact
 }
 
 // savepointDirectory is the prefix of the names of a savepoint's files.
@@ -100,16 +104,22 @@ func (s *Savepoint) Directory() string { return savepointDirectory(s.Name) }
 func (s *Savepoint) Spec() *functions.Job { return &s.Versions[len(s.Versions)-1] }
 
 // Bytes is the length of its files.
-func (s *Savepoint) Bytes() int64 {
-	sum := s.Base.Length + s.Tasks.Length
-	for _, ref := range s.Segments {
+func (s *Savepoint) Bytes() (sum int64) {
+	for _, ref := range s.refs() {
 		sum += ref.Length
 	}
 	return sum
 }
 
 func (s *Savepoint) create(ctx context.Context, storage Storage, file string) error {
-	text, err := json.Marshal(s)
+	var text []byte
+	facts, err := s.encodeFacts()
+	if len(facts) > 0 {
+		s.Format = factsSavepoint
+	}
+	if err == nil {
+		text, err = json.Marshal(savepointFile{s, facts})
+	}
 	if err == nil && len(text) > maxSavepointBytes-maxTrailerBytes {
 		err = fmt.Errorf("metadata of %d bytes exceeds the limit of %d", len(text), maxSavepointBytes)
 	}
@@ -161,23 +171,26 @@ func (s *Savepoint) heading(failed string) *Savepoint {
 // clocks; here there is one, which may be ahead.
 func (s *Savepoint) Write(ctx context.Context, storage Storage, m *Manifest, keep func(*Section) bool) error {
 	s.Checkpoint, s.KeyGroups, s.Parallelism = m.Number, m.KeyGroups, m.Parallelism
-	s.Letters, s.Lanes = m.Letters, slices.Clone(m.SavedLanes)
+	s.eachFact(m, func(_ string, field, saved reflect.Value) { saved.Set(field) })
+	s.Lanes = slices.Clone(m.SavedLanes)
 	for _, lane := range m.Lanes {
 		if len(lane.Cookie) > 0 {
 			s.Lanes = append(s.Lanes, Lane{ID: lane.ID, Cluster: lane.Cluster, Task: lane.Task, Cookie: lane.Cookie})
 		}
 	}
-	if s.PagedMaps = m.PagedMaps; s.PagedMaps {
+	if s.PagedMaps {
 		s.Format = pagedSavepoint
 	}
-	s.EventTime, s.Totals, s.Loads = m.EventTime, m.Totals, m.Loads
 	to := &summed{Storage: m.Over(storage), sums: map[string]string{}}
-	base, err := joinFiles(ctx, to, s.file(stateFile), KindBase, m.Bases, m.Deltas, 0, functions.KeyGroup(m.KeyGroups), 0, foldAt(0, nil))
-	if err != nil {
-		return fmt.Errorf("savepoint %s: %w", s.Name, err)
+	places := map[string]FileRef{}
+	var err error
+	s.Base, err = joinFiles(ctx, to, s.file(stateFile), KindBase, m.Bases, m.Deltas, 0, functions.KeyGroup(m.KeyGroups), 0, foldAt(0, nil))
+	if err == nil {
+		s.Segments, err = s.copyFiles(ctx, to, segmentFile, m.Segments, places)
 	}
-	s.Base = base
-	places, err := s.copySegments(ctx, to, m.Segments)
+	if err == nil {
+		s.facts.Erasures, err = s.copyFiles(ctx, to, erasureFile, m.Erasures, places)
+	}
 	if err == nil {
 		err = s.copyTasks(ctx, to, m, places, keep)
 	}
@@ -191,23 +204,22 @@ func (s *Savepoint) Write(ctx context.Context, storage Storage, m *Manifest, kee
 	return nil
 }
 
-// copySegments copies segments, and returns where each is now.
-func (s *Savepoint) copySegments(ctx context.Context, to Storage, segments []FileRef) (map[string]FileRef, error) {
-	places := map[string]FileRef{}
-	for _, ref := range segments {
+// copyFiles copies each file once, under a numbered name, and notes in places where it is now.
+func (s *Savepoint) copyFiles(ctx context.Context, to Storage, name string, files []FileRef, places map[string]FileRef) (copies []FileRef, _ error) {
+	for _, ref := range files {
 		if _, twice := places[ref.Name]; twice {
 			continue
 		}
-		copied := FileRef{Name: s.file(fmt.Sprintf(segmentFile, len(places)))}
+		copied := FileRef{Name: s.file(fmt.Sprintf(name, len(copies)))}
 		if err := copySections(ctx, to, &copied, []FileRef{ref}, func(_ *Snapshot, _ *Section, body []byte) ([]byte, bool, error) {
 			return body, true, nil
 		}); err != nil {
 			return nil, err
 		}
 		places[ref.Name] = copied
-		s.Segments = append(s.Segments, copied)
+		copies = append(copies, copied)
 	}
-	return places, nil
+	return copies, nil
 }
 
 // copyTasks copies what snapshots hold beside state and output, with references to the segments' new places.
@@ -263,8 +275,10 @@ func copySections(ctx context.Context, storage Storage, to *FileRef, from []File
 // refs are the files, to be changed.
 func (s *Savepoint) refs() []*FileRef {
 	refs := []*FileRef{&s.Base, &s.Tasks}
-	for i := range s.Segments {
-		refs = append(refs, &s.Segments[i])
+	for _, list := range [][]FileRef{s.Segments, s.facts.Erasures} {
+		for i := range list {
+			refs = append(refs, &list[i])
+		}
 	}
 	return refs
 }
@@ -328,18 +342,16 @@ func (s *Savepoint) Delete(ctx context.Context, storage Storage) error {
 // Manifest is what a job starts from: an entry with the files of the savepoint, under its number. Neither term nor attempt, nor
 // whose it is, are in it.
 func (s *Savepoint) Manifest() *Manifest {
-	absolute := func(ref FileRef) FileRef {
-		ref.Name = s.Directory() + ref.Name
-		return ref
+	absolute := func(refs ...FileRef) []FileRef {
+		refs = slices.Clone(refs)
+		for i := range refs {
+			refs[i].Name = s.Directory() + refs[i].Name
+		}
+		return refs
 	}
-	m := &Manifest{
-		Number: s.Checkpoint, KeyGroups: s.KeyGroups, Parallelism: s.Parallelism, Time: s.Time, EventTime: s.EventTime, Letters: s.Letters, Totals: s.Totals,
-		Bases: []FileRef{absolute(s.Base)}, Snapshots: []FileRef{absolute(s.Tasks)}, PagedMaps: s.PagedMaps, SavedLanes: s.Lanes,
-		Loads: s.Loads,
-	}
-	for _, ref := range s.Segments {
-		m.Segments = append(m.Segments, absolute(ref))
-	}
+	m := &Manifest{Number: s.Checkpoint, KeyGroups: s.KeyGroups, Parallelism: s.Parallelism, Time: s.Time, SavedLanes: s.Lanes}
+	s.eachFact(m, func(_ string, field, saved reflect.Value) { field.Set(saved) })
+	m.Bases, m.Snapshots, m.Segments, m.Erasures = absolute(s.Base), absolute(s.Tasks), absolute(s.Segments...), absolute(m.Erasures...)
 	return m
 }
 
@@ -398,13 +410,17 @@ func readDescription(ctx context.Context, storage Storage, name, file string) (*
 }
 
 func decodeSavepoint(b []byte, described bool) (*Savepoint, error) {
-	text, format, err := OpenText(savepointWord, pagedSavepoint, b)
+	text, format, err := OpenText(savepointWord, factsSavepoint, b)
 	if err != nil {
 		return nil, err
 	}
 	s := &Savepoint{State: SavepointBegun}
-	if err := json.Unmarshal(text, s); err != nil {
+	file := savepointFile{Savepoint: s}
+	if err := json.Unmarshal(text, &file); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	if err := s.decodeFacts(file.Facts); err != nil {
+		return nil, err
 	}
 	switch {
 	case format == pagedSavepoint && !s.PagedMaps:
@@ -433,46 +449,6 @@ func decodeSavepoint(b []byte, described bool) (*Savepoint, error) {
 		}
 	}
 	return s, nil
-}
-
-// BegunSavepoints are the names of savepoints that somebody writes, or has left unfinished.
-func BegunSavepoints(ctx context.Context, storage Storage) (names []string, err error) {
-	files, err := storage.List(ctx, savepointPrefix)
-	if err != nil {
-		return nil, fmt.Errorf("list savepoints: %w", err)
-	}
-	for _, file := range files {
-		directory, begun := strings.CutSuffix(file, "/"+begunFile)
-		if _, described := slices.BinarySearch(files, directory+"/"+describedFile); begun && !described {
-			names = append(names, strings.TrimPrefix(directory, savepointPrefix))
-		}
-	}
-	return names, nil
-}
-
-// ListSavepoints reads what all savepoints say of themselves, by name. One that cannot be read is damaged, and Failed says why.
-func ListSavepoints(ctx context.Context, storage Storage) ([]*Savepoint, error) {
-	names, err := storage.List(ctx, savepointPrefix)
-	if err != nil {
-		return nil, fmt.Errorf("list savepoints: %w", err)
-	}
-	found := map[string]bool{}
-	for _, name := range names {
-		directory, _, _ := strings.Cut(strings.TrimPrefix(name, savepointPrefix), "/")
-		found[directory] = true
-	}
-	var list []*Savepoint
-	for _, name := range slices.Sorted(maps.Keys(found)) {
-		s, err := ReadSavepoint(ctx, storage, name)
-		switch {
-		case errors.Is(err, ErrDamaged), errors.Is(err, ErrNewer), errors.Is(err, ErrNotExist):
-			s = &Savepoint{Name: name, State: SavepointDamaged, Failed: err.Error()}
-		case err != nil:
-			return nil, err
-		}
-		list = append(list, s)
-	}
-	return list, nil
 }
 
 // summed is a storage that keeps the SHA-256 of what is written to it, by the last element of the name.

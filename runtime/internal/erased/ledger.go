@@ -17,9 +17,14 @@ import (
 )
 
 const (
-	sectionName = "erasure-1" // ends with the format version
+	sectionName = "erasure-1"   // ends with the format version
+	uidSection  = "hashed-with" // only in an inherited ledger, so that older releases refuse it
 	hashBytes   = 16
 )
+
+// WarningMarkers is the code of the warning that a restore may have lost markers. The ledger has only
+// hashes, so they cannot be rebuilt.
+const WarningMarkers = "erasure-markers"
 
 // Erasure is one erase request.
 type Erasure struct {
@@ -43,12 +48,14 @@ type Erasure struct {
 
 // Ledger lists erasures, so that restore points, older checkpoints and replayed input do not bring
 // the keys back. It is the content of Manifest.Erasures, so it commits with each erasure. A key may
-// itself be personal data, so the ledger has only a hash of it and of the job's UID.
+// itself be personal data, so the ledger has only a hash of it and of a UID: that of the job
+// that made the first erasure.
 type Ledger struct {
 	Erasures []*Erasure // oldest first
 
-	uid    string
-	byHash map[[hashBytes]byte][]*Erasure
+	uid       string
+	inherited bool // uid is that of another job
+	byHash    map[[hashBytes]byte][]*Erasure
 }
 
 // Read returns the ledger of a checkpoint.
@@ -69,6 +76,10 @@ func Read(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifes
 }
 
 func (l *Ledger) decode(_ *checkpoint.Snapshot, s checkpoint.Section, body []byte) error {
+	if s.Name == uidSection {
+		l.uid, l.inherited = string(body), true
+		return nil
+	}
 	if s.Name != sectionName {
 		return checkpoint.ErrNewer
 	}
@@ -82,6 +93,11 @@ func (l *Ledger) decode(_ *checkpoint.Snapshot, s checkpoint.Section, body []byt
 
 // Write adds the ledger to a snapshot file.
 func (l *Ledger) Write(w *checkpoint.Writer) error {
+	if l.inherited {
+		if err := w.Section(checkpoint.KindMeta, 0, 0, uidSection, []byte(l.uid)); err != nil {
+			return err
+		}
+	}
 	for _, e := range l.Erasures {
 		body, err := json.Marshal(e)
 		if err == nil {
@@ -92,6 +108,24 @@ func (l *Ledger) Write(w *checkpoint.Writer) error {
 		}
 	}
 	return nil
+}
+
+// InheritedRestore is Manifest.Restored if the last restore was one of the job that wrote the
+// savepoint. Its own ID could equal a later one. IDs are sequences of records, and never get this high.
+const InheritedRestore = 1 << 52
+
+// Inherit adapts the ledger of a savepoint to a job that starts from it. It converts the ID of the
+// last restore, so that the job continues to skip records, and returns it.
+func (l *Ledger) Inherit(restored uint64) uint64 {
+	l.inherited = true
+	if restored == 0 || len(l.Erasures) == 0 {
+		return 0
+	}
+	ids := map[uint64]uint64{restored: InheritedRestore} // earlier ones become 0
+	for _, e := range l.Erasures {
+		e.Restored = ids[e.Restored]
+	}
+	return InheritedRestore
 }
 
 // Add appends an erasure, after adding keys to its hashes.
@@ -118,7 +152,7 @@ func (l *Ledger) hash(key []byte) [hashBytes]byte {
 
 // Only returns a ledger with the selected erasures.
 func (l *Ledger) Only(keep func(*Erasure) bool) *Ledger {
-	kept := &Ledger{uid: l.uid}
+	kept := &Ledger{uid: l.uid, inherited: l.inherited}
 	for _, e := range l.Erasures {
 		if keep(e) {
 			kept.Add(e)

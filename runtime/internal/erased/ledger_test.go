@@ -43,3 +43,26 @@ func TestGoldenLedger(t *testing.T) {
 		}
 	}
 }
+
+func TestGoldenInheritedLedger(t *testing.T) {
+	l := &Ledger{uid: "first"}
+	l.Add(&Erasure{Checkpoint: 7, Restored: 3}, "ann")
+	l.Add(&Erasure{Checkpoint: 9, Restored: 5}, "bob")
+	restored := l.Inherit(5)
+	var file bytes.Buffer
+	w, ref := checkpoint.NewWriter(&file), checkpoint.FileRef{Name: "ledger"}
+	if l.After(0).Write(w) != nil || w.Close(&ref) != nil {
+		t.Fatal("cannot encode the ledger")
+	}
+	golden, err := os.ReadFile("testdata/ledger-v1-inherited")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := Read(t.Context(), nil, &checkpoint.Manifest{UID: "second", Erasures: []checkpoint.FileRef{ref}, Inline: map[string][]byte{ref.Name: golden}})
+	if err != nil || !got.Has(functions.TypeName{}, []byte("ann")) {
+		t.Fatalf("got %+v, %v", got, err)
+	}
+	if ann, bob := got.Erasures[0], got.Erasures[1]; restored != InheritedRestore || ann.Restored == restored || bob.Restored != restored {
+		t.Errorf("the restores are %d, %d and %d, but one happened only between ann and bob", ann.Restored, bob.Restored, restored)
+	}
+}

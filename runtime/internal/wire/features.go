@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -77,6 +78,8 @@ var features = []feature{
 		})
 	}},
 	{name: FeatureRestore},
+	// Tasks read the erasures only after a restore, and would refuse those from a savepoint.
+	{name: "saved-erasures", stored: func(m *checkpoint.Manifest) bool { return m.Restored == erased.InheritedRestore }},
 	{name: FeatureTrunks},
 	{name: FeatureHealth},
 	{name: FeatureYield},

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -37,6 +38,17 @@ func TestPagedMapsAreKeptOffOlderTaskManagers(t *testing.T) {
 		t.Error("a TaskManager that can read the state was refused")
 	}
 	if failed, ok := older.refuse(paged).(*Failed); !ok || !strings.Contains(failed.Error, "paged-maps") {
+		t.Errorf("got %+v, want a refusal", failed)
+	}
+}
+
+func TestInheritedErasuresAreKeptOffOlderTaskManagers(t *testing.T) {
+	older, current := &Peer{Level: 1, Features: []string{FeatureRestore}}, &Peer{Level: 1, Features: SupportedFeatures()}
+	own, inherited := &Deploy{Manifest: &checkpoint.Manifest{Restored: 5}}, &Deploy{Manifest: &checkpoint.Manifest{Restored: erased.InheritedRestore}}
+	if older.refuse(own) != nil || current.refuse(inherited) != nil {
+		t.Error("a TaskManager that can read the erasures was refused")
+	}
+	if failed, ok := older.refuse(inherited).(*Failed); !ok || !strings.Contains(failed.Error, "saved-erasures") {
 		t.Errorf("got %+v, want a refusal", failed)
 	}
 }

@@ -41,6 +41,17 @@ func (e *Epoch) Idle() bool {
 	return true
 }
 
+// PausedRuns adds the epoch's change to a number of paused workflow runs. nil stands for unknown.
+func (e *Epoch) PausedRuns(n *int64) *int64 {
+	for _, ack := range e.Acks {
+		if n == nil || ack.PausedRuns == nil { // an older TaskManager reports none
+			return nil
+		}
+		n = new(*n + *ack.PausedRuns)
+	}
+	return n
+}
+
 // Event is an input of Step: one of the types below.
 type Event any
 

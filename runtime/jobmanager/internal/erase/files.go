@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -110,11 +111,7 @@ func (p *pass) purgeFiles(ctx context.Context) (err error) {
 			}
 		}
 	}
-	m.Warnings = slices.Clone(m.Warnings)
-	for i := range m.Warnings { // they quote keys and values in free form
-		m.Warnings[i].Text = "a purge has removed the details of this warning (" + m.Warnings[i].Code + ")"
-	}
-	p.Reload()
+	facts.Purge(m)
 	return nil
 }
 

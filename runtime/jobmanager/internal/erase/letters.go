@@ -8,7 +8,6 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
-	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // letter is a stored dead letter or late record.
@@ -85,7 +84,7 @@ func (p *pass) eraseLetters(group functions.KeyGroup, entries map[string][]byte)
 			return err
 		}
 		write(deadletter.LedgerKey(count.Group), value)
-		p.Manifest.Letters = deadletter.Merge(p.Manifest.Letters, []checkpoint.LetterCount{ledger.LetterCount})
+		p.CountLetters(&ledger)
 	}
 	return nil
 }

@@ -33,8 +33,7 @@ func Repeat(ctx context.Context, e *rewrite.Edit, replaced *checkpoint.Manifest,
 			entry.Skip, entry.Skipped = restore.ErasedRecords == erased.SkipRecords, entry.Skip
 		}
 	}
-	file, err := e.Create(ctx, ledger.Write)
-	e.Manifest.Erasures = []checkpoint.FileRef{file}
+	err = e.SetErasures(ctx, e.Manifest, ledger)
 	later := ledger.After(restore.Checkpoint)
 	if err != nil || len(later.Erasures) == 0 {
 		return err
@@ -108,15 +107,11 @@ func isDamage(err error) bool {
 	return errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNotExist)
 }
 
-// WarningMarkers is the code of the warning that a restore may have lost markers. The ledger has only
-// hashes, so they cannot be rebuilt.
-const WarningMarkers = "erasure-markers"
-
 func (p *pass) warnOfLostMarkers(damaged uint64) {
 	text := fmt.Sprintf("checkpoint %d was damaged, so the restore may have lost markers of erased keys, and a retried request "+
 		"or workflow start can store their data again; erase those keys again after clients have stopped retrying", damaged)
 	p.Manifest.Warnings = p.Manifest.Warnings.With(checkpoint.Warning{
-		Warning: functions.Warning{Code: WarningMarkers, Text: text}, Checkpoint: p.Manifest.Number, Time: time.UnixMilli(p.now).UTC(),
+		Warning: functions.Warning{Code: erased.WarningMarkers, Text: text}, Checkpoint: p.Manifest.Number, Time: time.UnixMilli(p.now).UTC(),
 	})
 }
 

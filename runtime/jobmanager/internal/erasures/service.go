@@ -180,7 +180,5 @@ func (x *erasure) apply(ctx context.Context, e *rewrite.Edit) (err error) {
 		return old.Checkpoint > x.oldest || !old.Time.Before(x.Saved) || old.MoreLetters || old.Restored != m.Restored
 	})
 	ledger.Add(entry, x.Keys...)
-	file, err := e.Create(ctx, ledger.Write)
-	m.Erasures = []checkpoint.FileRef{file}
-	return err
+	return e.SetErasures(ctx, m, ledger)
 }

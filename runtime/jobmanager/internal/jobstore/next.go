@@ -3,9 +3,8 @@ package jobstore
 import (
 	"time"
 
-	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -26,12 +25,7 @@ func (s *Store) NextAttempt() *checkpoint.Manifest {
 	s.attempt = wire.Attempt{Job: s.record.UID, Attempt: s.manifest.Attempt + 1}
 	next, job := s.Repeated(), &s.Version().Job
 	next.Version, next.Parallelism, next.Final = s.record.Current, job.Parallelism, false
-	next.EventTime = manifests.ResumeEventTime(next.EventTime, job)
-	next.Loads = loading.Resume(next.Loads, job)
-	next.Begin()
-	if job.State.Kind() != functions.DiskState && job.Standby == 0 { // no other state outlives its attempt
-		next.Origins = nil
-	}
+	facts.Attempt(next, job)
 	return next
 }
 

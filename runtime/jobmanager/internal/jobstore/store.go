@@ -4,6 +4,7 @@ package jobstore
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -266,10 +268,14 @@ func (s *Store) initialManifest(ctx context.Context) (*checkpoint.Manifest, erro
 		if err == nil && savepoint.State != checkpoint.SavepointComplete {
 			err = fmt.Errorf("savepoint %s is %s: %w", savepoint.Name, savepoint.State, checkpoint.ErrNotExist)
 		}
+		if err == nil {
+			// The name is random, because the job is not claimed yet. Sweeps remove an unused file.
+			files := &rewrite.Files{Storage: s.config.Storage, Prefix: registry.FilesPrefix(s.record.UID) + "erasures/" + rand.Text()}
+			m, err = files.Inherit(ctx, savepoint)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("start job %s: %w", s.record.Name, err)
 		}
-		m = savepoint.Manifest()
 	}
 	m.UID, m.Job, m.Version = s.record.UID, s.record.Name, s.record.Current
 	return m, nil

@@ -139,27 +139,8 @@ func (s *Stage) block(group functions.KeyGroup) ([]byte, error) {
 
 // scan visits the unexpired entries in some key groups of a checkpoint.
 func (s *Stage) scan(ctx context.Context, m *checkpoint.Manifest, groups checkpoint.GroupSet, visit func(functions.KeyGroup, stored.Group) error) error {
-	if groups.IsZero() {
-		return nil
-	}
-	files, err := checkpoint.OpenState(ctx, s.files.Storage, m.Only(groups), loading.Cutoff(m, time.Now().UnixMilli()))
-	if err != nil {
-		return err
-	}
 	reader := stored.NewReader(s.names, stored.Filter{Kinds: stored.Kinds, Prefix: s.prefix})
-	files.Unpaced()
-	files.Only(reader.Wanted)
-	for group := range groups.All {
-		block, err := files.Group(ctx, group)
-		if err == nil {
-			err = reader.Read(block, func(entries stored.Group) error { return visit(group, entries) })
-		}
-		if err != nil {
-			_ = files.Close() // they were only read
-			return err
-		}
-	}
-	return files.Close()
+	return s.files.Scan(ctx, m, groups, reader, loading.Cutoff(m, time.Now().UnixMilli()), visit)
 }
 
 // Prepare writes the staged entries as a delta.

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -24,12 +22,11 @@ func Repeat(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest {
 	return &next
 }
 
-// Next returns the manifest that commits an epoch. It keeps unpublished outboxes.
+// Next returns the manifest that commits an epoch. It keeps unpublished outboxes, and leaves
+// the facts to facts.Commit.
 func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction, now time.Time) *checkpoint.Manifest {
 	next := Repeat(m, now)
-	next.Epoch, next.Sent = true, false
-	next.Totals = nextTotals(m, e)
-	next.EventTime = e.EventTime(m.EventTime)
+	next.Epoch = true
 	if e.Request.Version != 0 {
 		next.Version = e.Request.Version
 	}
@@ -37,8 +34,7 @@ func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction,
 	for _, c := range compacted {
 		next.Bases, next.Deltas = c.replace(next.Bases, next.Deltas)
 	}
-	next.Snapshots, next.Segments, next.Lanes, next.SavedLanes = nil, nil, nil, nil
-	next.Loads, next.Patches = nil, nil
+	next.Snapshots, next.Segments, next.Lanes = nil, nil, nil
 	owed := map[string][]checkpoint.Outbox{}
 	for i := range m.Lanes {
 		owed[m.Lanes[i].ID] = m.Lanes[i].Outboxes
@@ -47,13 +43,6 @@ func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction,
 	for _, worker := range slices.Sorted(maps.Keys(e.Acks)) {
 		ack := e.Acks[worker]
 		inline = append(inline, ack.Inline)
-		next.PagedMaps = next.PagedMaps || ack.PagedMaps
-		next.Loads.Add(ack.Loads)
-		next.Letters = deadletter.Merge(next.Letters, ack.Letters)
-		for _, w := range ack.Warnings {
-			w.Checkpoint, w.Time = next.Number, now
-			next.Warnings = next.Warnings.With(w)
-		}
 		file, delta := ack.File, ack.Delta
 		file.Number, delta.Number = next.Number, next.Number
 		if delta.Name != "" {
@@ -108,35 +97,4 @@ func Orphans(m *checkpoint.Manifest, parallelism int, clusters []string) []check
 // HasUnpublished reports whether a manifest lists outboxes that are not known to be published.
 func HasUnpublished(m *checkpoint.Manifest) bool {
 	return slices.ContainsFunc(m.Lanes, func(l checkpoint.Lane) bool { return len(l.Outboxes) > 0 })
-}
-
-// nextTotals adds the records of an epoch to the totals of the previous manifest.
-func nextTotals(previous *checkpoint.Manifest, e *coordinator.Epoch) *checkpoint.Totals {
-	next := &checkpoint.Totals{}
-	add := func(t *checkpoint.Totals) {
-		if t == nil { // from an earlier release
-			t = &checkpoint.Totals{Incomplete: true}
-		}
-		next.Add(t)
-	}
-	if len(previous.Snapshots) > 0 {
-		add(previous.Totals)
-	}
-	for _, ack := range e.Acks {
-		add(ack.Totals)
-	}
-	return next
-}
-
-// ResumeEventTime returns the watermarks with which an attempt starts. If a job continues on
-// unbounded input after its bounded input has ended, they restart from those of the partitions.
-// Otherwise every further record would be late.
-func ResumeEventTime(e *checkpoint.EventTime, job *functions.Job) *checkpoint.EventTime {
-	unbounded := func(in functions.Ingress) bool {
-		return in.Bounded == nil && in.Watermark.Strategy != functions.WatermarkNone
-	}
-	if e == nil || e.Input != functions.EndOfTime || !slices.ContainsFunc(job.Ingresses, unbounded) {
-		return e
-	}
-	return &checkpoint.EventTime{Input: functions.NoWatermark, Senders: e.Senders, Chains: e.Chains, Late: e.Late, Outliers: e.Outliers}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -242,8 +243,8 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailur
 	if err := j.claim(ctx); err != nil {
 		return err
 	}
-	if r := j.store.Record(); len(next.Warnings) > 0 && !sameProgram(r.Version(j.store.Manifest().Version), r.Version(next.Version)) {
-		next.Warnings = afterDeployment(next.Warnings)
+	if r := j.store.Record(); !sameProgram(r.Version(j.store.Manifest().Version), r.Version(next.Version)) {
+		facts.NewVersion(next)
 	}
 	next.Replaced = replacedVersions(j.store, next)
 	if len(next.Snapshots) > 0 {

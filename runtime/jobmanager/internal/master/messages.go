@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -142,7 +143,7 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	previous := j.store.Manifest().LastEpoch()
 	started, eventTime := time.Now(), j.store.Manifest().EventTime
 	next := j.epochs.compactor.Next(j.store.Manifest(), e, started)
-	next.PausedRuns = j.paused.after(e)
+	facts.Commit(j.store.Manifest(), next, e, j.paused.before(e))
 	if err := j.append(ctx, next, lifecycle.WriteFailed); err != nil {
 		return nil, err
 	}

@@ -13,8 +13,8 @@ import (
 // recountInterval is the least time between two scans for a job's paused runs.
 const recountInterval = time.Minute
 
-// pausedRuns maintains Manifest.PausedRuns from the changes that tasks report. If a manifest has no
-// count, it reads that checkpoint's runs in the background, and adds the changes since.
+// pausedRuns supplies Manifest.PausedRuns if a manifest lacks it. It reads that checkpoint's runs in
+// the background, and adds the changes since.
 type pausedRuns struct {
 	handle    *Handle
 	store     *jobstore.Store
@@ -48,22 +48,17 @@ func (p *pausedRuns) snapshot() *statequery.Snapshot {
 	return &statequery.Snapshot{Manifest: new(*p.store.Manifest()), Dictionary: *p.store.Record().Dictionary()}
 }
 
-// after returns the count for the manifest that commits an epoch, or nil if it is unknown.
-func (p *pausedRuns) after(e *coordinator.Epoch) *int64 {
-	var change int64
-	for _, ack := range e.Acks {
-		if ack.PausedRuns == nil { // an older TaskManager
-			p.recount = nil
-			return nil
-		}
-		change += *ack.PausedRuns
-	}
+// before returns the count to which an epoch adds, or nil if it is unknown. A scan in progress then
+// gets the epoch's change.
+func (p *pausedRuns) before(e *coordinator.Epoch) *int64 {
 	if n, known := p.count(); known {
 		p.recount = nil
-		return new(n + change)
+		return &n
 	}
-	if p.recount != nil {
-		p.recount.sum += change
+	if change := e.PausedRuns(new(int64)); change == nil {
+		p.recount = nil
+	} else if p.recount != nil {
+		p.recount.sum += *change
 	}
 	return nil
 }

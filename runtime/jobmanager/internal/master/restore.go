@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/runtime/internal/erased"
-	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/erase"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
@@ -75,15 +74,14 @@ func (j *master) applyRestore(ctx context.Context) error {
 	}
 	detail := fmt.Sprintf("returned to restore point %d", restore.Checkpoint)
 	return cmp.Or(j.commitRewrite(ctx, Rewrite{detail, func(ctx context.Context, e *rewrite.Edit) error {
-		e.ReturnTo(point.Manifest)
-		e.Manifest.Loads = loading.AfterRestore(e.Job, point.Manifest, m)
+		e.ReturnTo(point.Manifest, restore.ID)
 		if err := e.ContinueLetters(ctx, m); err != nil {
 			return err
 		}
 		if err := j.recordRewrite(ctx, e.Manifest, restore.Checkpoint); err != nil {
 			return err
 		}
-		e.Manifest.Version, e.Manifest.Restored = r.Current, restore.ID
+		e.Manifest.Version = r.Current
 		return erase.Repeat(ctx, e, m, restore)
 	}}))
 }

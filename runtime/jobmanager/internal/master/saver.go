@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -126,7 +127,9 @@ func (v *saver) write(ctx context.Context, s *saving) error {
 	unsent := func(section *checkpoint.Section) bool {
 		return !s.manifest.Sent && strings.HasPrefix(section.Name, wire.SendSection)
 	}
-	if err := s.savepoint.Write(ctx, v.env.Storage, s.manifest, unsent); err != nil {
+	m := *s.manifest
+	facts.Savepoint(&m)
+	if err := s.savepoint.Write(ctx, v.env.Storage, &m, unsent); err != nil {
 		return err
 	}
 	failpoint.Hit("savepoint-written")

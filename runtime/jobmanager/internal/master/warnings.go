@@ -4,11 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/attention"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/erase"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -41,21 +39,9 @@ func (s *jobStatus) showAttention(view *api.JobView) {
 	}
 }
 
-// afterDeployment returns the warnings that still apply to another program.
-func afterDeployment(list checkpoint.Warnings) checkpoint.Warnings {
-	return slices.DeleteFunc(slices.Clone(list), func(w checkpoint.Warning) bool {
-		return w.Code != functions.WarningChainedWindows && w.Code != erase.WarningMarkers
-	})
-}
-
 // sameProgram reports whether two versions differ at most in their parallelism. Either may be nil.
 func sameProgram(a, b *registry.Version) bool {
-	if a == b || a == nil || b == nil {
-		return a == b
-	}
-	scaled := a.Job
-	scaled.Parallelism = b.Job.Parallelism
-	return jobspec.Equal(&scaled, &b.Job)
+	return a == b || a != nil && b != nil && jobspec.EqualExceptParallelism(&a.Job, &b.Job)
 }
 
 // DismissWarnings hides the committed warnings of tasks until they are raised again.

@@ -8,14 +8,15 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -33,7 +34,8 @@ type Content struct {
 
 // Of returns the content for a checkpoint. It omits output, which a restore does not publish.
 func Of(m checkpoint.Manifest, v *registry.Version) *Content {
-	m.Version, m.Lanes, m.SavedLanes, m.Origins, m.Patches, m.Replaced, m.Erasures = v.Number, nil, nil, nil, nil, nil, nil
+	m.Version, m.Lanes = v.Number, nil
+	facts.Point(&m)
 	m.KeepInline(m.Inline)
 	return &Content{*v, &m}
 }
@@ -70,13 +72,9 @@ type description struct {
 
 // Read returns the content of a restore point.
 func Read(ctx context.Context, storage checkpoint.Storage, p *registry.Point) (c *Content, err error) {
-	file, err := storage.Open(ctx, p.File)
+	b, err := smallfile.Read(ctx, storage, p.File, maxFileBytes)
 	if err == nil {
-		b := make([]byte, min(file.Size(), maxFileBytes))
-		_, err = io.ReadFull(io.NewSectionReader(file, 0, file.Size()), b)
-		if err = errors.Join(err, file.Close()); err == nil {
-			c, err = decode(b)
-		}
+		c, err = decode(b)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read restore point %d in %s: %w", p.Checkpoint, p.File, err)

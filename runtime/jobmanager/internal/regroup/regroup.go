@@ -11,10 +11,11 @@ package regroup
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -39,7 +40,8 @@ type Result struct {
 func (r *Result) Apply(m *checkpoint.Manifest) {
 	m.KeyGroups, m.Parallelism = r.keyGroups, min(m.Parallelism, r.keyGroups)
 	m.Bases, m.Deltas, m.Snapshots = []checkpoint.FileRef{r.base}, nil, []checkpoint.FileRef{r.tasks}
-	m.Segments, m.Letters = slices.Clone(r.segments), slices.Clone(r.letters)
+	m.Segments = slices.Clone(r.segments)
+	facts.Regroup(m, r.letters)
 }
 
 // conversion is a Request in progress.
@@ -69,15 +71,7 @@ func (r *Request) Run(ctx context.Context) (*Result, error) {
 
 // create writes a snapshot file.
 func (c *conversion) create(ctx context.Context, name string, write func(*checkpoint.Writer) error) (checkpoint.FileRef, error) {
-	ref := checkpoint.FileRef{Name: c.Prefix + name, Number: c.From.LastEpoch()}
-	err := c.Storage.Create(ctx, ref.Name, func(out io.Writer) error {
-		w := checkpoint.NewWriter(out)
-		if err := write(w); err != nil {
-			return err
-		}
-		return w.Close(&ref)
-	})
-	return ref, err
+	return rewrite.Create(ctx, c.Storage, checkpoint.FileRef{Name: c.Prefix + name, Number: c.From.LastEpoch()}, write)
 }
 
 func groupOf(key []byte, groups int) functions.KeyGroup {

@@ -3,13 +3,14 @@ package rewrite
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -27,10 +28,14 @@ func (f *Files) NextName() string {
 	return fmt.Sprint(f.Prefix, f.created)
 }
 
-// Create writes a snapshot file. A storage that retries calls write again.
+// Create writes a snapshot file under the next name.
 func (f *Files) Create(ctx context.Context, write func(*checkpoint.Writer) error) (checkpoint.FileRef, error) {
-	ref := checkpoint.FileRef{Name: f.NextName()}
-	err := f.Storage.Create(ctx, ref.Name, func(out io.Writer) error {
+	return Create(ctx, f.Storage, checkpoint.FileRef{Name: f.NextName()}, write)
+}
+
+// Create writes a snapshot file, and completes its reference. A storage that retries calls write again.
+func Create(ctx context.Context, storage checkpoint.Storage, ref checkpoint.FileRef, write func(*checkpoint.Writer) error) (checkpoint.FileRef, error) {
+	err := storage.Create(ctx, ref.Name, func(out io.Writer) error {
 		w := checkpoint.NewWriter(out)
 		if err := write(w); err != nil {
 			return err
@@ -40,20 +45,69 @@ func (f *Files) Create(ctx context.Context, write func(*checkpoint.Writer) error
 	return ref, err
 }
 
+// SetErasures stores a ledger as the erasures of m.
+func (f *Files) SetErasures(ctx context.Context, m *checkpoint.Manifest, ledger *erased.Ledger) error {
+	file, err := f.Create(ctx, ledger.Write)
+	m.Erasures = []checkpoint.FileRef{file}
+	return err
+}
+
+// Inherit returns the manifest of a savepoint for a job that starts from it. The job gets its own
+// copy of the erasures, because no compaction would ever release the savepoint's file.
+func (f *Files) Inherit(ctx context.Context, s *checkpoint.Savepoint) (*checkpoint.Manifest, error) {
+	m := s.Manifest()
+	m.UID = s.UID
+	ledger, err := erased.Read(ctx, f.Storage, m)
+	if err != nil {
+		return nil, err
+	}
+	m.Restored = ledger.Inherit(m.Restored)
+	if len(ledger.Erasures) == 0 {
+		return m, nil
+	}
+	return m, f.SetErasures(ctx, m, ledger)
+}
+
+// Scan visits a reader's entries in some key groups of a checkpoint, except those expired at now.
+func (f *Files) Scan(ctx context.Context, m *checkpoint.Manifest, groups checkpoint.GroupSet, reader *stored.Reader, now int64,
+	visit func(functions.KeyGroup, stored.Group) error) error {
+	if groups.IsZero() {
+		return nil
+	}
+	state, err := checkpoint.OpenState(ctx, f.Storage, m.Only(groups), now)
+	if err != nil {
+		return err
+	}
+	state.Unpaced()
+	state.Only(reader.Wanted)
+	for group := range groups.All {
+		block, err := state.Group(ctx, group)
+		if err == nil {
+			err = reader.Read(block, func(entries stored.Group) error { return visit(group, entries) })
+		}
+		if err != nil {
+			_ = state.Close() // it was only read
+			return err
+		}
+	}
+	return state.Close()
+}
+
 // Edit builds a manifest with other content than its predecessor.
 //
 // Restores, erasures and imports are all edits. An edit runs between two attempts, when the
 // checkpoint holds everything that the job has, and it writes only new files. One manifest commits
 // them, so a crash leaves the old or the new state. The next attempt starts from that manifest as
 // from any epoch, so tasks need no code for any kind of edit.
+//
+// An edit that changes keyed state other than by adding deltas must drop the facts Origins and
+// Patches, as restores and purges do.
 type Edit struct {
 	*Files
 	// Manifest may be changed. Its lists of files are copies, and its other fields are shared.
 	Manifest   *checkpoint.Manifest
 	Dictionary *functions.Dictionary
 	Job        *functions.Job
-
-	replaced bool
 }
 
 // Begin starts an edit of next, which repeats the latest manifest.
@@ -72,7 +126,7 @@ func Begin(files *Files, next *checkpoint.Manifest, names *functions.Dictionary,
 func (e *Edit) copyFiles(from *checkpoint.Manifest) {
 	m := e.Manifest
 	m.Bases, m.Deltas = slices.Clone(from.Bases), slices.Clone(from.Deltas)
-	m.Snapshots, m.Segments, m.Erasures = slices.Clone(from.Snapshots), slices.Clone(from.Segments), slices.Clone(m.Erasures)
+	m.Snapshots, m.Segments = slices.Clone(from.Snapshots), slices.Clone(from.Segments)
 }
 
 // Change adds the writes and deletions of a key group to out, each entry at most once. current has
@@ -84,33 +138,19 @@ func (e *Edit) Patch(ctx context.Context, groups checkpoint.GroupSet, f stored.F
 	if groups.IsZero() {
 		return nil
 	}
-	state, err := checkpoint.OpenState(ctx, e.Storage, e.Manifest.Only(groups), 0)
-	if err != nil {
-		return err
-	}
 	reader := stored.NewReader(e.Dictionary, f)
-	state.Unpaced()
-	state.Only(reader.Wanted)
 	delta, err := e.Create(ctx, func(w *checkpoint.Writer) error {
-		for group := range groups.All {
-			block, err := state.Group(ctx, group)
-			if err != nil {
-				return err
-			}
+		return e.Scan(ctx, e.Manifest, groups, reader, 0, func(group functions.KeyGroup, current stored.Group) error {
 			out := statestore.NewBlockWriter(group, nil)
-			err = reader.Read(block, func(current stored.Group) error { return change(group, current, out) })
-			if err == nil && out.Count() > 0 {
-				err = w.Section(checkpoint.KindDelta, 0, group, "", out.Bytes())
-			}
-			if err != nil {
+			if err := change(group, current, out); err != nil || out.Count() == 0 {
 				return err
 			}
-		}
-		return nil
+			return w.Section(checkpoint.KindDelta, 0, group, "", out.Bytes())
+		})
 	})
 	delta.Groups = groups
 	e.AddDelta(delta)
-	return errors.Join(err, state.Close())
+	return err
 }
 
 // AddDelta applies a file with at most one delta section for each key group.
@@ -119,20 +159,12 @@ func (e *Edit) AddDelta(delta checkpoint.FileRef) {
 	e.Manifest.Deltas = append(e.Manifest.Deltas, delta)
 }
 
-// Reload keeps hosts from using any copy of the earlier state. An edit must call it if it changes
-// keyed state other than by adding deltas.
-func (e *Edit) Reload() { e.replaced = true }
-
 // ReturnTo takes the state, messages and input positions of an earlier checkpoint. The lanes stay,
 // because their markers only advance, and committed output must still be published.
-func (e *Edit) ReturnTo(point *checkpoint.Manifest) {
-	m := e.Manifest
+func (e *Edit) ReturnTo(point *checkpoint.Manifest, restore uint64) {
+	facts.Restore(e.Manifest, point, e.Job, restore)
 	e.copyFiles(point)
-	m.Letters, m.EventTime, m.Totals, m.Loads = point.Letters, point.EventTime, point.Totals, point.Loads
-	m.PausedRuns, m.Warnings = point.PausedRuns, point.Warnings
-	m.PagedMaps, m.Sent = m.PagedMaps || point.PagedMaps, m.Sent || point.Sent
-	m.KeepInline(m.Inline, point.Inline)
-	e.Reload()
+	e.Manifest.KeepInline(e.Manifest.Inline, point.Inline)
 }
 
 // Finish returns the manifest to commit. It counts as a new epoch, so that no host takes its own
@@ -141,9 +173,6 @@ func (e *Edit) Finish() *checkpoint.Manifest {
 	m := e.Manifest
 	for i := range m.Snapshots {
 		m.Snapshots[i].Number = m.Number
-	}
-	if e.replaced {
-		m.Origins, m.Patches = nil, nil
 	}
 	m.KeepInline(m.Inline)
 	return m

@@ -1,7 +1,6 @@
 package rewrite
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -32,6 +31,11 @@ func (all ledgers) add(e *stored.Entry) error {
 	return nil
 }
 
+// CountLetters must follow a change to a dead-letter ledger.
+func (e *Edit) CountLetters(l *deadletter.Ledger) {
+	e.Manifest.Letters = deadletter.Merge(e.Manifest.Letters, []checkpoint.LetterCount{l.LetterCount})
+}
+
 // ContinueLetters follows ReturnTo. Dead letters in Kafka outlive the state that is replaced, so the
 // restored ledgers must not use their numbers again.
 func (e *Edit) ContinueLetters(ctx context.Context, replaced *checkpoint.Manifest) error {
@@ -40,27 +44,9 @@ func (e *Edit) ContinueLetters(ctx context.Context, replaced *checkpoint.Manifes
 		home := int(deadletter.Home(count.Group, replaced.KeyGroups))
 		homes = checkpoint.UnionOf(homes, checkpoint.GroupRange(home, home+1))
 	}
-	if homes.IsZero() {
-		return nil
-	}
-	state, err := checkpoint.OpenState(ctx, e.Storage, replaced.Only(homes), 0)
-	if err != nil {
-		return err
-	}
-	reader := stored.NewReader(e.Dictionary, onlyLetters)
-	state.Unpaced()
-	state.Only(reader.Wanted)
 	later := ledgers{}
-	for group := range homes.All {
-		block, err := state.Group(ctx, group)
-		if err == nil {
-			err = reader.Read(block, stored.Each(later.add))
-		}
-		if err != nil {
-			return cmp.Or(err, state.Close())
-		}
-	}
-	if err := state.Close(); err != nil {
+	collect := func(_ functions.KeyGroup, entries stored.Group) error { return stored.Each(later.add)(entries) }
+	if err := e.Scan(ctx, replaced, homes, stored.NewReader(e.Dictionary, onlyLetters), 0, collect); err != nil {
 		return err
 	}
 	ids := slices.Sorted(maps.Keys(later))
@@ -77,7 +63,7 @@ func (e *Edit) ContinueLetters(ctx context.Context, replaced *checkpoint.Manifes
 			value, _ := json.Marshal(&l) // it was decoded from JSON
 			key := []byte(deadletter.LedgerKey(id))
 			out.Add(&statestore.Entry{Group: group, State: deadletter.State, Hash: functions.Hash(key), Key: key, Value: value, Present: true})
-			e.Manifest.Letters = deadletter.Merge(e.Manifest.Letters, []checkpoint.LetterCount{l.LetterCount})
+			e.CountLetters(&l)
 		}
 		return nil
 	})

@@ -18,6 +18,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
@@ -144,6 +145,9 @@ func (c *Catalog) CheckRestore(ctx context.Context, job *functions.Job, name str
 		return nil, status.Error(status.Conflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
 			"savepoint %s is from job %s, and job %s has no %s; nothing was changed\nadd it, or skip it with --allow-non-restored-state",
 			s.Name, s.Job, job.Name, strings.Join(lost, ", no ")))
+	}
+	if _, err := erased.Read(ctx, c.storage, s.Manifest()); err != nil {
+		return nil, ExplainDamage(s.Name, err)
 	}
 	keys, err := c.unsentOf(ctx, s)
 	for _, key := range keys {
@@ -304,7 +308,7 @@ func NewSavepointView(s *checkpoint.Savepoint) SavepointView {
 		view.Namespace = s.Spec().Namespace
 	}
 	if s.State == checkpoint.SavepointComplete {
-		view.Files, view.Functions = 2+len(s.Segments), jobspec.FunctionNames(s.Spec())
+		view.Files, view.Functions = len(s.Manifest().Files()), jobspec.FunctionNames(s.Spec())
 	}
 	return view
 }

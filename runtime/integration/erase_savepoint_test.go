@@ -1,0 +1,68 @@
+package integration_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+// move recreates the job from a new savepoint.
+func (c erasing) move(savepoint string, groups int) {
+	c.t.Helper()
+	moved(c.t, c.Cluster, withKeyGroups(c.job("v1", "t/person"), groups), savepoint)
+	time.Sleep(time.Second) // on the synctest clock
+}
+
+// staysErased restores bob and some erased keys from the savepoint "good".
+func (c erasing) staysErased(keys ...string) {
+	c.t.Helper()
+	if got := mustRestoreKeys(c.t, c.Cluster, personType, "good", append(keys, "bob")...); got.Keys != 1 {
+		c.t.Errorf("restored %d keys, want only bob", got.Keys)
+	}
+	for _, key := range keys {
+		c.ask(key, "", "200")
+	}
+	c.ask("bob", "", "200 b")
+}
+
+func TestAKeyStaysErasedAfterItsJobMoves(t *testing.T) {
+	withPeople(t, 0, func(t *testing.T, c erasing) {
+		c.ask("ann", "set "+personal, "200 "+personal)
+		c.ask("bob", "set b", "200 b")
+		c.ask("cid", "set c", "200 c")
+		saveAsGood(t, c.Cluster)
+		c.erase(jobmanager.Erasure{Purge: true})
+		c.move("first", 16)
+		c.staysErased("ann")
+
+		c.erase(jobmanager.Erasure{Keys: []string{"cid"}})
+		for i, groups := range []int{64, 4, 16} { // a job can read "good" only with its key groups
+			c.move(fmt.Sprint("regrouped-", i), groups)
+		}
+		c.staysErased("ann", "cid")
+	})
+}
+
+func TestAMovedJobHasItsOwnCopyOfTheErasures(t *testing.T) {
+	withPeople(t, 0, func(t *testing.T, c erasing) {
+		c.ask("ann", "set a", "200 a")
+		c.ask("bob", "set b", "200 b")
+		saveAsGood(t, c.Cluster)
+		c.erase(jobmanager.Erasure{})
+		c.move("moved", 16)
+		names, err := c.Storage.List(t.Context(), "savepoints/moved/erasures-")
+		if err != nil || len(names) != 1 {
+			t.Fatalf("the savepoint has the erasures %v; error %v", names, err)
+		}
+		c.Storage.Flip(names[0], 100)
+		for range 200 { // enough checkpoints for several sweeps
+			c.ask("bob", "set b", "200 b")
+		}
+		c.staysErased("ann")
+
+		_, err = c.Jobs.Deploy(t.Context(), fork(c.Cluster, "second", 1, "t/person"), jobmanager.DeployOptions{Savepoint: "moved"})
+		refused(t, err, "savepoint-damaged", names[0])
+	})
+}

@@ -1,0 +1,84 @@
+package facts
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// rule sets its own fact in c.m. Manifests share slices, maps and pointers, so it must replace such
+// a value instead of modifying it. Rules run in any order, so it reads other facts from c.before.
+type rule func(c *change)
+
+// change is an operation in progress.
+type change struct {
+	m, before *checkpoint.Manifest // m starts with the facts of before
+	field     string               // of the current row
+
+	epoch   *coordinator.Epoch       // commit
+	acks    []*wire.Acknowledge      // commit: in the order of the workers' names
+	paused  *int64                   // commit: the paused runs before the epoch, or nil if unknown
+	job     *functions.Job           // attempt and restore: the version that will run
+	point   *checkpoint.Manifest     // restore: the restore point
+	restore uint64                   // restore: its ID
+	letters []checkpoint.LetterCount // regroup: the counts of the converted state
+}
+
+func keep(*change)     {}
+func drop(c *change)   { c.in(c.m).SetZero() }
+func rewind(c *change) { c.in(c.m).Set(c.in(c.point)) }
+func either(c *change) { c.in(c.m).SetBool(c.in(c.m).Bool() || c.in(c.point).Bool()) }
+
+func (c *change) in(m *checkpoint.Manifest) reflect.Value {
+	return reflect.ValueOf(m).Elem().FieldByName(c.field)
+}
+
+func apply(operation int, m *checkpoint.Manifest, c change) {
+	if c.m = m; c.before == nil {
+		c.before = new(*m)
+	}
+	for field, row := range table {
+		c.field = field
+		row[operation](&c)
+	}
+}
+
+// Commit adds an epoch to next, which has its files and the facts of previous. paused replaces
+// previous.PausedRuns, which the master may have had to count.
+func Commit(previous, next *checkpoint.Manifest, e *coordinator.Epoch, paused *int64) {
+	c := change{before: previous, epoch: e, paused: paused}
+	for _, worker := range slices.Sorted(maps.Keys(e.Acks)) {
+		c.acks = append(c.acks, e.Acks[worker])
+	}
+	apply(commit, next, c)
+}
+
+// Attempt prepares m for tasks of a job that start from it.
+func Attempt(m *checkpoint.Manifest, job *functions.Job) { apply(attempt, m, change{job: job}) }
+
+// NewVersion prepares the first manifest of another program.
+func NewVersion(m *checkpoint.Manifest) { apply(version, m, change{}) }
+
+// Savepoint prepares a copy of a manifest for checkpoint.Savepoint.Write.
+func Savepoint(m *checkpoint.Manifest) { apply(savepoint, m, change{}) }
+
+// Point prepares a copy of a manifest to be stored as a restore point.
+func Point(m *checkpoint.Manifest) { apply(point, m, change{}) }
+
+// Restore returns m to a restore point, from which job will run.
+func Restore(m, point *checkpoint.Manifest, job *functions.Job, id uint64) {
+	apply(restore, m, change{point: point, job: job, restore: id})
+}
+
+// Regroup follows the conversion of m's files to m.KeyGroups.
+func Regroup(m *checkpoint.Manifest, letters []checkpoint.LetterCount) {
+	apply(regroup, m, change{letters: letters})
+}
+
+// Purge follows the removal of erased keys from m's files.
+func Purge(m *checkpoint.Manifest) { apply(purge, m, change{}) }

@@ -1,0 +1,149 @@
+// Package facts says what each operation on a checkpoint does with its facts: the fields of a
+// manifest that neither identify it nor list its state, messages and output. See [table].
+package facts
+
+import (
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/erased"
+	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// The operations, which are the columns of the table.
+const (
+	commit    = iota // an epoch commits
+	attempt          // tasks start: after a failure, a deployment, a rewrite or a wake
+	version          // a new version has other code or settings; a rescale is not one
+	savepoint        // a savepoint is written; a job that starts from it gets what it holds
+	point            // a checkpoint becomes a restore point
+	restore          // the job returns to a restore point: rewind takes its value, keep ignores it
+	regroup          // a job starts from a savepoint with another number of key groups
+	purge            // the bytes of erased keys leave a checkpoint or a restore point
+	operations
+)
+
+// table has a row for each fact, by the name of its field in checkpoint.Manifest. A row has a rule
+// for every operation: keep, drop, rewind (only for a restore), or a function of its own. A fact
+// that a savepoint does not drop also needs the struct tag "savepoint" on its field.
+var table = map[string][operations]rule{
+	"Letters":   {commit: mergeLetters, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: movedLetters, purge: keep},
+	"EventTime": {commit: advanceTime, attempt: resumeTime, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep},
+	"Totals":    {commit: addTotals, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep},
+	"Loads":     {commit: sumLoads, attempt: resumeLoads, version: keep, savepoint: keep, point: keep, restore: replayLoads, regroup: keep, purge: keep},
+	"PagedMaps": {commit: notePaged, attempt: keep, version: keep, savepoint: keep, point: keep, restore: either, regroup: keep, purge: keep},
+
+	// The master counts the paused runs again if their number is missing.
+	"PausedRuns": {commit: countPaused, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep},
+	"Warnings":   {commit: addWarnings, attempt: keep, version: lastingWarnings, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: blankWarnings},
+
+	// Erasures outlast every restore, so a restore point needs none.
+	"Erasures": {commit: keep, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep},
+	"Restored": {commit: keep, attempt: keep, version: keep, savepoint: onlyWithErasures, point: keep, restore: noteRestore, regroup: keep, purge: keep},
+	"Replaced": {commit: keep, attempt: keep, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep},
+
+	// A savepoint holds only the unsent output, and adds the job's own lanes to the saved ones.
+	"Sent":       {commit: drop, attempt: keep, version: keep, savepoint: drop, point: keep, restore: either, regroup: keep, purge: keep},
+	"SavedLanes": {commit: drop, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep},
+
+	// These let hosts reuse their copies of the state, which is safe only while deltas are added.
+	"Origins": {commit: keep, attempt: addOrigin, version: keep, savepoint: drop, point: drop, restore: drop, regroup: keep, purge: drop},
+	"Patches": {commit: drop, attempt: keep, version: keep, savepoint: drop, point: drop, restore: drop, regroup: keep, purge: drop},
+}
+
+func mergeLetters(c *change) {
+	for _, ack := range c.acks {
+		c.m.Letters = deadletter.Merge(c.m.Letters, ack.Letters)
+	}
+}
+
+func movedLetters(c *change) { c.m.Letters = c.letters }
+
+func advanceTime(c *change) { c.m.EventTime = c.epoch.EventTime(c.m.EventTime) }
+
+// resumeTime restarts the watermarks if a job continues on unbounded input after its bounded input
+// has ended. Otherwise every further record would be late.
+func resumeTime(c *change) {
+	unbounded := func(in functions.Ingress) bool {
+		return in.Bounded == nil && in.Watermark.Strategy != functions.WatermarkNone
+	}
+	if e := c.m.EventTime; e != nil && e.Input == functions.EndOfTime && slices.ContainsFunc(c.job.Ingresses, unbounded) {
+		c.m.EventTime = &checkpoint.EventTime{Input: functions.NoWatermark, Senders: e.Senders, Chains: e.Chains, Late: e.Late, Outliers: e.Outliers}
+	}
+}
+
+func addTotals(c *change) {
+	c.m.Totals = &checkpoint.Totals{}
+	add := func(t *checkpoint.Totals) {
+		if t == nil { // from an earlier release
+			t = &checkpoint.Totals{Incomplete: true}
+		}
+		c.m.Totals.Add(t)
+	}
+	if len(c.before.Snapshots) > 0 {
+		add(c.before.Totals)
+	}
+	for _, ack := range c.acks {
+		add(ack.Totals)
+	}
+}
+
+func sumLoads(c *change) {
+	c.m.Loads = nil
+	for _, ack := range c.acks {
+		c.m.Loads.Add(ack.Loads)
+	}
+}
+
+func resumeLoads(c *change) { c.m.Loads = loading.Resume(c.m.Loads, c.job) }
+func replayLoads(c *change) { c.m.Loads = loading.AfterRestore(c.job, c.point, c.before) }
+
+func notePaged(c *change) {
+	for _, ack := range c.acks {
+		c.m.PagedMaps = c.m.PagedMaps || ack.PagedMaps
+	}
+}
+
+func countPaused(c *change) { c.m.PausedRuns = c.epoch.PausedRuns(c.paused) }
+
+func addWarnings(c *change) {
+	for _, ack := range c.acks {
+		for _, w := range ack.Warnings {
+			w.Checkpoint, w.Time = c.m.Number, c.m.Time
+			c.m.Warnings = c.m.Warnings.With(w)
+		}
+	}
+}
+
+// lastingWarnings keeps the warnings about state, which a deployment does not repair.
+func lastingWarnings(c *change) {
+	c.m.Warnings = slices.DeleteFunc(slices.Clone(c.m.Warnings), func(w checkpoint.Warning) bool {
+		return w.Code != functions.WarningChainedWindows && w.Code != erased.WarningMarkers
+	})
+}
+
+// blankWarnings removes the texts, which quote keys and values in free form.
+func blankWarnings(c *change) {
+	c.m.Warnings = slices.Clone(c.m.Warnings)
+	for i, w := range c.m.Warnings {
+		c.m.Warnings[i].Text = "a purge has removed the details of this warning (" + w.Code + ")"
+	}
+}
+
+// onlyWithErasures keeps the ID for erased.Ledger.Inherit, which is its only use in another job.
+func onlyWithErasures(c *change) {
+	if len(c.before.Erasures) == 0 {
+		drop(c)
+	}
+}
+
+func noteRestore(c *change) { c.m.Restored = c.restore }
+
+func addOrigin(c *change) {
+	c.m.Begin()
+	if c.job.State.Kind() != functions.DiskState && c.job.Standby == 0 { // no other state outlives its attempt
+		drop(c)
+	}
+}
