@@ -103,7 +103,7 @@ func (f *fixture) addLetter(group functions.KeyGroup, function, key string) {
 
 // include adds the modules and the state of a savepoint, with new IDs.
 func (f *fixture) include(name string) {
-	files, err := filepath.Glob("../testdata/savepoint-" + name + "/*")
+	files, err := filepath.Glob("../integration/testdata/savepoint-" + name + "/*")
 	f.must(err)
 	for _, file := range files {
 		b, err := os.ReadFile(file)
