@@ -5,21 +5,31 @@ import (
 	"time"
 )
 
-// lease is how long a turn lasts without a renewal. A task that takes longer is probably blocked, so
-// its core goes to another. It is also the most that one turn is charged.
-const lease = 10 * time.Millisecond
+const (
+	// turnLength is how long a task works before it offers its core to others.
+	turnLength = time.Millisecond
+	// shortTurn replaces it for hurryFor after a quiet namespace has woken, because each goroutine that
+	// its request passes through may wait for a turn to end. Short turns cost about 5% of throughput.
+	shortTurn, hurryFor = 250 * time.Microsecond, 50 * time.Millisecond
+	// longestTurn limits how far the yielder extends a turn, so that it ends within its lease.
+	longestTurn = lease / 4
+	// lease is how long a turn lasts without a renewal. A task that takes longer is probably blocked,
+	// so its core goes to another. It is also the most that one turn is charged.
+	lease = 10 * time.Millisecond
+)
 
 // policy decides which tasks hold the cores. It has no clock, lock or goroutine: each event takes the
 // current time, and calls ticket.grant for each turn that starts.
 //
 // A free core goes to the waiting namespace that has used the least time, and to the task that has
-// waited longest in it. A namespace that is well below the highest use does not wait. Its task runs at
-// once, and the surplus ends with the next turn that ends.
+// waited longest in it. A namespace that is well below the highest use is quiet, and does not wait. Its
+// task runs at once, and the surplus ends with the next turn that ends.
 type policy struct {
 	cores   int
 	holders []*ticket
 	waiting []*namespace  // those with a line, in the order of arrival
 	highest time.Duration // of all namespace.used
+	hurry   time.Duration // until when turns are short
 }
 
 // namespace is the account of one namespace.
@@ -36,6 +46,8 @@ type ticket struct {
 	namespace *namespace
 	grant     func()
 	since     time.Duration // start of its turn
+	length    time.Duration // of its turn
+	stint     time.Duration // worked since it was last at the end of the line
 }
 
 // credit is the most that a namespace can save by using less than the others. It bounds how long the
@@ -45,9 +57,11 @@ func (p *policy) credit() time.Duration { return time.Duration(p.cores) * lease 
 // request asks for a turn for a task that has none.
 func (p *policy) request(t *ticket, now time.Duration) {
 	n := t.namespace
-	light := len(n.line) == 0 && n.holders < p.cores && n.used <= p.highest-p.credit()/2
-	p.enqueue(t)
-	if light {
+	quiet := len(n.line) == 0 && n.holders < p.cores && n.used <= p.highest-p.credit()/2
+	t.stint = 0
+	p.enqueue(t, len(n.line))
+	if quiet {
+		p.hurry = now + hurryFor
 		p.start(n, now)
 	}
 	p.fill(p.cores, now)
@@ -61,7 +75,11 @@ func (p *policy) renew(t *ticket, now time.Duration, idleProcessor bool) {
 		limit = max(limit, len(p.holders)+1)
 	}
 	p.end(t, now)
-	p.enqueue(t)
+	place := 0 // after a short turn, because switching between a namespace's tasks only empties caches
+	if t.stint >= turnLength {
+		t.stint, place = 0, len(t.namespace.line)
+	}
+	p.enqueue(t, place)
 	p.fill(limit, now)
 }
 
@@ -79,13 +97,13 @@ func (p *policy) expire(now time.Duration) {
 	p.fill(p.cores, now)
 }
 
-func (p *policy) enqueue(t *ticket) {
+func (p *policy) enqueue(t *ticket, place int) {
 	n := t.namespace
 	n.used = max(n.used, p.highest-p.credit())
 	if len(n.line) == 0 {
 		p.waiting = append(p.waiting, n)
 	}
-	n.line = append(n.line, t)
+	n.line = slices.Insert(n.line, place, t)
 }
 
 // fill starts turns until limit tasks have one, or none waits.
@@ -110,7 +128,10 @@ func (p *policy) start(n *namespace, now time.Duration) {
 	}
 	n.holders++
 	p.holders = append(p.holders, t)
-	t.since = now
+	t.since, t.length = now, turnLength
+	if now < p.hurry {
+		t.length = shortTurn
+	}
 	t.grant()
 }
 
@@ -122,6 +143,7 @@ func (p *policy) end(t *ticket, now time.Duration) {
 	n := t.namespace
 	n.holders--
 	n.used += min(now-t.since, lease)
+	t.stint += now - t.since
 	p.highest = max(p.highest, n.used)
 }
 

@@ -104,6 +104,29 @@ func TestAQuietNamespaceDoesNotWait(t *testing.T) {
 	}
 }
 
+func TestTurnsAreShortOnlyAfterAQuietNamespaceHasWoken(t *testing.T) {
+	m := newModel(1)
+	m.busy("a1 a2")
+	first := m.holders[0]
+	m.request(m.task("q1"), m.now)
+	m.release(m.task("q1"), m.now)
+	m.started = nil
+	for range turnLength / shortTurn {
+		if m.holders[0] != first {
+			t.Fatalf("%v started before the first task had worked for %v", m.started, turnLength)
+		}
+		m.now += shortTurn
+		m.renew(first, m.now, false)
+	}
+	if next := m.holders[0]; next == first || next.length != shortTurn {
+		t.Errorf("%s has the next turn, of %v", m.names[next], next.length)
+	}
+	m.work(hurryFor)
+	if length := m.holders[0].length; length != turnLength {
+		t.Errorf("later turns last %v, want %v", length, turnLength)
+	}
+}
+
 func TestIdleTimeEarnsLimitedCredit(t *testing.T) {
 	m := newModel(1)
 	m.busy("a1")
@@ -152,7 +175,7 @@ func TestEveryTaskGetsItsTurn(t *testing.T) {
 		asked, blocked := map[string]time.Duration{}, map[string]time.Duration{} // since and until
 		running, longest := map[string]bool{}, time.Duration(0)
 		for range 20_000 {
-			m.now += turnLength / 4
+			m.now += shortTurn / 4
 			name := names[random.IntN(len(names))]
 			_, waits := asked[name]
 			switch choice := random.IntN(100); {

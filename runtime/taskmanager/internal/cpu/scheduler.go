@@ -10,14 +10,6 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 )
 
-const (
-	// turnLength is how long a task works before it offers its core to others. Each goroutine that a
-	// request passes through may wait that long.
-	turnLength = 250 * time.Microsecond
-	// longestTurn limits how far the yielder extends a turn, so that it ends within its lease.
-	longestTurn = lease / 4
-)
-
 // Scheduler lets tasks take turns on the cores. It is safe for concurrent use.
 //
 // Go's scheduler gives each goroutine the same time, so a namespace with many busy tasks would get most
@@ -163,9 +155,9 @@ func (t *Task) nextTurn() {
 	t.holding = true
 	waited := t.await()
 	if renewed || waited {
-		t.yielder.pause(crowded || waited, turnLength, longestTurn)
+		t.yielder.pause(crowded || waited, t.ticket.length, longestTurn)
 	} else {
-		t.yielder.resume(turnLength)
+		t.yielder.resume(t.ticket.length)
 	}
 }
 
@@ -185,7 +177,7 @@ func (t *Task) await() (waited bool) {
 // HandOver lets the goroutines run that the task has just responded to.
 func (t *Task) HandOver() {
 	if t.holding {
-		t.yielder.handOver(turnLength, longestTurn)
+		t.yielder.handOver(t.ticket.length, longestTurn)
 	} else {
 		t.yielder.handOver(yieldAfter, yieldBy)
 	}
