@@ -48,7 +48,7 @@ type Answerer interface {
 	Answer(update int64, result *abi.Record)
 }
 
-// Warner is a [Host] that reports the warnings of docs/warnings.md.
+// Warner is a [Host] that reports the warnings of docs/reference/warnings.md.
 type Warner interface {
 	Warn(code, text string)
 }
