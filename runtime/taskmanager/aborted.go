@@ -15,9 +15,7 @@ type abortedBacklog struct{ full atomic.Bool }
 func (w *worker) limitAborted(uncommitted []*snapshot.Snapshot) {
 	held := map[int]int{} // bytes by task
 	for _, s := range uncommitted {
-		for _, block := range s.Delta.Blocks {
-			held[s.Task] += len(block.Bytes)
-		}
+		held[s.Task] += int(sizeOf(&s.Delta))
 		for _, chunks := range s.Output.Outboxes {
 			for _, chunk := range chunks {
 				held[s.Task] += len(chunk)

@@ -79,6 +79,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 		}
 		w.latency.add(s.Output.Samples)
 		w.manager.instruments.Committed(ctx, w.versions.current.Job.Name, s.Output.Samples)
+		w.taskAt(s.Task).committed(&s.Delta)
 		s.Delta.Release()
 	}
 	for _, s := range e.Snapshots {

@@ -3,6 +3,7 @@ package taskmanager
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -19,11 +20,16 @@ func (w *worker) fold(ctx context.Context, c *wire.Fold) {
 		now = min(now, c.Now)
 	}
 	var file checkpoint.FileRef
-	var err error
+	need := foldFactor * bytesPerGroup(slices.Concat(c.Bases, c.Deltas), c.Groups)
+	memory, err := w.manager.config.Memory.Reserve(ctx, need, need)
+	defer memory.Release()
 	storage := checkpoint.WithInline(checkpoint.WithInline(&w.recent, c.Inline), w.recent.Take(slices.Concat(c.Bases, c.Deltas)...))
-	if c.Merge {
+	switch {
+	case err != nil:
+		err = fmt.Errorf("compact a key group: %w, or the job more keyGroups", err)
+	case c.Merge:
 		file, err = checkpoint.MergeGroups(ctx, storage, c.Name, c.Deltas, groups)
-	} else {
+	default:
 		file, err = checkpoint.FoldGroups(ctx, storage, c.Name, c.Bases, c.Deltas, groups, now)
 	}
 	if ctx.Err() != nil {

@@ -59,6 +59,9 @@ func (g *gateway) overloaded(p *plan.Plan, call *router.Call) bool {
 	var held int64
 	for _, t := range g.tasks() {
 		held = max(held, t.scope.Stats.Held.Load())
+		if held > pausedCallLimit && t.worker.memory.Load().Paused() {
+			return true
+		}
 	}
 	return held > callLimit && (held > share.Capacity(p.Job, callLimit) || g.front.exceedsShare(call))
 }

@@ -50,6 +50,7 @@ type Manager struct {
 	tenants          map[string]*quota.Tenant // by namespace: all that had a task here
 	rates            outbound.Rates
 	cpu              *cpu.Scheduler
+	restores         restoreSlots
 	health           *health
 	prefetchFailures *wire.Inbox[prefetchFailure]
 	group            *errgroup.Group
@@ -80,6 +81,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		byJob: map[string][]*deployment{}, leave: make(chan struct{}, 1), left: make(chan struct{}), watches: storageWatches{},
 	}
 	m.cpu = cpu.NewScheduler(runtime.GOMAXPROCS(0))
+	m.restores = newRestoreSlots(config.Memory)
 	m.spare, m.health = newSpare(m), newHealth(m)
 	if config.Host == nil {
 		m.leader.Store(m.newLeader(0))
@@ -121,6 +123,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.relieve()
 			m.measureSaturation(now)
 			m.makeRoom()
+			m.evict()
 			m.endGrace(now)
 			m.expireKept(now)
 			m.expireStandbys(now)

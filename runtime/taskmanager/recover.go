@@ -58,16 +58,22 @@ func (s *startup) recover(ctx context.Context) (*wire.Deployed, error) {
 
 // restoreState loads the keyed state of all tasks.
 func (s *startup) restoreState(ctx context.Context, m *checkpoint.Manifest) error {
+	release, err := s.worker.manager.restores.take(ctx, m)
+	if err != nil {
+		return err
+	}
+	defer release()
 	request := restore.Request{
 		UID: s.worker.attempt.Job, Job: s.plan.Job, Manifest: m, Storage: &s.worker.storage,
 		Retained: s.worker.retained, Standby: s.worker.standby, Promotion: s.worker.promoted, Log: s.worker.log,
+		AwaitMemory: s.worker.awaitMemory,
 	}
 	s.worker.retained = nil
 	for _, t := range s.worker.tasks {
 		request.Tasks = append(request.Tasks, t.restorable())
 		t.hasErasures = len(m.Erasures) > 0
 	}
-	err := request.Run(ctx)
+	err = request.Run(ctx)
 	if err == nil {
 		s.worker.phase = stateLoaded
 	}

@@ -33,6 +33,9 @@ func (w *worker) delays() (causes []string) {
 			causes = append(causes, cause)
 		}
 	}
+	if w.memory.Load().Paused() {
+		causes = append(causes, pausedForMemory)
+	}
 	for _, c := range w.versions.current.Clusters {
 		add(c.Egress)
 	}

@@ -22,7 +22,7 @@ func (m *Manager) standBy(ctx context.Context, order *wire.Warm) {
 		ctx, cancel := context.WithCancel(ctx)
 		log := m.log.With("job", order.Version.Job.Name)
 		s = restore.NewStandby(order, cancel, restore.StandbyConfig{
-			Storage: m.config.Storage, Modules: m.config.Modules, Log: log,
+			Storage: m.config.Storage, Modules: m.config.Modules, LowMemory: m.config.LowMemory, Log: log,
 			Send: func(w *wire.Warmed) {
 				if w.Local {
 					m.prefetchFailures.Put(prefetchFailure{w, order.Version.Job.Name})

@@ -69,6 +69,7 @@ func (s *startup) run(ctx context.Context) (*wire.Deployed, error) {
 	if err := s.makeTasks(ctx); err != nil {
 		return nil, err
 	}
+	w.openAccount(backendOf(&s.deploy.Version))
 	result, err := s.recover(ctx)
 	if err != nil {
 		return nil, err

@@ -63,6 +63,7 @@ type task struct {
 	meter      *monitor.Meter
 	tracer     *monitor.Tracer
 	reclaiming reclaiming
+	memory     taskMemory
 
 	views       *live.Evaluator
 	subscribers *live.Board
@@ -245,6 +246,7 @@ func (t *task) turn() error {
 	t.scope.Worked = t.queue.Spill() || t.scope.Worked
 	t.scope.Worked = t.exchange.Spill() || t.scope.Worked
 	t.scope.Stats.Held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.output.Bytes() + t.calls.Bytes()))
+	t.measureMemory()
 	t.finishRound()
 	t.meter.Publish()
 	t.scope.Load.Publish()

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -42,8 +43,10 @@ type worker struct {
 	unsent    inFlight
 	once      onceOutput
 	refusals  refusalProgress
-	clusters  atomic.Pointer[[]*plan.Cluster] // with their egresses, once those are open
-	wake      chan struct{}                   // signalled by control, snapshots and events
+	memory    atomic.Pointer[membudget.Account] // nil before the tasks exist, and without a budget
+	outgrown  atomic.Bool                       // the budget has failed the attempt
+	clusters  atomic.Pointer[[]*plan.Cluster]   // with their egresses, once those are open
+	wake      chan struct{}                     // signalled by control, snapshots and events
 	control   *wire.Inbox[wire.Message]
 	snapshots *wire.Inbox[*snapshot.Snapshot]
 	events    *wire.Inbox[func()] // to run on the worker's goroutine
@@ -287,6 +290,7 @@ func (w *worker) taskAt(id int) *task {
 
 // close releases the attempt's resources, after ctx and all its goroutines have ended.
 func (w *worker) close(ctx context.Context) {
+	w.memory.Load().Close()
 	w.manager.instruments.Remove(w.attempt)
 	for _, t := range w.tasks {
 		t.inbox.Close()
@@ -336,7 +340,7 @@ func (w *worker) retainState() {
 		if t.sealed != nil {
 			uncommitted = append(uncommitted, t.sealed)
 		}
-		retained.Add(t.restorable(), uncommitted, w.phase >= stateLoaded && !t.broken)
+		retained.Add(t.restorable(), uncommitted, w.phase >= stateLoaded && !t.broken && !w.outgrown.Load())
 	}
 	if w.phase >= stateLoaded { // otherwise the previous attempt's state, if still unused, is passed on
 		w.retained = retained

@@ -8,7 +8,12 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 )
+
+// restorePart of the heap's limit is for the blocks that are being loaded, and as much again for
+// those that are read ahead.
+const restorePart = 8
 
 // Restore calls load with every block of the key groups [from, to) that m names: of one group in order, its bases and
 // then its deltas, and for as many groups at once as there are processors. A block is valid until load returns. The first
@@ -53,12 +58,18 @@ func loadGroups(ctx context.Context, storage Storage, m *Manifest, set GroupSet,
 	if err != nil {
 		return err
 	}
-	source.ahead = newPrefetcher(restoreAhead)
+	room := membudget.HeapLimit() / restorePart
+	source.ahead = newPrefetcher(min(restoreAhead, room))
 	var reads [][]plannedRead
+	largest := int64(1)
 	for group := range set.All {
 		reads = append(reads, source.ahead.plan(source.since(group, first[len(reads)])...))
+		for _, r := range reads[len(reads)-1] {
+			largest = max(largest, r.section.Length)
+		}
 	}
-	err = concurrently(len(reads), runtime.GOMAXPROCS(0), func(i int) error { return loadGroup(ctx, source.ahead, reads[i], load) })
+	loaders := int(min(max(room/largest, 1), int64(runtime.GOMAXPROCS(0))))
+	err = concurrently(len(reads), loaders, func(i int) error { return loadGroup(ctx, source.ahead, reads[i], load) })
 	return errors.Join(err, source.close())
 }
 

@@ -177,6 +177,9 @@ func (b *Backend) write(e *statestore.Entry, p packed) error {
 // Crowds says that the backend has memory which it gives up at its next Write. Any goroutine may call it.
 func (b *Backend) Crowds() bool { return b.account.over() }
 
+// Resident returns the bytes of memory that entries and their index take. Any goroutine may call it.
+func (b *Backend) Resident() int64 { return b.account.used.Load() + b.account.index.Load() }
+
 // settle gives memory up, when there is too much of it in use.
 func (b *Backend) settle() error {
 	for b.account.over() {
@@ -269,7 +272,7 @@ func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestor
 
 // Stats counts entries that have expired until they are reclaimed.
 func (b *Backend) Stats() statestore.Stats {
-	s := statestore.Stats{Bytes: b.account.used.Load() + b.account.index.Load()}
+	s := statestore.Stats{Bytes: b.Resident()}
 	for _, t := range b.tables {
 		if t != nil {
 			for i := range t.kept {

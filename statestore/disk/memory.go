@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/statestore/internal/pages"
 )
 
@@ -35,6 +36,8 @@ type budget struct {
 	used  atomic.Int64 // by entries
 	index atomic.Int64 // by indexes
 	tasks atomic.Int64 // backends that are open
+
+	process *membudget.Budget // shrinks the room for entries; nil for a slot, whose memory is reserved
 }
 
 func newBudget(limit int64) *budget {
@@ -50,6 +53,7 @@ type pool struct {
 
 	mu      sync.Mutex
 	free    [][]byte // of chunkBytes
+	unused  int      // the first of free, which take no memory since discard
 	regions [][]byte
 }
 
@@ -71,7 +75,9 @@ func (a *account) chargeIndex(bytes int) {
 }
 
 // room is what entries may take.
-func (b *budget) room() int64 { return max(b.limit-b.index.Load(), b.limit/entriesPart) }
+func (b *budget) room() int64 {
+	return b.process.Cache(max(b.limit-b.index.Load(), b.limit/entriesPart))
+}
 
 // over says whether a backend should give memory up.
 func (a *account) over() bool {
@@ -133,8 +139,18 @@ func (p *pool) chunk() ([]byte, error) {
 	}
 	last := len(p.free) - 1
 	c := p.free[last]
-	p.free = p.free[:last]
+	p.free, p.unused = p.free[:last], min(p.unused, last)
 	return c, nil
+}
+
+// discard returns the memory of free chunks to the operating system.
+func (p *pool) discard() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.free[p.unused:] {
+		pages.Discard(c)
+	}
+	p.unused = len(p.free)
 }
 
 // leave counts a backend out. The last one, which has given all its chunks back, returns the memory.
@@ -151,7 +167,7 @@ func (p *pool) leave() error {
 	for _, region := range p.regions {
 		errs = append(errs, pages.Return(region))
 	}
-	p.regions, p.free = nil, nil
+	p.regions, p.free, p.unused = nil, nil, 0
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("release state memory: %w", err)
 	}

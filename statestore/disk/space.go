@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 )
 
 const (
@@ -29,6 +30,8 @@ const (
 type Config struct {
 	Memory int64        // bytes, for all backends but those of NewInSlot; 0 is DefaultMemory
 	Log    *slog.Logger // nil is silence
+	// Budget, if set, reduces Memory while the process has little left.
+	Budget *membudget.Budget
 }
 
 // Space is the memory and the directory that the backends of a process share.
@@ -59,6 +62,7 @@ func Open(dir string, cfg Config) (*Space, error) {
 		return nil, fmt.Errorf("remove the previous process's state: %w", err)
 	}
 	s.shared, s.pools = newBudget(cfg.Memory), map[string]*pool{}
+	s.shared.process = cfg.Budget
 	return s, nil
 }
 
@@ -67,6 +71,7 @@ func Open(dir string, cfg Config) (*Space, error) {
 func (s *Space) Run(ctx context.Context) error {
 	sweeps := time.NewTicker(sweepEvery)
 	defer sweeps.Stop()
+	defer s.shared.process.OnTight(s.pool.discard)()
 	for {
 		select {
 		case <-ctx.Done():

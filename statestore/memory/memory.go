@@ -341,6 +341,10 @@ func (b *Backend) Stats() statestore.Stats {
 	return s
 }
 
+// Resident returns the bytes of memory that the backend holds, sealed changes included. Any
+// goroutine may call it.
+func (b *Backend) Resident() int64 { return b.arena.bytes() }
+
 // State counts entries that have expired until they are reclaimed.
 func (b *Backend) State(state uint16) (sum statestore.Kept) {
 	for _, t := range b.tables {

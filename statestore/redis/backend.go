@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/statestore"
@@ -28,6 +29,7 @@ type Backend struct {
 	tags    []uint32
 	backlog *backlog
 	sweep   sweep
+	cached  atomic.Int64 // cache.bytes, for other goroutines
 
 	counting sync.Mutex // guards what follows while groups load at once; from then on that is the task's
 	kept     map[uint16]statestore.Kept
@@ -161,8 +163,28 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 		}
 	}
 	clear(found)
-	b.cache.trim(b.backlog.written(), len(entries))
+	b.trim(len(entries))
 	return nil
+}
+
+// trim shrinks the cache to its present limit, after a call that added some entries.
+func (b *Backend) trim(added int) {
+	b.cache.limit = b.store.config.Budget.Cache(b.store.config.CacheBytes)
+	if added == 0 && b.store.config.Budget.Tight() { // no call may follow, so one pass must do
+		added = b.cache.count
+	}
+	b.cache.trim(b.backlog.written(), added)
+	b.cached.Store(b.cache.bytes)
+}
+
+// Resident returns the bytes of memory that the cache takes. Any goroutine may call it.
+func (b *Backend) Resident() int64 { return b.cached.Load() }
+
+// Crowds reports whether the cache exceeds a limit that the budget has lowered. The next Write trims
+// it. Any goroutine may call it.
+func (b *Backend) Crowds() bool {
+	budget := b.store.config.Budget
+	return budget.Tight() && b.Resident() > budget.Cache(b.store.config.CacheBytes)
 }
 
 // Cached implements statestore.Remote.
@@ -227,7 +249,8 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 			return fmt.Errorf("key of %d and value of %d bytes exceed %d and %d", len(e.Key), len(e.Value), statestore.MaxKeyBytes, statestore.MaxValueBytes)
 		}
 	}
-	b.backlog.await()
+	budget := b.store.config.Budget
+	b.backlog.await(budget.Cache(min(backlogBytes, budget.Limit()/budgetPart)))
 	if len(b.dirty) == 0 && (len(entries) > 0 || len(b.sweep.gone) < maxGone) { // what is found goes to Redis with the changes of an epoch
 		if err := b.reclaim(); err != nil {
 			return err
@@ -262,7 +285,7 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 		b.delta += int64(statestore.EntryBytes(e))
 	}
 	clear(found)
-	b.cache.trim(b.backlog.written(), len(entries))
+	b.trim(len(entries))
 	return nil
 }
 

@@ -116,11 +116,11 @@ func (l *backlog) done(epochs []epoch) {
 	l.room = make(chan struct{})
 }
 
-// await returns when little enough is committed and not in Redis, or nothing will change that.
-func (l *backlog) await() {
+// await returns when at most limit bytes are committed and not in Redis, or nothing will change that.
+func (l *backlog) await(limit int64) {
 	for {
 		l.mu.Lock()
-		full, room := l.bytes > backlogBytes, l.room
+		full, room := int64(l.bytes) > limit, l.room
 		l.mu.Unlock()
 		if !full {
 			return

@@ -13,11 +13,15 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 )
 
 const (
 	// DefaultCacheBytes holds some hundred thousand small entries of a task.
 	DefaultCacheBytes = 64 << 20
+	// budgetPart of the memory limit is the most that a task caches by default, and the most that
+	// it keeps of committed changes.
+	budgetPart = 16
 	// awayLimit is how long an attempt waits for a Redis that is away before it says so: longer than a failover, or a restart
 	// that reads some gigabytes.
 	awayLimit = time.Minute
@@ -38,6 +42,9 @@ type Config struct {
 	Secrets    func(ref string) (string, error)
 	CacheBytes int64 // that each task keeps of its entries in memory; 0 is DefaultCacheBytes
 	Log        *slog.Logger
+	// Budget, if set, reduces the default of CacheBytes in a small process, and each cache while the
+	// process has little memory left.
+	Budget *membudget.Budget
 }
 
 // Store is a Redis that holds the state of any number of tasks.
@@ -50,7 +57,7 @@ type Store struct {
 // New makes a Store. It does not connect.
 func New(cfg Config) (*Store, error) {
 	if cfg.CacheBytes == 0 {
-		cfg.CacheBytes = DefaultCacheBytes
+		cfg.CacheBytes = min(DefaultCacheBytes, cfg.Budget.Limit()/budgetPart)
 	}
 	s := &Store{config: cfg, name: strings.Join(cfg.Addresses, ",")}
 	if cfg.Master != "" {

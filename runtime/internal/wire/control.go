@@ -253,6 +253,7 @@ type (
 		// Now requests an epoch regardless of the checkpoint interval.
 		Now bool `json:"now,omitempty"`
 		// Full means that output buffers are filling up, so the request budget must not delay the epoch.
+		// With Now, it means that changes fill the memory; a backlog of compaction may still delay that epoch.
 		Full bool `json:"full,omitempty"`
 	}
 	// Acknowledge tells that a trigger's file is durable. Error instead declines the trigger.

@@ -32,3 +32,12 @@ func Return(b []byte) error {
 	}
 	return nil
 }
+
+// Discard frees the memory behind a part of what Take took, which stays usable with any contents. It
+// does nothing unless b consists of whole pages.
+func Discard(b []byte) {
+	page := uintptr(os.Getpagesize())
+	if uintptr(len(b))%page == 0 && uintptr(unsafe.Pointer(unsafe.SliceData(b)))%page == 0 {
+		_ = unix.Madvise(b, unix.MADV_DONTNEED) // after an error, the memory merely stays
+	}
+}

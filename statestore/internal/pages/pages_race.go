@@ -7,3 +7,6 @@ func Take(size int) ([]byte, error) { return make([]byte, size), nil }
 
 // Return has nothing to do: the garbage collector finds it.
 func Return([]byte) error { return nil }
+
+// Discard does nothing, because a part of an object cannot be freed.
+func Discard([]byte) {}

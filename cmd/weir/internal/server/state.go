@@ -16,7 +16,7 @@ func openSpace(w *Resources) (*disk.Space, error) {
 	if err != nil {
 		return nil, err
 	}
-	return disk.Open(filepath.Join(w.Config.Data, datadir.State), disk.Config{Memory: memory, Log: w.Log})
+	return disk.Open(filepath.Join(w.Config.Data, datadir.State), disk.Config{Memory: memory, Budget: w.Memory, Log: w.Log})
 }
 
 // openRedis returns nil without --redis. It does not connect.
@@ -33,6 +33,7 @@ func openRedis(w *Resources) (*redis.Store, error) {
 	}
 	options, encrypted, _ := a.Servers()
 	options.Username, options.Password, options.Secrets, options.Log = a.Username, a.Password, w.Secrets, w.Log
+	options.Budget = w.Memory
 	if encrypted {
 		options.TLS = &functions.TLS{CA: a.CA, Cert: a.Cert, Key: a.Key}
 	}

@@ -51,6 +51,7 @@ type Coordinator struct {
 	urgent      bool
 	lone        bool
 	awaited     bool
+	early       bool // a task needs memory, so the interval does not apply
 	asked       []Request
 	last        time.Time // the last trigger
 	floor       time.Duration
@@ -99,7 +100,9 @@ func (c *Coordinator) Step(now time.Time, e Event) []Action {
 		}
 		c.urgent, c.awaited = c.urgent || e.Urgent, c.awaited || e.Awaited
 		c.lone, c.pace.full = e.Lone, c.pace.full || e.Full
-		if e.Now && len(c.asked) == 0 {
+		if e.Now && e.Full {
+			c.early = true
+		} else if e.Now && len(c.asked) == 0 {
 			c.asked = append(c.asked, Request{})
 		}
 	case Throttled:
@@ -245,7 +248,7 @@ func (c *Coordinator) triggerIfDue(now time.Time) []Action {
 	c.open = &Epoch{ID: c.next, Acks: map[string]*wire.Acknowledge{}, Started: now}
 	c.next++
 	c.open.Request = c.nextRequest()
-	c.last = now
+	c.last, c.early = now, false
 	c.wantSince, c.urgent, c.lone, c.awaited = time.Time{}, false, false, false
 	return []Action{Trigger{ID: c.open.ID, Request: c.open.Request}}
 }
@@ -260,6 +263,8 @@ func (c *Coordinator) due() (time.Time, bool) {
 		return c.quiescence.due(c.last), true
 	case c.wantSince.IsZero():
 		return time.Time{}, false
+	case c.early:
+		return time.Time{}, true
 	case c.interval > 0:
 		return c.last.Add(c.interval), true
 	case c.urgent && c.lone:

@@ -83,3 +83,22 @@ func TestRequestBudget(t *testing.T) {
 		}
 	}
 }
+
+func TestChangesThatFillTheMemoryOverrideTheIntervalButNotTheThrottle(t *testing.T) {
+	s := newScript(time.Minute, "a")
+	for i, l := range []line{
+		{0, Wanted{Urgent: true}, "trigger:1"},
+		{1, ack("a", 1), "commit:1"},
+		{1, Committed{Number: 1}, "complete:1"},
+		{20, Wanted{Now: true, Full: true}, "trigger:2"},
+		{21, ack("a", 2), "commit:2"},
+		{21, Throttled{Gap: time.Second}, ""},
+		{21, Committed{Number: 2}, "complete:2"},
+		{30, Wanted{}, "wake:60020"},
+		{40, Wanted{Now: true, Full: true}, "wake:1020"},
+	} {
+		if got := s.at(l.ms, l.e); got != l.want {
+			t.Fatalf("line %d: got %q, want %q", i, got, l.want)
+		}
+	}
+}

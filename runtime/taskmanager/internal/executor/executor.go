@@ -64,6 +64,9 @@ func New(t effects.Task, c guest.Config) *Executor {
 // Start creates the module instances, so that a module that cannot start fails the deployment.
 func (x *Executor) Start() error { return x.guest.Start() }
 
+// Grown returns the bytes that the instances have added to their memory since they started.
+func (x *Executor) Grown() int64 { return x.guest.Grown() }
+
 // Switch replaces the task's plan and takes ownership of next. No batch may be pending.
 func (x *Executor) Switch(next *guest.Instances) {
 	x.guest.Switch(next)

@@ -190,6 +190,16 @@ func (r *Runner) Release() {
 	r.scouts = nil
 }
 
+// Grown returns the bytes that the instances have added to their memory since they started.
+func (r *Runner) Grown() (bytes int64) {
+	for _, invoker := range r.invokers {
+		if guest, ok := invoker.(interface{ Grown() int64 }); ok {
+			bytes += guest.Grown()
+		}
+	}
+	return bytes
+}
+
 // metered is an Invoker that reports the fuel of its last Call, or of its startup before the first.
 type metered interface{ Fuel() int64 }
 

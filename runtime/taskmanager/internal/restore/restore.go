@@ -29,6 +29,8 @@ type Request struct {
 	Log      *slog.Logger
 
 	Promotion Promotion // optional
+	// AwaitMemory, if set, is called before each key group or block is loaded, possibly concurrently.
+	AwaitMemory func(context.Context) error
 }
 
 // Run restores the state and timers of all tasks.
@@ -165,6 +167,9 @@ func (r *Request) read(ctx context.Context, missing [][]groupRange, preloaded ma
 		if number, read := preloaded[group]; read {
 			return number, nil
 		}
+		if err := r.awaitMemory(ctx); err != nil {
+			return 0, err
+		}
 		t := owner(group)
 		number, err := t.resume(group, t.manifest)
 		if number > 0 {
@@ -172,7 +177,12 @@ func (r *Request) read(ctx context.Context, missing [][]groupRange, preloaded ma
 		}
 		return number, err
 	}
-	load := func(group functions.KeyGroup, block []byte) error { return owner(group).load(group, block) }
+	load := func(group functions.KeyGroup, block []byte) error {
+		if err := r.awaitMemory(ctx); err != nil {
+			return err
+		}
+		return owner(group).load(group, block)
+	}
 	if err := checkpoint.ResumeGroups(ctx, r.Storage, r.Manifest, checkpoint.UnionOf(sets...), since, load); err != nil {
 		return err
 	}
@@ -182,6 +192,13 @@ func (r *Request) read(ctx context.Context, missing [][]groupRange, preloaded ma
 		}
 	}
 	return nil
+}
+
+func (r *Request) awaitMemory(ctx context.Context) error {
+	if r.AwaitMemory == nil {
+		return nil
+	}
+	return r.AwaitMemory(ctx)
 }
 
 // groupRange is a half-open range of key groups.

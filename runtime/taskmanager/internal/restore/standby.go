@@ -24,6 +24,8 @@ type StandbyConfig struct {
 	Open    func(ctx context.Context, task int) (*State, error) // returns an empty state
 	Send    func(*wire.Warmed)                                  // to the JobManager
 	Log     *slog.Logger
+
+	LowMemory func() bool // optional
 }
 
 // Standby preloads key groups that will move to this TaskManager while their tasks still run
@@ -105,9 +107,19 @@ func (s *Standby) read(ctx context.Context, order *wire.Warm) error {
 	if !w.leadsTo(m) {
 		return fmt.Errorf("checkpoint %d has compacted changes that were not preloaded yet", m.Number)
 	}
+	var unchecked atomic.Int64 // bytes loaded since memory was checked
 	for _, r := range w.ranges {
 		to := w.states[functions.Owner(r.from, w.groups, w.width)]
-		if err := checkpoint.Resume(ctx, s.config.Storage, m, r.from, r.to, func(functions.KeyGroup) (uint64, error) { return w.since, nil }, to.load); err != nil {
+		load := func(group functions.KeyGroup, block []byte) error {
+			if unchecked.Add(int64(len(block))) >= memoryCheckBytes && s.config.LowMemory != nil {
+				unchecked.Store(0)
+				if s.config.LowMemory() {
+					return errLowMemory
+				}
+			}
+			return to.load(group, block)
+		}
+		if err := checkpoint.Resume(ctx, s.config.Storage, m, r.from, r.to, func(functions.KeyGroup) (uint64, error) { return w.since, nil }, load); err != nil {
 			return err
 		}
 	}

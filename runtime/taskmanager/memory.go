@@ -1,0 +1,224 @@
+package taskmanager
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// measureMillis is the time between two measurements of a busy task, each of which visits all
+	// its key groups.
+	measureMillis = 5
+	// restoreRetry is how often a paused restore checks whether it may continue.
+	restoreRetry = 20 * time.Millisecond
+	// A process runs one restore of largeRestore bytes or more for each bytesPerRestore of its limit.
+	largeRestore, bytesPerRestore = 4 << 20, 512 << 20
+	// foldFactor times the size of a key group is what compacting it takes: its blocks, the result,
+	// and an index.
+	foldFactor = 3
+	// pauseWarningGap limits the log, because a job near the limit pauses and resumes often.
+	pauseWarningGap = time.Minute
+	// pausedCallLimit replaces callLimit while a job is paused for memory.
+	pausedCallLimit = callLimit / 16
+)
+
+const pausedForMemory = "memory is nearly exhausted, so the job is paused until some is free"
+
+// resident is a backend that reports its memory to any goroutine.
+type resident interface{ Resident() int64 }
+
+// taskMemory is a task's part in the memory budget. The task asks for a checkpoint when its changes
+// reach half of its allowance, and runs no message while they exceed it or the job is paused.
+type taskMemory struct {
+	// The task writes these fields, except that the worker reduces sealed. The budget reads them.
+	open   atomic.Int64 // bytes of changes in the open epoch
+	sealed atomic.Int64 // bytes of changes that are sealed but not committed
+	output atomic.Int64 // the part of Stats.Held that leaves without running a function
+	other  atomic.Int64 // timers and instances
+	worked atomic.Bool  // since the last heartbeat under pressure
+
+	measuredAt int64 // by Scope.Steady
+	requested  bool  // an early checkpoint, in the open epoch
+}
+
+// measureMemory ends a turn. It adds nothing per message.
+func (t *task) measureMemory() {
+	m, budget := &t.memory, t.worker.manager.config.Memory
+	if budget == nil {
+		return
+	}
+	if t.scope.Worked && t.scope.Steady-m.measuredAt >= measureMillis {
+		m.measuredAt = t.scope.Steady
+		m.open.Store(t.state.Stats().DeltaBytes)
+		m.output.Store(int64(t.output.Bytes() + t.calls.Bytes()))
+		m.other.Store(int64(t.timers.Bytes()) + t.executor.Grown())
+		m.worked.Store(true)
+		budget.Active()
+	}
+	open := m.open.Load()
+	if !m.requested && open > 0 && (open >= budget.Changes()/2 || t.worker.memory.Load().Paused()) {
+		m.requested = true
+		want := wire.Want{Now: true, Full: true}
+		if t.wants == nil || t.wants.first(t.scope.Trigger, want) {
+			t.worker.want(want)
+		}
+	}
+}
+
+// lacksMemory reports whether the task must not add to its memory. An alignment goes on, because
+// the checkpoint that frees memory waits for it.
+func (t *task) lacksMemory() bool {
+	w := t.worker
+	return (t.memory.changes() >= w.manager.config.Memory.Changes() || w.memory.Load().Paused()) && !t.aligning()
+}
+
+func (m *taskMemory) changes() int64 { return m.open.Load() + m.sealed.Load() }
+
+func (m *taskMemory) seal(delta *statestore.Sealed) {
+	m.sealed.Add(sizeOf(delta))
+	m.open.Store(0)
+	m.requested = false
+}
+
+func sizeOf(delta *statestore.Sealed) (bytes int64) {
+	for _, block := range delta.Blocks {
+		bytes += int64(len(block.Bytes))
+	}
+	return bytes
+}
+
+// committed frees the allowance that a delta took. Any goroutine may call it.
+func (t *task) committed(delta *statestore.Sealed) {
+	// The allowance varies, so any task with large changes may be waiting.
+	waits := membudget.IsWriter(t.memory.changes()) && t.worker.manager.config.Memory != nil
+	t.memory.sealed.Add(-sizeOf(delta))
+	if waits {
+		t.commands.Put(command{})
+	}
+}
+
+// openAccount attributes the memory of the worker's tasks to their job.
+func (w *worker) openAccount(backend string) {
+	tasks := slices.Clone(w.tasks)
+	var warned time.Time
+	w.memory.Store(w.manager.config.Memory.Open(membudget.Job{
+		Measure: func() membudget.Use { return useOf(tasks, backend) },
+		Changed: func() {
+			if w.memory.Load().Paused() && time.Since(warned) > pauseWarningGap {
+				warned = time.Now()
+				w.log.Warn(pausedForMemory)
+			}
+			for _, t := range tasks {
+				t.commands.Put(command{})
+			}
+		},
+		Fail: func(err error) {
+			w.fail(plan.Fatal(fmt.Errorf("%w; %s", err, memoryRemedy(backend))))
+			w.outgrown.Store(true)
+		},
+	}))
+}
+
+func useOf(tasks []*task, backend string) (use membudget.Use) {
+	for _, t := range tasks {
+		changes, held, state := t.memory.changes(), t.scope.Stats.Held.Load(), int64(0)
+		if r, ok := t.state.Backend.(resident); ok {
+			state = r.Resident()
+		}
+		if backend != functions.DiskState { // the others keep changes in the same memory as state
+			state = max(state-changes, 0)
+		}
+		output := min(t.memory.output.Load(), held)
+		use.Kept += state + t.memory.other.Load() + held - output
+		use.Pending += changes + output
+		if membudget.IsWriter(changes) {
+			use.Writers++
+		}
+	}
+	return use
+}
+
+func memoryRemedy(backend string) string {
+	if backend == functions.MemoryState {
+		return "deploy it with state: {backend: disk}, or give the process more memory and run weir restart; its last checkpoint is intact"
+	}
+	return "give the process more memory, or spread the job over more TaskManagers, and run weir restart; its last checkpoint is intact"
+}
+
+// restoreSlots limits how many large restores run at once, because each has buffers of its own.
+type restoreSlots chan struct{}
+
+func newRestoreSlots(budget *membudget.Budget) restoreSlots {
+	return make(restoreSlots, max(budget.Limit()/bytesPerRestore, 1))
+}
+
+// take waits until a checkpoint may be restored.
+func (slots restoreSlots) take(ctx context.Context, m *checkpoint.Manifest) (release func(), _ error) {
+	var bytes int64
+	for _, f := range slices.Concat(m.Bases, m.Deltas) {
+		bytes += f.Length - f.Rest
+	}
+	if bytes < largeRestore {
+		return func() {}, nil
+	}
+	select {
+	case slots <- struct{}{}:
+		return func() { <-slots }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// bytesPerGroup returns the average size of a key group in files of a job with so many key groups.
+func bytesPerGroup(files []checkpoint.FileRef, groups int) (bytes int64) {
+	for _, f := range files {
+		bytes += (f.Length - f.Rest) / int64(max(cmp.Or(f.Groups.Len(), groups), 1))
+	}
+	return bytes
+}
+
+// awaitMemory delays a restore while the job is paused, so that a job that cannot fit fails before
+// it exhausts the process.
+func (w *worker) awaitMemory(ctx context.Context) error {
+	w.manager.config.Memory.Active()
+	for w.memory.Load().Paused() || w.outgrown.Load() {
+		if w.outgrown.Load() {
+			return membudget.ErrNoMemory // worker.cause has the details
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(restoreRetry):
+		}
+	}
+	return nil
+}
+
+// evict releases, at each heartbeat while memory is tight, the state of ended attempts and the
+// instances and buffers of tasks that have done nothing since the last one.
+func (m *Manager) evict() {
+	if !m.config.Memory.Tight() {
+		return
+	}
+	for job := range m.kept {
+		m.dropKept(job)
+	}
+	for _, dep := range m.deployments {
+		for _, t := range dep.worker.gateway.tasks() {
+			if !t.memory.worked.Swap(false) && t.scope.Stats.Warm.Load() {
+				t.commands.Put(command{rest: true})
+			}
+		}
+	}
+}
