@@ -20,6 +20,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/shared/access"
 )
 
@@ -40,6 +41,8 @@ type Config struct {
 	TestIssuer *access.TestIssuer
 	// Reserve, if set, lets cleanup operations run on a full disk.
 	Reserve Reserve
+	// Memory, if set, is asked before a JSON body is read and parsed.
+	Memory *membudget.Budget
 	// Health, if set, is consulted by /readyz if the process is otherwise ready. Its error makes the
 	// process unready, and its warning is added to the response.
 	Health interface {
@@ -104,6 +107,7 @@ func New(cfg Config, controller Controller) (*API, error) {
 	api := humago.New(a.mux, config)
 	api.UseMiddleware(a.names.resolve)
 	a.guard.protect(api)
+	api.UseMiddleware(a.measureBody)
 	a.registerRoutes(api, controller)
 	describeScoped(api.OpenAPI())
 	describeOthers(api, cfg.Metrics != nil)
@@ -198,6 +202,7 @@ func bounded[V any](ctx context.Context, call func(context.Context) (V, error)) 
 
 // unbounded is bounded for a call that reads as much as there is: it lasts as long as the client waits.
 func unbounded[V any](ctx context.Context, call func(context.Context) (V, error)) (*body[V], error) {
+	bodyParsed(ctx)
 	v, err := call(ctx)
 	if err != nil {
 		return nil, answer(err)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/weir-run/weir/deploy/internal/names"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -35,6 +36,9 @@ func answer(err error) error {
 		return problem{p}
 	case errors.As(err, new(*names.AmbiguousError)):
 		return newProblem(http.StatusConflict, "ambiguous-name", "the name is ambiguous", err.Error())
+	case errors.Is(err, membudget.ErrNoMemory):
+		return newProblem(http.StatusServiceUnavailable, "not-enough-memory", "the server cannot hold this request in memory",
+			err.Error()+", or split the input; nothing was changed")
 	case errors.Is(err, checkpoint.ErrDamaged):
 		return damaged(err)
 	case errors.Is(err, context.DeadlineExceeded):

@@ -44,6 +44,7 @@ func rollBack(ctx context.Context, c checkedSwitcher, in *SwitchQuery, version i
 
 // within is bounded with another time limit.
 func within[V any](ctx context.Context, limit time.Duration, call func(context.Context) (V, error)) (*body[V], error) {
+	bodyParsed(ctx)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	v, err := call(ctx)

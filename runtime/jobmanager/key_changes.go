@@ -88,6 +88,7 @@ func (m *Manager) replaceKeys(ctx context.Context, edit KeyEdit, verb string, fi
 	}
 	defer stage.Close(ctx)
 	quota, _ := m.quotas.View(info.Version.Job.Namespace)
+	stage.Memory = m.config.Memory
 	stage.Room = func(bytes int64) error { return checkStateQuota(&quota, bytes) }
 	if err := fill(h, stage); err != nil {
 		return none, err

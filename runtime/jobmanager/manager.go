@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -51,6 +52,8 @@ type Config struct {
 
 	Storage checkpoint.Storage
 	Cores   int // number of CPUs, used to pace checkpoints with interval auto
+	// Memory is the budget of the process. If it is nil, memory has no limit.
+	Memory *membudget.Budget
 	// Check verifies a job's external dependencies, such as topics. An error refuses the
 	// deployment.
 	Check func(ctx context.Context, job *functions.Job) (checked []string, err error)

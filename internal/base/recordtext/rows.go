@@ -4,13 +4,10 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -24,10 +21,12 @@ const (
 
 // EachRow calls visit with the fields of each row of JSON Lines or of CSV with a header, whichever
 // the first line is. The fields are valid during the call. Invalid input is a *FieldError.
-func EachRow(in io.Reader, visit func([]Field) error) error {
-	lines := &lineReader{in: bufio.NewReaderSize(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), 64<<10)}
+//
+// A row takes at most twice its size. room is asked before a buffer grows, and may refuse.
+func EachRow(in io.Reader, room func(bytes int) error, visit func([]Field) error) error {
+	lines := &lineReader{room: room, in: bufio.NewReaderSize(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), 64<<10)}
 	err := lines.nextFilled()
-	if err == nil && looksLikeJSON(string(lines.text)) {
+	if err == nil && looksLikeJSON(string(bytes.TrimLeft(lines.text, " \t")[:1])) {
 		err = eachObject(lines, visit)
 	} else if err == nil {
 		err = eachCSVRow(lines, visit)
@@ -41,6 +40,7 @@ func EachRow(in io.Reader, visit func([]Field) error) error {
 // lineReader splits at LF, CRLF or CR. bufio.Scanner would search a long line again after each read.
 type lineReader struct {
 	in      *bufio.Reader
+	room    func(bytes int) error
 	text    []byte
 	number  int
 	afterCR bool
@@ -62,17 +62,34 @@ func (l *lineReader) next() error {
 		part, _, lf := bytes.Cut(buffered, []byte{'\n'})
 		part, _, cr := bytes.Cut(part, []byte{'\r'})
 		complete = cr || lf && (len(part) > 0 || !l.afterCR)
-		l.text, l.afterCR = append(l.text, part...), cr
-		_, _ = l.in.Discard(min(len(part)+1, len(buffered))) // they are buffered
-		if len(l.text) > maxRowBytes {
+		if len(l.text)+len(part) > maxRowBytes {
 			return &FieldError{l.number, 1, fmt.Sprintf("the line is longer than the limit of %d MiB", maxRowBytes>>20)}
 		}
+		if err := l.add(&l.text, part); err != nil {
+			return err
+		}
+		l.afterCR = cr
+		_, _ = l.in.Discard(min(len(part)+1, len(buffered))) // they are buffered
 	}
 	if bytes.IndexByte(l.text, 0) >= 0 {
 		return &FieldError{l.number, 1, "the file is not text; decompress it, or save it as CSV or JSON Lines in UTF-8"}
 	}
 	// Concatenated files have byte order marks in the middle, and DOS tools end a file with Ctrl-Z.
 	l.text = bytes.TrimSuffix(bytes.TrimPrefix(l.text, []byte("\uFEFF")), []byte{0x1A})
+	return nil
+}
+
+// add appends to a buffer. It doubles the capacity, because append leaves 4 times a large buffer's
+// size in garbage.
+func (l *lineReader) add(buffer *[]byte, part []byte) error {
+	if size := len(*buffer) + len(part); size > cap(*buffer) {
+		size = max(size, min(2*cap(*buffer), maxRowBytes))
+		if err := l.room(size); err != nil {
+			return fmt.Errorf("line %d: %w", l.number, err)
+		}
+		*buffer = append(make([]byte, 0, size), *buffer...)
+	}
+	*buffer = append(*buffer, part...)
 	return nil
 }
 
@@ -109,103 +126,6 @@ func eachObject(lines *lineReader, visit func([]Field) error) (err error) {
 		}
 		if err := visit(row); err != nil {
 			return err
-		}
-	}
-	return err
-}
-
-// csvInput gives encoding/csv one line at a time. It keeps the current row's text, to limit its size
-// and to tell which cells were quoted.
-type csvInput struct {
-	lines  *lineReader
-	row    []byte
-	starts []int // of the lines in row
-	unread []byte
-}
-
-func (c *csvInput) addLine() {
-	start := len(c.row)
-	c.starts, c.row = append(c.starts, start), append(append(c.row, c.lines.text...), '\n')
-	c.unread = c.row[start:]
-}
-
-func (c *csvInput) Read(b []byte) (int, error) {
-	if len(c.unread) == 0 {
-		if len(c.row) > maxRowBytes {
-			return 0, &FieldError{c.lines.number + 1 - len(c.starts), 1, fmt.Sprintf("a quote is not closed within %d MiB", maxRowBytes>>20)}
-		}
-		if err := c.lines.next(); err != nil {
-			return 0, err
-		}
-		c.addLine()
-	}
-	n := copy(b, c.unread)
-	c.unread = c.unread[n:]
-	return n, nil
-}
-
-// cells appends the row that starts at the current line. It trims the cells that have no quotes.
-func (c *csvInput) cells(r *csv.Reader, row []Field) ([]Field, error) {
-	c.row, c.starts = c.row[:0], c.starts[:0]
-	c.addLine()
-	number := c.lines.number
-	record, err := r.Read()
-	if _, invalid := errors.AsType[*csv.ParseError](err); invalid {
-		err = &FieldError{number, len(record) + 1, "a quote is misplaced or not closed; put the whole cell in quotes, and double each quote inside it"}
-	} else if len(record) > maxFields {
-		err = &FieldError{number, maxFields + 1, "the row has too many cells"}
-	}
-	if err != nil {
-		return nil, err
-	}
-	first, _ := r.FieldPos(0)
-	for i, text := range record {
-		line, column := r.FieldPos(i)
-		quoted := c.row[c.starts[line-first]+column-1] == '"'
-		if !quoted {
-			text = strings.TrimSpace(text)
-		}
-		row = append(row, Field{Value: []byte(text), Cell: true, Quoted: quoted, Line: number + line - first, Column: i + 1})
-	}
-	return row, nil
-}
-
-func eachCSVRow(lines *lineReader, visit func([]Field) error) (err error) {
-	input := &csvInput{lines: lines}
-	r := csv.NewReader(input)
-	r.Comma = slices.MaxFunc([]rune(",;\t|"), func(a, b rune) int {
-		return bytes.Count(lines.text, []byte{byte(a)}) - bytes.Count(lines.text, []byte{byte(b)})
-	})
-	r.FieldsPerRecord, r.ReuseRecord, r.TrimLeadingSpace = -1, true, r.Comma != '\t'
-	if text := bytes.Trim(lines.text, `"`); string(text) == "sep="+string(r.Comma) { // Excel
-		err = lines.nextFilled()
-	}
-	var header []string
-	var row []Field
-	for ; err == nil; err = lines.nextFilled() {
-		if row, err = input.cells(r, row[:0]); err != nil {
-			return err
-		}
-		filled := row
-		for len(filled) > 0 && len(filled[len(filled)-1].Value) == 0 {
-			filled = filled[:len(filled)-1]
-		}
-		switch {
-		case header == nil:
-			for _, f := range filled {
-				header = append(header, strings.TrimSpace(string(f.Value)))
-			}
-		case len(filled) == 0:
-		case slices.EqualFunc(filled, header, func(f Field, name string) bool { return string(f.Value) == name }): // concatenated files
-		case len(row) < len(header) || len(filled) > len(header):
-			return row[len(row)-1].Errorf("the row has %d cells, but the header has %d; start the file with the header, and quote cells that contain %q", len(row), len(header), r.Comma)
-		default:
-			for i, name := range header {
-				row[i].Name = name
-			}
-			if err := visit(row[:len(header)]); err != nil {
-				return err
-			}
 		}
 	}
 	return err

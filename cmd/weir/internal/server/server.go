@@ -158,7 +158,7 @@ func (s *Server) openControl() error {
 		}
 		s.release.DataPlane = s.dataPlane.Addr().String()
 	}
-	apiConfig := deploy.Config{Modules: s.node.Modules, Release: s.release, Metrics: s.telemetry.MetricsHandler, Access: s.security.access, Log: log}
+	apiConfig := deploy.Config{Modules: s.node.Modules, Release: s.release, Metrics: s.telemetry.MetricsHandler, Access: s.security.access, Memory: s.memory, Log: log}
 	apiConfig.QualifyNames, apiConfig.TestIssuer, apiConfig.Health = c.QualifyNames, s.security.testIssuer, s.node.Health
 	if s.managesJobs() && !s.release.Dev {
 		apiConfig.Reserve = openReserve(c, log)

@@ -77,7 +77,9 @@ func (s *Stage) Compare(ctx context.Context, m *checkpoint.Manifest, names *func
 		return KeyChanges{}, s.outdated()
 	}
 	s.names, s.plan.Bytes = names, s.bytes
-	err := s.scan(ctx, m, s.keys.groups(), s.compareGroup)
+	err := s.scan(ctx, m, s.keys.groups(), func(group functions.KeyGroup, current stored.Group) error {
+		return s.compareGroup(ctx, group, current)
+	})
 	if s.restored != nil && s.empty > 0 {
 		s.plan.note(fmt.Sprintf("keys with no values to restore, at that point or now: %d of %d", s.empty, len(s.restored)))
 		s.plan.Keys -= s.empty
@@ -88,17 +90,24 @@ func (s *Stage) Compare(ctx context.Context, m *checkpoint.Manifest, names *func
 	return s.plan, err
 }
 
-func (s *Stage) compareGroup(group functions.KeyGroup, current stored.Group) error {
+func (s *Stage) compareGroup(ctx context.Context, group functions.KeyGroup, current stored.Group) error {
+	if err := s.need(ctx, 2*s.keys.sizes[group]+itemBytes*s.keys.records[group]); err != nil {
+		return fmt.Errorf("key group %d: %w", group, err)
+	}
 	keys, err := s.keysIn(group)
 	if err != nil {
 		return err
 	}
-	block, err := s.block(group)
+	block, err := s.block(ctx, group)
 	if err != nil {
 		return err
 	}
-	if err := s.countCurrent(current, keys); err != nil {
+	replaced, err := s.countCurrent(current, keys)
+	if err != nil {
 		return err
+	}
+	if err := s.need(ctx, itemBytes*replaced); err != nil {
+		return fmt.Errorf("key group %d: %w", group, err)
 	}
 	found := map[string]bool{} // keys with a value before or after
 	before := maps.Collect(s.replaced(current, keys))
@@ -119,7 +128,7 @@ func (s *Stage) compareGroup(group functions.KeyGroup, current stored.Group) err
 }
 
 // countCurrent divides what the keys have now into what is replaced and what is kept.
-func (s *Stage) countCurrent(current stored.Group, keys map[string]stagedKey) error {
+func (s *Stage) countCurrent(current stored.Group, keys map[string]stagedKey) (replaced int64, _ error) {
 	for e := range current {
 		k, staged := keys[string(e.Owner)]
 		if !staged || e.Function != s.function {
@@ -127,15 +136,16 @@ func (s *Stage) countCurrent(current stored.Group, keys map[string]stagedKey) er
 		}
 		st := s.stateOf(e)
 		if err := s.checkRenamed(st, e.Owner, k.states, "run weir state migrate first"); err != nil {
-			return err
+			return 0, err
 		}
 		if st != nil && k.states&st.bit != 0 {
+			replaced++
 			s.plan.Bytes -= int64(statestore.EntryBytes(&e.Entry))
 		} else if kept := s.plan.kept(e); kept != nil {
 			kept.Now++
 		}
 	}
-	return nil
+	return replaced, nil
 }
 
 // place identifies a value, or an item of a collection.

@@ -54,6 +54,15 @@ func badValue(state string, f recordtext.Field, want string) error {
 
 // encodeItems returns a map or a list in the form that statequery.Items reads.
 func encodeItems(name, kind string, f recordtext.Field) (items []byte, _ error) {
+	err := eachItem(name, kind, f, func(key, value []byte) error {
+		items = functions.AppendPart(functions.AppendPart(items, key), value)
+		return nil
+	})
+	return items, err
+}
+
+// eachItem visits the stored keys and values of a map or a list, in the order of the file.
+func eachItem(name, kind string, f recordtext.Field, visit func(key, value []byte) error) error {
 	keys, values, _ := functions.MapType(kind)
 	opening, want := byte('{'), "a JSON object"
 	if keys == functions.List {
@@ -61,16 +70,16 @@ func encodeItems(name, kind string, f recordtext.Field) (items []byte, _ error) 
 	}
 	f, ok := f.JSON()
 	if !ok || !f.Is(opening) {
-		return nil, badValue(name, f, want)
+		return badValue(name, f, want)
 	}
 	var n int64
 	for item, err := range f.Members() {
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if keys == "int64" {
 			if n, err = strconv.ParseInt(item.Name, 10, 64); err != nil {
-				return nil, item.Errorf("state %q: the map key %.80q is not a 64-bit integer", name, item.Name)
+				return item.Errorf("state %q: the map key %.80q is not a 64-bit integer", name, item.Name)
 			}
 		}
 		key := []byte(item.Name)
@@ -79,13 +88,15 @@ func encodeItems(name, kind string, f recordtext.Field) (items []byte, _ error) 
 			key = number[:]
 		}
 		value, err := encode(name, values, item)
-		if err != nil {
-			return nil, err
+		if err == nil {
+			err = visit(key, value)
 		}
-		items = functions.AppendPart(functions.AppendPart(items, key), value)
+		if err != nil {
+			return err
+		}
 		n++
 	}
-	return items, nil
+	return nil
 }
 
 func encodeRemote(kind string, f recordtext.Field) ([]byte, error) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/runtime/internal/stored"
@@ -63,12 +64,24 @@ func (s *Stage) Import(ctx context.Context, file io.Reader, options FileOptions)
 			return invalidFile(fmt.Errorf("--type: %w", err))
 		}
 	}
-	err := recordtext.EachRow(file, func(fields []recordtext.Field) error {
+	room := func(bytes int) error {
+		defer func() { s.reserved.Release() }() // the client may stall
+		return s.need(ctx, int64(bytes))
+	}
+	err := recordtext.EachRow(file, room, func(fields []recordtext.Field) error {
+		defer func() { s.reserved.Release() }()
 		im.row, im.now = row{values: im.values[:0]}, time.Now().UnixMilli()
-		if err := cmp.Or(ctx.Err(), im.readRow(fields)); err != nil {
-			return err
+		line, err := fields[0].Line, s.need(ctx, rowCost(fields))
+		if err == nil {
+			err = cmp.Or(ctx.Err(), im.readRow(fields))
 		}
-		return add(ctx)
+		if err == nil {
+			err = add(ctx)
+		}
+		if errors.Is(err, membudget.ErrNoMemory) {
+			return fmt.Errorf("line %d: %w", line, err)
+		}
+		return err
 	})
 	if _, invalid := errors.AsType[*recordtext.FieldError](err); invalid {
 		return invalidFile(err)
@@ -190,7 +203,7 @@ func (im *importer) addRow(ctx context.Context) error {
 		if st.bit&ignored != 0 {
 			continue
 		}
-		if st, err = im.formOf(st, f); err != nil {
+		if st, err = im.formOf(ctx, st, f); err != nil {
 			return err
 		}
 		k.states |= st.forms
@@ -201,11 +214,20 @@ func (im *importer) addRow(ctx context.Context) error {
 			return f.Errorf("the row has %q twice", st.Name)
 		}
 		written |= st.bit
+		if value, exact := im.exact[f.Name]; exact {
+			if err := im.need(ctx, exactCost(f, value, st.bit&im.collections != 0)); err != nil {
+				return err
+			}
+		}
+		if st.bit&im.collections != 0 {
+			if err := im.addCollection(ctx, st, f); err != nil {
+				return err
+			}
+			continue
+		}
 		value, err := im.value(st.StateSpec, f)
 		switch {
 		case err != nil:
-		case st.bit&im.collections != 0:
-			err = im.addCollection(ctx, st, f, value)
 		case size+len(value) > stored.MaxValuesBytes:
 			err = f.Errorf("the values of the key exceed %d bytes in total; use a map or a list", stored.MaxValuesBytes)
 		default:

@@ -2,6 +2,7 @@ package keyedit
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -76,13 +77,16 @@ func (l *layout) checkRenamed(st *state, owner []byte, replaced stateSet, advice
 
 // formOf returns the form of st that a field belongs to. A value of an earlier type goes to the
 // source of the migration, so the function converts it.
-func (im *importer) formOf(st *state, f recordtext.Field) (*state, error) {
+func (im *importer) formOf(ctx context.Context, st *state, f recordtext.Field) (*state, error) {
 	kind := im.types[f.Name]
 	if strings.Contains(kind, "/") && !slices.Contains(im.history[f.Name], kind) {
 		kind = "" // the export is from a remote function
 	}
 	kind = cmp.Or(kind, im.Types[f.Name])
 	if kind == "" && im.exported && len(im.history[f.Name]) > 1 {
+		if err := im.need(ctx, 2*exactCost(f, im.exact[f.Name], true)); err != nil {
+			return nil, err
+		}
 		for _, candidate := range im.history[f.Name] {
 			if !im.exportedAs(candidate, f) {
 				continue

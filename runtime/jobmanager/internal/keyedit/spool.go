@@ -3,7 +3,6 @@ package keyedit
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
@@ -16,12 +15,13 @@ const runBytes = 32 << 20
 // spool sorts records by key group in bounded memory. It writes each full buffer to a file with a
 // section for each group, so a group is the concatenation of its sections.
 type spool struct {
-	files    *rewrite.Files
-	buffers  [][]byte // by key group
-	buffered int
-	runs     []*checkpoint.Snapshot
-	names    []string       // of the runs
-	sections [][]runSection // by key group
+	files          *rewrite.Files
+	buffers        [][]byte // by key group
+	buffered       int
+	sizes, records []int64 // by key group
+	runs           []*checkpoint.Snapshot
+	names          []string       // of the runs
+	sections       [][]runSection // by key group
 }
 
 type runSection struct {
@@ -30,12 +30,17 @@ type runSection struct {
 }
 
 func newSpool(files *rewrite.Files, groups int) *spool {
-	return &spool{files: files, buffers: make([][]byte, groups), sections: make([][]runSection, groups)}
+	return &spool{
+		files: files, buffers: make([][]byte, groups), sections: make([][]runSection, groups),
+		sizes: make([]int64, groups), records: make([]int64, groups),
+	}
 }
 
 func (s *spool) add(ctx context.Context, group functions.KeyGroup, record []byte) error {
 	s.buffers[group] = append(s.buffers[group], record...)
 	s.buffered += len(record)
+	s.sizes[group] += int64(len(record))
+	s.records[group]++
 	if s.buffered < runBytes {
 		return nil
 	}
@@ -64,15 +69,15 @@ func (s *spool) add(ctx context.Context, group functions.KeyGroup, record []byte
 
 // read returns the records of a group in their order, after room for a header.
 func (s *spool) read(group functions.KeyGroup, header int) ([]byte, error) {
-	parts := [][]byte{make([]byte, header)}
+	all := make([]byte, header, int64(header)+s.sizes[group])
 	for _, at := range s.sections[group] {
 		part, err := at.run.Read(at.run.Sections()[at.section])
 		if err != nil {
 			return nil, err
 		}
-		parts = append(parts, part)
+		all = append(all, part...)
 	}
-	return slices.Concat(append(parts, s.buffers[group])...), nil
+	return append(all, s.buffers[group]...), nil
 }
 
 // groups returns the key groups that have records.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
@@ -34,12 +35,14 @@ type Stage struct {
 	layout
 	// Room, if set, refuses an amount of new state, in bytes.
 	Room func(bytes int64) error
+	// Memory, if set, is asked before each step whose memory depends on the input.
+	Memory   *membudget.Budget
+	reserved *membudget.Reservation
 
 	name          functions.TypeName // as the user knows it
 	names         *functions.Dictionary
 	files         *rewrite.Files
 	keys, entries *spool
-	counts        []int           // of the entries, by key group
 	bytes         int64           // of the entries
 	cleared       stateSet        // states in which a staged entry does not overwrite all that a key may have
 	restored      map[string]bool // the stored keys of a restore; false if skipped
@@ -65,7 +68,7 @@ func NewStage(files *rewrite.Files, job *functions.Job, names *functions.Diction
 	}
 	return &Stage{
 		layout: l, name: function, names: names, files: files, keys: newSpool(files, l.groups), entries: newSpool(files, l.groups),
-		counts: make([]int, l.groups), plan: KeyChanges{Function: function.String(), Differences: []statequery.ValueDiff{}},
+		plan: KeyChanges{Function: function.String(), Differences: []statequery.ValueDiff{}},
 	}, nil
 }
 
@@ -73,6 +76,7 @@ func NewStage(files *rewrite.Files, job *functions.Job, names *functions.Diction
 func (s *Stage) Close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
+	s.reserved.Release()
 	s.keys.close(ctx)
 	s.entries.close(ctx)
 }
@@ -118,7 +122,6 @@ func (s *Stage) addEntry(ctx context.Context, owner []byte, e *statestore.Entry)
 	group, size := s.groupOf(owner), statestore.EntryBytes(e)
 	s.scratch = slices.Grow(s.scratch[:0], size)[:size]
 	statestore.PutEntry(s.scratch, e)
-	s.counts[group]++
 	s.bytes += int64(size)
 	if s.Room != nil {
 		if err := s.Room(s.bytes); err != nil {
@@ -129,10 +132,13 @@ func (s *Stage) addEntry(ctx context.Context, owner []byte, e *statestore.Entry)
 }
 
 // block returns the staged entries of a group.
-func (s *Stage) block(group functions.KeyGroup) ([]byte, error) {
+func (s *Stage) block(ctx context.Context, group functions.KeyGroup) ([]byte, error) {
+	if err := s.need(ctx, s.entries.sizes[group]+min(s.entries.sizes[group], runBytes)); err != nil {
+		return nil, fmt.Errorf("key group %d: %w", group, err)
+	}
 	block, err := s.entries.read(group, statestore.BlockHeaderBytes)
 	if err == nil {
-		statestore.PutBlockHeader(block, group, s.counts[group])
+		statestore.PutBlockHeader(block, group, int(s.entries.records[group]))
 	}
 	return block, err
 }
@@ -145,13 +151,14 @@ func (s *Stage) scan(ctx context.Context, m *checkpoint.Manifest, groups checkpo
 
 // Prepare writes the staged entries as a delta.
 func (s *Stage) Prepare(ctx context.Context) (err error) {
+	defer func() { s.reserved.Release() }()
 	groups := s.entries.groups()
 	if groups.IsZero() {
 		return nil
 	}
 	s.delta, err = s.files.Create(ctx, func(w *checkpoint.Writer) error {
 		for group := range groups.All {
-			block, err := s.block(group)
+			block, err := s.block(ctx, group)
 			if err == nil {
 				err = w.Section(checkpoint.KindDelta, 0, group, "", block)
 			}
