@@ -1,5 +1,6 @@
 # `make image` builds an equivalent image without a daemon.
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+ARG BUILDER=golang:1.26
+FROM --platform=$BUILDPLATFORM $BUILDER AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

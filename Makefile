@@ -174,6 +174,10 @@ bench-postgres-output: build ## rows per CPU-second of the PostgreSQL egress, ag
 test-registry: build ## Avro and Protobuf against Apicurio Registry; needs a JDK and Maven
 	sh tools/test-registry.sh
 
+.PHONY: test-container
+test-container: ## build the Dockerfile, and load 2 GiB of state under a limit of 512 MiB; needs Linux, root, podman, runc and redis-server
+	bash tools/test-container.sh
+
 .PHONY: e2e-redis
 e2e-redis: ## what e2e does with Redis, for trying another release of it, or Valkey: the first redis-server of PATH
 	redis-server --version
