@@ -17,9 +17,12 @@ import (
 )
 
 const (
-	// measureMillis is the time between two measurements of a busy task, each of which visits all
+	// measureEvery is the time between two measurements of a busy task, each of which visits all
 	// its key groups.
-	measureMillis = 5
+	measureEvery = 5 * time.Millisecond
+	// pollPart of a task's allowance is what one poll should change at most, because a poll cannot
+	// be interrupted.
+	pollPart = 4
 	// restoreRetry is how often a paused restore checks whether it may continue.
 	restoreRetry = 20 * time.Millisecond
 	// A process runs one restore of largeRestore bytes or more for each bytesPerRestore of its limit.
@@ -48,8 +51,9 @@ type taskMemory struct {
 	other  atomic.Int64 // timers and instances
 	worked atomic.Bool  // since the last heartbeat under pressure
 
-	measuredAt int64 // by Scope.Steady
-	requested  bool  // an early checkpoint, in the open epoch
+	measuredAt  time.Time
+	invocations uint64 // of the task, when open was last set
+	requested   bool   // an early checkpoint, in the open epoch
 }
 
 // measureMemory ends a turn. It adds nothing per message.
@@ -58,9 +62,12 @@ func (t *task) measureMemory() {
 	if budget == nil {
 		return
 	}
-	if t.scope.Worked && t.scope.Steady-m.measuredAt >= measureMillis {
-		m.measuredAt = t.scope.Steady
-		m.open.Store(t.state.Stats().DeltaBytes)
+	if t.scope.Worked && time.Since(m.measuredAt) >= measureEvery {
+		open, invocations := t.state.Stats().DeltaBytes, t.scope.Stats.Invocations.Load()
+		if added, calls := open-m.open.Swap(open), int64(invocations-m.invocations); calls > 0 {
+			t.ingress.LimitPolls(budget.Changes() / pollPart / max(added/calls, 1))
+		}
+		m.measuredAt, m.invocations = time.Now(), invocations
 		m.output.Store(int64(t.output.Bytes() + t.calls.Bytes()))
 		m.other.Store(int64(t.timers.Bytes()) + t.executor.Grown())
 		m.worked.Store(true)
@@ -85,10 +92,11 @@ func (t *task) lacksMemory() bool {
 
 func (m *taskMemory) changes() int64 { return m.open.Load() + m.sealed.Load() }
 
-func (m *taskMemory) seal(delta *statestore.Sealed) {
+func (t *task) sealMemory(delta *statestore.Sealed) {
+	m := &t.memory
 	m.sealed.Add(sizeOf(delta))
 	m.open.Store(0)
-	m.requested = false
+	m.requested, m.invocations = false, t.scope.Stats.Invocations.Load()
 }
 
 func sizeOf(delta *statestore.Sealed) (bytes int64) {

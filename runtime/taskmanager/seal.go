@@ -115,7 +115,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.clock.Hold(t.sealed.Progress, t.sealed.Mailbox)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Queued)
 	t.clock.HoldForCalls(t.sealed.Progress, t.calls.All)
-	t.memory.seal(&t.sealed.Delta)
+	t.sealMemory(&t.sealed.Delta)
 	t.history.Add(barrier.Trigger, &t.sealed.Delta)
 	t.observe()
 	t.scope.Trigger = barrier.Trigger

@@ -15,6 +15,7 @@ const pollFuel = 200_000_000
 type pace struct {
 	fuel, invocations uint64 // the task's totals at the last estimate
 	records           int    // that fit in pollFuel; 0 before the first estimate
+	fitting           int    // records whose changes fit in memory; 0 if there is no such limit
 	read              int    // records that the task has polled
 }
 
@@ -22,10 +23,15 @@ type pace struct {
 // because the cost of a record is still unknown.
 func (p *pace) limit() int {
 	if p.records == 0 && p.read < PollRecords {
-		return batch.MaxMessages
+		return min(batch.MaxMessages, p.most())
 	}
-	return cmp.Or(p.records, PollRecords)
+	return p.most()
 }
+
+func (p *pace) most() int { return min(cmp.Or(p.records, PollRecords), cmp.Or(p.fitting, PollRecords)) }
+
+// LimitPolls lowers the number of records that run at once, for functions that write large values.
+func (rd *Reader) LimitPolls(records int64) { rd.pace.fitting = int(min(max(records, 1), PollRecords)) }
 
 // observe takes the task's totals, and makes a new estimate after a poll's worth of work.
 func (p *pace) observe(fuel, invocations uint64) {

@@ -224,7 +224,7 @@ func (rd *Reader) fetchLimit() int {
 // because a request needs up to 4 turns to overtake a backlog and reach its checkpoint.
 func (rd *Reader) BatchLimit() int {
 	rd.pace.observe(rd.scope.Stats.Fuel.Load(), rd.scope.Stats.Invocations.Load())
-	return max(cmp.Or(rd.pace.records, PollRecords)/4, 1)
+	return max(rd.pace.most()/4, 1)
 }
 
 // Prefetch loads the states for a fetch that bypasses the queue.
