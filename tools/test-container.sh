@@ -56,9 +56,9 @@ build() {
     cp -L "$(command -v $tool)" "$work/base/bin/"
     ldd "$(command -v $tool)" | grep -o '/[^ ]*' | xargs cp -L --parents -t "$work/base"
   done
-  tar -C "$work/base" -c . | pm import -q -c 'ENV PATH=/usr/local/go/bin:/bin' -c 'ENV GOPATH=/go' -c 'ENV GOPROXY=off' -c 'ENV HOME=/root' - builder
+  tar -C "$work/base" -c . | pm import -q -c 'ENV PATH=/usr/local/go/bin:/bin' -c 'ENV GOPATH=/go' -c 'ENV GOPROXY=off' -c 'ENV GOCACHE=/cache' - builder
   pm build -q --pull-never --network host --cgroup-parent "$parent" --build-arg BUILDER=localhost/builder -t weir \
-    -v "$(go env GOROOT):/usr/local/go:ro" -v "$(go env GOMODCACHE):/go/pkg/mod:O" -v "$(go env GOCACHE):/root/.cache/go-build:O" .
+    -v "$(go env GOROOT):/usr/local/go:ro" -v "$(go env GOMODCACHE):/go/pkg/mod:O" -v "$(go env GOCACHE):/cache:O" .
   pm cp "$(pm create weir):/bin/weir" "$work/weir"
 }
 

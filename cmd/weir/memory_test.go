@@ -1,3 +1,7 @@
+// Memory is measured only on Linux, and that of the race detector would count.
+
+//go:build linux && !race
+
 package main
 
 import (
@@ -5,13 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/weir-run/weir/internal/testenv/binary"
-	"github.com/weir-run/weir/internal/testenv/capped"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -34,9 +36,6 @@ spec: {id: users, path: data/input/users.txt, format: text, key: value, targets:
 `
 
 func TestAServerStaysWithinItsMemoryLimit(t *testing.T) {
-	if runtime.GOOS != "linux" || capped.Race() {
-		t.Skip("memory is measured only on Linux, and the race detector's would count")
-	}
 	t.Parallel()
 	const limit, keys = 256 << 20, 9000 // their values alone exceed the limit
 	dir := t.TempDir()
