@@ -2,10 +2,13 @@ package integration_test
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/runtime/taskmanager"
 )
 
 // move recreates the job from a new savepoint.
@@ -64,5 +67,40 @@ func TestAMovedJobHasItsOwnCopyOfTheErasures(t *testing.T) {
 
 		_, err = c.Jobs.Deploy(t.Context(), fork(c.Cluster, "second", 1, "t/person"), jobmanager.DeployOptions{Savepoint: "moved"})
 		refused(t, err, "savepoint-damaged", names[0])
+	})
+}
+
+// stalledIngress delivers no records.
+type stalledIngress struct{ router.Ingress }
+
+func (stalledIngress) Poll(int) *router.Fetch { return nil }
+
+func TestAJobThatMovesDuringAReplayContinuesToSkipErasedRecords(t *testing.T) {
+	withPeople(t, 0, func(t *testing.T, c erasing) {
+		before := c.keepPoint("")
+		c.Broker.Produce("in", "ann", []byte("set "+personal))
+		c.Broker.Produce("in", "cid", []byte("set c"))
+		c.erase(jobmanager.Erasure{})
+
+		var stalled atomic.Bool
+		c.Stop()
+		c.Configure = func(config *taskmanager.Config) {
+			config.Ingress = func(r *taskmanager.IngressRequest) (router.Ingress, error) {
+				in, err := c.Broker.Ingress(r)
+				if stalled.Load() {
+					in = stalledIngress{in}
+				}
+				return in, err
+			}
+		}
+		c.Start()
+		c.Ready()
+		stalled.Store(true)
+		c.restore(before, "skip")
+		c.ask("cid", "", "200")
+		stalled.Store(false) // for the next attempt
+		c.move("moved", 16)
+		c.ask("cid", "", "200 c")
+		c.ask("ann", "", "200")
 	})
 }
