@@ -37,7 +37,7 @@ func build(dir string, b []byte, draft bool) (err error) {
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
 	if draft {
-		t, err := firstRun(unbounded, p, m, w.bakeable, trialMemory)
+		t, err := firstRun(unbounded, p, m, w.bakeable, nil)
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,15 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+
+	"github.com/weir-run/weir/internal/base/membudget"
+)
+
+const (
+	// maxUnusedCode limits the code that stays loaded without a user. A Go guest has about 13 MB.
+	maxUnusedCode = 128 << 20
+	// unusedCodePart limits the same to a part of the process's memory.
+	unusedCodePart = 16
 )
 
 // code is a compiled program that all modules with the same key share.
@@ -31,13 +40,29 @@ type code struct {
 
 // codeCache loads each code once, and keeps the most recently used after their last user is gone.
 type codeCache struct {
-	dir  string
-	keep int64 // limit of unusedBytes
+	dir    string
+	budget *membudget.Budget
+	unhook func() // ends eviction by the budget
 
 	mu          sync.Mutex
 	byKey       map[string]*code
 	unused      list.List // of *code, oldest first
 	unusedBytes int64
+}
+
+func newCodeCache(dir string, budget *membudget.Budget) *codeCache {
+	c := &codeCache{dir: dir, budget: budget, byKey: map[string]*code{}}
+	c.unhook = budget.OnTight(func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		_ = c.trim(c.limit()) // it is dropped even if it cannot be closed
+	})
+	return c
+}
+
+// limit returns the bytes that unused code may have at present.
+func (c *codeCache) limit() int64 {
+	return c.budget.Cache(min(maxUnusedCode, c.budget.Limit()/unusedCodePart))
 }
 
 func (c *codeCache) path(key string) string { return filepath.Join(c.dir, entryName(key)) }
@@ -78,7 +103,7 @@ func (c *code) release() error {
 	}
 	c.unused = cache.unused.PushBack(c)
 	cache.unusedBytes += c.size
-	return cache.trim(cache.keep)
+	return cache.trim(cache.limit())
 }
 
 // unlist removes code from the unused list, if it is there. It is called with the lock held.
@@ -102,6 +127,7 @@ func (c *codeCache) trim(keep int64) (err error) {
 }
 
 func (c *codeCache) close() error {
+	c.unhook()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.trim(0)
@@ -129,8 +155,8 @@ func (e *Engine) codeFor(ctx context.Context, m *module, digest string, b []byte
 
 // compiled returns the code for a compiler's input, and compiles it unless it is in the cache.
 func (e *Engine) compiled(ctx context.Context, key string, input []byte) (*code, error) {
-	if c, err := e.codes.acquire(key); err == nil {
-		return c, nil
+	if c, err := e.codes.acquire(key); !needsBuilding(err) {
+		return c, err
 	}
 	to := e.codes.path(key)
 	if err := os.RemoveAll(to); err != nil {

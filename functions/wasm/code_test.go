@@ -1,14 +1,19 @@
 package wasm_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/base/membudget"
 )
 
 // filesOfCode is the number of files that the cache has for one code.
@@ -101,24 +106,56 @@ func TestALoadedModuleOutlivesItsFile(t *testing.T) {
 
 func TestUnusedCodeStaysLoadedWithinItsBudget(t *testing.T) {
 	dir := t.TempDir()
-	e := open(t, wasm.Config{CacheDir: dir})
-	old, recent, used := withData("anna", 0), sharing("anna", 0).fn(void, "", "").bytes(), guest(t, "control")
-	load(t, e, used, wasm.Limits{})
-	for _, b := range [][]byte{recent, old, recent} {
-		if _, err := e.Prepare(t.Context(), b); err != nil {
+	modules := map[string][]byte{"used": guest(t, "control"), "old": withData("anna", 0), "recent": sharing("anna", 0).fn(void, "", "").bytes()}
+	first := open(t, wasm.Config{CacheDir: dir})
+	load(t, first, modules["used"], wasm.Limits{})
+	for _, b := range modules {
+		if _, err := first.Prepare(t.Context(), b); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(wasm.EvictOneByte(e), os.RemoveAll(filepath.Join(dir, "code"))); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		// Unused code gets a sixteenth, which is not enough for two.
+		limit := 16 * (wasm.UnusedCode(first) - 1)
+		budget := membudget.New(membudget.Config{Limit: limit, Free: func() int64 { return 0 }, Log: slog.New(slog.DiscardHandler)})
+		e := open(t, wasm.Config{CacheDir: dir, Memory: budget})
+		load(t, e, modules["used"], wasm.Limits{})
+		isLoaded := func(name string) bool {
+			m, err := e.Load(t.Context(), wasm.Digest(modules[name]), func() ([]byte, error) { return nil, errGone }, wasm.Limits{})
+			return err == nil && m.Close() == nil
+		}
+		if !isLoaded("old") || !isLoaded("recent") || os.RemoveAll(filepath.Join(dir, "code")) != nil {
+			t.Fatal("cannot load the modules")
+		}
+		if old, recent := isLoaded("old"), isLoaded("recent"); old || !recent {
+			t.Errorf("old is loaded: %v; recent is loaded: %v", old, recent)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := budget.Run(ctx); err != nil || isLoaded("recent") || !isLoaded("used") {
+			t.Errorf("with tight memory, recent is loaded: %v; used is loaded: %v; %v", isLoaded("recent"), isLoaded("used"), err)
+		}
+	})
+}
+
+func TestCodeThatDoesNotFitIsNotCompiledAgain(t *testing.T) {
+	cfg, b := wasm.Config{CacheDir: sharedCache(t), CompileTimeout: compileTimeout}, standardGuest(t)
+	if _, err := open(t, cfg).Prepare(t.Context(), b); err != nil {
 		t.Fatal(err)
 	}
-	for name, b := range map[string][]byte{"old": old, "recent": recent, "used": used} {
-		m, err := e.Load(t.Context(), wasm.Digest(b), func() ([]byte, error) { return nil, errGone }, wasm.Limits{})
-		if err == nil {
-			closing(t, m)
-		}
-		if evicted := errors.Is(err, errGone); evicted != (name == "old") {
-			t.Errorf("%s: %v", name, err)
-		}
+	cfg.Memory = membudget.New(membudget.Config{Limit: 1 << 20, Free: func() int64 { return 0 }})
+	_, err := open(t, cfg).Load(t.Context(), wasm.Digest(b), func() ([]byte, error) { return nil, errGone }, wasm.Limits{})
+	if !errors.Is(err, membudget.ErrNoMemory) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestGrownCountsMemoryBeyondTheImage(t *testing.T) {
+	a := hostileGuest("local.get 0 memory.grow 0 drop i32.const 8")
+	a.custom = section(0, text("weir:snapshot"))
+	i := instance(t, load(t, newEngine(t), a.bytes(), wasm.Limits{}), nil)
+	call(t, i, "xx")
+	if i.Grown() != 2<<16 {
+		t.Errorf("after 2 more pages, it has grown by %d bytes", i.Grown())
 	}
 }

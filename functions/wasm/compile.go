@@ -16,8 +16,6 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/weir-run/weir/internal/base/cgroup"
 )
 
 // CompilerCommand is the argument that makes an executable the compiler child: its main calls RunCompiler with the
@@ -31,14 +29,11 @@ const compilerMark = "WEIR_COMPILER"
 // compilerBudget names the environment variable that holds the bytes a child may allocate.
 const compilerBudget = "WEIR_COMPILER_MEMORY"
 
-// minCompilerBudget is enough for an ordinary Go module.
-const minCompilerBudget = 320 << 20
-
-// memoryBudget returns the bytes that a child may allocate. It must fail before the cgroup is full,
-// because Kubernetes then kills every process in the container, including the server.
-func (e *Engine) memoryBudget() int64 {
-	return min(e.cfg.CompileMemory, max(minCompilerBudget, cgroup.Read(e.root).Free/4*3))
-}
+// A child needs about compilerBaseMemory, and compilerMemoryPerByte for each byte of its input.
+const (
+	compilerBaseMemory    = 72 << 20
+	compilerMemoryPerByte = 18
+)
 
 // compileSeconds of processor time end a child whose parent was killed, and so cannot end it.
 const compileSeconds = 120
@@ -136,8 +131,8 @@ func limitCompiler(bytes int64) error {
 	if err != nil {
 		budget = bytes
 	}
-	debug.SetMemoryLimit(budget / 2)
-	debug.SetGCPercent(compilerGC) // a process of a second's life had better not collect; its memory is limited
+	debug.SetMemoryLimit(budget / 3 * 2) // the rest is for machine code, and for overshoot
+	debug.SetGCPercent(compilerGC)       // a process of a second's life had better not collect; its memory is limited
 	for _, l := range []struct {
 		what     string
 		resource int
@@ -164,9 +159,34 @@ func lowerLimit(resource int, to uint64) error {
 	return unix.Setrlimit(resource, &unix.Rlimit{Cur: to, Max: to})
 }
 
-// inChild has a child take a module through the pipeline, and hands the directory of its results to adopt. The child gets
-// an empty directory of its own, so that nothing but its results is taken.
-func (e *Engine) inChild(ctx context.Context, module []byte, adopt func(dir string) error, options ...string) error {
+// inChild has a child take a module through the pipeline, and hands the directory of its results to adopt.
+//
+// The child must fail before the process's memory is exhausted, because Kubernetes then kills every
+// process in the container. So it may allocate only what is reserved for it. A large reservation
+// evicts caches, so the child gets all spare memory only after a smaller one was not enough.
+func (e *Engine) inChild(ctx context.Context, module []byte, adopt func(dir string) error, options ...string) (err error) {
+	limit, granted := e.cfg.Memory.Limit(), int64(0)
+	least := min(compilerBaseMemory+compilerMemoryPerByte*int64(len(module)), limit/2, e.cfg.CompileMemory)
+	for _, most := range []int64{min(limit/4, e.cfg.CompileMemory), e.cfg.CompileMemory} {
+		room, reserveErr := e.cfg.Memory.Reserve(ctx, least, most)
+		if reserveErr != nil {
+			return fmt.Errorf("compile module: %w", reserveErr)
+		}
+		if room.Bytes > granted {
+			granted = room.Bytes
+			err = e.inChildWith(ctx, granted, module, adopt, options)
+		}
+		room.Release()
+		if r, ok := errors.AsType[*Refusal](err); !ok || r.Code != CompileFailed || !errors.Is(r, ErrMemory) {
+			break
+		}
+	}
+	return err
+}
+
+// inChildWith is inChild for a child that may allocate budget bytes. The child gets an empty
+// directory of its own, so that nothing but its results is taken.
+func (e *Engine) inChildWith(ctx context.Context, budget int64, module []byte, adopt func(dir string) error, options []string) error {
 	if os.Getenv(compilerMark) != "" {
 		return fmt.Errorf("compile module: this process is a compiler child that did not dispatch %s", CompilerCommand)
 	}
@@ -175,7 +195,6 @@ func (e *Engine) inChild(ctx context.Context, module []byte, adopt func(dir stri
 		return fmt.Errorf("compile module: %w", err)
 	}
 	defer os.RemoveAll(dir) // what stays behind is swept when the engine starts
-	budget := e.memoryBudget()
 	cmd := e.child(ctx, dir, budget, options)
 	cmd.Stdin = bytes.NewReader(module)
 	stdout, stderr := limitedBuffer{}, limitedBuffer{}

@@ -3,17 +3,16 @@
 package wasm_test
 
 import (
-	"errors"
 	"os"
 	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/base/membudget"
 )
 
 func TestTheCompilerKeepsLowerHardLimits(t *testing.T) {
@@ -33,25 +32,25 @@ func TestTheCompilerKeepsLowerHardLimits(t *testing.T) {
 	}
 }
 
-func TestTheCompilerStaysWithinTheFreeMemoryOfTheCgroup(t *testing.T) {
-	e := open(t, wasm.Config{CacheDir: t.TempDir(), CompileTimeout: compileTimeout})
-	stat := &fstest.MapFile{Data: []byte("anon 800000000")}
-	wasm.SetRootFS(e, fstest.MapFS{
-		"proc/self/cgroup":          {Data: []byte("0::/")},
-		"sys/fs/cgroup/memory.max":  {Data: []byte("1073741824")},
-		"sys/fs/cgroup/memory.stat": stat,
-	})
+func TestAModuleThatDoesNotFitTheBudgetFailsAlone(t *testing.T) {
+	free := int64(300 << 20)
+	budget := membudget.New(membudget.Config{Limit: 512 << 20, Free: func() int64 { return free }})
+	e := open(t, wasm.Config{CacheDir: t.TempDir(), CompileTimeout: compileTimeout, Memory: budget})
 	large := hostileGuest(answer)
-	large.entries[memories][0] = append([]byte{0}, size(4096)...) // 256 MiB
-	_, err := e.Prepare(t.Context(), large.bytes())
-	if refusal := new(wasm.Refusal); !errors.As(err, &refusal) || !strings.Contains(err.Error(), "memory") {
-		t.Errorf("a module that does not fit: %v", err)
+	large.entries[memories][0] = append([]byte{0}, size(3500)...) // 219 MiB
+	growing := hostileGuest(answer).fn(void, "", "i32.const 3500 memory.grow 0 i32.const -1 i32.eq if void unreachable end").export("_initialize", 0, first)
+	for _, a := range []*assembly{large, growing} {
+		if _, err := e.Prepare(t.Context(), a.bytes()); err == nil || !strings.Contains(err.Error(), "give the server more memory") {
+			t.Errorf("a module that does not fit: %v", err)
+		}
 	}
 	if _, err := e.Prepare(t.Context(), standardGuest(t)); err != nil {
 		t.Errorf("an ordinary module: %v", err)
 	}
-	stat.Data = []byte("anon 0")
-	if _, err := e.Prepare(t.Context(), large.bytes()); err != nil {
-		t.Errorf("after memory was freed: %v", err)
+	free = 1 << 30 // the first child still gets only a quarter of the limit
+	for _, a := range []*assembly{large, growing} {
+		if _, err := e.Prepare(t.Context(), a.bytes()); err != nil {
+			t.Errorf("after memory was freed: %v", err)
+		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tetratelabs/wazero"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/base/turns"
 )
 
@@ -30,6 +31,8 @@ type Config struct {
 	Compiler       []string
 	CompileTimeout time.Duration // of one module, from the start of its turn; 60 s
 	CompileMemory  int64         // address space of the child in bytes; 4 GiB, at least 2 GiB
+	// Memory, if set, limits the compiler, first runs and loaded code to what the process can spare.
+	Memory *membudget.Budget
 	// Drafts allows interpreted code. weir dev sets it.
 	Drafts bool
 }
@@ -38,8 +41,6 @@ const (
 	defaultCompileTimeout = time.Minute // 60 times what a standard-Go guest takes on an idle machine
 	defaultCompileMemory  = 4 << 30     // a guest of 3.5 MB takes 100 MB, beside what Go's runtime reserves
 	minCompileMemory      = 2 << 30     // at 1 GiB Go's runtime does not start
-	// maxUnusedCode limits the code that stays loaded without a user. A Go guest has about 13 MB.
-	maxUnusedCode = 128 << 20
 )
 
 // Directories below CacheDir.
@@ -52,9 +53,8 @@ const (
 // Engine prepares and loads modules. It is safe for concurrent use; modules are prepared one at a time.
 type Engine struct {
 	cfg    Config
-	root   fs.FS    // where cgroup limits are read
 	secret [32]byte // keys the random bytes of guests
-	codes  codeCache
+	codes  *codeCache
 	turn   turns.Queue // to prepare a module
 	draft  turns.Queue // the same for drafts, which do not wait for a compiler
 	demand demand      // for turn, apart from PrepareAhead
@@ -88,12 +88,12 @@ func New(cfg Config) (*Engine, error) {
 	if err := probeCompiler(); err != nil {
 		return nil, err
 	}
-	e := &Engine{cfg: cfg, root: os.DirFS("/")}
-	e.codes = codeCache{dir: e.path(codeDir), keep: maxUnusedCode, byKey: map[string]*code{}}
+	e := &Engine{cfg: cfg}
 	_, _ = rand.Read(e.secret[:]) // never fails
 	if err := e.openDirs(); err != nil {
 		return nil, err
 	}
+	e.codes = newCodeCache(e.path(codeDir), cfg.Memory)
 	return e, nil
 }
 
@@ -142,6 +142,9 @@ func tooLarge(module []byte) error {
 	return &Refusal{Code: Limit, Detail: "bytes: " + ofLimit(int64(len(module)), MaxModuleBytes)}
 }
 
+// needsBuilding reports whether the result of reading a cache entry calls for making it again.
+func needsBuilding(err error) bool { return err != nil && !errors.Is(err, membudget.ErrNoMemory) }
+
 // prepare waits for the compiler's turn, puts a module into the cache, and loads it.
 func (e *Engine) prepare(ctx context.Context, digest string, module func() ([]byte, error)) (*Module, error) {
 	if !isAhead(ctx) {
@@ -154,8 +157,8 @@ func (e *Engine) prepare(ctx context.Context, digest string, module func() ([]by
 	}
 	defer release()
 	m, err := e.openPrepared(digest)
-	if err == nil { // someone else prepared it meanwhile
-		return m, nil
+	if !needsBuilding(err) { // someone else prepared it meanwhile
+		return m, err
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		e.cfg.Log.Warn("cached module is corrupt; compiling it again", "module", digest, "err", err)
@@ -190,8 +193,8 @@ func (e *Engine) compileAndRun(ctx context.Context, digest string, b []byte) (*M
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = code.release() }()                                       // a failure to close other code does not concern this module
-	t, err := firstRun(ctx, code.program, m, code.Bakeable, e.memoryBudget()/2) // and a copy as the image
+	defer func() { _ = code.release() }() // a failure to close other code does not concern this module
+	t, err := firstRun(ctx, code.program, m, code.Bakeable, e.cfg.Memory)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"reflect"
 	"slices"
 	"time"
@@ -82,9 +81,6 @@ func AsksAtOnce(b []byte) bool {
 	return len(m.imports) > 0 || slices.ContainsFunc(plans, func(p plan) bool { return p.bulk })
 }
 
-// SetRootFS replaces the file system from which the engine reads cgroup limits.
-func SetRootFS(e *Engine, root fs.FS) { e.root = root }
-
 // OptimizedShare returns the share of a module's functions whose control flow goopt recovers.
 func OptimizedShare(b []byte) float64 {
 	m, _ := decode(b)
@@ -101,5 +97,9 @@ func OptimizedShare(b []byte) float64 {
 // SameProgram reports whether two modules run the same loaded code.
 func SameProgram(a, b *Module) bool { return a.program == b.program }
 
-// EvictOneByte lowers the budget for unused code to just below what is loaded.
-func EvictOneByte(e *Engine) error { return e.codes.trim(e.codes.unusedBytes - 1) }
+// UnusedCode returns the bytes of code that are loaded without a user.
+func UnusedCode(e *Engine) int64 {
+	e.codes.mu.Lock()
+	defer e.codes.mu.Unlock()
+	return e.codes.unusedBytes
+}

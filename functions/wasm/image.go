@@ -19,7 +19,7 @@ type extent struct {
 
 // pack returns the extents of memory outside of which all bytes are zero, and their content.
 func pack(memory []byte) (extents []extent, data []byte) {
-	zero := make([]byte, wasmPage)
+	zero, size := make([]byte, wasmPage), 0
 	for at := 0; at < len(memory); at += wasmPage {
 		if string(memory[at:at+wasmPage]) == string(zero) {
 			continue
@@ -31,6 +31,10 @@ func pack(memory []byte) (extents []extent, data []byte) {
 		last := &extents[len(extents)-1]
 		last.Size = uint32(at+wasmPage) - last.At
 	}
+	for _, x := range extents {
+		size += int(x.Size)
+	}
+	data = make([]byte, 0, size)
 	for _, x := range extents {
 		data = append(data, memory[x.At:][:x.Size]...)
 	}

@@ -316,6 +316,9 @@ func (i *Instance) result(n int32) ([]byte, error) {
 // the guest spent to begin.
 func (i *Instance) Fuel() int64 { return i.spent }
 
+// Grown is the number of bytes by which the memory exceeds that with which the instance started.
+func (i *Instance) Grown() int64 { return max(int64(i.linear.usable)-i.linear.initial, 0) }
+
 // DroppedLines counts the log lines that the limit of the log dropped, since the instance began.
 func (i *Instance) DroppedLines() int64 { return i.log.dropped }
 

@@ -37,6 +37,7 @@ func (a *Allowance) give(n int64) { a.used.Add(-n) }
 type linearMemory struct {
 	reserved []byte
 	usable   uint64
+	initial  int64
 	within   *Allowance
 	refused  bool // a growth was refused, so what traps next ran out of memory
 }
@@ -55,7 +56,7 @@ func reserve(initial, limit int64, within *Allowance, image *image) (*linearMemo
 		within.give(initial)
 		return nil, fmt.Errorf("reserve %d bytes for an instance: %w", limit, err)
 	}
-	l := &linearMemory{reserved: b, usable: uint64(initial), within: within}
+	l := &linearMemory{reserved: b, usable: uint64(initial), initial: initial, within: within}
 	if initial > 0 {
 		err = unix.Mprotect(b[:initial], unix.PROT_READ|unix.PROT_WRITE)
 	}

@@ -109,7 +109,7 @@ func (e *Engine) Load(ctx context.Context, digest string, module func() ([]byte,
 		return nil, err
 	}
 	m, err := e.openPrepared(digest)
-	if err != nil {
+	if needsBuilding(err) {
 		m, err = e.prepare(ctx, digest, module)
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -27,6 +28,8 @@ const (
 	draftSnapshotFuel = 65_000_000
 	// trialMemory bounds the memory of that run.
 	trialMemory = 256 << 20
+	// trialGrowth is the least room for growth that is reserved for it.
+	trialGrowth = 8 << 20
 	// maxImage bounds it for a guest that is pre-initialised: all of its memory becomes a file of the cache, whatever the size of the
 	// module. The Go guests of this repository have 3 to 4.2 MB, and by default an instance may not have more than this.
 	maxImage = defaultMemory
@@ -50,9 +53,8 @@ func trialLimits() Limits {
 	return Limits{Memory: trialMemory, ModuleMemory: trialMemory, Fuel: trialFuel, belt: trialBelt}.withDefaults()
 }
 
-// firstRun tries module m with its program, in at most room bytes of memory. The error of a module
-// that is not run is a *Refusal.
-func firstRun(ctx context.Context, p *program, m *module, bakeable bool, room int64) (*trial, error) {
+// firstRun tries module m with its program. The error of a module that is not run is a *Refusal.
+func firstRun(ctx context.Context, p *program, m *module, bakeable bool, budget *membudget.Budget) (*trial, error) {
 	t, limits, snapshot := &trial{}, trialLimits(), bakeable && m.snapshot
 	if snapshot {
 		t.Script = m.script()
@@ -65,16 +67,22 @@ func firstRun(ctx context.Context, p *program, m *module, bakeable bool, room in
 		limits = limits.interpreted()
 		limits.Fuel = min(limits.Fuel, draftSnapshotFuel)
 	}
-	crowded := room < limits.Memory
-	limits.Memory = min(limits.Memory, room/wasmPage*wasmPage)
 	t.Standard, t.Memory = bakeable, int64(m.memory.min)*wasmPage
-	err := t.try(ctx, p, m, limits)
+	// The image is a second copy of the memory.
+	room, err := budget.Reserve(ctx, 2*min(t.Memory+trialGrowth, limits.Memory), 2*limits.Memory)
+	if err != nil {
+		return nil, fmt.Errorf("initialise module: %w", err)
+	}
+	defer room.Release()
+	crowded := room.Bytes < 2*limits.Memory
+	limits.Memory = room.Bytes / 2 / wasmPage * wasmPage
+	err = t.try(ctx, p, m, limits)
 	switch {
 	case snapshot && limits.draft && errors.Is(err, ErrFuel):
 		// Compiling is faster than interpreting the rest of a long initialisation.
 		return nil, initFailed("initialisation", ErrInterpreter)
 	case crowded && errors.Is(err, ErrMemory):
-		return nil, outOfMemory(room)
+		return nil, outOfMemory(room.Bytes)
 	case err != nil:
 		return nil, t.Script.explain(err)
 	}

@@ -128,6 +128,12 @@ func (c *code) load(dir string) error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
+	size := info.Size() + skeletonOverhead*int64(len(skeleton))
+	room, err := c.cache.budget.Reserve(unbounded, size, size)
+	if err != nil {
+		return fmt.Errorf("load the module's code: %w", err)
+	}
+	defer room.Release() // the budget measures loaded code
 	p, err := newProgram(unbounded, dir, skeleton)
 	if err != nil {
 		return fmt.Errorf("load %s: %w", path, err)
@@ -137,7 +143,7 @@ func (c *code) load(dir string) error {
 	if now, err := os.Stat(path); err != nil || !os.SameFile(info, now) {
 		return errors.Join(fmt.Errorf("load %s: the machine code was removed, or is for another processor", dir), p.close())
 	}
-	c.program, c.size = p, info.Size()+skeletonOverhead*int64(len(skeleton))
+	c.program, c.size = p, size
 	return nil
 }
 

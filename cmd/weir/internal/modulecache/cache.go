@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -35,6 +36,7 @@ type Config struct {
 	// PrepareLimit limits the time to compile a module, without the wait for its turn. The default is
 	// one minute.
 	PrepareLimit time.Duration
+	Memory       *membudget.Budget // may be nil
 	Log          *slog.Logger
 }
 
@@ -60,7 +62,9 @@ type Cache struct {
 
 // Open opens the module store and the WASM engine.
 func Open(config Config) (*Cache, error) {
-	engine, err := wasm.New(wasm.Config{CacheDir: config.CodeDir, Log: config.Log, Drafts: config.Tiered, CompileTimeout: config.PrepareLimit})
+	engine, err := wasm.New(wasm.Config{
+		CacheDir: config.CodeDir, Log: config.Log, Drafts: config.Tiered, CompileTimeout: config.PrepareLimit, Memory: config.Memory,
+	})
 	if err != nil {
 		return nil, err
 	}

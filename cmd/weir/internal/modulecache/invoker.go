@@ -85,4 +85,7 @@ func limitHint(err error) string {
 // Fuel is what the last call spent.
 func (i *invoker) Fuel() int64 { return i.instance.Fuel() }
 
+// Grown is the number of bytes by which the instance's memory has grown.
+func (i *invoker) Grown() int64 { return i.instance.Grown() }
+
 func (i *invoker) Close() { i.instance.Close() }

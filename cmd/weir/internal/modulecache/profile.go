@@ -61,6 +61,14 @@ func (p *profiledInvoker) ServeMaps(maps *taskmanager.Maps) {
 	}
 }
 
+// Grown is that of the instance, which the memory budget asks for.
+func (p *profiledInvoker) Grown() int64 {
+	if m, ok := p.Invoker.(interface{ Grown() int64 }); ok {
+		return m.Grown()
+	}
+	return 0
+}
+
 // Fuel is that of the instance, which telemetry asks for.
 func (p *profiledInvoker) Fuel() int64 {
 	if m, ok := p.Invoker.(interface{ Fuel() int64 }); ok {
