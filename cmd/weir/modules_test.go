@@ -131,7 +131,7 @@ func TestCompiledCodeOfAModuleThatIsGoneLeavesAtTheStart(t *testing.T) {
 		}
 		return files
 	}
-	if compiled() != 2 {
+	if compiled() != 3 { // machine code, skeleton and image
 		t.Fatalf("%d files in the cache", compiled())
 	}
 	if err := os.RemoveAll(filepath.Join(dir, "data", datadir.Modules)); err != nil {

@@ -135,10 +135,10 @@ func (c *codeCache) close() error {
 
 // codeFor returns the code of module m, whose binary is b. It is called in the compiler's turn.
 func (e *Engine) codeFor(ctx context.Context, m *module, digest string, b []byte) (*code, error) {
-	if !m.snapshot || m.standard || !m.bakeable() {
+	bare := m.withoutData(b)
+	if bare == nil {
 		return e.compiled(ctx, digest, b)
 	}
-	bare := m.withoutData(b)
 	c, err := e.compiled(ctx, Digest(bare), bare)
 	refusal, refused := errors.AsType[*Refusal](err)
 	switch {
@@ -151,6 +151,16 @@ func (e *Engine) codeFor(ctx context.Context, m *module, digest string, b []byte
 	}
 	// The instructions need the data segments, or are refused at an offset that must be one in b.
 	return e.compiled(ctx, digest, b)
+}
+
+// sharesCompiledCode reports whether the cache has code that module m shares with others.
+func (e *Engine) sharesCompiledCode(m *module, b []byte) bool {
+	bare := m.withoutData(b)
+	if bare == nil {
+		return false
+	}
+	_, err := os.Stat(e.codes.path(Digest(bare)))
+	return err == nil
 }
 
 // compiled returns the code for a compiler's input, and compiles it unless it is in the cache.

@@ -72,6 +72,32 @@ func TestModulesThatDifferInTheirDataShareCodeAndNoMemory(t *testing.T) {
 	}
 }
 
+func TestAModuleIsNotDraftedIfItsCodeIsCompiled(t *testing.T) {
+	e := open(t, wasm.Config{CacheDir: t.TempDir(), CompileTimeout: compileTimeout, Drafts: true})
+	if _, err := e.Draft(t.Context(), withData("anna", 0)); err != nil {
+		t.Fatal(err)
+	}
+	load(t, e, withData("anna", 0), wasm.Limits{})
+	if _, err := e.Draft(t.Context(), withData("bert", 0)); !errors.Is(err, wasm.ErrInterpreter) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestTheTimeLimitStartsWithTheTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := open(t, wasm.Config{CacheDir: t.TempDir(), CompileTimeout: time.Minute})
+		go func() {
+			_, _ = e.Load(t.Context(), wasm.Digest(nil), func() ([]byte, error) { time.Sleep(time.Hour); return nil, errGone }, wasm.Limits{})
+		}()
+		synctest.Wait()
+		began := time.Now()
+		_, err := e.Prepare(t.Context(), []byte("no module"))
+		if r, ok := errors.AsType[*wasm.Refusal](err); !ok || r.Code != wasm.NotWASM || time.Since(began) != time.Hour {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
 func TestOtherInstructionsAreOtherCode(t *testing.T) {
 	e := newEngine(t)
 	other := sharing("anna", 0).fn(void, "", "")

@@ -25,7 +25,8 @@ const draftFile = "draft"
 var errNoDrafts = errors.New("wasm: interpreted code is disabled in this engine")
 
 // Draft takes a module through the pipeline without compiling it. Refusals are those of Prepare, but for one: when the error
-// is ErrInterpreter the interpreter cannot tell, and Prepare can. An engine without Config.Drafts makes none.
+// is ErrInterpreter the interpreter cannot tell, or Prepare is faster.
+// An engine without Config.Drafts makes none.
 func (e *Engine) Draft(ctx context.Context, module []byte) (*Draft, error) {
 	if !e.cfg.Drafts {
 		return nil, errNoDrafts
@@ -33,9 +34,13 @@ func (e *Engine) Draft(ctx context.Context, module []byte) (*Draft, error) {
 	if len(module) > MaxModuleBytes {
 		return nil, tooLarge(module)
 	}
-	if _, refusal := decode(module); refusal != nil { // most damaged files need no child
+	m, refusal := decode(module)
+	if refusal != nil { // most damaged files need no child
 		refusal.shorten()
 		return nil, refusal
+	}
+	if e.sharesCompiledCode(m, module) {
+		return nil, fmt.Errorf("%w: the module's code is already compiled", ErrInterpreter)
 	}
 	release, err := e.draft.Take(ctx)
 	if err != nil {

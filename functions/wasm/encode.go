@@ -46,8 +46,12 @@ func (w *metered) skeleton() []byte {
 }
 
 // withoutData returns b, from which m was decoded, without its data and with a memory of at most one
-// page. That removes everything in which two TypeScript modules with the same engine differ.
+// page. That removes everything in which two TypeScript modules with the same engine differ. It
+// returns nil for a module whose code may depend on these.
 func (m *module) withoutData(b []byte) []byte {
+	if !m.snapshot || m.standard || !m.bakeable() {
+		return nil
+	}
 	small := *m
 	small.memory.min = min(m.memory.min, 1)
 	out := append(make([]byte, 0, len(b)-len(m.data)), header...)

@@ -8,8 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/cmd/weir/internal/tsbuild"
+	"github.com/weir-run/weir/functions/wasm"
 )
 
 const importSDK = "import * as weir from \"@weir/sdk\";\n"
@@ -25,7 +27,9 @@ func TestBuildsAreReproducible(t *testing.T) {
 	if !bytes.Equal(module, build(t, link)) {
 		t.Error("the module depends on the project's folder")
 	}
-	draft, err := newEngine(t).Draft(t.Context(), module)
+	empty, err := wasm.New(wasm.Config{CacheDir: t.TempDir(), CompileTimeout: 10 * time.Minute, Drafts: true})
+	check(t, err)
+	draft, err := empty.Draft(t.Context(), module)
 	check(t, err)
 	if got := draft.Description.Functions[0].Type.String(); got != "test/from-package" {
 		t.Errorf("got function %s", got)
@@ -43,7 +47,7 @@ func TestMistakesAreReportedWithTheirLine(t *testing.T) {
 	} {
 		module, err := tsbuild.Build(t.Context(), project(t, map[string]string{"main.ts": importSDK + source}))
 		if err == nil {
-			_, err = newEngine(t).Draft(t.Context(), module)
+			_, err = newEngine(t).Prepare(t.Context(), module)
 		}
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "main.ts:2") {
 			t.Errorf("%s: got %v, want %q and main.ts:2", source, err, want)

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/turns"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
@@ -88,7 +89,7 @@ func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan,
 			}
 			continue
 		}
-		module, err := load(ctx, &v.Job.Modules[i])
+		module, err := load(turns.For(ctx, v.Job.Namespace), &v.Job.Modules[i])
 		if err != nil {
 			return p, fmt.Errorf("load module %s: %w", v.Job.Modules[i].File, err)
 		}
