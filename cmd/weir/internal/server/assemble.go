@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -138,9 +140,19 @@ func runRoles(ctx context.Context, first drainer, others ...role) error {
 	return group.Wait()
 }
 
-// freeMemory returns garbage to the OS after a deployment or a burst. The runtime would take
-// minutes.
+// allocatedAtLastFree is the total of allocated bytes when freeMemory last collected.
+var allocatedAtLastFree atomic.Uint64
+
+// freeMemory returns garbage to the OS after a burst. The runtime would take minutes. A collection
+// visits the objects of all jobs, so it must be justified by garbage in proportion to those.
 func freeMemory() {
+	heap := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
+	metrics.Read(heap)
+	allocated, live := heap[0].Value.Uint64(), heap[1].Value.Uint64()
+	if allocated < allocatedAtLastFree.Load()+live/4 {
+		return
+	}
+	allocatedAtLastFree.Store(allocated)
 	runtime.GC() // what waits to be used again outlives one collection
 	debug.FreeOSMemory()
 }
