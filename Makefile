@@ -61,7 +61,7 @@ run: build ## the 60-second tour: start weir dev, deploy the counter, send it ev
 # The tests themselves run with the default collector, and make check vets them.
 .PHONY: test
 test: ## the fast tests that need no server; SLOW=1 adds the slow ones, as CI does
-	SLOW=$(SLOW) $(LESS_GC) sh tools/test.sh go test -exec 'env -u GOGC -u GOMEMLIMIT' -vet=off -timeout $(TESTTIMEOUT)
+	SLOW=$(SLOW) sh tools/test.sh go test -toolexec 'env $(LESS_GC)' -vet=off -timeout $(TESTTIMEOUT)
 
 .PHONY: test-go
 test-go: ## the tests that depend on the Go release, with the other tested one; GO=go1.N.0 reports what a new release breaks
