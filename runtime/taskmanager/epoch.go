@@ -78,7 +78,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 			w.manager.front.answer(s.Output.Replies[i].Correlation, s.Output.Replies[i].Answer)
 		}
 		w.latency.add(s.Output.Samples)
-		w.manager.instruments.Committed(ctx, w.versions.current.Job.Name, s.Output.Samples)
+		w.taskAt(s.Task).meter.Committed(ctx, s.Output.Samples)
 		w.taskAt(s.Task).committed(&s.Delta)
 		s.Delta.Release()
 	}

@@ -227,7 +227,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 		t.scope.Load.TrackGroups(id, job.Parallelism, job.KeyGroups)
 	}
 	t.clock = eventtime.New(t.scope, t.timers, s.deploy.Manifest.EventTime)
-	t.meter = monitor.NewMeter(w.manager.instruments, t.scope)
+	t.meter = monitor.NewMeter(w.manager.instruments, w.attempt, t.scope)
 	t.tracer = monitor.NewTracer(s.config.Tracing, t.scope)
 	limits := queue.NewLimits(s.config.Spill.Memory, s.config.Spill.Disk)
 	t.spill = queue.NewStore(s.spiller, limits, id, job.Parallelism, job.KeyGroups, func(e *queue.Event) {

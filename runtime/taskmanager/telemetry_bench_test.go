@@ -43,7 +43,7 @@ func observedTasks(b *testing.B) []*observedTask {
 		t := benchTask(b, functions.ExactlyOnce)
 		if o.meter != nil {
 			t.worker.manager.instruments = monitor.NewInstruments(o.meter, new(atomic.Uint64), func() ([]Fault, string) { return nil, "" })
-			t.meter = monitor.NewMeter(t.worker.manager.instruments, t.scope)
+			t.meter = monitor.NewMeter(t.worker.manager.instruments, t.worker.attempt, t.scope)
 		}
 		t.tracer = monitor.NewTracer(o.tracing, t.scope)
 		t.meter.Start(b.Context())

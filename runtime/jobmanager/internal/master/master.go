@@ -71,6 +71,7 @@ func (j *master) run(ctx context.Context) error {
 	ctx = j.handle.Metrics.Storage.Watch.Attach(ctx)
 	defer j.alarm.timer.Stop()
 	defer close(j.handle.exited)
+	defer j.handle.Metrics.Close()
 	defer j.handle.Lookups.Close()
 	defer j.sleeper.close()
 	defer j.status.reservations.visitor.stop()

@@ -72,6 +72,9 @@ type Job struct {
 	size, fullSize int64           // bytes that the last epoch wrote, and that its manifest references
 	budget         int
 	limitedAt      time.Time // when the budget last delayed a checkpoint
+
+	duration    metric.Float64Histogram // nil until it is needed, and while the job sleeps
+	endDuration func()
 }
 
 // ForJob returns empty measurements for a job.
@@ -82,6 +85,23 @@ func (c *Job) Update(s Gauges) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.standing = s
+	if s.State == lifecycle.Sleeping {
+		c.endHistogram()
+	}
+}
+
+// Close ends the series of the job's histogram. The other series end when the job is no longer listed.
+func (c *Job) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.endHistogram()
+}
+
+func (c *Job) endHistogram() {
+	if c.duration != nil {
+		c.endDuration()
+		c.duration, c.endDuration = nil, nil
+	}
 }
 
 // Checkpoints returns a copy of the checkpoint statistics.
@@ -96,9 +116,16 @@ func (c *Job) Checkpoints() CheckpointStats {
 }
 
 func (c *Job) recordPhase(ctx context.Context, phase string, millis float64) {
-	if c.instruments != nil {
-		c.instruments.duration.Record(ctx, millis/1000, metric.WithAttributes(telemetry.Job.String(c.name), telemetry.Phase.String(phase)))
+	if c.instruments == nil {
+		return
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.duration == nil {
+		meter, release := telemetry.ForJob(c.instruments.meter, c.name)
+		c.duration, c.endDuration = telemetry.NewSet(meter, c.instruments.declared).Histogram("weir.checkpoint.duration"), release
+	}
+	c.duration.Record(ctx, millis/1000, metric.WithAttributes(telemetry.Job.String(c.name), telemetry.Phase.String(phase)))
 }
 
 func inMillis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -64,7 +65,8 @@ func Declared() []telemetry.Metric {
 // valid, and exports nothing.
 type Instruments struct {
 	stale    atomic.Uint64
-	duration metric.Float64Histogram
+	meter    metric.Meter
+	declared []telemetry.Metric
 	counts   map[string]metric.Int64Observable
 	gauges   map[string]metric.Float64Observable
 }
@@ -74,7 +76,7 @@ func New(meter metric.Meter, jobs func() []*Job) *Instruments {
 	declared := Declared()
 	set := telemetry.NewSet(meter, declared)
 	i := &Instruments{
-		duration: set.Histogram("weir.checkpoint.duration"), counts: map[string]metric.Int64Observable{}, gauges: map[string]metric.Float64Observable{},
+		meter: meter, declared: declared, counts: map[string]metric.Int64Observable{}, gauges: map[string]metric.Float64Observable{},
 	}
 	for _, d := range declared {
 		switch d.Kind {
@@ -89,7 +91,6 @@ func New(meter metric.Meter, jobs func() []*Job) *Instruments {
 		o.ObserveInt64(i.counts["weir.jobmanager.numStaleMessages"], int64(i.stale.Load()))
 		for _, job := range jobs() {
 			i.observe(o, job)
-			i.observeModes(o, job)
 		}
 	})
 	return i
@@ -110,6 +111,16 @@ func (i *Instruments) observe(o metric.Observer, c *Job) {
 		o.ObserveFloat64(i.gauges[name], v, metric.WithAttributes(append(attributes, job)...))
 	}
 	gauge("weir.job.state", 1, telemetry.State.String(string(l.State)))
+	gauge("weir.checkpoint.lastCompletedCheckpointId", float64(l.Checkpoint))
+	gauge("weir.checkpoint.lastCheckpointFullSize", float64(fullSize))
+	for _, r := range l.Retained {
+		gauge("weir.job.sourceRetained", float64(r.Bytes), telemetry.Ingress.String(r.Ingress))
+	}
+	// A sleeping job omits the other gauges. It keeps its counters, because with delta temporality
+	// a counter that reappears would report its total again.
+	if l.State == lifecycle.Sleeping {
+		o = withoutGauges{o}
+	}
 	gauge("weir.job.attempt", float64(l.Attempt))
 	standby := cmp.Or(l.Standby, &api.StandbyView{})
 	gauge("weir.job.standby.wanted", float64(standby.Wanted))
@@ -118,17 +129,13 @@ func (i *Instruments) observe(o metric.Observer, c *Job) {
 	gauge("weir.job.standby.memory", float64(standby.Bytes))
 	gauge("weir.job.uptime", since(l.RunningSince))
 	gauge("weir.checkpoint.numberOfInProgressCheckpoints", float64(l.InProgress))
-	gauge("weir.checkpoint.lastCompletedCheckpointId", float64(l.Checkpoint))
 	gauge("weir.checkpoint.lastCheckpointSize", float64(size))
-	gauge("weir.checkpoint.lastCheckpointFullSize", float64(fullSize))
 	gauge("weir.checkpoint.lastCheckpointDuration", l.LastDuration.Seconds())
 	gauge("weir.checkpoint.age", since(l.CommittedAt))
-	for _, r := range l.Retained {
-		gauge("weir.job.sourceRetained", float64(r.Bytes), telemetry.Ingress.String(r.Ingress))
-	}
 	i.observeEventTime(o, job, l.EventTime)
 	i.observeTotals(o, job, l.Totals)
 	i.observeStorage(o, job, c)
+	i.observeModes(o, c)
 	for name, v := range map[string]int{
 		"weir.job.numRestarts": l.Restarts, "weir.checkpoint.numberOfCompletedCheckpoints": stats.Completed,
 		"weir.checkpoint.numberOfFailedCheckpoints": stats.Failed,
@@ -136,6 +143,11 @@ func (i *Instruments) observe(o metric.Observer, c *Job) {
 		o.ObserveInt64(i.counts[name], int64(v), metric.WithAttributes(job))
 	}
 }
+
+// withoutGauges drops the values of gauges. All counters of this package are integers.
+type withoutGauges struct{ metric.Observer }
+
+func (withoutGauges) ObserveFloat64(metric.Float64Observable, float64, ...metric.ObserveOption) {}
 
 // CountStale counts a dropped message of another attempt.
 func (i *Instruments) CountStale() {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestFuelOfAMixedBatchIsDividedByMeasuredRates(t *testing.T) {
-	m := NewMeter(&Instruments{}, nil)
+	m := &Meter{}
 	m.fit(&plan.Plan{Job: &functions.Job{}, Functions: make([]plan.Function, 2)})
 	call := func(fuel int64, targets ...uint16) {
 		var b batch.Batch

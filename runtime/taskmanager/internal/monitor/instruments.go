@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,13 +22,20 @@ type Worker struct {
 
 // Instruments reports the published counts of all running tasks. It never waits for a task.
 type Instruments struct {
-	batchSize, latency metric.Float64Histogram
-	requests           metric.Float64Histogram
-	counts             map[string]metric.Int64Observable
-	gauges             map[string]metric.Float64Observable
+	meter    metric.Meter
+	declared []telemetry.Metric
+	counts   map[string]metric.Int64Observable
+	gauges   map[string]metric.Float64Observable
 
-	mu      sync.Mutex // guards workers
-	workers map[wire.Attempt]Worker
+	mu         sync.Mutex // guards the fields below
+	workers    map[wire.Attempt]Worker
+	histograms map[wire.Attempt]*histograms
+}
+
+// histograms are the instruments that an attempt writes to. Their series end with release.
+type histograms struct {
+	batchSize, latency, requests metric.Float64Histogram
+	release                      func()
 }
 
 // NewInstruments registers Metrics with meter. stale counts the dropped control messages.
@@ -37,7 +43,7 @@ func NewInstruments(meter metric.Meter, stale *atomic.Uint64, health func() (fau
 	declared := Metrics()
 	set := telemetry.NewSet(meter, declared)
 	i := &Instruments{
-		batchSize: set.Histogram("weir.task.batchSize"), latency: set.Histogram("weir.job.latency"), requests: set.Histogram("weir.service.request.duration"),
+		meter: meter, declared: declared, histograms: map[wire.Attempt]*histograms{},
 		counts: map[string]metric.Int64Observable{}, gauges: map[string]metric.Float64Observable{}, workers: map[wire.Attempt]Worker{},
 	}
 	for _, d := range declared {
@@ -69,6 +75,21 @@ func (i *Instruments) observeHealth(o metric.Observer, health func() ([]wire.Fau
 	o.ObserveFloat64(i.gauges["weir.taskmanager.disk.low"], float64(min(len(warning), 1)))
 }
 
+// histogramsOf returns the histograms of an attempt, which last until Remove.
+func (i *Instruments) histogramsOf(attempt wire.Attempt, job string) *histograms {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.histograms[attempt] == nil {
+		meter, release := telemetry.ForJob(i.meter, job)
+		set := telemetry.NewSet(meter, i.declared)
+		i.histograms[attempt] = &histograms{
+			batchSize: set.Histogram("weir.task.batchSize"), latency: set.Histogram("weir.job.latency"),
+			requests: set.Histogram("weir.service.request.duration"), release: release,
+		}
+	}
+	return i.histograms[attempt]
+}
+
 // Add starts reporting an attempt.
 func (i *Instruments) Add(attempt wire.Attempt, w Worker) {
 	if i == nil {
@@ -85,19 +106,11 @@ func (i *Instruments) Remove(attempt wire.Attempt) {
 		return
 	}
 	i.mu.Lock()
+	defer i.mu.Unlock()
 	delete(i.workers, attempt)
-	i.mu.Unlock()
-}
-
-// Committed records the latency of messages whose effects have just been committed.
-func (i *Instruments) Committed(ctx context.Context, name string, arrivals []int64) {
-	if i == nil || len(arrivals) == 0 {
-		return
-	}
-	now := time.Now().UnixMilli()
-	job := metric.WithAttributes(telemetry.Job.String(name))
-	for _, at := range arrivals {
-		i.latency.Record(ctx, float64(max(now-at, 0))/1000, job)
+	if h := i.histograms[attempt]; h != nil {
+		h.release()
+		delete(i.histograms, attempt)
 	}
 }
 

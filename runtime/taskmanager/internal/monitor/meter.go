@@ -7,11 +7,13 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/telemetry"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/lag"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -22,10 +24,9 @@ import (
 // Meter counts one task's work in plain fields and publishes a copy once per turn. The fields above
 // mu belong to the task's goroutine.
 type Meter struct {
-	scope     *scope.Scope
-	batchSize metric.Float64Histogram
-	requests  metric.Float64Histogram
-	services  sync.Map // *Service by ID
+	scope *scope.Scope
+	*histograms
+	services sync.Map // *Service by ID
 
 	counted counts
 	spent   []*int64 // fuel by module of counted.plan
@@ -52,13 +53,13 @@ type functionCounts struct {
 	runs               [len(runEvents)]int64
 }
 
-// NewMeter returns a meter for a task, or nil if i is nil.
-func NewMeter(i *Instruments, s *scope.Scope) *Meter {
+// NewMeter returns a meter for a task of an attempt, or nil if i is nil.
+func NewMeter(i *Instruments, attempt wire.Attempt, s *scope.Scope) *Meter {
 	if i == nil {
 		return nil
 	}
 	return &Meter{
-		scope: s, batchSize: i.batchSize, requests: i.requests,
+		scope: s, histograms: i.histogramsOf(attempt, s.Job),
 		counted: counts{fuel: map[string]*int64{}}, shown: counts{fuel: map[string]*int64{}},
 	}
 }
@@ -93,6 +94,19 @@ func (m *Meter) CalledRemote(target uint16, messages int) {
 	m.size(messages)
 	m.fit(m.scope.Plan)
 	m.counted.functions[target].messages += uint64(messages)
+}
+
+// Committed records the latency of messages whose effects have just been committed. Any goroutine
+// may call it.
+func (m *Meter) Committed(ctx context.Context, arrivals []int64) {
+	if m == nil || len(arrivals) == 0 {
+		return
+	}
+	now := time.Now().UnixMilli()
+	job := metric.WithAttributes(telemetry.Job.String(m.scope.Job))
+	for _, at := range arrivals {
+		m.latency.Record(ctx, float64(max(now-at, 0))/1000, job)
+	}
 }
 
 // fit sizes the counters for a plan.

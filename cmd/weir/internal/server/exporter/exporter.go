@@ -20,8 +20,8 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	scrape "go.opentelemetry.io/otel/exporters/prometheus"
 	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/sdk/instrumentation"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/exemplar"
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
@@ -78,14 +78,11 @@ func Open(ctx context.Context, c *config.Config, version string, log *slog.Logge
 }
 
 func (out *Exporter) openMetrics(ctx context.Context, c *config.Config, version string, about *resource.Resource) error {
-	options := []sdkmetric.Option{
-		sdkmetric.WithResource(about),
-		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter),
-		sdkmetric.WithCardinalityLimit(0), // attributes name what is deployed, and never what users send
-	}
+	options := append(providerOptions(), sdkmetric.WithResource(about))
+	meters := &jobMeters{scope: instrumentation.Scope{Name: scopeName, Version: version}, jobs: map[string]*jobMeter{}}
 	if c.Metrics {
 		registry := prometheus.NewRegistry()
-		reader, err := scrape.New(scrape.WithRegisterer(registry), scrape.WithoutScopeInfo(),
+		reader, err := scrape.New(scrape.WithRegisterer(registry), scrape.WithoutScopeInfo(), scrape.WithProducer(meters.addOutput()),
 			scrape.WithResourceAsConstantLabels(attribute.NewAllowKeysFilter(config.KeyRole, config.KeyProcess)))
 		if err != nil {
 			return err
@@ -102,11 +99,13 @@ func (out *Exporter) openMetrics(ctx context.Context, c *config.Config, version 
 		if err != nil {
 			return err
 		}
-		options = append(options, sdkmetric.WithReader(sdkmetric.NewPeriodicReader(exporter)))
+		jobs := meters.addOutput(sdkmetric.WithTemporalitySelector(exporter.Temporality), sdkmetric.WithAggregationSelector(exporter.Aggregation))
+		options = append(options, sdkmetric.WithReader(sdkmetric.NewPeriodicReader(exporter, sdkmetric.WithProducer(jobs))))
 	}
 	provider := sdkmetric.NewMeterProvider(options...)
 	out.flushes, out.closers = append(out.flushes, provider.ForceFlush), append(out.closers, provider.Shutdown)
-	out.Meter = provider.Meter(scopeName, metric.WithInstrumentationVersion(version))
+	meters.Meter = provider.Meter(scopeName, metric.WithInstrumentationVersion(version))
+	out.Meter = meters
 	observeProcess(out.Meter)
 	return nil
 }
