@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -37,6 +38,8 @@ type Kafka struct {
 	OwnTopics []string          // which jobs may not use
 	// Secret resolves the server's own credentials.
 	Secret func(reference string) (string, error)
+	// Shared holds what the connector shares among the jobs of a process. If it is nil, jobs share nothing.
+	Shared *sync.Map
 }
 
 // bind returns the Connector for a part of a job, and confines e to what a registered kind declares.

@@ -28,6 +28,7 @@ var (
 // topic or the topic's limit, so that an outage causes no dead letters. With AnyTopic, the first
 // record for an undeclared topic waits up to 5 seconds for metadata.
 func (e *Egress) Check(r *router.EgressRecord) error {
+	e.activity.use()
 	var t *topic
 	if known := e.topics.Load(); known != nil {
 		t = known.of(r.Topic)
@@ -103,6 +104,8 @@ func (e *Egress) probe(name string) error {
 	if p.misses[name] != nil && time.Since(p.reset) < lookInterval || time.Since(p.failed) < router.DiscoveryInterval {
 		return p.misses[name]
 	}
+	e.hold()
+	defer e.release()
 	ctx, cancel := context.WithTimeout(e.cl.Context(), probeTimeout)
 	defer cancel()
 	topics, err := kconn.Metadata(ctx, e.cl, []string{name})

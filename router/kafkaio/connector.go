@@ -66,11 +66,19 @@ func openJobIngress(env connector.Env, r *router.IngressRequest) (router.Ingress
 	if spec.Cluster, _, err = resolveCluster(env, spec.Cluster); err != nil {
 		return nil, err
 	}
-	return OpenIngress(IngressConfig{
+	in, err := OpenIngress(IngressConfig{
 		Ingress: spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started,
 		Except: env.Kafka.OwnTopics, Secrets: clusterSecrets(env, spec.Cluster), Log: r.Log,
 		Library: env.Kafka.Library,
 	})
+	if err != nil {
+		return nil, err
+	}
+	if !env.Kafka.Library && spec.Bounded == nil {
+		cluster := r.Spec.Cluster
+		in.acquireWatcher = func() (*OffsetWatcher, func(), error) { return watchersOf(env).acquire(cluster) }
+	}
+	return in, nil
 }
 
 // openJobEgress opens a Kafka egress.

@@ -144,17 +144,18 @@ func (i *Ingress) discover(ctx context.Context) error {
 		default:
 			failures = 0
 		}
+		i.mu.Lock()
 		if failures == 0 || failures >= failuresSaid {
-			i.mu.Lock()
 			i.problem = err
-			i.mu.Unlock()
 		}
-		i.idle(ctx, wait, time.Now())
+		i.discovered = err == nil && wait == router.DiscoveryInterval
+		i.mu.Unlock()
+		i.awaitRound(ctx, wait, time.Now())
 	}
 }
 
-// idle waits between two looks at the cluster: for as long as wait, or until something asks for a look.
-func (i *Ingress) idle(ctx context.Context, wait time.Duration, last time.Time) {
+// awaitRound waits between two looks at the cluster: for as long as wait, or until something asks for a look.
+func (i *Ingress) awaitRound(ctx context.Context, wait time.Duration, last time.Time) {
 	t := time.NewTimer(wait)
 	defer t.Stop()
 	for {

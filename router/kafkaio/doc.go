@@ -21,6 +21,12 @@
 // With Library set, franz-go's consumer and producer handle the records instead (library*.go).
 // Offsets, markers and recovery are shared, so a job can switch between the two.
 //
+// # Idleness
+//
+// An unused egress or lane closes its client, and keeps its producer IDs, epochs and sequences. An
+// ingress of the Connector closes its client when it has read everything, and waits with an
+// OffsetWatcher that it shares with other jobs.
+//
 // # Markers
 //
 // A marker is a record in the compacted topic weir-markers, whose name may have a prefix. Its key is

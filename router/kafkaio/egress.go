@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
@@ -23,8 +22,8 @@ const (
 	// defaultTxnTimeout ends a transaction that a dead worker left open, should nobody recover the lane: until then it
 	// holds back read_committed readers of its partitions.
 	defaultTxnTimeout = time.Minute
-	// limitRounds is how many metadata rounds pass between two looks at max.message.bytes: it hardly ever changes.
-	limitRounds = 6
+	// limitInterval is the time between two looks at max.message.bytes, which hardly ever changes.
+	limitInterval = time.Minute
 	// doubtSteps is how often the wait for the next look doubles while brokers leave something open: up to the usual one, for a broker that always does.
 	doubtSteps = 8
 )
@@ -72,18 +71,19 @@ type output interface {
 
 // Egress implements router.Egress.
 type Egress struct {
+	idleClient
+	activity activity
+
 	cfg         EgressConfig
 	declared    map[string]EgressTopic
 	compressors map[string]kgo.Compressor
 	opts        []kgo.Opt
-	cl          *kgo.Client
-	adm         *kadm.Client
 	watch       *kconn.Monitor
 
 	// topics is read by every task for every record, hence lock-free; look replaces it.
 	topics     atomic.Pointer[topics]
 	looking    chan struct{} // capacity 1: held by who looks
-	rounds     int           // guarded by looking
+	described  time.Time     // when the settings of all topics were last requested; guarded by looking
 	probes     probes
 	markerEnds atomic.Pointer[markerEnds]
 
@@ -110,6 +110,7 @@ func OpenEgress(cfg EgressConfig) (*Egress, error) {
 	e := &Egress{
 		cfg: cfg, declared: map[string]EgressTopic{}, compressors: map[string]kgo.Compressor{}, watch: kconn.NewMonitor(cfg.Log),
 		looking: make(chan struct{}, 1), extra: map[string]bool{}, refusalGrace: defaultRefusalGrace,
+		activity: activity{wanted: make(chan struct{}, 1), checkpointed: make(chan struct{}, 1)},
 	}
 	e.once = newSender(e)
 	e.once.once = true
@@ -131,10 +132,11 @@ func OpenEgress(cfg EgressConfig) (*Egress, error) {
 		return nil, fmt.Errorf("open egress: %w", err)
 	}
 	e.opts = opts
-	if e.cl, err = kgo.NewClient(opts...); err != nil {
+	cl, err := kgo.NewClient(opts...)
+	if err != nil {
 		return nil, fmt.Errorf("open egress: %w", err)
 	}
-	e.adm = kadm.NewClient(e.cl)
+	e.start(cl)
 	return e, nil
 }
 
@@ -159,7 +161,6 @@ func (e *Egress) Run(ctx context.Context) error {
 	group.Go(func() error { return e.refresh(ctx) })
 	group.Go(func() error { return e.sender.run(ctx) })
 	group.Go(func() error { return e.once.run(ctx) })
-	group.Go(func() error { e.trackMarkerEnds(ctx); return nil })
 	if err := group.Wait(); err != nil {
 		return fmt.Errorf("egress %s: %w", e.cfg.Cluster.Address, err)
 	}
@@ -170,6 +171,6 @@ func (e *Egress) Run(ctx context.Context) error {
 func (e *Egress) Close() error {
 	e.sender.close()
 	e.once.close()
-	e.cl.Close()
+	e.closeClient()
 	return nil
 }

@@ -214,6 +214,7 @@ func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 	}
 	token(f.in.ready)
 	token(f.in.fetched)
+	token(f.in.used)
 	select {
 	case <-f.taken:
 		return nil

@@ -209,6 +209,8 @@ func (s *sender) fly(ctx context.Context, f *flight) {
 		c.b.Seal(c.who, c.sequence)
 		topiclog.AddBatch(req, &c.in.Topic, c.part.id, c.b.Bytes)
 	}
+	s.e.hold()
+	defer s.e.release()
 	resp, err := kconn.Request[*kmsg.ProduceResponse](ctx, s.e.watch.Broker(s.e.cl, f.leader), req)
 	s.settle(f, req, resp, err)
 }
@@ -225,6 +227,8 @@ func answered(req *kmsg.ProduceRequest, rt *kmsg.ProduceResponseTopic) string {
 
 // identify makes the sender a producer, however long that takes.
 func (s *sender) identify(ctx context.Context) error {
+	s.e.hold()
+	defer s.e.release()
 	for n := 1; ; n++ {
 		who, err := topiclog.NewProducer(ctx, s.e.cl)
 		if err == nil {

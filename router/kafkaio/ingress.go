@@ -2,14 +2,15 @@ package kafkaio
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
@@ -47,15 +48,20 @@ type partitionKey struct {
 
 // Ingress reads the partitions of one task. It implements router.Ingress.
 type Ingress struct {
+	idleClient // held during a session
+
 	cfg    IngressConfig
 	rules  rules
-	cl     *kgo.Client
-	adm    *kadm.Client
 	watch  *kconn.Monitor
 	bypass bypass.Pool
-	spawn  func(func(context.Context) error) // has Run start a goroutine and join it; set by Run
+	spawn  func(func(context.Context) error) // starts a goroutine of the current session
 
 	library *libraryConsumer // nil: there are fetchers, and the reader
+
+	acquireWatcher func() (_ *OffsetWatcher, release func(), _ error) // nil: the ingress never becomes idle
+	watcher        *OffsetWatcher                                     // set by Run
+	idleWatch      atomic.Pointer[offsetWatch]                        // nil during a session
+	used           chan struct{}                                      // capacity 1: a session was needed since the last check
 
 	ready  chan struct{} // capacity 1
 	look   chan struct{} // capacity 1: asks for a discovery at once
@@ -66,18 +72,20 @@ type Ingress struct {
 
 	fetched  chan struct{} // capacity 1: the task may have fallen behind
 	surveyed chan struct{} // capacity 1: a survey was requested
-	awaited  chan struct{} // capacity 1: Load was called
+	awaited  chan struct{} // closed by the first Load
+	awaiting sync.Once
 
-	mu       sync.Mutex // guards the fields below
-	sources  map[partitionKey]*source
-	fetchers map[int32]*fetcher   // by broker
-	queue    []*delivery          // fetched and not yet taken: at most one of each fetcher
-	deleted  map[string]time.Time // topics of a pattern, and when their deletion was noticed
-	problem  error                // why discovery keeps failing; nil if it does not
-	surveys  []chan struct{}      // requested and not completed, oldest first
-	settled  bool
-	bounds   bounds
-	offsets  map[partitionKey]router.Position // committed, not yet told to the group
+	mu         sync.Mutex // guards the fields below
+	sources    map[partitionKey]*source
+	fetchers   map[int32]*fetcher   // by broker
+	queue      []*delivery          // fetched and not yet taken: at most one of each fetcher
+	deleted    map[string]time.Time // topics of a pattern, and when their deletion was noticed
+	problem    error                // why discovery keeps failing; nil if it does not
+	surveys    []chan struct{}      // requested and not completed, oldest first
+	settled    bool
+	discovered bool // the last round of discovery found all topics and leaders
+	bounds     bounds
+	offsets    map[partitionKey]router.Position // committed, not yet told to the group
 
 	initialEnds map[*source]int64 // see Load; nil until they are known
 }
@@ -99,7 +107,7 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 		cfg: cfg, rules: rules, watch: kconn.NewMonitor(cfg.Log),
 		ready: make(chan struct{}, 1), look: make(chan struct{}, 1), dirty: make(chan struct{}, 1), failed: make(chan error, 1),
 		sources: map[partitionKey]*source{}, fetchers: map[int32]*fetcher{}, offsets: map[partitionKey]router.Position{},
-		fetched: make(chan struct{}, 1), surveyed: make(chan struct{}, 1), awaited: make(chan struct{}, 1),
+		fetched: make(chan struct{}, 1), surveyed: make(chan struct{}, 1), awaited: make(chan struct{}), used: make(chan struct{}, 1),
 		deleted: map[string]time.Time{},
 		bounds:  bounds{topics: map[string]bool{}},
 		reader:  reader{maxBytes: cfg.Ingress.Invalid.MaxBytes, plain: &recordbatch.Arena{}, names: map[string]string{}},
@@ -111,10 +119,11 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 		i.library, client = newLibraryConsumer(i), i.libraryClient
 		cfg.Log.Info("records are fetched by the client library")
 	}
-	if i.cl, err = client(); err != nil {
+	cl, err := client()
+	if err != nil {
 		return nil, fmt.Errorf("open ingress %s: %w", cfg.Ingress.ID, err)
 	}
-	i.adm = kadm.NewClient(i.cl)
+	i.start(cl)
 	i.reader.codec = i.cl.OptValue(kgo.WithDecompressor).(kgo.Decompressor) // the library's, with the bound and the room above
 	return i, nil
 }
@@ -134,32 +143,49 @@ func (i *Ingress) client() (*kgo.Client, error) {
 	return kgo.NewClient(append(opts, kgo.WithPools(i.reader.plain), kgo.MaxDecompressBatchBytes(recordbatch.MaxPlainBytes))...)
 }
 
-// Run implements router.Ingress.
+// Run implements router.Ingress. It alternates between sessions, in which the ingress has its own
+// client, and idleness.
 func (i *Ingress) Run(ctx context.Context) error {
-	defer i.cl.Close()
-	group, ctx := errgroup.WithContext(ctx)
-	i.spawn = func(f func(context.Context) error) { group.Go(func() error { return f(ctx) }) }
-	if i.library != nil {
-		i.spawn(i.library.run)
-	}
-	group.Go(func() error { return i.discover(ctx) })
-	i.spawn(endWatcher{i}.run)
-	i.spawn(initialWatcher{i}.run)
-	group.Go(func() error { return i.commitOffsets(ctx) })
-	group.Go(func() error {
-		select {
-		case err := <-i.watch.Refused:
-			return err
-		case err := <-i.failed:
-			return err
-		case <-ctx.Done():
-			return nil
+	defer i.closeClient()
+	if i.acquireWatcher != nil {
+		watcher, release, err := i.acquireWatcher()
+		if err != nil {
+			return fmt.Errorf("ingress %s: %w", i.cfg.Ingress.ID, err)
 		}
-	})
-	if err := group.Wait(); err != nil {
+		defer release()
+		i.watcher = watcher
+	}
+	err := i.session(ctx)
+	for errors.Is(err, errIdle) {
+		i.awaitWork(ctx)
+		err = i.session(ctx) // if ctx has ended, it only commits the last offsets to the group
+	}
+	if err != nil {
 		return fmt.Errorf("ingress %s: %w", i.cfg.Ingress.ID, err)
 	}
 	return nil
+}
+
+// session fetches until ctx ends, an error occurs, or the ingress is idle.
+func (i *Ingress) session(ctx context.Context) error {
+	i.hold()
+	defer i.release()
+	group, ctx := errgroup.WithContext(ctx)
+	i.spawn = func(f func(context.Context) error) { group.Go(func() error { return f(ctx) }) }
+	i.mu.Lock()
+	for _, f := range i.fetchers { // of earlier sessions
+		i.spawn(f.run)
+	}
+	i.mu.Unlock()
+	if i.library != nil {
+		i.spawn(i.library.run)
+	}
+	i.spawn(i.discover)
+	i.spawn(endWatcher{i}.run)
+	i.spawn(initialWatcher{i}.run)
+	i.spawn(i.commitOffsets)
+	i.spawn(i.supervise)
+	return group.Wait()
 }
 
 // Ready implements router.Ingress.
@@ -178,6 +204,9 @@ func (i *Ingress) Positions() ([]router.Position, bool) {
 
 // Delay returns why input is delayed, or "" if it is not. It is safe for concurrent use.
 func (i *Ingress) Delay() string {
+	if w := i.idleWatch.Load(); w != nil {
+		return i.watcher.delay(w)
+	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	var causes []string

@@ -15,7 +15,10 @@ import (
 // have just after the first call. The last stable offset would omit committed records that follow
 // an open transaction.
 func (i *Ingress) Load() router.Load {
-	token(i.awaited)
+	i.awaiting.Do(func() {
+		close(i.awaited)
+		token(i.used)
+	})
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	var remaining int64
@@ -39,10 +42,14 @@ func (w initialWatcher) run(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	for !w.findEnds(ctx) {
+	for w.in.initialEnds == nil && !w.findEnds(ctx) { // only this goroutine writes it
 		if kconn.Sleep(ctx, goneInterval) != nil {
 			return nil
 		}
+	}
+	if w.in.Load().Done {
+		token(w.in.ready)
+		return nil
 	}
 	cl, err := w.in.libraryClient() // the ingress's own client can fetch only through package bypass
 	if err != nil {

@@ -48,9 +48,10 @@ const maxHands = 2
 
 // Lane implements router.Lane.
 type Lane struct {
+	idleClient
+
 	e        *Egress
 	id       string
-	cl       *kgo.Client
 	implicit bool               // the broker adds partitions to a transaction by itself (transaction version 2)
 	endings  endings            // that were sent
 	hands    []*hand            // one with the embedded broker, whose torn outboxes are told by their producer
@@ -126,6 +127,7 @@ func (l *Lane) change() { l.hand = l.hands[(l.hand.number+1)%len(l.hands)] }
 
 // Recover implements router.Lane.
 func (l *Lane) Recover(ctx context.Context, known bool, last uint64, cookie []byte, pending []router.Pending) error {
+	defer l.use()()
 	defer l.e.delays.clear(l)
 	if string(cookie) == noMarkerCookie {
 		known, cookie = false, nil
@@ -140,7 +142,7 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 	if err := l.connect(ctx, known); err != nil {
 		return err
 	}
-	grown := l.markers.open(l.cl, cookie)
+	grown := l.markers.open(&l.idleClient, cookie)
 	unused := !known && !l.e.cfg.Embedded
 	l.patience = patienceFor(pending)
 	for range l.hands {
@@ -225,6 +227,7 @@ func (l *Lane) Cookie() []byte {
 // Publish implements router.Lane. The commit stands when it returns; a broker of several processes or threads shows it to
 // readers as soon as it has told the partitions, a few milliseconds later.
 func (l *Lane) Publish(ctx context.Context, number uint64, outbox [][]byte) error {
+	defer l.use()()
 	if l.cl == nil {
 		panic("kafkaio: Publish before Recover of lane " + l.id)
 	}
@@ -245,6 +248,7 @@ func (l *Lane) Prepare(ctx context.Context, number uint64, outbox [][]byte) {
 	if l.e.cfg.Embedded || l.e.cfg.Library {
 		return
 	}
+	defer l.use()()
 	defer l.e.delays.clear(l)
 	l.head = 0
 	l.markers.begin()
@@ -260,6 +264,7 @@ func (l *Lane) Discard(ctx context.Context) {
 	defer l.e.delays.clear(l)
 	l.head = 0
 	if l.open {
+		defer l.use()()
 		// An error leaves it open, and Publish meets it.
 		_ = l.giveUp(ctx)
 	}
@@ -268,10 +273,8 @@ func (l *Lane) Discard(ctx context.Context) {
 // Close implements router.Lane.
 func (l *Lane) Close() error {
 	l.library.close()
-	if l.cl != nil {
-		l.cl.Close()
-		l.allTold()
-	}
+	l.closeClient()
+	l.allTold()
 	return nil
 }
 
@@ -298,9 +301,11 @@ func (l *Lane) connect(ctx context.Context, known bool) error {
 	if err := l.Close(); err != nil {
 		return err
 	}
-	if l.cl, err = kgo.NewClient(append(opts, kgo.WithHooks(&l.endings))...); err != nil {
+	cl, err := kgo.NewClient(append(opts, kgo.WithHooks(&l.endings))...)
+	if err != nil {
 		return err
 	}
+	l.start(cl)
 	return nil
 }
 
@@ -428,7 +433,7 @@ func (l *Lane) settle(number uint64) {
 		l.bake()
 	}
 	for _, p := range l.staged {
-		l.release(p)
+		l.recycle(p)
 	}
 	l.staged = l.staged[:0]
 }

@@ -58,6 +58,7 @@ func (f *fallbackLane) Publish(ctx context.Context, number uint64, outbox [][]by
 	if f.plain == nil {
 		return f.Lane.Publish(ctx, number, outbox)
 	}
+	f.e.activity.use()
 	if err := f.plain.insist(ctx, outbox...); err != nil {
 		return sizeError(publishError(f.id, number, err))
 	}

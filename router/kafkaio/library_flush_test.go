@@ -59,6 +59,7 @@ func TestALaneThatWaitsForItsFirstHandNoticesThatItIsTakenOver(t *testing.T) {
 			c.Fault(kfake.Fault{Keys: inits, TxnID: l.hands[1].id, Err: kerr.ProducerFenced, Count: -1})
 		})
 		defer time.AfterFunc(time.Minute+2*kconn.RequestTimeout, waits.Remove).Stop()
+		defer l.use()()
 		began := time.Now()
 		if err := l.handOver(t.Context()); !fenced(err) || time.Since(began) >= time.Minute+2*kconn.RequestTimeout {
 			t.Errorf("after %v: %v, want it fenced before it gets the hand", time.Since(began), err)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
@@ -34,7 +33,7 @@ var errUndecided = errors.New("another holder of the lane has an open transactio
 // transactions.
 type markerLog struct {
 	e          *Egress
-	cl         *kgo.Client
+	client     *idleClient // of the lane, which holds it
 	lane       string
 	partitions int      // over which lanes were spread when this one was recovered
 	topicID    [16]byte // at that time
@@ -47,10 +46,10 @@ type markerLog struct {
 
 // open prepares a recovery from a manifest's cookie. It reports whether the topic has been given
 // more partitions since that manifest.
-func (m *markerLog) open(cl *kgo.Client, cookie []byte) (grown bool) {
+func (m *markerLog) open(client *idleClient, cookie []byte) (grown bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.cl, m.hint, m.writing, m.searched = cl, markerHint{}, true, 0
+	m.client, m.hint, m.writing, m.searched = client, markerHint{}, true, 0
 	if t := m.e.known(m.e.markerTopic()); t != nil {
 		m.partitions, m.topicID = min(markerPartitions, len(t.Leaders)), t.ID
 	}
@@ -179,7 +178,7 @@ func (m *markerLog) searchStable(ctx context.Context, key partitionKey, start, e
 	marker = noMarker
 	for window := int64(markerTail); end > start && marker == noMarker && err == nil; window *= 16 {
 		from := max(start, end-window)
-		err = scan(ctx, m.e, m.cl, key, topiclog.ReadCommitted, from, end, func(v *recordbatch.View) error {
+		err = scan(ctx, m.e, m.client.cl, key, topiclog.ReadCommitted, from, end, func(v *recordbatch.View) error {
 			return m.eachMarker(v, func(number int64) { marker = number })
 		})
 		end = from
@@ -192,7 +191,7 @@ func (m *markerLog) searchStable(ctx context.Context, key partitionKey, start, e
 func (m *markerLog) searchUnstable(ctx context.Context, key partitionKey, start, end int64) (marker int64, err error) {
 	marker = noMarker
 	open := map[int64]int64{} // markers by producer ID
-	err = scan(ctx, m.e, m.cl, key, topiclog.ReadRaw, start, end, func(v *recordbatch.View) error {
+	err = scan(ctx, m.e, m.client.cl, key, topiclog.ReadRaw, start, end, func(v *recordbatch.View) error {
 		if !v.Control() {
 			return m.eachMarker(v, func(number int64) {
 				if v.Transactional() {
@@ -247,7 +246,7 @@ func (m *markerLog) fence(ctx context.Context, key partitionKey) (int64, error) 
 			}
 		} else if t.Leaders[key.id] >= 0 {
 			b.Seal(recordbatch.NoProducer, -1)
-			at, err = topiclog.ProduceOne(ctx, m.e.watch.Broker(m.cl, t.Leaders[key.id]), &t.Topic, key.id, b)
+			at, err = topiclog.ProduceOne(ctx, m.e.watch.Broker(m.client.cl, t.Leaders[key.id]), &t.Topic, key.id, b)
 		}
 		if err == nil {
 			return at + 1, nil

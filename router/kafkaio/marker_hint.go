@@ -38,6 +38,7 @@ func (m *markerLog) cookie() []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.advance()
+	token(m.e.activity.checkpointed)
 	b, _ := binary.Append(nil, binary.BigEndian, &m.hint) // the type has a fixed size
 	return b
 }
@@ -70,16 +71,14 @@ func (m *markerLog) committed(number uint64) {
 	m.hint.From = max(m.hint.From, m.searched)
 }
 
-// trackMarkerEnds keeps markerEnds current until ctx is done. Offsets that are missing or outdated
-// only make a later recovery read more.
-func (e *Egress) trackMarkerEnds(ctx context.Context) {
-	for !e.cfg.Embedded && kconn.Sleep(ctx, markerEndInterval) == nil {
-		if t := e.known(e.markerTopic()); t != nil {
-			limited, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
-			ends, _ := e.adm.ListEndOffsets(limited, t.Name)
-			cancel()
-			e.markerEnds.Store(&markerEnds{t.ID, ends})
-		}
+// listMarkerEnds updates markerEnds. Offsets that are missing or outdated only make a later
+// recovery read more.
+func (e *Egress) listMarkerEnds(ctx context.Context) {
+	if t := e.known(e.markerTopic()); t != nil && !e.cfg.Embedded {
+		ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
+		defer cancel()
+		ends, _ := e.adm.ListEndOffsets(ctx, t.Name)
+		e.markerEnds.Store(&markerEnds{t.ID, ends})
 	}
 }
 

@@ -300,6 +300,16 @@ func (o *OffsetWatcher) checkHealth(w *offsetWatch) bool {
 	return err == nil
 }
 
+// delay is Ingress.Delay for an ingress that waits with w.
+func (o *OffsetWatcher) delay(w *offsetWatch) string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err := o.problemOf(w); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
 // problemOf returns why a watch may not notice new records, or nil. The caller holds mu.
 func (o *OffsetWatcher) problemOf(w *offsetWatch) error {
 	if o.err != nil {

@@ -128,6 +128,7 @@ func TestALaneDoesNotWaitForATopicThatIsDeleted(t *testing.T) {
 				if err := l.Publish(ctx, 2, box); !errors.Is(err, router.ErrRefused) || !strings.Contains(err.Error(), deleted) {
 					t.Errorf("publish: %v, want %v that names %s", err, router.ErrRefused, deleted)
 				}
+				defer l.use()()
 				if _, err := l.markers.fence(ctx, partitionKey{deleted, 0}); !errors.Is(err, kerr.UnknownTopicOrPartition) {
 					t.Errorf("write to find the end: %v", err)
 				}
@@ -154,6 +155,7 @@ func TestALaneThatMayNotSeeATopicAnyMoreSaysSo(t *testing.T) {
 				if _, err := l.e.topic(ctx, []byte(hidden)); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 					t.Errorf("look for it: %v", err)
 				}
+				defer l.use()()
 				if _, err := l.markers.fence(ctx, partitionKey{hidden, 0}); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 					t.Errorf("write to find the end: %v", err)
 				}

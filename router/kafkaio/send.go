@@ -17,7 +17,10 @@ import (
 // Send implements router.Egress. It does not bound what is in flight: the records are those of the caller's snapshot,
 // and the caller stops its ingress when they are too many. Records leave while Run goes on; Close ends those that are
 // not acknowledged by then.
-func (e *Egress) Send(encoded []byte, done func(error)) { e.sender.accept(encoded, done) }
+func (e *Egress) Send(encoded []byte, done func(error)) {
+	e.activity.use()
+	e.sender.accept(encoded, done)
+}
 
 // sender is the at-least-once output of an egress. A record is appended to the batch of its partition when it is sent.
 // Each leader has one request under way at most, with the next batch of every partition that it leads; what comes

@@ -21,6 +21,7 @@ var errMayRepeat = errors.New("an earlier attempt may have been written, and the
 // outcome is unknown only with the same producer ID, epoch and sequence. It ignores
 // EgressConfig.Library, because the client library gives no control over that.
 func (e *Egress) SendOnce(encoded []byte, done func(dropped int, cause error)) {
+	e.activity.use()
 	out := &outgoing{open: 1}
 	out.done = func(err error) {
 		if err != nil { // the batch was not accepted at all

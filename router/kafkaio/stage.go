@@ -31,7 +31,7 @@ type outPart struct {
 // stage builds the batches of an outbox and its marker.
 func (l *Lane) stage(ctx context.Context, number uint64, outbox [][]byte) error {
 	for _, p := range l.staged {
-		l.release(p)
+		l.recycle(p)
 	}
 	l.staged = l.staged[:0]
 	there, index := l.there[number], int32(0)
@@ -159,8 +159,8 @@ func (l *Lane) put(p *outPart, r *router.EgressRecord, index int32, limit int) {
 	p.batches = append(p.batches, b)
 }
 
-// release gives up the batches of an outbox. Their memory serves the next one; a flood pins it until a collection or two.
-func (l *Lane) release(p *outPart) {
+// recycle gives up the batches of an outbox. Their memory serves the next one; a flood pins it until a collection or two.
+func (l *Lane) recycle(p *outPart) {
 	for i, b := range p.batches {
 		if p.batches[i] = nil; !b.Shared {
 			l.pool.Put(b)

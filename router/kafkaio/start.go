@@ -160,6 +160,7 @@ func (i *Ingress) Committed(positions []router.Position) {
 	}
 	i.mu.Unlock()
 	token(i.dirty)
+	token(i.used)
 }
 
 // commitOffsets tells the consumer group what is committed, for the eyes of lag tools: a failure is said once, and what the group did
@@ -216,6 +217,7 @@ func (i *Ingress) tellGroup(ctx context.Context) error {
 	}
 	if err != nil && kconn.Retriable(err) { // else it is told with what is committed next, or at the end
 		token(i.dirty)
+		token(i.used)
 	}
 	return err
 }

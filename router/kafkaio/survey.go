@@ -20,6 +20,7 @@ func (i *Ingress) Survey() <-chan struct{} {
 	defer i.mu.Unlock()
 	i.surveys = append(i.surveys, done)
 	token(i.surveyed)
+	token(i.used)
 	return done
 }
 

@@ -65,11 +65,17 @@ func (t *topics) of(name []byte) *topic {
 	return t.byName[string(name)]
 }
 
-// refresh looks at the topics now and then.
+// refresh keeps the topics and the marker ends current while the egress is in use.
 func (e *Egress) refresh(ctx context.Context) error {
+	e.hold()
+	defer e.release()
+	defer e.activity.refreshed()
+	listed := time.Now()
 	for failures, doubts := 0, 0; ; {
 		wait := router.DiscoveryInterval
-		if err := e.look(ctx); err != nil {
+		err := e.look(ctx)
+		e.activity.refreshed()
+		if err != nil {
 			if ctx.Err() != nil {
 				return nil
 			}
@@ -80,6 +86,10 @@ func (e *Egress) refresh(ctx context.Context) error {
 			wait = kconn.Backoff(failures + 5)
 		} else {
 			failures = 0
+			if time.Since(listed) >= markerEndInterval {
+				listed = time.Now()
+				e.listMarkerEnds(ctx)
+			}
 			if e.misses() {
 				wait = goneInterval
 			}
@@ -89,17 +99,17 @@ func (e *Egress) refresh(ctx context.Context) error {
 				doubts = 0
 			}
 		}
-		t := time.NewTimer(wait)
-		select {
-		case <-t.C:
-		case err := <-e.watch.Refused:
-			t.Stop()
-			return err
-		case <-ctx.Done():
-			t.Stop()
+		if wait == router.DiscoveryInterval {
+			err = e.awaitLook(ctx)
+		} else {
+			err = e.pause(ctx, wait)
+		}
+		if ctx.Err() != nil {
 			return nil
 		}
-		t.Stop()
+		if err != nil {
+			return err
+		}
 	}
 }
 
@@ -184,6 +194,8 @@ func (e *Egress) look(ctx context.Context) error {
 		return ctx.Err()
 	}
 	defer func() { <-e.looking }()
+	e.hold()
+	defer e.release()
 	e.mu.Lock()
 	names := slices.Collect(maps.Keys(e.extra))
 	e.mu.Unlock()
@@ -223,6 +235,10 @@ func (e *Egress) learn(ctx context.Context, topics map[string]kconn.TopicMetadat
 	before, after, refusals := e.topics.Load(), map[string]*topic{}, map[string]error{}
 	unsure, absent := map[string]error{}, map[string]bool{}
 	var unsized []string
+	due := time.Since(e.described) >= limitInterval
+	if due {
+		e.described = time.Now()
+	}
 	for name, s := range topics {
 		var old *topic
 		if before != nil {
@@ -251,12 +267,11 @@ func (e *Egress) learn(ctx context.Context, topics map[string]kconn.TopicMetadat
 			continue
 		}
 		t := e.update(name, old, s)
-		if t.guessed || e.rounds%limitRounds == 0 {
+		if t.guessed || due {
 			unsized = append(unsized, name)
 		}
 		after[name] = t
 	}
-	e.rounds++
 	if len(unsized) > 0 {
 		e.describe(ctx, unsized, after, topics[e.markerTopic()].Replicas)
 	}

@@ -163,6 +163,7 @@ func (l *Lane) watch(ctx context.Context) {
 	l.telling = telling
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{l.hand.id}
+	cl := l.cl  // the goroutine may outlive the hold
 	go func() { // ends by itself, within brokerPause and a request; told and Close wait for it
 		slow := false
 		defer func() { telling <- slow }()
@@ -170,7 +171,7 @@ func (l *Lane) watch(ctx context.Context) {
 			if kconn.Pause(ctx, 1) != nil {
 				return
 			}
-			resp, err := kconn.Request[*kmsg.DescribeTransactionsResponse](ctx, l.cl, req)
+			resp, err := kconn.Request[*kmsg.DescribeTransactionsResponse](ctx, cl, req)
 			if err != nil || len(resp.TransactionStates) != 1 || !strings.HasPrefix(resp.TransactionStates[0].State, "Prepare") {
 				return
 			}

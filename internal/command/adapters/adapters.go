@@ -5,6 +5,7 @@ package adapters
 import (
 	"context"
 	"log/slog"
+	"sync"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/command/config"
@@ -30,6 +31,7 @@ type Set struct {
 	// Secrets resolves the server's credentials, and JobSecrets those in a module.yaml.
 	Secrets, JobSecrets kafkaio.Secrets
 
+	kafka           sync.Map // see connector.Kafka.Shared
 	registries      format.RegistryCache
 	webhookWarnings webhookWarnings
 }
@@ -37,7 +39,7 @@ type Set struct {
 func (a *Set) env() connector.Env {
 	RegisterConnectors()
 	return connector.Env{Log: a.Log, Secret: a.JobSecrets, AllowFile: a.allowFile, Kafka: connector.Kafka{
-		Default: a.Broker, Embedded: a.Embedded, Secret: a.Secrets,
+		Default: a.Broker, Embedded: a.Embedded, Secret: a.Secrets, Shared: &a.kafka,
 		Library: a.Config.KafkaRecords == config.LibraryRecords, OwnTopics: a.Config.OwnTopics(),
 	}}
 }
