@@ -115,6 +115,22 @@ func TestIdleZombieLaneDoesNotDisturbItsSuccessor(t *testing.T) {
 	})
 }
 
+func TestIdleZombieLaneReadsTheMarkerIfAllIDsHaveExpired(t *testing.T) {
+	withOutputRig(t, func(t *testing.T, r *outputRig) {
+		zombie := r.lane(0)
+		noError(t, r.publish(zombie, 1, "1"))
+		noError(t, r.publish(r.lane(1), 2, "2"))
+		r.idleFor(2 * idExpiry)
+		r.ControlKey(int16(kmsg.InitProducerID), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			init := req.(*kmsg.InitProducerIDRequest)
+			init.ProducerID, init.ProducerEpoch = -1, -1 // Kafka ignores them for an unknown ID
+			return nil, nil, false
+		})
+		noError(t, r.publish(zombie, 2, "2"))
+		r.expectOutput("1", "2")
+	})
+}
+
 func TestIdleLaneOutlivesItsTransactionalID(t *testing.T) {
 	withOutputRig(t, func(t *testing.T, r *outputRig) {
 		l := r.lane(0)

@@ -56,6 +56,7 @@ type Lane struct {
 	endings  endings            // that were sent
 	hands    []*hand            // one with the embedded broker, whose torn outboxes are told by their producer
 	*hand                       // of hands: whose turn it is
+	expired  bool               // an ID was taken without proof that the lane still held it, so the marker must be read
 	wary     int                // commits that are watched from here on
 	targets  map[string]*target // all that this producer has written to, by topic
 	pool     sync.Pool          // of *batch
@@ -170,7 +171,7 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 	case !found && known && (!l.e.cfg.Embedded || len(cookie) == 0): // the cookie says as much as the marker
 		return fmt.Errorf("%w: checkpoint %d lists the lane but its marker is missing", router.ErrMarker, last)
 	}
-	l.done, l.base, l.owed = marker, cookie, pending
+	l.done, l.base, l.owed, l.expired = marker, cookie, pending, false
 	if err := l.mend(ctx, cookie, pending); err != nil {
 		return err
 	}
@@ -410,6 +411,7 @@ func (l *Lane) again(ctx context.Context, number uint64, outbox [][]byte) (bool,
 	case found && marker > number:
 		return false, fmt.Errorf("%w: marker is %d", router.ErrMarker, marker)
 	}
+	l.expired = false
 	if err := l.mend(ctx, baked, owed); err != nil {
 		return false, err
 	}

@@ -28,8 +28,6 @@ const (
 	// Measured at epochs of 10 ms on a busy machine, alternating: p90 of a publication 6.6 ms instead of 45 ms. Where commits
 	// keep ahead of epochs nothing is asked.
 	waryEpochs = 100
-	// spareEpochs is how many of the last epochs of a producer ID stay unused.
-	spareEpochs = 8
 )
 
 // splitError says that a batch is too large for its topic, though its records may not be.
@@ -42,68 +40,6 @@ func (e *splitError) Error() string { return "batch is too large for topic " + e
 
 // Unwrap marks the error as not retriable.
 func (e *splitError) Unwrap() error { return kerr.MessageTooLarge }
-
-// initialise takes the hand's transactional id, with an epoch above every earlier one: who held it is fenced, and what
-// was left open is ended before this returns. As somebody, it succeeds only for the present holder.
-func (l *Lane) initialise(ctx context.Context, as recordbatch.Producer) error {
-	l.library.close() // it is fenced too
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID = &l.hand.id
-	req.ProducerID, req.ProducerEpoch = as.ID, as.Epoch
-	for n := 1; ; n++ {
-		req.TransactionTimeoutMillis = int32(min(l.timeout().Milliseconds(), math.MaxInt32))
-		resp, err := kconn.Request[*kmsg.InitProducerIDResponse](ctx, l.cl, req)
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		if err == nil {
-			l.become(recordbatch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch})
-			return nil
-		}
-		if errors.Is(err, kerr.InvalidTransactionTimeout) && l.timeout() > l.e.cfg.TxnTimeout {
-			l.patience /= 2 // the broker has another maximum
-			continue
-		}
-		if err := l.retry(ctx, n, fmt.Errorf("initialise transactional ID %s: %w", l.hand.id, err)); err != nil {
-			return err
-		}
-	}
-}
-
-// giveUp ends what is open without its records, and gives the producer a new epoch, so that nothing late of it is taken. It
-// aborts first: a broker of transaction version 1 ends a transaction that initialise finds open by fencing its own producer.
-func (l *Lane) giveUp(ctx context.Context) error {
-	if l.open {
-		// Another holder must not be asked to step back; whatever else went wrong, initialise meets too.
-		if err := l.end(ctx, false); fenced(err) {
-			return err
-		}
-	}
-	l.echo = true // until there is a new epoch: the broker may have records of this one that the lane's sequences do not count
-	return l.initialise(ctx, l.who)
-}
-
-// skipLastEpochs makes the broker assign a new producer ID while no transaction is open. With
-// transaction version 2, some brokers cannot abort a transaction in the last epoch of an ID
-// (KAFKA-19367, KAFKA-20090), and a busy lane reaches that epoch every few minutes.
-func (l *Lane) skipLastEpochs(ctx context.Context) error {
-	for l.implicit && !l.e.cfg.Embedded && l.who.Epoch >= math.MaxInt16-spareEpochs {
-		if err := l.initialise(ctx, l.who); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// become takes an identity, of which no transaction is open; sequences start again.
-func (l *Lane) become(who recordbatch.Producer) {
-	l.who, l.open, l.echo, l.head = who, false, false, 0
-	for _, to := range l.targets {
-		for _, p := range to.parts {
-			p.sequences[l.hand.number] = 0
-		}
-	}
-}
 
 // transact writes an outbox and its marker in one transaction, if Prepare has not done so, and ends it. It returns nil only
 // when the broker has said that all of it is committed; after any error, what happened is known only by the marker.
@@ -130,6 +66,9 @@ func (l *Lane) write(ctx context.Context, number uint64, outbox [][]byte) error 
 	}
 	if err := l.skipLastEpochs(ctx); err != nil {
 		return err
+	}
+	if l.expired {
+		return errExpired
 	}
 	if err := l.stage(ctx, number, outbox); err != nil {
 		return err
