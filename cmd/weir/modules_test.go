@@ -98,11 +98,19 @@ func TestADamagedModuleFailsItsJobAndADeploymentMendsBoth(t *testing.T) {
 	deployedTo(t, dir)
 	damage(t, filepath.Join(dir, "data", datadir.Cache))
 	to, end := serving(t, dir)
-	inState(t, dir, "control", to, jobmanager.Running) // compiled anew
+	inState(t, dir, "control", to, jobmanager.Running)
+	// A call loads the module. This one fails every call that reaches it.
+	if out, _ := outcome(t, dir, "invoke", "test/control", "k", to); !strings.Contains(out, "invocation-failed") {
+		t.Fatalf("the module was not compiled again: %s", out)
+	}
 	end()
 	damage(t, filepath.Join(dir, "data", datadir.Cache))
 	damage(t, filepath.Join(dir, "data", datadir.Modules))
 	to, end = serving(t, dir)
+	inState(t, dir, "control", to, jobmanager.Running)
+	if out, _ := outcome(t, dir, "invoke", "test/control", "k", to); strings.Contains(out, "invocation-failed") {
+		t.Fatalf("a damaged module ran: %s", out)
+	}
 	out := inState(t, dir, "control", to, jobmanager.Failed)
 	for _, want := range []string{"module file", "is damaged", "deploy the same module again"} {
 		if !strings.Contains(out, want) {

@@ -292,3 +292,32 @@ func TestAfterARestartACalledJobStartsFirst(t *testing.T) {
 		}
 	})
 }
+
+func TestANewJobAvoidsABusyTaskManager(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := runtimetest.New(t, runtimetest.NewBroker(1, "in", "out", "dead"))
+		c.Modules["v1"], c.Processes, c.Piped = counter, 2, true
+		c.Modules["slow"] = runtimetest.Module{{Type: "t/slow", Run: func(*runtimetest.Call) error { time.Sleep(100 * time.Millisecond); return nil }}}
+		c.Configure = func(config *taskmanager.Config) { config.Slots, config.Offers.Cores = wire.MaxSlots, 1 }
+		c.Start()
+		c.AwaitTaskManagers()
+		placeOf := func(job *functions.Job) string {
+			c.Deploy(job)
+			return stateAfter(t, c, 0, job.Name, jobmanager.Running).TaskStates[0].TaskManager
+		}
+		busy := placeOf(c.Job("job", "slow", 1, "t/slow"))
+		for range 200 {
+			c.Broker.Produce("in", "ann", []byte("x"))
+			time.Sleep(100 * time.Millisecond)
+		}
+		for _, name := range []string{"a", "b"} {
+			if placeOf(onDemand(c, name)) == busy {
+				t.Errorf("job %s is on the busy TaskManager", name)
+			}
+		}
+		time.Sleep(10 * time.Second)
+		if placeOf(onDemand(c, "c")) != busy {
+			t.Error("the TaskManager with fewer tasks is still avoided")
+		}
+	})
+}

@@ -17,7 +17,10 @@ const byHand = "lower the parallelism, stop another job, or start a TaskManager"
 // shortage says what a request waits for, and what may help.
 func (s *slots) shortage(r *request) string {
 	p := &r.Placement
-	if why := cmp.Or(r.outage, s.memoryShortage(&r.Request)); why != "" {
+	if r.outage != "" {
+		return wire.OutageWait + r.outage
+	}
+	if why := s.memoryShortage(&r.Request); why != "" {
 		return why
 	}
 	why := fmt.Sprintf("slots: %d needed%s", r.Tasks, wishes(p))

@@ -79,7 +79,7 @@ func TestAJobInAnOutageTakesOnlyUnwantedSlots(t *testing.T) {
 		{down, "yield feed"},
 		{&wire.Request{Attempt: wire.Attempt{Job: "feed", Attempt: 2}, Tasks: 1, Clusters: []string{"kafka"}, OnDemand: true}, "grant shop [t]"},
 		{offers("shop", wire.WhenIdle), ""},
-		{nil, "waiting feed: kafka is down"},
+		{nil, "waiting feed: the end of an outage: kafka is down"},
 		{&wire.Offer{Slots: 1}, "yield shop"},
 	})
 }

@@ -8,6 +8,9 @@ const FeatureYield = "yield"
 // MemoryShortage begins the reason for a wait or a refusal if TaskManagers have slots but no memory.
 const MemoryShortage = "memory: "
 
+// OutageWait begins the reason for a wait if a dependency of the job does not respond.
+const OutageWait = "the end of an outage: "
+
 // YieldCondition says when a job gives up its slots for another. If it is empty, the job keeps them.
 type YieldCondition string
 

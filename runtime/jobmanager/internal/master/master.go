@@ -126,9 +126,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	j.status.oldLetters.endTurn(ctx, j.handle, j.store, j.life.State())
 	j.events.flush(ctx)
 	j.handle.stopped.Store(j.status.stoppedProblem())
-	if reason := j.status.waitReason(); reason != j.handle.WaitReason() {
-		j.handle.waits.Store(new(reason))
-	}
+	j.status.publishWaitReason()
 	j.sleeper.endTurn(ctx)
 	j.yielder.endTurn()
 	j.ticket.endTurn(j.life.State())

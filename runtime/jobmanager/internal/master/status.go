@@ -168,6 +168,17 @@ func (s *jobStatus) waitReason() string {
 	return cmp.Or(s.outages.cause(), "its final checkpoint")
 }
 
+// publishWaitReason updates Handle.WaitReason.
+func (s *jobStatus) publishWaitReason() {
+	reason := s.waitReason()
+	if reason != "" && reason == s.outages.cause() {
+		reason = wire.OutageWait + reason
+	}
+	if reason != s.handle.WaitReason() {
+		s.handle.waits.Store(new(reason))
+	}
+}
+
 // unpublishedTo returns the addresses of the clusters that have unpublished output.
 func (s *jobStatus) unpublishedTo() []string {
 	addresses := jobspec.Addresses(&s.store.Version().Job)
