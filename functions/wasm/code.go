@@ -29,10 +29,11 @@ type code struct {
 	cache *codeCache
 	key   string
 
-	loading sync.Mutex // guards the next three fields until program is set
+	loading sync.Mutex // guards the next four fields until program is set
 	program *program
 	codeMeta
-	size int64 // bytes of memory
+	size int64  // bytes of memory
+	file string // of the machine code, relative to codeCache.dir
 
 	users  int           // guarded by codeCache.mu
 	unused *list.Element // guarded by codeCache.mu

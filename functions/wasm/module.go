@@ -91,6 +91,10 @@ func (l *Limits) tooLong() error {
 // Module is code from which instances are made: compiled, or for weir dev interpreted. It is safe for concurrent use.
 type Module struct {
 	preparedMeta
+	// CodeFile is the path of the machine code within the cache's folder of code, and CodeSum is
+	// that file's SHA-256 in hexadecimal. Both are empty if the module is interpreted.
+	CodeFile, CodeSum string
+
 	program *program
 	release func() error // of program; nil after Close
 	image   *image       // nil if the memory starts with zeros

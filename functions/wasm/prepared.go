@@ -92,6 +92,7 @@ func (e *Engine) openPrepared(digest string) (*Module, error) {
 		return nil, err
 	}
 	m.program, m.release = code.program, code.release
+	m.CodeFile, m.CodeSum = code.file, code.Sum
 	if m.image, err = openImage(f, m.Extents); err != nil {
 		return nil, errors.Join(err, m.Close())
 	}

@@ -2,10 +2,13 @@ package wasm
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
@@ -68,6 +71,7 @@ const skeletonFile = "skeleton"
 type codeMeta struct {
 	Bakeable bool   `json:"bakeable"`
 	Checksum uint32 `json:"checksum"` // of the machine code; wazero's own omits the function offsets
+	Sum      string `json:"sum"`      // for Module.CodeSum
 }
 
 // writeSkeleton completes a code directory that holds the machine code of w.
@@ -95,10 +99,14 @@ func writeSkeleton(dir string, w *metered) error {
 		return err
 	}
 	defer code.Close() // it was only read
-	meta := codeMeta{Bakeable: w.bakeable}
+	meta, sum := codeMeta{Bakeable: w.bakeable}, sha256.New()
 	if meta.Checksum, err = checksum(code, maxCode); err != nil {
 		return err
 	}
+	if _, err := io.Copy(sum, code); err != nil {
+		return err
+	}
+	meta.Sum = fmt.Sprintf("%x", sum.Sum(nil))
 	f, err := os.Create(filepath.Join(dir, skeletonFile))
 	if err != nil {
 		return err
@@ -143,7 +151,7 @@ func (c *code) load(dir string) error {
 	if now, err := os.Stat(path); err != nil || !os.SameFile(info, now) {
 		return errors.Join(fmt.Errorf("load %s: the machine code was removed, or is for another processor", dir), p.close())
 	}
-	c.program, c.size = p, size
+	c.program, c.size, c.file = p, size, strings.TrimPrefix(path, c.cache.dir+string(filepath.Separator))
 	return nil
 }
 
