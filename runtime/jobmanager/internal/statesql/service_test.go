@@ -61,7 +61,7 @@ func (w *world) want(query, rows string) jobmanager.SQLResult {
 
 // open copies a golden savepoint into the storage, and makes it the target.
 func (w *world) open(name string) {
-	files, err := filepath.Glob("../../../testdata/savepoint-" + name + "/*")
+	files, err := filepath.Glob("../../../integration/testdata/savepoint-" + name + "/*")
 	w.check(nil, err)
 	for _, file := range files {
 		b, err := os.ReadFile(file)
