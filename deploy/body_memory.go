@@ -33,8 +33,18 @@ func (a *API) measureBody(hc huma.Context, next func(huma.Context)) {
 		return
 	}
 	defer reserved.Release()
-	next(huma.WithValue(hc, bodyReservation{}, reserved))
+	next(huma.WithValue(bodyRead{hc}, bodyReservation{}, reserved))
 }
+
+// humaContext can be embedded, whereas a field named Context would hide the method of that name.
+type humaContext = huma.Context
+
+// bodyRead is a request whose body has been read ahead. It ignores huma's read deadline: net/http is
+// now reading only to detect a closed connection, and would cancel the request at that deadline.
+type bodyRead struct{ humaContext }
+
+func (bodyRead) SetReadDeadline(time.Time) error { return nil }
+func (b bodyRead) Unwrap() huma.Context          { return b.humaContext }
 
 type bodyReservation struct{}
 

@@ -1,15 +1,21 @@
 package deploy_test
 
 import (
+	"context"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/internal/base/membudget"
+	"github.com/weir-run/weir/internal/testenv/loopback"
+	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
 func TestAJSONBodyIsMeasuredBeforeItIsParsed(t *testing.T) {
@@ -33,6 +39,42 @@ func TestAJSONBodyIsMeasuredBeforeItIsParsed(t *testing.T) {
 		}
 		if r, err := memory.Reserve(t.Context(), 48<<20, 0); err != nil {
 			t.Errorf("a reservation has leaked: %v, %v", r, err)
+		}
+	})
+}
+
+// slowSavepoints takes longer than a body may take to arrive.
+type slowSavepoints struct{ deploytest.Controller }
+
+func (*slowSavepoints) CreateSavepoint(ctx context.Context, _, name string) (jobmanager.SavepointView, error) {
+	select {
+	case <-ctx.Done():
+		return jobmanager.SavepointView{}, ctx.Err()
+	case <-time.After(20 * time.Second):
+		return jobmanager.SavepointView{Name: name}, nil
+	}
+}
+
+func TestARequestWithAMeasuredBodyMayTakeLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		memory := membudget.New(membudget.Config{Limit: 256 << 20, Free: func() int64 { return 128 << 20 }})
+		api, err := deploy.New(deploy.Config{Memory: memory}, &slowSavepoints{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		listener, server := loopback.Listen(), &http.Server{Handler: api}
+		go server.Serve(listener)
+		defer server.Close()
+		client := &http.Client{Transport: &http.Transport{
+			DialContext: func(context.Context, string, string) (net.Conn, error) { return listener.Dial() },
+		}}
+		response, err := client.Post("http://127.0.0.1/v1/jobs/job:savepoint", "application/json", strings.NewReader(`{"name":"monday"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		if body, _ := io.ReadAll(response.Body); response.StatusCode >= 300 || !strings.Contains(string(body), `"monday"`) {
+			t.Errorf("got %s %s; want the savepoint", response.Status, body)
 		}
 	})
 }
