@@ -2,9 +2,12 @@ package master
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -196,7 +199,13 @@ func (s *sleeper) awaitQuota(ctx context.Context, usage quotas.Usage, why string
 	if s.retrier.cancel != nil {
 		return
 	}
-	s.events.startWaiting("room in the quota of namespace " + s.store.Version().Job.Namespace + "; stop another job or raise the quota")
+	reason := "room in the quota of namespace " + s.store.Version().Job.Namespace + "; raise the quota or stop another job"
+	_, err := s.handle.env.Quotas.Check(s.handle.Name, usage)
+	if exceeded, ok := errors.AsType[*router.Problem](err); ok { // otherwise other jobs are first in line
+		figures, _, _ := strings.Cut(exceeded.Detail, ";")
+		reason += " (" + figures + ")"
+	}
+	s.events.startWaiting(reason)
 	s.retrier.start(ctx, s.handle.env, func(ctx context.Context) {
 		for ctx.Err() == nil {
 			release := s.handle.env.Quotas.Await(ctx, s.handle.Name, usage)
