@@ -38,11 +38,11 @@ func (i *Ingress) mayDisappear(topic string, id [16]byte) bool {
 
 // dropDeleted stops reading the deleted topics of a pattern, and removes the partitions of
 // re-created ones so that discovery finds them as new. It removes topics that are still undecided
-// from topics, and reports whether there are any.
+// from topics, and reports whether there are any, and whether one of them has another ID.
 //
 // Each partition is compared on its own, because a checkpoint can hold offsets of both the old and
 // the new topic.
-func (i *Ingress) dropDeleted(topics map[string]kconn.TopicMetadata) bool {
+func (i *Ingress) dropDeleted(topics map[string]kconn.TopicMetadata) (waiting, replaced bool) {
 	maps.DeleteFunc(i.finder.ids, i.mayDisappear) // exempts them from the checks for named topics
 	var undecided, stopped []string
 	i.mu.Lock()
@@ -59,6 +59,7 @@ func (i *Ingress) dropDeleted(topics map[string]kconn.TopicMetadata) bool {
 		case time.Since(src.missingSince) < deletedAfter, src.busy:
 			i.assign(src, -1, src.epoch)
 			undecided = append(undecided, key.topic)
+			replaced = replaced || exists
 		default:
 			if !src.deleted {
 				i.stopReading(src)
@@ -81,7 +82,7 @@ func (i *Ingress) dropDeleted(topics map[string]kconn.TopicMetadata) bool {
 			i.library.purge(name)
 		}
 	}
-	return len(undecided) > 0
+	return len(undecided) > 0, replaced
 }
 
 // stopReading marks a partition as deleted. The caller holds mu.

@@ -181,7 +181,7 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	undecided := i.dropDeleted(topics)
+	undecided, replaced := i.dropDeleted(topics)
 	wait, err := i.absent(ctx, topics)
 	if err = errors.Join(err, i.forgetDeleted(ctx)); err != nil {
 		return 0, err
@@ -212,7 +212,7 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 	if missing != nil {
 		found = slices.DeleteFunc(found, func(key partitionKey) bool { return !i.known(key) })
 	}
-	i.begin(found, topics, missing == nil)
+	i.begin(found, topics, missing == nil, replaced || len(i.finder.missing) > 0)
 	if i.lead(topics) {
 		i.finder.headless = 0
 	} else {
@@ -310,7 +310,8 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]kconn.TopicMetad
 }
 
 // begin fetches from the partitions found, after Positions tells where from. whole says that no other waits to begin.
-func (i *Ingress) begin(found []partitionKey, topics map[string]kconn.TopicMetadata, whole bool) {
+// doubtful says that later rounds may replace a position or fail the job.
+func (i *Ingress) begin(found []partitionKey, topics map[string]kconn.TopicMetadata, whole, doubtful bool) {
 	i.mu.Lock()
 	for _, key := range found {
 		if i.sources[key] == nil {
@@ -332,6 +333,11 @@ func (i *Ingress) begin(found []partitionKey, topics map[string]kconn.TopicMetad
 	// is new would be skipped. Nor has a partition that appeared since, and has no leader yet.
 	was := i.settled
 	i.settled, i.finder.offsets = whole || i.finder.started && i.cfg.Ingress.Bounded == nil, nil
+	if doubtful && !was {
+		// A job cannot sleep before its ingresses have settled. Otherwise a short idleAfter would end
+		// every attempt before the decision, which takes deletedAfter.
+		i.settled = false
+	}
 	i.mu.Unlock()
 	if len(found) > 0 || i.settled && !was {
 		token(i.ready) // the task takes the starts into a checkpoint
