@@ -40,7 +40,7 @@ func TestARestoreDoesNotBringAnErasedKeyBack(t *testing.T) {
 			c.Broker.Produce("in", "ann", []byte("set "+personal))
 			c.Broker.Produce("in", "bob", []byte("set b"))
 			done := c.erase(jobmanager.Erasure{Purge: purge})
-			c.erase(jobmanager.Erasure{Keys: []string{"cid"}}) // prunes the ledger
+			c.erase(jobmanager.Erasure{Keys: []string{"cid"}}) // trims the ledger
 			c.ask("ann", "set new", "200 new")
 			after, earlier := c.keepPoint(""), []string{before}
 			if !purge {

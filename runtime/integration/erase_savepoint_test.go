@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // move recreates the job from a new savepoint.
@@ -46,6 +47,42 @@ func TestAKeyStaysErasedAfterItsJobMoves(t *testing.T) {
 		}
 		c.staysErased("ann", "cid")
 	})
+}
+
+func TestAKeyStaysErasedWhileItsSavepointIsElsewhere(t *testing.T) {
+	for _, move := range []bool{false, true} {
+		t.Run(fmt.Sprint("move=", move), func(t *testing.T) {
+			withPeople(t, 0, func(t *testing.T, c erasing) {
+				c.ask("ann", "set a", "200 a")
+				c.ask("bob", "set b", "200 b")
+				saveAsGood(t, c.Cluster)
+				elsewhere := new(checkpoint.MemoryStorage)
+				if _, err := checkpoint.CopySavepoint(t.Context(), c.Storage, elsewhere, "good"); err != nil {
+					t.Fatal(err)
+				}
+				if err := c.Jobs.DeleteSavepoint(t.Context(), "good"); err != nil {
+					t.Fatal(err)
+				}
+				c.erase(jobmanager.Erasure{Purge: !move}) // a purge, like a move, leaves no older checkpoint
+				if move {
+					c.move("moved", 16)
+				}
+				c.erase(jobmanager.Erasure{Keys: []string{"cid"}})
+				if _, err := checkpoint.CopySavepoint(t.Context(), elsewhere, c.Storage, "good"); err != nil {
+					t.Fatal(err)
+				}
+				c.staysErased("ann")
+
+				c.ask("ann", "set new", "200 new")
+				if _, err := c.Jobs.CreateSavepoint(t.Context(), "job", "later"); err != nil {
+					t.Fatal(err)
+				}
+				c.ask("ann", "set wrong", "200 wrong")
+				mustRestoreKeys(t, c.Cluster, personType, "later", "ann")
+				c.ask("ann", "", "200 new")
+			})
+		})
+	}
 }
 
 func TestAMovedJobHasItsOwnCopyOfTheErasures(t *testing.T) {

@@ -2,7 +2,6 @@ package jobmanager
 
 import (
 	"context"
-	"time"
 
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/erasures"
@@ -30,9 +29,6 @@ func (m Manager) Erase(ctx context.Context, job string, request Erasure) (Erased
 		return ErasedKeys{}, ctx.Err()
 	}
 	service := erasures.Service{Storage: m.config.Storage, Snapshots: m.snapshots, Letters: m.letters, Forget: m.config.Forget}
-	if saved, err := m.Savepoints(ctx); err == nil {
-		service.Saved = oldestSavepoint(saved, info.Version.Job.Namespace)
-	}
 	result, err := service.Erase(ctx, h, info, request)
 	if err != nil {
 		return result, err
@@ -40,7 +36,7 @@ func (m Manager) Erase(ctx context.Context, job string, request Erasure) (Erased
 	if _, err := m.Shadow(ctx, job); err == nil {
 		result.Add("shadow", "", "it has a copy of the state; weir shadow discard removes it")
 	}
-	saved, err := m.Savepoints(ctx) // again, because one may have begun before the commit
+	saved, err := m.Savepoints(ctx) // only now, because one may have begun before the commit
 	if err != nil {
 		result.Add("savepoint", "", "cannot list the savepoints: "+err.Error())
 	}
@@ -51,15 +47,4 @@ func (m Manager) Erase(ctx context.Context, job string, request Erasure) (Erased
 		}
 	}
 	return result, nil
-}
-
-// oldestSavepoint returns the time of a namespace's oldest savepoint, or else the current time.
-func oldestSavepoint(saved []SavepointView, namespace string) time.Time {
-	oldest := time.Now()
-	for i := range saved {
-		if s := &saved[i]; (s.Namespace == namespace || s.Namespace == "") && s.Time.Before(oldest) {
-			oldest = s.Time
-		}
-	}
-	return oldest
 }

@@ -49,7 +49,8 @@ type Erasure struct {
 // Ledger lists erasures, so that restore points, older checkpoints and replayed input do not bring
 // the keys back. It is the content of Manifest.Erasures, so it commits with each erasure. A key may
 // itself be personal data, so the ledger has only a hash of it and of a UID: that of the job
-// that made the first erasure.
+// that made the first erasure. No erasure ever leaves the ledger, because a savepoint with its keys
+// may be anywhere, and may be copied back.
 type Ledger struct {
 	Erasures []*Erasure // oldest first
 
@@ -142,6 +143,17 @@ func (l *Ledger) Add(e *Erasure, keys ...string) {
 		l.byHash[hash] = append(l.byHash[hash], e)
 	}
 	l.Erasures = append(l.Erasures, e)
+}
+
+// Trim drops the positions and letters of the erasures that no checkpoint from oldest on precedes,
+// because only a restore of the whole job needs them. They stay if the job has been restored since,
+// which has rewound the input and the marks of dead letters. restored is Manifest.Restored.
+func (l *Ledger) Trim(oldest, restored uint64) {
+	for _, e := range l.Erasures {
+		if e.Checkpoint <= oldest && e.Restored == restored {
+			e.Positions, e.Letters = nil, nil
+		}
+	}
 }
 
 func (l *Ledger) hash(key []byte) [hashBytes]byte {

@@ -66,3 +66,17 @@ func TestGoldenInheritedLedger(t *testing.T) {
 		t.Errorf("the restores are %d, %d and %d, but one happened only between ann and bob", ann.Restored, bob.Restored, restored)
 	}
 }
+
+func TestTrimKeepsHashesAndWhatARestoreNeeds(t *testing.T) {
+	for _, test := range []struct {
+		oldest, restored uint64
+		details          int
+	}{{6, 3, 2}, {7, 4, 2}, {7, 3, 0}} {
+		l, e := new(Ledger), &Erasure{Checkpoint: 7, Restored: 3, Positions: make([]router.Position, 1), Letters: make([]deadletter.Ref, 1)}
+		l.Add(e, "ann")
+		l.Trim(test.oldest, test.restored)
+		if len(e.Positions)+len(e.Letters) != test.details || !l.After(0).Has(functions.TypeName{}, []byte("ann")) {
+			t.Errorf("%+v leaves %+v", test, e)
+		}
+	}
+}

@@ -55,8 +55,6 @@ type Service struct {
 	Snapshots *snapshots.Reader
 	Letters   *deadletters.Service
 	Forget    func(ctx context.Context, uid string) error // of jobmanager.Config
-	// Saved is not after any savepoint from which keys can be restored. The ledger keeps later erasures.
-	Saved time.Time
 }
 
 // erasure is a Request in progress.
@@ -175,10 +173,7 @@ func (x *erasure) apply(ctx context.Context, e *rewrite.Edit) (err error) {
 	if err != nil {
 		return err
 	}
-	ledger = ledger.Only(func(old *erased.Erasure) bool {
-		// A restore since then has rewound the input, and the marks of dead letters.
-		return old.Checkpoint > x.oldest || !old.Time.Before(x.Saved) || old.MoreLetters || old.Restored != m.Restored
-	})
+	ledger.Trim(x.oldest, m.Restored)
 	ledger.Add(entry, x.Keys...)
 	return e.SetErasures(ctx, m, ledger)
 }
