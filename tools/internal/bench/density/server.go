@@ -32,10 +32,6 @@ func (b *bench) server(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Kill()) }()
-	empty, err := machine.Footprint(s.PID())
-	if err != nil {
-		return err
-	}
 	if err := b.deployments(ctx, s, jobs); err != nil {
 		return err
 	}
@@ -46,7 +42,7 @@ func (b *bench) server(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	b.report("Memory per idle job, MiB", (full-empty)/(1<<20)/float64(b.jobs), "workerd", peer.mib)
+	b.report("Memory per idle job, MiB", full/(1<<20)/float64(b.jobs), "workerd", peer.mib)
 
 	if err := errors.Join(s.Stop(), s.Restart(ctx), callAll(ctx, jobs)); err != nil {
 		return err

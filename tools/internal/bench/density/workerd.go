@@ -60,13 +60,9 @@ func (b *bench) measureWorkerd(ctx context.Context) (cost footprint, err error) 
 	for i := range jobs {
 		jobs[i] = &job{number: i, url: fmt.Sprintf("http://%s/job%d/", w.address, i)}
 	}
-	var empty, full float64
+	var full float64
 	var cpu time.Duration
 	err = errors.Join(
-		w.serve(ctx, nil, func(pid int) (err error) {
-			empty, err = machine.Footprint(pid)
-			return err
-		}),
 		w.serve(ctx, jobs, func(pid int) (err error) {
 			if err = sleep(ctx, settleTime); err == nil {
 				full, err = machine.Footprint(pid)
@@ -77,7 +73,7 @@ func (b *bench) measureWorkerd(ctx context.Context) (cost footprint, err error) 
 			cpu, err = machine.ExactCPU(pid)
 			return err
 		}))
-	return footprint{mib: (full - empty) / (1 << 20) / float64(b.jobs), restartCPU: milliseconds(cpu) / float64(b.jobs)}, err
+	return footprint{mib: full / (1 << 20) / float64(b.jobs), restartCPU: milliseconds(cpu) / float64(b.jobs)}, err
 }
 
 type workerd struct{ program, dir, address string }
