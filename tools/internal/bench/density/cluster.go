@@ -23,6 +23,7 @@ func (b *bench) cluster(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	leader := c.JobManagers[0]
+	leader.DataPlane = leader.URL // a JobManager takes invocations on its control port
 	if err := errors.Join(deployAll(ctx, leader, jobs), callAll(ctx, jobs)); err != nil {
 		return err
 	}
