@@ -83,7 +83,7 @@ func (t *task) measureMemory() {
 	}
 }
 
-// lacksMemory reports whether the task must not add to its memory. An alignment goes on, because
+// lacksMemory reports whether the task must not add to its memory. An alignment continues, because
 // the checkpoint that frees memory waits for it.
 func (t *task) lacksMemory() bool {
 	w := t.worker
