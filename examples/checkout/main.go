@@ -28,7 +28,7 @@ var (
 )
 
 func init() {
-	weir.Edition(2)
+	weir.Edition(3)
 	weir.HandleWorkflow("shop/checkout", checkout)
 	weir.Handle("shop/item#restock", restock)
 	weir.HandleRead("shop/item#get", func(c *weir.Call) error { return c.ReplyJSON(item.Get(c)) })

@@ -29,7 +29,7 @@ var (
 )
 
 func init() {
-	weir.Edition(2)
+	weir.Edition(3)
 	weir.Handle("auth/code", enter)
 }
 

@@ -49,7 +49,7 @@ var (
 )
 
 func init() {
-	weir.Edition(2)
+	weir.Edition(3)
 	weir.Ingress("rules", "fraud/rule")
 	weir.Ingress("payments", "fraud/account")
 	weir.Egresses("alerts")

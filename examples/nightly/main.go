@@ -27,7 +27,7 @@ var (
 )
 
 func init() {
-	weir.Edition(2)
+	weir.Edition(3)
 	weir.Egresses("reports")
 	weir.Handle("shop/till", till)
 	weir.Handle("shop/night", night)

@@ -30,7 +30,7 @@ type Session struct {
 var open = weir.JSON[Session]("open")
 
 func init() {
-	weir.Edition(2)
+	weir.Edition(3)
 	weir.Ingress("views", "web/session")
 	weir.Egresses("sessions")
 	weir.Handle("web/session", session)

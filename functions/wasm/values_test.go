@@ -106,7 +106,7 @@ func TestTypedValues(t *testing.T) {
 }
 
 func TestAModuleThatRequiresAnUnknownFeatureIsRefused(t *testing.T) {
-	for feature, want := range map[string]string{"teleport": `"teleport"`, "edition-3": "declares edition 3, and this server has editions 1 to 2"} {
+	for feature, want := range map[string]string{"teleport": `"teleport"`, "edition-4": "declares edition 4, and this server has editions 1 to 3"} {
 		document := `{"abi":1,"features":["values","` + feature + `"],"functions":[{"type":"test/f"}]}`
 		m := plain()
 		body := append([]byte{0}, append(asm(fmt.Sprintf("i64.const %d", 64<<32+len(document))), 0x0B)...)

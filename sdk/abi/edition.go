@@ -15,8 +15,9 @@ type Edition int
 const (
 	Edition1 Edition = 1 // of a module that declares none
 	Edition2 Edition = 2
+	Edition3 Edition = 3
 
-	LatestEdition = Edition2
+	LatestEdition = Edition3
 )
 
 // ExactJSON reports whether a value that JSON would change is kept exactly or fails.

@@ -4,7 +4,7 @@
 //	var count = weir.Int64("count")
 //
 //	func init() {
-//		weir.Edition(2)
+//		weir.Edition(3)
 //		weir.Handle("example/counter", func(c *weir.Call, add int64) error {
 //			n := count.Get(c) + add
 //			count.Set(c, n)

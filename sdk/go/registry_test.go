@@ -15,7 +15,7 @@ func TestARegistryRefusesWhatContradictsItself(t *testing.T) {
 		{"want namespace/name", func(r *registry) { r.handle("a/"+strings.Repeat("x", 256), nothing, nil) }},
 		{"character ' ' is not allowed", func(r *registry) { r.handle("a/b c", nothing, nil) }},
 		{"already registered", func(r *registry) { r.handle("a/b", nothing, nil); r.handle("a/b", nothing, nil) }},
-		{"this SDK has editions 1 to 2", func(r *registry) { r.declareEdition(3) }},
+		{"this SDK has editions 1 to 3", func(r *registry) { r.declareEdition(4) }},
 		{"already declares edition 1", func(r *registry) { r.declareEdition(1); r.declareEdition(2) }},
 		{"move the call to an init function", func(r *registry) { r.resolve(); r.declareEdition(2) }},
 		{`two states called "n"`, func(r *registry) {

@@ -3,4 +3,4 @@ import "./catalog.ts";
 import "./lot.ts";
 import "./payment.ts";
 
-weir.edition(2);
+weir.edition(3);

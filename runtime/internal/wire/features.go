@@ -66,6 +66,7 @@ var features = []feature{
 	abiFeature(abi.FeatureWebAPIs),
 	abiFeature(abi.FeatureOrderedWorkflows),
 	abiFeature(abi.Edition2.Feature()),
+	abiFeature(abi.Edition3.Feature()),
 	{name: "wide-sessions"}, // named by stored job records; FeaturePagedMaps guards the data
 	{name: "workflows", used: func(v *Version) bool { // runs outlive the version that declared them
 		return slices.ContainsFunc(v.Dictionary.States, func(s functions.StateKey) bool { return s.State == functions.WorkflowState }) ||

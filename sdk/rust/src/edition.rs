@@ -3,7 +3,7 @@
 use crate::Module;
 use std::cell::Cell;
 
-const LATEST: u32 = 2;
+const LATEST: u32 = 3;
 
 /// A declared edition, or 0, which behaves as edition 1. Each difference is a method.
 #[derive(Clone, Copy, Default)]
@@ -67,7 +67,7 @@ impl Edition {
 
     /// Returns the ABI feature that declares the edition.
     pub fn feature(self) -> Option<&'static str> {
-        (self.0 == 2).then_some("edition-2")
+        ["edition-2", "edition-3"].get(self.0.checked_sub(2)? as usize).copied()
     }
 }
 

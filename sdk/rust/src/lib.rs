@@ -15,7 +15,7 @@
 //! }
 //!
 //! fn register(module: &mut Module) {
-//!     module.edition(2);
+//!     module.edition(3);
 //!     module.function("example/counter", count).state(&COUNT);
 //! }
 //!

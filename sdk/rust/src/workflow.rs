@@ -12,7 +12,7 @@
 //! }
 //!
 //! let mut h = weir::testing::Harness::new(|module| {
-//!     module.edition(2).workflow("docs/review", review);
+//!     module.edition(3).workflow("docs/review", review);
 //! });
 //! h.invoke("docs/review", "r1", "the draft")?;
 //! h.signal("docs/review", "r1", "approved", "ann")?;

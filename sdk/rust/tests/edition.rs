@@ -106,11 +106,12 @@ fn a_change_fails_or_warns() -> Result<()> {
 #[test]
 fn the_description_has_the_edition() {
     assert!(Module::default().edition(2).describe().contains(r#""features":["edition-2"]"#));
+    assert!(Module::default().edition(3).describe().contains(r#""features":["edition-3"]"#));
     assert!(!Module::default().edition(1).describe().contains("edition"));
 }
 
 #[test]
-#[should_panic = "this SDK has editions 1 to 2"]
+#[should_panic = "this SDK has editions 1 to 3"]
 fn an_unknown_edition_is_refused() {
-    harness(3);
+    harness(4);
 }

@@ -32,9 +32,9 @@ export const observer: { changed?: (rules: Rules) => void } = {};
  * Declares the edition that the module is written for; see `weir help editions`. The default is 1. Call it
  * at the top level. It applies to the whole module, including earlier declarations and imported files.
  */
-export function edition(n: 1 | 2): void {
+export function edition(n: 1 | 2 | 3): void {
   const refuse = (reason: string) => new Error(`weir.edition(${JSON.stringify(n)}): ${reason}`);
-  if (n !== 1 && n !== 2) throw refuse("this SDK has editions 1 to 2; use one of them, or update the SDK");
+  if (n !== 1 && n !== 2 && n !== 3) throw refuse("this SDK has editions 1 to 3; use one of them, or update the SDK");
   if (declared && declared !== n) throw refuse(`the module already declares edition ${declared}; remove one declaration`);
   if (inUse && inUse.edition !== n) {
     throw refuse(`code has already run in edition ${inUse.edition}; move the call to the top of the first file that is imported`);

@@ -8,7 +8,7 @@ import { kept } from "./exact/main.ts";
 test("a module has one known edition", () => {
   weir.edition(2);
   assert.throws(() => weir.edition(1), /already declares edition 2/);
-  assert.throws(() => weir.edition(3 as 2), /editions 1 to 2/);
+  assert.throws(() => weir.edition(4 as 2), /editions 1 to 3/);
 });
 
 test("state and messages keep their values", async () => {

@@ -19,7 +19,7 @@ var webAPIs = []struct{ file, globals string }{
 
 // laterEdition matches a call of weir.edition in a bundle, unless it declares edition 1. The build
 // has to decide, because imported packages use the globals before that call runs.
-var laterEdition = regexp.MustCompile(`\nedition\d*\([^1)]|  edition\d*\(2\);`)
+var laterEdition = regexp.MustCompile(`\nedition\d*\([^1)]|  edition\d*\([2-9]\);`)
 
 // webImports returns the import statements for the web globals that a bundle uses. Their names are
 // common words, so it lets esbuild replace the references, and looks for the replacements.

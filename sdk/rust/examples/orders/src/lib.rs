@@ -42,7 +42,7 @@ fn customer(ctx: &Context, Json(order): Json<Order>) -> Result<()> {
 }
 
 fn register(module: &mut Module) {
-    module.edition(2);
+    module.edition(3);
     module.function("shop/customer", customer).state(&PROFILE).ingress("orders");
     module.egress("weir-out");
 }
