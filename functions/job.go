@@ -238,6 +238,8 @@ type Description struct {
 	Notes     []string       `json:"notes,omitempty"`    // advice from the SDK, which weir build prints
 
 	ChecksState bool `json:"checksState,omitempty"` // the module accepts abi.KindCheck
+	// EchoesChecks is set if the module also checks messages, and replies with what it has decoded.
+	EchoesChecks bool `json:"echoesChecks,omitempty"`
 
 	// ChecksGo is set if the SDK uses the host's JSON conversion only with Go releases that it knows.
 	ChecksGo bool `json:"checksGo,omitempty"`

@@ -23,6 +23,10 @@ const (
 // ExactJSON reports whether a value that JSON would change is kept exactly or fails.
 func (e Edition) ExactJSON() bool { return e >= Edition2 }
 
+// RefusesLoss reports whether a version that would lose stored values or pending messages is refused,
+// instead of deployed with a warning.
+func (e Edition) RefusesLoss() bool { return e >= Edition3 }
+
 // CountsFiringsOnce reports whether chained windows count the repeated firings of a window once.
 func (e Edition) CountsFiringsOnce() bool { return e >= Edition2 }
 
