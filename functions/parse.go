@@ -77,6 +77,15 @@ func ParseJob(source []byte, file string, env Lookup) (*Job, error) {
 // ParseProjectJob is ParseJob for a file next to the source code of a module. A StateFun file
 // without endpoints uses that module, which takes the place of embedded Java functions.
 func ParseProjectJob(source []byte, file string, env Lookup, module string) (*Job, error) {
+	return parseJob(source, file, env, module, "")
+}
+
+// ParseNamedJob is ParseJob without references, for a job whose name the file may omit.
+func ParseNamedJob(source []byte, file, name string) (*Job, error) {
+	return parseJob(source, file, nil, "", name)
+}
+
+func parseJob(source []byte, file string, env Lookup, module, name string) (*Job, error) {
 	p := &parsing{lookup: limited(env), found: findings{source: newSource(file)}, job: &Job{}, counts: map[string]int{}}
 	p.job.source = p.found.source
 	documents, err := yamlfile.Parse(source)
@@ -98,6 +107,7 @@ func ParseProjectJob(source []byte, file string, env Lookup, module string) (*Jo
 		return nil, p.found.err()
 	}
 	p.job.addEndpoints(p.endpoints)
+	fallback(&p.job.Name, name)
 	p.job.fillNames()
 	p.job.fillDeadLetterClusters()
 	p.job.Warnings = p.warnings

@@ -103,6 +103,7 @@ func (p *parsing) module(o *object) {
 	m := Module{
 		File:       o.required("file", "set the path of the .wasm file, relative to module.yaml").text(""),
 		Build:      o.field("build").text(""),
+		Digest:     o.field("digest").doc("An uploaded module to use instead of reading or building `file`, as sha256:HEX.").text(""),
 		DeadLetter: o.field("deadLetter").text(""),
 	}
 	limits := o.field("limits").object()
