@@ -44,6 +44,17 @@ func (e Edition) ScopesCancellation() bool { return e >= Edition2 }
 // RestartsChildren reports whether each call of a child workflow starts a new run.
 func (e Edition) RestartsChildren() bool { return e >= Edition2 }
 
+// KeepsSeenSignals reports whether a signal stays with the branch that received it, even if that branch has
+// lost a race.
+func (e Edition) KeepsSeenSignals() bool { return e >= Edition3 }
+
+// ContinuesAfterHandlers reports whether a run that continues as new must take its input after its running
+// handlers have finished.
+func (e Edition) ContinuesAfterHandlers() bool { return e >= Edition3 }
+
+// ChecksRepairs reports whether a repaired run pauses before every request or child that its plan lacks.
+func (e Edition) ChecksRepairs() bool { return e >= Edition3 }
+
 // QueuesScheduledRuns reports whether a schedule's default overlap policy makes a workflow's run wait for
 // the previous one.
 func (e Edition) QueuesScheduledRuns() bool { return e >= Edition2 }

@@ -47,7 +47,8 @@ const (
 	Step     = 62 // a step's result: u64 run, u32 step, u16 status, u8 flags
 	Cancel   = 63 // the return address of a cancelled step that waits for the receiving run
 	NewRun   = 64 // empty: the call must not join an existing run
+	Seed     = 65 // the ID and the random seed of the run that the message starts
 	Repair   = 80 // a request from the JobManager: a workflow.Repair as JSON
-	Repeat   = 81 // empty: a child or a request that may be in progress from before a repair
+	Repeat   = 81 // a child or a request that may be in progress from before a repair; u8 1 if the child's input differs
 	Schedule = 82 // a firing whose run must not overlap another: the key of that run
 )

@@ -24,6 +24,9 @@ const FeatureSharedTransactions = "shared-transactions"
 // FeatureWorkflowRepair means that a process can reset and purge runs, and read a run that was reset.
 const FeatureWorkflowRepair = "workflow-repair"
 
+// FeatureWorkflowAllow means that a process can allow the steps that a repair's plan lacks, and read such a run.
+const FeatureWorkflowAllow = "workflow-allow"
+
 // FeatureRestore is also in the record of a job whose restore is not in a manifest yet.
 const FeatureRestore = "restore"
 
@@ -73,6 +76,7 @@ var features = []feature{
 			anyFunction(func(f functions.FunctionSpec) bool { return f.Workflow != nil })(v)
 	}},
 	{name: FeatureWorkflowRepair},
+	{name: FeatureWorkflowAllow},
 	{name: "schedule-overlap", used: func(v *Version) bool {
 		return slices.ContainsFunc(v.Job.Schedules, func(s functions.Schedule) bool {
 			return s.Overlap == functions.OverlapAllow || v.Job.SerializesRuns(&s)
