@@ -24,7 +24,22 @@ const (
 	ProblemPending = "pending"
 	// ProblemCallRefused responds to a job's call that the deployed settings do not allow.
 	ProblemCallRefused = "call-refused"
+	// ProblemWrongCallee carries a WrongCallee, with the UID as its Detail.
+	ProblemWrongCallee = "wrong-callee"
 )
+
+// WrongCallee is the error of a call that has not run, because no job has both its callee's name
+// and its ServiceRequest.Callee. UID is that of the job with the name, or empty if there is none.
+type WrongCallee struct{ UID string }
+
+func (WrongCallee) Error() string { return "the job was deleted" }
+
+// Answer returns the response that reports the error to the caller.
+func (e WrongCallee) Answer() Answer {
+	return Answer{Status: http.StatusGone, Problem: &Problem{
+		Type: ProblemWrongCallee, Title: "the call is for another job", Status: http.StatusGone, Detail: e.UID,
+	}}
+}
 
 // JobCall names the parties of a call between jobs. It travels as Call.Policy, so a release that
 // cannot check it refuses the call.

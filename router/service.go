@@ -25,6 +25,7 @@ type ServiceRequest struct {
 	IdempotencyKey string // the same in all attempts
 	Fetch          bool   // a workflow made the request by URL
 	Stream         string // "", abi.StreamAlways or abi.StreamAuto
+	Callee         string // if the service is a job, the UID that it must have; see WrongCallee
 }
 
 // Timeout limits the attempt. For a streamed response, it limits each wait for data.
@@ -53,6 +54,10 @@ type ServiceResponse struct {
 	Body   []byte
 	// Rest is set if the response is streamed. Body is then its first part.
 	Rest ServiceStream
+	// Unsent is set with an error if the request cannot have taken effect.
+	Unsent bool
+	// Resent is set if the request was also sent on an earlier connection, which broke.
+	Resent bool
 }
 
 // ServiceStream is the remainder of a streamed response. The caller must end the request's context

@@ -62,6 +62,14 @@ func (e Edition) QueuesScheduledRuns() bool { return e >= Edition2 }
 // ExtendsCalls reports whether a module may fetch URLs, stream responses and cancel service calls.
 func (e Edition) ExtendsCalls() bool { return e >= Edition2 }
 
+// KeepsOwnKeys reports whether each request of a workflow has a new Idempotency-Key, unless the code
+// sets one, which is always sent as written. In older editions, a fetch can get the key of another.
+func (e Edition) KeepsOwnKeys() bool { return e >= Edition3 }
+
+// StrictOutcomes reports whether status 500 and a deleted callee leave a call's outcome unknown, and
+// whether a fetch with an unknown outcome fails even if its last attempt got a response.
+func (e Edition) StrictOutcomes() bool { return e >= Edition3 }
+
 // EditionSetting is the setting in which a workflow run records the edition that it started in,
 // unless that is the first.
 const EditionSetting = ":edition"

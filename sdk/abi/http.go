@@ -28,7 +28,7 @@ const (
 // empty service name, whose path is an absolute URL.
 const (
 	HeaderRedirect = ":redirect" // RedirectFollow, on a fetch
-	HeaderRepeats  = ":repeats"  // the failed step that a fetch repeats, in decimal; it gets one attempt
+	HeaderRepeats  = ":repeats"  // edition 2: the failed step that a fetch repeats; it gets one attempt
 	HeaderStream   = ":stream"   // StreamAlways or StreamAuto
 	HeaderCancel   = ":cancel"   // "1": instead of a call, cancel the key's calls that have this HeaderTag
 )
@@ -44,6 +44,7 @@ const (
 const (
 	HeaderURL      = ":url"      // the last URL of a fetch that was redirected
 	HeaderComplete = ":complete" // "1" with HeaderError: the result has a whole response
+	HeaderUnknown  = ":unknown"  // "1" with HeaderError: the call may have taken effect
 	HeaderPart     = ":part"     // the number of a streamed response's part in decimal, from 0
 	HeaderMore     = ":more"     // "1" on every part but the last
 )

@@ -30,6 +30,7 @@ const (
 	Async       = 41 // empty: the client does not wait for a held response
 	Release     = 96 // runs nothing: the calling job will not repeat the idempotency key
 	Refused     = 97 // runs nothing: the reason why a webhook refused a request
+	Callee      = 98 // of another job's call: the UID of the job that may run it, or empty for none
 )
 
 // Tags that name the cause of a message. The messages that it sends can inherit them.
