@@ -9,12 +9,16 @@ import (
 	"github.com/weir-run/weir/deploy/internal/names"
 	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/shared/access"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // problem is a router.Problem on its way through huma, which asks for the status and the content type.
-type problem struct{ *router.Problem }
+type problem struct {
+	*router.Problem
+	DeploymentPlan *deployplan.Plan `json:"deploymentPlan,omitempty"` // of a version that is refused
+}
 
 func (p problem) GetStatus() int { return p.Status }
 
@@ -33,7 +37,10 @@ func answer(err error) error {
 	case err == nil:
 		return nil
 	case p != nil || errors.As(err, &p):
-		return problem{p}
+		if refusal, ok := errors.AsType[*deployplan.Refusal](err); ok {
+			return problem{p, refusal.Plan}
+		}
+		return problem{Problem: p}
 	case errors.As(err, new(*names.AmbiguousError)):
 		return newProblem(http.StatusConflict, "ambiguous-name", "the name is ambiguous", err.Error())
 	case errors.Is(err, membudget.ErrNoMemory):
@@ -62,7 +69,7 @@ func damaged(err error) problem {
 
 // newProblem makes a problem of the API's own.
 func newProblem(status int, kind, title, detail string) problem {
-	return problem{&router.Problem{Status: status, Type: kind, Title: title, Detail: detail, Docs: "docs/reference/errors.md#" + kind}}
+	return problem{Problem: &router.Problem{Status: status, Type: kind, Title: title, Detail: detail, Docs: "docs/reference/errors.md#" + kind}}
 }
 
 // write sends a problem from outside of huma's handlers.

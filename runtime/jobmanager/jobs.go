@@ -75,7 +75,7 @@ func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, err
 	}
 	views := []VersionView{}
 	for _, v := range record.Versions {
-		views = append(views, VersionView{Version: v.Number, CreatedAt: v.CreatedAt, Current: v.Number == record.Current, Spec: v.Job})
+		views = append(views, VersionView{Version: v.Number, CreatedAt: v.CreatedAt, Current: v.Number == record.Current, Spec: v.Job, DeploymentPlan: v.Plan})
 	}
 	return views, nil
 }

@@ -35,12 +35,12 @@ func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (Job
 
 // RollbackWith is RollbackTo with options.
 func (m Manager) RollbackWith(ctx context.Context, name string, version int, options SwitchOptions) (JobView, error) {
-	var warnings []string
+	var deployed DeployedView
 	view, err := m.verb(ctx, name, func(h *master.Handle) (err error) {
-		warnings, err = m.deployer.Rollback(ctx, h, version, options)
+		deployed, err = m.deployer.Rollback(ctx, h, version, options)
 		return err
 	})
-	view.Warnings = warnings
+	view.Warnings, view.DeploymentPlan = deployed.Warnings, deployed.DeploymentPlan
 	return view, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
@@ -43,6 +44,8 @@ type VersionView struct {
 	CreatedAt time.Time     `json:"createdAt"`
 	Current   bool          `json:"current"`
 	Spec      functions.Job `json:"spec" doc:"The job with all defaults applied. Durations are in nanoseconds."`
+
+	DeploymentPlan *deployplan.Plan `json:"deploymentPlan,omitempty" doc:"Plan of the last deployment, rollback or restore that switched to this version."`
 }
 
 // StateView is the state of one key.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/series"
@@ -62,6 +63,8 @@ type JobView struct {
 
 	Warnings      []string `json:"warnings,omitempty" doc:"Warnings as for a deployment. Present only in the response to a rollback."`
 	Subscriptions int64    `json:"subscriptions,omitempty" doc:"Open subscriptions to the job's read-only handlers."`
+
+	DeploymentPlan *deployplan.Plan `json:"deploymentPlan,omitempty" doc:"What a rollback has changed. Present only in its response."`
 }
 
 // ProgressView reports how a job is advancing, and what holds it back.
@@ -227,6 +230,8 @@ type DeployedView struct {
 	Reread      []RereadView         `json:"reread,omitempty" doc:"Topics that the job has read before and now reads again from the start position."`
 	Dropped     []functions.StateKey `json:"dropped,omitempty" doc:"States that the previous version declares and this one does not. Their values are kept but are inaccessible."`
 	Warnings    []string             `json:"warnings,omitempty" doc:"Warnings about correctness, access restrictions that this version removes, stored values that it does not decode, and workflow runs that it cannot replay."`
+
+	DeploymentPlan *deployplan.Plan `json:"deploymentPlan,omitempty" doc:"What the version changes. A dry run returns the same plan."`
 }
 
 // PlanView tells where the state of a job would go if its tasks began anew now.

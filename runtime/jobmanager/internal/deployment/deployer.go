@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -109,6 +108,7 @@ func ForShadow() DeployOptions { return DeployOptions{DryRun: true, shadow: true
 // SwitchOptions changes what a rollback or the promotion of a shadow does.
 type SwitchOptions struct {
 	AllowIncompatibleWorkflows bool // as in DeployOptions
+	DryRun                     bool // return the plan and change nothing
 }
 
 // Deploy creates a job or a new version of one.
@@ -142,7 +142,6 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 	if err != nil {
 		return api.DeployedView{}, err
 	}
-	plan.view.Warnings = slices.Concat(plan.view.Warnings, d.warnings(&plan.next.Job), d.calleeWarnings(&plan.next.Job))
 	if plan.view.DryRun = options.DryRun; options.DryRun {
 		return plan.view, nil
 	}
@@ -274,7 +273,7 @@ func newUID() string {
 
 // Promote deploys a shadow's version, provided that the job still runs the one that was forked.
 func (d *Deployer) Promote(ctx context.Context, spec *registry.Shadow, options SwitchOptions) (api.DeployedView, error) {
-	return d.Deploy(ctx, &spec.Next, DeployOptions{promotes: spec, AllowIncompatibleWorkflows: options.AllowIncompatibleWorkflows})
+	return d.Deploy(ctx, &spec.Next, DeployOptions{promotes: spec, DryRun: options.DryRun, AllowIncompatibleWorkflows: options.AllowIncompatibleWorkflows})
 }
 
 // CheckBase returns an error unless a job still has the version that was forked, at any parallelism.

@@ -111,11 +111,8 @@ func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *regist
 			return nil, err
 		}
 		p.view.Dropped = functions.Dropped(&running.Job, job)
-		switch retyped := functions.Retyped(&running.Job, job); {
-		case len(retyped) > 0:
+		if retyped := functions.Retyped(&running.Job, job); len(retyped) > 0 {
 			p.view.Checked = append(p.view.Checked, fmt.Sprintf("rollback will not be possible without --with-state: changed type of %s", strings.Join(retyped, ", ")))
-		case len(p.view.Dropped) == 0:
-			p.view.Checked = append(p.view.Checked, statesUnchanged)
 		}
 	}
 	if err := stored.Room(dictionary, job); err != nil {

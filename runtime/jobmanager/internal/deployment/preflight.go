@@ -4,6 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/deployplan"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/preflight"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
@@ -11,40 +15,72 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// statesUnchanged is the check result for states whose names and types stay the same.
-const statesUnchanged = "states unchanged"
-
-// checkPlan tests a planned version against the state that it inherits, and adds the results to the plan.
+// checkPlan completes a planned deployment with its comparison and the checks of its state.
 func checkPlan(ctx context.Context, d *Deployer, p *plan, current *registry.Record, options *DeployOptions) error {
-	recheck := options.DryRun && options.scales == 0
-	if p.view.Unchanged && !recheck || current == nil && p.savepoint == nil {
-		return nil
-	}
+	from := inheritance{deployer: d, job: current, savepoint: p.savepoint}
 	if p.view.Unchanged {
 		p.next.Dictionary = *current.Dictionary()
+		from.recheck = options.DryRun && options.scales == 0
+		from.unchanged = true
 	}
-	report, err := inheritance{d, current, p.savepoint, recheck}.check(ctx, p.next, options.AllowIncompatibleWorkflows || options.shadow)
-	if len(report.Warnings) > 0 {
-		p.view.Checked = slices.DeleteFunc(p.view.Checked, func(s string) bool { return s == statesUnchanged })
-	}
-	p.view.Checked, p.view.Warnings = append(p.view.Checked, report.Checked...), slices.Concat(p.view.Warnings, report.Opened, report.Warnings)
+	report, err := from.plan(ctx, p.next, options.AllowIncompatibleWorkflows || options.shadow)
+	report.Checked, report.Warnings = slices.Concat(p.view.Checked, report.Checked), slices.Concat(p.view.Warnings, report.Warnings)
+	p.view.Checked, p.view.Warnings = report.Checked, report.AllWarnings()
+	p.view.DeploymentPlan, p.next.Plan = report, report.Stored()
 	return err
 }
 
-// inheritance is the state that a version starts from: that of an existing job, or a savepoint.
+// PlanReturn returns the plan for a job that returns to a version together with its state.
+func (d *Deployer) PlanReturn(ctx context.Context, job *registry.Record, version *registry.Version) (*deployplan.Plan, error) {
+	return inheritance{deployer: d, job: job, restores: true}.plan(ctx, version, false)
+}
+
+// inheritance is what a version takes over: an existing job, a savepoint, or nothing.
 type inheritance struct {
 	deployer  *Deployer
 	job       *registry.Record
 	savepoint *checkpoint.Savepoint // locked by the caller
+	unchanged bool                  // the version is the current one
 	recheck   bool                  // see preflight.Change
+	restores  bool                  // the version brings its own state
+}
+
+// plan makes the plan of every deployment, rollback, promotion and restore. It returns one even if
+// it refuses the version.
+func (i inheritance) plan(ctx context.Context, next *registry.Version, override bool) (*deployplan.Plan, error) {
+	report, err := i.check(ctx, next, override)
+	report.Warnings = slices.Concat(report.Warnings, i.deployer.warnings(&next.Job), i.deployer.calleeWarnings(&next.Job))
+	if i.job != nil {
+		report.Previous, report.Restarts = i.job.Current, i.restarts(ctx, &next.Job)
+	}
+	if err != nil {
+		return &report, &deployplan.Refusal{Err: err, Plan: &report}
+	}
+	return &report, nil
+}
+
+// restarts reports whether an existing job needs a new attempt to run next.
+func (i inheritance) restarts(ctx context.Context, next *functions.Job) bool {
+	_, info, err := i.deployer.Jobs.Inspect(ctx, i.job.Name)
+	switch {
+	case err != nil: // the switch reports it
+		return true
+	case i.unchanged:
+		return info.State == lifecycle.Failed
+	}
+	return i.restores || info.Phase != lifecycle.Active || !jobspec.Swappable(&i.job.Version(i.job.Current).Job, next)
 }
 
 func (i inheritance) check(ctx context.Context, next *registry.Version, override bool) (preflight.Report, error) {
 	change := preflight.Change{Next: &next.Job, Sandbox: i.deployer.Sandbox, Override: override, Recheck: i.recheck}
-	if i.job != nil {
+	switch {
+	case i.job != nil:
 		change.Current, change.Known = &i.job.Version(i.job.Current).Job, i.job.Dictionary().States
-	} else {
+	case i.savepoint != nil:
 		change.Current, change.Known = i.savepoint.Spec(), i.savepoint.Dictionary.States
+	}
+	if change.Current == nil || i.restores || i.unchanged && !i.recheck {
+		change.Sandbox = nil // no state meets new code
 	}
 	change.Open = func(ctx context.Context) (*statequery.Snapshot, func(), error) {
 		state, err := i.open(ctx)

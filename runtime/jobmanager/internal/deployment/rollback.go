@@ -10,27 +10,29 @@ import (
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // Rollback deploys a retained version again, or the previous one if version is 0.
-func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, options SwitchOptions) (warnings []string, _ error) {
+func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, options SwitchOptions) (api.DeployedView, error) {
+	var none api.DeployedView
 	if err := d.Leader.Check(ctx); err != nil {
-		return nil, err
+		return none, err
 	}
 	info, err := h.Inspect(ctx)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	planned := info.Record
 	if version == planned.Current {
-		return nil, nil
+		return api.DeployedView{Job: planned.Name, Version: version, Previous: version, Unchanged: true, DryRun: options.DryRun}, nil
 	}
 	if version == 0 {
 		if version, err = previousVersion(ctx, planned, h.History); err != nil {
-			return nil, err
+			return none, err
 		}
 	}
 	older, err := rollbackTarget(planned, version)
@@ -38,15 +40,22 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, 
 		err = d.Policy.Admit(&older.Job, planned)
 	}
 	if err != nil {
-		return nil, err
+		return none, err
 	}
-	report, err := inheritance{deployer: d, job: planned}.check(ctx, older, options.AllowIncompatibleWorkflows)
+	plan, err := inheritance{deployer: d, job: planned}.plan(ctx, older, options.AllowIncompatibleWorkflows)
 	if err != nil {
-		return nil, err
+		return none, err
+	}
+	view := api.DeployedView{
+		Job: planned.Name, Version: version, Previous: planned.Current, DryRun: options.DryRun, Functions: jobspec.FunctionNames(&older.Job),
+		Checked: plan.Checked, Warnings: plan.AllWarnings(), DeploymentPlan: plan,
+	}
+	if options.DryRun {
+		return view, nil
 	}
 	carry, _ := d.planOffsets(ctx, planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
 	defer h.MakeRoom(ctx, &older.Job)()
-	_, err = h.Deploy(ctx, api.DeployedView{}, func(r *registry.Record) (*registry.Version, error) {
+	return h.Deploy(ctx, view, func(r *registry.Record) (*registry.Version, error) {
 		target, err := rollbackTarget(r, version)
 		if err == nil && r.Current != planned.Current {
 			err = status.Error(status.Conflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
@@ -54,10 +63,9 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, 
 		if err != nil {
 			return nil, err
 		}
-		target.Offsets = carry
+		target.Offsets, target.Plan = carry, plan.Stored()
 		return target, nil
 	})
-	return slices.Concat(report.Opened, report.Warnings, d.warnings(&older.Job)), err
 }
 
 // previousVersion returns the default target of a rollback.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/stacktrace"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 
@@ -25,23 +26,20 @@ type Change struct {
 	Recheck bool
 	// Open returns the state, with the dictionary of Next, or nil if the job has none yet. It is
 	// called only if there is something to check.
-	Open    func(context.Context) (state *statequery.Snapshot, release func(), err error)
+	Open func(context.Context) (state *statequery.Snapshot, release func(), err error)
+	// Sandbox is nil if the versions are only compared. Current may then be nil, for a new job.
 	Sandbox Sandbox
 	// Override turns a refusal into warnings.
 	Override bool
 }
 
-// Report is the result of checks that did not refuse a version.
-type Report struct {
-	Checked  []string
-	Warnings []string // about the state
-	Opened   []string // warnings about access
-}
+// Report is the plan to which the checks add their results.
+type Report = deployplan.Plan
 
-// Check replays all unfinished workflow runs, and decodes a sample of the other state. It returns an
-// error if the next version would break a run, or misread the values of a later edition.
+// Check compares the versions, replays all unfinished workflow runs, and decodes a sample of the other
+// state. If it refuses the next version, it returns the plan so far with the error.
 func (c *Change) Check(ctx context.Context) (Report, error) {
-	report := Report{Opened: accessWarnings(c.Current, c.Next)}
+	report := deployplan.New(c.Current, c.Next)
 	if c.Sandbox == nil {
 		return report, nil
 	}

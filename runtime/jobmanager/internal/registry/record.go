@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -68,6 +69,8 @@ type Version struct {
 	ScaledFrom int `json:"scaledFrom,omitempty"`
 	// KnowsCompatibility is set if a release with the compatibility setting deployed this version.
 	KnowsCompatibility bool `json:"knowsCompatibility,omitempty"`
+	// Plan is that of the last switch to this version. It is only for display, so older releases may drop it.
+	Plan *deployplan.Plan `json:"plan,omitempty"`
 }
 
 // Deployed returns the number under which a user deployed this version's code and settings.
@@ -206,7 +209,7 @@ func (r *Record) Activate(next *Version) {
 	} else {
 		r.Versions = slices.Clone(r.Versions)
 		r.Version(next.Number).Dictionary, r.Versions[len(r.Versions)-1].Dictionary = next.Dictionary, next.Dictionary
-		r.Version(next.Number).Offsets = next.Offsets
+		r.Version(next.Number).Offsets, r.Version(next.Number).Plan = next.Offsets, next.Plan
 	}
 	r.Trail = slices.DeleteFunc(leadTo(r.trail(), next), func(n int) bool { return r.Deployment(n) == nil })
 	r.Current, r.Desired, r.Refused, r.Discard = next.Number, lifecycle.WantRunning, nil, false

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/loading"
@@ -41,6 +42,8 @@ type RestoreView struct {
 
 	Undo    uint64 `json:"undo,omitempty" doc:"Restore point with the state that was replaced."`
 	Waiting string `json:"waiting,omitempty" doc:"What the restored job is waiting for."`
+
+	DeploymentPlan *deployplan.Plan `json:"deploymentPlan,omitempty" doc:"How the point's version differs from the current one."`
 }
 
 func describe(info *master.Info, then *snapshots.Snapshot) RestoreView {

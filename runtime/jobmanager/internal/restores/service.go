@@ -11,7 +11,6 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
@@ -73,6 +72,9 @@ func (s *Service) Restore(ctx context.Context, job string, r Request) (view Rest
 		return view, refuse("cannot read %s: %v\nnothing was changed; see weir restore-points list %s", then.Moment(), err, job)
 	}
 	view = describe(info, then)
+	if view.DeploymentPlan, err = s.PlanReturn(ctx, info.Record, then.Version); err != nil {
+		return view, err
+	}
 	if err := s.describeReplay(ctx, h, info, then, &view); err != nil {
 		return view, err
 	}
@@ -91,7 +93,7 @@ func (s *Service) Restore(ctx context.Context, job string, r Request) (view Rest
 		return view, refuse("ingress %s cannot rewind, so the job would miss the changes since %s; nothing was changed\n"+
 			"add --new-snapshot to read its tables again; rows that were deleted meanwhile get no message", view.NewSnapshots[0], view.Point)
 	}
-	deployed, err := s.commit(ctx, h, info, then, ingresses, view.ErasedRecords)
+	deployed, err := s.commit(ctx, h, info, then, ingresses, &view)
 	if err == nil {
 		info, err = h.Inspect(ctx)
 	}
@@ -192,7 +194,7 @@ func (s *Service) rewind(ctx context.Context, then *snapshots.Snapshot, view *Re
 }
 
 func (s *Service) commit(ctx context.Context, h *master.Handle, planned *master.Info, then *snapshots.Snapshot,
-	ingresses []functions.Ingress, records erased.Records) (api.DeployedView, error) {
+	ingresses []functions.Ingress, view *RestoreView) (api.DeployedView, error) {
 	release, err := s.Jobs.ReserveDeployment(&then.Version.Job)
 	if err != nil {
 		return api.DeployedView{}, err
@@ -203,10 +205,15 @@ func (s *Service) commit(ctx context.Context, h *master.Handle, planned *master.
 			return api.DeployedView{}, err
 		}
 	}
-	return h.Restore(ctx, then.Manifest.Number, records, func(r *registry.Record, m *checkpoint.Manifest, v *registry.Version) error {
+	return h.Restore(ctx, then.Manifest.Number, view.ErasedRecords, func(r *registry.Record, m *checkpoint.Manifest, v *registry.Version) error {
 		erasedSince := m != nil && planned.Manifest != nil && !slices.Equal(m.Erasures, planned.Manifest.Erasures)
 		if erasedSince || r.Version(r.Current).Deployed() != planned.Record.Version(planned.Record.Current).Deployed() {
 			return status.Error(status.Conflict, "deploy-in-progress", "the job changed during the restore", "check its version with weir jobs, then try again")
+		}
+		if v.Number == r.Current { // only the state returns
+			v.Plan = r.Version(r.Current).Plan
+		} else {
+			v.Plan = view.DeploymentPlan.Stored()
 		}
 		if ingresses != nil { // like the autoscaler's copies, this one is not a step of a rollback
 			v.ScaledFrom = v.Deployed()

@@ -146,7 +146,7 @@ func (s *Supervisor) PromoteShadow(ctx context.Context, job string, options depl
 	}
 	spec := r.spec.Load()
 	view, err := s.Deployer.Promote(ctx, spec, options)
-	if err != nil {
+	if err != nil || options.DryRun {
 		return view, err
 	}
 	return view, r.discard(ctx)
