@@ -70,6 +70,13 @@ func (e Edition) KeepsOwnKeys() bool { return e >= Edition3 }
 // whether a fetch with an unknown outcome fails even if its last attempt got a response.
 func (e Edition) StrictOutcomes() bool { return e >= Edition3 }
 
+// KeepsCode reports whether a workflow run that a module cannot replay stays on its earlier module.
+// Otherwise such a run prevents the deployment.
+func (e Edition) KeepsCode() bool { return e >= Edition3 }
+
+// Includes reports whether a module can follow the rules of a workflow run that started in an edition.
+func (e Edition) Includes(run Edition) bool { return max(e, Edition1) >= run }
+
 // EditionSetting is the setting in which a workflow run records the edition that it started in,
 // unless that is the first.
 const EditionSetting = ":edition"

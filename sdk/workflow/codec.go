@@ -9,8 +9,9 @@ import (
 
 // The first byte of every stored value is its format. Format 2 adds Run.EventTime. Only the heads of
 // runs that are ordered or were reset have format 3, so that older servers can take over the others.
-// A head has format 4 while its run has a stream or edits.
-const baseFormat, orderedFormat, streamFormat = 2, 3, 4
+// A head has format 4 while its run has a stream or edits, and format 5 once it has met a module of
+// edition 3.
+const baseFormat, orderedFormat, streamFormat, edition3Format = 2, 3, 4, 5
 
 // ErrCorrupt reports a stored value that is missing or cannot be decoded.
 var ErrCorrupt = errors.New("corrupt workflow state")
@@ -29,7 +30,7 @@ func encoder(format byte, size int) codec {
 }
 
 func decoder(b []byte) codec {
-	if len(b) == 0 || b[0] < 1 || b[0] > streamFormat {
+	if len(b) == 0 || b[0] < 1 || b[0] > edition3Format {
 		return codec{decoding: true, bad: true}
 	}
 	return codec{b: b[1:], format: b[0], decoding: true}
@@ -42,7 +43,7 @@ func (c *codec) end() error {
 	return nil
 }
 
-func number[T ~uint8 | ~uint16 | ~uint32 | ~int | ~int64](c *codec, v *T) {
+func number[T ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~int | ~int64](c *codec, v *T) {
 	if !c.decoding {
 		c.b = binary.AppendUvarint(c.b, uint64(*v))
 		return

@@ -64,6 +64,8 @@ type Config struct {
 	Pin bool
 	// Ordered is set if the module has [abi.FeatureOrderedWorkflows].
 	Ordered bool
+	// Code identifies the module if it keeps code, and is 0 otherwise; see [abi.Edition.KeepsCode].
+	Code uint64
 	// DerivedKeys is set if the host sends each request with [Run.RequestKey].
 	DerivedKeys bool
 

@@ -49,6 +49,8 @@ type cursor struct {
 	settings []abi.Record // first read since the last committed turn
 	edits    edits
 
+	exactKeys bool // a request must also have the idempotency key that was sent
+
 	next     uint64       // the token after the activation in progress
 	sent     []Entry      // the entries in that activation
 	commands []abi.Record // scratch for turn
@@ -126,6 +128,9 @@ func (c *cursor) verify(reply []byte, services Services) (rest []byte, err error
 			} else if !ok {
 				return nil, c.divergence(recorded, got)
 			}
+			if c.exactKeys && !recorded[0].sameKey(&got[0]) {
+				return nil, &Divergence{Step: got[0].Step, Recorded: recorded[0].String(), Got: "that request with another idempotency key"}
+			}
 			c.steps = max(c.steps, got[0].Step)
 		}
 		c.position++
@@ -140,7 +145,7 @@ func (c *cursor) divergence(recorded []Command, got []abi.Record) *Divergence {
 	switch {
 	case len(recorded) > 0 && len(got) > 0:
 		d.Recorded, d.Got = contrast(recorded[0], &got[0])
-		d.inBody = recorded[0].sameEndpoint(&got[0]) && !bytes.Equal(recorded[0].Value, got[0].Value)
+		d.inBody = !c.exactKeys && recorded[0].sameEndpoint(&got[0]) && !bytes.Equal(recorded[0].Value, got[0].Value)
 	case len(recorded) > 0:
 		d.Recorded = recorded[0].String()
 	case len(got) > 0:
@@ -155,7 +160,11 @@ func Replay(run *Run, journal []Entry, guest Guest) error { return ReplayFor(nil
 
 // ReplayFor is [Replay] with the settings of a job's services.
 func ReplayFor(services Services, run *Run, journal []Entry, guest Guest) error {
-	var c cursor
+	return replay(cursor{}, services, run, journal, guest)
+}
+
+func replay(start cursor, services Services, run *Run, journal []Entry, guest Guest) error {
+	c := start
 	head := Run{Version: run.Version, Settings: run.Settings, Entries: uint32(len(journal))}
 	entry := func(n uint32) (Entry, error) { return journal[n], nil }
 	for n, misses, token := replayEvents, 0, uint64(1); c.position < head.Entries; token++ {
@@ -165,7 +174,7 @@ func ReplayFor(services Services, run *Run, journal []Entry, guest Guest) error 
 		}
 		reply, err := guest(activation)
 		if err != nil && len(c.sent) > 1 { // the events may only need more fuel
-			c, n = cursor{}, 1
+			c, n = start, 1
 			continue
 		}
 		if err != nil {
@@ -174,7 +183,7 @@ func ReplayFor(services Services, run *Run, journal []Entry, guest Guest) error 
 			return d
 		}
 		if _, err = c.verify(reply, services); errors.Is(err, errMiss) && misses < maxMisses {
-			c, misses = cursor{}, misses+1
+			c, misses = start, misses+1
 		} else if err != nil {
 			return err
 		}

@@ -25,6 +25,7 @@ func (m *Machine) Reset(how *Repair, plan *Plan) {
 	if r.Entries == 0 {
 		r.Settings, r.Ordered, r.Edition = nil, m.Config.Ordered, 0
 	}
+	m.moveRepaired()
 	r.reopen(past.Open)
 	for _, e := range w.events {
 		if e.Kind == abi.RecordStart && allNew {

@@ -78,6 +78,8 @@ type Run struct {
 	Ordered    bool        // its events have arrival times; see Config.Ordered
 	Edition    abi.Edition // of an ordered run, from its first turn on
 	Link       []byte      // belongs to the host: identifies a request that caused the run
+	Code       uint64      // the code that the run is on, or 0; see Config.Code
+	Tried      uint64      // the last code that could not replay the run, or 0
 
 	Open     []Pending    // sorted by step
 	Inbox    []Queued     // in order of arrival
@@ -180,6 +182,9 @@ func (r *Run) Encode() []byte {
 	if len(r.streams)+len(r.edits) > 0 {
 		format = streamFormat
 	}
+	if r.Code != 0 {
+		format = edition3Format
+	}
 	c := encoder(format, 128+64*len(r.Open)+16*len(r.Inbox)+payload(&r.Result))
 	r.fields(&c)
 	return c.b
@@ -241,6 +246,14 @@ func (r *Run) fields(c *codec) {
 			r.streams[i].fields(c)
 		}
 	}
+	if c.format >= edition3Format {
+		r.edition3Fields(c)
+	}
+}
+
+func (r *Run) edition3Fields(c *codec) {
+	c.fixed(&r.Code)
+	number(c, &r.Tried)
 }
 
 func (r *Run) orderedFields(c *codec) {

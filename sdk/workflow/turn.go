@@ -35,9 +35,9 @@ func (m *Machine) Ready() bool {
 		return false
 	}
 	if r.Entries == 0 && len(m.Config.Versions) > 0 {
-		r.Version = slices.Max(m.Config.Versions)
+		r.Version, r.Code, r.Tried = slices.Max(m.Config.Versions), m.Config.Code, 0
 	}
-	if !slices.Contains(m.Config.Versions, r.Version) {
+	if !slices.Contains(m.Config.Versions, r.Version) && !m.staysBehind() {
 		m.pause(fmt.Sprintf("the deployed code does not have version %d of this workflow; deploy code that has it, and resume the run", r.Version))
 		return false
 	}

@@ -149,6 +149,8 @@ type Manifest struct {
 	Restored uint64 `json:"restored,omitempty" savepoint:"saved-restore"`
 	// Erasures are the files that list erased keys, so that no restore brings them back.
 	Erasures []FileRef `json:"erasures,omitempty" savepoint:"saved-erasures"`
+	// Code lists the modules that workflow runs are on, once a workflow has had edition 3.
+	Code []RunCode `json:"code,omitempty" savepoint:"run-code"`
 }
 
 // Replaced names the last checkpoint with the state of a version.

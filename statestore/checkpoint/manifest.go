@@ -14,6 +14,7 @@ const (
 	// when it names segments: a reader that does not know them would lose their messages. Otherwise the format is
 	// plainManifest. So an earlier release reads what it can.
 	ManifestVersion  = holdsManifest
+	codeManifest     = 6 // like pagedManifest, for Code
 	sharedManifest   = 5 // like pagedManifest, for SharesOutput
 	pagedManifest    = 4 // holdsManifest with PagedMaps, and possibly without files
 	holdsManifest    = 3
@@ -45,7 +46,7 @@ func EncodeManifest(m *Manifest) ([]byte, error) {
 
 // DecodeManifest reads what EncodeManifest writes: ErrDamaged for anything else, ErrNewer for a later format.
 func DecodeManifest(b []byte) (*Manifest, error) {
-	text, format, err := OpenText(manifestWord, sharedManifest, b)
+	text, format, err := OpenText(manifestWord, codeManifest, b)
 	if err != nil {
 		return nil, err
 	}
@@ -113,6 +114,8 @@ func (m *Manifest) SharesOutput() bool {
 // format is the version that holds what m says.
 func (m *Manifest) format() int {
 	switch {
+	case len(m.Code) > 0:
+		return codeManifest
 	case m.SharesOutput():
 		return sharedManifest
 	case m.PagedMaps:

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -37,6 +38,27 @@ func TestAManifestWithSharedOutputHasFormat5(t *testing.T) {
 		t.Fatal(err)
 	}
 	golden(t, "manifest-v5", b)
+	if got, err := checkpoint.DecodeManifest(b); err != nil || !reflect.DeepEqual(got, m) {
+		t.Errorf("decoded %+v, error %v", got, err)
+	}
+}
+
+func TestAManifestWithTheCodeOfRunsHasFormat6(t *testing.T) {
+	log, _ := begin(t, &checkpoint.MemoryStorage{})
+	m := full(1)
+	flow := functions.TypeName{Namespace: "t", Name: "flow"}
+	m.Code = []checkpoint.RunCode{
+		{ID: 3, Workflow: flow, Digest: "sha256:aa", Index: 1, Edition: 2, Unmarked: true, RunCount: checkpoint.RunCount{Runs: 7, Until: 9}},
+		{ID: 1<<64 - 1, Workflow: flow, Digest: "sha256:bb", Edition: 3, Current: true},
+	}
+	if err := log.Append(t.Context(), m); err != nil || m.Format != 6 {
+		t.Fatalf("format %d, error %v", m.Format, err)
+	}
+	b, err := checkpoint.EncodeManifest(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "manifest-v6", b)
 	if got, err := checkpoint.DecodeManifest(b); err != nil || !reflect.DeepEqual(got, m) {
 		t.Errorf("decoded %+v, error %v", got, err)
 	}

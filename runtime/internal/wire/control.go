@@ -298,6 +298,8 @@ type (
 		Warnings checkpoint.Warnings `json:"warnings,omitempty"`
 		// PausedRuns is the change in the number of paused workflow runs. Earlier releases send none.
 		PausedRuns *int64 `json:"pausedRuns,omitempty"`
+		// Code has the changes in the numbers of runs on the entries of Manifest.Code, by ID.
+		Code map[uint64]checkpoint.RunCount `json:"code,omitempty"`
 		// Loads is the progress of the worker's tasks through the awaited ingresses.
 		Loads checkpoint.Loads `json:"loads,omitempty"`
 		// PagedMaps says that a task has used FeaturePagedMaps, which older releases would misread.

@@ -76,6 +76,7 @@ var features = []feature{
 			anyFunction(func(f functions.FunctionSpec) bool { return f.Workflow != nil })(v)
 	}},
 	{name: FeatureWorkflowRepair},
+	{name: "run-code", stored: func(m *checkpoint.Manifest) bool { return len(m.Code) > 0 }},
 	{name: FeatureWorkflowAllow},
 	{name: "schedule-overlap", used: func(v *Version) bool {
 		return slices.ContainsFunc(v.Job.Schedules, func(s functions.Schedule) bool {

@@ -61,6 +61,7 @@ var table = []row{
 
 	// The runtime.
 	{"runtime/internal", with(contracts, "internal/shared/...")},
+	{"runtime/internal/runcode", with(contracts, "sdk/workflow")},
 	{"runtime", []string{"runtime/internal/wire"}},
 	{"runtime/jobmanager", role},
 	{"runtime/taskmanager", role},

@@ -8,6 +8,7 @@ package coordinator
 import (
 	"time"
 
+	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -39,6 +40,14 @@ func (e *Epoch) Idle() bool {
 		}
 	}
 	return true
+}
+
+// Code returns the epoch's changes to the numbers of runs on earlier code.
+func (e *Epoch) Code() (changes runcode.Counts) {
+	for _, ack := range e.Acks {
+		changes.Merge(ack.Code)
+	}
+	return changes
 }
 
 // PausedRuns adds the epoch's change to a number of paused workflow runs. nil stands for unknown.

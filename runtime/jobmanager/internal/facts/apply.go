@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -63,6 +64,15 @@ func Attempt(m *checkpoint.Manifest, job *functions.Job) { apply(attempt, m, cha
 
 // NewVersion prepares the first manifest of another program.
 func NewVersion(m *checkpoint.Manifest) { apply(version, m, change{}) }
+
+// NewCode records that the state of m passes from the modules of previous, which may be nil, to those
+// of next.
+func NewCode(m *checkpoint.Manifest, previous, next *functions.Job) {
+	m.Code = runcode.List(m.Code).Deploy(previous, next)
+	if slices.ContainsFunc(m.Code, runcode.Counted) {
+		m.PausedRuns = nil
+	}
+}
 
 // Savepoint prepares a copy of a manifest for checkpoint.Savepoint.Write.
 func Savepoint(m *checkpoint.Manifest) { apply(savepoint, m, change{}) }

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -35,8 +36,10 @@ var table = map[string][operations]rule{
 	"Loads":     {commit: sumLoads, attempt: resumeLoads, version: keep, savepoint: keep, point: keep, restore: replayLoads, regroup: keep, purge: keep},
 	"PagedMaps": {commit: notePaged, attempt: keep, version: keep, savepoint: keep, point: keep, restore: either, regroup: keep, purge: keep},
 
-	// The master counts the paused runs again if their number is missing.
+	// If PausedRuns is missing, the master counts the paused runs and those on each Code again. It
+	// applies NewCode wherever state passes to other modules.
 	"PausedRuns": {commit: countPaused, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep},
+	"Code":       {commit: countCode, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep},
 	"Warnings":   {commit: addWarnings, attempt: keep, version: lastingWarnings, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: blankWarnings},
 
 	// Erasures outlast every restore, so a restore point needs none.
@@ -107,6 +110,13 @@ func notePaged(c *change) {
 }
 
 func countPaused(c *change) { c.m.PausedRuns = c.epoch.PausedRuns(c.paused) }
+
+// countCode releases the modules that no run is on any more.
+func countCode(c *change) {
+	if c.epoch.PausedRuns(c.paused) != nil {
+		c.m.Code = runcode.List(c.before.Code).Add(c.epoch.Code()).InUse(c.m.Time.UnixMilli())
+	}
+}
 
 func addWarnings(c *change) {
 	for _, ack := range c.acks {

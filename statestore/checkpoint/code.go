@@ -1,0 +1,22 @@
+package checkpoint
+
+import "github.com/weir-run/weir/functions"
+
+// RunCode is a workflow in a module that its runs may be on. See runtime/internal/runcode.
+type RunCode struct {
+	ID       uint64             `json:"id"` // what a run stores: a hash of Workflow and Digest
+	Workflow functions.TypeName `json:"workflow"`
+	Digest   string             `json:"digest"`
+	Index    uint16             `json:"index,omitempty"` // of the workflow in the module's description
+	Edition  int                `json:"edition"`
+	Current  bool               `json:"current,omitempty"`  // the manifest's version has the workflow in this module
+	Unmarked bool               `json:"unmarked,omitempty"` // the runs that store no ID are on it
+	RunCount
+}
+
+// RunCount counts the runs on a RunCode, or is a change of that count. In a manifest it is valid only
+// if PausedRuns is known.
+type RunCount struct {
+	Runs  int64 `json:"runs,omitempty"`  // unfinished
+	Until int64 `json:"until,omitempty"` // when the last finished run expires, in Unix milliseconds
+}
