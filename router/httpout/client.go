@@ -12,9 +12,11 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -45,8 +47,11 @@ type Client struct {
 // Call implements router.CallService.
 func (c *Client) Call(ctx context.Context, r *router.ServiceRequest) (router.ServiceResponse, error) {
 	d := newDeadline(ctx, r.Timeout())
+	var connections atomic.Int32 // if a reused one breaks, the transport sends the request on another
+	d.ctx = httptrace.WithClientTrace(d.ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connections.Add(1) }})
 	response, err := c.send(d, r)
 	d.stop()
+	response.Unsent, response.Resent = connections.Load() == 0, connections.Load() > 1
 	if response.Rest == nil {
 		d.cancel(nil)
 	}

@@ -4,6 +4,9 @@
 // The caller stores a call until it has the result, and the callee stores the result until the caller
 // releases it. The caller can therefore repeat a call after any delay without a second effect. The
 // callee reports at once if the result is still pending, so a long wait occupies no connection.
+//
+// A new job of the callee's name lacks those results. A call therefore names the UID of its callee, and
+// any other job runs nothing; see router.WrongCallee.
 package jobcall
 
 import (
@@ -17,6 +20,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/base/resend"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
@@ -97,8 +101,9 @@ func (c *Client) Call(ctx context.Context, r *router.ServiceRequest) (router.Ser
 	}
 	call, err := newCall(r)
 	if err != nil {
-		return none, err
+		return router.ServiceResponse{Unsent: true}, err
 	}
+	call.Ext = functions.AppendExt(call.Ext, tags.Callee, []byte(r.Callee))
 	answer, err := c.dispatch(ctx, call, r.Timeout())
 	if err != nil {
 		return none, fmt.Errorf("job %s has not responded within %v (%w)", r.Service.Job, r.Timeout(), router.ErrWaiting)
@@ -150,15 +155,24 @@ func responseOf(r *router.ServiceRequest, answer *router.Answer) (response route
 		err = fmt.Errorf("the response is larger than %d bytes; raise the service's maxResponse (%w)", r.MaxResponse(), router.ErrPermanent)
 	case p == nil:
 		response.Header, response.Body = answer.Header, answer.Body
+	case p.Type == router.ProblemWrongCallee:
+		return router.ServiceResponse{Unsent: true}, router.WrongCallee{UID: p.Detail}
 	case temporary(p.Type):
+		response.Unsent = !mayHaveRun(p.Type)
 		err = fmt.Errorf("job %s: %s (%w)", r.Service.Job, p.Title, router.ErrWaiting)
 	case p.Type == router.ProblemCallRefused || p.Type == "not-found" || p.Type == "method-not-allowed":
+		response.Unsent = true
 		err = fmt.Errorf("%s (%w)", p.Detail, router.ErrPermanent)
 	default:
 		response.Header = [][2]string{{"content-type", "application/problem+json"}}
 		response.Body, err = json.Marshal(p)
 	}
 	return response, err
+}
+
+// mayHaveRun reports whether a call with a temporary problem may have taken effect.
+func mayHaveRun(problemType string) bool {
+	return problemType == router.ProblemPending || problemType == "timed-out" || resend.OutcomeOf(problemType) == resend.InDoubt
 }
 
 // temporary reports whether a problem means that the call has no result yet. The status cannot show

@@ -78,7 +78,7 @@ func (p *jobPair) deliver(ctx context.Context, call *router.Call) (router.Answer
 	if dispatch == nil {
 		return router.Answer{}, context.DeadlineExceeded
 	}
-	if call.Ext == nil {
+	if functions.Ext(call.Ext, router.TagRelease) == nil {
 		p.last.Store(call)
 	}
 	answer, err := (*dispatch)(ctx, call)
@@ -96,8 +96,9 @@ func (p *jobPair) crashFor(outage time.Duration) {
 	time.Sleep(time.Minute)
 }
 
-func (p *jobPair) deployShop(callee string) jobmanager.DeployedView {
+func (p *jobPair) deployShop(callee string, features ...string) jobmanager.DeployedView {
 	job := p.Job("shop", "shop", 1)
+	job.Modules[0].Description.Features = append(job.Modules[0].Description.Features, features...)
 	job.Modules[0].Time = time.Second
 	job.Modules[0].Description.Functions[0].Handlers = []functions.HandlerSpec{{Name: "done", Access: "internal"}}
 	job.Services = []functions.Service{{ID: "pay", Job: callee, Timeout: 10 * time.Second, Concurrency: 1, Retry: functions.Retry{Attempts: 1}}}
@@ -252,6 +253,68 @@ func TestJobCallsTakeEffectOnceAfterLongOutages(t *testing.T) {
 		for _, key := range []string{"run", "plain", "async"} {
 			p.wantCount(key, "1")
 		}
+	})
+}
+
+func (p *jobPair) deleteBilling() {
+	p.t.Helper()
+	p.must(p.Jobs.StopWithSavepoint(p.t.Context(), "billing", "saved"))
+	time.Sleep(time.Minute)
+	if err := p.Jobs.Delete(p.t.Context(), "billing"); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+const calleeDeleted = "may have run the call (not retried); its outcome is unknown"
+
+func TestANewJobRunsOnlyTheCallsThatTheDeletedOneNeverGot(t *testing.T) {
+	for _, processes := range []int{1, 2} {
+		withJobPair(t, processes, func(_ *testing.T, p *jobPair) {
+			p.Deploy(p.billing())
+			p.deployShop("billing")
+			p.Call("s/f", "accepted", "/t/flow/accepted|call t/f accepted add; wait ok")
+			time.Sleep(time.Second)
+			p.deleteBilling()
+			p.Call("s/f", "late", "/t/f/late|add")
+			p.want("accepted", "", time.Minute) // edition 1 waits, in case the job returns from a savepoint
+			p.Deploy(p.billing())
+			p.want("accepted", calleeDeleted, time.Minute)
+			p.want("late", "204", 0)
+			p.wantCount("accepted", "0")
+			p.wantCount("late", "1")
+		})
+	}
+}
+
+func TestACallerThatCrashedStillKnowsItsCallee(t *testing.T) {
+	withJobPair(t, 1, func(_ *testing.T, p *jobPair) {
+		p.Deploy(p.billing())
+		p.deployShop("billing", abi.Edition3.Feature())
+		p.Call("s/f", "first", "/t/f/first|add")
+		p.want("first", "204", time.Second)
+		p.lossy.Store(true)
+		p.Call("s/f", "lost", "/t/f/lost|add")
+		time.Sleep(time.Second)
+		p.wantCount("lost", "1")
+		p.crashFor(time.Second)
+		p.deleteBilling()
+		p.lossy.Store(false)
+		p.want("lost", calleeDeleted, time.Minute) // edition 3 does not wait for a new job
+	})
+}
+
+func TestACallFollowsItsCalleeThroughASavepoint(t *testing.T) {
+	withJobPair(t, 1, func(t *testing.T, p *jobPair) {
+		p.Deploy(p.billing())
+		p.deployShop("billing")
+		p.Call("s/f", "run", "/t/flow/run|call t/f run add; wait ok")
+		time.Sleep(time.Second)
+		p.deleteBilling()
+		succeeds[jobmanager.DeployedView](t)(p.Jobs.Deploy(t.Context(), p.billing(), jobmanager.DeployOptions{Savepoint: "saved"}))
+		p.want("run", "", time.Minute)
+		p.post("run/signal.ok", "yes", "202")
+		p.want("run", "yes]", time.Minute)
+		p.wantCount("run", "1")
 	})
 }
 

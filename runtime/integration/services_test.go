@@ -111,7 +111,7 @@ func (s *saga) serve(ctx context.Context, r *router.ServiceRequest) (router.Serv
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inFlight--
-	if r.Path == "/slow" && len(s.times) == 2 { // the first request is still in progress
+	if r.Path == "/taken" || r.Path == "/slow" && len(s.times) == 2 { // for /slow, the first request is still in progress
 		return router.ServiceResponse{Status: 409}, ctx.Err()
 	}
 	if r.Path == "/busy" {
@@ -200,6 +200,49 @@ func TestAConflictWithTheRequestBeforeACrashIsRetried(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		s.send(sagaAwait, "k", "/slow", "200 200 k")
 	})
+}
+
+func TestOnlyACallThatMayHaveBeenSentDoubtsItsConflict(t *testing.T) {
+	restart := func(s *saga) { succeeds[jobmanager.JobView](s.t)(s.Jobs.Restart(s.t.Context(), "saga")) }
+	rescale := func(s *saga) {
+		if _, err := s.Jobs.Scale(s.t.Context(), "saga", 2, jobmanager.DeployOptions{}); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	crash := func(s *saga) { _ = s.crash() }
+	for name, test := range map[string]struct {
+		interruptions []func(*saga)
+		conflicts     int // of 4 calls, of which 1 is in flight at first
+	}{
+		"restart":        {[]func(*saga){restart}, 3},
+		"rescale":        {[]func(*saga){rescale}, 3},
+		"crash":          {[]func(*saga){crash}, 0},
+		"restart, crash": {[]func(*saga){restart, crash}, 0},
+		"crash, restart": {[]func(*saga){crash, restart}, 0},
+	} {
+		runSaga(t, 1, func(t *testing.T, s *saga) {
+			s.deploy(func(job *functions.Job) { job.Parallelism, job.Services[0].Concurrency = 1, 1 })
+			for i := range 4 {
+				s.send(sagaStart, strconv.Itoa(i), "/taken", "202")
+			}
+			for _, interrupt := range test.interruptions {
+				time.Sleep(20 * time.Second)
+				interrupt(s)
+			}
+			time.Sleep(20 * time.Minute)
+			var conflicts, unknown int
+			for _, r := range s.Broker.Records("out") {
+				if result := string(r.Value); result == "409 " {
+					conflicts++
+				} else if strings.HasPrefix(result, "0 ") && strings.HasSuffix(result, "its outcome is unknown") {
+					unknown++
+				}
+			}
+			if conflicts != test.conflicts || unknown != 4-conflicts {
+				t.Errorf("%s: %d conflicts and %d unknown outcomes, want %d conflicts", name, conflicts, unknown, test.conflicts)
+			}
+		})
+	}
 }
 
 func TestServiceCallsAndReadsWaitForTheCommit(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 )
@@ -20,7 +21,25 @@ func (t *task) takeNotice(m *functions.Message) (taken bool, err error) {
 	if cause := functions.Ext(m.Ext, router.TagRefused); cause != nil {
 		return true, t.keepRefusedEvent(m, string(cause))
 	}
+	if uid := functions.Ext(m.Ext, tags.Callee); uid != nil && string(uid) != t.worker.attempt.Job {
+		return t.refuseWrongCallee(m, uid)
+	}
 	return false, nil
+}
+
+// refuseWrongCallee refuses a call that names another job, unless this job has its stored response
+// because it started from that job's savepoint.
+func (t *task) refuseWrongCallee(m *functions.Message, uid []byte) (refused bool, err error) {
+	if len(uid) > 0 {
+		stored, err := t.state.Answer(m, functions.Ext(m.Ext, functions.TagIdempotency))
+		if err != nil || stored.Status != 0 {
+			return err != nil, err
+		}
+	}
+	if r, ok := output.ReplyFor(m, router.WrongCallee{UID: t.worker.attempt.Job}.Answer()); ok {
+		t.output.ReplyNow(r)
+	}
+	return true, t.state.Trim()
 }
 
 // keepRefusedEvent makes a dead letter of a webhook's event, once for all of the sender's retries.

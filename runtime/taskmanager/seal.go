@@ -85,6 +85,11 @@ func (t *task) seal(barrier wire.Barrier) {
 	if t.sealed != nil {
 		t.submit() // its epoch was aborted before all barriers arrived
 	}
+	if barrier.Final {
+		if err := t.calls.SaveUnsent(); err != nil {
+			t.worker.fail(err)
+		}
+	}
 	t.exchange.Flush()
 	if barrier.Final || t.paused {
 		t.output.Flush(t.transmit) // the worker must know of all unsent output

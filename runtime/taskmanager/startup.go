@@ -251,7 +251,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 	t.calls = outbound.New(outbound.Config{
 		Scope: t.scope, State: t.state, Timers: t.timers, Queue: t.queue, Output: t.output,
 		Account: t.account, Meter: t.meter, Send: s.config.CallService, Wake: wake,
-		Rates: &w.manager.rates, LocalTasks: s.deploy.Tasks,
+		Attempt: w.attempt, Rates: &w.manager.rates, LocalTasks: s.deploy.Tasks,
 	})
 	t.scope.FlatMaps.Store(!s.deploy.PagedMaps)
 	t.executor = executor.New(effects.Task{

@@ -71,7 +71,7 @@ func Parse(m *functions.Message, step []byte) (run uint64, result abi.Record) {
 	if text := abi.PseudoHeader(m.Ext, abi.HeaderStatus); text != nil {
 		status, _ := strconv.Atoi(string(text)) // package outbound wrote it
 		result.Status = uint16(status)
-		for _, name := range [...]string{abi.HeaderPart, abi.HeaderMore, abi.HeaderURL, abi.HeaderComplete} {
+		for _, name := range [...]string{abi.HeaderPart, abi.HeaderMore, abi.HeaderURL, abi.HeaderComplete, abi.HeaderUnknown} {
 			if value := abi.PseudoHeader(m.Ext, name); value != nil {
 				result.Ext = abi.AppendHeader(result.Ext, name, value)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
@@ -218,6 +219,9 @@ func (d *Dispatcher) noOwner(call *router.Call) router.Answer {
 		return notDeployed(call)
 	}
 	h := d.Jobs.InNamespace(call.Namespace, parties.Callee)
+	if h == nil && len(functions.Ext(call.Ext, tags.Callee)) > 0 {
+		return router.WrongCallee{}.Answer()
+	}
 	if h == nil || hasFunction(h.Spec(), call) { // it has just been deployed
 		return status.Rejection(status.NotFound, "function-not-running", "the job is not deployed", "")
 	}

@@ -18,7 +18,7 @@ type attempt struct {
 	request  *router.ServiceRequest
 	rest     router.ServiceStream // replaces ctx and request in a read
 	ticket   *ticket
-	resumed  bool // see ticket
+	resumed  bool // a crash may have lost an earlier attempt
 	response router.ServiceResponse
 	err      error
 }
@@ -31,7 +31,7 @@ func (a *attempt) run(send router.CallService) {
 	}
 	began := time.Now()
 	a.response, a.err = send(a.ctx, a.request)
-	if !errors.Is(a.err, router.ErrWaiting) {
+	if _, wrong := errors.AsType[router.WrongCallee](a.err); !wrong && !errors.Is(a.err, router.ErrWaiting) {
 		a.ticket.line.meter.Requested(a.ctx, a.response.Status, time.Since(began))
 	}
 }
@@ -40,9 +40,9 @@ func (d *Dispatcher) start(t *ticket, service *functions.Service) error {
 	job := d.Scope.Plan.Job
 	switch {
 	case service == nil:
-		return d.finish(&attempt{ticket: t, err: fmt.Errorf("the job no longer declares this service (%w)", router.ErrPermanent)})
+		return d.failUnsent(t, "the job no longer declares this service")
 	case job.HTTP.CallsDisabled || d.Send == nil:
-		return d.finish(&attempt{ticket: t, err: fmt.Errorf("service calls are turned off for this job (%w)", router.ErrPermanent)})
+		return d.failUnsent(t, "service calls are turned off for this job")
 	}
 	c, err := d.load(t)
 	if c == nil {
@@ -52,11 +52,17 @@ func (d *Dispatcher) start(t *ticket, service *functions.Service) error {
 		return d.cancelRetry(t, c)
 	}
 	t.line.sent()
-	a := &attempt{ticket: t, request: c.request(job, service), resumed: t.resumed}
-	t.resumed = false
+	a := &attempt{ticket: t, request: c.request(job, service), resumed: t.unrecorded}
+	t.unrecorded = true
 	a.ctx, t.cancel = context.WithCancel(context.Background())
 	d.pool.Start(a)
 	return nil
+}
+
+func (d *Dispatcher) failUnsent(t *ticket, cause string) error {
+	return d.finish(&attempt{
+		ticket: t, resumed: t.unrecorded, response: router.ServiceResponse{Unsent: true}, err: fmt.Errorf("%s (%w)", cause, router.ErrPermanent),
+	})
 }
 
 // finish handles the outcome of an attempt.
@@ -68,13 +74,23 @@ func (d *Dispatcher) finish(r *attempt) error {
 		return err
 	case r.rest != nil:
 		return d.continueStream(t, c, r)
-	case errors.Is(r.err, router.ErrWaiting):
+	}
+	edition := d.Scope.Plan.Functions[t.function].Edition
+	if wrong, ok := errors.AsType[router.WrongCallee](r.err); ok {
+		r.err = c.wrongCallee(r, wrong, edition)
+		t.line.callee = wrong.UID
+		if r.err == nil {
+			return d.readdress(c, r, wrong.UID)
+		}
+	}
+	if errors.Is(r.err, router.ErrWaiting) {
 		return d.keepWaiting(c, r)
 	}
 	if location := c.redirectIn(r); location != "" {
 		return d.follow(c, r, location)
 	}
-	wait, retry := c.record(r, d.Scope.Plan.Job.Service(c.Service), d.Scope.Now)
+	wait, retry := c.record(r, d.Scope.Plan.Job.Service(c.Service), edition, d.Scope.Now)
+	t.unrecorded = false
 	d.health.attempted(t, c.LastError)
 	if c.LastError != "" {
 		d.reportFailure(c, retry)
@@ -84,7 +100,7 @@ func (d *Dispatcher) finish(r *attempt) error {
 	if !retry {
 		return d.complete(t, c, c.resultOf(r))
 	}
-	if body := r.response.Body; r.err == nil && d.Scope.Plan.Functions[t.function].Edition.ExtendsCalls() {
+	if body := r.response.Body; r.err == nil && edition.ExtendsCalls() {
 		c.Earlier = &earlierResponse{r.response.Status, body[:min(len(body), maxEarlierBytes)]}
 	}
 	t.due, t.backoff = d.Scope.Now+max(wait.Milliseconds(), 1), true
@@ -93,6 +109,7 @@ func (d *Dispatcher) finish(r *attempt) error {
 
 // complete replaces a call with the message that carries its last result.
 func (d *Dispatcher) complete(t *ticket, c *call, r result) error {
+	r.unknown = r.failure != "" && c.Parts == 0 && c.mayHaveActed(t)
 	d.forget(t)
 	d.count(c, true)
 	d.Queue.Append(c.message(r))

@@ -25,6 +25,7 @@ type description struct {
 	NoRetry bool             `json:"noRetry,omitempty"` // see Dispatcher.StopRetries
 	Waiting bool             `json:"waiting,omitempty"` // LastError is a router.ErrWaiting
 	Earlier *earlierResponse `json:"earlier,omitempty"`
+	doubt
 
 	Fetch     bool   `json:"fetch,omitempty"`
 	Redirects int    `json:"redirects,omitempty"`
@@ -101,12 +102,12 @@ func (c *call) request(job *functions.Job, service *functions.Service) *router.S
 	r := &router.ServiceRequest{
 		Namespace: job.Namespace, Job: job.Name, Service: service, Method: c.Method, Path: c.Path,
 		Body: c.timer.Message.Value, IdempotencyKey: string(c.timer.Token),
-		Fetch: c.Fetch, Stream: string(abi.PseudoHeader(c.headers, abi.HeaderStream)),
+		Callee: c.Callee, Fetch: c.Fetch, Stream: string(abi.PseudoHeader(c.headers, abi.HeaderStream)),
 	}
 	for name, value := range functions.HTTPHeaders(c.headers) {
 		if !strings.EqualFold(string(name), idempotencyHeader) {
 			r.Header = append(r.Header, [2]string{string(name), string(value)})
-		} else if len(value) > 0 { // only a fetch can have one
+		} else if len(value) > 0 { // only a workflow can set one
 			r.IdempotencyKey = string(value)
 		}
 	}

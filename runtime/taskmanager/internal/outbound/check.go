@@ -61,8 +61,14 @@ func check(service *functions.Service, caller *plan.Function, op *abi.Op) error 
 		return err
 	}
 	for name := range functions.HTTPHeaders(op.Ext) {
-		if reserved(string(name)) {
+		switch isKey := strings.EqualFold(string(name), idempotencyHeader); {
+		case !reserved(string(name)):
+		case !isKey || caller.Workflow == nil:
 			return fmt.Errorf("a function cannot set header %s", name)
+		case service.Job != "":
+			return fmt.Errorf("a call to a job takes effect once without header %s; remove it", name)
+		case !caller.Edition.KeepsOwnKeys():
+			return fmt.Errorf("a request needs edition 3 to set header %s; see weir help editions", name)
 		}
 	}
 	if caller.Workflow != nil { // the result goes to the step

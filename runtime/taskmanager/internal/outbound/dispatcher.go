@@ -4,7 +4,8 @@
 // restored and rescaled like a timer. Its token is the Idempotency-Key, and its due time is that of
 // the next attempt. Unlike a timer, the entry remains when its alarm fires. It is deleted in the
 // epoch that queues the result, so the function gets exactly one result however often the request
-// was sent. For a response that arrives in parts, see streams.
+// was sent. For a response that arrives in parts, see streams. For calls whose outcome is unknown,
+// see doubt.
 package outbound
 
 import (
@@ -17,6 +18,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -48,6 +50,7 @@ type Config struct {
 	Meter   *monitor.Meter
 	Send    router.CallService // if nil, every call fails
 	Wake    chan struct{}      // the task's wake channel
+	Attempt wire.Attempt
 
 	Rates      *Rates
 	LocalTasks []int // the job's tasks that share Rates
@@ -130,14 +133,18 @@ func (d *Dispatcher) Apply(writes []statestore.Entry, m *functions.Message, op *
 			return writes
 		}
 	}
+	c.Callee = d.lineOf(c.Service).callee
 	entry := d.Timers.Schedule(group, c.encode())
-	t := d.track(&entry, c)
-	t.created = d.Scope.Trigger
+	d.sendAfterCommit(d.track(&entry, c))
 	d.count(c, false)
-	d.uncommitted = append(d.uncommitted, t)
-	d.awaited.Store(true)
 	d.Account.Charge(quota.EgressBytes, int64(len(op.Key)+len(op.Value)))
 	return append(writes, entry)
+}
+
+func (d *Dispatcher) sendAfterCommit(t *ticket) {
+	t.created = d.Scope.Trigger
+	d.uncommitted = append(d.uncommitted, t)
+	d.awaited.Store(true)
 }
 
 // Due handles the alarm of a call's entry. An entry without a ticket was restored, so it is committed.

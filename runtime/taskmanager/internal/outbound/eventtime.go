@@ -1,6 +1,7 @@
 package outbound
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -38,7 +39,8 @@ func (d *Dispatcher) Restore() error {
 // adopt tracks a restored call, which waits for its alarm unless its response had begun.
 func (d *Dispatcher) adopt(e *statestore.Entry, c *call) *ticket {
 	t := d.track(e, c)
-	t.resumed = t.due <= time.Now().UnixMilli() && t.release == nil // another job waits instead of sending 409
+	t.unrecorded = t.due <= time.Now().UnixMilli() && c.UnsentUntil != d.Attempt
+	t.line.callee = cmp.Or(c.Callee, t.line.callee)
 	if c.Parts > 0 {
 		d.endings = append(d.endings, ending{t, errInterrupted})
 	} else {

@@ -125,6 +125,7 @@ func (d *Dispatcher) follow(c *call, r *attempt, location string) error {
 	}
 	d.forget(t)
 	t = d.track(new(t.entry()), c)
+	t.unrecorded = r.resumed
 	t.line.push(t)
 	return d.save(t, c)
 }

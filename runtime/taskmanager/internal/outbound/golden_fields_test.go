@@ -7,16 +7,18 @@ import (
 	"testing"
 )
 
-func TestAPendingFetchKeepsItsFields(t *testing.T) {
-	want, err := os.ReadFile("testdata/fetch-v1.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var v description
-	if err := json.Unmarshal(want, &v); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := json.Marshal(v); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("got %s, %v; want %s", got, err, want)
+func TestAPendingCallKeepsItsFields(t *testing.T) {
+	for _, file := range []string{"testdata/fetch-v1.json", "testdata/doubt-v1.json"} {
+		want, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var v description
+		if err := json.Unmarshal(want, &v); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := json.Marshal(v); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("got %s, %v; want %s", got, err, want)
+		}
 	}
 }

@@ -15,6 +15,7 @@ const maxLateness = time.Second
 type line struct {
 	config   *Config
 	service  string
+	callee   string // the UID that the service's job last reported, or empty
 	ready    share.Line[*ticket]
 	waiting  waiters // go after those that are ready
 	inFlight int

@@ -2,6 +2,7 @@ package outbound
 
 import (
 	"fmt"
+	"net/http"
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
@@ -16,6 +17,7 @@ type result struct {
 	router.ServiceResponse
 	failure  string // abi.HeaderError
 	complete bool   // abi.HeaderComplete
+	unknown  bool   // abi.HeaderUnknown
 	more     bool   // abi.HeaderMore
 }
 
@@ -30,6 +32,12 @@ func (c *call) resultOf(last *attempt) result {
 		return r
 	}
 	r.failure = fmt.Sprintf("service %s failed after %d attempt(s): %s", c.Service, c.Attempts, c.LastError)
+	if c.inDoubt() {
+		r.failure += "; its outcome is unknown"
+		if r.Status == http.StatusConflict { // it reports only that an earlier attempt is in progress
+			return failure(0, r.failure)
+		}
+	}
 	r.complete = c.Fetch && last.err == nil
 	if last.err != nil && c.Earlier != nil { // the status stays, because the outcome is unknown
 		r.failure += fmt.Sprintf("; an earlier attempt got status %d", c.Earlier.Status)
@@ -53,6 +61,7 @@ func (c *call) message(r result) *functions.Message {
 	add(tag != nil, abi.HeaderTag, string(tag))
 	add(r.failure != "", abi.HeaderError, r.failure)
 	add(r.complete, abi.HeaderComplete, "1")
+	add(r.unknown, abi.HeaderUnknown, "1")
 	add(c.URL != "" && c.Parts == 0, abi.HeaderURL, c.URL)
 	add(r.more || c.Parts > 0, abi.HeaderPart, strconv.Itoa(c.Parts))
 	add(r.more, abi.HeaderMore, "1")

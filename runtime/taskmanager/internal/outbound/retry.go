@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -30,7 +29,8 @@ type earlierResponse struct {
 
 // record counts an attempt, sets LastError if it failed, and decides whether and when to retry.
 // service is nil if the job no longer declares it.
-func (c *call) record(r *attempt, service *functions.Service, now int64) (wait time.Duration, retry bool) {
+func (c *call) record(r *attempt, service *functions.Service, edition abi.Edition, now int64) (wait time.Duration, retry bool) {
+	c.Refused = !c.inDoubt() && !r.leavesDoubt(edition)
 	c.Attempts++
 	if c.Waiting {
 		c.Waiting, c.LastError = false, ""
@@ -39,33 +39,16 @@ func (c *call) record(r *attempt, service *functions.Service, now int64) (wait t
 	case r.err != nil:
 		c.LastError = output.Truncate(r.err.Error())
 	case service != nil && slices.Contains(service.RetryOn, r.response.Status),
-		c.Attempts < c.maxAttempts(service) && r.response.Status == http.StatusConflict && (r.resumed || c.mayBeInProgress()):
+		service != nil && service.Job == "" && r.response.Status == http.StatusConflict && c.inDoubt(): // a job waits instead
 		c.LastError = "status " + strconv.Itoa(r.response.Status)
 	default:
 		c.LastError = ""
 		return 0, false
 	}
-	if c.NoRetry || c.Attempts >= c.maxAttempts(service) || errors.Is(r.err, router.ErrPermanent) {
+	if c.NoRetry || c.isClientRetry() || service == nil || c.Attempts >= service.Retry.Attempts || errors.Is(r.err, router.ErrPermanent) {
 		return 0, false
 	}
 	return max(retryDelay(service.Retry, c.Attempts), retryAfter(r.response.Header, time.UnixMilli(now))), true
-}
-
-// maxAttempts is 1 for a client's own retry, so that its retries do not multiply Weir's.
-func (c *call) maxAttempts(service *functions.Service) int {
-	if service == nil || abi.PseudoHeader(c.headers, abi.HeaderRepeats) != nil {
-		return 1
-	}
-	return service.Retry.Attempts
-}
-
-// mayBeInProgress reports whether the service may still be working on an earlier attempt. It then
-// responds with 409 to the same Idempotency-Key, which is not the result of the call.
-func (c *call) mayBeInProgress() bool {
-	if status, responded := strings.CutPrefix(c.LastError, "status "); responded {
-		return status == "409" || status == "502" || status == "504"
-	}
-	return c.repeats || c.LastError != "" && !strings.HasPrefix(c.LastError, "dial ")
 }
 
 // retryDelay doubles with each attempt. Up to 20% of jitter spreads the calls that failed together.

@@ -2,10 +2,14 @@ package outbound
 
 import (
 	"errors"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 func TestRetryAfter(t *testing.T) {
@@ -28,20 +32,53 @@ func TestBackoff(t *testing.T) {
 	}
 }
 
-func TestConflictIsRetriedWhileAnEarlierAttemptMayBeRunning(t *testing.T) {
-	const timeout = 0
-	service := &functions.Service{RetryOn: []int{429, 504}, Retry: functions.Retry{Attempts: 4}}
-	// Only the last status of each sequence is the call's result.
-	for _, statuses := range [][]int{{409}, {429, 409}, {504, 409, 200}, {timeout, 409, 409, 200}, {timeout, 409, 409, 409}} {
+func TestAConflictIsNeverTheResultAfterAnUnknownOutcome(t *testing.T) {
+	service := &functions.Service{RetryOn: []int{429, 500, 504}, Retry: functions.Retry{Attempts: 3}}
+	for _, test := range []struct {
+		attempts string // the last one ends the call
+		edition  abi.Edition
+		want     string
+	}{
+		{"409", abi.Edition1, "409"},
+		{"429 409", abi.Edition1, "409"},
+		{"refused 409", abi.Edition1, "409"},
+		{"500 409", abi.Edition2, "409"},
+		{"500 409 200", abi.Edition3, "200"},
+		{"504 409 200", abi.Edition1, "200"},
+		{"resent 200", abi.Edition1, "200"},
+		{"crashed 402", abi.Edition1, "402"},
+		{"timeout 429 409", abi.Edition1, "0 failed unknown"},
+		{"timeout 429 429", abi.Edition1, "429 failed unknown"},
+		{"timeout refused refused", abi.Edition1, "0 failed unknown"},
+		{"refused 429 429", abi.Edition1, "429 failed"},
+	} {
 		var c call
-		for i, status := range statuses {
-			var r attempt
-			if r.response.Status = status; status == timeout {
-				r.err = errors.New("timed out after 10s")
+		var last attempt
+		words := strings.Fields(test.attempts)
+		for i, word := range words {
+			last = map[string]attempt{
+				"timeout": {err: errors.New("timed out")},
+				"refused": {err: errors.New("connection refused"), response: router.ServiceResponse{Unsent: true}},
+				"resent":  {response: router.ServiceResponse{Status: 409, Resent: true}},
+				"crashed": {response: router.ServiceResponse{Status: 409}, resumed: true},
+			}[word]
+			if status, err := strconv.Atoi(word); err == nil {
+				last.response.Status = status
 			}
-			if _, retry := c.record(&r, service, 0); retry != (i < len(statuses)-1) || !retry && c.LastError != "" {
-				t.Errorf("%v, attempt %d: retry = %t, error %q", statuses, i+1, retry, c.LastError)
+			if _, retry := c.record(&last, service, test.edition, 0); retry != (i < len(words)-1) {
+				t.Errorf("%s, attempt %d: retry = %t", test.attempts, i+1, retry)
 			}
+		}
+		r := c.resultOf(&last)
+		got := strconv.Itoa(r.Status)
+		if r.failure != "" {
+			got += " failed"
+			if c.mayHaveActed(&ticket{}) {
+				got += " unknown"
+			}
+		}
+		if got != test.want {
+			t.Errorf("%s: got %s, want %s", test.attempts, got, test.want)
 		}
 	}
 }

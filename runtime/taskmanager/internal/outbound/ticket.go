@@ -11,17 +11,17 @@ import (
 
 // ticket tracks a pending call. The request itself stays in the state until it is sent.
 type ticket struct {
-	key       string
-	group     functions.KeyGroup
-	due       int64
-	size      int
-	user      functions.User
-	line      *line
-	created   uint64 // the last trigger sealed before the call was made
-	backoff   bool   // it waits for the alarm of a retry
-	failed    bool   // an attempt has failed
-	resumed   bool   // a restart may have interrupted its latest attempt
-	forgotten bool   // it has ended, but may still be in a queue or in flight
+	key        string
+	group      functions.KeyGroup
+	due        int64
+	size       int
+	user       functions.User
+	line       *line
+	created    uint64 // the last trigger sealed before the call was made
+	backoff    bool   // it waits for the alarm of a retry
+	failed     bool   // an attempt has failed
+	unrecorded bool   // the stored call may lack an attempt, which is in flight or which a crash has lost
+	forgotten  bool   // it has ended, but may still be in a queue or in flight
 
 	cancel context.CancelFunc // ends the attempt in flight, or the stream
 	stream *stream            // nil until its response has begun
@@ -92,12 +92,14 @@ func (t *ticket) entry() statestore.Entry {
 	return statestore.Entry{Group: t.group, State: functions.DelayedState, Hash: functions.Hash(key), Key: key}
 }
 
-// save stores a call whose due time has not changed.
-func (d *Dispatcher) save(t *ticket, c *call) error {
+func (t *ticket) entryOf(c *call) statestore.Entry {
 	e := t.entry()
 	e.Value, e.Present = c.encode().AppendValue(nil), true
-	return d.write(t, e)
+	return e
 }
+
+// save stores a call whose due time has not changed.
+func (d *Dispatcher) save(t *ticket, c *call) error { return d.write(t, t.entryOf(c)) }
 
 // reschedule stores a call, and sets an alarm for the ticket's due time.
 func (d *Dispatcher) reschedule(t *ticket, c *call) error {

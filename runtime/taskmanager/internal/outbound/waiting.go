@@ -3,10 +3,13 @@ package outbound
 import (
 	"cmp"
 	"container/heap"
+	"fmt"
 	"net/http"
 	"time"
 
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // A waiting call is repeated after an eighth of the time that it has waited, within these limits.
@@ -50,9 +53,32 @@ func (d *Dispatcher) keepWaiting(c *call, r *attempt) error {
 	} else {
 		d.health.attempted(t, reason)
 	}
-	if c.LastError == reason {
+	delivered := c.Delivered || r.resumed || !r.response.Unsent
+	t.unrecorded = false
+	if c.LastError == reason && c.Delivered == delivered {
 		return nil
 	}
-	c.Waiting, c.LastError = true, reason
+	c.Waiting, c.LastError, c.Delivered = true, reason, delivered
+	return d.save(t, c)
+}
+
+// wrongCallee returns the error of an attempt whose callee no longer exists, or nil if the call can go
+// to another job because none has run it.
+func (c *call) wrongCallee(r *attempt, wrong router.WrongCallee, edition abi.Edition) error {
+	switch {
+	case c.Callee == "" || !c.inDoubt() && !r.resumed:
+		return nil
+	case wrong.UID == "" && !edition.StrictOutcomes(): // the job may return from a savepoint
+		return fmt.Errorf("job %s: the job is not deployed (%w)", r.request.Service.Job, router.ErrWaiting)
+	}
+	return fmt.Errorf("job %s was deleted or replaced, and may have run the call (%w)", r.request.Service.Job, router.ErrPermanent)
+}
+
+// readdress directs a call to the job with another UID. It is sent after that is committed, so that
+// even after a crash the caller knows which job may have run it.
+func (d *Dispatcher) readdress(c *call, r *attempt, uid string) error {
+	t := r.ticket
+	c.Callee, t.unrecorded = uid, false
+	d.sendAfterCommit(t)
 	return d.save(t, c)
 }
