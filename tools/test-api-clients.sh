@@ -18,4 +18,5 @@ if [ "${1:-}" = lint ]; then
 	../node_modules/.bin/eslint .
 	exit
 fi
+EDITION=2 sh "$root/tools/offline.sh" node --import tsx --test --test-reporter spec --test-name-pattern retries server.test.ts
 exec sh "$root/tools/offline.sh" node --import tsx --test --test-reporter spec *.test.ts

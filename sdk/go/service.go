@@ -82,7 +82,7 @@ type Result struct {
 	Status int    // of the last attempt; 0 if it got no response
 	Body   []byte // valid until the handler returns
 	Tag    string
-	// Err is set if Weir gave up. The service may still have carried out the request.
+	// Err is set if Weir gave up. If it matches ErrOutcomeUnknown, the service may have acted.
 	Err error
 	// More is set on each part of a streamed response. The final result follows without a body, and
 	// has Err if the response broke off.
@@ -106,8 +106,18 @@ func HandleResult(name string, fn func(*Call, Result) error, states ...Declared)
 		part, _ := parseDecimal(abi.PseudoHeader(ext, abi.HeaderPart)) // absent unless it is streamed
 		r.Part, r.More = int(part), abi.PseudoHeader(ext, abi.HeaderMore) != nil
 		if cause := abi.PseudoHeader(ext, abi.HeaderError); cause != nil {
-			r.Err = errors.New(string(cause))
+			r.Err = &serviceError{string(cause), abi.PseudoHeader(ext, abi.HeaderUnknown) != nil}
 		}
 		return fn(c, r)
 	}, states...)
 }
+
+// serviceError is the Result.Err of a function's call.
+type serviceError struct {
+	text    string
+	unknown bool
+}
+
+func (e *serviceError) Error() string { return e.text }
+
+func (e *serviceError) Is(target error) bool { return e.unknown && target == ErrOutcomeUnknown }

@@ -2,13 +2,15 @@ package weir
 
 import (
 	"cmp"
-	"hash/fnv"
-	"strconv"
+	"errors"
 	"strings"
 	"time"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
+
+// anyFetch is the backoff.request of edition 3, in which any fetch can follow the wait.
+const anyFetch = 1
 
 // backoff lets an API client wait with package time between a failed fetch and its retry.
 //
@@ -24,8 +26,9 @@ type backoff struct {
 //
 //   - r.Path is an absolute URL, which must belong to a declared service.
 //   - Only responses with a streaming media type have several parts.
-//   - If Weir gives up retrying a status, the last response is the result.
-//   - Repeating a failed fetch makes one more attempt with the same Idempotency-Key.
+//   - If Weir gives up retrying a status, the last response is the result, unless the outcome is
+//     unknown in edition 3.
+//   - In edition 2, repeating a failed fetch makes one more attempt with the same Idempotency-Key.
 //
 // aborted may be nil. It is checked like a [Workflow.Condition], and an error aborts the request.
 func (wf *Workflow) Fetch(r Request, aborted func() error) (*Stream, error) {
@@ -36,16 +39,25 @@ func (wf *Workflow) Fetch(r Request, aborted func() error) (*Stream, error) {
 	target, _, _ := strings.Cut(r.Path, "?")
 	s := &Stream{request: pending{run: run, kind: abi.RecordRequest, name: target}, aborted: aborted}
 	command := run.requestCommand("", &r)
+	command.Ext = abi.AppendHeader(command.Ext, abi.HeaderStream, abi.StreamAuto)
 	command.Parse(command.Append(nil)) // a copy, which outlives the backoff
-	digest := fetchDigest(&command)
+	digest := uint64(anyFetch)
+	if !run.edition.KeepsOwnKeys() {
+		digest = fetchDigest(&command)
+	}
 	err := s.backOff(digest)
-	if err == nil {
-		err = s.fetch(&command, digest)
+	switch {
+	case err != nil:
+	case run.edition.KeepsOwnKeys():
+		err = s.open(&command)
+	default:
+		err = s.openOrRepeat(&command, digest)
 	}
 	if err != nil || s.Status >= 400 {
 		run.backoff = backoff{request: digest}
 	}
-	if err != nil && abi.PseudoHeader(s.request.result.ext, abi.HeaderComplete) == nil {
+	responded := abi.PseudoHeader(s.request.result.ext, abi.HeaderComplete) != nil
+	if err != nil && (!responded || run.edition.StrictOutcomes() && errors.Is(err, ErrOutcomeUnknown)) {
 		return nil, err
 	}
 	return s, nil
@@ -65,30 +77,4 @@ func (s *Stream) backOff(digest uint64) error {
 		s.abort(s.aborted())
 	}
 	return s.err
-}
-
-func (s *Stream) fetch(command *abi.Record, digest uint64) error {
-	r := s.request.run
-	first, repeats := r.failedFetches[digest]
-	delete(r.failedFetches, digest) // two open requests must not share a key
-	if repeats {
-		command.Ext = abi.AppendHeader(command.Ext, abi.HeaderRepeats, strconv.Itoa(int(first)))
-	}
-	command.Ext = abi.AppendHeader(command.Ext, abi.HeaderStream, abi.StreamAuto)
-	err := s.open(command)
-	if first = cmp.Or(first, s.request.step); err != nil && first != 0 {
-		if r.failedFetches == nil {
-			r.failedFetches = map[uint64]uint32{}
-		}
-		r.failedFetches[digest] = first
-	}
-	return err
-}
-
-func fetchDigest(c *abi.Record) uint64 {
-	h := fnv.New64a()
-	for _, field := range [...][]byte{c.Aux, {0}, c.Key, {0}, c.Value} {
-		_, _ = h.Write(field) // never fails
-	}
-	return h.Sum64()
 }

@@ -10,6 +10,10 @@ import (
 // Return it, so that the run ends as cancelled; see [Workflow.Compensate].
 var ErrCancelled = errors.New("the run was cancelled")
 
+// ErrOutcomeUnknown matches the error of a call that may have taken effect, as after a timeout; test
+// for it with [errors.Is]. Repeat such a call only with the same Idempotency-Key.
+var ErrOutcomeUnknown = errors.New("the outcome of the call is unknown")
+
 // CallError is the failure of a workflow's step.
 type CallError struct {
 	Target string // the function, workflow, service or signal
@@ -19,6 +23,7 @@ type CallError struct {
 	Message string
 
 	cancelled bool
+	unknown   bool
 	response  *payload // of a service
 	cause     error    // why the code aborted the request
 }
@@ -44,8 +49,10 @@ func (e *CallError) Unwrap() error { return e.cause }
 
 func (e *CallError) Error() string { return e.Target + ": " + e.Message }
 
-// Is reports whether target is [ErrCancelled] and the step was cancelled.
-func (e *CallError) Is(target error) bool { return e.cancelled && target == ErrCancelled }
+// Is reports whether target is [ErrCancelled] or [ErrOutcomeUnknown], and applies to the step.
+func (e *CallError) Is(target error) bool {
+	return e.cancelled && target == ErrCancelled || e.unknown && target == ErrOutcomeUnknown
+}
 
 // Future is the result of a step or branch, which starts when the Future is created.
 type Future[T any] struct {

@@ -63,7 +63,7 @@ type workflowRun struct {
 	conditions    []*condition
 	compensations []func() error
 	queries       map[string]func(*Sender) abi.Record
-	failedFetches map[uint64]uint32 // the first step, by fetchDigest
+	failedFetches map[uint64]uint32 // edition 2: the first step, by fetchDigest
 	backoff       backoff
 }
 
@@ -344,6 +344,7 @@ func (r *workflowRun) deliver(result *abi.Record) {
 	p.result, p.status, r.sparing = copyPayload(result), result.Status, p.spared
 	if result.Flags&abi.FlagFailed != 0 {
 		failure := &CallError{Target: p.name, Status: int(result.Status), Message: string(result.Aux), cancelled: result.Flags&abi.FlagCancelled != 0}
+		failure.unknown = abi.PseudoHeader(result.Ext, abi.HeaderUnknown) != nil
 		if p.kind == abi.RecordRequest && p.status != 0 {
 			failure.response = &p.result
 		}

@@ -76,7 +76,7 @@ func (s *Stream) await(p *pending) error {
 // abort ends the request or the rest of its response.
 func (s *Stream) abort(cause error) {
 	r, step := s.request.run, s.request.step
-	s.err = &CallError{Target: s.request.name, Message: cause.Error(), cause: cause}
+	s.err = &CallError{Target: s.request.name, Message: cause.Error(), cause: cause, unknown: step != 0 && s.request.order == 0}
 	if i := r.find(step); i >= 0 {
 		r.open = slices.Delete(r.open, i, i+1)
 	}

@@ -112,7 +112,11 @@ func (m *Machine) abort(p *Pending, text string) {
 		m.discard(func(q Queued) bool { return q.step == p.Step })
 	}
 	p.resolved, p.aborted = true, true
-	m.enqueue(nil, cancellation(p.Step, text))
+	result := cancellation(p.Step, text)
+	if p.isCall() {
+		result.Ext = markUnknown(nil)
+	}
+	m.enqueue(nil, result)
 }
 
 // giveUp aborts the request of a step whose result a cancelled or stopped run will not get.

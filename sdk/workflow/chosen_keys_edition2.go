@@ -16,15 +16,19 @@ var keyPatterns = sync.OnceValues(func() (token, stable *regexp.Regexp) {
 		regexp.MustCompile(`^(.{13}-[35].{21}|[[:xdigit:]]{40}|[[:xdigit:]]{64}|(([A-Z]?[a-z]{2,})+|[A-Z]{1,15})\d{0,9})$`)
 })
 
-// chosenKeys reports for the Idempotency-Key of each fetch whether the code chose it.
+// generatedKeys guesses for the Idempotency-Key of each fetch whether a client generated it.
 //
 // A guest cannot tell who set a header, so the key's text decides. It is generated if it has a token
 // that the run had not received before it first sent the key. A later response may only be an echo.
-func chosenKeys(r *Run, runKey []byte, history []Entry) map[string]bool {
-	tokens, received := map[string][]string{}, receivedTokens{}
+func generatedKeys(r *Run, runKey []byte, history []Entry) map[string]bool {
+	generated, tokens, received := map[string]bool{}, map[string][]string{}, receivedTokens{}
 	for i := range history {
 		for _, c := range history[i].Commands {
-			if key := string(c.ownKey()); key != "" && len(key) < keyPreviewBytes {
+			switch key := string(c.ownKey()); {
+			case key == "" || !isFetch(&c.Record):
+			case len(key) >= keyPreviewBytes:
+				generated[key] = true
+			default:
 				tokens[key] = received.watch(key)
 			}
 		}
@@ -33,19 +37,18 @@ func chosenKeys(r *Run, runKey []byte, history []Entry) map[string]bool {
 	for i := range r.Settings {
 		received.search(r.Settings[i].Value)
 	}
-	chosen := map[string]bool{}
 	for i := range history {
 		received.search(history[i].Event.Value)
 		received.search(history[i].Event.Ext)
 		for _, c := range history[i].Commands {
 			key := string(c.ownKey())
 			if parts, undecided := tokens[key]; undecided {
-				chosen[key] = !slices.ContainsFunc(parts, func(token string) bool { return !received[token] })
+				generated[key] = slices.ContainsFunc(parts, func(token string) bool { return !received[token] })
 				delete(tokens, key)
 			}
 		}
 	}
-	return chosen
+	return generated
 }
 
 // receivedTokens records for each watched token whether it has occurred in the run's inputs.

@@ -9,13 +9,11 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-const idempotencyHeader = "idempotency-key"
-
-// clientKeys makes a fetch that sets its own Idempotency-Key obey the plan of a reset.
+// clientKeys makes a fetch of edition 2 that sets its own Idempotency-Key obey the plan of a reset.
 //
 // Clients make keys from random numbers, which repeat by position, or from the clock, which does not
 // repeat. So after a reset, a client's key shows only which requests are retries of each other.
-// A key that the code chose is never spent, and so is sent as written; see chosenKeys.
+// A key that the code chose is never spent, and so is sent as written; see generatedKeys.
 type clientKeys struct {
 	spent   []uint64 // sorted hashes of the generated keys that discarded steps have sent
 	choices []keyChoice
@@ -70,8 +68,6 @@ func (k *clientKeys) ofRetry(c *Command) []byte {
 	}
 	return nil
 }
-
-func (c *Command) ownKey() []byte { return abi.PseudoHeader(c.Ext, headerOwnKey) }
 
 func (c *Command) keyHash() uint64 { return hash(&abi.Record{Key: c.ownKey()}) }
 
@@ -129,25 +125,11 @@ func (p *Plan) noteClientKey(c *Command) {
 	if c.Step < p.rewind.to {
 		return
 	}
-	if !p.chosen[string(c.ownKey())] {
+	if p.generated[string(c.ownKey())] {
 		p.clientKeys.spent = append(p.clientKeys.spent, c.keyHash())
 	}
 	if first := p.firstAttempt(c); first < p.rewind.to {
 		p.clientKeys.choices = append(p.clientKeys.choices, keyChoice{first, c.operation(), c.ownKey()})
-	}
-}
-
-// planChosenKey is planRequest for a fetch whose key the code chose.
-func (p *Plan) planChosenKey(how *Repair, e *Effect, c *Command) {
-	if how.NewKeys.has(c.Step) && !how.NewKeys.all() {
-		p.refuse("the code chose the idempotency key of step %d; to let it take effect again, change the key in the code, and omit the step from --new-keys", c.Step)
-	}
-	e.Repeat = RepeatSameKey
-	p.note("An Idempotency-Key that the code chose is sent as written, even for a changed request or with --new-keys all. The step takes effect again only if the code chooses another key.")
-	if p.firstAttempt(c) == c.Step {
-		p.heirs = append(p.heirs, discardedStep{
-			origin: p.rewind.run.originOf(c.Step), hash: c.Hash, unsettled: e.Status != Completed.String(), ownKey: c.ownKey(),
-		})
 	}
 }
 

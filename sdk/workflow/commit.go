@@ -133,6 +133,7 @@ func (m *Machine) drop(c *abi.Record) {
 	p := &r.Open[i]
 	if c.Status == abi.DropAborts && p.Kind == abi.RecordRequest {
 		m.abortRequest(p.Step)
+		m.warnOfKeylessFetch(m.requestOf(p))
 	} else {
 		m.close(p)
 	}
@@ -161,6 +162,7 @@ func (m *Machine) open(c *abi.Record, recorded *Command) {
 	case c.Kind == abi.RecordWait:
 		r.closing = r.closing && !p.endless
 	case c.Kind != abi.RecordSleep:
+		m.warnOfGuessedKey(recorded)
 		m.Host.Apply(r.ID, c)
 	case isMarker(c) || p.place != 0:
 		p.resolved = true

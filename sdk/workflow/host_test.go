@@ -24,6 +24,7 @@ type host struct {
 	effects []string
 	keys    []string // of the requests
 	aborted []uint32
+	warned  []string // the codes
 	random  *rand.ChaCha8
 	traffic int // bytes read and written
 }
@@ -73,6 +74,7 @@ func (h *host) CancelTimer(step uint32)                   { delete(h.timers, ste
 func (h *host) CancelChild(_ uint64, p *workflow.Pending) { h.note("cancel(%s)", p.Key) }
 func (h *host) Notify(caller []byte, r *abi.Record)       { h.note("%s<-%d", caller, r.Status) }
 func (h *host) AbortRequest(_ uint64, step uint32)        { h.aborted = append(h.aborted, step) }
+func (h *host) Warn(code, _ string)                       { h.warned = append(h.warned, code) }
 func (h *host) Random(b []byte)                           { _, _ = h.random.Read(b) }
 
 // then finishes an input that returned err.

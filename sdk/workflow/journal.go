@@ -27,8 +27,9 @@ type Command struct {
 	Child bool
 	Hash  uint64 // of the complete arguments
 
-	derivedKey bool // see Config.DerivedKeys
-	whole      bool // Value is complete, although it has previewBytes or more
+	derivedKey  bool // see Config.DerivedKeys
+	keyReplaced bool // not stored; see Run.inherit
+	whole       bool // Value is complete, although it has previewBytes or more
 }
 
 // ParseEntry decodes an entry. The result refers to b.

@@ -64,9 +64,10 @@ func (l *lineage) fields(c *codec) {
 
 // inherit applies the run's resets to a new call or request.
 func (r *Run) inherit(c *abi.Record, recorded *Command) {
-	if !isFetch(c) {
+	if !isFetch(c) || r.Edition.KeepsOwnKeys() {
 		r.lineage.inherit(recorded)
 	} else if key := r.inheritFetch(recorded); key != nil {
+		recorded.keyReplaced = recorded.ownKey() != nil && !bytes.Equal(recorded.ownKey(), prefix(key, keyPreviewBytes))
 		c.Ext = withKey(c.Ext, key)
 		recorded.Ext = requestNotes(c)
 	}

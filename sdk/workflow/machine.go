@@ -246,7 +246,7 @@ func (m *Machine) resolve(run uint64, result abi.Record) {
 	case r.Ordered && r.Open[i].hasDeadline():
 		m.endSleep(&r.Open[i])
 	default:
-		result = m.startStream(&r.Open[i], result)
+		result = m.startStream(&r.Open[i], m.judge(&r.Open[i], result))
 		r.Open[i].aborted = r.Open[i].forwarded && result.Flags&abi.FlagFailed != 0
 		r.Open[i].resolved, result.Kind = true, abi.RecordResult
 		if place := r.Open[i].place; place != 0 {

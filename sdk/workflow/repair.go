@@ -63,7 +63,7 @@ type Plan struct {
 	heirs      []discardedStep
 	clientKeys clientKeys
 	operations map[uint64]uint32 // the first step of each Command.operation
-	chosen     map[string]bool   // see chosenKeys
+	generated  map[string]bool   // see generatedKeys
 }
 
 func (p *Plan) refuse(format string, args ...any) {
@@ -113,7 +113,9 @@ func (how *Repair) Plan(r *Run, key []byte, get func(ID) []byte, now, retention 
 		if !how.NewKeys.all() && slices.ContainsFunc(r.lineage.discarded, func(d discardedStep) bool { return d.heir == 0 && d.step != 0 }) {
 			p.note("Steps that an earlier repair discarded also keep their keys, unless you pass --new-keys all.")
 		}
-		p.chosen = chosenKeys(r, key, w.journal)
+		if !r.Edition.KeepsOwnKeys() {
+			p.generated = generatedKeys(r, key, w.journal)
+		}
 		p.listEffects(how, now-cmp.Or(retention, DefaultRetention))
 	}
 	return p
@@ -214,7 +216,7 @@ func hasEffect(c *abi.Record) bool {
 }
 
 func (p *Plan) planRequest(how *Repair, e *Effect, c *Command) {
-	if p.chosen[string(c.ownKey())] {
+	if c.ownKey() != nil && !p.generated[string(c.ownKey())] {
 		p.planChosenKey(how, e, c)
 		return
 	}
@@ -247,6 +249,20 @@ func (p *Plan) planRequest(how *Repair, e *Effect, c *Command) {
 		p.note("A request keeps its key only if it is identical. The service may then return its stored response, even if that was a refusal or was undone later; see --new-keys.")
 	}
 	p.heirs = append(p.heirs, d)
+}
+
+// planChosenKey is planRequest for a request whose key the code chose.
+func (p *Plan) planChosenKey(how *Repair, e *Effect, c *Command) {
+	if how.NewKeys.has(c.Step) && !how.NewKeys.all() {
+		p.refuse("the code chose the idempotency key of step %d; to let it take effect again, change the key in the code, and omit the step from --new-keys", c.Step)
+	}
+	e.Repeat = RepeatSameKey
+	p.note("An Idempotency-Key that the code chose is sent as written, even for a changed request or with --new-keys all. The step takes effect again only if the code chooses another key.")
+	if p.firstAttempt(c) == c.Step {
+		p.heirs = append(p.heirs, discardedStep{
+			origin: p.rewind.run.originOf(c.Step), hash: c.Hash, unsettled: e.Status != Completed.String(), ownKey: c.ownKey(),
+		})
+	}
 }
 
 func (p *Plan) planChild(how *Repair, e *Effect, c *Command, gone bool) {

@@ -13,13 +13,17 @@ type Services interface {
 	ReplayIgnoresBody(service, path string) bool
 }
 
+const idempotencyHeader = "idempotency-key"
+
 // Pseudo-headers that only the journal has.
 const (
 	headerPathHash = ":path" // the hash of a path that is too long to keep
-	headerOwnKey   = ":key"  // the Idempotency-Key that a fetch has sent in place of Run.RequestKey
+	headerOwnKey   = ":key"  // the Idempotency-Key that a request has sent in place of Run.RequestKey
 )
 
 func isFetch(c *abi.Record) bool { return c.Kind == abi.RecordRequest && len(c.Name) == 0 }
+
+func (c *Command) ownKey() []byte { return abi.PseudoHeader(c.Ext, headerOwnKey) }
 
 // requestNotes returns the extensions that the journal keeps for a request.
 func requestNotes(c *abi.Record) (notes []byte) {
@@ -28,7 +32,7 @@ func requestNotes(c *abi.Record) (notes []byte) {
 		case tag != abi.TagHeader:
 		case string(name) == abi.HeaderRepeats, string(name) == abi.HeaderStream:
 			notes = abi.AppendHeader(notes, name, value)
-		case isFetch(c) && len(value) > 0 && bytes.EqualFold(name, []byte(idempotencyHeader)):
+		case len(value) > 0 && bytes.EqualFold(name, []byte(idempotencyHeader)):
 			notes = abi.AppendHeader(notes, headerOwnKey, prefix(value, keyPreviewBytes))
 		}
 	}
@@ -39,16 +43,6 @@ func requestNotes(c *abi.Record) (notes []byte) {
 }
 
 func pathHash(c *abi.Record) string { return strconv.FormatUint(hash(&abi.Record{Key: c.Key}), 36) }
-
-// firstAttempt returns the step of the failed fetch that c repeats, or else the step of c.
-func firstAttempt(c *abi.Record) uint32 {
-	if text := abi.PseudoHeader(c.Ext, abi.HeaderRepeats); text != nil && isFetch(c) {
-		if step, err := strconv.ParseUint(string(text), 10, 32); err == nil && step > 0 {
-			return min(uint32(step), c.Step)
-		}
-	}
-	return c.Step
-}
 
 // sameEndpoint reports whether two commands are requests that differ at most in their bodies and HTTP
 // headers. Earlier releases recorded only the start of a long path.

@@ -84,7 +84,7 @@ func (m *Machine) startStream(p *Pending, result abi.Record) abi.Record {
 	case abi.PseudoHeader(result.Ext, abi.HeaderPart) == nil:
 	case !isPart(&result, 0):
 		result = broken(lostPartText)
-		result.Step = p.Step
+		result.Step, result.Ext = p.Step, markUnknown(nil)
 	case hasMore(&result) && (p.shielded || !m.Run.stopped):
 		m.Run.addStream(stream{step: p.Step, parts: 1, shielded: p.shielded})
 	}

@@ -48,8 +48,22 @@ func countParts(wf *weir.Workflow, _ struct{}) (string, error) {
 	}
 }
 
+// charge posts twice with one key, and reports which outcomes were unknown.
+func charge(wf *weir.Workflow, _ struct{}) (unknown []bool, _ error) {
+	for range 2 {
+		ctx, cancel := weirhttp.WithTimeout(wf, context.Background(), time.Minute)
+		request, _ := http.NewRequestWithContext(ctx, "POST", url, nil)
+		request.Header.Set("Idempotency-Key", wf.Key())
+		_, err := http.DefaultClient.Do(request)
+		cancel()
+		unknown = append(unknown, errors.Is(err, weir.ErrOutcomeUnknown))
+	}
+	return unknown, nil
+}
+
 func init() {
-	weir.Edition(2)
+	weir.Edition(3)
+	weir.HandleWorkflow("t/charge", charge)
 	weir.HandleWorkflow("t/get", get)
 	weir.HandleWorkflow("t/count", countParts)
 }
@@ -88,6 +102,27 @@ func TestEachEndOfARequest(t *testing.T) {
 		run := h.Run("t/get", "k")
 		if run.Status != test.status || !strings.HasSuffix(run.Error+string(run.Bytes), test.text) || len(h.Calls()) > 0 || c.Path != url {
 			t.Errorf("got %s %q %q with %d open calls, want %s %q", run.Status, run.Error, run.Bytes, len(h.Calls()), test.status, test.text)
+		}
+	}
+}
+
+func TestAnUnknownOutcomeIsNeverAResponse(t *testing.T) {
+	unknown := append([]weirtest.Header{{Name: ":unknown", Value: "1"}}, gaveUp...)
+	for name, c := range map[string]struct {
+		act  func(*weirtest.Harness)
+		want string
+	}{
+		"no response":   {func(h *weirtest.Harness) { h.Calls()[0].Fail("timed out") }, "[true,true]"},
+		"last response": {func(h *weirtest.Harness) { h.Calls()[0].Respond(429, "", unknown...) }, "[true,true]"},
+		"deadline":      {func(h *weirtest.Harness) { h.Advance(time.Minute) }, "[true,true]"},
+		"refusal":       {func(h *weirtest.Harness) { h.Calls()[0].Respond(429, "", gaveUp...) }, "[false,false]"},
+	} {
+		h := weirtest.New(t)
+		out := h.Invoke("t/charge", "k", nil)
+		c.act(h)
+		h.Calls()[0].Respond(409, "in progress")
+		if out.String() != c.want {
+			t.Errorf("%s: got %s, want %s", name, out, c.want)
 		}
 	}
 }

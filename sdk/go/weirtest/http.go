@@ -75,14 +75,14 @@ func (c *ServiceCall) Respond(status int, body any, headers ...Header) *Outcome 
 	return c.finish(status, body, headers)
 }
 
-// Fail delivers the result of a call whose attempts all went unanswered. After Part, it breaks
-// off the response.
+// Fail delivers the result of a call whose attempts all went unanswered, so that its outcome is
+// unknown. After Part, it breaks off the response.
 func (c *ServiceCall) Fail(cause string) *Outcome {
 	c.harness.t.Helper()
 	if c.parts > 0 {
 		return c.finish(200, nil, []Header{{abi.HeaderError, cause}})
 	}
-	return c.finish(0, nil, []Header{{abi.HeaderError, cause}})
+	return c.finish(0, nil, []Header{{abi.HeaderError, cause}, unknownHeader})
 }
 
 // Part delivers the next part of a streamed response with status 200. Finish it with End or Fail.
@@ -100,7 +100,7 @@ func (c *ServiceCall) End() *Outcome {
 	return c.finish(200, nil, nil)
 }
 
-var moreHeader = Header{abi.HeaderMore, "1"}
+var moreHeader, unknownHeader = Header{abi.HeaderMore, "1"}, Header{abi.HeaderUnknown, "1"}
 
 func (c *ServiceCall) finish(status int, body any, headers []Header) *Outcome {
 	c.harness.t.Helper()
@@ -147,7 +147,11 @@ func (h *Harness) cancelCalls(from weir.Address, service, tag string) {
 	h.t.Helper()
 	for _, c := range h.Calls() {
 		if c.From == from && c.Service == service && c.Tag == tag {
-			m := c.result(abi.StatusCancelled, nil, c.advance([]Header{{abi.HeaderError, "the call was cancelled"}}))
+			headers := []Header{{abi.HeaderError, "the call was cancelled"}}
+			if c.parts == 0 {
+				headers = append(headers, unknownHeader)
+			}
+			m := c.result(abi.StatusCancelled, nil, c.advance(headers))
 			m.root = nil
 			h.queue = append(h.queue, m)
 		}

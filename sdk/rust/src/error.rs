@@ -59,6 +59,12 @@ impl Error {
         self.0.cancelled
     }
 
+    /// Reports whether a workflow's call may have taken effect although it failed, as after a timeout.
+    /// Repeat such a call only with the same `Idempotency-Key`.
+    pub fn is_outcome_unknown(&self) -> bool {
+        self.header(":unknown").is_some()
+    }
+
     pub(crate) fn of_step(result: &Record) -> Self {
         let mut error = Self::new(&result.aux);
         error.0.step_status = Some(result.status);

@@ -250,8 +250,10 @@ pub struct CallResult {
     pub body: Vec<u8>,
     /// See [`Call::tag`].
     pub tag: String,
-    /// Why Weir gave up, if it did. The service may still have carried out the request.
+    /// Why Weir gave up, if it did.
     pub error: Option<String>,
+    /// Whether the service may have acted although there is an error, as after a timeout.
+    pub outcome_unknown: bool,
     /// True for each part of a streamed response. The final result has no body, and an error if the
     /// response broke off.
     pub more: bool,
@@ -287,6 +289,7 @@ impl Decode for CallResult {
             body: payload.bytes.to_vec(),
             tag: text(":tag").unwrap_or_default(),
             error: text(":error"),
+            outcome_unknown: header(":unknown").is_some(),
             more: header(":more").is_some(),
             part: text(":part").map_or(Ok(0), |number| number.parse())?,
             extensions: payload.extensions.to_vec(),

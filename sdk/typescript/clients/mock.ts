@@ -44,6 +44,9 @@ async function serve(request: IncomingMessage, response: ServerResponse): Promis
   if (resource === "chat") complete(JSON.parse(body) as Chat, response);
   if (resource === "charges") json(response, { id });
   if (resource === "refunds") json(response, { id: body });
+  if (resource === "payment_intents" && received.filter((other) => other.body === body).length > 1) {
+    json(response, { error: { type: "idempotency_error", message: "in progress" } }, 409); // the first request gets no response
+  }
   if (resource === "echo") json(response, [request.method, type, body]);
   if (resource === "moved") response.writeHead(302, { location: "echo" }).end();
   if (resource === "files") {

@@ -1,8 +1,8 @@
-// Run it with tools/test-api-clients.sh. TOKENS sets the length of the long answers.
+// Run it with tools/test-api-clients.sh. TOKENS sets the length of the long answers, and EDITION that of the module.
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -12,6 +12,7 @@ import { mock, received, words } from "./mock.ts";
 
 const root = mkdtempSync(join(tmpdir(), "weir-clients-"));
 const clients = ["openai", "ai"];
+const edition = process.env.EDITION ?? "3";
 let server: ChildProcess;
 let log = "";
 
@@ -54,6 +55,8 @@ async function finish(run: string, input = ""): Promise<string> {
 
 before(async () => {
   cpSync(join(import.meta.dirname, "app"), join(root, "app"), { recursive: true });
+  const main = join(root, "app/main.ts");
+  writeFileSync(main, readFileSync(main, "utf8").replace("weir.edition(3)", `weir.edition(${edition})`));
   symlinkSync(join(import.meta.dirname, "node_modules"), join(root, "node_modules"));
   await once(mock.listen(23100, "127.0.0.1"), "listening");
   await start();
@@ -76,10 +79,16 @@ test("clients work with the host's credentials", async () => {
   assert.deepEqual(requestsOf("plain-").map(({ request }) => request.headers.authorization), Array(3).fill("Bearer from-the-host"));
 });
 
-test("a client's retries add to the service's, with one key", async () => {
+test("a client's retries without a key are new requests, except in edition 2", async () => {
   assert.equal(await finish("ask/retried", "busy"), "429 slow down");
   const keys = requestsOf("retried").map(({ request }) => request.headers["idempotency-key"]);
-  assert.deepEqual(keys, Array(3 + 2).fill(keys[0]));
+  assert.deepEqual([keys.length, new Set(keys).size], edition === "2" ? [3 + 2, 1] : [3 * 3, 3]);
+});
+
+test("stripe's retries keep their key, and a payment in progress is not declined", async () => {
+  assert.equal(await finish("pay/slow-payment"), "unknown");
+  const keys = requestsOf("slow-payment").map(({ request }) => request.headers["idempotency-key"]);
+  assert.deepEqual(keys, Array(3).fill(keys[0]));
 });
 
 test("a client's uncaught error fails the run", async () => {

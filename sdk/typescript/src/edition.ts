@@ -19,6 +19,10 @@ export interface Rules {
   readonly hasFetch: boolean;
   /** A read-only handler can reply with a list. */
   readonly followsLists: boolean;
+  /** Each request of a workflow has a new Idempotency-Key, unless the code sets one. */
+  readonly keepsOwnKeys: boolean;
+  /** A fetch with an unknown outcome fails even if its last attempt got a response. */
+  readonly strictOutcomes: boolean;
 }
 
 let declared: number | undefined;
@@ -45,7 +49,7 @@ export function edition(n: 1 | 2 | 3): void {
 export const isDeclared = () => declared !== undefined;
 
 function rulesOf(n: number): Rules {
-  return { edition: n, exactJson: n >= 2, countsFiringsOnce: n >= 2, keepsLateRecords: n >= 2, scopesCancellation: n >= 2, restartsChildren: n >= 2, hasFetch: n >= 2, followsLists: n >= 2, extendsCalls: n >= 2 };
+  return { edition: n, exactJson: n >= 2, countsFiringsOnce: n >= 2, keepsLateRecords: n >= 2, scopesCancellation: n >= 2, restartsChildren: n >= 2, hasFetch: n >= 2, followsLists: n >= 2, extendsCalls: n >= 2, keepsOwnKeys: n >= 3, strictOutcomes: n >= 3 };
 }
 
 /** Returns the rules of the running code. The first call fixes the edition, so declarations must not call it. */

@@ -22,7 +22,7 @@ export { filterStep, flatMapStep, mapStep, step } from "./step.ts";
 export type { Collector, StepOptions } from "./step.ts";
 export { calendar, count, handleFullWindow, handleWindow, session, sliding, slidingCalendar, tumbling } from "./window.ts";
 export type { Aggregation, CalendarUnit, TimeWindowOptions, Window, WindowOptions } from "./window.ts";
-export { workflow } from "./workflow/index.ts";
+export { isOutcomeUnknown, workflow } from "./workflow/index.ts";
 export type { WaitOptions, Workflow, WorkflowOptions } from "./workflow/index.ts";
 export { CallError, CancelledError } from "./workflow/result.ts";
 export type { StepResult } from "./workflow/result.ts";

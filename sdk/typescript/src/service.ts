@@ -43,8 +43,10 @@ export interface CallResult {
   ok: boolean;
   /** The status of the last attempt, or 0 if it got no response. */
   status: number;
-  /** Why Weir gave up, if it did. The service may still have carried out the request. */
+  /** Why Weir gave up, if it did. */
   error: string | undefined;
+  /** Whether the service may have acted although there is an error, as after a timeout. */
+  readonly outcomeUnknown: boolean;
   tag: string;
   /** True for each part of a streamed response. The final result has no body, and an error if the response broke off. */
   readonly more: boolean;
@@ -122,6 +124,7 @@ export const callResult: Input<CallResult> = {
     const enumerable = rules().extendsCalls; // an edition 1 program may store or send the whole result
     const part = enumerable ? pseudoHeader(host, ":part") : undefined;
     const more = part !== undefined && pseudoHeader(host, ":more") !== undefined;
-    return Object.defineProperties(result, { more: { value: more, enumerable }, part: { value: Number(part ?? 0), enumerable } }) as CallResult;
+    const outcomeUnknown = { value: error !== undefined && pseudoHeader(host, ":unknown") !== undefined, enumerable: rules().strictOutcomes };
+    return Object.defineProperties(result, { more: { value: more, enumerable }, part: { value: Number(part ?? 0), enumerable }, outcomeUnknown }) as CallResult;
   },
 };

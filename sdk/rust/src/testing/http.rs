@@ -56,6 +56,11 @@ impl ServiceCall {
         body.header(":part", self.parts.fetch_add(1, Relaxed).to_string())
     }
 
+    fn failure(&self, cause: &str) -> Input {
+        let failure = Input::default().header(":error", cause);
+        if self.parts.load(Relaxed) > 0 { failure } else { failure.header(":unknown", "1") }
+    }
+
     fn result(self, status: u16, body: Input, now: i64) -> Delivery {
         let Self { from, request, firing, .. } = self;
         let tag = request.header(":tag").unwrap_or_default();
@@ -118,11 +123,12 @@ impl Harness {
         self.run([call.result(status, body, self.now)].into(), self.now)
     }
 
-    /// Delivers the result of a call whose attempts all went unanswered. After
-    /// [`respond_part`](Self::respond_part), it breaks off the response.
+    /// Delivers the result of a call whose attempts all went unanswered, so that its outcome is
+    /// unknown. After [`respond_part`](Self::respond_part), it breaks off the response.
     pub fn fail(&mut self, call: ServiceCall, cause: &str) -> Result<Outcome> {
         let status = if call.parts.load(Relaxed) > 0 { 200 } else { 0 };
-        self.respond_with(call, status, Input::default().header(":error", cause))
+        let failure = call.failure(cause);
+        self.respond_with(call, status, failure)
     }
 
     /// Delivers the next part of a streamed response with status 200. Finish it with
@@ -195,7 +201,7 @@ impl Http {
             {
                 return true;
             }
-            let error = Input::default().header(":error", "the call was cancelled");
+            let error = call.failure("the call was cancelled");
             queue.push_back(call.clone().result(499, call.numbered(error, false), now));
             outcome.calls.retain(|other| !other.is(call));
             self.cancelled.push(call.clone());

@@ -4,6 +4,7 @@ mod cancel;
 mod edition1;
 mod inbox;
 mod stream;
+mod unknown;
 
 use super::{Address, journal::is_ending};
 use crate::workflow::record::{self, Record};
@@ -91,6 +92,8 @@ pub struct Machine {
     inbox: VecDeque<Record>,
     /// By the step of their request.
     streams: BTreeMap<usize, stream::Stream>,
+    /// The keys that the code has set on requests without a known outcome, by step.
+    keys_in_doubt: BTreeMap<usize, Vec<u8>>,
     /// The latest arrival.
     clock: i64,
     /// The senders that wait for an answer, by arrival.
@@ -135,6 +138,7 @@ impl Machine {
 
     fn begin(&mut self, input: Record) {
         self.generation += 1;
+        self.keys_in_doubt.clear();
         self.enqueue(Record { kind: record::START, flags: record::ORDERED, ..input });
     }
 
@@ -256,6 +260,9 @@ impl Machine {
 
     fn open_step(&mut self, child: bool, command: Record) {
         let Record { step, time, .. } = command;
+        if let Some(key) = wire::header(&command.extensions, "idempotency-key") {
+            self.keys_in_doubt.insert(step, key.to_vec());
+        }
         let (turn, spared) = (self.journal.turns.len(), self.edition1.sparing);
         let mut open = OpenStep { command, turn, child, spared, ..OpenStep::default() };
         self.closing &= !open.is_handler();

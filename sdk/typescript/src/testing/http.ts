@@ -32,7 +32,7 @@ export interface ServiceCall {
   tag: string;
   /** Delivers the service's final response, and then all resulting messages. */
   respond(status: number, body?: Payload, headers?: Record<string, string>): Promise<void>;
-  /** Delivers the result of a call whose attempts all went unanswered. After part, it breaks off the response. */
+  /** Delivers the result of a call whose attempts all went unanswered, so that its outcome is unknown. After part, it breaks off the response. */
   fail(cause: string): Promise<void>;
   /** Delivers the next part of a streamed response with status 200. Finish it with end or fail. */
   part(body: Payload, headers?: Record<string, string>): Promise<void>;
@@ -136,6 +136,7 @@ export class Exchanges {
       const encoded = all.map(([name, value]): Header => [name.toLowerCase(), encodeKey(value)]);
       return result(encodePayload(body), encoded);
     };
+    const failure = (cause: string) => ({ ":error": cause, ...(parts === 0 && { ":unknown": "1" }) });
     const call: ServiceCall = {
       service: effect.target,
       method: effect.valueType,
@@ -146,14 +147,14 @@ export class Exchanges {
       respond: async (status, body = "", extra = {}) => {
         await this.deliver(next(status, body, extra));
       },
-      fail: (cause) => call.respond(parts > 0 ? 200 : 0, "", { ":error": cause }),
+      fail: (cause) => call.respond(parts > 0 ? 200 : 0, "", failure(cause)),
       part: async (body, extra) => {
         if (!streams) throw new Error(`the call to ${call.service} does not set stream; use respond`);
         await call.respond(200, body, { ...extra, ":more": "1" });
       },
       end: () => call.respond(200),
     };
-    this.owners.set(call, { address, cancel: () => next(499, "", { ":error": "the call was cancelled" }) });
+    this.owners.set(call, { address, cancel: () => next(499, "", failure("the call was cancelled")) });
     this.calls.add(call);
     return () => void this.calls.delete(call);
   }

@@ -240,6 +240,7 @@ export class Machine {
     const step: OpenStep = { command, turn: this.turns, spared: this.edition1.sparing };
     const resolve = (result: Result = {}) => this.open.resolve(step, result);
     if (kind <= Kind.Wait) this.open.set(command.step, step);
+    this.open.doubts.start(command);
     if (kind === Kind.Wait) {
       this.closing &&= !isHandler(step);
     } else if (kind !== Kind.Sleep) {

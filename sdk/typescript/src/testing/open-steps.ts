@@ -1,6 +1,7 @@
 // The open steps of a run in the harness, and the events that wait for it, in order of arrival.
 import { Flag, Kind } from "../workflow/protocol.ts";
 import type { Command, JournalEvent } from "./execution.ts";
+import { Doubts, unknownHeader } from "./unknown.ts";
 
 /** The outcome of a step or of a run. */
 export type Result = Partial<JournalEvent>;
@@ -48,6 +49,7 @@ export const isHandler = ({ command }: OpenStep): boolean => command.kind === Ki
 
 export class OpenSteps extends Map<number, OpenStep> {
   inbox: Queued[] = [];
+  readonly doubts = new Doubts();
   /** The latest arrival. */
   private clock = 0;
 
@@ -71,7 +73,7 @@ export class OpenSteps extends Map<number, OpenStep> {
     if (step.resolved) return;
     step.resolved = true;
     step.aborted = step.forwarded && !!result.flags;
-    this.enqueue({ arrival: step.due && step.due * 1000, ...result, step: step.command.step });
+    this.enqueue({ arrival: step.due && step.due * 1000, ...this.doubts.judge(step.command, result), step: step.command.step });
   }
 
   /** Keeps an input from overtaking a timer of the same millisecond. */
@@ -94,7 +96,7 @@ export class OpenSteps extends Map<number, OpenStep> {
     this.silence(step);
     step.abortRequest?.();
     step.aborted = true;
-    this.enqueue({ ...cancellation(text), step: step.command.step });
+    this.enqueue({ ...cancellation(text), headers: isCall(step) ? [unknownHeader] : [], step: step.command.step });
   }
 
   /** Abandons a step. A call or child keeps running. */

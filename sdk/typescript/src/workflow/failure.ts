@@ -14,19 +14,38 @@ export function markFetchFailure(error: unknown, failure: CallError): unknown {
   return error;
 }
 
+let unknownOutcomes: WeakSet<object> | undefined;
+
+/** Records that the call with this error may have taken effect. */
+export function markUnknown(error: unknown): void {
+  if (error instanceof Object) (unknownOutcomes ??= new WeakSet()).add(error);
+}
+
 /** The properties in which API clients say what happened. stripe has its cause in detail, and ai in lastError. */
 type ClientError = Partial<Record<"name" | "message" | "cause" | "detail" | "lastError" | "status" | "statusCode", unknown>> & { response?: { status?: unknown } };
 
 /** A client can give up without calling fetch. The bundler may add a number to the name of a class. */
 const interruption = /(Abort|Timeout)Error\d*$/;
 
+const interruptionOf = (error: object) => [(error as ClientError).name, error.constructor?.name].map(String).find((text) => interruption.test(text));
+
+/** See isOutcomeUnknown. A client's timeout or abort error counts, because it does not say whether the request was sent. */
+export function hasUnknownOutcome(error: unknown, problems: FetchProblems | undefined, depth = 0): boolean {
+  if (typeof error === "string") return !!problems?.has(error);
+  if (!(error instanceof Object) || depth > 8) return false;
+  if (unknownOutcomes?.has(error) || interruptionOf(error)) return true;
+  const { cause, detail, lastError } = error as ClientError;
+  const causes: unknown[] = error instanceof AggregateError ? error.errors : [cause ?? detail ?? lastError];
+  return causes.some((each) => hasUnknownOutcome(each, problems, depth + 1));
+}
+
 function fetchFailureOf(error: unknown, problems: FetchProblems | undefined, depth = 0): CallError | undefined {
   if (typeof error === "string" && problems?.has(error)) return new CallError(0, `fetch was aborted: ${error}`);
   if (!(error instanceof Object) || depth > 8) return undefined;
-  const { name, message, cause, detail, lastError, status, statusCode, response } = error as ClientError;
+  const { message, cause, detail, lastError, status, statusCode, response } = error as ClientError;
   const failure = fetchFailures?.get(error) ?? fetchFailureOf(cause ?? detail ?? lastError, problems, depth + 1);
   if (failure) return failure;
-  const kind = [name, error.constructor?.name].map(String).find((text) => interruption.test(text));
+  const kind = interruptionOf(error);
   if (kind) return new CallError(0, `${kind}: ${String(message)}`);
   const code = statusCode ?? status ?? response?.status;
   if (typeof code !== "number" || !problems?.has(code)) return undefined;

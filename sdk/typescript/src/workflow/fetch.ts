@@ -1,8 +1,10 @@
 // The global fetch, as a request step. docs/internals/workflow-protocol.md defines its records.
+import { rules } from "../edition.ts";
 import type { Details } from "../host.ts";
 import { fromBase64Url, toBinary } from "../web/bytes.ts";
 import { Request, Response } from "../web/messages.ts";
-import { markFetchFailure } from "./failure.ts";
+import { markFetchFailure, markUnknown } from "./failure.ts";
+import { markRetry } from "./fetch-edition2.ts";
 import { dropAborts, Kind, packHead, streamPrefix } from "./protocol.ts";
 import { CallError, CancelledError, type StepResult } from "./result.ts";
 import { type Run, runFor } from "./run.ts";
@@ -12,9 +14,6 @@ const redirects = [301, 302, 303, 307, 308];
 const withoutBody = [204, 205, 304];
 /** The same as router.MaxFetchBody. */
 const maxBody = 8 << 20;
-
-/** For each run, the first step of each request that has not succeeded since. A client's retry refers to it. */
-const unsuccessful = /* @__PURE__ */ new WeakMap<Run, Map<string, number>>();
 
 export async function fetch(input: string | URL | Request, init?: RequestInit): Promise<Response> {
   // Clients probe for features with a data URL, and cache the result for all runs, so it must not be a step.
@@ -73,14 +72,10 @@ class Exchange {
 
   async send(body: Uint8Array): Promise<Response> {
     const { run, request, step, url } = this;
-    const identity = () => `${request.method} ${url} ${toBinary(body)}`;
-    const failed = unsuccessful.get(run) ?? new Map<string, number>();
-    unsuccessful.set(run, failed);
-    const repeats = failed.size > 0 ? failed.get(identity()) : undefined;
-    if (repeats) failed.delete(identity()); // two requests in flight must not share a key
+    const { keepsOwnKeys, strictOutcomes } = rules();
     const details: Details = [request.method, "", 0, undefined, ...[...request.headers].flat(), ":stream", "auto"];
     if (request.redirect === "follow") details.push(":redirect", "follow");
-    if (repeats) details.push(":repeats", String(repeats));
+    const noteFailure = keepsOwnKeys ? undefined : markRetry(run, details, () => `${request.method} ${url} ${toBinary(body)}`);
     run.issue(Kind.Request, "", url, body, details, step);
     run.fetches = (run.fetches ?? 0) + 1;
     request.signal.addEventListener("abort", this.onAbort);
@@ -89,9 +84,9 @@ class Exchange {
       result = (await step.native) as StepResult;
     } catch (error) {
       this.end();
-      failed.set(identity(), repeats ?? step.number);
+      noteFailure?.(step.number);
       result = error instanceof CallError ? error.response : undefined;
-      if (!result?.header(":complete")) throw networkError(error);
+      if (!result?.header(":complete") || (strictOutcomes && result.header(":unknown"))) throw networkError(error);
     }
     return this.response(result);
   }
@@ -145,7 +140,10 @@ class Exchange {
     this.end();
     if (read && run.open.has(read.number)) run.drop(read);
     if (step.number > 0) run.write(packHead(Kind.Drop, 0, dropAborts), step.number);
-    if (run.open.delete(step.number)) step.fail(reason);
+    if (run.open.delete(step.number)) {
+      markUnknown(reason);
+      step.fail(reason);
+    }
     this.controller?.error(reason);
   }
 

@@ -7,11 +7,12 @@ import { httpBody, httpDetails, TerminalError } from "../http.ts";
 import { definitions, type FunctionOptions, register } from "../registry.ts";
 import type { Service, ServiceRequest } from "../service.ts";
 import { Edition2 } from "./edition2.ts";
+import { hasUnknownOutcome } from "./failure.ts";
 import type { MessageHandler } from "./handlers.ts";
 import { mapLimited } from "./map.ts";
 import { Kind, updatePrefix } from "./protocol.ts";
 import { Continuation, type StepResult } from "./result.ts";
-import type { Run } from "./run.ts";
+import { currentRun, type Run } from "./run.ts";
 
 export interface WaitOptions {
   /** Milliseconds, or a deadline. The default is to wait without limit. */
@@ -149,7 +150,8 @@ export class Workflow {
 
   /**
    * Calls a service, with the same Idempotency-Key in every attempt. Like fetch, it returns a response such
-   * as 402, so check `ok`. It rejects with a CallError if Weir gives up; the service may still have acted.
+   * as 402, so check `ok`. It rejects with a CallError if Weir gives up; see isOutcomeUnknown. In edition 3,
+   * `headers` can set the key.
    */
   request(service: Service, request: Omit<ServiceRequest, "handler" | "tag" | "stream"> = {}): Promise<StepResult> {
     if (!service?.id) throw new TypeError("wf.request needs a service; declare it at the top level with weir.service(id)");
@@ -294,4 +296,12 @@ export function workflow<T>(type: string, options: WorkflowOptions<T>, body: (wf
     }
     return await body(new Workflow(type, version, run, host), value);
   });
+}
+
+/**
+ * Reports whether a call may have taken effect although it failed with this error, as after a timeout.
+ * An API client may have wrapped the error. Repeat such a call only with the same Idempotency-Key.
+ */
+export function isOutcomeUnknown(error: unknown): boolean {
+  return hasUnknownOutcome(error, currentRun()?.fetchProblems);
 }

@@ -6,7 +6,7 @@ import { httpBody, httpDetails, pseudoHeader } from "../http.ts";
 import { install, trackingCombinators } from "./combinators.ts";
 import { Edition1 } from "./edition1.ts";
 import { Edition2 } from "./edition2.ts";
-import { failureOf, type FetchProblems } from "./failure.ts";
+import { failureOf, type FetchProblems, markUnknown } from "./failure.ts";
 import { Query } from "./handlers.ts";
 import type { PromiseHooks } from "./hooks.ts";
 import type { Lifecycle, Outcome } from "./lifecycle.ts";
@@ -160,9 +160,10 @@ export class Run {
 
   private settle(step: Step, { flags, status, text }: Event): void {
     if (flags & Flag.Failed) {
-      if (flags & Flag.Cancelled) return step.fail(new CancelledError(text || undefined));
-      const responded = step.kind === Kind.Request && status > 0;
-      return step.fail(new CallError(status, text, responded ? this.message("the call to", step.name, status) : undefined));
+      const response = () => (step.kind === Kind.Request && status > 0 ? this.message("the call to", step.name, status) : undefined);
+      const error = flags & Flag.Cancelled ? new CancelledError(text || undefined) : new CallError(status, text, response());
+      if (pseudoHeader(this.host, ":unknown") !== undefined) markUnknown(error);
+      return step.fail(error);
     }
     if (step.kind === Kind.Sleep) return step.complete(step.holds && false, this.arrival);
     if (step.kind !== Kind.Wait) return step.complete(this.message("the call to", step.name, status), this.arrival);

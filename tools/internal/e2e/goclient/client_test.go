@@ -48,12 +48,12 @@ func (m *mock) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (m *mock) expectAttempts(t *testing.T, model string, want int) {
+func (m *mock) expectAttempts(t *testing.T, model string, attempts, distinct int) {
 	t.Helper()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if keys := m.keys[model]; len(keys) != want || slices.Min(keys) != slices.Max(keys) {
-		t.Errorf("%s: got the keys %v, want one key %d times", model, keys, want)
+	if keys := m.keys[model]; len(keys) != attempts || len(slices.Compact(slices.Clone(keys))) != distinct {
+		t.Errorf("%s: got the keys %v, want %d keys in %d attempts", model, keys, distinct, attempts)
 	}
 }
 
@@ -64,7 +64,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func start(t *testing.T) (*binary.Server, *mock) {
+func start(t *testing.T, project string) (*binary.Server, *mock) {
 	path := os.Getenv("ISOLATED_WEIR_BIN")
 	if path == "" {
 		t.Fatal("this test needs its own network namespace; run make test-go-client")
@@ -78,12 +78,27 @@ func start(t *testing.T) (*binary.Server, *mock) {
 	s, err := binary.Start(t.Context(), binary.Config{Path: path, Data: t.TempDir(), Log: t.Output()})
 	check(t, err)
 	t.Cleanup(func() { check(t, s.Kill()) })
-	check(t, s.Deploy(t.Context(), "testdata/app", "app"))
+	check(t, s.Deploy(t.Context(), project, "app"))
 	return s, m
 }
 
+func TestARetryKeepsItsKeyInEdition2(t *testing.T) {
+	project, err := os.MkdirTemp("testdata", "edition2-") // next to app, whose go.mod has a relative path
+	check(t, err)
+	t.Cleanup(func() { check(t, os.RemoveAll(project)) })
+	check(t, os.CopyFS(project, os.DirFS("testdata/app")))
+	source, err := os.ReadFile(project + "/main.go")
+	check(t, err)
+	check(t, os.WriteFile(project+"/main.go", []byte(strings.Replace(string(source), "Edition(3)", "Edition(2)", 1)), 0o600))
+	s, m := start(t, project)
+	if got, err := s.Invoke(t.Context(), "app/retry", "k", nil); err != nil || string(got) != "true" {
+		t.Errorf("got %q (%v)", got, err)
+	}
+	m.expectAttempts(t, "retried", 3+2, 1)
+}
+
 func TestAnUnchangedClient(t *testing.T) {
-	s, m := start(t)
+	s, m := start(t, "testdata/app")
 	expect := func(workflow, path, want string) {
 		t.Helper()
 		if got, err := s.Invoke(t.Context(), workflow, path, nil); err != nil || !strings.Contains(string(got), want) {
@@ -103,7 +118,7 @@ func TestAnUnchangedClient(t *testing.T) {
 	expect("app/chat", "busy", "quota used up")
 	expect("app/retry", "k", "true")
 	expect("app/retry", "k/query.waited", "true")
-	m.expectAttempts(t, "retried", 3+2)
+	m.expectAttempts(t, "retried", 3*3, 3)
 
 	for _, key := range []string{"sleep", "context"} {
 		weir("invoke", "app/timer", key, "", "--async")
@@ -123,5 +138,5 @@ func TestAnUnchangedClient(t *testing.T) {
 	check(t, s.Restart(t.Context()))
 	check(t, s.WaitRunning(t.Context(), "app"))
 	expect("app/chat", "crashed", "1 before ")
-	m.expectAttempts(t, "crashed", 1)
+	m.expectAttempts(t, "crashed", 1, 1)
 }

@@ -61,9 +61,10 @@ impl Machine {
         let Some(open) = open else { return };
         let unknown = self.scoped && open.is_call();
         let text = if unknown { UNKNOWN.into() } else { Error::cancelled().to_string() };
+        let extensions = if open.is_call() { super::unknown::header() } else { Vec::new() };
         (open.resolved, open.aborted) = (true, true);
         self.inbox.retain(|event| event.step != step);
-        self.enqueue(Record { step, ..Record::cancellation(text) });
+        self.enqueue(Record { step, extensions, ..Record::cancellation(text) });
     }
 
     pub(super) fn cancel_child(&mut self, step: usize) {

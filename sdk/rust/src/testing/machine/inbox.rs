@@ -18,6 +18,7 @@ impl Machine {
             return;
         }
         let Some(result) = self.receive_part(step, result) else { return };
+        let result = self.judge(step, result);
         match self.open.get_mut(&step).filter(|open| !open.resolved) {
             None if step == GRACE_STEP => self.end_grace(),
             None => {}
