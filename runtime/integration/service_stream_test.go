@@ -180,7 +180,7 @@ func TestAStreamedCallEndsWithOneFinalResult(t *testing.T) {
 		{"/a/b /c", 2, "200/0/1:a 200/1/1:b 200/2/: 200/0/1:c 200/1/:"},
 		{"/a/b/reset", 1, "200/0/1:a 200/1/1:b " + brokeOff + "connection reset"},
 		{"/a/poison/c", 1, "200/0/1:a " + brokeOff + "the handler failed on part 1"},
-		{"/reset/later", 3, "0//:slow down service api failed after 3 attempt(s): connection reset; an earlier attempt got status 429"},
+		{"/reset/later", 3, "0//:slow down service api failed after 3 attempt(s): connection reset; an earlier attempt got status 429; its outcome is unknown"},
 		{"/wait", 20, "200/0/1:wait 200/1/:"},
 		{"/a cancel cancel", 0, "499//:" + callCancelled},
 		{"/pause/a; cancel", 1, "499//:" + callCancelled},

@@ -59,7 +59,7 @@ func (wf *Workflow) Sleep(d time.Duration) error {
 
 // Request calls a service as [Client.Call] does, but r must have no Handler. Any final response is
 // a result, so check [Result.OK]. The future fails only if Weir gave up; see [ErrOutcomeUnknown].
-// Each request has a new Idempotency-Key, unless r.Header has one, which needs edition 3.
+// Each request has a new Idempotency-Key, unless r.Header has one.
 func (wf *Workflow) Request(service Client, r Request) *Future[Result] {
 	f := &Future[Result]{pending: pending{run: &wf.run, kind: abi.RecordRequest, name: service.id}, value: Result{Tag: r.Tag}}
 	if !wf.run.enter() {

@@ -302,8 +302,8 @@ impl Request<'_> {
     }
 
     /// Calls the service, with the same `Idempotency-Key` in every attempt. A response such as 402
-    /// is a result. The step fails if Weir gives up; see [`Error::is_outcome_unknown`]. In edition 3,
-    /// [`header`](Self::header) can set the key.
+    /// is a result. The step fails if Weir gives up; see [`Error::is_outcome_unknown`].
+    /// Each request has a new key, unless [`header`](Self::header) sets one.
     pub fn send(self, body: impl Encode) -> Step<CallResult> {
         match self.headers.finish(&body) {
             Ok(ref extensions) => self.workflow.step(Ok(Op { extensions, ..self.op }), body),

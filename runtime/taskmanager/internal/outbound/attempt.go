@@ -75,7 +75,8 @@ func (d *Dispatcher) finish(r *attempt) error {
 	case r.rest != nil:
 		return d.continueStream(t, c, r)
 	}
-	edition := d.Scope.Plan.Functions[t.function].Edition
+	caller := &d.Scope.Plan.Functions[t.function]
+	edition := c.edition(caller)
 	if wrong, ok := errors.AsType[router.WrongCallee](r.err); ok {
 		r.err = c.wrongCallee(r, wrong, edition)
 		t.line.callee = wrong.UID
@@ -100,7 +101,7 @@ func (d *Dispatcher) finish(r *attempt) error {
 	if !retry {
 		return d.complete(t, c, c.resultOf(r))
 	}
-	if body := r.response.Body; r.err == nil && edition.ExtendsCalls() {
+	if body := r.response.Body; r.err == nil && max(edition, caller.Edition).ExtendsCalls() {
 		c.Earlier = &earlierResponse{r.response.Status, body[:min(len(body), maxEarlierBytes)]}
 	}
 	t.due, t.backoff = d.Scope.Now+max(wait.Milliseconds(), 1), true

@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -85,6 +87,20 @@ func decodeCall(e *statestore.Entry) (*call, error) {
 	c.repeats = functions.Ext(c.timer.Message.Ext, tags.Repeat) != nil
 	c.link = appendLink(nil, c.timer.Message.Ext, true)
 	return c, nil
+}
+
+// AppendEdition adds the edition of a workflow's run to the extensions of its request. It can differ
+// from that of the workflow's module.
+func AppendEdition(ext []byte, edition abi.Edition) []byte {
+	return abi.AppendHeader(slices.Clip(ext), abi.EditionSetting, strconv.Itoa(int(edition)))
+}
+
+func (c *call) edition(caller *plan.Function) abi.Edition {
+	if caller.Workflow == nil {
+		return caller.Edition
+	}
+	n, _ := strconv.Atoi(string(abi.PseudoHeader(c.headers, abi.EditionSetting))) // absent before edition 3
+	return abi.Edition(n)
 }
 
 // dropHeaders removes the headers and pseudo-headers whose lower-case names match.

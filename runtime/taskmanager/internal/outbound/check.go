@@ -67,8 +67,6 @@ func check(service *functions.Service, caller *plan.Function, op *abi.Op) error 
 			return fmt.Errorf("a function cannot set header %s", name)
 		case service.Job != "":
 			return fmt.Errorf("a call to a job takes effect once without header %s; remove it", name)
-		case !caller.Edition.KeepsOwnKeys():
-			return fmt.Errorf("a request needs edition 3 to set header %s; see weir help editions", name)
 		}
 	}
 	if caller.Workflow != nil { // the result goes to the step

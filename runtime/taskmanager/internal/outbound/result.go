@@ -32,16 +32,16 @@ func (c *call) resultOf(last *attempt) result {
 		return r
 	}
 	r.failure = fmt.Sprintf("service %s failed after %d attempt(s): %s", c.Service, c.Attempts, c.LastError)
+	r.complete = c.Fetch && last.err == nil
+	if last.err != nil && c.Earlier != nil { // the status stays, because the outcome is unknown
+		r.failure += fmt.Sprintf("; an earlier attempt got status %d", c.Earlier.Status)
+		r.Body = c.Earlier.Body
+	}
 	if c.inDoubt() {
 		r.failure += "; its outcome is unknown"
 		if r.Status == http.StatusConflict { // it reports only that an earlier attempt is in progress
 			return failure(0, r.failure)
 		}
-	}
-	r.complete = c.Fetch && last.err == nil
-	if last.err != nil && c.Earlier != nil { // the status stays, because the outcome is unknown
-		r.failure += fmt.Sprintf("; an earlier attempt got status %d", c.Earlier.Status)
-		r.Body = c.Earlier.Body
 	}
 	return r
 }

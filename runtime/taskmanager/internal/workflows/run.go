@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -150,6 +151,9 @@ func (r *run) Apply(_ uint64, c *abi.Record) {
 		op.Link = link
 	}
 	op.Link = r.identify(op.Link, c)
+	if edition := r.machine.Run.Edition; c.Kind == abi.RecordRequest && edition.StrictOutcomes() {
+		op.Ext = outbound.AppendEdition(op.Ext, edition)
+	}
 	if c.Kind == abi.RecordSend || c.Kind == abi.RecordCall {
 		op.Mark = d.Chains().LeaveWorkflow(m.Target)
 	}

@@ -150,8 +150,8 @@ export class Workflow {
 
   /**
    * Calls a service, with the same Idempotency-Key in every attempt. Like fetch, it returns a response such
-   * as 402, so check `ok`. It rejects with a CallError if Weir gives up; see isOutcomeUnknown. In edition 3,
-   * `headers` can set the key.
+   * as 402, so check `ok`. It rejects with a CallError if Weir gives up; see isOutcomeUnknown.
+   * Each request has a new key, unless `headers` sets one.
    */
   request(service: Service, request: Omit<ServiceRequest, "handler" | "tag" | "stream"> = {}): Promise<StepResult> {
     if (!service?.id) throw new TypeError("wf.request needs a service; declare it at the top level with weir.service(id)");
