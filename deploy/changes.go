@@ -78,6 +78,8 @@ func (a *API) registerVerbs(api huma.API, c jobChanger) {
 			}
 			return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) { return c.Rollback(ctx, in.Job) })
 		})
+	checked, _ := c.(checkedSwitcher)
+	registerDryRuns(api, checked)
 	scale := verbOperation("scale", "Change the parallelism of a running job")
 	scale.Errors = append(scale.Errors, http.StatusUnprocessableEntity, http.StatusTooManyRequests)
 	huma.Register(api, scale, func(ctx context.Context, in *scaleInput) (*body[jobmanager.DeployedView], error) {

@@ -2,7 +2,10 @@ package deploy
 
 import (
 	"context"
+	"net/http"
 	"time"
+
+	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -40,6 +43,44 @@ func rollBack(ctx context.Context, c checkedSwitcher, in *SwitchQuery, version i
 	return within(ctx, switchTimeout(c.HasWorkflows(in.Job)), func(ctx context.Context) (jobmanager.JobView, error) {
 		return c.RollbackWith(ctx, in.Job, version, in.options())
 	})
+}
+
+type planRollbackInput struct {
+	SwitchQuery
+	Version int `query:"version" minimum:"0" doc:"A version from GET /v1/jobs/{job}/versions. The default is the previous one."`
+}
+
+// registerDryRuns adds the dry runs of a rollback and a promotion. They are separate routes, because
+// an older server would ignore a parameter and make the change. c may be nil.
+func registerDryRuns(api huma.API, c checkedSwitcher) {
+	dryRun := func(ctx context.Context, in *SwitchQuery, plan func(context.Context, jobmanager.SwitchOptions) (jobmanager.DeployedView, error)) (*body[jobmanager.DeployedView], error) {
+		if c == nil {
+			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not plan changes")
+		}
+		options := in.options()
+		options.DryRun = true
+		return within(ctx, switchTimeout(c.HasWorkflows(in.Job)), func(ctx context.Context) (jobmanager.DeployedView, error) { return plan(ctx, options) })
+	}
+	huma.Register(api, verbOperation("plan-rollback", "Return the plan of a rollback, and change nothing"),
+		func(ctx context.Context, in *planRollbackInput) (*body[jobmanager.DeployedView], error) {
+			return dryRun(ctx, &in.SwitchQuery, func(ctx context.Context, options jobmanager.SwitchOptions) (jobmanager.DeployedView, error) {
+				job, err := c.RollbackWith(ctx, in.Job, in.Version, options)
+				if err != nil {
+					return jobmanager.DeployedView{}, err
+				}
+				p := job.DeploymentPlan
+				return jobmanager.DeployedView{
+					Job: job.Name, Version: p.Version, Previous: p.Previous, Unchanged: p.Version == p.Previous, DryRun: true,
+					Checked: p.Checked, Warnings: job.Warnings, DeploymentPlan: p,
+				}, nil
+			})
+		})
+	huma.Register(api, verbOperation("plan-promotion", "Return the plan of promoting the shadow, and change nothing"),
+		func(ctx context.Context, in *SwitchQuery) (*body[jobmanager.DeployedView], error) {
+			return dryRun(ctx, in, func(ctx context.Context, options jobmanager.SwitchOptions) (jobmanager.DeployedView, error) {
+				return c.PromoteShadowWith(ctx, in.Job, options)
+			})
+		})
 }
 
 // within is bounded with another time limit.

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/usererr"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -172,12 +173,8 @@ func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, opt
 		}
 		query.Del("dryRun")
 	}
-	checked := slices.Clone(d.Checked)
 	if err := put(); err != nil {
 		return d, err
-	}
-	if checked != nil {
-		d.Checked = checked
 	}
 	err = d.await(ctx, api, stopOnError)
 	return d, err
@@ -252,17 +249,12 @@ func (d *deployed) checkOutcome() error {
 }
 
 func deployedRows(t *table, d *deployed) {
-	for i := range d.Modules {
-		t.row("module", fmt.Sprintf("%s  %s  %s", shortDigest(d.Modules[i].Digest), d.job.Modules[i].File, typesOf(d.Modules[i].Description)))
-	}
 	if d.job != nil {
 		for _, e := range d.job.Endpoints() {
 			t.row("endpoint", e.Functions.String()+"  "+e.URL)
 		}
 	}
-	if len(d.Checked) > 0 {
-		t.row("checked", strings.Join(d.Checked, ", "))
-	}
+	planRows(t, d.plan())
 	switch {
 	case d.DryRun:
 		t.row("dry run", fmt.Sprintf("%s would become version %d; nothing was changed", d.Job, d.Version))
@@ -280,26 +272,29 @@ func deployedRows(t *table, d *deployed) {
 	default:
 		t.row("running", runningText(&d.DeployedView))
 	}
-	for _, change := range d.changes() {
+	for _, change := range d.remarks() {
 		t.row(change[0], change[1])
 	}
 }
 
-// changes returns labelled rows for the side effects of a deployment and its modules' notes.
-func (d *deployed) changes() (rows [][2]string) {
-	if d.TasksBefore > 0 {
-		rows = append(rows, [2]string{"tasks", d.tasksText()})
+// plan returns the deployment's plan. A server of an older release reports only checks and removed states.
+func (d *deployed) plan() *deployplan.Plan {
+	if d.DeploymentPlan != nil {
+		p := *d.DeploymentPlan
+		p.Checked = d.Checked // includes the API's notes about the job's name
+		return &p
 	}
+	p := &deployplan.Plan{Checked: d.Checked}
+	for _, s := range d.Dropped {
+		p.Changes = append(p.Changes, deployplan.Change{Action: deployplan.Removed, Kind: "state", Name: s.Function.String() + " " + s.State})
+	}
+	return p
+}
+
+// remarks returns labelled rows for the topics that are read again, and for the modules' notes.
+func (d *deployed) remarks() (rows [][2]string) {
 	for _, r := range d.Reread {
 		rows = append(rows, restartRow(r.Ingress, r.Topic, r.Start))
-	}
-	for rest := d.Dropped; len(rest) > 0; {
-		function := rest[0].Function
-		var names []string
-		for ; len(rest) > 0 && rest[0].Function == function; rest = rest[1:] {
-			names = append(names, rest[0].State)
-		}
-		rows = append(rows, [2]string{"dropped", fmt.Sprintf("state of %s: %s; inaccessible until a version declares it again", function, strings.Join(names, ", "))})
 	}
 	for _, m := range d.Modules {
 		for _, note := range m.Description.Notes {
@@ -307,15 +302,6 @@ func (d *deployed) changes() (rows [][2]string) {
 		}
 	}
 	return rows
-}
-
-// tasksText says that a version has another parallelism, and whether module.yaml wants that.
-func (d *deployed) tasksText() string {
-	asked := ""
-	if d.job != nil && d.job.Parallelism > 0 {
-		asked = ", set in " + project.DocumentName
-	}
-	return fmt.Sprintf("%d%s (was %d)", d.Tasks, asked, d.TasksBefore)
 }
 
 func runningText(d *jobmanager.DeployedView) string {
@@ -333,14 +319,6 @@ func runningText(d *jobmanager.DeployedView) string {
 func shortDigest(digest string) string {
 	const shown = len("sha256:") + 8
 	return digest[:min(shown, len(digest))] + "…"
-}
-
-func typesOf(d *functions.Description) string {
-	names := make([]string, 0, len(d.Functions))
-	for _, f := range d.Functions {
-		names = append(names, f.Type.String())
-	}
-	return fmt.Sprintf("%s: %s", plural(len(names), "function type"), strings.Join(names, " "))
 }
 
 // restartRow describes a topic that the job has read before, and for which an ingress has no offsets.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/usererr"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/internal/shared/statefun/playground"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -228,7 +230,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	}
 	err = d.restartServices(ctx, done.job)
 	d.line("deployed", "job "+flow(done.job))
-	for _, change := range done.changes() {
+	for _, change := range done.remarks() {
 		d.line(change[0], change[1])
 	}
 	if before != "" {
@@ -277,8 +279,13 @@ func (d *developer) tellReload(done *deployed, took time.Duration) {
 		kept = ""
 	}
 	d.line("reloaded", fmt.Sprintf("%s in %s%s", names, span(took), kept))
-	for _, change := range done.changes() {
+	plan := done.plan()
+	edits := slices.DeleteFunc(slices.Clone(plan.Changes), func(c deployplan.Change) bool { return c.Setting == "digest" }) // every save changes it
+	for _, change := range append(changeRows(edits), done.remarks()...) {
 		d.line(change[0], change[1])
+	}
+	for _, note := range plan.Notes {
+		d.line("note", note)
 	}
 }
 

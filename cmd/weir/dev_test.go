@@ -134,32 +134,6 @@ func TestAJobThatFailsAtOnceIsNotSaidToWait(t *testing.T) {
 	}
 }
 
-func TestADeploymentSaysWhatItChangesBesideTheCode(t *testing.T) {
-	budget, click := functions.TypeName{Namespace: "ads", Name: "budget"}, functions.TypeName{Namespace: "ads", Name: "click"}
-	for _, c := range []struct {
-		done deployed
-		want string
-	}{
-		{deployed{DeployedView: jobmanager.DeployedView{Job: "ads", Version: 1, Tasks: 4}, job: &functions.Job{Parallelism: 4}}, ""},
-		{deployed{DeployedView: jobmanager.DeployedView{Job: "ads", Version: 1, Tasks: 1, TasksBefore: 4}, job: &functions.Job{Parallelism: 1}},
-			"tasks    1, set in module.yaml (was 4)\n"},
-		{deployed{DeployedView: jobmanager.DeployedView{Job: "ads", Version: 1, Tasks: 4, TasksBefore: 1}}, "tasks    4 (was 1)\n"}, // weir scale
-		{deployed{DeployedView: jobmanager.DeployedView{Job: "ads", Version: 1, Dropped: []functions.StateKey{
-			{Function: budget, State: "left"}, {Function: budget, State: "spent"}, {Function: click, State: "seen"},
-		}}}, "dropped  state of ads/budget: left, spent; inaccessible until a version declares it again\n" +
-			"dropped  state of ads/click: seen; inaccessible until a version declares it again\n"},
-	} {
-		var out bytes.Buffer
-		s := &shell{out: &out, output: "table"}
-		if err := s.show(nil, func(t *table) { deployedRows(t, &c.done) }); err != nil {
-			t.Fatal(err)
-		}
-		if want := "running  ads version 1\n" + c.want; out.String() != want {
-			t.Errorf("got %q, want %q", &out, want)
-		}
-	}
-}
-
 func TestDevSaysThatStateIsKeptOnlyWhereItIs(t *testing.T) {
 	count := functions.StateKey{Function: functions.TypeName{Namespace: "example", Name: "counter"}, State: "count"}
 	job := &functions.Job{Modules: []functions.Module{{Description: &functions.Description{Functions: []functions.FunctionSpec{{
@@ -170,7 +144,7 @@ func TestDevSaysThatStateIsKeptOnlyWhereItIs(t *testing.T) {
 		want    string
 	}{
 		{nil, "  reloaded  example/total in 5 ms, state kept\n"},
-		{[]functions.StateKey{count}, "  reloaded  example/total in 5 ms\n  dropped   state of example/counter: count; inaccessible until a version declares it again\n"},
+		{[]functions.StateKey{count}, "  reloaded  example/total in 5 ms\n  removed   state example/counter count\n"},
 	} {
 		var out bytes.Buffer
 		d := &developer{shell: &shell{out: &out}}

@@ -70,18 +70,27 @@ func resumeCommand(s *shell) *cobra.Command {
 func rollbackCommand(s *shell) *cobra.Command {
 	var to int
 	var allow bool
+	query := func() string {
+		return apiclient.Query("version", ifSet(to), "allowIncompatibleWorkflows", ifSet(allow))
+	}
 	cmd := jobActionAt(s, "rollback", "Roll a job back to its previous version",
 		`Switches to the version that ran before the current one was deployed. Repeat it to go further back.
 The job keeps its state, unless you add --with-state, which prints its plan unless you also add --yes.`,
 		"rolled back", func(job string) string {
-			query := apiclient.Query("version", ifSet(to), "allowIncompatibleWorkflows", ifSet(allow))
 			if to == 0 {
-				return apiclient.JobAction(job, "rollback") + query
+				return apiclient.JobAction(job, "rollback") + query()
 			}
-			return apiclient.JobAction(job, "rollback-to") + query
+			return apiclient.JobAction(job, "rollback-to") + query()
 		})
-	cmd.Example += "\n  weir rollback ad-billing --to 3\n  weir rollback ad-billing --with-state --yes"
-	addWithState(s, cmd, &to)
+	cmd.Example += "\n  weir rollback ad-billing --to 3 --dry-run\n  weir rollback ad-billing --with-state --yes"
+	addWithState(s, cmd, &to, s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		var d deployed
+		if err := api.Post(ctx, apiclient.JobAction(args[0], "plan-rollback")+query(), nil, &d.DeployedView); err != nil {
+			return err
+		}
+		s.warn(d.Warnings...)
+		return s.show(d.DeployedView, func(t *table) { deployedRows(t, &d) })
+	}))
 	cmd.Flags().IntVar(&to, "to", 0, "switch to this version instead; weir jobs JOB lists the versions")
 	incompatibleWorkflowsFlag(cmd, &allow)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
@@ -136,9 +145,9 @@ func jobActionAt(s *shell, verb, short, long, done string, path func(job string)
 					return err
 				}
 				savepoint = job.Savepoint
-				warnings := job.Warnings
+				warnings, plan := job.Warnings, job.DeploymentPlan
 				settled, err := api.WaitForJob(ctx, settleTimeout, args[0], false)
-				job, job.Savepoint, job.Warnings = settled, savepoint, warnings
+				job, job.Savepoint, job.Warnings, job.DeploymentPlan = settled, savepoint, warnings, plan
 				return err
 			})
 			s.warn(job.Warnings...)
@@ -155,6 +164,7 @@ func jobActionAt(s *shell, verb, short, long, done string, path func(job string)
 				if job.Waiting != "" {
 					defer t.row("waiting", job.Waiting)
 				}
+				planRows(t, job.DeploymentPlan)
 				t.row(done, fmt.Sprintf("%s version %d, %s, checkpoint %s", job.Name, job.Version, job.State, count(job.Checkpoint)))
 				if savepoint != "" {
 					t.row("saved", savepoint)

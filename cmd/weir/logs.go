@@ -102,7 +102,7 @@ func printLines[V any](s *shell, stream io.Reader, show func(*V) string) error {
 		text := string(lines.Bytes())
 		switch s.output {
 		case "table":
-			text = show(&line)
+			text = printable(show(&line)) // in case show has missed a part
 		case "yaml":
 			if err := s.show([]V{line}, nil); err != nil {
 				return err

@@ -61,7 +61,8 @@ func (t *table) row(cells ...any) {
 	_, _ = io.WriteString(t.w, "\n")
 }
 
-// printable is text as it is, or quoted when it holds what a terminal would obey.
+// printable returns text, in quotes and escaped if it has control or invisible characters. Every
+// cell of a table and every line of a stream passes through it.
 func printable(text string) string {
 	if recordtext.Printable(text) {
 		return text

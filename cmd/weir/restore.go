@@ -19,12 +19,13 @@ import (
 
 // restoreFlags are shared by weir restore and weir rollback --with-state.
 type restoreFlags struct {
-	yes, newSnapshot bool
-	erasedRecords    string
+	yes, dryRun, newSnapshot bool
+	erasedRecords            string
 }
 
 func (f *restoreFlags) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "restore the state instead of printing the plan")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the plan without changing the job")
 	cmd.Flags().BoolVar(&f.newSnapshot, "new-snapshot", false, "let a PostgreSQL ingress, which cannot rewind, read its tables again")
 	cmd.Flags().StringVar(&f.erasedRecords, "erased-records", "", "skip or read the records of erased keys, if input from before an erasure is read again")
 }
@@ -53,8 +54,8 @@ restore replaces becomes a restore point, so you can undo it.`,
 	return cmd
 }
 
-// addWithState adds --with-state to weir rollback.
-func addWithState(s *shell, cmd *cobra.Command, to *int) {
+// addWithState adds --with-state and --dry-run to weir rollback. dryRun plans a rollback without state.
+func addWithState(s *shell, cmd *cobra.Command, to *int, dryRun func(*cobra.Command, []string) error) {
 	var flags restoreFlags
 	flags.register(cmd)
 	withState := cmd.Flags().Bool("with-state", false, "also return state and input positions to the moment before the deployment")
@@ -63,8 +64,11 @@ func addWithState(s *shell, cmd *cobra.Command, to *int) {
 		if *withState {
 			return flags.run(s, "rollback-with-state", "version", ifSet(*to))(cmd, args)
 		}
-		if flags != (restoreFlags{}) {
+		if flags != (restoreFlags{dryRun: flags.dryRun}) {
 			return usererr.Usagef("--yes, --erased-records and --new-snapshot need --with-state")
+		}
+		if flags.dryRun {
+			return dryRun(cmd, args)
 		}
 		return onlyCode(cmd, args)
 	}
@@ -72,6 +76,9 @@ func addWithState(s *shell, cmd *cobra.Command, to *int) {
 
 func (f *restoreFlags) run(s *shell, verb, parameter, value string) func(*cobra.Command, []string) error {
 	return s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		if f.yes && f.dryRun {
+			return usererr.Usagef("pass either --yes or --dry-run, not both")
+		}
 		var view jobmanager.RestoreView
 		job, query := args[0], apiclient.Query(parameter, value, "dryRun", ifSet(!f.yes), "newSnapshot", ifSet(f.newSnapshot), "erasedRecords", f.erasedRecords)
 		api.Notice = nil // the output names the point
@@ -85,6 +92,9 @@ func (f *restoreFlags) run(s *shell, verb, parameter, value string) func(*cobra.
 		}
 		if !qualified.Is(job) {
 			job = qualified.Join(job, api.Namespace)
+		}
+		if view.DeploymentPlan != nil {
+			s.warn(view.DeploymentPlan.AllWarnings()...)
 		}
 		return s.show(view, func(t *table) { jobRestoreRows(t, job, &view) })
 	})
@@ -111,6 +121,7 @@ func jobRestoreRows(t *table, job string, v *jobmanager.RestoreView) {
 	} else {
 		t.row("version", fmt.Sprintf("%d instead of %d", v.Version, v.Previous))
 	}
+	planRows(t, v.DeploymentPlan)
 	if v.Starts {
 		t.row("starts", "the job, which was not running")
 	}

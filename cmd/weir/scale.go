@@ -40,10 +40,10 @@ parallelism unless module.yaml sets it.`,
 			}
 			plan.Waiting = plan.DeployedView.Waiting
 			if dryRun {
-				return s.show(plan, func(t *table) { deployedRows(t, &plan); planRows(t, &plan.DeployedView) })
+				return s.show(plan, func(t *table) { deployedRows(t, &plan); moveRows(t, &plan.DeployedView) })
 			}
 			if s.output == "table" {
-				if err := s.show(plan, func(t *table) { planRows(t, &plan.DeployedView) }); err != nil {
+				if err := s.show(plan, func(t *table) { moveRows(t, &plan.DeployedView) }); err != nil {
 					return err
 				}
 			}
@@ -61,13 +61,7 @@ parallelism unless module.yaml sets it.`,
 			if err != nil {
 				return err
 			}
-			err = s.show(d, func(t *table) {
-				deployedRows(t, &d)
-				if d.TasksBefore == 0 {
-					t.row("tasks", fmt.Sprint(parallelism))
-				}
-			})
-			if err != nil {
+			if err := s.show(d, func(t *table) { deployedRows(t, &d) }); err != nil {
 				return err
 			}
 			return d.checkOutcome()
@@ -81,8 +75,8 @@ parallelism unless module.yaml sets it.`,
 // shownMoves is how many ranges of key groups are listed: a screen has room for them.
 const shownMoves = 20
 
-// planRows tell what a scale does to the state of a job that runs.
-func planRows(t *table, d *jobmanager.DeployedView) {
+// moveRows prints where a scale moves the state of a running job.
+func moveRows(t *table, d *jobmanager.DeployedView) {
 	if d.Waiting != "" {
 		t.row("waiting for", d.Waiting)
 	}

@@ -26,7 +26,7 @@ func TestAPlanNamesTheKeyGroupsThatMove(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		s := &shell{out: &out, output: "table"}
-		if err := s.show(nil, func(t *table) { planRows(t, &c.view) }); err != nil {
+		if err := s.show(nil, func(t *table) { moveRows(t, &c.view) }); err != nil {
 			t.Fatal(err)
 		}
 		if !strings.HasSuffix(out.String(), c.want) || c.want == "" && out.Len() > 0 {

@@ -126,25 +126,32 @@ func compareShadow(ctx context.Context, api *apiclient.Client, job string, limit
 }
 
 func shadowPromoteCommand(s *shell) *cobra.Command {
-	var allow bool
+	var allow, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "promote JOB",
 		Short: "Deploy the shadow's version",
 		Long:  "Deploys the version as weir deploy would, and discards the shadow. The job keeps its own state.",
 		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var d deployed
-			path := apiclient.JobAction(args[0], "promote-shadow") + apiclient.Query("allowIncompatibleWorkflows", ifSet(allow))
+			verb := "promote-shadow"
+			if dryRun {
+				verb = "plan-promotion"
+			}
+			path := apiclient.JobAction(args[0], verb) + apiclient.Query("allowIncompatibleWorkflows", ifSet(allow))
 			if err := api.Post(ctx, path, nil, &d.DeployedView); err != nil {
 				return err
 			}
 			s.warn(d.Warnings...)
-			if err := d.await(ctx, api, false); err != nil {
-				return err
+			if !dryRun {
+				if err := d.await(ctx, api, false); err != nil {
+					return err
+				}
 			}
 			return cmp.Or(s.show(d, func(t *table) { deployedRows(t, &d) }), d.checkOutcome())
 		}),
 	}
 	incompatibleWorkflowsFlag(cmd, &allow)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the plan without changing the job")
 	return cmd
 }
 

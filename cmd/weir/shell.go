@@ -40,6 +40,7 @@ func (s *shell) run(ctx context.Context, args []string) int {
 	root.SetOut(s.out)
 	root.SetErr(s.err)
 	if err := root.ExecuteContext(ctx); err != nil {
+		s.showRefusedPlan(err)
 		return report(s.err, s.colour(), s.qualifyHints(err, args))
 	}
 	return usererr.ExitOK

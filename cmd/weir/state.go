@@ -441,5 +441,5 @@ func diffText(d *jobmanager.ValueDiff) string {
 		}
 		return printable(stateText(value))
 	}
-	return fmt.Sprintf("%s  %s  %s  %s -> %s", d.Function, keyText(&d.KeyView), d.State, side(d.Before), side(d.After))
+	return fmt.Sprintf("%s  %s  %s  %s -> %s", d.Function, keyText(&d.KeyView), printable(d.State), side(d.Before), side(d.After))
 }

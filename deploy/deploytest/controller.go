@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -61,20 +62,23 @@ func (c *Controller) Deploy(ctx context.Context, spec *functions.Job, options jo
 		sized := *spec
 		spec, sized.Parallelism = &sized, functions.DefaultParallelism
 	}
-	view := jobmanager.DeployedView{Job: spec.Name, Version: 1, DryRun: options.DryRun, Checked: []string{"states unchanged"}}
+	view := jobmanager.DeployedView{Job: spec.Name, Version: 1, DryRun: options.DryRun, Checked: []string{}}
+	var current *functions.Job
 	for _, m := range spec.Modules {
 		for _, f := range m.Description.Functions {
 			view.Functions = append(view.Functions, f.Type.String())
 		}
 	}
 	if old != nil {
-		view.Previous = old.view.Version
+		view.Previous, current = old.view.Version, &old.versions[len(old.versions)-1].Spec
 		view.Version = len(old.versions) + 1
 		view.Checkpoint = old.view.Checkpoint
-		if sameModules(&old.versions[len(old.versions)-1].Spec, spec) {
+		if sameModules(current, spec) {
 			view.Version, view.Unchanged = view.Previous, true
 		}
 	}
+	plan := deployplan.New(current, spec)
+	plan.Version, plan.Previous, view.DeploymentPlan = view.Version, view.Previous, &plan
 	if options.DryRun || view.Unchanged {
 		return view, nil
 	}

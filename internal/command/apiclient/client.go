@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/command/usererr"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/router"
 )
 
@@ -28,8 +29,8 @@ const (
 	DialTimeout = 5 * time.Second
 )
 
-// Client calls the control API of one server. If the server rejects a request, the error is a
-// *router.Problem.
+// Client calls the control API of one server. If the server rejects a request, the error is or
+// wraps a *router.Problem.
 type Client struct {
 	base  string
 	http  *http.Client
@@ -157,13 +158,17 @@ func problemOf(response *http.Response) error {
 	}
 	answer := struct {
 		router.Problem
-		Errors []struct{ Message, Location string }
+		Errors         []struct{ Message, Location string }
+		DeploymentPlan *deployplan.Plan
 	}{}
 	if json.Unmarshal(text, &answer) != nil || answer.Title == "" {
 		return usererr.New(fmt.Sprintf("unexpected response: %s", response.Status), "check that --server is the address of a Weir control API")
 	}
 	for _, e := range answer.Errors {
 		answer.Detail += fmt.Sprintf("\n%s: %s", e.Location, e.Message)
+	}
+	if answer.DeploymentPlan != nil {
+		return &deployplan.Refusal{Err: &answer.Problem, Plan: answer.DeploymentPlan}
 	}
 	return &answer.Problem
 }

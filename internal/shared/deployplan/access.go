@@ -45,7 +45,11 @@ func widened(current, next *functions.Job) []string {
 
 // addRules reports what end users gain.
 func (w *widenings) addRules(before, after *router.Policy) {
-	w.addIf(before.Restricted() && !after.Restricted(), "this version removes http.auth and http.rules: on a server without authentication, "+
+	if !before.Restricted() {
+		w.add("this version adds rules for %s: on a server with authentication, end users gain access; check http.rules", slices.Sorted(maps.Keys(after.Rules)))
+		return
+	}
+	w.addIf(!after.Restricted(), "this version removes http.auth and http.rules: on a server without authentication, "+
 		"anyone can call the job's handlers; on other servers, end users cannot")
 	w.addIf(before.Auth.Issuer != "" && after.Auth.Issuer != "" && before.Auth != after.Auth, "this version accepts other tokens from end users; check http.auth")
 	var opened, anonymous, unconditional, changed []string

@@ -12,6 +12,7 @@ import (
 // DeploymentPlan is a switch from one version of a job to another. Its name is that of its schema in
 // the OpenAPI document.
 type DeploymentPlan struct {
+	Version  int      `json:"version" doc:"Version that runs afterwards."`
 	Previous int      `json:"previous" doc:"Version that is replaced, or 0 for a new job. A job that starts from a savepoint is compared with the savepoint's version."`
 	Restarts bool     `json:"restarts" doc:"True if the job restarts from a checkpoint, and false if it is new or keeps running."`
 	Changes  []Change `json:"changes"`
@@ -60,6 +61,7 @@ func (p *Plan) AllWarnings() []string { return slices.Concat(p.Widens, p.Warning
 // Limits of a stored plan. A job's record holds one for each retained version, and is written whole.
 const (
 	maxStoredChanges = 100
+	maxNameBytes     = 200
 	maxStoredLines   = 20  // of each list of sentences
 	maxLineBytes     = 500 // of a sentence
 )
@@ -69,6 +71,10 @@ const (
 func (p *Plan) Stored() *Plan {
 	s := *p
 	s.Changes = slices.Clone(p.Changes[:min(len(p.Changes), maxStoredChanges)])
+	for i := range s.Changes {
+		c := &s.Changes[i]
+		c.Name, c.Setting = shorten(c.Name, maxNameBytes), shorten(c.Setting, maxNameBytes)
+	}
 	s.Warnings, s.Omitted = nil, len(p.Warnings)+len(p.Changes)-len(s.Changes)
 	for _, list := range []*[]string{&s.Widens, &s.Checked, &s.Notes} {
 		var kept []string

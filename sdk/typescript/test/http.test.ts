@@ -10,6 +10,7 @@ await test("handlers share state", async () => {
   assert.equal((await h.invoke("test/api#add", "k", { n: 2 }))?.headers["content-type"], "application/json");
   await assert.rejects(h.invoke("test/api#add", "k", { n: -1 }), { status: 409 });
   await assert.rejects(h.invoke("test/api#start", "k", ""), { status: 404 });
+  await assert.rejects(h.invoke("test/gone#add", "k", ""), /function test\/gone is not registered/);
   await assert.rejects(h.invoke("test/api#cheat", "k", ""), /read-only/);
   await assert.rejects(h.produce("test/api", "k", { n: 1 }, { headers: { ":handler": "add" } }), /no default handler/);
   const read = await h.invoke("test/api#get?name=a+b", "k", "");

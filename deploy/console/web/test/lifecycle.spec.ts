@@ -34,6 +34,8 @@ test("a job is deployed, upgraded, rolled back, scaled, saved, paused and resume
   await ui.confirm("Scaled outlet to 1 task");
   await expect(current.nth(2)).toHaveText("1");
   await expect(state).toHaveText("running");
+  await current.getByText("Replaced version 1").press("Enter");
+  await expect(current.locator(".plan")).toContainText("Changed setting parallelism: 2 → 1");
   await current.getByText("module.yaml").press("Enter");
   await expect(current.locator("del, ins")).toContainText(["-  parallelism: 2", "+  parallelism: 1"]);
   await expect(current.locator("pre").last()).toContainText("memory: 256MiB time: 5s");

@@ -19,13 +19,13 @@ import (
 func checkPlan(ctx context.Context, d *Deployer, p *plan, current *registry.Record, options *DeployOptions) error {
 	from := inheritance{deployer: d, job: current, savepoint: p.savepoint}
 	if p.view.Unchanged {
-		p.next.Dictionary = *current.Dictionary()
+		p.next.Number, p.next.Dictionary = current.Current, *current.Dictionary()
 		from.recheck = options.DryRun && options.scales == 0
 		from.unchanged = true
 	}
 	report, err := from.plan(ctx, p.next, options.AllowIncompatibleWorkflows || options.shadow)
 	report.Checked, report.Warnings = slices.Concat(p.view.Checked, report.Checked), slices.Concat(p.view.Warnings, report.Warnings)
-	p.view.Checked, p.view.Warnings = report.Checked, report.AllWarnings()
+	p.view.Checked, p.view.Warnings = append([]string{}, report.Checked...), report.AllWarnings()
 	p.view.DeploymentPlan, p.next.Plan = report, report.Stored()
 	return err
 }
@@ -50,8 +50,13 @@ type inheritance struct {
 func (i inheritance) plan(ctx context.Context, next *registry.Version, override bool) (*deployplan.Plan, error) {
 	report, err := i.check(ctx, next, override)
 	report.Warnings = slices.Concat(report.Warnings, i.deployer.warnings(&next.Job), i.deployer.calleeWarnings(&next.Job))
+	report.Version = next.Number
 	if i.job != nil {
 		report.Previous, report.Restarts = i.job.Current, i.restarts(ctx, &next.Job)
+	}
+	removesState := func(c deployplan.Change) bool { return c.Kind == "state" && c.Action == deployplan.Removed }
+	if !i.restores && slices.ContainsFunc(report.Changes, removesState) {
+		report.Notes = append(report.Notes, "the values of a removed state are kept, but inaccessible until a version declares it again")
 	}
 	if err != nil {
 		return &report, &deployplan.Refusal{Err: err, Plan: &report}

@@ -7,16 +7,17 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// Rollback deploys a retained version again, or the previous one if version is 0.
+// Rollback deploys a retained version again, or the previous one if version is 0. The result has the
+// plan and its warnings.
 func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, options SwitchOptions) (api.DeployedView, error) {
 	var none api.DeployedView
 	if err := d.Leader.Check(ctx); err != nil {
@@ -28,7 +29,7 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, 
 	}
 	planned := info.Record
 	if version == planned.Current {
-		return api.DeployedView{Job: planned.Name, Version: version, Previous: version, Unchanged: true, DryRun: options.DryRun}, nil
+		return api.DeployedView{DeploymentPlan: &deployplan.Plan{Version: version, Previous: version, Changes: []deployplan.Change{}}}, nil
 	}
 	if version == 0 {
 		if version, err = previousVersion(ctx, planned, h.History); err != nil {
@@ -46,10 +47,7 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, 
 	if err != nil {
 		return none, err
 	}
-	view := api.DeployedView{
-		Job: planned.Name, Version: version, Previous: planned.Current, DryRun: options.DryRun, Functions: jobspec.FunctionNames(&older.Job),
-		Checked: plan.Checked, Warnings: plan.AllWarnings(), DeploymentPlan: plan,
-	}
+	view := api.DeployedView{Warnings: plan.AllWarnings(), DeploymentPlan: plan}
 	if options.DryRun {
 		return view, nil
 	}

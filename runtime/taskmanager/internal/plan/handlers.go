@@ -39,10 +39,12 @@ func (f *Function) PublicHandlers() (names []string) {
 
 // CheckReceiver returns an error unless a named handler accepts messages and service responses.
 func (f *Function) CheckReceiver(handler []byte) error {
-	switch f.Access(string(handler)) {
-	case "":
+	switch access := f.Access(string(handler)); {
+	case f.Module < 0:
+		return fmt.Errorf("function %s was removed: no module in the job's current version has it", f.Name)
+	case access == "":
 		return fmt.Errorf("%s has no handler %.255q", f.Name, handler)
-	case abi.AccessRead:
+	case access == abi.AccessRead:
 		return fmt.Errorf("handler %s of %s is read-only and accepts only HTTP requests", handler, f.Name)
 	}
 	return nil

@@ -69,7 +69,7 @@ export function route(message: Message): Message & { readOnly: boolean } {
   const access = definitions.get(type)?.handlers.get(handler ?? "")?.access;
   const headers = [...(message.headers ?? [])];
   if (query) headers.push([":query", encodeKey(query)]);
-  if (handler !== undefined) {
+  if (handler !== undefined && definitions.has(type)) {
     if (!access || (!message.awaited && access === (message.sender || message.source ? "read" : "internal"))) {
       throw new TerminalError(404, `${type} has no handler "${handler}" for this message`);
     }

@@ -19,6 +19,12 @@ export function formatKey({ key, keyBytes }: { key: string; keyBytes?: string })
   return `"${characters.join("")}"`;
 }
 
+/** Escapes the characters of users' text that are invisible or reorder it. Line breaks stay only in `lines`. */
+export const visible = (text: string, lines = false): string =>
+  text.replace(new RegExp(unprintable, "gu"), (c) =>
+    lines && c === "\n" ? c : `\\u{${c.codePointAt(0)?.toString(16) ?? ""}}`,
+  );
+
 /** Percent-encodes the bytes that a key's notation stands for. */
 export function encodeKey(notation: string): string {
   if (!escaped.test(notation)) return encodeURIComponent(notation);

@@ -1,5 +1,6 @@
 import { diffArrays, structuredPatch } from "diff";
 import { useMemo } from "preact/hooks";
+import { visible } from "../api/keys";
 
 /** Bounds the time of a comparison. Beyond it, the whole text is marked. */
 const maxEditLength = 200;
@@ -26,11 +27,11 @@ interface Props {
 export function Marked({ before, after, side, whole }: Props) {
   const parts = useMemo(() => diffArrays(tokens(before), tokens(after), { maxEditLength }), [before, after]);
   const Mark = side === "before" ? "del" : "ins";
-  if (!parts) return <Mark>{{ before, after }[side]}</Mark>;
+  if (!parts) return <Mark>{visible({ before, after }[side], true)}</Mark>;
   return (
     <>
       {parts.map(({ added, removed, value }, i) => {
-        const text = value.join("");
+        const text = visible(value.join(""), true);
         if (added || removed) return added === (side === "after") && <Mark>{text}</Mark>;
         return whole || parts.length === 1 ? text : shorten(text, i === 0, i === parts.length - 1);
       })}

@@ -1,7 +1,9 @@
 import { Upload } from "lucide-preact";
 import { api, ApiError, unwrap, type JobProps, type Schemas } from "../../api/client";
 import { prepareDeployment } from "../../api/deployment";
+import { visible } from "../../api/keys";
 import { Action } from "../../components/Action";
+import { Plan, planLines } from "./Plan";
 
 export const selectedFiles = (form: FormData): File[] => form.getAll("files") as File[];
 
@@ -15,20 +17,27 @@ export function Files() {
 }
 
 export const deploymentWarnings = (result: Schemas["DeployedView"]): string[] => [
-  ...(result.warnings ?? []),
+  ...(result.warnings ?? []).map((warning) => visible(warning, true)),
   ...(result.reread ?? []).map((r) => `It reads ${r.topic} again from ${r.start}.`),
   ...(result.dropped ?? []).map((s) => `State ${s.state} of ${s.function} is no longer declared. Its values are kept.`),
 ];
 
-/** Offers to change the version although the replay check has refused it. */
-export const offerOverride = (error: Error) =>
-  error instanceof ApiError &&
-  error.problem.type === "workflow-incompatible" && (
-    <label class="row">
-      <input name="incompatible" type="checkbox" />
-      Continue anyway. Runs that do not match the code will pause.
-    </label>
+/** Shows the plan of a refused version, and offers to continue if the replay check has refused it. */
+export function offerOverride(error: Error) {
+  if (!(error instanceof ApiError)) return null;
+  const { type, deploymentPlan } = error.problem as Pick<Schemas["DeployedView"], "deploymentPlan"> & { type?: string };
+  return (
+    <>
+      {deploymentPlan && <Plan plan={deploymentPlan} />}
+      {type === "workflow-incompatible" && (
+        <label class="row">
+          <input name="incompatible" type="checkbox" />
+          Continue anyway. Runs that do not match the code will pause.
+        </label>
+      )}
+    </>
   );
+}
 
 export const overrides = (form: FormData) => ({ allowIncompatibleWorkflows: form.has("incompatible") || undefined });
 
@@ -49,7 +58,10 @@ export function Deploy({ job }: Partial<JobProps>) {
       message: result.dryRun
         ? `Checked ${result.job}; nothing was deployed`
         : `Deployed ${result.job} version ${result.version}`,
-      warnings: deploymentWarnings(result),
+      warnings: [
+        ...(result.dryRun && result.deploymentPlan ? planLines(result.deploymentPlan) : []),
+        ...deploymentWarnings(result),
+      ],
     };
   };
   return (

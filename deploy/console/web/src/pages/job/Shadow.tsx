@@ -2,6 +2,7 @@ import { api, unwrap, type JobProps, type Schemas } from "../../api/client";
 import { prepareDeployment } from "../../api/deployment";
 import { every, ofJob, usePoll } from "../../api/queries";
 import { Action } from "../../components/Action";
+import { visible } from "../../api/keys";
 import { Marked } from "../../components/Changes";
 import { Badge, Stat } from "../../components/Figures";
 import { Empty, Loaded, Notice, Panel, type Tone } from "../../components/Panel";
@@ -144,7 +145,7 @@ function Comparison({ job, comparison: c }: { job: string; comparison: Schemas["
               kind: "wide",
               cell: (d) => (
                 <>
-                  <Badge>{d.kind}</Badge> {d.state}
+                  <Badge>{d.kind}</Badge> {visible(d.state ?? "")}
                 </>
               ),
             },

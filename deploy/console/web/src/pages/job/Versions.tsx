@@ -7,6 +7,7 @@ import { Loaded, Panel } from "../../components/Panel";
 import { Table } from "../../components/Table";
 import { Value } from "../../components/Value";
 import { time } from "../../format";
+import { Plan } from "./Plan";
 
 export function Versions({ job }: JobProps) {
   return (
@@ -39,6 +40,16 @@ export function Versions({ job }: JobProps) {
                       </span>
                     </div>
                   )),
+              },
+              {
+                title: "Plan",
+                kind: "wide",
+                cell: ({ deploymentPlan: plan }) =>
+                  plan && (
+                    <Disclosure summary={plan.previous ? `Replaced version ${plan.previous}` : "Created the job"}>
+                      <Plan plan={plan} />
+                    </Disclosure>
+                  ),
               },
               {
                 title: "Settings",

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { api, functionPath, parseExact, unwrap, type Schemas } from "../../api/client";
-import { keyToBase64 } from "../../api/keys";
+import { keyToBase64, visible } from "../../api/keys";
 import { useScan } from "../../api/queries";
 import { Action, field } from "../../components/Action";
 import { Loaded, Notice } from "../../components/Panel";
@@ -75,7 +75,11 @@ function Fields({ address, points }: { address: Address; points: Schemas["Restor
 }
 
 const side = (value: unknown) =>
-  value === undefined ? <span class="muted">not set</span> : <Value value={JSON.stringify(value, null, 2)} />;
+  value === undefined ? (
+    <span class="muted">not set</span>
+  ) : (
+    <Value value={visible(JSON.stringify(value, null, 2), true)} />
+  );
 
 function Difference({ changes: { source, added, changed, removed, differences, kept, notes } }: { changes: Changes }) {
   const more = added + changed + removed - (differences?.length ?? 0);
@@ -87,7 +91,7 @@ function Difference({ changes: { source, added, changed, removed, differences, k
         pageSize={10}
         empty={more ? "The values are too large to show" : "No value would change"}
         columns={[
-          { title: "State", cell: (d) => <strong>{d.state}</strong> },
+          { title: "State", cell: (d) => <strong>{visible(d.state)}</strong> },
           { title: "Now", cell: (d) => side(d.before) },
           { title: "After the restore", cell: (d) => side(d.after) },
         ]}

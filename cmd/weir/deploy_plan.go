@@ -1,0 +1,78 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/weir-run/weir/internal/shared/deployplan"
+)
+
+// changeRows returns a label and a text for each change. Added or removed parts of one kind share a row.
+func changeRows(changes []deployplan.Change) (rows [][2]string) {
+	shared := map[[2]string]int{}
+	for _, c := range changes {
+		group, name := [2]string{c.Action, c.Kind}, printable(c.Name)
+		at, started := shared[group]
+		switch {
+		case c.Action == deployplan.Changed || c.Kind == "setting":
+			rows = append(rows, [2]string{c.Action, c.Kind + " " + name + settingText(&c)})
+		case started:
+			rows[at][1] += ", " + name
+		default:
+			shared[group] = len(rows)
+			rows = append(rows, [2]string{c.Action, c.Kind + " " + name})
+		}
+	}
+	return rows
+}
+
+func settingText(c *deployplan.Change) (text string) {
+	side := func(value string) string {
+		if c.Setting == "digest" && value != "" {
+			return shortDigest(value)
+		}
+		return printable(cmp.Or(value, "(none)"))
+	}
+	if c.Setting != "" {
+		text = ", " + printable(c.Setting)
+	}
+	switch {
+	case c.Hidden:
+		return text
+	case c.Action == deployplan.Changed:
+		return text + ": " + side(c.From) + " -> " + side(c.To)
+	}
+	return text + ": " + side(c.From+c.To)
+}
+
+// planRows prints a plan except for its warnings. p is nil if the server is of an older release.
+func planRows(t *table, p *deployplan.Plan) {
+	if p == nil {
+		return
+	}
+	for _, row := range changeRows(p.Changes) {
+		t.row(row[0], row[1])
+	}
+	switch {
+	case p.Restarts:
+		t.row("restart", "yes")
+	case p.Previous != 0 && len(p.Changes) > 0:
+		t.row("restart", "no")
+	}
+	for _, note := range p.Notes {
+		t.row("note", note)
+	}
+	if len(p.Checked) > 0 {
+		t.row("checked", strings.Join(p.Checked, ", "))
+	}
+}
+
+// showRefusedPlan prints the plan that an error carries, if any.
+func (s *shell) showRefusedPlan(err error) {
+	if refusal, ok := errors.AsType[*deployplan.Refusal](err); ok {
+		s.warn(refusal.Plan.AllWarnings()...)
+		// The refusal is the error to report, even if the output fails too.
+		_ = s.show(map[string]any{"deploymentPlan": refusal.Plan}, func(t *table) { planRows(t, refusal.Plan) })
+	}
+}
