@@ -12,6 +12,9 @@ const (
 	Release030 = "0.3.0"
 )
 
+// jobReleases are the values of Job.Compatibility. The last has the rules of a new job.
+var jobReleases = []string{Release020, Release030, "0.4.0"}
+
 func compatibility(o *object) string {
 	return o.field("compatibility").doc("Keeps the results that formats and expressions had in this release.", Release020, Release030).text("")
 }

@@ -34,6 +34,9 @@ type Job struct {
 	// KafkaPrefix starts the topics, groups and transactional IDs that Weir names for this job.
 	// It is fixed when the job is created.
 	KafkaPrefix string `json:"kafkaPrefix,omitempty"`
+	// Compatibility is the release whose rules the job runs under, and the default for the setting
+	// of that name in its parts. If it is empty, a deployment keeps the rules that the job has.
+	Compatibility string `json:"compatibility,omitempty"`
 	// Autoscale, if set, makes Parallelism only the initial value.
 	Autoscale *Autoscale `json:"autoscale,omitempty"`
 	// Standby is the number of copies of each task's state that other TaskManagers keep current.

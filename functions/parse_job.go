@@ -48,6 +48,8 @@ func (p *parsing) parseJobSpec(o *object) {
 	j.Autoscale, j.After = parseAutoscale(o.field("autoscale")), o.field("after").texts()
 	j.KeyGroups = o.field("keyGroups").integer(DefaultKeyGroups)
 	j.KafkaPrefix = o.field("kafkaPrefix").text("")
+	j.Compatibility = o.field("compatibility").doc("The release whose [rules](../upgrading.md#a-job-keeps-its-rules) the job runs under. "+
+		"Default: those that it has, and the newest for a new job.", jobReleases...).text("")
 	j.Delivery = Delivery(o.field("delivery").
 		doc("The default for egresses.", string(ExactlyOnce), string(AtLeastOnce), string(AtMostOnce)).text(string(ExactlyOnce)))
 	j.Checkpoints = p.checkpoints(o.field("checkpoints").object())

@@ -91,6 +91,7 @@ func (j *Job) checkSettings(f *findings) {
 	if err := checkName(j.Namespace); err != nil {
 		f.add("namespace", "", "namespace %q: %v", j.Namespace, err)
 	}
+	emptyOrOneOf(f, "compatibility", j.Compatibility, jobReleases...)
 	if err := CheckKafkaPrefix(j.KafkaPrefix); err != nil {
 		f.add("kafkaPrefix", "", "kafkaPrefix %q: %v", j.KafkaPrefix, err)
 	}

@@ -29,6 +29,9 @@ type EgressRequest struct {
 	Tasks   int               // number of tasks that share the egress
 	Log     *slog.Logger
 
+	// Compatibility is the release whose rules the job runs under. See functions.Job.
+	Compatibility string
+
 	Egresses []functions.Egress // all of the job's
 	Owner    string             // identifies the job and the destination; a recreated job has another
 	Restored uint64             // the checkpoint from which the attempt starts

@@ -5,10 +5,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -56,21 +58,30 @@ func TestStoredJobKeepsItsRules(t *testing.T) {
 	for _, n := range []int{10, 20} {
 		write(t, s.dir, fmt.Sprint(n, ".yaml"), strings.Replace(plain, "topic: in,", fmt.Sprintf("topic: in, key: value.n / %d,", n), 1))
 	}
-	step := func(line, want string, oldVersions int) {
+	write(t, s.dir, "new.yaml", strings.Replace(string(readFile(t, filepath.Join(s.dir, "20.yaml"))), "name: orders,", "name: orders, compatibility: 0.4.0,", 1))
+	step := func(line, want, rules string) {
 		t.Helper()
-		_, err := s.client(firstToken, s.url).WaitForJob(t.Context(), time.Minute, "orders", true)
-		s.check(err)
 		s.weir(firstToken, line, want)
-		if got := strings.Count(s.weir(firstToken, "jobs orders -o json", ""), `"compatibility": "0.2.0"`); got != oldVersions {
-			t.Fatalf("after weir %s, %d versions have the old rules, want %d", line, got, oldVersions)
+		job, err := s.client(firstToken, s.url).WaitForJob(t.Context(), time.Minute, "orders", true)
+		s.check(err)
+		var versions []jobmanager.VersionView
+		s.check(s.client(firstToken, s.url).Get(t.Context(), &versions, "v1", "jobs", "orders", "versions"))
+		spec := versions[slices.IndexFunc(versions, func(v jobmanager.VersionView) bool { return v.Current })].Spec
+		if got := spec.Compatibility + " " + spec.Ingresses[0].Topics[0].Compatibility; got != rules {
+			t.Fatalf("after weir %s, version %d and its topic have the rules %q, want %q", line, job.Version, got, rules)
 		}
 	}
-	s.weir(firstToken, "deploy 10.yaml", "version 1")
+	const old = "0.2.0 0.2.0"
+	step("deploy 10.yaml", "version 1", " ")
 	restart("")
-	step("deploy 10.yaml", "already deployed", 1)
-	step("scale orders --parallelism 2", "orders", 2)
-	step("deploy 20.yaml", "add compatibility: 0.2.0", 2)
+	step("deploy 10.yaml", "already deployed", old)
+	step("scale orders --parallelism 2", "orders", old)
+	step("deploy 20.yaml", "rules of 0.2.0", old)
 	restart("")
-	step("rollback orders", "version 2", 2)
-	step("scale orders --parallelism 1", "orders", 3)
+	step("deploy new.yaml", "version 4", "0.4.0 ")
+	step("deploy 10.yaml", "version 5", "0.4.0 ")
+	step("rollback orders --to 3", "version 3", old)
+	s.weir(firstToken, "stop orders --savepoint --name move", "move")
+	s.weir(firstToken, "delete orders", "orders")
+	step("deploy 20.yaml --savepoint move", "rules of 0.2.0", old)
 }

@@ -30,6 +30,8 @@ type Connector struct {
 	// CheckJob is a Check of all documents together, for those that share connections. It is called
 	// for every job, and sets its own time limit.
 	CheckJob func(context.Context, Env, *functions.Job) (notes []string, err error)
+	// Warnings returns those that follow from a job's settings. It must not do I/O.
+	Warnings func(*functions.Job) []functions.Warning
 
 	// NewWaker is called once per JobManager. Without it, a sleeping job's ingress is opened and
 	// read until it has a record.

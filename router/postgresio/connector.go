@@ -21,10 +21,12 @@ import (
 // minTimeout exceeds the wait for a marker's lock, after which a lane ends a frozen predecessor.
 const minTimeout = 3 * time.Second
 
+const egressKind = "weir.v1/postgres-egress"
+
 // Connector registers weir.v1/postgres-egress.
 var Connector = &connector.Connector{
 	Kinds: []*functions.ConnectorKind{{
-		Name: "weir.v1/postgres-egress", Role: functions.EgressRole,
+		Name: egressKind, Role: functions.EgressRole,
 		Doc: "Writes JSON objects as rows of a [PostgreSQL table](../postgres.md).",
 		Fields: pgconnect.Fields([]functions.Field{
 			{Name: "table", Required: true, Doc: "An existing table, as `name` or `schema.name`."},
@@ -52,6 +54,7 @@ var Connector = &connector.Connector{
 	}},
 	OpenEgress: openEgress,
 	Check:      check,
+	Warnings:   tombstoneWarnings,
 	Probe: func(ctx context.Context, _ connector.Env, c functions.Cluster) error {
 		return pgconnect.Probe(ctx, c.Settings)
 	},

@@ -145,7 +145,7 @@ func (s *rowSet) decodeTombstone(cells []cell, key []byte) (operation, error) {
 	case t.CascadesApart != "" && !t.cascadeDeletes:
 		return 0, fmt.Errorf("the delete would cascade to %s, which the job writes in other transactions; "+
 			"give both egresses the same url, tls and delivery, or set cascadeDeletes: true if deleted keys are not reused", t.CascadesApart)
-	case !t.guardsTombstones, bytes.HasPrefix(key, []byte("{")) && t.splitKey(key) != nil:
+	case !t.guardsTombstones, t.trustsTombstones, bytes.HasPrefix(key, []byte("{")) && t.splitKey(key) != nil:
 		return remove, s.decodeKey(cells, key)
 	}
 	if err := s.decodeKey(cells, key); err != nil {

@@ -19,6 +19,8 @@ type target struct {
 	number   uint16 // unique in the job
 	job      string
 	owner    string // of its refusals
+	// trustsTombstones is the rule of 0.3.0: a tombstone's key is always the table's key.
+	trustsTombstones bool
 	// The spellings of the job's tables, and of those in other transactions.
 	written, apart []string
 
@@ -93,6 +95,7 @@ func targetsOf(r *router.EgressRequest) map[string]*target {
 	targets[own.ID] = &target{settings: own, owner: r.Owner}
 	for _, g := range targets {
 		g.job, g.written, g.apart = r.Job, written, apart
+		g.trustsTombstones = trustsTombstones(r.Compatibility)
 	}
 	return targets
 }

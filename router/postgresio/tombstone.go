@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/weir-run/weir/functions"
 )
 
 // appendNote names the row of weir_markers that exists once the job has ignored a record's key that
@@ -68,4 +70,22 @@ func (w *writer) storeNotes(ctx context.Context, rows []*row) error {
 		return nil
 	}
 	return w.conn.exec(ctx, append(script, release, savepoint)...)
+}
+
+// trustsTombstones reports whether a job's rules apply a tombstone without the guard. Such a job still
+// stores its notes, so that it is protected as soon as it takes later rules.
+func trustsTombstones(compatibility string) bool {
+	return compatibility == functions.Release020 || compatibility == functions.Release030
+}
+
+func tombstoneWarnings(job *functions.Job) (warnings []functions.Warning) {
+	for i := range job.Egresses {
+		c := job.Egresses[i].Connector()
+		if trustsTombstones(job.Compatibility) && c.Kind == egressKind && c.Settings.Text("key") == "" && c.Settings.Text("omittedKey") != "record-key" {
+			warnings = append(warnings, functions.Warning{Code: "unchecked-tombstones", Subject: c.ID, Text: "under the rules of " + job.Compatibility +
+				", a tombstone deletes the row whose primary key is the record's key, even if the table generates that key; " +
+				"set key to the columns that a record's key stands for, or set the job's compatibility to 0.4.0"})
+		}
+	}
+	return warnings
 }

@@ -148,7 +148,7 @@ func egressRequest(p *plan.Plan, cluster int) *EgressRequest {
 	r := &EgressRequest{
 		Job: p.Job.Name, Cluster: c.Spec, Topics: p.Topics(cluster), Compression: map[string]string{},
 		Prefix: p.Job.KafkaPrefix, DeadLettersOnly: true, DeadLetterTopic: p.DefaultDeadLetter(),
-		Egresses: p.Job.Egresses, Owner: p.UID + "-" + c.Key, Owners: map[string]string{},
+		Egresses: p.Job.Egresses, Owner: p.UID + "-" + c.Key, Owners: map[string]string{}, Compatibility: p.Job.Compatibility,
 	}
 	for i := range p.Job.Egresses {
 		e := &p.Job.Egresses[i]

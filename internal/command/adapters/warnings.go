@@ -8,11 +8,12 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router/format"
+	"github.com/weir-run/weir/router/postgresio"
 )
 
 // VersionChecks returns the value of jobmanager.Config.Warnings.
 func (a *Set) VersionChecks() []func(*functions.Job) []functions.Warning {
-	return []func(*functions.Job) []functions.Warning{format.Warnings}
+	return []func(*functions.Job) []functions.Warning{format.Warnings, postgresio.Connector.Warnings}
 }
 
 // webhookWarnings lets each webhook log one warning a minute. Its decoder cannot limit them,

@@ -57,6 +57,9 @@ var features = []feature{
 	{name: "time-unit", used: usesEventTimeUnit},
 	{name: "csv-options", used: anyIngress(usesCSVOptions)},
 	{name: "compatibility", used: func(v *Version) bool { return v.Job.SetsCompatibility() && v.InferredCompatibility == "" }},
+	{name: "job-compatibility", used: func(v *Version) bool {
+		return (v.Job.Compatibility == functions.Release020 || v.Job.Compatibility == functions.Release030) && v.InferredCompatibility == ""
+	}},
 	{name: "signatures", used: usesSignatureScheme},
 	{name: "service-options", used: func(v *Version) bool {
 		return slices.ContainsFunc(v.Job.Services, func(s functions.Service) bool { return s.ServiceOptions != functions.ServiceOptions{} })

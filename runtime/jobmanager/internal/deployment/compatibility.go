@@ -1,28 +1,22 @@
 package deployment
 
 import (
-	"github.com/weir-run/weir/functions"
+	"fmt"
+
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
-const rulesChange = "the previous version has the expression and format rules of 0.2.0, and this one has today's, which can change keys and filters\n" +
-	"to keep the old results, add compatibility: 0.2.0 to its topics, files, streams, webhooks and Avro egresses: docs/upgrading.md#expressions-and-formats"
-
-// inheritCompatibility keeps the rules of the release that deployed the running version if the plan
-// changes at most its parallelism. Any other version gets the rules that it asks for. Leaving those
-// of 0.3.0 needs no warning here: only records that failed can differ, and each raises its own.
-func (p *plan) inheritCompatibility(running *registry.Version, options *DeployOptions) {
-	release := running.InferredCompatibility
-	if release == "" {
-		return
+// keepRules gives the next version the rules of the job that it continues, unless it names others.
+// running is nil for a new job.
+func (p *plan) keepRules(release string, running *registry.Version) {
+	written := p.next.Job
+	p.next.Job = *jobspec.WithRules(&written, release)
+	if running != nil && p.next.Job.Compatibility == running.InferredCompatibility &&
+		(!written.SetsCompatibility() || jobspec.EqualExceptParallelism(&written, &running.Job)) {
+		p.next.InferredCompatibility = running.InferredCompatibility // the user has chosen nothing that needs a feature
 	}
-	kept := p.next.Job.WithCompatibility(release)
-	tried := options.shadow || options.promotes != nil // a shadow runs the job as it is written
-	switch {
-	case !tried && jobspec.EqualExceptParallelism(kept, &running.Job):
-		p.next.Job, p.next.InferredCompatibility = *kept, release
-	case release == functions.Release020 && !jobspec.Equal(kept, &p.next.Job):
-		p.view.Warnings = append(p.view.Warnings, rulesChange)
+	if jobspec.HasOldRules(&p.next.Job) {
+		p.view.Checked = append(p.view.Checked, fmt.Sprintf("the job runs under the rules of %s (compatibility)", p.next.Job.Compatibility))
 	}
 }

@@ -283,7 +283,7 @@ func CheckBase(spec *registry.Shadow, live *registry.Record) error {
 	}
 	current, base := live.Version(live.Current), &spec.Base
 	if current.InferredCompatibility != "" { // the shadow may be as old as the version
-		base = base.WithCompatibility(current.InferredCompatibility)
+		base = jobspec.WithRules(base, current.InferredCompatibility)
 	}
 	if jobspec.EqualExceptParallelism(&current.Job, base) {
 		return nil

@@ -77,6 +77,7 @@ func withKafkaPrefix(job *functions.Job, current *registry.Record, serverPrefix 
 func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *registry.Record, options *DeployOptions, makeRoom func()) (*plan, error) {
 	p := &plan{next: &registry.Version{Version: wire.Version{Number: 1, Job: *job}, CreatedAt: time.Now(), KnowsCompatibility: true}}
 	p.view = api.DeployedView{Job: job.Name, Version: 1, Tasks: job.Parallelism}
+	job = &p.next.Job
 	var dictionary functions.Dictionary
 	switch {
 	case current != nil && options.Savepoint != "":
@@ -87,11 +88,13 @@ func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		if err := d.planRestore(ctx, p, options); err != nil {
 			return nil, err
 		}
+		p.keepRules(p.savepoint.Spec().Compatibility, nil)
 		dictionary = p.savepoint.Dictionary
-	case current != nil:
+	case current == nil:
+		p.keepRules("", nil)
+	default:
 		running := current.Version(current.Current)
-		p.inheritCompatibility(running, options)
-		job = &p.next.Job
+		p.keepRules(running.Job.Compatibility, running)
 		p.next.Number = current.Latest() + 1
 		if options.automatic {
 			p.next.ScaledFrom = running.Deployed()

@@ -12,15 +12,15 @@ import (
 func (r *Record) inferCompatibility() {
 	for i := range r.Versions {
 		v := &r.Versions[i]
-		if v.KnowsCompatibility || v.Job.SetsCompatibility() {
-			continue
+		if !v.KnowsCompatibility && !v.Job.SetsCompatibility() && v.InferredCompatibility == "" && jobspec.DependsOnRules(&v.Job) {
+			release := functions.Release030
+			if r.deployedBy020(v) {
+				release = functions.Release020
+			}
+			v.InferredCompatibility = release
 		}
-		release := functions.Release030
-		if r.deployedBy020(v) {
-			release = functions.Release020
-		}
-		if job := v.Job.WithCompatibility(release); job.SetsCompatibility() {
-			v.Job, v.InferredCompatibility = *job, release
+		if v.InferredCompatibility != "" { // 0.4.0 stored it only here and in the job's parts
+			v.Job = *jobspec.WithRules(&v.Job, v.InferredCompatibility)
 		}
 	}
 }
@@ -31,7 +31,7 @@ func (r *Record) deployedBy020(v *Version) bool {
 		return false
 	}
 	base := r.predecessor(v)
-	return r.predatesTrail(v) || base != nil && jobspec.EqualExceptParallelism(v.Job.WithCompatibility(functions.Release020), &base.Job)
+	return r.predatesTrail(v) || base != nil && jobspec.EqualExceptParallelism(jobspec.WithRules(&v.Job, functions.Release020), &base.Job)
 }
 
 // predatesTrail reports whether v is known to be older than Trail, which 0.3.0 introduced. Its first

@@ -54,6 +54,15 @@ func TestOnlyVersionsOf030GetItsRules(t *testing.T) {
 	}
 }
 
+func TestRulesThatReleaseFourInferredBelongToTheJob(t *testing.T) {
+	job := functions.Job{Webhooks: []functions.Webhook{{Decoding: functions.Decoding{Key: "a", Compatibility: functions.Release030}}}}
+	r := Record{Versions: []Version{{Version: wire.Version{Job: job, InferredCompatibility: functions.Release030}, KnowsCompatibility: true}}}
+	r.inferCompatibility()
+	if v := &r.Versions[0]; v.Job.Compatibility != functions.Release030 || len(v.Features()) > 0 {
+		t.Errorf("the job has the rules %q and the features %q", v.Job.Compatibility, v.Features())
+	}
+}
+
 func TestExplicitCompatibilityNeedsItsFeature(t *testing.T) {
 	r := recordedV2()
 	r.Versions[0].Job = *r.Versions[0].Job.WithCompatibility(functions.Release020)

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -48,6 +49,7 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 		return nil, err
 	}
 	base := saved.Spec()
+	next = jobspec.WithRules(next, base.Compatibility)
 	spec := &registry.Shadow{CreatedAt: time.Now(), LiveUID: saved.UID, BaseVersion: saved.Version, Base: *base, Next: *next}
 	if spec.Start, err = f.replayPositions(ctx, saved.Manifest(), base); err != nil {
 		return nil, err
