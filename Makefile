@@ -153,7 +153,7 @@ e2e-upgrade: build ## exactly-once during a rolling upgrade from each release, a
 	sh tools/e2e-upgrade.sh
 
 .PHONY: corpus
-corpus: ## record the outputs of each release, which `make test SLOW=1` compares; needs a full clone
+corpus: build ## record the outputs of each release, which `make test SLOW=1` and `make test-postgres` compare; needs a full clone and postgresql
 	sh tools/record-corpus.sh
 
 .PHONY: test-formats

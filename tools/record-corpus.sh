@@ -16,3 +16,4 @@ while read -r release; do
   GOOS=wasip1 GOARCH=wasm go build -C "$source" -trimpath -buildmode=c-shared -o "$old/corpus.wasm" ./corpus-guest
 done <tools/releases.txt
 go test -tags record -count=1 -v -run '^TestRecord$' ./$corpus -args -record "$PWD/.cache"
+RELEASE_BUILDS=$PWD/.cache go test -tags postgres -count=1 -v -run '^TestOutputOfEarlierReleases$' ./router/postgresio -args -record
