@@ -182,6 +182,9 @@ func jobRows(t *table, d *jobDescription) {
 		t.row("advice", p.Advice)
 	}
 	loadingRows(t, d.Loading)
+	for _, c := range d.EarlierCode {
+		t.row("earlier code", fmt.Sprintf("%s of %s on %s", plural(c.Runs, "run"), c.Workflow, shortDigest(c.Module)))
+	}
 	attentionRows(t, d.Attention.Items())
 	for _, delay := range d.Delays {
 		t.row("delayed by", delay)

@@ -21,8 +21,16 @@ func runListRows(t *table, runs []jobmanager.WorkflowRun) {
 		if r.Unread > 0 {
 			unread = plural(r.Unread, "unread signal")
 		}
-		t.row(r.Workflow, runKey(r), cmp.Or(ifSet(r.Version), "-"), runStatus(r), clock(r.Started), count(r.StepCount), runCell(cmp.Or(r.Error, waitingText(r), unread)))
+		t.row(r.Workflow, runKey(r), runVersion(r), runStatus(r), clock(r.Started), count(r.StepCount), runCell(cmp.Or(r.Error, waitingText(r), unread)))
 	}
+}
+
+// runVersion adds the module of a run that is not on the current code.
+func runVersion(r *jobmanager.WorkflowRun) string {
+	if r.EarlierCode {
+		return fmt.Sprintf("%d, on earlier code %s", r.Version, shortDigest(r.Module))
+	}
+	return cmp.Or(ifSet(r.Version), "-")
 }
 
 // runStatusRows shows where a run stands. label precedes its name.
@@ -46,7 +54,7 @@ func runStatusRows(t *table, label string, r *jobmanager.WorkflowRunDetail) {
 func runDetailRows(t *table, r *jobmanager.WorkflowRunDetail) {
 	runStatusRows(t, "run", r)
 	if r.Status != "pending" {
-		t.row("version", r.Version)
+		t.row("version", runVersion(&r.WorkflowRun))
 		t.row("input", cmp.Or(runValue(r.Input), "(empty)"))
 		t.row("started", clock(r.Started))
 		t.row("updated", clock(r.Updated))

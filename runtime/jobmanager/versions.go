@@ -2,8 +2,13 @@ package jobmanager
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -79,26 +84,43 @@ func (m Manager) DiscardShadow(ctx context.Context, job string) error {
 // IsShadowJob reports whether a name is that of a job which only its shadow may change.
 func IsShadowJob(name string) bool { return shadow.IsFork(name) }
 
-// ModulesInUse returns the digests in all retained versions and savepoints. It reads the storage,
-// so it includes writes in doubt. It fails if this JobManager has been replaced.
+// ModulesInUse returns the digests in all retained versions and savepoints, and those that workflow runs
+// are on. It reads the storage, so it includes writes in doubt. It fails if this JobManager has been replaced.
 func (m Manager) ModulesInUse(ctx context.Context) (map[string]bool, error) {
 	// Records come first: a job may be saved and then deleted between the two reads.
 	records, err := m.registry.Load(ctx)
 	if err != nil {
 		return nil, err
 	}
-	digests, err := m.SavepointModules(ctx)
+	digests := map[string]bool{}
+	for _, r := range records {
+		if r.Deleted {
+			continue
+		}
+		for i := range r.Versions {
+			addDigests(digests, &r.Versions[i].Job)
+		}
+		addPointDigests(digests, r.Points)
+		if !slices.ContainsFunc(r.Dictionary().States, func(s functions.StateKey) bool { return s.State == functions.WorkflowState }) {
+			continue
+		}
+		latest, err := checkpoint.OpenLog(m.config.Storage, registry.FilesPrefix(r.UID)).Latest(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("read the last checkpoint of job %s: %w", r.Name, err)
+		}
+		if latest == nil || len(latest.Code) == 0 {
+			continue
+		}
+		if h, err := m.jobs.Find(r.Name); err == nil {
+			latest = h.Counted(ctx, latest)
+		}
+		addRunDigests(digests, latest)
+	}
+	saved, err := m.SavepointModules(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range records {
-		for i := 0; i < len(r.Versions) && !r.Deleted; i++ {
-			addDigests(digests, &r.Versions[i].Job)
-		}
-		if !r.Deleted {
-			addPointDigests(digests, r.Points)
-		}
-	}
+	maps.Copy(digests, saved)
 	return digests, m.leader.Check(ctx)
 }
 
@@ -110,6 +132,7 @@ func (m Manager) SavepointModules(ctx context.Context) (map[string]bool, error) 
 	for _, s := range savepoints {
 		if len(s.Versions) > 0 {
 			addDigests(digests, s.Spec())
+			addRunDigests(digests, s.Manifest())
 		}
 	}
 	for _, h := range m.jobs.All() {
@@ -124,6 +147,12 @@ func (m Manager) SavepointModules(ctx context.Context) (map[string]bool, error) 
 func addDigests(digests map[string]bool, job *functions.Job) {
 	for i := range job.Modules {
 		digests[job.Modules[i].Digest] = true
+	}
+}
+
+func addRunDigests(digests map[string]bool, m *checkpoint.Manifest) {
+	for _, code := range runcode.Needed(m, time.Now().UnixMilli()) {
+		digests[code.Digest] = true
 	}
 }
 

@@ -106,6 +106,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Totals:     t.scope.SealTotals(),
 		Warnings:   t.scope.Warnings.Seal(),
 		PausedRuns: t.scope.PausedRuns,
+		Code:       t.scope.Code,
 		PagedMaps:  t.scope.PagedMaps,
 		OverShare:  t.executor.Shares.Seal(),
 		Quiet:      t.quiet(),
@@ -125,7 +126,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.observe()
 	t.scope.Trigger = barrier.Trigger
 	t.requested, t.scope.Dirty = unchanged, false
-	t.reportedFull, t.scope.PausedRuns = false, 0
+	t.reportedFull, t.scope.PausedRuns, t.scope.Code = false, 0, nil
 	t.exchange.SendBarrier(barrier)
 	if err := t.views.Sealed(barrier.Final || t.paused); err != nil {
 		t.worker.fail(err)

@@ -100,6 +100,7 @@ func (s *startup) link(ctx context.Context) (err error) {
 	if err != nil {
 		return loadError{err}
 	}
+	s.plan.Code = s.deploy.Manifest.Code
 	if s.deploy.SharedTransactions && s.plan.Shadow == nil {
 		s.plan.ShareTransactions()
 	}
@@ -194,7 +195,7 @@ func (s *startup) makeTasks(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		t := s.newTask(state, request.Log)
+		t := s.newTask(ctx, state, request.Log)
 		w.tasks, inboxes[id] = append(w.tasks, t), t.inbox
 		if !s.deploy.Lazy {
 			if err := t.executor.Start(); err != nil {
@@ -210,7 +211,7 @@ func (s *startup) makeTasks(ctx context.Context) error {
 }
 
 // newTask wires up the components of one task.
-func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
+func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.Logger) *task {
 	w, job, id, wake := s.worker, s.plan.Job, state.Task, make(chan struct{}, 1)
 	t := &task{
 		worker:   w,
@@ -258,7 +259,10 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 		Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,
 		Timers: t.timers, Output: t.output, Calls: t.calls, Account: t.account, Meter: t.meter, Tracer: t.tracer,
 		Capture: new(capture.Recorder), Heat: new(heat.Sampler),
-	}, guest.Config{Seed: s.seed, LocalTasks: len(s.deploy.Tasks), Log: t.scope.Warnings.JobLog(w.guestLog(id))})
+	}, guest.Config{
+		Seed: s.seed, LocalTasks: len(s.deploy.Tasks), Log: t.scope.Warnings.JobLog(w.guestLog(id)),
+		Load: s.config.Modules, Go: s.group.Go, Attempt: ctx,
+	})
 	t.ingress = ingress.New(ingress.Config{
 		Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor,
 		Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,

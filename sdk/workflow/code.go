@@ -18,6 +18,9 @@ func (m *Machine) Stay(code, tried uint64) {
 	m.Run.Code, m.Run.Tried, m.changed = code, tried, true
 }
 
+// Pause pauses a run whose code the host cannot load.
+func (m *Machine) Pause(cause string) { m.pause(cause) }
+
 // Suspended reports whether the run postpones its turns, and has not failed; see [Machine.Suspend].
 func (r *Run) Suspended() bool { return r.Status == Running && r.asleep && r.Attempts == 0 }
 

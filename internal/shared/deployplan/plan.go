@@ -21,6 +21,9 @@ type DeploymentPlan struct {
 	Notes    []string `json:"notes,omitempty" doc:"Other effects of the switch."`
 	Warnings []string `json:"warnings,omitempty" doc:"Warnings about correctness and stored data. They can quote keys and values, so they are not kept with the version."`
 	Omitted  int      `json:"omitted,omitempty" doc:"In the plan that is kept with a version, the number of warnings and other entries that were left out."`
+
+	StayingRuns     int      `json:"stayingRuns,omitempty" doc:"Estimated number of unfinished workflow runs that the new version cannot replay, and that stay on earlier code."`
+	StayingExamples []string `json:"stayingExamples,omitempty" doc:"Up to 5 of those runs, each with the cause. They are not kept with the version."`
 }
 
 // Plan is the short name of DeploymentPlan.
@@ -76,6 +79,7 @@ func (p *Plan) Stored() *Plan {
 		c.Name, c.Setting = shorten(c.Name, maxNameBytes), shorten(c.Setting, maxNameBytes)
 	}
 	s.Warnings, s.Omitted = nil, len(p.Warnings)+len(p.Changes)-len(s.Changes)
+	s.StayingExamples = nil
 	for _, list := range []*[]string{&s.Widens, &s.Checked, &s.Notes} {
 		var kept []string
 		for _, line := range (*list)[:min(len(*list), maxStoredLines)] {

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -299,7 +300,7 @@ type (
 		// PausedRuns is the change in the number of paused workflow runs. Earlier releases send none.
 		PausedRuns *int64 `json:"pausedRuns,omitempty"`
 		// Code has the changes in the numbers of runs on the entries of Manifest.Code, by ID.
-		Code map[uint64]checkpoint.RunCount `json:"code,omitempty"`
+		Code runcode.Counts `json:"code,omitempty"`
 		// Loads is the progress of the worker's tasks through the awaited ingresses.
 		Loads checkpoint.Loads `json:"loads,omitempty"`
 		// PagedMaps says that a task has used FeaturePagedMaps, which older releases would misread.

@@ -60,8 +60,7 @@ var table = []row{
 	{"runtime/election/etcd", []string{"functions", "internal/shared/certs"}},
 
 	// The runtime.
-	{"runtime/internal", with(contracts, "internal/shared/...")},
-	{"runtime/internal/runcode", with(contracts, "sdk/workflow")},
+	{"runtime/internal", with(contracts, "sdk/workflow", "internal/shared/...")},
 	{"runtime", []string{"runtime/internal/wire"}},
 	{"runtime/jobmanager", role},
 	{"runtime/taskmanager", role},

@@ -65,6 +65,15 @@ type JobView struct {
 	Subscriptions int64    `json:"subscriptions,omitempty" doc:"Open subscriptions to the job's read-only handlers."`
 
 	DeploymentPlan *deployplan.Plan `json:"deploymentPlan,omitempty" doc:"What a rollback has changed. Present only in its response."`
+
+	EarlierCode []EarlierCode `json:"earlierCode,omitempty" doc:"Earlier modules that unfinished workflow runs are on, as of the last checkpoint. Absent while they are being counted after a deployment."`
+}
+
+// EarlierCode counts the runs of a workflow that are on a module of an earlier version.
+type EarlierCode struct {
+	Workflow string `json:"workflow"`
+	Module   string `json:"module" doc:"Digest of the module."`
+	Runs     int64  `json:"runs" doc:"Unfinished runs, including those that move to the current code at their next event."`
 }
 
 // ProgressView reports how a job is advancing, and what holds it back.

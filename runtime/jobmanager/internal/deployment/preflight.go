@@ -83,6 +83,7 @@ func (i inheritance) check(ctx context.Context, next *registry.Version, override
 		change.Current, change.Known = &i.job.Version(i.job.Current).Job, i.job.Dictionary().States
 	case i.savepoint != nil:
 		change.Current, change.Known = i.savepoint.Spec(), i.savepoint.Dictionary.States
+		change.Saved = i.savepoint.Manifest()
 	}
 	if change.Current == nil || i.restores || i.unchanged && !i.recheck {
 		change.Sandbox = nil // no state meets new code

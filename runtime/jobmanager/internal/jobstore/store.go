@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
@@ -263,6 +265,7 @@ func (s *Store) reopenLog(ctx context.Context) (latest *checkpoint.Manifest, err
 func (s *Store) initialManifest(ctx context.Context) (*checkpoint.Manifest, error) {
 	job := &s.Version().Job
 	m := &checkpoint.Manifest{KeyGroups: job.KeyGroups, Parallelism: job.Parallelism}
+	var previous *functions.Job
 	if from := s.record.From; from != nil {
 		savepoint, err := checkpoint.ReadSavepoint(ctx, s.config.Storage, from.Savepoint)
 		if err == nil && savepoint.State != checkpoint.SavepointComplete {
@@ -272,12 +275,14 @@ func (s *Store) initialManifest(ctx context.Context) (*checkpoint.Manifest, erro
 			// The name is random, because the job is not claimed yet. Sweeps remove an unused file.
 			files := &rewrite.Files{Storage: s.config.Storage, Prefix: registry.FilesPrefix(s.record.UID) + "erasures/" + rand.Text()}
 			m, err = files.Inherit(ctx, savepoint)
+			previous = savepoint.Spec()
 		}
 		if err != nil {
 			return nil, fmt.Errorf("start job %s: %w", s.record.Name, err)
 		}
 	}
 	m.UID, m.Job, m.Version = s.record.UID, s.record.Name, s.record.Current
+	facts.NewCode(m, previous, job)
 	return m, nil
 }
 

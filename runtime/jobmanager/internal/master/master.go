@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
@@ -242,9 +243,7 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailur
 	if err := j.claim(ctx); err != nil {
 		return err
 	}
-	if r := j.store.Record(); !sameProgram(r.Version(j.store.Manifest().Version), r.Version(next.Version)) {
-		facts.NewVersion(next)
-	}
+	j.noteVersion(next)
 	next.Replaced = replacedVersions(j.store, next)
 	if len(next.Snapshots) > 0 {
 		j.handle.offered.Store(next.Snapshots[0].Number)
@@ -257,6 +256,27 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailur
 	}
 	j.handle.latest.Store(next)
 	return nil
+}
+
+// noteVersion updates the facts of a manifest if it is the first of another program.
+func (j *master) noteVersion(next *checkpoint.Manifest) {
+	r, m := j.store.Record(), j.store.Manifest()
+	before, after := r.Version(m.Version), r.Version(next.Version)
+	if sameProgram(before, after) {
+		return
+	}
+	facts.NewVersion(next)
+	if after == nil || next.Restored != m.Restored { // a restore brings the code of its own runs
+		return
+	}
+	var previous *functions.Job
+	if before != nil {
+		previous = &before.Job
+	}
+	facts.NewCode(next, previous, &after.Job)
+	if len(next.Code) > 0 {
+		j.paused.forget()
+	}
 }
 
 // checkWrite returns the error to report for a write, and ends the master if the job was deleted.

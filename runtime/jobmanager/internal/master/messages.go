@@ -143,7 +143,8 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	previous := j.store.Manifest().LastEpoch()
 	started, eventTime := time.Now(), j.store.Manifest().EventTime
 	next := j.epochs.compactor.Next(j.store.Manifest(), e, started)
-	facts.Commit(j.store.Manifest(), next, e, j.paused.before(e))
+	counted := j.paused.before(e)
+	facts.Commit(counted, next, e, counted.PausedRuns)
 	if err := j.append(ctx, next, lifecycle.WriteFailed); err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/erase"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/points"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -82,6 +83,7 @@ func (j *master) applyRestore(ctx context.Context) error {
 			return err
 		}
 		e.Manifest.Version = r.Current
+		facts.NewCode(e.Manifest, &point.Version.Job, &j.store.Version().Job) // a deployment may have overtaken the restore
 		return erase.Repeat(ctx, e, m, restore)
 	}}))
 }

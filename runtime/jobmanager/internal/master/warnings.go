@@ -24,7 +24,8 @@ func (s *jobStatus) showAttention(view *api.JobView) {
 		s.checked = versionWarnings{v.Number, attention.OfVersion(&v.Job, s.handle.env.Warnings)}
 	}
 	warnings := slices.Concat(s.checked.list, s.reservations.report.warnings)
-	if m := s.store.Manifest(); m != nil {
+	if m := s.paused.latest(); m != nil {
+		showRuns(view, m)
 		view.LateRecords = uint64(deadletter.Sum(m.Letters).Late)
 		for _, w := range m.Warnings {
 			if w.Checkpoint > s.store.Record().Dismissed {
@@ -32,10 +33,21 @@ func (s *jobStatus) showAttention(view *api.JobView) {
 			}
 		}
 	}
-	paused, _ := s.paused.count()
-	view.PausedRuns = uint64(max(paused, 0))
 	if items := attention.List(view, warnings); len(items) > 0 {
 		view.Attention = new(api.AttentionList(items))
+	}
+}
+
+// showRuns adds the counts of workflow runs, if they are known.
+func showRuns(view *api.JobView, m *checkpoint.Manifest) {
+	if m.PausedRuns == nil {
+		return
+	}
+	view.PausedRuns = uint64(max(*m.PausedRuns, 0))
+	for _, c := range m.Code {
+		if !c.Current && c.Runs > 0 {
+			view.EarlierCode = append(view.EarlierCode, api.EarlierCode{Workflow: c.Workflow.String(), Module: c.Digest, Runs: c.Runs})
+		}
 	}
 }
 

@@ -49,6 +49,11 @@ func (c *Content) Write(ctx context.Context, storage checkpoint.Storage, name, r
 	for i := range c.Version.Job.Modules {
 		p.Modules = append(p.Modules, c.Version.Job.Modules[i].Digest)
 	}
+	for _, code := range m.Code {
+		if !code.Current {
+			p.Modules = append(p.Modules, code.Digest)
+		}
+	}
 	text, err := json.Marshal(description{&c.Version, m})
 	if err == nil {
 		text = append(checkpoint.AppendFiles(append(text, '\n'), m.Inline), '\n')

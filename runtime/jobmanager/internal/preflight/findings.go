@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/sdk/workflow"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 const (
@@ -26,6 +27,8 @@ type findings struct {
 	passed, paused int   // paused counts those of passed that are paused
 	broken         tally // healthy now, but not with the next version
 	stuck          tally // healthy with neither version
+	staying        tally // remain on their own code
+	stayOn         map[*checkpoint.RunCode]int
 }
 
 // tally counts runs or keys, and keeps the first descriptions in sorted order.
@@ -51,7 +54,6 @@ func (f *findings) replayed(run *statequery.Run) {
 
 // add records a run that the next version cannot continue. It returns errEnough after maxBroken.
 func (f *findings) add(run *statequery.Run, cause string, stuck bool) error {
-	example := fmt.Sprintf("%s %.200q: %s", run.Workflow, run.Key, oneLine(cause))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.broken.count == maxBroken {
@@ -61,10 +63,26 @@ func (f *findings) add(run *statequery.Run, cause string, stuck bool) error {
 	if stuck {
 		list = &f.stuck
 	}
-	list.count++
-	at, _ := slices.BinarySearch(list.examples, example)
-	list.examples = slices.Insert(list.examples, at, example)[:min(list.count, maxExamples)]
+	list.addRun(run, cause)
 	return nil
+}
+
+// stays records a run that remains on its own code.
+func (f *findings) stays(run *statequery.Run, own *checkpoint.RunCode, cause string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.stayOn == nil {
+		f.stayOn = map[*checkpoint.RunCode]int{}
+	}
+	f.stayOn[own]++
+	f.staying.addRun(run, cause)
+}
+
+func (l *tally) addRun(run *statequery.Run, cause string) {
+	example := fmt.Sprintf("%s %.200q: %s", run.Workflow, run.Key, oneLine(cause))
+	l.count++
+	at, _ := slices.BinarySearch(l.examples, example)
+	l.examples = slices.Insert(l.examples, at, example)[:min(l.count, maxExamples)]
 }
 
 // report adds the findings to a report, or returns the refusal. All replays must have ended.
@@ -87,6 +105,11 @@ func (f *findings) report(override bool, report *Report) error {
 		report.Warnings = append(report.Warnings, fmt.Sprintf(
 			"this version cannot continue %s that had already paused or diverged\n%s\n"+
 				"deploy code that matches and run weir workflows resume, go back to a step with weir workflows reset, or end a run with weir workflows cancel --force", count(f.stuck.count, "run"), &f.stuck))
+	}
+	if f.staying.count > 0 {
+		report.StayingRuns, report.StayingExamples = f.staying.count, f.staying.examples
+		report.Notes = append(report.Notes, fmt.Sprintf(
+			"an estimated %s will stay on earlier code; a run moves when it continues as new, or with weir workflows reset or restart", count(f.staying.count, "workflow run")))
 	}
 	if f.passed > 0 {
 		checked := count(f.passed, "workflow run") + " replayed"

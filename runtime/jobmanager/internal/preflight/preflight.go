@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // Change is a switch from one version of a job to another.
@@ -17,11 +18,13 @@ import (
 // Its checks read a checkpoint or savepoint, and run the next version's modules in the JobManager's
 // own sandbox, where all effects are discarded. They need no task, so they also work for sleeping and
 // stopped jobs. A running job moves on meanwhile. If a workflow run diverges only in its later steps,
-// its task pauses it after the switch.
+// its task pauses it after the switch, or keeps it on its code.
 type Change struct {
 	Current, Next *functions.Job
 	// Known are the states that the job has had so far.
 	Known []functions.StateKey
+	// Saved is the savepoint from which a new job starts, or nil.
+	Saved *checkpoint.Manifest
 	// Recheck also samples the state of functions whose code does not change.
 	Recheck bool
 	// Open returns the state, with the dictionary of Next, or nil if the job has none yet. It is

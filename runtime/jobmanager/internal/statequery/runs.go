@@ -9,9 +9,11 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // Run is a workflow run in a snapshot.
@@ -19,6 +21,7 @@ type Run struct {
 	workflow.Run
 	Workflow functions.TypeName
 	Key      []byte
+	Module   *checkpoint.RunCode // nil if it is not listed; see runcode.List.Of
 
 	entries map[string][]byte // of the workflow's runs in the key group, by stored key
 }
@@ -97,6 +100,14 @@ func (r *Run) UnreadSignals() (n int) {
 	return n
 }
 
+// Digest returns that of the run's module, or "", and whether only an earlier version has that module.
+func (r *Run) Digest() (digest string, earlier bool) {
+	if r.Module == nil {
+		return "", false
+	}
+	return r.Module.Digest, !r.Module.Current
+}
+
 // Failure returns why the run has failed, is paused, or is retrying.
 func (r *Run) Failure() string {
 	if r.Status.Finished() {
@@ -155,6 +166,7 @@ func (c *Snapshot) Runs(ctx context.Context, scan RunScan, yield func([]Run) err
 			if r.Run, err = workflow.ParseRun(e.Value); err != nil {
 				return fmt.Errorf("read run %s %.200q: %w", r.Workflow, r.Key, err)
 			}
+			r.Module = runcode.List(c.Manifest.Code).Of(r.Workflow, &r.Run)
 			runs = append(runs, r)
 		}
 		return yield(runs)

@@ -26,7 +26,8 @@ func workflowTables(s *source) []sqlquery.Table {
 		integer("steps", ""), integer("journal_bytes", ""), integer("generation", "times that the run continued as new"),
 		integer("attempts", "consecutive failures"), text("error", "why it failed, is paused or is retrying"), text("input", ""), text("result", ""),
 		integer("unread_signals", ""), integer("duplicate_starts", ""), integer("conflicting_starts", "duplicate starts with another input"),
-		integer("resets", "times that the run was reset or restarted"))
+		integer("resets", "times that the run was reset or restarted"),
+		text("module", "digest of the run's code; NULL for a current module of edition 1 or 2"), integer("earlier_code", "1 if that module is not the current one"))
 	steps := runTable(s, "workflow_steps", "The steps of workflow runs.", addSteps,
 		func(*sqlquery.Rows) bool { return true },
 		integer("step", "from 1"), text("kind", "call, child, request, read, sleep, condition, signal, handler, update, send or emit"), text("target", ""), text("target_key", "or the path of a request"),
@@ -90,6 +91,13 @@ func addRun(rows *sqlquery.Rows, r *statequery.Run) (err error) {
 	rows.Int(int64(r.Duplicates))
 	rows.Int(int64(r.Conflicts))
 	rows.Int(int64(r.Resets))
+	module, earlier := r.Digest()
+	rows.Optional(module)
+	if earlier {
+		rows.Int(1)
+	} else {
+		rows.Int(0)
+	}
 	return rows.End()
 }
 

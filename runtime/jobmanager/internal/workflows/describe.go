@@ -25,7 +25,9 @@ const (
 // summaryOf and detailOf return copies, because a run refers to the buffer of a scan.
 func summaryOf(r *statequery.Run) WorkflowRun {
 	waiting := r.Waiting()
+	module, earlier := r.Digest()
 	return WorkflowRun{
+		Module: module, EarlierCode: earlier,
 		Workflow: r.Workflow.String(), Key: string(r.Key), KeyBytes: statequery.BinaryKey(string(r.Key)),
 		Version: int(r.Version), Status: r.Status.String(), Started: timeOf(cmp.Or(r.Started, r.Updated)), Updated: timeOf(r.Updated),
 		Cancelling: r.Cancelled && !r.Status.Finished(), Attempts: int(r.Attempts), Generation: int(r.Generation),

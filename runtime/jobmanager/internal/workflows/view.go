@@ -28,6 +28,9 @@ type WorkflowRun struct {
 	Started  time.Time `json:"started"`
 	Updated  time.Time `json:"updated" doc:"Time of the last change. For a finished run, when it ended."`
 
+	Module      string `json:"module,omitempty" doc:"Digest of the module that the run is on. Absent before its first step, and for a current module of edition 1 or 2."`
+	EarlierCode bool   `json:"earlierCode,omitempty" doc:"True if that module is not the current one. The run moves at its next event if the current code can replay it."`
+
 	Cancelling   bool           `json:"cancelling,omitempty" doc:"True if the run was asked to cancel and has not ended yet."`
 	Error        string         `json:"error,omitempty" doc:"Why the run has failed, is paused or is retrying."`
 	Attempts     int            `json:"attempts,omitempty" doc:"Consecutive failures of the run's code."`

@@ -29,7 +29,11 @@ func (r *Runner) Encode(b *Call) (refused error) {
 		}
 		states := entries
 		entries = entries[len(function.Reads):]
-		b.Encoder.Group(function.Index, b.First(g).Key)
+		index := function.Index
+		if b.Earlier != nil {
+			index = b.Index
+		}
+		b.Encoder.Group(index, b.First(g).Key)
 		for state := range function.Inline {
 			b.Encoder.State(states[state].Value, states[state].Present)
 		}

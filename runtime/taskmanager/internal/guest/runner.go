@@ -3,6 +3,7 @@
 package guest
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -26,6 +27,11 @@ type Call struct {
 	StateBytes int                // total size of their values
 	Encoder    abi.Batch
 
+	// Earlier, unless it is nil, gets the call instead of the current module. Index is then the
+	// position of the batch's function in it.
+	Earlier *Earlier
+	Index   uint16
+
 	// Invoke sets these fields.
 	Result abi.Result
 	Fuel   int64
@@ -45,6 +51,11 @@ type Config struct {
 	Seed       uint64 // random for each attempt
 	LocalTasks int    // number of the job's tasks in this process
 	Log        func(level int, text []byte)
+
+	// Load loads earlier modules, on goroutines that Go starts and that end with Attempt.
+	Load    plan.Loader
+	Go      func(func() error)
+	Attempt context.Context
 }
 
 // Runner owns a task's module instances and calls them, on the task's goroutine.
@@ -55,10 +66,11 @@ type Runner struct {
 	log    *functionLog
 	pause  func() time.Duration // Scope.CPU.Check, allocated once
 
-	invokers []plan.Invoker // by module; nil until needed
-	scouts   []scout        // by module; only with a remote backend
-	sequence uint64         // counts messages and calls
-	ext      []byte         // scratch for addWatermark
+	invokers []plan.Invoker      // by module; nil until needed
+	scouts   []scout             // by module; only with a remote backend
+	earlier  map[string]*Earlier // by digest
+	sequence uint64              // counts messages and calls
+	ext      []byte              // scratch for addWatermark
 }
 
 // NewRunner returns a Runner whose guests use the collections of a. It creates instances on demand,
@@ -67,7 +79,7 @@ func NewRunner(a *effects.Applier, c Config) *Runner {
 	p := a.Scope.Plan
 	return &Runner{
 		Task: a.Task, config: c, maps: &a.Maps, log: &functionLog{plan: p, write: c.Log}, pause: a.Scope.CPU.Check,
-		invokers: make([]plan.Invoker, len(p.Modules)),
+		invokers: make([]plan.Invoker, len(p.Modules)), earlier: map[string]*Earlier{},
 	}
 }
 
@@ -103,23 +115,28 @@ func (r *Runner) Run(module int, c *Call, memory *scratch.Arena) error {
 // Invoke calls the guest with an encoded batch, and charges its fuel. The result is valid until the
 // next call, or is a copy in memory if that is not nil. An error ends the attempt.
 func (r *Runner) Invoke(module int, c *Call, memory *scratch.Arena) error {
-	if r.invokers[module] == nil { // loading the module may wait for the storage or the compiler
-		r.Scope.CPU.Release()
-	}
-	invoker, err := r.instance(module)
+	invoker, log, err := r.callee(module, c.Earlier)
 	if err != nil {
 		return err
+	}
+	if invoker == nil {
+		c.Trap = c.Earlier.err
+		return nil
 	}
 	r.Scope.Stats.Invocations.Add(uint64(c.Len))
 	req := request{module: module, input: c.Encoder.Bytes(), now: r.Scope.Now, seed: r.Random()}
 	var out []byte
-	r.log.running, r.log.record = &c.Batch, r.Capture.Current
-	if r.Scope.Plan.HasCollections {
+	log.running, log.record = &c.Batch, r.Capture.Current
+	switch {
+	case c.Earlier != nil: // it may read settings
+		r.maps.Serve(&c.Batch, invoker)
+		out, c.Trap = r.call(invoker, req)
+	case r.Scope.Plan.HasCollections:
 		out, c.Trap = r.callWithMaps(&c.Batch, req, invoker)
-	} else {
+	default:
 		out, c.Trap = r.call(invoker, req)
 	}
-	r.log.running, r.log.record = nil, nil
+	log.running, log.record = nil, nil
 	c.Fuel = fuelOf(invoker)
 	r.Scope.Stats.Fuel.Add(uint64(c.Fuel))
 	r.Account.Charge(quota.Fuel, c.Fuel)
@@ -135,10 +152,30 @@ func (r *Runner) Invoke(module int, c *Call, memory *scratch.Arena) error {
 		}
 		c.Trap = c.Result.Open(out, c.NumGroups, c.Encoder.Counts())
 	}
-	if c.Trap != nil {
+	switch e := c.Earlier; {
+	case c.Trap == nil:
+	case e == nil:
 		return r.replace(module, c.Trap)
+	default:
+		e.instantiate(e.log)
+		r.Account.Charge(quota.Fuel, fuelOf(e.invoker))
 	}
 	return nil
+}
+
+// callee returns the instance for a call. It is nil if that of earlier could not be replaced after a trap.
+func (r *Runner) callee(module int, earlier *Earlier) (plan.Invoker, *functionLog, error) {
+	if earlier != nil {
+		return earlier.invoker, earlier.log, nil
+	}
+	if len(r.earlier) > 0 { // a busy task is never released
+		r.closeIdle()
+	}
+	if r.invokers[module] == nil { // loading the module may wait for the storage or the compiler
+		r.Scope.CPU.Release()
+	}
+	invoker, err := r.instance(module)
+	return invoker, r.log, err
 }
 
 // pausable is an Invoker that calls pause regularly during a long Call, and does not count the
@@ -188,6 +225,7 @@ func (r *Runner) Release() {
 		r.scouts[i].close()
 	}
 	r.scouts = nil
+	r.closeEarlier(func(*Earlier) bool { return true })
 }
 
 // Grown returns the bytes that the instances have added to their memory since they started.

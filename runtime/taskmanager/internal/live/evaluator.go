@@ -254,8 +254,13 @@ func (e *Evaluator) run(v *evaluation) error {
 		e.schedule(v)
 		return nil
 	}
-	e.noteExpiry(v)
 	answer := out.answer
+	if items.IsLoading(&answer) {
+		v.expires = now + items.LoadingMillis
+		e.noteExpiry(v)
+		return nil
+	}
+	e.noteExpiry(v)
 	switch size := len(answer.Body); {
 	case size > maxResultBytes:
 		answer = tooLarge(fmt.Sprintf("the handler returned %d bytes, and the limit is %d", size, maxResultBytes))

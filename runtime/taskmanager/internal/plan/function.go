@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
@@ -45,6 +46,8 @@ type Function struct {
 	Ordered  bool                    // its module has abi.FeatureOrderedWorkflows
 	HasRuns  bool                    // it is or was a workflow
 	RunState uint16                  // the state of its runs
+	Code     uint64                  // the runcode.ID of the workflow
+	Mark     uint64                  // Code if its module keeps code, and 0 otherwise
 }
 
 // Collection is a state that a guest accesses through host calls: a map, a list or an aggregate.
@@ -107,6 +110,12 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 		f.handlers, f.Edition = spec.Handlers, module.Edition()
 		f.EventTime, f.Step, f.Workflow = spec.EventTime, spec.Step, spec.Workflow
 		f.Ordered = slices.Contains(module.Description.Features, abi.FeatureOrderedWorkflows)
+		if spec.Workflow != nil {
+			f.Code = runcode.ID(spec.Type, module.Digest)
+		}
+		if f.Edition.KeepsCode() {
+			f.Mark = f.Code
+		}
 		if override, ok := module.Overrides[spec.Type.String()]; ok {
 			f.Retry = override
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/turns"
+	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
@@ -55,6 +56,8 @@ type Plan struct {
 	HasRemote         bool // the job has endpoints
 
 	Settings map[string]string // the job's config and its resolved secrets
+
+	Code runcode.List // that workflow runs may be on
 
 	EventTime []Stage // the event-time functions, upstream first
 
@@ -119,7 +122,7 @@ func (p *Plan) Close() {
 func (p *Plan) Shared(state uint16) bool { return slices.Contains(p.shared, state) }
 
 // HandOver checks that a running attempt can switch from p to next at a barrier, and gives next the
-// open egresses.
+// open egresses and the code of runs.
 func (p *Plan) HandOver(next *Plan) error {
 	if len(next.Functions) < len(p.Functions) {
 		return errors.New("a version with fewer functions requires a restart")
@@ -138,5 +141,6 @@ func (p *Plan) HandOver(next *Plan) error {
 			successor.Encoder, successor.Cluster, successor.Shared = e.Encoder, e.Cluster, e.Shared
 		}
 	}
+	next.Code = p.Code.Deploy(p.Job, next.Job)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/cpu"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -46,6 +47,7 @@ type Scope struct {
 
 	Totals     checkpoint.Totals // of the open epoch
 	PausedRuns int64             // change of their number in the open epoch
+	Code       runcode.Counts    // likewise, of the runs on earlier code
 	Warnings   warnings.Collector
 
 	Stats Stats

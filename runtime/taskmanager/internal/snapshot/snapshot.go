@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -44,6 +45,7 @@ type Snapshot struct {
 	Totals     checkpoint.Totals   // since the previous seal
 	Warnings   checkpoint.Warnings // since the previous seal
 	PausedRuns int64               // change since the previous seal
+	Code       runcode.Counts      // likewise
 	PagedMaps  bool                // see wire.Acknowledge
 }
 

@@ -67,6 +67,7 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 	for s := range e.All {
 		ack.Totals.Add(&s.Totals)
 		*ack.PausedRuns += s.PausedRuns
+		ack.Code.Merge(s.Code)
 		for _, raised := range s.Warnings {
 			ack.Warnings = ack.Warnings.With(raised)
 		}

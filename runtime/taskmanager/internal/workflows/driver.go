@@ -23,6 +23,7 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 const (
@@ -44,10 +45,11 @@ type Driver struct {
 	effects.Task
 	effects *effects.Applier
 	guest   *guest.Runner
-	inputs  batch.Batch // the messages that Take has taken
-	input   batch.Batch // a single one
-	call    guest.Call  // the activations
-	applied int         // number of staged ops that have been carried out
+	inputs  batch.Batch         // the messages that Take has taken
+	input   batch.Batch         // a single one
+	call    guest.Call          // the activations
+	code    *checkpoint.RunCode // that call goes to; nil for the current module
+	applied int                 // number of staged ops that have been carried out
 
 	runs   [batch.MaxMessages]run
 	active []*run // those that may be able to advance
@@ -59,7 +61,7 @@ type Driver struct {
 	admission  admission
 	replays    replayGate
 	fullRuns   map[uint64]share.Tally        // by address hash; see run.withinShare
-	readers    map[uint64]workflow.Reader    // likewise
+	readers    map[uint64]reader             // likewise
 	bookmarks  map[uint64]*workflow.Bookmark // likewise
 	backlogged map[uint64]bool               // by run ID: the message of run.readLater is in the queue
 
@@ -96,6 +98,7 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 		}
 		r.message.Time = r.machine.Run.EventTime // whichever input woke the run
 		r.caughtUp = r.machine.Run.Entries + uint32(len(r.machine.Run.Inbox))
+		r.decide()
 	}
 	if err := d.advance(module); err != nil {
 		return err
@@ -131,6 +134,7 @@ func (r *run) release() {
 	if r.machine.Run.Status == workflow.Paused {
 		r.driver.Scope.PausedRuns++
 	}
+	r.driver.Scope.Code.Note(r.listed(), &r.machine.Run, 1)
 	r.machine.Run = workflow.Run{}
 	if len(r.values) > readAhead {
 		r.values = nil // clearing a large map stays slow
@@ -166,6 +170,7 @@ func (d *Driver) load(b *batch.Batch) error {
 		if r.machine.Run.Status == workflow.Paused {
 			d.Scope.PausedRuns-- // release counts it again if it stays paused
 		}
+		d.Scope.Code.Note(r.listed(), &r.machine.Run, -1)
 	}
 	return nil
 }
@@ -175,7 +180,7 @@ func configOf(p *plan.Plan, f *plan.Function) workflow.Config {
 	c := workflow.Config{
 		MaxSteps: limits.MaxSteps, MaxBytes: limits.MaxJournal, Retention: limits.Retention.Milliseconds(), Secrets: p.Job.Secrets,
 		Attempts: f.Retry.Attempts, Backoff: cmp.Or(f.Retry.Backoff, f.Retry.MaxBackoff).Milliseconds(), MaxBackoff: f.Retry.MaxBackoff.Milliseconds(),
-		Pin: p.Shadow == nil && p.Job.Bounded(), Ordered: f.Ordered, DerivedKeys: true, Services: p.Job,
+		Pin: p.Shadow == nil && p.Job.Bounded(), Ordered: f.Ordered, Code: f.Mark, DerivedKeys: true, Services: p.Job,
 	}
 	if f.Workflow != nil {
 		c.Versions = f.Workflow.Versions
@@ -230,7 +235,7 @@ func (d *Driver) activate() (events int) {
 	alone := false
 	d.active = slices.DeleteFunc(d.active, func(r *run) bool {
 		crowded := r.machine.Misses() > 1 // other runs may be evicting it during its replay
-		if alone || events >= d.budget || d.call.Full() || crowded && events > 0 {
+		if alone || events >= d.budget || d.call.Full() || events > 0 && (crowded || r.listed() != d.code) {
 			return false
 		}
 		if !r.ready() {
@@ -262,6 +267,7 @@ func (r *run) ready() bool {
 		r.readLater()
 	case r.turns >= maxTurns:
 		r.machine.Suspend(0)
+	case !r.loaded():
 	default:
 		delay := r.replayDelay()
 		if delay == 0 {

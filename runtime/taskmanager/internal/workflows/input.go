@@ -199,7 +199,7 @@ func (r *run) respond() (err error) {
 		err = errors.Join(err, d.reply(m, answer))
 	}
 	for _, m := range r.querying {
-		err = errors.Join(err, d.reply(m, r.read(m)))
+		err = errors.Join(err, r.answerQuery(m))
 	}
 	for _, m := range r.waiting {
 		if held.FromJob(m) {

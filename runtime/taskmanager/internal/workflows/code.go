@@ -1,0 +1,115 @@
+package workflows
+
+import (
+	"fmt"
+
+	"github.com/weir-run/weir/runtime/internal/runcode"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
+	"github.com/weir-run/weir/sdk/workflow"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// code is where a run's activations go. The zero value is the workflow's current module.
+type code struct {
+	*checkpoint.RunCode
+	instance *guest.Earlier
+}
+
+// listed returns the entry of the run's code, or nil if the run has the current module's mark.
+func (r *run) listed() *checkpoint.RunCode {
+	if r.machine.Run.Code == r.function.Mark && r.function.Workflow != nil {
+		return nil
+	}
+	return r.driver.Scope.Plan.Code.Of(r.function.Name, &r.machine.Run)
+}
+
+// undecided reports whether the run has not met the current module yet.
+func (r *run) undecided() bool {
+	head, f := &r.machine.Run, r.function
+	return head.Code != f.Mark && head.Tried != f.Code && head.Entries > 0 && f.Workflow != nil
+}
+
+// decide moves a run to the current module if that can replay it. The decision commits with the run's
+// next steps.
+func (r *run) decide() {
+	if r.machine.Run.Status != workflow.Running || !r.undecided() {
+		return
+	}
+	if own := r.try(); own != nil {
+		r.machine.Stay(own.ID, r.function.Code)
+	} else {
+		r.machine.MoveToCurrent()
+	}
+}
+
+// try returns the code on which an undecided run must stay, or nil. It changes nothing.
+func (r *run) try() *checkpoint.RunCode {
+	d, head, f, own := r.driver, &r.machine.Run, r.function, r.listed()
+	if own == nil || own.Current {
+		return nil
+	}
+	d.guest.Mute(true) // code that diverges may panic
+	defer d.guest.Mute(false)
+	journal, err := workflow.ReadJournal(head, r.Get)
+	if err != nil || runcode.Try(d.Scope.Plan.Job, f.Workflow, f.Edition, head, journal, r.guest(code{})) != nil {
+		return own
+	}
+	return nil
+}
+
+// open returns the code of an entry, which may be nil, or else the milliseconds after which it may be
+// loaded.
+func (r *run) open(entry *checkpoint.RunCode) (_ code, delay int64, _ error) {
+	if entry == nil {
+		return code{}, 0, nil
+	}
+	instance, delay, err := r.driver.guest.Earlier(r.function.Module, entry.Digest)
+	if err != nil {
+		err = fmt.Errorf("cannot load the run's module %s: %w; upload it with POST /v1/modules and resume the run, or reset or restart the run, which moves it to the current code", entry.Digest, err)
+	}
+	return code{entry, instance}, delay, err
+}
+
+// loaded reports whether the run's code is ready for d.call. Otherwise the run waits for it or pauses.
+func (r *run) loaded() bool {
+	c, delay, err := r.open(r.listed())
+	switch {
+	case err != nil:
+		r.machine.Pause(err.Error())
+		r.reportPause()
+	case delay > 0:
+		r.machine.Suspend(delay)
+	default:
+		r.driver.use(c)
+		return true
+	}
+	return false
+}
+
+// use directs d.call to c.
+func (d *Driver) use(c code) {
+	d.code, d.call.Earlier = c.RunCode, c.instance
+	if c.RunCode != nil {
+		d.call.Index = c.Index
+	}
+}
+
+// trial is the outcome of try for a query, which cannot store it in the run.
+type trial struct {
+	run, current uint64
+	stays        bool
+}
+
+// codeForQuery returns the entry of the earlier code on which the run's next turn would run, or nil.
+func (r *run) codeForQuery(last *trial) *checkpoint.RunCode {
+	if !r.undecided() {
+		return r.listed()
+	}
+	if last.run != r.machine.Run.ID || last.current != r.function.Code {
+		*last = trial{r.machine.Run.ID, r.function.Code, r.try() != nil}
+	}
+	if last.stays {
+		return r.listed()
+	}
+	return nil
+}
