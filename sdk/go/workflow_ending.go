@@ -10,6 +10,9 @@ import (
 
 var errNotContinued = errors.New("the workflow called ContinueAsNew, but did not return its error")
 
+const staleInput = "ContinueAsNew got its input while a handler was running, so it may lack that handler's changes; " +
+	"pass a function that returns it: wf.ContinueAsNew(func() any { return state })"
+
 // Compensate registers fn to undo earlier steps if the run fails or is cancelled. Compensations run
 // after the calls in flight, the latest first, and each in a [Workflow.Shield]. Call withdraw if the steps
 // no longer need one. It needs edition 2.
@@ -30,11 +33,7 @@ func (r *workflowRun) finish(value any, err error) {
 		command = r.failure(ErrCancelled)
 	case continues:
 		command.Kind = abi.RecordContinue
-		command.Value, _ = encodeValue(r.cache.call, next.input)
-		if r.handling > 0 {
-			r.warn("[weir:unfinished-handler] the run continued as new while a handler was running, so the new input may lack its changes; " +
-				"first call wf.Condition(wf.HandlersFinished)")
-		}
+		r.setInput(&command, next.input)
 	case err != nil:
 		command = r.failure(err)
 		if command.Status == 0 && r.stopped { // probably the cancellation, formatted with %v
@@ -52,6 +51,26 @@ func (r *workflowRun) finish(value any, err error) {
 		command.Value = slices.Clone(command.Value)
 		r.ending = &command
 	}
+}
+
+// setInput sets the input of a continue-as-new, or postpones that until the handlers have finished.
+func (r *workflowRun) setInput(command *abi.Record, input any) {
+	r.nextInput, _ = input.(func() any)
+	others := r.handling
+	if s := r.running.sender; s != nil && !s.handled { // a handler can continue as new too
+		others--
+	}
+	switch {
+	case r.nextInput != nil && r.edition.ScopesCancellation():
+		return
+	case r.nextInput != nil:
+		input = r.nextInput()
+	case others > 0 && r.edition.ContinuesAfterHandlers():
+		r.fault = errors.New(staleInput)
+	case others > 0:
+		r.warn("[weir:unfinished-handler] " + staleInput)
+	}
+	command.Value, _ = encodeValue(r.cache.call, input)
 }
 
 // encodeResult sets a command's value, which is valid until another is encoded, and its content type.
@@ -103,11 +122,20 @@ func (r *workflowRun) advanceEnding() bool {
 		r.write(&abi.Record{Kind: abi.RecordStop})
 		return true
 	}
-	if r.shields > 0 || r.stopped && r.awaitsCall() || !r.stopped && slices.ContainsFunc(r.open, (*pending).occupiesHandler) {
+	if r.shields > 0 || r.stopped && r.awaitsCall() || !r.stopped && r.awaitsHandler() {
 		return false
 	}
 	if failed {
 		r.dropAll(func(p *pending) bool { return p.kind < abi.RecordSleep && !p.shielded })
+	}
+	if r.ending.Kind == abi.RecordContinue && r.nextInput != nil {
+		r.fork(nil, func() { // for panics and the run's methods
+			value, _ := encodeValue(r.cache.call, r.nextInput())
+			r.ending.Value, r.nextInput = slices.Clone(value), nil
+		})
+		if r.nextInput != nil && r.fault == nil {
+			r.fault = errors.New("the function of ContinueAsNew must not wait; it can only read variables")
+		}
 	}
 	r.ended = !failed || len(r.compensations) == 0
 	if !r.ended {

@@ -3,6 +3,7 @@ package weir
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -118,9 +119,13 @@ func (r *workflowRun) handle(p *pending, event *abi.Record) {
 	})
 }
 
-// occupiesHandler reports whether an open step belongs to a running handler, and ends without further input.
-func (p *pending) occupiesHandler() bool {
-	return p.kind != abi.RecordWait && !p.endless && p.maker.sender != nil && !p.maker.sender.handled
+// awaitsHandler reports whether a running handler has a step that ends without further input, or
+// before a continue-as-new, with a signal.
+func (r *workflowRun) awaitsHandler() bool {
+	signals := r.ending.Kind == abi.RecordContinue && r.edition.ContinuesAfterHandlers()
+	return slices.ContainsFunc(r.open, func(p *pending) bool {
+		return (p.kind != abi.RecordWait || signals) && !p.endless && p.maker.sender != nil && !p.maker.sender.handled
+	})
 }
 
 // query answers a query. An error discards this copy of the run.

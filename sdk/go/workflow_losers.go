@@ -8,8 +8,7 @@ import (
 )
 
 // unreadSignal is a signal that a branch took, typically after it lost a race. The branch made no step with it,
-// and returned while nothing waited for it. The branch may have changed variables, so only the
-// host can decide whether to deliver the signal again; see abi.RecordReclaim.
+// and returned while nothing waited for it. The signal stays delivered, except as in workflowRun.reclaim.
 type unreadSignal struct {
 	branch   *pending
 	wait     *pending
@@ -44,32 +43,16 @@ func (r *workflowRun) checkUnread() {
 		next := slices.IndexFunc(r.open, func(p *pending) bool {
 			return p.kind == abi.RecordWait && p.step > u.steps && p.name == u.wait.name
 		})
-		again := r.continuing || !r.ended && u.branch.raced && next >= 0
-		if !again && !r.ended {
+		if !r.continuing && !r.ended && (!u.branch.raced || next < 0) {
 			return false
-		}
-		wanted := u.partial || r.ended || r.continuing || r.open[next].inRacedBranch()
-		if u.wait.inert && (wanted || u.hasValue) {
-			claim := abi.Record{Kind: abi.RecordReclaim, Step: u.wait.step, Name: bytesOf(u.wait.name)}
-			if !wanted { // the branch may have stored the signal as well as returned it
-				claim.Flags = abi.FlagFailed
-			}
-			r.write(&claim)
-			return true
 		}
 		text := "signal " + quoted(u.wait.name) + " went to a weir.Go branch whose result nothing has read; " +
 			"await that future before you wait again or continue as new, or pass weir.Signal itself to Race"
-		if again && u.hasValue && r.fault == nil {
-			r.fault = errors.New(text)
-		} else {
+		if !r.edition.KeepsSeenSignals() {
+			r.reclaim(u, next, text)
+		} else if u.hasValue {
 			r.warn(text)
 		}
 		return true
 	})
-}
-
-// inRacedBranch reports whether a wait may repeat the helper whose branch took a signal. Any other wait
-// wants a second signal if that branch has stored the first.
-func (p *pending) inRacedBranch() bool {
-	return p.maker != nil && p.maker.future != nil && p.maker.future.raced
 }

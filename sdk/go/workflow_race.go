@@ -46,10 +46,8 @@ func (r *workflowRun) race(all []*pending) *pending {
 	return r.await(first)
 }
 
-// waitsForSignal counts a wait whose signal may be reclaimed, so that the run makes the same markers
-// without that signal.
 func (r *workflowRun) waitsForSignal() bool {
-	return len(r.unread) > 0 || slices.ContainsFunc(r.open, func(p *pending) bool { return p.kind == abi.RecordWait && p.handler == nil })
+	return r.mayReclaim() || slices.ContainsFunc(r.open, func(p *pending) bool { return p.kind == abi.RecordWait && p.handler == nil })
 }
 
 func (r *workflowRun) canMark() bool {

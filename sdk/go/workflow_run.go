@@ -62,6 +62,7 @@ type workflowRun struct {
 	handling      int // the handlers that are running
 	conditions    []*condition
 	compensations []func() error
+	nextInput     func() any // see Workflow.ContinueAsNew
 	queries       map[string]func(*Sender) abi.Record
 	failedFetches map[uint64]uint32 // edition 2: the first step, by fetchDigest
 	backoff       backoff

@@ -138,6 +138,9 @@ func (wf *Workflow) EmitRecord(egress string, r WorkflowRecord) {
 
 // ContinueAsNew returns an error that the body must return. The run then restarts with this input,
 // an empty journal and the highest version. Unread signals and waiting callers carry over.
+//
+// The run first waits for its running handlers. If it has handlers, pass a func() any that returns the
+// input, which is called after they have finished.
 func (wf *Workflow) ContinueAsNew(input any) error {
 	wf.run.continuing = true
 	return &continuation{input}

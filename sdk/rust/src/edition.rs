@@ -48,6 +48,11 @@ impl Edition {
         self.0 >= 2
     }
 
+    /// Reports whether a run that continues as new must take its input after its running handlers.
+    pub fn continues_after_handlers(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Reports whether a read-only handler can reply with a list.
     pub fn follows_lists(self) -> bool {
         self.0 >= 2

@@ -246,15 +246,6 @@ impl Workflow {
         Record::new(Sink::Workflow(self), id)
     }
 
-    /// Restarts the run with a new input, an empty journal and the highest version:
-    /// `return wf.continue_as_new(input).await`. It only returns if the input cannot be encoded.
-    pub async fn continue_as_new<T>(&self, input: impl Encode) -> Result<T> {
-        let op = Op { kind: record::CONTINUE, ..Op::default() };
-        let command = record::Record::command(op, &input)?;
-        ending::body_ended(&self.0, Ok(command))?;
-        std::future::pending().await
-    }
-
     /// Makes a step that has no result.
     pub(crate) fn issue(&self, op: Op, value: &dyn Encode) -> Result<()> {
         let command = record::Record::command(op, value)?;

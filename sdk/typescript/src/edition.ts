@@ -15,6 +15,12 @@ export interface Rules {
   readonly scopesCancellation: boolean;
   /** Each call of a child workflow starts a new run. */
   readonly restartsChildren: boolean;
+  /** A cancellation clears a workflow's timers, and never calls them early. */
+  readonly clearsTimers: boolean;
+  /** A signal stays with the code that received it, even if that has lost a race. */
+  readonly keepsSeenSignals: boolean;
+  /** A run that continues as new must take its input after its running handlers have finished. */
+  readonly continuesAfterHandlers: boolean;
   /** A workflow can use the global fetch and timers. */
   readonly hasFetch: boolean;
   /** A read-only handler can reply with a list. */
@@ -49,7 +55,10 @@ export function edition(n: 1 | 2 | 3): void {
 export const isDeclared = () => declared !== undefined;
 
 function rulesOf(n: number): Rules {
-  return { edition: n, exactJson: n >= 2, countsFiringsOnce: n >= 2, keepsLateRecords: n >= 2, scopesCancellation: n >= 2, restartsChildren: n >= 2, hasFetch: n >= 2, followsLists: n >= 2, extendsCalls: n >= 2, keepsOwnKeys: n >= 3, strictOutcomes: n >= 3 };
+  return {
+    edition: n, exactJson: n >= 2, countsFiringsOnce: n >= 2, keepsLateRecords: n >= 2, scopesCancellation: n >= 2, restartsChildren: n >= 2, hasFetch: n >= 2, followsLists: n >= 2, extendsCalls: n >= 2,
+    keepsOwnKeys: n >= 3, strictOutcomes: n >= 3, clearsTimers: n >= 3, keepsSeenSignals: n >= 3, continuesAfterHandlers: n >= 3,
+  };
 }
 
 /** Returns the rules of the running code. The first call fixes the edition, so declarations must not call it. */

@@ -103,7 +103,7 @@ test("timers fire in order, and do not delay the end", async () => {
   assert.deepEqual(reply.json(), ["tick", "once", "tick"]);
 });
 
-test("a cancellation does not complete a delay, wait for timers or warn of them", async (t) => {
+test("a cancellation does not complete a delay or wait for timers, and warns of the promise that it rejects", async (t) => {
   const warn = t.mock.method(console, "warn");
   const { h, run, send } = await start(async (wf) => {
     wf.compensate(() => wf.emit("out", "compensated", ""));
@@ -114,7 +114,8 @@ test("a cancellation does not complete a delay, wait for timers or warn of them"
     ]);
   });
   await send("cancel");
-  assert.deepEqual([run().status, h.records("out").map(({ key }) => key), warn.mock.callCount()], ["cancelled", ["CancelledError", "compensated"], 0]);
+  assert.deepEqual([run().status, h.records("out").map(({ key }) => key), warn.mock.callCount()], ["cancelled", ["CancelledError", "compensated"], 1]);
+  assert.match(String(warn.mock.calls[0]!.arguments[0]), /early-timer.*rejected the promise/);
 });
 
 test("a compensation that returns a refusal has failed", async (t) => {
@@ -151,7 +152,8 @@ test("a cancellation during a delay runs catch and finally", async () => {
   }
 });
 
-test("a timer that fires early neither completes, fails nor pauses a cancelled run", async () => {
+test("a timer that fires early neither completes, fails nor pauses a cancelled run", async (t) => {
+  const warn = t.mock.method(console, "warn", () => undefined);
   for (const ending of [() => "done", () => Promise.reject(new weir.TerminalError(408, "late"))]) {
     const { run, send } = await start(async () => {
       setTimeout(() => assert.fail("watchdog"), 5);
@@ -161,6 +163,7 @@ test("a timer that fires early neither completes, fails nor pauses a cancelled r
     await send("cancel");
     assert.equal(run().status, "cancelled");
   }
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /early-timer/);
 });
 
 test("a client's error fails the run only if it has the status of a response", async () => {

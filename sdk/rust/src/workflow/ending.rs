@@ -3,11 +3,14 @@
 use super::record::{self, Record};
 use super::tasks::{Code, Tasks};
 use super::{Workflow, handlers, shared::Shared, shared::State, table::Class};
-use crate::{CallResult, Error, Result};
+use crate::{CallResult, Encode, Error, Result, edition::Edition, effects::Op};
 use std::{any::Any, collections::BTreeMap, mem::replace};
 
 /// After this many refusals, the code is taken to be a loop that ignores errors.
 const MAX_REFUSALS: usize = 10_000;
+
+const STALE_INPUT: &str = "continue_as_new got its input while a handler was running, so it may \
+                           lack that handler's changes; use continue_as_new_with";
 
 #[derive(Default)]
 pub struct Ending {
@@ -18,8 +21,8 @@ pub struct Ending {
     pub refusals: usize,
     /// A send or an emit was refused.
     pub lost_output: bool,
-    /// A handler was running when the body chose its new input.
-    missed_handler: bool,
+    /// Returns the command of [`Workflow::continue_as_new_with`].
+    continuation: Option<Box<dyn FnOnce() -> Result<Record>>>,
     compensations: BTreeMap<usize, Code>,
     registered: usize,
 }
@@ -27,6 +30,10 @@ pub struct Ending {
 impl Ending {
     pub fn is_looping(&self) -> bool {
         self.refusals > MAX_REFUSALS
+    }
+
+    fn continues(&self) -> bool {
+        self.command.as_ref().is_some_and(|command| command.kind == record::CONTINUE)
     }
 
     fn has_failed(&self) -> bool {
@@ -76,6 +83,41 @@ impl Workflow {
         state.ending.compensations.insert(state.ending.registered, code);
         Compensation(self.clone(), state.ending.registered)
     }
+
+    /// Restarts the run with a new input, an empty journal and the highest version:
+    /// `return wf.continue_as_new(input).await`. It only returns an error. A run that has handlers
+    /// uses [`continue_as_new_with`](Self::continue_as_new_with).
+    pub async fn continue_as_new<T>(&self, input: impl Encode) -> Result<T> {
+        let stale = {
+            let state = self.0.state();
+            !state.stopped && state.handlers.running.iter().any(|&task| task != state.scope.task)
+        };
+        if stale && Edition::current().continues_after_handlers() {
+            self.0.state().misuse = Some(STALE_INPUT.into());
+        } else if stale {
+            self.0.warn("unfinished-handler", STALE_INPUT);
+        }
+        body_ended(&self.0, Ok(continuation(&input)?))?;
+        std::future::pending().await
+    }
+
+    /// Like [`continue_as_new`](Self::continue_as_new), but calls `input` after the running
+    /// handlers have finished. It needs edition 2.
+    pub async fn continue_as_new_with<T, I: Encode>(
+        &self,
+        input: impl FnOnce() -> I + 'static,
+    ) -> Result<T> {
+        self.0.state().require_edition2("continue_as_new_with");
+        if self.0.state().ending.command.is_none() {
+            self.0.state().ending.continuation = Some(Box::new(|| continuation(&input())));
+        }
+        body_ended(&self.0, Ok(Record::new(record::CONTINUE)))?;
+        std::future::pending().await
+    }
+}
+
+fn continuation(input: &dyn Encode) -> Result<Record> {
+    Record::command(Op { kind: record::CONTINUE, ..Op::default() }, input)
 }
 
 /// Returns the command that an error ends a run with. An ordinary error fails the turn instead.
@@ -92,14 +134,11 @@ pub fn body_ended(run: &Shared, mut result: Result<Record>) -> Result<()> {
         run.warn("workflow-cancellation", text);
         result = Err(Error::cancelled());
     }
-    let state = &mut *run.state();
-    let (ending, mut command) = (&mut state.ending, result.or_else(failure)?);
+    let (ending, mut command) = (&mut run.state().ending, result.or_else(failure)?);
     let continues = command.kind == record::CONTINUE;
     ending.continued |= continues;
     if continues && stopped || command.kind == record::RETURN && ending.lost_output {
         command = Record::failure(&Error::cancelled());
-    } else if continues {
-        ending.missed_handler |= state.handlers.running.iter().any(|&t| t != state.scope.task);
     }
     if ending.command.is_none() || command.kind == record::FAIL && !ending.has_failed() {
         ending.command = Some(command);
@@ -134,23 +173,23 @@ pub enum Progress {
 }
 
 /// Takes the next action towards the end of a run whose code is blocked.
-pub fn advance(wf: &Workflow, tasks: &mut Tasks) -> Progress {
+pub fn advance(wf: &Workflow, tasks: &mut Tasks) -> Result<Progress> {
     if !has_ending(wf) {
-        return Progress::Blocked;
+        return Ok(Progress::Blocked);
     }
     // A compensation may depend on a signal handler.
     let failed = wf.0.state().ending.has_failed();
     handlers::unregister(wf, |name| !failed || name.starts_with(record::UPDATE_PREFIX));
     let mut state = wf.0.state();
-    if state.stopped && state.ending.command.as_ref().is_some_and(|c| c.kind == record::CONTINUE) {
+    if state.stopped && state.ending.continues() {
         state.ending.command = Some(Record::failure(&Error::cancelled()));
     }
     if state.ending.has_failed() && !replace(&mut state.stopped, true) {
         state.steps.emit(Record::new(record::STOP));
-        return Progress::Changed;
+        return Ok(Progress::Changed);
     }
     if is_busy(&state) {
-        return Progress::Blocked;
+        return Ok(Progress::Blocked);
     }
     if state.ending.has_failed() {
         for step in Vec::from_iter(state.steps.open(Class::LostCall, false)) {
@@ -159,17 +198,22 @@ pub fn advance(wf: &Workflow, tasks: &mut Tasks) -> Progress {
         }
         if let Some((_, code)) = state.ending.compensations.pop_last() {
             tasks.spawn(wf.0.starter.clone(), code);
-            return Progress::Changed;
+            return Ok(Progress::Changed);
         }
     }
-    let unfinished = state.ending.missed_handler || !state.handlers.running.is_empty();
+    let (unfinished, continues) = (!state.handlers.running.is_empty(), state.ending.continues());
+    let continuation = state.ending.continuation.take();
     drop(state);
+    if let Some(continuation) = continuation.filter(|_| continues) {
+        let command = continuation()?;
+        wf.0.state().ending.command = Some(command);
+    }
     if unfinished {
         let text = "the body ended while a handler was running; \
                     first await wf.condition(|| wf.handlers_finished())";
         wf.0.warn("unfinished-handler", text);
     }
-    Progress::Ended
+    Ok(Progress::Ended)
 }
 
 /// Reports whether the body has ended. It ends that of a stopped run if it can never continue.
@@ -188,7 +232,10 @@ fn has_ending(wf: &Workflow) -> bool {
 }
 
 fn is_busy(state: &State) -> bool {
-    let mut workers = state.steps.open_slots().filter_map(|slot| slot.work_of);
+    // Before a continue-as-new, a handler can also wait for a signal.
+    let signals = state.ending.continues() && Edition::current().continues_after_handlers();
+    let steps = state.steps.open_slots().filter(|slot| signals || slot.class != Class::Signal);
+    let mut workers = steps.filter_map(|slot| slot.work_of);
     match state.stopped {
         _ if state.shields > 0 => true,
         true => state.steps.has_open(Class::Call, false),

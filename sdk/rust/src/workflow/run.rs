@@ -104,7 +104,7 @@ impl Run {
             if var::complete_condition(run, tasks)? || ending::cancel_step(&mut run.state()) {
                 continue;
             }
-            match ending::advance(wf, tasks) {
+            match ending::advance(wf, tasks)? {
                 Progress::Blocked => return Ok(false),
                 Progress::Changed => {}
                 Progress::Ended => return Ok(true),

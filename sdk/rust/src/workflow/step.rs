@@ -188,7 +188,7 @@ impl Drop for RawStep {
 }
 
 fn new_slot(state: &State, command: &Record) -> Slot {
-    let ends = Class::of(command) != Class::Signal && command.flags & record::ENDLESS == 0;
+    let ends = command.flags & record::ENDLESS == 0;
     Slot {
         class: Class::of(command),
         shielded: state.scope.shielded,

@@ -43,7 +43,7 @@ pub struct Slot {
     pub arrival: i64,
     /// The future that waits for the result.
     pub waiter: Option<(Waker, Hold)>,
-    /// The task that made the step, if the step ends without further input.
+    /// The task that made the step, unless the step is endless.
     pub work_of: Option<usize>,
     /// Its future is gone, so its result is discarded.
     pub detached: bool,

@@ -35,7 +35,7 @@ export class Journal {
       // If the replay differs or fails, the run has used one of the signals.
       const without = await this.replay([...events, event], [...this.turns, commands]).catch(() => undefined);
       if (!without) continue;
-      if (!commands.some(isEnd)) all.filter((command) => isClaim(command) && waits.includes(command.step)).forEach(reportRewind);
+      if (!commands.some(({ kind }) => kind === Kind.Return || kind === Kind.Fail)) all.filter((command) => isClaim(command) && waits.includes(command.step)).forEach(reportRewind);
       this.events = events;
       execution = without;
       waits.forEach(reclaim);

@@ -1,4 +1,5 @@
-// Conditions, cancellation and the ending in edition 2; see docs/internals/workflow-protocol.md.
+// Conditions, cancellation and the ending from edition 2 on; see docs/internals/workflow-protocol.md.
+import { rules } from "../edition.ts";
 import { failureOf } from "./failure.ts";
 import { Handlers } from "./handlers.ts";
 import { inScope, type Scope } from "./hooks.ts";
@@ -7,6 +8,7 @@ import { type Event, Flag, Kind } from "./protocol.ts";
 import { CallError, CancelledError, Continuation } from "./result.ts";
 import type { Run } from "./run.ts";
 import type { Step } from "./step.ts";
+import { EarlyTimers } from "./timers-edition2.ts";
 
 const recordedRefusals = 100;
 /** After this many refused steps, the code is in a loop that ignores errors. */
@@ -16,8 +18,13 @@ const refusalsPerTurn = 250;
 
 const unshielded: Scope = { shielded: false };
 
-/** Whether an open step belongs to a running handler, and ends without further input. */
-const occupiesHandler = ({ kind, due, scope, role }: Step) => kind !== Kind.Wait && due !== Infinity && role !== "setInterval" && scope!.handler?.running;
+const staleInput = "wf.continueAsNew got its input while a handler was running, so it may lack that handler's changes; pass a function that returns it: wf.continueAsNew(() => state)";
+
+const waitsForTimer = "cannot continue without a timer that was cleared; to reach catch and finally blocks, use wf.sleep";
+
+function warnOfStuckCode(reason: string): void {
+  console.warn(`[weir:workflow-cancellation] the cancelled run was ended, because its code ${reason}`);
+}
 
 const isTimer = ({ role }: Step) => role === "setTimeout" || role === "setInterval";
 
@@ -39,11 +46,11 @@ export class Edition2 implements Lifecycle {
   declare private refusedSteps?: number;
   /** Whether a send or emit was refused. */
   private lostOutput = false;
-  /** The timers that the cancellation has ended. Code may still wait for their callbacks. */
-  declare private timers?: Step[];
-  /** Whether one of them has fired. The body's outcome then rests on time that has not passed, so it does not count. */
-  declare private firedEarly?: boolean;
-  private shields = 0;
+  declare private earlyTimers?: EarlyTimers;
+  /** Whether a cancellation has cleared a timer. Code that awaits its callback never continues. */
+  declare private clearedTimer?: boolean;
+  /** Counts the running shields. It is replaced when the run abandons them. */
+  private shields = { running: 0 };
   declare private conditions?: Set<Step>;
   declare private compensations?: { undo?: () => unknown }[];
   declare private registered?: Handlers;
@@ -63,6 +70,7 @@ export class Edition2 implements Lifecycle {
   }
 
   receive(event: Event, step: Step | undefined): boolean {
+    if (step && event.flags & Flag.Cancelled) this.noteCleared(step); // by an interrupt
     if (event.kind === Kind.Cancel) this.stop();
     else if (!step) this.registered?.handle(event);
     return true;
@@ -89,7 +97,7 @@ export class Edition2 implements Lifecycle {
 
   endTurn(): Outcome | undefined {
     if (!this.ended) return undefined;
-    this.warnOfHandlers("ended");
+    if (this.registered?.running) console.warn("[weir:unfinished-handler] the run ended while a handler was running; first await wf.condition(() => wf.handlersFinished)");
     if (this.run.open.size > 0 && this.run.hasOpen((step) => this.occupiesBranch(step))) {
       console.warn("[weir:unfinished-branch] the run ended while an async function was at work, so its later steps did not run; await its promise");
     }
@@ -109,12 +117,12 @@ export class Edition2 implements Lifecycle {
   }
 
   async shield<T>(body: () => T | Promise<T>): Promise<T> {
-    const { hooks } = this.run;
-    this.shields++;
+    const { shields, run: { hooks } } = this;
+    shields.running++;
     try {
       return await inScope(hooks, { shielded: true, handler: hooks.scope()?.handler }, body);
     } finally {
-      this.shields--;
+      shields.running--;
     }
   }
 
@@ -145,8 +153,12 @@ export class Edition2 implements Lifecycle {
   }
 
   private cancel(step: Step): void {
-    if (step.fireEarly) (this.timers ??= []).push(step);
+    if (step.fireEarly) (this.earlyTimers ??= new EarlyTimers()).add(step);
     step.fail(this.cancellation());
+  }
+
+  private noteCleared(step: Step): void {
+    if (isTimer(step) && rules().clearsTimers) this.clearedTimer = true;
   }
 
   /** Steps share one error, because thousands can fail in one turn, and a stack trace is expensive. */
@@ -156,14 +168,21 @@ export class Edition2 implements Lifecycle {
 
   private succeed(value: unknown): void {
     const continues = value instanceof Continuation;
-    if (continues ? this.stopped : this.lostOutput || this.firedEarly) return this.fail(new CancelledError());
-    if (continues) this.warnOfHandlers("continued as new");
+    if (continues ? this.stopped : this.lostOutput || this.earlyTimers?.fired) return this.fail(new CancelledError());
+    if (continues && typeof value.input !== "function" && this.registered?.running) this.run.whenBlocked(() => this.checkInput());
     this.outcome ??= { value };
+  }
+
+  /** Reports an input that a handler can still outdate. It runs when all code is blocked, because a handler ends a few microtasks after its last line. */
+  private checkInput(): void {
+    if (!this.registered!.running || !("value" in this.outcome!)) return;
+    if (rules().continuesAfterHandlers) throw new Error(staleInput);
+    console.warn(`[weir:unfinished-handler] ${staleInput}`);
   }
 
   /** The first failure counts, but a bug in a run that has not stopped fails its turn. */
   private fail(error: unknown): void {
-    if (this.firedEarly) error = this.cancellation();
+    if (this.earlyTimers?.fired) error = this.cancellation();
     if (this.stopped && !failureOf(error, this.run)) {
       console.warn(`[weir:workflow-cancellation] the cancelled run ended with another error: ${String(error)}`);
       error = this.cancellation();
@@ -173,11 +192,6 @@ export class Edition2 implements Lifecycle {
 
   private occupiesBranch({ kind, scope, native, role }: Step): boolean {
     return !role && (kind < Kind.Sleep || scope!.shielded) && this.run.hooks.dependents(native).length > 0 && !this.run.losers.hasLost(native, this.body);
-  }
-
-  private warnOfHandlers(what: string): void {
-    if (!this.registered?.running) return;
-    console.warn(`[weir:unfinished-handler] the run ${what} while a handler was running; first await wf.condition(() => wf.handlersFinished)`);
   }
 
   private stop(): void {
@@ -213,27 +227,24 @@ export class Edition2 implements Lifecycle {
     const step = this.oldest(this.stopped!.waits) ?? (this.awaitsCall() ? undefined : this.oldest(this.stopped!.sleeps));
     if (!step) return false;
     this.run.drop(step, Flag.Cancelled);
+    this.noteCleared(step);
     this.cancel(step);
     return true;
   }
 
-  /** Fires the next timer if nothing else can advance the body or a shield, so that they reach their catch and finally blocks. */
+  /** Edition 2 fires the next timer if nothing else can advance the body or a shield. */
   private fireTimer(): boolean {
-    if (!this.timers || (this.outcome && this.shields === 0) || this.expectsEvent()) return false;
-    if (!this.firedEarly) this.timers = this.timers.filter((timer) => timer.fireEarly).sort((a, b) => a.due - b.due);
-    const timer = this.timers.shift();
-    if (!timer) return false;
-    this.firedEarly = true;
-    try {
-      if (timer.fireEarly) inScope(this.run.hooks, timer.scope, timer.fireEarly);
-    } catch {
-      // A callback that reports a missed deadline must not pause the run.
-    }
-    return true;
+    return !!this.earlyTimers && (!this.outcome || this.shields.running > 0) && !this.expectsEvent() && this.earlyTimers.fireNext(this.run.hooks);
   }
 
   private expectsEvent(): boolean {
-    return this.run.hasOpen((step) => this.shields > 0 || !isTimer(step));
+    return this.run.hasOpen((step) => this.shields.running > 0 || !isTimer(step));
+  }
+
+  /** Whether a handler can finish without further input, or before a continue-as-new, with a signal. */
+  private awaitsHandler(continues: boolean): boolean {
+    const signals = continues && rules().continuesAfterHandlers;
+    return this.run.hasOpen(({ kind, due, scope, role }) => (kind !== Kind.Wait || signals) && due !== Infinity && role !== "setInterval" && scope!.handler?.running);
   }
 
   private oldest(steps: Step[]): Step | undefined {
@@ -252,10 +263,11 @@ export class Edition2 implements Lifecycle {
     const { run } = this;
     if (!this.outcome) {
       if (this.refusals <= maxRefusals && this.expectsEvent()) return false;
-      console.warn("[weir:workflow-cancellation] the cancelled run was ended, because its code ignores the CancelledError or waits for something other than a step");
+      warnOfStuckCode(this.clearedTimer ? waitsForTimer : "ignores the CancelledError or waits for something other than a step");
       this.outcome = { error: new CancelledError() };
     }
-    if (this.stopped && "value" in this.outcome && this.outcome.value instanceof Continuation) this.outcome = { error: this.cancellation() };
+    const continues = "value" in this.outcome && this.outcome.value instanceof Continuation;
+    if (this.stopped && continues) this.outcome = { error: this.cancellation() };
     if ("error" in this.outcome && !failureOf(this.outcome.error, this.run)) throw this.outcome.error;
     const failed = "error" in this.outcome;
     this.registered?.close(failed);
@@ -264,7 +276,11 @@ export class Edition2 implements Lifecycle {
       run.write(Kind.Stop);
       return true;
     }
-    if (this.shields > 0 || (this.stopped ? this.awaitsCall() : this.registered && run.hasOpen(occupiesHandler))) return false;
+    if (this.shields.running > 0 && this.clearedTimer && run.open.size === 0 && !this.registered?.listens) {
+      warnOfStuckCode(`in a shield ${waitsForTimer}`);
+      this.shields = { running: 0 };
+    }
+    if (this.shields.running > 0 || (this.stopped ? this.awaitsCall() : this.registered && this.awaitsHandler(continues))) return false;
     if (failed) for (let call; (call = this.oldest(this.stopped!.calls)); ) run.drop(call);
     const compensation = failed ? this.compensations?.pop() : undefined;
     if (compensation?.undo) this.shield(compensation.undo).then(checkResponse).catch((error: unknown) => this.compensationFailed(error));

@@ -28,6 +28,11 @@ export class Handlers {
     private readonly failRun: (error: unknown) => void,
   ) {}
 
+  /** Whether a message can still start a handler. */
+  get listens(): boolean {
+    return this.waits.size > 0;
+  }
+
   register(name: string, handler: MessageHandler): void {
     this.run.checkAccess();
     this.lastTurn = this.run.turns;

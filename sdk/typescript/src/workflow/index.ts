@@ -200,8 +200,11 @@ export class Workflow {
     this.run.issue(Kind.Emit, egress, key, value, options && recordDetails(options));
   }
 
-  /** Return its value to restart the run with a new input, an empty journal and the highest version. */
-  continueAsNew(input: Payload): Continuation {
+  /**
+   * Return its value to restart the run with a new input, an empty journal and the highest version. The run first
+   * waits for its running handlers. If it has handlers, pass a function, which is called after they have finished.
+   */
+  continueAsNew(input: Payload | (() => Payload)): Continuation {
     return (this.run.continuation = new Continuation(input));
   }
 

@@ -1,6 +1,7 @@
 // Follows the async functions and callbacks that have lost a race. They keep running, so one may take a
-// signal that the workflow never sees. Only the host can tell, by a replay without that signal.
-import { Flag, Kind, packHead } from "./protocol.ts";
+// signal that the workflow never sees. That raises a warning.
+import { rules } from "../edition.ts";
+import { reclaim } from "./losers-edition2.ts";
 import type { Run } from "./run.ts";
 import type { Step } from "./step.ts";
 
@@ -12,7 +13,7 @@ export interface Contender {
 }
 
 /** A signal after which the run made no step. */
-interface Taken {
+export interface Taken {
   readonly wait: Step;
   /** Those that depend on it. */
   readonly contenders: Contender[];
@@ -77,7 +78,7 @@ export class Losers {
 
   /** Whether the host may yet be asked to take back any signal, or the one with this arrival. */
   mayReclaim(arrival?: number): boolean {
-    return arrival === undefined ? this.taken.size > 0 : this.taken.has(arrival);
+    return !rules().keepsSeenSignals && (arrival === undefined ? this.taken.size > 0 : this.taken.has(arrival));
   }
 
   /** Whether a pending promise leads to the loser of a race, and not to the body. */
@@ -87,7 +88,7 @@ export class Losers {
     return !promises.has(body) && this.contendersOf(promises).some(isLoser);
   }
 
-  /** Reclaims the signals of losers if the run waits for their names again, or has finished. */
+  /** Reports the signals of losers if the run waits for their names again, or has finished. */
   endTurn(madeStep: boolean, madeCommand: boolean): void {
     const { fresh, awaited, run } = this;
     this.fresh = this.awaited = undefined;
@@ -100,7 +101,7 @@ export class Losers {
     if (!awaited && !run.finished) return;
     for (const [arrival, taken] of this.taken) {
       if (!run.finished && !awaited!.has(taken.wait.name)) continue;
-      if (this.isUnread(taken)) this.reclaim(taken, run.open.get(awaited?.get(taken.wait.name) ?? 0));
+      if (this.isUnread(taken)) this.report(taken, run.open.get(awaited?.get(taken.wait.name) ?? 0));
       else if (taken.wait.held) continue;
       this.taken.delete(arrival);
     }
@@ -112,15 +113,9 @@ export class Losers {
     return !!inert && !!this.run.continuation && contenders.length === 0 && !!this.raced?.has(wait.name);
   }
 
-  private reclaim({ wait, inert, use, contenders }: Taken, next: Step | undefined): void {
-    const { run } = this;
-    // After a stored signal, the next wait wants another, unless it repeats the helper that lost.
-    const wanted = !use || run.finished || (next && this.contendersOf(this.downstream(next.native)).length > 0);
-    if (inert && (wanted || use === "returned")) {
-      // The loser may have stored the signal as well. A wait that nothing awaits yet can still enter a race.
-      const ambiguous = !wanted && (!next || next.demanded());
-      return run.write(packHead(Kind.Reclaim, ambiguous ? Flag.Failed : 0), wait.number, wait.name);
-    }
+  private report(taken: Taken, next: Step | undefined): void {
+    const { wait, use, contenders } = taken;
+    if (rules().keepsSeenSignals ? use === "stored" : reclaim(this.run, taken, next, !!use && !!next && this.contendersOf(this.downstream(next.native)).length > 0)) return;
     if (contenders.some(({ won }) => won)) return;
     console.warn(`[weir:unread-signal] signal "${wait.name}" went to a promise that had lost a race; await that promise again, or race wf.signal itself`);
   }

@@ -109,7 +109,7 @@ export class StepResult {
 
 /** The value of wf.continueAsNew, which the workflow returns. */
 export class Continuation {
-  constructor(/** @internal */ readonly input: Payload) {}
+  constructor(/** @internal */ readonly input: Payload | (() => Payload)) {}
 }
 
 /** The final failure of a step. If the workflow does not catch it, the run fails with its status. */

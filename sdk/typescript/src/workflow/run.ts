@@ -365,7 +365,10 @@ export class Run {
       return this.writeFailure(Kind.Fail, failure);
     }
     const { value } = outcome;
-    if (value instanceof Continuation) return this.write(Kind.Continue, 0, "", messageTo(this.host, this.type, unwrap(value.input)));
+    if (value instanceof Continuation) {
+      const input = typeof value.input === "function" ? (value.input as () => Payload)() : value.input;
+      return this.write(Kind.Continue, 0, "", messageTo(this.host, this.type, unwrap(input)));
+    }
     if (this.continuation) throw new Error("the workflow must return the value of wf.continueAsNew");
     this.writeValue(Kind.Return, value);
   }

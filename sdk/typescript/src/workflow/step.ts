@@ -20,7 +20,7 @@ export class Step implements Producer {
   declare scope?: Scope;
   /** Set if a web API made it. Libraries leave such steps open after their work is done. */
   declare role?: "setTimeout" | "setInterval" | "stream";
-  /** Calls the callback of a timer that a cancellation has ended, unless the code has cleared it since. */
+  /** Edition 2: calls the callback of a timer that a cancellation has ended, unless the code has cleared it since. */
   declare fireEarly?: () => void;
   /** Edition 1: code in a shield has made or awaited it. */
   declare shielded?: boolean;

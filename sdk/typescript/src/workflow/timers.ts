@@ -1,15 +1,14 @@
 // The global timer functions, as sleep steps.
 import { tenYears } from "../duration.ts";
+import { rules } from "../edition.ts";
 import { markFetchFailure } from "./failure.ts";
 import { Kind, timed } from "./protocol.ts";
 import { CancelledError } from "./result.ts";
 import { type Run, runFor } from "./run.ts";
 import { Step } from "./step.ts";
+import { rejectPromiseOf } from "./timers-edition2.ts";
 
 type Callback = (...args: unknown[]) => unknown;
-
-/** Recognizes the resolve and reject functions of a promise, which are built in but have no name. */
-const settlesPromise = (callback: Callback) => callback.name === "" && /^function ?\(\) \{\s*\[native code\]/.test(String(callback));
 
 function cancellation(): CancelledError {
   const error = new CancelledError();
@@ -45,22 +44,14 @@ class Timer {
     const step = (this.#step = new Step(run, Kind.Sleep, "", run.now + this.#ms));
     step.role = this.role;
     run.issue(Kind.Sleep, "", "", "", timed(this.#ms), step);
-    if (step.number > 0) step.fireEarly = () => this.callback(...this.args);
-    step.native.then(() => this.#fire(), () => this.#cancel(step));
+    if (step.number > 0 && !rules().clearsTimers) step.fireEarly = () => this.callback(...this.args);
+    step.native.then(() => this.#fire(), () => rejectPromiseOf(step, this.callback, cancellation));
     return this;
   }
 
   #fire(): void {
     if (this.role === "setInterval") this.refresh();
     this.callback(...this.args);
-  }
-
-  /** Makes `new Promise((resolve) => setTimeout(resolve, ms))` fail like wf.sleep. */
-  #cancel(step: Step): void {
-    if (!step.fireEarly || !settlesPromise(this.callback)) return;
-    step.fireEarly = undefined;
-    // An error that is also a failing thenable rejects the promise through either function.
-    this.callback(Object.assign(cancellation(), { then: (_: unknown, reject: Callback) => reject(cancellation()) }));
   }
 
   close(): this {
