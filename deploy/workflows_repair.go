@@ -32,6 +32,12 @@ type resetRunsInput struct {
 	ToStep uint32 `query:"toStep" required:"true" minimum:"1" maximum:"1000000" doc:"The first step to discard."`
 }
 
+type allowRunsInput struct {
+	RepairQuery
+	NewKeys  string `query:"newKeys" maxLength:"4096" doc:"Steps to send as new work, separated by commas, or all to end the check."`
+	SameKeys string `query:"sameKeys" maxLength:"4096" doc:"Steps that replace planned ones and get their keys, such as 5=4,7=6."`
+}
+
 type purgeRunsInput struct {
 	RepairQuery
 	Force bool `query:"force" doc:"Also delete unfinished runs, without compensation."`
@@ -55,6 +61,10 @@ func registerRepairs(api huma.API, c workflowOperator) {
 	workflowRoute(api, c, "reset-workflow-runs", http.MethodPost, "/reset", "Continue workflow runs from an earlier step",
 		func(ctx context.Context, w *jobmanager.Workflows, in *resetRunsInput) (jobmanager.RepairedRuns, error) {
 			return in.repair(ctx, w, jobmanager.Repair{ToStep: in.ToStep, NewKeys: in.NewKeys})
+		})
+	workflowRoute(api, c, "allow-workflow-steps", http.MethodPost, "/allow", "Let repaired workflow runs make steps that their plan lacks",
+		func(ctx context.Context, w *jobmanager.Workflows, in *allowRunsInput) (jobmanager.RepairedRuns, error) {
+			return in.repair(ctx, w, jobmanager.Repair{Allow: true, NewKeys: in.NewKeys, SameKeys: in.SameKeys})
 		})
 	workflowRoute(api, c, "purge-workflow-runs", http.MethodPost, "/purge", "Delete workflow runs and free their keys",
 		func(ctx context.Context, w *jobmanager.Workflows, in *purgeRunsInput) (jobmanager.RepairedRuns, error) {

@@ -20,7 +20,8 @@ func workflowsCommand(s *shell) *cobra.Command {
 		"A run is named by its workflow type and its key. list and describe read the latest checkpoint, so\nthey also work if the job is stopped or asleep.",
 		"  weir workflows list --status paused\n  weir workflows describe shop/checkout order-17",
 		workflowsListCommand(s), workflowsDescribeCommand(s), workflowsSignalCommand(s), workflowsQueryCommand(s), workflowsUpdateCommand(s),
-		workflowsCancelCommand(s), workflowsResumeCommand(s), workflowsRestartCommand(s), workflowsResetCommand(s), workflowsPurgeCommand(s))
+		workflowsCancelCommand(s), workflowsResumeCommand(s), workflowsRestartCommand(s), workflowsResetCommand(s),
+		workflowsAllowCommand(s), workflowsPurgeCommand(s))
 }
 
 // incompatibleWorkflowsFlag adds the override of the replay check to a command that changes a job's

@@ -44,6 +44,21 @@ results. Use --dry-run to see what would happen again.`,
 	return withRepair(s, cmd, &how, "reset")
 }
 
+func workflowsAllowCommand(s *shell) *cobra.Command {
+	how := jobmanager.Repair{Allow: true}
+	cmd := &cobra.Command{
+		Use:   "allow TYPE [KEY]",
+		Short: "Let a repaired run make a step that its plan lacks",
+		Long: `After a restart or reset, a run pauses before a request or child that the plan did not show. Its
+error names the step. Say whether that step is new work, or a planned step in another form.`,
+		Example: `  weir workflows allow shop/checkout order-17 --new-keys 5
+  weir workflows allow shop/checkout order-17 --same-keys 5=4`,
+	}
+	cmd.Flags().StringVar(&how.NewKeys, "new-keys", "", "`STEPS` to send as new work, such as 5,6, or all to end the check")
+	cmd.Flags().StringVar(&how.SameKeys, "same-keys", "", "`PAIRS` such as 5=4: step 5 gets the key, or joins the child, of planned step 4")
+	return withRepair(s, cmd, &how, "allowed")
+}
+
 func workflowsPurgeCommand(s *shell) *cobra.Command {
 	var how jobmanager.Repair
 	cmd := &cobra.Command{
@@ -71,8 +86,11 @@ func withRepair(s *shell, cmd *cobra.Command, how *jobmanager.Repair, pastTense 
 		if cmd.Name() == "reset" && how.ToStep == 0 {
 			return usererr.Usagef("pass --to-step with the first step to discard, from 1; weir workflows describe lists the steps")
 		}
+		if how.Allow && how.NewKeys == "" && how.SameKeys == "" {
+			return usererr.Usagef("pass --new-keys or --same-keys; weir workflows describe shows the choices")
+		}
 		path := target.path("/"+cmd.Name(), "status", strings.Join(f.Statuses, ","), "prefix", f.Prefix, "version", ifSet(f.Version), "all", ifSet(how.All),
-			"dryRun", ifSet(how.DryRun), "toStep", ifSet(int(how.ToStep)), "newKeys", how.NewKeys, "force", ifSet(how.Force))
+			"dryRun", ifSet(how.DryRun), "toStep", ifSet(int(how.ToStep)), "newKeys", how.NewKeys, "sameKeys", how.SameKeys, "force", ifSet(how.Force))
 		var done jobmanager.RepairedRuns
 		if err := s.withProgress("waiting for the runs", func() error { return target.api.Post(ctx, path, nil, &done) }); err != nil {
 			return err
@@ -80,7 +98,7 @@ func withRepair(s *shell, cmd *cobra.Command, how *jobmanager.Repair, pastTense 
 		if done.DryRun {
 			pastTense = "would be " + pastTense
 		}
-		if err := s.show(done, func(t *table) { repairRows(t, &done, pastTense, cmd.Name() == "purge") }); err != nil || done.Refused == 0 {
+		if err := s.show(done, func(t *table) { repairRows(t, &done, pastTense, cmd.Name()) }); err != nil || done.Refused == 0 {
 			return err
 		}
 		return usererr.New("cannot "+cmd.Name()+" "+plural(done.Refused, "run"), done.Runs[0].Refusal)
@@ -94,15 +112,15 @@ var repeatTexts = map[string]string{
 	"join":     "joins the existing child",
 }
 
-func repairRows(t *table, done *jobmanager.RepairedRuns, outcome string, purge bool) {
+func repairRows(t *table, done *jobmanager.RepairedRuns, outcome, command string) {
 	for i := range done.Runs {
 		r := &done.Runs[i]
 		t.row("run", fmt.Sprintf("%s (%s)", recordtext.FormatKey(cmp.Or(string(r.KeyBytes), r.Key)), r.Status))
 		if r.Refusal != "" {
 			t.row("refused", r.Refusal)
-		} else if purge {
+		} else if command == "purge" {
 			t.row("deletes", plural(r.Discarded, "step")+" and "+plural(r.Signals, "unread signal"))
-		} else {
+		} else if command != "allow" {
 			t.row("discards", plural(r.Discarded, "step")+", and puts back "+plural(r.Signals, "signal"))
 		}
 		for _, note := range r.Notes {

@@ -196,13 +196,15 @@ func (a *upgradeApp) repair(t *testing.T) {
 		"reset t/order no --to-step 3":    "did not record the outcome of step 2",
 		"restart t/order no --new-keys x": "invalid steps",
 		"restart t/order no --new-keys 7": "names step 7",
+		"allow t/order ok --new-keys 2":   "has not paused at a step",
+		"allow t/order ok --same-keys 2":  "such as 5=4",
 		"restart t/order none":            "no such run",
 		"purge t/order --status stuck":    "invalid run status",
 		"query t/order ok a/b":            "invalid handler name",
 	} {
 		a.says(t, usererr.ExitFailed, "workflows "+line, want)
 	}
-	for _, line := range []string{"purge t/order", "purge t/order ok --all", "reset t/order ok"} {
+	for _, line := range []string{"purge t/order", "purge t/order ok --all", "reset t/order ok", "allow t/order ok"} {
 		a.says(t, usererr.ExitUsage, "workflows "+line, "pass ")
 	}
 	a.says(t, usererr.ExitFailed, "workflows purge t/order --all", "purged 1 run", "cannot purge 1 run", "--force")
@@ -218,7 +220,7 @@ func TestWorkflowRoutesNeedRolesAndAreAudited(t *testing.T) {
 	s.weir(viewer, "workflows list billing --namespace ads", "^WORKFLOW")
 	s.weir(outsider, "workflows list billing", "error: no such job")
 	for _, command := range []string{"signal a/b k go", "cancel a/b k --force", "resume a/b k", "resume a/b --all",
-		"restart a/b k", "reset a/b --all --to-step 2 --dry-run", "purge a/b k", "query a/b k q", "update a/b k u"} {
+		"restart a/b k", "reset a/b --all --to-step 2 --dry-run", "purge a/b k", "allow a/b k --new-keys 1", "query a/b k q", "update a/b k u"} {
 		for token, want := range map[string]string{viewer: "error: forbidden", outsider: "error: no such job", deployer: "error: no such workflow"} {
 			s.weir(token, "workflows "+command+" --job billing", want)
 		}

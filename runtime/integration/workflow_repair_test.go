@@ -159,6 +159,42 @@ func TestARepairNeitherRepeatsNorSuppressesAPayment(t *testing.T) {
 	})
 }
 
+func TestARestoreRepeatsTheKeysOfChildrenAndLaterGenerations(t *testing.T) {
+	withPayments(t, func(t *testing.T, c flows, s *paymentService) {
+		c.post("k", "wait a; call t/flow  request /pay; call t/flow  request /pay; send t/flow sent request /pay; continue request /pay", "202")
+		s.settled()
+		point, err := c.Jobs.CreateRestorePoint(t.Context(), "job", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for round := 1; round <= 2; round++ {
+			c.post("k/signal.a", "", "202")
+			if attempts, _ := s.settled(); attempts != 4*round || len(s.keys) != 4 {
+				t.Fatalf("round %d: %d requests have %d keys", round, attempts, len(s.keys))
+			}
+			if _, err := c.Jobs.Restore(t.Context(), "job", jobmanager.RestoreRequest{At: fmt.Sprint(point.Checkpoint)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
+func TestAnOperatorDecidesAboutAChildOutsideThePlan(t *testing.T) {
+	for want, choice := range map[string]jobmanager.Repair{"payment0": {SameKeys: "2=2"}, "payment1": {NewKeys: "2"}} {
+		withPayments(t, func(t *testing.T, c flows, s *paymentService) {
+			c.post("k", "edition 3; call t/f k; call t/flow  request /pay $", "200 [200=0 200=[200=payment0]]")
+			c.post("other", "call t/f k add", "200")
+			c.repair("k", jobmanager.Repair{ToStep: 1, NewKeys: "none"})
+			s.settled()
+			c.crash()
+			c.post("k/resume", "", "409 workflow-paused step 2 is not in the plan")
+			choice.Allow = true
+			c.repair("k", choice)
+			c.post("k/result", "", "200 [200=1 200=[200="+want+"]]")
+		})
+	}
+}
+
 func TestARepairKeepsWaitingClientsAndChildren(t *testing.T) {
 	withPayments(t, func(_ *testing.T, c flows, s *paymentService) {
 		var clients sync.WaitGroup

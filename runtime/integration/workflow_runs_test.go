@@ -21,7 +21,7 @@ import (
 )
 
 // scriptedRun makes the steps in its input, such as "call t/f#add k; wait a", and returns their
-// statuses and results.
+// statuses and results. In the value of a call, $ stands for the earlier results.
 func scriptedRun(r *guests.Run) abi.Record {
 	var results []string
 	for line := range strings.SplitSeq(string(r.Start.Value), "; ") {
@@ -29,6 +29,7 @@ func scriptedRun(r *guests.Run) abi.Record {
 		c := guests.Call(w[1], w[2], w[3])
 		switch w[0] {
 		case "call":
+			c.Value = []byte(strings.ReplaceAll(w[3], "$", strings.Join(results, "")))
 		case "wait":
 			c.Kind = abi.RecordWait
 		case "request":

@@ -13,12 +13,13 @@ import (
 var errDeadlock = errors.New("the workflow is blocked, but waits for no call, sleep or signal")
 
 // check validates the commands of a turn, and returns its journal entry. It changes only the
-// heirs of discarded steps, which the next check releases unless the turn is committed.
+// lineage, whose heirs the next check releases unless the turn is committed.
 func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
 	e = Entry{Event: m.event, Commands: make([]Command, len(commands))}
 	steps := m.Run.Steps
 	limit, _ := m.limits()
 	m.Run.lineage.release(steps)
+	m.endCheckIfCaughtUp()
 	var handled map[string]bool // built only if the turn makes a wait
 	for i := range commands {
 		c, number := &commands[i], steps+1
@@ -62,7 +63,7 @@ func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
 			return e, fmt.Errorf("step %d: %w", number, err)
 		}
 	}
-	return e, nil
+	return e, m.checkPlan(e.Commands)
 }
 
 // checkRoom validates the state in which a turn with an entry of the given size would leave the run.

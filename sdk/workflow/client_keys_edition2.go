@@ -74,13 +74,13 @@ func (c *Command) keyHash() uint64 { return hash(&abi.Record{Key: c.ownKey()}) }
 // operation is equal for identical fetches with the same key of their own.
 func (c *Command) operation() uint64 { return c.Hash ^ c.keyHash() }
 
-// inheritFetch is lineage.inherit for a fetch. It returns the key to send, or nil to change nothing.
+// inheritFetch is Run.pair for a fetch. It returns the key to send, or nil to change nothing.
 func (r *Run) inheritFetch(c *Command) []byte {
 	keys := &r.lineage.clientKeys
 	if key := keys.ofRetry(c); key != nil {
 		return key
 	}
-	d, key := r.lineage.inherit(c), c.ownKey()
+	d, key := r.pair(c), c.ownKey()
 	switch spent := keys.isSpent(key); {
 	case d != nil && d.ownKey != nil:
 		if key == nil || spent || keys.isSpent(d.ownKey) {
@@ -91,7 +91,7 @@ func (r *Run) inheritFetch(c *Command) []byte {
 	case d != nil && d.step != 0:
 		key = []byte(d.key(c.Hash))
 	case spent || len(key) >= keyPreviewBytes:
-		key = uuidOf(origin{r.ID, c.Step}.key(c.Hash))
+		key = uuidOf(origin{run: r.ID, step: c.Step}.key(c.Hash))
 	}
 	keys.choices = append(keys.choices, keyChoice{c.Step, c.operation(), key})
 	return key

@@ -235,7 +235,7 @@ func (m *Machine) finish(result abi.Record) {
 }
 
 // continueAsNew starts the next generation with the signals, callers and request headers of this
-// one, and with its cancellation.
+// one, and with its cancellation. Its seed derives from this one's, as in Machine.SeedOf.
 func (m *Machine) continueAsNew(c *abi.Record) {
 	r := &m.Run
 	if r.Cancelled && r.Edition.ScopesCancellation() {
@@ -245,13 +245,14 @@ func (m *Machine) continueAsNew(c *abi.Record) {
 	m.closeSteps()
 	var ext []byte
 	if first, err := ParseEntry(m.Host.Get(ID{Journal, 0})); err == nil {
+		m.Seed = origin{run: r.ID}.seed(first.Event.Key, 0)
 		ext = filterExt(ext, first.Event.Ext, abi.TagHeader, abi.TagCoordinates)
 	}
 	m.deleteJournal()
 	for i := range r.Inbox {
 		r.Inbox[i].after = 0
 	}
-	r.Generation, r.Entries, r.Steps, r.Bytes, r.Settings, r.lineage = r.Generation+1, 0, 0, 0, nil, lineage{}
+	r.Generation, r.Entries, r.Steps, r.Bytes, r.Settings, r.lineage = r.Generation+1, 0, 0, 0, nil, r.lineage.forNextGeneration()
 	m.begin(c.Value, filterExt(ext, c.Ext, abi.TagType))
 	if r.Cancelled {
 		m.enqueue(nil, abi.Record{Kind: abi.RecordCancel})

@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/base32"
 	"encoding/binary"
@@ -20,6 +21,7 @@ type lineage struct {
 	discarded  []discardedStep
 	retrace    retrace
 	clientKeys clientKeys
+	check      planCheck
 	cut        bool // the last journal entry ends with recordCut
 	sparing    bool // Machine.sparing at that point
 }
@@ -27,6 +29,8 @@ type lineage struct {
 type origin struct {
 	run  uint64
 	step uint32
+	// command is the Command.Hash of that step, if the operator has let a different one replace it.
+	command uint64
 }
 
 // discardedStep is a request or a child that the run may make again.
@@ -36,12 +40,25 @@ type discardedStep struct {
 	heir      uint32 // the step that has repeated it, or 0
 	unsettled bool   // the receiver may still be working on it
 	ownKey    []byte // replaces the key of origin; see clientKeys
+	text      []byte // describes the step for planCheck, or is nil
+}
+
+// isOutstanding reports whether the step keeps its key, and was not made again.
+func (d discardedStep) isOutstanding() bool { return d.heir == 0 && d.step != 0 }
+
+func (d *discardedStep) hasKeyOf(c *Command) bool {
+	return d.ownKey != nil && bytes.Equal(d.ownKey, c.ownKey())
+}
+
+// mayInherit reports whether c would be sent with the key of d. Before edition 3, Weir can replace a key.
+func (r *Run) mayInherit(d *discardedStep, c *Command) bool {
+	return !r.Edition.ChecksRepairs() || bytes.Equal(d.ownKey, c.ownKey())
 }
 
 func (l *lineage) fields(c *codec) {
 	hasKeys := len(l.clientKeys.spent)+len(l.clientKeys.choices) > 0 ||
 		slices.ContainsFunc(l.discarded, func(d discardedStep) bool { return d.ownKey != nil })
-	c.flags(&l.cut, &l.sparing, &hasKeys)
+	c.flags(&l.cut, &l.sparing, &hasKeys, &l.check.active)
 	if hasKeys {
 		l.clientKeys.fields(c)
 	}
@@ -62,10 +79,35 @@ func (l *lineage) fields(c *codec) {
 	}
 }
 
+// needsEdition3Format reports whether edition3Fields has anything to store.
+func (l *lineage) needsEdition3Format() bool {
+	return len(l.check.choices) > 0 || slices.ContainsFunc(l.discarded, func(d discardedStep) bool { return d.command != 0 || d.text != nil })
+}
+
+func (l *lineage) edition3Fields(c *codec) {
+	for i := range l.discarded {
+		number(c, &l.discarded[i].command)
+		c.bytes(&l.discarded[i].text)
+	}
+	for i := range list(c, &l.check.choices) {
+		number(c, &l.check.choices[i].step)
+		number(c, &l.check.choices[i].planned)
+	}
+}
+
+// forNextGeneration returns what outlasts a continue-as-new: the check, with the steps that it expects.
+func (l *lineage) forNextGeneration() lineage {
+	if !l.check.active {
+		return lineage{}
+	}
+	discarded := slices.DeleteFunc(l.discarded, func(d discardedStep) bool { return d.heir != 0 })
+	return lineage{discarded: discarded, retrace: retrace{until: l.retrace.until}, check: planCheck{active: true}}
+}
+
 // inherit applies the run's resets to a new call or request.
 func (r *Run) inherit(c *abi.Record, recorded *Command) {
 	if !isFetch(c) || r.Edition.KeepsOwnKeys() {
-		r.lineage.inherit(recorded)
+		r.pair(recorded)
 	} else if key := r.inheritFetch(recorded); key != nil {
 		recorded.keyReplaced = recorded.ownKey() != nil && !bytes.Equal(recorded.ownKey(), prefix(key, keyPreviewBytes))
 		c.Ext = withKey(c.Ext, key)
@@ -73,14 +115,16 @@ func (r *Run) inherit(c *abi.Record, recorded *Command) {
 	}
 }
 
-// inherit pairs a step with the oldest identical discarded step that has no heir, and returns that or
+// pair pairs a step with the oldest identical discarded step that has no heir, and returns that or
 // nil. A retry has the key of its first attempt instead.
-func (l *lineage) inherit(c *Command) *discardedStep {
+func (r *Run) pair(c *Command) *discardedStep {
+	l := &r.lineage
+	r.applyChoice(c)
 	if firstAttempt(&c.Record) != c.Step && c.ownKey() == nil {
 		return nil
 	}
 	for i := range l.discarded {
-		if d := &l.discarded[i]; d.hash == c.Hash && d.heir == 0 {
+		if d := &l.discarded[i]; d.hash == c.Hash && d.heir == 0 && r.mayInherit(d, c) {
 			d.heir = c.Step
 			return d
 		}
@@ -88,7 +132,7 @@ func (l *lineage) inherit(c *Command) *discardedStep {
 	return nil
 }
 
-// release undoes inherit for the steps after last, whose turn was not committed.
+// release undoes pair for the steps after last, whose turn was not committed.
 func (l *lineage) release(last uint32) {
 	l.clientKeys.release(last)
 	for i := range l.discarded {
@@ -121,7 +165,7 @@ func (r *Run) originOf(step uint32) origin {
 	if d := r.ancestor(step); d != nil {
 		return d.origin
 	}
-	return origin{r.IDOf(step), step}
+	return origin{run: r.IDOf(step), step: step}
 }
 
 // Rejoins reports whether a step repeats a discarded child, or a request that had no response.
@@ -130,6 +174,9 @@ func (r *Run) Rejoins(step uint32) bool {
 	return d != nil && d.unsettled
 }
 
+// Replaces reports whether the operator has let a step take the place of a different one.
+func (r *Run) Replaces(step uint32) bool { return r.originOf(step).command != 0 }
+
 // RequestKey returns the Idempotency-Key for a request that the run is making. See [Config.DerivedKeys].
 func (r *Run) RequestKey(c *abi.Record) string { return r.originOf(firstAttempt(c)).key(hash(c)) }
 
@@ -137,16 +184,24 @@ func (r *Run) RequestKey(c *abi.Record) string { return r.originOf(firstAttempt(
 // savepoint can make different requests at one step.
 func (o origin) key(request uint64) string {
 	le := binary.LittleEndian
-	sum := sha256.Sum256(le.AppendUint64(le.AppendUint32(le.AppendUint64(make([]byte, 0, 20), o.run), o.step), request))
+	sum := sha256.Sum256(le.AppendUint64(le.AppendUint32(le.AppendUint64(make([]byte, 0, 20), o.run), o.step), cmp.Or(o.command, request)))
 	return base32.StdEncoding.EncodeToString(sum[:20])[:26]
 }
 
 // Rejoin attaches a parent that repeats its call after a reset. It never starts a run, which would
 // repeat the child's effects. isFormer recognizes the parent's earlier return address.
 func (m *Machine) Rejoin(value, caller []byte, isFormer func([]byte) bool) error {
+	if m.Run.input != hash(&abi.Record{Value: value}) {
+		return ErrReplaced
+	}
+	return m.RejoinChanged(caller, isFormer)
+}
+
+// RejoinChanged is Rejoin for a call with another input; see [Run.Replaces].
+func (m *Machine) RejoinChanged(caller []byte, isFormer func([]byte) bool) error {
 	r := &m.Run
 	switch {
-	case r.Status == NotStarted || r.input != hash(&abi.Record{Value: value}):
+	case r.Status == NotStarted:
 		return ErrReplaced
 	case r.Status.Finished() || r.hasParent && !isFormer(r.callers[0]):
 		return m.Attach(caller)

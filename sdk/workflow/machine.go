@@ -99,6 +99,7 @@ type Machine struct {
 	Config Config
 	Run    Run
 	Key    []byte // starts the generated keys of children
+	Seed   []byte // see SeedOf; if it is nil, the run that Start begins has a random ID and seed
 
 	cursor  cursor
 	misses  int
@@ -109,7 +110,7 @@ type Machine struct {
 	live    bool // the activation in progress includes it
 	sparing bool // the turn being committed makes spared steps
 	changed bool
-	random  [24]byte // scratch; a local variable would escape to the heap
+	random  [seedBytes]byte // scratch; a local variable would escape to the heap
 }
 
 // Load reads the head, and discards anything that was not saved.
@@ -191,6 +192,8 @@ func (m *Machine) StartNew(value, ext, caller []byte, eventTime int64) (started 
 // begin queues the start event of a new generation.
 func (m *Machine) begin(value, ext []byte) {
 	m.Host.Random(m.random[:])
+	copy(m.random[:], m.Seed)
+	m.Seed = nil
 	m.Run.ID, m.Run.Ordered = binary.LittleEndian.Uint64(m.random[:]), m.Config.Ordered
 	m.enqueue(nil, abi.Record{Kind: abi.RecordStart, Key: m.random[8:], Value: value, Ext: ext})
 }

@@ -1,7 +1,6 @@
 package workflow
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -10,7 +9,7 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// Repair is an operator's request to reset or delete a run.
+// Repair is an operator's request to reset or delete a run, or to allow steps that the plan of its reset lacks.
 type Repair struct {
 	// ToStep is the first step that a reset discards. 1 restarts the run.
 	ToStep uint32 `json:"toStep,omitempty"`
@@ -18,6 +17,9 @@ type Repair struct {
 	NewKeys *StepSet `json:"newKeys,omitempty"`
 	Purge   bool     `json:"purge,omitempty"`
 	Force   bool     `json:"force,omitempty"` // a purge kills an unfinished run
+	// Allow lets the steps of NewKeys take effect, and gives each step of SameKeys the key of a planned one.
+	Allow    bool              `json:"allow,omitempty"`
+	SameKeys map[uint32]uint32 `json:"sameKeys,omitempty"`
 
 	// The repair is refused unless the run has this ID, so it takes effect at most once.
 	Run uint64 `json:"run"`
@@ -83,6 +85,8 @@ func (how *Repair) Plan(r *Run, key []byte, get func(ID) []byte, now, retention 
 	switch {
 	case r.ID != how.Run || len(how.Statuses) > 0 && !slices.Contains(how.Statuses, r.Status):
 		p.refuse("the run has changed since the last checkpoint; describe it, and repeat the command if it still applies")
+	case how.Allow:
+		p.planAllowance(how, r)
 	case how.Purge:
 		p.Discarded = int(r.Steps)
 		p.Signals = len(slices.DeleteFunc(slices.Clone(r.Inbox), func(q Queued) bool { return q.Signal == nil }))
@@ -110,7 +114,10 @@ func (how *Repair) Plan(r *Run, key []byte, get func(ID) []byte, now, retention 
 		} else if r.Cancelled {
 			p.note("The run's cancellation is withdrawn.")
 		}
-		if !how.NewKeys.all() && slices.ContainsFunc(r.lineage.discarded, func(d discardedStep) bool { return d.heir == 0 && d.step != 0 }) {
+		if r.Edition.ChecksRepairs() && !how.NewKeys.all() {
+			p.note("The run pauses before any other request or child, until it has repeated these and then gets a new signal or ends a sleep.")
+		}
+		if !how.NewKeys.all() && slices.ContainsFunc(r.lineage.discarded, discardedStep.isOutstanding) {
 			p.note("Steps that an earlier repair discarded also keep their keys, unless you pass --new-keys all.")
 		}
 		if !r.Edition.KeepsOwnKeys() {
@@ -145,13 +152,17 @@ func (p *Plan) listEffects(how *Repair, expired int64) {
 			}
 			e := Effect{Step: steps[c.Step-1], Repeat: RepeatAgain}
 			e.Input, e.Result = nil, nil
+			heirs := len(p.heirs)
 			if c.Kind == abi.RecordRequest && !isRead(&c.Record) {
 				p.planRequest(how, &e, &c)
-			} else if c.Child && !bytes.ContainsRune(c.Name, '#') {
+			} else if c.keepsKey() {
 				replaced := r.Edition.RestartsChildren() && latest[[2]string{e.Name, e.Key}] != e.Number
 				p.planChild(how, &e, &c, replaced || e.Status != waiting && e.Finished <= expired)
 			}
-			if e.reused() && (clock.occurIn(steps[c.Step-1].Input) || clock.occurIn(c.Key)) {
+			if len(p.heirs) > heirs && heirs < maxDescribed {
+				p.heirs[heirs].text = []byte(c.String())
+			}
+			if e.reused() && !r.Edition.ChecksRepairs() && (clock.occurIn(steps[c.Step-1].Input) || clock.occurIn(c.Key)) {
 				timed = cmp.Or(timed, c.Step)
 			}
 			p.Effects = append(p.Effects, e)
@@ -258,11 +269,17 @@ func (p *Plan) planChosenKey(how *Repair, e *Effect, c *Command) {
 	}
 	e.Repeat = RepeatSameKey
 	p.note("An Idempotency-Key that the code chose is sent as written, even for a changed request or with --new-keys all. The step takes effect again only if the code chooses another key.")
-	if p.firstAttempt(c) == c.Step {
-		p.heirs = append(p.heirs, discardedStep{
-			origin: p.rewind.run.originOf(c.Step), hash: c.Hash, unsettled: e.Status != Completed.String(), ownKey: c.ownKey(),
-		})
+	r, first, unsettled := p.rewind.run, p.firstAttempt(c), e.Status != Completed.String()
+	if first != c.Step { // the attempts of one operation have one heir
+		i := slices.IndexFunc(p.heirs, func(d discardedStep) bool { return d.hash == c.Hash && d.hasKeyOf(c) })
+		if i >= 0 {
+			p.heirs[i].unsettled = p.heirs[i].unsettled || unsettled
+		}
+		if i >= 0 || !r.Edition.ChecksRepairs() {
+			return
+		}
 	}
+	p.heirs = append(p.heirs, discardedStep{origin: r.originOf(c.Step), hash: c.Hash, unsettled: unsettled, ownKey: c.ownKey()})
 }
 
 func (p *Plan) planChild(how *Repair, e *Effect, c *Command, gone bool) {

@@ -14,7 +14,7 @@ func (m *Machine) Reset(how *Repair, plan *Plan) {
 	m.endDiscarded(plan)
 	m.discard(func(Queued) bool { return true })
 	m.cutJournal(w.kept)
-	allNew, hadArrivals := how.NewKeys.all(), r.Ordered
+	allNew, hadArrivals, checked := how.NewKeys.all(), r.Ordered, r.Edition.ChecksRepairs()
 	r.lineage.extend(r.IDOf(past.Steps), r.Steps, plan, allNew)
 	m.Host.Random(m.random[:])
 	r.ID, r.Resets, r.Steps = binary.LittleEndian.Uint64(m.random[:]), r.Resets+1, past.Steps
@@ -26,6 +26,7 @@ func (m *Machine) Reset(how *Repair, plan *Plan) {
 		r.Settings, r.Ordered, r.Edition = nil, m.Config.Ordered, 0
 	}
 	m.moveRepaired()
+	m.startCheck(!allNew && (checked || r.Entries == 0 && m.Config.Code != 0)) // a restart gets the code's edition
 	r.reopen(past.Open)
 	for _, e := range w.events {
 		if e.Kind == abi.RecordStart && allNew {
@@ -84,10 +85,10 @@ func (l *lineage) extend(id uint64, steps uint32, plan *Plan, allNew bool) {
 	l.release(steps)
 	l.clientKeys.extend(last, &plan.clientKeys)
 	l.discarded = slices.DeleteFunc(l.discarded, func(d discardedStep) bool { return d.heir > last || d.heir == 0 && allNew })
-	if !allNew {
-		l.discarded = slices.Concat(plan.heirs, l.discarded)
-	}
-	l.kept = append(slices.DeleteFunc(l.kept, func(o origin) bool { return o.step >= last }), origin{id, last})
+	l.discarded = slices.Concat(slices.DeleteFunc(plan.heirs, func(d discardedStep) bool {
+		return allNew && (d.ownKey == nil || !d.unsettled) // such a key is sent again, and may still be in use
+	}), l.discarded)
+	l.kept = append(slices.DeleteFunc(l.kept, func(o origin) bool { return o.step >= last }), origin{run: id, step: last})
 	l.cut, l.sparing = last > 0, plan.rewind.past.sparing
 }
 

@@ -107,6 +107,10 @@ func (m *Machine) placeOf(c *abi.Record, hash uint64, child bool) int64 {
 	if c.Kind == abi.RecordSleep && slices.ContainsFunc(t.places, func(p place) bool { return p.deadline && p.arrival == due }) {
 		return due
 	}
+	if c.Kind == abi.RecordSleep && c.Time <= 0 && arrival == 0 && r.lineage.nextPlanned() != nil &&
+		slices.ContainsFunc(t.places, func(p place) bool { return p.deadline && p.arrival != 0 }) {
+		r.lineage.check.active = true // a sleep until a past date cannot be recognized, so signals overtake it
+	}
 	return arrival
 }
 

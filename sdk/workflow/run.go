@@ -182,7 +182,7 @@ func (r *Run) Encode() []byte {
 	if len(r.streams)+len(r.edits) > 0 {
 		format = streamFormat
 	}
-	if r.Code != 0 {
+	if r.Code != 0 || r.lineage.needsEdition3Format() {
 		format = edition3Format
 	}
 	c := encoder(format, 128+64*len(r.Open)+16*len(r.Inbox)+payload(&r.Result))
@@ -254,6 +254,9 @@ func (r *Run) fields(c *codec) {
 func (r *Run) edition3Fields(c *codec) {
 	c.fixed(&r.Code)
 	number(c, &r.Tried)
+	if r.Resets > 0 {
+		r.lineage.edition3Fields(c)
+	}
 }
 
 func (r *Run) orderedFields(c *codec) {

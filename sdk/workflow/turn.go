@@ -126,7 +126,7 @@ func (m *Machine) Accept(reply []byte) {
 		if err == nil {
 			err = m.checkSecrets()
 		}
-		if err == nil && m.reclaim() {
+		if err == nil && (m.Run.Edition.KeepsSeenSignals() || m.reclaim()) {
 			err = m.commit(m.cursor.commands)
 		}
 	}

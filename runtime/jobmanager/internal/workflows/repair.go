@@ -26,7 +26,7 @@ import (
 // maxReported limits the runs that the result of a repair lists.
 const maxReported = 100
 
-// Repair selects runs of one workflow, and describes how they are reset or purged.
+// Repair selects runs of one workflow, and describes how they are reset, purged or allowed to continue.
 type Repair struct {
 	RunID    // without a key, the following fields select the runs
 	Statuses []string
@@ -39,10 +39,14 @@ type Repair struct {
 	Purge   bool
 	Force   bool // a purge kills unfinished runs
 	DryRun  bool
+
+	// Allow resumes runs that have paused before steps that the plan of their reset lacks.
+	Allow    bool
+	SameKeys string // pairs STEP=PLANNED separated by commas, or empty
 }
 
 func (r *Repair) parse() (how workflow.Repair, filter Filter, err error) {
-	how = workflow.Repair{ToStep: r.ToStep, Purge: r.Purge, Force: r.Force}
+	how = workflow.Repair{ToStep: r.ToStep, Purge: r.Purge, Force: r.Force, Allow: r.Allow}
 	filter = Filter{Workflow: r.Workflow, Statuses: r.Statuses, Prefix: r.Prefix, Version: r.Version}
 	if filtered := r.All || len(r.Statuses) > 0 || r.Prefix != "" || r.Version != 0; filtered == (r.Key != "") {
 		return how, filter, status.Error(status.Malformed, "bad-selection", "invalid selection of runs", "pass either a key, or a filter: status, prefix, version or all")
@@ -53,7 +57,22 @@ func (r *Repair) parse() (how workflow.Repair, filter Filter, err error) {
 		}
 	}
 	how.NewKeys, err = parseSteps(r.NewKeys)
+	if err == nil && r.SameKeys != "" {
+		how.SameKeys, err = parsePairs(r.SameKeys)
+	}
 	return how, filter, cmp.Or(err, filter.check())
+}
+
+func parsePairs(text string) (map[uint32]uint32, error) {
+	pairs := map[uint32]uint32{}
+	for part := range strings.SplitSeq(text, ",") {
+		var step, planned uint32
+		if _, err := fmt.Sscanf(part+"\n", "%d=%d\n", &step, &planned); err != nil || pairs[step] != 0 || planned == 0 {
+			return nil, status.Error(status.Malformed, "bad-steps", "invalid steps for the same keys", fmt.Sprintf("%.64q is not a list of different steps, each with a planned step, such as 5=4,7=6", text))
+		}
+		pairs[step] = planned
+	}
+	return pairs, nil
 }
 
 func parseSteps(text string) (*workflow.StepSet, error) {
@@ -74,7 +93,7 @@ func parseSteps(text string) (*workflow.StepSet, error) {
 	return set, nil
 }
 
-// Repair resets or purges the selected runs of the latest checkpoint. Each run changes atomically. If
+// Repair changes the selected runs of the latest checkpoint. Each run changes atomically. If
 // a single run refuses, that is an error, except in a dry run.
 func (s *Service) Repair(ctx context.Context, request Repair) (RepairedRuns, error) {
 	how, filter, err := request.parse()
@@ -92,7 +111,7 @@ func (s *Service) Repair(ctx context.Context, request Repair) (RepairedRuns, err
 			return RepairedRuns{}, err
 		}
 		defer release()
-		if !s.allSupport(wire.FeatureWorkflowRepair) {
+		if !s.allSupport(wire.FeatureWorkflowRepair) || how.Allow && !s.allSupport(wire.FeatureWorkflowAllow) {
 			return RepairedRuns{}, status.Error(status.Conflict, "upgrade-in-progress", "the cluster cannot repair runs yet", "a process runs an earlier release; finish the upgrade first")
 		}
 	}
@@ -131,7 +150,7 @@ func (p *repairer) handler() string {
 
 func (p *repairer) scan(ctx context.Context, h *master.Handle, state *statequery.Snapshot) error {
 	p.result.Checkpoint = state.Manifest.Number
-	scan := statequery.RunScan{Workflows: []functions.TypeName{p.request.Workflow}, Journals: !p.how.Purge, Now: time.Now().UnixMilli()}
+	scan := statequery.RunScan{Workflows: []functions.TypeName{p.request.Workflow}, Journals: !p.how.Purge && !p.how.Allow, Now: time.Now().UnixMilli()}
 	if p.request.Key != "" {
 		scan.Key = []byte(p.request.Key)
 	}

@@ -98,6 +98,7 @@ func (r *run) start(m *functions.Message) error {
 			r.finished = true
 		}
 	}
+	machine.Seed = functions.Ext(m.Ext, tags.Seed)
 	started, err := start(m.Value, d.ext, held.Caller(m), m.Time)
 	if started {
 		r.finished = false

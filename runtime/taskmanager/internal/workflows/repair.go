@@ -15,7 +15,7 @@ import (
 	"github.com/weir-run/weir/sdk/workflow"
 )
 
-// repair resets or purges the run, and responds with the plan.
+// repair carries out a workflow.Repair, and responds with the plan.
 func (r *run) repair(m *functions.Message, request []byte) error {
 	d, machine := r.driver, &r.machine
 	var how workflow.Repair
@@ -23,7 +23,10 @@ func (r *run) repair(m *functions.Message, request []byte) error {
 		return r.acknowledge(m, err)
 	}
 	plan := how.Plan(&machine.Run, m.Key, r.Get, machine.Now, machine.Config.Retention)
-	if plan.Refusal == "" {
+	if plan.Refusal == "" && how.Allow {
+		r.log(abi.LogInfo, "steps allowed", machine.Run.Cause)
+		machine.Allow(&how)
+	} else if plan.Refusal == "" {
 		if how.Force {
 			r.AbortRequest(0, 0)              // even a finished run can have some
 			_ = machine.Kill("it was purged") // fails only if there is nothing to end
@@ -48,21 +51,41 @@ func (r *run) repair(m *functions.Message, request []byte) error {
 
 // rejoin handles the start of a child that its parent had started before a reset.
 func (r *run) rejoin(m *functions.Message) (joined bool, err error) {
-	caller := held.Caller(m)
-	if caller == nil || functions.Ext(m.Ext, tags.Repeat) == nil {
+	caller, repeat := held.Caller(m), functions.Ext(m.Ext, tags.Repeat)
+	isFormer := func(former []byte) bool { return stepresult.SameAddress(former, caller) }
+	switch {
+	case caller == nil || repeat == nil:
 		return false, nil
+	case len(repeat) > 0:
+		return true, r.machine.RejoinChanged(caller, isFormer)
 	}
-	return true, r.machine.Rejoin(m.Value, caller, func(former []byte) bool { return stepresult.SameAddress(former, caller) })
+	return true, r.machine.Rejoin(m.Value, caller, isFormer)
 }
 
-// identify adds to the link of a step what makes its repetition after a reset harmless.
+// identify adds to the link of a step what makes its repetition after a reset or a restore harmless.
 func (r *run) identify(link []byte, c *abi.Record) []byte {
 	head := &r.machine.Run
 	if c.Kind == abi.RecordRequest {
 		link = functions.AppendExt(slices.Clip(link), functions.TagIdempotency, []byte(head.RequestKey(c)))
 	}
 	if head.Rejoins(c.Step) {
-		link = functions.AppendExt(slices.Clip(link), tags.Repeat, nil)
+		var changed []byte
+		if head.Replaces(c.Step) {
+			changed = []byte{1}
+		}
+		link = functions.AppendExt(slices.Clip(link), tags.Repeat, changed)
+	} else if r.startsRun(c) {
+		link = functions.AppendExt(slices.Clip(link), tags.Seed, r.machine.SeedOf(c))
 	}
 	return link
+}
+
+// startsRun reports whether a command calls or sends to a workflow without naming a handler.
+func (r *run) startsRun(c *abi.Record) bool {
+	if c.Kind != abi.RecordCall && c.Kind != abi.RecordSend {
+		return false
+	}
+	p := r.driver.Scope.Plan
+	id, known := p.IDs[string(c.Name)]
+	return known && p.Functions[id].Workflow != nil
 }

@@ -1,7 +1,6 @@
 package edition3_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -73,8 +72,8 @@ func TestAnInputThatARunningHandlerCanOutdatePausesTheRun(t *testing.T) {
 	h.Invoke("runs/adder", "value", 0)
 	h.Update("runs/adder", "value", "add", 7)
 	h.Advance(time.Second)
-	if run := fmt.Sprint(h.Run("runs/adder", "value")); !strings.Contains(run, "paused") || !strings.Contains(run, "pass a function") {
-		t.Errorf("got %s", run)
+	if run := h.Run("runs/adder", "value"); run.Status != "paused" || !strings.Contains(run.Error, "pass a function") {
+		t.Errorf("the run is %s: %s", run.Status, run.Error)
 	}
 }
 

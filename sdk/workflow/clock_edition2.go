@@ -7,6 +7,7 @@ import (
 
 // clockReadings holds the times of the turns that a reset repeats, as code would write them. A request
 // that contains one will differ when it is made again, and so will not get its earlier key.
+// Edition 3 needs no such guess, because the run pauses before that request.
 type clockReadings map[string]bool
 
 func (c clockReadings) add(millis int64) {

@@ -19,7 +19,7 @@ const (
 
 func isAmbiguous(claim abi.Record) bool { return claim.Flags&abi.FlagFailed != 0 }
 
-// trial decides whether a run has used the signals that went to the losers of its races.
+// trial decides whether a run of edition 1 or 2 has used the signals that went to the losers of its races.
 //
 // A guest cannot know that: a callback may have stored the signal, or only converted it for a race that
 // is over. So the Machine replays the run without those signals. If it makes the same commands, that
@@ -93,7 +93,7 @@ func (m *Machine) rejectTrial() {
 
 func (m *Machine) adoptTrial() {
 	r, t := &m.Run, &m.trial
-	ends := slices.ContainsFunc(t.want, func(c Command) bool { return c.Kind >= abi.RecordReturn && c.Kind <= abi.RecordContinue })
+	ends := slices.ContainsFunc(t.want, func(c Command) bool { return c.Kind == abi.RecordReturn || c.Kind == abi.RecordFail })
 	m.findSignals(t.claims, func(n uint32, name []byte, e Entry) {
 		at, open := r.find(e.Event.Step)
 		if open {
