@@ -26,7 +26,7 @@ func (m *Machine) Reset(how *Repair, plan *Plan) {
 		r.Settings, r.Ordered, r.Edition = nil, m.Config.Ordered, 0
 	}
 	m.moveRepaired()
-	m.startCheck(!allNew && (checked || r.Entries == 0 && m.Config.Code != 0)) // a restart gets the code's edition
+	r.lineage.startCheck(checked || r.Entries == 0 && m.Config.Code != 0, allNew) // a restart gets the code's edition
 	r.reopen(past.Open)
 	for _, e := range w.events {
 		if e.Kind == abi.RecordStart && allNew {

@@ -43,12 +43,11 @@ func (k *planCheck) choiceFor(step uint32) (planned uint32, allowed bool) {
 	return 0, false
 }
 
-// startCheck sets up the check after a reset. A run of an earlier edition keeps no descriptions, so
-// that older servers can read its head.
-func (m *Machine) startCheck(active bool) {
-	l := &m.Run.lineage
-	l.check = planCheck{active: active}
-	if active {
+// startCheck sets up the check after a reset. A run of an earlier edition has it only if it already had, and
+// keeps no descriptions, so that older servers can read its head.
+func (l *lineage) startCheck(edition3, allNew bool) {
+	l.check = planCheck{active: !allNew && (edition3 || l.check.active)}
+	if l.check.active && edition3 {
 		l.forgetDescriptions(maxDescribed)
 	} else {
 		l.forgetDescriptions(0)

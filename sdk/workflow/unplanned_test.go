@@ -246,9 +246,11 @@ func TestEdition2PausesIfAResetHasLostTheOrder(t *testing.T) {
 	h.Now++
 	h.signal("upgrade", "+")
 	h.expect("completed", "pay(plan)")
-	h.reset(1, none, "")
-	if h.expect(fmt.Sprintf(unplanned, 3), ""); h.values[workflow.ID{}][0] != 3 {
-		t.Error("an older server cannot read the run")
+	for _, step := range []uint32{1, 3} { // a second reset does not lift the check
+		h.reset(step, none, "")
+		if h.expect(fmt.Sprintf(unplanned, 3), ""); h.values[workflow.ID{}][0] != 3 {
+			t.Error("an older server cannot read the run")
+		}
 	}
 }
 
@@ -269,4 +271,12 @@ func TestARepeatedContinueAsNewHasTheSameIDAndSeed(t *testing.T) {
 	if ids[1] != ids[3] || ids[0] == ids[1] || !bytes.Equal(seeds[1], seeds[3]) || bytes.Equal(seeds[0], seeds[1]) {
 		t.Errorf("got the IDs %x and the seeds %x", ids, seeds)
 	}
+}
+
+func TestARestartOntoEdition3IsChecked(t *testing.T) {
+	h := startEdition2(t, sequence(pay("10")))
+	h.Config.Code = 1
+	h.fix(sequence(pay("11")))
+	h.reset(1, none, "")
+	h.expect(fmt.Sprintf(unplanned, 1), "")
 }
