@@ -77,6 +77,7 @@ type API struct {
 	cfg      Config
 	guard    guard
 	names    *naming
+	changes  changeQueue
 	mux      *verbMux
 	document []byte
 
@@ -98,16 +99,17 @@ func New(cfg Config, controller Controller) (*API, error) {
 		access: cfg.Access, controller: controller, directory: extension[directory](controller),
 		modules: cfg.Modules, log: a.cfg.Log, reserve: cfg.Reserve,
 	}
-	a.names = newNaming(&a.guard, cfg.QualifyNames)
+	a.names, a.changes.controller = newNaming(&a.guard, cfg.QualifyNames), extension[receiptKeeper](controller)
 	config := huma.DefaultConfig("Weir control API", cfg.Release.Version)
 	config.Info.Description = "Deploy, inspect and manage stateful function jobs."
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", ""
 	config.CreateHooks = nil // they add $schema to every answer
-	config.Transformers = append(config.Transformers, a.names.display)
+	config.Transformers = append(config.Transformers, a.names.display, setETag)
 	api := humago.New(a.mux, config)
 	api.UseMiddleware(a.names.resolve)
 	a.guard.protect(api)
-	api.UseMiddleware(a.measureBody)
+	api.UseMiddleware(a.readConditions, a.measureBody)
+	api.OpenAPI().OnAddOperation = append(api.OpenAPI().OnAddOperation, describeConditions)
 	a.registerRoutes(api, controller)
 	describeScoped(api.OpenAPI())
 	describeOthers(api, cfg.Metrics != nil)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/shared/access"
+	"github.com/weir-run/weir/internal/shared/conditional"
 )
 
 // recheckInterval bounds how long a stream outlives its token.
@@ -36,6 +37,7 @@ type caller struct {
 	audit         access.AuditEntry // a handler may set Namespace and Detail
 	scope         string            // the namespace in a path under scopePrefix
 	job, at       string            // these parameters before they were replaced with IDs
+	conditions    conditional.Request
 }
 
 type callerKey struct{}

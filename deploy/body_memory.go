@@ -3,7 +3,6 @@ package deploy
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"io"
 	"time"
 
@@ -26,10 +25,7 @@ func (a *API) measureBody(hc huma.Context, next func(huma.Context)) {
 	}
 	reserved, err := a.reserveBody(hc)
 	if err != nil {
-		p := answer(err).(problem)
-		hc.SetHeader("Content-Type", problemType)
-		hc.SetStatus(p.Status)                                 // through hc, where the audit log reads it
-		_ = json.NewEncoder(hc.BodyWriter()).Encode(p.Problem) // fails only if the client is gone
+		refuse(hc, err)
 		return
 	}
 	defer reserved.Release()

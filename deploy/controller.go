@@ -113,6 +113,7 @@ var _ interface {
 	keyEraser
 	letterDeleter
 	observer
+	receiptKeeper
 	shadower
 	versionSwitcher
 	workflowOperator

@@ -12,8 +12,8 @@ const documentName = "module.yaml"
 
 // parseDocument reads the text of a module.yaml. References such as ${env:NAME} are refused but for credentials: the
 // environment and the files of this machine are not the client's to read.
-func parseDocument(source []byte) (*functions.Job, error) {
-	job, err := functions.ParseJob(source, documentName, nil)
+func parseDocument(source []byte, name string) (*functions.Job, error) {
+	job, err := functions.ParseNamedJob(source, documentName, name)
 	return job, invalid(err)
 }
 

@@ -11,10 +11,12 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/base/turns"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -26,8 +28,19 @@ type jobStore interface {
 	Deploy(ctx context.Context, job *functions.Job, options jobmanager.DeployOptions) (jobmanager.DeployedView, error)
 	Jobs(ctx context.Context) ([]jobmanager.JobView, error)
 	Job(ctx context.Context, job string) (jobmanager.JobView, error)
+	Versions(ctx context.Context, job string) ([]jobmanager.VersionView, error)
 	Delete(ctx context.Context, job string) error
 }
+
+const jsonType = "application/json"
+
+var (
+	yamlTypes    = []string{"application/yaml", "application/x-yaml", "text/yaml"}
+	deployErrors = []int{
+		http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity,
+		http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
+	}
+)
 
 // jobRoutes deploys, lists and deletes jobs.
 type jobRoutes struct {
@@ -35,11 +48,17 @@ type jobRoutes struct {
 	controller jobStore
 }
 
+// DeployQuery has the options of every deployment. It is exported because huma ignores unexported
+// embedded types.
+type DeployQuery struct {
+	SwitchQuery
+	DryRun bool `query:"dryRun" doc:"Validate the request without changing anything."`
+}
+
 // deployInput is PUT /v1/jobs/{job}: a job as JSON, or the text of a module.yaml.
 type deployInput struct {
-	SwitchQuery
+	DeployQuery
 	ContentType string `header:"Content-Type"`
-	DryRun      bool   `query:"dryRun" doc:"Validate the request without changing anything."`
 	Savepoint   string `query:"savepoint" maxLength:"250" doc:"Name of the savepoint from which to start a new job. It is looked up in the job's namespace first."`
 	AllowLost   bool   `query:"allowNonRestoredState" doc:"Start even if the savepoint contains functions or ingresses that the job lacks."`
 	RawBody     []byte
@@ -59,15 +78,14 @@ func (a jobRoutes) register(api huma.API) {
 		BodyReadTimeout:  bodyTimeout,
 		RequestBody: &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{
 			"application/json": {Schema: api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[functions.Job](), true, "Job")},
-			"application/yaml": {Schema: &huma.Schema{Type: huma.TypeString, Description: "A module.yaml in which each module's file field is its digest."}},
+			"application/yaml": {Schema: &huma.Schema{Type: huma.TypeString, Description: "A module.yaml in which each module has a digest."}},
 		}},
-		Errors: []int{
-			http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity,
-			http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
-		},
+		Errors: deployErrors,
 	}, func(ctx context.Context, in *deployInput) (*body[jobmanager.DeployedView], error) {
-		return unbounded(ctx, func(ctx context.Context) (jobmanager.DeployedView, error) { return a.deploy(ctx, in) })
+		return unbounded(ctx, func(ctx context.Context) (jobmanager.DeployedView, error) { return a.deployDocument(ctx, in) })
 	})
+	a.registerReplaceModule(api)
+	a.registerDefinition(api)
 	huma.Register(api, huma.Operation{
 		OperationID: "list-jobs",
 		Extensions:  needs(access.Viewer, inAnyNamespace),
@@ -95,18 +113,16 @@ func (a jobRoutes) register(api huma.API) {
 	})
 }
 
-func (a jobRoutes) deploy(request context.Context, in *deployInput) (none jobmanager.DeployedView, _ error) {
+// deployDocument deploys a whole job.
+func (a jobRoutes) deployDocument(request context.Context, in *deployInput) (none jobmanager.DeployedView, _ error) {
 	ctx, cancel := context.WithTimeout(request, callTimeout)
 	defer cancel()
-	job, err := decodeJob(in.ContentType, in.RawBody)
+	job, err := decodeJob(in.ContentType, in.RawBody, in.Job)
 	if err == nil && in.Savepoint != "" {
 		in.Savepoint, err = viewOf(ctx, &a.names.savepoints).Resolve(ctx, in.Savepoint, job.Namespace)
 	}
 	if err == nil {
-		err = a.guard.authorizeDeployment(ctx, job, in.Savepoint)
-	}
-	if err == nil {
-		err = a.complete(turns.For(ctx, job.Namespace), in.Job, job)
+		err = a.admit(ctx, in.Job, job, in.Savepoint)
 	}
 	if err != nil {
 		return none, err
@@ -116,6 +132,29 @@ func (a jobRoutes) deploy(request context.Context, in *deployInput) (none jobman
 		return none, err
 	}
 	defer release()
+	if strings.Contains(in.ContentType, "yaml") {
+		job = a.asStored(ctx, job, in.RawBody)
+	}
+	if c := callerOf(ctx).conditions; c.IfMatch == nil && c.IfNoneMatch == nil && c.Key == "" {
+		return a.deploy(request, job, in)
+	}
+	return a.deployOnce(request, job.Name, in.DryRun, in.RawBody, func(ctx context.Context) (jobmanager.DeployedView, error) {
+		return a.deploy(ctx, job, in)
+	})
+}
+
+// admit checks that the caller may deploy a job, and completes it.
+func (a *API) admit(ctx context.Context, name string, job *functions.Job, savepoint string) error {
+	if err := a.guard.authorizeDeployment(ctx, job, savepoint); err != nil {
+		return err
+	}
+	return a.complete(turns.For(ctx, job.Namespace), name, job)
+}
+
+// deploy deploys an admitted job, whose name is its ID.
+func (a jobRoutes) deploy(request context.Context, job *functions.Job, in *deployInput) (none jobmanager.DeployedView, _ error) {
+	ctx, cancel := context.WithTimeout(request, callTimeout)
+	defer cancel()
 	notes, err := a.names.checkNamesakes(ctx, job, in.Savepoint)
 	if err != nil {
 		return none, err
@@ -153,16 +192,16 @@ func (a jobRoutes) providerWarnings(ctx context.Context, job *functions.Job) []s
 	return config.ProviderWarnings(ctx, job)
 }
 
-// decodeJob reads the body of a deployment.
-func decodeJob(contentType string, source []byte) (*functions.Job, error) {
+// decodeJob reads the body of a deployment. ref names the job in the request's path.
+func decodeJob(contentType string, source []byte, ref string) (*functions.Job, error) {
 	kind, _, err := mime.ParseMediaType(contentType)
 	if err != nil && contentType != "" {
 		return nil, newProblem(http.StatusUnsupportedMediaType, "content-type", "unsupported content type", err.Error())
 	}
-	switch kind {
-	case "application/yaml", "application/x-yaml", "text/yaml":
-		return parseDocument(source)
-	case "application/json", "":
+	switch {
+	case slices.Contains(yamlTypes, kind):
+		return parseDocument(source, qualified.Name(ref))
+	case kind == jsonType || kind == "":
 		decoder := json.NewDecoder(bytes.NewReader(source))
 		decoder.DisallowUnknownFields()
 		job := new(functions.Job)
@@ -192,7 +231,7 @@ func (a *API) complete(ctx context.Context, name string, job *functions.Job) err
 			continue
 		}
 		if m.Digest == "" && validDigest(m.File) {
-			m.Digest = m.File // module.yaml has no other place for it
+			m.Digest = m.File // the only form before the field digest
 		}
 		if m.Digest == "" {
 			return newProblem(http.StatusUnprocessableEntity, "module-digest", "a module has no digest",

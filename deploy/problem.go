@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/weir-run/weir/deploy/internal/names"
 	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/shared/access"
@@ -84,3 +86,11 @@ func (p problem) write(w http.ResponseWriter) {
 }
 
 func writeError(w http.ResponseWriter, err error) { answer(err).(problem).write(w) }
+
+// refuse sends an error from middleware. It sets the status through hc, where the audit log reads it.
+func refuse(hc huma.Context, err error) {
+	p := answer(err).(problem)
+	hc.SetHeader("Content-Type", problemType)
+	hc.SetStatus(p.Status)
+	_ = json.NewEncoder(hc.BodyWriter()).Encode(p.Problem) // fails only if the client is gone
+}

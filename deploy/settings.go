@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -8,7 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/deploy/internal/moduleyaml"
-	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/functions"
 )
 
 type settingsInput struct {
@@ -42,11 +43,20 @@ func (a viewRoutes) settings(ctx context.Context, in *settingsInput) (VersionSet
 	}
 	for _, v := range versions {
 		if v.Version == in.Version || in.Version == 0 && v.Current {
-			v.Spec.Name = qualified.Name(v.Spec.Name)
-			text, exact, err := moduleyaml.Format(&v.Spec)
+			job := definitionOf(&v.Spec)
+			job.Modules = editAll(job.Modules, withoutDigest)
+			text, exact, err := moduleyaml.Format(job)
 			return VersionSettings{YAML: text, Exact: exact}, err
 		}
 	}
 	return VersionSettings{}, newProblem(http.StatusNotFound, "no-older-version", "unknown version",
 		fmt.Sprintf("job %s has no version %d; list its versions with GET /v1/jobs/%[1]s/versions", in.Job, in.Version))
+}
+
+// withoutDigest leaves a module's digest only if its file is one. That may be an earlier digest.
+func withoutDigest(m *functions.Module) {
+	if validDigest(m.File) {
+		m.File = cmp.Or(m.Digest, m.File)
+	}
+	m.Digest = ""
 }

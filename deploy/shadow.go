@@ -61,12 +61,9 @@ func (a shadowRoutes) register(api huma.API) {
 
 func (a shadowRoutes) startShadow(ctx context.Context, in *shadowInput) (*body[jobmanager.ShadowView], error) {
 	return withShadows(ctx, a, func(ctx context.Context, s shadower) (jobmanager.ShadowView, error) {
-		job, err := decodeJob(in.ContentType, in.RawBody)
+		job, err := decodeJob(in.ContentType, in.RawBody, in.Job)
 		if err == nil {
-			err = a.guard.authorizeDeployment(ctx, job, "")
-		}
-		if err == nil {
-			err = a.complete(ctx, in.Job, job)
+			err = a.admit(ctx, in.Job, job, "")
 		}
 		if err == nil {
 			err = a.names.checkShadowTarget(ctx, in.Job, job)

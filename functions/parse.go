@@ -106,8 +106,8 @@ func parseJob(source []byte, file string, env Lookup, module, name string) (*Job
 	if len(p.found.problems) > 0 {
 		return nil, p.found.err()
 	}
-	p.job.addEndpoints(p.endpoints)
 	fallback(&p.job.Name, name)
+	p.job.addEndpoints(p.endpoints)
 	p.job.fillNames()
 	p.job.fillDeadLetterClusters()
 	p.job.Warnings = p.warnings

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/weir-run/weir/cmd/weir/internal/project"
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/shared/deployplan"
@@ -40,10 +42,49 @@ type deployed struct {
 	job *functions.Job
 }
 
+// deployOptions holds the flags of weir deploy that change its request.
+type deployOptions struct {
+	jobmanager.DeployOptions
+	module, ifMatch string
+}
+
+func (o *deployOptions) register(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "validate the job without deploying it")
+	cmd.Flags().StringVar(&o.module, "module", "", "replace only this module's code; the job keeps its other modules and all settings")
+	cmd.Flags().StringVar(&o.ifMatch, "if-match", "", "deploy only if the job has this ETag, from the JSON of weir jobs JOB or of a dry run")
+	cmd.Flags().StringVar(&o.Savepoint, "savepoint", "", "savepoint to start a new job from")
+	cmd.Flags().BoolVar(&o.AllowNonRestoredState, "allow-non-restored-state", false,
+		"start even if the savepoint has functions or ingresses that the job lacks")
+	incompatibleWorkflowsFlag(cmd, &o.AllowIncompatibleWorkflows)
+}
+
+func (o *deployOptions) check(cmd *cobra.Command, noConfig, shadow bool) error {
+	switch given := cmd.Flags().Changed; {
+	case given("module") && o.module == "" || given("if-match") && o.ifMatch == "": // such as an unset variable
+		return usererr.Usagef("--module and --if-match need a value")
+	case shadow && *o != deployOptions{}:
+		return usererr.Usagef("--shadow cannot be combined with --dry-run, --module, --if-match, --savepoint or an --allow flag")
+	case o.module != "" && (noConfig || o.Savepoint != ""):
+		return usererr.Usagef("--module cannot be combined with --no-config or --savepoint")
+	}
+	return nil
+}
+
+// header returns the headers of the request. A shell may have removed the quotes of the ETag.
+func (o *deployOptions) header() http.Header {
+	switch {
+	case o.ifMatch == "":
+		return nil
+	case o.ifMatch == "*" || strings.Contains(o.ifMatch, `"`):
+		return http.Header{"If-Match": {o.ifMatch}}
+	}
+	return http.Header{"If-Match": {`"` + o.ifMatch + `"`}}
+}
+
 func deployCommand(s *shell) *cobra.Command {
 	var file string
 	var noConfig, shadow bool
-	var options jobmanager.DeployOptions
+	var options deployOptions
 	cmd := &cobra.Command{
 		Use:   "deploy [PATH]",
 		Short: "Build and deploy a job, or upgrade it",
@@ -55,15 +96,13 @@ The job is validated before anything changes. A running job switches to the new 
 checkpoint and keeps its state.`,
 		Example: `  weir deploy
   weir deploy counter.wasm --dry-run
+  weir deploy --module billing
   weir deploy --savepoint before-the-sale`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path, err := deployPath(s, args, file, noConfig)
-			if err != nil {
+			if err := cmp.Or(err, options.check(cmd, noConfig, shadow)); err != nil {
 				return err
-			}
-			if shadow && options != (jobmanager.DeployOptions{}) {
-				return usererr.Usagef("--shadow cannot be combined with --dry-run, --savepoint or an --allow flag")
 			}
 			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
@@ -72,7 +111,10 @@ checkpoint and keeps its state.`,
 				return err
 			}
 			plan, err := interruptible(ctx, func() (*project.Plan, error) {
-				if noConfig {
+				switch {
+				case options.module != "":
+					return project.LoadModule(s.env(), path, options.module)
+				case noConfig:
 					return project.LoadWithoutDocument(path)
 				}
 				return planDeployment(ctx, s, api, path)
@@ -101,12 +143,8 @@ checkpoint and keeps its state.`,
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the module.yaml to deploy, instead of PATH")
 	cmd.Flags().BoolVar(&noConfig, "no-config", false, "deploy a .wasm file without the module.yaml next to it")
-	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "validate the job without deploying it")
 	cmd.Flags().BoolVar(&shadow, "shadow", false, "run the version next to the live one, without output; see weir shadow")
-	cmd.Flags().StringVar(&options.Savepoint, "savepoint", "", "savepoint to start a new job from")
-	cmd.Flags().BoolVar(&options.AllowNonRestoredState, "allow-non-restored-state", false,
-		"start even if the savepoint has functions or ingresses that the job lacks")
-	incompatibleWorkflowsFlag(cmd, &options.AllowIncompatibleWorkflows)
+	options.register(cmd)
 	return cmd
 }
 
@@ -148,13 +186,8 @@ func uploadPlan(ctx context.Context, api *apiclient.Client, p *project.Plan) (de
 
 // deployPlan uploads the modules, validates the job with a dry run, deploys it and waits for it to
 // start.
-func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, options *jobmanager.DeployOptions, stopOnError bool) (deployed, error) {
-	d, err := uploadPlan(ctx, api, p)
-	if err != nil {
-		return d, err
-	}
-	job := d.job
-	path, query := apiclient.Path("v1", "jobs", job.Name), url.Values{}
+func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, options *deployOptions, stopOnError bool) (deployed, error) {
+	query := url.Values{}
 	if options.Savepoint != "" {
 		query.Set("savepoint", options.Savepoint)
 		query.Set("allowNonRestoredState", strconv.FormatBool(options.AllowNonRestoredState))
@@ -162,8 +195,16 @@ func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, opt
 	if options.AllowIncompatibleWorkflows {
 		query.Set("allowIncompatibleWorkflows", "true")
 	}
+	if options.module != "" {
+		return replaceModule(ctx, api, p, options, query)
+	}
+	d, err := uploadPlan(ctx, api, p)
+	if err != nil {
+		return d, err
+	}
+	job := d.job
 	put := func() error {
-		return placed(job, api.Call(ctx, http.MethodPut, path+"?"+query.Encode(), job, &d.DeployedView))
+		return placed(job, api.CallWith(ctx, http.MethodPut, apiclient.Path("v1", "jobs", job.Name)+"?"+query.Encode(), options.header(), job, &d.DeployedView))
 	}
 	// The deployment repeats every check, and replaying all workflow runs is too slow to do twice.
 	if options.DryRun || len(jobmanager.WorkflowTypes(job)) == 0 {
@@ -177,6 +218,23 @@ func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, opt
 		return d, err
 	}
 	err = d.await(ctx, api, stopOnError)
+	return d, err
+}
+
+// replaceModule is deployPlan for the only module of a plan.
+func replaceModule(ctx context.Context, api *apiclient.Client, p *project.Plan, options *deployOptions, query url.Values) (deployed, error) {
+	module, err := upload(ctx, api, &p.Modules[0])
+	d := deployed{Modules: []deploy.Uploaded{module}, job: p.Job}
+	if err != nil {
+		return d, err
+	}
+	query.Set("digest", module.Digest)
+	query.Set("dryRun", strconv.FormatBool(options.DryRun))
+	path := apiclient.Path("v1", "jobs", qualified.Join(p.Job.Name, p.Job.Namespace), "modules", options.module)
+	if err := api.Do(ctx, http.MethodPut, path+"?"+query.Encode(), options.header(), nil, &d.DeployedView); err != nil || options.DryRun {
+		return d, err
+	}
+	err = d.await(ctx, api, false)
 	return d, err
 }
 
@@ -227,13 +285,17 @@ func at(place string, p *router.Problem) error {
 	return f
 }
 
-// upload reads a module file and uploads it.
-func upload(ctx context.Context, api *apiclient.Client, m *project.Module) (deploy.Uploaded, error) {
+// upload reads a module file and uploads it, unless module.yaml has its digest.
+func upload(ctx context.Context, api *apiclient.Client, m *project.Module) (uploaded deploy.Uploaded, err error) {
+	if m.Digest != "" {
+		err = api.Get(ctx, &uploaded, "v1", "modules", m.Digest)
+		return uploaded, err
+	}
 	module, err := m.Read()
 	if err != nil {
 		return deploy.Uploaded{}, err
 	}
-	uploaded, err := api.Upload(ctx, module)
+	uploaded, err = api.Upload(ctx, module)
 	if p, ok := errors.AsType[*router.Problem](err); ok {
 		p.Title = m.Name() + ": " + p.Title
 	}

@@ -207,7 +207,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	compiled := time.Now()
 	var done deployed
 	err = d.withProgress("preparing "+name, func() error {
-		done, err = deployPlan(ctx, d.api, p, &jobmanager.DeployOptions{}, true)
+		done, err = deployPlan(ctx, d.api, p, &deployOptions{}, true)
 		return err
 	})
 	if problem, ok := errors.AsType[*router.Problem](err); ok && problem.Type == "workflow-incompatible" {

@@ -144,7 +144,7 @@ func (r *runner) execute(ctx context.Context) error {
 	if err := apiclient.Poll(ctx, r.timeout, apiclient.PollInterval, func() (bool, error) { return r.client.Get(ctx, nil, "readyz") == nil, nil }); err != nil {
 		return err
 	}
-	d, err := deployPlan(ctx, r.client, r.plan, &jobmanager.DeployOptions{}, true)
+	d, err := deployPlan(ctx, r.client, r.plan, &deployOptions{}, true)
 	if err != nil {
 		return err
 	}

@@ -53,10 +53,7 @@ func documents(job, defaults *functions.Job) (all []mapping) {
 	for _, m := range job.Modules {
 		if !m.Remote() {
 			spec := moduleSpec(m).without(moduleSpec(defaults.Modules[0]))
-			// A client that replaces only the module leaves the previous digest as the file.
-			if spec["file"] = m.File; strings.HasPrefix(m.File, "sha256:") && m.Digest != "" {
-				spec["file"] = m.Digest
-			}
+			spec["file"] = m.File
 			add("weir.v1/module", spec)
 		}
 		for _, e := range m.Endpoints {
@@ -111,7 +108,7 @@ func jobSpec(job *functions.Job) mapping {
 
 func moduleSpec(module functions.Module) mapping {
 	m := fieldsOf(module)
-	m.remove("digest", "description")
+	m.remove("description")
 	m.move("memory", "limits.memory")
 	m.move("time", "limits.time")
 	return m

@@ -103,7 +103,7 @@ func TestFormatUsesUnitsAndOmitsDefaults(t *testing.T) {
 		t.Errorf("exact %v, error %v:\n%s", exact, err, got)
 	}
 	job.Modules[0].File, job.Modules[0].Digest = "sha256:old", "sha256:new"
-	if got, _, err := Format(job); err != nil || !strings.Contains(got, "sha256:new") {
+	if got, _, err := Format(job); err != nil || !strings.Contains(got, "file: sha256:old\n  digest: sha256:new") {
 		t.Errorf("a replaced module: error %v:\n%s", err, got)
 	}
 	job.Restart.Strategy = "unknown"

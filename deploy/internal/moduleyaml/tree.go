@@ -150,7 +150,7 @@ func (m mapping) without(defaults mapping) mapping {
 }
 
 // leadingFields identify a mapping, so they come first. Other fields are sorted by name.
-var leadingFields = []string{"kind", "id", "name", "namespace", "file", "functions", "type", "url", "address", "topic", "stream"}
+var leadingFields = []string{"kind", "id", "name", "namespace", "file", "digest", "functions", "type", "url", "address", "topic", "stream"}
 
 // plainText matches the text for which the YAML encoder chooses a style that preserves it.
 var plainText = regexp.MustCompile(`^\w([ -~]*[!-~])?$`)

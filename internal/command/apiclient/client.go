@@ -73,14 +73,21 @@ func (c *Client) Post(ctx context.Context, path string, value, into any) error {
 
 // Call sends value as JSON and decodes the response. Both value and into may be nil.
 func (c *Client) Call(ctx context.Context, method, path string, value, into any) error {
+	return c.CallWith(ctx, method, path, nil, value, into)
+}
+
+// CallWith is Call with more headers.
+func (c *Client) CallWith(ctx context.Context, method, path string, header http.Header, value, into any) error {
 	if value == nil {
-		return c.Do(ctx, method, path, nil, nil, into)
+		return c.Do(ctx, method, path, header, nil, into)
 	}
 	document, err := json.Marshal(value)
 	if err != nil {
 		return fmt.Errorf("encode request: %w", err)
 	}
-	return c.Do(ctx, method, path, http.Header{"Content-Type": {"application/json"}}, bytes.NewReader(document), into)
+	all := http.Header{"Content-Type": {"application/json"}}
+	maps.Copy(all, header)
+	return c.Do(ctx, method, path, all, bytes.NewReader(document), into)
 }
 
 // Do sends a request with any headers and body, and decodes the response unless into is nil.

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/internal/base/yamlfile"
 	"github.com/weir-run/weir/internal/command/hostenv"
 	"github.com/weir-run/weir/internal/command/usererr"
+	"github.com/weir-run/weir/internal/shared/modulename"
 )
 
 // Plan lists the modules to build and deploy. Its job comes from module.yaml or, without one, from
@@ -34,6 +35,7 @@ type Module struct {
 	folder  string // where the build runs
 	command string // of module.yaml; empty: the compiler of the folder's language
 	Source  bool   // it is built before it is deployed
+	Digest  string // if set, the server has the module, and File is not used
 }
 
 // Name returns the module's file name.
@@ -187,8 +189,26 @@ func planDocument(env hostenv.Env, document string) (*Plan, error) {
 			module.folder = filepath.Dir(file)
 			module.Source = usesSDK(module.folder)
 		}
+		module.Digest, module.Source = m.Digest, module.Source && m.Digest == ""
 		p.Modules = append(p.Modules, module)
 	}
+	return p, nil
+}
+
+// LoadModule plans to replace one module of a job. The plan's job has only its name and that module.
+func LoadModule(env hostenv.Env, path, name string) (*Plan, error) {
+	p, err := Load(env, path)
+	if err != nil {
+		return nil, err
+	}
+	if p.Job == nil {
+		return nil, usererr.New("--module needs a "+DocumentName, "add one that names the job and lists the module")
+	}
+	at, err := modulename.Find(p.Job.Modules, name)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", DocumentName, err)
+	}
+	p.Job, p.Modules = &functions.Job{Name: p.Job.Name, Namespace: p.Job.Namespace, Modules: p.Job.Modules[at : at+1]}, p.Modules[at:at+1]
 	return p, nil
 }
 

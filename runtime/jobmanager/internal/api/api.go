@@ -26,6 +26,7 @@ type JobView struct {
 	Held        []string           `json:"held,omitempty" doc:"Quota limits that throttled the job's tasks in the last few seconds."`
 	Error       string             `json:"error,omitempty" doc:"Why the last attempt failed."`
 	Version     int                `json:"version"`
+	ETag        string             `json:"etag,omitempty" doc:"Identifies the job's current definition, for If-Match."`
 	Edition     int                `json:"edition,omitempty" doc:"Lowest edition that the job's modules declare. See docs/upgrading.md#editions."`
 	Parallelism int                `json:"parallelism"`
 	KeyGroups   int                `json:"keyGroups"`
@@ -225,6 +226,7 @@ type JobProblem struct {
 type DeployedView struct {
 	Job         string               `json:"job"`
 	Version     int                  `json:"version"`
+	ETag        string               `json:"etag,omitempty" doc:"The job's ETag after this request. A dry run leaves it unchanged."`
 	Previous    int                  `json:"previous" doc:"Previous version, or 0 for a new job."`
 	Checkpoint  uint64               `json:"checkpoint" doc:"Checkpoint from which this version runs."`
 	Restarted   bool                 `json:"restarted" doc:"True if the job restarted, and false if its modules were swapped at a barrier."`

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/conditional"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
@@ -117,7 +118,7 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		return api.DeployedView{}, err
 	}
 	current, err := d.Jobs.Record(ctx, job.Name)
-	if err != nil {
+	if err := cmp.Or(err, conditional.From(ctx, job.Name).Check(current.ETag())); err != nil {
 		return api.DeployedView{}, err
 	}
 	if options.Savepoint != "" {
@@ -142,7 +143,8 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 	if err != nil {
 		return api.DeployedView{}, err
 	}
-	if plan.view.DryRun = options.DryRun; options.DryRun {
+	plan.view.DryRun, plan.view.ETag = options.DryRun, current.ETag()
+	if options.DryRun {
 		return plan.view, nil
 	}
 	if plan.view.Unchanged {
@@ -207,7 +209,7 @@ func (d *Deployer) create(ctx context.Context, plan *plan) (api.DeployedView, er
 			return api.DeployedView{}, err
 		}
 	}
-	h, err := d.register(ctx, plan.next, plan.from)
+	h, err := d.register(ctx, plan.next, plan.from, plan.view)
 	if err != nil {
 		return api.DeployedView{}, err
 	}
@@ -219,7 +221,7 @@ func (d *Deployer) CreateFork(ctx context.Context, fork *functions.Job, names *f
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit)
 	defer cancel()
 	version := wire.Version{Number: 1, Job: *fork, Dictionary: names.Extend(fork), Shadow: &shadow.Target{}}
-	h, err := d.register(ctx, &registry.Version{Version: version, CreatedAt: time.Now(), KnowsCompatibility: true}, &from)
+	h, err := d.register(ctx, &registry.Version{Version: version, CreatedAt: time.Now(), KnowsCompatibility: true}, &from, api.DeployedView{})
 	if err == nil {
 		d.Jobs.Add(h)
 	}
@@ -227,7 +229,7 @@ func (d *Deployer) CreateFork(ctx context.Context, fork *functions.Job, names *f
 }
 
 // register writes a job's first record. The caller must add the job to the directory.
-func (d *Deployer) register(ctx context.Context, first *registry.Version, from *registry.Origin) (*master.Handle, error) {
+func (d *Deployer) register(ctx context.Context, first *registry.Version, from *registry.Origin, response api.DeployedView) (*master.Handle, error) {
 	above, err := d.Registry.Vacate(ctx, first.Job.Name)
 	if errors.Is(err, checkpoint.ErrExists) && d.Leader.Elected {
 		return nil, d.pickUp(ctx, first.Job.Name, err)
@@ -236,6 +238,8 @@ func (d *Deployer) register(ctx context.Context, first *registry.Version, from *
 		return nil, err
 	}
 	r := registry.NewRecord(newUID(), above, first, from)
+	response.ETag = r.ETag()
+	r.AddReceipt(conditional.From(ctx, r.Name), response)
 	r.Releases = d.Masters.Reaper.Unreleased(r.Name)
 	if first.Shadow != nil { // round 0 is complete, and no task starts
 		r.Desired, r.Discard, r.Exhausted = lifecycle.WantCanceled, true, true

@@ -1,12 +1,14 @@
 package master
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/conditional"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
@@ -52,7 +54,11 @@ func (h *Handle) Restart(ctx context.Context) error {
 
 // Delete removes a job that is not running and has no unpublished output.
 func (h *Handle) Delete(ctx context.Context) error {
+	request := conditional.From(ctx, h.Name)
 	return h.change(ctx, func(ctx context.Context, j *master) error {
+		if err := request.Check(j.store.Record().ETag()); err != nil {
+			return err
+		}
 		if !j.life.Inactive() || j.life.State() == lifecycle.Running || j.life.State() == lifecycle.Sleeping || j.takeover != nil {
 			return status.Error(status.Conflict, "job-running", "the job is running", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.Record().Name, j.life.State()))
 		}
@@ -121,14 +127,14 @@ func (h *Handle) LogHoldup(limit time.Duration) {
 // Deploy rolls out a version, and returns planned with the outcome filled in. The master calls
 // choose with its record, so that a plan made from an earlier record can be refused.
 func (h *Handle) Deploy(ctx context.Context, planned api.DeployedView, choose func(*registry.Record) (*registry.Version, error)) (api.DeployedView, error) {
-	done := make(chan changed, 1)
+	done, request := make(chan changed, 1), conditional.From(ctx, h.Name)
 	h.post(func(ctx context.Context, j *master) error {
 		next, err := choose(j.store.Record())
-		if err != nil {
+		if err := cmp.Or(request.Check(j.store.Record().ETag()), err); err != nil {
 			done <- changed{err: err}
 			return nil
 		}
-		return j.advance(ctx, j.rollout.deploy(next, nil, planned, done))
+		return j.advance(ctx, j.rollout.deploy(next, nil, planned, request, done))
 	})
 	return h.await(ctx, done)
 }
@@ -136,6 +142,7 @@ func (h *Handle) Deploy(ctx context.Context, planned api.DeployedView, choose fu
 // DeployFirst is Deploy for a new job, which is deleted if it fails to start. start runs the master.
 func (h *Handle) DeployFirst(ctx context.Context, planned api.DeployedView, start func(*Handle)) (api.DeployedView, error) {
 	done := make(chan changed, 1)
+	planned.ETag = conditional.ETag(h.UID, planned.Version)
 	h.master.rollout.change = &change{version: planned.Version, planned: planned, done: done}
 	start(h)
 	return h.await(ctx, done)

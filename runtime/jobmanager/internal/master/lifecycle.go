@@ -260,6 +260,7 @@ func (j *master) revertDeployment(ctx context.Context) error {
 	}
 	r := *j.store.Record()
 	r.Revert(&c.before)
+	r.RemoveReceipt(c.request)
 	r.Restoring = c.revertedRestore(j.store)
 	r.Refused = j.store.Refused() // the refused record may have been published by now
 	if err := j.save(ctx, &r); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/weir-run/weir/internal/shared/conditional"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/erase"
@@ -29,12 +30,12 @@ func (h *Handle) Restore(ctx context.Context, checkpoint uint64, records erased.
 	}
 	defer release()
 	defer h.MakeRoom(ctx, &point.Version.Job)()
-	done := make(chan changed, 1)
+	done, request := make(chan changed, 1), conditional.From(ctx, h.Name)
 	h.post(func(ctx context.Context, j *master) error {
 		r, target, current := j.store.Record(), point.Version, *j.store.Version()
 		// States have the names that they had then, even if they were dropped or migrated since.
 		target.Dictionary, current.Dictionary = r.Dictionary().Without(&target.Dictionary), *r.Dictionary()
-		err := cmp.Or(j.checkUpgraded(), check(r, j.store.Manifest(), &target))
+		err := cmp.Or(request.Check(r.ETag()), j.checkUpgraded(), check(r, j.store.Manifest(), &target))
 		if r.Point(checkpoint) == nil {
 			err = unknownPoint(h.Name, checkpoint)
 		}
@@ -46,7 +47,7 @@ func (h *Handle) Restore(ctx context.Context, checkpoint uint64, records erased.
 		if m := j.store.Manifest(); m != nil && r.AwaitsRestore(m) {
 			restore.Replaces = r.Restoring.Replaces
 		}
-		return j.advance(ctx, j.rollout.deploy(&target, restore, api.DeployedView{Version: target.Number}, done))
+		return j.advance(ctx, j.rollout.deploy(&target, restore, api.DeployedView{Version: target.Number}, request, done))
 	})
 	return h.await(ctx, done)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weir-run/weir/internal/shared/conditional"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -70,6 +71,7 @@ type change struct {
 	restore    *registry.Restore // nil unless the state is restored too; its ID is set on activation
 	undo       uint64            // the restore point with the state that it has replaced
 	planned    api.DeployedView
+	request    *conditional.Request // may be nil
 	done       chan<- changed
 }
 
@@ -105,7 +107,7 @@ type changed struct {
 
 // deploy starts a deployment. If only modules differ, they are swapped at a barrier; any other
 // change restarts the job from a final checkpoint.
-func (r *rollout) deploy(next *registry.Version, restore *registry.Restore, planned api.DeployedView, done chan<- changed) rolloutStep {
+func (r *rollout) deploy(next *registry.Version, restore *registry.Restore, planned api.DeployedView, request *conditional.Request, done chan<- changed) rolloutStep {
 	if r.change != nil {
 		done <- changed{err: status.Error(status.Conflict, "deploy-in-progress", "another change to this job is in progress", "wait for it, or cancel the job")}
 		return stepNone
@@ -124,7 +126,8 @@ func (r *rollout) deploy(next *registry.Version, restore *registry.Restore, plan
 		done <- changed{err: err}
 		return stepNone
 	}
-	r.change = &change{version: next.Number, next: next, restore: restore, previous: r.store.Record().Current, asked: time.Now(), release: release, planned: planned, done: done}
+	planned.ETag = conditional.ETag(r.handle.UID, next.Number)
+	r.change = &change{version: next.Number, next: next, restore: restore, previous: r.store.Record().Current, asked: time.Now(), release: release, planned: planned, request: request, done: done}
 	if !r.life.Steady() {
 		return stepReplace
 	}

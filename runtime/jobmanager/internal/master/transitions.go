@@ -49,6 +49,7 @@ func (j *master) activate(ctx context.Context, next *registry.Version) error {
 		r.Restoring = &registry.Restore{ID: r.Sequence + 1, Checkpoint: restore.Checkpoint, Replaces: restore.Replaces, ErasedRecords: restore.ErasedRecords}
 	}
 	r.Activate(next)
+	r.AddReceipt(j.rollout.change.request, j.rollout.change.view(0, !j.rollout.change.swap))
 	r.PlanReleases(before.Reservations(j.env.Reserver), r.Reservations(j.env.Reserver))
 	if err := j.save(ctx, &r); err != nil {
 		return err

@@ -53,6 +53,8 @@ type Record struct {
 	Returns       []Return  `json:"returns,omitempty"`  // oldest first
 	Rewrites      []Rewrite `json:"rewrites,omitempty"` // oldest first
 
+	Receipts []Receipt `json:"receipts,omitempty"` // oldest first
+
 	// Writer is random for each Registry, so that two leaders never write identical files.
 	Writer string `json:"writer,omitempty"`
 

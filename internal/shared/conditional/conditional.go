@@ -1,0 +1,86 @@
+// Package conditional defines the entity tags of jobs, and the preconditions (RFC 9110, section 13)
+// and idempotency key of a request that changes a job's definition.
+//
+// A Request travels in the context from the control API to the job's master, which checks it in the
+// turn that accepts the change. So every kind of change has the same atomic check.
+package conditional
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/weir-run/weir/router"
+)
+
+// FailedCode is the type of the problem that Check returns.
+const FailedCode = "precondition-failed"
+
+var (
+	entityTag = regexp.MustCompile(`(W/)?"[^"\s]*"`)
+	tagList   = regexp.MustCompile(`^(\*|[\s,]*(` + entityTag.String() + `\s*(,[\s,]*|$))+)$`)
+)
+
+// ETag returns the tag of a version. Versions are immutable, and a new job has a new UID, so two
+// different definitions never share a tag.
+func ETag(uid string, version int) string { return fmt.Sprintf(`"%s.%d"`, uid, version) }
+
+// ParseTags splits the lines of an If-Match or If-None-Match header. It returns nil if there are none.
+func ParseTags(lines []string) (tags []string, ok bool) {
+	text := strings.Join(lines, ",")
+	if text == "*" {
+		return lines, true
+	}
+	return entityTag.FindAllString(text, -1), len(lines) == 0 || tagList.MatchString(text)
+}
+
+// Request holds the conditions of one request. A nil Request has none.
+type Request struct {
+	Job                  string // the ID
+	IfMatch, IfNoneMatch []string
+	// Key is a hash of the Idempotency-Key, or empty. Digest is a hash of what the request asks for.
+	Key, Digest string
+}
+
+type contextKey struct{}
+
+// With returns a context that carries r.
+func With(ctx context.Context, r Request) context.Context {
+	return context.WithValue(ctx, contextKey{}, &r)
+}
+
+// From returns the Request in ctx, or nil if there is none for that job.
+func From(ctx context.Context, job string) *Request {
+	if r, ok := ctx.Value(contextKey{}).(*Request); ok && r.Job == job {
+		return r
+	}
+	return nil
+}
+
+// Check returns an error unless the preconditions hold. etag is empty if the job does not exist.
+func (r *Request) Check(etag string) error {
+	var header string
+	switch {
+	case r == nil:
+		return nil
+	case r.IfMatch != nil && !matches(r.IfMatch, etag):
+		header = "If-Match"
+	case matches(r.IfNoneMatch, etag) || slices.Contains(r.IfNoneMatch, "W/"+etag): // the weak comparison
+		header = "If-None-Match"
+	default:
+		return nil
+	}
+	return &router.Problem{
+		Status: http.StatusPreconditionFailed, Type: FailedCode, Title: "the job is not as the request expects", Docs: "docs/reference/errors.md#" + FailedCode,
+		Detail: fmt.Sprintf("%s does not hold, because the ETag of job %s is %s; nothing was changed\nread the job again, and repeat the change if it still applies",
+			header, r.Job, cmp.Or(etag, "absent: it does not exist")),
+	}
+}
+
+func matches(tags []string, etag string) bool {
+	return etag != "" && (slices.Contains(tags, "*") || slices.Contains(tags, etag))
+}

@@ -1,0 +1,115 @@
+package integration_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/weir-run/weir/internal/shared/conditional"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/runtime/taskmanager"
+)
+
+// The control API checks a tag before it starts a change. These requests have passed that check, and
+// have lost a race since.
+func TestTheJobManagerChecksTheETagOfEveryChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := shadowCluster(t, nil)
+		next := startEcho(c)
+		first, _, _ := c.Jobs.AwaitETag(t.Context(), "job")
+		current := c.Deploy(next).ETag
+		stale := conditional.With(t.Context(), conditional.Request{Job: "job", IfMatch: []string{first}})
+		refused := func(_ any, err error) {
+			t.Helper()
+			if p, ok := errors.AsType[*router.Problem](err); !ok || p.Status != http.StatusPreconditionFailed {
+				t.Errorf("got %v, want 412", err)
+			}
+			if etag, _, err := c.Jobs.AwaitETag(t.Context(), "job"); etag != current {
+				t.Fatalf("the ETag is %s, want %s: %v", etag, current, err)
+			}
+		}
+		older := c.Job("job", "v1", 2, "t/echo")
+		refused(c.Jobs.Deploy(stale, older, jobmanager.DeployOptions{}))
+		refused(c.Jobs.Scale(stale, "job", 1, jobmanager.DeployOptions{}))
+		refused(c.Jobs.Rollback(stale, "job"))
+		refused(c.Jobs.Restore(stale, "job", jobmanager.RestoreRequest{}))
+		startShadow(t, c, older)
+		refused(c.Jobs.PromoteShadow(stale, "job"))
+		if _, err := c.Jobs.Cancel(t.Context(), "job"); err != nil {
+			t.Fatal(err)
+		}
+		refused(nil, c.Jobs.Delete(stale, "job"))
+	})
+}
+
+func withKey(t *testing.T, key string) context.Context {
+	return conditional.With(t.Context(), conditional.Request{Job: "job", Key: key})
+}
+
+// No test here calls KeepResponse for a new version, as if the JobManager had crashed before that.
+func TestAnIdempotencyKeyIsStoredAndRevertedWithItsVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
+		c.Modules["v1"], c.Log = counter, io.Discard
+		c.Configure = func(config *taskmanager.Config) {
+			config.Ingress = func(r *taskmanager.IngressRequest) (router.Ingress, error) {
+				if r.Tasks == 3 {
+					time.Sleep(time.Second)
+					return nil, errors.New("cannot start")
+				}
+				return c.Broker.Ingress(r)
+			}
+		}
+		c.Start()
+		c.AwaitTaskManagers()
+		deploy := func(key string, tasks int) error {
+			job := c.Job("job", "v1", tasks, "t/counter")
+			job.Restart.Strategy = "none"
+			_, err := c.Jobs.Deploy(withKey(t, key), job, jobmanager.DeployOptions{})
+			return err
+		}
+		want := func(key string, version int) {
+			t.Helper()
+			_, earlier, err := c.Jobs.AwaitETag(withKey(t, key), "job")
+			if err != nil || (earlier == nil) != (version == 0) || earlier != nil && (earlier.Version != version || earlier.ETag == "") {
+				t.Fatalf("key %s has the response %+v, want version %d: %v", key, earlier, version, err)
+			}
+		}
+		if err := errors.Join(deploy("creates", 1), deploy("changes", 2)); err != nil {
+			t.Fatal(err)
+		}
+		failed := make(chan error, 1)
+		go func() { failed <- deploy("fails", 3) }()
+		for c.Jobs.Ready(t.Context()) == nil { // until the version is current, and may still be reverted
+			if versions, _ := c.Jobs.Versions(t.Context(), "job"); len(versions) == 3 {
+				break
+			}
+			time.Sleep(time.Millisecond)
+		}
+		want("fails", 0)
+		if <-failed == nil {
+			t.Fatal("version 3 has started")
+		}
+		c.Crash()
+		c.Start()
+		c.Ready()
+		want("creates", 1)
+		want("changes", 2)
+		want("fails", 0)
+
+		for i := range 49 {
+			if err := c.Jobs.KeepResponse(withKey(t, fmt.Sprint(i)), "job", jobmanager.DeployedView{Version: 2}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want("creates", 0)
+		want("changes", 2)
+	})
+}
