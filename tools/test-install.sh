@@ -194,7 +194,7 @@ part_cargo() {
   tar -xzf "$work"/crate/package/weir-sdk-*.crate -C weir-sdk --strip-components=1 --touch
   cmp weir-sdk/LICENSE "$root/LICENSE"
   CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$root/.cache/cargo} # as in test-rust.sh
-  expect '*1 passed*' cargo test --quiet
+  expect '*2 passed*' cargo test --quiet
   serve
   check_counter
 }

@@ -5,6 +5,7 @@ set -eu
 cd "$(dirname "$0")/.."
 # All test projects share one folder, so that serde is compiled once.
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$PWD/.cache/cargo}"
+export WEIR_BIN="${WEIR_BIN:-$PWD/bin/weir}" # the harness reads module.yaml with it
 
 for crate in sdk/rust sdk/rust/examples/*; do
 	cargo fmt --manifest-path $crate/Cargo.toml --check

@@ -3,6 +3,7 @@
 # scaffold's unit tests, and npm packages in the engine. `make test` covers the rest.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
+export WEIR_BIN=${WEIR_BIN:-$root/bin/weir} # the harness reads module.yaml with it
 cd "$root/sdk/typescript"
 npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
 
@@ -15,7 +16,7 @@ cp "$root/deploy/console/web/test/shop/main.ts" copies/shop.ts
 cp "$root/tools/internal/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
 (
 	cd copies
-	"${WEIR_BIN:-$root/bin/weir}" new app --lang typescript >/dev/null
+	"$WEIR_BIN" new app --lang typescript >/dev/null
 	cd app
 	# The examples of the documentation.
 	awk '/^```ts/ { getline; n++; file = "example" n (/node:assert/ ? ".test.ts" : ".ts") }

@@ -14,7 +14,7 @@ import (
 
 // TestMain runs the tests, or, in a process that they or a JobManager of theirs have started, a role of a cluster.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && slices.Contains([]string{"server", "deploy", sqlquery.EngineCommand, config.RoleTaskManager, config.RoleJobManager, config.RoleResourceManager}, os.Args[1]) {
+	if len(os.Args) > 1 && slices.Contains([]string{"server", "deploy", "test-inputs", sqlquery.EngineCommand, config.RoleTaskManager, config.RoleJobManager, config.RoleResourceManager}, os.Args[1]) {
 		main()
 	}
 	guesttest.MainOfServers(m)

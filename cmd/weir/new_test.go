@@ -23,7 +23,25 @@ func offline(t *testing.T) []string {
 	return append(environment, "GOFLAGS=-trimpath", "GOPROXY=off", "GOWORK=off", "GOMODCACHE="+t.TempDir())
 }
 
-func TestAScaffoldBuildsAndPassesItsTestWithNothingButGo(t *testing.T) {
+// asWeir returns the variable that makes a test harness use this binary as the weir command.
+func asWeir(t *testing.T) string {
+	t.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return "WEIR_BIN=" + self
+}
+
+func TestTheGoHarnessReadsModuleYAML(t *testing.T) {
+	test := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "./testdata/inputs")
+	test.Env = append(os.Environ(), asWeir(t))
+	if output, err := test.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, output)
+	}
+}
+
+func TestAScaffoldBuildsAndPassesItsTestsOffline(t *testing.T) {
 	dir, name := t.TempDir(), "log" // as a package of Go's own is called
 	s := shellIn(dir, nil)
 	var out, stderr bytes.Buffer
@@ -42,7 +60,7 @@ func TestAScaffoldBuildsAndPassesItsTestWithNothingButGo(t *testing.T) {
 		t.Fatalf("module: %v", err)
 	}
 	test := exec.CommandContext(t.Context(), "go", "test", "./...")
-	test.Dir, test.Env = filepath.Join(dir, name), offline(t)
+	test.Dir, test.Env = filepath.Join(dir, name), append(offline(t), asWeir(t))
 	if output, err := test.CombinedOutput(); err != nil {
 		t.Fatalf("go test: %v\n%s", err, output)
 	}

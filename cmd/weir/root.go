@@ -40,6 +40,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 		resourceManagerCommand(s), taskManagersCommand(s), quotaCommand(s))
 	addGroup(root, "Access control", loginCommand(s), contextCommand(s), whoamiCommand(s), tokenCommand(s), policyCommand(s), auditCommand(s))
 	addGroup(root, "Other", versionCommand(s), completionCommand(s), schemaCommand())
+	root.AddCommand(testInputsCommand(s))
 	linkGuides(root)
 	root.SetHelpCommand(helpCommand(s))
 	root.SetHelpCommandGroupID("Other")

@@ -21,12 +21,12 @@ func TestRustProject(t *testing.T) {
 	cargoTest := func(want string) {
 		t.Helper()
 		cargo := exec.CommandContext(t.Context(), "cargo", "test")
-		cargo.Dir = a.dir
+		cargo.Dir, cargo.Env = a.dir, append(cargo.Environ(), asWeir(t))
 		if output, err := cargo.CombinedOutput(); err != nil || !strings.Contains(string(output), want) {
 			t.Fatalf("cargo test: %v\n%s", err, output)
 		}
 	}
-	cargoTest("1 passed")
+	cargoTest("2 passed")
 	a.startDev(t)
 	a.want(t, "3", "invoke", "example/app", "ann", "3")
 

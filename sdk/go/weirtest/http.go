@@ -1,7 +1,6 @@
 package weirtest
 
 import (
-	"encoding/binary"
 	"slices"
 	"strconv"
 	"strings"
@@ -162,9 +161,7 @@ func (h *Harness) cancelCalls(from weir.Address, service, tag string) {
 // as "shop/order#paid".
 func (h *Harness) DeliverTo(target, topic, key string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
-	source := append(binary.LittleEndian.AppendUint64(make([]byte, 4), h.offsets[topic]), topic...)
-	h.offsets[topic]++
-	return h.call(target, key, abi.KindIngress, "", value, abi.AppendExt(appendHeaders(nil, headers), abi.TagCoordinates, source))
+	return h.call(target, key, abi.KindIngress, "", value, h.appendSource(appendHeaders(nil, headers), topic))
 }
 
 // route splits a target such as "shop/order#get?full=1", and adds its handler and query to ext. It

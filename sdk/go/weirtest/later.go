@@ -35,9 +35,16 @@ func (h *Harness) Delayed() []Delayed {
 }
 
 // Advance moves the clock forward, and fires each delayed message and workflow timer at its due time.
+// After [Harness.Load], it also runs the schedules.
 func (h *Harness) Advance(d time.Duration) {
 	h.t.Helper()
 	until := h.now.Add(d)
+	h.runSchedules(until)
+	h.advanceTo(until)
+}
+
+func (h *Harness) advanceTo(until time.Time) {
+	h.t.Helper()
 	for n := 0; len(h.delayed) > 0 && !h.delayed[0].Due.After(until); {
 		next := h.delayed[0]
 		h.delayed = h.delayed[1:]

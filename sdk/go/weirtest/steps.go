@@ -1,6 +1,7 @@
 package weirtest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weir-run/weir/sdk/abi"
@@ -43,12 +44,22 @@ func (c *chain) take(m *message, op *abi.Op) bool {
 // fails, the record has no effects and the error is a [*Failure].
 func (h *Harness) RunSteps(route Route, key string, value any, headers ...Header) ([]Output, error) {
 	h.t.Helper()
+	outputs, failure := h.runSteps(route, key, value, appendHeaders(nil, headers))
+	if failure != nil {
+		return nil, failure
+	}
+	return outputs, nil
+}
+
+func (h *Harness) runSteps(route Route, key string, value any, recordExt []byte) ([]Output, *Failure) {
+	h.t.Helper()
 	c := &chain{watermark: abi.NoWatermark, outputs: []Output{{key, time.UnixMilli(h.eventTime()), Value{h.encode(value)}}}}
 	to := func(name string, step bool, o Output) *message {
+		name, ext := h.route(name, abi.KindIngress, slices.Clip(recordExt))
 		if i := h.index(name); i < 0 || h.functions[i].Step != step {
 			h.t.Fatalf("weirtest: %q is not registered, or is in the wrong list of the route", name)
 		}
-		return &message{function: name, key: o.Key, abi: abi.Message{Kind: abi.KindIngress, Time: o.EventTime.UnixMilli(), Value: o.Bytes, Ext: appendHeaders(nil, headers)}}
+		return &message{function: name, key: o.Key, abi: abi.Message{Kind: abi.KindIngress, Time: o.EventTime.UnixMilli(), Value: o.Bytes, Ext: ext}}
 	}
 	records, sent, failures := len(h.records), len(h.sent), len(h.failures)
 	h.chain = c

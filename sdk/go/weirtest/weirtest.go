@@ -62,6 +62,7 @@ type Harness struct {
 	chains    windowChains
 	late      []Sent
 	workflows workflows
+	project   project
 	chain     *chain // nil unless RunSteps is running
 }
 
@@ -202,9 +203,9 @@ func (h *Harness) Migrate(function, key string) *Outcome {
 	return h.call(function, key, abi.KindMigrate, "", []byte(nil), nil)
 }
 
-// Deliver passes a record to every function that [weir.Ingress] lists for the topic, and then
-// delivers all resulting messages. It returns the last listed function's outcome. The harness does
-// not read module.yaml.
+// Deliver passes a record to every target of the topic, and then delivers all resulting messages. It
+// returns the last target's outcome. The targets are those in module.yaml after [Harness.Load], and
+// otherwise those of [weir.Ingress].
 func (h *Harness) Deliver(topic, key string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
 	return h.deliverRecord(topic, key, value, appendHeaders(nil, headers))
@@ -224,12 +225,19 @@ func appendHeaders(ext []byte, headers []Header) []byte {
 	return ext
 }
 
-// deliverRecord delivers a record at the next offset of the topic's partition 0.
+// appendSource gives a record the next offset of the topic's partition 0.
+func (h *Harness) appendSource(ext []byte, topic string) []byte {
+	source := binary.LittleEndian.AppendUint64(make([]byte, 4), h.offsets[topic])
+	h.offsets[topic]++
+	return abi.AppendExt(ext, abi.TagCoordinates, append(source, topic...))
+}
+
 func (h *Harness) deliverRecord(topic, key string, value any, ext []byte) *Outcome {
 	h.t.Helper()
-	source := binary.LittleEndian.AppendUint64(make([]byte, 4), h.offsets[topic])
-	ext = abi.AppendExt(ext, abi.TagCoordinates, append(source, topic...))
-	h.offsets[topic]++
+	ext = h.appendSource(ext, topic)
+	if h.project.file != "" {
+		return h.routeRecord(topic, key, value, ext)
+	}
 	var out *Outcome
 	for _, f := range h.functions {
 		for _, name := range f.Ingress {
@@ -239,7 +247,7 @@ func (h *Harness) deliverRecord(topic, key string, value any, ext []byte) *Outco
 		}
 	}
 	if out == nil {
-		h.t.Fatalf("weirtest: no function has topic %q as ingress: add weir.Ingress(%q, \"namespace/name\") in init; topics of module.yaml are not known here", topic, topic)
+		h.t.Fatalf("weirtest: no function has topic %q as ingress: add weir.Ingress(%q, \"namespace/name\") in init, or call h.Load(\"module.yaml\") first", topic, topic)
 	}
 	return out
 }

@@ -11,6 +11,7 @@ mod http;
 mod journal;
 mod machine;
 mod ops;
+mod project;
 mod steps;
 mod store;
 mod windows;
@@ -50,6 +51,7 @@ pub struct Harness {
     events: EventClock,
     windows: HashMap<Address, windows::KeyWindows>,
     chains: chain::Chains,
+    project: project::Project,
     runs: HashMap<Address, machine::Machine>,
 }
 
@@ -121,6 +123,7 @@ impl Harness {
             events: EventClock::new(&module),
             windows: HashMap::new(),
             chains: chain::Chains::default(),
+            project: project::Project::default(),
             runs: HashMap::new(),
             module,
             now: START_MILLIS,
@@ -162,9 +165,11 @@ impl Harness {
         self.run([Delivery { to, time, input, ..Delivery::default() }].into(), self.now)
     }
 
-    /// Advances the clock, which fires timers and expires state.
+    /// Advances the clock, which fires timers and [loaded](Self::load) schedules, and expires state.
     pub fn advance(&mut self, duration: Duration) -> Result<Outcome> {
-        self.run(VecDeque::new(), self.now + i64::try_from(duration.as_millis())?)
+        let until = self.now + i64::try_from(duration.as_millis())?;
+        let outcome = self.run_schedules(until)?;
+        self.resume(VecDeque::new(), until, outcome)
     }
 
     /// Reads or writes the state of an address: `h.with_state("a/b", "ann", |ctx| COUNT.get(ctx))`.

@@ -48,6 +48,15 @@ impl Input {
         )
     }
 
+    /// Gives a record the topic and value type of its route, unless it has its own.
+    pub(super) fn routed(mut self, topic: &str, value_type: &str) -> Self {
+        if self.value_type.is_empty() {
+            self.value_type = value_type.into();
+        }
+        let has_source = wire::extensions(&self.extensions, wire::TAG_COORDINATES).next().is_some();
+        if has_source { self } else { self.source(topic, 0, 0) }
+    }
+
     /// Adds the headers and source of the record that a step has made this value from.
     pub(super) fn inherit(self, record: &Self) -> Self {
         self.copy(&record.extensions, &[wire::TAG_HEADER, wire::TAG_COORDINATES])

@@ -14,10 +14,19 @@ impl Harness {
         key: impl AsRef<[u8]>,
         record: Input,
     ) -> Result<Outcome> {
-        let (mut outcome, mut queue, mut watermark) =
-            (Outcome::default(), VecDeque::new(), self.events.target);
-        let mut elements =
-            vec![(key.as_ref().to_vec(), self.events.input.unwrap_or(self.now), record)];
+        self.run_chain(steps, targets, key.as_ref(), record, Outcome::default())
+    }
+
+    pub(super) fn run_chain(
+        &mut self,
+        steps: &[&str],
+        targets: &[&str],
+        key: &[u8],
+        record: Input,
+        mut outcome: Outcome,
+    ) -> Result<Outcome> {
+        let (mut queue, mut watermark) = (VecDeque::new(), self.events.target);
+        let mut elements = vec![(key.to_vec(), self.events.input.unwrap_or(self.now), record)];
         for &step in steps {
             if !self.find(step).is_some_and(|function| function.step) {
                 return Err(format!("{step} is not registered as a step").into());

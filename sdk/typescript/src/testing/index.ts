@@ -11,6 +11,7 @@ import { startEdition } from "./edition.ts";
 import { Body, encodeKey, encodePayload, sortable, text } from "./formats.ts";
 import { Exchanges, type Reply, route, type ServiceCall } from "./http.ts";
 import { Invocation, type Message, type PendingEffect } from "./invocation.ts";
+import { Project } from "./project.ts";
 import { inSandbox } from "./sandbox.ts";
 import { type Route, runChain, type StepOutput } from "./steps.ts";
 import { BroadcastTable, type Entry, Table } from "./table.ts";
@@ -74,6 +75,7 @@ export class Harness {
   private readonly windows = new Map<string, KeyWindows>();
   private readonly late: Message[] = [];
   private busy = false;
+  private project?: Project;
   private readonly config = new Map<string, string>();
   private readonly exchanges = new Exchanges(
     (message) => this.deliver(message),
@@ -94,6 +96,15 @@ export class Harness {
   /** The value of ctx.now. Only advance changes it. */
   get now(): number {
     return this.time;
+  }
+
+  /**
+   * Uses the topics and schedules of a module.yaml: produceTo follows its routes, and advance runs the schedules
+   * that fall due from now on. Targets in other modules are skipped, and expressions and formats are not applied.
+   * The weir command reads the file. It must be on the PATH, or named by the variable WEIR_BIN.
+   */
+  load(file: string): void {
+    this.project = new Project(file, this.time);
   }
 
   /** Sets a value of the config section in module.yaml. */
@@ -117,6 +128,14 @@ export class Harness {
   /** Like invoke, but for an ingress record. A null value is a tombstone. */
   async produce(type: string, key: Key, value: Payload, options: MessageOptions & Partial<Source> = {}): Promise<void> {
     await this.deliver(this.record(type, key, value, options));
+  }
+
+  /** Passes a record to the steps and targets that module.yaml lists for a topic. See load. */
+  async produceTo(topic: string, key: Key, value: Payload, options: MessageOptions & Partial<Source> = {}): Promise<void> {
+    if (!this.project) throw new Error('call load("module.yaml") first');
+    for (const route of this.project.routes(topic)) {
+      await this.runSteps(route, key, value, { valueType: route.valueType, ...options, topic });
+    }
   }
 
   /**
@@ -178,10 +197,21 @@ export class Harness {
     await this.advanceWatermark(endOfTime);
   }
 
-  /** Moves the clock forward, which fires timers in order and expires state. */
+  /** Moves the clock forward, which fires timers and loaded schedules in order, and expires state. */
   async advance(ms: number): Promise<void> {
     if (!(ms >= 0 && Number.isSafeInteger(ms))) throw new RangeError(`cannot advance by ${ms} ms`);
     const end = this.time + ms;
+    for (let run; (run = this.project?.nextRun(end)); ) {
+      await this.fireTimers(Math.max(run.time, this.time));
+      const { topic, valueType, value, key, workflowKey } = run;
+      for (const type of run.targets) {
+        await this.produce(type, !type.includes("#") && isWorkflow(type) ? workflowKey : key, value, { topic, valueType });
+      }
+    }
+    await this.fireTimers(end);
+  }
+
+  private async fireTimers(end: number): Promise<void> {
     for (let timer; (timer = this.timers.nextByClock(end)); ) {
       this.time = timer.due;
       await this.deliver(timer.message);

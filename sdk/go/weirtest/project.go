@@ -1,0 +1,104 @@
+package weirtest
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// project is what the harness has read from module.yaml so far.
+type project struct {
+	file   string             // empty before Load
+	routes map[string][]input // by topic
+	runs   []input            // the next runs of the schedules, in order
+}
+
+// input is a route of a topic or a run of a schedule, as "weir test-inputs" prints it.
+type input struct {
+	Route
+	Topic, ValueType, Key, WorkflowKey, Value string
+	Time                                      int64
+}
+
+// Load makes the harness use the topics and schedules of a module.yaml. [Harness.Deliver] then
+// follows the steps and targets of a topic, and [Harness.Advance] runs the schedules that fall due
+// from now on. Targets in other modules are skipped, and expressions and formats are not applied.
+//
+// The weir command reads the file. It must be on the PATH, or named by the variable WEIR_BIN.
+func (h *Harness) Load(file string) {
+	h.t.Helper()
+	file, _ = filepath.Abs(file)
+	if _, err := os.Stat(file); err != nil { // this also keeps go test from caching a result across edits
+		h.t.Fatalf("weirtest: %v", err)
+	}
+	h.project = project{file: file, routes: map[string][]input{}}
+	h.project.runs = h.readInputs("--after=" + strconv.FormatInt(h.now.UnixMilli(), 10))
+}
+
+func (h *Harness) readInputs(flag string) (inputs []input) {
+	h.t.Helper()
+	var stderr bytes.Buffer
+	weir := exec.Command(cmp.Or(os.Getenv("WEIR_BIN"), "weir"), "test-inputs", h.project.file, flag)
+	weir.Stderr = &stderr
+	text, err := weir.Output()
+	if err := cmp.Or(err, json.Unmarshal(text, &inputs)); err != nil {
+		h.t.Fatalf("weirtest: cannot read %s: %v\n%s", h.project.file, err, cmp.Or(stderr.String(), "put weir on the PATH, or set WEIR_BIN"))
+	}
+	for i := range inputs {
+		inputs[i].Targets = slices.DeleteFunc(inputs[i].Targets, func(target string) bool {
+			function, _, _ := strings.Cut(target, "#")
+			return h.index(function) < 0
+		})
+	}
+	return inputs
+}
+
+// routeRecord passes a record along the routes of its topic in module.yaml.
+func (h *Harness) routeRecord(topic, key string, value any, ext []byte) (out *Outcome) {
+	h.t.Helper()
+	if h.project.routes[topic] == nil {
+		h.project.routes[topic] = h.readInputs("--topic=" + topic)
+	}
+	for _, in := range h.project.routes[topic] {
+		if len(in.Steps) > 0 {
+			out = &Outcome{Status: 204}
+			_, out.Failure = h.runSteps(in.Route, key, value, ext)
+			continue
+		}
+		for _, target := range in.Targets {
+			out = h.call(target, key, abi.KindIngress, in.ValueType, value, ext)
+		}
+	}
+	if out == nil {
+		h.t.Fatalf("weirtest: no ingress of %s sends topic %q to a function of this module", h.project.file, topic)
+	}
+	return out
+}
+
+// runSchedules moves the clock to each run that is due by a time, and delivers it.
+func (h *Harness) runSchedules(until time.Time) {
+	h.t.Helper()
+	for p := &h.project; len(p.runs) > 0 && p.runs[0].Time <= until.UnixMilli(); {
+		run := p.runs[0]
+		p.runs = p.runs[1:]
+		if len(p.runs) == 0 {
+			p.runs = h.readInputs("--after=" + strconv.FormatInt(run.Time, 10))
+		}
+		h.advanceTo(time.UnixMilli(run.Time).In(h.now.Location()))
+		for _, target := range run.Targets {
+			if h.isWorkflow(target) {
+				run.Key = run.WorkflowKey
+			}
+			h.call(target, run.Key, abi.KindIngress, run.ValueType, run.Value, h.appendSource(nil, run.Topic))
+		}
+	}
+}

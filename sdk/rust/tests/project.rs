@@ -1,0 +1,45 @@
+//! The harness follows the topics and schedules of module.yaml.
+
+use std::time::Duration;
+use weir::testing::{Harness, Input};
+use weir::{Context, Module, Result, Workflow};
+
+const INPUTS: &str = "../../cmd/weir/testdata/inputs";
+
+async fn flow(wf: Workflow, value: String) -> Result<()> {
+    wf.egress("out").put(wf.key(), value)
+}
+
+fn register(module: &mut Module) {
+    let put = |egress: &'static str, prefix: &'static str| {
+        move |ctx: &Context, value: String| {
+            ctx.egress(egress).put(ctx.key(), format!("{prefix}{value}"))
+        }
+    };
+    module.edition(3).workflow("t/flow", flow);
+    module.function("t/log", put("out", ""));
+    module.function("t/log#named", put("out", "named "));
+    module.function("t/tick", put("ticks", ""));
+    module.flat_map_step("t/split", |s: String| Ok(Vec::from_iter(s.split(' ').map(String::from))));
+}
+
+#[test]
+fn topics_and_schedules() -> Result<()> {
+    let mut h = Harness::new(register);
+    assert!(h.produce("lines", "bob", Input::new("a")?).is_err());
+    h.load(format!("{INPUTS}/module.yaml"))?;
+    assert!(h.produce("foreign", "ann", Input::new("1")?).is_err());
+    let mut records = h.produce("orders-eu", "ann", Input::new("1")?)?.records;
+    records.extend(h.produce("lines", "bob", Input::new("a b")?)?.records);
+    records.extend(h.advance(Duration::from_secs(3600))?.records);
+    records.extend(h.advance(Duration::from_secs(3 * 3600))?.records);
+    let (out, ticks): (Vec<_>, Vec<_>) = records.iter().partition(|r| r.target == "out");
+    let mut got = String::new();
+    for record in out {
+        got +=
+            &format!("{}: {}\n", String::from_utf8_lossy(&record.key), record.decode::<String>()?);
+    }
+    assert_eq!(got, std::fs::read_to_string(format!("{INPUTS}/want.txt"))?);
+    assert_eq!(ticks.len(), 4 * 360);
+    Ok(())
+}

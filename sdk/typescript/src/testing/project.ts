@@ -1,0 +1,55 @@
+// The topics and schedules of module.yaml. The weir command reads the file, so that tests and servers agree on it.
+import { spawnSync } from "node:child_process";
+import { resolve } from "node:path";
+import process from "node:process";
+import { definitions } from "../registry.ts";
+
+/** A route of a topic, as `weir test-inputs` prints it. */
+interface Input {
+  topic: string;
+  valueType: string;
+  steps: string[];
+  targets: string[];
+}
+
+/** A run of a schedule. */
+interface Run extends Input {
+  time: number;
+  key: string;
+  workflowKey: string;
+  value: string;
+}
+
+export class Project {
+  private readonly file: string;
+  private readonly topics = new Map<string, Input[]>();
+  private runs: Run[];
+
+  constructor(file: string, now: number) {
+    this.file = resolve(file);
+    this.runs = this.read(`--after=${now}`);
+  }
+
+  routes(topic: string): Input[] {
+    const routes = this.topics.get(topic) ?? this.read(`--topic=${topic}`).filter((r) => r.steps.length + r.targets.length > 0);
+    if (routes.length === 0) throw new Error(`no ingress of ${this.file} sends topic ${topic} to a function of this module`);
+    this.topics.set(topic, routes);
+    return routes;
+  }
+
+  /** Removes the first run that is due at that time. */
+  nextRun(until: number): Run | undefined {
+    const run = this.runs[0];
+    if (!run || run.time > until) return undefined;
+    this.runs = this.runs.length > 1 ? this.runs.slice(1) : this.read(`--after=${run.time}`);
+    return run;
+  }
+
+  private read<T extends Input>(flag: string): T[] {
+    const weir = spawnSync(process.env.WEIR_BIN ?? "weir", ["test-inputs", this.file, flag], { encoding: "utf8", maxBuffer: Infinity });
+    if (weir.error) throw new Error(`cannot read ${this.file}: ${weir.error.message}; put weir on the PATH, or set WEIR_BIN`);
+    if (weir.status !== 0) throw new Error(`cannot read ${this.file}: ${weir.stderr}`);
+    const isOwn = (target: string): boolean => definitions.has(target.split("#")[0]!);
+    return (JSON.parse(weir.stdout) as T[]).map((input) => ({ ...input, targets: input.targets.filter(isOwn) }));
+  }
+}
