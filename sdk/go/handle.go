@@ -59,7 +59,7 @@ type declared struct {
 	ttl         int64  // ms
 	windows     string // see describeWindows; empty unless it belongs to a window function
 
-	decode func(stored []byte) error // see checkWith; nil if every stored value is valid
+	recode func(stored []byte) ([]byte, error) // see checkWith; nil if every stored value is valid
 }
 
 type ingress struct {
@@ -100,21 +100,22 @@ func Handle[T any](name string, fn func(*Call, T) error, states ...Declared) {
 // handler takes a message in bytes.
 type handler interface {
 	adapt() func(c *Call, value []byte) error
+	check(c *Call, value []byte) error // see checkOrServe
 }
 
 func register(name string, fn any, other handler, states []Declared) {
-	var handle func(*Call, []byte) error
+	var handle, check func(*Call, []byte) error
 	switch fn := fn.(type) {
 	case func(*Call, int64) error:
-		handle = adaptInt(fn)
+		handle, check = adaptInt(fn), adaptInt(checkWhole)
 	case func(*Call, string) error:
-		handle = adaptString(fn)
+		handle, check = adaptString(fn), adaptString(checkWhole)
 	case func(*Call, []byte) error:
-		handle = fn
+		handle, check = fn, checkWhole
 	default:
-		handle = other.adapt()
+		handle, check = other.adapt(), other.check
 	}
-	registered.handle(name, handle, states)
+	registered.handle(name, handle, check, states)
 }
 
 // adaptInt is not inlined, because the copy of its function would then make calls that are inlined here.
@@ -144,7 +145,7 @@ func adaptString(handle func(*Call, string) error) func(*Call, []byte) error {
 	}
 }
 
-func (r *registry) handle(name string, handle func(*Call, []byte) error, states []Declared) {
+func (r *registry) handle(name string, handle, check func(*Call, []byte) error, states []Declared) {
 	functionType, handler, named := strings.Cut(name, "#")
 	fault := checkTypeName(functionType)
 	if named && fault == "" {
@@ -158,7 +159,7 @@ func (r *registry) handle(name string, handle func(*Call, []byte) error, states 
 		panic("weir: Handle(" + quoted(name) + "): " + fault)
 	}
 	f := r.function(functionType)
-	f.add(handler, handle)
+	f.add(handler, handle, check)
 	f.chosen = f.chosen && len(states) > 0
 	known := f.all()
 	for _, s := range states {
@@ -241,7 +242,8 @@ func (r *registry) has(name string) bool {
 // describe is the JSON document of weir_describe, in the form of functions.Description.
 func (r *registry) describe() []byte {
 	b := append([]byte(`{"abi":`), strconv.Itoa(abi.Version)...)
-	b = appendList(appendList(r.describeChecks(b), "services", r.services), "config", r.config)
+	b = append(b, `,"checksState":true,"echoesChecks":true`...)
+	b = appendList(appendList(b, "services", r.services), "config", r.config)
 	b = append(b, `,"sdk":"`+sdkName+`","functions":[`...)
 	for i, f := range r.functions {
 		b = comma(b, i)

@@ -21,17 +21,20 @@ func HandleInternal[T any](name string, fn func(*Call, T) error, states ...Decla
 }
 
 // namedHandler describes one handler of a function. The default handler has no name.
-type namedHandler struct{ name, access string }
+type namedHandler struct {
+	name, access string
+	check        func(*Call, []byte) error // see checkOrServe
+}
 
 // add gives the function a handler. A lone default handler is called directly, because the host
 // never delivers a message for a handler that is not declared.
-func (f *function) add(name string, handle func(*Call, []byte) error) {
+func (f *function) add(name string, handle, check func(*Call, []byte) error) {
 	for _, h := range f.handlers {
 		if h.name == name {
 			panic("weir: Handle(" + quoted(strings.TrimSuffix(f.name+"#"+name, "#")) + "): the function is already registered")
 		}
 	}
-	f.handlers = append(f.handlers, namedHandler{name, abi.AccessWrite})
+	f.handlers = append(f.handlers, namedHandler{name, abi.AccessWrite, check})
 	others := f.handle
 	if f.handle = handle; name == "" && others == nil {
 		return

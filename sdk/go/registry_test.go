@@ -11,20 +11,20 @@ func TestARegistryRefusesWhatContradictsItself(t *testing.T) {
 		want string
 		do   func(r *registry)
 	}{
-		{"want namespace/name", func(r *registry) { r.handle("counter", nothing, nil) }},
-		{"want namespace/name", func(r *registry) { r.handle("a/"+strings.Repeat("x", 256), nothing, nil) }},
-		{"character ' ' is not allowed", func(r *registry) { r.handle("a/b c", nothing, nil) }},
-		{"already registered", func(r *registry) { r.handle("a/b", nothing, nil); r.handle("a/b", nothing, nil) }},
+		{"want namespace/name", func(r *registry) { r.handle("counter", nothing, nil, nil) }},
+		{"want namespace/name", func(r *registry) { r.handle("a/"+strings.Repeat("x", 256), nothing, nil, nil) }},
+		{"character ' ' is not allowed", func(r *registry) { r.handle("a/b c", nothing, nil, nil) }},
+		{"already registered", func(r *registry) { r.handle("a/b", nothing, nil, nil); r.handle("a/b", nothing, nil, nil) }},
 		{"this SDK has editions 1 to 3", func(r *registry) { r.declareEdition(4) }},
 		{"already declares edition 1", func(r *registry) { r.declareEdition(1); r.declareEdition(2) }},
 		{"move the call to an init function", func(r *registry) { r.resolve(); r.declareEdition(2) }},
 		{`two states called "n"`, func(r *registry) {
 			r.states = []declared{{name: "n", codec: "int64"}, {name: "n", codec: "json"}}
-			r.handle("a/b", nothing, nil)
+			r.handle("a/b", nothing, nil, nil)
 			r.resolve()
 		}},
 		{`no function "a/c" is registered`, func(r *registry) {
-			r.handle("a/b", nothing, nil)
+			r.handle("a/b", nothing, nil, nil)
 			r.ingresses = []ingress{{"t", []string{"a/b", "a/c"}}}
 			r.resolve()
 		}},
@@ -42,8 +42,8 @@ func TestARegistryRefusesWhatContradictsItself(t *testing.T) {
 
 func TestAFunctionThatNamesNoStatesGetsAllOfThem(t *testing.T) {
 	r := &registry{states: []declared{{name: "a", codec: "int64"}, {name: "quote\"\n", codec: "json", expires: "use", ttl: -3}}}
-	r.handle("x/all", nil, nil)
-	r.handle("x/none", nil, []Declared{Stateless})
+	r.handle("x/all", nil, nil, nil)
+	r.handle("x/none", nil, nil, []Declared{Stateless})
 	r.resolve()
 	r.resolve()
 	want := `{"abi":1,"sdk":"go/0.1","functions":[` +

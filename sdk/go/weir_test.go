@@ -374,7 +374,7 @@ func TestTheDescriptionIsOneOfThePlatform(t *testing.T) {
 	}
 	hex := functions.StateSpec{Name: "hex", Type: "hex"}
 	want := functions.Description{
-		ABI: abi.Version, SDK: "go/0.1", ChecksState: true, Ingresses: []string{"adds", "texts"}, Egresses: []string{"out", "other"},
+		ABI: abi.Version, SDK: "go/0.1", ChecksState: true, EchoesChecks: true, Ingresses: []string{"adds", "texts"}, Egresses: []string{"out", "other"},
 		Functions: []functions.FunctionSpec{
 			spec("t/add", []string{"adds"}, functions.StateSpec{Name: "total", Type: "int64"}),
 			spec("t/append", []string{}, functions.StateSpec{Name: "blob", Type: "bytes"}),

@@ -178,7 +178,7 @@ func HandleFullWindow[T any](name string, windows Windows, f FullWindow[T], stat
 	state := declareWindows(name, &windows.spec, late, f.Fire, f.Final)
 	// Decoding each message on arrival keeps a bad one from failing its whole window.
 	check := jsonHandler[T](func(*Call, T) error { return nil })
-	Handle(name, check.adapt(), append([]Declared{state}, states...)...)
+	register(name, nil, check, append([]Declared{state}, states...))
 }
 
 // finalTiming is the timing of the message for Final.

@@ -99,11 +99,13 @@ fn invoke(ctx: &mut Context, kind: u8) -> Result<(), Error> {
     let out = ctx.output.get_mut();
     let (length, ops) = (out.bytes.len(), out.ops);
     out.replied = false;
-    let result = ctx.function.run_migrations(ctx).and_then(|()| match kind {
-        KIND_MIGRATE => Ok(()),
-        KIND_CHECK => ctx.function.check_state(ctx),
-        _ => (ctx.function.handler)(ctx),
-    });
+    let result = match kind {
+        KIND_CHECK => ctx.function.check(ctx),
+        _ => ctx.function.run_migrations(ctx).and_then(|()| match kind {
+            KIND_MIGRATE => Ok(()),
+            _ => (ctx.function.handler)(ctx),
+        }),
+    };
     let out = ctx.output.get_mut();
     if result.is_ok() {
         out.message += 1;

@@ -51,6 +51,10 @@ impl<'a> Payload<'a> {
 pub trait Decode: Sized {
     /// Converts a message. An error fails the invocation.
     fn decode(payload: &Payload) -> Result<Self>;
+
+    /// Whether the type reads only the JSON fields that it declares.
+    #[doc(hidden)]
+    const HAS_FIELDS: bool = false;
 }
 
 /// Ignores the value.
@@ -62,6 +66,8 @@ impl Decode for () {
 
 /// A tombstone is `None`.
 impl<T: Decode> Decode for Option<T> {
+    const HAS_FIELDS: bool = T::HAS_FIELDS;
+
     fn decode(payload: &Payload) -> Result<Self> {
         (!payload.is_tombstone()).then(|| T::decode(payload)).transpose()
     }
@@ -109,6 +115,8 @@ impl Decode for Vec<u8> {
 }
 
 impl<T: DeserializeOwned> Decode for Json<T> {
+    const HAS_FIELDS: bool = true;
+
     fn decode(payload: &Payload) -> Result<Self> {
         payload.json().map(Json)
     }
@@ -222,6 +230,12 @@ pub trait Codec {
     fn store(value: &Self::Ref, out: &mut Vec<u8>) -> Result<()>;
     /// Parses a stored value.
     fn load(bytes: &[u8]) -> Result<Self::Value>;
+
+    /// Loads a value for a deployment's check, and returns what storing it would write, if known.
+    #[doc(hidden)]
+    fn recode(bytes: &[u8]) -> Result<Option<Vec<u8>>> {
+        Self::load(bytes).map(|_| None)
+    }
 }
 
 impl Codec for i64 {
@@ -278,5 +292,10 @@ impl<T: Serialize + DeserializeOwned> Codec for Json<T> {
 
     fn load(bytes: &[u8]) -> Result<T> {
         Ok(json::parse(bytes)?)
+    }
+
+    fn recode(bytes: &[u8]) -> Result<Option<Vec<u8>>> {
+        let mut again = Vec::new();
+        Self::store(&Self::load(bytes)?, &mut again).map(|()| Some(again))
     }
 }

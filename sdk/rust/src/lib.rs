@@ -32,6 +32,8 @@
 mod allocator;
 #[cfg(target_arch = "wasm32")]
 mod batch;
+#[cfg(target_arch = "wasm32")]
+mod check;
 mod claims;
 mod codec;
 mod collections;

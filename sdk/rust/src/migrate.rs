@@ -1,4 +1,4 @@
-//! Migrations of value states, with the stored form of the Go SDK, and checks of stored values.
+//! Migrations of value states, with the stored form of the Go SDK.
 
 use crate::state::Spec;
 use crate::{Codec, Context, Function, Level, Result, State, ValueState, module::Handler};
@@ -103,17 +103,5 @@ impl Function {
         );
         ctx.log_at(Level::Warn, warning);
         Ok(())
-    }
-
-    /// Decodes the key's values, and the message if its type names a collection.
-    #[cfg(target_arch = "wasm32")]
-    #[cold]
-    pub(crate) fn check_state(&self, ctx: &Context) -> Result<()> {
-        let (entry, slots) = (ctx.payload(), ctx.slots.borrow());
-        let maps = self.maps.iter().filter(|map| map.name == entry.value_type());
-        let values = self.values.iter().zip(slots.iter());
-        maps.map(|map| (map, entry.bytes()))
-            .chain(values.filter_map(|(state, slot)| Some((state, slot.get()?))))
-            .try_for_each(|(state, bytes)| (state.check.0)(bytes).map_err(|e| state.error(e)))
     }
 }

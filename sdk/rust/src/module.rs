@@ -2,7 +2,7 @@
 
 use crate::named::{Settings, no_default};
 use crate::state::{Kind, Spec};
-use crate::{Context, Decode, Error, Result, State, Windows};
+use crate::{Context, Decode, Result, State, Windows};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +17,7 @@ pub struct Module {
 }
 
 pub type Handler = Box<dyn Fn(&Context) -> Result<()>>;
+type Check = fn(&Context) -> Result<()>;
 
 /// A registered function type.
 pub struct Function {
@@ -24,6 +25,8 @@ pub struct Function {
     pub(crate) handler: Handler,
     /// The access level of each handler, by name.
     pub(crate) access: BTreeMap<String, &'static str>,
+    /// Each handler's check of a pending message. A later one replaces an earlier one of its name.
+    pub(crate) checks: Vec<(String, Check)>,
     pub(crate) settings: Settings,
     pub(crate) values: Vec<&'static Spec>,
     /// Maps and lists, which the ABI numbers separately.
@@ -69,10 +72,7 @@ impl Module {
             function.name
         );
         assert!(!function.access.contains_key(named), "{name} is already registered");
-        function.add(
-            named,
-            Box::new(move |ctx| handler(ctx, T::decode(ctx.payload()).map_err(Error::invalid)?)),
-        )
+        function.add(named, handler)
     }
 
     pub(crate) fn find_or_add(&mut self, name: &str) -> &mut Function {
@@ -84,6 +84,7 @@ impl Module {
             name: name.to_owned(),
             handler: Box::new(no_default),
             access: BTreeMap::new(),
+            checks: Vec::new(),
             settings: self.settings.clone(),
             values: Vec::new(),
             maps: Vec::new(),
@@ -112,6 +113,7 @@ impl Module {
         self.describe_http(json!({
             "abi": 1,
             "checksState": true,
+            "echoesChecks": true,
             "sdk": concat!("rust/", env!("CARGO_PKG_VERSION")),
             "functions": Value::from_iter(self.functions.iter().map(Function::describe)),
             "features": features,

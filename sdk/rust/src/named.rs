@@ -92,11 +92,28 @@ pub fn no_default(ctx: &Context) -> Result<()> {
     Err(Error::terminal(404, format_args!("{} has no default handler; name one", ctx.function())))
 }
 
+/// Decodes a pending message for a deployment. A JSON message need not implement `Serialize`, so it
+/// gets no reply, and the host tests its fields one by one.
+fn check_message<T: Decode>(ctx: &Context) -> Result<()> {
+    T::decode(ctx.payload())?;
+    if T::HAS_FIELDS { Ok(()) } else { ctx.reply(ctx.payload().bytes()) }
+}
+
 impl Function {
     /// Adds a handler; the default one has an empty name. If that comes first, it needs no check,
     /// because the host never delivers a message for a handler that is not declared.
     #[track_caller]
-    pub(crate) fn add(&mut self, name: &str, handler: Handler) -> &mut Self {
+    pub(crate) fn add<T: Decode>(
+        &mut self,
+        name: &str,
+        handler: impl Fn(&Context, T) -> Result<()> + 'static,
+    ) -> &mut Self {
+        self.checks.push((name.to_owned(), check_message::<T>));
+        let decode = |ctx: &Context| T::decode(ctx.payload()).map_err(Error::invalid);
+        self.route(name, Box::new(move |ctx| handler(ctx, decode(ctx)?)))
+    }
+
+    fn route(&mut self, name: &str, handler: Handler) -> &mut Self {
         self.access.insert(name.to_owned(), WRITE);
         if name.is_empty() && self.access.len() == 1 {
             self.handler = handler;

@@ -19,10 +19,10 @@ pub enum Kind {
     List,
 }
 
-/// Decodes a stored value and discards it. It is not part of a state's identity.
+/// A codec's [`Codec::recode`]. It is not part of a state's identity.
 #[derive(Clone, Copy)]
 #[cfg_attr(not(target_arch = "wasm32"), allow(dead_code))]
-pub struct Check(pub fn(&[u8]) -> Result<()>);
+pub struct Check(pub fn(&[u8]) -> Result<Option<Vec<u8>>>);
 
 impl PartialEq for Check {
     fn eq(&self, _: &Self) -> bool {
@@ -43,7 +43,7 @@ pub struct Spec {
 
 impl Spec {
     pub const fn new<C: Codec>(name: &'static str, kind: Kind) -> Self {
-        let check = Check(|bytes| C::load(bytes).map(drop));
+        let check = Check(C::recode);
         Self { name, kind, codec: C::NAME, ttl_millis: None, idle: false, check }
     }
 

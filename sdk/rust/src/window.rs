@@ -318,10 +318,7 @@ impl Function {
     ) -> &mut Self {
         assert!(self.windows.is_some(), "{} has no windows; use ctx.is_late()", self.name);
         self.windows = self.windows.map(|windows| Windows { handles_late: true, ..windows });
-        self.add(
-            "late",
-            Box::new(move |ctx| handler(ctx, T::decode(ctx.payload()).map_err(Error::invalid)?)),
-        );
+        self.add("late", handler);
         self.access.insert("late".to_owned(), INTERNAL);
         self
     }

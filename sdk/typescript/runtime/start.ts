@@ -20,12 +20,13 @@ if (all.some(({ window }) => window?.windows.final)) features.push("window-final
 if (rules().edition > 1) features.push(`edition-${rules().edition}`);
 
 engine.handlers = Array.from(all, (definition) => (definition.workflow ? () => optional.activate!(definition) : definition.bind(engine)));
-engine.checks = Array.from(all, (definition) => stateCheck(definition.context(engine), definition.layout()));
+engine.checks = Array.from(all, (definition) => stateCheck(engine, definition));
 engine.description = JSON.stringify({
   abi: 1,
   sdk: "typescript/0.1",
   features,
   checksState: true,
+  echoesChecks: true,
   services: declaredServices,
   config: declaredSettings,
   functions: all.map((definition) => {

@@ -1,0 +1,29 @@
+//! Shows a deployment what this module makes of a stored value or a pending message.
+
+use crate::{Context, Function, Result, wire};
+
+impl Function {
+    /// Decodes the one value of a check as the handler would, and replies with the result, encoded
+    /// again. The host compares the two.
+    #[cold]
+    pub(crate) fn check(&self, ctx: &Context) -> Result<()> {
+        let payload = ctx.payload();
+        if let Some(name) = wire::pseudo_header(payload.extensions, ":handler") {
+            let check = self.checks.iter().rfind(|(handler, _)| handler.as_bytes() == name);
+            return check.map_or(Ok(()), |(_, check)| check(ctx));
+        }
+        let again = {
+            let slots = ctx.slots.borrow();
+            let maps = self.maps.iter().filter(|map| map.name == payload.value_type());
+            let values = self.values.iter().zip(slots.iter());
+            maps.map(|map| (map, payload.bytes()))
+                .chain(values.filter_map(|(state, slot)| Some((state, slot.get()?))))
+                .next()
+                .map(|(state, bytes)| (state.check.0)(bytes).map_err(|e| state.error(e)))
+        };
+        if let Some(again) = again.transpose()?.flatten() {
+            ctx.reply(again)?;
+        }
+        self.run_migrations(ctx)
+    }
+}
