@@ -344,7 +344,7 @@ func TestADelayedMessageWaitsForItsFunction(t *testing.T) {
 		c.Deploy(c.Job("job", "v2", 2))
 		time.Sleep(15 * time.Second)
 		for _, r := range c.Broker.Records("dead") {
-			if string(r.Value) != "put gone" || r.Headers["weir-cause"] != "no module in the job's current version has this function" {
+			if string(r.Value) != "put gone" || r.Headers["weir-cause"] != "no module in the job's current version has the function t/clock" {
 				t.Errorf("dead letter %s %v", r.Value, r.Headers)
 			}
 		}

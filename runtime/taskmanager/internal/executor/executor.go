@@ -11,7 +11,6 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plain"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/steps"
@@ -105,7 +104,7 @@ func (x *Executor) Add(m *functions.Message, hash uint64) error {
 	}
 	module := x.Scope.Plan.Functions[m.Target].Module
 	if module < 0 {
-		return x.effects.Fail(m, plan.NoModule, false)
+		return x.effects.Fail(m, x.Scope.Plan.Functions[m.Target].NoModule(), false)
 	}
 	x.batches[module].Add(m, hash)
 	return x.RunIfFull(module)

@@ -59,15 +59,17 @@ type Collection struct {
 	Lifetime         // of map and list entries
 }
 
-// NoModule is the failure cause of a message whose function was removed while it waited.
-const NoModule = "no module in the job's current version has this function"
+// NoModule returns the failure cause of a message whose function was removed while it waited.
+func (f *Function) NoModule() string {
+	return "no module in the job's current version has the function " + f.Name.String()
+}
 
 // Rejects returns why a message, which may predate this version, cannot run. It returns "" if it
 // can.
 func (f *Function) Rejects(m *functions.Message) string {
 	switch {
 	case f.Module < 0:
-		return NoModule
+		return f.NoModule()
 	case f.Step:
 		return "a step cannot receive messages; send them to a function"
 	case m.Kind == functions.KindMigrate && !f.migrates: // the module might treat it as a call

@@ -145,7 +145,8 @@ func (d *Dispatcher) add(m *functions.Message) error {
 		}
 		f := d.functionOf(m)
 		if f == nil {
-			return d.deadLetter(m, "no endpoint in the job's current version has this function")
+			t, _ := functions.UserAddress(d.Scope.Plan.Functions[m.Target].Name, m.Key)
+			return d.deadLetter(m, "no endpoint in the job's current version has the function "+t.String())
 		}
 		a = &address{function: f, key: slices.Clone(m.Key), pending: d.allocate(m.Size()), inChunk: true}
 		d.addresses[name{m.Target, string(m.Key)}] = a
