@@ -60,8 +60,8 @@ type deployInput struct {
 	DeployQuery
 	ContentType string `header:"Content-Type"`
 	Savepoint   string `query:"savepoint" maxLength:"250" doc:"Name of the savepoint from which to start a new job. It is looked up in the job's namespace first."`
-	AllowLost   bool   `query:"allowNonRestoredState" doc:"Start even if the savepoint contains functions or ingresses that the job lacks."`
-	RawBody     []byte
+
+	RawBody []byte
 }
 
 func (a jobRoutes) register(api huma.API) {
@@ -168,7 +168,7 @@ func (a jobRoutes) deploy(request context.Context, job *functions.Job, in *deplo
 		defer cancel()
 	}
 	view, err := a.controller.Deploy(ctx, job, jobmanager.DeployOptions{
-		DryRun: in.DryRun, Savepoint: in.Savepoint, AllowNonRestoredState: in.AllowLost,
+		DryRun: in.DryRun, Savepoint: in.Savepoint, AllowNonRestoredState: in.AllowNonRestoredState,
 		AllowIncompatibleWorkflows: in.AllowIncompatibleWorkflows,
 	})
 	if view.Version == 1 {

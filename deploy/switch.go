@@ -25,10 +25,11 @@ type checkedSwitcher interface {
 type SwitchQuery struct {
 	JobPath
 	AllowIncompatibleWorkflows bool `query:"allowIncompatibleWorkflows" doc:"Switch even if unfinished workflow runs cannot be replayed. Each such run pauses at its next event."`
+	AllowNonRestoredState      bool `query:"allowNonRestoredState" doc:"Switch even if stored values or pending messages would be lost, or if the savepoint contains functions or ingresses that the job lacks."`
 }
 
 func (q *SwitchQuery) options() jobmanager.SwitchOptions {
-	return jobmanager.SwitchOptions{AllowIncompatibleWorkflows: q.AllowIncompatibleWorkflows}
+	return jobmanager.SwitchOptions{AllowIncompatibleWorkflows: q.AllowIncompatibleWorkflows, AllowNonRestoredState: q.AllowNonRestoredState}
 }
 
 func switchTimeout(workflows bool) time.Duration {

@@ -29,4 +29,4 @@ cp "$root/tools/internal/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
 npm run lint
 sh "$root/tools/test-api-clients.sh" lint
 npm test
-go -C "$root" test -vet=off -tags typescript -run 'Zod|PLimit|AgreeWithNode' -timeout 2m ./cmd/weir/internal/tsbuild
+go -C "$root" test -vet=off -tags typescript -run 'Zod|PLimit|AgreeWithNode' -timeout 2m ./cmd/weir/internal/tsbuild ./cmd/weir

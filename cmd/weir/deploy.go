@@ -53,8 +53,7 @@ func (o *deployOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.module, "module", "", "replace only this module's code; the job keeps its other modules and all settings")
 	cmd.Flags().StringVar(&o.ifMatch, "if-match", "", "deploy only if the job has this ETag, from the JSON of weir jobs JOB or of a dry run")
 	cmd.Flags().StringVar(&o.Savepoint, "savepoint", "", "savepoint to start a new job from")
-	cmd.Flags().BoolVar(&o.AllowNonRestoredState, "allow-non-restored-state", false,
-		"start even if the savepoint has functions or ingresses that the job lacks")
+	lossFlag(cmd, &o.AllowNonRestoredState)
 	incompatibleWorkflowsFlag(cmd, &o.AllowIncompatibleWorkflows)
 }
 
@@ -190,7 +189,9 @@ func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, opt
 	query := url.Values{}
 	if options.Savepoint != "" {
 		query.Set("savepoint", options.Savepoint)
-		query.Set("allowNonRestoredState", strconv.FormatBool(options.AllowNonRestoredState))
+	}
+	if options.AllowNonRestoredState {
+		query.Set("allowNonRestoredState", "true")
 	}
 	if options.AllowIncompatibleWorkflows {
 		query.Set("allowIncompatibleWorkflows", "true")

@@ -207,7 +207,9 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	compiled := time.Now()
 	var done deployed
 	err = d.withProgress("preparing "+name, func() error {
-		done, err = deployPlan(ctx, d.api, p, &deployOptions{}, true)
+		var options deployOptions
+		options.AllowNonRestoredState = true // test data must not stop an edit, so a loss is only a warning
+		done, err = deployPlan(ctx, d.api, p, &options, true)
 		return err
 	})
 	if problem, ok := errors.AsType[*router.Problem](err); ok && problem.Type == "workflow-incompatible" {

@@ -126,7 +126,7 @@ func compareShadow(ctx context.Context, api *apiclient.Client, job string, limit
 }
 
 func shadowPromoteCommand(s *shell) *cobra.Command {
-	var allow, dryRun bool
+	var allow, acceptLoss, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "promote JOB",
 		Short: "Deploy the shadow's version",
@@ -137,7 +137,7 @@ func shadowPromoteCommand(s *shell) *cobra.Command {
 			if dryRun {
 				verb = "plan-promotion"
 			}
-			path := apiclient.JobAction(args[0], verb) + apiclient.Query("allowIncompatibleWorkflows", ifSet(allow))
+			path := apiclient.JobAction(args[0], verb) + apiclient.Query("allowIncompatibleWorkflows", ifSet(allow), "allowNonRestoredState", ifSet(acceptLoss))
 			if err := api.Post(ctx, path, nil, &d.DeployedView); err != nil {
 				return err
 			}
@@ -151,6 +151,7 @@ func shadowPromoteCommand(s *shell) *cobra.Command {
 		}),
 	}
 	incompatibleWorkflowsFlag(cmd, &allow)
+	lossFlag(cmd, &acceptLoss)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the plan without changing the job")
 	return cmd
 }

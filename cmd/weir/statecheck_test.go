@@ -27,22 +27,19 @@ func TestDeploymentsWarnOfValuesThatAVersionCannotUse(t *testing.T) {
 	const euros, cents = `weir.value("euros", weir.int)`, `weir.value("cents", weir.int)`
 	migrating := edition("{ parse: small }", `weir.migrate(`+cents+`, weir.migrate(weir.value("dimes", weir.int), `+euros+`, (n) => n * 10), (n) => n * 10)`)
 	a := &upgradeApp{app: app{dir: edition("", euros)}}
-	a.startDev(t)
-	go func() { // weir dev blocks unless its output is read
-		for a.dev.lines.Scan() {
-		}
-	}()
+	a.startQuietDev(t)
 	for _, call := range []string{"price ann 1", "price bob 2", "price cy 3", "list long 1000", "sum low 1", "sum high 500"} {
 		a.says(t, 0, "invoke t/"+call)
 	}
 	for _, flags := range []string{"", "--dry-run"} { // the dry run is of unchanged code
-		a.says(t, 0, "deploy "+migrating+" "+flags, `179 of 256 sampled values correctly; key "long"`, `1 of 2 sampled values correctly; key "high": state "window"`)
+		a.says(t, 0, "deploy "+migrating+" "+flags, `cannot decode 700 of 1000 checked values, as for key "long": too large`,
+			`state "window" of t/sum: this version cannot decode 1 of 2 checked values, as for key "high"`)
 	}
 	a.want(t, "100", "invoke", "t/price", "ann", "0")
 	a.want(t, "200", "invoke", "t/price", "bob", "0")
-	a.says(t, 0, "deploy --dry-run "+edition("", cents), `no longer migrates state "euros", and does not see its values; found 1 key key "cy"`)
+	a.says(t, 0, "deploy --dry-run "+edition("", cents), `state "euros" of t/price: this version ends the migration`, `found 1 value, as for key "cy"`)
 
-	a.says(t, 0, "rollback app", `does not see the values in "cents"; found 2 keys`, `key "ann"`)
+	a.says(t, 0, "rollback app", `state "cents" of t/price: this version returns to the states ["euros"]; found 2 values`)
 	a.want(t, "9", "invoke", "t/price", "ann", "9")
 	a.says(t, 0, "rollback app --to 2", `both "euros" and "cents" have a value`, `found 1 key key "ann"`)
 	a.want(t, "100", "invoke", "t/price", "ann", "0")

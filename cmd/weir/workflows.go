@@ -24,6 +24,11 @@ func workflowsCommand(s *shell) *cobra.Command {
 		workflowsAllowCommand(s), workflowsPurgeCommand(s))
 }
 
+// lossFlag adds the override of the check for lost data to a command that changes a job's version.
+func lossFlag(cmd *cobra.Command, accept *bool) {
+	cmd.Flags().BoolVar(accept, "allow-non-restored-state", false, "switch even if stored values, pending messages or parts of a savepoint are lost")
+}
+
 // incompatibleWorkflowsFlag adds the override of the replay check to a command that changes a job's
 // version.
 func incompatibleWorkflowsFlag(cmd *cobra.Command, allow *bool) {

@@ -119,8 +119,8 @@ func (a *upgradeApp) refuse(t *testing.T) {
 func (a *upgradeApp) override(t *testing.T) {
 	a.says(t, 0, "invoke test/person 1 30")
 	a.says(t, 0, "deploy --allow-incompatible-workflows "+a.next, "version 2 (was 1)", "cannot continue 2 unfinished runs", "3 workflow runs replayed (2 paused",
-		`1 of 2 sampled values correctly; key "ann": state "age":`, `1 of 2 sampled values correctly; key "ann": state "ages":`,
-		`1 of 2 sampled values correctly; key "ann": migration of state "size"`)
+		`state "age" of test/person: this version cannot decode 1 of 2 checked values, as for key "ann"`,
+		`state "ages" of test/person: this version cannot decode 1 of 2`, `as for key "ann": migration of state "size"`)
 	a.says(t, 0, "workflows resume test/buggy --all", "resumed 2 runs")
 	a.says(t, 0, "state diff app before", "b1", "completed at step 0: fixed")
 	a.says(t, 0, "workflows signal test/order late old", "status paused", "diverged at step 2")

@@ -20,6 +20,7 @@ type DeploymentPlan struct {
 	Checked  []string `json:"checked,omitempty" doc:"Checks that have passed."`
 	Notes    []string `json:"notes,omitempty" doc:"Other effects of the switch."`
 	Warnings []string `json:"warnings,omitempty" doc:"Warnings about correctness and stored data. They can quote keys and values, so they are not kept with the version."`
+	Losses   []Loss   `json:"losses,omitempty" doc:"Stored values and pending messages that the new version would lose. Like warnings, they are not kept with the version."`
 	Omitted  int      `json:"omitted,omitempty" doc:"In the plan that is kept with a version, the number of warnings and other entries that were left out."`
 
 	StayingRuns     int      `json:"stayingRuns,omitempty" doc:"Estimated number of unfinished workflow runs that the new version cannot replay, and that stay on earlier code."`
@@ -69,10 +70,11 @@ const (
 	maxLineBytes     = 500 // of a sentence
 )
 
-// Stored returns the copy that is kept with a version. It has no Warnings, because an erasure would
-// not reach the keys and values that they quote.
+// Stored returns the copy that is kept with a version. It has no Warnings or Losses, because an
+// erasure would not reach the keys and values that they quote.
 func (p *Plan) Stored() *Plan {
 	s := *p
+	s.Losses = nil
 	s.Changes = slices.Clone(p.Changes[:min(len(p.Changes), maxStoredChanges)])
 	for i := range s.Changes {
 		c := &s.Changes[i]

@@ -88,8 +88,8 @@ type DeployOptions struct {
 	DryRun bool // check everything and change nothing
 	// Savepoint is what a new job starts from; empty is nothing.
 	Savepoint string
-	// AllowNonRestoredState starts it although it lacks functions or ingresses that the savepoint has (Flink's
-	// --allowNonRestoredState).
+	// AllowNonRestoredState accepts a version that loses stored values or pending messages, or lacks
+	// functions or ingresses that its savepoint has (Flink's --allowNonRestoredState).
 	AllowNonRestoredState bool
 	// AllowIncompatibleWorkflows deploys a version even if it cannot replay unfinished workflow runs.
 	AllowIncompatibleWorkflows bool
@@ -109,6 +109,7 @@ func ForShadow() DeployOptions { return DeployOptions{DryRun: true, shadow: true
 // SwitchOptions changes what a rollback or the promotion of a shadow does.
 type SwitchOptions struct {
 	AllowIncompatibleWorkflows bool // as in DeployOptions
+	AllowNonRestoredState      bool // likewise
 	DryRun                     bool // return the plan and change nothing
 }
 
@@ -277,7 +278,10 @@ func newUID() string {
 
 // Promote deploys a shadow's version, provided that the job still runs the one that was forked.
 func (d *Deployer) Promote(ctx context.Context, spec *registry.Shadow, options SwitchOptions) (api.DeployedView, error) {
-	return d.Deploy(ctx, &spec.Next, DeployOptions{promotes: spec, DryRun: options.DryRun, AllowIncompatibleWorkflows: options.AllowIncompatibleWorkflows})
+	return d.Deploy(ctx, &spec.Next, DeployOptions{
+		promotes: spec, DryRun: options.DryRun,
+		AllowIncompatibleWorkflows: options.AllowIncompatibleWorkflows, AllowNonRestoredState: options.AllowNonRestoredState,
+	})
 }
 
 // CheckBase returns an error unless a job still has the version that was forked, at any parallelism.

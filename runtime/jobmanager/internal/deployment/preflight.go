@@ -17,7 +17,7 @@ import (
 
 // checkPlan completes a planned deployment with its comparison and the checks of its state.
 func checkPlan(ctx context.Context, d *Deployer, p *plan, current *registry.Record, options *DeployOptions) error {
-	from := inheritance{deployer: d, job: current, savepoint: p.savepoint}
+	from := inheritance{deployer: d, job: current, savepoint: p.savepoint, acceptLoss: options.AllowNonRestoredState || options.shadow}
 	if p.view.Unchanged {
 		p.next.Number, p.next.Dictionary = current.Current, *current.Dictionary()
 		from.recheck = options.DryRun && options.scales == 0
@@ -43,6 +43,8 @@ type inheritance struct {
 	unchanged bool                  // the version is the current one
 	recheck   bool                  // see preflight.Change
 	restores  bool                  // the version brings its own state
+
+	acceptLoss bool // see preflight.Change
 }
 
 // plan makes the plan of every deployment, rollback, promotion and restore. It returns one even if
@@ -77,7 +79,7 @@ func (i inheritance) restarts(ctx context.Context, next *functions.Job) bool {
 }
 
 func (i inheritance) check(ctx context.Context, next *registry.Version, override bool) (preflight.Report, error) {
-	change := preflight.Change{Next: &next.Job, Sandbox: i.deployer.Sandbox, Override: override, Recheck: i.recheck}
+	change := preflight.Change{Next: &next.Job, Sandbox: i.deployer.Sandbox, Override: override, AcceptLoss: i.acceptLoss, Recheck: i.recheck}
 	switch {
 	case i.job != nil:
 		change.Current, change.Known = &i.job.Version(i.job.Current).Job, i.job.Dictionary().States

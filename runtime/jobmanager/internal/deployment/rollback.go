@@ -43,7 +43,7 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, 
 	if err != nil {
 		return none, err
 	}
-	plan, err := inheritance{deployer: d, job: planned}.plan(ctx, older, options.AllowIncompatibleWorkflows)
+	plan, err := inheritance{deployer: d, job: planned, acceptLoss: options.AllowNonRestoredState}.plan(ctx, older, options.AllowIncompatibleWorkflows)
 	if err != nil {
 		return none, err
 	}

@@ -66,7 +66,7 @@ func findMisread(ctx context.Context, c *Change, lowered map[string]*function, r
 		for id, entries := range group {
 			for _, e := range entries {
 				if s := wanted[id]; s != nil && len(s.values) == 0 && bytes.Contains(e.Value, []byte(valueTag)) {
-					s.addGroup([]stored.Entry{e})
+					s.addEntry(&e)
 				}
 				if bytes.Contains(e.Value, []byte(messageEnvelope)) && (e.Delayed != nil || wanted[id].state.Windows != nil) {
 					misread = "a message that waits for a timer or in a window"
@@ -97,7 +97,7 @@ func jsonStates(state *statequery.Snapshot, of map[string]*function) map[uint16]
 		for i := range f.States {
 			if _, element, _ := f.States[i].Map(); element == "json" || f.States[i].Type == "json" {
 				id, _ := stored.ValuesID(&state.Dictionary, f.Type, &f.States[i])
-				samples[id] = &sample{function: f, state: &f.States[i]}
+				samples[id] = &sample{function: f, state: &f.States[i], limit: 1}
 			}
 		}
 	}

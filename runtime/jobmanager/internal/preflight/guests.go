@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/turns"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // Guest is an instance of a module. Call passes it a batch (see sdk/abi), and returns a result that is
@@ -23,6 +24,7 @@ type guests struct {
 	sandbox Sandbox
 	job     *functions.Job
 	open    map[*functions.Module]Guest
+	batch   abi.Batch // reused by sample.send
 }
 
 func newGuests(sandbox Sandbox, job *functions.Job) *guests {

@@ -26,35 +26,40 @@ func (f *function) uses(state string) bool {
 	return !slices.Contains(f.Moves, state) && slices.ContainsFunc(f.States, func(s functions.StateSpec) bool { return s.Name == state })
 }
 
-// hiddenValues returns the hazards of a version that undoes a migration, or ends one early.
-func hiddenValues(c *Change) (hazards []*hazard) {
-	current, next := functionsOf(c.Current), functionsOf(c.Next)
-	for _, dropped := range functions.Dropped(c.Current, c.Next) {
-		before, after := current[dropped.Function], next[dropped.Function]
-		if before == nil || after == nil {
-			continue
-		}
-		// The version that migrated may be long gone, so any return to an earlier state counts.
-		var earlier []string
-		for _, s := range after.States {
-			if after.uses(s.Name) && !before.uses(s.Name) && slices.Contains(c.Known, functions.StateKey{Function: after.Type, State: s.Name}) {
-				earlier = append(earlier, s.Name)
+// removedStates returns an empty sample for each state that the next version no longer declares.
+func removedStates(c *Change) (samples []*sample) {
+	dropped, next := functions.Dropped(c.Current, c.Next), functionsOf(c.Next)
+	for _, f := range sortedFunctions(c.Current) {
+		for i, state := range f.States {
+			at := slices.Index(dropped, functions.StateKey{Function: state.Owner(f.Type), State: state.Name})
+			if at >= 0 && f.Workflow == nil { // checkRuns covers workflows
+				samples = append(samples, &sample{function: f, state: &f.States[i], gone: removal(c, f, next[f.Type], state.Name)})
+				dropped = slices.Delete(dropped, at, at+1)
 			}
 		}
-		h := &hazard{function: after.Type, states: []string{dropped.State}}
-		switch {
-		case len(earlier) > 0:
-			h.problem = fmt.Sprintf("this version returns to the states %q, and does not see the values in %q", earlier, dropped.State)
-			h.advice = "converted keys look empty, and a write gives them two values; to avoid that, deploy a version that migrates the values back"
-		case !before.uses(dropped.State):
-			h.problem = fmt.Sprintf("this version no longer migrates state %q, and does not see its values", dropped.State)
-			h.advice = "keep the migration until weir state migrate has converted all keys"
-		default:
-			continue
-		}
-		hazards = append(hazards, h)
 	}
-	return hazards
+	return samples
+}
+
+// removal says how a version comes to lack a state, which may be by undoing a migration or ending it early.
+func removal(c *Change, before, after *function, state string) string {
+	if after == nil {
+		return "removes the function"
+	}
+	// The version that migrated may be long gone, so any return to an earlier state counts.
+	var earlier []string
+	for _, s := range after.States {
+		if after.uses(s.Name) && !before.uses(s.Name) && slices.Contains(c.Known, functions.StateKey{Function: after.Type, State: s.Name}) {
+			earlier = append(earlier, s.Name)
+		}
+	}
+	switch {
+	case len(earlier) > 0:
+		return fmt.Sprintf("returns to the states %q", earlier)
+	case !before.uses(state):
+		return "ends the migration before weir state migrate has converted all keys"
+	}
+	return "no longer declares the state"
 }
 
 // conflictingValues returns a hazard for each pair of forms of a migrated state.
@@ -91,11 +96,11 @@ func conflictingValues(ctx context.Context, c *Change, samples []*sample) (hazar
 // migrationTarget returns the state in which a sample's values end up, or "". A module describes only
 // the sources of its migrations, so this converts a value and observes the write.
 func migrationTarget(ctx context.Context, g *guests, s *sample) (string, error) {
-	if s.function.uses(s.state.Name) {
+	if s.gone != "" || s.function.uses(s.state.Name) {
 		return "", nil
 	}
 	slots := s.function.valueStates()
-	for _, v := range s.values {
+	for _, v := range s.values[:min(len(s.values), minSample)] {
 		result, cause, err := s.send(ctx, g, abi.KindMigrate, v)
 		if err != nil {
 			return "", err

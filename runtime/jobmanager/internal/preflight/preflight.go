@@ -34,13 +34,15 @@ type Change struct {
 	Sandbox Sandbox
 	// Override turns a refusal into warnings.
 	Override bool
+	// AcceptLoss does so for a refusal because of lost values or messages.
+	AcceptLoss bool
 }
 
 // Report is the plan to which the checks add their results.
 type Report = deployplan.Plan
 
-// Check compares the versions, replays all unfinished workflow runs, and decodes a sample of the other
-// state. If it refuses the next version, it returns the plan so far with the error.
+// Check compares the versions, replays all unfinished workflow runs, and looks for values and messages
+// that would be lost. If it refuses the next version, it returns the plan so far with the error.
 func (c *Change) Check(ctx context.Context) (Report, error) {
 	report := deployplan.New(c.Current, c.Next)
 	if c.Sandbox == nil {
@@ -52,8 +54,8 @@ func (c *Change) Check(ctx context.Context) (Report, error) {
 	if err := checkRuns(ctx, c, &report); err != nil {
 		return report, err
 	}
-	if err := checkState(ctx, c, &report); err != nil {
-		report.Warnings = append(report.Warnings, "cannot check whether the stored state decodes: "+err.Error())
+	if err := checkLosses(ctx, c, &report); err != nil {
+		return report, err
 	}
 	return report, ctx.Err()
 }

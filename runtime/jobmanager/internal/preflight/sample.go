@@ -3,6 +3,7 @@ package preflight
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,19 +14,21 @@ import (
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/sdk/window"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 const (
-	// sampleKeys is the number of keys sampled per state. Keys are stored in hash order, so the
-	// first ones are a fair sample.
-	sampleKeys = 256
-	// sampleEntries and sampleBytes end the sample of a state with large collections or values.
-	sampleEntries = 1024
-	sampleBytes   = 4 << 20
-	// keyShare limits one key's collection to a quarter of the sample's remaining room.
-	keyShare = 4
+	// scanBytes is the size of a checkpoint that is searched whole. Of a larger one, as many key
+	// groups are searched as fit this size, and more for a state with fewer than minSample values.
+	scanBytes = 8 << 20
 	// scanTime ends the search for the values of rare states in a large checkpoint.
 	scanTime = 3 * time.Second
+
+	// A sample holds up to wholeSample values if the checkpoint is searched whole, and otherwise up
+	// to largeSample.
+	minSample, largeSample, wholeSample = 256, 1024, 32768
+	// sampleBytes limits a sample of large values.
+	sampleBytes = 8 << 20
 )
 
 var errEnough = errors.New("the scan has found enough")
@@ -52,92 +55,144 @@ func scan[V any](ctx context.Context, state *statequery.Snapshot, report *Report
 	case err == nil || errors.Is(err, errEnough):
 		return nil
 	case limited.Err() != nil:
-		report.Checked = slices.Compact(append(report.Checked, fmt.Sprintf("state sampling stopped after %v", scanTime)))
+		report.Notes = slices.Compact(append(report.Notes, fmt.Sprintf("the search of all keys stopped after %v", scanTime)))
 		return nil
 	}
 	return err
 }
 
-// sample holds stored values of one state.
+// sample holds evenly spaced values of one state, or of the pending messages for one handler.
 type sample struct {
-	function    *function
-	state       *functions.StateSpec
-	values      []keyedValue
-	keys, bytes int
+	function *function
+	state    *functions.StateSpec // nil for messages
+	handler  string
+	// gone is the problem if the next version lacks the state or handler. function is then the
+	// current version's.
+	gone string
+
+	values  []keyedValue
+	bytes   int
+	limit   int  // of values
+	seen    int  // values that were offered to add
+	thinned int  // only every 2^thinned-th of those is kept
+	partial bool // some values were not seen, or not fully checked
+	opaque  bool // some values could only be decoded, because they are not JSON
 }
 
-// keyedValue is a value, an entry of a collection or an accumulator, with the key that owns it.
-type keyedValue struct{ key, value []byte }
-
-func (s *sample) full() bool {
-	return s.keys == sampleKeys || len(s.values) >= sampleEntries || s.bytes >= sampleBytes
+// keyedValue is a value, an entry of a collection, an accumulator or a message, with its key.
+type keyedValue struct {
+	key, value []byte
+	valueType  []byte // of a message
+	external   bool   // it is a record or request, not a message from a function
 }
 
-// fill reads key groups until all samples are full.
-func fill(ctx context.Context, state *statequery.Snapshot, samples []*sample, report *Report) error {
-	byID := map[uint16][]*sample{} // several modules may declare a shared state
-	for _, s := range samples {
-		id, _ := stored.ValuesID(&state.Dictionary, s.function.Type, s.state)
-		byID[id] = append(byID[id], s)
+// holdsMessages reports whether the values go to a handler, as those of a full window do too.
+func (s *sample) holdsMessages() bool {
+	return s.state == nil || s.state.Windows != nil && s.state.Windows.Full
+}
+
+// add offers a value. If the sample overflows, every second value is dropped.
+func (s *sample) add(v keyedValue) {
+	s.seen++
+	if (s.seen-1)%(1<<s.thinned) != 0 {
+		return
 	}
-	return scan(ctx, state, report, byID, func(group map[uint16][]stored.Entry) bool {
-		for id, entries := range group {
-			for _, s := range byID[id] {
-				s.addGroup(entries)
-			}
+	v.key, v.value, v.valueType = bytes.Clone(v.key), bytes.Clone(v.value), bytes.Clone(v.valueType)
+	s.values, s.bytes = append(s.values, v), s.bytes+len(v.key)+len(v.value)
+	for len(s.values) > 1 && (len(s.values) > s.limit || s.bytes > sampleBytes) {
+		all := s.values
+		s.values, s.bytes = nil, 0
+		for i := 0; i < len(all); i += 2 {
+			s.values, s.bytes = append(s.values, all[i]), s.bytes+len(all[i].key)+len(all[i].value)
 		}
-		// Each key group has a copy of a broadcast state.
-		maps.DeleteFunc(byID, func(_ uint16, s []*sample) bool { return s[0].full() || s[0].state.Broadcast() })
-		return len(byID) > 0
-	})
-}
-
-// addGroup samples the state's entries in one key group.
-func (s *sample) addGroup(entries []stored.Entry) {
-	var keys []string // in stored order
-	byKey := map[string][]stored.Entry{}
-	for _, e := range entries {
-		key := e.Owner
-		if s.state.Windows != nil && !s.unwrapPane(&e) {
-			continue
-		}
-		if byKey[string(key)] == nil {
-			if len(keys) == sampleKeys {
-				continue
-			}
-			keys = append(keys, string(key))
-		}
-		byKey[string(key)] = append(byKey[string(key)], e)
-	}
-	for _, key := range keys {
-		if !s.full() {
-			s.addKey([]byte(key), byKey[key])
-		}
+		s.thinned++
 	}
 }
 
-// unwrapPane reduces a pane to its accumulator, and reports whether it has one.
-func (s *sample) unwrapPane(e *stored.Entry) bool {
+// addEntry offers the values in an entry of the sample's state.
+func (s *sample) addEntry(e *stored.Entry) {
+	value := e.Value
+	if s.state.Windows != nil {
+		value = paneData(e, s.state.Windows)
+		if len(value) == 0 {
+			return
+		}
+	}
+	var messages []json.RawMessage
+	if !s.holdsMessages() || json.Unmarshal(slices.Concat([]byte("["), value, []byte("]")), &messages) != nil {
+		s.add(keyedValue{key: e.Owner, value: value})
+	}
+	for _, m := range messages {
+		s.add(keyedValue{key: e.Owner, value: m, external: true})
+	}
+}
+
+// paneData returns a window's accumulator or its comma-separated messages, if the entry has any.
+func paneData(e *stored.Entry, spec *functions.Windows) []byte {
 	id, ok := window.ParseID(e.Item)
+	switch {
+	case !ok || id.Kept() || id.Internal(spec) || id.Chunk > 0 && !spec.Full:
+		return nil
+	case id.Chunk > 0:
+		return e.Value
+	}
 	var pane window.Pane
 	pane.Parse(id.Pane, e.Value)
-	e.Value = pane.Data
-	return ok && id.Chunk == 0 && !id.Kept() && !id.Internal(s.state.Windows) && len(pane.Data) > 0
+	return pane.Data
 }
 
-// addKey takes evenly spaced entries of one key. They include the first and the last, which in a
-// list are the oldest and the newest.
-func (s *sample) addKey(key []byte, entries []stored.Entry) {
-	slices.SortFunc(entries, func(a, b stored.Entry) int { return bytes.Compare(a.Key, b.Key) })
-	size := 0
-	for i := range entries {
-		size += len(entries[i].Value)
+// effort returns the number of key groups that a search always reads, and the limit of a sample. Keys
+// are assigned by their hash, so any key groups are a fair sample.
+func effort(m *checkpoint.Manifest) (groups, limit int) {
+	var size int64
+	for _, file := range slices.Concat(m.Bases, m.Deltas) {
+		size += file.Length - file.Rest
 	}
-	room := min(sampleEntries-len(s.values), (sampleBytes-s.bytes)/(size/len(entries)+1))
-	n := min(len(entries), max(room/keyShare, 2))
-	for i := range n {
-		value := entries[i*(len(entries)-1)/max(n-1, 1)].Value
-		s.values, s.bytes = append(s.values, keyedValue{key, bytes.Clone(value)}), s.bytes+len(value)
+	if size <= scanBytes {
+		return m.KeyGroups, wholeSample
 	}
-	s.keys++
+	return int(int64(m.KeyGroups) * scanBytes / size), largeSample
+}
+
+// fill reads the values of the samples' states, and the timers and calls for p.
+func fill(ctx context.Context, state *statequery.Snapshot, samples []*sample, p *pending) error {
+	groups, limit := effort(state.Manifest)
+	wanted := map[uint16][]*sample{stored.Timer.ID: nil} // several modules may declare a shared state
+	for _, s := range samples {
+		if id, known := stored.ValuesID(&state.Dictionary, s.function.Type, s.state); known {
+			wanted[id], s.limit, s.partial = append(wanted[id], s), limit, true
+		}
+	}
+	read, deadline := 0, time.Now().Add(scanTime)
+	err := state.ScanUnpaced(ctx, stored.Filter{IDs: maps.Keys(wanted)}, time.Now().UnixMilli(), func(entries stored.Group) error {
+		for e := range entries {
+			if e.Delayed != nil {
+				p.addDelayed(e)
+			}
+			for _, s := range wanted[e.State] {
+				s.addEntry(e)
+			}
+		}
+		read++
+		last := read == state.Manifest.KeyGroups
+		maps.DeleteFunc(wanted, func(id uint16, samples []*sample) bool {
+			if id == stored.Timer.ID {
+				p.partial = !last
+				return read >= groups && !p.removesReceiver
+			}
+			whole := last || samples[0].state.Broadcast() // each key group has a copy of a broadcast state
+			for _, s := range samples {
+				s.partial = !whole
+			}
+			return whole || read >= groups && samples[0].seen >= minSample
+		})
+		if len(wanted) == 0 || time.Now().After(deadline) {
+			return errEnough
+		}
+		return ctx.Err()
+	})
+	if errors.Is(err, errEnough) {
+		return nil
+	}
+	return err
 }

@@ -1,7 +1,10 @@
 package preflight
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,55 +12,62 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// checkState adds a warning for each state with values that the next version rejects or ignores.
-func checkState(ctx context.Context, c *Change, report *Report) error {
-	samples, hidden := statesToSample(c), hiddenValues(c)
-	if len(samples)+len(hidden) == 0 {
-		return nil
-	}
+// checkTime limits the time in which modules check values, beyond the first minSample of each sample.
+const checkTime = time.Second
+
+// findLosses tests the stored values and pending messages of the functions whose code changes.
+func findLosses(ctx context.Context, c *Change, l *losses) error {
 	state, release, err := c.Open(ctx)
 	if state == nil {
 		return err
 	}
 	defer release()
-	if err := fill(ctx, state, samples, report); err != nil {
+	samples, p := append(statesToSample(c), removedStates(c)...), newPending(c, state)
+	if err := fill(ctx, state, samples, p); err != nil {
+		return err
+	}
+	if err := p.addQueued(ctx, state); err != nil {
 		return err
 	}
 	conflicts, err := conflictingValues(ctx, c, samples)
 	if err != nil {
 		return err
 	}
-	if err := reportHazards(ctx, state, append(hidden, conflicts...), report); err != nil {
+	if err := reportHazards(ctx, state, conflicts, l.report); err != nil {
 		return err
 	}
-	g := newGuests(c.Sandbox, c.Next)
-	defer g.close()
-	total, warned := 0, len(report.Warnings)
-	for _, s := range samples {
-		if !s.function.module.Description.ChecksState {
-			continue
-		}
-		if err := s.check(ctx, g, report); err != nil {
+	w := worker{newGuests(c.Sandbox, c.Current), newGuests(c.Sandbox, c.Next)}
+	defer w.current.close()
+	defer w.next.close()
+	samples = append(samples, p.sorted()...)
+	end := time.Now().Add(checkTime)
+	for i, s := range samples {
+		share := time.Until(end) / time.Duration(len(samples)-i)
+		if err := l.check(ctx, w, s, time.Now().Add(share)); err != nil {
 			return err
 		}
-		total += len(s.values)
 	}
-	if total > 0 && len(report.Warnings) == warned {
-		report.Checked = append(report.Checked, count(total, "stored value")+" decoded")
+	if p.partial && !c.Recheck {
+		l.sampled = append(l.sampled, "the pending timers and messages")
 	}
 	return nil
+}
+
+func sortedFunctions(job *functions.Job) []*function {
+	byName := func(a, b *function) int { return strings.Compare(a.Type.String(), b.Type.String()) }
+	return slices.SortedFunc(maps.Values(functionsOf(job)), byName)
 }
 
 // statesToSample returns an empty sample for each state whose decoding may have changed.
 func statesToSample(c *Change) (samples []*sample) {
 	current := functionsOf(c.Current)
-	byName := func(a, b *function) int { return strings.Compare(a.Type.String(), b.Type.String()) }
-	for _, f := range slices.SortedFunc(maps.Values(functionsOf(c.Next)), byName) {
-		if !c.Recheck && sameCode(f, current[f.Type]) {
+	for _, f := range sortedFunctions(c.Next) {
+		if !c.Recheck && sameCode(f, current[f.Type]) || f.Workflow != nil || f.module.Remote() {
 			continue
 		}
 		for i := range f.States {
@@ -65,7 +75,7 @@ func statesToSample(c *Change) (samples []*sample) {
 			repeated := state.Shared() && slices.ContainsFunc(samples, func(s *sample) bool {
 				return s.function.module == f.module && s.state.Name == state.Name && s.state.Type == state.Type
 			})
-			if !repeated && (f.module.Description.ChecksState && hasSchema(state) || slices.Contains(f.Moves, state.Name)) {
+			if !repeated && (hasSchema(state) || slices.Contains(f.Moves, state.Name)) {
 				samples = append(samples, &sample{function: f, state: state})
 			}
 		}
@@ -75,9 +85,6 @@ func statesToSample(c *Change) (samples []*sample) {
 
 // hasSchema reports whether the module, and not Weir, decides which values of a state are valid.
 func hasSchema(state *functions.StateSpec) bool {
-	if state.Windows != nil {
-		return !state.Windows.Full // a full window has no accumulator
-	}
 	kind := state.Type
 	if _, value, ok := state.Map(); ok {
 		kind = value
@@ -95,43 +102,92 @@ func (f *function) valueStates() (names []string) {
 	return names
 }
 
-func (s *sample) check(ctx context.Context, g *guests, report *Report) error {
-	failed, example := 0, ""
-	for _, v := range s.values {
-		_, cause, err := s.send(ctx, g, abi.KindCheck, v)
-		if err != nil {
-			return err
-		}
-		if cause == "" {
-			continue
-		}
-		if failed++; failed == 1 {
-			if example = oneLine(cause); !s.state.Shared() {
-				example = fmt.Sprintf("key %.200q: %s", v.key, example)
+// checkable reports whether the module's SDK can at least decode the sample's values.
+func (s *sample) checkable() bool {
+	d := s.function.module.Description
+	return d.EchoesChecks || d.ChecksState && !s.holdsMessages()
+}
+
+// inVersion returns the sample's state or handler in another version, or nil if that cannot check it.
+func (s *sample) inVersion(job *functions.Job) *sample {
+	for _, f := range sortedFunctions(job) {
+		other := &sample{function: f, handler: s.handler}
+		found := f.Type == s.function.Type && s.state == nil && f.Workflow == nil && f.rejects(s.handler, true) == ""
+		if s.state != nil && (f.Type == s.function.Type || s.state.Shared() && f.module.File == s.function.module.File) {
+			for i, state := range f.States {
+				if state.Type == s.state.Type && (state.Name == s.state.Name || functions.FormerName(state.Name, state.Type) == s.state.Name) {
+					other.state, found = &f.States[i], true
+				}
 			}
 		}
-	}
-	if failed > 0 {
-		report.Warnings = append(report.Warnings, fmt.Sprintf(
-			"%s: this version does not decode %d of %s correctly; %s\nkeep the type compatible or add a migration; see weir help state-migration",
-			s.function.Type, failed, count(len(s.values), "sampled value"), example))
+		if found && other.checkable() {
+			return other
+		}
 	}
 	return nil
 }
 
+// differences returns what the sample's module loses of a value. cause is set if it rejects the value.
+func (s *sample) differences(ctx context.Context, g *guests, v keyedValue) (_ []difference, cause string, err error) {
+	echo, cause, err := s.echo(ctx, g, v)
+	switch {
+	case cause != "":
+		return []difference{{kind: deployplan.LossUndecodable}}, cause, nil
+	case err != nil || !s.function.module.Description.EchoesChecks || bytes.Equal(echo, v.value) || !s.holdsMessages() && !hasSchema(s.state):
+		return nil, "", err
+	}
+	c := comparison{message: s.holdsMessages()}
+	var envelope struct{ Value string }
+	wrapped := c.message && bytes.HasPrefix(v.value, []byte(messageEnvelope)) && json.Unmarshal(v.value, &envelope) == nil
+	if wrapped {
+		v.value = []byte(envelope.Value)
+	}
+	c.stored = parseJSON(v.value)
+	c.send = func(document []byte) (echo []byte, ok bool) {
+		if v.value = document; wrapped {
+			v.value = fmt.Appendf(nil, `%s"value":%s}`, messageEnvelope, encodeJSON(string(document)))
+		}
+		var cause string
+		if err == nil {
+			echo, cause, err = s.echo(ctx, g, v)
+		}
+		return echo, cause == ""
+	}
+	if c.stored == (absent{}) {
+		s.opaque = true
+		return nil, "", nil
+	}
+	c.compare(c.stored, parseJSON(echo), "$")
+	s.partial = s.partial || c.exhausted()
+	return c.found, "", err
+}
+
+// echo returns a value as the module encodes it after decoding it, or nil if the module does not reply.
+func (s *sample) echo(ctx context.Context, g *guests, v keyedValue) (echo []byte, cause string, err error) {
+	result, cause, err := s.send(ctx, g, abi.KindCheck, v)
+	var op abi.Op
+	if err == nil && cause == "" && result.NextOp(&op) {
+		echo = op.Value
+	}
+	return echo, cause, err
+}
+
 // send passes one value to the guest. cause is set if the guest rejects it.
 func (s *sample) send(ctx context.Context, g *guests, kind uint8, v keyedValue) (result abi.Result, cause string, err error) {
-	now := time.Now().UnixMilli()
-	var batch abi.Batch
+	now, batch := time.Now().UnixMilli(), &g.batch
 	batch.Reset(now, 0)
 	batch.Group(s.function.index, v.key)
 	for _, name := range s.function.valueStates() {
-		batch.State(v.value, name == s.state.Name)
+		batch.State(v.value, !s.holdsMessages() && name == s.state.Name)
 	}
 	message := abi.Message{Kind: kind, Time: now}
-	if statequery.IsCollection(s.state.Type) {
-		message.Type, message.Value = []byte(s.state.Name[:min(len(s.state.Name), abi.MaxName)]), v.value
+	switch {
+	case s.holdsMessages():
+		message.Type, message.Value, message.Ext = v.valueType, v.value, abi.AppendHeader(nil, abi.HeaderHandler, s.handler)
+	case statequery.IsCollection(s.state.Type):
+		message.Type, message.Value = []byte(s.state.Name), v.value
 	}
+	message.Type = message.Type[:min(len(message.Type), abi.MaxName)]
 	batch.Message(&message)
 	out, trap, err := g.call(ctx, s.function.module, batch.Bytes(), now, 0)
 	if err != nil {
@@ -141,11 +197,13 @@ func (s *sample) send(ctx context.Context, g *guests, kind uint8, v keyedValue) 
 		trap = result.Open(out, 1, batch.Counts())
 	}
 	if trap != nil {
-		return result, fmt.Sprintf("state %q: %v", s.state.Name, trap), nil
+		return result, trap.Error(), nil
 	}
 	result.Next()
-	_, text, _ := result.Failure()
-	return result, string(text), nil
+	if _, text, failed := result.Failure(); failed {
+		cause = cmp.Or(string(text), "the module gives no reason")
+	}
+	return result, cause, nil
 }
 
 func count(n int, noun string) string {

@@ -1,0 +1,51 @@
+//go:build typescript
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestZodPlansMatchRealLosses(t *testing.T) {
+	zodDialect.prepare = func(dir string) error {
+		packages, err := filepath.Abs("../../sdk/typescript/node_modules")
+		if err != nil {
+			return err
+		}
+		return os.Symlink(packages, filepath.Join(dir, "node_modules"))
+	}
+	testLosses(t, &zodDialect)
+}
+
+var zodDialect = dialect{
+	language: "typescript", file: "main.ts", function: `pair("NAME", TYPE);`,
+	kinds: map[string]string{
+		"int": "z.int()", "float": "z.number()", "string": "z.string()", "nullable": "z.int().nullable()",
+		"array": "z.array(ITEM)", "record": "z.record(z.string(), ITEM)",
+	},
+	object: func(_ string, fields [][2]string) (string, string) {
+		return "z.object({" + joinFields("%s: %s.optional(),", fields) + "})", ""
+	},
+	module: `import * as weir from "@weir/sdk";
+import { z } from "zod";
+weir.edition(3);
+function pair(name: string, schema?: z.ZodType) {
+  const codec = weir.json(schema), v = weir.value("value", codec), l = weir.list("list", codec), m = weir.map("map", weir.string, codec);
+  weir.handle(name, { input: codec, states: [v, l, m] }, (ctx, x) => {
+    v.set(ctx, x); l.push(ctx, x); m.set(ctx, "k", x);
+    ctx.sendAfter(3_600_000, name, ctx.key, x as object);
+  });
+  weir.handle(name + "#touch", { input: weir.bytes, states: [v] }, (ctx) => v.set(ctx, v.get(ctx)));
+}
+FUNCTIONS`,
+	idioms: []idiom{
+		{before: "z.object({ a: z.int() })", after: "undefined", value: `{"a":1}`},
+		{before: "z.object({ a: z.int() })", after: "z.looseObject({})", value: `{"a":1}`},
+		{before: "z.object({ a: z.int() })", after: "z.object({ a: z.coerce.string() })", value: `{"a":1}`, state: "changed $.a"},
+		{before: "z.object({ a: z.coerce.bigint(), b: z.int() })", after: "z.object({ a: z.coerce.bigint() })", value: `{"a":5,"b":1}`, state: "unread $.b", message: "unread $.b"},
+		{before: "z.object({ a: z.coerce.date() })", after: "z.object({ a: z.coerce.date(), b: z.int().default(1) })", value: `{"a":"2026-01-02T00:00:00.000Z"}`},
+		{before: "z.object({ a: z.coerce.date(), b: z.coerce.date() })", after: "z.object({ a: z.coerce.date() })", value: `{"a":0,"b":0}`, state: "unread $.b", message: "unread $.b"},
+	},
+}

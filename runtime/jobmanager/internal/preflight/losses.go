@@ -1,0 +1,237 @@
+package preflight
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/deployplan"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+)
+
+const (
+	// maxFields limits the losses that are listed for one state or handler. The keys of a map inside
+	// a value count as fields, so there can be thousands.
+	maxFields = 10
+
+	acceptOption = "--allow-non-restored-state (in the API, allowNonRestoredState=true)"
+	keepValues   = "to keep stored values, keep their fields and types or add a migration; see weir help state-migration"
+	keepMessages = "to keep pending messages, keep their handler and its input type until they are delivered"
+)
+
+// losses collects what the next version would lose, and what could not be checked.
+//
+// A loss counts only if the current version does not have it too. Otherwise the values that an accepted
+// loss has left behind would block every later deployment.
+type losses struct {
+	change *Change
+	report *Report
+
+	lines, advice    []string
+	refused          bool
+	values, messages int      // that were fully checked
+	sampled          []string // subjects of which only a part was checked
+}
+
+// checkLosses adds the losses to the report, and refuses the next version if an edition says so.
+func checkLosses(ctx context.Context, c *Change, report *Report) error {
+	current, next := functionsOf(c.Current), functionsOf(c.Next)
+	if !c.Recheck && maps.EqualFunc(current, next, sameCode) {
+		return nil
+	}
+	l := &losses{change: c, report: report}
+	if err := findLosses(ctx, c, l); err != nil {
+		if l.refuses(nil) && ctx.Err() == nil {
+			return status.Error(status.Unavailable, "state-unchecked", "cannot check the stored state",
+				fmt.Sprintf("%v; nothing was changed\ntry again, or switch without the check with %s", err, acceptOption))
+		}
+		report.Warnings = append(report.Warnings, "cannot check whether this version loses data: "+err.Error())
+		l.values, l.messages = 0, 0
+	}
+	if len(l.sampled) > 0 {
+		report.Notes = append(report.Notes, "only a sample was checked of "+strings.Join(l.sampled, "; "))
+	}
+	if last := len(l.lines) - 1; last >= 0 {
+		l.lines[last] += "\n" + strings.Join(l.advice, "\n")
+	}
+	switch {
+	case l.refused:
+		return status.Error(status.Conflict, "state-loss", "this version would lose data",
+			fmt.Sprintf("nothing was changed\n%s\nto accept the loss, use %s", strings.Join(l.lines, "\n"), acceptOption))
+	case len(l.lines) > 0:
+		report.Warnings = append(report.Warnings, l.lines...)
+	case l.values+l.messages > 0:
+		report.Checked = append(report.Checked, fmt.Sprintf("no loss in %s and %s", count(l.values, "stored value"), count(l.messages, "pending message")))
+	}
+	return nil
+}
+
+// refuses reports whether a loss in a function, or in any if f is nil, refuses the next version. A
+// rollback from a module that refuses losses does so too.
+func (l *losses) refuses(f *function) bool {
+	c := l.change
+	return !c.AcceptLoss && !c.Recheck && slices.ContainsFunc(slices.Concat(sortedFunctions(c.Current), sortedFunctions(c.Next)), func(other *function) bool {
+		return other.module.Edition().RefusesLoss() && (f == nil || other.Type == f.Type || other.module.File == f.module.File)
+	})
+}
+
+// finding is a difference. It is tolerated if the current version has it too, or may have it.
+type finding struct {
+	difference
+	tolerated bool
+}
+
+// check tests the values of a sample. After the deadline, it tests only up to minSample.
+func (l *losses) check(ctx context.Context, w worker, s *sample, deadline time.Time) error {
+	if s.seen == 0 || s.gone != "" || !s.checkable() {
+		l.addUntested(s)
+		return nil
+	}
+	var former *sample
+	if !l.change.Recheck {
+		former = s.inVersion(l.change.Current)
+	}
+	found, checked := map[finding]*deployplan.Loss{}, 0
+	for _, v := range s.values {
+		if checked >= minSample && time.Now().After(deadline) {
+			break
+		}
+		checked++
+		lost, cause, err := s.differences(ctx, w.next, v)
+		if err != nil {
+			return err
+		}
+		var already []difference
+		if len(lost) > 0 && former != nil {
+			if already, _, err = former.differences(ctx, w.current, v); err != nil {
+				former = nil // the module of a copied savepoint may be missing
+			}
+		}
+		for _, d := range lost {
+			old := slices.ContainsFunc(already, d.partOf)
+			if old && (s.holdsMessages() || d.kind != deployplan.LossUndecodable) {
+				continue
+			}
+			// Outside input often has fields that no version has read.
+			f := finding{d, old || l.change.Recheck || former == nil && v.external && d.kind == deployplan.LossUnread}
+			if found[f] == nil {
+				found[f] = s.loss(d, v, cause)
+			}
+			found[f].Affected++
+		}
+	}
+	l.add(s, found, checked)
+	l.addCoverage(s, checked)
+	return nil
+}
+
+// addUntested reports a sample whose values do not go to a module.
+func (l *losses) addUntested(s *sample) {
+	if s.seen > 0 && s.gone != "" {
+		d := difference{kind: deployplan.LossRemoved}
+		loss := s.loss(d, s.values[0], s.gone)
+		loss.Affected = s.seen
+		l.add(s, map[finding]*deployplan.Loss{{difference: d}: loss}, s.seen)
+	}
+	if s.seen > 0 && s.gone == "" {
+		l.addCoverage(s, 0)
+	} else if s.partial {
+		l.sampled = append(l.sampled, s.subject())
+	}
+}
+
+// addCoverage reports the ways in which the check of a sample was incomplete.
+func (l *losses) addCoverage(s *sample, checked int) {
+	m, note := s.function.module, ""
+	switch {
+	case !m.Description.EchoesChecks:
+		note = fmt.Sprintf("module %q is too old to be checked for lost fields and messages; rebuild it with this release", m.File)
+	case s.opaque:
+		note = s.subject() + " could only be checked to decode, because its format is not JSON"
+	case s.holdsMessages():
+		l.messages += checked
+	default:
+		l.values += checked
+	}
+	if note != "" && !slices.Contains(l.report.Notes, note) {
+		l.report.Notes = append(l.report.Notes, note)
+	}
+	if checked > 0 && (s.partial || checked < s.seen) {
+		l.sampled = append(l.sampled, fmt.Sprintf("%s (%s)", s.subject(), count(checked, s.noun())))
+	}
+}
+
+// add lists the losses of a sample that affect the most values.
+func (l *losses) add(s *sample, found map[finding]*deployplan.Loss, checked int) {
+	order := slices.SortedFunc(maps.Keys(found), func(a, b finding) int {
+		return cmp.Or(cmp.Compare(found[b].Affected, found[a].Affected), cmp.Compare(a.field, b.field), cmp.Compare(a.kind, b.kind))
+	})
+	if slices.ContainsFunc(order, func(f finding) bool { return !f.tolerated }) {
+		l.refused = l.refused || l.refuses(s.function)
+		l.report.Notes = append(l.report.Notes, "this version loses data in "+s.subject())
+	}
+	for _, f := range order[:min(len(order), maxFields)] {
+		found[f].Checked = checked
+		l.report.Losses, l.lines = append(l.report.Losses, *found[f]), append(l.lines, s.describe(found[f]))
+	}
+	if len(order) > maxFields {
+		l.lines = append(l.lines, fmt.Sprintf("%s: and %s", s.subject(), count(len(order)-maxFields, "more field")))
+	}
+	advice := keepValues
+	if s.holdsMessages() {
+		advice = keepMessages
+	}
+	if len(order) > 0 && !slices.Contains(l.advice, advice) {
+		l.advice = append(l.advice, advice)
+	}
+}
+
+// loss returns the loss of which v is the first example.
+func (s *sample) loss(d difference, v keyedValue, cause string) *deployplan.Loss {
+	loss := &deployplan.Loss{Kind: d.kind, Function: s.function.Type.String(), Handler: s.handler, Field: d.field, Cause: oneLine(cause)}
+	if s.state != nil {
+		loss.State = s.state.Name
+		loss.Cause = strings.TrimPrefix(loss.Cause, fmt.Sprintf("state %q: ", s.state.Name))
+	}
+	if s.state == nil || !s.state.Shared() {
+		_, key := functions.UserAddress(s.function.Type, v.key)
+		loss.Key = fmt.Sprintf("%.200s", key)
+	}
+	return loss
+}
+
+func (s *sample) subject() string {
+	if s.state != nil {
+		return fmt.Sprintf("state %q of %s", s.state.Name, s.function.Type)
+	}
+	return "pending messages for " + strings.TrimSuffix(s.function.Type.String()+"#"+s.handler, "#")
+}
+
+func (s *sample) noun() string {
+	if s.holdsMessages() {
+		return "message"
+	}
+	return "value"
+}
+
+func (s *sample) describe(loss *deployplan.Loss) string {
+	share := fmt.Sprintf("%d of %s", loss.Affected, count(loss.Checked, "checked "+s.noun()))
+	example := ""
+	if loss.Key != "" {
+		example = fmt.Sprintf(", as for key %q", loss.Key)
+	}
+	switch loss.Kind {
+	case deployplan.LossRemoved:
+		return fmt.Sprintf("%s: this version %s; found %s%s", s.subject(), loss.Cause, count(loss.Affected, s.noun()), example)
+	case deployplan.LossUndecodable:
+		return fmt.Sprintf("%s: this version cannot decode %s%s: %s", s.subject(), share, example, loss.Cause)
+	case deployplan.LossChanged:
+		return fmt.Sprintf("%s: this version changes %s in %s%s", s.subject(), loss.Field, share, example)
+	}
+	return fmt.Sprintf("%s: this version does not read %s in %s%s", s.subject(), loss.Field, share, example)
+}
