@@ -46,7 +46,7 @@ func TestAFunctionThatNamesNoStatesGetsAllOfThem(t *testing.T) {
 	r.handle("x/none", nil, nil, []Declared{Stateless})
 	r.resolve()
 	r.resolve()
-	want := `{"abi":1,"sdk":"go/0.1","functions":[` +
+	want := `{"abi":1,"checksState":true,"echoesChecks":true,"sdk":"go/0.1","functions":[` +
 		`{"type":"x/all","states":[{"name":"a","type":"int64"},{"name":"quote\"\u000a","type":"json","expires":{"after":"use","millis":-3}}],"ingress":[]},` +
 		`{"type":"x/none","states":[],"ingress":[]}],"ingresses":[],"egresses":[]}`
 	if got := string(r.describe()); got != want {
