@@ -32,8 +32,9 @@ type definitionOutput struct {
 
 // registerDefinition must follow the route of a deployment, whose body it returns.
 func (a jobRoutes) registerDefinition(api huma.API) {
+	const path = "/v1/jobs/{job}/definition"
 	huma.Register(api, huma.Operation{
-		OperationID: "get-definition", Method: http.MethodGet, Path: "/v1/jobs/{job}/definition", Tags: []string{"jobs"},
+		OperationID: "get-definition", Method: http.MethodGet, Path: path, Tags: []string{"jobs"},
 		Summary:   "Get a job's definition in the form that a deployment accepts",
 		Responses: map[string]*huma.Response{"200": {Content: maps.Clone(api.OpenAPI().Paths["/v1/jobs/{job}"].Put.RequestBody.Content)}},
 		Errors:    []int{http.StatusNotFound, http.StatusNotAcceptable},
@@ -48,6 +49,7 @@ func (a jobRoutes) registerDefinition(api huma.API) {
 		text, err := formatDefinition(stored, kind)
 		return &definitionOutput{kind, etag, "no-store", text}, answer(err)
 	})
+	delete(api.OpenAPI().Paths[path].Get.Responses["200"].Content, "application/octet-stream") // huma adds it for []byte
 }
 
 // current returns a job's stored definition and its ETag.
