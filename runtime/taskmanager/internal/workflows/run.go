@@ -117,7 +117,12 @@ func (r *run) Check(c *abi.Record) (child bool, err error) {
 			op.Kind, op.Delay = abi.Later, c.Time
 		}
 	}
-	return child, d.effects.Stage(r.function, &op, d.memory[at:])
+	caller := r.function
+	if edition := r.machine.Run.Edition; r.listed() != nil && !caller.Edition.Includes(edition) {
+		caller = new(*caller)
+		caller.Edition = edition
+	}
+	return child, d.effects.Stage(caller, &op, d.memory[at:])
 }
 
 func (r *run) checkCallee(c *abi.Record) (child bool, err error) {

@@ -32,11 +32,15 @@ export function useRuns(job: JobProps["job"], query: Filter, interval = every.fa
   );
 }
 
+/** Enough of a digest to tell modules apart. */
+const shortDigest = (digest: string): string => digest.replace("sha256:", "").slice(0, 8);
+
 export function RunStatus({ run }: { run: Run }) {
   return (
     <>
       <State state={run.status} /> {run.cancelling && <Badge tone="warning">cancelling</Badge>}
       {!!run.conflictingStarts && <Badge tone="warning">input ignored</Badge>}
+      {run.earlierCode && <Badge>earlier code {shortDigest(run.module ?? "")}</Badge>}
     </>
   );
 }
