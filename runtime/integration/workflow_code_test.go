@@ -227,6 +227,28 @@ func TestARunStaysOnItsCodeUnlessNewCodeReplaysIt(t *testing.T) {
 	}
 }
 
+func TestAResetMovesARunOnlyIfTheCurrentCodeReplaysWhatItKeeps(t *testing.T) {
+	withCode(t, func(t *testing.T, c *codeCluster) {
+		c.deploy("a.3", 0, "refused", "moves")
+		refuses := func(want string) {
+			t.Helper()
+			how := jobmanager.Repair{RunID: jobmanager.RunID{Job: "job", Workflow: flowType, Key: "refused"}, ToStep: 2, NewKeys: "none"}
+			if _, err := c.Jobs.Workflows().Repair(t.Context(), how); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+		c.deploy("b.3", 2)
+		refuses("differs from step 1 on")
+		c.deploy("a.2", 2)
+		refuses("the run has edition 3, and the module has edition 2")
+		c.endsOn("refused", "a.3")
+		c.deploy("a.3.fixed", 0)
+		c.repair("moves", jobmanager.Repair{ToStep: 2, NewKeys: "none"})
+		c.behind("[]")
+		c.endsOn("moves", "a.3.fixed")
+	})
+}
+
 func TestAModuleIsKeptWhileRunsSavepointsOrRestorePointsNeedIt(t *testing.T) {
 	withCode(t, func(t *testing.T, c *codeCluster) {
 		c.deploy("a.2", 0, "ends")

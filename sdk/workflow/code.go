@@ -29,13 +29,6 @@ func (m *Machine) staysBehind() bool {
 	return m.Run.Code != m.Config.Code && len(m.Config.Versions) > 0
 }
 
-// moveRepaired puts a run that was reset on the current code, unless that lacks the run's edition.
-func (m *Machine) moveRepaired() {
-	if m.Config.Code != 0 || !m.Run.Edition.KeepsCode() {
-		m.MoveToCurrent()
-	}
-}
-
 // sameKey reports whether r is known to get the idempotency key with which c was sent. The journal has
 // only the start of a long key.
 func (c *Command) sameKey(r *abi.Record) bool {

@@ -25,7 +25,7 @@ func (m *Machine) Reset(how *Repair, plan *Plan) {
 	if r.Entries == 0 {
 		r.Settings, r.Ordered, r.Edition = nil, m.Config.Ordered, 0
 	}
-	m.moveRepaired()
+	m.MoveToCurrent()
 	r.lineage.startCheck(checked || r.Entries == 0 && m.Config.Code != 0, allNew) // a restart gets the code's edition
 	r.reopen(past.Open)
 	for _, e := range w.events {

@@ -230,10 +230,16 @@ func (r *Runner) Release() {
 
 // Grown returns the bytes that the instances have added to their memory since they started.
 func (r *Runner) Grown() (bytes int64) {
-	for _, invoker := range r.invokers {
+	add := func(invoker plan.Invoker) {
 		if guest, ok := invoker.(interface{ Grown() int64 }); ok {
 			bytes += guest.Grown()
 		}
+	}
+	for _, invoker := range r.invokers {
+		add(invoker)
+	}
+	for _, e := range r.earlier {
+		add(e.invoker)
 	}
 	return bytes
 }

@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/weir-run/weir/runtime/internal/runcode"
@@ -35,26 +36,44 @@ func (r *run) decide() {
 	if r.machine.Run.Status != workflow.Running || !r.undecided() {
 		return
 	}
-	if own := r.try(); own != nil {
-		r.machine.Stay(own.ID, r.function.Code)
+	if r.try() != nil {
+		r.machine.Stay(r.listed().ID, r.function.Code)
 	} else {
 		r.machine.MoveToCurrent()
 	}
 }
 
-// try returns the code on which an undecided run must stay, or nil. It changes nothing.
-func (r *run) try() *checkpoint.RunCode {
-	d, head, f, own := r.driver, &r.machine.Run, r.function, r.listed()
-	if own == nil || own.Current {
+// try returns why the current module cannot take over a run that is on earlier code, or nil. It changes
+// nothing.
+func (r *run) try() error {
+	d, head, f := r.driver, &r.machine.Run, r.function
+	if own := r.listed(); own == nil || own.Current || f.Workflow == nil {
 		return nil
+	}
+	journal, err := workflow.ReadJournal(head, r.Get)
+	if err != nil {
+		return err
 	}
 	d.guest.Mute(true) // code that diverges may panic
 	defer d.guest.Mute(false)
-	journal, err := workflow.ReadJournal(head, r.Get)
-	if err != nil || runcode.Try(d.Scope.Plan.Job, f.Workflow, f.Edition, head, journal, r.guest(code{})) != nil {
-		return own
+	return runcode.Try(d.Scope.Plan.Job, f.Workflow, f.Edition, head, journal, r.guest(code{}))
+}
+
+// refuseReset returns why a run cannot move to the current code with the steps before toStep, or "".
+// Such a reset would take its own code from a run, and leave it paused.
+func (r *run) refuseReset(toStep uint32) string {
+	if toStep <= 1 {
+		return ""
 	}
-	return nil
+	err := r.try()
+	switch d, diverges := errors.AsType[*workflow.Divergence](err); {
+	case err == nil, diverges && toStep <= d.Step:
+		return ""
+	case diverges:
+		return fmt.Sprintf("a reset moves the run to the current code, which differs from step %d on; reset to that step or an earlier one", d.Step)
+	default:
+		return fmt.Sprintf("a reset moves the run to the current code, but %v; restart the run instead", err)
+	}
 }
 
 // open returns the code of an entry, which may be nil, or else the milliseconds after which it may be

@@ -23,6 +23,9 @@ func (r *run) repair(m *functions.Message, request []byte) error {
 		return r.acknowledge(m, err)
 	}
 	plan := how.Plan(&machine.Run, m.Key, r.Get, machine.Now, machine.Config.Retention)
+	if plan.Refusal == "" && !how.Allow && !how.Purge {
+		plan.Refusal = r.refuseReset(how.ToStep)
+	}
 	if plan.Refusal == "" && how.Allow {
 		r.log(abi.LogInfo, "steps allowed", machine.Run.Cause)
 		machine.Allow(&how)
