@@ -44,3 +44,24 @@ func TestAnExactReplayComparesTheKeysThatWereSent(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCodeOfARunIsStoredUntilItContinuesAsNew(t *testing.T) {
+	h := newHost(t, func(r *guests.Run) abi.Record {
+		r.Do(guests.Wait("a"))
+		return guests.Command(abi.RecordContinue, "", "", "")
+	})
+	h.Config.Code = 7
+	h.start()
+	h.Config.Code, h.Config.Versions = 9, []uint32{2}
+	h.Stay(7, 9)
+	h.then(nil)
+	golden(h, "testdata/running-v5-code.hex")
+	if h.Run.Code != 7 || h.Run.Tried != 9 {
+		t.Fatalf("got %+v", h.Run)
+	}
+	h.signal("a", "")
+	h.resolve(0, "")
+	if r := h.Run; r.Generation != 1 || r.Code != 9 || r.Tried != 0 || r.Version != 2 {
+		t.Errorf("got %+v", r)
+	}
+}
