@@ -92,6 +92,12 @@ func (p *Plan) linkRuns(dictionary *functions.Dictionary) {
 			f := &p.Functions[p.IDs[state.Function.String()]]
 			f.HasRuns, f.RunState, p.HasWorkflows = true, uint16(id), true
 			p.Expiring = append(p.Expiring, f.RunState, f.RunState|functions.MapEntries)
+			if f.Workflow != nil {
+				f.Code = runcode.ID(f.Name, p.Job.Modules[f.Module].Digest)
+			}
+			if f.Edition.KeepsCode() {
+				f.Mark = f.Code
+			}
 		}
 	}
 }
@@ -112,12 +118,6 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 		f.handlers, f.Edition = spec.Handlers, module.Edition()
 		f.EventTime, f.Step, f.Workflow = spec.EventTime, spec.Step, spec.Workflow
 		f.Ordered = slices.Contains(module.Description.Features, abi.FeatureOrderedWorkflows)
-		if spec.Workflow != nil {
-			f.Code = runcode.ID(spec.Type, module.Digest)
-		}
-		if f.Edition.KeepsCode() {
-			f.Mark = f.Code
-		}
 		if override, ok := module.Overrides[spec.Type.String()]; ok {
 			f.Retry = override
 		}
