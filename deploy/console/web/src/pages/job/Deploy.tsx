@@ -22,7 +22,7 @@ export const deploymentWarnings = (result: Schemas["DeployedView"]): string[] =>
   ...(result.dropped ?? []).map((s) => `State ${s.state} of ${s.function} is no longer declared. Its values are kept.`),
 ];
 
-/** Shows the plan of a refused version, and offers to continue if the replay check has refused it. */
+/** Shows the plan of a refused version, and offers to continue if a check of its runs or state has refused it. */
 export function offerOverride(error: Error) {
   if (!(error instanceof ApiError)) return null;
   const { type, deploymentPlan } = error.problem as Pick<Schemas["DeployedView"], "deploymentPlan"> & { type?: string };
@@ -35,11 +35,20 @@ export function offerOverride(error: Error) {
           Continue anyway. Runs that do not match the code will pause.
         </label>
       )}
+      {type === "state-loss" && (
+        <label class="row">
+          <input name="loss" type="checkbox" />
+          Accept the loss of this data.
+        </label>
+      )}
     </>
   );
 }
 
-export const overrides = (form: FormData) => ({ allowIncompatibleWorkflows: form.has("incompatible") || undefined });
+export const overrides = (form: FormData) => ({
+  allowIncompatibleWorkflows: form.has("incompatible") || undefined,
+  allowNonRestoredState: form.has("loss") || undefined,
+});
 
 /** Deploys a version of the given job, or of the job that the selected module.yaml names. */
 export function Deploy({ job }: Partial<JobProps>) {
