@@ -98,3 +98,35 @@ func TestEdition3RefusesAVersionThatLosesData(t *testing.T) {
 	a.says(t, 0, "shadow promote app"+accept, "does not read $.fuel")
 	a.says(t, 0, "rollback app --to 1"+accept, "does not read $.distance")
 }
+
+// notesSource stores 20 MB under 2,000 keys, one of which also has a timer.
+const notesSource = `import * as weir from "@weir/sdk";
+const note = weir.value("note", weir.json({ parse: (v: any) => ({ text: v.text, day: v.day }) }));
+weir.handle("t/fill", { input: weir.int, states: [] }, (ctx, from) => { for (let i = from; i < from + 500; i++) ctx.send("t/note", "k" + i, i); });
+weir.handle("t/note", { input: weir.int }, (ctx, i) => {
+  note.set(ctx, { text: "x".repeat(10_000), day: 1 });
+  if (i === 7) ctx.sendAfter(3_600_000, "t/note#expire", ctx.key, 0);
+});
+weir.handleInternal("t/note#expire", { input: weir.int }, () => {});`
+
+func TestALargeJobIsSampledButSearchedForARemovedHandler(t *testing.T) {
+	version := func(edits ...string) string {
+		dir := t.TempDir()
+		write(t, dir, "main.ts", strings.NewReplacer(edits...).Replace(notesSource))
+		write(t, dir, "module.yaml", lossModuleYAML)
+		return dir
+	}
+	a := &upgradeApp{app: app{dir: version()}}
+	a.startQuietDev(t)
+	for from := 0; from < 2000; from += 500 {
+		a.says(t, 0, fmt.Sprint("invoke t/fill k ", from))
+	}
+	filled := func() (bool, error) {
+		return a.weir(t, "sql", "app", `SELECT count(*) AS n FROM "t/note"`) == "n\n2000", nil
+	}
+	if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, filled); err != nil {
+		t.Fatal(err)
+	}
+	a.says(t, 0, "deploy --dry-run "+version(", day: v.day", ""), "does not read $.day", `only a sample was checked of state "note" of t/note`, "; the pending timers and messages")
+	a.says(t, 0, "deploy --dry-run "+version(`Internal("t/note#expire`, `Internal("t/note#end`), `removes the handler; found 1 message, as for key "k7"`)
+}

@@ -9,7 +9,12 @@ import (
 	"testing"
 )
 
-func TestRustPlansMatchRealLosses(t *testing.T) { testLosses(t, &rustDialect) }
+func TestRustPlansMatchRealLosses(t *testing.T) {
+	// Optimizing the code of so many types takes minutes.
+	t.Setenv("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0")
+	t.Setenv("CARGO_PROFILE_RELEASE_LTO", "false")
+	testLosses(t, &rustDialect)
+}
 
 var rustDialect = dialect{
 	language: "rust", file: "src/lib.rs", function: `pair::<TYPE>(module, "NAME");`,

@@ -238,7 +238,7 @@ func readPreflight(r *transcript) {
 	}
 	check := func(label string) {
 		report, err := change.Check(r.ctx)
-		r.record(label)(report.Checked, err)
+		r.record(label)(slices.Concat(report.Checked, report.Notes), err)
 		for _, w := range report.Warnings {
 			r.record("warning")(w, nil)
 		}

@@ -18,6 +18,9 @@ const (
 	// maxFields limits the losses that are listed for one state or handler. The keys of a map inside
 	// a value count as fields, so there can be thousands.
 	maxFields = 10
+	// checkTime limits the time in which modules check values, beyond the first minSample of each
+	// sample.
+	checkTime = 2 * time.Second
 
 	acceptOption = "--allow-non-restored-state (in the API, allowNonRestoredState=true)"
 	keepValues   = "to keep stored values, keep their fields and types or add a migration; see weir help state-migration"
@@ -34,8 +37,9 @@ type losses struct {
 
 	lines, advice    []string
 	refused          bool
-	values, messages int      // that were fully checked
-	sampled          []string // subjects of which only a part was checked
+	values, messages int           // that were fully checked
+	sampled          []string      // subjects of which only a part was checked
+	spent            time.Duration // of checkTime
 }
 
 // checkLosses adds the losses to the report, and refuses the next version if an edition says so.
@@ -86,8 +90,8 @@ type finding struct {
 	tolerated bool
 }
 
-// check tests the values of a sample. After the deadline, it tests only up to minSample.
-func (l *losses) check(ctx context.Context, w worker, s *sample, deadline time.Time) error {
+// check tests the values of a sample.
+func (l *losses) check(ctx context.Context, w worker, s *sample) error {
 	if s.seen == 0 || s.gone != "" || !s.checkable() {
 		l.addUntested(s)
 		return nil
@@ -98,10 +102,11 @@ func (l *losses) check(ctx context.Context, w worker, s *sample, deadline time.T
 	}
 	found, checked := map[finding]*deployplan.Loss{}, 0
 	for _, v := range s.values {
-		if checked >= minSample && time.Now().After(deadline) {
+		if checked >= minSample && l.spent > checkTime {
 			break
 		}
 		checked++
+		started := time.Now()
 		lost, cause, err := s.differences(ctx, w.next, v)
 		if err != nil {
 			return err
@@ -111,6 +116,9 @@ func (l *losses) check(ctx context.Context, w worker, s *sample, deadline time.T
 			if already, _, err = former.differences(ctx, w.current, v); err != nil {
 				former = nil // the module of a copied savepoint may be missing
 			}
+		}
+		if checked > minSample {
+			l.spent += time.Since(started)
 		}
 		for _, d := range lost {
 			old := slices.ContainsFunc(already, d.partOf)

@@ -17,9 +17,6 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// checkTime limits the time in which modules check values, beyond the first minSample of each sample.
-const checkTime = time.Second
-
 // findLosses tests the stored values and pending messages of the functions whose code changes.
 func findLosses(ctx context.Context, c *Change, l *losses) error {
 	state, release, err := c.Open(ctx)
@@ -44,11 +41,8 @@ func findLosses(ctx context.Context, c *Change, l *losses) error {
 	w := worker{newGuests(c.Sandbox, c.Current), newGuests(c.Sandbox, c.Next)}
 	defer w.current.close()
 	defer w.next.close()
-	samples = append(samples, p.sorted()...)
-	end := time.Now().Add(checkTime)
-	for i, s := range samples {
-		share := time.Until(end) / time.Duration(len(samples)-i)
-		if err := l.check(ctx, w, s, time.Now().Add(share)); err != nil {
+	for _, s := range append(samples, p.sorted()...) {
+		if err := l.check(ctx, w, s); err != nil {
 			return err
 		}
 	}
