@@ -100,7 +100,7 @@ func (a *upgradeApp) inspect(t *testing.T) {
 func (a *upgradeApp) refuse(t *testing.T) {
 	a.says(t, 0, "savepoints create app --name before")
 	a.says(t, 0, "invoke test/person ann true")
-	a.says(t, 0, "deploy --shadow "+a.next, `key "ann": state "age":`, "cannot continue 3 unfinished runs")
+	a.says(t, 0, "deploy --shadow "+a.next, `state "age" of test/person: this version cannot decode`, "cannot continue 3 unfinished runs")
 	a.says(t, usererr.ExitFailed, "shadow promote app", "cannot continue 3 unfinished runs")
 	a.says(t, 0, "shadow discard app")
 	asleep := func() (bool, error) { return strings.Contains(a.weir(t, "jobs"), "sleeping"), nil }

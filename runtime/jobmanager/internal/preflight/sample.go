@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// scanBytes is the size of a checkpoint that is searched whole. Of a larger one, as many key
-	// groups are searched as fit this size, and more for a state with fewer than minSample values.
-	scanBytes = 8 << 20
+	// scanBytes is the size of a checkpoint that is searched whole. Of a larger one, about
+	// largeScanBytes of key groups are searched (the benchmark scenario deployment), and more for a
+	// state with fewer than minSample values.
+	scanBytes, largeScanBytes = 8 << 20, 2 << 20
 	// scanTime ends the search for the values of rare states in a large checkpoint.
 	scanTime = 3 * time.Second
 
@@ -151,7 +152,7 @@ func effort(m *checkpoint.Manifest) (groups, limit int) {
 	if size <= scanBytes {
 		return m.KeyGroups, wholeSample
 	}
-	return int(int64(m.KeyGroups) * scanBytes / size), largeSample
+	return 1 + int(int64(m.KeyGroups)*largeScanBytes/size), largeSample
 }
 
 // fill reads the values of the samples' states, and the timers and calls for p.
