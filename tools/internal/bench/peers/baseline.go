@@ -55,9 +55,6 @@ func (w *weirSystem) buildProject(ctx context.Context, source string) error {
 	if err != nil {
 		return err
 	}
-	if w.baseline {
-		code = editionLine.ReplaceAll(code, nil)
-	}
 	dir, err := os.MkdirTemp(w.dir, "project-")
 	if err != nil {
 		return err
@@ -71,6 +68,13 @@ func (w *weirSystem) buildProject(ctx context.Context, source string) error {
 		return err
 	}
 	project := filepath.Join(dir, "guest")
+	if w.baseline { // it gets the newest edition that it has, which is that of its scaffold
+		_, scaffold, err := readMain(project)
+		if err != nil {
+			return err
+		}
+		code = editionLine.ReplaceAllLiteral(code, editionLine.Find(scaffold))
+	}
 	if err := errors.Join(os.WriteFile(filepath.Join(project, mainFiles[language]), code, 0o644), os.Remove(filepath.Join(project, "module.yaml"))); err != nil {
 		return err
 	}

@@ -109,7 +109,7 @@ type mixBench struct {
 func (c *contest) mixFlags() *mixBench {
 	b := &mixBench{contest: c, prefix: fmt.Sprint("mix", time.Now().Unix())}
 	flag.StringVar(&b.selection, "mix", "", "run only the everyday functions, where -records is the topic's size: six, extras, more, cluster, disk or function names, comma separated")
-	flag.StringVar(&b.baseline, "baseline", "", "another weir binary to compare with: with -mix, -json, -nexmark baseline or -temporal, or else on the counter")
+	flag.StringVar(&b.baseline, "baseline", "", "another weir binary to compare with: with -mix, -json, -nexmark baseline, -workflows or -temporal, or else on the counter")
 	flag.DurationVar(&b.warmUp, "warm-up", mixWarmUp, "Flink's minimum warm-up with -mix; Weir gets a tenth")
 	flag.DurationVar(&b.turn, "turn", mixTurn, "the least time for which a system runs in a round of -mix")
 	flag.StringVar(&b.profiles, "profiles", "", "a directory for CPU profiles of Weir with -mix")

@@ -19,10 +19,10 @@ const (
 	localSteps = "LocalRequests"
 )
 
-// temporalTask is the part of an isolatedTask that alternates Weir, an optional baseline and Temporal.
+// temporalTask is the part of an isolatedTask that alternates Weir with a baseline, Temporal or both.
 type temporalTask struct {
-	System           temporalSystem
-	Binaries, Guests []string // in the order of binaryNames
+	System           *temporalSystem // nil leaves Temporal out
+	Binaries, Guests []string        // in the order of binaryNames
 	Rounds           int
 }
 
@@ -33,7 +33,7 @@ type turn struct{ system, workflow string }
 type roundRates map[string]map[string][]float64
 
 // runTemporal builds every program, which needs the network, and measures without it.
-func (c *contest) runTemporal(ctx context.Context, baseline string, rounds int, publish bool) error {
+func (c *contest) runTemporal(ctx context.Context, publish bool) error {
 	if c.seconds < 1 {
 		return errors.New("-temporal needs -seconds to be at least 1")
 	}
@@ -41,17 +41,12 @@ func (c *contest) runTemporal(ctx context.Context, baseline string, rounds int, 
 	if err != nil {
 		return err
 	}
-	versions, versionErr := temporal.versions(ctx)
-	weirs, err := c.buildWithEach(ctx, goGuests+"workflows", baseline)
-	if err := errors.Join(versionErr, err); err != nil {
+	versions, err := temporal.versions(ctx)
+	if err != nil {
 		return err
 	}
-	part := &temporalTask{System: temporal, Rounds: rounds}
-	for _, w := range weirs {
-		part.Binaries, part.Guests = append(part.Binaries, w.binary), append(part.Guests, w.module)
-	}
-	var rates roundRates
-	if err := (isolatedTask{Temporal: part, Dir: c.dir, Seconds: c.seconds, Tasks: c.tasks}).run(ctx, &rates); err != nil {
+	rates, err := c.alternate(ctx, &temporal)
+	if err != nil {
 		return err
 	}
 	r := page.TemporalRun{
@@ -60,6 +55,34 @@ func (c *contest) runTemporal(ctx context.Context, baseline string, rounds int, 
 	}
 	fmt.Printf("%s\nmedian runs per CPU-second: Weir %.0f, activities %.1f (%.1fx), local activities %.1f (%.1fx)\n",
 		r.Versions, r.Weir, r.Activities, r.Weir/r.Activities, r.LocalActivities, r.Weir/r.LocalActivities)
+	if !publish {
+		return nil
+	}
+	return storeResult(temporalName, r)
+}
+
+// runWorkflowBaseline compares the three-step workflows with those of the baseline.
+func (c *contest) runWorkflowBaseline(ctx context.Context) error {
+	if c.seconds < 1 {
+		return errors.New("-workflows needs -seconds to be at least 1")
+	}
+	_, err := c.alternate(ctx, nil)
+	return err
+}
+
+// alternate measures the systems in turns, and prints Weir's ratios to any baseline.
+func (c *contest) alternate(ctx context.Context, temporal *temporalSystem) (rates roundRates, err error) {
+	weirs, err := c.buildWithEach(ctx, goGuests+"workflows", c.baseline)
+	if err != nil {
+		return nil, err
+	}
+	part := &temporalTask{System: temporal, Rounds: c.rounds}
+	for _, w := range weirs {
+		part.Binaries, part.Guests = append(part.Binaries, w.binary), append(part.Guests, w.module)
+	}
+	if err := (isolatedTask{Temporal: part, Dir: c.dir, Seconds: c.seconds, Tasks: c.tasks}).run(ctx, &rates); err != nil {
+		return nil, err
+	}
 	for workflow, old := range rates[binaryNames[1]] {
 		var ratios []float64
 		for i, rate := range rates[weirName][workflow] {
@@ -67,21 +90,21 @@ func (c *contest) runTemporal(ctx context.Context, baseline string, rounds int, 
 		}
 		fmt.Printf("%s, Weir / baseline: median %.3f of %.2f\n", workflow, median(ratios), ratios)
 	}
-	if !publish {
-		return nil
-	}
-	return storeResult(temporalName, r)
+	return rates, nil
 }
 
 // measureTemporal keeps all servers running, so that short turns can follow each other closely.
 func measureTemporal(ctx context.Context, t isolatedTask) (_ roundRates, err error) {
 	service := httptest.NewServer(http.HandlerFunc(increment))
 	defer service.Close()
-	temporal, err := t.Temporal.System.start(ctx, t.Dir, service.URL)
-	if err != nil {
-		return nil, err
+	servers, rates := map[string]workflowServer{}, roundRates{temporalName: {}}
+	var temporalTurns []turn
+	if t.Temporal.System != nil {
+		if servers[temporalName], err = t.Temporal.System.start(ctx, t.Dir, service.URL); err != nil {
+			return nil, err
+		}
+		temporalTurns = []turn{{temporalName, requestSteps}, {temporalName, localSteps}}
 	}
-	servers, rates := map[string]workflowServer{temporalName: temporal}, roundRates{temporalName: {}}
 	defer func() {
 		for _, s := range servers {
 			err = errors.Join(err, s.stop())
@@ -107,8 +130,8 @@ func measureTemporal(ctx context.Context, t isolatedTask) (_ roundRates, err err
 				turns = append(turns, turn{name, workflow})
 			}
 		}
-		slices.Reverse(weirs) // so that neither always follows Temporal
-		for _, u := range append(turns, turn{temporalName, requestSteps}, turn{temporalName, localSteps}) {
+		slices.Reverse(weirs) // so that neither always comes first
+		for _, u := range append(turns, temporalTurns...) {
 			r, err := workflowLoad{u.workflow, 3, 64}.measure(ctx, servers[u.system], round, time.Duration(t.Seconds)*time.Second)
 			if err != nil {
 				return nil, fmt.Errorf("%v: %w; see %s", u, err, t.Dir)

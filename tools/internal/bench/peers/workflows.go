@@ -35,6 +35,9 @@ const launchBatch = 2000
 
 // runWorkflows builds both systems' programs, which needs the network, and measures without it.
 func (c *contest) runWorkflows(ctx context.Context, publish bool) error {
+	if c.baseline != "" {
+		return c.runWorkflowBaseline(ctx)
+	}
 	if c.seconds < 1 || c.keys < launchBatch || c.keys%launchBatch != 0 {
 		return fmt.Errorf("-workflows needs -seconds to be at least 1, and -keys a multiple of %d", launchBatch)
 	}
