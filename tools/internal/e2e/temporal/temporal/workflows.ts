@@ -161,7 +161,7 @@ export async function receiveWithin({ id, tick }: Input) {
   }
   return values.slice(0, 2);
 }
-export { receiveWithin as receivePromise, receiveWithin as receiveFlag, receiveWithin as receiveValue };
+export { receiveWithin as receiveRace, receiveWithin as receiveFlag, receiveWithin as receiveValue };
 
 export async function firstSignal({ id }: Input) {
   let first: string | undefined;
