@@ -4,7 +4,7 @@ SHELL   := /bin/sh
 VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' | grep . || sed -n 's/^const sourceVersion = "\(.*\)"/\1/p' cmd/weir/version.go)
 TOOL     = go tool -modfile=tools/lint/go.mod
 # These tags only add tests. The linters then find the product in the build cache.
-TAGS     = e2e,goclient,upgrade,kubernetes,postgres,postgres18,statefun,rust,typescript,formats,docs,record,lint,grpcnotrace
+TAGS     = e2e,goclient,upgrade,kubernetes,postgres,postgres18,statefun,payments,rust,typescript,formats,docs,record,lint,grpcnotrace
 
 # Tests and tools compile as the binary does, so that they share its entries in the build cache.
 export CGO_ENABLED = 0
@@ -25,6 +25,7 @@ FROM        ?= 1
 SEEDS       ?= 10000
 SCENARIOS   ?= 1000
 SEED        ?=
+ROUNDS      ?= 1
 SLOW        ?=
 WORKLOAD    ?= 0
 E2EFLAGS    ?=
@@ -139,6 +140,10 @@ test-statefun: build ## remote functions on StateFun's own SDKs, under kill -9; 
 .PHONY: test-go-client
 test-go-client: build ## an unchanged Go API client in workflows, with a long answer, retries and kill -9; needs Linux
 	sh tools/test-go-client.sh
+
+.PHONY: test-payments
+test-payments: build ## generated payment workflows in all SDKs under crashes, deployments and repairs; SEED=n, ROUNDS=n; needs Rust with the wasm32-unknown-unknown target
+	CARGO_TARGET_DIR="$${CARGO_TARGET_DIR:-$(CURDIR)/.cache/cargo}" go test -vet=off -tags payments -count=1 -timeout 25m ./tools/internal/e2e/payments -args -seed $(or $(SEED),1) -rounds $(ROUNDS)
 
 .PHONY: test-temporal
 test-temporal: build ## the same workflow patterns on Weir and Temporal; SEED=n, ORDERS=n, ONLY=regexp; needs Linux, Node.js and micromamba

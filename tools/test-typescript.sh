@@ -14,6 +14,7 @@ trap 'rm -rf copies' EXIT
 cp "$root/cmd/weir/testdata/conformance/main.ts" copies/conformance.ts
 cp "$root/deploy/console/web/test/shop/main.ts" copies/shop.ts
 cp "$root/tools/internal/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
+cp "$root/tools/internal/e2e/payments/testdata/main.ts" copies/payments.ts
 (
 	cd copies
 	"$WEIR_BIN" new app --lang typescript >/dev/null

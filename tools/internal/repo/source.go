@@ -123,7 +123,7 @@ func firstDifference(a, b []byte) int {
 }
 
 // guests register their functions in init, because nothing else runs in them; and so do the tests of the SDK.
-var guests = []string{"examples/...", "sdk/go/weirhttp", "tools/internal/e2e/guest/...", "tools/internal/e2e/hosts/guest/...", "tools/internal/e2e/soak/guest/...", "tools/internal/bench/guest/..."}
+var guests = []string{"examples/...", "sdk/go/weirhttp", "tools/internal/e2e/guest/...", "tools/internal/e2e/hosts/guest/...", "tools/internal/e2e/payments/guest", "tools/internal/e2e/soak/guest/...", "tools/internal/bench/guest/..."}
 
 // open is a note to come back later that names no issue; TODO(#12) does.
 var open = regexp.MustCompile(`\b(TODO|FIXME|XXX|HACK)\b(\(#\d+\))?`)
