@@ -137,7 +137,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	a.guard.registerPolicies(api)
 	a.guard.registerAudit(api)
 	registerSQL(api, extension[querier](c)) // its POST requests change nothing
-	api.UseMiddleware(refuseShadowChanges, refuseMissingDryRun)
+	api.UseMiddleware(refuseShadowChanges, refuseIgnoredParameters)
 	a.registerModules(api)
 	a.registerTestTokens(api, c.Versions)
 	jobRoutes{a, c}.register(api)

@@ -243,6 +243,7 @@ func TestBadRequestsAreRefusedWithAProblemAndChangeNothing(t *testing.T) {
 		{"logs of an unknown job", "GET", "/v1/jobs/nobody/logs?follow=true", "", "", 404, "no-such-job"},
 		{"events of an unknown job", "GET", "/v1/jobs/nobody/events?follow=true", "", "", 404, "no-such-job"},
 		{"dry run of a route without one", "POST", "/v1/jobs/ads:rollback?dryRun=true", "", "", 400, "bad-request"},
+		{"misspelled parameter", "PUT", "/v1/jobs/ads?dry_run=true", "", jobDocument(t, "ads", good), 400, "bad-request"},
 		{"unknown route", "GET", "/v2/jobs", "", "", 404, "no-such-route"},
 		{"bad function type", "GET", "/v1/jobs/ads/state/a%20b/c/k", "", "", 422, "function-type"},
 	} {
