@@ -136,10 +136,15 @@ func (w *widenings) addClients(before, after *functions.HTTPSettings) {
 	w.addIf(before.MaxBody > 0 && (after.MaxBody == 0 || after.MaxBody > before.MaxBody), "this version accepts larger requests; check http.maxBody")
 }
 
-// addConnectors reports the webhooks that accept more senders, and the egresses that reach more topics.
+// addConnectors reports the webhooks that accept more senders, and the connectors that reach further.
 func (w *widenings) addConnectors(current, next *functions.Job) {
-	var unsigned, resigned, anyTopic []string
+	var unsigned, resigned, private, anyTopic, moved []string
 	for _, hook := range next.Webhooks {
+		if slices.Contains(next.HTTP.Private, hook.Target.String()) && !slices.ContainsFunc(current.Webhooks, func(old functions.Webhook) bool {
+			return old.ID == hook.ID && old.Target == hook.Target && old.Handler == hook.Handler
+		}) {
+			private = append(private, hook.ID)
+		}
 		at := slices.IndexFunc(current.Webhooks, func(old functions.Webhook) bool { return old.ID == hook.ID })
 		switch {
 		case at >= 0 && current.Webhooks[at].Unsigned:
@@ -154,6 +159,13 @@ func (w *widenings) addConnectors(current, next *functions.Job) {
 			anyTopic = append(anyTopic, e.ID)
 		}
 	}
+	for _, s := range next.Services {
+		if slices.ContainsFunc(current.Services, func(old functions.Service) bool { return old.ID == s.ID && (old.URL != s.URL || old.Job != s.Job) }) {
+			moved = append(moved, s.ID)
+		}
+	}
+	w.add("this version lets functions reach another URL or job through service %s, with its headers", moved)
+	w.add("this version lets webhook %s reach a handler of a private function", private)
 	w.add("this version accepts unsigned requests at webhook %s", unsigned)
 	w.add("this version accepts another secret at webhook %s", resigned)
 	w.add("this version lets egress %s write to any topic", anyTopic)

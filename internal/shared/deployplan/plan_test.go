@@ -61,6 +61,7 @@ func TestChanges(t *testing.T) {
 			[]string{"changed state t/vehicle n type int64 json"}},
 		"connectors": {func(j *functions.Job) { j.Egresses[0].Topic, j.Ingresses = "other", []functions.Ingress{{ID: "in"}} },
 			[]string{"added ingress in", "changed egress out topic out other"}},
+		"a default is replaced": {func(j *functions.Job) { j.HTTP.MaxBody = 100 }, []string{"added setting http.maxBody 100"}},
 		"settings": {func(j *functions.Job) {
 			j.Checkpoints.Interval, j.HTTP.Private, j.Config = time.Minute, []string{"t/a", "t/b"}, map[string]string{"empty": ""}
 		}, []string{"changed setting checkpoints.interval 1s 1m0s", "added setting config[empty]", "added setting http.private t/a, t/b"}},
@@ -137,6 +138,7 @@ func TestEverySettingIsComparedAndNoCredentialIsShown(t *testing.T) {
 func TestWidenedAccess(t *testing.T) {
 	closed := func() *functions.Job {
 		j := fleet()
+		j.Services = []functions.Service{{ID: "pay", URL: "https://pay.example/read"}}
 		j.HTTP = functions.HTTPSettings{CallsDisabled: true, Callers: []string{"ops/*"}, HTTPPolicy: functions.HTTPPolicy{
 			Auth:      functions.EndUserAuth{Issuer: "https://a.example", Audience: "app"},
 			Rules:     map[string]functions.AccessRule{"t/vehicle": {Allow: "claims.sub == key"}},
@@ -166,6 +168,8 @@ func TestWidenedAccess(t *testing.T) {
 		"call services":                            func(j *functions.Job) { j.HTTP.CallsDisabled = false },
 		"unsigned requests at webhook hook":        func(j *functions.Job) { j.Webhooks[0].Secret, j.Webhooks[0].Unsigned = "", true },
 		"another secret at webhook hook":           func(j *functions.Job) { j.Webhooks[0].Secret = "${file:old}" },
+		"hook reach a handler of a private":        func(j *functions.Job) { j.Webhooks[0].Target = j.Modules[1].Description.Functions[0].Type },
+		"another URL or job through service pay":   func(j *functions.Job) { j.Services[0].URL = "https://pay.example/" },
 		"egress out write to any topic":            func(j *functions.Job) { j.Egresses[0].AnyTopic = true },
 	} {
 		next := closed()

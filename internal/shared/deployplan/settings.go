@@ -71,9 +71,10 @@ func (s settings) add(path string, v reflect.Value, shown bool) {
 func (s settings) addFields(path string, v reflect.Value) {
 	for i := range v.NumField() {
 		field := v.Type().Field(i)
-		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
 		switch {
 		case !field.IsExported() || name == "-":
+		case options != "" && v.Field(i).CanInt() && v.Field(i).IsZero(): // 0 stands for the default
 		case field.Anonymous && name == "":
 			s.add(path, v.Field(i), false)
 		default:

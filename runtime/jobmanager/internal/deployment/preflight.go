@@ -56,6 +56,12 @@ func (i inheritance) plan(ctx context.Context, next *registry.Version, override 
 	if i.job != nil {
 		report.Previous, report.Restarts = i.job.Current, i.restarts(ctx, &next.Job)
 	}
+	if i.job != nil && i.job.Desired != lifecycle.WantRunning && !i.restores {
+		report.Notes = append(report.Notes, "the job is paused or stopped, and this change starts it")
+	}
+	if i.savepoint != nil && next.Job.Compatibility == "" && jobspec.DependsOnRules(&next.Job) {
+		report.Notes = append(report.Notes, "the job gets the newest rules; if Weir 0.3.0 or earlier deployed the savepoint's job, set compatibility to keep its results")
+	}
 	removesState := func(c deployplan.Change) bool { return c.Kind == "state" && c.Action == deployplan.Removed }
 	if !i.restores && slices.ContainsFunc(report.Changes, removesState) {
 		report.Notes = append(report.Notes, "the values of a removed state are kept, but inaccessible until a version declares it again")
