@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weir-run/weir/internal/shared/readback"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -16,10 +17,7 @@ import (
 
 // In edition 2, TypeScript writes a value that JSON lacks as a tag, and a message with such values
 // in an envelope. Edition 1 would return both as plain objects.
-const (
-	valueTag        = `{"$weir":`
-	messageEnvelope = `{"$weir":"Message",`
-)
+const valueTag = `{"$weir":`
 
 // checkEditions warns of a version that gives up exact JSON, and refuses it if it would misread
 // stored values. The job may store more after the check, so the warning does not depend on it.
@@ -68,7 +66,7 @@ func findMisread(ctx context.Context, c *Change, lowered map[string]*function, r
 				if s := wanted[id]; s != nil && len(s.values) == 0 && bytes.Contains(e.Value, []byte(valueTag)) {
 					s.addEntry(&e)
 				}
-				if bytes.Contains(e.Value, []byte(messageEnvelope)) && (e.Delayed != nil || wanted[id].state.Windows != nil) {
+				if bytes.Contains(e.Value, []byte(readback.Envelope)) && (e.Delayed != nil || wanted[id].state.Windows != nil) {
 					misread = "a message that waits for a timer or in a window"
 				}
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/deployplan"
+	"github.com/weir-run/weir/internal/shared/readback"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
@@ -86,7 +87,7 @@ func (l *losses) refuses(f *function) bool {
 
 // finding is a difference. It is tolerated if the current version has it too, or may have it.
 type finding struct {
-	difference
+	readback.Difference
 	tolerated bool
 }
 
@@ -111,7 +112,7 @@ func (l *losses) check(ctx context.Context, w worker, s *sample) error {
 		if err != nil {
 			return err
 		}
-		var already []difference
+		var already []readback.Difference
 		if len(lost) > 0 && former != nil {
 			if already, _, err = former.differences(ctx, w.current, v); err != nil {
 				former = nil // the module of a copied savepoint may be missing
@@ -121,12 +122,12 @@ func (l *losses) check(ctx context.Context, w worker, s *sample) error {
 			l.spent += time.Since(started)
 		}
 		for _, d := range lost {
-			old := slices.ContainsFunc(already, d.partOf)
-			if old && (s.holdsMessages() || d.kind != deployplan.LossUndecodable) {
+			old := slices.ContainsFunc(already, d.PartOf)
+			if old && (s.holdsMessages() || d.Kind != deployplan.LossUndecodable) {
 				continue
 			}
 			// Outside input often has fields that no version has read.
-			f := finding{d, old || l.change.Recheck || former == nil && v.external && d.kind == deployplan.LossUnread}
+			f := finding{d, old || l.change.Recheck || former == nil && v.external && d.Kind == deployplan.LossUnread}
 			if found[f] == nil {
 				found[f] = s.loss(d, v, cause)
 			}
@@ -141,10 +142,10 @@ func (l *losses) check(ctx context.Context, w worker, s *sample) error {
 // addUntested reports a sample whose values do not go to a module.
 func (l *losses) addUntested(s *sample) {
 	if s.seen > 0 && s.gone != "" {
-		d := difference{kind: deployplan.LossRemoved}
+		d := readback.Difference{Kind: deployplan.LossRemoved}
 		loss := s.loss(d, s.values[0], s.gone)
 		loss.Affected = s.seen
-		l.add(s, map[finding]*deployplan.Loss{{difference: d}: loss}, s.seen)
+		l.add(s, map[finding]*deployplan.Loss{{Difference: d}: loss}, s.seen)
 	}
 	if s.seen > 0 && s.gone == "" {
 		l.addCoverage(s, 0)
@@ -177,7 +178,7 @@ func (l *losses) addCoverage(s *sample, checked int) {
 // add lists the losses of a sample that affect the most values.
 func (l *losses) add(s *sample, found map[finding]*deployplan.Loss, checked int) {
 	order := slices.SortedFunc(maps.Keys(found), func(a, b finding) int {
-		return cmp.Or(cmp.Compare(found[b].Affected, found[a].Affected), cmp.Compare(a.field, b.field), cmp.Compare(a.kind, b.kind))
+		return cmp.Or(cmp.Compare(found[b].Affected, found[a].Affected), cmp.Compare(a.Field, b.Field), cmp.Compare(a.Kind, b.Kind))
 	})
 	if slices.ContainsFunc(order, func(f finding) bool { return !f.tolerated }) {
 		l.refused = l.refused || l.refuses(s.function)
@@ -200,8 +201,8 @@ func (l *losses) add(s *sample, found map[finding]*deployplan.Loss, checked int)
 }
 
 // loss returns the loss of which v is the first example.
-func (s *sample) loss(d difference, v keyedValue, cause string) *deployplan.Loss {
-	loss := &deployplan.Loss{Kind: d.kind, Function: s.function.Type.String(), Handler: s.handler, Field: d.field, Cause: oneLine(cause)}
+func (s *sample) loss(d readback.Difference, v keyedValue, cause string) *deployplan.Loss {
+	loss := &deployplan.Loss{Kind: d.Kind, Function: s.function.Type.String(), Handler: s.handler, Field: d.Field, Cause: oneLine(cause)}
 	if s.state != nil {
 		loss.State = s.state.Name
 		loss.Cause = strings.TrimPrefix(loss.Cause, fmt.Sprintf("state %q: ", s.state.Name))

@@ -1,10 +1,8 @@
 package preflight
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/deployplan"
+	"github.com/weir-run/weir/internal/shared/readback"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -122,38 +121,24 @@ func (s *sample) inVersion(job *functions.Job) *sample {
 }
 
 // differences returns what the sample's module loses of a value. cause is set if it rejects the value.
-func (s *sample) differences(ctx context.Context, g *guests, v keyedValue) (_ []difference, cause string, err error) {
+func (s *sample) differences(ctx context.Context, g *guests, v keyedValue) (_ []readback.Difference, cause string, err error) {
 	echo, cause, err := s.echo(ctx, g, v)
 	switch {
 	case cause != "":
-		return []difference{{kind: deployplan.LossUndecodable}}, cause, nil
-	case err != nil || !s.function.module.Description.EchoesChecks || bytes.Equal(echo, v.value) || !s.holdsMessages() && !hasSchema(s.state):
+		return []readback.Difference{{Kind: deployplan.LossUndecodable}}, cause, nil
+	case err != nil || !s.function.module.Description.EchoesChecks || !s.holdsMessages() && !hasSchema(s.state):
 		return nil, "", err
 	}
-	c := comparison{message: s.holdsMessages()}
-	var envelope struct{ Value string }
-	wrapped := c.message && bytes.HasPrefix(v.value, []byte(messageEnvelope)) && json.Unmarshal(v.value, &envelope) == nil
-	if wrapped {
-		v.value = []byte(envelope.Value)
-	}
-	c.stored = parseJSON(v.value)
-	c.send = func(document []byte) (echo []byte, ok bool) {
-		if v.value = document; wrapped {
-			v.value = fmt.Appendf(nil, `%s"value":%s}`, messageEnvelope, encodeJSON(string(document)))
-		}
+	compared := readback.Compare(v.value, echo, s.holdsMessages(), func(value []byte) (echo []byte, ok bool) {
 		var cause string
 		if err == nil {
+			v.value = value
 			echo, cause, err = s.echo(ctx, g, v)
 		}
 		return echo, cause == ""
-	}
-	if c.stored == (absent{}) {
-		s.opaque = true
-		return nil, "", nil
-	}
-	c.compare(c.stored, parseJSON(echo), "$")
-	s.partial = s.partial || c.exhausted()
-	return c.found, "", err
+	})
+	s.opaque, s.partial = s.opaque || compared.Opaque, s.partial || compared.Partial
+	return compared.Found, "", err
 }
 
 // echo returns a value as the module encodes it after decoding it, or nil if the module does not reply.

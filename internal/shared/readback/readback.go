@@ -1,4 +1,6 @@
-package preflight
+// Package readback finds what a module loses of a value, from the value as the module encodes it after
+// decoding it. That is its echo.
+package readback
 
 import (
 	"bytes"
@@ -13,16 +15,47 @@ import (
 	"github.com/weir-run/weir/internal/shared/deployplan"
 )
 
-// A difference is one way in which a version fails to keep a value.
-type difference struct {
-	kind  string // of a deployplan.Loss
-	field string // a path such as $.items[].price
+// A Difference is one way in which a version fails to keep a value.
+type Difference struct {
+	Kind  string // of a deployplan.Loss
+	Field string // a path such as $.items[].price
 }
 
-// partOf reports whether d is another difference, or lies within a field that the other leaves unread.
-func (d difference) partOf(other difference) bool {
-	rest, within := strings.CutPrefix(d.field, other.field)
-	return d == other || other.kind == deployplan.LossUnread && within && (rest == "" || rest[0] == '.' || rest[0] == '[')
+// PartOf reports whether d is another difference, or lies within a field that the other leaves unread.
+func (d Difference) PartOf(other Difference) bool {
+	rest, within := strings.CutPrefix(d.Field, other.Field)
+	return d == other || other.Kind == deployplan.LossUnread && within && (rest == "" || rest[0] == '.' || rest[0] == '[')
+}
+
+// Envelope starts a message in which the TypeScript SDK of edition 2 keeps values that JSON lacks.
+const Envelope = `{"$weir":"Message",`
+
+// Result is the outcome of Compare.
+type Result struct {
+	Found   []Difference
+	Opaque  bool // the value differs from its echo, but is not JSON
+	Partial bool // a limit has ended the tests of fields
+}
+
+// Compare compares a value with its echo. See comparison for message and send.
+func Compare(value, echo []byte, message bool, send func(value []byte) (echo []byte, ok bool)) Result {
+	if bytes.Equal(value, echo) {
+		return Result{}
+	}
+	c := comparison{message: message, send: send}
+	var envelope struct{ Value string }
+	if message && bytes.HasPrefix(value, []byte(Envelope)) && json.Unmarshal(value, &envelope) == nil {
+		value = []byte(envelope.Value)
+		c.send = func(document []byte) ([]byte, bool) {
+			return send(fmt.Appendf(nil, `%s"value":%s}`, Envelope, encodeJSON(string(document))))
+		}
+	}
+	c.stored = parseJSON(value)
+	if c.stored == (absent{}) {
+		return Result{Opaque: true}
+	}
+	c.compare(c.stored, parseJSON(echo), "$")
+	return Result{Found: c.found, Partial: c.exhausted()}
 }
 
 // comparison compares a stored JSON document with a module's echo of it.
@@ -39,7 +72,7 @@ type comparison struct {
 	message bool
 
 	probed int // bytes
-	found  []difference
+	found  []Difference
 }
 
 const (
@@ -75,7 +108,7 @@ func encodeJSON(document any) []byte {
 func (c *comparison) exhausted() bool { return c.probed >= maxProbed || len(c.found) == maxDifferences }
 
 func (c *comparison) add(kind, field string) {
-	if d := (difference{kind, field}); len(c.found) < maxDifferences && !slices.Contains(c.found, d) {
+	if d := (Difference{kind, field}); len(c.found) < maxDifferences && !slices.Contains(c.found, d) {
 		c.found = append(c.found, d)
 	}
 }
@@ -130,7 +163,7 @@ func (c *comparison) compareObjects(stored, echo map[string]any, path string) {
 		case kept:
 			c.compare(stored[name], echoed, field)
 		case c.exhausted() && echo == nil: // there is no sign of a loss
-		case c.exhausted() || slices.Contains(c.found, difference{deployplan.LossUnread, field}) || !c.reads(stored, name):
+		case c.exhausted() || slices.Contains(c.found, Difference{deployplan.LossUnread, field}) || !c.reads(stored, name):
 			c.add(deployplan.LossUnread, field)
 		default:
 			c.compare(stored[name], absent{}, field)
@@ -158,7 +191,7 @@ func (c *comparison) compareArrays(stored, echo []any, path string) {
 		for i := range stored {
 			c.compare(stored[i], echo[i], path)
 		}
-		return slices.ContainsFunc(c.found[earlier:], func(d difference) bool { return d.kind == deployplan.LossChanged })
+		return slices.ContainsFunc(c.found[earlier:], func(d Difference) bool { return d.Kind == deployplan.LossChanged })
 	}
 	if !changesItems(stored, echo) {
 		return

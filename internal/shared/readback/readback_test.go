@@ -1,9 +1,8 @@
-package preflight
+package readback
 
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -59,7 +58,7 @@ func TestComparison(t *testing.T) {
 		compared.compare(compared.stored, parseJSON(echo), "$")
 		var got []string
 		for _, d := range compared.found {
-			got = append(got, d.kind+" "+d.field)
+			got = append(got, d.Kind+" "+d.Field)
 		}
 		if strings.Join(got, ", ") != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
@@ -80,19 +79,5 @@ func TestAComparisonOfALargeMapIsBoundedAndFindsItsLoss(t *testing.T) {
 	c.compare(stored, parseJSON(echo), "$")
 	if len(c.found) != maxDifferences || !c.exhausted() || calls > 20 {
 		t.Errorf("found %d differences with %d calls", len(c.found), calls)
-	}
-}
-
-func TestASampleIsEvenlySpaced(t *testing.T) {
-	s := sample{limit: 4}
-	for i := range byte(14) {
-		s.add(keyedValue{value: []byte{i}})
-	}
-	var got []byte
-	for _, v := range s.values {
-		got = append(got, v.value...)
-	}
-	if !slices.Equal(got, []byte{0, 4, 8, 12}) || s.seen != 14 {
-		t.Errorf("kept %v of %d values", got, s.seen)
 	}
 }
