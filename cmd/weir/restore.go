@@ -182,7 +182,8 @@ func repeatedWorkRows(t *table, v *jobmanager.RestoreView) {
 		t.row("calls again", plural(v.PendingCalls, "pending service call")+", with unchanged idempotency keys")
 	}
 	if len(v.Services) > 0 {
-		t.row("calls again", strings.Join(v.Services, ", ")+" for repeated work, with new idempotency keys")
+		t.row("calls again", strings.Join(v.Services, ", ")+" for repeated work, with new idempotency keys unless the code sets them")
+		t.row("except", "a workflow run that had started by then keeps the key of an identical request at the same step number")
 	}
 	if len(v.Egresses) > 0 {
 		t.row("publishes again", "the output of repeated work to "+strings.Join(v.Egresses, ", ")+"; earlier output stays published")
