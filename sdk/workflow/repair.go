@@ -25,6 +25,8 @@ type Repair struct {
 	Run uint64 `json:"run"`
 	// Statuses, unless it is empty, must include that of the run.
 	Statuses []Status `json:"statuses,omitempty"`
+	// Edition is that of the current code, which a restarted run gets.
+	Edition abi.Edition `json:"-"`
 }
 
 // StepSet selects steps by number.
@@ -61,6 +63,7 @@ type Plan struct {
 	Notes     []string
 	Refusal   string // why the repair cannot be made, or empty
 
+	edition    abi.Edition // whose rules the repaired run follows
 	rewind     *rewind
 	heirs      []discardedStep
 	clientKeys clientKeys
@@ -81,7 +84,10 @@ func (p *Plan) note(text string) {
 // Plan decides a repair without changing the run. key is the run's key, and get reads its values.
 // now and retention are as in a [Machine].
 func (how *Repair) Plan(r *Run, key []byte, get func(ID) []byte, now, retention int64) *Plan {
-	p := &Plan{operations: map[uint64]uint32{}}
+	p := &Plan{operations: map[uint64]uint32{}, edition: r.Edition}
+	if how.ToStep == 1 {
+		p.edition = max(r.Edition, how.Edition)
+	}
 	switch {
 	case r.ID != how.Run || len(how.Statuses) > 0 && !slices.Contains(how.Statuses, r.Status):
 		p.refuse("the run has changed since the last checkpoint; describe it, and repeat the command if it still applies")
@@ -114,13 +120,13 @@ func (how *Repair) Plan(r *Run, key []byte, get func(ID) []byte, now, retention 
 		} else if r.Cancelled {
 			p.note("The run's cancellation is withdrawn.")
 		}
-		if r.Edition.ChecksRepairs() && !how.NewKeys.all() {
+		if p.edition.ChecksRepairs() && !how.NewKeys.all() {
 			p.note("The run pauses before any other request or child, until it has repeated these and then gets a new signal or ends a sleep.")
 		}
 		if !how.NewKeys.all() && slices.ContainsFunc(r.lineage.discarded, discardedStep.isOutstanding) {
 			p.note("Steps that an earlier repair discarded also keep their keys, unless you pass --new-keys all.")
 		}
-		if !r.Edition.KeepsOwnKeys() {
+		if !p.edition.KeepsOwnKeys() {
 			p.generated = generatedKeys(r, key, w.journal)
 		}
 		p.listEffects(how, now-cmp.Or(retention, DefaultRetention))
@@ -162,7 +168,7 @@ func (p *Plan) listEffects(how *Repair, expired int64) {
 			if len(p.heirs) > heirs && heirs < maxDescribed {
 				p.heirs[heirs].text = []byte(c.String())
 			}
-			if e.reused() && !r.Edition.ChecksRepairs() && (clock.occurIn(steps[c.Step-1].Input) || clock.occurIn(c.Key)) {
+			if e.reused() && !p.edition.ChecksRepairs() && (clock.occurIn(steps[c.Step-1].Input) || clock.occurIn(c.Key)) {
 				timed = cmp.Or(timed, c.Step)
 			}
 			p.Effects = append(p.Effects, e)
@@ -275,7 +281,7 @@ func (p *Plan) planChosenKey(how *Repair, e *Effect, c *Command) {
 		if i >= 0 {
 			p.heirs[i].unsettled = p.heirs[i].unsettled || unsettled
 		}
-		if i >= 0 || !r.Edition.ChecksRepairs() {
+		if i >= 0 || !p.edition.ChecksRepairs() {
 			return
 		}
 	}
@@ -286,7 +292,7 @@ func (p *Plan) planChild(how *Repair, e *Effect, c *Command, gone bool) {
 	d := discardedStep{hash: c.Hash}
 	switch {
 	case how.NewKeys.has(c.Step):
-		if !gone && !p.rewind.run.Edition.RestartsChildren() {
+		if !gone && !p.edition.RestartsChildren() {
 			p.note("In edition 1, a child with a key runs again only if you purge it first.")
 		}
 	case gone:

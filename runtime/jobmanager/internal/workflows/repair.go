@@ -154,6 +154,11 @@ func (p *repairer) scan(ctx context.Context, h *master.Handle, state *statequery
 	if p.request.Key != "" {
 		scan.Key = []byte(p.request.Key)
 	}
+	for _, m := range h.Spec().Modules {
+		if m.Description != nil && slices.ContainsFunc(m.Description.Functions, func(f functions.FunctionSpec) bool { return f.Type == p.request.Workflow }) {
+			p.how.Edition = m.Edition()
+		}
+	}
 	senders, ctx := errgroup.WithContext(ctx)
 	senders.SetLimit(concurrentCommands)
 	err := state.Runs(ctx, scan, func(runs []statequery.Run) error {

@@ -18,7 +18,7 @@ import (
 // repair carries out a workflow.Repair, and responds with the plan.
 func (r *run) repair(m *functions.Message, request []byte) error {
 	d, machine := r.driver, &r.machine
-	var how workflow.Repair
+	how := workflow.Repair{Edition: r.function.Edition}
 	if err := json.Unmarshal(request, &how); err != nil {
 		return r.acknowledge(m, err)
 	}
