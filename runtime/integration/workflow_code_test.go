@@ -38,12 +38,20 @@ func codeModule(digest string) runtimetest.Module {
 			case "end":
 				return guests.Return(digest)
 			case "continue":
-				return guests.Command(abi.RecordContinue, "", "", "")
+				return guests.Command(abi.RecordContinue, "", "", order[1])
 			case "call":
 				return guests.End(r.Do(guests.Call(order[1], order[2], "")))
 			}
 		}
 	}}
+	switch parts[len(parts)-1] {
+	case "rejects":
+		guest.Echo = func([]byte) abi.Record {
+			return abi.Record{Kind: abi.RecordFail, Status: 400, Aux: []byte("invalid input")}
+		}
+	case "drops":
+		guest.Echo = func([]byte) abi.Record { return guests.Return(`{"amount":0}`) }
+	}
 	flow := runtimetest.Workflow("t/flow", func(key string, activation []byte) ([]byte, error) {
 		var last abi.Record
 		records, _ := new(abi.Activation).Parse(activation)
@@ -223,6 +231,32 @@ func TestARunStaysOnItsCodeUnlessNewCodeReplaysIt(t *testing.T) {
 			if n := c.Broker.Count("out"); n != 9 {
 				t.Errorf("%d records were emitted; want one for each of 7 starts, a new generation and a restart", n)
 			}
+		})
+	}
+}
+
+func TestARunPausesIfItContinuesAsNewIntoCodeThatCannotReadItsInput(t *testing.T) {
+	for _, test := range []struct{ first, next, cause string }{
+		{"a.3", "b.3.rejects", "invalid input"},
+		{"a.2", "b.3.drops", "drop the field $.cents"},
+	} {
+		withCode(t, func(t *testing.T, c *codeCluster) {
+			c.deploy(test.first, 0, "fixed", "restarted")
+			c.deploy(test.next, 2, "new")
+			for _, key := range []string{"fixed", "restarted", "new"} {
+				c.post(key+"/signal.go", `continue {"cents":5}`, "202")
+			}
+			c.endsOn("new", test.next) // its own code wrote the input
+			time.Sleep(2 * time.Second)
+			run, err := c.Jobs.Workflows().Describe(t.Context(), jobmanager.RunID{Job: "job", Workflow: flowType, Key: "fixed"}, "")
+			if err != nil || run.Status != "paused" || !strings.Contains(run.Error, test.cause) {
+				t.Fatalf("got %+v, %v", run.WorkflowRun, err)
+			}
+			c.repair("restarted", jobmanager.Repair{ToStep: 1, NewKeys: "all"})
+			c.endsOn("restarted", test.next)
+			c.deploy("b.3", 0)
+			c.post("fixed/resume", "", "202")
+			c.endsOn("fixed", "b.3")
 		})
 	}
 }

@@ -32,7 +32,7 @@ const (
 	RecordReturn   RecordKind = 23 // completes the run with Value
 	RecordFail     RecordKind = 24 // fails the run with Status and the text Aux
 	RecordContinue RecordKind = 25 // restarts the run with an empty journal and the input Value
-	RecordYield    RecordKind = 26 // ends the commands of one event
+	RecordYield    RecordKind = 26 // ends the commands of one event; Step counts the random numbers that it drew
 	RecordMiss     RecordKind = 27 // the whole reply if the guest does not have the suspended run
 	RecordShield   RecordKind = 28 // postpones cancellation while Status is 1
 	RecordNotice   RecordKind = 29 // the code has seen the cancellation, so later steps are spared
@@ -43,10 +43,11 @@ const (
 
 // Flags of events, and of RecordFail.
 const (
-	FlagReplayed  = 1 // the run has handled this event before
-	FlagFailed    = 2 // the step failed, or the setting has no value
-	FlagCancelled = 4 // the failure is a cancellation; on a step or a drop, the cancellation failed that step
-	FlagOrdered   = 8 // on a start: later events have an arrival time
+	FlagReplayed  = 1  // the run has handled this event before
+	FlagFailed    = 2  // the step failed, or the setting has no value
+	FlagCancelled = 4  // the failure is a cancellation; on a step or a drop, the cancellation failed that step
+	FlagOrdered   = 8  // on a start: later events have an arrival time
+	FlagEcho      = 16 // on a start: the run only decodes its input, and returns it
 )
 
 // Flags of steps.

@@ -14,7 +14,6 @@ import (
 type Workflow struct {
 	run      workflowRun
 	settings map[string]string
-	source   *rand.ChaCha8
 	//lint:ignore U1000 used only in a module
 	lastUUID uint64 // the timestamp of the latest uuid.NewV7
 }
@@ -42,6 +41,9 @@ func HandleWorkflowVersion[In, Out any](name string, version int, fn func(*Workf
 		input, err := decodeValue[In](wf.run.start.value, wf.run.start.ext, wf.run.edition)
 		if err != nil {
 			return nil, Terminal(400, "invalid input: "+err.Error())
+		}
+		if wf.run.echoes {
+			return input, nil
 		}
 		return fn(wf, input)
 	})
@@ -99,11 +101,21 @@ func (wf *Workflow) Now() time.Time { return time.UnixMilli(wf.run.now) }
 // Rand returns a generator whose numbers are unpredictable, but the same on every replay.
 func (wf *Workflow) Rand() *rand.Rand { return rand.New(wf.random()) }
 
-func (wf *Workflow) random() *rand.ChaCha8 {
-	if wf.source == nil {
-		wf.source = rand.NewChaCha8(wf.run.seed)
+func (wf *Workflow) random() *countedSource { return &wf.run.source }
+
+// countedSource is a run's generator. The host compares its draws before it moves the run to other code.
+type countedSource struct {
+	seed  [32]byte
+	state *rand.ChaCha8
+	draws uint32 // in this turn
+}
+
+func (s *countedSource) Uint64() uint64 {
+	if s.state == nil {
+		s.state = rand.NewChaCha8(s.seed)
 	}
-	return wf.source
+	s.draws++
+	return s.state.Uint64()
 }
 
 // UUID returns a new random UUID that is the same on every replay.

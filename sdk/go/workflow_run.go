@@ -24,7 +24,7 @@ type workflowRun struct {
 	cacheEntry
 	cache   *runCache
 	start   payload
-	seed    [32]byte
+	source  countedSource
 	now     int64
 	arrival int64 // of this turn's event
 
@@ -47,6 +47,7 @@ type workflowRun struct {
 	foreign            atomic.Bool // another goroutine has used the run
 	edition            abi.Edition // see pinEdition
 	ordered            bool        // see abi.FlagOrdered
+	echoes             bool        // see abi.FlagEcho
 
 	// Edition 1.
 	compensation uint32 // the first step after the cancellation failed a step, or 0
@@ -276,7 +277,7 @@ func (r *workflowRun) resume(b *branch) {
 // turn handles one event. body is needed only for the first.
 func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) error {
 	r.now, r.arrival, r.muted = max(r.now, event.Time), event.Arrival(), event.Flags&abi.FlagReplayed != 0 || r.id.reader
-	r.sparing, r.registered = false, false
+	r.sparing, r.registered, r.source.draws = false, false, 0
 	if event.Kind == abi.RecordStart {
 		wf.pinEdition(event)
 	}
@@ -285,7 +286,8 @@ func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) e
 	switch event.Kind {
 	case abi.RecordStart:
 		r.start, r.ordered = copyPayload(event), event.Flags&abi.FlagOrdered != 0
-		copy(r.seed[:], event.Key)
+		r.echoes = event.Flags&abi.FlagEcho != 0
+		copy(r.source.seed[:], event.Key)
 		r.fork(nil, func() { r.finish(body(wf)) })
 	case abi.RecordCancel:
 		r.cancelled, r.stopped = !scoped, scoped
@@ -310,7 +312,7 @@ func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) e
 	if r.ended && r.fault == nil {
 		r.end()
 	}
-	r.write(&abi.Record{Kind: abi.RecordYield})
+	r.write(&abi.Record{Kind: abi.RecordYield, Step: r.source.draws})
 	return r.fault
 }
 

@@ -2,6 +2,8 @@ package workflow
 
 import (
 	"bytes"
+	"errors"
+	"slices"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -9,6 +11,9 @@ import (
 // MoveToCurrent puts the run on the code of Config. The caller has checked it with [ReplayExactly].
 func (m *Machine) MoveToCurrent() {
 	m.Run.Code, m.Run.Tried, m.changed = m.Config.Code, 0, true
+	if m.Run.Entries == 0 && len(m.Config.Versions) > 0 {
+		m.Run.Version = slices.Max(m.Config.Versions)
+	}
 	m.Forget()
 }
 
@@ -18,7 +23,7 @@ func (m *Machine) Stay(code, tried uint64) {
 	m.Run.Code, m.Run.Tried, m.changed = code, tried, true
 }
 
-// Pause pauses a run whose code the host cannot load.
+// Pause pauses a run that the host cannot give to its code.
 func (m *Machine) Pause(cause string) { m.pause(cause) }
 
 // Suspended reports whether the run postpones its turns, and has not failed; see [Machine.Suspend].
@@ -40,7 +45,46 @@ func (c *Command) sameKey(r *abi.Record) bool {
 }
 
 // ReplayExactly is [ReplayFor] for code that may take over a run. It also compares the idempotency
-// keys that the run has sent, whatever its edition.
+// keys that the run has sent, whatever its edition, and how many random numbers each turn drew, because
+// a further draw changes all later ones. If the journal has no count, the code must draw none.
 func ReplayExactly(services Services, run *Run, journal []Entry, guest Guest) error {
-	return replay(cursor{exactKeys: true}, services, run, journal, guest)
+	return replay(cursor{exact: true}, services, run, journal, guest)
+}
+
+// ForeignInput returns the start event of a generation that has yet to begin, if the run has continued
+// as new from other code than that which will read the input. That code has [Echo].
+func (m *Machine) ForeignInput() (start abi.Record, ok bool) {
+	r, c := &m.Run, &m.Config
+	if r.Generation == 0 || r.Entries > 0 || c.Code == 0 || len(c.Versions) == 0 || r.Code == c.Code && r.Version == slices.Max(c.Versions) {
+		return start, false
+	}
+	i := slices.IndexFunc(r.Inbox, func(q Queued) bool { return q.Signal == nil })
+	if i < 0 {
+		return start, false
+	}
+	e, err := ParseEntry(m.read(&r.Inbox[i]))
+	return e.Event, err == nil // Ready reports the error
+}
+
+// Echo returns the input of a start event as a version of a workflow decodes it, or nothing if the
+// guest cannot encode it again. The workflow's body does not run.
+func Echo(guest Guest, version uint32, start abi.Record) ([]byte, error) {
+	start.Flags |= abi.FlagOrdered | abi.FlagEcho
+	var c cursor
+	reply, err := guest(start.Append((&abi.Activation{To: 1, Version: version}).Append(nil)))
+	if err == nil {
+		_, err = c.turn(bytes.Clone(reply))
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, end := range c.commands {
+		switch end.Kind {
+		case abi.RecordReturn:
+			return end.Value, nil
+		case abi.RecordFail:
+			return nil, errors.New(string(end.Aux))
+		}
+	}
+	return nil, errReply
 }

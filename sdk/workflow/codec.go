@@ -10,7 +10,7 @@ import (
 // The first byte of every stored value is its format. Format 2 adds Run.EventTime. Only the heads of
 // runs that are ordered or were reset have format 3, so that older servers can take over the others.
 // A head has format 4 while its run has a stream or edits, and format 5 once it has met a module of
-// edition 3, or an operator has allowed a step that the plan of its repair lacks.
+// edition 3, or an operator has allowed a step that the plan of its repair lacks. So does an entry with Draws.
 const baseFormat, orderedFormat, streamFormat, edition3Format = 2, 3, 4, 5
 
 // ErrCorrupt reports a stored value that is missing or cannot be decoded.

@@ -18,6 +18,8 @@ const (
 type Entry struct {
 	Event    abi.Record
 	Commands []Command
+	// Draws counts the random numbers that the turn drew. It is 0 unless the code had a Config.Code.
+	Draws uint32
 }
 
 // Command is a recorded command. Its Key, Value and Aux are truncated, and its Ext has only
@@ -41,7 +43,11 @@ func ParseEntry(b []byte) (e Entry, err error) {
 
 // Encode returns the stored form of the entry.
 func (e *Entry) Encode() []byte {
-	c := encoder(baseFormat, 32+payload(&e.Event)+96*len(e.Commands))
+	format := byte(baseFormat)
+	if e.Draws != 0 {
+		format = edition3Format
+	}
+	c := encoder(format, 32+payload(&e.Event)+96*len(e.Commands))
 	e.fields(&c)
 	return c.b
 }
@@ -53,6 +59,9 @@ func (e *Entry) fields(c *codec) {
 		c.record(&command.Record)
 		c.flags(&command.Child, &command.derivedKey, &command.whole)
 		c.fixed(&command.Hash)
+	}
+	if c.format >= edition3Format {
+		number(c, &e.Draws)
 	}
 }
 

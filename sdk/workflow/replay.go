@@ -49,11 +49,12 @@ type cursor struct {
 	settings []abi.Record // first read since the last committed turn
 	edits    edits
 
-	exactKeys bool // a request must also have the idempotency key that was sent
+	exact bool // see ReplayExactly
 
 	next     uint64       // the token after the activation in progress
 	sent     []Entry      // the entries in that activation
 	commands []abi.Record // scratch for turn
+	draws    uint32       // of that turn
 	claims   []abi.Record // the reclaims of that turn
 	afterCut []abi.Record // the commands that the code has made in place of recordCut
 }
@@ -91,6 +92,7 @@ func (c *cursor) turn(reply []byte) (rest []byte, err error) {
 		case !ok:
 			return nil, errReply
 		case r.Kind == abi.RecordYield:
+			c.draws = r.Step
 			return reply, nil
 		case r.Kind == abi.RecordMiss:
 			return nil, errMiss
@@ -111,7 +113,7 @@ func (c *cursor) verify(reply []byte, services Services) (rest []byte, err error
 		if reply, err = c.turn(reply); err != nil {
 			return nil, err
 		}
-		recorded, got := c.sent[i].Commands, c.commands
+		recorded, got, first := c.sent[i].Commands, c.commands, c.steps+1
 		for ; len(recorded)+len(got) > 0; recorded, got = recorded[1:], got[1:] {
 			if len(recorded) > 0 && recorded[0].Kind == recordCut {
 				for _, r := range got {
@@ -128,10 +130,13 @@ func (c *cursor) verify(reply []byte, services Services) (rest []byte, err error
 			} else if !ok {
 				return nil, c.divergence(recorded, got)
 			}
-			if c.exactKeys && !recorded[0].sameKey(&got[0]) {
+			if c.exact && !recorded[0].sameKey(&got[0]) {
 				return nil, &Divergence{Step: got[0].Step, Recorded: recorded[0].String(), Got: "that request with another idempotency key"}
 			}
 			c.steps = max(c.steps, got[0].Step)
+		}
+		if cut := len(recorded) > 0; c.exact && !cut && c.draws != c.sent[i].Draws {
+			return nil, &Divergence{Step: first, Recorded: "one number of random values and UUIDs", Got: "another"}
 		}
 		c.position++
 	}
@@ -145,7 +150,7 @@ func (c *cursor) divergence(recorded []Command, got []abi.Record) *Divergence {
 	switch {
 	case len(recorded) > 0 && len(got) > 0:
 		d.Recorded, d.Got = contrast(recorded[0], &got[0])
-		d.inBody = !c.exactKeys && recorded[0].sameEndpoint(&got[0]) && !bytes.Equal(recorded[0].Value, got[0].Value)
+		d.inBody = !c.exact && recorded[0].sameEndpoint(&got[0]) && !bytes.Equal(recorded[0].Value, got[0].Value)
 	case len(recorded) > 0:
 		d.Recorded = recorded[0].String()
 	case len(got) > 0:

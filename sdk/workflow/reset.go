@@ -162,7 +162,7 @@ func (m *Machine) completeCut(commands []abi.Record) error {
 		return err
 	}
 	_, before := e.store()
-	e.Commands = append(e.Commands[:len(e.Commands)-1], rest.Commands...)
+	e.Commands, e.Draws = append(e.Commands[:len(e.Commands)-1], rest.Commands...), rest.Draws
 	value, size := e.store()
 	if err := m.checkRoom(commands, size-before); err != nil {
 		return err

@@ -84,7 +84,7 @@ func (w *rewind) replayKept() {
 		for ; n < len(e.Commands) && r.Steps < w.to-1; n++ {
 			m.apply(&e.Commands[n].Record, &e.Commands[n])
 		}
-		w.kept = append(w.kept, Entry{e.Event, e.Commands[:n:n]})
+		w.kept = append(w.kept, Entry{e.Event, e.Commands[:n:n], e.Draws})
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 type Guest struct {
 	// Body returns the command that ends the run. It panics with an error to fail the activation.
 	Body func(*Run) abi.Record
+	// Echo, if it is not nil, takes the place of Body for a start with abi.FlagEcho.
+	Echo func(input []byte) abi.Record
 	// EvictEvery, if it is not 0, evicts a run after every so many of its events.
 	EvictEvery int
 	// Capacity, if it is not 0, evicts a run after so many activations of other runs.
@@ -56,7 +58,14 @@ func (g *Guest) Activate(key string, activation []byte) ([]byte, error) {
 		r.events = append(r.events, event)
 		g.events++
 	}
-	err := r.run(g.Body)
+	body := g.Body
+	if event.Kind == abi.RecordStart && event.Flags&abi.FlagEcho != 0 {
+		body = func(*Run) abi.Record { return Return(string(event.Value)) }
+		if g.Echo != nil {
+			body = func(*Run) abi.Record { return g.Echo(event.Value) }
+		}
+	}
+	err := r.run(body)
 	if g.cache == nil {
 		g.cache = map[string]suspended{}
 	}
@@ -74,6 +83,7 @@ type Run struct {
 	Start     abi.Record
 	Settings  []abi.Record
 	Cancelled bool
+	Draws     uint32 // of random numbers in this turn, which a body may set
 
 	events   []abi.Record
 	at, seen int // the current event, and the first one of this activation
@@ -125,7 +135,8 @@ func (r *Run) Await(steps ...uint32) abi.Record {
 				return result
 			}
 		}
-		r.Write(abi.Record{Kind: abi.RecordYield})
+		r.Write(abi.Record{Kind: abi.RecordYield, Step: r.Draws})
+		r.Draws = 0
 		if r.at++; r.at == len(r.events) {
 			panic(blocked{})
 		}

@@ -33,6 +33,7 @@ const (
 // Run runs the shared traces of edition 1, and any that are specific to the module's language.
 func Run(t *testing.T, module *wasm.Module, more ...Trace) {
 	d := NewDriver(t, module)
+	t.Run("draws", d.testDraws)
 	for _, trace := range readTraces(t, "traces.json") {
 		d.play(t, trace.Trace)
 		d.mode = unordered

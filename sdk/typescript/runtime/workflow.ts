@@ -7,6 +7,19 @@ import { mute } from "./console.ts";
 import { engine } from "./engine.ts";
 import { store, type Suspended, take } from "./workflow-cache.ts";
 
+// The host compares the draws of each turn before it moves a run to other code. Math.random and crypto
+// are separate streams, so a block of crypto has another weight.
+let draws = 0;
+const [mathRandom, cryptoRandom] = [Math.random, engine.random.bind(engine)];
+Math.random = function random() {
+  draws = (draws + 1) | 0;
+  return mathRandom();
+};
+engine.random = (data) => {
+  draws = (draws + Math.ceil(data.length / 64) * 1021) | 0;
+  cryptoRandom(data);
+};
+
 function create({ type, workflow }: Definition, version: number): Suspended {
   const program = workflow!.get(version);
   if (!program) throw new Error(`workflow ${type} has no version ${version}`);
@@ -25,11 +38,12 @@ function deliverEvents(suspended: Suspended, reader: boolean): void {
     else if (run.finished) return;
     mute(reader ? event.kind !== Kind.Query : (event.flags & Flag.Replayed) !== 0);
     engine.seed((suspended.seed ??= event.seed!), run.turns);
+    draws = 0;
     run.deliver(event, engine);
     do engine.drain().forEach(report);
     while (run.proceed());
     run.endTurn();
-    engine.command(Kind.Yield, 0, "", "", "");
+    engine.command(Kind.Yield, draws, "", "", "");
   }
 }
 

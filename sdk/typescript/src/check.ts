@@ -31,14 +31,19 @@ function checkState(host: Host, state: State, read: (format: Format) => unknown)
   }
 }
 
-function checkMessage(host: Host, input: Input<unknown>, typed: boolean): void {
-  const message = input.read(host, typed);
-  if (input.json === undefined || !input.load) return reply(host, host.input(Format.Bytes));
+/** Encodes the current message again, after `input` has decoded it. */
+export function echoOf(host: Host, input: Input<unknown>, message: unknown): unknown {
+  if (input.json === undefined || !input.load) return host.input(Format.Bytes);
   try {
-    reply(host, writeJson(message, { tags: true, converts: true }));
+    return writeJson(message, { tags: true, converts: true });
   } catch {
-    // A message need not be encodable.
+    return undefined; // a message need not be encodable
   }
+}
+
+function checkMessage(host: Host, input: Input<unknown>, typed: boolean): void {
+  const echo = echoOf(host, input, input.read(host, typed));
+  if (echo !== undefined) reply(host, echo);
 }
 
 /** Returns the handler of a function's checks. docs/internals/abi.md describes their 3 forms. */

@@ -3,7 +3,9 @@ package workflows
 import (
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/weir-run/weir/internal/shared/readback"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/sdk/workflow"
@@ -33,14 +35,42 @@ func (r *run) undecided() bool {
 // decide moves a run to the current module if that can replay it. The decision commits with the run's
 // next steps.
 func (r *run) decide() {
-	if r.machine.Run.Status != workflow.Running || !r.undecided() {
-		return
-	}
-	if r.try() != nil {
+	switch {
+	case r.machine.Run.Status != workflow.Running:
+	case !r.undecided():
+		if err := r.checkInput(); err != nil {
+			r.machine.Pause("the run has continued as new, but the current code cannot read the input that earlier code wrote. " +
+				"Deploy code that reads it and resume the run, or let this code have it: weir workflows restart TYPE KEY --new-keys all. The cause: " + err.Error())
+			r.reportPause()
+		}
+	case r.try() != nil:
 		r.machine.Stay(r.listed().ID, r.function.Code)
-	} else {
+	default:
 		r.machine.MoveToCurrent()
 	}
+}
+
+// checkInput returns an error if the current code would reject the input that other code wrote for the
+// run's next generation, or would drop a field of it.
+func (r *run) checkInput() error {
+	start, foreign := r.machine.ForeignInput()
+	if !foreign {
+		return nil
+	}
+	guest, version, input := r.guest(code{}), slices.Max(r.machine.Config.Versions), start.Value
+	echo, err := workflow.Echo(guest, version, start)
+	if err != nil {
+		return err
+	}
+	compared := readback.Compare(input, echo, true, func(value []byte) ([]byte, bool) {
+		start.Value = value
+		echo, err := workflow.Echo(guest, version, start)
+		return echo, err == nil
+	})
+	if len(compared.Found) > 0 {
+		return fmt.Errorf("it would drop the field %s", compared.Found[0].Field)
+	}
+	return nil
 }
 
 // try returns why the current module cannot take over a run that is on earlier code, or nil. It changes

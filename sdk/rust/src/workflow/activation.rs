@@ -125,8 +125,18 @@ fn program<T: Decode + 'static, R: Encode + 'static>(
 ) -> Program {
     Box::new(move |wf, start| {
         let (body, input) = (body.clone(), handlers::input(start));
+        // A JSON input need not implement `Serialize`. Without an echo, the host tests each field.
+        let whole = !T::HAS_FIELDS && size_of::<T>() > 0;
+        let echo = (start.flags & record::ECHO != 0)
+            .then(|| if whole { start.value.clone() } else { Vec::new() });
         Box::pin(async move {
-            let result = async { Record::reply(&(*body)(wf.clone(), input?).await?) }.await;
+            let result = match (input, echo) {
+                (Err(error), _) => Err(error),
+                (Ok(_), Some(value)) => Ok(Record { value, ..Record::new(record::RETURN) }),
+                (Ok(input), None) => {
+                    (*body)(wf.clone(), input).await.and_then(|output| Record::reply(&output))
+                }
+            };
             ending::body_ended(&wf.0, result)
         })
     })

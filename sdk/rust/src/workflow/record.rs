@@ -29,6 +29,8 @@ pub const REPLAYED: u8 = 1;
 pub const FAILED: u8 = 2;
 pub const CANCELLED: u8 = 4;
 pub const ORDERED: u8 = 8;
+/// On a start: the run only decodes its input, and returns it.
+pub const ECHO: u8 = 16;
 pub const SHIELDED: u8 = 16;
 pub const ENDLESS: u8 = 32;
 pub const MARKER: u8 = 64;

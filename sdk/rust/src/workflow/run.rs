@@ -42,6 +42,7 @@ impl Run {
             self.shared.state().settings.insert(event.name, value);
             return Ok(false);
         }
+        let drawn = self.shared.state().draws;
         if event.kind == record::START {
             self.start(ctx, program, &event)?;
         } else if self.shared.state().steps.turn == 0 {
@@ -56,7 +57,8 @@ impl Run {
             ended = self.settle(&wf)?;
             self.flush(ended, out);
         }
-        Record::new(record::YIELD).write(out);
+        let step = (self.shared.state().draws - drawn) as usize;
+        Record { step, ..Record::new(record::YIELD) }.write(out);
         Ok(ended)
     }
 

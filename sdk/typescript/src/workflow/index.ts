@@ -1,5 +1,6 @@
 // Durable workflows. Run `weir help workflows` for a guide.
 import type { Claims } from "../caller.ts";
+import { echoOf } from "../check.ts";
 import { Context, type EmitOptions, recordDetails, type SendOptions } from "../context.ts";
 import { duration, tenYears } from "../duration.ts";
 import { Format, type Header, type Host, type Key, type Payload, type Source } from "../host.ts";
@@ -290,13 +291,14 @@ export function workflow<T>(type: string, options: WorkflowOptions<T>, body: (wf
   if (earlier?.workflow?.has(version)) throw new Error(`version ${version} of workflow ${type} is registered twice`);
   earlier?.merge(declared);
   const definition = earlier ?? register(type, "write", declared, () => undefined);
-  (definition.workflow ??= new Map()).set(version, async (run: Run, host: Host) => {
+  (definition.workflow ??= new Map()).set(version, async (run: Run, host: Host, echoes: boolean) => {
     let value;
     try {
       value = input.read(host, host.valueType() !== "");
     } catch (error) {
       throw new TerminalError(400, `invalid input: ${error instanceof Error ? error.message : String(error)}`);
     }
+    if (echoes) return echoOf(host, input, value);
     return await body(new Workflow(type, version, run, host), value);
   });
 }

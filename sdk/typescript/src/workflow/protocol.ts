@@ -36,6 +36,9 @@ export enum Flag {
   Marker = 64,
 }
 
+/** The flag of a start whose run only decodes its input, and returns it. */
+export const echoFlag = 16;
+
 /** Starts the name of the wait for an update. */
 export const updatePrefix = "update:";
 

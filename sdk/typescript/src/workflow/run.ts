@@ -12,12 +12,12 @@ import type { PromiseHooks } from "./hooks.ts";
 import type { Lifecycle, Outcome } from "./lifecycle.ts";
 import { Losers } from "./losers.ts";
 import { nativeCombinators } from "./promise.ts";
-import { type Command, type Event, Flag, Kind, packHead, timed } from "./protocol.ts";
+import { type Command, echoFlag, type Event, Flag, Kind, packHead, timed } from "./protocol.ts";
 import { CallError, CancelledError, Continuation, StepResult } from "./result.ts";
 import { Step } from "./step.ts";
 
 /** Starts a workflow's code. The host's current message is the input. */
-export type Program = (run: Run, host: Host) => Promise<unknown>;
+export type Program = (run: Run, host: Host, echoes: boolean) => Promise<unknown>;
 
 const maxFailureLength = 4096;
 
@@ -150,7 +150,7 @@ export class Run {
     useEdition(this.edition);
     this.ownParent = rules().exactJson && pseudoHeader(this.host, parentHeader) !== undefined;
     this.lifecycle = this.ordered && rules().scopesCancellation ? new Edition2(this) : new Edition1(this);
-    this.lifecycle.start(this.program(this, this.host));
+    this.lifecycle.start(this.program(this, this.host, (flags & echoFlag) !== 0));
   }
 
   private ask(name: string): void {

@@ -96,7 +96,10 @@ class Interpreter {
   }
 }
 
-weir.workflow("trace/program", { input: weir.json<Operation[]>() }, async (wf, program) => {
+const known = ([name]: [string, unknown]) => ["op", "name", "n", "ms", "do"].includes(name);
+const schema = { parse: (value: unknown) => (value as object[]).map((op) => Object.fromEntries(Object.entries(op).filter(known)) as unknown as Operation) };
+
+weir.workflow("trace/program", { input: weir.json(schema) }, async (wf, program) => {
   const interpreter = new Interpreter(wf);
   wf.onQuery("log", () => interpreter.log.join());
   return (await interpreter.run(program)) ?? interpreter.log.join();

@@ -1,0 +1,48 @@
+package workflowtrace
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/weir-run/weir/internal/shared/readback"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/workflow"
+)
+
+// testDraws checks that each turn reports only its own random numbers, and the same in a replay.
+func (d *Driver) testDraws(t *testing.T) {
+	r := d.NewRun(t, "trace/stable", "draws")
+	m := &r.machine
+	m.Config.Code = 1
+	r.perform("start")
+	r.perform("reply a 200")
+	journal, err := workflow.ReadJournal(&m.Run, r.host.Get)
+	r.must(err)
+	if len(journal) != 2 || journal[0].Draws == 0 || journal[1].Draws != 0 {
+		t.Fatalf("want draws only in the first of two turns, got %+v", journal)
+	}
+	r.must(workflow.ReplayExactly(nil, &m.Run, journal, workflow.Invoke(r.call, r.function, []byte(r.key), m.Now)))
+}
+
+// testEcho checks that the host can learn what trace/program makes of an input.
+func (d *Driver) testEcho(t *testing.T) {
+	r := d.NewRun(t, "trace/program", "echo")
+	guest := workflow.Invoke(r.call, r.function, []byte(r.key), r.machine.Now)
+	send := func(input []byte) ([]byte, bool) {
+		echo, err := workflow.Echo(guest, 1, abi.Record{Kind: abi.RecordStart, Key: make([]byte, 16), Value: input})
+		return echo, err == nil
+	}
+	for input, want := range map[string]string{
+		`[{"op":"call","name":"a","n":0}]`:    "[]",
+		`[{"op":"call","name":"a","gone":0}]`: "[{unread $[].gone}]",
+		`7`:                                   "rejected",
+	} {
+		got := "rejected"
+		if echo, ok := send([]byte(input)); ok {
+			got = fmt.Sprint(readback.Compare([]byte(input), echo, true, send).Found)
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", input, got, want)
+		}
+	}
+}
