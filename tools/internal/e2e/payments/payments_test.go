@@ -44,7 +44,7 @@ func TestEachIntendedPaymentIsMadeOnce(t *testing.T) {
 	trials := w.underFaults()
 	w.events.Wait()
 	w.settle()
-	for range operatorPasses {
+	for pass := 0; pass < operatorPasses && !w.Failed(); pass++ {
 		eachTrial(trials, func(r *trial) {
 			if r.repaired {
 				w.allow(r)
