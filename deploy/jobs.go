@@ -52,7 +52,8 @@ type jobRoutes struct {
 // embedded types.
 type DeployQuery struct {
 	SwitchQuery
-	DryRun bool `query:"dryRun" doc:"Validate the request without changing anything."`
+	DryRun   bool `query:"dryRun" doc:"Validate the request without changing anything."`
+	CheckAll bool `query:"checkAll" doc:"Check every stored value and timer of a large job for losses, instead of a sample. This can take minutes."`
 }
 
 // deployInput is PUT /v1/jobs/{job}: a job as JSON, or the text of a module.yaml.
@@ -163,13 +164,13 @@ func (a jobRoutes) deploy(request context.Context, job *functions.Job, in *deplo
 	if err != nil {
 		return none, err
 	}
-	if len(jobmanager.WorkflowTypes(job)) > 0 {
+	if len(jobmanager.WorkflowTypes(job)) > 0 || in.CheckAll {
 		ctx, cancel = context.WithTimeout(request, replayTimeout)
 		defer cancel()
 	}
 	view, err := a.controller.Deploy(ctx, job, jobmanager.DeployOptions{
 		DryRun: in.DryRun, Savepoint: in.Savepoint, AllowNonRestoredState: in.AllowNonRestoredState,
-		AllowIncompatibleWorkflows: in.AllowIncompatibleWorkflows,
+		AllowIncompatibleWorkflows: in.AllowIncompatibleWorkflows, CheckAll: in.CheckAll,
 	})
 	if view.Version == 1 {
 		view.Checked, view.Warnings = slices.Concat(view.Checked, notes), slices.Concat(view.Warnings, warnings)

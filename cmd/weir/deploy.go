@@ -53,6 +53,7 @@ func (o *deployOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.module, "module", "", "replace only this module's code; the job keeps its other modules and all settings")
 	cmd.Flags().StringVar(&o.ifMatch, "if-match", "", "deploy only if the job has this ETag, from the JSON of weir jobs JOB or of a dry run")
 	cmd.Flags().StringVar(&o.Savepoint, "savepoint", "", "savepoint to start a new job from")
+	cmd.Flags().BoolVar(&o.CheckAll, "check-all", false, "check every value of a large job for losses, not a sample; it may need a longer --timeout")
 	lossFlag(cmd, &o.AllowNonRestoredState)
 	incompatibleWorkflowsFlag(cmd, &o.AllowIncompatibleWorkflows)
 }
@@ -62,7 +63,7 @@ func (o *deployOptions) check(cmd *cobra.Command, noConfig, shadow bool) error {
 	case given("module") && o.module == "" || given("if-match") && o.ifMatch == "": // such as an unset variable
 		return usererr.Usagef("--module and --if-match need a value")
 	case shadow && *o != deployOptions{}:
-		return usererr.Usagef("--shadow cannot be combined with --dry-run, --module, --if-match, --savepoint or an --allow flag")
+		return usererr.Usagef("--shadow cannot be combined with --dry-run, --check-all, --module, --if-match, --savepoint or an --allow flag")
 	case o.module != "" && (noConfig || o.Savepoint != ""):
 		return usererr.Usagef("--module cannot be combined with --no-config or --savepoint")
 	}
@@ -196,6 +197,9 @@ func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, opt
 	if options.AllowIncompatibleWorkflows {
 		query.Set("allowIncompatibleWorkflows", "true")
 	}
+	if options.CheckAll {
+		query.Set("checkAll", "true")
+	}
 	if options.module != "" {
 		return replaceModule(ctx, api, p, options, query)
 	}
@@ -207,8 +211,8 @@ func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, opt
 	put := func() error {
 		return placed(job, api.CallWith(ctx, http.MethodPut, apiclient.Path("v1", "jobs", job.Name)+"?"+query.Encode(), options.header(), job, &d.DeployedView))
 	}
-	// The deployment repeats every check, and replaying all workflow runs is too slow to do twice.
-	if options.DryRun || len(jobmanager.WorkflowTypes(job)) == 0 {
+	// The deployment repeats every check, and checking all runs or values is too slow to do twice.
+	if options.DryRun || len(jobmanager.WorkflowTypes(job)) == 0 && !options.CheckAll {
 		query.Set("dryRun", "true")
 		if err := put(); err != nil || options.DryRun {
 			return d, err

@@ -101,10 +101,10 @@ func TestEdition3RefusesAVersionThatLosesData(t *testing.T) {
 
 // notesSource stores 20 MB under 2,000 keys, one of which also has a timer.
 const notesSource = `import * as weir from "@weir/sdk";
-const note = weir.value("note", weir.json({ parse: (v: any) => ({ text: v.text, day: v.day }) }));
+const note = weir.value("note", weir.json({ parse: (v: any) => ({ text: v.text, day: v.day, vip: v.vip }) }));
 weir.handle("t/fill", { input: weir.int, states: [] }, (ctx, from) => { for (let i = from; i < from + 500; i++) ctx.send("t/note", "k" + i, i); });
 weir.handle("t/note", { input: weir.int }, (ctx, i) => {
-  note.set(ctx, { text: "x".repeat(10_000), day: 1 });
+  note.set(ctx, { text: "x".repeat(10_000), day: 1, vip: i === 1234 || undefined });
   if (i === 7) ctx.sendAfter(3_600_000, "t/note#expire", ctx.key, 0);
 });
 weir.handleInternal("t/note#expire", { input: weir.int }, () => {});`
@@ -127,6 +127,33 @@ func TestALargeJobIsSampledButSearchedForARemovedHandler(t *testing.T) {
 	if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, filled); err != nil {
 		t.Fatal(err)
 	}
-	a.says(t, 0, "deploy --dry-run "+version(", day: v.day", ""), "does not read $.day", `only a sample was checked of state "note" of t/note`, "; the pending timers and messages")
+	a.says(t, 0, "deploy --dry-run "+version(", day: v.day", ""), "does not read $.day", `only a sample was checked of state "note" of t/note`, " of about ", "; the pending timers and messages")
+	a.says(t, 0, "deploy --dry-run --check-all "+version(", vip: v.vip", ""), `does not read $.vip in 1 of 2000 checked values, as for key "k1234"`)
 	a.says(t, 0, "deploy --dry-run "+version(`Internal("t/note#expire`, `Internal("t/note#end`), `removes the handler; found 1 message, as for key "k7"`)
+}
+
+func TestTheCheckSeesUncommittedValuesAndListsVariedFields(t *testing.T) {
+	const source = `import * as weir from "@weir/sdk";
+weir.edition(3);
+const cart = weir.value("cart", weir.json({ parse: (v: any) => ({ items: v.items.map((i: any) => i), zone: v.zone }) }));
+weir.handle("t/cart", { input: weir.bytes }, (ctx) => {
+  cart.set(ctx, { items: [Object.fromEntries(Array.from({ length: 40 }, (_, i) => ["sku" + i, 1]))], zone: 1 });
+  console.log("stored a cart");
+});`
+	version := func(edits ...string) string {
+		dir := t.TempDir()
+		write(t, dir, "main.ts", strings.NewReplacer(edits...).Replace(source))
+		write(t, dir, "module.yaml", strings.Replace(lossModuleYAML, "name: app", "name: app, checkpoints: {interval: 10m}", 1)+
+			"---\nkind: io.statefun.kafka.v1/ingress\nspec: {id: in, address: embedded, topics: [{topic: in, create: 1, targets: [t/cart]}]}\n")
+		return dir
+	}
+	a := &upgradeApp{app: app{dir: version()}}
+	a.startQuietDev(t)
+	a.says(t, 0, "savepoints create app --name first") // starts the interval
+	a.says(t, 0, "produce in ann x")
+	stored := func() (bool, error) { return strings.Contains(a.weir(t, "logs", "app"), "stored a cart"), nil }
+	if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, stored); err != nil {
+		t.Fatal(err)
+	}
+	a.says(t, usererr.ExitFailed, "deploy "+version("=> i), zone: v.zone", "=> ({}))"), "does not read $.zone in 1 of 1", "$.items[].sku0", "31 more fields")
 }

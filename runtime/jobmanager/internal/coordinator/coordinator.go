@@ -288,6 +288,20 @@ func (c *Coordinator) Open() *Epoch { return c.open }
 // LastTrigger returns the ID of the latest trigger. All earlier ones are decided.
 func (c *Coordinator) LastTrigger() uint64 { return c.next - 1 }
 
+// Uncommitted reports whether an epoch is wanted or in progress, and can still commit.
+func (c *Coordinator) Uncommitted() bool {
+	return c.open != nil || !c.ended && (len(c.asked) > 0 || !c.wantSince.IsZero())
+}
+
+// CommittedAfter reports whether the last decided epoch is committed, and has a later trigger.
+func (c *Coordinator) CommittedAfter(trigger uint64) bool {
+	decided := c.LastTrigger()
+	if c.open != nil {
+		decided--
+	}
+	return decided > trigger && c.declines == 0
+}
+
 // Failures returns the number of consecutive failed epochs, and the cause of the last.
 func (c *Coordinator) Failures() (int, string) { return c.declines, c.lastDecline }
 

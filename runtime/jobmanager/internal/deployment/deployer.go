@@ -93,6 +93,8 @@ type DeployOptions struct {
 	AllowNonRestoredState bool
 	// AllowIncompatibleWorkflows deploys a version even if it cannot replay unfinished workflow runs.
 	AllowIncompatibleWorkflows bool
+	// CheckAll checks every value of a large job for losses, instead of a sample.
+	CheckAll bool
 	// shadow is set if the version only runs as a shadow, so it cannot harm the job's state.
 	shadow bool
 	// scales is the version being rescaled, or 0.

@@ -2,7 +2,9 @@ package deployment
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/deployplan"
@@ -18,6 +20,7 @@ import (
 // checkPlan completes a planned deployment with its comparison and the checks of its state.
 func checkPlan(ctx context.Context, d *Deployer, p *plan, current *registry.Record, options *DeployOptions) error {
 	from := inheritance{deployer: d, job: current, savepoint: p.savepoint, acceptLoss: options.AllowNonRestoredState || options.shadow}
+	from.checkAll = options.CheckAll
 	if p.view.Unchanged {
 		p.next.Number, p.next.Dictionary = current.Current, *current.Dictionary()
 		from.recheck = options.DryRun && options.scales == 0
@@ -44,7 +47,7 @@ type inheritance struct {
 	recheck   bool                  // see preflight.Change
 	restores  bool                  // the version brings its own state
 
-	acceptLoss bool // see preflight.Change
+	acceptLoss, checkAll bool // see preflight.Change
 }
 
 // plan makes the plan of every deployment, rollback, promotion and restore. It returns one even if
@@ -96,7 +99,12 @@ func (i inheritance) check(ctx context.Context, next *registry.Version, override
 	if change.Current == nil || i.restores || i.unchanged && !i.recheck {
 		change.Sandbox = nil // no state meets new code
 	}
+	change.CheckAll = i.checkAll
+	var opened, stale bool
 	change.Open = func(ctx context.Context) (*statequery.Snapshot, func(), error) {
+		if !opened {
+			opened, stale = true, i.commitChanges(ctx) != nil
+		}
 		state, err := i.open(ctx)
 		if state == nil || err != nil {
 			return nil, nil, err
@@ -104,7 +112,28 @@ func (i inheritance) check(ctx context.Context, next *registry.Version, override
 		state.Dictionary = next.Dictionary // a migration renames the state that it converts
 		return &state.Snapshot, state.Release, nil
 	}
-	return change.Check(ctx)
+	report, err := change.Check(ctx)
+	if stale {
+		report.Warnings = append(report.Warnings, fmt.Sprintf("the job did not commit a checkpoint within %v, so its latest changes were not checked", commitWait))
+	}
+	return report, err
+}
+
+// commitWait limits the wait for a checkpoint, because a job that cannot commit may need the deployment.
+const commitWait = 10 * time.Second
+
+// commitChanges makes the last checkpoint of a running job current.
+func (i inheritance) commitChanges(ctx context.Context) error {
+	if i.job == nil {
+		return nil
+	}
+	h, err := i.deployer.Jobs.Find(i.job.Name)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	return h.CommitChanges(ctx)
 }
 
 // open returns nil if the job has no state yet.

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/deployplan"
@@ -19,9 +18,6 @@ const (
 	// maxFields limits the losses that are listed for one state or handler. The keys of a map inside
 	// a value count as fields, so there can be thousands.
 	maxFields = 10
-	// checkTime limits the time in which modules check values, beyond the first minSample of each
-	// sample.
-	checkTime = 2 * time.Second
 
 	acceptOption = "--allow-non-restored-state (in the API, allowNonRestoredState=true)"
 	keepValues   = "to keep stored values, keep their fields and types or add a migration; see weir help state-migration"
@@ -38,9 +34,9 @@ type losses struct {
 
 	lines, advice    []string
 	refused          bool
-	values, messages int           // that were fully checked
-	sampled          []string      // subjects of which only a part was checked
-	spent            time.Duration // of checkTime
+	values, messages int      // that were fully checked
+	sampled          []string // subjects of which only a part was checked
+	checkpoint       uint64
 }
 
 // checkLosses adds the losses to the report, and refuses the next version if an edition says so.
@@ -59,7 +55,7 @@ func checkLosses(ctx context.Context, c *Change, report *Report) error {
 		l.values, l.messages = 0, 0
 	}
 	if len(l.sampled) > 0 {
-		report.Notes = append(report.Notes, "only a sample was checked of "+strings.Join(l.sampled, "; "))
+		report.Notes = append(report.Notes, "only a sample was checked of "+strings.Join(l.sampled, "; ")+"; weir deploy --check-all checks more")
 	}
 	if last := len(l.lines) - 1; last >= 0 {
 		l.lines[last] += "\n" + strings.Join(l.advice, "\n")
@@ -71,7 +67,8 @@ func checkLosses(ctx context.Context, c *Change, report *Report) error {
 	case len(l.lines) > 0:
 		report.Warnings = append(report.Warnings, l.lines...)
 	case l.values+l.messages > 0:
-		report.Checked = append(report.Checked, fmt.Sprintf("no loss in %s and %s", count(l.values, "stored value"), count(l.messages, "pending message")))
+		report.Checked = append(report.Checked, fmt.Sprintf("no loss in %s and %s of checkpoint %d",
+			count(l.values, "stored value"), count(l.messages, "pending message"), l.checkpoint))
 	}
 	return nil
 }
@@ -91,23 +88,31 @@ type finding struct {
 	tolerated bool
 }
 
-// check tests the values of a sample.
-func (l *losses) check(ctx context.Context, w worker, s *sample) error {
-	if s.seen == 0 || s.gone != "" || !s.checkable() {
-		l.addUntested(s)
+// progress holds the results of a sample's tests so far.
+type progress struct {
+	former  *sample // in the current version, if that can check it
+	found   map[finding]*deployplan.Loss
+	checked int
+	kept    int // the first values of the sample, which are already tested
+}
+
+// test passes the new values of a sample to the modules. It then keeps only minSample of them.
+func (l *losses) test(ctx context.Context, w worker, s *sample) error {
+	p := &s.progress
+	fresh := s.values[p.kept:]
+	p.kept = min(len(s.values), minSample)
+	s.values = s.values[:p.kept]
+	if len(fresh) == 0 || s.gone != "" || !s.checkable() {
 		return nil
 	}
-	var former *sample
-	if !l.change.Recheck {
-		former = s.inVersion(l.change.Current)
+	if p.found == nil && !l.change.Recheck {
+		p.former = s.inVersion(l.change.Current)
 	}
-	found, checked := map[finding]*deployplan.Loss{}, 0
-	for _, v := range s.values {
-		if checked >= minSample && l.spent > checkTime {
-			break
-		}
-		checked++
-		started := time.Now()
+	if p.found == nil {
+		p.found = map[finding]*deployplan.Loss{}
+	}
+	former, found := p.former, p.found
+	for _, v := range fresh {
 		lost, cause, err := s.differences(ctx, w.next, v)
 		if err != nil {
 			return err
@@ -117,9 +122,6 @@ func (l *losses) check(ctx context.Context, w worker, s *sample) error {
 			if already, _, err = former.differences(ctx, w.current, v); err != nil {
 				former = nil // the module of a copied savepoint may be missing
 			}
-		}
-		if checked > minSample {
-			l.spent += time.Since(started)
 		}
 		for _, d := range lost {
 			old := slices.ContainsFunc(already, d.PartOf)
@@ -134,9 +136,18 @@ func (l *losses) check(ctx context.Context, w worker, s *sample) error {
 			found[f].Affected++
 		}
 	}
-	l.add(s, found, checked)
-	l.addCoverage(s, checked)
+	p.former, p.checked = former, p.checked+len(fresh)
 	return nil
+}
+
+// conclude reports the results of a sample.
+func (l *losses) conclude(s *sample) {
+	if s.progress.checked == 0 {
+		l.addUntested(s)
+		return
+	}
+	l.add(s, s.progress.found, s.progress.checked)
+	l.addCoverage(s, s.progress.checked)
 }
 
 // addUntested reports a sample whose values do not go to a module.
@@ -149,7 +160,7 @@ func (l *losses) addUntested(s *sample) {
 	}
 	if s.seen > 0 && s.gone == "" {
 		l.addCoverage(s, 0)
-	} else if s.partial {
+	} else if s.scale > 0 {
 		l.sampled = append(l.sampled, s.subject())
 	}
 }
@@ -170,8 +181,16 @@ func (l *losses) addCoverage(s *sample, checked int) {
 	if note != "" && !slices.Contains(l.report.Notes, note) {
 		l.report.Notes = append(l.report.Notes, note)
 	}
-	if checked > 0 && (s.partial || checked < s.seen) {
-		l.sampled = append(l.sampled, fmt.Sprintf("%s (%s)", s.subject(), count(checked, s.noun())))
+	total := count(s.seen, s.noun())
+	if s.scale > 0 {
+		total = "about " + count(int(float64(s.seen)*s.scale), s.noun())
+	}
+	switch {
+	case checked == 0:
+	case s.scale > 0 || checked < s.seen:
+		l.sampled = append(l.sampled, fmt.Sprintf("%s (%d of %s)", s.subject(), checked, total))
+	case s.partial:
+		l.sampled = append(l.sampled, "the fields of large values in "+s.subject())
 	}
 }
 
@@ -184,7 +203,7 @@ func (l *losses) add(s *sample, found map[finding]*deployplan.Loss, checked int)
 		l.refused = l.refused || l.refuses(s.function)
 		l.report.Notes = append(l.report.Notes, "this version loses data in "+s.subject())
 	}
-	for _, f := range order[:min(len(order), maxFields)] {
+	for _, f := range variedFirst(order, found)[:min(len(order), maxFields)] {
 		found[f].Checked = checked
 		l.report.Losses, l.lines = append(l.report.Losses, *found[f]), append(l.lines, s.describe(found[f]))
 	}
@@ -198,6 +217,21 @@ func (l *losses) add(s *sample, found map[finding]*deployplan.Loss, checked int)
 	if len(order) > 0 && !slices.Contains(l.advice, advice) {
 		l.advice = append(l.advice, advice)
 	}
+}
+
+// variedFirst moves a field back if one with the same last name precedes it, and then prefers outer
+// fields. So the entries of one map do not hide the other fields.
+func variedFirst(order []finding, found map[finding]*deployplan.Loss) []finding {
+	repeats, rank := map[string]int{}, map[finding][2]int{}
+	for _, f := range order {
+		field := found[f].Field
+		name := field[strings.LastIndex(field, ".")+1:]
+		rank[f] = [2]int{repeats[name], strings.Count(field, ".") + strings.Count(field, "[")}
+		repeats[name]++
+	}
+	return slices.SortedStableFunc(slices.Values(order), func(a, b finding) int {
+		return cmp.Or(rank[a][0]-rank[b][0], rank[a][1]-rank[b][1])
+	})
 }
 
 // loss returns the loss of which v is the first example.

@@ -33,7 +33,7 @@ type receiver struct {
 
 func newPending(c *Change, m *statequery.Snapshot) *pending {
 	p := &pending{current: functionsOf(c.Current), next: functionsOf(c.Next), samples: map[receiver]*sample{}}
-	_, p.limit = effort(m.Manifest)
+	_, p.limit = effort(c, m.Manifest)
 	for name, f := range p.current {
 		for _, h := range append([]functions.HandlerSpec{{}}, f.Handlers...) {
 			p.removesReceiver = p.removesReceiver || f.rejects(h.Name, false) == "" && p.next[name].rejects(h.Name, false) != ""

@@ -36,6 +36,8 @@ type Change struct {
 	Override bool
 	// AcceptLoss does so for a refusal because of lost values or messages.
 	AcceptLoss bool
+	// CheckAll looks for losses in every key group, however large the job is.
+	CheckAll bool
 }
 
 // Report is the plan to which the checks add their results.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -25,9 +26,9 @@ const (
 	// scanTime ends the search for the values of rare states in a large checkpoint.
 	scanTime = 3 * time.Second
 
-	// A sample holds up to wholeSample values if the checkpoint is searched whole, and otherwise up
-	// to largeSample.
-	minSample, largeSample, wholeSample = 256, 1024, 32768
+	// A sample of a larger checkpoint holds up to largeSample values. All samples together hold up to
+	// wholeSample, unless that would reduce one to less than minSample.
+	minSample, largeSample, wholeSample = 256, 1024, 65536
 	// sampleBytes limits a sample of large values.
 	sampleBytes = 8 << 20
 )
@@ -73,11 +74,14 @@ type sample struct {
 
 	values  []keyedValue
 	bytes   int
-	limit   int  // of values
-	seen    int  // values that were offered to add
-	thinned int  // only every 2^thinned-th of those is kept
-	partial bool // some values were not seen, or not fully checked
-	opaque  bool // some values could only be decoded, because they are not JSON
+	limit   int     // of values
+	seen    int     // values that were offered to add
+	thinned int     // only every 2^thinned-th of those is kept
+	scale   float64 // the estimated number of values, divided by seen; 0 if all were seen
+	partial bool    // some values were not fully checked
+	opaque  bool    // some values could only be decoded, because they are not JSON
+
+	progress progress
 }
 
 // keyedValue is a value, an entry of a collection, an accumulator or a message, with its key.
@@ -100,13 +104,35 @@ func (s *sample) add(v keyedValue) {
 	}
 	v.key, v.value, v.valueType = bytes.Clone(v.key), bytes.Clone(v.value), bytes.Clone(v.valueType)
 	s.values, s.bytes = append(s.values, v), s.bytes+len(v.key)+len(v.value)
-	for len(s.values) > 1 && (len(s.values) > s.limit || s.bytes > sampleBytes) {
-		all := s.values
-		s.values, s.bytes = nil, 0
-		for i := 0; i < len(all); i += 2 {
-			s.values, s.bytes = append(s.values, all[i]), s.bytes+len(all[i].key)+len(all[i].value)
+	for len(s.values) > 1 && (len(s.values) > s.limit || s.bytes > sampleBytes && s.limit != unlimited) {
+		s.thin()
+	}
+}
+
+// unlimited is the limit of a sample that is tested and emptied after each key group.
+const unlimited = math.MaxInt
+
+func (s *sample) thin() {
+	all := s.values
+	s.values, s.bytes = nil, 0
+	for i := 0; i < len(all); i += 2 {
+		s.values, s.bytes = append(s.values, all[i]), s.bytes+len(all[i].key)+len(all[i].value)
+	}
+	s.thinned++
+}
+
+// limitTotal thins the largest samples until all of them together fit wholeSample.
+func limitTotal(samples []*sample) {
+	for len(samples) > 0 {
+		total := 0
+		for _, s := range samples {
+			total += len(s.values)
 		}
-		s.thinned++
+		largest := slices.MaxFunc(samples, func(a, b *sample) int { return len(a.values) - len(b.values) })
+		if total <= wholeSample || len(largest.values) < 2*minSample {
+			return
+		}
+		largest.thin()
 	}
 }
 
@@ -144,7 +170,10 @@ func paneData(e *stored.Entry, spec *functions.Windows) []byte {
 
 // effort returns the number of key groups that a search always reads, and the limit of a sample. Keys
 // are assigned by their hash, so any key groups are a fair sample.
-func effort(m *checkpoint.Manifest) (groups, limit int) {
+func effort(c *Change, m *checkpoint.Manifest) (groups, limit int) {
+	if c.CheckAll {
+		return m.KeyGroups, unlimited
+	}
 	var size int64
 	for _, file := range slices.Concat(m.Bases, m.Deltas) {
 		size += file.Length - file.Rest
@@ -155,13 +184,14 @@ func effort(m *checkpoint.Manifest) (groups, limit int) {
 	return 1 + int(int64(m.KeyGroups)*largeScanBytes/size), largeSample
 }
 
-// fill reads the values of the samples' states, and the timers and calls for p.
-func fill(ctx context.Context, state *statequery.Snapshot, samples []*sample, p *pending) error {
-	groups, limit := effort(state.Manifest)
+// fill reads the values of the samples' states, and the timers and calls for p. It calls afterGroup
+// after each key group.
+func fill(ctx context.Context, c *Change, state *statequery.Snapshot, samples []*sample, p *pending, afterGroup func() error) error {
+	groups, limit := effort(c, state.Manifest)
 	wanted := map[uint16][]*sample{stored.Timer.ID: nil} // several modules may declare a shared state
 	for _, s := range samples {
 		if id, known := stored.ValuesID(&state.Dictionary, s.function.Type, s.state); known {
-			wanted[id], s.limit, s.partial = append(wanted[id], s), limit, true
+			wanted[id], s.limit = append(wanted[id], s), limit
 		}
 	}
 	read, deadline := 0, time.Now().Add(scanTime)
@@ -174,6 +204,9 @@ func fill(ctx context.Context, state *statequery.Snapshot, samples []*sample, p 
 				s.addEntry(e)
 			}
 		}
+		if err := afterGroup(); err != nil {
+			return err
+		}
 		read++
 		last := read == state.Manifest.KeyGroups
 		maps.DeleteFunc(wanted, func(id uint16, samples []*sample) bool {
@@ -183,11 +216,14 @@ func fill(ctx context.Context, state *statequery.Snapshot, samples []*sample, p 
 			}
 			whole := last || samples[0].state.Broadcast() // each key group has a copy of a broadcast state
 			for _, s := range samples {
-				s.partial = !whole
+				s.scale = 0
+				if !whole {
+					s.scale = float64(state.Manifest.KeyGroups) / float64(read)
+				}
 			}
 			return whole || read >= groups && samples[0].seen >= minSample
 		})
-		if len(wanted) == 0 || time.Now().After(deadline) {
+		if len(wanted) == 0 || read >= groups && time.Now().After(deadline) {
 			return errEnough
 		}
 		return ctx.Err()

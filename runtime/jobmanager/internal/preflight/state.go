@@ -24,7 +24,22 @@ func findLosses(ctx context.Context, c *Change, l *losses) error {
 	}
 	defer release()
 	samples, p := append(statesToSample(c), removedStates(c)...), newPending(c, state)
-	if err := fill(ctx, state, samples, p); err != nil {
+	w := worker{newGuests(c.Sandbox, c.Current), newGuests(c.Sandbox, c.Next)}
+	defer w.current.close()
+	defer w.next.close()
+	testAll := func() error {
+		for _, s := range slices.Concat(samples, p.sorted()) {
+			if err := l.test(ctx, w, s); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	afterGroup := func() error { return nil }
+	if c.CheckAll {
+		afterGroup = testAll
+	}
+	if err := fill(ctx, c, state, samples, p, afterGroup); err != nil {
 		return err
 	}
 	if err := p.addQueued(ctx, state); err != nil {
@@ -37,14 +52,16 @@ func findLosses(ctx context.Context, c *Change, l *losses) error {
 	if err := reportHazards(ctx, state, conflicts, l.report); err != nil {
 		return err
 	}
-	w := worker{newGuests(c.Sandbox, c.Current), newGuests(c.Sandbox, c.Next)}
-	defer w.current.close()
-	defer w.next.close()
-	for _, s := range append(samples, p.sorted()...) {
-		if err := l.check(ctx, w, s); err != nil {
-			return err
-		}
+	if !c.CheckAll {
+		limitTotal(slices.Concat(samples, p.sorted()))
 	}
+	if err := testAll(); err != nil {
+		return err
+	}
+	for _, s := range slices.Concat(samples, p.sorted()) {
+		l.conclude(s)
+	}
+	l.checkpoint = state.Manifest.Number
 	if p.partial && !c.Recheck {
 		l.sampled = append(l.sampled, "the pending timers and messages")
 	}
