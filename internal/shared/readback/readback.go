@@ -166,6 +166,9 @@ func (c *comparison) compareObjects(stored, echo map[string]any, path string) {
 		case c.exhausted() || slices.Contains(c.found, Difference{deployplan.LossUnread, field}) || !c.reads(stored, name):
 			c.add(deployplan.LossUnread, field)
 		default:
+			if echo != nil && !c.message && c.discards(stored, name) {
+				c.add(deployplan.LossUnread, field)
+			}
 			c.compare(stored[name], absent{}, field)
 		}
 	}
@@ -182,6 +185,31 @@ func (c *comparison) reads(object map[string]any, name string) bool {
 	c.probed += max(len(document), minProbe)
 	echo, ok := c.send(document)
 	return !ok || bytes.Contains(echo, []byte(probeMark))
+}
+
+// discards reports whether the echo is the same without a member that the module decodes, as if two
+// names lead to one field. That says nothing about a zero, which an encoder may omit.
+func (c *comparison) discards(object map[string]any, name string) bool {
+	original := object[name]
+	if isZero(original) {
+		return false
+	}
+	with, _ := c.send(encodeJSON(c.stored))
+	with = bytes.Clone(with)
+	delete(object, name)
+	without, ok := c.send(encodeJSON(c.stored))
+	object[name] = original
+	return ok && bytes.Equal(with, without)
+}
+
+func isZero(value any) bool {
+	switch value := value.(type) {
+	case map[string]any:
+		return !slices.ContainsFunc(slices.Collect(maps.Values(value)), func(member any) bool { return !isZero(member) })
+	case []any:
+		return len(value) == 0
+	}
+	return value == nil || value == false || value == "" || value == "0001-01-01T00:00:00Z" || sameScalar(value, json.Number("0"))
 }
 
 // compareArrays accepts another order of the same items, because a set has no stable order.

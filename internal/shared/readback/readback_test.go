@@ -49,9 +49,13 @@ func TestComparison(t *testing.T) {
 		"removed zero":            {`{"A":1,"B":0}`, echoAs[item], "unread $.B"},
 		"equal value, other name": {`{"B":0}`, echoAs[item], "unread $.B"},
 		"name in another case":    {`{"a":1}`, echoAs[item], ""},
-		"nested":                  {`{"x y":[{"A":1,"B":2},{"B":3}]}`, echoAs[map[string][]item], `unread $["x y"][].B`},
-		"no echo":                 {`{"x":[{"A":1},{"A":1,"B":2}]}`, decodeAs[map[string][]item], "unread $.x[].B"},
-		"tag on one side":         {`{"$weir":"Date","value":"2026"}`, always(`"2026"`), ""},
+		"two names, one field": {`{"A":2,"a":1}`, echoAs[struct {
+			A int `json:"a"`
+		}], "unread $.A"},
+		"two keys, one number": {`{"01":1,"1":2}`, echoAs[map[int]int], "unread $.01"},
+		"nested":               {`{"x y":[{"A":1,"B":2},{"B":3}]}`, echoAs[map[string][]item], `unread $["x y"][].B`},
+		"no echo":              {`{"x":[{"A":1},{"A":1,"B":2}]}`, decodeAs[map[string][]item], "unread $.x[].B"},
+		"tag on one side":      {`{"$weir":"Date","value":"2026"}`, always(`"2026"`), ""},
 	} {
 		compared := comparison{stored: parseJSON([]byte(c.stored)), send: c.module}
 		echo, _ := c.module([]byte(c.stored))
