@@ -93,6 +93,19 @@ func TestTextRoundTrips(t *testing.T) {
 	}
 }
 
+func TestTextThatLooksLikeANumberIsQuoted(t *testing.T) {
+	for _, text := range []string{"1e3", "1E-3", "1.e3", "089", "0o17", "0xffffffffffffffffff", "99999999999999999999999"} {
+		job, err := parse(module)
+		if err != nil {
+			t.Fatal(err)
+		}
+		job.Config = map[string]string{"1e3": text}
+		if got, exact, err := Format(job); !strings.Contains(got, `"1e3": "`+text+`"`) || !exact || err != nil {
+			t.Errorf("exact %v, error %v:\n%s", exact, err, got)
+		}
+	}
+}
+
 func TestFormatUsesUnitsAndOmitsDefaults(t *testing.T) {
 	want := "kind: weir.v1/job\nspec:\n  name: shop\n  restart:\n    jitter: 0.0\n    maxDelay: 2m\n---\n" + module + "  limits:\n    memory: 256MiB\n"
 	job, err := parse(want)

@@ -155,6 +155,9 @@ var leadingFields = []string{"kind", "id", "name", "namespace", "file", "digest"
 // plainText matches the text for which the YAML encoder chooses a style that preserves it.
 var plainText = regexp.MustCompile(`^\w([ -~]*[!-~])?$`)
 
+// number matches plain text that YAML 1.2 reads as a number. The encoder misses some, such as 1e3.
+var number = regexp.MustCompile(`^(\d+(\.\d*)?([eE][-+]?\d+)?|0x[[:xdigit:]]+|0o[0-7]+)$`)
+
 // quoted is text that is written in double quotes. Go's escapes are valid in YAML.
 type quoted string
 
@@ -164,6 +167,13 @@ func (q quoted) MarshalYAML() ([]byte, error) { return []byte(strconv.Quote(stri
 func encodable(value any) any {
 	switch v := value.(type) {
 	case mapping:
+		if slices.ContainsFunc(slices.Collect(maps.Keys(v)), number.MatchString) { // a MapSlice cannot quote names
+			items := map[quoted]any{}
+			for name := range v {
+				items[quoted(name)] = encodable(v[name])
+			}
+			return items
+		}
 		rank := func(name string) uint { return uint(slices.Index(leadingFields, name)) } // -1 is last
 		order := func(a, b string) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b)) }
 		items := yaml.MapSlice{}
@@ -178,7 +188,7 @@ func encodable(value any) any {
 		}
 		return list
 	case string:
-		if !plainText.MatchString(v) {
+		if !plainText.MatchString(v) || number.MatchString(v) {
 			return quoted(v)
 		}
 	}
