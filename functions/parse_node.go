@@ -1,6 +1,7 @@
 package functions
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -65,13 +66,19 @@ func (v value) kind() yamlfile.Kind {
 	return v.node.Kind
 }
 
+func (p *parsing) expand(text string) (string, error) {
+	text, err := expand(text, p.lookup)
+	p.found.routesOnly = p.found.routesOnly || errors.Is(err, yamlfile.ErrUnresolved)
+	return text, err
+}
+
 // scalar is the text with its references resolved.
 func (v value) scalar() (string, bool) {
 	text, ok := v.raw()
 	if !ok {
 		return "", false
 	}
-	text, err := expand(text, v.p.lookup)
+	text, err := v.p.expand(text)
 	if err != nil {
 		v.problem("", "%s: %v", v.name, err)
 		return "", false
@@ -110,7 +117,7 @@ func (v value) boolean() (yes, ok bool) {
 	if v.shape.acceptsSpelled("boolean", booleanPattern); v.node == nil {
 		return false, false
 	}
-	text, _ := expand(v.node.Text, v.p.lookup) // the caller goes on to read it as another type, and reports that
+	text, _ := v.p.expand(v.node.Text) // the caller goes on to read it as another type, and reports that
 	return yamlfile.ParseBool(text)
 }
 

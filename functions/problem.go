@@ -2,6 +2,7 @@ package functions
 
 import (
 	"fmt"
+	"regexp"
 	"sort"
 	"strings"
 )
@@ -95,7 +96,12 @@ type findings struct {
 	source   *source
 	problems []Problem
 	more     int
+	// routesOnly is set after yamlfile.ErrUnresolved, and drops problems outside routePath.
+	routesOnly bool
 }
+
+// routePath matches the settings that decide which messages a record or a schedule causes.
+var routePath = regexp.MustCompile(`^(ingresses\[\d+\]\.(id$|topics|invalid\.tombstone|file\.columns)|schedules)`)
 
 // add records a problem of the part with this path.
 func (f *findings) add(path, fix, format string, args ...any) {
@@ -103,6 +109,9 @@ func (f *findings) add(path, fix, format string, args ...any) {
 }
 
 func (f *findings) addAt(where place, path, fix, format string, args ...any) {
+	if f.routesOnly && !routePath.MatchString(path) {
+		return
+	}
 	if len(f.problems) == maxProblems {
 		f.more++
 		return

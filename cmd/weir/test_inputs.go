@@ -2,8 +2,11 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,9 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/weir-run/weir/cmd/weir/internal/project"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/yamlfile"
+	"github.com/weir-run/weir/internal/command/hostenv"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/cronio"
+	"github.com/weir-run/weir/router/format"
 )
 
 // listedRuns is the number of runs after which a listing ends. A harness then asks for the next ones.
@@ -27,45 +33,75 @@ type testInput struct {
 	Steps     []string `json:"steps"`
 	Targets   []string `json:"targets"` // with their handlers
 
+	// Decoded is set if the route depends on the record, so a harness must ask again for each one.
+	Decoded *decodedRecord `json:"decoded,omitempty"`
+
 	Time        int64  `json:"time,omitempty"` // Unix milliseconds
 	Key         string `json:"key,omitempty"`
 	WorkflowKey string `json:"workflowKey,omitempty"` // replaces Key if the target is a workflow
 	Value       string `json:"value,omitempty"`
 }
 
+// decodedRecord is the result of a topic's expressions.
+type decodedRecord struct {
+	Key      []int  `json:"key"` // bytes, as numbers because the Rust SDK has no base64
+	Time     int64  `json:"time"`
+	Filtered bool   `json:"filtered"`
+	Invalid  string `json:"invalid"` // the cause
+}
+
 // testInputsCommand serves the SDKs' test harnesses, so that they need no parser for YAML, patterns or
-// cron expressions, and cannot disagree with a server about them.
+// expressions, and cannot disagree with a server about them.
 func testInputsCommand(s *shell) *cobra.Command {
 	var topic string
 	var after int64
 	cmd := &cobra.Command{
 		Use:     "test-inputs FILE",
 		Short:   "Print the routes of a topic in module.yaml, or the next runs of its schedules",
-		Example: "  weir test-inputs module.yaml --topic clicks",
+		Example: "  weir test-inputs module.yaml --topic clicks <record.json",
 		Hidden:  true,
 		Args:    arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			plan, err := project.Load(s.env(), s.env().Abs(args[0]))
+			job, err := parseForTest(s.env(), s.env().Abs(args[0]))
 			if err != nil {
 				return err
 			}
-			if plan.Job == nil {
-				return fmt.Errorf("%s is not a %s", args[0], project.DocumentName)
-			}
-			inputs := topicRoutes(plan.Job, topic)
+			var inputs []testInput
+			var record router.Record
 			if cmd.Flags().Changed("after") {
-				inputs, err = scheduledRuns(plan.Job, time.UnixMilli(after))
+				inputs, err = scheduledRuns(job, time.UnixMilli(after))
+			} else if err = json.NewDecoder(cmd.InOrStdin()).Decode(&record); err == nil {
+				inputs = topicRoutes(cmd.Context(), job, topic, record)
 			}
 			return cmp.Or(err, json.NewEncoder(cmd.OutOrStdout()).Encode(inputs))
 		},
 	}
-	cmd.Flags().StringVar(&topic, "topic", "", "a topic, a stream, or the ID of another ingress")
+	cmd.Flags().StringVar(&topic, "topic", "", "a topic, a stream, or the ID of another ingress; standard input has the record as JSON")
 	cmd.Flags().Int64Var(&after, "after", 0, "list runs after this time, in Unix milliseconds")
 	return cmd
 }
 
+// parseForTest reads a module.yaml in which only topics and schedules need their references set.
+func parseForTest(env hostenv.Env, file string) (*functions.Job, error) {
+	source, err := hostenv.ReadFile(file, yamlfile.MaxBytes)
+	if err != nil {
+		return nil, err
+	}
+	job, err := functions.ParseProjectJob(source, env.Rel(file), func(scheme, name string) (string, error) {
+		value, err := functions.FromHost(filepath.Dir(file))(scheme, name)
+		if err != nil {
+			return "", fmt.Errorf("%w; %w", err, yamlfile.ErrUnresolved)
+		}
+		return value, nil
+	}, "test.wasm")
+	if err != nil {
+		return nil, err
+	}
+	return job, format.Check(job)
+}
+
 // topicRoutes returns a route for each ingress that reads a topic. A name takes precedence over patterns.
-func topicRoutes(job *functions.Job, topic string) []testInput {
+func topicRoutes(ctx context.Context, job *functions.Job, topic string, record router.Record) []testInput {
 	routes := []testInput{}
 	for i := range job.Ingresses {
 		topics := job.Ingresses[i].Topics
@@ -78,10 +114,44 @@ func topicRoutes(job *functions.Job, topic string) []testInput {
 		}
 		if at >= 0 {
 			t := &topics[at]
-			routes = append(routes, testInput{Topic: topic, ValueType: t.ValueType, Steps: receivers(t.Steps, nil), Targets: receivers(t.Targets, t.Handlers)})
+			routes = append(routes, testInput{
+				Topic: topic, ValueType: t.ValueType, Steps: receivers(t.Steps, nil), Targets: receivers(t.Targets, t.Handlers),
+				Decoded: decodeForTest(ctx, &job.Ingresses[i], *t, record),
+			})
 		}
 	}
 	return routes
+}
+
+// decodeForTest applies a topic's expressions, or returns nil if it has none. A test passes the key,
+// value and headers that the format produces. Of Debezium, that is still a change event.
+func decodeForTest(ctx context.Context, in *functions.Ingress, t functions.IngressTopic, record router.Record) *decodedRecord {
+	if t.Filter+t.Key+t.KeyHeader+t.EventTime == "" && t.Format != functions.FormatDebezium {
+		return nil
+	}
+	t.KeyFormat = ""
+	if slices.Contains([]string{functions.FormatAvro, functions.FormatProtobuf, functions.FormatCloudEvents}, t.Format) {
+		t.Format = ""
+	}
+	var r *router.Record
+	decoder, err := format.NewIngressDecoder(in, &t, nil)
+	if err == nil {
+		r, err = decoder.Decode(ctx, record)
+	}
+	if r != nil && r.Value == nil && in.Invalid.Tombstone != functions.InvalidDeliver {
+		err = errors.New("record has no value; to receive tombstones, set invalid.tombstone to deliver")
+	}
+	if err != nil {
+		return &decodedRecord{Invalid: fmt.Sprintf("invalid record for ingress %s: %v", in.ID, err)}
+	}
+	if r == nil {
+		return &decodedRecord{Filtered: true}
+	}
+	key := make([]int, len(r.Key))
+	for i, b := range r.Key {
+		key[i] = int(b)
+	}
+	return &decodedRecord{Key: key, Time: r.Time}
 }
 
 func receivers(types []functions.TypeName, handlers map[string]string) []string {

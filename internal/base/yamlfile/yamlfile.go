@@ -6,6 +6,7 @@
 package yamlfile
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -25,6 +26,10 @@ const (
 
 // Position is a line and column, both counted from 1.
 type Position struct{ Line, Column int }
+
+// ErrUnresolved marks a failed lookup by a caller that needs only a job's routes and schedules. The
+// job's parser then ignores problems in other settings, so its result must not be deployed.
+var ErrUnresolved = errors.New("topics and schedules need their values in a test too")
 
 // Error describes why a file cannot be read.
 type Error struct {

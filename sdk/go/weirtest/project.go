@@ -27,11 +27,19 @@ type input struct {
 	Route
 	Topic, ValueType, Key, WorkflowKey, Value string
 	Time                                      int64
+
+	Decoded *struct { // nil if the route is the same for all records
+		Key      []byte
+		Time     int64
+		Filtered bool
+		Invalid  string
+	}
 }
 
 // Load makes the harness use the topics and schedules of a module.yaml. [Harness.Deliver] then
-// follows the steps and targets of a topic, and [Harness.Advance] runs the schedules that fall due
-// from now on. Targets in other modules are skipped, and expressions and formats are not applied.
+// applies a topic's expressions and follows its steps and targets, and [Harness.Advance] runs the
+// schedules that fall due from now on. Targets in other modules are skipped. Pass records as the
+// topic's format decodes them, such as JSON for Avro. An invalid record is a [Failure].
 //
 // The weir command reads the file. It must be on the PATH, or named by the variable WEIR_BIN.
 func (h *Harness) Load(file string) {
@@ -41,14 +49,14 @@ func (h *Harness) Load(file string) {
 		h.t.Fatalf("weirtest: %v", err)
 	}
 	h.project = project{file: file, routes: map[string][]input{}}
-	h.project.runs = h.readInputs("--after=" + strconv.FormatInt(h.now.UnixMilli(), 10))
+	h.project.runs = h.readInputs("--after="+strconv.FormatInt(h.now.UnixMilli(), 10), nil)
 }
 
-func (h *Harness) readInputs(flag string) (inputs []input) {
+func (h *Harness) readInputs(flag string, record []byte) (inputs []input) {
 	h.t.Helper()
 	var stderr bytes.Buffer
 	weir := exec.Command(cmp.Or(os.Getenv("WEIR_BIN"), "weir"), "test-inputs", h.project.file, flag)
-	weir.Stderr = &stderr
+	weir.Stdin, weir.Stderr = bytes.NewReader(record), &stderr
 	text, err := weir.Output()
 	if err := cmp.Or(err, json.Unmarshal(text, &inputs)); err != nil {
 		h.t.Fatalf("weirtest: cannot read %s: %v\n%s", h.project.file, err, cmp.Or(stderr.String(), "put weir on the PATH, or set WEIR_BIN"))
@@ -62,13 +70,35 @@ func (h *Harness) readInputs(flag string) (inputs []input) {
 	return inputs
 }
 
-// routeRecord passes a record along the routes of its topic in module.yaml.
-func (h *Harness) routeRecord(topic, key string, value any, ext []byte) (out *Outcome) {
+// routeRecord passes a record along the routes of its topic in module.yaml. A tombstone's value is nil.
+func (h *Harness) routeRecord(topic, key string, value []byte, headers []Header, ext []byte) (out *Outcome) {
 	h.t.Helper()
-	if h.project.routes[topic] == nil {
-		h.project.routes[topic] = h.readInputs("--topic=" + topic)
+	routes := h.project.routes[topic]
+	if routes == nil || slices.ContainsFunc(routes, func(in input) bool { return in.Decoded != nil }) {
+		var list []any
+		for _, header := range headers {
+			list = append(list, map[string]any{"key": header.Name, "value": []byte(header.Value)})
+		}
+		routes = h.readInputs("--topic="+topic, h.encode(map[string]any{"key": []byte(key), "value": value, "headers": list, "time": h.eventTime()}))
+		h.project.routes[topic] = routes
 	}
-	for _, in := range h.project.routes[topic] {
+	eventTime := h.events.input
+	defer h.SetEventTime(eventTime)
+	for _, in := range routes {
+		key, at := key, eventTime
+		switch d := in.Decoded; {
+		case d == nil || len(in.Steps)+len(in.Targets) == 0:
+		case d.Invalid != "":
+			out = &Outcome{Status: 400, Failure: &Failure{topic, key, abi.CodeValue, d.Invalid}}
+			h.failures = append(h.failures, *out.Failure)
+			continue
+		case d.Filtered:
+			out = cmp.Or(out, &Outcome{Status: 204})
+			continue
+		default:
+			key, at = string(d.Key), time.UnixMilli(d.Time)
+		}
+		h.SetEventTime(at)
 		if len(in.Steps) > 0 {
 			out = &Outcome{Status: 204}
 			_, out.Failure = h.runSteps(in.Route, key, value, ext)
@@ -91,7 +121,7 @@ func (h *Harness) runSchedules(until time.Time) {
 		run := p.runs[0]
 		p.runs = p.runs[1:]
 		if len(p.runs) == 0 {
-			p.runs = h.readInputs("--after=" + strconv.FormatInt(run.Time, 10))
+			p.runs = h.readInputs("--after="+strconv.FormatInt(run.Time, 10), nil)
 		}
 		h.advanceTo(time.UnixMilli(run.Time).In(h.now.Location()))
 		for _, target := range run.Targets {

@@ -208,14 +208,14 @@ func (h *Harness) Migrate(function, key string) *Outcome {
 // otherwise those of [weir.Ingress].
 func (h *Harness) Deliver(topic, key string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
-	return h.deliverRecord(topic, key, value, appendHeaders(nil, headers))
+	return h.deliverRecord(topic, key, append([]byte{}, h.encode(value)...), headers, nil)
 }
 
 // DeliverTombstone is like Deliver for a record with a null value, from an ingress that sets
 // invalid.tombstone to deliver.
 func (h *Harness) DeliverTombstone(topic, key string, headers ...Header) *Outcome {
 	h.t.Helper()
-	return h.deliverRecord(topic, key, nil, appendHeaders(abi.AppendExt(nil, abi.TagTombstone, nil), headers))
+	return h.deliverRecord(topic, key, nil, headers, abi.AppendExt(nil, abi.TagTombstone, nil))
 }
 
 func appendHeaders(ext []byte, headers []Header) []byte {
@@ -232,11 +232,11 @@ func (h *Harness) appendSource(ext []byte, topic string) []byte {
 	return abi.AppendExt(ext, abi.TagCoordinates, append(source, topic...))
 }
 
-func (h *Harness) deliverRecord(topic, key string, value any, ext []byte) *Outcome {
+func (h *Harness) deliverRecord(topic, key string, value []byte, headers []Header, ext []byte) *Outcome {
 	h.t.Helper()
-	ext = h.appendSource(ext, topic)
+	ext = h.appendSource(appendHeaders(ext, headers), topic)
 	if h.project.file != "" {
-		return h.routeRecord(topic, key, value, ext)
+		return h.routeRecord(topic, key, value, headers, ext)
 	}
 	var out *Outcome
 	for _, f := range h.functions {

@@ -1,6 +1,6 @@
 //! The harness follows the topics and schedules of module.yaml.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use weir::testing::{Harness, Input};
 use weir::{Context, Module, Result, Workflow};
 
@@ -20,6 +20,10 @@ fn register(module: &mut Module) {
     module.function("t/log", put("out", ""));
     module.function("t/log#named", put("out", "named "));
     module.function("t/tick", put("ticks", ""));
+    module.function("t/time", |ctx: &Context, _: String| {
+        ctx.egress("out")
+            .put(ctx.key(), ctx.event_time().duration_since(UNIX_EPOCH)?.as_millis().to_string())
+    });
     module.flat_map_step("t/split", |s: String| Ok(Vec::from_iter(s.split(' ').map(String::from))));
 }
 
@@ -27,10 +31,24 @@ fn register(module: &mut Module) {
 fn topics_and_schedules() -> Result<()> {
     let mut h = Harness::new(register);
     assert!(h.produce("lines", "bob", Input::new("a")?).is_err());
+    assert!(
+        h.load(format!("{INPUTS}/unset.yaml"))
+            .is_err_and(|e| e.to_string().contains("UNSET_FILTER is not set"))
+    );
     h.load(format!("{INPUTS}/module.yaml"))?;
     assert!(h.produce("foreign", "ann", Input::new("1")?).is_err());
     let mut records = h.produce("orders-eu", "ann", Input::new("1")?)?.records;
     records.extend(h.produce("lines", "bob", Input::new("a b")?)?.records);
+    for value in
+        [r#"{"paid":false,"by":"al","at":1}"#, r#"{"paid":true,"by":"cy","at":1700000000000}"#]
+    {
+        records.extend(h.produce("paid", "k", Input::new(value)?)?.records);
+    }
+    for record in [Input::new(r#"{"paid":true,"at":1700000000000}"#)?, Input::tombstone()] {
+        let result = h.produce("paid", "k", record);
+        assert!(result.is_err_and(|e| e.to_string().contains("invalid record for ingress second")));
+    }
+    records.extend(h.produce("tagged", "k", Input::new("")?.header("user", "dee"))?.records);
     records.extend(h.advance(Duration::from_secs(3600))?.records);
     records.extend(h.advance(Duration::from_secs(3 * 3600))?.records);
     let (out, ticks): (Vec<_>, Vec<_>) = records.iter().partition(|r| r.target == "out");

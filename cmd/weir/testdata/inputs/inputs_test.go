@@ -22,6 +22,7 @@ func init() {
 	weir.Handle("t/log", put("out", ""))
 	weir.Handle("t/log#named", put("out", "named "))
 	weir.Handle("t/tick", put("ticks", ""))
+	weir.Handle("t/time", func(c *weir.Call, _ string) error { return put("out", "")(c, fmt.Sprint(c.EventTime().UnixMilli())) })
 	weir.FlatMapStep("t/split", func(line string) ([]string, error) { return strings.Fields(line), nil })
 	weir.HandleWorkflow("t/flow", func(wf *weir.Workflow, value string) (string, error) {
 		wf.Emit("out", wf.Key(), value)
@@ -34,6 +35,14 @@ func TestTopicsAndSchedules(t *testing.T) {
 	h.Load("module.yaml")
 	h.Deliver("orders-eu", "ann", "1")
 	h.Deliver("lines", "bob", "a b")
+	h.Deliver("paid", "k", `{"paid":false,"by":"al","at":1}`)
+	h.Deliver("paid", "k", `{"paid":true,"by":"cy","at":1700000000000}`)
+	for _, out := range []*weirtest.Outcome{h.Deliver("paid", "k", `{"paid":true,"at":1700000000000}`), h.DeliverTombstone("paid", "k")} {
+		if err := out.Err(); !strings.Contains(fmt.Sprint(err), "invalid record for ingress second") {
+			t.Errorf("an invalid record: %v", err)
+		}
+	}
+	h.Deliver("tagged", "k", "", weirtest.Header{Name: "user", Value: "dee"})
 	h.Advance(time.Hour)
 	h.Advance(3 * time.Hour)
 	var got strings.Builder

@@ -2,11 +2,12 @@
 //! servers agree on it.
 
 use super::{Harness, Input, Outcome, http::split_target};
-use crate::Result;
-use serde_json::Value;
+use crate::{Payload, Result, wire};
+use serde_json::{Value, json};
 use std::collections::{HashMap, VecDeque};
+use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 /// What the harness has read so far, as `weir test-inputs` prints it.
 #[derive(Default)]
@@ -17,12 +18,18 @@ pub(super) struct Project {
 }
 
 impl Project {
-    fn read(&self, flag: String) -> Result<Vec<Value>> {
+    fn read(&self, flag: String, record: Value) -> Result<Vec<Value>> {
         let file = self.file.as_ref().ok_or("call Harness::load first")?;
         let weir = std::env::var_os("WEIR_BIN").unwrap_or("weir".into());
-        let output = Command::new(weir).arg("test-inputs").arg(file).arg(flag).output();
-        let output = output
+        let mut command = Command::new(weir);
+        command.arg("test-inputs").arg(file).arg(flag);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command
+            .spawn()
             .map_err(|e| format!("cannot run weir: {e}; put it on the PATH, or set WEIR_BIN"))?;
+        // The command may end without reading, and then its status tells why.
+        let _ = child.stdin.take().map(|mut stdin| stdin.write_all(record.to_string().as_bytes()));
+        let output = child.wait_with_output()?;
         if !output.status.success() {
             return Err(String::from_utf8_lossy(&output.stderr).into_owned().into());
         }
@@ -39,26 +46,36 @@ fn list(value: &Value) -> Vec<&str> {
 }
 
 impl Harness {
-    /// Uses the topics and schedules of a module.yaml: [`produce`](Self::produce) follows its
-    /// routes, and [`advance`](Self::advance) runs the schedules that fall due from now on. Targets
-    /// in other modules are skipped, and expressions and formats are not applied.
+    /// Uses the topics and schedules of a module.yaml: [`produce`](Self::produce) applies its
+    /// expressions and follows its routes, and [`advance`](Self::advance) runs the schedules that
+    /// fall due from now on. Targets in other modules are skipped.
     ///
     /// The weir command reads the file. It must be on the PATH, or named by the variable WEIR_BIN.
     pub fn load(&mut self, file: impl AsRef<Path>) -> Result<()> {
         self.project = Project { file: Some(std::path::absolute(file)?), ..Project::default() };
-        self.project.runs = self.project.read(format!("--after={}", self.now))?.into();
+        self.project.runs = self.project.read(format!("--after={}", self.now), Value::Null)?.into();
         Ok(())
     }
 
-    /// Passes a record to the steps and targets that module.yaml lists for a topic.
+    /// Passes a record to the steps and targets that module.yaml lists for a topic. Pass it as the
+    /// topic's format decodes it, such as JSON for Avro. An invalid record is an error.
     pub fn produce(
         &mut self,
         topic: &str,
         key: impl AsRef<[u8]>,
         record: Input,
     ) -> Result<Outcome> {
-        if !self.project.routes.contains_key(topic) {
-            let mut routes = self.project.read(format!("--topic={topic}"))?;
+        let fixed = |routes: &Vec<Value>| routes.iter().all(|r| r["decoded"].is_null());
+        if !self.project.routes.get(topic).is_some_and(fixed) {
+            let Payload { bytes, extensions, .. } = record.payload();
+            let headers: Vec<_> = wire::headers(extensions)
+                .map(|(key, value)| json!({"key": String::from_utf8_lossy(key), "value": value}))
+                .collect();
+            let present = wire::extensions(extensions, wire::TAG_TOMBSTONE).next().is_none();
+            let (value, time) = (present.then_some(bytes), self.events.input.unwrap_or(self.now));
+            let sent =
+                json!({"key": key.as_ref(), "value": value, "headers": headers, "time": time});
+            let mut routes = self.project.read(format!("--topic={topic}"), sent)?;
             routes.retain(|r| !list(&r["steps"]).is_empty() || !self.own_targets(r).is_empty());
             self.project.routes.insert(topic.to_owned(), routes);
         }
@@ -69,7 +86,19 @@ impl Harness {
             );
         }
         routes.iter().try_fold(Outcome::default(), |outcome, route| {
-            self.follow_route(route, key.as_ref(), record.clone(), outcome)
+            let decoded = &route["decoded"];
+            if decoded.is_null() {
+                return self.follow_route(route, key.as_ref(), record.clone(), outcome);
+            } else if decoded["filtered"] == true {
+                return Ok(outcome);
+            } else if decoded["invalid"] != "" {
+                return Err(text(&decoded["invalid"]).into());
+            }
+            let key: Vec<u8> = serde_json::from_value(decoded["key"].clone())?;
+            let time = std::mem::replace(&mut self.events.input, decoded["time"].as_i64());
+            let outcome = self.follow_route(route, &key, record.clone(), outcome);
+            self.events.input = time;
+            outcome
         })
     }
 
@@ -81,7 +110,8 @@ impl Harness {
             outcome = self.resume(VecDeque::new(), time, outcome)?;
             let run = self.project.runs.pop_front().unwrap_or_default();
             if self.project.runs.is_empty() {
-                self.project.runs = self.project.read(format!("--after={time}"))?.into();
+                self.project.runs =
+                    self.project.read(format!("--after={time}"), Value::Null)?.into();
             }
             let starts = self.find(text(&run["targets"][0])).is_some_and(|f| f.workflow.is_some());
             let key = text(&run[if starts { "workflowKey" } else { "key" }]);

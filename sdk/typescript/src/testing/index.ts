@@ -99,8 +99,8 @@ export class Harness {
   }
 
   /**
-   * Uses the topics and schedules of a module.yaml: produceTo follows its routes, and advance runs the schedules
-   * that fall due from now on. Targets in other modules are skipped, and expressions and formats are not applied.
+   * Uses the topics and schedules of a module.yaml: produceTo applies its expressions and follows its routes, and
+   * advance runs the schedules that fall due from now on. Targets in other modules are skipped.
    * The weir command reads the file. It must be on the PATH, or named by the variable WEIR_BIN.
    */
   load(file: string): void {
@@ -130,11 +130,14 @@ export class Harness {
     await this.deliver(this.record(type, key, value, options));
   }
 
-  /** Passes a record to the steps and targets that module.yaml lists for a topic. See load. */
+  /** Passes a record to a topic of module.yaml, as its format decodes it, such as JSON for Avro. Rejects if it is invalid. See load. */
   async produceTo(topic: string, key: Key, value: Payload, options: MessageOptions & Partial<Source> = {}): Promise<void> {
     if (!this.project) throw new Error('call load("module.yaml") first');
-    for (const route of this.project.routes(topic)) {
-      await this.runSteps(route, key, value, { valueType: route.valueType, ...options, topic });
+    for (const { decoded, ...route } of this.project.routes(topic, this.record("", key, value, options))) {
+      if (decoded?.invalid) throw new Error(decoded.invalid);
+      if (decoded?.filtered) continue;
+      const routed = { valueType: route.valueType, ...options, topic, eventTime: decoded?.time ?? options.eventTime };
+      await this.runSteps(route, decoded ? Uint8Array.from(decoded.key) : key, value, routed);
     }
   }
 

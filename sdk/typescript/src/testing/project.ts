@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { resolve } from "node:path";
 import process from "node:process";
 import { definitions } from "../registry.ts";
+import type { Message } from "./invocation.ts";
 
 /** A route of a topic, as `weir test-inputs` prints it. */
 interface Input {
@@ -10,6 +11,8 @@ interface Input {
   valueType: string;
   steps: string[];
   targets: string[];
+  /** The result of the topic's expressions. It is absent if the route is the same for all records. */
+  decoded?: { key: number[]; time: number; filtered: boolean; invalid: string };
 }
 
 /** A run of a schedule. */
@@ -30,8 +33,11 @@ export class Project {
     this.runs = this.read(`--after=${now}`);
   }
 
-  routes(topic: string): Input[] {
-    const routes = this.topics.get(topic) ?? this.read(`--topic=${topic}`).filter((r) => r.steps.length + r.targets.length > 0);
+  routes(topic: string, { key, value, headers = [], eventTime }: Message): Input[] {
+    const known = this.topics.get(topic);
+    if (known?.every((r) => !r.decoded)) return known;
+    const record = { key: [...key], value: value && [...value], time: eventTime, headers: headers.map(([key, data]) => ({ key, value: [...data] })) };
+    const routes = this.read(`--topic=${topic}`, JSON.stringify(record)).filter((r) => r.steps.length + r.targets.length > 0);
     if (routes.length === 0) throw new Error(`no ingress of ${this.file} sends topic ${topic} to a function of this module`);
     this.topics.set(topic, routes);
     return routes;
@@ -45,8 +51,8 @@ export class Project {
     return run;
   }
 
-  private read<T extends Input>(flag: string): T[] {
-    const weir = spawnSync(process.env.WEIR_BIN ?? "weir", ["test-inputs", this.file, flag], { encoding: "utf8", maxBuffer: Infinity });
+  private read<T extends Input>(flag: string, input = ""): T[] {
+    const weir = spawnSync(process.env.WEIR_BIN ?? "weir", ["test-inputs", this.file, flag], { input, encoding: "utf8", maxBuffer: Infinity });
     if (weir.error) throw new Error(`cannot read ${this.file}: ${weir.error.message}; put weir on the PATH, or set WEIR_BIN`);
     if (weir.status !== 0) throw new Error(`cannot read ${this.file}: ${weir.stderr}`);
     const isOwn = (target: string): boolean => definitions.has(target.split("#")[0]!);
