@@ -362,3 +362,38 @@ func TestAWebhookEventIsRememberedWhileItsSenderCanResendIt(t *testing.T) {
 		})
 	}
 }
+
+func TestARepairDoesNotSendACallToANewJob(t *testing.T) {
+	withJobPair(t, 1, func(t *testing.T, p *jobPair) {
+		p.Deploy(p.billing())
+		p.deployShop("billing", abi.Edition3.Feature(), abi.FeatureOrderedWorkflows)
+		call := func(key, body string) string {
+			a, err := p.Tasks.Dispatch(t.Context(), &router.Call{Namespace: "default", Type: "s/flow", Key: []byte(key), Body: []byte(body)})
+			return fmt.Sprint(string(a.Body), err)
+		}
+		restart := func(key, newKeys, want, count string) {
+			t.Helper()
+			how := jobmanager.Repair{RunID: jobmanager.RunID{Job: "shop", Workflow: functions.TypeName{Namespace: "s", Name: "flow"}, Key: key}, ToStep: 1, NewKeys: newKeys}
+			if done, err := p.Jobs.Workflows().Repair(t.Context(), how); err != nil || done.Repaired != 1 {
+				t.Fatalf("got %+v, %v", done, err)
+			}
+			if got := call(key, ""); !strings.Contains(got, want) {
+				t.Errorf("%s: got %s, want %s", key, got, want)
+			}
+			p.wantCount(key, count)
+		}
+		keys := []string{"first", "second"} // only the first call has to learn its callee
+		for _, key := range keys {
+			call(key, "edition 3; request /t/f/"+key+" add")
+		}
+		restart("second", "none", "204", "1")
+		p.deleteBilling()
+		p.Deploy(p.billing())
+		for _, key := range keys {
+			restart(key, "none", "its outcome is unknown", "0")
+			restart(key, "none", "its outcome is unknown", "0")
+			restart(key, "all", "204", "1")
+			restart(key, "none", "204", "1")
+		}
+	})
+}

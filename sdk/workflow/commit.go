@@ -84,6 +84,7 @@ func (m *Machine) consume(reacted bool) {
 	}
 	if open {
 		status, forwarded := outcome(&m.event), r.Open[i].forwarded
+		r.doubts.noteOutcome(&r.Open[i], &m.event)
 		r.Open = slices.Delete(r.Open, i, i+1)
 		if reacted && status == Cancelled || forwarded && status != Completed {
 			m.deliverCancel(true)
@@ -131,6 +132,7 @@ func (m *Machine) drop(c *abi.Record) {
 		return
 	}
 	p := &r.Open[i]
+	r.doubts.add(p.doubt)
 	if c.Status == abi.DropAborts && p.Kind == abi.RecordRequest {
 		m.abortRequest(p.Step)
 		m.warnOfKeylessFetch(m.requestOf(p))
@@ -155,6 +157,7 @@ func (m *Machine) open(c *abi.Record, recorded *Command) {
 		p.Key = prefix(p.Key, keyPreviewBytes)
 	}
 	p.shielded, p.endless = c.Flags&abi.FlagShielded != 0, c.Flags&abi.FlagEndless != 0
+	p.doubt = r.doubtOf(recorded)
 	if r.lineage.retrace.until != 0 {
 		p.place = m.placeOf(c, recorded.Hash, p.Child)
 	}
@@ -199,6 +202,7 @@ func (m *Machine) stopTimer(p *Pending) {
 func (m *Machine) closeSteps() {
 	r := &m.Run
 	for i := range r.Open {
+		r.doubts.add(r.Open[i].doubt)
 		m.close(&r.Open[i])
 	}
 	m.endStreams(func(stream) bool { return true })
@@ -221,7 +225,7 @@ func (m *Machine) finish(result abi.Record) {
 	m.closeSteps()
 	m.refuseUpdates(409, "the run ended before it received this update")
 	r := &m.Run
-	r.Status, r.Result, r.Expires = outcome(&result), result, r.Updated+cmp.Or(m.Config.Retention, DefaultRetention)
+	r.Status, r.Result, r.Expires = outcome(&result), r.withDoubts(result), r.Updated+cmp.Or(m.Config.Retention, DefaultRetention)
 	for n := range r.Entries {
 		m.Host.Put(ID{Journal, n}, m.Host.Get(ID{Journal, n}), r.Expires)
 	}

@@ -41,6 +41,7 @@ type discardedStep struct {
 	unsettled bool   // the receiver may still be working on it
 	ownKey    []byte // replaces the key of origin; see clientKeys
 	text      []byte // describes the step for planCheck, or is nil
+	callee    []byte // see Run.FixedCallee
 }
 
 // isOutstanding reports whether the step keeps its key, and was not made again.
@@ -88,6 +89,11 @@ func (l *lineage) edition3Fields(c *codec) {
 	for i := range l.discarded {
 		number(c, &l.discarded[i].command)
 		c.bytes(&l.discarded[i].text)
+		c.bytes(&l.discarded[i].callee)
+	}
+	for i := range list(c, &l.check.paused) {
+		number(c, &l.check.paused[i].step)
+		number(c, &l.check.paused[i].key)
 	}
 	for i := range list(c, &l.check.choices) {
 		number(c, &l.check.choices[i].step)

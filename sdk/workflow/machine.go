@@ -193,6 +193,9 @@ func (m *Machine) StartNew(value, ext, caller []byte, eventTime int64) (started 
 func (m *Machine) begin(value, ext []byte) {
 	m.Host.Random(m.random[:])
 	copy(m.random[:], m.Seed)
+	if len(m.Seed) > seedBytes {
+		m.Run.inherited = parseDoubts(m.Seed[seedBytes:])
+	}
 	m.Seed = nil
 	m.Run.ID, m.Run.Ordered = binary.LittleEndian.Uint64(m.random[:]), m.Config.Ordered
 	m.enqueue(nil, abi.Record{Kind: abi.RecordStart, Key: m.random[8:], Value: value, Ext: ext})
@@ -225,6 +228,10 @@ func (m *Machine) Await() { m.Run.Awaited, m.changed = true, true }
 // Resolve accepts the result of a step, or a part of it. It ignores results for other runs and for
 // closed steps, and aborts a response whose later parts it would ignore.
 func (m *Machine) Resolve(run uint64, result abi.Record) {
+	for _, key := range parseDoubts(abi.PseudoHeader(result.Ext, HeaderDoubts)) { // even of an abandoned child
+		m.Run.doubts.add(key)
+		m.changed = true
+	}
 	m.resolve(run, result)
 	if !hasMore(&result) {
 		return

@@ -262,7 +262,7 @@ func (p *Plan) planRequest(how *Repair, e *Effect, c *Command) {
 		p.refuse("an earlier release sent step %d and did not keep its idempotency key; reset to a later step, or let it take effect again with --new-keys", c.Step)
 	default:
 		e.Repeat, d.origin, d.unsettled = RepeatSameKey, p.rewind.run.originOf(c.Step), e.Status != Completed.String()
-		d.ownKey = c.ownKey()
+		d.ownKey, d.callee = c.ownKey(), p.rewind.run.calleeOf(c)
 		p.note("A request keeps its key only if it is identical. The service may then return its stored response, even if that was a refusal or was undone later; see --new-keys.")
 	}
 	p.heirs = append(p.heirs, d)

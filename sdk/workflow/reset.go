@@ -45,6 +45,9 @@ func (m *Machine) endDiscarded(plan *Plan) {
 	r := &m.Run
 	for i := range r.Open {
 		m.stopTimer(&r.Open[i])
+		if p := &r.Open[i]; p.Step >= plan.rewind.to && p.doubt != anyRequest { // the plan covers a generated key
+			r.doubts.add(p.doubt)
+		}
 	}
 	if r.asleep {
 		m.Host.CancelTimer(0)

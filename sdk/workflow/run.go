@@ -107,6 +107,9 @@ type Run struct {
 	lineage  lineage
 	streams  []stream
 	edits    edits // those of the suspended run in the guest
+
+	doubts    doubts // of this run and its children
+	inherited doubts // of its parent
 }
 
 // Pending is a step whose result the run has not handled.
@@ -120,6 +123,7 @@ type Pending struct {
 
 	entry     uint32 // the journal entry that made the step
 	place     int64  // see retrace
+	doubt     uint64 // what it adds to Run.doubts unless its outcome becomes known
 	resolved  bool   // its result is in the inbox
 	forwarded bool   // the child was asked to cancel
 	aborted   bool   // it has failed because of the cancellation
@@ -182,7 +186,7 @@ func (r *Run) Encode() []byte {
 	if len(r.streams)+len(r.edits) > 0 {
 		format = streamFormat
 	}
-	if r.Code != 0 || r.lineage.needsEdition3Format() {
+	if r.Code != 0 || r.Edition.StrictOutcomes() || len(r.doubts)+len(r.inherited) > 0 || r.lineage.needsEdition3Format() {
 		format = edition3Format
 	}
 	c := encoder(format, 128+64*len(r.Open)+16*len(r.Inbox)+payload(&r.Result))
@@ -254,6 +258,11 @@ func (r *Run) fields(c *codec) {
 func (r *Run) edition3Fields(c *codec) {
 	c.fixed(&r.Code)
 	number(c, &r.Tried)
+	r.doubts.fields(c)
+	r.inherited.fields(c)
+	for i := range r.Open {
+		number(c, &r.Open[i].doubt)
+	}
 	if r.Resets > 0 {
 		r.lineage.edition3Fields(c)
 	}

@@ -18,7 +18,7 @@ const seedSetting = ":seed"
 // SeedOf returns the [Machine.Seed] for the run that a call or send starts. Call it in [Host.Apply].
 //
 // If a restore makes the run repeat the step, the child gets the same ID, and so the same idempotency
-// keys and random numbers. A child with another input gets others.
+// keys and random numbers. A child with another input gets others. The run's doubts follow the seed.
 func (m *Machine) SeedOf(c *abi.Record) []byte {
 	r := &m.Run
 	i := slices.IndexFunc(r.Settings, func(s abi.Record) bool { return string(s.Name) == seedSetting })
@@ -30,7 +30,7 @@ func (m *Machine) SeedOf(c *abi.Record) []byte {
 		i = len(r.Settings)
 		r.Settings = append(r.Settings, abi.Record{Kind: abi.RecordSetting, Name: []byte(seedSetting), Value: hex.AppendEncode(nil, first.Event.Key)})
 	}
-	return r.originOf(c.Step).seed(r.Settings[i].Value, hash(c))
+	return r.doubtsForChild().encode(r.originOf(c.Step).seed(r.Settings[i].Value, hash(c)))
 }
 
 // seed derives an ID and a random seed, which do not reveal the secret. It must not change, because a

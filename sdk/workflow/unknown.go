@@ -18,7 +18,7 @@ func markUnknown(ext []byte) []byte {
 }
 
 // judge returns the result that a step gets. The host knows only the attempts of that step, but a 409
-// or a failure also says nothing if another step has sent the same key with an unknown outcome.
+// or a failure also says nothing if another request has sent the same key with an unknown outcome.
 func (m *Machine) judge(p *Pending, result abi.Record) abi.Record {
 	if p.Kind != abi.RecordRequest || result.Flags&abi.FlagFailed == 0 && result.Status != statusConflict {
 		return result
@@ -28,13 +28,19 @@ func (m *Machine) judge(p *Pending, result abi.Record) abi.Record {
 		m.warnOfKeylessFetch(c)
 		return result
 	}
-	switch other := m.stepInDoubt(p, c); {
-	case other == 0:
+	other, key := "", keyHash(c.ownKey())
+	if step := m.stepInDoubt(p, c); step != 0 {
+		other = fmt.Sprint("step ", step)
+	} else if m.Run.doubts.has(key) || m.Run.inherited.has(key) {
+		other = "an earlier request"
+	}
+	switch {
+	case other == "":
 	case result.Status == statusConflict:
-		text := fmt.Sprintf("the service responded with status 409, and may still be working on step %d, which has the same Idempotency-Key; the outcome is unknown", other)
+		text := fmt.Sprintf("the service responded with status 409, and may still be working on %s, which has the same Idempotency-Key; the outcome is unknown", other)
 		result = abi.Record{Step: p.Step, Flags: abi.FlagFailed, Aux: []byte(text), Ext: markUnknown(nil)}
 	default:
-		result.Aux = fmt.Appendf(nil, "%s; the outcome is unknown, because step %d has the same Idempotency-Key", result.Aux, other)
+		result.Aux = fmt.Appendf(nil, "%s; the outcome is unknown, because %s has the same Idempotency-Key", result.Aux, other)
 		result.Ext = markUnknown(result.Ext)
 	}
 	return result

@@ -30,7 +30,14 @@ const (
 // In editions 1 and 2 the check starts only if the order is lost; see Machine.placeOf.
 type planCheck struct {
 	active  bool
-	choices []choice // of the last Machine.Allow
+	choices []choice    // of the last Machine.Allow
+	paused  []keyedStep // the unplanned steps of the last turn, up to maxListed
+}
+
+// keyedStep has the keyHash of the key that the code has set for a step.
+type keyedStep struct {
+	step uint32
+	key  uint64
 }
 
 // choice allows a step. planned is the discarded step that it replaces, or 0 if it is new work.
@@ -70,12 +77,16 @@ func (m *Machine) checkPlan(commands []Command) error {
 	l := &m.Run.lineage
 	var refused *Command
 	var unplanned []string // a later Allow must name the allowed ones again
+	l.check.paused = nil
 	for i := 0; l.check.active && i < len(commands); i++ {
 		c := &commands[i]
 		if !hasEffect(&c.Record) || !c.keepsKey() || l.isPlanned(c) {
 			continue
 		}
 		unplanned = append(unplanned, fmt.Sprint(c.Step))
+		if len(unplanned) <= maxListed && m.Run.Edition.ChecksRepairs() {
+			l.check.paused = append(l.check.paused, keyedStep{c.Step, keyHash(c.ownKey())})
+		}
 		if planned, allowed := l.check.choiceFor(c.Step); !allowed || planned != 0 {
 			refused = cmp.Or(refused, c)
 		}
@@ -168,10 +179,14 @@ func (p *Plan) planAllowance(how *Repair, r *Run) {
 	}
 	for _, step := range slices.Sorted(maps.Keys(how.SameKeys)) {
 		planned := how.SameKeys[step]
+		i := slices.IndexFunc(r.lineage.discarded, func(d discardedStep) bool { return d.step == planned && (d.heir == 0 || d.heir > r.Steps) })
 		if how.NewKeys.has(step) {
 			p.refuse("step %d cannot have both a new key and that of step %d", step, planned)
-		} else if !slices.ContainsFunc(r.lineage.discarded, func(d discardedStep) bool { return d.step == planned && (d.heir == 0 || d.heir > r.Steps) }) {
+		} else if i < 0 {
 			p.refuse("step %d is not a planned request or child that the run has yet to repeat", planned)
+		} else if key := keyHash(r.lineage.discarded[i].ownKey); slices.ContainsFunc(r.lineage.check.paused, func(s keyedStep) bool { return s.step == step && s.key != key }) {
+			p.refuse("step %d cannot get the key of step %d, because an Idempotency-Key that the code sets is sent as written; "+
+				"deploy code that uses the planned key and resume the run, or send the step as new work with --new-keys %[1]d", step, planned)
 		}
 	}
 	p.note(r.Cause)

@@ -280,3 +280,17 @@ func TestARestartOntoEdition3IsChecked(t *testing.T) {
 	h.reset(1, none, "")
 	h.expect(fmt.Sprintf(unplanned, 1), "")
 }
+
+func TestAStepCannotGetAKeyThatItsCodeDoesNotSet(t *testing.T) {
+	for _, c := range [][3]string{{"a:x", "a:y", "as written"}, {"a:x", "a", "as written"}, {"a", "a:x", "as written"}, {"a:x", "b:x", ""}} {
+		h := checked(t, fetches(c[0])...)
+		h.resolveAll()
+		h.fix(sequence(fetches(c[1])...))
+		h.reset(1, none, "")
+		h.allow(nil, map[uint32]uint32{1: 1}, c[2])
+		h.then(nil)
+		if paused := h.Run.Status == workflow.Paused; paused != (c[2] != "") {
+			t.Errorf("%v: the run is %s", c, h.Run.Status)
+		}
+	}
+}

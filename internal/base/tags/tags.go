@@ -30,7 +30,7 @@ const (
 	Async       = 41 // empty: the client does not wait for a held response
 	Release     = 96 // runs nothing: the calling job will not repeat the idempotency key
 	Refused     = 97 // runs nothing: the reason why a webhook refused a request
-	Callee      = 98 // of another job's call: the UID of the job that may run it, or empty for none
+	Callee      = 98 // of another job's call: the UID of the job that may run it, or empty for none; with Step, it reports that UID
 )
 
 // Tags that name the cause of a message. The messages that it sends can inherit them.
@@ -48,7 +48,7 @@ const (
 	Step     = 62 // a step's result: u64 run, u32 step, u16 status, u8 flags
 	Cancel   = 63 // the return address of a cancelled step that waits for the receiving run
 	NewRun   = 64 // empty: the call must not join an existing run
-	Seed     = 65 // the ID and the random seed of the run that the message starts
+	Seed     = 65 // the ID and the random seed of the run that the message starts, and the doubts of its parent
 	Repair   = 80 // a request from the JobManager: a workflow.Repair as JSON
 	Repeat   = 81 // a child or a request that may be in progress from before a repair; u8 1 if the child's input differs
 	Schedule = 82 // a firing whose run must not overlap another: the key of that run

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/workflow"
 )
 
 var le = binary.LittleEndian
@@ -51,13 +52,19 @@ func Message(m *functions.Message, caller []byte, result *abi.Record, ext []byte
 	}
 	return functions.Message{
 		Target: le.Uint16(caller[stepBytes:]), Key: caller[callerHeader:], Sender: functions.NoSender, Kind: functions.KindSend,
-		Time: m.Time, Value: result.Value, Ext: appendHTTPHeaders(ext, result.Ext),
+		Time: m.Time, Value: result.Value, Ext: appendHeaders(ext, result.Ext),
 	}, true
 }
 
-func appendHTTPHeaders(to, ext []byte) []byte {
+// appendHeaders appends the headers and pseudo-headers that a step gets.
+func appendHeaders(to, ext []byte) []byte {
 	for name, value := range functions.HTTPHeaders(ext) {
 		to = abi.AppendHeader(to, name, value)
+	}
+	for _, name := range [...]string{abi.HeaderPart, abi.HeaderMore, abi.HeaderURL, abi.HeaderComplete, abi.HeaderUnknown, workflow.HeaderDoubts} {
+		if value := abi.PseudoHeader(ext, name); value != nil {
+			to = abi.AppendHeader(to, name, value)
+		}
 	}
 	return to
 }
@@ -66,16 +73,11 @@ func appendHTTPHeaders(to, ext []byte) []byte {
 func Parse(m *functions.Message, step []byte) (run uint64, result abi.Record) {
 	result = abi.Record{
 		Step: le.Uint32(step[8:]), Status: le.Uint16(step[stepBytes:]), Flags: step[TagBytes-1],
-		Value: m.Value, Aux: abi.PseudoHeader(m.Ext, abi.HeaderError), Ext: appendHTTPHeaders(nil, m.Ext),
+		Value: m.Value, Aux: abi.PseudoHeader(m.Ext, abi.HeaderError), Ext: appendHeaders(nil, m.Ext),
 	}
 	if text := abi.PseudoHeader(m.Ext, abi.HeaderStatus); text != nil {
 		status, _ := strconv.Atoi(string(text)) // package outbound wrote it
 		result.Status = uint16(status)
-		for _, name := range [...]string{abi.HeaderPart, abi.HeaderMore, abi.HeaderURL, abi.HeaderComplete, abi.HeaderUnknown} {
-			if value := abi.PseudoHeader(m.Ext, name); value != nil {
-				result.Ext = abi.AppendHeader(result.Ext, name, value)
-			}
-		}
 	}
 	if result.Aux != nil {
 		result.Flags |= abi.FlagFailed

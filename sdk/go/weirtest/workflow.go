@@ -244,6 +244,9 @@ func (h *Harness) awaitResult(in *message) []byte {
 			return
 		}
 		*out = Outcome{Status: int(result.Status), Failure: &Failure{in.function, in.key, abi.CodeError, string(result.Aux)}}
+		if in.caller != "" && abi.PseudoHeader(result.Ext, abi.HeaderUnknown) != nil {
+			out.Headers = []Header{unknownHeader}
+		}
 		if result.Flags&abi.FlagCancelled != 0 && in.caller == "" {
 			out.Status = 409
 		}

@@ -43,6 +43,12 @@ impl Edition {
         self.0 >= 2
     }
 
+    /// Reports whether an unknown outcome outlasts a continue-as-new, and reaches the run's parent.
+    #[cfg(not(target_arch = "wasm32"))]
+    pub fn strict_outcomes(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Reports whether a cancelled workflow run refuses new steps outside a shield.
     pub fn scopes_cancellation(self) -> bool {
         self.0 >= 2

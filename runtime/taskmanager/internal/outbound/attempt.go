@@ -81,7 +81,7 @@ func (d *Dispatcher) finish(r *attempt) error {
 		r.err = c.wrongCallee(r, wrong, edition)
 		t.line.callee = wrong.UID
 		if r.err == nil {
-			return d.readdress(c, r, wrong.UID)
+			return d.readdress(c, r, wrong.UID, edition)
 		}
 	}
 	if errors.Is(r.err, router.ErrWaiting) {

@@ -9,6 +9,7 @@
 package outbound
 
 import (
+	"cmp"
 	"crypto/rand"
 	"maps"
 	"slices"
@@ -133,7 +134,7 @@ func (d *Dispatcher) Apply(writes []statestore.Entry, m *functions.Message, op *
 			return writes
 		}
 	}
-	c.Callee = d.lineOf(c.Service).callee
+	c.Callee = cmp.Or(string(abi.PseudoHeader(c.headers, headerCallee)), d.lineOf(c.Service).callee)
 	entry := d.Timers.Schedule(group, c.encode())
 	d.sendAfterCommit(d.track(&entry, c))
 	d.count(c, false)

@@ -5,9 +5,13 @@ import (
 	"container/heap"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/stepresult"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -62,10 +66,28 @@ func (d *Dispatcher) keepWaiting(c *call, r *attempt) error {
 	return d.save(t, c)
 }
 
+const headerCallee = ":callee"
+
+// AppendCallee adds the UID of the only job that may run a workflow's request to its extensions.
+func AppendCallee(ext, uid []byte) []byte {
+	return abi.AppendHeader(slices.Clip(ext), headerCallee, uid)
+}
+
+// Callee returns the UID of the job to which a new call of a service is addressed, or "".
+func (d *Dispatcher) Callee(service []byte) string {
+	if len(service) == 0 { // a fetch
+		return ""
+	}
+	return d.lineOf(string(service)).callee
+}
+
 // wrongCallee returns the error of an attempt whose callee no longer exists, or nil if the call can go
 // to another job because none has run it.
 func (c *call) wrongCallee(r *attempt, wrong router.WrongCallee, edition abi.Edition) error {
 	switch {
+	case abi.PseudoHeader(c.headers, headerCallee) != nil:
+		c.Delivered = true
+		return fmt.Errorf("job %s was deleted or replaced, and may have run the call before the repair; to send it to the new job, repair the run with --new-keys (%w)", r.request.Service.Job, router.ErrPermanent)
 	case c.Callee == "" || !c.inDoubt() && !r.resumed:
 		return nil
 	case wrong.UID == "" && !edition.StrictOutcomes(): // the job may return from a savepoint
@@ -76,8 +98,13 @@ func (c *call) wrongCallee(r *attempt, wrong router.WrongCallee, edition abi.Edi
 
 // readdress directs a call to the job with another UID. It is sent after that is committed, so that
 // even after a crash the caller knows which job may have run it.
-func (d *Dispatcher) readdress(c *call, r *attempt, uid string) error {
+func (d *Dispatcher) readdress(c *call, r *attempt, uid string, edition abi.Edition) error {
 	t := r.ticket
+	if t.step.Number != 0 && edition.StrictOutcomes() { // a repair of the run must know too
+		m := c.timer.Message
+		m.Value, m.Ext = []byte(c.Service), functions.AppendExt(stepresult.AppendStep(nil, t.step.Run, t.step.Number, 0, 0), tags.Callee, []byte(uid))
+		d.Queue.Append(&m)
+	}
 	c.Callee, t.unrecorded = uid, false
 	d.sendAfterCommit(t)
 	return d.save(t, c)

@@ -29,6 +29,10 @@ func (r *run) receive(m *functions.Message) (err error) {
 	r.message.Kind = functions.KindSend
 	if step := functions.Ext(m.Ext, tags.Step); len(step) == stepresult.TagBytes {
 		id, result := stepresult.Parse(m, step)
+		if uid := functions.Ext(m.Ext, tags.Callee); uid != nil {
+			machine.NoteCallee(id, result.Step, m.Value, string(uid))
+			return nil
+		}
 		switch result.Step {
 		case gateStep:
 			return r.gate().advance()

@@ -145,7 +145,7 @@ func (r *run) checkCallee(c *abi.Record) (child bool, err error) {
 }
 
 // Apply carries out the next command that Check has staged.
-func (r *run) Apply(_ uint64, c *abi.Record) {
+func (r *run) Apply(id uint64, c *abi.Record) {
 	d, m := r.driver, &r.message
 	for d.effects.Staged()[d.applied].Kind == abi.Reply { // an answer, staged only to be checked
 		d.applied++
@@ -158,6 +158,11 @@ func (r *run) Apply(_ uint64, c *abi.Record) {
 	op.Link = r.identify(op.Link, c)
 	if edition := r.machine.Run.Edition; c.Kind == abi.RecordRequest && edition.StrictOutcomes() {
 		op.Ext = outbound.AppendEdition(op.Ext, edition)
+		if uid := r.machine.Run.FixedCallee(c.Step); uid != nil {
+			op.Ext = outbound.AppendCallee(op.Ext, uid)
+		} else {
+			r.machine.NoteCallee(id, c.Step, c.Name, d.Calls.Callee(c.Name))
+		}
 	}
 	if c.Kind == abi.RecordSend || c.Kind == abi.RecordCall {
 		op.Mark = d.Chains().LeaveWorkflow(m.Target)

@@ -76,6 +76,8 @@ pub struct Machine {
     pub now: i64,
     /// The run has the rules of edition 2.
     pub scoped: bool,
+    /// Unknown outcomes outlast a generation, and reach the parent.
+    pub strict: bool,
     /// 0 until the run starts.
     pub generation: usize,
     /// The event time of the message that started the run.
@@ -92,8 +94,8 @@ pub struct Machine {
     inbox: VecDeque<Record>,
     /// By the step of their request.
     streams: BTreeMap<usize, stream::Stream>,
-    /// The keys that the code has set on requests without a known outcome, by step.
-    keys_in_doubt: BTreeMap<usize, Vec<u8>>,
+    /// The requests without a known outcome, by generation and step, with their own keys.
+    keys_in_doubt: BTreeMap<(usize, usize), Option<Vec<u8>>>,
     /// The latest arrival.
     clock: i64,
     /// The senders that wait for an answer, by arrival.
@@ -128,8 +130,8 @@ impl Machine {
     /// Starts the first run of the key, or replaces a finished one.
     pub fn start(&mut self, input: Record, parent: Option<Caller>, event_time: i64) {
         if self.result.is_some() {
-            let Self { now, scoped, generation, clock, .. } = *self;
-            *self = Self { now, scoped, generation, clock, ..Self::default() };
+            let Self { now, scoped, strict, generation, clock, .. } = *self;
+            *self = Self { now, scoped, strict, generation, clock, ..Self::default() };
         }
         (self.event_time, self.start_value, self.parent) =
             (event_time, input.value.clone(), parent);
@@ -138,7 +140,7 @@ impl Machine {
 
     fn begin(&mut self, input: Record) {
         self.generation += 1;
-        self.keys_in_doubt.clear();
+        self.keys_in_doubt.retain(|_, _| self.strict);
         self.enqueue(Record { kind: record::START, flags: record::ORDERED, ..input });
     }
 
@@ -260,8 +262,9 @@ impl Machine {
 
     fn open_step(&mut self, child: bool, command: Record) {
         let Record { step, time, .. } = command;
-        if let Some(key) = wire::header(&command.extensions, "idempotency-key") {
-            self.keys_in_doubt.insert(step, key.to_vec());
+        if command.kind == record::REQUEST && !matches!(&*command.aux, "GET" | "HEAD") {
+            let key = wire::header(&command.extensions, "idempotency-key").map(Vec::from);
+            self.keys_in_doubt.insert((self.generation, step), key);
         }
         let (turn, spared) = (self.journal.turns.len(), self.edition1.sparing);
         let mut open = OpenStep { command, turn, child, spared, ..OpenStep::default() };
@@ -296,6 +299,7 @@ impl Machine {
     }
 
     fn finish(&mut self, result: Record) {
+        let result = self.judge_run(result);
         self.close_steps();
         self.refuse_updates(409, "the run ended before it received this update");
         self.actions

@@ -179,6 +179,7 @@ impl Harness {
             self.enter_workflow(&address.0, delivery.mark.as_ref());
             let mut run = self.runs.remove(&address).unwrap_or_default();
             (run.now, run.scoped) = (self.now, self.module.edition.scopes_cancellation());
+            run.strict = self.module.edition.strict_outcomes();
             let result = self.accept(&mut run, &address, delivery, outcome);
             let idle = run.next_event().is_none();
             if idle {

@@ -307,7 +307,7 @@ export class Machine {
   private finish(result: Result): void {
     this.closeAll();
     this.refuseUpdates(409, "the run ended before it received this update");
-    this.result = result;
+    this.result = result = this.open.doubts.judgeRun(result);
     this.status = !result.flags ? "completed" : result.flags & Flag.Cancelled ? "cancelled" : "failed";
     for (const caller of this.callers) caller(result);
   }

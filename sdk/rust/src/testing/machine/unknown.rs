@@ -18,13 +18,28 @@ impl Machine {
     /// Makes a 409 unknown if another step with its key has no known outcome.
     pub(super) fn judge(&mut self, step: usize, result: Record) -> Record {
         let awaited = self.open.get(&step).is_some_and(|open| !open.resolved);
-        if !awaited || wire::header(&result.extensions, ":unknown").is_some() {
+        if !awaited {
             return result;
         }
-        let Some(key) = self.keys_in_doubt.remove(&step) else { return result };
-        if result.status == 409 && self.keys_in_doubt.values().any(|other| *other == key) {
+        if wire::header(&result.extensions, ":unknown").is_some() {
+            self.keys_in_doubt.entry((self.generation, step)).or_default(); // of a child
+            return result;
+        }
+        let key = self.keys_in_doubt.remove(&(self.generation, step)).flatten();
+        if self.strict && key.is_some() && result.status / 100 == 2 {
+            self.keys_in_doubt.retain(|_, other| *other != key);
+        }
+        if key.is_some() && result.status == 409 && self.keys_in_doubt.values().any(|k| *k == key) {
             return Record { extensions: header(), ..failure(0, IN_PROGRESS) };
         }
         result
+    }
+
+    /// Makes the failure of the run unknown if one of its requests may have taken effect.
+    pub(super) fn judge_run(&self, result: Record) -> Record {
+        if !self.strict || result.flags == 0 || self.keys_in_doubt.is_empty() {
+            return result;
+        }
+        Record { extensions: header(), ..result }
     }
 }
