@@ -114,8 +114,19 @@ func (r *workflowRun) advanceEnding() bool {
 		r.finish(nil, ErrCancelled)
 	}
 	failed := r.ending.Kind == abi.RecordFail
+	if r.handling > 0 && r.continuesAfterHandlers() && !r.awaitsHandler() { // only a message may free that handler
+		for _, p := range r.closedHandlers {
+			r.listen(p.name, p.handler)
+		}
+		r.closedHandlers = nil
+		return false
+	}
 	r.dropAll(func(p *pending) bool { // a compensation may depend on a signal handler
-		return p.handler != nil && (!failed || strings.HasPrefix(p.name, abi.UpdatePrefix))
+		closes := p.handler != nil && (!failed || strings.HasPrefix(p.name, abi.UpdatePrefix))
+		if closes {
+			r.closedHandlers = append(r.closedHandlers, pending{name: p.name, handler: p.handler})
+		}
+		return closes
 	})
 	if failed && !r.stopped {
 		r.stopped = true

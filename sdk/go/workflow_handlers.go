@@ -99,11 +99,14 @@ func failedAnswer(status uint16, text string) abi.Record {
 }
 
 func (r *workflowRun) register(api, name string, handler func(*Sender)) {
-	if !r.enterEdition2(api) {
-		return
+	if r.enterEdition2(api) {
+		r.registered = true
+		r.listen(name, handler)
 	}
+}
+
+func (r *workflowRun) listen(name string, handler func(*Sender)) {
 	r.dropAll(func(p *pending) bool { return p.handler != nil && p.name == name })
-	r.registered = true
 	r.number(&abi.Record{Kind: abi.RecordWait, Flags: abi.FlagEndless, Name: bytesOf(name)})
 	r.open = append(r.open, &pending{kind: abi.RecordWait, name: name, step: r.steps, handler: handler})
 }
@@ -119,12 +122,16 @@ func (r *workflowRun) handle(p *pending, event *abi.Record) {
 	})
 }
 
+func (r *workflowRun) continuesAfterHandlers() bool {
+	return r.ending.Kind == abi.RecordContinue && r.edition.ContinuesAfterHandlers()
+}
+
 // awaitsHandler reports whether a running handler has a step that ends without further input, or
 // before a continue-as-new, with a signal.
 func (r *workflowRun) awaitsHandler() bool {
-	signals := r.ending.Kind == abi.RecordContinue && r.edition.ContinuesAfterHandlers()
+	signals := r.continuesAfterHandlers()
 	return slices.ContainsFunc(r.open, func(p *pending) bool {
-		return (p.kind != abi.RecordWait || signals) && !p.endless && p.maker.sender != nil && !p.maker.sender.handled
+		return (p.kind != abi.RecordWait || signals) && !p.endless && p.handler == nil && p.maker.sender != nil && !p.maker.sender.handled
 	})
 }
 

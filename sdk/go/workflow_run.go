@@ -56,17 +56,18 @@ type workflowRun struct {
 	sparing      bool // this turn's branch has checked for it
 
 	// Edition 2.
-	stopped       bool // the run was cancelled, or its body has failed
-	lostOutput    bool // a send or emit was refused
-	registered    bool // this turn has registered a handler
-	refusals      int
-	handling      int // the handlers that are running
-	conditions    []*condition
-	compensations []func() error
-	nextInput     func() any // see Workflow.ContinueAsNew
-	queries       map[string]func(*Sender) abi.Record
-	failedFetches map[uint64]uint32 // edition 2: the first step, by fetchDigest
-	backoff       backoff
+	stopped        bool // the run was cancelled, or its body has failed
+	lostOutput     bool // a send or emit was refused
+	registered     bool // this turn has registered a handler
+	refusals       int
+	handling       int // the handlers that are running
+	conditions     []*condition
+	compensations  []func() error
+	nextInput      func() any // see Workflow.ContinueAsNew
+	closedHandlers []pending  // the registrations that the ending has dropped
+	queries        map[string]func(*Sender) abi.Record
+	failedFetches  map[uint64]uint32 // edition 2: the first step, by fetchDigest
+	backoff        backoff
 }
 
 type branch struct {

@@ -127,3 +127,35 @@ await test("a handler that has just finished does not outdate an input", async (
   await send("signal.a", "next");
   assert.equal(reply.text(), "next");
 });
+
+await test("continuing as new waits for a handler that another message frees", async (t) => {
+  for (const gate of ["condition", "promise"]) {
+    const { h, reply, send } = await start(t, async (wf, input) => {
+      if (input) return input;
+      let [open, total] = [false, ""];
+      const opened = new Promise((resolve) => wf.onSignal("open", () => resolve((open = true))));
+      wf.onSignal("add", async (signal) => {
+        await wf.sleep(20);
+        await (gate === "promise" ? opened : wf.condition(() => open));
+        total += signal.text();
+      });
+      await wf.sleep(10);
+      return wf.continueAsNew(() => total || "lost");
+    });
+    await send("signal.add", "7");
+    await h.advance(100);
+    await send("signal.open");
+    assert.equal(reply.text(), "7");
+  }
+});
+
+await test("an unknown outcome outlasts a continue-as-new, and reaches the parent", async (t) => {
+  weir.workflow("test/charge", { input: weir.int }, async (wf, tries) => {
+    const charge = wf.request(bank, { headers: { "Idempotency-Key": "k" } });
+    return tries > 0 ? (await charge).status : charge.catch(() => wf.continueAsNew(1));
+  });
+  const { h, reply } = await start(t, (wf) => wf.child("test/charge", 0).catch(weir.isOutcomeUnknown));
+  await h.calls()[0]!.fail("timeout");
+  await h.calls()[0]!.respond(409, "");
+  assert.equal(reply.text(), "true");
+});

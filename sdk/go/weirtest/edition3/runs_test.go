@@ -1,6 +1,7 @@
 package edition3_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +9,8 @@ import (
 	weir "github.com/weir-run/weir/sdk/go"
 	"github.com/weir-run/weir/sdk/go/weirtest"
 )
+
+var runsBank = weir.Service("runs-bank")
 
 func init() {
 	weir.Edition(3)
@@ -42,6 +45,30 @@ func init() {
 			return 0, wf.ContinueAsNew(total)
 		}
 		return 0, wf.ContinueAsNew(func() any { return total })
+	})
+	weir.HandleWorkflow("runs/gate", func(wf *weir.Workflow, total int) (int, error) {
+		if total > 0 {
+			return total, nil
+		}
+		open := false
+		weir.OnSignal(wf, "open", func(struct{}) error { open = true; return nil })
+		weir.OnSignal(wf, "add", func(n int) error {
+			err := errors.Join(wf.Sleep(2*time.Second), wf.Condition(func() bool { return open }))
+			total += n
+			return err
+		})
+		if err := wf.Sleep(time.Second); err != nil {
+			return 0, err
+		}
+		return 0, wf.ContinueAsNew(func() any { return total })
+	})
+	weir.HandleWorkflow("runs/charge", func(wf *weir.Workflow, _ struct{}) (string, error) {
+		_, err := wf.Request(runsBank, weir.Request{Path: "/"}).Get()
+		return "", err
+	})
+	weir.HandleWorkflow("runs/parent", func(wf *weir.Workflow, _ struct{}) (bool, error) {
+		_, err := weir.Child[string](wf, "runs/charge", nil).Get()
+		return errors.Is(err, weir.ErrOutcomeUnknown), nil
 	})
 }
 
@@ -83,5 +110,25 @@ func TestAHandlerDoesNotOutdateItsOwnInput(t *testing.T) {
 	h.Signal("runs/adder", "k", "replace", 3)
 	if out.String() != "3" {
 		t.Errorf("got %+v", h.Run("runs/adder", "k"))
+	}
+}
+
+func TestContinuingAsNewWaitsForAHandlersCondition(t *testing.T) {
+	h := weirtest.New(t)
+	out := h.Invoke("runs/gate", "k", 0)
+	h.Signal("runs/gate", "k", "add", 7)
+	h.Advance(time.Minute)
+	h.Signal("runs/gate", "k", "open", nil)
+	if out.String() != "7" {
+		t.Errorf("got %+v", h.Run("runs/gate", "k"))
+	}
+}
+
+func TestAChildReportsAnUnknownOutcome(t *testing.T) {
+	h := weirtest.New(t)
+	out := h.Invoke("runs/parent", "k", nil)
+	h.Calls()[0].Fail("timeout")
+	if out.String() != "true" {
+		t.Errorf("got %+v", h.Run("runs/parent", "k"))
 	}
 }

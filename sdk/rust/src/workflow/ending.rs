@@ -177,6 +177,10 @@ pub fn advance(wf: &Workflow, tasks: &mut Tasks) -> Result<Progress> {
     if !has_ending(wf) {
         return Ok(Progress::Blocked);
     }
+    if awaits_message(&wf.0.state()) {
+        handlers::reopen(&mut wf.0.state());
+        return Ok(Progress::Blocked);
+    }
     // A compensation may depend on a signal handler.
     let failed = wf.0.state().ending.has_failed();
     handlers::unregister(wf, |name| !failed || name.starts_with(record::UPDATE_PREFIX));
@@ -229,6 +233,12 @@ fn has_ending(wf: &Workflow) -> bool {
                 or waited for something other than a step";
     wf.0.warn("workflow-cancellation", text);
     true
+}
+
+/// Reports whether a continue-as-new waits for a handler that only a message may free.
+fn awaits_message(state: &State) -> bool {
+    let waits = state.ending.continues() && Edition::current().continues_after_handlers();
+    waits && !state.stopped && !state.handlers.running.is_empty() && !is_busy(state)
 }
 
 fn is_busy(state: &State) -> bool {

@@ -14,6 +14,8 @@ type Query = Rc<dyn Fn(Workflow, &Record) -> Result<Record>>;
 pub struct Handlers {
     /// The name and the handler of each endless wait.
     registered: BTreeMap<usize, (String, Handler)>,
+    /// Those that were unregistered, by name.
+    closed: BTreeMap<String, Handler>,
     queries: BTreeMap<String, Query>,
     /// The latest turn that registered one.
     pub turn: usize,
@@ -122,11 +124,22 @@ impl Workflow {
             return;
         }
         unregister(self, |other| other == name);
-        let wait =
-            Record { flags: record::ENDLESS, name: name.clone(), ..Record::new(record::WAIT) };
+        let _replaced = self.0.state().handlers.closed.remove(&name);
         let state = &mut *self.0.state();
         state.handlers.turn = state.steps.turn;
-        state.handlers.registered.insert(state.steps.number(wait), (name, start));
+        listen(state, name, start);
+    }
+}
+
+fn listen(state: &mut State, name: String, start: Handler) {
+    let wait = Record { flags: record::ENDLESS, name: name.clone(), ..Record::new(record::WAIT) };
+    state.handlers.registered.insert(state.steps.number(wait), (name, start));
+}
+
+/// Undoes [`unregister`].
+pub fn reopen(state: &mut State) {
+    for (name, start) in std::mem::take(&mut state.handlers.closed) {
+        listen(state, name, start);
     }
 }
 
@@ -143,8 +156,9 @@ pub fn unregister(wf: &Workflow, matches: impl Fn(&str) -> bool) {
     let steps = Vec::from_iter(found.map(|(&step, _)| step));
     drop(state);
     for step in steps {
-        let _handler = wf.0.state().handlers.registered.remove(&step);
-        wf.0.state().steps.emit_drop(step, 0, String::new());
+        let State { handlers, steps, .. } = &mut *wf.0.state();
+        handlers.closed.extend(handlers.registered.remove(&step));
+        steps.emit_drop(step, 0, String::new());
     }
 }
 

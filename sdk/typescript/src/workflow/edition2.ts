@@ -270,6 +270,10 @@ export class Edition2 implements Lifecycle {
     if (this.stopped && continues) this.outcome = { error: this.cancellation() };
     if ("error" in this.outcome && !failureOf(this.outcome.error, this.run)) throw this.outcome.error;
     const failed = "error" in this.outcome;
+    if (continues && !failed && rules().continuesAfterHandlers && this.registered?.running && !this.awaitsHandler(true)) {
+      this.registered.reopen(); // only a message may free that handler
+      return false;
+    }
     this.registered?.close(failed);
     if (failed && !this.stopped) {
       this.stop();

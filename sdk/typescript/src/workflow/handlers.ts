@@ -22,6 +22,8 @@ export class Handlers {
   readonly queries = new Map<string, MessageHandler>();
   /** By step. */
   private readonly waits = new Map<number, { name: string; handler: MessageHandler }>();
+  /** The registrations that close has ended, by name. */
+  private readonly closed = new Map<string, MessageHandler>();
 
   constructor(
     private readonly run: Run,
@@ -37,12 +39,21 @@ export class Handlers {
     this.run.checkAccess();
     this.lastTurn = this.run.turns;
     for (const [step, wait] of this.waits) if (wait.name === name) this.drop(step);
-    this.waits.set(this.run.number(packHead(Kind.Wait, Flag.Endless), name, "", ""), { name, handler });
+    this.listen(name, handler);
   }
 
   /** Ends the registrations for updates, and unless a compensation may need them, those for signals. */
   close(compensating: boolean): void {
-    for (const [step, { name }] of this.waits) if (!compensating || name.startsWith(updatePrefix)) this.drop(step);
+    for (const [step, { name, handler }] of this.waits) {
+      if (compensating && !name.startsWith(updatePrefix)) continue;
+      this.closed.set(name, handler);
+      this.drop(step);
+    }
+  }
+
+  /** Undoes close. */
+  reopen(): void {
+    for (const [name, handler] of this.closed) this.listen(name, handler);
   }
 
   /** Starts a handler, if the event is for one. */
@@ -76,6 +87,11 @@ export class Handlers {
     } catch (error) {
       this.run.writeFailure(Kind.Answer, refusalOf(error, message, this.run), arrival);
     }
+  }
+
+  private listen(name: string, handler: MessageHandler): void {
+    this.closed.delete(name);
+    this.waits.set(this.run.number(packHead(Kind.Wait, Flag.Endless), name, "", ""), { name, handler });
   }
 
   private drop(step: number): void {
