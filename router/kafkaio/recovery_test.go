@@ -155,7 +155,10 @@ func TestRecoveryOfIdleAndNewLanesReadsOnlyRecentMarkers(t *testing.T) {
 		idle := startLane(t, e, "idle")
 		publishMany(t, idle, 1, box)
 		publishMany(t, startLane(t, e, "busy"), markerTail, nil) // 2 offsets each
-		time.Sleep(2 * time.Minute)
+		for range 4 { // an idle egress lists the marker ends only while its job takes checkpoints
+			time.Sleep(markerEndInterval)
+			idle.Cookie()
+		}
 
 		lowest := int64(math.MaxInt64)
 		observe(c, kmsg.Fetch, func(req *kmsg.FetchRequest) {
