@@ -16,9 +16,6 @@ var errDeadlock = errors.New("the workflow is blocked, but waits for no call, sl
 // lineage, whose heirs the next check releases unless the turn is committed.
 func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
 	e = Entry{Event: m.event, Commands: make([]Command, len(commands))}
-	if m.Config.Code != 0 || m.Run.Code != 0 { // otherwise older servers must be able to read the entry
-		e.Draws = m.cursor.draws
-	}
 	steps := m.Run.Steps
 	limit, _ := m.limits()
 	m.Run.lineage.release(steps)
@@ -66,6 +63,7 @@ func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
 			return e, fmt.Errorf("step %d: %w", number, err)
 		}
 	}
+	m.noteForTrial(&e, commands)
 	return e, m.checkPlan(e.Commands)
 }
 

@@ -34,19 +34,40 @@ func (m *Machine) staysBehind() bool {
 	return m.Run.Code != m.Config.Code && len(m.Config.Versions) > 0
 }
 
-// sameKey reports whether r is known to get the idempotency key with which c was sent. The journal has
-// only the start of a long key.
-func (c *Command) sameKey(r *abi.Record) bool {
+// noteForTrial adds to the entry of a turn what only ReplayExactly compares. Code that keeps no runs
+// records nothing, so that older servers can read its entries.
+func (m *Machine) noteForTrial(e *Entry, commands []abi.Record) {
+	if m.Config.Code == 0 && m.Run.Code == 0 {
+		return
+	}
+	e.Draws = m.cursor.draws
+	for i := range commands {
+		if others := otherHeaders(&commands[i]); others != nil {
+			e.Commands[i].Ext = abi.AppendHeader(e.Commands[i].Ext, headerOthers, others)
+		}
+	}
+}
+
+// sentOtherwise returns what r may send differently from c, although a replay accepts it, or "". The
+// journal has only the start of a long key, and editions 1 and 2 record no headers of a fetch.
+func (c *Command) sentOtherwise(r *abi.Record, services Services) string {
 	if c.Kind != abi.RecordRequest {
-		return true
+		return ""
 	}
 	made := Command{Record: abi.Record{Ext: requestNotes(r)}}
-	return firstAttempt(&c.Record) == firstAttempt(r) && bytes.Equal(c.ownKey(), made.ownKey()) && len(c.ownKey()) < keyPreviewBytes
+	switch {
+	case firstAttempt(&c.Record) != firstAttempt(r) || !bytes.Equal(c.ownKey(), made.ownKey()) || len(c.ownKey()) >= keyPreviewBytes:
+		return "another idempotency key"
+	case services != nil && services.ReplayIgnoresBody(string(r.Name), string(r.Key)):
+	case !bytes.Equal(abi.PseudoHeader(c.Ext, headerOthers), otherHeaders(r)):
+		return "other headers"
+	}
+	return ""
 }
 
 // ReplayExactly is [ReplayFor] for code that may take over a run. It also compares the idempotency
-// keys that the run has sent, whatever its edition, and how many random numbers each turn drew, because
-// a further draw changes all later ones. If the journal has no count, the code must draw none.
+// keys and headers that the run has sent, whatever its edition, and how many random numbers each turn
+// drew, because a further draw changes all later ones. Without a count, the code must draw none.
 func ReplayExactly(services Services, run *Run, journal []Entry, guest Guest) error {
 	return replay(cursor{exact: true}, services, run, journal, guest)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/weir-run/weir/sdk/workflow"
 )
 
-func TestAnExactReplayComparesTheKeysThatWereSent(t *testing.T) {
+func TestAnExactReplayComparesTheKeysAndHeadersThatWereSent(t *testing.T) {
 	fetch := func(key, client string) body {
 		c := guests.Command(abi.RecordRequest, "", "https://bank.example/pay", "9")
 		c.Ext = abi.AppendHeader(nil, "user-agent", client)
@@ -21,22 +21,25 @@ func TestAnExactReplayComparesTheKeysThatWereSent(t *testing.T) {
 	}
 	long := strings.Repeat("k", 300)
 	for _, test := range []struct {
-		name, sent, now string
-		exact           bool
+		name, sent, now, client string
+		exact                   bool
 	}{
-		{"no key", "", "", true},
-		{"same key", "a", "a", true},
-		{"another key", "a", "b", false},
-		{"added key", "", "a", false},
-		{"removed key", "a", "", false},
-		{"long key with another end", long + "a", long + "b", false},
+		{"no key", "", "", "1.0", true},
+		{"same key", "a", "a", "1.0", true},
+		{"another header", "a", "a", "2.0", false},
+		{"another key", "a", "b", "1.0", false},
+		{"added key", "", "a", "1.0", false},
+		{"removed key", "a", "", "1.0", false},
+		{"long key with another end", long + "a", long + "b", "1.0", false},
 	} {
-		h := newHost(t, fetch(test.sent, "1.0")).start()
+		h := newHost(t, fetch(test.sent, "1.0"))
+		h.Config.Code = 1
+		h.start()
 		journal, err := workflow.ReadJournal(&h.Run, h.Get)
 		if err != nil {
 			t.Fatal(err)
 		}
-		h.deploy(fetch(test.now, "2.0"))
+		h.deploy(fetch(test.now, test.client))
 		if err := workflow.Replay(&h.Run, journal, h.activate); err != nil {
 			t.Errorf("%s: an ordinary replay fails: %v", test.name, err)
 		}

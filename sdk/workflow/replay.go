@@ -130,8 +130,10 @@ func (c *cursor) verify(reply []byte, services Services) (rest []byte, err error
 			} else if !ok {
 				return nil, c.divergence(recorded, got)
 			}
-			if c.exact && !recorded[0].sameKey(&got[0]) {
-				return nil, &Divergence{Step: got[0].Step, Recorded: recorded[0].String(), Got: "that request with another idempotency key"}
+			if c.exact {
+				if what := recorded[0].sentOtherwise(&got[0], services); what != "" {
+					return nil, &Divergence{Step: got[0].Step, Recorded: recorded[0].String(), Got: "that request with " + what}
+				}
 			}
 			c.steps = max(c.steps, got[0].Step)
 		}

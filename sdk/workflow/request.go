@@ -17,8 +17,9 @@ const idempotencyHeader = "idempotency-key"
 
 // Pseudo-headers that only the journal has.
 const (
-	headerPathHash = ":path" // the hash of a path that is too long to keep
-	headerOwnKey   = ":key"  // the Idempotency-Key that a request has sent in place of Run.RequestKey
+	headerPathHash = ":path"    // the hash of a path that is too long to keep
+	headerOthers   = ":headers" // see otherHeaders; only code with a Config.Code records it
+	headerOwnKey   = ":key"     // the Idempotency-Key that a request has sent in place of Run.RequestKey
 )
 
 func isFetch(c *abi.Record) bool { return c.Kind == abi.RecordRequest && len(c.Name) == 0 }
@@ -40,6 +41,21 @@ func requestNotes(c *abi.Record) (notes []byte) {
 		notes = abi.AppendHeader(notes, headerPathHash, pathHash(c))
 	}
 	return notes
+}
+
+// otherHeaders returns a hash of the headers of a fetch that neither Command.Hash nor requestNotes cover,
+// or nil if there are none.
+func otherHeaders(c *abi.Record) []byte {
+	var sum uint64 // their order means nothing
+	for tag, v, rest, ok := abi.NextExt(c.Ext); ok && isFetch(c); tag, v, rest, ok = abi.NextExt(rest) {
+		if name, value, _ := abi.SplitHeader(v); tag == abi.TagHeader && !bytes.HasPrefix(name, []byte(":")) && !bytes.EqualFold(name, []byte(idempotencyHeader)) {
+			sum += hash(&abi.Record{Name: name, Value: value})
+		}
+	}
+	if sum == 0 {
+		return nil
+	}
+	return strconv.AppendUint(nil, sum, 36)
 }
 
 func pathHash(c *abi.Record) string { return strconv.FormatUint(hash(&abi.Record{Key: c.Key}), 36) }

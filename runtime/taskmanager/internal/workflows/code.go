@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/internal/shared/readback"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
+	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -43,10 +44,13 @@ func (r *run) decide() {
 				"Deploy code that reads it and resume the run, or let this code have it: weir workflows restart TYPE KEY --new-keys all. The cause: " + err.Error())
 			r.reportPause()
 		}
-	case r.try() != nil:
-		r.machine.Stay(r.listed().ID, r.function.Code)
 	default:
-		r.machine.MoveToCurrent()
+		if err := r.try(); err != nil {
+			r.log(abi.LogInfo, "run stays on its code", "to move it, reset or restart it; the current code cannot replay it: "+err.Error())
+			r.machine.Stay(r.listed().ID, r.function.Code)
+		} else {
+			r.machine.MoveToCurrent()
+		}
 	}
 }
 
