@@ -252,3 +252,24 @@ func TestScheduledRunsOverlapOnlyIfAllowed(t *testing.T) {
 		})
 	}
 }
+
+func TestAConflictWithAnUndoneRequestIsRetried(t *testing.T) {
+	withPayments(t, func(t *testing.T, c flows, s *paymentService) {
+		c.post("k", "edition 3; wait a; request /slow", "202")
+		time.Sleep(2 * time.Hour)
+		point, err := c.Jobs.CreateRestorePoint(t.Context(), "job", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Hour)
+		c.post("k/signal.a", "", "202")
+		s.settled()
+		if _, err := c.Jobs.Restore(t.Context(), "job", jobmanager.RestoreRequest{At: fmt.Sprint(point.Checkpoint)}); err != nil {
+			t.Fatal(err)
+		}
+		c.post("k/signal.a", "", "202")
+		if attempts, _ := s.settled(); attempts != 3 || len(s.keys) != 1 {
+			t.Errorf("%d attempts with %d keys, want the undone one, a 409 and a success with 1 key", attempts, len(s.keys))
+		}
+	})
+}

@@ -252,7 +252,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 	t.calls = outbound.New(outbound.Config{
 		Scope: t.scope, State: t.state, Timers: t.timers, Queue: t.queue, Output: t.output,
 		Account: t.account, Meter: t.meter, Send: s.config.CallService, Wake: wake,
-		Attempt: w.attempt, Rates: &w.manager.rates, LocalTasks: s.deploy.Tasks,
+		Attempt: w.attempt, Rates: &w.manager.rates, LocalTasks: s.deploy.Tasks, RestoredAt: s.deploy.Manifest.RestoredAt,
 	})
 	t.scope.FlatMaps.Store(!s.deploy.PagedMaps)
 	t.executor = executor.New(effects.Task{

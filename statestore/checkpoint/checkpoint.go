@@ -151,6 +151,8 @@ type Manifest struct {
 	Erasures []FileRef `json:"erasures,omitempty" savepoint:"saved-erasures"`
 	// Code lists the modules that workflow runs are on, once a workflow has had edition 3.
 	Code []RunCode `json:"code,omitempty" savepoint:"run-code"`
+	// RestoredAt is the time of the job's last restore, in Unix milliseconds, or 0.
+	RestoredAt int64 `json:"restoredAt,omitempty"`
 }
 
 // Replaced names the last checkpoint with the state of a version.

@@ -43,9 +43,10 @@ var table = map[string][operations]rule{
 	"Warnings":   {commit: addWarnings, attempt: keep, version: lastingWarnings, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: blankWarnings},
 
 	// Erasures outlast every restore, so a restore point needs none.
-	"Erasures": {commit: keep, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep},
-	"Restored": {commit: keep, attempt: keep, version: keep, savepoint: onlyWithErasures, point: keep, restore: noteRestore, regroup: keep, purge: keep},
-	"Replaced": {commit: keep, attempt: keep, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep},
+	"Erasures":   {commit: keep, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep},
+	"Restored":   {commit: keep, attempt: keep, version: keep, savepoint: onlyWithErasures, point: keep, restore: noteRestore, regroup: keep, purge: keep},
+	"RestoredAt": {commit: keep, attempt: keep, version: keep, savepoint: drop, point: keep, restore: timeRestore, regroup: keep, purge: keep},
+	"Replaced":   {commit: keep, attempt: keep, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep},
 
 	// A savepoint holds only the unsent output, and adds the job's own lanes to the saved ones.
 	"Sent":       {commit: drop, attempt: keep, version: keep, savepoint: drop, point: keep, restore: either, regroup: keep, purge: keep},
@@ -150,6 +151,8 @@ func onlyWithErasures(c *change) {
 }
 
 func noteRestore(c *change) { c.m.Restored = c.restore }
+
+func timeRestore(c *change) { c.m.RestoredAt = max(c.m.Time.UnixMilli(), 0) }
 
 func addOrigin(c *change) {
 	c.m.Begin()

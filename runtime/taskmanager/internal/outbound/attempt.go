@@ -90,6 +90,7 @@ func (d *Dispatcher) finish(r *attempt) error {
 	if location := c.redirectIn(r); location != "" {
 		return d.follow(c, r, location)
 	}
+	r.resumed = r.resumed || d.mayRepeatUndone(caller, edition)
 	wait, retry := c.record(r, d.Scope.Plan.Job.Service(c.Service), edition, d.Scope.Now)
 	t.unrecorded = false
 	d.health.attempted(t, c.LastError)

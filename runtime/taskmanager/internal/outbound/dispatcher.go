@@ -53,6 +53,8 @@ type Config struct {
 	Wake    chan struct{}      // the task's wake channel
 	Attempt wire.Attempt
 
+	RestoredAt int64 // see checkpoint.Manifest
+
 	Rates      *Rates
 	LocalTasks []int // the job's tasks that share Rates
 }

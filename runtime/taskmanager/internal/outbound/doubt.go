@@ -4,8 +4,10 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -41,6 +43,15 @@ func (a *attempt) leavesDoubt(edition abi.Edition) bool {
 	default:
 		return status == http.StatusBadGateway || status == http.StatusGatewayTimeout
 	}
+}
+
+// undoneLifetime is how long a service may work on a request that was sent before a restore.
+const undoneLifetime = time.Hour
+
+// mayRepeatUndone reports whether a request can have the key of one that is still in progress, and of
+// which a restore has removed every record.
+func (d *Dispatcher) mayRepeatUndone(caller *plan.Function, edition abi.Edition) bool {
+	return caller.Workflow != nil && edition.StrictOutcomes() && d.RestoredAt != 0 && d.Scope.Now < d.RestoredAt+undoneLifetime.Milliseconds()
 }
 
 // SaveUnsent marks the calls that have no attempt in flight. Call it before the final seal.
