@@ -107,6 +107,19 @@ func (c *code) release() error {
 	return cache.trim(cache.limit())
 }
 
+// discard releases acquired code, and closes it if that was its last user.
+func (c *codeCache) discard(key string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	found := c.byKey[key]
+	found.users--
+	if found.users > 0 {
+		return nil
+	}
+	delete(c.byKey, key)
+	return found.program.close()
+}
+
 // unlist removes code from the unused list, if it is there. It is called with the lock held.
 func (c *codeCache) unlist(found *code) {
 	if found.unused != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/base/membudget"
+	"github.com/weir-run/weir/internal/base/uncached"
 )
 
 // filesOfCode is the number of files that the cache has for one code.
@@ -126,6 +127,27 @@ func TestALoadedModuleOutlivesItsFile(t *testing.T) {
 		}
 		if got := call(t, instance(t, m, nil), "mine"); !strings.HasPrefix(got, "anna") {
 			t.Errorf("it answered %q", got)
+		}
+	}
+}
+
+func TestUncachedCodeLeavesWithItsLastUser(t *testing.T) {
+	e, b := open(t, wasm.Config{CacheDir: t.TempDir()}), guest(t, "control")
+	var modules [2]*wasm.Module
+	for i := range modules {
+		var err error
+		if modules[i], err = e.Load(uncached.Context(t.Context()), wasm.Digest(b), func() ([]byte, error) { return b, nil }, wasm.Limits{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, m := range modules {
+		i, err := m.NewInstance(t.Context(), nil, nil) // fails if the other module has closed the code
+		if err != nil {
+			t.Fatal(err)
+		}
+		i.Close()
+		if err := m.Close(); err != nil || wasm.UnusedCode(e) != 0 {
+			t.Errorf("%d bytes of code stay loaded; error %v", wasm.UnusedCode(e), err)
 		}
 	}
 }

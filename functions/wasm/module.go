@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/uncached"
 )
 
 // Limits bound what the instances of a module may use. Zero values mean the defaults.
@@ -118,6 +119,9 @@ func (e *Engine) Load(ctx context.Context, digest string, module func() ([]byte,
 	}
 	if err != nil {
 		return nil, err
+	}
+	if uncached.Is(ctx) {
+		m.release = func() error { return e.codes.discard(m.Code) }
 	}
 	m.limits = limits.withDefaults()
 	return m, nil

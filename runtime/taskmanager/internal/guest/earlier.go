@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/turns"
+	"github.com/weir-run/weir/internal/base/uncached"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -95,7 +96,7 @@ func (r *Runner) receive(e *Earlier, wait bool) bool {
 
 func (r *Runner) load(spec *functions.Module) *Earlier {
 	load, namespace, result := r.config.Load, r.Scope.Plan.Job.Namespace, make(chan loaded)
-	ctx, cancel := context.WithCancel(turns.For(r.config.Attempt, namespace))
+	ctx, cancel := context.WithCancel(turns.For(uncached.Context(r.config.Attempt), namespace))
 	e := &Earlier{loading: result, cancel: cancel, log: &functionLog{plan: r.Scope.Plan, write: r.config.Log}, since: r.Scope.Steady}
 	r.earlier[spec.Digest] = e
 	r.config.Go(func() error {
