@@ -155,7 +155,8 @@ func TestRecoveryOfIdleAndNewLanesReadsOnlyRecentMarkers(t *testing.T) {
 		idle := startLane(t, e, "idle")
 		publishMany(t, idle, 1, box)
 		publishMany(t, startLane(t, e, "busy"), markerTail, nil) // 2 offsets each
-		for range 4 { // an idle egress lists the marker ends only while its job takes checkpoints
+		// An idle egress lists the marker ends only while its job takes checkpoints.
+		for range 4 {
 			time.Sleep(markerEndInterval)
 			idle.Cookie()
 		}
