@@ -89,7 +89,9 @@ func TestADeploymentThatWaitsForOutputIsDoneWhenTasksHaveLeft(t *testing.T) {
 				next := c.Job("job", "v2", 1)
 				next.Restart.Strategy = strategy
 				c.Deploy(next)
-				if got := c.Call("t/counter", "ann", "1"); string(got.Body) != "3" || viewAfter(t, c, 0).Version != 2 {
+				version := viewAfter(t, c, 0).Version
+				synctest.Wait() // the first TaskManager may not know yet that its attempt has ended
+				if got := c.Call("t/counter", "ann", "1"); string(got.Body) != "3" || version != 2 {
 					t.Errorf("%+v", got)
 				}
 			})
