@@ -96,11 +96,11 @@ test("a client's uncaught error fails the run", async () => {
   assert.match(await finish("uncaught/early", "aborted"), /AbortError/);
 });
 
-test("a cancellation rejects a delay", async () => {
+test("a cancellation never ends a delay early", async () => {
   await begin("delay/delayed", "");
   await shown("delayed", 1);
   await call("delay/delayed/cancel", "");
-  assert.equal(await result("delay/delayed"), "caught CancelledError");
+  assert.match(await result("delay/delayed"), edition === "2" ? /^caught CancelledError$/ : /"type":"workflow-cancelled"/);
 });
 
 for (const client of clients) {
@@ -143,5 +143,6 @@ test("after kill -9, no request is repeated, tools continue and streams report t
 });
 
 test("library code causes no workflow warnings", () => {
-  assert.doesNotMatch(log, /unfinished-|unread-signal|workflow-cancellation|not awaited yet/);
+  const withoutDelay = log.replaceAll(/^.*app\/delay delayed.*$/gm, ""); // edition 3 ends that run, and says so
+  assert.doesNotMatch(withoutDelay, /unfinished-|unread-signal|workflow-cancellation|not awaited yet/);
 });
