@@ -28,12 +28,14 @@ if ! "$apidiff" -m -incompatible "$baseline" "$module" >"$dir/all" 2>"$dir/log";
 fi
 # This limit was raised on purpose. Every module that fit still fits.
 raised='wasm\.MaxModuleBytes: value changed from 10485760 to 33554432$'
+# By its definition, this constant grows with each edition.
+edition='abi\.LatestEdition: value changed from 2 to 3$'
 
 # apidiff reports two changes that break no caller. One is a type that moved to an internal package
 # and stayed as an alias: both sides are then equal without package names. The other is a change in
 # cmd/weir or examples/checkout, which are main packages and cannot be imported.
 sed -E "\\#/internal/#s#$module/[a-z/]+\\.##g" "$dir/all" |
-	sed -e '/: changed from \(.*\) to \1$/d' -e '\#^- \./cmd/weir\.#d' -e '\#^- \./examples/checkout\.#d' -e "/$raised/d" >"$dir/changes"
+	sed -e '/: changed from \(.*\) to \1$/d' -e '\#^- \./cmd/weir\.#d' -e '\#^- \./examples/checkout\.#d' -e "/$raised/d" -e "/$edition/d" >"$dir/changes"
 if [ -s "$dir/changes" ]; then
 	echo "apidiff: incompatible changes since $release:" >&2
 	cat "$dir/changes" >&2
