@@ -225,6 +225,8 @@ func TestBadRequestsAreRefusedWithAProblemAndChangeNothing(t *testing.T) {
 		problem                           string
 	}{
 		{"empty upload", "POST", "/v1/modules", "", "", 422, "module-empty"},
+		{"empty upload for a dry run", "POST", "/v1/modules?dryRun=true", "", "", 422, "module-empty"},
+		{"rollback of an unknown job, not dry", "POST", "/v1/jobs/nobody:rollback?dryRun=0", "", "", 404, "no-such-job"},
 		{"upload that is text", "POST", "/v1/modules", "", "package main", 422, "module-not-wasm"},
 		{"upload cut short", "POST", "/v1/modules", "", "\x00as", 422, "module-not-wasm"},
 		{"module the engine refuses", "POST", "/v1/modules", "", "\x00asm bad", 422, "module-refused"},
