@@ -117,7 +117,7 @@ func (v value) boolean() (yes, ok bool) {
 	if v.shape.acceptsSpelled("boolean", booleanPattern); v.node == nil {
 		return false, false
 	}
-	text, _ := v.p.expand(v.node.Text) // the caller goes on to read it as another type, and reports that
+	text, _ := v.p.expand(v.node.Text) // the caller reports the error when it reads the value as another type
 	return yamlfile.ParseBool(text)
 }
 
