@@ -7,6 +7,7 @@ import (
 
 const (
 	defaultKeepPoints = 72 * time.Hour // covers a weekend
+	defaultMaxInput   = 1 << 30
 	minPointInterval  = time.Second
 )
 
@@ -16,6 +17,9 @@ type RestorePoints struct {
 	Disabled bool          `json:"disabled,omitempty"`
 	Every    time.Duration `json:"every,omitempty"`   // 0 schedules none, unless RetainFor is set
 	KeepFor  time.Duration `json:"keepFor,omitempty"` // 0 is the default
+
+	KeepInput bool  `json:"keepInput,omitempty"`
+	MaxInput  int64 `json:"maxInput,omitempty"` // in bytes; 0 is the default
 }
 
 // PointPolicy returns the job's RestorePoints with the defaults applied. They cover the period of
@@ -23,6 +27,9 @@ type RestorePoints struct {
 func (j *Job) PointPolicy() RestorePoints {
 	p, retain := j.RestorePoints, j.Checkpoints.RetainFor
 	p.KeepFor = max(cmp.Or(p.KeepFor, defaultKeepPoints), retain)
+	if p.KeepInput {
+		p.MaxInput = cmp.Or(p.MaxInput, defaultMaxInput)
+	}
 	if p.Every == 0 && retain > 0 && !p.Disabled {
 		p.Every = min(max(retain/10, minPointInterval), time.Minute)
 	}
@@ -41,6 +48,12 @@ func (p *parsing) restorePoints(o *object) (r RestorePoints) {
 	if c := p.job.Checkpoints; r.Disabled && c.RetainFor > MaxRetain*c.Interval {
 		p.warn(disabled, "without restore points, the limit of %d checkpoints may not cover checkpoints.retainFor %v", MaxRetain, c.RetainFor)
 	}
+	r.KeepInput = o.field("keepInput").doc("Keeps the input that no source can deliver again, such as requests, so that a restore replays it.").flag(false)
+	limit := o.field("maxInput").doc("The size at which the oldest kept input is dropped. Default: 1GiB.")
+	r.MaxInput = limit.size(0)
+	if limit.present() && r.MaxInput == 0 {
+		limit.problem("to keep none, remove restorePoints.keepInput", "restorePoints.maxInput is 0")
+	}
 	o.done()
 	return r
 }
@@ -51,6 +64,8 @@ func (r RestorePoints) check(f *findings) {
 		f.add("restorePoints.every", "remove one of them", "restorePoints has both every and disabled")
 	case r.Every != 0 && r.Every < minPointInterval:
 		f.add("restorePoints.every", "omit it to schedule none", "restorePoints.every %v is below %v", r.Every, minPointInterval)
+	case r.MaxInput != 0 && (!r.KeepInput || r.MaxInput < 0):
+		f.add("restorePoints.maxInput", "set keepInput: true and a size such as 1GiB, or remove it", "restorePoints.maxInput limits no input")
 	case r.KeepFor < 0:
 		f.add("restorePoints.keepFor", "omit it for the default", "restorePoints.keepFor %v is below 0", r.KeepFor)
 	}

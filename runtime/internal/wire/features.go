@@ -87,6 +87,7 @@ var features = []feature{
 		})
 	}},
 	{name: FeatureRestore},
+	{name: "keep-input", used: func(v *Version) bool { return v.Job.RestorePoints.KeepInput }},
 	// Tasks read the erasures only after a restore, and would refuse those from a savepoint.
 	{name: "saved-erasures", stored: func(m *checkpoint.Manifest) bool { return m.Restored == erased.InheritedRestore }},
 	{name: FeatureTrunks},
