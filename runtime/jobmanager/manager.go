@@ -20,6 +20,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/directory"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/dispatch"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/erasures"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/fitness"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
@@ -139,6 +140,7 @@ type Manager struct {
 	dispatcher *dispatch.Dispatcher
 	deployer   *deployment.Deployer
 	restores   *restores.Service
+	erasures   *erasures.Service
 	letters    *deadletters.Service
 	shadows    *shadows.Supervisor
 	sql        *statesql.Service
@@ -201,6 +203,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m.restores = &restores.Service{Deployer: m.deployer, HasShadow: m.shadows.Has, Rewind: config.Rewind}
 	m.sql = newSQL(m)
 	m.workflows = workflows.NewService(m.jobs.Find, m.snapshots, m.dispatcher.CallJob, endpoint.AllSupport)
+	m.erasures = &erasures.Service{Storage: storage, Snapshots: m.snapshots, Letters: m.letters, Forget: config.Forget, OtherCopies: m.addCopies}
 	return m
 }
 

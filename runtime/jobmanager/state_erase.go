@@ -4,7 +4,9 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/erasures"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 )
 
 type (
@@ -12,6 +14,8 @@ type (
 	Erasure = erasures.Request
 	// ErasedKeys is the result or the plan of an erasure.
 	ErasedKeys = erasures.ErasedKeys
+	// ErasureList is the exported list of a job's erasures.
+	ErasureList = erased.ErasureList
 	// RemainingCopy is a place that an erasure does not reach.
 	RemainingCopy = erasures.RemainingCopy
 )
@@ -22,18 +26,24 @@ func (m Manager) Erase(ctx context.Context, job string, request Erasure) (Erased
 	if err != nil {
 		return ErasedKeys{}, err
 	}
-	select {
-	case h.Stages <- struct{}{}: // a restore of keys that is in progress would write them back
-		defer func() { <-h.Stages }()
-	case <-ctx.Done():
-		return ErasedKeys{}, ctx.Err()
-	}
-	service := erasures.Service{Storage: m.config.Storage, Snapshots: m.snapshots, Letters: m.letters, Forget: m.config.Forget}
-	result, err := service.Erase(ctx, h, info, request)
+	return m.erasures.Erase(ctx, h, info, request)
+}
+
+// Erasures returns the hashes of a job's erased keys, for Erasure.List.
+func (m Manager) Erasures(ctx context.Context, job string) (ErasureList, error) {
+	h, _, err := m.letters.Inspect(ctx, job)
 	if err != nil {
-		return result, err
+		return ErasureList{}, err
 	}
-	if _, err := m.Shadow(ctx, job); err == nil {
+	ledger, err := m.snapshots.Erasures(ctx, h)
+	if err != nil {
+		return ErasureList{}, err
+	}
+	return ledger.Export(), nil
+}
+
+func (m *Manager) addCopies(ctx context.Context, h *master.Handle, info *master.Info, result *ErasedKeys) {
+	if _, err := m.Shadow(ctx, h.Name); err == nil {
 		result.Add("shadow", "", "it has a copy of the state; weir shadow discard removes it")
 	}
 	saved, err := m.Savepoints(ctx) // only now, because one may have begun before the commit
@@ -46,5 +56,4 @@ func (m Manager) Erase(ctx context.Context, job string, request Erasure) (Erased
 			result.Add("savepoint", qualified.Name(s.Name), "weir savepoints delete removes it; also erase the key in jobs that started from it")
 		}
 	}
-	return result, nil
 }

@@ -43,8 +43,12 @@ func TestAnErasureCoversEveryKind(t *testing.T) {
 		var bases [][]checkpoint.FileRef
 		for _, purge := range []bool{false, true, true} {
 			edit := rewrite.Begin(files, new(*saved.Manifest), &f.dictionary, f.job)
-			counts, err := eraser.Apply(t.Context(), edit, purge)
+			items, err := eraser.Apply(t.Context(), edit, purge)
 			f.must(err)
+			counts := map[string]int{}
+			for item, n := range items {
+				counts[item.Kind] += n
+			}
 			for _, kind := range stored.Kinds {
 				if kind.Regroup == stored.ByOwner && counts[kind.Name] == 0 && (kind.ID < stored.FirstID || kind.ID > stored.LastID) {
 					t.Errorf("no %s were erased", kind.Name)

@@ -26,7 +26,7 @@ const (
 // hashes, so they cannot be rebuilt.
 const WarningMarkers = "erasure-markers"
 
-// Erasure is one erase request.
+// Erasure has keys of one function that were erased together.
 type Erasure struct {
 	Checkpoint uint64    `json:"checkpoint"` // that committed it
 	Time       time.Time `json:"time"`

@@ -21,21 +21,19 @@ func (l *Letter) erasedBy(ledger *erased.Ledger) bool {
 	return ledger != nil && slices.ContainsFunc(ledger.Of(l.address()), func(e *erased.Erasure) bool { return !l.Time.After(e.Time) })
 }
 
-// InTopics returns a job's letters in Kafka that are for the matching addresses.
-func (s *Service) InTopics(ctx context.Context, job string, match func(functions.TypeName, []byte) bool) (refs []deadletter.Ref, _ error) {
+// InTopics visits a job's letters in Kafka with their addresses.
+func (s *Service) InTopics(ctx context.Context, job string, visit func(deadletter.Ref, functions.TypeName, []byte)) error {
 	r, err := s.open(ctx, job)
 	if err != nil || !r.external() || shadow.IsFork(job) {
-		return nil, err
+		return err
 	}
 	if err := s.Policy.Admit(&r.job, nil); err != nil { // reading uses the job's brokers and secrets
-		return nil, err
+		return err
 	}
 	r.erased = nil // an earlier erasure may have hidden letters without marking them
-	err = r.eachInTopics(ctx, func(l *Letter) error {
-		if match(l.address()) {
-			refs = append(refs, l.ref())
-		}
+	return r.eachInTopics(ctx, func(l *Letter) error {
+		function, key := l.address()
+		visit(l.ref(), function, key)
 		return nil
 	})
-	return refs, err
 }

@@ -33,8 +33,31 @@ func Keys(of functions.TypeName, keys []string) Match {
 	}
 }
 
-// Counts has the number of removed items, by the name of their kind.
-type Counts map[string]int
+// Address is an address that a Match has accepted.
+type Address struct {
+	Function functions.TypeName
+	Key      string
+}
+
+// Item is a kind of data of an address.
+type Item struct {
+	Address
+	Kind string
+}
+
+// Counts has the number of removed items.
+type Counts map[Item]int
+
+// Add counts an item.
+func (c Counts) Add(function functions.TypeName, key []byte, kind string) {
+	c[Item{Address{function, string(key)}, kind}]++
+}
+
+// TopicLetter is a dead letter in Kafka. Its address is only used for Counts.
+type TopicLetter struct {
+	deadletter.Ref
+	Address
+}
 
 // Eraser erases the same addresses from any checkpoints of one job.
 //
@@ -47,7 +70,7 @@ type Counts map[string]int
 // It is not safe for concurrent use.
 type Eraser struct {
 	match   Match
-	letters []deadletter.Ref // in Kafka
+	letters []TopicLetter
 
 	surveys  map[string]survey             // of bases and deltas
 	segments map[string]bool               // true if the file has a message to an erased address
@@ -55,15 +78,17 @@ type Eraser struct {
 }
 
 // New returns an Eraser that also marks the given dead letters in Kafka as deleted.
-func New(match Match, letters []deadletter.Ref) *Eraser {
+func New(match Match, letters []TopicLetter) *Eraser {
 	return &Eraser{match, letters, map[string]survey{}, map[string]bool{}, map[string]checkpoint.FileRef{}}
 }
 
 // repeating returns an Eraser for all erasures of a ledger.
 func repeating(l *erased.Ledger) *Eraser {
-	var letters []deadletter.Ref
+	var letters []TopicLetter
 	for _, e := range l.Erasures {
-		letters = append(letters, e.Letters...)
+		for _, ref := range e.Letters {
+			letters = append(letters, TopicLetter{Ref: ref})
+		}
 	}
 	return New(l.Has, letters)
 }

@@ -15,6 +15,7 @@ type letter struct {
 	deadletter.Letter
 	parts []string // keys of its entries
 	size  int
+	owner Address
 }
 
 // ownedLetters returns the letters of erased addresses among the dead-letter entries of a block. One
@@ -35,7 +36,8 @@ func (p *pass) ownedLetters(entries map[string][]byte) (owned []letter, err erro
 			return nil, fmt.Errorf("dead letter %s: %w", name, err)
 		}
 		function, _ := functions.ParseTypeName(l.Fields[deadletter.HeaderFunction]) // zero if there is none
-		if p.match(function, []byte(cmp.Or(l.Fields[deadletter.HeaderKey], string(l.Record.Key)))) {
+		l.owner = Address{function, cmp.Or(l.Fields[deadletter.HeaderKey], string(l.Record.Key))}
+		if p.match(function, []byte(l.owner.Key)) {
 			l.Ref, l.size = ref, len(encoded)
 			owned = append(owned, l)
 		}
@@ -64,7 +66,7 @@ func (p *pass) eraseLetters(group functions.KeyGroup, entries map[string][]byte)
 		for i := range owned {
 			if l := &owned[i]; l.Ref.Group == count.Group {
 				ledger.Remove(l.Ref.Place, &l.Letter, l.size)
-				p.counts[letterKinds[l.Ref.Place]]++
+				p.counts[Item{l.owner, letterKinds[l.Ref.Place]}]++
 				for _, part := range l.parts {
 					write(part, nil)
 				}
@@ -74,8 +76,8 @@ func (p *pass) eraseLetters(group functions.KeyGroup, entries map[string][]byte)
 			old := deadletter.Mark(entries[ref.String()])
 			later := ref.Place == deadletter.Topic && ref.Number >= ledger.Next // than a restore point
 			if ref.Group == count.Group && old != deadletter.Deleted && !later {
-				ledger.Close(ref, old)
-				p.counts["dead letters in Kafka"]++
+				ledger.Close(ref.Ref, old)
+				p.counts[Item{ref.Address, "dead letters in Kafka"}]++
 				write(ref.String(), []byte(deadletter.Deleted))
 			}
 		}

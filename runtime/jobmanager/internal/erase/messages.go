@@ -131,7 +131,7 @@ func (p *pass) filterMessages(body []byte, from, to functions.KeyGroup) (kept []
 		case !p.erases(m):
 			kept = functions.AppendMessage(kept, m)
 		case m.Kind != functions.KindRead:
-			p.counts["queued messages"]++
+			p.counts.Add(p.Dictionary.Functions[m.Target], m.Key, "queued messages")
 			p.abandon(m)
 			if name := functions.Ext(m.Ext, functions.TagIdempotency); name != nil {
 				id := entryID{functions.AnswersState, string(held.ResponseKey(m.Target, m.Key, name))}

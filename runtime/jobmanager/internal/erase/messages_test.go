@@ -47,7 +47,7 @@ func TestSpilledMessagesKeepTheirOrder(t *testing.T) {
 		must(err)
 		must(eachMessage(run, func(m *functions.Message) error { got = append(got, m.Key...); return nil }))
 	}
-	if string(got) != "abcde" || counts["queued messages"] != 3 || m.Segments[1] != segments[1].File || m.Segments[2] == segments[3].File {
+	if string(got) != "abcde" || counts[Item{Address{edit.Dictionary.Functions[0], "x"}, "queued messages"}] != 3 || m.Segments[1] != segments[1].File || m.Segments[2] == segments[3].File {
 		t.Errorf("kept %s in %v, and removed %v", got, m.Segments, counts)
 	}
 }

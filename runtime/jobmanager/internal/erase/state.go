@@ -74,7 +74,7 @@ func (p *pass) eraseGroup(group functions.KeyGroup, block []byte) error {
 		case p.owns(e):
 			return p.eraseEntry(e)
 		case p.receives(e):
-			p.counts["delayed messages from other keys"]++
+			p.counts.Add(e.Delayed.Target, e.Delayed.Message.Key, "delayed messages from other keys")
 			p.abandon(&e.Delayed.Message)
 			p.write(group, entryID{e.State, string(e.Key)}, nil, 0)
 		}
@@ -96,7 +96,7 @@ func (p *pass) eraseEntry(e *stored.Entry) (err error) {
 			return fmt.Errorf("erase %s of %s: %w", e.Kind.Name, e.Function, err)
 		}
 		if marker == nil || !bytes.Equal(marker, e.Value) {
-			p.counts[e.Kind.Name]++
+			p.counts.Add(e.Function, e.Owner, e.Kind.Name)
 		}
 	}
 	if marker != nil || !p.purge { // a purge leaves nothing to delete, and a deletion would name the key

@@ -42,6 +42,9 @@ func (x *erasure) listCopies() {
 	for _, job := range x.info.Record.Lineage() {
 		r.addConnectors(&job)
 	}
+	if x.listed != nil && len(x.info.Version.Job.Ingresses) > 0 {
+		r.Add("ingress", "", "input since the backup can recreate the keys; if the job has not caught up, apply the list again after it has")
+	}
 	r.Add("markers", "", "markers of responses and runs name the key until they expire; then purge again")
 	r.Add("logs", "", "logs, traces, events and audit entries may name the key or quote its data")
 	r.Add("other-keys", "", "data that the key has sent to other keys, child runs or shared state")

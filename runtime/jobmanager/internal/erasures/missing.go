@@ -1,11 +1,6 @@
 package erasures
 
-import (
-	"unicode/utf8"
-
-	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/erase"
-)
+import "unicode/utf8"
 
 // maxNamedKeys limits ErasedKeys.FirstNotFound.
 const maxNamedKeys = 5
@@ -27,25 +22,4 @@ func (r *ErasedKeys) AddMissing(key string) {
 		missing.KeyBytes = []byte(key)
 	}
 	r.FirstNotFound = append(r.FirstNotFound, missing)
-}
-
-// recording returns a Match that also notes the keys that it finds.
-func (x *erasure) recording(match erase.Match) erase.Match {
-	x.found = map[string]bool{}
-	return func(function functions.TypeName, key []byte) bool {
-		if !match(function, key) {
-			return false
-		}
-		_, key = functions.UserAddress(function, key)
-		x.found[string(key)] = true
-		return true
-	}
-}
-
-func (x *erasure) listMissing() {
-	for _, key := range x.Keys {
-		if !x.found[key] {
-			x.result.AddMissing(key)
-		}
-	}
 }

@@ -48,7 +48,7 @@ func (x *erasure) purge(ctx context.Context) error {
 	err = x.eraser.PreparePurge(ctx, files, *m, &names)
 	unpin()
 	if err == nil {
-		x.result.Checkpoint, err = x.job.Rewrite(ctx, master.Rewrite{Detail: x.String() + ", requested by " + x.By, Apply: p.apply})
+		x.result.Checkpoint, err = x.job.Rewrite(ctx, master.Rewrite{Detail: x.detail(), Apply: p.apply})
 	}
 	if err != nil {
 		return err

@@ -31,14 +31,15 @@ const (
 type Request struct {
 	Function functions.TypeName // zero for all functions, including removed ones
 	Keys     []string
-	Purge    bool // also remove the bytes from checkpoints and restore points
+	List     *erased.ErasureList // instead of Function and Keys
+	Purge    bool                // also remove the bytes from checkpoints and restore points
 	DryRun   bool
 	By       string // the caller, for the job's events
 }
 
 // ErasedKeys is the result or the plan of an erasure.
 type ErasedKeys struct {
-	Keys       int             `json:"keys" doc:"Number of distinct keys in the request."`
+	Keys       int             `json:"keys" doc:"Number of distinct keys in the request. For a list, only those of the erasures that the job lacks."`
 	Checkpoint uint64          `json:"checkpoint,omitempty" doc:"Checkpoint that committed the erasure. Absent in a dry run."`
 	Removed    map[string]int  `json:"removed" doc:"Number of items removed, by kind."`
 	Purged     bool            `json:"purged" doc:"True if the bytes have left the job's checkpoints and restore points."`
@@ -49,26 +50,31 @@ type ErasedKeys struct {
 }
 
 // Service erases keys. It searches the job's last checkpoint while the job runs, and then commits
-// the erasure and its entry in the ledger with one rewrite.
+// the erasure and its entry in the ledger with one rewrite. Concurrent requests share both.
 type Service struct {
 	Storage   checkpoint.Storage
 	Snapshots *snapshots.Reader
 	Letters   *deadletters.Service
 	Forget    func(ctx context.Context, uid string) error // of jobmanager.Config
+	// OtherCopies adds the job's shadow and savepoints to a result.
+	OtherCopies func(context.Context, *master.Handle, *master.Info, *ErasedKeys)
+
+	queue queue
 }
 
-// erasure is a Request in progress.
+// erasure is a batch in progress.
 type erasure struct {
 	*Service
-	Request
-	job  *master.Handle
-	info *master.Info
+	*batch
+	Purge bool
+	job   *master.Handle
+	info  *master.Info
 
-	eraser *erase.Eraser
-	entry  erased.Erasure
-	oldest uint64          // checkpoint that can be read or restored
-	found  map[string]bool // keys with data
-	result ErasedKeys
+	eraser  *erase.Eraser
+	entry   erased.Erasure // without a function or keys
+	oldest  uint64         // checkpoint that can be read or restored
+	removed erase.Counts
+	result  ErasedKeys // the fields that all calls share
 }
 
 // Erase carries out a request. It can be repeated after any failure.
@@ -77,24 +83,39 @@ func (s *Service) Erase(ctx context.Context, h *master.Handle, info *master.Info
 	if err := r.check(h.Name, info.Record.Dictionary()); err != nil {
 		return ErasedKeys{}, err
 	}
-	x := &erasure{Service: s, Request: r, job: h, info: info, result: ErasedKeys{Keys: len(r.Keys)}}
-	if r.Function != (functions.TypeName{}) {
-		x.entry.Function = r.Function.String()
-	}
-	err := x.prepare(ctx)
-	switch {
-	case err != nil || r.DryRun:
-	case r.Purge:
-		err = x.purge(ctx)
-	default:
-		x.result.Checkpoint, err = h.Rewrite(ctx, master.Rewrite{Detail: r.String() + ", requested by " + r.By, Apply: x.apply})
-	}
-	if err != nil {
+	c := &call{Request: r, job: h, found: map[string]bool{}}
+	c.result = ErasedKeys{Keys: len(r.Keys), Removed: map[string]int{}, Remaining: []RemainingCopy{}}
+	if err := s.queue.do(ctx, c, s.run); err != nil {
 		return ErasedKeys{}, err
 	}
+	return c.result, nil
+}
+
+func (s *Service) run(ctx context.Context, calls []*call) error {
+	first := calls[0]
+	b, err := s.newBatch(ctx, calls)
+	if err != nil || first.result.Keys == 0 { // the job has all erasures of a list
+		return err
+	}
+	x := &erasure{Service: s, batch: b, Purge: first.Purge, job: first.job}
+	if x.info, err = x.job.Inspect(ctx); err != nil {
+		return err
+	}
+	err = x.prepare(ctx)
+	switch {
+	case err != nil || first.DryRun:
+	case x.Purge:
+		err = x.purge(ctx)
+	default:
+		x.result.Checkpoint, err = x.job.Rewrite(ctx, master.Rewrite{Detail: x.detail(), Apply: x.apply})
+	}
+	if err != nil {
+		return err
+	}
 	x.listCopies()
-	x.listMissing()
-	return x.result, nil
+	s.OtherCopies(ctx, x.job, x.info, &x.result)
+	x.report(&x.result, x.removed)
+	return nil
 }
 
 // String describes the request without its keys, which may be personal data.
@@ -102,6 +123,9 @@ func (r *Request) String() string {
 	verb, keys, of := "erased", "1 key", "all functions"
 	if r.Purge {
 		verb = "purged"
+	}
+	if r.List != nil {
+		return verb + " the keys of an exported list"
 	}
 	if len(r.Keys) != 1 {
 		keys = fmt.Sprint(len(r.Keys), " keys")
@@ -113,6 +137,9 @@ func (r *Request) String() string {
 }
 
 func (r *Request) check(job string, names *functions.Dictionary) error {
+	if r.List != nil {
+		return nil
+	}
 	invalid := func(key string) bool { return key == "" || len(key) > statestore.MaxKeyBytes }
 	if len(r.Keys) == 0 || len(r.Keys) > MaxKeys || slices.ContainsFunc(r.Keys, invalid) {
 		return status.Error(status.Malformed, "bad-key", "invalid keys",
@@ -133,14 +160,19 @@ func (x *erasure) prepare(ctx context.Context) error {
 		return err
 	}
 	defer c.Release()
-	match := x.recording(erase.Keys(x.Function, x.Keys))
 	limited, cancel := context.WithTimeout(ctx, externalTimeout)
 	defer cancel()
 	// An unavailable broker must not prevent an erasure. The ledger then hides the letters.
-	x.entry.Letters, err = x.Letters.InTopics(limited, x.job.Name, match)
+	var letters []erase.TopicLetter
+	err = x.Letters.InTopics(limited, x.job.Name, func(ref deadletter.Ref, function functions.TypeName, key []byte) {
+		if x.match(function, key) {
+			x.entry.Letters = append(x.entry.Letters, ref)
+			letters = append(letters, erase.TopicLetter{Ref: ref, Address: erase.Address{Function: function, Key: string(key)}})
+		}
+	})
 	x.entry.MoreLetters = err != nil || slices.ContainsFunc(x.entry.Letters, func(r deadletter.Ref) bool { return r.Place == deadletter.Uncounted })
-	x.eraser = erase.New(match, x.entry.Letters)
-	if x.result.Removed, err = x.eraser.Prepare(ctx, x.Storage, *c.Manifest, &c.Dictionary); err != nil {
+	x.eraser = erase.New(x.match, letters)
+	if x.removed, err = x.eraser.Prepare(ctx, x.Storage, *c.Manifest, &c.Dictionary); err != nil {
 		return err
 	}
 	retained, err := x.info.Log.List(ctx)
@@ -166,7 +198,7 @@ func (x *erasure) apply(ctx context.Context, e *rewrite.Edit) (err error) {
 	if err := x.addPositions(ctx, m); err != nil {
 		return err
 	}
-	if x.result.Removed, err = x.eraser.Apply(ctx, e, x.Purge); err != nil {
+	if x.removed, err = x.eraser.Apply(ctx, e, x.Purge); err != nil {
 		return err
 	}
 	ledger, err := erased.Read(ctx, x.Storage, m)
@@ -174,6 +206,8 @@ func (x *erasure) apply(ctx context.Context, e *rewrite.Edit) (err error) {
 		return err
 	}
 	ledger.Trim(x.oldest, m.Restored)
-	ledger.Add(entry, x.Keys...)
+	if err := x.record(ledger, *entry); err != nil {
+		return err
+	}
 	return e.SetErasures(ctx, m, ledger)
 }

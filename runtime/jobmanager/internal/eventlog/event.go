@@ -145,12 +145,14 @@ func extend(events []Event, e Event) []Event {
 	return events
 }
 
-// oldest returns the index of the next event to evict. Two events are always kept: the one that led
-// to the current state, and the first failure since the last deploy or resume, which is often the
-// root cause.
+// oldest returns the index of the next event to evict: the oldest of the most frequent kind, so that
+// routine events, such as those of erasures, do not displace rare ones. Two events are always kept:
+// the one that led to the current state, and the first failure since the last deploy or resume, which
+// is often the root cause.
 func oldest(events []Event) int {
-	state, failure := stateSince(events), -1
+	state, failure, counts := stateSince(events), -1, map[string]int{}
 	for i := range events {
+		counts[events[i].Kind]++
 		switch events[i].Kind {
 		case Deployed, Scaled, RolledBack, Resumed, Restart:
 			failure = -1
@@ -160,9 +162,12 @@ func oldest(events []Event) int {
 			}
 		}
 	}
-	at := 0
-	for at == state || at == failure {
-		at++
+	at, most := 0, 0
+	for i := range events {
+		// Without the event before it, the current state could seem to have begun earlier.
+		if n := counts[events[i].Kind]; n > most && i != state && i != state-1 && i != failure {
+			at, most = i, n
+		}
 	}
 	return at
 }
