@@ -141,7 +141,7 @@ func TestAStorageThatHangsHoldsUpAReaderForAMoment(t *testing.T) {
 	})
 }
 
-func TestTheOldestEventsGoAndTheFirstFailureStays(t *testing.T) {
+func TestFrequentEventsGoAndTheFirstFailureStays(t *testing.T) {
 	var events []Event
 	add := func(kind string, state lifecycle.JobState, detail string) {
 		events = extend(events, Event{Kind: kind, State: state, Detail: detail})
@@ -153,14 +153,14 @@ func TestTheOldestEventsGoAndTheFirstFailureStays(t *testing.T) {
 		add(Failed, lifecycle.Failing, fmt.Sprintf("cause %d", i))
 		add(string(lifecycle.Running), lifecycle.Running, "")
 	}
-	if len(events) != keptEvents || events[0].Detail != "cause 0" || events[1].Number != lastNumber(events)-keptEvents+2 {
+	if len(events) != keptEvents || events[0].Kind != Deployed || events[1].Detail != "cause 0" || events[2].Number < lastNumber(events)-keptEvents {
 		t.Errorf("%d events: %+v, %+v", len(events), events[0], events[1])
 	}
-	long := strings.Repeat("x", maxDetailBytes)
+	long, running := strings.Repeat("x", maxDetailBytes), lastNumber(events)
 	for i := range keptEvents {
 		add(CheckpointFailed, lifecycle.Running, fmt.Sprint(i, long))
 	}
-	if events[0].Detail != "cause 0" || events[1].Kind != string(lifecycle.Running) || len(encodeHistory(events)) > maxHistoryBytes {
+	if events[1].Detail != "cause 0" || events[stateSince(events)].Number != running || len(encodeHistory(events)) > maxHistoryBytes {
 		t.Errorf("%d events in %d bytes: %+v, %+v", len(events), len(encodeHistory(events)), events[0], events[1])
 	}
 }
