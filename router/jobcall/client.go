@@ -118,12 +118,13 @@ func (c *Client) dispatch(ctx context.Context, call *router.Call, timeout time.D
 }
 
 func (c *Client) release(r router.ServiceRequest) {
-	r.Method = http.MethodPost
+	keepFor := r.Body
+	r.Method, r.Body = http.MethodPost, nil
 	call, err := newCall(&r)
 	if err != nil {
 		return // the call was never sent
 	}
-	call.Ext = functions.AppendExt(nil, router.TagRelease, nil)
+	call.Ext = functions.AppendExt(nil, router.TagRelease, keepFor)
 	if caller := (share.Holder{Namespace: r.Namespace}); c.queued.Acquire(caller, 0) {
 		c.releases <- release{caller, call}
 	}

@@ -97,12 +97,16 @@ func (p *jobPair) crashFor(outage time.Duration) {
 }
 
 func (p *jobPair) deployShop(callee string, features ...string) jobmanager.DeployedView {
+	return p.Deploy(p.shop(callee, features...))
+}
+
+func (p *jobPair) shop(callee string, features ...string) *functions.Job {
 	job := p.Job("shop", "shop", 1)
 	job.Modules[0].Description.Features = append(job.Modules[0].Description.Features, features...)
 	job.Modules[0].Time = time.Second
 	job.Modules[0].Description.Functions[0].Handlers = []functions.HandlerSpec{{Name: "done", Access: "internal"}}
 	job.Services = []functions.Service{{ID: "pay", Job: callee, Timeout: 10 * time.Second, Concurrency: 1, Retry: functions.Retry{Attempts: 1}}}
-	return p.Deploy(job)
+	return job
 }
 
 func (p *jobPair) billing() *functions.Job {

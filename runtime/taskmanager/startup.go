@@ -245,6 +245,8 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 	t.output.SetJobLog(w.guestLog(id))
 	if s.plan.Shadow != nil {
 		t.output.DryRun = dryrun.NewRecorder(t.scope, state.Backend, &s.deploy.Version.Dictionary)
+	} else {
+		t.scope.Secret, t.scope.TimeRestarts = s.deploy.Manifest.Secret, s.deploy.Manifest.TimeRestarts
 	}
 	t.state = keyed.New(t.scope, state.Backend)
 	t.broadcast = keyed.NewBroadcaster(t.state, t.exchange)

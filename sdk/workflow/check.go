@@ -16,6 +16,14 @@ var errDeadlock = errors.New("the workflow is blocked, but waits for no call, sl
 // lineage, whose heirs the next check releases unless the turn is committed.
 func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
 	e = Entry{Event: m.event, Commands: make([]Command, len(commands))}
+	for i := range commands {
+		e.Commands[i] = summarize(&commands[i])
+	}
+	if m.Run.Positional {
+		if err := m.assignPositions(commands, e.Commands); err != nil {
+			return e, err
+		}
+	}
 	steps := m.Run.Steps
 	limit, _ := m.limits()
 	m.Run.lineage.release(steps)
@@ -23,7 +31,7 @@ func (m *Machine) check(commands []abi.Record) (e Entry, err error) {
 	var handled map[string]bool // built only if the turn makes a wait
 	for i := range commands {
 		c, number := &commands[i], steps+1
-		if e.Commands[i] = summarize(c); isStep(c.Kind) {
+		if isStep(c.Kind) {
 			steps++
 		}
 		if (c.Kind == abi.RecordCall || c.Kind == abi.RecordRequest) && !isRefused(c) {
@@ -105,8 +113,8 @@ func (m *Machine) checkRoom(commands []abi.Record, size int) error {
 // checkKeyless gives a child without a key one that no other step has.
 func (m *Machine) checkKeyless(c *abi.Record, recorded *Command) (err error) {
 	parent := strings.ToValidUTF8(string(prefix(m.Key, previewBytes)), "")
-	origin := m.Run.originOf(c.Step)
-	c.Key = fmt.Appendf(nil, "%s-%s-%d", parent, strconv.FormatUint(origin.run, 36), origin.step)
+	run, step := m.Run.originOf(c.Step, recorded.position).placed()
+	c.Key = fmt.Appendf(nil, "%s-%s-%d", parent, strconv.FormatUint(run, 36), step)
 	recorded.Key = c.Key
 	recorded.Child, err = m.Host.Check(c)
 	if err == nil && (!recorded.Child || bytes.ContainsRune(c.Name, '#')) {

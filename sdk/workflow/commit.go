@@ -166,7 +166,9 @@ func (m *Machine) open(c *abi.Record, recorded *Command) {
 		r.closing = r.closing && !p.endless
 	case c.Kind != abi.RecordSleep:
 		m.warnOfGuessedKey(recorded)
+		r.position = recorded.position
 		m.Host.Apply(r.ID, c)
+		r.position = 0
 	case isMarker(c) || p.place != 0:
 		p.resolved = true
 		m.enqueueAt(cmp.Or(p.place, c.Time), nil, abi.Record{Kind: abi.RecordResult, Step: c.Step})

@@ -29,9 +29,10 @@ type Command struct {
 	Child bool
 	Hash  uint64 // of the complete arguments
 
-	derivedKey  bool // see Config.DerivedKeys
-	keyReplaced bool // not stored; see Run.inherit
-	whole       bool // Value is complete, although it has previewBytes or more
+	position    uint64 // see Tallies; 0 if it has none
+	derivedKey  bool   // see Config.DerivedKeys
+	keyReplaced bool   // not stored; see Run.inherit
+	whole       bool   // Value is complete, although it has previewBytes or more
 }
 
 // ParseEntry decodes an entry. The result refers to b.
@@ -47,6 +48,11 @@ func (e *Entry) Encode() []byte {
 	if e.Draws != 0 {
 		format = edition3Format
 	}
+	for i := range e.Commands {
+		if e.Commands[i].position != 0 {
+			format = positionalFormat
+		}
+	}
 	c := encoder(format, 32+payload(&e.Event)+96*len(e.Commands))
 	e.fields(&c)
 	return c.b
@@ -59,6 +65,9 @@ func (e *Entry) fields(c *codec) {
 		c.record(&command.Record)
 		c.flags(&command.Child, &command.derivedKey, &command.whole)
 		c.fixed(&command.Hash)
+		if c.format >= positionalFormat {
+			number(c, &command.position)
+		}
 	}
 	if c.format >= edition3Format {
 		number(c, &e.Draws)

@@ -30,7 +30,8 @@ type origin struct {
 	run  uint64
 	step uint32
 	// command is the Command.Hash of that step, if the operator has let a different one replace it.
-	command uint64
+	command  uint64
+	position uint64 // see Tallies
 }
 
 // discardedStep is a request or a child that the run may make again.
@@ -167,11 +168,11 @@ func (r *Run) ancestor(step uint32) *discardedStep {
 	return nil
 }
 
-func (r *Run) originOf(step uint32) origin {
+func (r *Run) originOf(step uint32, position uint64) origin {
 	if d := r.ancestor(step); d != nil {
 		return d.origin
 	}
-	return origin{run: r.IDOf(step), step: step}
+	return origin{run: r.IDOf(step), step: step, position: position}
 }
 
 // Rejoins reports whether a step repeats a discarded child, or a request that had no response.
@@ -181,16 +182,20 @@ func (r *Run) Rejoins(step uint32) bool {
 }
 
 // Replaces reports whether the operator has let a step take the place of a different one.
-func (r *Run) Replaces(step uint32) bool { return r.originOf(step).command != 0 }
+func (r *Run) Replaces(step uint32) bool { return r.originOf(step, 0).command != 0 }
 
 // RequestKey returns the Idempotency-Key for a request that the run is making. See [Config.DerivedKeys].
-func (r *Run) RequestKey(c *abi.Record) string { return r.originOf(firstAttempt(c)).key(hash(c)) }
+// For a call or a send, it returns an ID that is just as stable. Call it in [Host.Apply].
+func (r *Run) RequestKey(c *abi.Record) string {
+	return r.originOf(firstAttempt(c), r.position).key(hash(c))
+}
 
 // key must not change, because services store it. It covers the request, because two jobs from one
 // savepoint can make different requests at one step.
 func (o origin) key(request uint64) string {
 	le := binary.LittleEndian
-	sum := sha256.Sum256(le.AppendUint64(le.AppendUint32(le.AppendUint64(make([]byte, 0, 20), o.run), o.step), cmp.Or(o.command, request)))
+	run, step := o.placed()
+	sum := sha256.Sum256(le.AppendUint64(le.AppendUint32(le.AppendUint64(make([]byte, 0, 20), run), step), cmp.Or(o.command, request)))
 	return base32.StdEncoding.EncodeToString(sum[:20])[:26]
 }
 

@@ -101,6 +101,9 @@ type Machine struct {
 	Key    []byte // starts the generated keys of children
 	Seed   []byte // see SeedOf; if it is nil, the run that Start begins has a random ID and seed
 
+	Positional bool     // sets Run.Positional in the run that Start begins
+	Tallies    *Tallies // optional
+
 	cursor  cursor
 	misses  int
 	event   abi.Record // of the next turn
@@ -110,7 +113,7 @@ type Machine struct {
 	live    bool // the activation in progress includes it
 	sparing bool // the turn being committed makes spared steps
 	changed bool
-	random  [seedBytes]byte // scratch; a local variable would escape to the heap
+	random  [SeedBytes]byte // scratch; a local variable would escape to the heap
 }
 
 // Load reads the head, and discards anything that was not saved.
@@ -170,6 +173,7 @@ func (m *Machine) Start(value, ext, caller []byte, eventTime int64) (started boo
 		return false, ErrTooLarge
 	default:
 		r.Status, r.Started, r.EventTime, r.hasParent, r.input = Running, m.Now, eventTime, caller != nil, input
+		r.Positional = m.Positional
 		m.begin(value, ext)
 	}
 	return started, m.Attach(caller)
@@ -193,8 +197,8 @@ func (m *Machine) StartNew(value, ext, caller []byte, eventTime int64) (started 
 func (m *Machine) begin(value, ext []byte) {
 	m.Host.Random(m.random[:])
 	copy(m.random[:], m.Seed)
-	if len(m.Seed) > seedBytes {
-		m.Run.inherited = parseDoubts(m.Seed[seedBytes:])
+	if len(m.Seed) > SeedBytes {
+		m.Run.inherited = parseDoubts(m.Seed[SeedBytes:])
 	}
 	m.Seed = nil
 	m.Run.ID, m.Run.Ordered = binary.LittleEndian.Uint64(m.random[:]), m.Config.Ordered

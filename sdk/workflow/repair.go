@@ -261,7 +261,7 @@ func (p *Plan) planRequest(how *Repair, e *Effect, c *Command) {
 	case !c.derivedKey:
 		p.refuse("an earlier release sent step %d and did not keep its idempotency key; reset to a later step, or let it take effect again with --new-keys", c.Step)
 	default:
-		e.Repeat, d.origin, d.unsettled = RepeatSameKey, p.rewind.run.originOf(c.Step), e.Status != Completed.String()
+		e.Repeat, d.origin, d.unsettled = RepeatSameKey, p.rewind.run.originOf(c.Step, c.position), e.Status != Completed.String()
 		d.ownKey, d.callee = c.ownKey(), p.rewind.run.calleeOf(c)
 		p.note("A request keeps its key only if it is identical. The service may then return its stored response, even if that was a refusal or was undone later; see --new-keys.")
 	}
@@ -285,7 +285,7 @@ func (p *Plan) planChosenKey(how *Repair, e *Effect, c *Command) {
 			return
 		}
 	}
-	p.heirs = append(p.heirs, discardedStep{origin: r.originOf(c.Step), hash: c.Hash, unsettled: unsettled, ownKey: c.ownKey()})
+	p.heirs = append(p.heirs, discardedStep{origin: r.originOf(c.Step, c.position), hash: c.Hash, unsettled: unsettled, ownKey: c.ownKey()})
 }
 
 func (p *Plan) planChild(how *Repair, e *Effect, c *Command, gone bool) {
@@ -298,7 +298,7 @@ func (p *Plan) planChild(how *Repair, e *Effect, c *Command, gone bool) {
 	case gone:
 		p.refuse("the child of step %d has expired or was replaced; reset to a later step, or let it run again with --new-keys", c.Step)
 	default:
-		e.Repeat, d.origin, d.unsettled = RepeatJoin, p.rewind.run.originOf(c.Step), true
+		e.Repeat, d.origin, d.unsettled = RepeatJoin, p.rewind.run.originOf(c.Step, c.position), true
 		if e.Status != Completed.String() && e.Status != waiting {
 			p.note("A child that failed or was cancelled returns the same error, unless you repair it first.")
 		}

@@ -76,6 +76,7 @@ type Run struct {
 	Cancelled  bool        // cancellation was requested
 	Awaited    bool        // see Machine.Await
 	Ordered    bool        // its events have arrival times; see Config.Ordered
+	Positional bool        // see Tallies
 	Edition    abi.Edition // of an ordered run, from its first turn on
 	Link       []byte      // belongs to the host: identifies a request that caused the run
 	Code       uint64      // the code that the run is on, or 0; see Config.Code
@@ -88,6 +89,7 @@ type Run struct {
 
 	token        uint64   // of the suspended run in the guest, or 0
 	input        uint64   // hash of the first generation's input
+	position     uint64   // of the command in Host.Apply; not stored
 	pinned       bool     // see Config.Pin
 	arrivals     uint32   // the last Queued.Number
 	callers      [][]byte // return addresses that wait for the result
@@ -189,6 +191,9 @@ func (r *Run) Encode() []byte {
 	if r.Code != 0 || r.Edition.StrictOutcomes() || len(r.doubts)+len(r.inherited) > 0 || r.lineage.needsEdition3Format() {
 		format = edition3Format
 	}
+	if r.Positional {
+		format = positionalFormat
+	}
 	c := encoder(format, 128+64*len(r.Open)+16*len(r.Inbox)+payload(&r.Result))
 	r.fields(&c)
 	return c.b
@@ -252,6 +257,12 @@ func (r *Run) fields(c *codec) {
 	}
 	if c.format >= edition3Format {
 		r.edition3Fields(c)
+	}
+	if c.format >= positionalFormat {
+		c.flags(&r.Positional)
+		for i := range r.lineage.discarded {
+			c.fixed(&r.lineage.discarded[i].position)
+		}
 	}
 }
 

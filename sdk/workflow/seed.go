@@ -9,8 +9,8 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// seedBytes is the size of a run's ID and its random seed.
-const seedBytes = 8 + 16
+// SeedBytes is the size of a run's ID and its random seed.
+const SeedBytes = 8 + 16
 
 // seedSetting keeps a copy of the run's seed in its head, because the start event can be large.
 const seedSetting = ":seed"
@@ -30,13 +30,14 @@ func (m *Machine) SeedOf(c *abi.Record) []byte {
 		i = len(r.Settings)
 		r.Settings = append(r.Settings, abi.Record{Kind: abi.RecordSetting, Name: []byte(seedSetting), Value: hex.AppendEncode(nil, first.Event.Key)})
 	}
-	return r.doubtsForChild().encode(r.originOf(c.Step).seed(r.Settings[i].Value, hash(c)))
+	return r.doubtsForChild().encode(r.originOf(c.Step, r.position).seed(r.Settings[i].Value, hash(c)))
 }
 
 // seed derives an ID and a random seed, which do not reveal the secret. It must not change, because a
 // restore point can be older than the release.
 func (o origin) seed(secret []byte, command uint64) []byte {
 	le := binary.LittleEndian
-	sum := sha256.Sum256(le.AppendUint64(le.AppendUint32(le.AppendUint64(slices.Clone(secret), o.run), o.step), command))
-	return sum[:seedBytes]
+	run, step := o.placed()
+	sum := sha256.Sum256(le.AppendUint64(le.AppendUint32(le.AppendUint64(slices.Clone(secret), run), step), command))
+	return sum[:SeedBytes]
 }

@@ -144,7 +144,7 @@ func newStep(run *Run, c *Command, now int64) Step {
 	if own := c.ownKey(); own != nil {
 		s.IdempotencyKey = string(own)
 	} else if c.derivedKey {
-		s.IdempotencyKey = run.originOf(firstAttempt(&c.Record)).key(c.Hash)
+		s.IdempotencyKey = run.originOf(firstAttempt(&c.Record), c.position).key(c.Hash)
 	}
 	if (c.Kind == abi.RecordSleep || c.Time > 0) && !p.endless && !isMarker(&c.Record) {
 		s.Due = now + max(c.Time, 0)

@@ -153,6 +153,11 @@ type Manifest struct {
 	Code []RunCode `json:"code,omitempty" savepoint:"run-code"`
 	// RestoredAt is the time of the job's last restore, in Unix milliseconds, or 0.
 	RestoredAt int64 `json:"restoredAt,omitempty"`
+	// Secret is the key from which idempotency keys and the seeds of runs derive, once the job has kept
+	// its input. No API may return it.
+	Secret []byte `json:"secret,omitempty"`
+	// TimeRestarts counts how often the watermarks have restarted since then.
+	TimeRestarts int64 `json:"timeRestarts,omitempty"`
 }
 
 // Replaced names the last checkpoint with the state of a version.

@@ -29,7 +29,7 @@ const (
 	ReadOnly    = 40 // empty: the handler is read-only
 	Async       = 41 // empty: the client does not wait for a held response
 	Replayed    = 73 // a restore replays the request; u8 1 if its client was told that it succeeded
-	Release     = 96 // runs nothing: the calling job will not repeat the idempotency key
+	Release     = 96 // runs nothing: the calling job will not repeat the idempotency key, except in a replay within the optional u64 milliseconds
 	Refused     = 97 // runs nothing: the reason why a webhook refused a request
 	Callee      = 98 // of another job's call: the UID of the job that may run it, or empty for none; with Step, it reports that UID
 )
@@ -40,7 +40,7 @@ const (
 	User    = 43 // u64 hash of the end user who made the request
 	Link    = 60 // a held request: a held.Link
 	Loading = 70 // the ID of an awaited ingress, for its initial data
-	Origin  = 71 // 16 bytes that identify the message in every replay, together with the Coordinates of a record
+	Origin  = 71 // 16 bytes that identify the message in every replay, together with the Coordinates of a record; 20 bytes if a task has derived it
 	Quiet   = 72 // empty: a replay causes the message, and appends no output; on an egress record, only an upsert or a delete is written
 )
 

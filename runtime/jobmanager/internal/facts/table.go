@@ -3,6 +3,7 @@
 package facts
 
 import (
+	"crypto/rand"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -48,6 +49,10 @@ var table = map[string][operations]rule{
 	"RestoredAt": {commit: keep, attempt: keep, version: keep, savepoint: drop, point: keep, restore: timeRestore, regroup: keep, purge: keep},
 	"Replaced":   {commit: keep, attempt: keep, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep},
 
+	// A replay must derive its earlier idempotency keys, and a job from a savepoint must not.
+	"Secret":       {commit: keep, attempt: makeSecret, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep},
+	"TimeRestarts": {commit: keep, attempt: countTimeRestart, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep},
+
 	// A savepoint holds only the unsent output, and adds the job's own lanes to the saved ones.
 	"Sent":       {commit: drop, attempt: keep, version: keep, savepoint: drop, point: keep, restore: either, regroup: keep, purge: keep},
 	"SavedLanes": {commit: drop, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep},
@@ -70,11 +75,29 @@ func advanceTime(c *change) { c.m.EventTime = c.epoch.EventTime(c.m.EventTime) }
 // resumeTime restarts the watermarks if a job continues on unbounded input after its bounded input
 // has ended. Otherwise every further record would be late.
 func resumeTime(c *change) {
-	unbounded := func(in functions.Ingress) bool {
-		return in.Bounded == nil && in.Watermark.Strategy != functions.WatermarkNone
-	}
-	if e := c.m.EventTime; e != nil && e.Input == functions.EndOfTime && slices.ContainsFunc(c.job.Ingresses, unbounded) {
+	if e := c.m.EventTime; restartsTime(c) {
 		c.m.EventTime = &checkpoint.EventTime{Input: functions.NoWatermark, Senders: e.Senders, Chains: e.Chains, Late: e.Late, Outliers: e.Outliers}
+	}
+}
+
+func restartsTime(c *change) bool {
+	e := c.before.EventTime
+	return e != nil && e.Input == functions.EndOfTime && slices.ContainsFunc(c.job.Ingresses, func(in functions.Ingress) bool {
+		return in.Bounded == nil && in.Watermark.Strategy != functions.WatermarkNone
+	})
+}
+
+// countTimeRestart keeps a window that fires again from repeating the idempotency keys of its calls.
+func countTimeRestart(c *change) {
+	if c.before.Secret != nil && restartsTime(c) {
+		c.m.TimeRestarts++
+	}
+}
+
+func makeSecret(c *change) {
+	if c.m.Secret == nil && c.job.RestorePoints.KeepInput {
+		c.m.Secret = make([]byte, 32)
+		_, _ = rand.Read(c.m.Secret) // never fails
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/heat"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
@@ -76,6 +77,9 @@ type Applier struct {
 	marked       []byte          // scratch for addMark
 	lastRequest  uint64          // the last held.Link.Request; starts at a random number
 	lateRedrives map[string]bool // see NoteLate
+
+	ordinals   identity.Ordinals // of the effects since Begin
+	identified []byte            // scratch for identify
 }
 
 // Effect is a validated op with its resolved target.
@@ -106,6 +110,7 @@ func New(t Task, seed uint64) *Applier {
 func (a *Applier) Begin() {
 	a.Writes, a.staged, a.targets = a.Writes[:0], a.staged[:0], targetCache{}
 	a.Timers.Recycle()
+	a.ordinals.Reset()
 }
 
 // Stage validates an op of a function, and appends it to Staged even if it is invalid.

@@ -52,6 +52,9 @@ func (a *Applier) Apply(m *functions.Message, op *Effect, eventTime int64) error
 		record.Effect(&op.Op, op.target, op.handler, op.egress)
 	}
 	a.addMark(op)
+	if a.Scope.Secret != nil {
+		a.identify(m, op)
+	}
 	switch op.Kind {
 	case abi.Send, abi.Later, abi.At:
 		a.send(m, op, eventTime)

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
@@ -149,6 +150,7 @@ func (a *Applier) Resolve(m *functions.Message, caller []byte, result *abi.Recor
 		a.Output.LogFailure("cannot deliver the result of a workflow's call, because its return address is corrupt")
 		return
 	}
+	out.Ext = identity.InheritQuiet(out.Ext, m.Ext)
 	if a.ext = out.Ext; a.Tracer != nil {
 		out.Ext = a.Tracer.Sent(m, out.Ext)
 	}

@@ -83,7 +83,7 @@ func (a *Applier) ValidUpTo(s abi.Single) int {
 		return 0
 	case kind == abi.Egress && n.egress != nil && n.egress.ID == string(s.Target()):
 		return n.fits
-	case kind == abi.Send && n.function != nil && string(n.function.NameBytes) == string(s.Target()):
+	case kind == abi.Send && a.Scope.Secret == nil && n.function != nil && string(n.function.NameBytes) == string(s.Target()):
 		return keyed.MaxKeyBytes
 	}
 	return -1

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -124,12 +125,20 @@ func (rd *Reader) distribute(route *plan.Route, inputs []functions.Message, outp
 		}
 	}
 	m, byKey, sent := functions.Message{Sender: functions.NoSender, Kind: functions.KindIngress}, route.ByKey(), 0
+	var ordinals identity.Ordinals
 	for i := range outputs {
 		e := &outputs[i]
 		m.Key, m.Value, m.Time, m.Ext = e.Key, e.Value, e.Time, steps.InheritedExt(inputs[e.Input].Ext)
 		for task, end := rd.receivers(route); task < end; task++ {
 			if !byKey {
 				m.Key = rd.taskKey(task)
+			}
+			if rd.scope.Secret != nil {
+				key := e.Key // the task that gets an output can differ in a replay
+				if route.Distribution == functions.DistributeBroadcast {
+					key = m.Key
+				}
+				m.Ext = ordinals.Next(identity.Of(&inputs[e.Input]).With("output", key)).Replace(m.Ext)
 			}
 			if err := rd.send(route, &m, direct); err != nil {
 				return err
@@ -211,6 +220,9 @@ func (rd *Reader) Inject(m *functions.Message) error {
 					inputs[0].Ext = functions.AppendExt(inputs[0].Ext, tag, value)
 				}
 			}
+		}
+		if rd.scope.Secret != nil {
+			inputs[0].Ext = identity.Of(m).Append(identity.InheritQuiet(inputs[0].Ext, m.Ext))
 		}
 		if _, err := chain.Run(routes[0], inputs, nil); err != nil {
 			return "", err

@@ -2,6 +2,7 @@ package keyed
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -21,6 +22,8 @@ const (
 	stripeTTL = 31 * 24 * time.Hour
 	// pinnedTTL applies to another job's call until that job releases it.
 	pinnedTTL = abi.MaxDelay * time.Millisecond
+	// maxReplayTTL limits how much longer a caller can have a response kept. It must not look pinned.
+	maxReplayTTL = 60 * 24 * time.Hour
 )
 
 // responseTTL returns the lifetime of a new response to an idempotency key.
@@ -76,6 +79,10 @@ func (st *Store) Pin(m *functions.Message, needed bool) error {
 		ttl = pinnedTTL
 	} else if response.Held != nil {
 		ttl = holdTTL
+	}
+	if keepFor := functions.Ext(m.Ext, router.TagRelease); len(keepFor) == 8 {
+		millis := min(binary.LittleEndian.Uint64(keepFor), uint64(maxReplayTTL.Milliseconds()))
+		ttl = max(ttl, idempotencyTTL+time.Duration(millis)*time.Millisecond)
 	}
 	entry.Value, entry.Expires = bytes.Clone(entry.Value), st.scope.Now+ttl.Milliseconds()
 	st.scope.Changed()

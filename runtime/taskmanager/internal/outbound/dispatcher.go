@@ -124,8 +124,9 @@ func (d *Dispatcher) Apply(writes []statestore.Entry, m *functions.Message, op *
 		return writes
 	}
 	group, key := d.Scope.GroupOf(m.Key), functions.Ext(link, functions.TagIdempotency)
-	// Concurrent fetches can repeat the same step, but each needs an entry of its own.
-	if len(key) == 0 || len(op.Target) == 0 && d.tickets[string(d.Timers.Cancel(group, m.Target, m.Key, key).Key)] != nil {
+	// Concurrent fetches can repeat the same step, and an operator can rewind an ingress to the cause of
+	// a pending call. Each call needs an entry of its own.
+	if len(key) == 0 || (len(op.Target) == 0 || d.Scope.Secret != nil) && d.tickets[string(d.Timers.Cancel(group, m.Target, m.Key, key).Key)] != nil {
 		key = []byte(rand.Text())
 	}
 	c := newCall(m, op, string(key), d.Scope.Now)

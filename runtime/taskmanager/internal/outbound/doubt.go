@@ -51,7 +51,8 @@ const undoneLifetime = time.Hour
 // mayRepeatUndone reports whether a request can have the key of one that is still in progress, and of
 // which a restore has removed every record.
 func (d *Dispatcher) mayRepeatUndone(caller *plan.Function, edition abi.Edition) bool {
-	return caller.Workflow != nil && edition.StrictOutcomes() && d.RestoredAt != 0 && d.Scope.Now < d.RestoredAt+undoneLifetime.Milliseconds()
+	derived := d.Scope.Secret != nil || caller.Workflow != nil && edition.StrictOutcomes()
+	return derived && d.RestoredAt != 0 && d.Scope.Now < d.RestoredAt+undoneLifetime.Milliseconds()
 }
 
 // SaveUnsent marks the calls that have no attempt in flight. Call it before the final seal.

@@ -2,6 +2,7 @@ package outbound
 
 import (
 	"context"
+	"encoding/binary"
 
 	"github.com/weir-run/weir/router"
 )
@@ -23,6 +24,9 @@ func (d *Dispatcher) releaseRequest(c *call) *router.ServiceRequest {
 	}
 	r := c.request(job, service)
 	r.Method, r.Header, r.Body = router.MethodRelease, nil, nil
+	if d.Scope.Secret != nil { // the body is the value of tags.Release
+		r.Body = binary.LittleEndian.AppendUint64(nil, uint64(job.PointPolicy().KeepFor.Milliseconds()))
+	}
 	return r
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -69,6 +70,9 @@ func (c *call) message(r result) *functions.Message {
 		add(true, h[0], h[1])
 	}
 	m.Ext = c.user.Append(appendLink(m.Ext, c.link, !r.more))
+	if r.more && functions.Ext(m.Ext, tags.Origin) != nil {
+		m.Ext = identity.Of(&m).With("part").At(int64(c.Parts)).Replace(m.Ext)
+	}
 	return &m
 }
 
@@ -83,8 +87,10 @@ func appendLink(to, ext []byte, credit bool) []byte {
 	} else if step := functions.Ext(ext, tags.Step); step != nil {
 		to = functions.AppendExt(to, tags.Step, step)
 	}
-	if origin := functions.Ext(ext, functions.TagFiring); origin != nil {
-		to = functions.AppendExt(to, functions.TagFiring, origin)
+	for tag, value := range functions.Exts(ext) {
+		if tag == tags.Firing || tag == tags.Origin || tag == tags.Quiet {
+			to = functions.AppendExt(to, tag, value)
+		}
 	}
 	return to
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -98,10 +99,12 @@ func (d *Dispatcher) startCalls() error {
 // selectBatch sets d.messages to an address's next batch. It drops repeated requests, whose
 // original may have been in flight when they arrived. A request with an Idempotency-Key therefore
 // always starts a batch. If the job uses event time, so does a new time, because a response does not
-// say which message caused which effect. For the same reason, a step of a held request runs alone.
+// say which message caused which effect. For the same reason, a step of a held request runs alone,
+// and so does a message whose identity may reach a service call or a run.
 func (d *Dispatcher) selectBatch(a *address) error {
 	spec := a.function.endpoint.spec
 	limit, room := a.retry.batchLimit(spec.MaxBatch), min(batchBytes, spec.MaxBytes/2)
+	alone := d.Scope.Secret != nil && d.usesIdentity()
 	d.messages = d.messages[:0]
 	for rest := a.pending; len(rest) > 0 && len(d.messages) < limit; {
 		n := len(d.messages)
@@ -111,7 +114,8 @@ func (d *Dispatcher) selectBatch(a *address) error {
 		linked := functions.Ext(m.Ext, tags.Link) != nil || functions.Ext(d.messages[0].Ext, tags.Link) != nil
 		otherFiring := string(functions.Ext(m.Ext, functions.TagFiring)) != string(functions.Ext(d.messages[0].Ext, functions.TagFiring))
 		otherLoad := d.Scope.Loading && !loading.SameMark(m.Ext, d.messages[0].Ext)
-		if room -= m.Size(); n > 0 && (keyed || linked || otherFiring || otherLoad || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
+		otherCause := d.Scope.Secret != nil && (alone || identity.IsQuiet(m.Ext) != identity.IsQuiet(d.messages[0].Ext))
+		if room -= m.Size(); n > 0 && (keyed || otherCause || linked || otherFiring || otherLoad || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
 			d.messages = d.messages[:n]
 			break
 		}
@@ -127,6 +131,16 @@ func (d *Dispatcher) selectBatch(a *address) error {
 		}
 	}
 	return nil
+}
+
+func (d *Dispatcher) usesIdentity() bool {
+	p := d.Scope.Plan
+	for i := range p.Functions {
+		if p.Functions[i].Workflow != nil {
+			return true
+		}
+	}
+	return len(p.Job.Services) > 0
 }
 
 // nextMessage removes the first of the messages that add has encoded.

@@ -94,3 +94,13 @@ func TestAnOutageUsesNoAttemptAndKeepsTheMessageInSnapshots(t *testing.T) {
 	f.respond(sending())
 	f.Expect("204")
 }
+
+func TestMessagesRunAloneIfTheirIdentityCanReachAService(t *testing.T) {
+	f := start(t, 1)
+	f.Scope.Secret, f.Scope.Plan.Job.Services = []byte("secret"), []functions.Service{{ID: "pay"}}
+	f.Must(f.dispatcher.Run(effectstest.Fill(new(batch.Batch), effectstest.Request("f/k", "v"), effectstest.Request("f/k", "v"))))
+	for range 3 {
+		f.respond(sending("f"))
+		f.Expect("to f", "204")
+	}
+}

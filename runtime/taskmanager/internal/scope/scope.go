@@ -25,6 +25,9 @@ type Scope struct {
 	Groups int // key groups of the job
 	Log    *slog.Logger
 
+	Secret       []byte // see checkpoint.Manifest; if it is nil, messages do not pass on their identity
+	TimeRestarts int64  // see checkpoint.Manifest
+
 	FlatMaps  atomic.Bool // the job may move to an older release, so wire.FeaturePagedMaps is off
 	PagedMaps bool        // the task has used that feature
 

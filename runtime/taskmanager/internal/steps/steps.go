@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -226,6 +227,9 @@ func (c *Chain) apply(times Timestamps) error {
 		m.Target, m.Key, m.Time, m.Ext = op.step, op.cause.Key, op.cause.Time, nil
 		if c.scope.Loading {
 			m.Ext = loading.Inherit(nil, c.inputs[input].Ext)
+		}
+		if c.scope.Secret != nil {
+			m.Ext = identity.Of(&c.inputs[input]).Append(identity.InheritQuiet(m.Ext, c.inputs[input].Ext))
 		}
 		if err := c.effects.Apply(m, &c.effects.Staged()[op.id], m.Time); err != nil {
 			return err

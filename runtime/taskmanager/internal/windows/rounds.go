@@ -205,12 +205,16 @@ type expiry struct {
 // address turns a timer into a message for the fire handler.
 func (w *Driver) address(m *functions.Message, f window.Firing, timing window.Action, mark window.Mark) {
 	s, at := &w.store, len(w.store.memory)
+	ext := fireExt
+	if w.Scope.Secret != nil {
+		ext = w.identify(m, &f).At(int64(timing)).Replace(ext)
+	}
 	f.Timing = timing
 	s.memory = f.AppendJSON(s.memory)
-	m.Time, m.Value, m.Ext = f.Time(), s.memory[at:], fireExt
+	m.Time, m.Value, m.Ext = f.Time(), s.memory[at:], ext
 	if mark.Stage != window.Unmarked {
 		at = len(s.memory)
-		s.memory = firings.AppendMark(append(s.memory, fireExt...), mark)
+		s.memory = firings.AppendMark(append(s.memory, ext...), mark)
 		m.Ext = slices.Clip(s.memory[at:])
 	}
 }
@@ -284,6 +288,9 @@ func (w *Driver) divertLate(m *functions.Message) {
 			s.Totals.AddLateNotKept(string(s.Plan.Functions[m.Target].NameBytes), 1)
 			w.warnings.droppedLate(m, "it is not kept, because the late records are at their limit; redrive or delete them with weir dlq")
 		}
+	}
+	if s.Secret != nil { // the late handler gets no coordinates
+		m.Ext = w.Invocation(m).Replace(m.Ext)
 	}
 	w.store.memory = window.AppendLateExt(w.store.memory, m.Ext)
 	m.Ext = w.store.memory[at:]

@@ -23,6 +23,7 @@ var (
 type paneStore struct {
 	effects *effects.Applier
 	message *functions.Message
+	added   *functions.Message // the last message of the update in progress, or nil
 	group   functions.KeyGroup
 	state   uint16
 	err     error // a backend failure, which ends the attempt
@@ -72,6 +73,9 @@ func (s *paneStore) SetTimer(t window.Timer, clock window.Clock, due int64) {
 		Key: m.Key, SenderKey: m.Key, Value: token, Ext: windowTimerExt,
 	}}
 	if clock == window.Immediate {
+		if s.effects.Scope.Secret != nil && s.added != nil { // it completes one count window
+			d.Message.Ext = s.effects.Invocation(s.added).With("firing").Replace(windowTimerExt)
+		}
 		s.effects.Deliver(&d.Message)
 		return
 	}

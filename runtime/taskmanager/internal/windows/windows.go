@@ -145,8 +145,9 @@ func (w *Driver) stagePane(b *batch.Batch, group, done, first int) error {
 		return w.stageHandler(o, b.First(g), u.Data, first)
 	}
 	from, at := len(w.store.memory), g.First
+	var m *functions.Message
 	for range u.Count {
-		m := &b.Messages[at]
+		m = &b.Messages[at]
 		u.First, u.Last, at = min(u.First, o.Time(m.Time)), max(u.Last, o.Time(m.Time)), b.Next[at]
 		if o.Spec.Full {
 			w.store.memory = window.AppendMessage(append(w.store.memory, ','), m.Value)
@@ -156,7 +157,9 @@ func (w *Driver) stagePane(b *batch.Batch, group, done, first int) error {
 	if len(u.Data) == 0 || len(u.Data) > maxPaneBytes {
 		return fmt.Errorf("the window's accumulator or message has %d bytes; it must have 1 to %d", len(u.Data), maxPaneBytes)
 	}
+	w.store.added = m
 	o.Add(&w.panes[group], &u)
+	w.store.added = nil
 	if o.Bridged() {
 		w.noteBridge(b.First(g))
 	}

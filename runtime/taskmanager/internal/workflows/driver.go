@@ -12,10 +12,12 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/stacktrace"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -59,6 +61,7 @@ type Driver struct {
 	err    error // a backend failure, which ends the attempt
 
 	admission  admission
+	tallies    workflow.Tallies
 	replays    replayGate
 	fullRuns   map[uint64]share.Tally        // by address hash; see run.withinShare
 	readers    map[uint64]reader             // likewise
@@ -91,10 +94,15 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 	}
 	for i, r := range d.active {
 		r.beginBatch()
+		loud := false // any input may cause the output of this batch
 		for at := b.Groups[i].First; at >= 0; at = b.Next[at] {
+			loud = loud || d.Scope.Secret != nil && !identity.IsQuiet(b.Messages[at].Ext)
 			if err := r.receiveLinked(&b.Messages[at]); err != nil {
 				return err
 			}
+		}
+		if loud && identity.IsQuiet(r.message.Ext) {
+			r.message.Ext = identity.Without(r.message.Ext, tags.Quiet)
 		}
 		r.message.Time = r.machine.Run.EventTime // whichever input woke the run
 		r.caughtUp = r.machine.Run.Entries + uint32(len(r.machine.Run.Inbox))
@@ -151,7 +159,7 @@ func (d *Driver) load(b *batch.Batch) error {
 		r.driver, r.function, r.message, r.hash, r.group = d, &p.Functions[g.Target], *b.First(g), g.Hash, functions.GroupOf(g.Hash, d.Scope.Groups)
 		r.machine.Key, r.turns = r.message.Key, 0
 		r.machine.Host, r.machine.Now, r.machine.Config = r, d.Scope.Now, configOf(p, r.function)
-		r.machine.HeldAt = d.Scope.HeldAt
+		r.machine.HeldAt, r.machine.Tallies = d.Scope.HeldAt, &d.tallies
 		if r.values == nil {
 			r.values = map[workflow.ID][]byte{}
 		}

@@ -102,7 +102,7 @@ func (r *run) start(m *functions.Message) error {
 			r.finished = true
 		}
 	}
-	machine.Seed = functions.Ext(m.Ext, tags.Seed)
+	r.seed(m)
 	started, err := start(m.Value, d.ext, held.Caller(m), m.Time)
 	if started {
 		r.finished = false
@@ -111,6 +111,17 @@ func (r *run) start(m *functions.Message) error {
 		err = r.noteDuplicate(machine.Run.Conflicts > conflicts)
 	}
 	return err
+}
+
+// seed prepares the machine for a run that m starts. A child is positional only if its parent is, because
+// it may have run before the job kept its input.
+func (r *run) seed(m *functions.Message) {
+	machine, secret := &r.machine, r.driver.Scope.Secret
+	machine.Seed = functions.Ext(m.Ext, tags.Seed)
+	machine.Positional = secret != nil && (machine.Seed == nil || functions.Ext(m.Ext, tags.Origin) != nil)
+	if secret != nil && machine.Seed == nil {
+		machine.Seed = r.driver.Invocation(m).With("seed").Sign(secret)[:workflow.SeedBytes]
+	}
 }
 
 // noteDuplicate counts the start of a run that exists, and returns an error if it cannot be ignored.

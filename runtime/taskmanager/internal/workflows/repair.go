@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 )
@@ -70,6 +71,8 @@ func (r *run) identify(link []byte, c *abi.Record) []byte {
 	head := &r.machine.Run
 	if c.Kind == abi.RecordRequest {
 		link = functions.AppendExt(slices.Clip(link), functions.TagIdempotency, []byte(head.RequestKey(c)))
+	} else if r.driver.Scope.Secret != nil && c.Kind != abi.RecordEmit && (head.Positional || !r.startsRun(c)) {
+		link = identity.ID{}.With("step", []byte(head.RequestKey(c))).Append(slices.Clip(link))
 	}
 	if head.Rejoins(c.Step) {
 		var changed []byte

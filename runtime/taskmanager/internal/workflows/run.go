@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
@@ -194,7 +195,7 @@ func (r *run) CancelChild(run uint64, p *workflow.Pending) {
 	name, _, _ := bytes.Cut(p.Name, []byte("#"))
 	d.effects.Deliver(&functions.Message{
 		Target: d.Scope.Plan.IDs[string(name)], Key: p.Key, Sender: m.Target, SenderKey: m.Key, Kind: functions.KindSend, Time: m.Time,
-		Ext: stepresult.AppendCaller(nil, tags.Cancel, m, run, p.Step),
+		Ext: stepresult.AppendCaller(identity.InheritQuiet(nil, m.Ext), tags.Cancel, m, run, p.Step),
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
@@ -69,6 +70,10 @@ func (g *gate) policy(id []byte) functions.OverlapPolicy {
 // fire starts, queues or skips the run with the given key.
 func (g *gate) fire(m *functions.Message, key []byte) error {
 	firing := abi.Record{Name: []byte(output.OriginTopic(m.Ext)), Key: key, Value: m.Value, Ext: appendVisible(nil, m.Ext), Time: m.Time}
+	if g.driver.Scope.Secret != nil {
+		start := functions.Message{Key: key, Ext: m.Ext} // as it would be without a gate
+		firing.Ext = identity.Of(&start).Append(identity.InheritQuiet(firing.Ext, m.Ext))
+	}
 	if g.first == g.next {
 		g.start(&firing)
 	} else {

@@ -1,0 +1,52 @@
+package effects
+
+import (
+	"bytes"
+	"encoding/base32"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// Invocation identifies the handling of m by its function and handler.
+func (t *Task) Invocation(m *functions.Message) identity.ID {
+	name, _ := functions.UserAddress(t.Scope.Plan.Functions[m.Target].Name, m.Key)
+	return identity.Of(m).With("invocation", []byte(name.Namespace), []byte(name.Name), abi.PseudoHeader(m.Ext, abi.HeaderHandler))
+}
+
+// identify adds what a message or a call inherits from m to its link, which is then valid until the
+// next call.
+func (a *Applier) identify(m *functions.Message, op *Effect) {
+	calls, delayed := op.Kind == abi.Request && !outbound.IsCancel(&op.Op), op.Kind == abi.Later || op.Kind == abi.At
+	if !calls && !delayed && op.Kind != abi.Send {
+		return
+	}
+	link := append(a.identified[:0], op.Link...)
+	if !delayed {
+		link = identity.InheritQuiet(link, m.Ext)
+	}
+	switch {
+	case a.Scope.Plan.Functions[m.Target].Workflow != nil: // a step's identity comes from its run
+	case calls:
+		cause := a.Invocation(m)
+		key := a.ordinals.Next(cause.With("call", requestParts(&op.Op)...)).Sign(a.Scope.Secret)
+		link = functions.AppendExt(link, functions.TagIdempotency, base32.StdEncoding.AppendEncode(nil, key)[:26])
+		link = a.ordinals.Next(cause.With("result", op.Target, op.Topic)).Append(link)
+	default:
+		to := a.Scope.Plan.Functions[op.target].NameBytes
+		link = a.ordinals.Next(a.Invocation(m).With("send", []byte{byte(op.Kind)}, to, op.handler, op.Key)).Append(link)
+	}
+	a.identified, op.Link = link, link
+}
+
+// requestParts returns what a service receives. The order of the headers means nothing.
+func requestParts(op *abi.Op) (parts [][]byte) {
+	for name, value := range functions.HTTPHeaders(op.Ext) {
+		parts = append(parts, slices.Concat(bytes.ToLower(name), []byte(":"), value))
+	}
+	slices.SortFunc(parts, bytes.Compare)
+	return append(parts, op.Target, op.Type, op.Key, op.Value)
+}
