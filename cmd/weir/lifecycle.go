@@ -55,12 +55,6 @@ func pauseCommand(s *shell) *cobra.Command {
 		"paused")
 }
 
-func restartCommand(s *shell) *cobra.Command {
-	return jobActionCommand(s, "restart", "Restart a job from a checkpoint",
-		"A running job takes a final checkpoint first. Any other job resumes from its last checkpoint.",
-		"restarted")
-}
-
 func resumeCommand(s *shell) *cobra.Command {
 	return jobActionCommand(s, "resume", "Resume a paused or stopped job",
 		"",

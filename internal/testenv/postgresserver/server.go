@@ -65,7 +65,7 @@ func StartOn(ctx context.Context, begin func(*exec.Cmd) error, address string, s
 		for _, setting := range settings {
 			s.args = append(s.args, "-c", setting)
 		}
-		return s.WriteFile("pg_hba.conf", "host all postgres samenet trust\nhost all all samenet scram-sha-256\n")
+		return s.WriteFile("pg_hba.conf", "host all,replication postgres samenet trust\nhost all all samenet scram-sha-256\n")
 	})
 }
 

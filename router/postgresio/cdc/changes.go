@@ -16,10 +16,11 @@ type changes struct {
 	relations  map[uint32]*relation // only of tables that the job has rows of
 	partitions partitionIdentities
 
-	done    place // everything up to here is in the output
-	current place // zero between transactions; before done while a transaction is sent again
-	origin  origin
-	change  rowChange
+	done     place // everything up to here is in the output
+	current  place // zero between transactions; before done while a transaction is sent again
+	unproved bool  // the server has yet to send done.Last again; see lineage.go
+	origin   origin
+	change   rowChange
 }
 
 // partitionIdentities finds the partitions that log only the keys of old rows. If their table has
@@ -46,7 +47,7 @@ func (p *partitionIdentities) note(m *pglogrepl.RelationMessage) {
 // idleUntil notes that no further transaction commits before an LSN.
 func (c *changes) idleUntil(lsn pglogrepl.LSN) {
 	if c.current.LSN == 0 && lsn > c.done.LSN {
-		c.done = place{LSN: lsn}
+		c.done.LSN, c.done.Steps = lsn, 0
 	}
 }
 
@@ -65,8 +66,12 @@ func (c *changes) decode(ctx context.Context, data []byte) error {
 	message, err := parseOther(data)
 	switch m := message.(type) {
 	case *pglogrepl.BeginMessage:
+		begun := commit{m.FinalLSN, m.Xid, m.CommitTime.UnixMicro()}
+		if c.unproved && begun != c.done.Last {
+			return c.done.Last.lost()
+		}
 		c.idleUntil(m.FinalLSN)
-		c.current = place{LSN: m.FinalLSN}
+		c.current, c.unproved = place{LSN: m.FinalLSN, Last: begun}, false
 		c.origin.set(m.Xid, m.FinalLSN, m.CommitTime.UnixMilli())
 	case *pglogrepl.CommitMessage:
 		c.current = place{}

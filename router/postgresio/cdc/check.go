@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router/connector"
@@ -45,7 +47,7 @@ func (s source) check(ctx context.Context) (note string, _ error) {
 	}
 	_, login := s.identify(ctx)
 	if sqlState(login) == insufficientPrivilege {
-		login = refusal{fmt.Errorf("the role may not use replication; run: ALTER ROLE %s REPLICATION;", server.Role)}
+		login = refusal{fmt.Errorf("the role may not use replication; on Amazon RDS or Aurora, run GRANT rds_replication TO %s; elsewhere, run: ALTER ROLE %[1]s REPLICATION;", server.Role)}
 	}
 	note = "tables are readable in " + pgconnect.Location(s.settings)
 	if server.FreeSlots < 2 {
@@ -53,6 +55,9 @@ func (s source) check(ctx context.Context) (note string, _ error) {
 	}
 	if server.Unlimited {
 		note += "; set max_slot_wal_keep_size there, or a stopped job can fill its disk"
+	}
+	if server.synchronous() {
+		note += "; " + synchronousAdvice
 	}
 	return note, errors.Join(server.check(), login, s.checkTables(ctx, db, server))
 }
@@ -94,6 +99,7 @@ func (s source) checkSchemas(ctx context.Context, db conn, denied error) error {
 }
 
 type serverStatus struct {
+	Application, Synchronous      string
 	Role, Level                   string
 	Slots, FreeSlots, Senders     int
 	Standby, CanCreate, Unlimited bool
@@ -106,8 +112,21 @@ func inspectServer(ctx context.Context, db conn) (s serverStatus, err error) {
 	err = db.get(ctx, &s, `SELECT json_build_object('role', quote_ident(current_user), 'level', current_setting('wal_level'),
 		'slots', slots::int, 'freeSlots', slots::int - (SELECT count(*) FROM pg_replication_slots), 'senders', current_setting('max_wal_senders')::int,
 		'standby', pg_is_in_recovery(), 'canCreate', has_database_privilege(current_database(), 'CREATE'),
+		'application', current_setting('application_name'), 'synchronous', current_setting('synchronous_standby_names'),
 		'unlimited', current_setting('max_slot_wal_keep_size') = '-1') FROM current_setting('max_replication_slots') slots`)
 	return s, err
+}
+
+const synchronousAdvice = "synchronous_standby_names matches Weir's connection, so a commit may wait for a checkpoint " +
+	"and reach no real standby; list only the real standbys there"
+
+var standbyName = regexp.MustCompile(`(?:"[^"]*")+|[^\s,()"]+`)
+
+// synchronous reports whether the server would accept the ingress as a synchronous standby.
+func (s serverStatus) synchronous() bool {
+	return slices.ContainsFunc(standbyName.FindAllString(s.Synchronous, -1), func(name string) bool {
+		return name == "*" || name == `"*"` || strings.EqualFold(name, s.Application) || strings.EqualFold(name, quote(s.Application))
+	})
 }
 
 func (s serverStatus) check() error {
@@ -125,7 +144,8 @@ func (s serverStatus) check() error {
 	case s.Standby:
 		return refusal{errors.New("the server is a standby; name the primary in url")}
 	case sql != "":
-		return refusal{errors.New("the server is not set up for logical replication; restart it after you run:" + sql)}
+		return refusal{errors.New("the server is not set up for logical replication; on a managed service, set rds.logical_replication = 1 (Amazon), " +
+			"cloudsql.logical_decoding = on (Google) or the following parameters in its console; elsewhere, restart it after you run:" + sql)}
 	}
 	return nil
 }

@@ -66,6 +66,17 @@ func (s source) connect(ctx context.Context, p protocol) (conn, error) {
 		}
 	}
 	c, err := pgconnect.Dial(ctx, config)
+	if err != nil {
+		return conn{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	// A server refuses a login with a setting that its version lacks.
+	err = c.Exec(ctx, `SELECT set_config(name, '0', false) FROM unnest('{idle_session_timeout,transaction_timeout}'::text[]) name
+		WHERE current_setting(name, true) <> '0'`).Close()
+	if err != nil {
+		conn{c}.close()
+	}
 	return conn{c}, err
 }
 
@@ -131,6 +142,7 @@ const (
 	invalidEncoding       = "22021"
 	unknownDatabase       = "3D000"
 	lockNotAvailable      = "55P03"
+	undefinedFile         = "58P01"
 	protocolViolation     = "08P01"
 )
 

@@ -15,3 +15,12 @@ func ShortenIntervals() {
 
 // SetHold changes how long an ingress that is not running yet keeps a snapshot.
 func SetHold(in router.Ingress, d time.Duration) { router.As[*ingress](in).pacing.hold = d }
+
+// SetSilence changes how long an ingress that is not running yet waits for a reply.
+func SetSilence(in router.Ingress, d time.Duration) { router.As[*ingress](in).pacing.silence = d }
+
+// LSN returns the LSN of a valid position.
+func LSN(p router.Position) uint64 {
+	at, _ := decodePosition(p.State)
+	return uint64(at.LSN)
+}

@@ -22,11 +22,13 @@ type pacing struct {
 	verify time.Duration // between checks of the catalog, which also advance an idle slot
 	// hold is how long a scan keeps its snapshot and locks, and a blocked stream its connection.
 	hold time.Duration
+	// silence is how long a WAL sender may ignore requests for a reply.
+	silence time.Duration
 	// wakeBytes of unrelated WAL wake a sleeping job, because only a checkpoint advances its slot.
 	wakeBytes uint64
 }
 
-var defaultPacing = pacing{status: time.Second, verify: 10 * time.Second, hold: time.Minute, wakeBytes: 256 << 20}
+var defaultPacing = pacing{status: time.Second, verify: 10 * time.Second, hold: time.Minute, silence: 30 * time.Second, wakeBytes: 256 << 20}
 
 // ingress is one task's view of the tables. It does nothing in all tasks but one.
 type ingress struct {
@@ -36,9 +38,12 @@ type ingress struct {
 	warnings feed.Warnings
 	key      *keyExpression
 
+	job         string
 	slot        string
 	publication publication
 	watching    bool // for a sleeping job, so it must not change the database
+
+	silences int // WAL senders that were replaced since the last progress
 
 	start     []router.Position // empty in the other tasks
 	out       *output
@@ -69,8 +74,9 @@ func open(env connector.Env, r *router.IngressRequest) (router.Ingress, error) {
 	if stored.Snapshot >= at.Snapshot {
 		at = stored
 	}
+	at.Last.LSN = cmp.Or(at.Last.LSN, at.LSN) // releases up to 0.4.0 stored none
 	in := &ingress{
-		source: source{env, s}, pacing: defaultPacing, log: r.Log, warnings: feed.Warnings{Log: r.Log, Input: s.ID},
+		source: source{env, s}, job: r.Job, pacing: defaultPacing, log: r.Log, warnings: feed.Warnings{Log: r.Log, Input: s.ID},
 		slot: slotName(router.Reservation{Job: r.Job, JobUID: r.JobUID, Ingress: s}), watching: r.JobUID == "",
 		out: newOutput(r.Spec, start, at), polled: make(chan struct{}, 1),
 	}
@@ -101,8 +107,7 @@ func (in *ingress) Run(ctx context.Context) error {
 		case ctx.Err() != nil || errors.Is(err, errWake):
 			return nil
 		case missed:
-			return fmt.Errorf("%w: %w. To keep the job's state and read the tables again, set snapshot: %d in ingress %s and deploy it",
-				router.ErrTruncated, err, in.out.sent.Snapshot+1, in.settings.ID)
+			return fmt.Errorf("%w: %w. %s", router.ErrTruncated, err, in.remedies())
 		case sqlState(err) == invalidPassword || sqlState(err) == invalidAuthorization:
 			return fmt.Errorf("%w: %w", router.ErrAuth, err)
 		case permanent(err):
@@ -119,6 +124,13 @@ func (in *ingress) Run(ctx context.Context) error {
 	}
 	<-ctx.Done()
 	return nil
+}
+
+// remedies says what to do if the job's rows differ from the tables.
+func (in *ingress) remedies() string {
+	return fmt.Sprintf("To discard the job's state and rebuild it from a new snapshot, run: weir restart %s --rebuild --yes. "+
+		"To read a snapshot into the existing state, so that rows repeat and deletes are missed, run: weir restart %[1]s --snapshot %s=%d",
+		in.job, in.settings.ID, in.out.sent.Snapshot+1)
 }
 
 func (in *ingress) Ready() <-chan struct{} { return in.out.queue.Ready() }

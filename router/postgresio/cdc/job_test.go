@@ -167,7 +167,7 @@ func TestSavepointContinuesWhileItsSlotHasTheChanges(t *testing.T) {
 
 	s.must(s.Jobs.Deploy(t.Context(), s.spec("", "table: t"), jobmanager.DeployOptions{Savepoint: "saved"}))
 	s.awaitView(s.name, `"state":"failed"`)
-	s.awaitView(s.name, "set snapshot: 2")
+	s.awaitView(s.name, "--snapshot in=2")
 	s.Deploy(s.spec("", "table: t, snapshot: 2"))
 	s.awaitHistory("r0r3")
 }

@@ -14,13 +14,15 @@ import (
 )
 
 func TestStoredPositionOpens(t *testing.T) {
-	golden, err := os.ReadFile("testdata/position-1.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	state := router.State(strings.TrimSpace(string(golden)))
-	if p, err := decodePosition(state); err != nil || p.encode() != state {
-		t.Errorf("got %s, %v", p.encode(), err)
+	for _, name := range []string{"position-1.json", "position-1-lineage.json"} {
+		golden, err := os.ReadFile("testdata/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		state := router.State(strings.TrimSpace(string(golden)))
+		if p, err := decodePosition(state); err != nil || p.encode() != state {
+			t.Errorf("got %s, %v", p.encode(), err)
+		}
 	}
 	for _, state := range []router.State{"", `{"format":2}`} {
 		if _, err := decodePosition(state); !errors.Is(err, router.ErrStart) {

@@ -21,8 +21,9 @@ type output struct {
 	tables    []string
 	maxBytes  int
 
-	sent   position // after the last batch; a new session resumes here
-	offset int64
+	sent    position // after the last batch; a new session resumes here
+	revised bool     // sent has notes about the server that no batch has had yet
+	offset  int64
 
 	text     []byte
 	messages []message
@@ -87,7 +88,7 @@ func (o *output) send(ctx context.Context, end position, remaining int64, waitin
 	}
 	text, messages, start, first := bytes.Clone(o.text), slices.Clone(o.messages), o.sent, o.offset
 	o.discard()
-	o.sent, o.offset = end, first+int64(len(messages))
+	o.sent, o.revised, o.offset = end, false, first+int64(len(messages))
 	batch := &feed.Batch{Records: make([]router.Record, 0, len(messages)), HighWater: o.offset + remaining}
 	for i := range messages {
 		m := &messages[i]

@@ -15,10 +15,11 @@ const positionFormat = 1
 
 // position is stored as JSON in router.Position.State. Copies share their slices.
 type position struct {
-	Format      int    `json:"format"`
-	Snapshot    int    `json:"snapshot"` // the setting
-	Slot        string `json:"slot,omitempty"`
-	Publication string `json:"publication,omitempty"`
+	Format      int     `json:"format"`
+	Snapshot    int     `json:"snapshot"` // the setting
+	Slot        string  `json:"slot,omitempty"`
+	Publication string  `json:"publication,omitempty"`
+	Lineage     lineage `json:"lineage,omitzero"`
 	place
 	// Tables are copied in this order. Cursor is the last copied key of the first unfinished one, as
 	// an array of texts.
@@ -35,6 +36,8 @@ type place struct {
 	// Steps is the finished part of the transaction that commits at LSN. Each change has 2 steps,
 	// because that of a key becomes 2 messages.
 	Steps int64 `json:"steps,omitempty"`
+	// Last is the transaction of the last step.
+	Last commit `json:"last,omitzero"`
 }
 
 func (p place) after(other place) bool {
@@ -52,8 +55,9 @@ type progress struct {
 	Copied     bool     `json:"copied,omitempty"`
 
 	// These are from the last comparison with the catalog; see unsent.go.
-	Published revision `json:"published,omitzero"`
-	Layout    layout   `json:"layout,omitzero"`
+	Published  revision   `json:"published,omitzero"`
+	Layout     layout     `json:"layout,omitzero"`
+	Vocabulary vocabulary `json:"vocabulary,omitzero"`
 }
 
 func (p *position) encode() router.State {

@@ -3,6 +3,7 @@
 package cdc_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -75,12 +76,13 @@ type schema struct {
 	t      *testing.T
 	server *postgresserver.Server
 	name   string
+	hosts  string // of the url, if it has more than the server
 }
 
 func newSchema(t *testing.T, ddl string) *schema { return newSchemaOn(t, server, ddl) }
 
 func newSchemaOn(t *testing.T, on *postgresserver.Server, ddl string) *schema {
-	s := &schema{t, on, "s" + strings.ToLower(rand.Text()[:10])}
+	s := &schema{t: t, server: on, name: "s" + strings.ToLower(rand.Text()[:10])}
 	s.query(`SELECT pg_advisory_xact_lock(1); CREATE ROLE MINE LOGIN REPLICATION PASSWORD 's3cret'; CREATE SCHEMA AUTHORIZATION MINE;
 		GRANT CREATE ON DATABASE postgres TO MINE; SET ROLE MINE;` + ddl)
 	return s
@@ -111,7 +113,7 @@ func (s *schema) job(settings, fields string) *functions.Job {
 	text := "kind: weir.v1/job\nspec: {" + settings + "}\n---\nkind: weir.v1/module\nspec: {file: shop.wasm}\n"
 	if fields != "" {
 		text += fmt.Sprintf("---\nkind: weir.v1/postgres-ingress\nspec: {id: in, url: 'postgres://MINE@%s/postgres', "+
-			"password: '${env:WEIR_SECRET_PG}', targets: [shop/row], %s}", s.server.Address, fields)
+			"password: '${env:WEIR_SECRET_PG}', targets: [shop/row], %s}", cmp.Or(s.hosts, s.server.Address), fields)
 	}
 	job, err := functions.ParseJob([]byte(s.expand(text)), "module.yaml", nil)
 	must(s.t, err)

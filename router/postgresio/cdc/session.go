@@ -60,7 +60,7 @@ func (s *session) prepare(ctx context.Context) error {
 		return err
 	}
 	s.awaitTransactions()
-	if err := ensureSlot(ctx, s.db, s.slot, s.out.sent); err != nil {
+	if err := ensureSlot(ctx, s.db, s.slot, &s.out.sent); err != nil {
 		return err
 	}
 	if err := s.followTables(ctx, tables); err != nil {
@@ -116,7 +116,11 @@ func (s *session) copyRound(ctx context.Context) error {
 	}
 	// The snapshot has waited for all transactions that began before the publication was complete.
 	at := s.out.sent
-	at.place, at.Slot, at.Publication, at.Tables = place{LSN: snap.lsn}, s.slot, s.publication.name, slices.Clone(at.Tables)
+	if len(at.started()) == 0 || at.Publication != s.publication.name { // no stream can repeat the last transaction
+		at.Last = commit{LSN: snap.lsn}
+	}
+	at.Lineage.System, at.Lineage.Timeline = snap.server.SystemID, snap.server.Timeline
+	at.place, at.Slot, at.Publication, at.Tables = place{LSN: snap.lsn, Last: at.Last}, s.slot, s.publication.name, slices.Clone(at.Tables)
 	if horizon := snap.tables[0].Horizon; len(at.started()) == 0 || int32(horizon-at.Horizon) < 0 { // IDs wrap around
 		at.Horizon = horizon
 	}
@@ -125,7 +129,7 @@ func (s *session) copyRound(ctx context.Context) error {
 		t := findTable(snap.tables, p.OID)
 		p.Membership, p.Published = t.Membership, t.Published
 		if i >= len(at.started()) {
-			p.Layout = layoutOf(t, snap.tables)
+			p.Layout, p.Vocabulary = layoutOf(t, snap.tables), vocabularyOf(t)
 		}
 	}
 	if err := s.out.send(ctx, at, snap.remaining(s.out), func() {}); err != nil {
@@ -155,6 +159,11 @@ func (s *session) verify(ctx context.Context) error {
 	}
 	if err := s.checkUnsent(ctx, tables); err != nil {
 		return err
+	}
+	if server, err := inspectServer(ctx, s.db); err != nil {
+		return err
+	} else if server.synchronous() {
+		s.warnings.Warn("synchronous-standby", "database", synchronousAdvice)
 	}
 	durable := s.durable()
 	if s.watching || durable.Publication != s.publication.name || !reflect.DeepEqual(durable.Tables, at.Tables) {

@@ -19,6 +19,9 @@ import (
 // snapshotSuffix ends the name of the temporary slot that exports a snapshot.
 const snapshotSuffix = "_s"
 
+// failoverVersion is the first in which standbys can copy a slot.
+const failoverVersion = 17
+
 var notInSlotName = regexp.MustCompile(`[^a-z0-9]+`)
 
 // slotName names the slot and Weir's own publication. It must not change between releases. All
@@ -31,6 +34,8 @@ func slotName(r router.Reservation) string {
 
 // slotStatus is the zero value for a slot that does not exist.
 type slotStatus struct {
+	Failover          bool // standbys may copy it
+	AwaitsStandby     bool
 	Exists, Lost      bool
 	Confirmed, LogEnd pglogrepl.LSN
 	Retained          int64
@@ -39,8 +44,9 @@ type slotStatus struct {
 
 func inspectSlot(ctx context.Context, db conn, name string) (s slotStatus, err error) {
 	err = db.get(ctx, &s, `SELECT json_build_object('exists', true, 'lost', wal_status = 'lost', 'reader', active_pid,
+		'failover', to_jsonb(s) -> 'failover', 'awaitsStandby', (SELECT wait_event = 'WaitForStandbyConfirmation' FROM pg_stat_activity WHERE pid = active_pid),
 		'confirmed', confirmed_flush_lsn - '0/0', 'logEnd', pg_current_wal_insert_lsn() - '0/0', 'retained', pg_current_wal_insert_lsn() - restart_lsn)
-		FROM pg_replication_slots WHERE slot_name = $1 AND database = current_database()`, name)
+		FROM pg_replication_slots s WHERE slot_name = $1 AND database = current_database()`, name)
 	return s, err
 }
 
@@ -49,17 +55,17 @@ type gap struct{ error }
 
 // covers returns a gap unless the slot has all changes from a position on. PostgreSQL itself would
 // silently start later.
-func (s slotStatus) covers(name string, from pglogrepl.LSN) error {
+func (s slotStatus) covers(name string, from place) error {
 	var cause string
 	switch {
 	case !s.Exists:
 		cause = "does not exist; it was dropped by an operator or with its job or ingress, or lost in a failover"
 	case s.Lost:
 		cause = "was invalidated by PostgreSQL, for example because it exceeded max_slot_wal_keep_size"
-	case s.Confirmed > from:
-		cause = fmt.Sprintf("is at %s, after the job's position %s; the savepoint is older than the slot, or another client has read the slot", s.Confirmed, from)
-	case s.LogEnd < from:
-		cause = fmt.Sprintf("is in a log that ends at %s, before the job's position %s; the database has lost commits", s.LogEnd, from)
+	case s.Confirmed > from.LSN:
+		cause = fmt.Sprintf("is at %s, after the job's position %s; the savepoint is older than the slot, or another client has read the slot", s.Confirmed, from.LSN)
+	case s.LogEnd < from.Last.next():
+		return from.Last.lost()
 	default:
 		return nil
 	}
@@ -67,25 +73,34 @@ func (s slotStatus) covers(name string, from pglogrepl.LSN) error {
 }
 
 // ensureSlot makes the slot cover a position. For a savepoint, it copies the slot of the original job.
-func ensureSlot(ctx context.Context, db conn, name string, at position) error {
+func ensureSlot(ctx context.Context, db conn, name string, at *position) error {
 	status, err := inspectSlot(ctx, db, name)
 	switch {
 	case err != nil:
 		return err
-	case at.LSN == 0 && status.Exists && !status.Lost:
+	case at.LSN == 0 && at.Snapshot == 1 && status.Exists && !status.Lost:
 		return nil
 	case at.LSN == 0:
 		if err := dropSlot(ctx, db, name); err != nil {
 			return err
 		}
-		return db.exec(ctx, "SELECT pg_create_logical_replication_slot($1, 'pgoutput')", name)
+		sql := "SELECT pg_create_logical_replication_slot($1, 'pgoutput')"
+		if majorVersion(db) >= failoverVersion {
+			sql = "SELECT pg_create_logical_replication_slot($1, 'pgoutput', failover => true)"
+		}
+		if err := db.exec(ctx, sql, name); err != nil {
+			return err
+		}
+		status, err = inspectSlot(ctx, db, name)
+		at.Lineage.Created = status.Confirmed
+		return err
 	case status.Exists || at.Slot == name:
-		return status.covers(name, at.LSN)
+		return status.covers(name, at.place)
 	}
 	if status, err = inspectSlot(ctx, db, at.Slot); err != nil {
 		return err
 	}
-	if err := status.covers(at.Slot, at.LSN); err != nil {
+	if err := status.covers(at.Slot, at.place); err != nil {
 		return err
 	}
 	return db.exec(ctx, "SELECT pg_copy_logical_replication_slot($1, $2)", at.Slot, name)

@@ -17,6 +17,7 @@ import (
 type snapshot struct {
 	db     conn
 	lsn    pglogrepl.LSN
+	server pglogrepl.IdentifySystemResult
 	origin origin
 	tables []*table
 }
@@ -62,6 +63,9 @@ func (snap *snapshot) begin(ctx context.Context, s *session) error {
 		return err
 	}
 	defer exporter.close()
+	if snap.server, err = pglogrepl.IdentifySystem(ctx, exporter.PgConn); err != nil {
+		return err
+	}
 	slot, err := pglogrepl.CreateReplicationSlot(ctx, exporter.PgConn, s.slot+snapshotSuffix, "pgoutput",
 		pglogrepl.CreateReplicationSlotOptions{Temporary: true, SnapshotAction: "EXPORT_SNAPSHOT"})
 	if err != nil {

@@ -102,7 +102,7 @@ func (r *reader) recoverFrom(cause, row string) {
 	r.t.Helper()
 	err := r.failure()
 	wantError(r.t, err, cause)
-	wantError(r.t, err, "set snapshot: 2")
+	wantError(r.t, err, "--snapshot in=2")
 	if !errors.Is(err, router.ErrTruncated) {
 		r.t.Errorf("%v would restart the job", err)
 	}

@@ -32,6 +32,7 @@ type table struct {
 	ColumnsVersion int32  // changes with any column's definition
 	Horizon        uint32 // this description includes all earlier transactions
 	Columns        []column
+	Terms          []term
 	Key            []keyColumn
 	Parts          []part // the table, and then its partitions
 }

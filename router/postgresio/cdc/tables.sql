@@ -25,6 +25,32 @@ SELECT json_agg(json_build_object(
 		FROM pg_attribute
 		WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated::text IN ('', to_jsonb(p) ->> 'pubgencols')
 	),
+	'terms', (
+		WITH RECURSIVE own AS (
+			SELECT attnum, attname, atttypid FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
+		), family(oid) AS (
+			SELECT c.oid UNION ALL SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = family.oid
+		), types(number, oid) AS (
+			SELECT attnum, atttypid FROM own
+			UNION
+			SELECT number, unnest((
+				SELECT ARRAY[typbasetype, typelem] || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0)
+					|| ARRAY(SELECT rngsubtype FROM pg_range WHERE t.oid IN (rngtypid, rngmultitypid))
+				FROM pg_type t WHERE t.oid = types.oid
+			)) FROM types WHERE oid >= 16384 -- lower ones are built in
+		)
+		SELECT json_agg(term) FROM (
+			SELECT json_build_object('column', attnum, 'text', attname, 'filled', attname IN (
+				SELECT a.attname FROM pg_attribute a WHERE attrelid = ANY (ARRAY(TABLE family)) AND atthasmissing
+			)) FROM own
+			UNION ALL
+			SELECT json_build_object('column', number, 'ofType', true, 'label', e.oid::int8, 'text', enumlabel) FROM types JOIN pg_enum e ON enumtypid = types.oid
+			UNION ALL
+			SELECT json_build_object('column', number, 'ofType', true, 'text', unnest(ARRAY(
+				SELECT attnum::text FROM pg_type t JOIN pg_attribute ON attrelid = typrelid WHERE t.oid = types.oid AND attnum > 0 AND NOT attisdropped
+			))) FROM types WHERE oid >= 16384
+		) terms(term)
+	),
 	'rulesOutFull', (
 		SELECT bool_or(attgenerated = 'v' OR EXISTS (
 			SELECT FROM pg_publication other JOIN pg_publication_tables USING (pubname)

@@ -85,13 +85,16 @@ func (s *session) checkUnsent(ctx context.Context, tables []*table) error {
 		if !t.AllActions || altered && p.Published.Others == t.Published.Others {
 			return gap{fmt.Errorf("publication %s was altered, so it may have omitted changes to table %s", at.Publication, p.Setting)}
 		}
-		next[i].Published, next[i].Layout = t.Published, layoutOf(t, tables)
+		next[i].Published, next[i].Layout, next[i].Vocabulary = t.Published, layoutOf(t, tables), vocabularyOf(t)
 		if s.watching && !reflect.DeepEqual(next[i], p) {
 			return errWake
 		}
+		if causes := p.Vocabulary.changesIn(t); len(causes) > 0 {
+			s.warnings.Warn("rows-outdated", "table "+p.Setting, "%s, so the rows that the job has read are outdated. %s", strings.Join(causes, ", and "), s.remedies())
+		}
 		if altered {
 			s.warnings.Warn("table-changed", "publication "+at.Publication,
-				"its owner or options were altered; if publish was reduced meanwhile, set snapshot: %d and deploy", at.Snapshot+1)
+				"its owner or options were altered; if publish was reduced meanwhile, the job has missed changes. %s", s.remedies())
 		}
 		if !next[i].Layout.known() {
 			s.warnings.Warn("table-changed", "table "+p.Setting, "an ingress can check only %d partitions for changes that PostgreSQL does not send", maxParts)
@@ -105,6 +108,7 @@ func (s *session) checkUnsent(ctx context.Context, tables []*table) error {
 			}
 		}
 	}
+	s.out.revised = s.out.revised || !reflect.DeepEqual(at.Tables, next)
 	at.Tables, at.Horizon = next, horizon
 	return nil
 }
@@ -113,21 +117,17 @@ func (s *session) checkUnsent(ctx context.Context, tables []*table) error {
 func (s *session) refuseUnsent(name string, causes map[string]string) error {
 	ignore := slices.Clone(s.settings.List("ignore"))
 	var refused []string
-	var advice string
 	for _, kind := range unsentKinds {
 		if causes[kind] == "" || slices.Contains(ignore, kind) {
 			continue
 		}
 		ignore, refused = append(ignore, kind), append(refused, causes[kind])
-		if kind == truncated || kind == detached {
-			advice = ". A new snapshot sends no deletes; to discard all state, delete the job and deploy it again"
-		}
 	}
 	if len(refused) == 0 {
 		return nil
 	}
-	return gap{fmt.Errorf("table %s changed without messages for its rows: %s. To continue without them, set ignore: [%s]%s",
-		name, strings.Join(refused, "; "), strings.Join(ignore, ", "), advice)}
+	return gap{fmt.Errorf("table %s changed without messages for its rows: %s. To continue without them, set ignore: [%s]",
+		name, strings.Join(refused, "; "), strings.Join(ignore, ", "))}
 }
 
 // changesIn returns what has changed a table's rows since it had this layout, by kind.

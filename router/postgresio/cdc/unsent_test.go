@@ -70,3 +70,29 @@ func TestOnlyUnsentChangesToATableStopTheIngress(t *testing.T) {
 		{"ALTER TABLE t ALTER w TYPE varchar(9)", ""},
 	})
 }
+
+func TestCatalogChangesThatAlterRowsRaiseAWarning(t *testing.T) {
+	r := newSchema(t, partitioned+`CREATE TYPE unused AS ENUM ('a'); CREATE TYPE status AS ENUM ('open'); CREATE DOMAIN statuses status[];
+		CREATE TYPE box2 AS (s statuses); ALTER TABLE t ADD b box2, ADD old int DEFAULT 1`).read("table: t, unchangedValues: omit")
+	r.take(1)
+	r.stop()
+	for _, step := range [][2]string{
+		{"ALTER TYPE status ADD VALUE 'new' BEFORE 'open'; ALTER TYPE unused RENAME VALUE 'a' TO 'b'", ""},
+		{"ALTER TYPE status RENAME VALUE 'new' TO 'pending'", "enum value"},
+		{"ALTER TABLE t ADD u unused; ALTER TABLE t ALTER u SET DEFAULT 'b'", ""},
+		{"ALTER TABLE t ADD credit int DEFAULT 100; ALTER TABLE t ALTER credit DROP DEFAULT", "column credit was added"},
+		{"ALTER TYPE box2 ADD ATTRIBUTE n int", "type was altered"},
+		{"ALTER TABLE t RENAME u TO w", "renamed or dropped"},
+		{"ALTER TABLE t DROP credit", "renamed or dropped"},
+		{"ALTER TYPE status RENAME TO state", ""},
+	} {
+		r.log.Reset()
+		r.query(step[0] + "; UPDATE t SET v = v + 1")
+		r.restart()
+		r.take(1)
+		r.stop()
+		if log := r.log.String(); !strings.Contains(log, step[1]) || strings.Contains(log, "--rebuild") != (step[1] != "") {
+			t.Errorf("%s: got %q, want %q", step[0], log, step[1])
+		}
+	}
+}

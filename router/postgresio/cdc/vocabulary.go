@@ -1,0 +1,63 @@
+package cdc
+
+import (
+	"fmt"
+	"hash/crc32"
+)
+
+// term is something in the catalog that decides how a column's stored values read.
+type term struct {
+	Column int
+	Label  uint32 // the OID of an enum's value, or 0
+	Text   string
+	OfType bool // otherwise Text is the column's name
+	Filled bool // the column was added with a value for the existing rows
+}
+
+// vocabulary is a digest of a table's terms. A change to them alters rows without writing any.
+type vocabulary struct {
+	Column int    `json:"column"` // the highest; 0 if the vocabulary is unknown
+	Label  uint32 `json:"label,omitempty"`
+	Names  uint32 `json:"names"`
+	Types  uint32 `json:"types,omitempty"`
+}
+
+func vocabularyOf(t *table) (v vocabulary) {
+	for _, term := range t.Terms {
+		v.Column, v.Label = max(v.Column, term.Column), max(v.Label, term.Label)
+	}
+	return v.digest(t)
+}
+
+// digest omits the columns and enum values that were added after v.
+func (v vocabulary) digest(t *table) vocabulary {
+	v.Names, v.Types = 0, 0
+	for _, term := range t.Terms {
+		switch sum := crc32.ChecksumIEEE(fmt.Appendln(nil, term.Column, term.Label, term.Text)); {
+		case term.Column > v.Column || term.Label > v.Label:
+		case term.OfType:
+			v.Types += sum
+		default:
+			v.Names += sum
+		}
+	}
+	return v
+}
+
+// changesIn returns what has changed a table's rows since it had this vocabulary.
+func (v vocabulary) changesIn(t *table) (causes []string) {
+	switch now := v.digest(t); {
+	case v.Column == 0:
+		return nil
+	case now.Names != v.Names:
+		causes = append(causes, "a column was renamed or dropped")
+	case now.Types != v.Types:
+		causes = append(causes, "an enum value was renamed or a column's type was altered")
+	}
+	for _, term := range t.Terms {
+		if term.Filled && term.Column > v.Column {
+			return append(causes, "column "+term.Text+" was added with a default")
+		}
+	}
+	return causes
+}
