@@ -54,6 +54,7 @@ var Connector = &connector.Connector{
 	}},
 	OpenEgress: openEgress,
 	Check:      check,
+	CheckJob:   copyWarnings,
 	Warnings:   tombstoneWarnings,
 	Probe: func(ctx context.Context, _ connector.Env, c functions.Cluster) error {
 		return pgconnect.Probe(ctx, c.Settings)

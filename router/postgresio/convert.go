@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -32,8 +33,10 @@ func typeOf(c *column) scalarType {
 		t.convert, t.canonical = appendText, c.Scalar != "bpchar" && c.Collate == ""
 	case "int2", "int4", "int8":
 		t.convert, t.bits = appendInteger, 8*int(c.Scalar[3]-'0')
-	case "numeric", "money":
-		t.convert, t.canonical, t.checked = appendNumeric, false, c.Scalar == "numeric" && !c.round
+	case "numeric":
+		t.convert, t.canonical, t.checked = appendNumeric, false, !c.round
+	case "money":
+		t = scalarType{convert: appendMoney}
 	case "float4", "float8":
 		t.convert, t.canonical = appendFloat, false
 	case "bool":
@@ -151,29 +154,38 @@ func (c *column) appendArray(dst, value []byte, depth int) (_ []byte, err error)
 	var text []byte
 	for i, element := range elements {
 		if i > 0 {
-			dst = append(dst, ',')
+			dst = append(dst, c.Delimiter...)
 		}
 		switch {
 		case isNull(element):
 			dst = append(dst, "NULL"...)
-		case element[0] == '[' && !c.json && c.Scalar != "bytea":
+		case c.isDimension(element):
 			dst, err = c.appendArray(dst, element, depth+1)
 		default:
 			text, err = c.appendScalar(text[:0], element)
-			dst = append(dst, '"')
-			for _, b := range text {
-				if b == '"' || b == '\\' {
-					dst = append(dst, '\\')
-				}
-				dst = append(dst, b)
-			}
-			dst = append(dst, '"')
+			dst = appendElement(dst, text)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("element %d: %w", i, err)
 		}
 	}
 	return append(dst, '}'), nil
+}
+
+// isDimension reports whether an element of an array is a further dimension, and not a value.
+func (c *column) isDimension(element []byte) bool {
+	return element[0] == '[' && !c.json && (c.Scalar != "bytea" || bytes.ContainsAny(element[1:], `"n[{`))
+}
+
+func appendElement(dst, text []byte) []byte {
+	dst = append(dst, '"')
+	for _, b := range text {
+		if b == '"' || b == '\\' {
+			dst = append(dst, '\\')
+		}
+		dst = append(dst, b)
+	}
+	return append(dst, '"')
 }
 
 func appendOther(c *column, dst, text []byte, quoted bool) ([]byte, error) {
@@ -189,9 +201,12 @@ func appendOther(c *column, dst, text []byte, quoted bool) ([]byte, error) {
 // typmodOffset is added to the modifiers of character and numeric types.
 const typmodOffset = 4
 
+// oneByte matches the text of a "char".
+var oneByte = regexp.MustCompile(`^([\x00-\x7F]?|\\[23][0-7][0-7])$`)
+
 func appendText(c *column, dst, text []byte, _ bool) ([]byte, error) {
 	limit := c.Typmod - typmodOffset
-	if limit > 0 && len(text) > limit && utf8.RuneCount(text) > limit || c.Scalar == "name" && len(text) > 63 || c.Scalar == "char" && len(text) > 1 {
+	if limit > 0 && len(text) > limit && utf8.RuneCount(text) > limit || c.Scalar == "name" && len(text) > 63 || c.Scalar == "char" && !oneByte.Match(text) {
 		return nil, fmt.Errorf("a text of %d characters is too long", utf8.RuneCount(text))
 	}
 	return append(dst, text...), nil

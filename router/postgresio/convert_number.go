@@ -3,7 +3,10 @@ package postgresio
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"regexp"
 	"strconv"
+	"strings"
 )
 
 // The digits that an unconstrained numeric can have before and after the point.
@@ -88,6 +91,31 @@ func appendNumeric(c *column, dst, text []byte, _ bool) ([]byte, error) {
 		return nil, errRounded
 	}
 	return append(dst, text...), nil
+}
+
+var (
+	moneyParts = regexp.MustCompile(`^(\D*)(\d(?:.*\d)?)(\D*)$`)
+	digit      = regexp.MustCompile(`\d`)
+)
+
+// appendMoney accepts a number, or exactly the text that the database prints, which the ingress sends.
+// PostgreSQL itself would misread the separators of another locale.
+func appendMoney(c *column, dst, text []byte, quoted bool) ([]byte, error) {
+	number, err := appendNumeric(c, dst, text, quoted)
+	if !errors.Is(err, errNumber) {
+		return number, err
+	}
+	layout := func(amount string) []string {
+		return moneyParts.FindStringSubmatch(digit.ReplaceAllString(amount, "0"))
+	}
+	got, digits, scale := layout(string(text)), bytes.Join(digit.FindAll(text, -1), nil), (c.Typmod-typmodOffset)&0xFFFF
+	for i, sign := range []string{"", "-"} {
+		want := layout(c.MoneySamples[i])
+		if got != nil && len(digits) > scale && got[1] == want[1] && strings.HasSuffix(want[2], got[2]) && got[3] == want[3] {
+			return fmt.Appendf(dst, "%s%se-%d", sign, digits, scale), nil
+		}
+	}
+	return nil, fmt.Errorf("%w, or an amount in the format of the database's lc_monetary", err)
 }
 
 // appendFloat accepts a number if the nearest float has all of its digits.

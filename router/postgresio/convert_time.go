@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -30,6 +31,38 @@ func parseTime(text []byte) (t time.Time, zoned, ok bool) {
 	return t, false, false
 }
 
+// distantTime matches PostgreSQL's text for the years that RFC 3339 lacks.
+var distantTime = regexp.MustCompile(`^(\d{4,7})(-.*?)( BC)?$`)
+
+// parseDistantTime relies on the calendar repeating every 400 years.
+func parseDistantTime(text []byte) (t time.Time, zoned, ok bool) {
+	parts := distantTime.FindSubmatch(text)
+	if parts == nil {
+		return t, false, false
+	}
+	written, _ := strconv.Atoi(string(parts[1])) // at most 7 digits
+	year := written
+	if parts[3] != nil {
+		year = 1 - written
+	}
+	near := 2000 + year%400
+	t, zoned, ok = parseTime(fmt.Appendf(nil, "%d%s", near, parts[2]))
+	_, offset := t.Zone() // without the local zone's history
+	return t.In(time.FixedZone("", offset)).AddDate(year-near, 0, 0), zoned, ok && written > 0
+}
+
+// The limits of PostgreSQL.
+var (
+	firstTime       = time.Date(-4713, 11, 24, 0, 0, 0, 0, time.UTC)
+	endOfTimestamps = time.Date(294277, 1, 1, 0, 0, 0, 0, time.UTC)
+	endOfDates      = time.Date(5874898, 1, 1, 0, 0, 0, 0, time.UTC)
+)
+
+// appendBC formats a time before the year 1. layout follows the year.
+func appendBC(dst []byte, t time.Time, layout string) []byte {
+	return fmt.Appendf(dst, "%04d%s BC", 1-t.Year(), t.Format(layout))
+}
+
 // secondDigits returns the number of fractional digits that a time column keeps.
 func (c *column) secondDigits() int { return min(c.Typmod&0xFFFF, 6) }
 
@@ -49,14 +82,22 @@ func appendTimestamp(c *column, dst, text []byte, _ bool) ([]byte, error) {
 		return append(dst, text...), nil
 	}
 	t, zoned, ok := parseTime(text)
+	inRange := t.UTC().Year() >= 1
+	if !ok {
+		t, zoned, ok = parseDistantTime(text)
+		inRange = !t.Before(firstTime) && (t.Before(endOfTimestamps) || c.Scalar == "date" && t.Before(endOfDates))
+	}
 	switch {
 	case !ok:
 		return nil, errors.New(`expected a string such as "2026-01-31" or "2026-01-31T12:00:00Z"`)
-	case t.UTC().Year() < 1:
+	case !inRange:
 		return nil, errRange
 	case c.Scalar == "date":
 		if hour, minute, second := t.Clock(); hour+minute+second+t.Nanosecond() != 0 {
 			return nil, errors.New("the time of day would be lost")
+		}
+		if t.Year() < 1 {
+			return appendBC(dst, t, "-01-02"), nil
 		}
 		return t.AppendFormat(dst, time.DateOnly), nil
 	case c.Scalar == "timestamptz" && !zoned:
@@ -66,6 +107,9 @@ func appendTimestamp(c *column, dst, text []byte, _ bool) ([]byte, error) {
 			return nil, errRounded
 		}
 		t = t.Round(time.Duration(math.Pow10(9 - c.secondDigits())))
+	}
+	if t.Before(time.Time{}) {
+		return appendBC(dst, t.UTC(), "-01-02 15:04:05.999999-07"), nil
 	}
 	// PostgreSQL parses a space and an offset faster than T and Z, which it looks up as names.
 	dst = t.UTC().AppendFormat(dst, time.RFC3339Nano)
@@ -119,7 +163,7 @@ func appendClock(c *column, dst, text []byte, quoted bool) ([]byte, error) {
 		return nil, errors.New("expected a string, because a number has no unit")
 	case c.Scalar == "time" && len(zone) > 0:
 		return nil, errors.New(`expected a time without a date or zone, such as "13:30:00"`)
-	case c.Scalar == "timetz" && (len(zone) == 0 || len(zone) > len("+00:00") || !bytes.ContainsAny(zone[:1], "Z+-")):
+	case c.Scalar == "timetz" && (len(zone) == 0 || len(zone) > len("+00:00:00") || !bytes.ContainsAny(zone[:1], "Z+-")):
 		return nil, errors.New(`expected a time with an offset, such as "13:30:00+01:00"`)
 	case c.roundsTime(text) && (!c.round || c.keyPosition > 0):
 		return nil, errRounded

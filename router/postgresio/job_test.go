@@ -47,7 +47,7 @@ func newShop(t *testing.T, ddl string, a *adapters.Set) *shop {
 			c.Effect(abi.Op{Kind: abi.Egress, Target: r.Topic, Key: r.Key, Value: r.Value, NoValue: r.Value == nil})
 		}
 		return nil
-	}}}
+	}}, {Type: "shop/copy", Run: copyRow}}
 	s.Start()
 	s.Ready()
 	return s

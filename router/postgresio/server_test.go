@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	var err error
 	// Unless the egress overrides these defaults, a crash loses commits.
 	server, err = postgresserver.Start(context.Background(), "fsync=off", "synchronous_commit=off", "wal_writer_delay=10s",
-		"timezone=Asia/Tokyo", "deadlock_timeout=50ms", "log_min_messages=fatal")
+		"timezone=Asia/Tokyo", "deadlock_timeout=50ms", "log_min_messages=fatal", "wal_level=logical")
 	if err != nil {
 		log.Panic(err)
 	}

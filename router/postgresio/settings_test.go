@@ -42,7 +42,7 @@ func TestMoneyInAGermanLocale(t *testing.T) {
 	must(t, server.Restart(t.Context()))
 	k := newSchema(t, "CREATE TABLE t (m money, a money[]); ALTER ROLE ME SUPERUSER; ALTER ROLE ME SET lc_monetary = 'de_DE'").asRole().sink("")
 	k.publish(slices.Repeat([]string{`{"m":12.5,"a":["59.70"]}`}, 300)...)
-	k.publish(`{"m":1.005}`)
+	k.publish(`{"m":1.005}`, `{"m":"12,50 €","a":["59,70 €"]}`)
 	k.want("SELECT DISTINCT m::numeric, a::numeric[] FROM t", "12.50|{59.70}")
 	k.wantRefusals("rounded")
 }

@@ -66,6 +66,9 @@ type column struct {
 	TypeSchema string
 	Sequence   uint32 // the OID of the one in its default, or 0
 
+	Delimiter    string   // between the elements of an array
+	MoneySamples []string // the longest positive and negative amounts in the database's locale
+
 	Array, Domain, NotNull, HasDefault, Generated, AlwaysIdentity, CanInsert, CanUpdate bool
 
 	scalarType

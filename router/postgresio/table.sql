@@ -13,13 +13,15 @@ WITH RECURSIVE family(oid) AS (
 	FROM types JOIN pg_type t USING (oid)
 	WHERE t.typtype = 'd' OR t.typinput = 'array_in'::regproc AND NOT element
 ), bases AS (
-	SELECT types.*, typname, typnamespace, typtype FROM types JOIN pg_type USING (oid) WHERE typtype <> 'd'
+	SELECT types.*, typname, typnamespace, typtype, typdelim FROM types JOIN pg_type USING (oid) WHERE typtype <> 'd'
 ), columns AS (
 	SELECT a.attnum, a.attname AS name, quote_ident(a.attname) AS quoted,
 		format_type(a.atttypid, a.atttypmod) AS declared,
 		format('%s.%I', base.typnamespace::regnamespace, base.typname) AS base,
 		CASE WHEN leaf.typnamespace = 'pg_catalog'::regnamespace THEN leaf.typname WHEN leaf.typtype = 'e' THEN 'enum' END AS scalar,
 		CASE leaf.oid WHEN 'money'::regtype THEN (19 << 16) + scale(0::money::numeric) + 4 ELSE leaf.typmod END AS typmod,
+		CASE leaf.oid WHEN 'money'::regtype THEN ARRAY(SELECT (n / 10 ^ scale(0::money::numeric)::numeric)::money::text FROM unnest('{1e18,-1e18}'::numeric[]) n) END AS "moneySamples",
+		leaf.typdelim AS delimiter,
 		base.typnamespace::regnamespace::text AS "typeSchema", leaf.element AS "array", base.depth > 0 AS domain, a.attnotnull AS "notNull",
 		a.attgenerated = '' AND (a.atthasdef OR a.attidentity <> '' OR t.typdefault IS NOT NULL) AS "hasDefault",
 		a.attgenerated <> '' AS generated, a.attidentity = 'a' AS "alwaysIdentity",
