@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -130,6 +131,29 @@ func TestLostHistoryIsAGapOnlyIfTheJobHasReadIt(t *testing.T) {
 			})
 			wantGap()
 		})
+	}
+}
+
+func TestOlderPositionContinuesAndLearnsItsServer(t *testing.T) {
+	t.Parallel()
+	r := newSchema(t, oneRow).read("table: t")
+	r.want(firstRow)
+	r.query("UPDATE t SET v = 1; UPDATE t SET v = 2")
+	r.query("UPDATE t SET v = 3")
+	added := regexp.MustCompile(`,"(lineage|last|vocabulary)":\{[^}]*\}`) // after release 0.4.0
+	for v := 1; v <= 3; v++ {
+		r.stop()
+		r.positions[0].State = router.State(added.ReplaceAllString(string(r.positions[0].State), ""))
+		r.restart()
+		r.want(fmt.Sprintf(`u 1 null {"id":1,"v":%d}`, v))
+	}
+	for old, c := range map[string][2]string{`"system":"`: {`"system":"9`, "database system"}, `"timeline":`: {`"timeline":9`, "former primary"}} {
+		r.stop()
+		own := r.positions[0].State
+		r.positions[0].State = router.State(strings.Replace(string(own), old, c[0], 1))
+		r.restart()
+		wantError(t, r.failure(), c[1])
+		r.positions[0].State = own
 	}
 }
 

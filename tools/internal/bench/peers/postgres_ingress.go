@@ -60,14 +60,17 @@ func (c *contest) runPostgresIngress(ctx context.Context) (err error) {
 		return errors.New("-postgres-ingress needs -records to be a multiple of 10 up to 1000000, such as 300000")
 	}
 	b := ingressBench{contest: c, weir: &weirSystem{binary: c.weir, dir: c.dir}, debezium: c.java("debezium", "debezium-embedded", "Changes")}
-	version, err := b.debezium.prepare(ctx)
-	if err := errors.Join(err, b.weir.buildProject(ctx, goGuests+"changes")); err != nil {
-		return err
-	}
 	if b.database, err = postgresserver.Start(ctx, "wal_level=logical", "fsync=off", "autovacuum=off", "max_wal_size=8GB", "max_replication_slots=20"); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.database.Stop()) }()
+	if c.baseline != "" {
+		return b.compareWithBaseline(ctx)
+	}
+	version, err := b.debezium.prepare(ctx)
+	if err := errors.Join(err, b.weir.buildProject(ctx, goGuests+"changes")); err != nil {
+		return err
+	}
 	ours, err := b.throughput(ctx, b.startWeir)
 	if err != nil {
 		return fmt.Errorf("weir: %w", err)
@@ -86,6 +89,26 @@ func (c *contest) runPostgresIngress(ctx context.Context) (err error) {
 		}
 		fmt.Printf("peak memory for a %s: %.0f MiB for %d rows, %.0f MiB for %d: %.2fx (target: at most 1.5)\n", kind, small/(1<<20), rows, large/(1<<20), 10*rows, large/small)
 	}
+	return nil
+}
+
+func (b ingressBench) compareWithBaseline(ctx context.Context) error {
+	weirs, err := b.buildWithEach(ctx, goGuests+"changes", b.baseline)
+	if err != nil {
+		return err
+	}
+	var rates [2][]float64
+	for round := range b.rounds {
+		for _, i := range []int{round % 2, 1 - round%2} {
+			b.weir = weirs[i]
+			rate, err := b.throughput(ctx, b.startWeir)
+			if err != nil {
+				return fmt.Errorf("%s: %w", binaryNames[i], err)
+			}
+			rates[i] = append(rates[i], rate)
+		}
+	}
+	fmt.Printf("changes per CPU-second: %.0f, baseline %.0f: %.2fx (target: at least 0.95)\n", rates[0], rates[1], median(rates[0])/median(rates[1]))
 	return nil
 }
 
