@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -47,16 +48,18 @@ func (a restoreRoutes) register(api huma.API) {
 	registerRestoreRoute(api, c, verbOperation("restore", "Return a job's code, state and input positions to an earlier moment"),
 		func(ctx context.Context, in *struct {
 			RestoreQuery
+			replayplan.Options
 			At string `query:"at" required:"true" minLength:"1" maxLength:"250" doc:"Number or time of a restore point or retained checkpoint."`
 		}) (jobmanager.RestoreView, error) {
-			return a.restore(ctx, &in.RestoreQuery, jobmanager.RestoreRequest{At: in.At})
+			return a.restore(ctx, &in.RestoreQuery, jobmanager.RestoreRequest{At: in.At, Options: in.Options})
 		})
 	registerRestoreRoute(api, c, verbOperation("rollback-with-state", "Return a job's code, state and input positions to the moment before a deployment"),
 		func(ctx context.Context, in *struct {
 			RestoreQuery
+			replayplan.Options
 			Version int `query:"version" minimum:"1" doc:"Return to the moment at which this version was replaced. The default undoes the last deployment."`
 		}) (jobmanager.RestoreView, error) {
-			return a.restore(ctx, &in.RestoreQuery, jobmanager.RestoreRequest{Version: in.Version})
+			return a.restore(ctx, &in.RestoreQuery, jobmanager.RestoreRequest{Version: in.Version, Options: in.Options})
 		})
 	points := func(id, method, path, summary string) huma.Operation {
 		return huma.Operation{
@@ -98,6 +101,9 @@ func (a restoreRoutes) restore(ctx context.Context, in *RestoreQuery, r jobmanag
 	}
 	if view.ErasedRecords != "" {
 		callerOf(ctx).audit.Detail += ", erased records: " + string(view.ErasedRecords)
+	}
+	if view.Replay != nil && view.Replay.Skipped > 0 {
+		callerOf(ctx).audit.Detail += fmt.Sprintf(", input left out: %d", view.Replay.Skipped)
 	}
 	return view, err
 }

@@ -31,9 +31,18 @@ type ConnectorKind struct {
 	// Loads is set if the ingress implements router.Loader. Other inputs can wait only for such an
 	// ingress, or for a bounded one.
 	Loads bool
+	// ReadsOnce is set if the source cannot deliver a record again, so that restorePoints.keepInput keeps
+	// it. The ingress must have one partition, which Positions names from the start.
+	ReadsOnce bool
 	// Destination names where an egress writes, without credentials. It is shown to users, and is
 	// part of lane IDs, so it must return the same text in every release.
 	Destination func(*ConnectorSettings) string
+	// Upserts is set if the egress can overwrite rows. It then also gets the records that a replay must not
+	// append; see router.EgressRecord.Repeated.
+	Upserts bool
+	// VersionField names the field, if any, with which the egress drops writes of older versions. A restore
+	// can remove it.
+	VersionField string
 	// Transaction, if set, returns the same text for egresses that can share a transaction. The first
 	// of them in a job then gets the records of all in order, each with its egress's ID as the topic.
 	Transaction func(*ConnectorSettings) string

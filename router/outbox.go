@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/short"
+	"github.com/weir-run/weir/internal/base/tags"
 )
 
 // EgressRecord is one record on its way out. Headers are functions.TagHeader extensions in Ext.
@@ -166,3 +167,7 @@ func Headers(ext []byte) iter.Seq2[[]byte, []byte] {
 func (r *EgressRecord) Size() int {
 	return egressHeader + len(r.Topic) + len(r.Key) + len(r.Value) + len(r.Ext)
 }
+
+// Repeated reports whether the record comes from a replay that must append nothing. An egress writes it
+// only if it overwrites or deletes a row.
+func (r *EgressRecord) Repeated() bool { return functions.Ext(r.Ext, tags.Quiet) != nil }

@@ -21,9 +21,11 @@ import (
 type restoreFlags struct {
 	yes, dryRun, newSnapshot bool
 	erasedRecords            string
+	replay                   replayFlags
 }
 
 func (f *restoreFlags) register(cmd *cobra.Command) {
+	f.replay.register(cmd)
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "restore the state instead of printing the plan")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the plan without changing the job")
 	cmd.Flags().BoolVar(&f.newSnapshot, "new-snapshot", false, "let a PostgreSQL ingress, which cannot rewind, read its tables again")
@@ -64,7 +66,10 @@ func addWithState(s *shell, cmd *cobra.Command, to *int, dryRun func(*cobra.Comm
 		if *withState {
 			return flags.run(s, "rollback-with-state", "version", ifSet(*to))(cmd, args)
 		}
-		if flags != (restoreFlags{dryRun: flags.dryRun}) {
+		if given := flags.replay.arguments(); given != "" {
+			return usererr.Usagef("%s needs --with-state", given[1:])
+		}
+		if flags.yes || flags.newSnapshot || flags.erasedRecords != "" {
 			return usererr.Usagef("--yes, --erased-records and --new-snapshot need --with-state")
 		}
 		if flags.dryRun {
@@ -81,8 +86,12 @@ func (f *restoreFlags) run(s *shell, verb, parameter, value string) func(*cobra.
 		}
 		var view jobmanager.RestoreView
 		job, query := args[0], apiclient.Query(parameter, value, "dryRun", ifSet(!f.yes), "newSnapshot", ifSet(f.newSnapshot), "erasedRecords", f.erasedRecords)
+		query, err := f.replay.extend(query)
+		if err != nil {
+			return err
+		}
 		api.Notice = nil // the output names the point
-		err := s.withProgress("reading the earlier state of "+job, func() error {
+		err = s.withProgress("reading the earlier state of "+job, func() error {
 			return api.Post(ctx, apiclient.JobAction(job, verb)+query, nil, &view)
 		})
 		if f.yes && errors.Is(err, context.DeadlineExceeded) {
@@ -96,11 +105,11 @@ func (f *restoreFlags) run(s *shell, verb, parameter, value string) func(*cobra.
 		if view.DeploymentPlan != nil {
 			s.warn(view.DeploymentPlan.AllWarnings()...)
 		}
-		return s.show(view, func(t *table) { jobRestoreRows(t, job, &view) })
+		return s.show(view, func(t *table) { jobRestoreRows(t, job, &view, &f.replay) })
 	})
 }
 
-func jobRestoreRows(t *table, job string, v *jobmanager.RestoreView) {
+func jobRestoreRows(t *table, job string, v *jobmanager.RestoreView, replay *replayFlags) {
 	command := func(point uint64) string {
 		text := fmt.Sprintf("weir restore %s --at %d --yes", job, point)
 		if len(v.NewSnapshots) > 0 {
@@ -109,7 +118,7 @@ func jobRestoreRows(t *table, job string, v *jobmanager.RestoreView) {
 		if v.DryRun && v.RereadsErased {
 			text += " --erased-records " + cmp.Or(string(v.ErasedRecords), "CHOICE")
 		}
-		return text
+		return text + replay.confirmation(v)
 	}
 	if v.DryRun {
 		t.row("would restore", job+" to "+v.Point.String())
@@ -125,11 +134,14 @@ func jobRestoreRows(t *table, job string, v *jobmanager.RestoreView) {
 	if v.Starts {
 		t.row("starts", "the job, which was not running")
 	}
+	replay.inputRows(t, v.Replay)
 	repeatedWorkRows(t, v)
+	replay.outputRows(t, v)
 	restoredErasureRows(t, v)
 	for _, input := range v.Lost {
 		t.row("loses", "the effects of any "+input+" since then")
 	}
+	replay.choiceRows(t, v.Replay)
 	if v.Waiting != "" {
 		t.row("waiting", v.Waiting)
 	}
@@ -181,11 +193,13 @@ func repeatedWorkRows(t *table, v *jobmanager.RestoreView) {
 	if v.PendingCalls > 0 {
 		t.row("calls again", plural(v.PendingCalls, "pending service call")+", with unchanged idempotency keys")
 	}
-	if len(v.Services) > 0 {
+	if len(v.Services) > 0 && v.Replay != nil {
+		t.row("calls again", strings.Join(v.Services, ", ")+"; an identical call has its earlier idempotency key, and a different call takes effect")
+	} else if len(v.Services) > 0 {
 		t.row("calls again", strings.Join(v.Services, ", ")+" for repeated work, with new idempotency keys unless the code sets them")
 		t.row("except", "a workflow run that had started by then keeps the key of an identical request at the same step number")
 	}
-	if len(v.Egresses) > 0 {
+	if len(v.Egresses) > 0 && v.Replay == nil {
 		t.row("publishes again", "the output of repeated work to "+strings.Join(v.Egresses, ", ")+"; earlier output stays published")
 	}
 }

@@ -42,6 +42,8 @@ type Connector struct {
 	Retention func(context.Context, Env, router.Reservation) (router.Retention, error)
 	Release   func(ctx context.Context, env Env, r router.Reservation, successor *functions.ConnectorSettings) error
 
+	// Appends reports whether an egress whose kind has Upserts may also append.
+	Appends func(context.Context, Env, *functions.Egress) bool
 	// Rewind is called before a job is restored to earlier positions. It returns an error if the source
 	// no longer has the input after them. If the source cannot rewind but can be read again as a whole,
 	// it returns a copy of the ingress that does so. It must not change the source.

@@ -18,3 +18,11 @@ func (e Env) Rewind(ctx context.Context, in *functions.Ingress, to []router.Posi
 	substitute, err := c.Rewind(ctx, e, in, to)
 	return substitute, v.redact(err)
 }
+
+// Appends reports whether output that an egress gets twice may be a duplicate.
+func (e Env) Appends(ctx context.Context, egress *functions.Egress) bool {
+	c, _, err := e.bind(egress.Connector())
+	ctx, cancel := context.WithTimeout(ctx, CheckTimeout)
+	defer cancel()
+	return err != nil || c.Appends == nil || c.Appends(ctx, e, egress)
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 
+	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -74,7 +75,7 @@ func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (C
 			detail.Outboxes = append(detail.Outboxes, OutboxView{Lane: c.Lanes[i].ID, Epoch: o.Number})
 		}
 	}
-	positions, err := snapshots.Positions(ctx, m.config.Storage, c)
+	positions, err := offsets.Positions(ctx, m.config.Storage, c)
 	for _, p := range positions {
 		detail.Positions = append(detail.Positions, PositionView{Ingress: p.Ingress, Topic: p.Topic, Partition: p.ID, Offset: p.Offset})
 	}

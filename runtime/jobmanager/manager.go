@@ -79,6 +79,8 @@ type Config struct {
 	AwaitInput func(ctx context.Context, job *functions.Job, in *functions.Ingress, positions []router.Position) error
 	// Reserver, if set, measures and releases what ingresses reserve at their sources.
 	Reserver router.Reserver
+	// Appends reports whether repeated output to an egress is a duplicate. If it is nil, all output is.
+	Appends func(context.Context, *functions.Egress) bool
 	// Rewind, if set, returns an error if a restore cannot return an ingress to earlier positions. It
 	// may instead return a copy of the ingress that reads all of its source again.
 	Rewind func(context.Context, *functions.Ingress, []router.Position) (*functions.Ingress, error)
@@ -200,7 +202,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Control: m, Deployer: m.deployer, Savepoints: m.savepoints, Snapshots: m.snapshots,
 		Storage: storage, Leader: lead, Policy: config.Admit, Log: log,
 	})
-	m.restores = &restores.Service{Deployer: m.deployer, HasShadow: m.shadows.Has, Rewind: config.Rewind}
+	m.restores = &restores.Service{Deployer: m.deployer, HasShadow: m.shadows.Has, Rewind: config.Rewind, Appends: config.Appends}
 	m.sql = newSQL(m)
 	m.workflows = workflows.NewService(m.jobs.Find, m.snapshots, m.dispatcher.CallJob, endpoint.AllSupport)
 	m.erasures = &erasures.Service{Storage: storage, Snapshots: m.snapshots, Letters: m.letters, Forget: config.Forget, OtherCopies: m.addCopies}

@@ -15,7 +15,7 @@ type abortedBacklog struct{ full atomic.Bool }
 func (w *worker) limitAborted(uncommitted []*snapshot.Snapshot) {
 	held := map[int]int{} // bytes by task
 	for _, s := range uncommitted {
-		held[s.Task] += int(sizeOf(&s.Delta))
+		held[s.Task] += int(sizeOf(&s.Delta)) + s.Output.Input.Bytes
 		for _, chunks := range s.Output.Outboxes {
 			for _, chunk := range chunks {
 				held[s.Task] += len(chunk)

@@ -47,7 +47,7 @@ func (t *task) outputHasRoom() bool {
 // fillingUp reports whether a buffer that waits for a checkpoint is half full. The other half lasts
 // until the trigger arrives.
 func (t *task) fillingUp() bool {
-	return t.output.Bytes() >= outputLimit/2 && t.output.AwaitsCommit() || t.calls.Bytes() >= outbound.PendingLimit/2 && t.calls.AwaitsCommit()
+	return t.output.Bytes() >= outputLimit/2 && (t.output.AwaitsCommit() || t.output.Input.Bytes > 0) || t.calls.Bytes() >= outbound.PendingLimit/2 && t.calls.AwaitsCommit()
 }
 
 // takesLate reports whether delayed messages are late and may be sent despite a backlog.

@@ -1,6 +1,7 @@
 package taskmanager
 
 import (
+	"net/http"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -36,13 +37,17 @@ func (t *task) advanceReplay() {
 	}
 }
 
-// checkLoaded returns the refusal for a request that http.after holds back, or nil. Webhooks have
-// their own setting, and operators are never held back.
+// checkLoaded returns the refusal for a request that a replay or http.after holds back, or nil. That
+// setting applies neither to webhooks, which have their own, nor to operators.
 func (g *gateway) checkLoaded(job *functions.Job, call *router.Call) *router.Answer {
+	loads := g.loads.Load()
+	if loads != nil && loading.HoldsInput(*loads) {
+		return new(refusal(http.StatusServiceUnavailable, "job-not-running", "the job is replaying its input",
+			"the job was restored, and takes requests after its replay (see weir jobs); the request had no effect; retry"))
+	}
 	if len(job.HTTP.After) == 0 || call.Redrive || call.Policy == router.Trusted {
 		return nil
 	}
-	loads := g.loads.Load()
 	if loads == nil {
 		return new(notDelivered())
 	}

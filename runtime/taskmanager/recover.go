@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/erased"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -45,7 +46,7 @@ func (s *startup) recover(ctx context.Context) (*wire.Deployed, error) {
 		err = s.restoreUnsent(files)
 	}
 	if err == nil {
-		err = s.openIngresses(files)
+		err = s.openIngresses(attempt, files)
 	}
 	if err == nil && manifest.Restored != 0 {
 		err = s.skipErased(attempt, manifest)
@@ -174,7 +175,7 @@ func (s *startup) restoreUnsent(files snapshot.Files) error {
 }
 
 // openIngresses opens each task's sources at their checkpointed positions.
-func (s *startup) openIngresses(files snapshot.Files) error {
+func (s *startup) openIngresses(ctx context.Context, files snapshot.Files) error {
 	stored, err := files.Positions()
 	if err != nil {
 		return fmt.Errorf("read the positions in checkpoint %d: %w", s.deploy.Manifest.Number, err)
@@ -182,7 +183,11 @@ func (s *startup) openIngresses(files snapshot.Files) error {
 	if s.plan.Shadow != nil {
 		stored.Live = s.plan.Shadow.Bound(stored.Live)
 	}
-	restored := s.deploy.Version.Offsets.Restore(s.plan.Job, stored.Live, stored.Retired)
+	replay, err := inputlog.ReadReplay(ctx, &s.worker.storage, s.deploy.Manifest)
+	if err != nil {
+		return fmt.Errorf("read the replay in checkpoint %d: %w", s.deploy.Manifest.Number, err)
+	}
+	restored := s.deploy.Version.Offsets.Restore(s.plan.Job, replay.Apply(stored.Live), stored.Retired)
 	byIngress := restored.Positions
 	if len(restored.Retired) > 0 {
 		if s.worker.writer.Retired, err = json.Marshal(restored.Retired); err != nil {
@@ -205,6 +210,10 @@ func (s *startup) openIngresses(files snapshot.Files) error {
 		s.worker.epochs.Unresolved = t.ingress.TimeDependent()
 		if err := s.openSchedules(t, byIngress); err != nil {
 			return err
+		}
+		if m := s.deploy.Manifest; len(m.Replay.Files) > 0 {
+			w, read := s.worker, t.ingress.Replay(replay, t.admit, t.wake)
+			s.group.Go(func() error { return w.report(read(ctx, &w.storage, m)) })
 		}
 		t.ingress.StartLoads(s.deploy.Manifest.Loads)
 	}

@@ -123,6 +123,7 @@ func (t *task) admit(m *functions.Message) {
 			return
 		}
 	}
+	t.ingress.KeepRequest(m)
 	t.queue.AppendAwaited(m, int(share.Capacity(t.scope.Plan.Job, callLimit)))
 }
 

@@ -103,6 +103,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Unresolved: t.ingress.Unresolved(),
 		Progress:   t.clock.Seal(positions, t.ingress.Done()),
 		Loads:      t.ingress.SealLoads(),
+		Cursors:    t.ingress.Cursors(),
 		Totals:     t.scope.SealTotals(),
 		Warnings:   t.scope.Warnings.Seal(),
 		PausedRuns: t.scope.PausedRuns,

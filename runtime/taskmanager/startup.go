@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -31,7 +33,6 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
-	"golang.org/x/sync/errgroup"
 )
 
 // startup builds a worker's tasks from a checkpoint. It holds what only that step needs.
@@ -223,6 +224,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 		history:  inspect.NewHistory(max(w.epochs.Last.Number, s.deploy.Manifest.Number)),
 		account:  quota.NewAccount(w.gateway.tenant),
 	}
+	t.scope.Restored = s.deploy.Manifest.Restored != 0
 	t.scope.Warnings.Wake, t.scope.Log = wake, t.scope.Warnings.Logger(log)
 	if job.Autoscale != nil {
 		t.scope.Load.TrackGroups(id, job.Parallelism, job.KeyGroups)
@@ -266,7 +268,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 		Load: s.config.Modules, Go: s.group.Go, Attempt: ctx,
 	})
 	t.ingress = ingress.New(ingress.Config{
-		Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor,
+		Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor, Calls: t.calls,
 		Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
 	})
 	t.serveSubscriptions(max(w.epochs.Last.Number, s.deploy.Manifest.Number))

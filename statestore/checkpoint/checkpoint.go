@@ -145,6 +145,10 @@ type Manifest struct {
 	Patches []FileRef `json:"patches,omitempty"`
 	// Replaced lists the checkpoints at which versions were replaced, until they are restore points.
 	Replaced []Replaced `json:"replaced,omitempty"`
+	// Input is the log of the input that no source can deliver again.
+	Input keptInput `json:"input,omitzero"`
+	// Replay is the part of that log which the last restore replays.
+	Replay inputReplay `json:"replay,omitzero"`
 	// Restored is the ID of the job's last restore.
 	Restored uint64 `json:"restored,omitempty" savepoint:"saved-restore"`
 	// Erasures are the files that list erased keys, so that no restore brings them back.

@@ -129,7 +129,9 @@ func (m *Manifest) InlineOf(refs []FileRef) map[string][]byte {
 }
 
 // Crowded says that m holds so many changes itself that the next epoch is to be written to files.
-func (m *Manifest) Crowded() bool { return m.inlineBytes(m.Deltas) > crowdedInline }
+func (m *Manifest) Crowded() bool {
+	return max(m.inlineBytes(m.Deltas), m.inlineBytes(m.Input.Files)) > crowdedInline
+}
 
 // inlineBytes is how many bytes of some files m holds itself.
 func (m *Manifest) inlineBytes(refs []FileRef) (sum int64) {

@@ -21,7 +21,7 @@ type mapping map[string]any
 var (
 	// secretField matches the fields whose references are stored unresolved.
 	secretField = regexp.MustCompile(`^(sasl|headers|values|username|secrets?|\w*[pP]assword)$`)
-	sizeFields  = []string{"memory", "memoryBytes", "maxBody", "maxBytes", "maxJournal", "maxResponse"}
+	sizeFields  = []string{"memory", "memoryBytes", "maxBody", "maxBytes", "maxInput", "maxJournal", "maxResponse"}
 )
 
 // fieldsOf converts a struct to a mapping with its JSON names.

@@ -28,8 +28,8 @@ const (
 	Erase       = 10 // values that a read deletes first, as JSON
 	ReadOnly    = 40 // empty: the handler is read-only
 	Async       = 41 // empty: the client does not wait for a held response
-	Replayed    = 73 // a restore replays the request; u8 1 if its client was told that it succeeded
 	Release     = 96 // runs nothing: the calling job will not repeat the idempotency key, except in a replay within the optional u64 milliseconds
+	Replayed    = 73 // a restore replays the request: i64 Unix milliseconds of its acceptance, u8 1 if it failed then
 	Refused     = 97 // runs nothing: the reason why a webhook refused a request
 	Callee      = 98 // of another job's call: the UID of the job that may run it, or empty for none; with Step, it reports that UID
 )

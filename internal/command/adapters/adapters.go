@@ -78,6 +78,9 @@ func (a *Set) ClusterID(ctx context.Context, c functions.Cluster) (string, error
 	return client.ClusterID(ctx)
 }
 
+// Appends calls connector.Env.Appends.
+func (a *Set) Appends(ctx context.Context, e *functions.Egress) bool { return a.env().Appends(ctx, e) }
+
 // Rewind checks that an ingress can return to earlier positions. See connector.Connector.Rewind.
 func (a *Set) Rewind(ctx context.Context, in *functions.Ingress, to []router.Position) (*functions.Ingress, error) {
 	return a.env().Rewind(ctx, in, to)

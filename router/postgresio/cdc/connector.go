@@ -25,7 +25,7 @@ const maxTables = 100
 // Connector registers weir.v1/postgres-ingress.
 var Connector = &connector.Connector{
 	Kinds: []*functions.ConnectorKind{{
-		Name: "weir.v1/postgres-ingress", Role: functions.IngressRole, Loads: true,
+		Name: "weir.v1/postgres-ingress", Role: functions.IngressRole, Loads: true, ReadsOnce: true,
 		Doc: "Reads a snapshot of [PostgreSQL tables](../postgres.md#reading-a-table), and then their changes. The fields for formats do not apply.",
 		Fields: pgconnect.Fields([]functions.Field{
 			{Name: "table", Doc: "A table with a primary key, as `name` or `schema.name`. Set either this or `tables`."},

@@ -61,7 +61,7 @@ func Topics(in *functions.Ingress) (sum uint64) {
 func Resume(loads checkpoint.Loads, job *functions.Job) checkpoint.Loads {
 	return slices.DeleteFunc(slices.Clone(loads), func(load checkpoint.Load) bool {
 		replayed, pending := Replayed(load)
-		return !slices.ContainsFunc(job.Ingresses, func(in functions.Ingress) bool {
+		return (!pending || replayed != KeptInput) && !slices.ContainsFunc(job.Ingresses, func(in functions.Ingress) bool {
 			return pending && in.ID == replayed || in.ID == load.Ingress && Topics(&in) == load.Topics
 		})
 	})

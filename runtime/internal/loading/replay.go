@@ -12,6 +12,14 @@ import (
 // ReplayMark marks the messages of a replay. No ingress has such an ID.
 const ReplayMark = "replay of "
 
+// KeptInput stands for an ingress in the replay of the input log. No ingress has such an ID.
+const KeptInput = "kept input"
+
+// HoldsInput reports whether new input must wait for the replay of the input log.
+func HoldsInput(loads checkpoint.Loads) bool {
+	return ReplayStage(loads, KeptInput) == checkpoint.LoadReading
+}
+
 // Replay returns the load of an ingress that a restore has rewound.
 //
 // Its records may cancel timers and renew values that are overdue by now. So until all replays are
@@ -50,7 +58,9 @@ func Cutoff(m *checkpoint.Manifest, now int64) int64 { return min(now, cmp.Or(He
 
 // AfterRestore returns the loads of a job that returns from the checkpoint replaced to point.
 func AfterRestore(job *functions.Job, point, replaced *checkpoint.Manifest) checkpoint.Loads {
-	loads := slices.DeleteFunc(slices.Clone(point.Loads), func(l checkpoint.Load) bool { return strings.HasPrefix(l.Ingress, ReplayMark) })
+	loads := slices.DeleteFunc(slices.Clone(point.Loads), func(l checkpoint.Load) bool {
+		return strings.HasPrefix(l.Ingress, ReplayMark) && l.Ingress != ReplayMark+KeptInput
+	})
 	for _, c := range job.Connectors() {
 		kind, err := c.Declaration()
 		hasEnd := err == nil && (kind.Loads || kind.Bounded)

@@ -283,6 +283,11 @@ type (
 		DeletedTopics []string `json:"deletedTopics,omitempty"`
 		// Inline holds File and Delta when they are small: the manifest is to hold them.
 		Inline map[string][]byte `json:"-"`
+		// Input is the file with InputCount entries for the input log. It is File, or is in Inline.
+		Input      checkpoint.FileRef `json:"input,omitzero"`
+		InputCount int64              `json:"inputCount,omitempty"`
+		// Cursors are inputlog.Cursors.
+		Cursors map[string]int64 `json:"cursors,omitempty"`
 		// Segments are files beside File that it refers to.
 		Segments []checkpoint.FileRef `json:"segments,omitempty"`
 		// Letters has the counts of the key groups that have had dead letters.

@@ -87,6 +87,7 @@ var features = []feature{
 		})
 	}},
 	{name: FeatureRestore},
+	{name: "input-replay", stored: func(m *checkpoint.Manifest) bool { return len(m.Replay.Files) > 0 }},
 	{name: "keep-input", used: func(v *Version) bool { return v.Job.RestorePoints.KeepInput }},
 	// Tasks read the erasures only after a restore, and would refuse those from a savepoint.
 	{name: "saved-erasures", stored: func(m *checkpoint.Manifest) bool { return m.Restored == erased.InheritedRestore }},

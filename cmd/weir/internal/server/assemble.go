@@ -67,6 +67,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 		AwaitInput:  a.AwaitInput(),
 		Reserver:    a.Reserver(),
 		Rewind:      a.Rewind,
+		Appends:     a.Appends,
 		SQL:         w.Config.SQLLimits(),
 		Sandbox:     cache.Instance,
 		Sample:      true,

@@ -169,6 +169,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}, replaces uint6
 		AwaitInput:  a.AwaitInput(),
 		Reserver:    a.Reserver(),
 		Rewind:      a.Rewind,
+		Appends:     a.Appends,
 		SQL:         l.Config.SQLLimits(),
 		Sandbox:     l.member.cache.Instance,
 		Sample:      true,

@@ -25,7 +25,10 @@ func NewLoadingViews(job *functions.Job, m *checkpoint.Manifest) (views []Loadin
 	for _, load := range m.Loads {
 		if id, pending := loading.Replayed(load); pending {
 			view := newLoadingView(job, m, id, load)
-			view.HoldsClock = true
+			view.HoldsClock, view.HoldsHTTP = true, id == loading.KeptInput && loading.HoldsInput(m.Loads)
+			if id == loading.KeptInput && len(m.Replay.Cursors) > 0 {
+				view.Read = uint64(slices.Min(slices.Collect(maps.Values(m.Replay.Cursors))))
+			}
 			views = append(views, view)
 		}
 	}

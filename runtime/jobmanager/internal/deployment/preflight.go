@@ -43,6 +43,7 @@ type inheritance struct {
 	deployer  *Deployer
 	job       *registry.Record
 	savepoint *checkpoint.Savepoint // locked by the caller
+	point     *snapshots.Snapshot   // replaces the state of job
 	unchanged bool                  // the version is the current one
 	recheck   bool                  // see preflight.Change
 	restores  bool                  // the version brings its own state
@@ -96,7 +97,7 @@ func (i inheritance) check(ctx context.Context, next *registry.Version, override
 		change.Current, change.Known = i.savepoint.Spec(), i.savepoint.Dictionary.States
 		change.Saved = i.savepoint.Manifest()
 	}
-	if change.Current == nil || i.restores || i.unchanged && !i.recheck {
+	if change.Current == nil || i.restores && i.point == nil || i.unchanged && !i.recheck {
 		change.Sandbox = nil // no state meets new code
 	}
 	change.CheckAll = i.checkAll
@@ -124,7 +125,7 @@ const commitWait = 10 * time.Second
 
 // commitChanges makes the last checkpoint of a running job current.
 func (i inheritance) commitChanges(ctx context.Context) error {
-	if i.job == nil {
+	if i.job == nil || i.point != nil {
 		return nil
 	}
 	h, err := i.deployer.Jobs.Find(i.job.Name)
@@ -139,6 +140,9 @@ func (i inheritance) commitChanges(ctx context.Context) error {
 // open returns nil if the job has no state yet.
 func (i inheritance) open(ctx context.Context) (*snapshots.Snapshot, error) {
 	d := i.deployer
+	if i.point != nil {
+		return &snapshots.Snapshot{Snapshot: i.point.Snapshot, Release: func() {}}, nil
+	}
 	if i.job == nil {
 		saved := statequery.Snapshot{Pool: statequery.NewPool(d.Storage), Manifest: i.savepoint.Manifest()}
 		return &snapshots.Snapshot{Snapshot: saved, Release: func() {}}, nil

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -32,7 +32,7 @@ func (x *erasure) addEarlierPositions(ctx context.Context, all []registry.Point)
 
 // addPositions advances the positions of the ledger's entry to those of a checkpoint.
 func (x *erasure) addPositions(ctx context.Context, m *checkpoint.Manifest) error {
-	read, err := snapshots.AllPositions(ctx, x.Storage, m)
+	read, err := offsets.AllPositions(ctx, x.Storage, m)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/erased"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -52,6 +53,10 @@ var table = map[string][operations]rule{
 	// A replay must derive its earlier idempotency keys, and a job from a savepoint must not.
 	"Secret":       {commit: keep, attempt: makeSecret, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep},
 	"TimeRestarts": {commit: keep, attempt: countTimeRestart, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep},
+
+	// The master merges and expires the files of Input, and a restore that replays it sets Replay.
+	"Input":  {commit: addInput, attempt: keep, version: keep, savepoint: drop, point: onlyInputCount, restore: keep, regroup: keep, purge: keep},
+	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep},
 
 	// A savepoint holds only the unsent output, and adds the job's own lanes to the saved ones.
 	"Sent":       {commit: drop, attempt: keep, version: keep, savepoint: drop, point: keep, restore: either, regroup: keep, purge: keep},
@@ -126,6 +131,28 @@ func sumLoads(c *change) {
 
 func resumeLoads(c *change) { c.m.Loads = loading.Resume(c.m.Loads, c.job) }
 func replayLoads(c *change) { c.m.Loads = loading.AfterRestore(c.job, c.point, c.before) }
+
+func addInput(c *change) {
+	for _, ack := range c.acks {
+		if ack.Input.Name != "" {
+			c.m.Input.Files = append(slices.Clip(c.m.Input.Files), ack.Input)
+			c.m.Input.Count += ack.InputCount
+		}
+	}
+}
+
+func onlyInputCount(c *change) { c.m.Input.Files, c.m.Input.From = nil, 0 }
+
+func advanceReplay(c *change) {
+	pending := false
+	for _, ack := range c.acks {
+		c.m.Replay.Cursors = inputlog.Cursors(c.m.Replay.Cursors).With(ack.Cursors)
+		pending = pending || loading.HeldAt(ack.Loads) != 0
+	}
+	if !pending {
+		drop(c)
+	}
+}
 
 func notePaged(c *change) {
 	for _, ack := range c.acks {

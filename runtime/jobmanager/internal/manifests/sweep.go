@@ -20,6 +20,9 @@ const (
 	minSweepEpochs = 4
 )
 
+// Unswept is the number of expired manifests that a job has at most, unless sweeps fall behind.
+const Unswept = 2 * sweepEvery
+
 // Sweeper deletes expired manifests and unreferenced files.
 type Sweeper struct {
 	Workspaces Workspaces

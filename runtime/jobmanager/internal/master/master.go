@@ -61,6 +61,7 @@ type master struct {
 	takeover *takeover // nil unless one is in progress
 
 	keeper     keeper
+	input      inputMerger
 	rewrites   []*rewriteRequest
 	regrouper  regrouper
 	evacuation evacuation
@@ -242,6 +243,9 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailur
 	defer func() { j.handle.commitFailed.Store(err != nil) }()
 	if err := j.claim(ctx); err != nil {
 		return err
+	}
+	if !next.Epoch { // a purge or another leader may delete the merge's result
+		j.input.forget()
 	}
 	j.noteVersion(next)
 	next.Replaced = replacedVersions(j.store, next)

@@ -141,7 +141,9 @@ func (h *Handle) Origin() string {
 // recordReturn saves which checkpoints a restore abandons. Repeating it is harmless.
 func (j *master) recordReturn(ctx context.Context, back registry.Return) error {
 	return j.savePoints(ctx, func(r *registry.Record) {
-		obsolete := func(old registry.Return) bool { return old == back || old.From < r.Points[0].Checkpoint }
+		obsolete := func(old registry.Return) bool {
+			return old.From == back.From && old.To == back.To || old.From < r.Points[0].Checkpoint
+		}
 		r.Returns = append(slices.DeleteFunc(slices.Clone(r.Returns), obsolete), back)
 	})
 }

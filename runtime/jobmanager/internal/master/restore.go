@@ -4,15 +4,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/weir-run/weir/internal/shared/conditional"
-	"github.com/weir-run/weir/runtime/internal/erased"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/erase"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/points"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/replays"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -23,7 +25,8 @@ type RestoreCheck func(*registry.Record, *checkpoint.Manifest, *registry.Version
 // Restore deploys the version of a restore point together with its state and input positions. The
 // state that it replaces becomes a restore point too. check may refuse the record, or adjust the
 // version. If the version fails to start, both the version and the state are reverted.
-func (h *Handle) Restore(ctx context.Context, checkpoint uint64, records erased.Records, check RestoreCheck) (api.DeployedView, error) {
+func (h *Handle) Restore(ctx context.Context, restore *registry.Restore, check RestoreCheck) (api.DeployedView, error) {
+	checkpoint := restore.Checkpoint
 	point, release, err := h.OpenPoint(ctx, checkpoint)
 	if err != nil {
 		return api.DeployedView{}, err
@@ -43,7 +46,7 @@ func (h *Handle) Restore(ctx context.Context, checkpoint uint64, records erased.
 			done <- changed{err: err}
 			return nil
 		}
-		restore := &registry.Restore{Checkpoint: checkpoint, Replaces: &current, ErasedRecords: records}
+		restore.Replaces = &current
 		if m := j.store.Manifest(); m != nil && r.AwaitsRestore(m) {
 			restore.Replaces = r.Restoring.Replaces
 		}
@@ -71,7 +74,11 @@ func (j *master) applyRestore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := j.recordReturn(ctx, registry.Return{From: m.Number, To: restore.Checkpoint}); err != nil {
+	back := registry.Return{From: m.Number, To: restore.Checkpoint}
+	if restore.Input != nil {
+		back.Skips = slices.DeleteFunc(slices.Clone(restore.Input.Skips), func(s inputlog.Skip) bool { return s.Through != 0 })
+	}
+	if err := j.recordReturn(ctx, back); err != nil {
 		return err
 	}
 	detail := fmt.Sprintf("returned to restore point %d", restore.Checkpoint)
@@ -85,7 +92,10 @@ func (j *master) applyRestore(ctx context.Context) error {
 		}
 		e.Manifest.Version = r.Current
 		facts.NewCode(e.Manifest, &point.Version.Job, &j.store.Version().Job) // a deployment may have overtaken the restore
-		return erase.Repeat(ctx, e, m, restore)
+		if err := erase.Repeat(ctx, e, m, restore); err != nil || restore.Input == nil {
+			return err
+		}
+		return (&replays.Selection{Choice: *restore.Input, Storage: e.Storage, Point: point.Manifest, Latest: m, Names: e.Dictionary}).Apply(ctx, e)
 	}}))
 }
 

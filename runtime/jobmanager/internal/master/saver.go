@@ -128,6 +128,9 @@ func (v *saver) write(ctx context.Context, s *saving) error {
 		return !s.manifest.Sent && strings.HasPrefix(section.Name, wire.SendSection)
 	}
 	m := *s.manifest
+	if len(m.Replay.Files) > 0 {
+		return errors.New("the job is replaying its input after a restore; try again after weir jobs shows no replay")
+	}
 	facts.Savepoint(&m)
 	if err := s.savepoint.Write(ctx, v.env.Storage, &m, unsent); err != nil {
 		return err

@@ -46,7 +46,8 @@ func (j *master) activate(ctx context.Context, next *registry.Version) error {
 	restore := j.rollout.change.restore
 	if restore != nil {
 		kind, detail = eventlog.RolledBack, fmt.Sprintf("%s, with the state of checkpoint %d", detail, restore.Checkpoint)
-		r.Restoring = &registry.Restore{ID: r.Sequence + 1, Checkpoint: restore.Checkpoint, Replaces: restore.Replaces, ErasedRecords: restore.ErasedRecords}
+		r.Restoring = new(*restore)
+		r.Restoring.ID = r.Sequence + 1
 	}
 	r.Activate(next)
 	r.AddReceipt(j.rollout.change.request, j.rollout.change.view(0, !j.rollout.change.swap))

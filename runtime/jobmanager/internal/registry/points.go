@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/erased"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -45,7 +46,8 @@ type Restore struct {
 	// only reverts one that failed.
 	Replaces *Version `json:"replaces,omitempty"`
 
-	ErasedRecords erased.Records `json:"erasedRecords,omitempty"`
+	ErasedRecords erased.Records   `json:"erasedRecords,omitempty"`
+	Input         *inputlog.Choice `json:"input,omitempty"` // nil if it replays no kept input
 }
 
 // Return says that the job went back from one checkpoint to another. A rollback with state skips the
@@ -53,6 +55,8 @@ type Restore struct {
 type Return struct {
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
+
+	Skips []inputlog.Skip `json:"skips,omitempty"` // the input that its replay has left out
 }
 
 // Rewrite is a restore or an edit, after which no time selects an earlier checkpoint. It is saved

@@ -7,11 +7,13 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/deployplan"
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -40,16 +42,19 @@ type RestoreView struct {
 	HoldsClock    bool  `json:"holdsClock,omitempty" doc:"True if timers and expiry wait for the input that is read again. A record that first came after a deadline then comes before it."`
 	ExpiredValues int64 `json:"expiredValues,omitempty" doc:"Values and collection entries in the point whose time to live has passed since. Only a dry run counts them."`
 
+	Replay    *replayplan.ReplayPlan `json:"replay,omitempty" doc:"Absent unless the job keeps its input."`
+	Versioned []string               `json:"versioned,omitempty" doc:"Egresses whose versionColumn drops writes if the restore lowers a version, unless ignoreVersions is set."`
+
 	Undo    uint64 `json:"undo,omitempty" doc:"Restore point with the state that was replaced."`
 	Waiting string `json:"waiting,omitempty" doc:"What the restored job is waiting for."`
 
 	DeploymentPlan *deployplan.Plan `json:"deploymentPlan,omitempty" doc:"How the point's version differs from the current one."`
 }
 
-func describe(info *master.Info, then *snapshots.Snapshot) RestoreView {
-	job, current := &then.Version.Job, &info.Version.Job
+func describe(info *master.Info, then *snapshots.Snapshot, target *registry.Version) RestoreView {
+	job, current := &target.Job, &info.Version.Job
 	view := RestoreView{
-		Point: then.Moment(), Version: then.Version.Number, Previous: info.Record.Current, Starts: info.Stopped != nil,
+		Point: then.Moment(), Version: target.Number, Previous: info.Record.Current, Starts: info.Stopped != nil,
 		Reread: map[string]int64{}, Schedules: map[string]string{},
 		HoldsClock: loading.HeldAt(loading.AfterRestore(job, then.Manifest, info.Manifest)) != 0,
 	}
@@ -70,6 +75,9 @@ func describe(info *master.Info, then *snapshots.Snapshot) RestoreView {
 		if text := "events of webhook " + hook.ID; !slices.Contains(view.Lost, text) {
 			view.Lost = append(view.Lost, text)
 		}
+	}
+	if keepsInput(info, then) {
+		view.Lost, view.HoldsClock = []string{"imports and restores of keys"}, true
 	}
 	for i := range current.Ingresses {
 		id := current.Ingresses[i].ID

@@ -5,25 +5,25 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // describeReplay compares the positions of a point with those of the erasures and the last checkpoint.
-func (s *Service) describeReplay(ctx context.Context, h *master.Handle, info *master.Info, then *snapshots.Snapshot, view *RestoreView) error {
-	job, point := &then.Version.Job, then.Manifest
+func (s *Service) describeReplay(ctx context.Context, h *master.Handle, info *master.Info, job *functions.Job, point *checkpoint.Manifest, view *RestoreView) error {
 	ledger, err := s.Snapshots.Erasures(ctx, h)
 	if err != nil {
 		return err
 	}
-	live, err := snapshots.Positions(ctx, s.Storage, point)
+	live, err := offsets.Positions(ctx, s.Storage, point)
 	if err != nil {
 		return err
 	}
-	all, err := snapshots.AllPositions(ctx, s.Storage, point)
+	all, err := offsets.AllPositions(ctx, s.Storage, point)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (s *Service) lastPositions(ctx context.Context, h *master.Handle) ([]router
 		return nil, err
 	}
 	defer release()
-	return snapshots.AllPositions(ctx, s.Storage, m)
+	return offsets.AllPositions(ctx, s.Storage, m)
 }
 
 // chooseErased adds the user's choice for the records of erased keys, if the restore needs one.

@@ -10,9 +10,13 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/points"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
@@ -28,8 +32,9 @@ import (
 type Service struct {
 	*deployment.Deployer
 	HasShadow func(job string) bool
-	// Rewind is described in jobmanager.Config.
-	Rewind func(context.Context, *functions.Ingress, []router.Position) (*functions.Ingress, error)
+	// These fields are described in jobmanager.Config.
+	Rewind  func(context.Context, *functions.Ingress, []router.Position) (*functions.Ingress, error)
+	Appends func(context.Context, *functions.Egress) bool
 }
 
 // Request selects the state to which a job returns.
@@ -39,6 +44,7 @@ type Request struct {
 	At      string
 	Version int
 
+	replayplan.Options
 	DryRun      bool
 	NewSnapshot bool // allows an ingress that cannot rewind to read all of its source again
 	// ErasedRecords is "skip" or "read". It is required if input from before an erasure is read again.
@@ -65,24 +71,8 @@ func (s *Service) Restore(ctx context.Context, job string, r Request) (view Rest
 		return view, err
 	}
 	defer then.Release()
-	if err := s.admit(ctx, info.Record, &then.Version.Job, r.CheckModule); err != nil {
-		return view, err
-	}
-	if err := info.Log.Verify(ctx, then.Manifest, true); err != nil {
-		return view, refuse("cannot read %s: %v\nnothing was changed; see weir restore-points list %s", then.Moment(), err, job)
-	}
-	view = describe(info, then)
-	if view.DeploymentPlan, err = s.PlanReturn(ctx, info.Record, then.Version); err != nil {
-		return view, err
-	}
-	if err := s.describeReplay(ctx, h, info, then, &view); err != nil {
-		return view, err
-	}
-	ingresses, err := s.rewind(ctx, then, &view)
-	if err != nil {
-		return view, err
-	}
-	if err := view.chooseErased(&r); err != nil {
+	p := &planned{Request: r, info: info, then: then, view: &view}
+	if err := s.plan(ctx, h, p); err != nil {
 		return view, err
 	}
 	if r.DryRun {
@@ -93,8 +83,14 @@ func (s *Service) Restore(ctx context.Context, job string, r Request) (view Rest
 		return view, refuse("ingress %s cannot rewind, so the job would miss the changes since %s; nothing was changed\n"+
 			"add --new-snapshot to read its tables again; rows that were deleted meanwhile get no message", view.NewSnapshots[0], view.Point)
 	}
-	deployed, err := s.commit(ctx, h, info, then, ingresses, &view)
+	if err := undecided(view.Replay); err != nil {
+		return view, err
+	}
+	deployed, err := s.commit(ctx, h, p)
 	if err == nil {
+		if deployed.Waiting == "" {
+			deployed.Waiting = awaitReplay(ctx, h)
+		}
 		info, err = h.Inspect(ctx)
 	}
 	if err != nil {
@@ -105,6 +101,55 @@ func (s *Service) Restore(ctx context.Context, job string, r Request) (view Rest
 		view.Undo = returns[len(returns)-1].From
 	}
 	return view, nil
+}
+
+// planned is a restore with the results of its checks.
+type planned struct {
+	Request
+	info *master.Info
+	then *snapshots.Snapshot
+	view *RestoreView
+
+	target *registry.Version // a copy of the version that will run
+	edited bool              // the restore changes its connectors
+	input  *inputlog.Choice  // nil if the job keeps none
+}
+
+// plan runs the checks that a dry run shares, and completes p.
+func (s *Service) plan(ctx context.Context, h *master.Handle, p *planned) (err error) {
+	record, then := p.info.Record, p.then
+	p.target = new(*then.Version)
+	if p.KeepCode {
+		p.target = record.Version(record.Current)
+	}
+	if err := s.admit(ctx, record, &p.target.Job, p.CheckModule); err != nil {
+		return err
+	}
+	state := *then.Manifest
+	facts.Point(&state) // a restore needs no more of a checkpoint than a point has
+	if err := p.info.Log.Verify(ctx, &state, true); err != nil {
+		return refuse("cannot read %s: %v\nnothing was changed; see weir restore-points list %s", then.Moment(), err, h.Name)
+	}
+	*p.view = describe(p.info, then, p.target)
+	if p.KeepCode {
+		p.target, p.view.DeploymentPlan, err = s.PlanOn(ctx, record, then)
+	} else {
+		p.view.DeploymentPlan, err = s.PlanReturn(ctx, record, then.Version)
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.describeReplay(ctx, h, p.info, &p.target.Job, then.Manifest, p.view); err != nil {
+		return err
+	}
+	if err := s.planInput(ctx, h, p); err != nil {
+		return err
+	}
+	if err := s.rewind(ctx, p); err != nil {
+		return err
+	}
+	s.planOutput(ctx, p)
+	return p.view.chooseErased(&p.Request)
 }
 
 func (s *Service) inspect(ctx context.Context, job string) (*master.Handle, *master.Info, error) {
@@ -166,36 +211,38 @@ func (s *Service) admit(ctx context.Context, r *registry.Record, job *functions.
 	return nil
 }
 
-// rewind checks that the sources still have their input. If any ingress needs a new snapshot, it
-// returns the ingresses with which the job must run.
-func (s *Service) rewind(ctx context.Context, then *snapshots.Snapshot, view *RestoreView) ([]functions.Ingress, error) {
-	live, err := snapshots.Positions(ctx, s.Storage, then.Manifest)
+// rewind checks that the sources still have their input, and replaces the ingresses that need a new
+// snapshot.
+func (s *Service) rewind(ctx context.Context, p *planned) error {
+	live, err := offsets.Positions(ctx, s.Storage, p.then.Manifest)
 	if err != nil || s.Rewind == nil {
-		return nil, err
+		return err
 	}
-	job := &then.Version.Job
-	ingresses, positions := slices.Clone(job.Ingresses), then.Version.Offsets.Restore(job, live, nil).Positions
-	for i := range ingresses {
-		id := ingresses[i].ID
+	job, view := &p.target.Job, p.view
+	positions := p.target.Offsets.Restore(job, live, nil).Positions
+	job.Ingresses = slices.Clone(job.Ingresses)
+	for i := range job.Ingresses {
+		id := job.Ingresses[i].ID
+		if p.input != nil && slices.Contains(p.input.Ingresses, id) {
+			delete(view.Reread, id)
+			continue
+		}
 		substitute, err := s.Rewind(ctx, &job.Ingresses[i], positions[id])
 		if err != nil {
-			return nil, refuse("cannot return ingress %s to %s: %v\n"+
+			return refuse("cannot return ingress %s to %s: %v\n"+
 				"nothing was changed; choose a later point, or repair keys with weir state restore, which reads no input", id, view.Point, err)
 		}
 		if substitute != nil {
-			ingresses[i], view.NewSnapshots = *substitute, append(view.NewSnapshots, id)
+			job.Ingresses[i], view.NewSnapshots, p.edited = *substitute, append(view.NewSnapshots, id), true
 			delete(view.Reread, id)
 		}
 	}
-	if len(view.NewSnapshots) == 0 {
-		return nil, nil
-	}
-	return ingresses, nil
+	return nil
 }
 
-func (s *Service) commit(ctx context.Context, h *master.Handle, planned *master.Info, then *snapshots.Snapshot,
-	ingresses []functions.Ingress, view *RestoreView) (api.DeployedView, error) {
-	release, err := s.Jobs.ReserveDeployment(&then.Version.Job)
+func (s *Service) commit(ctx context.Context, h *master.Handle, p *planned) (api.DeployedView, error) {
+	then, before := p.then, p.info
+	release, err := s.Jobs.ReserveDeployment(&p.target.Job)
 	if err != nil {
 		return api.DeployedView{}, err
 	}
@@ -205,19 +252,24 @@ func (s *Service) commit(ctx context.Context, h *master.Handle, planned *master.
 			return api.DeployedView{}, err
 		}
 	}
-	return h.Restore(ctx, then.Manifest.Number, view.ErasedRecords, func(r *registry.Record, m *checkpoint.Manifest, v *registry.Version) error {
-		erasedSince := m != nil && planned.Manifest != nil && !slices.Equal(m.Erasures, planned.Manifest.Erasures)
-		if erasedSince || r.Version(r.Current).Deployed() != planned.Record.Version(planned.Record.Current).Deployed() {
+	restore := &registry.Restore{Checkpoint: then.Manifest.Number, ErasedRecords: p.view.ErasedRecords, Input: p.input}
+	return h.Restore(ctx, restore, func(r *registry.Record, m *checkpoint.Manifest, v *registry.Version) error {
+		erasedSince := m != nil && before.Manifest != nil && !slices.Equal(m.Erasures, before.Manifest.Erasures)
+		if erasedSince || r.Version(r.Current).Deployed() != before.Record.Version(before.Record.Current).Deployed() {
 			return status.Error(status.Conflict, "deploy-in-progress", "the job changed during the restore", "check its version with weir jobs, then try again")
+		}
+		if p.KeepCode {
+			p.target.Dictionary = v.Dictionary.Extend(&p.target.Job)
+			*v = *p.target
 		}
 		if v.Number == r.Current { // only the state returns
 			v.Plan = r.Version(r.Current).Plan
 		} else {
-			v.Plan = view.DeploymentPlan.Stored()
+			v.Plan = p.view.DeploymentPlan.Stored()
 		}
-		if ingresses != nil { // like the autoscaler's copies, this one is not a step of a rollback
+		if p.edited { // like the autoscaler's copies, this one is not a step of a rollback
 			v.ScaledFrom = v.Deployed()
-			v.Number, v.CreatedAt, v.Job.Ingresses = r.Latest()+1, time.Now(), ingresses
+			v.Number, v.CreatedAt, v.Job = r.Latest()+1, time.Now(), p.target.Job
 		}
 		return nil
 	})

@@ -9,13 +9,13 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -72,7 +72,7 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 // replayPositions returns the positions of replayable ingresses in a checkpoint. It fails if a
 // topic has none, because the forks would then choose their own.
 func (f *shadowForks) replayPositions(ctx context.Context, m *checkpoint.Manifest, job *functions.Job) (positions []router.Position, _ error) {
-	all, err := snapshots.Positions(ctx, f.Storage, m)
+	all, err := offsets.Positions(ctx, f.Storage, m)
 	if err != nil {
 		return nil, err
 	}

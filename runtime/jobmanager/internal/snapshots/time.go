@@ -67,6 +67,9 @@ func parseTime(text string, now time.Time) (time.Time, bool) {
 	return t, err == nil
 }
 
+// ParseTime reads a time in any form that AtTime accepts.
+func ParseTime(text string) (time.Time, bool) { return parseTime(strings.TrimSpace(text), time.Now()) }
+
 func parseZone(name string) (*time.Location, error) {
 	for _, layout := range []string{"Z07:00", "Z0700", "Z07"} {
 		if t, err := time.ParseInLocation(layout, name, time.UTC); err == nil {

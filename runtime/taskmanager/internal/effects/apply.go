@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/loading"
@@ -122,6 +124,12 @@ func (a *Applier) request(m *functions.Message, op *Effect) {
 // emit writes an egress record that m caused.
 func (a *Applier) emit(m *functions.Message, op *Effect) {
 	egress := op.egress
+	if a.Scope.Restored && functions.Ext(m.Ext, tags.Quiet) != nil {
+		if kind, err := a.Scope.Plan.Job.Egresses[egress.Index].Connector().Declaration(); err != nil || !kind.Upserts {
+			return
+		}
+		op.Ext = functions.AppendExt(slices.Clip(op.Ext), tags.Quiet, nil)
+	}
 	a.Scope.Load.Sent(load.Function(m.Target), load.Egress(egress.Index), 1)
 	fillRecord(egress, &a.record, &op.Op)
 	if a.Output.DryRun != nil {

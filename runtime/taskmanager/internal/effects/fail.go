@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -48,7 +49,7 @@ func (a *Applier) Fail(m *functions.Message, cause string, terminal bool) error 
 		a.LogFailure(abi.LogError, m, "failed, error returned to the calling workflow", cause)
 		return a.Answer(m, FailureAnswer(name.String(), m.Attempts, cause))
 	}
-	if held.FromJob(m) && !keyed.Redriven(m) { // likewise
+	if held.FromJob(m) && !keyed.Redriven(m) && !inputlog.Acknowledged(m) { // likewise
 		a.LogFailure(abi.LogError, m, "failed, error returned to the calling job", cause)
 		return a.Answer(m, FailureAnswer(name.String(), m.Attempts, cause))
 	}
@@ -80,7 +81,7 @@ func (a *Applier) CountFailure(m *functions.Message, cause string) {
 // Reject handles a terminal failure with the guest's code. It responds to a request, and returns
 // false for any other message, which the caller must then fail.
 func (a *Applier) Reject(m *functions.Message, code uint16, cause string) (answered bool, err error) {
-	if !held.AwaitsReply(m) || keyed.Redriven(m) {
+	if !held.AwaitsReply(m) || keyed.Redriven(m) || inputlog.Acknowledged(m) {
 		if code != abi.CodeValue { // the client did not write the message that cannot be decoded
 			a.ReportFailure(m, *rejection(code, cause).Problem)
 		}
@@ -95,6 +96,7 @@ func (a *Applier) Reject(m *functions.Message, code uint16, cause string) (answe
 		return true, a.Answer(m, answer)
 	}
 	// This depends on no state. It is not stored, so the client can correct the body and retry.
+	a.Output.Input.Void(m, inputlog.Failure)
 	if r, ok := output.ReplyFor(m, answer); ok {
 		a.Output.ReplyNow(r)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
@@ -178,6 +179,7 @@ func (a *Applier) Deduplicate(batched []functions.Message, m *functions.Message)
 	if keyed.Redriven(m) && answer.Problem != nil {
 		return false, nil // the redrive of a failed request runs again
 	}
+	a.Output.Input.Void(m, inputlog.Duplicate)
 	fromJob := held.FromJob(m)
 	if answer.Held != nil && waits(m) {
 		if !fromJob {

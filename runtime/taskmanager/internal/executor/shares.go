@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 )
 
@@ -45,7 +46,7 @@ func (s *Shares) Commit(excess share.Excess) { s.committed.Store(&excess) }
 // response is not stored, so a retry can succeed.
 func (s *Shares) refuse(m *functions.Message) bool {
 	user := functions.UserOf(m.Ext)
-	if user == functions.NoUser {
+	if user == functions.NoUser || inputlog.AcceptedAt(m) != 0 {
 		return false
 	}
 	job := s.committed.Load()

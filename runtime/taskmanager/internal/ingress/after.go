@@ -65,7 +65,7 @@ func (rd *Reader) CheckLoads() (delivered bool) {
 		rd.scope.Changed()
 	}
 	for i := 0; rd.scope.Loading && i < len(rd.Sources); i++ {
-		if in := &rd.Sources[i]; in.readsInitial() && !in.held() && router.LoadOf(in.Ingress).Done {
+		if in := &rd.Sources[i]; in.readsInitial() && !in.held() && !(rd.kept.holds && in.identity != nil) && router.LoadOf(in.Ingress).Done {
 			in.stage, delivered = checkpoint.LoadProcessing, true
 			in.watermarks.SetOrder(false, false)
 			rd.scope.Changed()
@@ -84,6 +84,9 @@ func (rd *Reader) Wait(wait time.Duration) time.Duration {
 
 // SealLoads returns the task's loads for a snapshot, without regard to pending messages.
 func (rd *Reader) SealLoads() (loads checkpoint.Loads) {
+	if rd.kept.replaying {
+		loads = append(loads, rd.sealKept())
+	}
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
 		if in.replaying {
@@ -110,6 +113,9 @@ func (in *Source) remaining() (records int64) {
 // HoldWatermark stops event time while a source is held, so that waiting makes no record late.
 // progress may be nil.
 func (rd *Reader) HoldWatermark(progress *wire.Progress) {
+	if rd.kept.holds && rd.kept.passed < rd.kept.Entries && progress != nil {
+		progress.Hold(functions.NoWatermark, loading.KeptInput, "a restore replays it", false)
+	}
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; in.held() && progress != nil {
 			progress.Hold(functions.NoWatermark, in.spec.ID, loading.Reason(in.waitsFor), false)

@@ -13,10 +13,13 @@ import (
 // Quiet returns the time of the next scheduled run. It returns nil if the task must not sleep,
 // because start offsets are unresolved, an ingress is loading or a bounded source has not ended.
 func (rd *Reader) Quiet() *wire.Quiet {
+	if rd.scope.Loading {
+		return nil
+	}
 	q := &wire.Quiet{}
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
-		if rd.scope.Loading || !in.resolved || in.spec.Bounded != nil && !in.Ingress.Done() {
+		if !in.resolved || in.spec.Bounded != nil && !in.Ingress.Done() {
 			return nil
 		}
 		if s, ok := in.Ingress.(interface{ Due() time.Time }); ok && !s.Due().IsZero() {

@@ -60,7 +60,7 @@ func (rd *Reader) Done() bool {
 			return false
 		}
 	}
-	return len(rd.Sources) > 0
+	return len(rd.Sources) > 0 && !rd.kept.holds
 }
 
 // CheckEnd marks the epoch as changed when the sources end, so that a checkpoint reports the end

@@ -10,6 +10,8 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
@@ -18,6 +20,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/lag"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -37,6 +40,7 @@ type Config struct {
 	Exchange *exchange.Exchange
 	Executor *executor.Executor
 	Output   *output.Buffer
+	Calls    *outbound.Dispatcher
 	Account  *quota.Account
 	Meter    *monitor.Meter  // optional
 	Tracer   *monitor.Tracer // optional
@@ -52,6 +56,7 @@ type Reader struct {
 	exchange *exchange.Exchange
 	executor *executor.Executor
 	output   *output.Buffer
+	calls    *outbound.Dispatcher
 	account  *quota.Account
 	meter    *monitor.Meter
 	tracer   *monitor.Tracer
@@ -64,6 +69,8 @@ type Reader struct {
 
 	recheckAt int64 // by Scope.Steady, or 0; see recheckMillis
 	progress  replayProgress
+	keeper    keeper
+	kept      keptReplay
 
 	inputs     []functions.Message // scratch for runSteps
 	taskKeys   [][]byte            // see taskKey
@@ -74,7 +81,7 @@ type Reader struct {
 func New(c Config) *Reader {
 	return &Reader{
 		scope: c.Scope, state: c.State, queue: c.Queue, exchange: c.Exchange, executor: c.Executor,
-		output: c.Output, account: c.Account, meter: c.Meter, tracer: c.Tracer,
+		output: c.Output, calls: c.Calls, account: c.Account, meter: c.Meter, tracer: c.Tracer,
 	}
 }
 
@@ -89,6 +96,8 @@ type Source struct {
 	cluster     int // receives dead letters; index into Plan.Clusters
 	ext         []byte
 	origin      []byte // the extensions common to all records of the current fetch
+	marks       []byte // those of them that setMarks adds
+	identity    []byte // the tags.Origin of the new records of a source that is read once; otherwise nil
 	origins     []byte // one copy of origin per batch slot, for takeUsual
 	scheduled   bool   // runs do not wait for the queue to drain
 	skipOverlap bool   // skip a run while the previous one is pending
@@ -108,6 +117,10 @@ func (rd *Reader) add(in Source) {
 	in.consumed, in.lag = map[router.Partition]router.Position{}, map[router.Partition]int64{}
 	in.node = nodeOf(rd.scope.Plan.Job, in.spec.ID)
 	in.gauge = lag.New(in.spec.ID, in.Ingress)
+	if !in.scheduled && inputlog.Keeps(in.spec) {
+		in.identity = make([]byte, originBytes)
+		rd.keeper.identify(in.identity)
+	}
 	rd.meter.WatchLag(in.gauge)
 	rd.Sources = append(rd.Sources, in)
 }
@@ -122,10 +135,13 @@ func (rd *Reader) Add(spec *functions.Ingress, source router.Ingress, started bo
 // task cannot run queued messages at present, so waiting for them is pointless.
 func (rd *Reader) Poll(blocked bool) error {
 	rd.pace.observe(rd.scope.Stats.Fuel.Load(), rd.scope.Stats.Invocations.Load())
+	if rd.kept.holds {
+		return rd.replayKept()
+	}
 	wait := rd.drainsFirst(blocked) || rd.executor.Crowded()
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; !in.held() && (in.scheduled || !wait && !in.watermarks.Paused()) {
-			if err := rd.poll(in); err != nil {
+			if err := rd.poll(in, rd.fetchLimit()); err != nil {
 				return err
 			}
 		}
@@ -134,12 +150,37 @@ func (rd *Reader) Poll(blocked bool) error {
 }
 
 // poll handles one fetch.
-func (rd *Reader) poll(in *Source) error {
-	fetch := in.Ingress.Poll(rd.fetchLimit())
+func (rd *Reader) poll(in *Source, limit int) error {
+	fetch := in.Ingress.Poll(limit)
 	if fetch == nil {
 		in.watermarks.Drained()
 		return nil
 	}
+	rd.keepFetch(in, fetch)
+	rest := fetch
+	if rd.kept.Quiet && in.identity == nil {
+		var repeated *router.Fetch
+		repeated, rest = splitFetch(fetch, offsets.Furthest(rd.scope.Plan.Job, rd.kept.Reached, fetch.Next))
+		if err := rd.consume(in, repeated, nil, true); err != nil {
+			return err
+		}
+	}
+	if err := rd.consume(in, rest, in.identity, false); err != nil {
+		return err
+	}
+	if n := len(fetch.Records); n > 0 {
+		rd.output.Sample(cmp.Or(fetch.SourceTime, fetch.Records[n-1].Time))
+	}
+	in.consumed[fetch.Partition] = fetch.Next
+	rd.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
+	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
+	in.gauge.Consumed(fetch)
+	return nil
+}
+
+// consume processes and counts records. For identity and quiet, see setMarks.
+func (rd *Reader) consume(in *Source, fetch *router.Fetch, identity []byte, quiet bool) error {
+	rd.setMarks(in, fetch, identity, quiet)
 	rd.scope.Worked = true
 	rd.scope.Changed()
 	if in.readsAgain() || in.readsInitial() {
@@ -155,16 +196,9 @@ func (rd *Reader) poll(in *Source) error {
 	if err := rd.take(in, fetch); err != nil {
 		return err
 	}
-	if n := len(fetch.Records); n > 0 {
-		rd.output.Sample(cmp.Or(fetch.SourceTime, fetch.Records[n-1].Time))
-	}
-	in.consumed[fetch.Partition] = fetch.Next
 	rd.scope.Totals.AddIngress(in.spec.ID, rd.counts)
 	rd.scope.Stats.In.Add(rd.counts.Read)
-	rd.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
-	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
 	rd.countFetch(in, fetch)
-	in.gauge.Consumed(fetch)
 	return nil
 }
 

@@ -40,20 +40,25 @@ func (r *rewound) readsAgain() bool { return r.replaying && r.replayStage == che
 // commitReplay adopts the replays of a committed checkpoint. A finished replay never resumes.
 func (rd *Reader) commitReplay(committed checkpoint.Loads) {
 	rd.scope.HeldAt = 0
+	rd.kept.holds = rd.kept.replaying && loading.HoldsInput(committed)
+	rd.commitStage(&rd.kept.rewound, loading.KeptInput, committed)
 	for i := range rd.Sources {
-		in := &rd.Sources[i]
-		stage := loading.ReplayStage(committed, in.spec.ID)
-		in.replaying, in.replayStage = in.replaying && stage != checkpoint.LoadDone, max(in.replayStage, stage)
-		if !in.replaying {
-			continue
-		}
-		rd.scope.HeldAt, rd.scope.Loading = loading.HeldAt(committed), true
-		if stage == checkpoint.LoadProcessing {
-			rd.recheckAt = rd.scope.Steady + recheckMillis
-		}
+		rd.commitStage(&rd.Sources[i].rewound, rd.Sources[i].spec.ID, committed)
 	}
 	if !slices.Equal(committed, rd.progress.committed) {
 		rd.progress = replayProgress{committed, rd.scope.Steady}
+	}
+}
+
+func (rd *Reader) commitStage(r *rewound, id string, committed checkpoint.Loads) {
+	stage := loading.ReplayStage(committed, id)
+	r.replaying, r.replayStage = r.replaying && stage != checkpoint.LoadDone, max(r.replayStage, stage)
+	if !r.replaying {
+		return
+	}
+	rd.scope.HeldAt, rd.scope.Loading = loading.HeldAt(committed), true
+	if stage == checkpoint.LoadProcessing {
+		rd.recheckAt = rd.scope.Steady + recheckMillis
 	}
 }
 
@@ -63,6 +68,7 @@ func (rd *Reader) CheckReplay(paused bool) (advanced bool) {
 		rd.progress.at = rd.scope.Steady
 	}
 	stuck := rd.scope.Steady-rd.progress.at >= replayPatience.Milliseconds()
+	advanced = rd.checkKept(stuck)
 	for i := range rd.Sources {
 		switch in := &rd.Sources[i]; {
 		case in.readsAgain() && !in.held() && router.LoadOf(in.Ingress).Done:

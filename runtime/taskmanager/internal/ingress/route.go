@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -203,15 +204,35 @@ func (rd *Reader) reject(in *Source, fetch *router.Fetch, record *router.Record,
 	return rd.output.DeadLetter(&letter)
 }
 
-// appendOrigin appends the extensions common to a partition's records: the value type, the mark of
-// initial data, and coordinates with offset 0.
-func (in *Source) appendOrigin(b []byte, route *plan.Route, from *router.Partition) []byte {
-	b = append(b, route.TypeExt...)
+// setMarks sets the extensions that name the cause of a fetch's records. If identity is nil, their
+// tags.Origin derives from their topic.
+func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, quiet bool) {
+	in.marks = in.marks[:0]
 	if in.readsInitial() {
-		b = loading.Mark(b, in.spec.ID)
-	} else if in.readsAgain() {
-		b = loading.Mark(b, loading.ReplayMark)
+		in.marks = loading.Mark(in.marks, in.spec.ID)
+	} else if in.readsAgain() || rd.kept.holds {
+		in.marks = loading.Mark(in.marks, loading.ReplayMark)
 	}
+	if quiet {
+		in.marks = functions.AppendExt(in.marks, tags.Quiet, nil)
+	}
+	switch {
+	case !rd.keeps() && rd.kept.admit == nil:
+		return
+	case identity != nil:
+	case fetch.Next.TopicID != [originBytes]byte{}:
+		identity = fetch.Next.TopicID[:]
+	default:
+		sum := sha256.Sum256([]byte(in.spec.ID))
+		identity = sum[:originBytes]
+	}
+	in.marks = functions.AppendExt(in.marks, tags.Origin, identity)
+}
+
+// appendOrigin appends the extensions common to a partition's records: the value type, the marks,
+// and coordinates with offset 0.
+func (in *Source) appendOrigin(b []byte, route *plan.Route, from *router.Partition) []byte {
+	b = append(append(b, route.TypeExt...), in.marks...)
 	b = append(b, byte(functions.TagCoordinates), 0, 0, 0)
 	b = binary.LittleEndian.AppendUint32(b, uint32(12+len(from.Topic)))
 	b = binary.LittleEndian.AppendUint32(b, uint32(from.ID))

@@ -2,6 +2,7 @@ package keyed
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -49,7 +51,8 @@ func (st *Store) findAnswer(m *functions.Message, key []byte) (name []byte, _ ro
 	anyHandler := m.Kind == functions.KindRead && abi.PseudoHeader(m.Ext, abi.HeaderHandler) == nil
 	name = key
 	for i := range entries {
-		if !entries[i].Present {
+		// A replay holds expiry, but a key that was free for a request stays free for it.
+		if e := &entries[i]; !e.Present || e.Expires != 0 && e.Expires <= inputlog.AcceptedAt(m) {
 			continue
 		}
 		stored, err := decodeAnswer(entries[i].Value)
@@ -90,7 +93,7 @@ func (st *Store) SaveAnswer(m *functions.Message, key []byte, answer *router.Ans
 		return err
 	}
 	entry := st.answerEntry(m, name)
-	entry.Expires = st.scope.Now + st.responseTTL(m.Target, key).Milliseconds()
+	entry.Expires = cmp.Or(inputlog.AcceptedAt(m), st.scope.Now) + st.responseTTL(m.Target, key).Milliseconds()
 	if Redriven(m) {
 		answer.Redriven = before.Redriven + 1
 		entry.Expires = 0 // the dead-letter topic may keep the letter indefinitely

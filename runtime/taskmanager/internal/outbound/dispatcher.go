@@ -65,6 +65,7 @@ type Dispatcher struct {
 	Config
 	tickets     map[string]*ticket // by entry key
 	uncommitted []*ticket          // in order of creation
+	callers     map[uint64]int     // the number of tickets of each
 	steps       stepIndex
 	tags        tagIndex
 	streams     streams
@@ -87,13 +88,18 @@ type Dispatcher struct {
 // New returns a Dispatcher without calls. Restored calls arrive through Restore or Due.
 func New(c Config) *Dispatcher {
 	return &Dispatcher{
-		Config: c, tickets: map[string]*ticket{}, steps: stepIndex{}, tags: tagIndex{}, streams: streams{unhandled: map[string]*ticket{}},
+		Config: c, tickets: map[string]*ticket{}, callers: map[uint64]int{}, steps: stepIndex{}, tags: tagIndex{}, streams: streams{unhandled: map[string]*ticket{}},
 		pool: dispatch.NewPool(c.Wake, func(a *attempt) { a.run(c.Send) }),
 	}
 }
 
 // Pending returns the number of calls without a result.
 func (d *Dispatcher) Pending() int { return len(d.tickets) }
+
+// Awaits reports whether any function with a key has a call without a result.
+func (d *Dispatcher) Awaits(key []byte) bool {
+	return len(d.callers) > 0 && d.callers[functions.Hash(key)] > 0
+}
 
 // Bytes returns the size of the calls that Pending counts, less the reserve for end users.
 func (d *Dispatcher) Bytes() int { return d.bytes - min(d.userBytes, requestLimit) }

@@ -32,6 +32,7 @@ type ticket struct {
 	release      *router.ServiceRequest // nil unless the service is a job
 	waitingSince int64                  // by Scope.Now; 0 until its first router.ErrWaiting
 
+	caller    uint64 // the hash of the key that made it
 	eventTime int64  // of its result
 	function  uint16 // receives its result
 }
@@ -40,6 +41,8 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	t := &ticket{key: string(e.Key), group: e.Group, due: c.timer.Due, size: sizeOf(e), line: d.lineOf(c.Service)}
 	t.eventTime, t.function = c.timer.Message.Time, c.timer.Message.Target
 	d.tickets[t.key] = t
+	t.caller = functions.Hash(c.timer.Message.Key)
+	d.callers[t.caller]++
 	d.steps.add(t, c)
 	d.tags.add(t, c)
 	t.user, t.release = c.user, d.releaseRequest(c)
@@ -65,6 +68,10 @@ func (d *Dispatcher) forget(t *ticket) {
 	d.queueRelease(t)
 	d.tags.remove(t)
 	delete(d.tickets, t.key)
+	d.callers[t.caller]--
+	if d.callers[t.caller] == 0 {
+		delete(d.callers, t.caller)
+	}
 	d.steps.remove(t)
 	d.charge(t.user, -t.size)
 	t.line.meter.AddPending(-1)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dryrun"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
@@ -25,6 +26,8 @@ type Buffer struct {
 	DryRun *dryrun.Recorder
 	// Letters must be opened before the task runs.
 	Letters LetterStore
+	// Input has the open epoch's entries for the input log.
+	Input inputlog.Buffer
 
 	scope   *scope.Scope
 	account *quota.Account
@@ -52,7 +55,9 @@ func New(s *scope.Scope, account *quota.Account, limiter *LogLimiter, respond fu
 }
 
 // RecordBytes returns the size of the records that wait for a seal or an acknowledgement.
-func (o *Buffer) RecordBytes() int { return o.outboxBytes + o.unacked.bytes + o.once.bytes }
+func (o *Buffer) RecordBytes() int {
+	return o.outboxBytes + o.unacked.bytes + o.once.bytes + o.Input.Bytes
+}
 
 // Bytes returns the size of all pending records and replies.
 func (o *Buffer) Bytes() int { return o.RecordBytes() + o.replyBytes }
@@ -115,6 +120,7 @@ const replyOverhead = 512
 // Reply holds the response to m until the open epoch commits, so that no client sees effects that a
 // crash could roll back.
 func (o *Buffer) Reply(m *functions.Message, answer router.Answer) {
+	o.Input.NoteResponse(m, &answer)
 	if r, ok := ReplyFor(m, answer); ok {
 		if functions.Ext(m.Ext, functions.TagRedrive) == nil { // a redrive has its original time
 			o.Sample(m.Time)
@@ -126,7 +132,7 @@ func (o *Buffer) Reply(m *functions.Message, answer router.Answer) {
 // ReplyFor addresses a response to the caller of m. It returns false if m has none.
 func ReplyFor(m *functions.Message, answer router.Answer) (Reply, bool) {
 	c := functions.Ext(m.Ext, functions.TagCorrelation)
-	if len(c) != 8 {
+	if len(c) != 8 || inputlog.AcceptedAt(m) != 0 {
 		return Reply{}, false
 	}
 	return Reply{Correlation: binary.LittleEndian.Uint64(c), Answer: answer}, true
@@ -147,6 +153,7 @@ type Sealed struct {
 	Unacked  [][][]byte // chunks of unacknowledged at-least-once records, by cluster
 	Once     [][][]byte // chunks of the epoch's at-most-once records, by cluster; never written
 	Replies  []Reply
+	Input    inputlog.Buffer
 	Samples  []int64 // see Buffer.Sample
 	Letters  []checkpoint.LetterCount
 }
@@ -158,5 +165,6 @@ func (o *Buffer) Seal() Sealed {
 	o.outboxBytes, o.replyBytes = 0, 0
 	sealed.Letters, o.Letters.changed = o.Letters.counts(), false
 	sealed.Once, o.once.chunks = o.once.chunks, nil
+	sealed.Input, o.Input = o.Input, inputlog.Buffer{}
 	return sealed
 }

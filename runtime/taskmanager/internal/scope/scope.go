@@ -28,6 +28,8 @@ type Scope struct {
 	Secret       []byte // see checkpoint.Manifest; if it is nil, messages do not pass on their identity
 	TimeRestarts int64  // see checkpoint.Manifest
 
+	Restored bool // messages may have tags.Quiet
+
 	FlatMaps  atomic.Bool // the job may move to an older release, so wire.FeaturePagedMaps is off
 	PagedMaps bool        // the task has used that feature
 

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -37,11 +38,12 @@ type Snapshot struct {
 	OverShare  share.Excess
 	Quiet      *wire.Quiet // nil if the task must not sleep
 	Output     output.Sealed
-	Links      []functions.Trace   // sampled invocations that wrote to the outboxes
-	Began      time.Time           // start of the seal
-	Sealing    time.Duration       // duration of the seal
-	Progress   *wire.Progress      // nil in a job without event time
-	Loads      checkpoint.Loads    // of the awaited ingresses
+	Links      []functions.Trace // sampled invocations that wrote to the outboxes
+	Began      time.Time         // start of the seal
+	Sealing    time.Duration     // duration of the seal
+	Progress   *wire.Progress    // nil in a job without event time
+	Loads      checkpoint.Loads  // of the awaited ingresses
+	Cursors    inputlog.Cursors
 	Totals     checkpoint.Totals   // since the previous seal
 	Warnings   checkpoint.Warnings // since the previous seal
 	PausedRuns int64               // change since the previous seal

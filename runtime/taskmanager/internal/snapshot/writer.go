@@ -63,6 +63,7 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 	ack.Requests = new(storagewatch.From(ctx).Take())
 	ack.Quiet, ack.Progress = e.quiet(), e.progress()
 	ack.InFlight = e.inFlight()
+	describeInput(e, ack)
 	ack.Totals, ack.PausedRuns = &checkpoint.Totals{}, new(int64)
 	for s := range e.All {
 		ack.Totals.Add(&s.Totals)
@@ -84,6 +85,7 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 	for _, s := range e.Snapshots {
 		ack.Cost += s.Sealing
 		ack.Loads.Add(s.Loads)
+		ack.Cursors = s.Cursors.With(ack.Cursors)
 		ack.Unresolved = max(ack.Unresolved, s.Unresolved)
 		ack.Seal = max(ack.Seal, s.Sealing)
 	}
@@ -99,9 +101,9 @@ func (w *Writer) write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) err
 		return nil
 	}
 	split := w.SplitBytes > 0 && e.OutputBytes() > w.SplitBytes && e.changes()
-	parts := []filePart{writeDeltas, w.writeRest}
+	parts := []filePart{writeDeltas, w.writeRest, writeInput}
 	if split {
-		parts = []filePart{w.writeRest}
+		parts = []filePart{w.writeRest, writeInput}
 		ack.Delta.Name = w.Name(id + ".delta")
 		if err := w.create(ctx, ack.Delta.Name, &ack.Cost, func(out io.Writer) error { return fill(out, e, &ack.Delta, writeDeltas) }); err != nil {
 			return err
@@ -157,7 +159,11 @@ func (w *Writer) writeInline(e *Epoch, ack *wire.Acknowledge) bool {
 	if fill(&rest, e, &ack.File, w.writeRest) != nil {
 		return false
 	}
-	ack.File.Name, ack.Inline = e.file, map[string][]byte{e.file: rest.Bytes()}
+	files := map[string][]byte{e.file: rest.Bytes()}
+	if !inlineInput(e, ack, files, rest.Limit-len(rest.Bytes())) {
+		return false
+	}
+	ack.File.Name, ack.Inline = e.file, files
 	if e.changes() {
 		ack.Delta, ack.Inline[ref.Name] = ref, delta.Bytes()
 	}

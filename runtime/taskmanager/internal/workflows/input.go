@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -156,7 +157,7 @@ func (r *run) acknowledge(m *functions.Message, refused error) error {
 		return d.effects.Answer(m, accepted)
 	case refused == nil:
 		return nil
-	case !held.AwaitsReply(m) || keyed.Redriven(m):
+	case !held.AwaitsReply(m) || keyed.Redriven(m) || inputlog.Acknowledged(m):
 		return d.effects.DeadLetter(m, refused.Error())
 	}
 	return d.reply(m, d.refusal(m, refused))

@@ -1,0 +1,44 @@
+package offsets
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Positions returns the sorted ingress positions of a checkpoint.
+func Positions(ctx context.Context, storage checkpoint.Storage, c *checkpoint.Manifest) ([]router.Position, error) {
+	return readPositions(ctx, storage, c, func(s *checkpoint.Section) bool { return s.Kind == checkpoint.KindPositions })
+}
+
+// AllPositions also returns the positions in topics that only earlier versions read.
+func AllPositions(ctx context.Context, storage checkpoint.Storage, c *checkpoint.Manifest) ([]router.Position, error) {
+	return readPositions(ctx, storage, c, func(s *checkpoint.Section) bool {
+		return s.Kind == checkpoint.KindPositions || s.Kind == checkpoint.KindMeta && s.Name == RetiredSection
+	})
+}
+
+func readPositions(ctx context.Context, storage checkpoint.Storage, c *checkpoint.Manifest, wanted func(*checkpoint.Section) bool) (all []router.Position, _ error) {
+	files, err := checkpoint.OpenSnapshots(ctx, c.Over(storage), c.Snapshots)
+	if err != nil {
+		return nil, err
+	}
+	err = checkpoint.ReadSections(files, wanted, func(_ *checkpoint.Snapshot, _ checkpoint.Section, body []byte) error {
+		var positions []router.Position
+		err := json.Unmarshal(body, &positions)
+		all = append(all, positions...)
+		return err
+	})
+	if err := errors.Join(err, checkpoint.CloseSnapshots(files)); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(all, func(a, b router.Position) int {
+		return cmp.Or(cmp.Compare(a.Ingress, b.Ingress), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
+	})
+	return all, nil
+}

@@ -1,0 +1,182 @@
+// Package replays selects the kept input that a restore replays. See [Selection].
+package replays
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/internal/erased"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Selection applies an operator's choice to the input that a restore point lacks. A plan counts it
+// while the job runs, and the restore copies it after the job's last checkpoint.
+type Selection struct {
+	inputlog.Choice
+	Storage       checkpoint.Storage
+	Point, Latest *checkpoint.Manifest
+	Names         *functions.Dictionary
+}
+
+// Counts says what becomes of the input.
+type Counts struct {
+	Requests map[string]int64 // replayed, by inputlog.HandlerName
+	Records  map[string]int64 // replayed, by ingress
+	Skipped  []int64          // by the first of Choice.Skips that matches
+	Failed   int64            // requests, whether or not they are replayed
+	Erased   int64
+	Commands int64
+
+	Gap     bool
+	Dropped int64 // the part of the gap that the job had kept
+}
+
+// Count returns what Apply would do.
+func (s *Selection) Count(ctx context.Context) (*Counts, error) {
+	return s.scan(ctx, func(*inputlog.Entry) error { return nil })
+}
+
+// scanLog visits the entries after the point, and reports whether some may be missing.
+func (s *Selection) scanLog(ctx context.Context, visit func(*inputlog.Entry) error) (gap bool, _ error) {
+	log, after := s.Latest.Input, s.Point.Number
+	files := slices.DeleteFunc(slices.Clone(log.Files), func(ref checkpoint.FileRef) bool { return ref.Number <= after })
+	intactFrom, err := inputlog.ScanIntact(ctx, s.Latest.Over(s.Storage), files, func(e *inputlog.Entry) error {
+		if e.Checkpoint <= after {
+			return nil
+		}
+		return visit(e)
+	})
+	return log.From == 0 || max(log.From, intactFrom) > after+1, err
+}
+
+// scan visits the entries of the replay in order.
+func (s *Selection) scan(ctx context.Context, visit func(*inputlog.Entry) error) (*Counts, error) {
+	c := &Counts{Requests: map[string]int64{}, Records: map[string]int64{}, Skipped: make([]int64, len(s.Skips))}
+	ledger, err := erased.Read(ctx, s.Storage, s.Latest)
+	if err != nil {
+		return nil, err
+	}
+	void := map[[16]byte]inputlog.Kind{}
+	c.Dropped = s.Latest.Input.Count - s.Point.Input.Count
+	c.Gap, err = s.scanLog(ctx, func(e *inputlog.Entry) error {
+		switch {
+		case e.Counted():
+			c.Dropped--
+		case e.Kind == inputlog.Command:
+			c.Commands++
+		case e.Kind != inputlog.Notice:
+			void[identity(e.Message.Value)] = e.Kind
+		}
+		return nil
+	})
+	take := func(e *inputlog.Entry) error {
+		if s.selects(e, void[identity(functions.Ext(e.Message.Ext, tags.Origin))], ledger, c) {
+			return visit(e)
+		}
+		if len(e.After) == 0 {
+			return nil
+		}
+		return visit(&inputlog.Entry{Checkpoint: e.Checkpoint, Kind: inputlog.Notice, Flags: inputlog.Removed, After: e.After})
+	}
+	if err == nil {
+		err = inputlog.ScanPending(ctx, s.Storage, s.Point, func(_ int64, e *inputlog.Entry) error { return take(e) })
+	}
+	if err == nil {
+		_, err = s.scanLog(ctx, take)
+	}
+	return c, err
+}
+
+func identity(b []byte) (id [16]byte) {
+	copy(id[:], b)
+	return id
+}
+
+// selects counts an entry, and reports whether it is replayed. outcome is 0 unless it had no effect.
+func (s *Selection) selects(e *inputlog.Entry, outcome inputlog.Kind, ledger *erased.Ledger, c *Counts) bool {
+	gone := e.Flags&inputlog.Removed != 0 || len(ledger.Erasures) > 0 && e.IsFor(func(function uint16, _, key []byte) bool {
+		return slices.ContainsFunc(ledger.Of(s.Names.Functions[function], key), func(x *erased.Erasure) bool { return x.Checkpoint > e.Checkpoint })
+	})
+	skip := slices.IndexFunc(s.Skips, func(skip inputlog.Skip) bool { return skip.Matches(e, s.Names) })
+	switch {
+	case !e.Counted():
+		return e.Kind == inputlog.Notice && !gone && skip < 0
+	case outcome == inputlog.Duplicate, e.Kind == inputlog.Record && !slices.Contains(s.Ingresses, string(e.Source)):
+		return false
+	case gone:
+		c.Erased++
+		return false
+	case skip >= 0:
+		c.Skipped[skip]++
+		return false
+	case e.Kind == inputlog.Record:
+		c.Records[string(e.Source)]++
+		return true
+	case outcome == inputlog.Failure:
+		c.Failed++
+		e.Flags |= inputlog.Failed
+		if !s.Failed {
+			return false
+		}
+	}
+	function, _ := functions.UserAddress(s.Names.Functions[e.Message.Target], e.Message.Key)
+	c.Requests[inputlog.HandlerName(function, abi.PseudoHeader(e.Message.Ext, abi.HeaderHandler))]++
+	return true
+}
+
+// Positions returns a replay with the positions of the latest checkpoint.
+func (s *Selection) Positions(ctx context.Context) (*inputlog.Replay, error) {
+	r := &inputlog.Replay{Quiet: s.Quiet}
+	interrupted, unread := inputlog.ReadReplay(ctx, s.Storage, s.Latest)
+	stored, err := offsets.AllPositions(ctx, s.Storage, s.Latest)
+	if err := cmp.Or(unread, err); err != nil {
+		return r, err
+	}
+	for _, p := range interrupted.Apply(stored) {
+		if slices.Contains(s.Ingresses, p.Ingress) {
+			r.Resume = append(r.Resume, p)
+		}
+	}
+	r.Reached = append(stored, interrupted.Reached...)
+	return r, nil
+}
+
+// Apply starts the replay in an edit that has returned to the point.
+func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
+	replay, err := s.Positions(ctx)
+	if err != nil && !errors.Is(err, checkpoint.ErrDamaged) { // an ingress that has missed changes reports that
+		return err
+	}
+	var counts *Counts
+	entries, err := e.Create(ctx, func(w *checkpoint.Writer) error {
+		return inputlog.Write(w, func(add func(*inputlog.Entry) error) (err error) {
+			replay.Entries = 0
+			counts, err = s.scan(ctx, func(e *inputlog.Entry) error { replay.Entries++; return add(e) })
+			return err
+		})
+	})
+	if err != nil {
+		return err
+	}
+	description, err := e.Create(ctx, replay.Write)
+	m, load := e.Manifest, loading.Replay(loading.KeptInput, loading.Cutoff(s.Point, s.Point.Time.UnixMilli()))
+	m.Replay.Files, m.Replay.Cursors = []checkpoint.FileRef{description, entries}, nil
+	m.Loads = append(slices.DeleteFunc(slices.Clone(m.Loads), func(l checkpoint.Load) bool { return l.Ingress == load.Ingress }), load)
+	if counts.Gap && !s.Gap {
+		m.Warnings = m.Warnings.With(checkpoint.Warning{Checkpoint: m.Number, Time: m.Time, Warning: functions.Warning{
+			Code: "replay-gap", Text: fmt.Sprintf("%d requests or changes were dropped after the restore was planned, and are not replayed; "+
+				"to undo it, restore point %d", counts.Dropped, s.Latest.Number),
+		}})
+	}
+	return err
+}

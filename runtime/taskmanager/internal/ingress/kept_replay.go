@@ -1,0 +1,244 @@
+package ingress
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// keptReplay is a task's part in the replay of the input log. The task takes the requests for its key
+// groups and the records of its sources, in their order.
+//
+// A replay is much faster than the original, so an entry could overtake work that had finished before
+// it arrived. It therefore waits for the messages of earlier checkpoints in this task, for the records
+// that the task had read, and for the service calls of its key, if none was pending at first.
+type keptReplay struct {
+	inputlog.Replay
+	rewound
+	holds bool // see loading.HoldsInput
+
+	admit      func(*functions.Message) // nil if the attempt began without a replay
+	names      []string                 // of the task's cursors
+	batches    chan []numbered
+	pending    []numbered
+	passed     int64  // the number of the last entry
+	checkpoint uint64 // of the entries that may still be queued
+	unordered  bool   // the replay was stuck, so entries no longer wait
+	ext        []byte // scratch
+}
+
+type numbered struct {
+	inputlog.Entry
+	number int64
+}
+
+// Replay prepares the replay of a checkpoint. Call it after all sources are added and before StartLoads,
+// and run read on another goroutine. admit takes the requests.
+func (rd *Reader) Replay(r *inputlog.Replay, admit func(*functions.Message), wake chan<- struct{}) (read func(context.Context, checkpoint.Storage, *checkpoint.Manifest) error) {
+	from, to := rd.scope.Range()
+	names, batches := []string{inputlog.GroupCursor(from, to)}, make(chan []numbered, 2)
+	for _, p := range r.Resume {
+		if in := rd.source(p.Ingress); in == nil && rd.scope.ID == 0 || in != nil && in.offset(p.Partition) >= 0 {
+			names = append(names, p.Ingress)
+		}
+	}
+	rd.kept = keptReplay{Replay: *r, rewound: rewound{replaying: true}, admit: admit, names: names, batches: batches}
+	return func(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) error {
+		var batch []numbered
+		size := 0 // includes the entries of other tasks, which share the memory
+		send := func() {
+			select {
+			case batches <- batch:
+			case <-ctx.Done():
+			}
+			select {
+			case wake <- struct{}{}:
+			default: // the task is awake
+			}
+			batch, size = make([]numbered, 0, len(batch)), 0
+		}
+		err := inputlog.ScanPending(ctx, storage, m, func(number int64, e *inputlog.Entry) error {
+			group := int(rd.scope.GroupOf(e.Message.Key))
+			if e.Kind != inputlog.Record && from <= group && group < to || slices.Contains(names, string(e.Source)) {
+				batch = append(batch, numbered{*e, number})
+			}
+			size += e.Message.Size()
+			if size >= queue.IngressLimit {
+				send()
+			}
+			return nil
+		})
+		if err == nil {
+			batch = append(batch, lastEntry(r))
+			send()
+		} else if ctx.Err() == nil {
+			return fmt.Errorf("read the input to replay: %w", err)
+		}
+		return nil
+	}
+}
+
+// lastEntry follows the stored ones, and makes new input wait for the records that are read again.
+func lastEntry(r *inputlog.Replay) numbered {
+	last := numbered{inputlog.Entry{Flags: inputlog.Removed}, r.Entries + 1}
+	for _, p := range r.Reached {
+		last.After = inputlog.AppendOffset(last.After, p.Partition, p.Offset)
+	}
+	return last
+}
+
+func (rd *Reader) source(id string) *Source {
+	if i := slices.IndexFunc(rd.Sources, func(in Source) bool { return in.spec.ID == id }); i >= 0 {
+		return &rd.Sources[i]
+	}
+	return nil
+}
+
+// offset returns the next offset of a partition, or -1 if the task does not read it.
+func (in *Source) offset(of router.Partition) int64 {
+	if p, ok := in.consumed[of]; ok {
+		return p.Offset
+	}
+	started, _ := in.Ingress.Positions()
+	if i := slices.IndexFunc(started, func(p router.Position) bool { return p.Partition == of }); i >= 0 {
+		return started[i].Offset
+	}
+	return -1
+}
+
+// replayKept takes the next entries that need not wait. It replaces the polls of the sources.
+func (rd *Reader) replayKept() (err error) {
+	k := &rd.kept
+	if len(k.pending) == 0 && len(k.batches) > 0 {
+		k.pending, rd.scope.Worked = <-k.batches, true
+	}
+	for room := rd.fetchLimit(); room > 0 && len(k.pending) > 0 && err == nil; {
+		e, n := &k.pending[0], 1
+		if rd.waits(&e.Entry) {
+			return nil
+		}
+		if in, records := rd.behind(&e.Entry); in != nil {
+			k.checkpoint = math.MaxUint64
+			return rd.poll(in, int(min(records, int64(room))))
+		}
+		switch {
+		case e.Flags&inputlog.Removed != 0:
+		case e.Kind == inputlog.Record:
+			n, err = rd.replayRecords(k.pending[:min(room, len(k.pending))])
+		default:
+			k.ext = loading.Mark(k.ext[:0], loading.ReplayMark)
+			if k.Quiet && e.Flags&inputlog.Failed == 0 { // a failed request has published nothing
+				k.ext = functions.AppendExt(k.ext, tags.Quiet, nil)
+			}
+			e.Message = e.Request(k.ext)
+			k.ext = e.Message.Ext
+			k.admit(&e.Message)
+		}
+		k.checkpoint, k.passed, k.pending, room = e.Checkpoint, k.pending[n-1].number, k.pending[n:], room-n
+		rd.scope.Worked, rd.progress.at = true, rd.scope.Steady
+		rd.scope.Changed()
+	}
+	return err
+}
+
+func (rd *Reader) waits(e *inputlog.Entry) bool {
+	queued := rd.queue.Ready() > 0 && (e.Checkpoint != rd.kept.checkpoint || e.Kind == inputlog.Notice)
+	return !rd.kept.unordered && (queued || e.Flags&inputlog.Idle != 0 && rd.calls.Awaits(e.Message.Key))
+}
+
+// behind returns a source that has unread records from before an entry, and their number.
+func (rd *Reader) behind(e *inputlog.Entry) (*Source, int64) {
+	for partition, offset := range e.Offsets {
+		in := rd.source(partition.Ingress)
+		if in == nil || in.identity != nil || !in.readsAgain() || in.held() {
+			continue
+		}
+		if at := in.offset(partition); at < offset && (at >= 0 || !in.resolved) {
+			return in, offset - at
+		}
+	}
+	return nil, 0
+}
+
+// replayRecords consumes the leading records that were read together, and returns their number.
+func (rd *Reader) replayRecords(entries []numbered) (n int, _ error) {
+	first := &entries[0]
+	in, identity := rd.source(string(first.Source)), functions.Ext(first.Message.Ext, tags.Origin)
+	if in == nil { // a deployment has removed the ingress during the replay
+		return 1, nil
+	}
+	fetch := &router.Fetch{Partition: router.Partition{Ingress: in.spec.ID, Topic: in.spec.Topics[0].Topic}}
+	if at := slices.IndexFunc(rd.kept.Resume, func(p router.Position) bool { return p.Partition == fetch.Partition }); at >= 0 {
+		fetch.Next, fetch.HighWater = rd.kept.Resume[at], rd.kept.Resume[at].Offset
+	}
+	for ; n < len(entries); n++ {
+		e := &entries[n]
+		if n > 0 && (e.Checkpoint != first.Checkpoint || len(e.After) > 0 || rd.waits(&e.Entry) || !bytes.Equal(identity, functions.Ext(e.Message.Ext, tags.Origin))) {
+			break
+		}
+		if r := e.Record(); r.Cause != "" {
+			fetch.Rejected = append(fetch.Rejected, r)
+		} else {
+			fetch.Records = append(fetch.Records, r.Record)
+		}
+	}
+	return n, rd.consume(in, fetch, identity, rd.kept.Quiet)
+}
+
+// checkKept reports whether the replay has reached its next stage. A stuck one skips no entry.
+func (rd *Reader) checkKept(stuck bool) (advanced bool) {
+	k := &rd.kept
+	stuck = stuck && k.replaying && k.replayStage == rd.progress.stage()
+	if stuck && !k.unordered {
+		k.unordered = true
+		rd.scope.Log.Warn("the replay after a restore is stuck, so requests and timers no longer wait for earlier work; "+
+			"check the job's services and failing messages, then restore again", "warning", "replay-stuck", "subject", loading.KeptInput)
+	}
+	if k.readsAgain() && k.passed <= k.Entries || !k.readsAgain() && !stuck {
+		return false
+	}
+	k.pending = nil
+	k.replayStage++
+	rd.scope.Changed()
+	return true
+}
+
+func (rd *Reader) sealKept() checkpoint.Load {
+	load := loading.Replay(loading.KeptInput, rd.scope.HeldAt)
+	load.Stage = rd.kept.replayStage
+	if rd.kept.readsAgain() {
+		load.Remaining = max(rd.kept.Entries-rd.kept.passed, 0) / int64(rd.scope.Tasks)
+	}
+	return load
+}
+
+// Cursors returns the task's place in the replay, for a snapshot.
+func (rd *Reader) Cursors() inputlog.Cursors {
+	if !rd.kept.holds {
+		return nil
+	}
+	cursors := inputlog.Cursors{}
+	for _, name := range rd.kept.names {
+		cursors[name] = rd.kept.passed
+	}
+	return cursors
+}
+
+// splitFetch separates the valid records before an offset from the rest of a fetch.
+func splitFetch(fetch *router.Fetch, offset int64) (before, rest *router.Fetch) {
+	n, _ := slices.BinarySearchFunc(fetch.Records, offset, func(r router.Record, at int64) int { return cmp.Compare(r.Offset, at) })
+	rest = new(*fetch)
+	rest.Records = fetch.Records[n:]
+	return &router.Fetch{Partition: fetch.Partition, Topic: fetch.Topic, Records: fetch.Records[:n], Next: fetch.Next, HighWater: fetch.HighWater}, rest
+}
