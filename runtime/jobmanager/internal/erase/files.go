@@ -112,7 +112,7 @@ func (p *pass) purgeFiles(ctx context.Context) (err error) {
 		}
 	}
 	facts.Purge(m)
-	return nil
+	return p.purgeInput(ctx)
 }
 
 func (p *pass) purgeState(ctx context.Context, ref checkpoint.FileRef) (checkpoint.FileRef, error) {

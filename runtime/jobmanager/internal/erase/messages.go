@@ -38,7 +38,7 @@ func (p *pass) eraseMessages(ctx context.Context) (err error) {
 		copied.Number = ref.Number
 		p.Manifest.Snapshots[i] = copied
 	}
-	return nil
+	return p.eraseReplay(ctx)
 }
 
 func (p *pass) filterSnapshot(ctx context.Context, ref checkpoint.FileRef) (sections []checkpoint.Section, bodies [][]byte, err error) {
