@@ -64,15 +64,27 @@ SELECT format('GRANT %s TO %I', what, current_user) FROM (
 	SELECT DISTINCT 'USAGE ON SCHEMA ' || name FROM unnest($5::text[]) name WHERE NOT has_schema_privilege(to_regnamespace(name), 'USAGE')
 ) missing(what) WHERE what IS NOT NULL`
 
+func (t *table) alwaysUpserts() bool {
+	return len(t.key) > 0 && (t.omittedKey == "record-key" || !slices.ContainsFunc(t.key, func(c *column) bool { return c.HasDefault }))
+}
+
+// appends is true if the table cannot be read, so that the operator decides.
+func appends(ctx context.Context, env connector.Env, e *functions.Egress) bool {
+	conn, err := connect(ctx, env, e.Cluster.Settings)
+	if err != nil {
+		return true
+	}
+	defer conn.close()
+	t, err := (&target{settings: e.Cluster.Settings}).inspect(ctx, conn)
+	return err != nil || !t.alwaysUpserts()
+}
+
 func inspect(ctx context.Context, conn session, s *functions.ConnectorSettings) (note string, err error) {
 	t, err := (&target{settings: s}).inspect(ctx, conn)
 	if err != nil {
 		return "", err
 	}
-	upserts := len(t.key) > 0
-	for _, c := range t.key {
-		upserts = upserts && (!c.HasDefault || t.omittedKey == "record-key")
-	}
+	upserts := t.alwaysUpserts()
 	var schemas []string
 	for _, c := range t.Columns {
 		if c.writable() || !t.CanInsert {

@@ -26,7 +26,7 @@ const egressKind = "weir.v1/postgres-egress"
 // Connector registers weir.v1/postgres-egress.
 var Connector = &connector.Connector{
 	Kinds: []*functions.ConnectorKind{{
-		Name: egressKind, Role: functions.EgressRole,
+		Name: egressKind, Role: functions.EgressRole, Upserts: true, VersionField: "versionColumn",
 		Doc: "Writes JSON objects as rows of a [PostgreSQL table](../postgres.md).",
 		Fields: pgconnect.Fields([]functions.Field{
 			{Name: "table", Required: true, Doc: "An existing table, as `name` or `schema.name`."},
@@ -52,6 +52,7 @@ var Connector = &connector.Connector{
 			return pgconnect.Location(s) + "/" + s.Text("table")
 		},
 	}},
+	Appends:    appends,
 	OpenEgress: openEgress,
 	Check:      check,
 	CheckJob:   copyWarnings,

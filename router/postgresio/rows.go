@@ -97,6 +97,10 @@ func (s *rowSet) add(table int, from origin, encoded []byte, record *router.Egre
 	r := row{origin: from, record: encoded, cells: len(s.cells)}
 	s.cells = append(s.cells, make([]cell, len(s.table.Columns))...)
 	op, err := s.decode(s.cells[r.cells:], record)
+	if err == nil && op == insert && record.Repeated() {
+		s.cells = s.cells[:r.cells]
+		return
+	}
 	if r.cause = err; err == nil {
 		r.shape = s.shapeOf(op, s.cells[r.cells:])
 		r.cause = r.shape.denied

@@ -24,14 +24,15 @@ const awaitedDelay = 30_000
 // maxFailureBytes limits the detail of a failure, which is stored in its token's list of waiters.
 const maxFailureBytes = 1 << 10
 
-// MayLink reports whether m awaits a reply, or was caused by a held request, an end user or a stream.
+// MayLink reports whether m awaits a reply, or was caused by a held request, an end user, a stream
+// or a replay without output.
 func MayLink(m *functions.Message) bool {
 	return m.Kind == functions.KindRequest || m.Kind == functions.KindSend && len(m.Ext) > 0 && isLinked(m.Ext)
 }
 
 func isLinked(ext []byte) bool {
 	for tag := range functions.Exts(ext) {
-		if tag == tags.Link || tag == tags.Caller || tag == functions.TagUser || tag == tags.Part {
+		if tag == tags.Link || tag == tags.Caller || tag == functions.TagUser || tag == tags.Part || tag == tags.Quiet {
 			return true
 		}
 	}
