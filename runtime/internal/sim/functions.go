@@ -48,6 +48,9 @@ func (w *world) module() runtimetest.Module {
 	if w.plan.undo.enabled() {
 		m = append(slices.Clip(m), runtimetest.Function{Type: accountType, States: []string{"name", "mail"}, Run: openAccount})
 	}
+	if w.plan.undo.diaries > 0 {
+		m = append(m, runtimetest.Function{Type: diaryType, States: []string{"text"}, Run: writeDiary})
+	}
 	if w.plan.samples > 0 {
 		m = slices.Concat(m, w.eventTimeFunctions())
 	}

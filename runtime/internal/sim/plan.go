@@ -144,6 +144,9 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 	if options.Generation == CombinedGeneration {
 		p.drawCombined(rand.New(rand.NewPCG(seed, 0x3e13)))
 	}
+	if options.Generation == ReplayGeneration {
+		p.drawReplays(rand.New(rand.NewPCG(seed, 0x3f12)))
+	}
 	if options.Generation == RestoreGeneration {
 		p.drawRestores(rand.New(rand.NewPCG(seed, 0x3f02)))
 	}

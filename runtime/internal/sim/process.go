@@ -107,7 +107,7 @@ func (w *world) newTaskManager(p *process) (start func()) {
 			if m.File == parcelModule {
 				return gated{w.parcelFunctions(), host}, nil
 			}
-			return gated{w.module(), host}, nil
+			return gated{withBug(w.module(), m.Digest), host}, nil
 		},
 	})
 	host.ends = []*wire.Endpoint{end}

@@ -27,8 +27,8 @@ const (
 )
 
 type restorePlan struct {
-	points                       functions.RestorePoints
-	restores, accounts, erasures int
+	points                                functions.RestorePoints
+	restores, accounts, erasures, diaries int
 }
 
 func (p *restorePlan) enabled() bool { return p.accounts > 0 }
@@ -54,8 +54,9 @@ type restoreModel struct {
 	states    []map[stateKey][]byte
 	undone    map[string]int // by topic, the published records whose cause a restore has undone
 
-	restores, erasures int
-	confirmed          []string // erasures that the user has seen succeed; guarded by world.mu
+	replaying, damaged          bool // of the last state; see checkDiaries
+	restores, erasures, repairs int
+	confirmed                   []string // erasures that the user has seen succeed; guarded by world.mu
 }
 
 func openAccount(c *runtimetest.Call) error {
@@ -96,7 +97,7 @@ func (w *world) restore() {
 		if err := p.comes("restore"); err != nil {
 			return err
 		}
-		_, err = jobs.Restore(ctx, jobName, jobmanager.RestoreRequest{At: fmt.Sprint(list.Points[choice%len(list.Points)].Checkpoint), ErasedRecords: "skip"})
+		_, err = jobs.Restore(ctx, jobName, jobmanager.RestoreRequest{At: fmt.Sprint(list.Points[choice%len(list.Points)].Checkpoint), ErasedRecords: "skip", Options: replayOptions})
 		return err
 	})
 }
@@ -138,6 +139,7 @@ func (w *world) checkRewrite(m, last *checkpoint.Manifest) {
 	earlier := u.states
 	u.states = append(u.states, values)
 	w.checkAccounts(m, values)
+	w.checkDiaries(m, values)
 	if m.Epoch {
 		return
 	}
@@ -230,4 +232,5 @@ func (w *world) judgeRestores() {
 		return nil
 	})
 	w.until(w.idle)
+	w.judgeReplay()
 }

@@ -26,3 +26,24 @@ func TestEveryRestoreAndErasureIsAtomic(t *testing.T) {
 		t.Error("the simulations lack restores or erasures")
 	}
 }
+
+func TestAReplayLeavesNoTraceOfABadVersion(t *testing.T) {
+	if *seedFlag != 0 || *generationFlag != 0 {
+		return
+	}
+	var simulated, replays int
+	for seed := range seeds {
+		if seed%13 != 5 {
+			continue
+		}
+		r := simulate(t, seed, sim.Options{Generation: sim.ReplayGeneration})
+		if !r.Good() {
+			report(t, r)
+		}
+		simulated, replays = simulated+1, replays+r.Replays
+	}
+	t.Logf("%d of %d simulations have repaired damaged state", replays, simulated)
+	if simulated > 20 && replays == 0 {
+		t.Error("no bad version has damaged the state")
+	}
+}

@@ -224,6 +224,7 @@ func (w *world) event(left *plan) bool {
 		{&left.undo.accounts, w.whenIdle(&left.undo.accounts, func() { w.requestAccount(left.undo.accounts) })},
 		{&left.undo.restores, w.whenIdle(&left.undo.restores, w.restore)},
 		{&left.undo.erasures, w.whenIdle(&left.undo.erasures, w.erase)},
+		{&left.undo.diaries, w.whenIdle(&left.undo.diaries, func() { w.startDiary(&left.undo.diaries) })},
 	}
 	return w.doOne(choices)
 }

@@ -89,6 +89,7 @@ type Result struct {
 	Rivals    int // of those, ahead of the first epoch and beside one that believes that it leads
 
 	Restores, Erasures int // that were committed
+	Replays            int // that repaired the state of a bad version
 
 	Coverage map[string]int // parcel stops and sleeps, by the check that covers them
 }
@@ -137,6 +138,7 @@ type world struct {
 	held      []*heldRequest
 	sleep     sleepState
 	undo      restoreModel
+	replays   replayModel
 	audited   *Audit // the last one,
 	auditedAt int    // and of how many records
 	seqs      map[uint16]uint32

@@ -1,0 +1,296 @@
+package integration_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/replayplan"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/runtime/taskmanager"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// diary appends each message to its state and publishes it. The bad version appends upper case, and
+// fails on "x". The good one rejects "y".
+func diary(bad bool) runtimetest.Module {
+	return runtimetest.Module{{Type: "t/diary", States: []string{"text"}, Handlers: []functions.HandlerSpec{{Name: "done", Access: "internal"}}, Run: func(c *runtimetest.Call) error {
+		word := strings.TrimSpace(string(c.Value))
+		switch {
+		case word == "x" && bad:
+			return errors.New("a bug")
+		case word == "y" && !bad:
+			return runtimetest.FailureCode(abi.CodeTerminal)
+		case word == "call":
+			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("done")})
+			return nil
+		case word == "send":
+			c.Send("t/diary", c.Key, []byte("s"))
+			return nil
+		case bad:
+			word = strings.ToUpper(word)
+		}
+		c.Set(0, append(slices.Clone(c.States[0]), word...))
+		c.Put("out", c.Key, []byte(word))
+		return nil
+	}}}
+}
+
+// replayer has deployed the bad version after the good one, which has written "a" for ann.
+type replayer struct {
+	undoer
+	point   string
+	points  functions.RestorePoints
+	latency atomic.Int64 // of the service
+}
+
+func replayTest(t *testing.T, test func(*replayer)) {
+	for name, inline := range map[string]int{"inline": 0, "files": -1} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := &replayer{undoer: undoer{runtimetest.New(t, runtimetest.NewBroker(1, "in", "out", "dead")), t}, points: functions.RestorePoints{KeepInput: true}}
+				r.Modules["good"], r.Modules["bad"], r.Inline, r.Log = diary(false), diary(true), inline, io.Discard
+				r.Configure = func(c *taskmanager.Config) {
+					c.CallService = func(ctx context.Context, _ *router.ServiceRequest) (router.ServiceResponse, error) {
+						select {
+						case <-time.After(time.Duration(r.latency.Load()) + 100*time.Millisecond):
+						case <-ctx.Done():
+						}
+						return router.ServiceResponse{Status: 200, Body: []byte("r")}, ctx.Err()
+					}
+				}
+				r.Start()
+				r.Ready()
+				r.deploy("good", 1)
+				r.write("ann", "a")
+				r.point = r.keep()
+				r.deploy("bad", 1)
+				test(r)
+			})
+		})
+	}
+}
+
+func (r *replayer) deploy(digest string, tasks int) {
+	job := r.Job("job", digest, tasks, "t/diary")
+	job.RestorePoints, job.Services = r.points, []functions.Service{{ID: "pay", Concurrency: 8, Retry: functions.Retry{Attempts: 3}}}
+	r.Deploy(job)
+}
+
+// write sends each word as WORD[/IDEMPOTENCY-KEY], or as a record if it starts with +.
+func (r *replayer) write(key, words string) {
+	for word := range strings.FieldsSeq(words) {
+		word, id, _ := strings.Cut(word, "/")
+		if word[0] == '+' {
+			r.Broker.Produce("in", key, []byte(word[1:]))
+		} else {
+			r.ok(r.Tasks.Dispatch(r.t.Context(), &router.Call{Namespace: "default", Type: "t/diary", Key: []byte(key), Body: []byte(word), Idempotency: id}))
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+func (r *replayer) request(in replayplan.Input) jobmanager.RestoreRequest {
+	in.RepeatedOutput = cmp.Or(in.RepeatedOutput, "skip")
+	return jobmanager.RestoreRequest{At: r.point, Options: replayplan.Options{Input: in}}
+}
+
+func (r *replayer) replay(in replayplan.Input) jobmanager.RestoreView {
+	r.t.Helper()
+	view, err := r.Jobs.Restore(r.t.Context(), "job", r.request(in))
+	r.ok(view, err)
+	return view
+}
+
+func (r *replayer) has(key, want string) {
+	r.t.Helper()
+	time.Sleep(5 * time.Second)
+	state, err := r.Jobs.State(r.t.Context(), "job", functions.TypeName{Namespace: "t", Name: "diary"}, key, jobmanager.StateRead{})
+	var got []byte
+	for _, s := range state.States {
+		got, _ = s.Value.([]byte)
+	}
+	if string(got) != want || err != nil && want != "" {
+		r.t.Fatalf("%s has %q (%v), want %q", key, got, err, want)
+	}
+}
+
+func (r *replayer) counts(what string, got, want any) {
+	r.t.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		r.t.Fatalf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func TestKeptInputIsReplayedOnceInItsOrder(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.write("ann", "b/1 +c b/1 send d call e +f")
+		r.has("ann", "aBCSDREF")
+		r.refuses(jobmanager.RestoreRequest{At: r.point}, "--repeated-output")
+		view := r.replay(replayplan.Input{})
+		r.counts("requests", view.Replay.Requests, "map[t/diary#:5]")
+		r.write("ann", "b/1 g +h")
+		r.has("ann", "abcsdrefgh")
+		r.counts("output", r.Broker.Count("out"), 10)
+		r.replay(replayplan.Input{RepeatedOutput: "publish"})
+		r.has("ann", "abcsdrefgh")
+		r.counts("output", r.Broker.Count("out"), 19)
+		r.point = fmt.Sprint(view.Undo)
+		r.replay(replayplan.Input{})
+		r.has("ann", "aBCSDREFGH")
+	})
+}
+
+func TestKeptInputMayReuseAnExpiredIdempotencyKey(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.write("ann", "b/1")
+		r.Stop()
+		time.Sleep(25 * time.Hour)
+		r.Start()
+		r.Ready()
+		time.Sleep(time.Second)
+		r.write("ann", "c/1")
+		r.replay(replayplan.Input{})
+		r.write("ann", "d/1")
+		r.has("ann", "abc")
+	})
+}
+
+func TestKeptInputThatFailsNeedsAChoiceOrBecomesALetter(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.write("ann", "x y b")
+		r.refuses(r.request(replayplan.Input{}), "--failed-requests")
+		r.counts("failed", r.replay(replayplan.Input{FailedRequests: "skip"}).Replay.Failed, 1)
+		r.has("ann", "ab")
+		r.counts("letters of x and y", r.Broker.Count("dead"), 2)
+		r.replay(replayplan.Input{FailedRequests: "replay"})
+		r.has("ann", "axb")
+	})
+}
+
+func TestKeptInputCanBeLeftOut(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.write("ann", "b c d")
+		r.write("bob", "e")
+		r.refuses(r.request(replayplan.Input{SkipHandlers: []string{"t/diary#done"}}), "no kept input")
+		r.refuses(r.request(replayplan.Input{SkipFrom: "noon"}), "not a time")
+		r.replay(replayplan.Input{SkipFrom: "3500ms ago", SkipUntil: "2500ms ago", SkipHandlers: []string{"t/diary"}})
+		r.has("ann", "abd")
+		r.refuses(r.request(replayplan.Input{}), "--skipped-before")
+		r.replay(replayplan.Input{SkippedBefore: "skip", SkipKeys: []string{"bob"}})
+		r.write("bob", "f")
+		r.replay(replayplan.Input{SkippedBefore: "skip"})
+		r.has("ann", "abd")
+		r.has("bob", "f")
+		r.replay(replayplan.Input{SkippedBefore: "replay"})
+		r.has("bob", "ef")
+	})
+}
+
+func TestKeptInputIsReplayedByFixedCode(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.write("ann", "b")
+		r.point = r.keep()
+		r.write("ann", "c")
+		r.deploy("good", 3)
+		r.write("ann", "d")
+		request := r.request(replayplan.Input{})
+		request.KeepCode = true
+		r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
+		r.has("ann", "aBcd")
+	})
+}
+
+func TestKeptInputSurvivesAnInterruptedReplay(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		keys := strings.Fields("bob cat dan eve fay gus")
+		for _, key := range keys {
+			r.write(key, "b call c")
+		}
+		r.latency.Store(int64(time.Minute))
+		r.counts("waits", r.replay(replayplan.Input{}).Waiting != "", true)
+		r.counts("a new request", r.Call("t/diary", "bob", "z").Status, 503)
+		r.deploy("good", 3)
+		time.Sleep(time.Second)
+		r.Crash()
+		r.Start()
+		r.Ready()
+		time.Sleep(time.Second)
+		r.point = r.keep()
+		erasing{flows{Cluster: r.Cluster, t: r.t}}.erase(jobmanager.Erasure{Keys: keys[5:]})
+		r.latency.Store(0)
+		r.deploy("good", 2)
+		for range 2 {
+			for _, key := range keys[:5] {
+				r.has(key, "brc")
+			}
+			r.has("gus", "")
+			r.replay(replayplan.Input{AcceptGap: true})
+		}
+	})
+}
+
+func (r *replayer) fill(key string, requests int) {
+	for range requests {
+		r.Call("t/diary", key, "b"+strings.Repeat(" ", 4000))
+	}
+}
+
+func TestKeptInputHasAGapAtItsLimitOrIfItIsOff(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.points.MaxInput = 400_000
+		r.deploy("bad", 1)
+		r.fill("bob", 200)
+		r.refuses(r.request(replayplan.Input{}), "--accept-gap")
+		plan := r.replay(replayplan.Input{AcceptGap: true}).Replay
+		r.counts("dropped about half", plan.Dropped > 100 && plan.Dropped < 140, true)
+		r.has("bob", strings.Repeat("b", 200-int(plan.Dropped)))
+		r.point, r.points = r.keep(), functions.RestorePoints{}
+		r.write("ann", "b")
+		r.deploy("bad", 1)
+		r.write("ann", "unkept")
+		r.counts("files", erasing{flows{Cluster: r.Cluster, t: r.t}}.holding("unkept"), "[]")
+		r.refuses(r.request(replayplan.Input{}), "--accept-gap")
+		r.replay(replayplan.Input{AcceptGap: true})
+		r.has("ann", "ab")
+	})
+}
+
+func TestKeptInputEndsWithAPurgeOrItsPoints(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		x := erasing{flows{Cluster: r.Cluster, t: r.t}}
+		r.write("cat", "expiring")
+		r.write("ann", "private")
+		r.fill("bob", 150)
+		r.write("ann", "private")
+		x.erase(jobmanager.Erasure{Keys: []string{"cat"}})
+		x.erase(jobmanager.Erasure{Purge: true})
+		r.counts("files", x.holding("private"), "[]")
+		r.write("ann", "n")
+		r.refuses(r.request(replayplan.Input{}), "erased keys")
+		r.counts("erased", r.replay(replayplan.Input{AcceptGap: true}).Replay.Erased, 3)
+		r.has("ann", "n")
+		r.has("cat", "")
+		r.has("bob", strings.Repeat("b", 150))
+		r.counts("kept", len(x.holding("expiring")) > 0, true)
+		list, _ := r.Jobs.RestorePoints(r.t.Context(), "job")
+		for _, p := range list.Points {
+			r.ok(nil, r.Jobs.DeleteRestorePoint(r.t.Context(), "job", p.Checkpoint))
+		}
+		for range 400 {
+			r.Call("t/diary", "bob", "")
+		}
+		r.counts("files", x.holding("expiring"), "[]")
+	})
+}
