@@ -1,6 +1,7 @@
 kind: weir.v1/job
 spec:
   name: ad-billing
+  restorePoints: {keepInput: true}
   parallelism: 2
   delivery: exactly-once
 ---

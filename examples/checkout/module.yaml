@@ -1,6 +1,7 @@
 kind: weir.v1/job
 spec:
   name: checkout
+  restorePoints: {keepInput: true}
   parallelism: 2
   config:
     currency: EUR

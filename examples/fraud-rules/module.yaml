@@ -1,6 +1,7 @@
 kind: weir.v1/job
 spec:
   name: fraud-rules
+  restorePoints: {keepInput: true}
   state: {backend: redis}   # or memory, or disk
 ---
 kind: weir.v1/module

@@ -1,5 +1,5 @@
 kind: weir.v1/job
-spec: {name: nightly}
+spec: {name: nightly, restorePoints: {keepInput: true}}
 ---
 kind: weir.v1/module
 spec: {file: nightly.wasm}

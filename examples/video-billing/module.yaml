@@ -1,5 +1,5 @@
 kind: weir.v1/job
-spec: {name: video-billing}
+spec: {name: video-billing, restorePoints: {keepInput: true}}
 ---
 kind: weir.v1/module
 spec: {file: video-billing.wasm}

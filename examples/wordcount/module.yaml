@@ -1,5 +1,5 @@
 kind: weir.v1/job
-spec: {name: wordcount}
+spec: {name: wordcount, restorePoints: {keepInput: true}}
 ---
 kind: weir.v1/module
 spec: {file: wordcount.wasm}

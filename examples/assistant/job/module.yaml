@@ -1,6 +1,7 @@
 kind: weir.v1/job
 spec:
   name: assistant
+  restorePoints: {keepInput: true}
   config: {modelUrl: "${env:MODEL_URL}", model: "${env:MODEL}"}
   http:
     auth: {issuer: "${env:ASSISTANT_PAGE}", audience: "urn:weir:assistant"}

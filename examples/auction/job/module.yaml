@@ -1,6 +1,7 @@
 kind: weir.v1/job
 spec:
   name: auction
+  restorePoints: {keepInput: true}
   config: {salesTable: false} # see ../postgres.yaml
   http:
     auth: {issuer: "${env:AUCTION_ISSUER}", audience: "urn:weir:auction"}
