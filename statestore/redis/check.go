@@ -155,8 +155,9 @@ func unfit(info map[string]string, cluster bool) string {
 		return "it is part of a Redis Cluster; use redis+cluster://host:port"
 	case info["role"] != "master":
 		return "it is a read-only replica; use the primary's address"
-	// The volatile policies evict only keys with a TTL, and Weir sets none.
-	case info["maxmemory_policy"] != "noeviction" && !strings.HasPrefix(info["maxmemory_policy"], "volatile-"):
+	// The volatile policies evict only keys with a TTL, and Weir sets none. Some managed services report no
+	// policy; if one evicts a key group, its missing mark makes the job restore the last checkpoint.
+	case info["maxmemory_policy"] != "" && info["maxmemory_policy"] != "noeviction" && !strings.HasPrefix(info["maxmemory_policy"], "volatile-"):
 		return fmt.Sprintf("its maxmemory-policy is %s, which can evict state; set it to noeviction or a volatile-* policy in redis.conf or your provider's settings",
 			info["maxmemory_policy"])
 	}
@@ -180,7 +181,8 @@ func (s *Store) tryRights(ctx context.Context, server *redis.Client, key string)
 
 // explained adds the remedy to errors that only a person can end.
 func explained(err error) error {
-	const rights = "the user lacks a permission: ACL SETUSER name on >password ~weir:* +@hash +@scripting +unlink +exists +info +ping, and in a cluster +asking +cluster|info +cluster|slots +cluster|shards"
+	const rights = "the user lacks a permission: ACL SETUSER name on >password ~weir:* +@hash +@scripting +unlink +exists +info +ping, and in a cluster +asking +cluster|info +cluster|slots +cluster|shards; " +
+		"on a Sentinel, only +sentinel|get-master-addr-by-name"
 	remedies := []struct {
 		says, remedy string
 		passes       bool // it may, while an attempt waits

@@ -115,7 +115,7 @@ func (s *sentinels) ask(ctx context.Context, address string) (string, error) {
 	options := s.options
 	options.Addr, options.DialerRetries, options.MaxRetries, options.CredentialsProviderContext = address, 1, -1, nil
 	found, err := masterOf(ctx, &options, s.master)
-	if err != nil && s.options.CredentialsProviderContext != nil && strings.Contains(err.Error(), "NOAUTH") {
+	if err != nil && s.options.CredentialsProviderContext != nil && (strings.Contains(err.Error(), "NOAUTH") || strings.Contains(err.Error(), "NOPERM")) {
 		options.CredentialsProviderContext = s.options.CredentialsProviderContext
 		found, err = masterOf(ctx, &options, s.master)
 	}

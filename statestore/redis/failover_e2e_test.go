@@ -4,6 +4,7 @@ package redis_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -133,4 +134,35 @@ func entryOn(t *testing.T, s *redisserver.Server) statestore.Entry {
 	}
 	t.Fatal("no key group is on the first server")
 	return statestore.Entry{}
+}
+
+func TestASentinelFailoverWithTheDocumentedACLs(t *testing.T) {
+	w := startWatched(t)
+	master, err := w.Master()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const user = "ACL SETUSER weir on >secret "
+	for _, server := range w.Servers {
+		order(t, server, strings.Fields(user+"~weir:* +@hash +@scripting +unlink +exists +info +ping")...)
+	}
+	order(t, w.Sentinel, strings.Fields(user+"+sentinel|get-master-addr-by-name")...)
+	order(t, w.Sentinel, "ACL", "SETUSER", "default", "-sentinel", "+sentinel|failover") // the test's own user
+	s := newStoreOf(t, redis.Config{
+		Addresses: []string{w.Sentinel.Address}, Master: redisserver.MasterName, CacheBytes: 1,
+		Username: "weir", Password: "secret", Secrets: func(text string) (string, error) { return text, nil },
+	})
+	if err := s.Check(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Sentinel.Await(t.Context(), "a failover", "OK", "SENTINEL", "FAILOVER", redisserver.MasterName); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(w.Replaced(t.Context(), master), master.Kill()); err != nil {
+		t.Fatal(err)
+	}
+	order(t, w.Sentinel, "ACL", "SETUSER", "default", "off")
+	if err := s.Check(t.Context()); err != nil {
+		t.Errorf("cannot write to the new master: %v", err)
+	}
 }

@@ -176,6 +176,13 @@ func TestAWriteWhoseAnswerIsLostIsMadeOnce(t *testing.T) {
 	}
 }
 
+func TestARedisThatReportsNoPolicyIsAccepted(t *testing.T) {
+	s := newStore(t, startMini(t, strings.ReplaceAll(fits, "maxmemory_policy:noeviction\r\n", "")).Addr(), 0)
+	if err := s.Check(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestARedisThatCannotHoldStateIsRefused(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
 		{"7.0.15", "5.0.14", `its version is "5.0.14"; Weir requires 6.2 or later`},

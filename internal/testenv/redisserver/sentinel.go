@@ -19,7 +19,7 @@ const MasterName = "main"
 // for dead after five seconds, which a loaded machine may take for an answer, and from release 7 on looks for news five times a second.
 type Watched struct {
 	Sentinel *Server
-	servers  []*Server
+	Servers  []*Server
 }
 
 // StartWatched starts all three with their data below dir, and waits until the replica can take over.
@@ -44,9 +44,9 @@ func StartWatched(ctx context.Context, dir string) (w *Watched, err error) {
 		if err != nil {
 			return w, err
 		}
-		w.servers = append(w.servers, s)
+		w.Servers = append(w.Servers, s)
 	}
-	if err := w.servers[0].Await(ctx, "the replica", "state=online", "INFO", "replication"); err != nil {
+	if err := w.Servers[0].Await(ctx, "the replica", "state=online", "INFO", "replication"); err != nil {
 		return w, err
 	}
 	file := filepath.Join(dir, "sentinel.conf") // which it writes to
@@ -72,7 +72,7 @@ func (w *Watched) Master() (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range w.servers {
+	for _, s := range w.Servers {
 		if strings.Contains(said, "address="+s.Address+",") {
 			return s, nil
 		}
@@ -82,7 +82,7 @@ func (w *Watched) Master() (*Server, error) {
 
 // Replaced waits until the Sentinel names another master than this one.
 func (w *Watched) Replaced(ctx context.Context, gone *Server) error {
-	for _, s := range w.servers {
+	for _, s := range w.Servers {
 		if s != gone {
 			return w.Sentinel.Await(ctx, "another master", "address="+s.Address+",", "INFO", "sentinel")
 		}
@@ -107,7 +107,7 @@ func (w *Watched) Settle(ctx context.Context) error {
 // Stop ends all three.
 func (w *Watched) Stop() error {
 	var errs []error
-	for _, s := range append(w.servers, w.Sentinel) {
+	for _, s := range append(w.Servers, w.Sentinel) {
 		if s != nil {
 			errs = append(errs, s.Stop())
 		}
