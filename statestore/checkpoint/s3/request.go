@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -70,6 +71,8 @@ func fateOf(err error) fate {
 	case status == http.StatusNotFound && code != "NoSuchBucket":
 		return rejected // by a proxy that has no route to the server
 	case status == http.StatusServiceUnavailable, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout:
+		return rejected
+	case strings.HasSuffix(code, "ThrottlingException"): // a 400 from KMS, with or without the prefix "KMS."
 		return rejected
 	// Amazon's 409 for a conditional write says that a deletion came between, and asks to send it again.
 	case code == "ConditionalRequestConflict", code == "OperationAborted", code == "RequestTimeout", code == "InternalError":

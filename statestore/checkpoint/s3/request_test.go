@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
+
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -104,4 +106,34 @@ func TestASweepDeletesFilesConcurrentlyAndRetriesFailures(t *testing.T) {
 			t.Errorf("deleting %d files took %d round trips", files, trips)
 		}
 	})
+}
+
+func TestThrottlingByKMSIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		codes := []string{"ThrottlingException", "KMS.ThrottlingException"}
+		s := storageOver(func(w http.ResponseWriter, _ *http.Request) {
+			if len(codes) > 0 {
+				http.Error(w, "<Error><Code>"+codes[0]+"</Code></Error>", http.StatusBadRequest)
+				codes = codes[1:]
+			}
+		})
+		if err := s.Create(t.Context(), "a", func(io.Writer) error { return nil }); err != nil || len(codes) > 0 {
+			t.Errorf("error %v, unused responses %v", err, codes)
+		}
+	})
+}
+
+func TestADirectoryBucketIsListedByDirectory(t *testing.T) {
+	s := storageOver(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("prefix") != "job/" {
+			http.Error(w, "<Error><Code>InvalidRequest</Code></Error>", http.StatusBadRequest)
+			return
+		}
+		fmt.Fprint(w, "<ListBucketResult><Contents><Key>job/m-1</Key></Contents><Contents><Key>job/other</Key></Contents></ListBucketResult>")
+	})
+	s.bucket = "bucket--use1-az4--x-s3"
+	s.client = sdk.New(s.client.Options(), func(o *sdk.Options) { o.DisableS3ExpressSessionAuth = new(true) })
+	if names, err := s.List(t.Context(), "job/m-"); err != nil || !slices.Equal(names, []string{"job/m-1"}) {
+		t.Errorf("got %v, error %v", names, err)
+	}
 }

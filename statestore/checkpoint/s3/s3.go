@@ -178,6 +178,9 @@ func (s *Storage) key(name string) *string { return aws.String(s.prefix + name) 
 func (s *Storage) List(ctx context.Context, prefix string) ([]string, error) {
 	var names []string
 	input := &sdk.ListObjectsV2Input{Bucket: &s.bucket, Prefix: s.key(prefix)}
+	if strings.HasSuffix(s.bucket, "--x-s3") { // AWS reserves this for directory buckets, which list only whole directories
+		input.Prefix = s.key(prefix[:strings.LastIndexByte(prefix, '/')+1])
+	}
 	for more := true; more; {
 		var page *sdk.ListObjectsV2Output
 		err := s.retry(ctx, func(ctx context.Context) (err error) {
@@ -190,7 +193,7 @@ func (s *Storage) List(ctx context.Context, prefix string) ([]string, error) {
 		for i := range page.Contents {
 			name := strings.TrimPrefix(aws.ToString(page.Contents[i].Key), s.prefix)
 			// Probes, and what consoles leave as folders, are no files of ours.
-			if checkpoint.CheckName(name) == nil && !s.opened.isDeleted(name) {
+			if strings.HasPrefix(name, prefix) && checkpoint.CheckName(name) == nil && !s.opened.isDeleted(name) {
 				names = append(names, name)
 			}
 		}
