@@ -15,14 +15,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/internal/shared/access"
 )
 
 const (
 	// headerTimeout frees connections of clients that never finish their request line and headers.
 	headerTimeout = 5 * time.Second
-	// idleTimeout is longer than the time between a person's commands, so that tools keep their connection.
-	idleTimeout = 2 * time.Minute
 	// maxHeaderBytes fits two percent-encoded keys of 32 KiB: a listing takes prefix and after.
 	maxHeaderBytes = 208 << 10
 	// drainTimeout is how long requests that run may go on when the server stops: as long as on the data plane.
@@ -88,7 +87,6 @@ func (c ListenConfig) Listen(address string, handler http.Handler, log *slog.Log
 		http: &http.Server{
 			Handler:           sameOrigin(handler),
 			ReadHeaderTimeout: headerTimeout,
-			IdleTimeout:       idleTimeout,
 			MaxHeaderBytes:    maxHeaderBytes,
 			ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		},
@@ -113,6 +111,7 @@ func (s *Server) Run(ctx context.Context) error {
 	s.http.BaseContext = func(net.Listener) context.Context { return base }
 	group, ctx := errgroup.WithContext(ctx)
 	s.http.Handler = closingAfter(ctx, s.http.Handler)
+	s.http.IdleTimeout = httptime.From(ctx).Idle
 	s.http.ConnState = s.countConns
 	group.Go(func() error {
 		if err := s.http.Serve(s.listener); ctx.Err() == nil {

@@ -12,7 +12,8 @@ import (
 
 func TestAStoppedJobHoldsRequestsOnlyIfAskedTo(t *testing.T) {
 	s := newSecured(t)
-	s.run(nil, "", "server --listen=127.0.0.1:0 --request-hold 1m", "error.*request-hold.*from 0 to 30s")
+	s.run(nil, "", "server --listen=127.0.0.1:0 --request-hold 1m", "error.*request-hold.*from 0s to 30s")
+	s.run(nil, "", "server --listen=127.0.0.1:0 --http-idle-timeout 620", "error.*http-idle-timeout.*want a duration")
 	restart := s.startWithKafka()
 	s.writeOrders("red", "")
 	s.weir(firstToken, "deploy red.yaml", "orders version 1")

@@ -36,6 +36,8 @@ type Kafka struct {
 	Embedded  bool              // Default is the embedded broker
 	Library   bool              // records go through the client library
 	OwnTopics []string          // which jobs may not use
+	// IgnoreLeaderEpochs turns off the check that a new leader's log has the records that were read.
+	IgnoreLeaderEpochs bool
 	// Secret resolves the server's own credentials.
 	Secret func(reference string) (string, error)
 	// Shared holds what the connector shares among the jobs of a process. If it is nil, jobs share nothing.

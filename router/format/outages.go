@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/router/internal/registry"
 )
 
@@ -116,17 +116,9 @@ func (t *cachingTransport) send(r *http.Request, client digest) (cacheEntry, err
 		return cacheEntry{}, err
 	}
 	defer response.Body.Close()
-	if wait := retryAfter(response.Header.Get("Retry-After")); wait > 0 && registry.Transient(response.StatusCode) {
+	if wait, _ := httptime.RetryAfter(response.Header.Get("Retry-After"), time.Now()); wait > 0 && registry.Transient(response.StatusCode) {
 		t.cache.put(client, cacheEntry{status: response.StatusCode, notBefore: time.Now().Add(min(wait, maxRetryAfter))})
 	}
 	body, err := io.ReadAll(response.Body)
 	return cacheEntry{body: body, status: response.StatusCode}, err
-}
-
-func retryAfter(text string) time.Duration {
-	if at, err := http.ParseTime(text); err == nil {
-		return time.Until(at)
-	}
-	seconds, _ := strconv.ParseInt(text, 10, 32) // 0 if invalid, and the maximum if too large
-	return time.Duration(seconds) * time.Second
 }

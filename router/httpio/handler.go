@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/router"
 )
 
@@ -39,6 +40,7 @@ func (h *Handler) Owns(r *http.Request) bool {
 func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 	// A connection that cannot have deadlines, such as a test's recorder, has none to stall either.
 	connection := http.NewResponseController(w)
+	readTimeout := httptime.From(incoming.Context()).Read
 	_ = connection.SetReadDeadline(time.Now().Add(readTimeout))
 	body, err := io.ReadAll(http.MaxBytesReader(w, incoming.Body, h.maxBody))
 	if err != nil {
@@ -48,7 +50,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 		case errors.As(err, &large):
 			problem = h.gate.refuseOversized(incoming.URL.EscapedPath(), h.maxBody)
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			problem = tooSlow()
+			problem = tooSlow(readTimeout)
 		}
 		writeTo(w, unreadable(problem))
 		return

@@ -29,6 +29,10 @@ func TestHandlerQueryAndHeaders(t *testing.T) {
 		if got.status != 503 || !strings.HasPrefix(got.body, "k/ get q=%20 true") || !strings.Contains(got.body, "x-user=1 x-user=2") || strings.Contains(got.body, "secret") {
 			t.Errorf("got %d %s", got.status, got.body)
 		}
+		const cookie = `a="x y"; prefs={"dark":true}; path=c:\d`
+		if got := send(t, "GET", url+"/in/a/b/k/get", "", http.Header{"Cookie": {cookie, "b=2"}}); !strings.Contains(got.body, "cookie="+cookie+" cookie=b=2") {
+			t.Errorf("the cookies changed: %s", got.body)
+		}
 		for name, want := range (http.Header{
 			"Content-Type": {"text/html"}, "Set-Cookie": {"a=1", "b=2"}, "Retry-After": {"9"}, "Content-Security-Policy": {"img-src *", "sandbox"},
 		}) {

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/router"
@@ -26,12 +27,8 @@ import (
 const (
 	// maxHeaderBytes bounds the request line and all headers: enough for a key and an Idempotency-Key at their limits.
 	maxHeaderBytes = 16 << 10
-	// readTimeout is how long a client may take to send a whole request, so that a slow one cannot hold a connection.
-	readTimeout = 10 * time.Second
 	// writeTimeout is how long a client may take to read an answer.
 	writeTimeout = 10 * time.Second
-	// idleTimeout closes connections that are kept open and not used, after longer than most clients keep them.
-	idleTimeout = 2 * time.Minute
 	// maxConns bounds connections, each of which costs a goroutine and a read buffer.
 	maxConns = 16384
 	// maxConnsPerIP keeps one client from taking all of them.
@@ -121,9 +118,7 @@ func New(cfg Config, dispatch router.Dispatch) (*Server, error) {
 		Concurrency:                  maxConns,
 		MaxRequestBodySize:           cfg.MaxBody,
 		ReadBufferSize:               maxHeaderBytes,
-		ReadTimeout:                  readTimeout,
 		WriteTimeout:                 writeTimeout,
-		IdleTimeout:                  idleTimeout,
 		SecureErrorLogMessage:        true, // a malformed request may contain a token
 		KeepHijackedConns:            true,
 		CloseOnShutdown:              true,
@@ -165,6 +160,8 @@ func (s *Server) Run(ctx context.Context) error {
 	defer s.detached.Wait()
 	calls, abandon := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx, for the drain
 	defer abandon()
+	timeouts := httptime.From(ctx)
+	s.http.ReadTimeout, s.http.IdleTimeout = timeouts.Read, timeouts.Idle
 	s.http.Handler = func(request *fasthttp.RequestCtx) {
 		s.handle(calls, request)
 		if ctx.Err() != nil && !request.Hijacked() {
@@ -232,7 +229,7 @@ func (s *Server) handle(calls context.Context, ctx *fasthttp.RequestCtx) {
 		contentType: string(header.ContentType()),
 		body:        ctx.PostBody(),
 	}
-	for name, value := range header.All() {
+	for name, value := range header.AllInOrder() { // All would rewrite cookies, and drop repeated headers
 		r.addHeader(name, value)
 	}
 	r.authorization = header.Peek("Authorization")
@@ -307,13 +304,13 @@ func (s *Server) refuseDamaged(ctx *fasthttp.RequestCtx, err error) {
 		problem = refuse(http.StatusRequestHeaderFieldsTooLarge, "headers-too-large", "headers are too large",
 			fmt.Sprintf("the request line and headers are limited to %d bytes", maxHeaderBytes))
 	case errors.As(err, &network) && network.Timeout():
-		problem = tooSlow()
+		problem = tooSlow(s.http.ReadTimeout)
 	}
 	write(&ctx.Response, unreadable(problem))
 }
 
-func tooSlow() *router.Problem {
-	return refuse(http.StatusRequestTimeout, "request-timeout", "timed out reading the request", fmt.Sprintf("send the whole request within %v", readTimeout))
+func tooSlow(limit time.Duration) *router.Problem {
+	return refuse(http.StatusRequestTimeout, "request-timeout", "timed out reading the request", fmt.Sprintf("send the whole request within %v", limit))
 }
 
 func tooLarge(limit int64) *router.Problem {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/router"
 )
 
@@ -76,10 +77,10 @@ func (s *socket) run(ctx context.Context, conn net.Conn) {
 	if s.refusal == nil {
 		s.refusal = s.gate.streams.add(counted) // it takes a file descriptor, like a stream
 	}
-	timeout := readTimeout
+	timeout := httptime.DefaultRead
 	if s.refusal == nil {
 		defer s.gate.streams.remove(counted)
-		timeout = idleTimeout
+		timeout = httptime.DefaultIdle
 	}
 	s.idle = time.AfterFunc(timeout, s.close)
 	defer s.idle.Stop()
@@ -180,7 +181,7 @@ func (s *socket) send(request context.Context, head socketReply, body []byte) {
 	// Interrupting a write would break the socket for all of its requests.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), stallTimeout)
 	defer cancel()
-	s.idle.Reset(idleTimeout)
+	s.idle.Reset(httptime.DefaultIdle)
 	if s.conn.Write(ctx, websocket.MessageBinary, append(append(line, '\n'), body...)) != nil {
 		s.close()
 	}

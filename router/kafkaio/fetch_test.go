@@ -108,6 +108,7 @@ func TestReadingSurvivesWhatHeals(t *testing.T) {
 			s.collect(t, first, done, 300)
 			positions, _ := first.Positions()
 			cancel()
+			c.ShufflePartitionLeaders()
 			for n := range positions { // as a checkpoint would have them, with the epoch that is to be proved
 				positions[n].Offset, positions[n].LeaderEpoch = 100, 0
 			}
@@ -167,6 +168,7 @@ func TestReadingEndsWithWhatDoesNotHeal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			k.Create(t, name, 1)
 			k.Write(t, name, values(0, 10, 1)...)
+			c.ShufflePartitionLeaders()
 			h := c.Fault(kfake.Fault{Keys: []kmsg.Key{f.key}, Topic: name, Err: f.said, Count: -1})
 			defer h.Remove()
 			_, done := run(t, open(t, k, name, position(t, k, name, 5)))
@@ -193,15 +195,8 @@ func TestLogThatIsOtherThanWhatWasReadIsNamed(t *testing.T) {
 	c, k := fake(t)
 	k.Create(t, "in", 1)
 	k.Write(t, "in", values(0, 10, 1)...)
-	c.ControlKey(int16(kmsg.OffsetForLeaderEpoch), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-		p.LeaderEpoch, p.EndOffset = 0, 6 // the leader was elected without the records from 6 on
-		topic := kmsg.NewOffsetForLeaderEpochResponseTopic()
-		topic.Topic, topic.Partitions = "in", append(topic.Partitions, p)
-		resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
-		resp.Topics = append(resp.Topics, topic)
-		return resp, nil, true
-	})
+	c.ShufflePartitionLeaders()
+	reportLostRecords(c)
 	_, done := run(t, open(t, k, "in", position(t, k, "in", 8)))
 	err := <-done
 	for _, part := range []string{"topic in partition 0", "offset 8", "0 to 10", "offset 6"} {

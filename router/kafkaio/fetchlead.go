@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -55,7 +56,8 @@ func (i *Ingress) assign(src *source, leader, epoch int32) {
 		return
 	}
 	if epoch > src.epoch {
-		src.epoch, src.unproved = epoch, src.at.epoch >= 0
+		// Within one epoch, the check could only find the log's end, which a fetch checks too.
+		src.epoch, src.unproved = epoch, src.at.epoch >= 0 && src.at.epoch != epoch && !i.cfg.ignoreEpochs
 	}
 	src.failures, src.until = 0, time.Time{}
 	if leader != src.leader {
@@ -86,6 +88,12 @@ func (i *Ingress) fetcher(node int32) *fetcher {
 // without all of the log has other records behind that offset, or none, and to go on there would skip some unseen.
 func (f *fetcher) prove(ctx, asking context.Context, r *round) error {
 	resp, err := send[*kmsg.OffsetForLeaderEpochResponse](asking, f, composeProof(r.asked))
+	if err != nil && strings.Contains(err.Error(), "broker is too old") { // it lacks the request; kgo does not export the error
+		for _, a := range r.asked {
+			f.accept(a)
+		}
+		err = nil
+	}
 	if err != nil || resp == nil {
 		f.release(r, nil)
 		return f.trouble(ctx, err)
@@ -128,11 +136,8 @@ func (f *fetcher) proved(ctx context.Context, resp *kmsg.OffsetForLeaderEpochRes
 			switch {
 			case err == nil && p.EndOffset >= 0 && p.EndOffset < src.at.offset:
 				return f.in.truncated(ctx, src, divergedAt(p.EndOffset, src.at.epoch))
-			case err == nil:
-				f.in.mu.Lock()
-				src.unproved = src.epoch != asked[n].epoch
-				src.failures = 0
-				f.in.mu.Unlock()
+			case err == nil, p.ErrorCode == kerr.UnsupportedVersion.Code:
+				f.accept(asked[n])
 			case kconn.IsAuth(err) || !kerr.IsRetriable(err):
 				return fmt.Errorf("fetch the end offset of leader epoch %d in %s[%d]: %w", src.at.epoch, t.Topic, p.Partition, kconn.AuthError(err))
 			default:
@@ -143,6 +148,14 @@ func (f *fetcher) proved(ctx context.Context, resp *kmsg.OffsetForLeaderEpochRes
 	return nil
 }
 
+// accept ends the check of a source, unless its leader has changed again.
+func (f *fetcher) accept(a ask) {
+	f.in.mu.Lock()
+	defer f.in.mu.Unlock()
+	a.src.unproved, a.src.failures = a.src.epoch != a.epoch, 0
+}
+
 func divergedAt(offset int64, epoch int32) error {
-	return fmt.Errorf("the log diverges at offset %d: the new leader is missing records of leader epoch %d", offset, epoch)
+	return fmt.Errorf("the log diverges at offset %d: the new leader is missing records of leader epoch %d "+
+		"(if a Kafka-compatible service reports this wrongly, start Weir with --kafka-ignore-leader-epochs)", offset, epoch)
 }

@@ -38,6 +38,8 @@ type IngressConfig struct {
 	Dial    kconn.Dial    // nil is TCP
 	Library bool          // records are fetched by the client library's consumer: slower, see docs/decisions/069
 	Log     *slog.Logger
+
+	ignoreEpochs bool // see connector.Kafka
 }
 
 // partitionKey names a partition within an ingress.

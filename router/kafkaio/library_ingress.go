@@ -68,6 +68,9 @@ func (c *libraryConsumer) add(src *source) {
 	if key := src.key(); c.sources[key] == nil && src.at.offset < src.limit() {
 		c.sources[key] = src
 		from := kgo.NewOffset().At(src.at.offset).WithEpoch(src.at.epoch)
+		if c.in.cfg.ignoreEpochs {
+			from = from.WithEpoch(-1)
+		}
 		c.in.cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{key.topic: {key.id: from}})
 	}
 }

@@ -40,7 +40,7 @@ func (a *Set) env() connector.Env {
 	RegisterConnectors()
 	return connector.Env{Log: a.Log, Secret: a.JobSecrets, AllowFile: a.allowFile, Kafka: connector.Kafka{
 		Default: a.Broker, Embedded: a.Embedded, Secret: a.Secrets, Shared: &a.kafka,
-		Library: a.Config.KafkaRecords == config.LibraryRecords, OwnTopics: a.Config.OwnTopics(),
+		Library: a.Config.KafkaRecords == config.LibraryRecords, OwnTopics: a.Config.OwnTopics(), IgnoreLeaderEpochs: a.Config.IgnoreLeaderEpochs,
 	}}
 }
 

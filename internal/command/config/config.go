@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,13 +21,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/base/resend"
+	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/internal/base/yamlfile"
 	"github.com/weir-run/weir/internal/command/flagfile"
 	"github.com/weir-run/weir/internal/command/hostenv"
 	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/shared/sqlquery"
-	"github.com/weir-run/weir/internal/shared/telemetry"
 )
 
 // Config holds the settings of a server process. The flag definitions describe the fields.
@@ -62,7 +60,11 @@ type Config struct {
 	Redis         Redis         `koanf:"-"`
 	Member        Membership    `koanf:"-"`
 
+	HTTPTimeouts       httptime.Timeouts `koanf:"-"`
+	IgnoreLeaderEpochs bool              `koanf:"kafka-ignore-leader-epochs"`
+
 	sql sqlquery.Limits
+	env hostenv.Env // for the OTEL_* variables
 
 	// Ignored lists unknown environment variables that start with WEIR_.
 	Ignored []string `koanf:"-"`
@@ -87,9 +89,9 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags.String("listen", "127.0.0.1:8088", "listen address of the control API")
 	flags.String("data-plane", "127.0.0.1:8089", "listen address for low-overhead HTTP invocations; jobmanager and resourcemanager have none")
 	flags.Bool("insecure-listen", false, "allow non-loopback listen addresses without authentication")
-	flags.String(keyRequestHold, resend.Limit.String(), "longest time to hold an HTTP invocation while its job restarts or the leader changes; 0 turns holding off")
 	flags.String("data", data, "directory for modules, checkpoints and state")
 	flags.String("kafka-records", ownRecords, "Kafka consumer and producer: own (Weir's) or library (franz-go's, slower)")
+	flags.Bool("kafka-ignore-leader-epochs", false, "do not ask a new partition leader whether it has lost records; for Kafka-compatible services that answer wrongly")
 	flags.String("kafka-prefix", "", "prefix for the Kafka topics, consumer groups and transactional IDs that Weir names; applies to new jobs and to the leader election")
 	flags.Bool("qualify-names", false, "include the namespace in the ID, default consumer group and dead-letter topic of every new job, and in the ID of every new savepoint")
 	flags.Int("slots", maxSlots, "maximum number of tasks per TaskManager; memory also limits them")
@@ -103,6 +105,7 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags.String("otlp", "", "OTLP/HTTP endpoint for metrics and traces")
 	flags.Float64("trace-ratio", 0, "sampling ratio, 0 to 1, for records, requests and checkpoints without a trace context")
 	flags.String("pprof", "", "loopback address for Go's pprof profiles")
+	addTimeoutFlags(flags)
 	addRedisFlags(flags)
 	return flags
 }
@@ -137,7 +140,7 @@ func DevFlags() *pflag.FlagSet {
 // WEIR_CONFIG names it. References that may be secret stay unresolved.
 func Load(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, error) {
 	known := func(key string) bool { return flags.Lookup(key) != nil }
-	c, merged := &Config{}, koanf.New(".")
+	c, merged := &Config{env: env}, koanf.New(".")
 	var wrong error // the first variable that cannot be read
 	if file == "" {
 		file, _ = env.Lookup(Variable("config"))
@@ -188,7 +191,7 @@ func Load(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, er
 	if c.KafkaSecurity, err = accessOf(merged.String); err != nil {
 		return nil, err
 	}
-	if c.RequestHold, err = requestHoldOf(merged.String(keyRequestHold)); err != nil {
+	if err = c.readTimeouts(merged.String); err != nil {
 		return nil, err
 	}
 	if known(keySQLTimeout) {
@@ -210,7 +213,7 @@ func resolveEarly(env hostenv.Env, merged *koanf.Koanf) error {
 	for _, key := range []string{
 		"log-level", "log-format", "kafka-records", "kafka-prefix", "checkpoint-topic-allow", keyProtocol, keyMechanism,
 		keyStateMemory, keyMemoryLimit, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
-		keySQLTimeout, keySQLMemory, keySQLDisk, keyRequestHold,
+		keySQLTimeout, keySQLMemory, keySQLDisk, keyRequestHold, keyReadTimeout, keyIdleTimeout,
 		keyDriver, keyTaskManagers, keyIdle, keyPodTemplate, keyServiceAccount, "allowed-hosts", "audit-retention",
 	} {
 		if text := merged.String(key); strings.Contains(text, "${") {
@@ -332,8 +335,8 @@ func (c *Config) Values() map[string]any {
 	if c.KafkaPrefix != "" {
 		values["kafka-prefix"] = c.KafkaPrefix
 	}
-	if c.RequestHold != resend.Limit {
-		values[keyRequestHold] = c.RequestHold.String()
+	if c.IgnoreLeaderEpochs {
+		values["kafka-ignore-leader-epochs"] = true
 	}
 	if c.QualifyNames {
 		values["qualify-names"] = true
@@ -346,6 +349,7 @@ func (c *Config) Values() map[string]any {
 	c.Member.addTo(values)
 	c.Checkpoints.addTo(values)
 	c.Redis.addTo(values)
+	c.addTimeouts(values)
 	addSQLSettings(values, c.sql)
 	return values
 }
@@ -369,28 +373,4 @@ func (c *Config) Logger(w io.Writer) *slog.Logger {
 		return slog.New(slog.NewJSONHandler(w, options))
 	}
 	return slog.New(slog.NewTextHandler(w, options))
-}
-
-const keyRequestHold = "request-hold"
-
-func requestHoldOf(text string) (time.Duration, error) {
-	hold, err := time.ParseDuration(text)
-	if err != nil || hold < 0 || hold > resend.Limit {
-		return 0, usererr.New(fmt.Sprintf("configuration: %s is %q; want a duration from 0 to %v, such as 5s", keyRequestHold, text, resend.Limit))
-	}
-	return hold, nil
-}
-
-// checkTelemetry validates the settings of telemetry.
-func (c *Config) checkTelemetry() error {
-	if u, err := url.Parse(c.OTLP); c.OTLP != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		return usererr.New(fmt.Sprintf("configuration: otlp is %q; want the URL of a collector", c.OTLP), "use an OTLP/HTTP endpoint, such as http://127.0.0.1:4318")
-	}
-	if err := telemetry.CheckRatio(c.TraceRatio); err != nil {
-		return usererr.New("configuration: trace-ratio: " + err.Error())
-	}
-	if c.TraceRatio > 0 && c.OTLP == "" {
-		return usererr.New("configuration: trace-ratio is set, but no collector is configured", "set --otlp")
-	}
-	return nil
 }

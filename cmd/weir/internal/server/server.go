@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/cmd/weir/internal/server/forward"
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/hostenv"
@@ -225,7 +226,7 @@ func (s *Server) Run(ctx context.Context) error {
 	all.Go(func() error { s.telemetry.Run(roles); return nil })
 	all.Go(func() error {
 		defer endRoles()
-		front, stop := context.WithCancel(ctx)
+		front, stop := context.WithCancel(httptime.With(ctx, s.config.HTTPTimeouts))
 		defer stop()
 		defer context.AfterFunc(failure, stop)() // roles that fail take the listeners with them
 		listeners, front := errgroup.WithContext(front)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/backoff"
+	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
@@ -63,11 +64,8 @@ func retryAfter(header [][2]string, now time.Time) time.Duration {
 		if h[0] != "retry-after" {
 			continue
 		}
-		if seconds, err := strconv.ParseUint(h[1], 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
-			return min(time.Duration(seconds)*time.Second, maxRetryAfter)
-		}
-		if date, err := http.ParseTime(h[1]); err == nil {
-			return min(max(date.Sub(now), 0), maxRetryAfter)
+		if wait, ok := httptime.RetryAfter(h[1], now); ok {
+			return min(wait, maxRetryAfter)
 		}
 	}
 	return 0

@@ -15,7 +15,7 @@ import (
 func TestRetryAfter(t *testing.T) {
 	now := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 	for value, want := range map[string]time.Duration{
-		"7": 7 * time.Second, "-7": 0, "soon": 0, "99999999999999999999999": maxRetryAfter,
+		"7": 7 * time.Second, "-7": 0, "soon": 0, "6.5": 6500 * time.Millisecond, "NaN": 0, "99999999999999999999999": maxRetryAfter,
 		"Thu, 01 Jan 2026 00:02:00 GMT": 2 * time.Minute, "Wed, 31 Dec 2025 00:00:00 GMT": 0,
 	} {
 		if got := retryAfter([][2]string{{"age", "1"}, {"retry-after", value}}, now); got != want {

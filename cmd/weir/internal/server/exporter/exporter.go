@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -44,14 +43,18 @@ type Exporter struct {
 	MetricsHandler http.Handler       // serves /metrics; nil with --metrics=false
 	spans          *spanQueue         // nil: no traces
 	log            *slog.Logger
+	otlp           config.Export
 	flushes        []func(context.Context) error
 	closers        []func(context.Context) error
 }
 
 // Open starts the configured exporters. They also follow the standard OTEL_* environment variables.
 func Open(ctx context.Context, c *config.Config, version string, log *slog.Logger) (_ *Exporter, err error) {
-	out := &Exporter{log: log}
-	if !c.Metrics && c.OTLP == "" {
+	out := &Exporter{log: log, otlp: c.Export()}
+	for _, problem := range out.otlp.Problems {
+		log.Warn("ignoring an OpenTelemetry variable", "reason", problem)
+	}
+	if !c.Metrics && out.otlp.Metrics+out.otlp.Traces == "" {
 		return out, nil
 	}
 	defer func() {
@@ -74,7 +77,7 @@ func Open(ctx context.Context, c *config.Config, version string, log *slog.Logge
 	if err := out.openMetrics(ctx, c, version, about); err != nil {
 		return nil, err
 	}
-	return out, out.openTraces(ctx, c, about)
+	return out, out.openTraces(ctx, about)
 }
 
 func (out *Exporter) openMetrics(ctx context.Context, c *config.Config, version string, about *resource.Resource) error {
@@ -94,8 +97,8 @@ func (out *Exporter) openMetrics(ctx context.Context, c *config.Config, version 
 		}
 		out.MetricsHandler = promhttp.HandlerFor(gatherer, promhttp.HandlerOpts{})
 	}
-	if c.OTLP != "" {
-		exporter, err := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpointURL(endpoint(c.OTLP, "v1/metrics")))
+	if out.otlp.Metrics != "" {
+		exporter, err := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpointURL(out.otlp.Metrics))
 		if err != nil {
 			return err
 		}
@@ -111,28 +114,19 @@ func (out *Exporter) openMetrics(ctx context.Context, c *config.Config, version 
 }
 
 // openTraces sends spans to the collector. Who makes them has decided what is sampled: see telemetry.Tracing.
-func (out *Exporter) openTraces(ctx context.Context, c *config.Config, about *resource.Resource) error {
-	if c.OTLP == "" {
+func (out *Exporter) openTraces(ctx context.Context, about *resource.Resource) error {
+	if out.otlp.Traces == "" {
 		return nil
 	}
-	exporter, err := otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(endpoint(c.OTLP, "v1/traces")))
+	exporter, err := otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(out.otlp.Traces))
 	if err != nil {
 		return err
 	}
 	out.spans = newSpanQueue(exporter, out.log)
 	provider := sdktrace.NewTracerProvider(sdktrace.WithResource(about), sdktrace.WithSampler(sdktrace.AlwaysSample()), sdktrace.WithSpanProcessor(out.spans))
 	out.closers = append(out.closers, provider.Shutdown)
-	out.Tracing = &telemetry.Tracing{Tracer: provider.Tracer(scopeName), Ratio: c.TraceRatio}
+	out.Tracing = &telemetry.Tracing{Tracer: provider.Tracer(scopeName), Ratio: out.otlp.Ratio}
 	return nil
-}
-
-// endpoint is where a signal goes, below the URL of a collector.
-func endpoint(base, path string) string {
-	u, err := url.Parse(base)
-	if err != nil {
-		panic(fmt.Sprintf("weir: unchecked endpoint %q", base)) // checkTelemetry has accepted it
-	}
-	return u.JoinPath(path).String()
 }
 
 // Run sends spans until ctx is done.

@@ -10,16 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/internal/base/resend"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 )
 
-// These equal the limits of the HTTP ingress, which reports a request that exceeds them.
-const (
-	defaultMaxBody = 1 << 20
-	bodyTimeout    = 10 * time.Second
-)
+// defaultMaxBody equals the limit of the HTTP ingress, which reports a request that exceeds it.
+const defaultMaxBody = 1 << 20
 
 // Holder keeps invocations waiting while the leader changes. It wraps both roles of a JobManager,
 // because a standby may become the leader between two tries, and the reverse.
@@ -44,7 +42,7 @@ func (h *Holder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	connection := http.NewResponseController(w)
-	_ = connection.SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only without a connection
+	_ = connection.SetReadDeadline(time.Now().Add(httptime.From(r.Context()).Read)) // fails only without a connection
 	body, err := io.ReadAll(io.LimitReader(r.Body, int64(h.maxBody)+1))
 	switch {
 	case err != nil:
