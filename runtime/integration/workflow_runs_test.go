@@ -50,6 +50,8 @@ func scriptedRun(r *guests.Run) abi.Record {
 			return guests.Command(abi.RecordContinue, "", "", w[1]+" "+w[2])
 		case "sleep":
 			c = guests.Sleep(60_000)
+		case "nap":
+			c = guests.Sleep(1000)
 		case "send":
 			r.Step(guests.Command(abi.RecordSend, w[1], w[2], w[3]))
 			continue

@@ -26,7 +26,7 @@ type front struct {
 	leader   func() *leader // who takes calls for functions without a task here; nil turns them away
 	over     atomic.Bool    // no answer of another process is read any more
 
-	mu      sync.Mutex // guards what follows; a leaf
+	mu      sync.Mutex // guards what follows; only an inbox's lock is taken under it
 	owners  map[string]*gateway
 	known   map[string]string   // functions of jobs that have been here, by uid, though no task may run now
 	keys    map[string][]string // by uid: those of owners and known that may be the job's
@@ -42,7 +42,8 @@ type waiter struct {
 	tell    func(router.Answer)
 	expires time.Time // set if the client is in another process, which does not report that it left
 	user    functions.User
-	size    int // of the request's body
+	size    int        // of the request's body
+	drain   *callDrain // optional
 }
 
 func (w *waiter) expired(now time.Time) bool { return !w.expires.IsZero() && now.After(w.expires) }
@@ -180,6 +181,7 @@ func (f *front) removeLocked(id uint64) (waiter, bool) {
 	w, ok := f.waiters[id]
 	delete(f.waiters, id)
 	f.users.Add(w.user, -int64(w.size))
+	w.drain.release()
 	return w, ok
 }
 
@@ -241,8 +243,12 @@ func (f *front) pass(call *router.Call, tell func(router.Answer)) uint64 {
 // correlation that it returns is forgotten before.
 func (f *front) take(g *gateway, call *router.Call, tell func(router.Answer)) (correlation uint64) {
 	_, key := g.storedAddress(call.Type, call.Key)
-	elsewhere := g.remoteOwner(key)
-	correlation = f.wait(waiter{gateway: g, peer: elsewhere, tell: tell, user: functions.UserOf(call.Ext), size: len(call.Body)})
+	elsewhere, drain := g.remoteOwner(key), g.drain.count(call)
+	correlation = f.wait(waiter{gateway: g, peer: elsewhere, tell: tell, user: functions.UserOf(call.Ext), size: len(call.Body), drain: drain})
+	if drain.refuses() {
+		f.answer(correlation, notDelivered())
+		return correlation
+	}
 	if elsewhere != "" {
 		c := wire.NewCall(call, correlation, f.endpoint.Name())
 		c.Attempt = g.attempt
@@ -325,8 +331,11 @@ func (f *front) serve(g *gateway, c *wire.Call, reply func(*wire.Reply) bool) {
 		return
 	}
 	call := c.Call()
-	correlation := f.wait(waiter{gateway: g, tell: tell, expires: time.Now().Add(keyed.ConnectionTTL), user: functions.UserOf(call.Ext), size: len(call.Body)})
-	if refused := f.enter(g, call, correlation); refused != nil {
+	drain := g.drain.count(call)
+	correlation := f.wait(waiter{gateway: g, tell: tell, expires: time.Now().Add(keyed.ConnectionTTL), user: functions.UserOf(call.Ext), size: len(call.Body), drain: drain})
+	if drain.refuses() {
+		f.answer(correlation, notDelivered())
+	} else if refused := f.enter(g, call, correlation); refused != nil {
 		f.answer(correlation, *refused)
 	}
 }

@@ -26,7 +26,8 @@ type gateway struct {
 
 	plan    atomic.Pointer[plan.Plan] // the version that receives calls
 	running atomic.Pointer[[]*task]   // nil unless the tasks are running
-	ending  atomic.Bool               // the final epoch is committed
+	drain   callDrain
+	ending  atomic.Bool // the final epoch is committed
 
 	loads atomic.Pointer[checkpoint.Loads] // committed; set before the tasks run
 }

@@ -257,6 +257,8 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 		m.pass(c.Attempt, c)
 	case *wire.Prepare:
 		m.pass(c.Attempt, c)
+	case *wire.DrainCalls:
+		m.pass(c.Attempt, c)
 	case *wire.Align:
 		m.pass(c.Attempt, c)
 	case *wire.Trigger:

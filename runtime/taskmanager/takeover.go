@@ -44,6 +44,8 @@ func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
 	}
 	w.term.Store(c.Term)
 	w.cancelAlignment()
+	w.gateway.drain.closed.Store(false) // the new leader may not end the attempt
+	w.gateway.drain.done.Store(nil)
 	for _, e := range w.epochs.Live() {
 		switch {
 		case e.Number != 0 && e.Number <= c.Number:

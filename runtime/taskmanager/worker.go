@@ -177,6 +177,8 @@ func (w *worker) handle(ctx context.Context, group *errgroup.Group, m wire.Messa
 		w.start(ctx, group)
 	case *wire.Prepare:
 		w.prepare(ctx, group, c)
+	case *wire.DrainCalls:
+		w.drainCalls()
 	case *wire.Align:
 		w.align(c)
 	case haltWhenSent:

@@ -405,6 +405,7 @@ var messages = func() map[string]reflect.Type {
 		Verdict{}, Unfit{}, Ping{}, Pong{},
 		Yieldable{}, Yield{},
 		Align{}, Aligned{}, Dropped{},
+		DrainCalls{}, CallsDrained{},
 		Spares{}, Precompile{}, Follow{}, Followed{},
 		Call{}, Reply{}} {
 		byName[reflect.TypeOf(m).Name()] = reflect.TypeOf(m)

@@ -47,6 +47,7 @@ var features = []feature{
 	{name: "aligned-checkpoints", used: func(v *Version) bool { return v.Job.Checkpoints.AlignedTimeout > 0 }},
 	{name: "at-most-once", used: anyEgress(func(e functions.Egress) bool { return e.Delivery == functions.AtMostOnce })},
 	{name: FeatureRangeCompaction},
+	{name: FeatureDrainCalls},
 	{name: "http-max-body", used: func(v *Version) bool { return v.Job.HTTP.MaxBody > 0 }},
 	{name: "http-policy", used: func(v *Version) bool { return !v.Job.HTTP.Empty() }},
 	{name: "http-auth-options", used: func(v *Version) bool { return v.Job.HTTP.Auth.AudienceClaim != "" || v.Job.HTTP.Auth.KeysURL != "" }},

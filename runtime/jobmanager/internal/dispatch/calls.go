@@ -375,6 +375,10 @@ func (c *callTable) release(h *master.Handle, r *tasklink.Route) map[uint64]wait
 
 // forward sends a registered call to its task.
 func (d *Dispatcher) forward(h *master.Handle, r *tasklink.Route, id uint64, call *router.Call) {
+	if r.Draining.Load() && !wire.Repeatable(call) {
+		d.calls.answer(id, d.notRunning(h, call))
+		return
+	}
 	c := wire.NewCall(call, id, d.Endpoint.Name())
 	c.Attempt = r.Attempt
 	_, key := h.Spec().StoredAddress(call.Type, call.Key)

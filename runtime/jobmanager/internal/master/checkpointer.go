@@ -35,6 +35,7 @@ type checkpointer struct {
 	gap         time.Duration // of the last Throttled
 	starts      startGate
 	aligner     aligner
+	drain       callDrain
 
 	committed time.Time // of the last epoch
 	epochTook []time.Duration

@@ -90,7 +90,7 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 	case lifecycle.UrgentCheckpoint:
 		return j.step(ctx, coordinator.Wanted{Urgent: true, Now: !j.epochs.starts.open()})
 	case lifecycle.FinalCheckpoint:
-		return j.step(ctx, coordinator.Asked{Request: j.finalRequest()})
+		return j.drainCalls(ctx)
 	case lifecycle.StopCheckpoints:
 		return j.step(ctx, coordinator.Cancelled{})
 	}
@@ -182,7 +182,7 @@ func (j *master) requestSlots() {
 
 // openAttempt starts routing calls to the tasks and coordinating their checkpoints.
 func (j *master) openAttempt() {
-	j.epochs.aligner, j.events.witnessed = aligner{}, true
+	j.epochs.aligner, j.epochs.drain, j.events.witnessed = aligner{}, callDrain{}, true
 	j.events.stopWaiting()
 	j.tasks.since = time.Now()
 	j.epochs.assignCompaction()

@@ -63,6 +63,7 @@ type master struct {
 	keeper     keeper
 	input      inputMerger
 	rewrites   []*rewriteRequest
+	rewritten  time.Time // when a rewrite last began to restart the job
 	regrouper  regrouper
 	evacuation evacuation
 }
@@ -112,6 +113,9 @@ func (j *master) run(ctx context.Context) error {
 func (j *master) endTurn(ctx context.Context, err error) {
 	if err == nil {
 		err = j.advance(ctx, j.rollout.advanceWarmUp())
+	}
+	if err == nil {
+		err = j.advanceDrain(ctx)
 	}
 	if err == nil {
 		err = j.advanceRewrites(ctx)

@@ -19,7 +19,10 @@ import (
 // receive handles a message about the current attempt from a TaskManager or the ResourceManager.
 func (j *master) receive(ctx context.Context, from string, message wire.Message) error {
 	switch m := message.(type) {
+	case *wire.CallsDrained:
+		delete(j.epochs.drain.waiting, from)
 	case *wire.Want:
+		m.Now = m.Now || m.Urgent && j.epochs.drain.waiting != nil
 		return j.step(ctx, coordinator.Wanted{Urgent: m.Urgent, Lone: m.Lone, Awaited: m.Awaited, Now: m.Now, Full: m.Full})
 	case *wire.Acknowledge:
 		j.events.topicsDeleted(m.DeletedTopics)

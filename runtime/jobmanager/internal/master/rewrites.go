@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/weir-run/weir/internal/base/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -113,10 +114,25 @@ func (j *master) advanceRewrites(ctx context.Context) error {
 		}
 		return err
 	case j.rollout.change != nil || j.saver.saving != nil && j.saver.saving.manifest == nil || j.store.Record().Desired != lifecycle.WantRunning:
+	case j.life.Steady() && time.Now().Before(j.nextRewrite()):
+		j.alarm.wakeBy(j.nextRewrite())
 	case j.life.Steady() || stuck:
+		j.rewritten = time.Now()
 		return j.fire(ctx, lifecycle.Restart)
 	}
 	return nil
+}
+
+// maxRewriteGap is twice the longest pause between the tries of a held request.
+const maxRewriteGap = time.Second
+
+// nextRewrite lets the job run for as long as the last rewrite paused it. Otherwise a series of
+// rewrites would leave held requests no time to get in.
+func (j *master) nextRewrite() time.Time {
+	if j.rewritten.IsZero() {
+		return time.Time{}
+	}
+	return j.tasks.since.Add(min(j.tasks.since.Sub(j.rewritten), maxRewriteGap))
 }
 
 // applyRewrites commits the pending restore and changes. No task may be running.

@@ -135,6 +135,8 @@ type Route struct {
 	Places  []wire.Place // by task
 	Groups  int          // key groups of the job
 	Log     *checkpoint.Log
+
+	Draining atomic.Bool // see wire.DrainCalls
 }
 
 // TaskManagerOf returns the endpoint of the TaskManager that owns a key.
@@ -162,6 +164,8 @@ func AttemptOf(message wire.Message) wire.Attempt {
 	case *wire.Failed:
 		return a.Attempt
 	case *wire.Waiting:
+		return a.Attempt
+	case *wire.CallsDrained:
 		return a.Attempt
 	case *wire.Aligned:
 		return a.Attempt
