@@ -156,7 +156,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	registerProfile(api, extension[profiler](c))
 	registerGraph(api, extension[grapher](c))
 	dashboardRoutes{a, extension[observer](c)}.register(api)
-	registerErasures(api, extension[keyEraser](c))
+	registerErasures(api, extension[keyEraser](c), extension[erasureLister](c))
 	registerKeyChanges(api, extension[keyReplacer](c))
 	stateRoutes{a, c}.register(api)
 	a.registerHealth(api, c.Ready)

@@ -111,6 +111,7 @@ var _ interface {
 	directory
 	grapher
 	keyEraser
+	erasureLister
 	letterDeleter
 	observer
 	receiptKeeper

@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -17,6 +18,10 @@ type keyEraser interface {
 	Erase(ctx context.Context, job string, request jobmanager.Erasure) (jobmanager.ErasedKeys, error)
 }
 
+type erasureLister interface {
+	Erasures(ctx context.Context, job string) (jobmanager.ErasureList, error)
+}
+
 // EraseRequest selects the keys to erase. They are in the body, so that no log or audit entry has them.
 type EraseRequest struct {
 	Function     string   `json:"function,omitempty" doc:"Function type, as namespace/name."`
@@ -24,6 +29,8 @@ type EraseRequest struct {
 	Keys         []string `json:"keys,omitempty"`
 	KeyBytes     [][]byte `json:"keyBytes,omitempty" doc:"Further keys, in base64."`
 	Purge        bool     `json:"purge,omitempty" doc:"Also remove the bytes from restore points and backends, and delete all older checkpoints."`
+
+	List *jobmanager.ErasureList `json:"list,omitempty" doc:"Instead of functions and keys: an exported list. Its erasures that the job lacks are repeated."`
 }
 
 type eraseInput struct {
@@ -34,9 +41,15 @@ type eraseInput struct {
 }
 
 func (in *eraseInput) erasure() (r jobmanager.Erasure, err error) {
-	r = jobmanager.Erasure{Keys: in.Body.Keys, Purge: in.Body.Purge, DryRun: in.DryRun, By: in.by()}
+	r = jobmanager.Erasure{Keys: in.Body.Keys, List: in.Body.List, Purge: in.Body.Purge, DryRun: in.DryRun, By: in.by()}
 	for _, key := range in.Body.KeyBytes {
 		r.Keys = append(r.Keys, string(key))
+	}
+	if r.List != nil {
+		if len(r.Keys) > 0 || in.Body.AllFunctions || in.Body.Function != "" {
+			return r, newProblem(http.StatusBadRequest, "bad-key", "invalid keys", "set either list, or keys and their function; nothing was erased")
+		}
+		return r, nil
 	}
 	if in.Body.AllFunctions == (in.Body.Function != "") {
 		return r, newProblem(http.StatusUnprocessableEntity, "function-type", "invalid function type", "set either function or allFunctions")
@@ -49,7 +62,17 @@ func (in *eraseInput) erasure() (r jobmanager.Erasure, err error) {
 	return r, nil
 }
 
-func registerErasures(api huma.API, c keyEraser) {
+func registerErasures(api huma.API, c keyEraser, lister erasureLister) {
+	huma.Register(api, huma.Operation{
+		OperationID: "list-erasures", Method: http.MethodGet, Path: "/v1/jobs/{job}/erasures", Summary: "Export the hashes of the erased keys",
+		Tags: []string{"state"}, Errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
+		Extensions: needs(access.Deployer, inJob), // a hash confirms a guessed key
+	}, func(ctx context.Context, in *JobPath) (*body[jobmanager.ErasureList], error) {
+		if lister == nil {
+			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server cannot list erasures")
+		}
+		return unbounded(ctx, func(ctx context.Context) (jobmanager.ErasureList, error) { return lister.Erasures(ctx, in.Job) })
+	})
 	huma.Register(api, huma.Operation{
 		OperationID: "erase-keys", Method: http.MethodPost, Path: "/v1/jobs/{job}/erasures", Summary: "Erase everything that keys own",
 		Tags: []string{"state"}, MaxBodyBytes: maxErasureBytes, BodyReadTimeout: bodyTimeout,

@@ -28,6 +28,7 @@ type keyErasure struct {
 	*shell
 	request   deploy.EraseRequest
 	job, file string
+	list      string
 	encoding  *recordtext.KeyEncoding
 	yes       bool
 }
@@ -42,7 +43,8 @@ letters at one checkpoint. No restore point brings them back. Without --yes, it 
 Raise --timeout for large state.`,
 		Example: `  weir state erase shop/user ann --yes
   weir state erase --job shop --all-functions ann --purge --yes
-  weir state erase shop/user --keys closed-accounts.txt --yes`,
+  weir state erase shop/user --keys closed-accounts.txt --yes
+  weir state erase --job shop --list erasures.json --yes`,
 		Args:              e.checkArguments,
 		ValidArgsFunction: s.completeFunctions,
 		RunE:              s.withAPI(e.run),
@@ -50,6 +52,7 @@ Raise --timeout for large state.`,
 	cmd.Flags().StringVar(&e.job, "job", "", "job to change (default: the job that runs the function)")
 	cmd.Flags().BoolVar(&e.request.AllFunctions, "all-functions", false, "instead of a function: all functions of --job, including removed ones")
 	cmd.Flags().StringVar(&e.file, "keys", "", "instead of KEY: a file with one key per line, or - for standard input")
+	cmd.Flags().StringVar(&e.list, "list", "", "instead of a function and keys: a file from weir state erasures, or - for standard input")
 	cmd.Flags().BoolVar(&e.request.Purge, "purge", false, "also remove the bytes from restore points and backends, and delete older checkpoints")
 	cmd.Flags().BoolVar(&e.yes, "yes", false, "make the change; without it, only show the plan")
 	e.encoding = acceptKeys(cmd)
@@ -57,7 +60,32 @@ Raise --timeout for large state.`,
 	return cmd
 }
 
+func stateErasuresCommand(s *shell) *cobra.Command {
+	return &cobra.Command{
+		Use:   "erasures JOB",
+		Short: "Export the list of erased keys",
+		Long: `Prints the hashes of all keys that the job has erased, as JSON. After you restore a backup,
+weir state erase --list repeats the erasures that the backup lacks.`,
+		Example:           "  weir state erasures shop > erasures.json",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: s.completeJobs,
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			var list jobmanager.ErasureList
+			if err := api.Get(ctx, &list, "v1", "jobs", args[0], "erasures"); err != nil {
+				return err
+			}
+			return json.NewEncoder(s.out).Encode(list)
+		}),
+	}
+}
+
 func (e *keyErasure) checkArguments(_ *cobra.Command, args []string) error {
+	if e.list != "" {
+		if len(args) > 0 || e.request.AllFunctions || e.file != "" || e.job == "" {
+			return usererr.Usagef("--list needs --job, and takes no function or keys")
+		}
+		return nil
+	}
 	want := 2
 	if e.request.AllFunctions {
 		want--
@@ -78,7 +106,7 @@ func (e *keyErasure) run(ctx context.Context, api *apiclient.Client, args []stri
 	if err := e.readKeys(ctx, args); err != nil {
 		return err
 	}
-	if !e.request.AllFunctions {
+	if !e.request.AllFunctions && e.list == "" {
 		function, err := functions.ParseTypeName(args[0])
 		if err != nil {
 			return usererr.Usagef("%v", err)
@@ -107,7 +135,7 @@ func (e *keyErasure) run(ctx context.Context, api *apiclient.Client, args []stri
 
 func (e *keyErasure) readKeys(ctx context.Context, args []string) (err error) {
 	var content []byte
-	switch e.file {
+	switch file := cmp.Or(e.file, e.list); file {
 	case "":
 		key, err := e.encoding.Decode(args[len(args)-1])
 		if err != nil {
@@ -115,12 +143,19 @@ func (e *keyErasure) readKeys(ctx context.Context, args []string) (err error) {
 		}
 		return e.setKeys("KEY", key)
 	case "-":
-		content, err = e.argument(ctx, e.file)
+		content, err = e.argument(ctx, file)
 	default:
-		content, err = os.ReadFile(e.env().Abs(e.file))
+		content, err = os.ReadFile(e.env().Abs(file))
 	}
 	if err != nil {
 		return err
+	}
+	if e.list != "" {
+		e.request.List = new(jobmanager.ErasureList)
+		if err := json.Unmarshal(recordtext.WithoutBOM(content), e.request.List); err != nil {
+			return usererr.Usagef("--list %s is not the output of weir state erasures: %v; nothing was erased", e.list, err)
+		}
+		return nil
 	}
 	keys, err := e.encoding.ReadKeys(bytes.NewReader(content))
 	if err != nil {
@@ -143,6 +178,10 @@ func (e *keyErasure) setKeys(where string, keys ...string) error {
 }
 
 func (e *keyErasure) rows(t *table, r *jobmanager.ErasedKeys) {
+	if r.Keys == 0 {
+		t.row("the job already has every erasure of the list; nothing was changed")
+		return
+	}
 	keys := plural(r.Keys, "key")
 	head, outcome := "REMOVED", fmt.Sprintf("erased %s at checkpoint %d", keys, r.Checkpoint)
 	if !e.yes {
@@ -167,7 +206,7 @@ func (e *keyErasure) rows(t *table, r *jobmanager.ErasedKeys) {
 	}
 	t.row()
 	t.row(outcome)
-	if r.NotFound > 0 {
+	if len(r.FirstNotFound) > 0 {
 		t.row(describeMissingKeys(r))
 	}
 }

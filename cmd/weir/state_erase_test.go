@@ -29,3 +29,23 @@ func TestEraseReadsKeyListsExactly(t *testing.T) {
 		}
 	}
 }
+
+func TestEraseReadsAnExportedList(t *testing.T) {
+	s := newStage(t)
+	s.transcript(t, words(t, "weir deploy"))
+	exported := s.transcript(t, words(t, "weir state erasures ads"))
+	list := exported[strings.Index(exported, "{"):]
+	for input, want := range map[string]string{
+		list:                     "already has every erasure",
+		"\ufeff" + list + "\r\n": "already has every erasure",
+		"\xff\xfe" + strings.Join(strings.Split(list, ""), "\x00") + "\x00": "already has every erasure",
+		list[:10]:   "nothing was erased",
+		list + list: "nothing was erased",
+		"":          "nothing was erased",
+	} {
+		s.shell.in = strings.NewReader(input)
+		if got := s.transcript(t, words(t, "weir state erase --job ads --list - --yes")); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", input, got, want)
+		}
+	}
+}

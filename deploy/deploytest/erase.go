@@ -25,3 +25,9 @@ func (c *Controller) Erase(ctx context.Context, job string, r jobmanager.Erasure
 	_, err := c.Job(ctx, job)
 	return result, err
 }
+
+// Erasures returns a list without erasures.
+func (c *Controller) Erasures(ctx context.Context, job string) (jobmanager.ErasureList, error) {
+	_, err := c.Job(ctx, job)
+	return jobmanager.ErasureList{Format: 1, Salt: job}, err
+}

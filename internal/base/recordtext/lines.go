@@ -175,3 +175,9 @@ func (l Lines) parseJSON(line []byte) (r Record, err error) {
 	}
 	return r, nil
 }
+
+// WithoutBOM converts text that starts with a byte order mark to UTF-8 without one.
+func WithoutBOM(text []byte) []byte {
+	converted, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), text) // it replaces invalid input
+	return converted
+}

@@ -56,14 +56,20 @@ func restoreValue(key int64, round int) []byte {
 	return value
 }
 
-// restore measures imports, deployments, restore points and restores with -keys values of 1 KB.
-func (b *bench) restore(ctx context.Context) (err error) {
-	r := &restoreRun{bench: b, project: filepath.Join(b.dir, restoreJob)}
+func (b *bench) newRestoreRun(ctx context.Context) (r *restoreRun, err error) {
+	r = &restoreRun{bench: b, project: filepath.Join(b.dir, restoreJob)}
 	file := filepath.Join(r.project, goGuest)
 	if err := errors.Join(os.MkdirAll(r.project, 0o755), guest.Build(ctx, file, "./tools/internal/bench/guest/scale")); err != nil {
-		return err
+		return nil, err
 	}
-	if r.module, err = os.ReadFile(file); err != nil {
+	r.module, err = os.ReadFile(file)
+	return r, err
+}
+
+// restore measures imports, deployments, restore points and restores with -keys values of 1 KB.
+func (b *bench) restore(ctx context.Context) error {
+	r, err := b.newRestoreRun(ctx)
+	if err != nil {
 		return err
 	}
 	if r.Server, err = b.server(ctx, "restore-small"); err != nil {

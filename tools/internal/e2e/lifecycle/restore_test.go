@@ -48,6 +48,10 @@ func restoreAndErase(w *world, backend, storage string) {
 	if found := w.filesWith(files, marker); len(found) > 0 {
 		w.Errorf("the marker remains in %v", found)
 	}
+	w.check(os.WriteFile(filepath.Join(w.dir, "erasures.json"), []byte(w.weir("state", "erasures", w.job)), 0o600))
+	if out := w.weir("state", "erase", "--job", w.job, "--list", "erasures.json", "--yes"); !strings.Contains(out, "already has every erasure") {
+		w.Errorf("applying the job's own list: %s", out)
+	}
 	w.crashAndRecover()
 	w.produce(1000, "x")
 	w.awaitOutput(2010)
