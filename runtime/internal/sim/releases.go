@@ -18,7 +18,7 @@ func (p *plan) drawReleases(r *rand.Rand) {
 
 // lacks implements wire.Network.Lacks.
 func (w *world) lacks(endpoint, feature string) bool {
-	return endpoint == w.plan.older || (feature == wire.FeatureTrunks || feature == wire.FeatureRangeCompaction) && !w.plan.trunks
+	return endpoint == w.plan.older || (feature == wire.FeatureTrunks || feature == wire.FeatureRangeCompaction || feature == wire.FeatureDrainCalls) && !w.plan.trunks
 }
 
 // checkRelease checks that a TaskManager is not told to use a feature that it lacks.
