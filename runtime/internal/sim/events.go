@@ -25,10 +25,11 @@ func (w *world) judgeEvents() {
 		return
 	}
 	for _, events := range [][]jobmanager.Event{told, kept} {
+		encoded, _ := json.Marshal(events)                  // they have been stored as JSON
+		full := len(events) >= 300 || len(encoded) > 64<<10 // only then may events be missing
 		for i := 1; i < len(events); i++ {
 			before, e := &events[i-1], &events[i]
-			// Two may be left of many that went.
-			if e.Number != before.Number+1 && (i > 2 || e.Number <= before.Number) || e.Attempt < before.Attempt {
+			if e.Number != before.Number+1 && (!full || e.Number <= before.Number) || e.Attempt < before.Attempt {
 				w.violate("events", "an event follows that cannot: %+v, %+v", *before, *e)
 				return
 			}

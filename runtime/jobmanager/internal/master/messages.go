@@ -22,8 +22,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 	case *wire.CallsDrained:
 		delete(j.epochs.drain.waiting, from)
 	case *wire.Want:
-		m.Now = m.Now || m.Urgent && j.epochs.drain.waiting != nil
-		return j.step(ctx, coordinator.Wanted{Urgent: m.Urgent, Lone: m.Lone, Awaited: m.Awaited, Now: m.Now, Full: m.Full})
+		return j.wanted(ctx, m)
 	case *wire.Acknowledge:
 		j.events.topicsDeleted(m.DeletedTopics)
 		return j.step(ctx, coordinator.Acked{Worker: from, Ack: m})
@@ -34,10 +33,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 	case *wire.Published:
 		return j.published(ctx, m)
 	case *wire.Folded:
-		j.epochs.compactor.Compacted(m, j.log)
-		if j.epochs.gap > 0 {
-			return j.step(ctx, j.epochs.throttle())
-		}
+		return j.compacted(ctx, m)
 	case *wire.Running:
 		return j.reported(ctx, from, m)
 	case *wire.Adopted:
@@ -87,6 +83,19 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		return j.halted(ctx, from, m)
 	default:
 		return fmt.Errorf("unexpected %T from %s", message, from)
+	}
+	return nil
+}
+
+func (j *master) wanted(ctx context.Context, m *wire.Want) error {
+	now := m.Now || m.Urgent && j.epochs.drain.waiting != nil // a drain does not wait for the interval
+	return j.step(ctx, coordinator.Wanted{Urgent: m.Urgent, Lone: m.Lone, Awaited: m.Awaited, Now: now, Full: m.Full})
+}
+
+func (j *master) compacted(ctx context.Context, m *wire.Folded) error {
+	j.epochs.compactor.Compacted(m, j.log)
+	if j.epochs.gap > 0 {
+		return j.step(ctx, j.epochs.throttle())
 	}
 	return nil
 }
