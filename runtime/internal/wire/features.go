@@ -80,6 +80,7 @@ var features = []feature{
 			anyFunction(func(f functions.FunctionSpec) bool { return f.Workflow != nil })(v)
 	}},
 	{name: FeatureWorkflowRepair},
+	{name: "job-secret", stored: func(m *checkpoint.Manifest) bool { return m.Secret != nil }},
 	{name: "run-code", stored: func(m *checkpoint.Manifest) bool { return len(m.Code) > 0 }},
 	{name: FeatureWorkflowAllow},
 	{name: "schedule-overlap", used: func(v *Version) bool {

@@ -99,6 +99,7 @@ type Source struct {
 	marks       []byte // those of them that setMarks adds
 	identity    []byte // the tags.Origin of the new records of a source that is read once; otherwise nil
 	origins     []byte // one copy of origin per batch slot, for takeUsual
+	unnamed     bool   // the current fetch needs identifyUnnamed
 	scheduled   bool   // runs do not wait for the queue to drain
 	skipOverlap bool   // skip a run while the previous one is pending
 	gated       bool   // the workflow driver applies the overlap policy, at the schedule's key

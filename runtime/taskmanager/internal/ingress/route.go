@@ -24,7 +24,7 @@ func (rd *Reader) Route(in *Source, fetch *router.Fetch, direct bool) error {
 	route := &in.routes[fetch.Topic]
 	in.origin = in.appendOrigin(in.origin[:0], route, &fetch.Partition)
 	module := -1 // the target's module, if the fast path applies
-	if direct && !rd.replay.active && !in.scheduled && route.KeyHeader == "" && len(route.Targets) == 1 && route.RemoteNames == nil && route.Handlers == nil {
+	if direct && !rd.replay.active && !in.unnamed && !in.scheduled && route.KeyHeader == "" && len(route.Targets) == 1 && route.RemoteNames == nil && route.Handlers == nil {
 		module = rd.scope.Plan.Functions[route.Targets[0]].Module
 		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batch.MaxMessages))
 	}
@@ -112,6 +112,9 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 	var message functions.Message // filled field by field, as in Batch.Add
 	message.Sender, message.Kind, message.Time = functions.NoSender, functions.KindIngress, record.Time
 	message.Key, message.Value, message.Ext = key, record.Value, in.ext[from:len(in.ext):len(in.ext)]
+	if in.unnamed {
+		message.Ext = identifyUnnamed(in.spec, fetch.Partition.Topic, record, &message)
+	}
 	// Each header takes 10 bytes here that the ingress's size limit does not count.
 	if len(record.Headers) > 0 && message.Size() > functions.MaxMessageBytes {
 		bad := fmt.Sprintf("record with its headers needs a message of %d bytes; the limit is %d", message.Size(), functions.MaxMessageBytes)
@@ -216,14 +219,12 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, qui
 	if quiet {
 		in.marks = functions.AppendExt(in.marks, tags.Quiet, nil)
 	}
-	switch {
-	case !rd.keeps() && rd.kept.admit == nil:
+	if rd.scope.Secret == nil {
 		return
-	case identity != nil:
-	case fetch.Next.TopicID != [originBytes]byte{}:
-		identity = fetch.Next.TopicID[:]
-	default:
-		sum := sha256.Sum256([]byte(in.spec.ID))
+	}
+	in.unnamed = identity == nil && fetch.Next.TopicID == [originBytes]byte{}
+	if identity == nil { // two ingresses can read one topic
+		sum := sha256.Sum256(append([]byte(in.spec.ID), fetch.Next.TopicID[:]...))
 		identity = sum[:originBytes]
 	}
 	in.marks = functions.AppendExt(in.marks, tags.Origin, identity)

@@ -66,6 +66,10 @@ func (rd *Reader) addInput(in *Source, fetch *router.Fetch, record *router.Recor
 		return rd.reject(in, fetch, record, fmt.Sprintf("record has more than %d bytes of headers", maxStepHeaders), in.spec.Invalid.Oversize)
 	}
 	rd.inputs = append(rd.inputs, functions.Message{Key: key, Value: record.Value, Time: record.Time, Ext: slices.Clip(in.ext[from:])})
+	if in.unnamed {
+		m := &rd.inputs[len(rd.inputs)-1]
+		m.Ext = identifyUnnamed(in.spec, fetch.Partition.Topic, record, m)
+	}
 	return nil
 }
 
