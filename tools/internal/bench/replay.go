@@ -20,7 +20,7 @@ import (
 const (
 	replayRounds = 10
 	replayRound  = time.Second
-	replayJob    = "kind: weir.v1/job\nspec: {name: live, restorePoints: {%s}}\n---\nkind: weir.v1/module\nspec: {file: %s}\n"
+	replayJob    = "kind: weir.v1/job\nspec: {name: live, namespace: live, restorePoints: {%s}}\n---\nkind: weir.v1/module\nspec: {file: %s}\n"
 )
 
 // replayServer is one side of the scenario replay.

@@ -15,8 +15,10 @@ import (
 const (
 	// looseInput is the number of an input log's newest files, one for each epoch, that are merged.
 	looseInput = 8
-	// inlineInput is the size at which the entries that manifests repeat move to a file.
-	inlineInput = 64 << 10
+	// inlineInput is the size at which the entries that manifests repeat move to a file. Every
+	// flushEvery checkpoints, a page is enough, because repeating them costs more than a file; see the
+	// benchmark scenario replay.
+	inlineInput, page, flushEvery = 64 << 10, 4 << 10, 64
 	// A file is merged with the later ones if they have inputFanIn times its size, until it has
 	// 1/inputFiles of the limit. That bounds the number of files, and what the limit drops at once.
 	inputFanIn, inputFiles = 3, 32
@@ -58,7 +60,7 @@ func NextInputMerge(m *checkpoint.Manifest, limit int64) *InputMerge {
 			stored++
 		}
 	}
-	if size < int64(planted.Limit(inlineInput, 1<<10)) && stored < looseInput {
+	if size < int64(planted.Limit(inlineInput, 1<<10)) && stored < looseInput && (size < page || m.Number%flushEvery != 0) {
 		return nil
 	}
 	size = inputBytes(files[from:])
