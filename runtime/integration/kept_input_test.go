@@ -294,3 +294,29 @@ func TestKeptInputEndsWithAPurgeOrItsPoints(t *testing.T) {
 		r.counts("files", x.holding("expiring"), "[]")
 	})
 }
+
+func TestKeptInputRepeatsTheKeyOfItsRedrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u, service := undoer{runtimetest.New(t, nil), t}, &keyRecorder{busy: map[string]bool{}}
+		u.Modules["good"], u.Modules["bad"], u.Log = payingModule(false)[:1], payingModule(false)[:1], io.Discard
+		u.Modules["bad"][0].Run = func(*runtimetest.Call) error { return errors.New("a bug") }
+		u.Configure = func(c *taskmanager.Config) { c.CallService = service.call }
+		u.Start()
+		u.Ready()
+		for _, digest := range []string{"good", "bad", "good"} {
+			job := u.Job("job", digest, 1)
+			job.RestorePoints.KeepInput, job.Egresses, job.Modules[0].DeadLetter, job.StoreDeadLetters = true, nil, "", true
+			job.Services = []functions.Service{{ID: "pay", Concurrency: 8, Retry: functions.Retry{Attempts: 2, Backoff: time.Second, MaxBackoff: time.Second}}}
+			if u.Deploy(job); digest == "bad" {
+				u.Call("t/pay", "ann", "pay")
+			}
+		}
+		u.ok(u.Jobs.Redrive(t.Context(), "job", nil))
+		first, request := service.settled(), jobmanager.RestoreRequest{Version: 1}
+		request.FailedRequests = "replay"
+		u.ok(u.Jobs.Restore(t.Context(), "job", request))
+		if again := service.settled(); len(first) != 2 || !slices.Equal(first, again) {
+			t.Fatalf("the redrive paid with %v, and the replay with %v", first, again)
+		}
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -31,9 +32,10 @@ const (
 	HeaderOrigin      = "weir-origin"
 	HeaderCaller      = "weir-caller"
 	HeaderCallerKey   = "weir-caller-key"
-	HeaderFiring      = "weir-firing"  // functions.TagFiring, in hexadecimal
-	HeaderUser        = "weir-user"    // functions.User, in hexadecimal; only in jobs without Kafka
-	HeaderHandler     = "weir-handler" // of an input record, whose own headers cannot be trusted
+	HeaderFiring      = "weir-firing"   // functions.TagFiring, in hexadecimal
+	HeaderIdentity    = "weir-identity" // tags.Origin, in hexadecimal, so that a redrive and a replay make the same calls
+	HeaderUser        = "weir-user"     // functions.User, in hexadecimal; only in jobs without Kafka
+	HeaderHandler     = "weir-handler"  // of an input record, whose own headers cannot be trusted
 )
 
 // HeaderKept is the pseudo-header with the ID of a firing that is kept in the window state.
@@ -94,6 +96,9 @@ func (l *Letter) Ext() []byte {
 	}
 	if origin, err := hex.DecodeString(l.Fields[HeaderFiring]); err == nil && len(origin) > 0 {
 		ext = functions.AppendExt(ext, functions.TagFiring, origin)
+	}
+	if id, err := hex.DecodeString(l.Fields[HeaderIdentity]); err == nil && len(id) > 0 {
+		ext = functions.AppendExt(ext, tags.Origin, id)
 	}
 	for _, h := range l.Record.Headers {
 		ext = functions.AppendHeader(ext, []byte(h.Key), h.Value)
