@@ -57,7 +57,7 @@ If a PostgreSQL ingress has missed changes, its error gives a command with --reb
 		case *rebuild && len(*snapshots) > 0:
 			return usererr.Usagef("pass either --rebuild or --snapshot, not both")
 		case *rebuild && !*yes:
-			return usererr.Usagef("--rebuild deletes all state, versions and restore points of %s, and starts every input over; add --yes to confirm", args[0])
+			return usererr.Usagef("--rebuild deletes all state, versions, restore points and records of erasures of %s, and starts every input over; add --yes to confirm", args[0])
 		case *rebuild || len(*snapshots) > 0:
 			return redeploy(cmd, args)
 		}

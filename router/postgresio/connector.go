@@ -32,6 +32,7 @@ var Connector = &connector.Connector{
 			{Name: "table", Required: true, Doc: "An existing table, as `name` or `schema.name`."},
 			{Name: "key", Type: functions.ListField, Doc: "The columns of the unique index by which rows are upserted and deleted. Default: the primary key."},
 			{Name: "versionColumn", Doc: "An upsert is ignored if the stored row has a higher value in this column."},
+			{Name: "values", Choices: []string{"json", "text"}, Doc: "With `text`, every value is a string that PostgreSQL parses itself, as an ingress with this setting sends. Default: `json`."},
 			{Name: "unknownFields", Default: "dead-letter", Choices: []string{"dead-letter", "ignore"}, Doc: "The policy for a field without a writable column."},
 			{
 				Name: "omittedKey", Default: "auto", Choices: []string{"auto", "default", "record-key"},

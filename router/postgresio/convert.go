@@ -21,6 +21,7 @@ type scalarType struct {
 	// convert gets the contents of a string, with quoted set, or else the JSON text.
 	convert   func(c *column, dst, text []byte, quoted bool) ([]byte, error)
 	json      bool // convert gets the JSON text of strings too
+	verbatim  bool // values and keys are in PostgreSQL's text form
 	checked   bool // PostgreSQL accepts everything that convert returns
 	canonical bool // equal values have equal text
 	bits      int  // of an integer
@@ -78,7 +79,7 @@ func isNull(value []byte) bool { return value[0] == 'n' }
 
 // appendValue converts a JSON value other than null.
 func (c *column) appendValue(dst, value []byte) ([]byte, error) {
-	if c.Array {
+	if c.Array && !c.verbatim {
 		return c.appendArray(dst, untag(value), 1)
 	}
 	return c.appendScalar(dst, value)
@@ -186,6 +187,13 @@ func appendElement(dst, text []byte) []byte {
 		dst = append(dst, b)
 	}
 	return append(dst, '"')
+}
+
+func appendVerbatim(_ *column, dst, text []byte, quoted bool) ([]byte, error) {
+	if !quoted {
+		return nil, errors.New("expected a string, because the egress has values: text; set that in the ingress too")
+	}
+	return append(dst, text...), nil
 }
 
 func appendOther(c *column, dst, text []byte, quoted bool) ([]byte, error) {

@@ -3,6 +3,7 @@
 package postgresio_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -24,7 +25,7 @@ func copyRow(c *runtimetest.Call) error {
 	}
 	err := json.Unmarshal(c.Value, &change)
 	if change.Op == "d" {
-		c.Effect(abi.Op{Kind: abi.Egress, Target: []byte(change.Source.Table), Key: change.Before.ID, NoValue: true})
+		c.Effect(abi.Op{Kind: abi.Egress, Target: []byte(change.Source.Table), Key: bytes.ReplaceAll(bytes.Trim(change.Before.ID, `"`), []byte(`\\`), []byte(`\`)), NoValue: true})
 	} else {
 		c.Put(change.Source.Table, c.Key, change.After)
 	}
@@ -36,7 +37,7 @@ func (s *schema) copyJob(fields string, tables ...string) *functions.Job {
 	text := fmt.Sprintf("---\nkind: weir.v1/postgres-ingress\nspec: {id: in, url: %q, password: '${env:WEIR_SECRET_PG}', tables: [%s.%s], targets: [shop/copy], %s}\n",
 		s.url, s.name, strings.Join(tables, ", "+s.name+"."), fields)
 	for _, name := range tables {
-		text += s.document(name, "copy_"+name, "")
+		text += s.document(name, "copy_"+name, strings.TrimPrefix(fields, oneKey))
 	}
 	return s.job(text)
 }
@@ -89,15 +90,27 @@ pair | (1,"a b") | (,)
 pair[] | {"(1,x)"}
 ints | {1,2}`
 
-func TestEgressWritesWhatTheIngressSends(t *testing.T) {
+func TestEgressWritesWhatTheIngressSends(t *testing.T) { copyValues(t, copiedValues, "") }
+
+func TestTextValuesKeepWhatJSONCannot(t *testing.T) {
+	copyValues(t, copiedValues+"\njsonb | null\nint[] | [0:1]={1,2}\njsonb[] | {{1},{\"null\"}}\nints[] | {\"{1}\",\"{2,3}\"}", "values: text")
+}
+
+func TestTextValuesDeleteByABinaryKey(t *testing.T) {
+	s := newShop(t, `CREATE TABLE t (id bytea PRIMARY KEY); ALTER TABLE t REPLICA IDENTITY FULL; CREATE TABLE copy_t (LIKE t INCLUDING INDEXES);
+		INSERT INTO t VALUES ('a'), ('b')`, &adapters.Set{})
+	s.checkCopy("DELETE FROM t WHERE id = 'a'", "values: text", "t")
+}
+
+func copyValues(t *testing.T, values, fields string) {
 	ddl, rows := "CREATE TYPE pair AS (a int, b text); CREATE DOMAIN ints AS int[]; CREATE TABLE t (id serial PRIMARY KEY", ""
-	for i, line := range strings.Split(copiedValues, "\n") {
+	for i, line := range strings.Split(values, "\n") {
 		parts := strings.Split(line, " | ")
 		ddl += fmt.Sprintf(", c%d %s", i, parts[0])
 		rows += fmt.Sprintf("INSERT INTO t (c%d) VALUES ('%s');", i, strings.Join(parts[1:], "'), ('"))
 	}
 	s := newShop(t, ddl+"); ALTER TABLE t REPLICA IDENTITY FULL; CREATE TABLE copy_t (LIKE t INCLUDING INDEXES);"+rows, &adapters.Set{})
-	s.checkCopy(rows, "", "t")
+	s.checkCopy(rows, fields, "t")
 }
 
 const (

@@ -247,7 +247,7 @@ func (s *rowSet) fill(cells []cell, c *column, text []byte, err error) error {
 func (s *rowSet) decodeKey(cells []cell, key []byte) error {
 	columns := s.table.key
 	if c := s.table.plainKeyColumn(cells, key); c != nil {
-		if c.Scalar == "bytea" {
+		if c.Scalar == "bytea" && !c.verbatim {
 			return s.fill(cells, c, fmt.Appendf(s.text, `\x%x`, key), nil)
 		}
 		if !utf8.Valid(key) || bytes.IndexByte(key, 0) >= 0 {
@@ -281,7 +281,7 @@ func (t *table) plainKeyColumn(cells []cell, key []byte) (missing *column) {
 	for _, c := range t.key {
 		switch {
 		case cells[c.index].present:
-		case missing != nil || c.Array:
+		case missing != nil || c.Array && !c.verbatim:
 			return nil
 		default:
 			missing = c

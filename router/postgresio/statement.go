@@ -60,9 +60,9 @@ func source(columns []*column) string {
 		n++
 		via := ""
 		switch { // the text of money depends on the locale
-		case c.Scalar == "money" && c.Array:
+		case c.Scalar == "money" && c.Array && !c.verbatim:
 			via = "::numeric[]"
-		case c.Scalar == "money":
+		case c.Scalar == "money" && !c.verbatim:
 			via = "::numeric"
 		}
 		return fmt.Sprintf("unnest($%d::text[])%s::%s AS %s", n, via, c.Base, c.Quoted)

@@ -111,6 +111,9 @@ func (t *table) link(s *functions.ConnectorSettings) error {
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		c.index, c.round, c.scalarType, t.exact[c.Name] = i, s.Bool("round"), typeOf(c), c
+		if s.Text("values") == "text" {
+			c.scalarType = scalarType{convert: appendVerbatim, verbatim: true}
+		}
 		_, taken := t.folded[fold(c.Name)]
 		if t.folded[fold(c.Name)] = c; taken {
 			t.folded[fold(c.Name)] = nil

@@ -30,6 +30,7 @@ var Connector = &connector.Connector{
 		Fields: pgconnect.Fields([]functions.Field{
 			{Name: "table", Doc: "A table with a primary key, as `name` or `schema.name`. Set either this or `tables`."},
 			{Name: "tables", Type: functions.ListField, Doc: "Several tables, which share one replication slot."},
+			{Name: "values", Choices: []string{"json", "text"}, Doc: "With `text`, every value is a string in PostgreSQL's own form, which keeps a [copy](../postgres.md#copying-tables) exact. Default: `json`."},
 			{Name: "publication", Doc: "An existing publication. Default: Weir creates one, and the role must own the tables."},
 			{Name: "snapshot", Type: functions.IntegerField, Default: "1", Doc: "Raise this number to read the tables again from a new snapshot."},
 			{

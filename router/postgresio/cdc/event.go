@@ -79,6 +79,9 @@ func newRelation(ctx context.Context, s *session, t *table, p progress, key []st
 		if err != nil {
 			return nil, err
 		}
+		if s.settings.Text("values") == "text" {
+			encode = appendString
+		}
 		r.fields = append(r.fields, field{i, text(c.Name), encode})
 	}
 	r.key = each(key, func(name string) int {
