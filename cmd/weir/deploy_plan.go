@@ -46,7 +46,7 @@ func settingText(c *deployplan.Change) (text string) {
 	return text + ": " + side(c.From+c.To)
 }
 
-// planRows prints a plan except for its warnings. p is nil if the server is of an older release.
+// planRows prints a plan except for its AllWarnings. p is nil if the server is of an older release.
 func planRows(t *table, p *deployplan.Plan) {
 	if p == nil {
 		return
@@ -66,8 +66,16 @@ func planRows(t *table, p *deployplan.Plan) {
 	for _, run := range p.StayingExamples {
 		t.row("stays", run)
 	}
-	if len(p.Checked) > 0 {
-		t.row("checked", strings.Join(p.Checked, ", "))
+	var passed []string
+	for _, note := range p.Checked {
+		if text, warns := strings.CutPrefix(note, "warning: "); warns {
+			t.row("warning", text)
+		} else {
+			passed = append(passed, note)
+		}
+	}
+	if len(passed) > 0 {
+		t.row("checked", strings.Join(passed, ", "))
 	}
 }
 

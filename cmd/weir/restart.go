@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +20,8 @@ import (
 	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
+
+const postgresIngress = "weir.v1/postgres-ingress"
 
 func restartCommand(s *shell) *cobra.Command {
 	cmd := jobActionCommand(s, "restart", "Restart a job from a checkpoint",
@@ -87,7 +91,7 @@ func readDefinition(ctx context.Context, api *apiclient.Client, name string) (*r
 func (r *redeployment) raiseSnapshots(ctx context.Context, numbers map[string]int) error {
 	for id, n := range numbers {
 		i := slices.IndexFunc(r.job.Ingresses, func(in functions.Ingress) bool {
-			return in.ID == id && in.Settings != nil && in.Settings.Kind == "weir.v1/postgres-ingress"
+			return in.ID == id && in.Settings != nil && in.Settings.Kind == postgresIngress
 		})
 		if i < 0 {
 			return usererr.Usagef("job %s has no PostgreSQL ingress %q", r.name, id)
@@ -101,9 +105,33 @@ func (r *redeployment) raiseSnapshots(ctx context.Context, numbers map[string]in
 	return r.api.CallWith(ctx, http.MethodPut, r.path, r.ifMatch, r.job, &r.DeployedView)
 }
 
+// checkSources plans new snapshots, because the server does not check an unchanged definition.
+func (r *redeployment) checkSources(ctx context.Context) error {
+	job := *r.job
+	job.Ingresses = slices.Clone(job.Ingresses)
+	for i, in := range job.Ingresses {
+		if in.Settings != nil && in.Settings.Kind == postgresIngress {
+			next := *in.Settings
+			next.Values = maps.Clone(next.Values)
+			next.Values["snapshot"] = strconv.Itoa(next.Int("snapshot") + 1)
+			job.Ingresses[i].Settings = &next
+		}
+	}
+	var plan jobmanager.DeployedView
+	if err := r.api.CallWith(ctx, http.MethodPut, r.path+"?dryRun=true", r.ifMatch, &job, &plan); err != nil {
+		return err
+	}
+	for _, note := range plan.Checked { // a deployment only notes a server that it cannot reach
+		if cause, _, waits := strings.Cut(note, "; the job will wait for it"); waits {
+			return usererr.New(fmt.Sprintf("cannot rebuild %s: %s", r.name, cause), "nothing was deleted; repeat the command when that server is available")
+		}
+	}
+	return nil
+}
+
 // rebuild keeps the definition in a file for as long as the server may lack it.
 func (r *redeployment) rebuild(ctx context.Context) error {
-	if err := r.api.CallWith(ctx, http.MethodPut, r.path+"?dryRun=true", r.ifMatch, r.job, nil); err != nil {
+	if err := r.checkSources(ctx); err != nil {
 		return err
 	}
 	file, err := os.CreateTemp("", "weir-definition-*.json")

@@ -55,7 +55,7 @@ func (s *shop) checkCopy(changes, fields string, tables ...string) {
 	s.awaitTrue("SELECT count(*) = 2 FROM copy_done")
 	s.must(s.Jobs.Stop(s.t.Context(), "shop"))
 	for _, name := range tables {
-		s.want(fmt.Sprintf("SELECT a, b FROM %s a FULL JOIN copy_%[1]s b USING (id) WHERE a::text IS DISTINCT FROM b::text", name))
+		s.want(fmt.Sprintf("SELECT a, b FROM %s a FULL JOIN copy_%[1]s b ON a.id::text = b.id::text WHERE a::text IS DISTINCT FROM b::text", name))
 	}
 }
 
@@ -153,6 +153,27 @@ func TestEachAdvisedFixCopiesRelatedTables(t *testing.T) {
 				t.Error(got)
 			}
 			s.checkCopy(changes, fix.fields, "customers", "orders", "lines")
+		})
+	}
+}
+
+func TestDeploymentNamesTheColumnsThatEndangerACopy(t *testing.T) {
+	generated := "g int GENERATED ALWAYS AS (1) STORED"
+	s := newSchema(t, "CREATE TABLE orders (id int PRIMARY KEY, "+generated+`); CREATE TABLE copy_orders (id numeric(9) PRIMARY KEY, g int);
+		CREATE TABLE copy_customers (id numeric, f float8, v varchar, PRIMARY KEY (id, f, v)); CREATE TABLE copy_lines (LIKE orders INCLUDING ALL)`)
+	got, omits := strings.ReplaceAll(s.copyWarnings(""), `"`, ""), s.query("SHOW server_version_num")[0] < "18"
+	if !strings.Contains(got, "in column f of copy_customers, column id of copy_customers;") ||
+		strings.Contains(got, "column g of orders; if the job copies that table to copy_orders,") != omits || strings.Contains(got, "copy_lines") {
+		t.Error(got)
+	}
+}
+
+func TestEachAdvisedFixCopiesAKeyThatChangesToAnEqualValue(t *testing.T) {
+	for keyType, fields := range map[string]string{"text": "values: text", "numeric": oneKey} {
+		t.Run(keyType, func(t *testing.T) {
+			s := newShop(t, `CREATE TABLE t (id numeric PRIMARY KEY); ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t SELECT generate_series(1, 100);
+				CREATE TABLE copy_t (id `+keyType+" PRIMARY KEY)", &adapters.Set{})
+			s.checkCopy("UPDATE t SET id = id * 1.0; UPDATE t SET id = round(id) WHERE id > 50", fields, "t")
 		})
 	}
 }

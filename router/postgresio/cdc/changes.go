@@ -66,7 +66,7 @@ func (c *changes) decode(ctx context.Context, data []byte) error {
 	message, err := parseOther(data)
 	switch m := message.(type) {
 	case *pglogrepl.BeginMessage:
-		begun := commit{m.FinalLSN, m.Xid, m.CommitTime.UnixMicro()}
+		begun := commit{LSN: m.FinalLSN, XID: m.Xid, Micros: m.CommitTime.UnixMicro()}
 		if c.unproved && begun != c.done.Last {
 			return c.done.Last.lost()
 		}
@@ -133,6 +133,11 @@ func (c *changes) row(ctx context.Context, kind pglogrepl.MessageType) error {
 	if len(c.partitions.keyOnly[change.relation]) > 0 && r.hasOnlyKey(change.old) {
 		change.oldIsKey = true
 	}
+	if hasNew && !c.done.after(c.current) && !c.session.watching {
+		if err := c.checkWords(ctx, r, change.new); err != nil {
+			return err
+		}
+	}
 	wholeOld := hasOld && !change.oldIsKey
 	deleted := event{op: 'd', before: change.old, beforeIsKey: change.oldIsKey}
 	written := event{op: 'c', after: change.new, unchanged: change.unchanged}
@@ -181,6 +186,9 @@ func (c *changes) define(ctx context.Context, m *pglogrepl.RelationMessage) erro
 	r, err := newRelation(ctx, c.session, logged, p, now[0].keyNames())
 	if _, unknown := errors.AsType[gap](err); unknown {
 		r, err = newRelation(ctx, c.session, logged, p, p.Key)
+	}
+	if err == nil {
+		r.words, err = newWords(ctx, c.session.db, logged.Columns)
 	}
 	c.relations[p.OID] = r
 	return err

@@ -56,6 +56,7 @@ func (o *origin) set(transaction uint32, lsn pglogrepl.LSN, millis int64) {
 // relation encodes the events of a table with given columns.
 type relation struct {
 	setting string
+	words   *words // nil in a snapshot
 	copying bool
 	source  []byte // the start of that field
 	fields  []field

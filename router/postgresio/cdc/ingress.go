@@ -74,7 +74,9 @@ func open(env connector.Env, r *router.IngressRequest) (router.Ingress, error) {
 	if stored.Snapshot >= at.Snapshot {
 		at = stored
 	}
-	at.Last.LSN = cmp.Or(at.Last.LSN, at.LSN) // releases up to 0.4.0 stored none
+	if at.Last.LSN == 0 && at.LSN != 0 {
+		at.Last = commit{LSN: at.LSN, Unknown: true}
+	}
 	in := &ingress{
 		source: source{env, s}, job: r.Job, pacing: defaultPacing, log: r.Log, warnings: feed.Warnings{Log: r.Log, Input: s.ID},
 		slot: slotName(router.Reservation{Job: r.Job, JobUID: r.JobUID, Ingress: s}), watching: r.JobUID == "",
@@ -107,7 +109,7 @@ func (in *ingress) Run(ctx context.Context) error {
 		case ctx.Err() != nil || errors.Is(err, errWake):
 			return nil
 		case missed:
-			return fmt.Errorf("%w: %w. %s", router.ErrTruncated, err, in.remedies())
+			return fmt.Errorf("%w. %s", err, in.remedies())
 		case sqlState(err) == invalidPassword || sqlState(err) == invalidAuthorization:
 			return fmt.Errorf("%w: %w", router.ErrAuth, err)
 		case permanent(err):
@@ -131,6 +133,11 @@ func (in *ingress) remedies() string {
 	return fmt.Sprintf("To discard the job's state and rebuild it from a new snapshot, run: weir restart %s --rebuild --yes. "+
 		"To read a snapshot into the existing state, so that rows repeat and deletes are missed, run: weir restart %[1]s --snapshot %s=%d",
 		in.job, in.settings.ID, in.out.sent.Snapshot+1)
+}
+
+// warnOutdated raises a warning that outlasts deployments.
+func (in *ingress) warnOutdated(subject, cause string) {
+	in.warnings.Warn("rows-outdated", subject, "%s. %s. This warning stays until a rebuild or: weir jobs %s --dismiss", cause, in.remedies(), in.job)
 }
 
 func (in *ingress) Ready() <-chan struct{} { return in.out.queue.Ready() }

@@ -21,6 +21,8 @@ type commit struct {
 	LSN    pglogrepl.LSN `json:"lsn"`
 	XID    uint32        `json:"xid,omitempty"`
 	Micros int64         `json:"micros,omitempty"`
+	// Unknown marks a position of release 0.4.0, which did not record its last transaction.
+	Unknown bool `json:"unknown,omitempty"`
 }
 
 // next returns the first LSN at which a later transaction can commit.

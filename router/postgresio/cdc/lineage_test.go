@@ -134,6 +134,47 @@ func TestLostHistoryIsAGapOnlyIfTheJobHasReadIt(t *testing.T) {
 	}
 }
 
+func TestRestoreThatLosesAnAddedTablesRowsIsAGap(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, oneRow+"CREATE TABLE more (id int PRIMARY KEY)")
+	r := p.read("table: t")
+	r.want(firstRow)
+	p.addStandby()
+	must(t, p.standby.Shutdown())
+	r.query("INSERT INTO more VALUES (1)")
+	r.fields = "tables: [t, more]"
+	r.restart()
+	r.take(1)
+	r.stop()
+	p.restore()
+	r.query(unrelatedWAL + "UPDATE t SET v = 1")
+	for range 2 {
+		r.restart()
+		wantError(t, r.failure(), "has lost commits")
+	}
+}
+
+func TestRestoreBehindAnOlderPositionRaisesAWarning(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, oneRow)
+	r := p.read("table: t")
+	r.want(firstRow)
+	p.addStandby()
+	must(t, p.standby.Shutdown())
+	r.query("UPDATE t SET v = 1")
+	r.take(1)
+	r.stop()
+	r.positions[0].State = router.State(regexp.MustCompile(`,"(lineage|last)":\{[^}]*\}`).ReplaceAllString(string(r.positions[0].State), ""))
+	p.restore()
+	r.query(unrelatedWAL + "UPDATE t SET v = 2")
+	r.restart()
+	r.take(1)
+	r.stop()
+	if log := r.log.String(); !strings.Contains(log, "cannot verify") {
+		t.Error(log)
+	}
+}
+
 func TestOlderPositionContinuesAndLearnsItsServer(t *testing.T) {
 	t.Parallel()
 	r := newSchema(t, oneRow).read("table: t")

@@ -171,6 +171,10 @@ func TestJobEqualsItsSourceOrOffersARemedy(t *testing.T) {
 		_, err := b.weir.Command(ctx, dir, "restart", b.name, flags)
 		wantError(t, err, refusal)
 	}
+	must(t, b.server.Shutdown())
+	_, err = b.weir.Command(ctx, dir, "restart", b.name, "--rebuild", "--yes")
+	wantError(t, err, "nothing was deleted")
+	must(t, b.server.Restart(ctx))
 	b.remedy("--snapshot")
 	b.awaitEqual("bank/branch", "bid", 2) // the state is kept, and the rows repeat
 	b.run("restart", b.name, "--rebuild", "--yes")

@@ -130,6 +130,17 @@ func (p position) follow(tables []*table) (position, error) {
 	return p, nil
 }
 
+// checkPublished returns a gap unless each started table has been published since its snapshot.
+func (p *position) checkPublished(tables []*table) error {
+	for _, old := range p.started() {
+		if t := findTable(tables, old.OID); t == nil || t.Membership != old.Membership {
+			return gap{fmt.Errorf("table %s is no longer published as at its snapshot: either the database has lost commits, as in a failover or a restore, "+
+				"or the table was removed from publication %s, or that publication was dropped", old.Setting, p.Publication)}
+		}
+	}
+	return nil
+}
+
 func findTable(tables []*table, oid uint32) *table {
 	if i := slices.IndexFunc(tables, func(t *table) bool { return t.OID == oid }); i >= 0 {
 		return tables[i]

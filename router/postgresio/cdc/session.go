@@ -66,6 +66,12 @@ func (s *session) prepare(ctx context.Context) error {
 	if err := s.followTables(ctx, tables); err != nil {
 		return err
 	}
+	// Check first: a restored database can give a table that is published again its former membership.
+	if at := &s.out.sent; at.Publication == s.publication.name {
+		if err := at.checkPublished(tables); err != nil {
+			return err
+		}
+	}
 	return s.publication.ensure(ctx, s.db, tables)
 }
 
@@ -148,11 +154,11 @@ func (s *session) verify(ctx context.Context) error {
 	if _, err := at.follow(tables); err != nil {
 		return err
 	}
+	if err := at.checkPublished(tables); err != nil {
+		return err
+	}
 	for _, p := range at.started() {
 		t := findTable(tables, p.OID)
-		if t == nil || t.Membership != p.Membership {
-			return gap{fmt.Errorf("table %s was removed from publication %s, or that publication was dropped", p.Setting, at.Publication)}
-		}
 		if why := t.incomplete(omitsUnchanged(s.settings)); why != "" {
 			s.warnings.Warn("replica-identity", "table "+t.Setting, "it %s", why)
 		}

@@ -53,6 +53,8 @@ func inspectSlot(ctx context.Context, db conn, name string) (s slotStatus, err e
 // gap is an error about changes that the job has missed. Only a new snapshot resolves it.
 type gap struct{ error }
 
+func (gap) Is(target error) bool { return target == router.ErrTruncated }
+
 // covers returns a gap unless the slot has all changes from a position on. PostgreSQL itself would
 // silently start later.
 func (s slotStatus) covers(name string, from place) error {

@@ -74,6 +74,14 @@ func (s *stream) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if at.Last.Unknown && status.Confirmed < at.Last.LSN {
+		if s.watching {
+			return errWake
+		}
+		s.out.revised = true
+		s.warnOutdated("database", "cannot verify that it has every commit that the job read under release 0.4.0; "+
+			"the job's rows are wrong only if the database was restored or has failed over since")
+	}
 	// A copy of a slot lacks the option, as does a slot of an earlier release.
 	if majorVersion(s.db) >= failoverVersion && !status.Failover && !s.watching {
 		if err := s.sender.Exec(ctx, "ALTER_REPLICATION_SLOT "+quote(s.slot)+" (FAILOVER true)").Close(); err != nil {

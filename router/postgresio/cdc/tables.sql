@@ -44,7 +44,12 @@ SELECT json_agg(json_build_object(
 				SELECT a.attname FROM pg_attribute a WHERE attrelid = ANY (ARRAY(TABLE family)) AND atthasmissing
 			)) FROM own
 			UNION ALL
-			SELECT json_build_object('column', number, 'ofType', true, 'label', e.oid::int8, 'text', enumlabel) FROM types JOIN pg_enum e ON enumtypid = types.oid
+			-- Types that print their values alike count as one.
+			SELECT json_build_object('column', attnum, 'ofType', true, 'text', (
+				SELECT regexp_replace(replace(proname, 'varchar', 'text'), '^int[248]', 'int') FROM pg_type t JOIN pg_proc f ON f.oid = typoutput WHERE t.oid = atttypid
+			)) FROM own
+			UNION ALL
+			SELECT json_build_object('column', number, 'ofType', true, 'enum', enumtypid::int8, 'label', e.oid::int8, 'text', enumlabel) FROM types JOIN pg_enum e ON enumtypid = types.oid
 			UNION ALL
 			SELECT json_build_object('column', number, 'ofType', true, 'text', unnest(ARRAY(
 				SELECT attnum::text FROM pg_type t JOIN pg_attribute ON attrelid = typrelid WHERE t.oid = types.oid AND attnum > 0 AND NOT attisdropped

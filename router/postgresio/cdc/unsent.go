@@ -89,9 +89,7 @@ func (s *session) checkUnsent(ctx context.Context, tables []*table) error {
 		if s.watching && !reflect.DeepEqual(next[i], p) {
 			return errWake
 		}
-		if causes := p.Vocabulary.changesIn(t); len(causes) > 0 {
-			s.warnings.Warn("rows-outdated", "table "+p.Setting, "%s, so the rows that the job has read are outdated. %s", strings.Join(causes, ", and "), s.remedies())
-		}
+		s.warnAltered(t, p.Vocabulary.changesIn(t))
 		if altered {
 			s.warnings.Warn("table-changed", "publication "+at.Publication,
 				"its owner or options were altered; if publish was reduced meanwhile, the job has missed changes. %s", s.remedies())

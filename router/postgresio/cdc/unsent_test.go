@@ -81,9 +81,12 @@ func TestCatalogChangesThatAlterRowsRaiseAWarning(t *testing.T) {
 		{"ALTER TYPE status RENAME VALUE 'new' TO 'pending'", "enum value"},
 		{"ALTER TABLE t ADD u unused; ALTER TABLE t ALTER u SET DEFAULT 'b'", ""},
 		{"ALTER TABLE t ADD credit int DEFAULT 100; ALTER TABLE t ALTER credit DROP DEFAULT", "column credit was added"},
-		{"ALTER TYPE box2 ADD ATTRIBUTE n int", "type was altered"},
-		{"ALTER TABLE t RENAME u TO w", "renamed or dropped"},
-		{"ALTER TABLE t DROP credit", "renamed or dropped"},
+		{"ALTER TYPE box2 ADD ATTRIBUTE n int", "type was altered in column b"},
+		{"ALTER TABLE t RENAME u TO w", "column w was renamed"},
+		{"ALTER TABLE t DROP credit", "column number 6 was"},
+		{"ALTER TABLE t ALTER old TYPE oid", "altered in column old"},
+		{"ALTER TABLE t ADD s varchar(5)", ""},
+		{"ALTER TABLE t ALTER s TYPE text", ""},
 		{"ALTER TYPE status RENAME TO state", ""},
 	} {
 		r.log.Reset()
@@ -94,5 +97,29 @@ func TestCatalogChangesThatAlterRowsRaiseAWarning(t *testing.T) {
 		if log := r.log.String(); !strings.Contains(log, step[1]) || strings.Contains(log, "--rebuild") != (step[1] != "") {
 			t.Errorf("%s: got %q, want %q", step[0], log, step[1])
 		}
+	}
+}
+
+func TestNamesThatCameAndWentBetweenChecksRaiseAWarning(t *testing.T) {
+	t.Parallel()
+	r := newSchema(t, oneRow+`CREATE TYPE e AS ENUM ('a "b",\ (c]'); CREATE DOMAIN list e[]; CREATE TYPE pair AS (n text, l list);
+		CREATE TYPE erange AS RANGE (subtype = e); ALTER TABLE t ADD e e, ADD p pair, ADD r erange, ADD m emultirange`).read("table: t, unchangedValues: omit")
+	r.take(1)
+	r.stop()
+	check := func(sql, want string) {
+		r.log.Reset()
+		r.query(sql)
+		r.restart()
+		r.take(1)
+		r.stop()
+		if log := r.log.String(); !strings.Contains(log, want) || strings.Contains(log, "rows-outdated") != (want != "") {
+			t.Errorf("%s: got %q, want %q", sql, log, want)
+		}
+	}
+	check("ALTER TABLE t ADD x int; UPDATE t SET x = 5; ALTER TABLE t RENAME x TO y", "column x was renamed")
+	for i, set := range []string{"r = 'empty', e = @", "p = ROW('x,', ARRAY[@, NULL])", "r = erange(NULL, @)", "m = emultirange(erange(@, NULL))"} {
+		r.query("ALTER TYPE e ADD VALUE 'typo'")
+		check("UPDATE t SET "+strings.ReplaceAll(set, "@", "'typo'::e")+fmt.Sprintf("; ALTER TYPE e RENAME VALUE 'typo' TO 'v%d'", i), "typo")
+		check("UPDATE t SET "+strings.ReplaceAll(set, "@", "enum_first(NULL::e)"), "")
 	}
 }

@@ -56,7 +56,7 @@ func TestACommitStampsWarningsAndKeepsTheLatestOfEach(t *testing.T) {
 }
 
 func TestANewVersionKeepsOnlyWarningsAboutState(t *testing.T) {
-	lasting := checkpoint.Warnings{warning(functions.WarningChainedWindows, ""), warning(erased.WarningMarkers, "")}
+	lasting := checkpoint.Warnings{warning(functions.WarningChainedWindows, ""), warning(erased.WarningMarkers, ""), warning("rows-outdated", "")}
 	m := &checkpoint.Manifest{Warnings: lasting.With(warning("rounded-number", ""))}
 	NewVersion(m)
 	expect(t, "warnings", m.Warnings, lasting)

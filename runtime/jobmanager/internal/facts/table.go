@@ -181,7 +181,7 @@ func addWarnings(c *change) {
 // lastingWarnings keeps the warnings about state, which a deployment does not repair.
 func lastingWarnings(c *change) {
 	c.m.Warnings = slices.DeleteFunc(slices.Clone(c.m.Warnings), func(w checkpoint.Warning) bool {
-		return w.Code != functions.WarningChainedWindows && w.Code != erased.WarningMarkers
+		return w.Code != functions.WarningChainedWindows && w.Code != erased.WarningMarkers && w.Code != "rows-outdated"
 	})
 }
 
