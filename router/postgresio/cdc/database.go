@@ -67,7 +67,7 @@ func (s source) connect(ctx context.Context, p protocol) (conn, error) {
 	}
 	c, err := pgconnect.Dial(ctx, config)
 	if err != nil {
-		return conn{}, err
+		return conn{}, dialError{err}
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -79,6 +79,12 @@ func (s source) connect(ctx context.Context, p protocol) (conn, error) {
 	}
 	return conn{c}, err
 }
+
+// dialError puts the failures of all hosts on one line.
+type dialError struct{ cause error }
+
+func (e dialError) Error() string { return strings.Join(strings.Fields(e.cause.Error()), " ") }
+func (e dialError) Unwrap() error { return e.cause }
 
 // pacedConn waits for readPause after a read that has emptied the socket.
 type pacedConn struct {
