@@ -189,7 +189,11 @@ func repeatedWorkRows(t *table, v *jobmanager.RestoreView) {
 	for _, id := range slices.Sorted(maps.Keys(v.Schedules)) {
 		t.row("fires again", fmt.Sprintf("schedule %s, whose runs since then count as missed (missed: %s)", id, v.Schedules[id]))
 	}
-	clockRows(t, v.HoldsClock, v.DueTimers, v.ExpiredValues)
+	if v.Replay == nil {
+		clockRows(t, v.HoldsClock, v.DueTimers, v.ExpiredValues)
+	} else {
+		t.row("may differ", "a timer fires at its earlier place in the input; expiry and other timers wait for the replay, and new deadlines count from the current time")
+	}
 	if v.PendingCalls > 0 {
 		t.row("calls again", plural(v.PendingCalls, "pending service call")+", with unchanged idempotency keys")
 	}

@@ -120,7 +120,7 @@ func (f *replayFlags) inputRows(t *table, plan *replayplan.ReplayPlan) {
 	counted("loses", plan.Commands, "operator command", ": state edits, redrives and workflow repairs")
 	counted("loses", plan.Dropped, "input", " that the job no longer has")
 	if plan.Gap && plan.Dropped == 0 {
-		t.row("loses", "any input that arrived while keepInput was off; calls of that time get new idempotency keys")
+		t.row("loses", "any input and timer firings that were not kept; calls from before keepInput was set get new idempotency keys")
 	}
 }
 
@@ -136,7 +136,7 @@ func (f *replayFlags) outputRows(t *table, v *jobmanager.RestoreView) {
 		case replayplan.Publish:
 			listed("publishes again", "the output of the replay to %s; earlier output stays published", plan.Appends)
 		case replayplan.Skip:
-			listed("appends nothing", "to %s for replayed input, even if it had no output before; timers and windows publish again", plan.Appends)
+			listed("appends nothing", "to %s for work that had succeeded before; windows, and work that had failed or was pending, publish", plan.Appends)
 		}
 	}
 	if f.IgnoreVersions {

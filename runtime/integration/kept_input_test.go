@@ -35,6 +35,13 @@ func diary(bad bool) runtimetest.Module {
 		case word == "call":
 			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("done")})
 			return nil
+		case word == "timer" || word == "later" || word == "bug":
+			delay := map[bool]int64{true: 3_600_000, false: 1500}[word == "bug" && !bad]
+			c.SendLater("t/diary", c.Key, []byte("t"), delay, strings.TrimPrefix(word, "later"))
+			return nil
+		case word == "tell":
+			c.Send("t/diary", "ann", []byte("m"))
+			return nil
 		case word == "send":
 			c.Send("t/diary", c.Key, []byte("s"))
 			return nil
@@ -184,6 +191,7 @@ func TestKeptInputCanBeLeftOut(t *testing.T) {
 		r.write("ann", "b c d")
 		r.write("bob", "e")
 		r.refuses(r.request(replayplan.Input{SkipHandlers: []string{"t/diary#done"}}), "no kept input")
+		r.refuses(r.request(replayplan.Input{SkipKeys: []string{"ann", "bbo"}}), "bbo")
 		r.refuses(r.request(replayplan.Input{SkipFrom: "noon"}), "not a time")
 		r.replay(replayplan.Input{SkipFrom: "3500ms ago", SkipUntil: "2500ms ago", SkipHandlers: []string{"t/diary"}})
 		r.has("ann", "abd")
@@ -216,7 +224,7 @@ func TestKeptInputSurvivesAnInterruptedReplay(t *testing.T) {
 	replayTest(t, func(r *replayer) {
 		keys := strings.Fields("bob cat dan eve fay gus")
 		for _, key := range keys {
-			r.write(key, "b call c")
+			r.write(key, "later call c")
 		}
 		r.latency.Store(int64(time.Minute))
 		r.counts("waits", r.replay(replayplan.Input{}).Waiting != "", true)
@@ -233,7 +241,7 @@ func TestKeptInputSurvivesAnInterruptedReplay(t *testing.T) {
 		r.deploy("good", 2)
 		for range 2 {
 			for _, key := range keys[:5] {
-				r.has(key, "brc")
+				r.has(key, "rtc")
 			}
 			r.has("gus", "")
 			r.replay(replayplan.Input{AcceptGap: true})
@@ -272,15 +280,17 @@ func TestKeptInputEndsWithAPurgeOrItsPoints(t *testing.T) {
 		x := erasing{flows{Cluster: r.Cluster, t: r.t}}
 		r.write("cat", "expiring")
 		r.write("ann", "private")
+		r.write("dan", "tell")
 		r.fill("bob", 150)
 		r.write("ann", "private")
 		x.erase(jobmanager.Erasure{Keys: []string{"cat"}})
 		x.erase(jobmanager.Erasure{Purge: true})
 		r.counts("files", x.holding("private"), "[]")
 		r.write("ann", "n")
+		r.write("dan", "tell")
 		r.refuses(r.request(replayplan.Input{}), "erased keys")
 		r.counts("erased", r.replay(replayplan.Input{AcceptGap: true}).Replay.Erased, 3)
-		r.has("ann", "n")
+		r.has("ann", "nm")
 		r.has("cat", "")
 		r.has("bob", strings.Repeat("b", 150))
 		r.counts("kept", len(x.holding("expiring")) > 0, true)
@@ -318,5 +328,43 @@ func TestKeptInputRepeatsTheKeyOfItsRedrive(t *testing.T) {
 		if again := service.settled(); len(first) != 2 || !slices.Equal(first, again) {
 			t.Fatalf("the redrive paid with %v, and the replay with %v", first, again)
 		}
+	})
+}
+
+func TestKeptInputHasItsTimersInPlace(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.write("ann", "timer b c +later +d +e timer timer f g bug h i")
+		r.has("ann", "aBTCDTEFTGHTI")
+		for range 2 {
+			r.replay(replayplan.Input{})
+			r.has("ann", "abtcdteftghi")
+			r.counts("output", r.Broker.Count("out"), 13)
+		}
+	})
+}
+
+func TestKeptInputPublishesWhatWasUnfinished(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.write("ann", "+x x call")
+		r.latency.Store(int64(time.Hour))
+		r.write("ann", "call")
+		r.latency.Store(0)
+		for range 2 {
+			r.replay(replayplan.Input{FailedRequests: "replay"})
+			r.has("ann", "axxrr")
+			r.counts("output", r.Broker.Count("out"), 5)
+		}
+	})
+}
+
+func TestKeptInputSkipsTheOutputOfACallInItsPoint(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.latency.Store(int64(2 * time.Second))
+		r.write("ann", "call")
+		r.point = r.keep()
+		r.has("ann", "aR")
+		r.replay(replayplan.Input{})
+		r.has("ann", "aR")
+		r.counts("output", r.Broker.Count("out"), 2)
 	})
 }

@@ -169,8 +169,7 @@ func replayPayments(t *testing.T, words []string, payments int) {
 	if after := service.settled(); len(before) != payments || !slices.Equal(before, after) {
 		t.Errorf("want the same %d keys, got %d and %d:\n%v\n%v", payments, len(before), len(after), before, after)
 	}
-	delayed := words[1] == "timer" || words[1] == "continue"
-	if again := u.Broker.Count("out") - published; published == 0 || delayed != (again > 0) {
+	if again := u.Broker.Count("out") - published; published == 0 || again > 0 {
 		t.Errorf("the job published %d records, and the replay %d", published, again)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
@@ -40,6 +41,9 @@ func (s *startup) recover(ctx context.Context) (*wire.Deployed, error) {
 	files, err := snapshot.Open(attempt, &w.storage, manifest)
 	if err == nil {
 		defer files.Close()
+		err = s.readReplay(attempt)
+	}
+	if err == nil {
 		result.Messages, err = s.restoreMessages(files)
 	}
 	if err == nil && !manifest.Sent {
@@ -55,6 +59,21 @@ func (s *startup) recover(ctx context.Context) (*wire.Deployed, error) {
 		cancel() // lanes may be waiting for a broker
 	}
 	return result, cmp.Or(err, recovery.Wait())
+}
+
+// readReplay reads the replay that a restore has started, if any.
+func (s *startup) readReplay(ctx context.Context) (err error) {
+	m, unfinished := s.deploy.Manifest, map[string]bool{}
+	if s.replay, err = inputlog.ReadReplay(ctx, &s.worker.storage, m); err != nil {
+		return fmt.Errorf("read the replay in checkpoint %d: %w", m.Number, err)
+	}
+	for _, id := range s.replay.Unfinished {
+		unfinished[string(id)] = true
+	}
+	for _, t := range s.worker.tasks {
+		t.scope.Unfinished, t.scope.Repeats = unfinished, s.replay.Quiet && len(m.Replay.Cursors) == 0
+	}
+	return nil
 }
 
 // restoreState loads the keyed state of all tasks.
@@ -144,6 +163,9 @@ func (s *startup) restoreMessages(files snapshot.Files) (count int64, err error)
 		} else if replaying && functions.Ext(m.Ext, functions.TagLoading) == nil {
 			m.Ext = loading.Mark(slices.Clip(m.Ext), loading.ReplayMark)
 		}
+		if t.scope.Repeats && functions.Ext(m.Ext, tags.Origin) != nil {
+			m.Ext = functions.AppendExt(slices.Clip(m.Ext), tags.Quiet, nil)
+		}
 		t.queue.Restore(m, parked)
 		t.scope.Changed()
 		count++
@@ -183,11 +205,7 @@ func (s *startup) openIngresses(ctx context.Context, files snapshot.Files) error
 	if s.plan.Shadow != nil {
 		stored.Live = s.plan.Shadow.Bound(stored.Live)
 	}
-	replay, err := inputlog.ReadReplay(ctx, &s.worker.storage, s.deploy.Manifest)
-	if err != nil {
-		return fmt.Errorf("read the replay in checkpoint %d: %w", s.deploy.Manifest.Number, err)
-	}
-	restored := s.deploy.Version.Offsets.Restore(s.plan.Job, replay.Apply(stored.Live), stored.Retired)
+	restored := s.deploy.Version.Offsets.Restore(s.plan.Job, s.replay.Apply(stored.Live), stored.Retired)
 	byIngress := restored.Positions
 	if len(restored.Retired) > 0 {
 		if s.worker.writer.Retired, err = json.Marshal(restored.Retired); err != nil {
@@ -212,7 +230,7 @@ func (s *startup) openIngresses(ctx context.Context, files snapshot.Files) error
 			return err
 		}
 		if m := s.deploy.Manifest; len(m.Replay.Files) > 0 {
-			w, read := s.worker, t.ingress.Replay(replay, t.admit, t.wake)
+			w, read := s.worker, t.ingress.Replay(s.replay, t.admit, t.wake)
 			s.group.Go(func() error { return w.report(read(ctx, &w.storage, m)) })
 		}
 		t.ingress.StartLoads(s.deploy.Manifest.Loads)
@@ -227,7 +245,6 @@ func (s *startup) skipErased(ctx context.Context, m *checkpoint.Manifest) error 
 	if err != nil {
 		return err
 	}
-	ledger = ledger.Only(func(e *erased.Erasure) bool { return e.Skip })
 	for _, t := range s.worker.tasks {
 		t.ingress.SkipErased(ledger)
 	}

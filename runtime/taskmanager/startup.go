@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dryrun"
@@ -42,6 +43,7 @@ type startup struct {
 	deploy *wire.Deploy
 	group  *errgroup.Group // runs the attempt's goroutines
 	plan   *plan.Plan
+	replay *inputlog.Replay
 
 	// All tasks share these.
 	seed    uint64

@@ -77,6 +77,10 @@ func (m *Machine) insert(at int, signal []byte, event abi.Record, arrival int64)
 // endSleep queues the result of a sleep. It counts from its due time, however late the timer is.
 func (m *Machine) endSleep(p *Pending) {
 	p.resolved = true
+	if m.HeldAt != 0 && p.Due > m.HeldAt { // a replay fires it among the inputs, where it fired at first
+		m.enqueue(nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
+		return
+	}
 	m.enqueueAt(p.Due*1000, nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
 }
 

@@ -15,6 +15,7 @@ const (
 	Watermark   = 16 // of the event-time function that receives the message: i64 Unix milliseconds
 	WindowTimer = 24 // empty: a timer of the window operator, which never reaches a guest
 	Call        = 42 // a delayed message that stands for a service call: a PendingCall as JSON
+	Delay       = 74 // of a timer in a job that keeps its input: the i64 milliseconds for which it was set
 	Part        = 44 // a part of a streamed response: the token of its call
 )
 

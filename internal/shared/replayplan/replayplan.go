@@ -45,7 +45,7 @@ type ReplayPlan struct {
 	SkipFrom      time.Time `json:"skipFrom,omitzero"`
 	SkipUntil     time.Time `json:"skipUntil,omitzero"`
 	SkippedBefore int64     `json:"skippedBefore,omitempty" doc:"Input that an earlier restore has left out, unless it is replayed."`
-	Failed        int64     `json:"failed,omitempty" doc:"Requests whose clients were told that they had no effect."`
+	Failed        int64     `json:"failed,omitempty" doc:"Requests that failed, were rejected or got a 5xx reply."`
 	Erased        int64     `json:"erased,omitempty" doc:"Input for keys that were erased since. It is never replayed."`
 	Commands      int64     `json:"commands,omitempty" doc:"State edits, redrives and workflow repairs, which are lost."`
 	Gap           bool      `json:"gap,omitempty" doc:"True if input is missing: it was dropped, damaged or not kept."`

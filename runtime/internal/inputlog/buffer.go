@@ -4,6 +4,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -38,14 +39,26 @@ func (b *Buffer) Void(m *functions.Message, kind Kind) {
 	}
 }
 
-// NoteResponse adds a Failure if a response tells the client of m that the request had no effect.
+// Note adds Unfinished or Finished for m, if it has an identity.
+func (b *Buffer) Note(m *functions.Message, kind Kind) {
+	if functions.Ext(m.Ext, tags.Origin) != nil && !identity.IsQuiet(m.Ext) {
+		id := identity.Of(m)
+		b.Add(&Entry{Kind: kind, Message: functions.Message{Value: id[:]}})
+	}
+}
+
+// NoteResponse adds a Failure if a response tells the client of m that the request has failed.
 func (b *Buffer) NoteResponse(m *functions.Message, a *router.Answer) {
+	if a.Problem == nil && !a.Replayed && a.Status >= 500 { // the function's own
+		b.Void(m, Failure)
+	}
 	if a.Problem == nil || a.Replayed {
 		return
 	}
 	switch a.Problem.Type {
 	case "invocation-failed", "request-rejected", "bad-body", "share-used-up", "workflow-not-found", "workflow-finished", "workflow-full":
 		b.Void(m, Failure)
+		b.Note(m, Unfinished)
 	}
 }
 

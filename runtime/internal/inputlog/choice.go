@@ -50,3 +50,15 @@ func (s *Skip) Matches(e *Entry, names *functions.Dictionary) bool {
 			(len(s.Handlers) == 0 || slices.Contains(s.Handlers, function.String()) || slices.Contains(s.Handlers, HandlerName(function, handler)))
 	})
 }
+
+// Note adds the items of Handlers and Keys that could select an entry to a set.
+func (s *Skip) Note(e *Entry, names *functions.Dictionary, items map[string]bool) {
+	e.IsFor(func(id uint16, handler, key []byte) bool {
+		function, key := functions.UserAddress(names.Functions[id], key)
+		items[function.String()], items[HandlerName(function, handler)] = true, true
+		if len(s.Keys) > 0 {
+			items[HashKey(key)] = true
+		}
+		return false
+	})
+}

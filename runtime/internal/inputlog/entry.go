@@ -31,6 +31,10 @@ const (
 	// Failure and Duplicate report that an earlier request had no effect. Value is its tags.Origin.
 	Failure
 	Duplicate
+	Timer // has fired; see SetTimer
+	// Unfinished reports that a message has failed, and Finished that it runs again. Value is its identity.
+	Unfinished
+	Finished
 )
 
 // Flags are properties of an entry. Their bits are stored.

@@ -1,9 +1,12 @@
 package inputlog
 
 import (
+	"bytes"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -106,4 +109,31 @@ func AcceptedAt(m *functions.Message) int64 {
 func Acknowledged(m *functions.Message) bool {
 	b := functions.Ext(m.Ext, tags.Replayed)
 	return len(b) == 9 && b[8] == 0
+}
+
+// AppendDelay adds what lets a replay recognize a timer to its extensions.
+func AppendDelay(ext []byte, millis int64) []byte {
+	var b [8]byte
+	return functions.AppendExt(ext, tags.Delay, le.AppendUint64(b[:0], uint64(millis)))
+}
+
+// SetTimer makes e the firing of a timer, which has the key name in the state.
+func (e *Entry) SetTimer(name []byte, d *delayed.Entry) {
+	e.Kind, e.Flags, e.Source = Timer, 0, nil
+	e.Message = functions.Message{Target: d.Message.Sender, Key: d.Message.SenderKey, Value: name, Time: d.Due, Ext: AppendCause(e.Message.Ext[:0], d)}
+}
+
+// AppendCause appends the extensions of the entry for a timer.
+func AppendCause(ext []byte, d *delayed.Entry) []byte {
+	for tag, value := range functions.Exts(d.Message.Ext) {
+		if tag == tags.Origin || tag == tags.Step || tag == tags.Delay {
+			ext = functions.AppendExt(ext, tag, value)
+		}
+	}
+	return ext
+}
+
+// IsTimer reports whether d is the timer of e: the restored one, or one with the same cause and delay.
+func (e *Entry) IsTimer(d *delayed.Entry) bool {
+	return bytes.Equal(AppendCause(nil, d), e.Message.Ext) && (d.Due == e.Message.Time || functions.Ext(e.Message.Ext, tags.Delay) != nil)
 }

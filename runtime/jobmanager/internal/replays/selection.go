@@ -33,6 +33,7 @@ type Counts struct {
 	Requests map[string]int64 // replayed, by inputlog.HandlerName
 	Records  map[string]int64 // replayed, by ingress
 	Skipped  []int64          // by the first of Choice.Skips that matches
+	Matched  map[string]bool  // the handlers and keys of Choice.Skips that have selected input
 	Failed   int64            // requests, whether or not they are replayed
 	Erased   int64
 	Commands int64
@@ -61,7 +62,7 @@ func (s *Selection) scanLog(ctx context.Context, visit func(*inputlog.Entry) err
 
 // scan visits the entries of the replay in order.
 func (s *Selection) scan(ctx context.Context, visit func(*inputlog.Entry) error) (*Counts, error) {
-	c := &Counts{Requests: map[string]int64{}, Records: map[string]int64{}, Skipped: make([]int64, len(s.Skips))}
+	c := &Counts{Matched: map[string]bool{}, Requests: map[string]int64{}, Records: map[string]int64{}, Skipped: make([]int64, len(s.Skips))}
 	ledger, err := erased.Read(ctx, s.Storage, s.Latest)
 	if err != nil {
 		return nil, err
@@ -74,13 +75,13 @@ func (s *Selection) scan(ctx context.Context, visit func(*inputlog.Entry) error)
 			c.Dropped--
 		case e.Kind == inputlog.Command:
 			c.Commands++
-		case e.Kind != inputlog.Notice:
-			void[identity(e.Message.Value)] = e.Kind
+		case e.Kind == inputlog.Failure || e.Kind == inputlog.Duplicate:
+			void[origin(e.Message.Value)] = e.Kind
 		}
 		return nil
 	})
 	take := func(e *inputlog.Entry) error {
-		if s.selects(e, void[identity(functions.Ext(e.Message.Ext, tags.Origin))], ledger, c) {
+		if s.selects(e, void[origin(functions.Ext(e.Message.Ext, tags.Origin))], ledger, c) {
 			return visit(e)
 		}
 		if len(e.After) == 0 {
@@ -97,7 +98,7 @@ func (s *Selection) scan(ctx context.Context, visit func(*inputlog.Entry) error)
 	return c, err
 }
 
-func identity(b []byte) (id [16]byte) {
+func origin(b []byte) (id [16]byte) {
 	copy(id[:], b)
 	return id
 }
@@ -110,7 +111,7 @@ func (s *Selection) selects(e *inputlog.Entry, outcome inputlog.Kind, ledger *er
 	skip := slices.IndexFunc(s.Skips, func(skip inputlog.Skip) bool { return skip.Matches(e, s.Names) })
 	switch {
 	case !e.Counted():
-		return e.Kind == inputlog.Notice && !gone && skip < 0
+		return !gone && (e.Kind == inputlog.Timer || e.Kind == inputlog.Notice && skip < 0)
 	case outcome == inputlog.Duplicate, e.Kind == inputlog.Record && !slices.Contains(s.Ingresses, string(e.Source)):
 		return false
 	case gone:
@@ -118,6 +119,7 @@ func (s *Selection) selects(e *inputlog.Entry, outcome inputlog.Kind, ledger *er
 		return false
 	case skip >= 0:
 		c.Skipped[skip]++
+		s.Skips[skip].Note(e, s.Names, c.Matched)
 		return false
 	case e.Kind == inputlog.Record:
 		c.Records[string(e.Source)]++
@@ -155,6 +157,9 @@ func (s *Selection) Positions(ctx context.Context) (*inputlog.Replay, error) {
 func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 	replay, err := s.Positions(ctx)
 	if err != nil && !errors.Is(err, checkpoint.ErrDamaged) { // an ingress that has missed changes reports that
+		return err
+	}
+	if replay.Unfinished, err = s.unfinished(ctx, e); err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
 		return err
 	}
 	var counts *Counts

@@ -137,6 +137,11 @@ func (p *planned) describeInput(c *replays.Counts) error {
 			return refuse("no kept input since %s meets all --skip conditions; nothing was changed\n"+
 				"the plan without them lists the handlers; times are in UTC, and records that a source delivers again cannot be left out", p.view.Point)
 		}
+		for _, item := range slices.Concat(p.SkipHandlers, p.SkipKeys) {
+			if !c.Matched[item] && !c.Matched[inputlog.HashKey([]byte(item))] {
+				return refuse("no kept input for %q meets the other --skip conditions; nothing was changed\ncorrect it, or remove it", item)
+			}
+		}
 	}
 	for _, n := range earlier {
 		plan.SkippedBefore += n
@@ -146,7 +151,7 @@ func (p *planned) describeInput(c *replays.Counts) error {
 	p.need(!plan.Gap && plan.Erased > 0 && !p.AcceptGap && p.ErasedRecords != replayplan.Skip, "--accept-gap",
 		"the input of erased keys is gone, so other keys lose its effects")
 	p.need(plan.Failed > 0 && p.FailedRequests == "", "--failed-requests replay|skip",
-		"some requests failed or were rejected; if a client has sent one again without the same Idempotency-Key, a replay applies both")
+		"some requests failed, were rejected or got a 5xx reply; if a client has sent one again without the same Idempotency-Key, a replay applies both")
 	p.need(plan.SkippedBefore > 0 && p.SkippedBefore == "", "--skipped-before replay|skip", "an earlier restore has left out some of the input")
 	return nil
 }

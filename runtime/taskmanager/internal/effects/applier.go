@@ -3,13 +3,13 @@ package effects
 
 import (
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/collections"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/heat"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
@@ -63,9 +63,10 @@ func (t *Task) Chains() firings.Chains { return firings.Chains{Scope: t.Scope} }
 // Drivers add the function's own state to Writes, and Commit stores all of it in one backend call.
 type Applier struct {
 	Task
-	Writes []statestore.Entry
-	Maps   collections.Buffer // a guest's changes to collections, on their way to Writes
-	Fuel   int64              // mean fuel per message of the current call, for responses
+	Writes  []statestore.Entry
+	Maps    collections.Buffer // a guest's changes to collections, on their way to Writes
+	Unnamed map[string]string  // if set, the state keys of the timers without a token, by tags.Origin
+	Fuel    int64              // mean fuel per message of the current call, for responses
 
 	staged  []Effect
 	targets targetCache

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
@@ -158,8 +159,14 @@ func (a *Applier) delay(m *functions.Message, op *abi.Op) {
 	d := timers.Delayed{Message: *m, Due: a.Scope.Now + op.Delay, Token: op.Topic}
 	if op.Kind == abi.At {
 		d.Event, d.Due, d.Message.Time = true, op.Delay, op.Delay
+	} else if a.Scope.Secret != nil && functions.Ext(m.Ext, tags.Origin) != nil {
+		d.Message.Ext = inputlog.AppendDelay(slices.Clip(m.Ext), op.Delay)
 	}
-	a.Writes = append(a.Writes, a.Timers.Schedule(a.Scope.GroupOf(m.SenderKey), &d))
+	entry := a.Timers.Schedule(a.Scope.GroupOf(m.SenderKey), &d)
+	a.Writes = append(a.Writes, entry)
+	if a.Unnamed != nil && len(d.Token) == 0 {
+		a.Unnamed[string(functions.Ext(m.Ext, tags.Origin))] = string(entry.Key)
+	}
 }
 
 // fillRecord sets all fields of r except its timestamp.

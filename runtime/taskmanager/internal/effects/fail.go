@@ -43,6 +43,7 @@ func (a *Applier) Fail(m *functions.Message, cause string, terminal bool) error 
 		return nil
 	}
 	a.Calls.Lost(m)
+	a.Output.Input.Note(m, inputlog.Unfinished)
 	a.reportDeadLetter(m, cause)
 	name, _ := functions.UserAddress(function.Name, m.Key)
 	if held.Caller(m) != nil { // no dead letter: a redrive could run after the workflow has compensated
@@ -96,7 +97,7 @@ func (a *Applier) Reject(m *functions.Message, code uint16, cause string) (answe
 		return true, a.Answer(m, answer)
 	}
 	// This depends on no state. It is not stored, so the client can correct the body and retry.
-	a.Output.Input.Void(m, inputlog.Failure)
+	a.Output.Input.NoteResponse(m, &answer)
 	if r, ok := output.ReplyFor(m, answer); ok {
 		a.Output.ReplyNow(r)
 	}

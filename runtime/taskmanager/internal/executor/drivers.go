@@ -14,6 +14,9 @@ import (
 func (x *Executor) callModule(i int) error {
 	x.Scope.Worked = true
 	b := &x.batches[i]
+	if len(x.Scope.Unfinished) > 0 {
+		x.finish(b.Messages[:b.Len])
+	}
 	if x.Remote != nil && x.Scope.Plan.Job.Modules[i].Remote() {
 		return x.Remote.Run(&b.Batch)
 	}

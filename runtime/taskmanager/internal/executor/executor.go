@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/steps"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
 	"github.com/weir-run/weir/statestore"
@@ -33,6 +34,10 @@ const scanMessages = 4 * batch.MaxMessages
 type Executor struct {
 	effects.Task
 	Shares Shares
+	// Fired, if set, gets each processing-time timer that fires, with its key in the state.
+	Fired func(name []byte, d *timers.Delayed)
+	// Erased, if set, reports whether a replay must drop a message.
+	Erased func(*functions.Message) bool
 	Remote *remote.Dispatcher // nil unless the job has endpoints
 
 	effects *effects.Applier
@@ -46,6 +51,7 @@ type Executor struct {
 
 	batches    []plain.Invocation  // by module
 	control    []functions.Message // see RunQueued
+	missed     map[string]bool     // the causes of the timers that FireAgain did not find
 	fired      []statestore.Entry  // scratch for Fire
 	timerBytes scratch.Arena       // backs the timers in the batches
 	prefetched int                 // queue position up to which states were prefetched
@@ -54,7 +60,7 @@ type Executor struct {
 // New returns an Executor. It creates module instances on demand, unless Start does so first.
 func New(t effects.Task, c guest.Config) *Executor {
 	x := &Executor{Task: t, effects: effects.New(t, c.Seed), batches: make([]plain.Invocation, len(t.Scope.Plan.Modules))}
-	x.Shares.task = &x.Task
+	x.Shares.task, x.missed = &x.Task, map[string]bool{}
 	x.guest = guest.NewRunner(x.effects, c)
 	x.plain = plain.New(x.effects, x.guest, nil)
 	return x
@@ -211,6 +217,12 @@ func (x *Executor) collect(limit int) error {
 		if m.Kind == functions.KindRead || m.Kind == functions.KindChange || isReadOnly(&m) || function.Step && m.Kind == functions.KindRequest {
 			x.control = append(x.control, m)
 			x.Scope.Worked = true
+			continue
+		}
+		if x.Erased != nil && x.Erased(&m) {
+			if err := x.dropErased(&m); err != nil {
+				return err
+			}
 			continue
 		}
 		if x.Queue.ParkIfBlocked(&m) {

@@ -52,6 +52,9 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 			from.Requeue(alarms[f.Alarm:])
 			break
 		}
+		if x.Fired != nil && !d.Event {
+			x.noteFired(e.Key, &d)
+		}
 		if b == nil {
 			x.effects.Deliver(&d.Message)
 		} else {

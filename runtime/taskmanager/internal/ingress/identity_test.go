@@ -6,7 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/identity"
 )
 
 func TestAnOffsetAloneIdentifiesNoRecordOfALogWithoutAnID(t *testing.T) {

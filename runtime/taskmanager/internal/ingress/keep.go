@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
@@ -71,6 +72,7 @@ func (rd *Reader) KeepRequest(m *functions.Message) {
 	case 0:
 	case inputlog.Command:
 		rd.output.Input.Add(&inputlog.Entry{Kind: kind})
+		rd.output.Input.Note(m, inputlog.Finished) // a redrive
 	default:
 		var id [originBytes]byte
 		rd.keeper.identify(id[:])
@@ -100,6 +102,14 @@ func (rd *Reader) keepFetch(in *Source, fetch *router.Fetch) {
 	for i := range fetch.Records {
 		k.entry.SetRecord(&router.Rejected{Record: fetch.Records[i]}, in.identity, targets)
 		rd.keep(&k.entry)
+	}
+}
+
+// keepTimer keeps the place of a timer among the input. Windows compare their timers with the clock.
+func (rd *Reader) keepTimer(name []byte, d *delayed.Entry) {
+	if functions.Ext(d.Message.Ext, tags.WindowTimer) == nil {
+		rd.keeper.entry.SetTimer(name, d)
+		rd.keep(&rd.keeper.entry)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -23,6 +24,7 @@ import (
 // A replay is much faster than the original, so an entry could overtake work that had finished before
 // it arrived. It therefore waits for the messages of earlier checkpoints in this task, for the records
 // that the task had read, and for the service calls of its key, if none was pending at first.
+// Timers are held, except that each fires at the place at which it fired at first.
 type keptReplay struct {
 	inputlog.Replay
 	rewound
@@ -35,6 +37,8 @@ type keptReplay struct {
 	passed     int64  // the number of the last entry
 	checkpoint uint64 // of the entries that may still be queued
 	unordered  bool   // the replay was stuck, so entries no longer wait
+	ledger     *erased.Ledger
+	mark       string // see markAt
 	ext        []byte // scratch
 }
 
@@ -125,23 +129,23 @@ func (rd *Reader) replayKept() (err error) {
 	}
 	for room := rd.fetchLimit(); room > 0 && len(k.pending) > 0 && err == nil; {
 		e, n := &k.pending[0], 1
+		k.passed = e.number - 1
 		if rd.waits(&e.Entry) {
 			return nil
 		}
 		if in, records := rd.behind(&e.Entry); in != nil {
-			k.checkpoint = math.MaxUint64
+			k.checkpoint, k.mark = math.MaxUint64, "" // the operator chooses for these records
 			return rd.poll(in, int(min(records, int64(room))))
 		}
+		k.mark = k.markAt(e.Checkpoint)
 		switch {
 		case e.Flags&inputlog.Removed != 0:
+		case e.Kind == inputlog.Timer:
+			err = rd.executor.FireAgain(&e.Entry, k.marks())
 		case e.Kind == inputlog.Record:
 			n, err = rd.replayRecords(k.pending[:min(room, len(k.pending))])
 		default:
-			k.ext = loading.Mark(k.ext[:0], loading.ReplayMark)
-			if k.Quiet && e.Flags&inputlog.Failed == 0 { // a failed request has published nothing
-				k.ext = functions.AppendExt(k.ext, tags.Quiet, nil)
-			}
-			e.Message = e.Request(k.ext)
+			e.Message = e.Request(k.marks())
 			k.ext = e.Message.Ext
 			k.admit(&e.Message)
 		}
@@ -152,8 +156,17 @@ func (rd *Reader) replayKept() (err error) {
 	return err
 }
 
+// marks returns the extensions for the message of the current entry.
+func (k *keptReplay) marks() []byte {
+	k.ext = loading.Mark(k.ext[:0], loading.ReplayMark+k.mark)
+	if k.Quiet {
+		k.ext = functions.AppendExt(k.ext, tags.Quiet, nil)
+	}
+	return k.ext
+}
+
 func (rd *Reader) waits(e *inputlog.Entry) bool {
-	queued := rd.queue.Ready() > 0 && (e.Checkpoint != rd.kept.checkpoint || e.Kind == inputlog.Notice)
+	queued := rd.queue.Ready() > 0 && (e.Checkpoint != rd.kept.checkpoint || !e.Counted())
 	return !rd.kept.unordered && (queued || e.Flags&inputlog.Idle != 0 && rd.calls.Awaits(e.Message.Key))
 }
 
@@ -208,7 +221,8 @@ func (rd *Reader) checkKept(stuck bool) (advanced bool) {
 	if k.readsAgain() && k.passed <= k.Entries || !k.readsAgain() && !stuck {
 		return false
 	}
-	k.pending = nil
+	k.pending, k.mark = nil, ""
+	rd.executor.EndReplay()
 	k.replayStage++
 	rd.scope.Changed()
 	return true

@@ -79,10 +79,14 @@ type Reader struct {
 
 // New returns a Reader without sources.
 func New(c Config) *Reader {
-	return &Reader{
+	rd := &Reader{
 		scope: c.Scope, state: c.State, queue: c.Queue, exchange: c.Exchange, executor: c.Executor,
 		output: c.Output, calls: c.Calls, account: c.Account, meter: c.Meter, tracer: c.Tracer,
 	}
+	if rd.keeps() {
+		rd.executor.Fired = rd.keepTimer
+	}
+	return rd
 }
 
 // Source is one task's share of an ingress, or a schedule.

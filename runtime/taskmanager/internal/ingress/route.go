@@ -214,7 +214,7 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, qui
 	if in.readsInitial() {
 		in.marks = loading.Mark(in.marks, in.spec.ID)
 	} else if in.readsAgain() || rd.kept.holds {
-		in.marks = loading.Mark(in.marks, loading.ReplayMark)
+		in.marks = loading.Mark(in.marks, loading.ReplayMark+rd.kept.mark)
 	}
 	if quiet {
 		in.marks = functions.AppendExt(in.marks, tags.Quiet, nil)

@@ -9,9 +9,9 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"

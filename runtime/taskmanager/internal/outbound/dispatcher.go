@@ -17,8 +17,10 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -137,6 +139,9 @@ func (d *Dispatcher) Apply(writes []statestore.Entry, m *functions.Message, op *
 	}
 	c := newCall(m, op, string(key), d.Scope.Now)
 	c.link = link
+	if d.Scope.Unfinished[string(key)] {
+		c.link = identity.Without(link, tags.Quiet)
+	}
 	if len(op.Target) == 0 {
 		if err := c.resolveFetch(d.Scope.Plan.Job); err != nil {
 			d.Queue.Append(c.message(d.refuse(c, err)))

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -23,14 +25,22 @@ func (d *Dispatcher) Restore() error {
 		if err := d.State.Read(d.Scope.Now, entries); err != nil {
 			return err
 		}
+		var repeated []statestore.Entry
 		for i := range entries {
 			c, err := decodeCall(&entries[i])
 			if err != nil {
 				return err
 			}
-			if c != nil && d.tickets[string(entries[i].Key)] == nil {
-				d.adopt(&entries[i], c)
+			if c == nil || d.tickets[string(entries[i].Key)] != nil {
+				continue
 			}
+			if t := d.adopt(&entries[i], c); d.Scope.Repeats && !d.Scope.Unfinished[string(c.timer.Token)] {
+				c.link = functions.AppendExt(c.link, tags.Quiet, nil)
+				repeated = append(repeated, t.entryOf(c))
+			}
+		}
+		if err := d.State.Write(repeated); err != nil {
+			return err
 		}
 	}
 	return nil

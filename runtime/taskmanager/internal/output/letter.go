@@ -14,7 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/statefun"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/loading"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/statestore"
 )
 

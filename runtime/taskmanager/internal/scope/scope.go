@@ -28,7 +28,9 @@ type Scope struct {
 	Secret       []byte // see checkpoint.Manifest; if it is nil, messages do not pass on their identity
 	TimeRestarts int64  // see checkpoint.Manifest
 
-	Restored bool // messages may have tags.Quiet
+	Restored   bool            // messages may have tags.Quiet
+	Repeats    bool            // the attempt starts from a restore point, whose pending work gets that tag
+	Unfinished map[string]bool // see inputlog.Replay
 
 	FlatMaps  atomic.Bool // the job may move to an older release, so wire.FeaturePagedMaps is off
 	PagedMaps bool        // the task has used that feature

@@ -8,11 +8,11 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"

@@ -2,7 +2,7 @@ package windows
 
 import (
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )

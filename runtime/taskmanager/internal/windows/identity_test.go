@@ -6,7 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/sdk/abi"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 )

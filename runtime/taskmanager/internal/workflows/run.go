@@ -11,8 +11,9 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
@@ -176,6 +177,13 @@ func (r *run) Apply(id uint64, c *abi.Record) {
 func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	d, m := r.driver, &r.message
 	d.ext = stepresult.AppendStep(d.ext[:0], run, step, 0, 0)
+	switch {
+	case d.Scope.Secret == nil:
+	case step == 0 && due <= d.Scope.Now: // it only yields, which a replay must not prolong
+		d.ext, due = identity.InheritQuiet(d.ext, m.Ext), d.Scope.Held(due)
+	default:
+		d.ext = inputlog.AppendDelay(d.ext, due-d.Scope.Now)
+	}
 	d.effects.Writes = append(d.effects.Writes, d.Timers.Schedule(r.group, &timers.Delayed{Due: due, Token: timerToken(step), Message: functions.Message{
 		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: d.ext,
 	}}))

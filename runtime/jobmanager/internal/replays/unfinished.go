@@ -1,0 +1,81 @@
+package replays
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// unfinished returns inputlog.Replay.Unfinished. With an error, it returns what it could read.
+func (s *Selection) unfinished(ctx context.Context, e *rewrite.Edit) (ids [][]byte, _ error) {
+	found := map[string]bool{}
+	_, err := s.scanLog(ctx, func(e *inputlog.Entry) error {
+		if e.Kind == inputlog.Unfinished || e.Kind == inputlog.Finished {
+			found[string(e.Message.Value)] = e.Kind == inputlog.Unfinished
+		}
+		return nil
+	})
+	if s.Quiet {
+		err = cmp.Or(err, s.addQueued(ctx, found), s.addCalls(ctx, e, found))
+	}
+	for _, id := range slices.Sorted(maps.Keys(found)) {
+		if found[id] {
+			ids = append(ids, []byte(id))
+		}
+	}
+	return ids, err
+}
+
+func (s *Selection) addCalls(ctx context.Context, e *rewrite.Edit, found map[string]bool) error {
+	if len(e.Job.Services) == 0 {
+		return nil
+	}
+	add := stored.Each(func(call *stored.Entry) error {
+		found[string(call.Delayed.Token)] = !identity.IsQuiet(call.Delayed.Message.Ext)
+		return nil
+	})
+	reader := stored.NewReader(s.Names, stored.Filter{Kinds: []*stored.Kind{stored.ServiceCall}})
+	return e.Scan(ctx, s.Latest, checkpoint.GroupRange(0, s.Latest.KeyGroups), reader, 0, func(_ functions.KeyGroup, g stored.Group) error { return add(g) })
+}
+
+func (s *Selection) addQueued(ctx context.Context, found map[string]bool) error {
+	files, err := checkpoint.OpenSnapshots(ctx, s.Latest.Over(s.Storage), s.Latest.Snapshots)
+	if err != nil {
+		return err
+	}
+	kinds := []checkpoint.SectionKind{checkpoint.KindMailbox, checkpoint.KindRecorded, checkpoint.KindQueued, checkpoint.KindReferences}
+	wanted := func(section *checkpoint.Section) bool { return slices.Contains(kinds, section.Kind) }
+	return errors.Join(checkpoint.ReadSections(files, wanted, func(file *checkpoint.Snapshot, section checkpoint.Section, body []byte) error {
+		if section.Kind != checkpoint.KindReferences {
+			addMessages(body, found)
+			return nil
+		}
+		segments, err := file.Segments(body)
+		for i := 0; i < len(segments) && err == nil; i++ {
+			body, err = checkpoint.ReadSegment(ctx, s.Storage, &segments[i])
+			addMessages(body, found)
+		}
+		return err
+	}), checkpoint.CloseSnapshots(files))
+}
+
+func addMessages(body []byte, found map[string]bool) {
+	var m functions.Message
+	for n, err := functions.ParseMessage(body, &m); err == nil; n, err = functions.ParseMessage(body, &m) {
+		if functions.Ext(m.Ext, tags.Origin) != nil && !identity.IsQuiet(m.Ext) {
+			id := identity.Of(&m)
+			found[string(id[:])] = true
+		}
+		body = body[n:]
+	}
+}

@@ -1,0 +1,109 @@
+package executor
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/internal/delayed"
+	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/statestore"
+)
+
+// maxMissed limits Executor.missed to about 30 MB. Further timers publish their output again.
+const maxMissed = 1 << 18
+
+// FireAgain fires the timer of an entry of the input log, if the replay has set it too. Its message
+// gets the extensions marks.
+func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) error {
+	name := e.Message.Value
+	if origin := functions.Ext(e.Message.Ext, tags.Origin); origin != nil && delayed.NumberIn(name) != 0 { // its number can differ
+		if err := x.indexUnnamed(); err != nil {
+			return err
+		}
+		if now, known := x.effects.Unnamed[string(origin)]; known {
+			name = []byte(now)
+			delete(x.effects.Unnamed, string(origin))
+		}
+	}
+	entries := []statestore.Entry{{Group: x.Scope.GroupOf(e.Message.Key), State: functions.DelayedState, Hash: functions.Hash(name), Key: name}}
+	if err := x.State.Read(x.Scope.Now, entries); err != nil {
+		return err
+	}
+	var d timers.Delayed
+	if !entries[0].Present || d.Parse(name, entries[0].Value) != nil || !e.IsTimer(&d) { // Fire reports damage
+		if identity.IsQuiet(marks) && functions.Ext(e.Message.Ext, tags.Delay) != nil && len(x.missed) < maxMissed {
+			x.missed[string(e.Message.Ext)] = true
+		}
+		return x.State.Trim()
+	}
+	d.Message.Ext = slices.Concat(d.Message.Ext, marks)
+	x.effects.Deliver(&d.Message)
+	entries[0].Present, entries[0].Value = false, nil
+	return x.State.Write(entries)
+}
+
+// noteFired keeps a firing. If the timer's cause came from another task, the replay may have set it after
+// its place had passed, and it then fires here without output.
+func (x *Executor) noteFired(name []byte, d *timers.Delayed) {
+	x.Fired(name, d)
+	if len(x.missed) > 0 && x.missed[string(inputlog.AppendCause(nil, d))] {
+		d.Message.Ext = functions.AppendExt(slices.Clip(d.Message.Ext), tags.Quiet, nil)
+	}
+}
+
+// indexUnnamed fills Applier.Unnamed, unless it is set.
+func (x *Executor) indexUnnamed() error {
+	if x.effects.Unnamed != nil {
+		return nil
+	}
+	x.effects.Unnamed = map[string]string{}
+	var all []timers.Alarm
+	defer func() { x.Timers.Requeue(all) }()
+	for {
+		var room [timers.Burst]timers.Alarm
+		alarms := x.Timers.Next(functions.EndOfTime, room[:])
+		for _, alarm := range alarms {
+			alarm.Name = bytes.Clone(alarm.Name)
+			all = append(all, alarm)
+		}
+		found, err := x.Timers.Find(x.State, x.Scope.Now, alarms)
+		for _, f := range found {
+			if d := new(timers.Delayed); d.Parse(f.Entry.Key, f.Entry.Value) == nil && len(d.Token) == 0 {
+				x.effects.Unnamed[string(functions.Ext(d.Message.Ext, tags.Origin))] = string(f.Entry.Key)
+			}
+		}
+		if err := cmp.Or(err, x.State.Trim()); err != nil || len(alarms) == 0 {
+			return err
+		}
+	}
+}
+
+// EndReplay frees what FireAgain needs.
+func (x *Executor) EndReplay() { x.effects.Unnamed = nil }
+
+// finish lets the messages that had not succeeded before a restore publish their output.
+func (x *Executor) finish(messages []functions.Message) {
+	for i := range messages {
+		m := &messages[i]
+		if id := identity.Of(m); x.Scope.Unfinished[string(id[:])] {
+			m.Ext = identity.Without(m.Ext, tags.Quiet)
+			x.Output.Input.Note(m, inputlog.Finished)
+		}
+	}
+}
+
+func (x *Executor) dropErased(m *functions.Message) error {
+	x.Scope.Worked = true
+	x.Scope.Changed()
+	x.effects.ReportFailure(m, *held.Gone.Problem)
+	if held.Caller(m) == nil {
+		return nil
+	}
+	return x.effects.Answer(m, held.Gone)
+}
