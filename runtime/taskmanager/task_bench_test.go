@@ -103,7 +103,7 @@ func benchTaskOf(b testing.TB, delivery functions.Delivery, source router.Ingres
 	for _, c := range w.versions.current.Clusters {
 		c.Egress = tasktest.Sink{}
 	}
-	if err := errors.Join(s.makeTasks(b.Context()), s.openIngresses(nil)); err != nil {
+	if err := errors.Join(s.makeTasks(b.Context()), s.readReplay(b.Context()), s.openIngresses(b.Context(), nil)); err != nil {
 		b.Fatal(err)
 	}
 	t := &testTask{task: w.tasks[0]}

@@ -335,6 +335,9 @@ func (w *world) quiet() {
 	if w.violated() {
 		return
 	}
+	for w.plan.undo.enabled() && w.one() { // the checks ask the master, which may be expiring a restore point
+		w.scheduler.settle()
+	}
 	w.judge()
 }
 

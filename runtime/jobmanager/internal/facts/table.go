@@ -55,8 +55,8 @@ var table = map[string][operations]rule{
 	"TimeRestarts": {commit: keep, attempt: countTimeRestart, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep},
 
 	// The master merges and expires the files of Input, and a restore that replays it sets Replay.
-	"Input":  {commit: addInput, attempt: keep, version: keep, savepoint: drop, point: onlyInputCount, restore: keep, regroup: keep, purge: keep},
-	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep},
+	"Input":  {commit: addInput, attempt: keep, version: keep, savepoint: drop, point: onlyInputCount, restore: keep, regroup: keep, purge: filtered},
+	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: filtered},
 
 	// A savepoint holds only the unsent output, and adds the job's own lanes to the saved ones.
 	"Sent":       {commit: drop, attempt: keep, version: keep, savepoint: drop, point: keep, restore: either, regroup: keep, purge: keep},
@@ -140,6 +140,9 @@ func addInput(c *change) {
 		}
 	}
 }
+
+// filtered leaves a fact to package erase, which replaces its files.
+func filtered(*change) {}
 
 func onlyInputCount(c *change) { c.m.Input.Files, c.m.Input.From = nil, 0 }
 
