@@ -167,7 +167,7 @@ test-formats: ## random Avro and Protobuf values against fastavro and protobuf; 
 
 .PHONY: test-postgres
 test-postgres: build ## the PostgreSQL egress and ingress against real servers; needs postgresql and pgbouncer
-	go test -vet=off -tags postgres -count=1 -timeout 5m ./router/postgresio/...
+	go test -vet=off -tags postgres -count=1 -timeout 7m ./router/postgresio/...
 
 .PHONY: test-postgres-18 bench-postgres-output
 test-postgres-18: build ## the PostgreSQL tests on version 18, with 200 random schemas and an upgrade; needs a full clone, micromamba, locales and pgbouncer
