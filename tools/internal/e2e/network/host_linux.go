@@ -7,7 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"sync/atomic"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -23,7 +23,9 @@ type Host struct {
 	Address netip.Addr
 	Clock   *clock.Clock // of the process that was begun last; nil leaves it the machine's
 	thread  chan func()
-	pid     atomic.Int64 // of that process, for a Proxy to read meanwhile
+
+	starting sync.Mutex // held until pid is set, because a process can connect before Start returns
+	pid      int        // of the last process
 }
 
 func newHost(address netip.Addr) *Host {
@@ -98,12 +100,21 @@ func (h *Host) Begin(cmd *exec.Cmd) error {
 		if h.Clock != nil {
 			start = h.Clock.Start
 		}
+		h.starting.Lock()
+		defer h.starting.Unlock()
 		if err := start(cmd); err != nil {
 			return err
 		}
-		h.pid.Store(int64(cmd.Process.Pid))
+		h.pid = cmd.Process.Pid
 		return nil
 	})
+}
+
+// process returns the ID of the host's last process. It waits for one that is starting.
+func (h *Host) process() int {
+	h.starting.Lock()
+	defer h.starting.Unlock()
+	return h.pid
 }
 
 // open makes the device of the calling thread's network, and gives its other end.

@@ -110,7 +110,7 @@ func (p *Proxy) hostOf(caller net.Conn) (_ netip.Addr, known bool) {
 		return netip.Addr{}, false
 	}
 	for _, h := range p.hosts {
-		if holds(int(h.pid.Load()), socket) {
+		if holds(h.process(), socket) {
 			return h.Address, true
 		}
 	}
