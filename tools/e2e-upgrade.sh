@@ -1,7 +1,7 @@
 #!/bin/sh
 # Upgrades a cluster from each release to bin/weir, one process at a time and in both orders, under the
 # exactly-once workload, and then with open windows, pending calls, tokens, waiting workflows, paged maps,
-# subscriptions and pending PostgreSQL rows. Also restores a backup.
+# subscriptions, sleeping jobs, restore points, and PostgreSQL input and output. Also restores a backup.
 # Needs a full clone. RELEASES selects commits, and arguments go to tools/internal/e2e.
 set -eu
 cd "$(dirname "$0")/.."
@@ -34,4 +34,5 @@ for release in ${RELEASES:-$(cat tools/releases.txt)}; do
   done
   [ ! -d "$source/sdk/window" ] || upgrade pending KeepsPendingWork # since 0.2.0
   [ ! -d "$source/sdk/workflow" ] || upgrade waiting KeepsWorkflows # since 0.3.0
+  [ ! -d "$source/router/postgresio/cdc" ] || upgrade sleeping KeepsSleepingJobs # since 0.4.0
 done
