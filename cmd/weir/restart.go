@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/usererr"
+	"github.com/weir-run/weir/router/connector"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -122,7 +123,7 @@ func (r *redeployment) checkSources(ctx context.Context) error {
 		return err
 	}
 	for _, note := range plan.Checked { // a deployment only notes a server that it cannot reach
-		if cause, _, waits := strings.Cut(note, "; the job will wait for it"); waits {
+		if cause, _, waits := strings.Cut(note, connector.WillWait); waits {
 			return usererr.New(fmt.Sprintf("cannot rebuild %s: %s", r.name, cause), "nothing was deleted; repeat the command when that server is available")
 		}
 	}

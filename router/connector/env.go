@@ -15,6 +15,10 @@ const (
 	// CheckTimeout limits how long a deployment waits for an external system.
 	CheckTimeout = 3 * time.Second
 
+	// WillWait ends the note of a check that could not reach its server. `weir restart --rebuild`
+	// deletes no state after such a note, so the text must not change.
+	WillWait = "; the job will wait for it"
+
 	probeTimeout  = 3 * time.Second
 	probeInterval = 2 * time.Second
 )

@@ -20,6 +20,6 @@ var Connector = &connector.Connector{
 		if reached, err := Check(ctx, Config{Ingress: *c.Ingress, Secrets: env.Secret, Log: env.Log}); reached || err != nil {
 			return "streams are readable on " + c.Ingress.Redis.Address, err
 		}
-		return "Redis at " + c.Ingress.Redis.Address + " is unavailable; the job will wait for it", nil
+		return "Redis at " + c.Ingress.Redis.Address + " is unavailable" + connector.WillWait, nil
 	},
 }

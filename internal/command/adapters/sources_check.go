@@ -47,7 +47,7 @@ func (a *Set) checkConnectors(ctx context.Context, job *functions.Job) (notes []
 	failures := []error{format.Check(job)}
 	report := func(name, note string, err error) {
 		if errors.Is(err, format.ErrUnavailable) {
-			note, err = err.Error()+"; the job will wait for it", nil
+			note, err = err.Error()+connector.WillWait, nil
 		}
 		if err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", name, err))

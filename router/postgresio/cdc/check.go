@@ -31,7 +31,7 @@ func check(ctx context.Context, env connector.Env, c functions.Connector) (strin
 	case sqlState(err) == protocolViolation:
 		return "", fmt.Errorf("%w; the url must lead to PostgreSQL itself, not to a connection pooler", err)
 	}
-	return fmt.Sprintf("%s is unavailable (%v); the job will wait for it", pgconnect.Location(c.Settings), err), nil
+	return fmt.Sprintf("%s is unavailable (%v)", pgconnect.Location(c.Settings), err) + connector.WillWait, nil
 }
 
 // check reports as many problems as it can at once, because fixing one may need a restart or another person.
