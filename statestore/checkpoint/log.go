@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/weir-run/weir/internal/base/commitpath"
 )
 
 // Log is a job's manifest log, as one coordinator uses it during its term: Latest, then Append and Sweep. Get, List and
@@ -29,6 +31,7 @@ type Log struct {
 	writing chan struct{} // closed when the Append under way is over; nil without one
 	coming  []byte        // the last line of what it writes
 	term    uint64        // the highest of any manifest that Latest met
+	minTerm uint64        // of further manifests: above that of every write that may still arrive
 	files   map[uint64][]FileRef
 	doomed  map[string]bool // files that are nobody's unless a kept manifest names them
 }
@@ -212,11 +215,14 @@ func (l *Log) read(ctx context.Context, number uint64) (m *Manifest, seal []byte
 	return m, lastLine(b), nil
 }
 
-// Append makes m durable under its number, which must follow the last one; it sets m.Format. ErrExists means that
+// Append makes m durable under its number, which must follow the last one; it sets m.Format and may raise m.Term. ErrExists means that
 // another coordinator has the number. Any other error leaves unclear whether m is committed. After either the term has
 // ended, and every further Append fails. One that would be too large to be read back is refused, and nothing has happened.
 func (l *Log) Append(ctx context.Context, m *Manifest) error {
 	m.Format = m.format()
+	l.mu.Lock()
+	m.Term = max(m.Term, l.minTerm)
+	l.mu.Unlock()
 	b, err := EncodeManifest(m)
 	if err != nil {
 		return err
@@ -243,11 +249,10 @@ func (l *Log) Append(ctx context.Context, m *Manifest) error {
 	l.mu.Lock()
 	l.writing, l.coming = written, lastLine(b)
 	l.mu.Unlock()
-	name := manifestName(l.prefix, m.Number)
-	err = l.storage.Create(ctx, name, func(w io.Writer) error {
-		_, err := w.Write(b)
-		return err
-	})
+	err = l.create(commitpath.Write.On(ctx), m.Number, b)
+	if errors.Is(err, commitpath.ErrLost) {
+		b, err = l.replaceLost(ctx, m, b)
+	}
 	if err == nil {
 		err = l.follows(ctx, m.Number, seal)
 	}
@@ -261,6 +266,34 @@ func (l *Log) Append(ctx context.Context, m *Manifest) error {
 	l.numbers, l.seal = append(l.numbers, m.Number), lastLine(b)
 	l.files[m.Number] = files
 	return nil
+}
+
+func (l *Log) create(ctx context.Context, number uint64, b []byte) error {
+	return l.storage.Create(ctx, manifestName(l.prefix, number), func(w io.Writer) error {
+		_, err := w.Write(b)
+		return err
+	})
+}
+
+// replaceLost writes m again after a lost write, and returns the copy that was stored.
+//
+// The other copy may arrive after a sweep has freed the name. If the two were equal, it would then
+// satisfy the fence of a replaced leader, and leave a gap that looks like damage. So the copies and
+// the later manifests all get different terms, as if the job had restarted in between.
+func (l *Log) replaceLost(ctx context.Context, m *Manifest, lost []byte) ([]byte, error) {
+	m.Term++
+	l.mu.Lock()
+	l.minTerm = m.Term + 1
+	l.mu.Unlock()
+	second, err := EncodeManifest(m)
+	if err == nil {
+		err = l.create(ctx, m.Number, second)
+	}
+	if errors.Is(err, ErrExists) { // the lost copy has arrived, or another leader's manifest
+		m.Term--
+		return lost, l.follows(ctx, m.Number+1, lastLine(lost))
+	}
+	return second, err
 }
 
 // next is the number that the next manifest has. It is called with the lock held.
@@ -277,7 +310,7 @@ func (l *Log) next() uint64 {
 // before, there are higher numbers. seal is the last line of what went before, which holds its checksum; nil: nothing did.
 func (l *Log) follows(ctx context.Context, number uint64, seal []byte) error {
 	if seal != nil {
-		before, err := l.storage.Open(ctx, manifestName(l.prefix, number-1))
+		before, err := l.storage.Open(commitpath.Fence.On(ctx), manifestName(l.prefix, number-1))
 		if errors.Is(err, ErrNotExist) {
 			return fmt.Errorf("%w: a newer leader already used and deleted this manifest number", ErrExists)
 		}
@@ -290,7 +323,7 @@ func (l *Log) follows(ctx context.Context, number uint64, seal []byte) error {
 			err = readAt(before, last, at)
 		}
 		if err = errors.Join(err, before.Close()); err == nil && !bytes.Equal(last, seal) {
-			err = fmt.Errorf("%w: manifest %d was deleted and rewritten by another leader", ErrExists, number-1)
+			err = fmt.Errorf("%w: manifest %d was written by another leader", ErrExists, number-1)
 		}
 		return err
 	}

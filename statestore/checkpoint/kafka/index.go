@@ -13,6 +13,7 @@ const recentBytes = 4 << 20
 // offsets, and nothing else does: so it does not matter which of the others compaction has removed already.
 type index struct {
 	next   int64               // up to where the log was read
+	whole  bool                // it has reached the end of the log at least once
 	keys   map[string]*entry   // all that is not removed, by key
 	names  map[string][]*entry // all but begun writes, by offset
 	litter map[string]bool     // names of which there is more than a file

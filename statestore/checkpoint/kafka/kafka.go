@@ -181,6 +181,7 @@ func (s *Storage) take(x *index, end int64, at time.Time, look func(*index)) (ne
 	if at.After(s.asOf) {
 		s.asOf = at
 	}
+	x.whole = true
 	look(x)
 	return 0, true, nil
 }

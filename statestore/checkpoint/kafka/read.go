@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/weir-run/weir/internal/base/commitpath"
 	"github.com/weir-run/weir/internal/base/storagewatch"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -22,6 +23,11 @@ func (s *Storage) Open(ctx context.Context, name string) (checkpoint.File, error
 	if err := checkpoint.CheckName(name); err != nil {
 		return nil, err
 	}
+	if commitpath.Fence.In(ctx) { // Create and Refresh have read the log up to their own record
+		if content := s.remembered(name); content != nil {
+			return smallFile{bytes.NewReader(content)}, nil
+		}
+	}
 	for {
 		f, err := s.open(ctx, name)
 		if errors.Is(err, errGone) { // the next look finds none, or another
@@ -32,6 +38,16 @@ func (s *Storage) Open(ctx context.Context, name string) (checkpoint.File, error
 		}
 		return f, nil
 	}
+}
+
+// remembered returns a file as of the last record that was read, or nil if it is not in memory.
+func (s *Storage) remembered(name string) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.index.file(name); e != nil && s.index.whole {
+		return e.content
+	}
+	return nil
 }
 
 func (s *Storage) open(ctx context.Context, name string) (checkpoint.File, error) {

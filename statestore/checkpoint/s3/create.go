@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/internal/base/commitpath"
 	"github.com/weir-run/weir/internal/base/storagewatch"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -70,6 +71,7 @@ type upload struct {
 	*Storage
 	key    *string
 	token  string
+	eager  bool                   // the next request does not wait for 100 Continue
 	buffer *[]byte                // what is not sent yet
 	id     *string                // of an upload in parts; nil: none has begun
 	parts  []*types.CompletedPart // each is set by the goroutine that sends it
@@ -164,10 +166,15 @@ func (u *upload) begin(ctx context.Context) error {
 func (u *upload) commit(ctx context.Context) error {
 	if u.id == nil {
 		sum := checksum(*u.buffer)
+		u.eager = commitpath.Write.In(ctx)
 		return u.decide(ctx, 0, func(ctx context.Context) error {
 			_, err := u.client.PutObject(ctx, &sdk.PutObjectInput{
 				Bucket: &u.bucket, Key: u.key, Body: bytes.NewReader(*u.buffer), ContentLength: aws.Int64(int64(len(*u.buffer))),
 				IfNoneMatch: aws.String("*"), ChecksumCRC32C: sum, Metadata: map[string]string{tokenKey: u.token},
+			}, func(o *sdk.Options) {
+				if u.eager {
+					o.ContinueHeaderThresholdBytes = -1
+				}
 			})
 			return err
 		})
@@ -212,6 +219,7 @@ func (u *upload) decide(ctx context.Context, work time.Duration, send func(conte
 		case refused:
 			return err
 		case rejected:
+			u.eager = false
 			if u.id != nil && isConflict(err) { // S3 will not complete this upload, and only the caller can write the parts again
 				return u.look(ctx, fmt.Errorf("a concurrent write or deletion ended the upload: %w", err), time.Now().Add(visible))
 			}
@@ -222,6 +230,8 @@ func (u *upload) decide(ctx context.Context, work time.Duration, send func(conte
 			until := time.Now().Add(visible) // the lost response may have said that the name is taken
 			if work > 0 {
 				until = began.Add(u.timeout + work)
+			} else if u.eager { // the caller's next write finds that out sooner
+				until = began
 			}
 			return u.look(ctx, err, until)
 		default:
@@ -248,6 +258,8 @@ func (u *upload) look(ctx context.Context, cause error, until time.Time) error {
 		return nil
 	case err == nil:
 		return checkpoint.ErrExists
+	case fateOf(err) == missing && u.eager:
+		return fmt.Errorf("%w: %w", commitpath.ErrLost, cause)
 	case fateOf(err) == missing:
 		return fmt.Errorf("the outcome of the write is unknown; the object may still appear: %w", cause)
 	}

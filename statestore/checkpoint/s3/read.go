@@ -13,6 +13,7 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 
+	"github.com/weir-run/weir/internal/base/commitpath"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -76,10 +77,14 @@ func (s *Storage) Open(ctx context.Context, name string) (checkpoint.File, error
 
 func (s *Storage) open(ctx context.Context, name string) (*file, error) {
 	f := &file{name: name, opened: &s.opened}
+	tail := tailBytes
+	if commitpath.Fence.In(ctx) { // a whole manifest can exceed the TCP window of an idle connection
+		tail = commitpath.FenceBytes
+	}
 	var tag *string
 	err := s.retry(ctx, func(ctx context.Context) error {
 		got, err := s.client.GetObject(ctx, &sdk.GetObjectInput{
-			Bucket: &s.bucket, Key: s.key(name), Range: aws.String("bytes=-" + strconv.Itoa(tailBytes)),
+			Bucket: &s.bucket, Key: s.key(name), Range: aws.String("bytes=-" + strconv.Itoa(tail)),
 		})
 		if isEmpty(err) {
 			f.size, f.tail = 0, nil
@@ -208,8 +213,8 @@ func (f *file) Close() error {
 	return nil
 }
 
-// whole says that nothing more is read over the network.
-func (f *file) whole() bool { return f.size == int64(len(f.tail)) }
+// whole says that Open has read all that its caller needs.
+func (f *file) whole() bool { return f.size <= tailBytes }
 
 // openFiles are those that this process reads over the network, and those that it has deleted meanwhile.
 type openFiles struct {

@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -42,7 +43,8 @@ func script(t *testing.T, answer http.HandlerFunc) *s3.Storage {
 	}
 	var probe atomic.Pointer[string] // token of the first write in one piece, which wins
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body) // a client that has gone needs no answer
+		body, _ := io.ReadAll(r.Body) // a client that has gone needs no answer
+		r.Body = io.NopCloser(bytes.NewReader(body))
 		token := r.Header.Get(tokenHeader)
 		switch query := r.URL.Query(); {
 		case !strings.Contains(r.URL.Path, "/.weir-probe-"):

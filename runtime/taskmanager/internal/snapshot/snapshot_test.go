@@ -1,10 +1,14 @@
 package snapshot
 
 import (
+	"context"
+	"errors"
+	"io"
 	"slices"
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/commitpath"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -33,12 +37,38 @@ func TestAnEpochWaitsForItsTriggerAndCarriesAbortedSnapshots(t *testing.T) {
 	}
 }
 
+// losing loses every write whose caller has promised to recover from that.
+type losing struct {
+	checkpoint.MemoryStorage
+	lost int
+}
+
+func (l *losing) Create(ctx context.Context, name string, write func(io.Writer) error) error {
+	if !commitpath.Write.In(ctx) {
+		return l.MemoryStorage.Create(ctx, name, write)
+	}
+	l.lost++
+	return errors.Join(write(io.Discard), commitpath.ErrLost)
+}
+
+func TestALostSnapshotIsWrittenAgain(t *testing.T) {
+	storage := &losing{}
+	writeAndRead(t, storage)
+	if storage.lost != 1 {
+		t.Errorf("%d writes were lost, want 1", storage.lost)
+	}
+}
+
 func TestAWrittenEpochReadsBackInSenderOrder(t *testing.T) {
+	writeAndRead(t, &checkpoint.MemoryStorage{})
+}
+
+func writeAndRead(t *testing.T, storage checkpoint.Storage) {
 	run := func(key string) []byte {
 		return functions.AppendMessage(nil, &functions.Message{Key: []byte(key)})
 	}
 	var ack wire.Acknowledge
-	w := Writer{Storage: &checkpoint.MemoryStorage{}, Name: func(id string) string { return id }, Send: func(wire.Message) {}}
+	w := Writer{Storage: storage, Name: func(id string) string { return id }, Send: func(wire.Message) {}}
 	w.Write(t.Context(), &Epoch{Trigger: 1, Snapshots: []*Snapshot{
 		{Task: 0, Queued: []queue.Part{{Run: run("3")}}, Settled: []string{"a", "b"}},
 		{Task: 1, Mailbox: []queue.Part{{Run: run("1")}}, Recorded: [][]byte{run("2")}, Unsettled: []string{"b"}},

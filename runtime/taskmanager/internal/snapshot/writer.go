@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/weir-run/weir/internal/base/commitpath"
 	"github.com/weir-run/weir/internal/base/failpoint"
 	"github.com/weir-run/weir/internal/base/storagewatch"
 	"github.com/weir-run/weir/internal/shared/telemetry"
@@ -121,11 +123,15 @@ func (w *Writer) write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) err
 
 // create makes a file durable, and adds the time that write takes to cost.
 func (w *Writer) create(ctx context.Context, name string, cost *time.Duration, write func(io.Writer) error) error {
-	err := w.Storage.Create(ctx, name, func(out io.Writer) error {
+	timed := func(out io.Writer) error {
 		started := time.Now()
 		defer func() { *cost += time.Since(started) }()
 		return write(out)
-	})
+	}
+	err := w.Storage.Create(commitpath.Write.On(ctx), name, timed)
+	if errors.Is(err, commitpath.ErrLost) { // a copy that arrives late is swept like any unused file
+		err = w.Storage.Create(ctx, name, timed)
+	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
