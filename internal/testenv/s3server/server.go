@@ -10,7 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -115,19 +115,15 @@ func (s *Server) start(ctx context.Context, binary string) error {
 	return nil
 }
 
-// await returns when the server answers.
+// await returns when the server accepts connections, with or without TLS.
 func (s *Server) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	tick := time.NewTicker(askAgain)
 	defer tick.Stop()
 	for {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL(), nil)
-		if err != nil {
-			return err
-		}
-		if answer, err := http.DefaultClient.Do(request); err == nil {
-			return answer.Body.Close() // that it refuses us shows that it is there
+		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.address); err == nil {
+			return conn.Close()
 		}
 		select {
 		case <-tick.C:

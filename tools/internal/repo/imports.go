@@ -80,6 +80,7 @@ var table = []row{
 	{"internal/testenv", everything},
 	{"tools/internal", everything},
 	{"tools/internal/e2e/statefun", with(everything, "tools/internal/bench/machine")},
+	{"tools/internal/bench/latency", with(everything, "tools/internal/bench/...", "tools/internal/e2e/network")},
 	{"bench/peers/temporal", nil},
 }
 

@@ -44,6 +44,7 @@ type results struct {
 	Workflows           WorkflowRun
 	Temporal            *TemporalRun // nil if it was not measured
 	Density             *DensityRun  // likewise
+	Latency             *LatencyRun  // likewise
 	Peers               peerRuns
 	Scenarios           scenarios
 
@@ -69,6 +70,7 @@ func load(dir string) (*results, error) {
 		"peers-cluster.json":   {into: &r.Cluster, ownOrigin: true, optional: true},
 		"peers-disk.json":      {into: &r.Disk, ownOrigin: true, optional: true},
 		"peers-density.json":   {into: &r.Density, ownOrigin: true, optional: true},
+		"peers-latency.json":   {into: &r.Latency, ownOrigin: true, optional: true},
 		"peers-temporal.json":  {into: &r.Temporal, ownOrigin: true, optional: true},
 	} {
 		path, origin := filepath.Join(dir, name), r

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/tools/internal/bench/calls"
+	"github.com/weir-run/weir/tools/internal/bench/restate"
 )
 
 const (
@@ -25,8 +25,6 @@ const (
 )
 
 // restateSystem is Restate with the defaults that it is shipped with, as one node, and its counter in a process of its own.
-// npm brings the server, without install scripts, one of which reports statistics; cargo builds the counter. Both lock what
-// they bring, and it is kept for each text of the lock files in bench/peers/restate.
 type restateSystem struct {
 	cache string // of what was fetched and built, shared by all runs of a machine
 
@@ -34,80 +32,10 @@ type restateSystem struct {
 }
 
 func (r *restateSystem) prepare(ctx context.Context) (string, error) {
-	source := filepath.Join(sources, restateName)
-	if err := r.fetch(ctx, source); err != nil {
-		return "", fmt.Errorf("fetch restate: %w", err)
-	}
-	if err := r.build(ctx, source); err != nil {
-		return "", fmt.Errorf("build the counter of restate: %w", err)
-	}
-	var manifest struct{ Version string } // the server itself must not run outside its namespace
-	text, err := os.ReadFile(filepath.Join(r.server, "..", "..", "package.json"))
-	if err := errors.Join(err, json.Unmarshal(text, &manifest)); err != nil {
-		return "", fmt.Errorf("read the version of restate: %w", err)
-	}
-	return manifest.Version, nil
-}
-
-// fetch brings the server into the cache, whole or not at all.
-func (r *restateSystem) fetch(ctx context.Context, source string) error {
-	kept, err := r.place("restate-server", filepath.Join(source, "package-lock.json"))
-	if err != nil {
-		return err
-	}
-	if _, err := os.Stat(kept); err != nil {
-		half, err := os.MkdirTemp(r.cache, "fetch-")
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(half) // what is left of it does no harm
-		for _, name := range []string{"package.json", "package-lock.json"} {
-			text, err := os.ReadFile(filepath.Join(source, name))
-			if err = errors.Join(err, os.WriteFile(filepath.Join(half, name), text, 0o644)); err != nil {
-				return err
-			}
-		}
-		npm := exec.CommandContext(ctx, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefix", half)
-		if out, err := npm.CombinedOutput(); err != nil {
-			return fmt.Errorf("npm: %w: %s", err, out)
-		}
-		if err := os.Rename(half, kept); err != nil {
-			return err
-		}
-	}
-	found, err := filepath.Glob(filepath.Join(kept, "node_modules", "@restatedev", "restate-server-*", "bin", "restate-server"))
-	if err != nil || len(found) != 1 {
-		return fmt.Errorf("find the server in %s: %d programs, %v", kept, len(found), err)
-	}
-	r.server = found[0]
-	return nil
-}
-
-// build is up to date at once when nothing has changed.
-func (r *restateSystem) build(ctx context.Context, source string) error {
-	target, err := r.place("restate-counter", filepath.Join(source, "Cargo.lock"))
-	if err != nil {
-		return err
-	}
-	cargo := exec.CommandContext(ctx, "cargo", "build", "--quiet", "--release", "--locked",
-		"--manifest-path", filepath.Join(source, "Cargo.toml"), "--target-dir", target)
-	if out, err := cargo.CombinedOutput(); err != nil {
-		return fmt.Errorf("cargo: %w: %s", err, out)
-	}
-	r.counter = filepath.Join(target, "release", "peer-restate")
-	return nil
-}
-
-// place is where what a lock file names is kept.
-func (r *restateSystem) place(what, lock string) (string, error) {
-	text, err := os.ReadFile(lock)
-	if err != nil {
-		return "", fmt.Errorf("%w; run from the root of the repository", err)
-	}
-	if err := os.MkdirAll(r.cache, 0o755); err != nil {
-		return "", err
-	}
-	return filepath.Join(r.cache, fmt.Sprintf("%s-%x", what, sha256.Sum256(text))[:len(what)+1+16]), nil
+	programs := restate.Programs{Cache: r.cache}
+	version, err := programs.Prepare(ctx)
+	r.server, r.counter = programs.Server, programs.Counter
+	return version, err
 }
 
 // restateServer is the server and the process of its counter.

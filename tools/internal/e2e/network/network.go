@@ -30,26 +30,27 @@ import (
 const (
 	// packetBytes is the largest packet that a device is told to send: few of them carry much, since each costs two system calls.
 	packetBytes = 16 << 10
-	// heldPackets is how many packets of one host may be on slow links, as in a router; more are lost.
+	// heldPackets is how many packets may be on a slow link, as in a router; more are lost.
 	heldPackets = 4096
 )
 
 // Network is the wires between hosts.
 type Network struct {
 	*Faults
+	// Sleep, if set before Run, waits out delays. Go's timers can be a millisecond late.
+	Sleep func(time.Duration)
 	ports map[netip.Addr]*port // all are there when Run begins
 }
 
 // port is where the network meets a host.
 type port struct {
-	device io.ReadWriteCloser // takes and gives one packet at a time
-	held   chan held
+	device io.ReadWriteCloser  // takes and gives one packet at a time
+	held   map[*port]chan held // by receiver, so that a slow link holds up no other
 }
 
 // held is a packet on a slow link.
 type held struct {
 	until  time.Time
-	to     *port
 	packet []byte
 }
 
@@ -60,20 +61,24 @@ func New() *Network {
 
 // Join adds a host before Run. The device is closed by Run.
 func (n *Network) Join(address netip.Addr, device io.ReadWriteCloser) {
-	n.ports[address] = &port{device: device, held: make(chan held, heldPackets)}
+	n.ports[address] = &port{device: device, held: map[*port]chan held{}}
 }
 
 // Run carries packets until ctx is done.
 func (n *Network) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for address, p := range n.ports {
+		for _, to := range n.ports {
+			link := make(chan held, heldPackets)
+			p.held[to] = link
+			group.Go(func() error { n.deliver(ctx, link, to); return nil })
+		}
 		group.Go(func() error {
 			if err := n.carry(p); err != nil {
 				return fmt.Errorf("network of %v: %w", address, err)
 			}
 			return nil
 		})
-		group.Go(func() error { p.deliver(ctx); return nil })
 	}
 	group.Go(func() error {
 		<-ctx.Done()
@@ -109,7 +114,7 @@ func (n *Network) carry(from *port) error {
 			}
 		case fault.Delay > 0:
 			select {
-			case from.held <- held{time.Now().Add(fault.Delay), to, append([]byte(nil), packet[:size]...)}:
+			case from.held[to] <- held{time.Now().Add(fault.Delay), append([]byte(nil), packet[:size]...)}:
 			default: // a router that is full loses packets too
 			}
 		default:
@@ -119,17 +124,20 @@ func (n *Network) carry(from *port) error {
 }
 
 // deliver hands on what is held, in order.
-func (p *port) deliver(ctx context.Context) {
+func (n *Network) deliver(ctx context.Context, link <-chan held, to *port) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case h := <-p.held:
+		case h := <-link:
+			if n.Sleep != nil {
+				n.Sleep(time.Until(h.until))
+			}
 			select {
 			case <-ctx.Done():
 				return
 			case <-time.After(time.Until(h.until)):
-				h.to.take(h.packet)
+				to.take(h.packet)
 			}
 		}
 	}
