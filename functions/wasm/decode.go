@@ -2,6 +2,7 @@ package wasm
 
 import (
 	"bytes"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -76,6 +77,10 @@ type module struct {
 	standard  bool   // made by the standard Go toolchain: it leaves a go:buildid section
 	snapshot  bool   // it has a snapshotSection
 	reshapes  bool   // an instruction writes to a table or names a segment: memory and globals are not all its state
+
+	// startDeclared means that ref.func may name the start function. wazero cannot tell, because
+	// the rewriter exports that function, which declares it.
+	startDeclared bool
 }
 
 type funcType struct{ params, results []byte }
@@ -269,7 +274,19 @@ func decode(b []byte) (*module, *Refusal) {
 	if len(m.bodies) != len(m.funcs) {
 		return nil, &Refusal{Code: Malformed, Detail: "the function and the code section differ in length"}
 	}
+	if m.dataCount != nil && int((&cursor{b: m.dataCount}).u32()) != len(m.segments) { // the rewriter may drop both
+		return nil, &Refusal{Code: Malformed, Detail: "the data count differs from the length of the data section"}
+	}
+	m.startDeclared = m.start >= 0 && m.declares(uint32(m.start))
 	return m, m.check()
+}
+
+// declares reports whether an export, a global or an element segment names function f.
+func (m *module) declares(f uint32) bool {
+	refers := func(expr []byte) bool { return expr[0] == opRefFunc && (&cursor{b: expr[1:]}).u32() == f }
+	return slices.ContainsFunc(m.exports, func(e export) bool { return e.kind == kindFunc && e.index == f }) ||
+		slices.ContainsFunc(m.globals, func(g global) bool { return refers(g.init) }) ||
+		slices.ContainsFunc(m.elements, func(e element) bool { return slices.Contains(e.funcs, f) || slices.ContainsFunc(e.exprs, refers) })
 }
 
 func (m *module) section(id byte, c *cursor) {

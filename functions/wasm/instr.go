@@ -38,6 +38,8 @@ const (
 	opF32Const     = 0x43
 	opF64Const     = 0x44
 	opI32Eqz       = 0x45
+	opI32Ne        = 0x47
+	opI64Ne        = 0x52
 	opI32GeU       = 0x4F
 	opI64GeS       = 0x59
 	opI64Or        = 0x84
@@ -45,7 +47,13 @@ const (
 	opI64LtS       = 0x53
 	opI32Add       = 0x6A
 	opI32Sub       = 0x6B
+	opI32Mul       = 0x6C
+	opI32RemS      = 0x6F
+	opI32RemU      = 0x70
 	opI64Sub       = 0x7D
+	opI64Mul       = 0x7E
+	opI64RemS      = 0x81
+	opI64RemU      = 0x82
 	opI64ShrU      = 0x88
 	opI32WrapI64   = 0xA7
 	opI64ExtendU   = 0xAD

@@ -212,6 +212,9 @@ func (m *module) checkExports() *Refusal {
 		if e.kind == kindFunc && int64(e.index) >= int64(len(m.imports)+len(m.funcs)) {
 			return &Refusal{Code: Malformed, Where: where, Detail: "the function index is out of range"}
 		}
+		if e.kind == kindGlobal && int64(e.index) >= int64(len(m.globals)) { // the rewriter's own follow
+			return &Refusal{Code: Malformed, Where: where, Detail: "the global index is out of range"}
+		}
 		byName[e.name] = e
 	}
 	if e, ok := byName["memory"]; !ok || e.kind != kindMemory {

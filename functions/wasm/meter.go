@@ -62,6 +62,7 @@ const (
 	editHelper                       // a memory.copy or memory.fill; arg: the helper that replaces it
 	editCopy                         // a short memory.copy; arg: its size
 	editClear                        // a short memory.fill with 0; arg: its size
+	editRemainder                    // see expandRemainders
 )
 
 // edit is one place where the rewriter departs from the code: drop bytes of it are replaced.
@@ -221,6 +222,11 @@ func (w *planner) instruction(m *module) {
 	case opI32WrapI64:
 		w.spend(1, at)
 		w.narrow(at)
+	case opI32RemS, opI32RemU, opI64RemS, opI64RemU:
+		w.spend(1, at)
+		if expandRemainders {
+			w.edits = append(w.edits, edit{at: int32(at), drop: 1, kind: editRemainder})
+		}
 	case opCall, opCallIndirect, opRefFunc: // paid where their index was read
 	default:
 		w.spend(1, at)
@@ -243,6 +249,9 @@ func (w *planner) index(op byte, at int, m *module) (misc uint32) {
 			w.call(at)
 		} else {
 			w.spend(costRef, at)
+			if int64(f) == m.start && !m.startDeclared {
+				w.c.fail(Invalid, "ref.func refers to an undeclared function")
+			}
 		}
 		w.edits = append(w.edits, edit{at: int32(at), drop: int32(w.c.at - at), kind: kind, arg: f})
 	case opCallIndirect:

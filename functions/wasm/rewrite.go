@@ -9,7 +9,7 @@ import (
 
 // rewriterVersion is part of every cache key: change it whenever rewritten code, machine code or
 // images change.
-const rewriterVersion = 14
+const rewriterVersion = 15
 
 // Names that the rewriter exports to the host.
 const (
@@ -87,18 +87,19 @@ func (w *metered) typeOf(params, results []byte) uint32 {
 	return uint32(len(w.types) - 1)
 }
 
-// scratchLocals are the locals that are added to a function: for metering one i64 and one i32, the target of a short copy, and the first of those that are narrowed.
-type scratchLocals struct{ fuel, short, target, narrowed uint64 }
+// scratchLocals are the locals that are added to a function: for metering one i64 and one i32, the target of a short copy, the first of those that are narrowed,
+// and the first of two i64 for the operands of a remainder.
+type scratchLocals struct{ fuel, short, target, narrowed, operands uint64 }
 
 // function appends the rewritten body of function i. If it calls, its code is wrapped in a block,
 // after which every return restores the depth.
 func (w *metered) function(out []byte, i int, p *plan) []byte {
 	b, t := &w.m.bodies[i], w.m.types[w.m.funcs[i]]
 	first := uint64(len(t.params)) + b.localCount
-	locals := scratchLocals{fuel: first, short: first + 1, target: first + 2, narrowed: first + 3}
-	out = appendUint(out, uint64(b.localGroups)+2)
+	locals := scratchLocals{fuel: first, short: first + 1, target: first + 2, narrowed: first + 3, operands: first + 3 + uint64(len(p.narrowed))}
+	out = appendUint(out, uint64(b.localGroups)+3)
 	out = append(out, b.locals...)
-	out = append(out, 1, typeI64, byte(2+len(p.narrowed)), typeI32)
+	out = append(out, 1, typeI64, byte(2+len(p.narrowed)), typeI32, 2, typeI64)
 	out = w.loadFuel(out, locals.fuel)
 	frame, entry := w.m.frame(i, p), p.pieces[0]
 	if !p.calls {
@@ -153,6 +154,8 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 			out = p.probe(out, e.arg, locals)
 		case editCopy, editClear:
 			out = appendShortCopy(out, e, locals)
+		case editRemainder:
+			out = appendRemainder(out, code[e.at], locals)
 		case editHelper:
 			out = w.call(out, w.helperIndex(e.arg), locals.fuel)
 		case editBulk:
