@@ -80,6 +80,10 @@ test-client: build ## ESLint, tsc and tests of the TypeScript client against a r
 typescript-engine: ## rebuild the embedded QuickJS engine; the script lists what it needs
 	bash tools/build-typescript-engine.sh
 
+.PHONY: test-sandbox
+test-sandbox: build ## the WebAssembly suite and libraries on arm64, and released modules with --untrusted-tenants; PARTS='arm64 untrusted'; the script lists what each needs
+	bash tools/test-sandbox.sh $(PARTS)
+
 .PHONY: console test-console
 console: build ## regenerate the web console's API types and rebuild its embedded assets; needs Node.js 20.19 or later
 	sh tools/console.sh build
@@ -236,6 +240,7 @@ bench-publish: build ## measure every figure of docs/benchmarks.md at this commi
 	@git diff --quiet HEAD || { echo 'commit your changes first: published figures name their commit' >&2; exit 1; }
 	rm -rf .cache/results
 	go run ./tools/internal/bench/peers -mix six,more,disk -records 28000000
+	go run ./tools/internal/bench/peers -mix state,zipf -records 28000000
 	go run ./tools/internal/bench/peers -mix cluster -records 48000000
 	go run ./tools/internal/bench/peers -json all
 	go run ./tools/internal/bench/peers -workflows -seconds 4

@@ -82,8 +82,10 @@ func hostType(name string) (params, results string) {
 		return "7f", "7f"
 	case "wasi_snapshot_preview1.clock_time_get":
 		return "7f 7e 7f", "7f"
-	case "wasi_snapshot_preview1.fd_write", "wasi_snapshot_preview1.poll_oneoff":
+	case "wasi_snapshot_preview1.fd_write", "wasi_snapshot_preview1.poll_oneoff", "weir.value_decode":
 		return "7f 7f 7f 7f", "7f"
+	case "wasi_snapshot_preview1.sock_send", "weir.value_encode":
+		return "7f 7f 7f 7f 7f", "7f"
 	}
 	return "7f 7f", "7f"
 }

@@ -11,14 +11,10 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 )
 
-// build is the pipeline from uploaded bytes to a code directory, or to a draft. It belongs in the
+// build is the pipeline from a decoded module to a code directory, or to a draft. It belongs in the
 // compiler child, because wazero is the first code that a stranger's function bodies reach. The
 // error of a module that is not run is a *Refusal.
-func build(dir string, b []byte, draft bool) (err error) {
-	m, refusal := decode(b)
-	if refusal != nil {
-		return refusal
-	}
+func (m *module) build(dir, digest string, draft, untrusted bool) (err error) {
 	plans, refusal := m.plan(pieceCost)
 	if refusal != nil {
 		return refusal
@@ -28,7 +24,7 @@ func build(dir string, b []byte, draft bool) (err error) {
 	if draft {
 		codeDir = ""
 	}
-	p, err := newProgram(experimental.WithCompilationWorkers(unbounded, runtime.GOMAXPROCS(0)), codeDir, module)
+	p, err := newProgram(experimental.WithCompilationWorkers(unbounded, runtime.GOMAXPROCS(0)), codeDir, module, untrusted)
 	if errors.As(err, new(syscall.Errno)) { // the cache's disk, not the module
 		return fmt.Errorf("store the compiled code: %w; check the disk of the data directory", err)
 	}
@@ -41,7 +37,7 @@ func build(dir string, b []byte, draft bool) (err error) {
 		if err != nil {
 			return err
 		}
-		t.Digest = Digest(b)
+		t.Digest = digest
 		f, err := os.Create(filepath.Join(dir, draftFile))
 		if err != nil {
 			return err
@@ -53,6 +49,9 @@ func build(dir string, b []byte, draft bool) (err error) {
 		return err
 	}
 	i.Close()
+	if untrusted {
+		return writeSkeleton(dir, w)
+	}
 	if err := improveCode(dir, w.signatures); err != nil {
 		return fmt.Errorf("optimize the compiled code: %w", err)
 	}

@@ -41,9 +41,10 @@ type code struct {
 
 // codeCache loads each code once, and keeps the most recently used after their last user is gone.
 type codeCache struct {
-	dir    string
-	budget *membudget.Budget
-	unhook func() // ends eviction by the budget
+	dir       string
+	budget    *membudget.Budget
+	unhook    func() // ends eviction by the budget
+	untrusted bool   // see untrusted.go
 
 	mu          sync.Mutex
 	byKey       map[string]*code
@@ -66,7 +67,7 @@ func (c *codeCache) limit() int64 {
 	return c.budget.Cache(min(maxUnusedCode, c.budget.Limit()/unusedCodePart))
 }
 
-func (c *codeCache) path(key string) string { return filepath.Join(c.dir, entryName(key)) }
+func (c *codeCache) path(key string) string { return filepath.Join(c.dir, c.entryName(key)) }
 
 // acquire returns loaded code, which the caller must release.
 func (c *codeCache) acquire(key string) (*code, error) {

@@ -59,7 +59,7 @@ const (
 const draftMark = "draft"
 
 // RunCompiler is the compiler child: it takes the module on stdin through the whole pipeline. args are a directory for the
-// results, the limit of its address space in bytes, 0 for none, and for a draft its mark. It returns the exit code.
+// results, the limit of its address space in bytes, 0 for none, and optionally "draft" or "untrusted". It returns the exit code.
 func RunCompiler(args []string, stdin io.Reader, stdout io.Writer) int {
 	v, code := verdict{Done: true}, 0
 	if err := runCompiler(args, stdin); err != nil {
@@ -103,8 +103,9 @@ func (v *verdict) err() error {
 
 func runCompiler(args []string, stdin io.Reader) error {
 	draft := len(args) == 3 && args[2] == draftMark
-	if len(args) != 2 && !draft {
-		return fmt.Errorf("%s takes a directory, a limit and optionally %q; got %q", CompilerCommand, draftMark, args)
+	untrusted := len(args) == 3 && args[2] == untrustedMark
+	if len(args) != 2 && !draft && !untrusted {
+		return fmt.Errorf("%s takes a directory, a limit and optionally %q or %q; got %q", CompilerCommand, draftMark, untrustedMark, args)
 	}
 	limit, err := strconv.ParseInt(args[1], 10, 64)
 	if err != nil {
@@ -119,7 +120,11 @@ func runCompiler(args []string, stdin io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("read module: %w", err)
 	}
-	return build(args[0], module, draft)
+	m, refusal := decode(module)
+	if refusal != nil {
+		return refusal
+	}
+	return m.build(args[0], Digest(module), draft, untrusted)
 }
 
 // compilerGC is how much garbage a child makes before it collects, in percent of what it holds.
@@ -233,6 +238,9 @@ func (e *Engine) child(ctx context.Context, dir string, budget int64, options []
 		limit = 0 // the race detector reserves terabytes of addresses
 	}
 	args := append(e.cfg.Compiler[1:len(e.cfg.Compiler):len(e.cfg.Compiler)], dir, strconv.FormatInt(limit, 10))
+	if e.codes.untrusted {
+		args = append(args, untrustedMark)
+	}
 	cmd := exec.CommandContext(ctx, e.cfg.Compiler[0], append(args, options...)...)
 	cmd.Env = []string{compilerMark + "=1", compilerBudget + "=" + strconv.FormatInt(budget, 10)}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a signal to the server's terminal is not for the child

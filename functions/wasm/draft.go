@@ -78,7 +78,7 @@ func (e *Engine) Interpret(ctx context.Context, d *Draft, limits Limits) (*Modul
 	if !e.cfg.Drafts {
 		return nil, errNoDrafts
 	}
-	p, err := newProgram(ctx, "", d.module)
+	p, err := newProgram(ctx, "", d.module, false)
 	if err != nil {
 		return nil, fmt.Errorf("load module %s: %w", d.Digest, err)
 	}

@@ -330,3 +330,13 @@ func TestAFailureIsShortWhateverTheNames(t *testing.T) {
 		t.Errorf("the failure is %.100v, with a stack of %d bytes", err, len(f.Stack))
 	}
 }
+
+// A module that is pre-initialised loses its data sections before wazero validates it.
+func TestAWrongDataCountIsRefused(t *testing.T) {
+	m := plain()
+	m.custom = section(0, text("weir:snapshot"))
+	b := bytes.Replace(m.bytes(), section(dataCount, size(1)), section(dataCount, size(2)), 1)
+	if _, err := newEngine(t).Prepare(t.Context(), b); err == nil || !strings.Contains(err.Error(), "the data count differs") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}

@@ -104,6 +104,7 @@ type Instance struct {
 	limits   Limits
 	workflow *workflowLimit
 	rest     int64     // fuel beyond the current slice
+	granted  int64     // fuel beyond the limit, in the current call; see decline
 	spent    int64     // by the last call
 	deadline time.Time // of the current call, by the wall clock
 	clock    clock
@@ -340,7 +341,7 @@ func (i *Instance) begin() {
 	i.log.begin(now)
 	i.linear.refused = false
 	first := min(i.limits.Fuel, sliceFuel)
-	i.rest = i.limits.Fuel - first
+	i.rest, i.granted = i.limits.Fuel-first, 0
 	i.fuel.Set(uint64(first))
 	if i.sampler.profile != nil {
 		i.setSlice(i.sampler.due)
@@ -348,7 +349,7 @@ func (i *Instance) begin() {
 }
 
 func (i *Instance) finish() {
-	i.spent = i.limits.Fuel - i.rest - int64(i.fuel.Get())
+	i.spent = i.limits.Fuel + i.granted - i.rest - int64(i.fuel.Get())
 	i.log.end()
 }
 
@@ -381,7 +382,7 @@ func (i *Instance) yield([]uint64) {
 	}
 	if time.Now().After(i.deadline) {
 		i.fuel.Set(0)
-		panic(i.limits.tooLong())
+		panic(i.limits.tooLong(i.belt()))
 	}
 	next := min(i.rest, sliceFuel)
 	i.rest -= next

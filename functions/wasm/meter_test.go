@@ -101,7 +101,7 @@ func newMetered(t *testing.T, b []byte, full uint32) *Instance {
 			t.Error(err)
 		}
 	})
-	if err := instantiateHost(ctx, rt); err != nil {
+	if err := instantiateHost(ctx, rt, false); err != nil {
 		t.Fatal(err)
 	}
 	code, err := rt.CompileModule(ctx, w.encode())

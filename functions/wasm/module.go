@@ -82,11 +82,11 @@ func (l *Limits) tooDeep() error {
 }
 
 // tooLong is how a call ends that the wall clock stops.
-func (l *Limits) tooLong() error {
+func (l *Limits) tooLong(belt time.Duration) error {
 	if l.draft {
-		return fmt.Errorf("%w: wall-clock limit of %v", ErrInterpreter, l.belt)
+		return fmt.Errorf("%w: wall-clock limit of %v", ErrInterpreter, belt)
 	}
-	return fmt.Errorf("%w: wall-clock limit of %v exceeded", ErrFuel, l.belt)
+	return fmt.Errorf("%w: wall-clock limit of %v exceeded", ErrFuel, belt)
 }
 
 // Module is code from which instances are made: compiled, or for weir dev interpreted. It is safe for concurrent use.

@@ -62,9 +62,17 @@ var cacheSuffix = sync.OnceValue(func() string {
 })
 
 // entryName returns the name in the cache for a digest.
-func entryName(digest string) string { return strings.TrimPrefix(digest, "sha256:") + cacheSuffix() }
+func (c *codeCache) entryName(digest string) string {
+	name := strings.TrimPrefix(digest, "sha256:") + cacheSuffix()
+	if c.untrusted {
+		name += "-" + untrustedMark
+	}
+	return name
+}
 
-func (e *Engine) preparedPath(digest string) string { return e.path(preparedDir, entryName(digest)) }
+func (e *Engine) preparedPath(digest string) string {
+	return e.path(preparedDir, e.codes.entryName(digest))
+}
 
 // checkDigest keeps a digest that came from elsewhere from naming another file.
 func checkDigest(digest string) error {

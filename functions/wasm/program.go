@@ -32,7 +32,7 @@ func runtimeConfig(c wazero.RuntimeConfig) wazero.RuntimeConfig {
 
 // newProgram validates a module, and compiles it into dir unless its code is there. If dir is
 // empty, the program is interpreted.
-func newProgram(ctx context.Context, dir string, module []byte) (_ *program, err error) {
+func newProgram(ctx context.Context, dir string, module []byte, untrusted bool) (_ *program, err error) {
 	p, config := &program{}, wazero.NewRuntimeConfigInterpreter()
 	if dir != "" {
 		if p.cache, err = wazero.NewCompilationCacheWithDir(dir); err != nil {
@@ -41,8 +41,8 @@ func newProgram(ctx context.Context, dir string, module []byte) (_ *program, err
 		config = wazero.NewRuntimeConfigCompiler().WithCompilationCache(p.cache)
 	}
 	p.runtime = wazero.NewRuntimeWithConfig(ctx, runtimeConfig(config))
-	if err = instantiateHost(ctx, p.runtime); err == nil {
-		p.compiled, err = p.runtime.CompileModule(ctx, module)
+	if p.compiled, err = p.runtime.CompileModule(ctx, module); err == nil {
+		err = instantiateHost(ctx, p.runtime, untrusted)
 	}
 	if err != nil {
 		return nil, errors.Join(err, p.close())
@@ -84,7 +84,7 @@ func writeSkeleton(dir string, w *metered) error {
 	if err := os.Rename(path, aside); err != nil {
 		return err
 	}
-	stubs, err := newProgram(unbounded, dir, skeleton) // only to learn the name of its file
+	stubs, err := newProgram(unbounded, dir, skeleton, false) // only to learn the name of its file
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (c *code) load(dir string) error {
 		return fmt.Errorf("load the module's code: %w", err)
 	}
 	defer room.Release() // the budget measures loaded code
-	p, err := newProgram(unbounded, dir, skeleton)
+	p, err := newProgram(unbounded, dir, skeleton, c.cache.untrusted)
 	if err != nil {
 		return fmt.Errorf("load %s: %w", path, err)
 	}

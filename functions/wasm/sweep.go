@@ -34,7 +34,7 @@ func (e *Engine) sweep(stored map[string]bool, before time.Time) error {
 				continue
 			}
 		}
-		needed[entryName(codeOf(path))] = true
+		needed[e.codes.entryName(codeOf(path))] = true
 	}
 	code, err := os.ReadDir(e.path(codeDir))
 	errs = append(errs, err)

@@ -18,6 +18,10 @@ func outputsOf(i *wasm.Instance, function uint16, value string) (outputs []strin
 	var b abi.Batch
 	b.Reset(1_700_000_000_123, 1)
 	b.Single(function, []byte("key"), nil, &abi.Message{Kind: abi.KindRequest, Value: []byte(value)})
+	return outputsOfBatch(i, &b)
+}
+
+func outputsOfBatch(i *wasm.Instance, b *abi.Batch) (outputs []string, err error) {
 	out, err := i.Call(b.Bytes())
 	var r abi.Result
 	if err == nil {

@@ -126,10 +126,13 @@ func hostSignature(module, name string) (signature, bool) {
 }
 
 // instantiateHost gives a runtime both host modules.
-func instantiateHost(ctx context.Context, rt wazero.Runtime) error {
+func instantiateHost(ctx context.Context, rt wazero.Runtime, untrusted bool) error {
 	for _, name := range []string{hostModule, wasiModule} {
 		b := rt.NewHostModuleBuilder(name)
 		for _, f := range hostFuncs(name) {
+			if run := untrustedFuncs[f.name]; untrusted && run != nil {
+				f.run = run
+			}
 			b.NewFunctionBuilder().WithGoModuleFunction(timed(f.name, f.bind()), valueTypes(f.typ.params), valueTypes(f.typ.results)).Export(f.name)
 		}
 		if _, err := b.Instantiate(withYieldListener(ctx)); err != nil {

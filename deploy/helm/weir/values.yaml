@@ -16,6 +16,7 @@ checkpointStorage: ""
 adminSecret: ""
 
 # Further server settings for all pods, by flag name, and the variables and files that they refer to.
+# For example, {untrusted-tenants: true} restricts the sandbox in every pod.
 settings: {}
 env: []
 volumes: []

@@ -62,6 +62,7 @@ type Config struct {
 
 	HTTPTimeouts       httptime.Timeouts `koanf:"-"`
 	IgnoreLeaderEpochs bool              `koanf:"kafka-ignore-leader-epochs"`
+	UntrustedTenants   bool              `koanf:"untrusted-tenants"`
 
 	sql sqlquery.Limits
 	env hostenv.Env // for the OTEL_* variables
@@ -98,6 +99,7 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags.String(keyStateMemory, "", "memory shared by jobs that use the disk state backend and reserve none of their own (default: a quarter of the memory limit, up to 512MiB)")
 	flags.String(keyMemoryLimit, "", "memory, such as 2GiB, that this process may use on Linux (default: the machine's or cgroup's limit)")
 	flags.String("secrets-dir", "", "directory of the credential files that jobs may read (default: none)")
+	flags.Bool("untrusted-tenants", false, "expose less of the server to modules, which then run slower: no machine-code pass, and no native JSON or standard library for Go; set it in every process")
 	flags.String("log-level", logLevel, "debug, info, warn or error")
 	flags.String("log-format", "text", "text or json")
 	flags.Bool("metrics", true, "serve Prometheus metrics at /metrics of the control API")
@@ -337,6 +339,9 @@ func (c *Config) Values() map[string]any {
 	}
 	if c.IgnoreLeaderEpochs {
 		values["kafka-ignore-leader-epochs"] = true
+	}
+	if c.UntrustedTenants {
+		values["untrusted-tenants"] = true
 	}
 	if c.QualifyNames {
 		values["qualify-names"] = true

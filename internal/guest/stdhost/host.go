@@ -21,6 +21,9 @@ const Declined = -1
 // HeapRoom is the operation with which the Go runtime asks for its heap goal. The sandbox serves it.
 const HeapRoom = 19
 
+// Optional reports whether guests can do an operation themselves. TypeScript depends on the others.
+func Optional(op uint32) bool { return op < HeapRoom }
+
 // ErrBounds reports arguments that are not in the guest's memory.
 var ErrBounds = errors.New("a standard library call passed a buffer outside of the memory")
 

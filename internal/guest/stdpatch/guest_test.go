@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/guest/stdhost"
 	"github.com/weir-run/weir/internal/guest/stdpatch/testdata/cases"
+	"github.com/weir-run/weir/internal/guest/untrusted"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/sdk/abi"
@@ -28,10 +29,13 @@ func check(t testing.TB, err error) {
 	}
 }
 
-func start(t testing.TB, module []byte, memory int64) *wasm.Instance {
+func start(t testing.TB, module []byte, memory int64, settings ...func(engine any)) *wasm.Instance {
 	engine, err := wasm.New(wasm.Config{CacheDir: filepath.Join(guesttest.Scratch(t), "cache"), CompileTimeout: 10 * time.Minute})
 	check(t, err)
 	t.Cleanup(func() { check(t, engine.Close()) })
+	for _, apply := range settings {
+		apply(engine)
+	}
 	limits := wasm.Limits{Memory: memory, Fuel: wasm.FuelFor(time.Minute)}
 	m, err := engine.Load(t.Context(), wasm.Digest(module), func() ([]byte, error) { return module, nil }, limits)
 	check(t, err)
@@ -70,7 +74,7 @@ func TestGuestEqualsNative(t *testing.T) {
 	// With another descriptor, the host responds like a release without package stdhost.
 	encode := binary.LittleEndian.AppendUint32
 	alone := start(t, bytes.ReplaceAll(module, encode(nil, stdhost.Descriptor), encode(nil, stdhost.Descriptor+1)), 0)
-	helped := start(t, module, 0)
+	helped, restricted := start(t, module, 0), start(t, module, 0, untrusted.Restrict)
 	compare := func(t *testing.T, i *wasm.Instance, name, in string) (fuel int64) {
 		if got, want := run(t, i, name, in, 1), string(cases.Run(name, []byte(in))); got != want {
 			t.Fatalf("input %s\n guest: %q\nnative: %q", in, got, want)
@@ -87,6 +91,7 @@ func TestGuestEqualsNative(t *testing.T) {
 	redirected := []string{"text", "redact", "hmac", "base64", "gzip", "gunzip", "gcm", "ed25519", "ecdsa", "rsa"}
 	for _, name := range slices.Sorted(maps.Keys(cases.Everyday)) {
 		t.Run(name, func(t *testing.T) {
+			compare(t, restricted, name, cases.Event)
 			if with, without := leastFuel(t, helped, name), leastFuel(t, alone, name); slices.Contains(redirected, name) && 3*with > 2*without {
 				t.Errorf("%d units of fuel with the host, and %d without", with, without)
 			}
@@ -105,6 +110,7 @@ func TestGuestEqualsNative(t *testing.T) {
 			for seed := range c.Seeds * *rounds {
 				if compare(t, helped, name, strconv.Itoa(seed)); seed%10 == 9 {
 					compare(t, alone, name, strconv.Itoa(seed))
+					compare(t, restricted, name, strconv.Itoa(seed))
 				}
 			}
 		})

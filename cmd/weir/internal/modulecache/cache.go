@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/base/membudget"
+	"github.com/weir-run/weir/internal/guest/untrusted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -31,6 +32,8 @@ type Config struct {
 	Shared checkpoint.Storage
 	// Tiered runs modules interpreted until they are compiled. It requires Run.
 	Tiered bool
+	// Untrusted is the setting --untrusted-tenants. It overrides Tiered.
+	Untrusted bool
 	// Profiled adds the names of a module's functions to the pprof labels of its calls.
 	Profiled bool
 	// PrepareLimit limits the time to compile a module, without the wait for its turn. The default is
@@ -68,7 +71,10 @@ func Open(config Config) (*Cache, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := newCache(engine, config.Tiered, config.Log)
+	if config.Untrusted {
+		untrusted.Restrict(engine)
+	}
+	c := newCache(engine, config.Tiered && !config.Untrusted, config.Log)
 	c.profiled = config.Profiled
 	if c.store, err = deploy.OpenModules(config.ModuleDir, c.prepare); err != nil {
 		return nil, errors.Join(err, engine.Close())

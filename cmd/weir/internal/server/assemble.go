@@ -100,7 +100,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 func openModules(w *Resources, shared checkpoint.Storage) (*modulecache.Cache, error) {
 	return modulecache.Open(modulecache.Config{
 		ModuleDir: filepath.Join(w.Config.Data, datadir.Modules), CodeDir: filepath.Join(w.Config.Data, datadir.Cache), Shared: shared,
-		Tiered: w.Dev, Profiled: w.Config.PProf != "", PrepareLimit: w.PrepareLimit, Memory: w.Memory, Log: w.Log,
+		Tiered: w.Dev, Untrusted: w.Config.UntrustedTenants, Profiled: w.Config.PProf != "", PrepareLimit: w.PrepareLimit, Memory: w.Memory, Log: w.Log,
 	})
 }
 

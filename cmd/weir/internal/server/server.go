@@ -211,6 +211,9 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.node.RPC != "" {
 		attributes = append(attributes, "rpc", s.node.RPC)
 	}
+	if s.config.UntrustedTenants {
+		attributes = append(attributes, "untrusted_tenants", true)
+	}
 	s.log.Info("server is listening", attributes...)
 	roles, endRoles := context.WithCancel(context.WithoutCancel(ctx))
 	defer endRoles()

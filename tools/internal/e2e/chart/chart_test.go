@@ -48,7 +48,7 @@ func TestOptionalValuesAreRendered(t *testing.T) {
 		"kind: Secret": 0, "kind: PodMonitor": 2, "kind: PrometheusRule": 1, "grafana_dashboard": 1, "own-admin": 1,
 		"--cores=1.5": 2, "--state-memory=100000000": 2, "--spare-slots=2": 1, "--log-level=warn": 1, "--log-level=debug": 1, "/etc/kafka": 2,
 		"fsGroup": 0, "imagePullPolicy: Always": 2, "--memory=1536Mi": 2, "team: ads": 1, "not-a-selector": 0, "priorityClassName": 1,
-		"nodeAffinity": 1, "ROLE_ONLY": 1, "sizeLimit": 1, "ephemeral-storage": 2,
+		"nodeAffinity": 1, "ROLE_ONLY": 1, "sizeLimit": 1, "ephemeral-storage": 2, "--untrusted-tenants=true": 2,
 	} {
 		if got := strings.Count(out, text); got != want {
 			t.Errorf("%q appears %d times; want %d", text, got, want)

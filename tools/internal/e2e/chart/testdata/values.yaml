@@ -1,6 +1,6 @@
 kafka: {brokers: "a:9092,b:9092"}
 adminSecret: own-admin
-settings: {state-memory: 100000000, log-level: warn}
+settings: {state-memory: 100000000, log-level: warn, untrusted-tenants: true}
 volumes: [{name: kafka, secret: {secretName: kafka}}]
 volumeMounts: [{name: kafka, mountPath: /etc/kafka}]
 image: {pullPolicy: Always}

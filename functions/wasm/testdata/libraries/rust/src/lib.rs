@@ -1,0 +1,13 @@
+mod work;
+
+use weir::{Context, Module, Result};
+
+fn run(ctx: &Context, seed: i64) -> Result<()> {
+    ctx.reply(work::run(seed))
+}
+
+fn register(module: &mut Module) {
+    module.function("test/libraries", run);
+}
+
+weir::export!(register);

@@ -1,0 +1,65 @@
+package wasm
+
+import (
+	"time"
+
+	"github.com/weir-run/weir/internal/guest/stdhost"
+	"github.com/weir-run/weir/internal/guest/untrusted"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// An engine for untrusted tenants runs wazero's machine code unchanged, and does no work for a guest
+// that the guest can do itself. See docs/security.md.
+func init() {
+	untrusted.Restrict = func(engine any) {
+		e := engine.(*Engine)
+		e.codes.untrusted, e.cfg.Drafts = true, false
+	}
+}
+
+// untrustedMark identifies such an engine in its children's arguments and its cache entries' names.
+const untrustedMark = "untrusted"
+
+// untrustedFuncs replace the host functions with these names.
+var untrustedFuncs = map[string]func(*Instance, []uint64){
+	"value_decode": (*Instance).declineValue,
+	"value_encode": (*Instance).declineValue,
+	stdlibName:     (*Instance).essentialStdlibCall,
+}
+
+func (i *Instance) declineValue(stack []uint64) { stack[0] = i.decline(abi.ValueDeclined) }
+
+func (i *Instance) essentialStdlibCall(stack []uint64) {
+	if uint32(stack[0]) == stdhost.Descriptor && stdhost.Optional(uint32(stack[1])) {
+		stack[0] = i.decline(^stdhost.Declined)
+		return
+	}
+	i.stdlibCall(stack)
+}
+
+// A module's limits were chosen with the host's help. So the fuel of a call whose work is declined
+// is multiplied by declinedFactor, up to maxDeclinedTime, which a tenant could set as its limit anyway.
+const (
+	declinedFactor  = 100
+	maxDeclinedTime = time.Minute
+)
+
+// decline leaves work to the guest, and returns the result in wazero's encoding.
+func (i *Instance) decline(result int32) uint64 {
+	if i.granted == 0 {
+		i.granted = max(min(declinedFactor*i.limits.Fuel, FuelFor(maxDeclinedTime))-i.limits.Fuel, 0)
+		i.rest += i.granted
+		i.sampler.fuel += i.granted
+		i.deadline = i.deadline.Add(i.belt() - i.limits.belt)
+	}
+	i.charge(costHostCall)
+	return uint64(uint32(result))
+}
+
+// belt returns the wall-clock limit of the current call.
+func (i *Instance) belt() time.Duration {
+	if i.granted == 0 {
+		return i.limits.belt
+	}
+	return max(i.limits.belt, beltFor(i.limits.Fuel+i.granted))
+}
