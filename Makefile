@@ -250,11 +250,16 @@ bench-publish: build ## measure every figure of docs/benchmarks.md at this commi
 	go run ./tools/internal/bench/peers -nexmark measure -queries q5,q7,q8,q11 -events 6000000 -heap 512m
 	go run ./tools/internal/bench -only stores,memory,idle,standby -write
 	$(MAKE) bench-density
+	$(MAKE) bench-latency
 	go run ./tools/internal/bench -publish
 
 .PHONY: bench-density
 bench-density: build .cache/release-316b0c7a/weir ## 1,000 small jobs, beside workerd and release 0.4.0; needs Linux, a full clone, npm, a JDK and Maven
 	go run ./tools/internal/bench/density -release .cache/release-316b0c7a/weir $(BENCHFLAGS)
+
+.PHONY: bench-latency
+bench-latency: build ## a cluster's write latency on each storage, beside three Restate nodes; needs Linux, ip, npm, cargo, a JDK and Maven
+	go run ./tools/internal/bench/latency $(BENCHFLAGS)
 
 .cache/release-%/weir:
 	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $* | tar -x -C "$$source" && \
