@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/weir-run/weir/internal/base/endpointurl"
 )
 
 const (
@@ -29,6 +31,9 @@ func (p *parsing) endpoint(kind string, o *object) {
 	types := o.required("functions", "write namespace/name or namespace/*")
 	e.Functions = convert(types, TypeName{}, parsePattern)
 	e.URL = o.required("urlPathTemplate", "set the URL of the service, such as http://localhost:8000/statefun").text("")
+	if o.field("replies").doc("Gives requests and workflow calls a caller. A message to that caller is the reply.").flag(false) {
+		e.URL += endpointurl.RepliesSuffix
+	}
 	e.MaxBatch = max(o.field("maxNumBatchRequests").integer(e.MaxBatch), 0)
 	e.Command = o.field("command").text("")
 	if retry := o.field("retry"); retry.present() {
@@ -163,7 +168,8 @@ func (e *Endpoint) check(f *findings, path string, earlier []Endpoint) {
 }
 
 func (e *Endpoint) urlProblem() string {
-	text := strings.ReplaceAll(e.URL, NamePlaceholder, "name")
+	template := endpointurl.Template(e.URL)
+	text := strings.ReplaceAll(template, NamePlaceholder, "name")
 	u, err := url.Parse(text)
 	switch {
 	case len(text) > maxAddress:
@@ -175,7 +181,7 @@ func (e *Endpoint) urlProblem() string {
 	case u.User != nil:
 		return "must not contain credentials, because the job is stored and shown by the API"
 	case u.Scheme == "http+unix" || u.Scheme == "https+unix":
-		if socket, _, ok := strings.Cut(e.URL+"/", ".sock/"); !ok || u.Host != "" || strings.ContainsAny(socket, "{?#%") {
+		if socket, _, ok := strings.Cut(template+"/", ".sock/"); !ok || u.Host != "" || strings.ContainsAny(socket, "{?#%") {
 			return "must start with the fixed, absolute path of a .sock file"
 		}
 	case u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":

@@ -25,8 +25,8 @@ const PlaygroundEgress = "io.statefun.playground/egress"
 // Endpoint is an HTTP service that runs functions with StateFun's request-reply protocol.
 type Endpoint struct {
 	Functions      TypeName      `json:"functions"` // the name may be Wildcard
-	URL            string        `json:"url"`
-	MaxBatch       int           `json:"maxBatch"` // messages per request; 0 is no limit
+	URL            string        `json:"url"`       // ends with "#{replies}" if its functions can reply
+	MaxBatch       int           `json:"maxBatch"`  // messages per request; 0 is no limit
 	CallTimeout    time.Duration `json:"callTimeout"`
 	ConnectTimeout time.Duration `json:"connectTimeout"`
 	ReadTimeout    time.Duration `json:"readTimeout,omitempty"`

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/cmd/weir/internal/project"
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/endpointurl"
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/usererr"
@@ -318,7 +319,7 @@ func (d *deployed) checkOutcome() error {
 func deployedRows(t *table, d *deployed) {
 	if d.job != nil {
 		for _, e := range d.job.Endpoints() {
-			t.row("endpoint", e.Functions.String()+"  "+e.URL)
+			t.row("endpoint", e.Functions.String()+"  "+endpointurl.Template(e.URL))
 		}
 	}
 	planRows(t, d.plan())

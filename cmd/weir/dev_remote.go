@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/cmd/weir/internal/project"
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/endpointurl"
 	"github.com/weir-run/weir/internal/shared/statefun/playground"
 	"github.com/weir-run/weir/router/kafkaio"
 )
@@ -54,11 +55,11 @@ func (d *developer) restartServices(ctx context.Context, job *functions.Job) err
 		if e.Command == "" {
 			continue
 		}
-		d.line("started", e.Command+" for "+e.URL)
+		d.line("started", e.Command+" for "+endpointurl.Template(e.URL))
 		running, exited := context.WithCancel(deadline)
 		starting.Go(func() {
 			if errors.Is(project.AwaitService(running, e), context.DeadlineExceeded) {
-				d.print("waiting", "nothing listens at "+e.URL+" yet; messages wait until the command does")
+				d.print("waiting", "nothing listens at "+endpointurl.Template(e.URL)+" yet; messages wait until the command does")
 			}
 		})
 		d.services.Go(func() {

@@ -66,6 +66,8 @@ func remoteFunction(ctx sdk.Context, m sdk.Message) error {
 		}
 	case "fail":
 		return errors.New("poison")
+	default:
+		replyingCommand(ctx, verb, rest, n+1)
 	}
 	return nil
 }
@@ -75,6 +77,7 @@ type remoteWorld struct {
 	*runtimetest.Cluster
 	logged  bytes.Buffer // read it only after Crash
 	t       *testing.T
+	job     *functions.Job
 	handler sdk.RequestReplyHandler
 	calls   atomic.Int64
 	// override replaces the endpoint's response.
@@ -130,6 +133,7 @@ func withRemote(t *testing.T, processes int, settings string, test func(*testing
 		job.Egresses[0].ID, parsed.Modules[0].DeadLetter = "t/out", "dead"
 		job.Modules = append(job.Modules, parsed.Modules...)
 		w.Deploy(job)
+		w.job = job
 		test(t, w)
 	})
 }

@@ -1,6 +1,7 @@
 package jobmanager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -38,7 +39,7 @@ func (m *Manager) EditState(ctx context.Context, name string, function functions
 		return StateView{}, err
 	}
 	if h.IsRemote(function) {
-		return editRemoteState(ctx, m, name, function, key, edit)
+		return editRemoteState(ctx, h, function, key, edit)
 	}
 	spec, err := h.Function(function)
 	if err != nil {
@@ -142,13 +143,22 @@ func (m *Manager) checkWindowEdit(ctx context.Context, h *master.Handle, spec *f
 		spec.States[at].Name, spec.Type))
 }
 
-// editRemoteState deletes the state of a remote function's key.
-func editRemoteState(ctx context.Context, m *Manager, job string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
-	if !edit.Delete || edit.State != "" {
-		return StateView{}, status.Error(status.Invalid, "state-value", "cannot edit a single state of a remote function",
-			fmt.Sprintf("delete all states of the key, or send %s a message that changes the state; nothing was changed", function))
+// editRemoteState is EditState for a remote function, whose values are stored as one state.
+func editRemoteState(ctx context.Context, h *master.Handle, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
+	storedKey := remoteKey(function, key)
+	if err := checkKey(storedKey); err != nil {
+		return StateView{}, err
 	}
-	view, err := m.EditState(ctx, job, function.AnyName(), remoteKey(function, key), edit)
+	change := wire.Value{Name: functions.RemoteState, Type: functions.RemoteStateType}
+	if !edit.Delete || edit.State != "" {
+		change = wire.Value{Remote: &wire.RemoteEdit{
+			State: edit.State, Delete: edit.Delete, Value: edit.Value, Raw: edit.Form == FormStored, Quoted: edit.Form == FormJSON,
+		}}
+	}
+	if err := h.RecordEdit(ctx, edit.event(function, key, []wire.Value{{Name: cmp.Or(edit.State, change.Name)}})); err != nil {
+		return StateView{}, err
+	}
+	view, err := currentState(ctx, h, wire.Query{Function: function.AnyName(), Key: []byte(storedKey), Edits: []wire.Value{change}})
 	if err != nil {
 		return view, err
 	}

@@ -208,6 +208,7 @@ func (s *startup) makeTasks(ctx context.Context) error {
 		if err := t.executor.OpenRemote(s.config.Endpoint, t.wake); err != nil {
 			return err
 		}
+		t.inspector.Describe = t.executor.Remote.Describe
 	}
 	s.connectTasks(inboxes)
 	return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/endpointurl"
 )
 
 // minimalJob is parsed to find the defaults for a job's name.
@@ -116,7 +117,11 @@ func moduleSpec(module functions.Module) mapping {
 
 func endpointSpec(e *functions.Endpoint) mapping {
 	m := fieldsOf(e)
-	m.move("url", "urlPathTemplate")
+	m.remove("url")
+	m.set("urlPathTemplate", endpointurl.Template(e.URL))
+	if endpointurl.Replies(e.URL) {
+		m.set("replies", true)
+	}
 	m.move("maxBatch", "maxNumBatchRequests")
 	timeouts := "transport."
 	if e.ReadTimeout > 0 || e.WriteTimeout > 0 {

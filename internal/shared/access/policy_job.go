@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/endpointurl"
 )
 
 const (
@@ -38,7 +39,7 @@ func (p Policy) CheckJob(job *functions.Job, env Environment) error {
 		c.deadLetterTopic(module.DeadLetter)
 	}
 	for _, endpoint := range job.Endpoints() {
-		c.url(strings.ReplaceAll(endpoint.URL, functions.NamePlaceholder, "*"))
+		c.url(strings.ReplaceAll(endpointurl.Template(endpoint.URL), functions.NamePlaceholder, "*"))
 		if endpoint.TLS != nil {
 			t := *endpoint.TLS
 			for _, path := range []*string{&t.CA, &t.Cert, &t.Key} {

@@ -1,8 +1,14 @@
 package statefun
 
 import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
 	"math"
 	"strconv"
+	"strings"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -34,4 +40,32 @@ func ParsePrimitive(typeName, text string) ([]byte, error) {
 		return protowire.AppendFixed64(b, math.Float64bits(v)), err
 	}
 	return protowire.AppendString(b, text), nil
+}
+
+// Parse reverses Readable for a new value of v. If quoted is set, strings are in JSON's form. A
+// custom type takes JSON, unless v has a value that Readable returns as bytes.
+func (v *Value) Parse(text []byte, quoted bool) ([]byte, error) {
+	_, binary := v.Readable().([]byte)
+	primitive := Primitive(string(v.Type))
+	if !primitive && (!binary || v.Bytes == nil) {
+		if !json.Valid(text) || !utf8.Valid(text) {
+			return nil, errors.New("invalid JSON")
+		}
+		return text, nil
+	}
+	s, isString := string(text), string(v.Type) == stringType
+	if quoted && (isString || !primitive) {
+		if json.Unmarshal(text, &s) != nil || !bytes.Contains(text, []byte(`"`)) {
+			return nil, errors.New("want a JSON string")
+		}
+	}
+	switch {
+	case !utf8.ValidString(s):
+		return nil, errors.New("invalid UTF-8")
+	case isString:
+		return ParsePrimitive(stringType, s)
+	case primitive:
+		return ParsePrimitive(string(v.Type), strings.TrimSpace(s))
+	}
+	return base64.StdEncoding.DecodeString(s)
 }

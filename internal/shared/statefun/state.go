@@ -146,7 +146,7 @@ func (v Values) AddTo(r *Request, schema Schema) error {
 func (v *Values) Apply(schema Schema, mutations []Mutation, now int64) error {
 	for i := range *v {
 		if spec := schema.find((*v)[i].Name); spec != nil && spec.Expiry != AfterWrite {
-			(*v)[i].Expires = spec.expires(now)
+			(*v)[i].Expires = spec.Expires(now)
 		}
 	}
 	for _, m := range mutations {
@@ -161,13 +161,14 @@ func (v *Values) Apply(schema Schema, mutations []Mutation, now int64) error {
 			*v = slices.Delete(*v, i, i+1)
 		}
 		if m.Value.Present {
-			*v = append(*v, Value{spec.Name, spec.Type, m.Value.Bytes, spec.expires(now)})
+			*v = append(*v, Value{spec.Name, spec.Type, m.Value.Bytes, spec.Expires(now)})
 		}
 	}
 	return nil
 }
 
-func (s *StateSpec) expires(now int64) int64 {
+// Expires returns the expiry time of a value that is written at now, or 0.
+func (s *StateSpec) Expires(now int64) int64 {
 	if s.Expiry == Never {
 		return 0
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/endpointurl"
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/erased"
@@ -93,6 +94,9 @@ var features = []feature{
 	{name: "keep-input", used: func(v *Version) bool { return v.Job.RestorePoints.KeepInput }},
 	// Tasks read the erasures only after a restore, and would refuse those from a savepoint.
 	{name: "saved-erasures", stored: func(m *checkpoint.Manifest) bool { return m.Restored == erased.InheritedRestore }},
+	{name: "remote-replies", used: func(v *Version) bool {
+		return slices.ContainsFunc(v.Job.Endpoints(), func(e *functions.Endpoint) bool { return endpointurl.Replies(e.URL) })
+	}},
 	{name: FeatureTrunks},
 	{name: FeatureHealth},
 	{name: FeatureYield},

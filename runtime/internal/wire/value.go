@@ -9,6 +9,18 @@ type Value struct {
 	// Timer replaces the other fields in an edit, and must then be the only edit. An older
 	// TaskManager refuses it as an unknown state.
 	Timer *TimerEdit `json:"timer,omitempty"`
+	// Remote is like Timer.
+	Remote *RemoteEdit `json:"remote,omitempty"`
+}
+
+// RemoteEdit changes one value of a remote function. The task encodes it, because the JobManager does
+// not know its type.
+type RemoteEdit struct {
+	State  string `json:"state"`
+	Delete bool   `json:"delete,omitempty"`
+	Value  []byte `json:"value,omitempty"`
+	Raw    bool   `json:"raw,omitempty"`    // Value is encoded already
+	Quoted bool   `json:"quoted,omitempty"` // Value is JSON instead of text
 }
 
 // TimerEdit changes a delayed message, provided that it is still due at Due.

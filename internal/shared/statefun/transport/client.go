@@ -20,6 +20,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/endpointurl"
 	"github.com/weir-run/weir/internal/shared/statefun"
 )
 
@@ -52,7 +53,7 @@ func New(config Config) *Client {
 	e := config.Endpoint
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Client{config: config, cancel: cancel}
-	scheme, rest, _ := strings.Cut(e.URL, "://")
+	scheme, rest, _ := strings.Cut(endpointurl.Template(e.URL), "://")
 	scheme, unix := strings.CutSuffix(strings.ToLower(scheme), "+unix")
 	if unix {
 		end := strings.Index(rest+"/", ".sock/") + len(".sock")

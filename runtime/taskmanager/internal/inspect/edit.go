@@ -32,16 +32,8 @@ func (s *Server) serveErase(m *functions.Message) error {
 	return nil
 }
 
-// edit writes an operator's values; places are the function's entries. It ignores an edit restored
-// from a checkpoint, because the caller was told that it failed.
-func (s *Server) edit(m *functions.Message, edits []byte, specs []functions.StateSpec, places []statestore.Entry) (*router.Problem, error) {
-	if !awaited(m) {
-		return nil, nil
-	}
-	var values []wire.Value
-	if err := json.Unmarshal(edits, &values); err != nil {
-		return nil, fmt.Errorf("decode state edit: %w", err)
-	}
+// edit writes an operator's values; places are the function's entries.
+func (s *Server) edit(m *functions.Message, values []wire.Value, specs []functions.StateSpec, places []statestore.Entry) (*router.Problem, error) {
 	if len(values) == 1 && values[0].Timer != nil {
 		return s.editTimer(m, values[0].Timer)
 	}

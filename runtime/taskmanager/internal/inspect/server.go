@@ -12,6 +12,7 @@ import (
 	"net/http"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -29,6 +30,9 @@ const MaxBytes = 32 << 20
 
 // Server handles the state queries of one task, on the task's goroutine.
 type Server struct {
+	// Describe is remote.Dispatcher.Describe. It must be set if the job has endpoints.
+	Describe func(*functions.Message, func(statefun.Schema, error) error) error
+
 	scope   *scope.Scope
 	state   *keyed.Store
 	timers  *timers.Index
@@ -62,8 +66,15 @@ func (s *Server) serveState(m *functions.Message) error {
 		return nil
 	}
 	edits := functions.Ext(m.Ext, functions.TagEdit)
-	if edits != nil {
-		refused, err := s.edit(m, edits, function.Specs, s.places(function, m.Key))
+	if edits != nil && awaited(m) { // the caller of a restored edit was told that it failed
+		var values []wire.Value
+		if err := json.Unmarshal(edits, &values); err != nil {
+			return fmt.Errorf("decode state edit: %w", err)
+		}
+		if len(values) == 1 && values[0].Remote != nil {
+			return s.editRemote(m, values[0].Remote, nil)
+		}
+		refused, err := s.edit(m, values, function.Specs, s.places(function, m.Key))
 		if err != nil {
 			return err
 		}

@@ -2,12 +2,15 @@ package remote
 
 import (
 	"bytes"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/statefun"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/statestore"
@@ -28,6 +31,10 @@ type call struct {
 	stale   bool            // an operator has changed the state since
 	// lastSuccess is the function's health.lastSuccess at the start of the call.
 	lastSuccess int64
+
+	caller    []byte                             // the ID of the statefun.Caller of its only message, or nil
+	terminal  *statefun.Terminal                 // in the response
+	described func(statefun.Schema, error) error // set only by Describe
 
 	request, response []byte
 	err               error
@@ -84,9 +91,7 @@ func (d *Dispatcher) startCalls() error {
 			refused = append(refused, c)
 			continue
 		}
-		f.endpoint.calls++
-		f.endpoint.bytes += len(c.request)
-		d.pool.Start(c)
+		d.start(c)
 	}
 	for _, c := range refused {
 		if err := d.fail(c, c.err); err != nil {
@@ -96,15 +101,22 @@ func (d *Dispatcher) startCalls() error {
 	return nil
 }
 
+func (d *Dispatcher) start(c *call) {
+	e := c.address.function.endpoint
+	e.calls, e.bytes = e.calls+1, e.bytes+len(c.request)
+	d.pool.Start(c)
+}
+
 // selectBatch sets d.messages to an address's next batch. It drops repeated requests, whose
 // original may have been in flight when they arrived. A request with an Idempotency-Key therefore
 // always starts a batch. If the job uses event time, so does a new time, because a response does not
 // say which message caused which effect. For the same reason, a step of a held request runs alone,
-// and so does a message whose identity may reach a service call or a run.
+// and so does a message whose identity may reach a service call or a run. A request that takes a reply
+// runs alone because its terminal error must discard only its own effects.
 func (d *Dispatcher) selectBatch(a *address) error {
 	spec := a.function.endpoint.spec
 	limit, room := a.retry.batchLimit(spec.MaxBatch), min(batchBytes, spec.MaxBytes/2)
-	alone := d.Scope.Secret != nil && d.usesIdentity()
+	alone, replied := d.Scope.Secret != nil && d.usesIdentity(), false
 	d.messages = d.messages[:0]
 	for rest := a.pending; len(rest) > 0 && len(d.messages) < limit; {
 		n := len(d.messages)
@@ -115,7 +127,8 @@ func (d *Dispatcher) selectBatch(a *address) error {
 		otherFiring := string(functions.Ext(m.Ext, functions.TagFiring)) != string(functions.Ext(d.messages[0].Ext, functions.TagFiring))
 		otherLoad := d.Scope.Loading && !loading.SameMark(m.Ext, d.messages[0].Ext)
 		otherCause := d.Scope.Secret != nil && (alone || identity.IsQuiet(m.Ext) != identity.IsQuiet(d.messages[0].Ext))
-		if room -= m.Size(); n > 0 && (keyed || otherCause || linked || otherFiring || otherLoad || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
+		replied = replied || a.function.endpoint.repliesTo(m)
+		if room -= m.Size(); n > 0 && (keyed || replied || otherCause || linked || otherFiring || otherLoad || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
 			d.messages = d.messages[:n]
 			break
 		}
@@ -169,7 +182,14 @@ func (d *Dispatcher) encode(c *call) error {
 		if len(argument.Type) == 0 {
 			argument.Type = []byte(statefun.BytesType)
 		}
-		d.request.Invocation(d.protocolAddress(m.Sender, m.SenderKey), argument)
+		caller := d.protocolAddress(m.Sender, m.SenderKey)
+		if f.endpoint.repliesTo(m) {
+			c.caller = []byte(rand.Text()) // a caller that the function has stored must match no later one
+			caller = statefun.Caller(c.caller)
+		} else if held.Caller(m) != nil {
+			return errors.New("a workflow awaits a reply, but the endpoint no longer has replies: true")
+		}
+		d.request.Invocation(caller, argument)
 	}
 	if size, limit := d.request.Len(), f.endpoint.spec.MaxBytes; size > limit {
 		return fmt.Errorf("the request of %d bytes is larger than payload_max_bytes (%d)", size, limit)
@@ -211,7 +231,18 @@ func (d *Dispatcher) completeCalls() error {
 		c.stale = !expired && !bytes.Equal(c.state, d.entries[i].Value)
 	}
 	for i, c := range d.done {
+		if c.described != nil {
+			continue
+		}
 		if err := d.complete(c, d.entries[i:i+1]); err != nil {
+			return err
+		}
+	}
+	for _, c := range d.done { // last, because an edit would outdate stale
+		if c.described == nil {
+			continue
+		}
+		if err := d.completeDescribe(c); err != nil {
 			return err
 		}
 	}
@@ -231,6 +262,9 @@ func (d *Dispatcher) complete(c *call, write []statestore.Entry) error {
 	}
 	f.health.lastSuccess = d.Scope.Steady
 	f.endpoint.failure.Store(nil)
+	if c.terminal != nil {
+		return d.reject(c)
+	}
 	write[0].Value, write[0].Present, write[0].Expires = d.stored, len(d.stored) > 0, d.values.Expires()
 	if bytes.Equal(d.stored, c.state) {
 		write = nil
@@ -247,8 +281,8 @@ func (d *Dispatcher) complete(c *call, write []statestore.Entry) error {
 	return nil
 }
 
-// validate decodes a response into d.response. It registers missing states, or else computes the
-// new state in d.values and d.stored.
+// validate decodes a response into d.response. It registers missing states, sets c.terminal, or else
+// computes the new state in d.values and d.stored.
 func (d *Dispatcher) validate(c *call) (err error) {
 	if c.err != nil {
 		return c.err
@@ -259,6 +293,12 @@ func (d *Dispatcher) validate(c *call) (err error) {
 	if d.response.Incomplete {
 		c.address.function.schema, err = c.schema.Register(d.response.Missing)
 		return err
+	}
+	if c.address.function.endpoint.replies() {
+		c.terminal, err = d.response.ResolveReplies(c.caller)
+		if c.terminal != nil || err != nil {
+			return err
+		}
 	}
 	if err := d.values.Decode(c.state, c.sent); err != nil {
 		return err

@@ -5,6 +5,9 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/endpointurl"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/held"
 )
 
 // Client sends requests to one endpoint. It must be safe for concurrent use.
@@ -27,9 +30,17 @@ type endpoint struct {
 
 func (e *endpoint) hasRoom() bool { return e.calls < e.spec.Connections && e.bytes < flightBytes }
 
+func (e *endpoint) replies() bool { return endpointurl.Replies(e.spec.URL) }
+
+// repliesTo reports whether m gets a caller that takes a reply. A redriven record or message gets
+// none, although it travels as a request.
+func (e *endpoint) repliesTo(m *functions.Message) bool {
+	return e.replies() && held.AwaitsReply(m) && deadletter.OriginalKind(m) == m.Kind
+}
+
 // describe prefixes an error with the URL of a function, without a query that may hold a token.
 func (e *endpoint) describe(name string, err error) string {
-	url, _, _ := strings.Cut(e.spec.URL, "?")
+	url, _, _ := strings.Cut(endpointurl.Template(e.spec.URL), "?")
 	return "endpoint " + strings.ReplaceAll(url, functions.NamePlaceholder, name) + ": " + err.Error()
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/shared/statefun"
+	"github.com/weir-run/weir/runtime/internal/held"
 )
 
 // Times in this file are milliseconds of Scope.Steady.
@@ -23,7 +24,7 @@ const (
 var (
 	// outageRetry has no limit on attempts.
 	outageRetry = functions.Retry{Backoff: 10 * time.Millisecond, MaxBackoff: time.Second}
-	// defaultRetry applies to errors of a function. Its Attempts limit only HTTP requests.
+	// defaultRetry applies to errors of a function. Its Attempts limit only requests and calls.
 	defaultRetry = functions.Retry{Attempts: 3, Backoff: 100 * time.Millisecond, MaxBackoff: 10 * time.Second}
 )
 
@@ -106,11 +107,29 @@ func (d *Dispatcher) fail(c *call, err error) error {
 	return d.deadLetter(&first[0], cause)
 }
 
+// reject handles a call with a terminal error. Like fail, it halves a batch to find the message.
+func (d *Dispatcher) reject(c *call) error {
+	a := c.address
+	defer d.schedule(a)
+	a.retry.limit = max(c.count/2, 1)
+	if c.count > 1 {
+		return nil
+	}
+	m := nextMessage(new(a.pending))
+	d.consume(a, []functions.Message{m})
+	return d.record(&m, 1, func() error {
+		if answered, err := d.effects.Reject(&m, c.terminal.Code, c.terminal.Text); answered || err != nil {
+			return err
+		}
+		return d.effects.DeadLetter(&m, c.terminal.Text)
+	})
+}
+
 // exhausted reports whether m has had its last attempt. By default, that takes evidence that the
 // message is at fault: a function whose database is down fails all messages.
 func (d *Dispatcher) exhausted(c *call, m *functions.Message) bool {
 	spec, r := c.address.function.endpoint.spec, &c.address.retry
-	if spec.Retry != nil || m.Kind == functions.KindRequest {
+	if spec.Retry != nil || held.AwaitsReply(m) {
 		return r.attempts >= cmp.Or(spec.Retry, &defaultRetry).Attempts
 	}
 	budget := spec.CallTimeout.Milliseconds()

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/endpointurl"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/identity"
@@ -132,18 +133,28 @@ func (r *run) checkCallee(c *abi.Record) (child bool, err error) {
 	name, handler, _ := bytes.Cut(c.Name, []byte("#"))
 	id, known := p.IDs[string(name)]
 	f := &p.Functions[id]
+	if !known || f.Module < 0 || f.Remote() {
+		return false, checkRemoteCallee(p.Job, string(name))
+	}
 	child = f.Workflow != nil && (len(handler) == 0 || string(handler) == functions.WorkflowResult)
-	switch missing := !known || f.Module < 0 || f.Remote(); {
-	case missing && p.HasRemote:
-		err = errors.New("no WASM module of the job has this function type; a remote function cannot reply, so send it a message and wait for a signal")
-	case missing:
-		err = errors.New("no module of the job has this function type")
+	switch {
 	case f.Step || f.Windows != nil && len(handler) == 0:
 		err = errors.New("steps and windows do not reply; call a function instead")
 	case child && id == r.message.Target && bytes.Equal(c.Key, r.message.Key):
 		err = errors.New("a run cannot wait for its own result; give the child another key")
 	}
 	return child, err
+}
+
+func checkRemoteCallee(job *functions.Job, function string) error {
+	t, err := functions.ParseTypeName(function)
+	switch e := job.EndpointFor(t); {
+	case err != nil || e == nil:
+		return errors.New("no module of the job has this function type")
+	case !endpointurl.Replies(e.URL):
+		return errors.New("this remote function cannot reply; set replies: true on its endpoint")
+	}
+	return nil
 }
 
 // Apply carries out the next command that Check has staged.
