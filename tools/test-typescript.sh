@@ -15,6 +15,8 @@ cp "$root/cmd/weir/testdata/conformance/main.ts" copies/conformance.ts
 cp "$root/deploy/console/web/test/shop/main.ts" copies/shop.ts
 cp "$root/tools/internal/e2e/lifecycle/testdata/orders/main.ts" copies/orders.ts
 cp "$root/tools/internal/e2e/payments/testdata/main.ts" copies/payments.ts
+cp "$root/examples/risk/main.ts" copies/risk.ts
+cp "$root/tools/internal/e2e/statefun/testdata/shop/main.ts" copies/risk-caller.ts
 (
 	cd copies
 	"$WEIR_BIN" new app --lang typescript >/dev/null

@@ -38,19 +38,19 @@ func must[T any](value T, err error) T {
 
 // world is one weir process and its working folder.
 type world struct {
-	*testing.T
+	testing.TB
 	ctx      context.Context
 	dir, log string
 	server   *binary.Server
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t testing.TB) *world {
 	if *sdks == "" {
 		t.Fatal("run make test-statefun")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	t.Cleanup(cancel)
-	return &world{T: t, ctx: ctx, dir: t.TempDir(), log: filepath.Join(t.TempDir(), "log")}
+	return &world{TB: t, ctx: ctx, dir: t.TempDir(), log: filepath.Join(t.TempDir(), "log")}
 }
 
 func (w *world) check(err error) {
@@ -123,7 +123,7 @@ func TestSDKsAreExactlyOnceUnderKillsAndRescale(t *testing.T) {
 	t.Cleanup(func() { w.check(broker.Stop()) })
 	crashWeir := func() { w.check(w.server.Kill()); w.check(w.server.Restart(w.ctx)) }
 	faults := []func(){
-		w.serve(at[0], *sdks+"/venv/bin/python", "testdata/hop.py"),
+		w.serve(at[0], *sdks+"/.venv/bin/python", "testdata/hop.py"),
 		crashWeir,
 		w.serve(at[1], "node", "testdata/hop.cjs"),
 		func() { w.check(w.server.WaitRunning(w.ctx, "chain")); w.weir("scale", "chain", "--parallelism", "3") },
@@ -160,6 +160,13 @@ func TestSDKsAreExactlyOnceUnderKillsAndRescale(t *testing.T) {
 		t.Errorf("state: %s", state)
 	}
 	w.checkLogs()
+	for _, function := range []string{"js/hop", "java/hop"} {
+		w.weir("state", "set", function, "new", "count", "7")
+		w.prints("7", "invoke", function, "new")
+		if _, err := w.server.Invoke(w.ctx, function, "none", nil); !strings.Contains(fmt.Sprint(err), "no count") {
+			t.Errorf("the terminal error of %s: %v", function, err)
+		}
+	}
 }
 
 // chainOutput checks the committed records.
@@ -203,13 +210,26 @@ func (w *world) checkLogs() {
 	}
 }
 
-func TestPythonScaffoldInDev(t *testing.T) {
-	w, at := newWorld(t), must(loopback.Free(2))
+// scaffold moves to a new Python project, whose packages are installed already.
+func (w *world) scaffold(address string) {
 	create := exec.Command(must(binary.Find()), "new", "counter", "--lang", "python")
 	create.Dir, w.dir = w.dir, filepath.Join(w.dir, "counter")
 	w.check(create.Run())
-	w.check(os.Symlink(*sdks+"/venv", w.dir+"/.venv"))
-	w.rewrite(w.dir+"/module.yaml", "127.0.0.1:8000", at[0])
+	w.check(os.Symlink(*sdks+"/.venv", w.dir+"/.venv"))
+	w.rewrite(*sdks + "/requirements.txt")
+	w.rewrite(w.dir+"/module.yaml", "127.0.0.1:8000", address)
+}
+
+func (w *world) prints(want string, args ...string) {
+	w.Helper()
+	if got := w.weir(args...); got != want+"\n" {
+		w.Errorf("weir %q printed %q, want %q", args, got, want)
+	}
+}
+
+func TestPythonScaffoldInDev(t *testing.T) {
+	w, at := newWorld(t), must(loopback.Free(2))
+	w.scaffold(at[0])
 	w.start(binary.Config{Dev: w.dir, Kafka: at[1]})
 	w.await("  deployed ", w.output)
 	if got := request(http.MethodGet, at[0], ""); strings.Contains(got, "refused") {
@@ -217,13 +237,16 @@ func TestPythonScaffoldInDev(t *testing.T) {
 	}
 	unit := exec.Command("sh", "run.sh", "-m", "unittest")
 	unit.Dir = w.dir
-	if out, err := unit.CombinedOutput(); err != nil || !strings.Contains(string(out), "Ran 1 test") {
+	if out, err := unit.CombinedOutput(); err != nil || !strings.Contains(string(out), "Ran 2 tests") {
 		t.Errorf("the scaffold's test: %v: %s", err, out)
 	}
-	w.weir("invoke", "example/counter", "ann", "3")
+	w.weir("state", "set", "example/counter", "ann", "count", "2")
+	w.prints("3", "invoke", "example/counter", "ann")
 	w.weir("produce", "clicks", "ann", "three")
-	w.await("example/counter ann  main.py:24  failed, dead letter", w.output)
-	w.rewrite(w.dir+"/main.py", "str(total)", `f"total {total}"`, "    app = ", "    print('edited')\n    app = ")
+	w.await("dead letter: the amount must be an integer", w.output)
+	w.weir("produce", "clicks", "ann", strings.Repeat("9", 20))
+	w.await("example/counter ann  main.py:34  failed, dead letter", w.output)
+	w.rewrite(w.dir+"/main.py", "str(total)", `f"total {total}"`, "    serve(", "    print('edited')\n    serve(")
 	w.await("edited", w.output)
 	w.weir("produce", "clicks", "ann", "5")
 	if out := w.weir("consume", "counts", "-n", "2"); !strings.Contains(out, "ann  3\nann  total 8") {
@@ -235,7 +258,7 @@ func TestPythonScaffoldInDev(t *testing.T) {
 
 func TestPlaygroundInDev(t *testing.T) {
 	w, at := newWorld(t), must(loopback.Free(4))
-	w.serve(at[0], *sdks+"/venv/bin/python", "testdata/hop.py")
+	w.serve(at[0], *sdks+"/.venv/bin/python", "testdata/hop.py")
 	w.check(os.WriteFile(w.dir+"/module.yaml", fmt.Appendf(nil, `kind: io.statefun.endpoints.v2/http
 spec: {functions: py/*, urlPathTemplate: "http://%s/statefun"}
 ---

@@ -15,8 +15,13 @@ public final class Hop implements StatefulFunction {
 
   @Override
   public CompletableFuture<Void> apply(Context context, Message message) {
-    String text = message.asUtf8String();
     Address caller = context.caller().orElseThrow();
+    if (caller.type().asTypeNameString().equals("weir/caller")) {
+      context.send(context.storage().get(COUNT).map(count -> MessageBuilder.forAddress(caller).withValue(count.longValue()))
+          .orElse(MessageBuilder.forAddress(TypeName.typeNameFromString("weir/error"), "404").withValue("no count")).build());
+      return context.done();
+    }
+    String text = message.asUtf8String();
     if (!caller.equals(context.self())) {
       long count = context.storage().get(COUNT).orElse(0L) + 1;
       context.storage().set(COUNT, count);

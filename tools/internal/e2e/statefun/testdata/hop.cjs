@@ -9,6 +9,11 @@ functions.bind({
   fn(context, message) {
     const { id } = context.self;
     const to = (typename, value) => messageBuilder({ typename, id, value, valueType: StateFun.stringType() });
+    if (context.caller.typename === "weir/caller") {
+      const reply = { typename: context.caller.typename, id: context.caller.id, value: context.storage.count, valueType: StateFun.intType() };
+      context.send(messageBuilder(reply.value ? reply : { typename: "weir/error", id: "404", value: "no count" }));
+      return;
+    }
     if (context.caller.typename === "js/hop") {
       context.send(kafkaEgressMessage({ typename: "chain/out", topic: "out", key: id, value: message.asString() }));
       return;

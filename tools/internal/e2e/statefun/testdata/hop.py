@@ -1,4 +1,4 @@
-"""The first hop of the chain in statefun_test.go, and a greeter for the playground."""
+"""The first hop of the chain in statefun_test.go, a greeter and a counter."""
 
 import os
 from datetime import timedelta
@@ -39,6 +39,13 @@ def greet(context: sf.Context, message: sf.Message) -> None:
         sf.make_json_type("io.statefun.playground/EgressRecord"),
     )
     context.send_egress(record)
+
+
+@functions.bind("py/count", specs=[sf.ValueSpec("count", sf.LongType)])
+def counter(context: sf.Context, message: sf.Message) -> None:
+    count = context.storage.count = (context.storage.count or 0) + 1
+    to = context.caller
+    context.send(sf.message_builder(to.typename, to.id, long_value=count))
 
 
 async def handle(request: web.Request) -> web.Response:

@@ -14,11 +14,13 @@ kind: io.statefun.endpoints.v1/http
 spec:
   functions: js/hop
   urlPathTemplate: http://NODE
+  replies: true
 ---
 kind: io.statefun.endpoints.v2/http
 spec:
   functions: java/*
   urlPathTemplate: http://JAVA/
+  replies: true
   transport: {type: io.statefun.transports.v1/okhttp}
 ---
 kind: io.statefun.kafka.v1/ingress
