@@ -3,6 +3,7 @@ package taskmanager
 import (
 	"os"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/weir-run/weir/functions"
@@ -14,17 +15,21 @@ import (
 )
 
 // BenchmarkMix runs the everyday functions of `make bench-peers` on a task, without Kafka or
-// snapshot files. One op is one record. It omits avro, which is sum after the ingress has decoded it.
+// snapshot files. One op is one record. It omits avro, which is sum after the ingress has decoded it,
+// and the functions that send messages.
 //
 // The guests are built as by `weir build`. To measure a prebuilt module, set MIX_WASM to its
 // path and select its guest: -bench Mix/mix or -bench Mix/extras.
 func BenchmarkMix(b *testing.B) {
-	for _, guest := range []string{"mix", "extras"} {
+	for _, guest := range []string{"mix", "extras", "more", "state"} {
 		b.Run(guest, func(b *testing.B) {
 			module := loadGuest(b, mixGuest(b, guest))
 			for i, f := range module.Description.Functions {
-				if f.Type.Name != "avro" {
-					b.Run(f.Type.Name, func(b *testing.B) { benchFunction(b, module, i) })
+				if !slices.Contains([]string{"avro", "idle", "rekey", "merchant"}, f.Type.Name) {
+					b.Run(f.Type.Name, func(b *testing.B) { benchFunction(b, module, i, false) })
+				}
+				if guest == "state" {
+					b.Run(f.Type.Name+"-zipf", func(b *testing.B) { benchFunction(b, module, i, true) })
 				}
 			}
 		})
@@ -44,9 +49,9 @@ func mixGuest(b *testing.B, name string) []byte {
 }
 
 // warmUpPerKey is the number of records per key that fill the state of a function.
-var warmUpPerKey = map[string]int{"history": 60, "entries": 64, "top": 50, "recent": 25}
+var warmUpPerKey = map[string]int{"history": 60, "entries": 64, "top": 50, "recent": 25, "median": 40, "leaders": 30, "counters": 64}
 
-func benchFunction(b *testing.B, module loaded, index int) {
+func benchFunction(b *testing.B, module loaded, index int, skewed bool) {
 	description := module.Description
 	description.Functions = slices.Clone(description.Functions)
 	name := description.Functions[index].Type.Name
@@ -60,6 +65,13 @@ func benchFunction(b *testing.B, module loaded, index int) {
 	for range 64 * payments.Keys {
 		key, value := next()
 		source.records = append(source.records, router.Record{Key: key, Value: value, Time: 1_700_000_000_000})
+	}
+	if skewed {
+		rank := payments.Zipf(1e6)
+		source.records = slices.Repeat(source.records, 16)
+		for i := range source.records {
+			source.records[i].Key = strconv.AppendUint(nil, rank.Uint64(), 10)
+		}
 	}
 	t := benchTaskOf(b, functions.AtLeastOnce, source, module, &description)
 	records := 0

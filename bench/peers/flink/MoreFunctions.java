@@ -78,7 +78,7 @@ public class MoreFunctions {
           return total;
         }
       };
-      default -> throw new IllegalArgumentException("unknown function " + name);
+      default -> StateFunctions.named(name);
     };
   }
 }

@@ -48,6 +48,11 @@ func stream(encode func(*payment, *rand.Rand) []byte) Stream {
 	}
 }
 
+// Zipf draws the ranks of keys. Of a million keys, the first 1,000 get about half of the draws.
+func Zipf(keys int64) *rand.Zipf {
+	return rand.NewZipf(rand.New(rand.NewPCG(1, 2)), 1.001, 1, uint64(keys-1))
+}
+
 func pick(r *rand.Rand, from ...string) string { return from[r.IntN(len(from))] }
 
 // JSON returns payments of about 320 bytes.

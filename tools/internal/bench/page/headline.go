@@ -32,6 +32,7 @@ func (r *results) Headline() (rows []headlineRow) {
 	}
 	addRun("Everyday Go functions", Flink, &r.Six)
 	addRun("Everyday Go functions", Flink, r.More)
+	addRun("Everyday Go functions", Flink, r.State)
 	for _, row := range r.JSON.Rows {
 		if flink := r.JSON.FlinkFor(row); flink != nil && strings.HasSuffix(row.System, "TypeScript") {
 			add("JSON events in TypeScript", Flink, row.PerCPUSecond, flink.PerCPUSecond)

@@ -11,9 +11,8 @@ type MixRun struct {
 	Baseline  string   `json:"baseline,omitempty"` // file name of the other Weir binary
 	Rows      []MixRow `json:"rows"`
 
-	// These are set if state is on disk.
-	Keys          float64 `json:"keys,omitempty"`
-	StateMemoryMB float64 `json:"stateMemoryMB,omitempty"`
+	Keys          float64 `json:"keys,omitempty"`          // if there are more than 1,000
+	StateMemoryMB float64 `json:"stateMemoryMB,omitempty"` // if state is on disk
 }
 
 // MixRow is the result of every system on one function.

@@ -113,7 +113,7 @@ func TestDerivedFigures(t *testing.T) {
 		{"system": "weir", "delivery": "at-least-once", "latency": {"p50": 1, "p99": 1}},
 		{"system": "flink", "delivery": "exactly-once", "latency": {}}], "calls": [`)
 	write(t, filepath.Join(page.LocalDir, "peers-temporal.json"), `{"versions": "weir abc", "weir": 900, "activities": 20, "localActivities": 60}`)
-	for _, name := range []string{"more", "cluster", "disk"} {
+	for _, name := range []string{"more", "state", "zipf", "cluster", "disk"} {
 		write(t, filepath.Join(page.LocalDir, "peers-"+name+".json"), `{"versions": "weir `+name+`", "machine": "M", "stateMemoryMB": 65, "rows": [
 			{"weir": {"recordsPerCPUSecond": 90, "recordsPerSecond": 80}, "flink": {"recordsPerCPUSecond": 30, "recordsPerSecond": 50}}]}`)
 	}
@@ -124,6 +124,7 @@ func TestDerivedFigures(t *testing.T) {
 	for _, want := range []string{
 		"| 800 | 100 | 8 | 30 | 90 | 4 | 1.5 |", "| 1,230,000 | 617,000 | 2 |", "mean of the ratios is 2.\n",
 		"| Go | 146 |  |", "| Go | 40 | 0.8 |", "| Weir | 10,000 | 7 | 20 |",
+		"commit state, on M.", "commit zipf, on M.",
 		"commit more, on M.", "commit cluster, on M.", "commit disk, on M.", "have 65 MB", "| 90 | 30 | 3 | 80 | 50 |", "RocksDB | 3x |",
 		"at commit abc ", "| Activities | 900 | 20 | 45 |", "| Local activities | 900 | 60 | 15 |",
 		"| Everyday Go functions | Flink | 0.5x to 8x |",

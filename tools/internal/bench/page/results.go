@@ -36,17 +36,17 @@ func Store(path string, result any) error {
 type results struct {
 	Commit, Machine string
 
-	Six                 MixRun
-	More, Cluster, Disk *MixRun // nil if not measured
-	JSON                JSONRun
-	Nexmark             MixRun
-	Postgres            PostgresRun
-	Workflows           WorkflowRun
-	Temporal            *TemporalRun // nil if it was not measured
-	Density             *DensityRun  // likewise
-	Latency             *LatencyRun  // likewise
-	Peers               peerRuns
-	Scenarios           scenarios
+	Six                              MixRun
+	More, State, Zipf, Cluster, Disk *MixRun // nil if not measured
+	JSON                             JSONRun
+	Nexmark                          MixRun
+	Postgres                         PostgresRun
+	Workflows                        WorkflowRun
+	Temporal                         *TemporalRun // nil if it was not measured
+	Density                          *DensityRun  // likewise
+	Latency                          *LatencyRun  // likewise
+	Peers                            peerRuns
+	Scenarios                        scenarios
 
 	files map[string][]byte
 }
@@ -66,6 +66,8 @@ func load(dir string) (*results, error) {
 		"results.json":         {into: &r.Scenarios},
 		"peers-six.json":       {into: &r.Six, ownOrigin: true},
 		"peers-json.json":      {into: &r.JSON, ownOrigin: true},
+		"peers-state.json":     {into: &r.State, ownOrigin: true, optional: true},
+		"peers-zipf.json":      {into: &r.Zipf, ownOrigin: true, optional: true},
 		"peers-more.json":      {into: &r.More, ownOrigin: true, optional: true},
 		"peers-cluster.json":   {into: &r.Cluster, ownOrigin: true, optional: true},
 		"peers-disk.json":      {into: &r.Disk, ownOrigin: true, optional: true},

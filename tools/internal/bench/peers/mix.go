@@ -50,8 +50,16 @@ var mixSets = []mixSet{
 		{"median", "json", "Sorting a list state of 30"},
 		{"similar", "json", "Edit distance"},
 	}},
+	{"state", "state", oneTask, stateFunctions},
+	{"zipf", "state", skewed, stateFunctions},
 	{"cluster", "more", clustered, []mixFunction{{"rekey", "json", "A message to a second function"}}},
 	{"disk", "archive", onDisk, []mixFunction{{"archive", "json", "Updating a 640-byte value"}}},
+}
+
+var stateFunctions = []mixFunction{
+	{"stats", "json", "Running statistics in floats"},
+	{"leaders", "json", "A top-ten list of structs"},
+	{"counters", "json", "A JSON map of 20 counters"},
 }
 
 var mixInputs = map[string]func() payments.Stream{"json": payments.JSON, "avro": payments.Avro, "carts": payments.Carts}
@@ -108,7 +116,7 @@ type mixBench struct {
 
 func (c *contest) mixFlags() *mixBench {
 	b := &mixBench{contest: c, prefix: fmt.Sprint("mix", time.Now().Unix())}
-	flag.StringVar(&b.selection, "mix", "", "run only the everyday functions, where -records is the topic's size: six, extras, more, cluster, disk or function names, comma separated")
+	flag.StringVar(&b.selection, "mix", "", "run only the everyday functions, where -records is the topic's size: six, extras, more, state, zipf, cluster, disk or function names, comma separated")
 	flag.StringVar(&b.baseline, "baseline", "", "another weir binary to compare with: with -mix, -json, -nexmark baseline, -workflows or -temporal, or else on the counter")
 	flag.DurationVar(&b.warmUp, "warm-up", mixWarmUp, "Flink's minimum warm-up with -mix; Weir gets a tenth")
 	flag.DurationVar(&b.turn, "turn", mixTurn, "the least time for which a system runs in a round of -mix")
@@ -162,7 +170,10 @@ func (b *mixBench) runSet(ctx context.Context, set mixSet, flink *javaSystem, pu
 	result := page.MixRun{
 		Date: time.Now().UTC().Format(time.DateOnly), Machine: page.Machine(), Versions: b.describeVersions(), FlinkHeap: b.heap,
 	}
-	if set.setup == onDisk {
+	switch set.setup {
+	case skewed:
+		result.Keys = float64(b.keys)
+	case onDisk:
 		result.Keys, result.StateMemoryMB = float64(b.keys), float64(b.stateMemory())/1e6
 	}
 	_, result.Baseline = filepath.Split(b.baseline)

@@ -16,14 +16,15 @@ const (
 	oneTask   setup = iota // with state in memory
 	clustered              // see cluster.go
 	onDisk                 // one task, with memory for a tenth of the state
+	skewed                 // oneTask, with many keys in a Zipf distribution
 )
 
 const (
 	// archiveBytes is the size of a value of the function archive.
 	archiveBytes = 640
-	// drawsPerKey sizes the repeated block of the onDisk input. It draws 98% of the keys.
+	// drawsPerKey sizes the repeated block of an input with many keys. Uniform draws reach 98% of them.
 	drawsPerKey = 4
-	// longTurn multiplies the turns of setups other than oneTask, whose output is less even
+	// longTurn multiplies the turns of clustered and onDisk, whose output is less even
 	// because of queues and compactions.
 	longTurn = 3
 )
@@ -38,8 +39,11 @@ func (b *mixBench) input(ctx context.Context, f mixFunction, s setup) (topic str
 	topic, next := b.prefix+"-"+f.input, mixInputs[f.input]()
 	var fill int64
 	block := int64(payments.Block)
-	if s == onDisk {
-		topic, next, fill, block = topic+"-spread", spread(next, b.keys), b.keys, drawsPerKey*b.keys
+	switch s {
+	case onDisk:
+		topic, next, fill, block = topic+"-spread", spread(next, draw(b.keys, b.keys)), b.keys, drawsPerKey*b.keys
+	case skewed:
+		topic, next, fill, block = topic+"-zipf", spread(next, drawZipf(b.keys)), b.keys, drawsPerKey*b.keys
 	}
 	blocks := max(1, b.records/block)
 	if f.input == "avro" { // Flink reads it about twice as fast as JSON
@@ -58,14 +62,25 @@ func (b *mixBench) input(ctx context.Context, f mixFunction, s setup) (topic str
 	return topic, fill + blocks*block, err
 }
 
-// spread gives a stream other keys: each key once, and then random ones. It reuses values, because
-// they are slow to generate.
-func spread(stream payments.Stream, keys int64) payments.Stream {
+// drawZipf returns each key once, and then keys in a Zipf distribution.
+func drawZipf(keys int64) func() []byte {
+	rank, next := payments.Zipf(keys), int64(0)
+	return func() []byte {
+		next++
+		if next <= keys {
+			return tally.Key(nil, next-1)
+		}
+		return tally.Key(nil, int64(rank.Uint64()))
+	}
+}
+
+// spread gives a stream other keys. It reuses values, because they are slow to generate.
+func spread(stream payments.Stream, nextKey func() []byte) payments.Stream {
 	values := make([][]byte, 100_000)
 	for i := range values {
 		_, values[i] = stream()
 	}
-	nextKey, i := draw(keys, keys), 0
+	i := 0
 	return func() (key, value []byte) {
 		i++
 		return nextKey(), values[i%len(values)]
@@ -81,6 +96,8 @@ func (b *mixBench) newRunner(system, id, in string, s setup) *runner {
 	switch s {
 	case clustered:
 		r.tasks, r.turn = clusterHosts*clusterSlots, longTurn*b.turn
+	case skewed:
+		r.fill = b.keys
 	case onDisk:
 		r.fill, r.turn = b.keys, longTurn*b.turn
 	}
@@ -91,7 +108,7 @@ func (b *mixBench) newRunner(system, id, in string, s setup) *runner {
 func (b *mixBench) useFlink(r *runner, flink *javaSystem, f mixFunction, s setup) {
 	flink = flink.with("-Dfunction=" + f.name)
 	switch s {
-	case oneTask:
+	case oneTask, skewed:
 		r.start = flink.start
 	case clustered:
 		r.start = flink.startCluster
