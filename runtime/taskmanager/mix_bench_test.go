@@ -49,7 +49,7 @@ func mixGuest(b *testing.B, name string) []byte {
 }
 
 // warmUpPerKey is the number of records per key that fill the state of a function.
-var warmUpPerKey = map[string]int{"history": 60, "entries": 64, "top": 50, "recent": 25, "median": 40, "leaders": 30, "counters": 64}
+var warmUpPerKey = map[string]int{"history": 60, "entries": 64, "top": 50, "recent": 25, "median": 40, "leaders": 30, "counters": 160}
 
 func benchFunction(b *testing.B, module loaded, index int, skewed bool) {
 	description := module.Description
@@ -62,7 +62,7 @@ func benchFunction(b *testing.B, module loaded, index int, skewed bool) {
 		next = payments.Carts()
 	}
 	source := &endless{fetch: router.Fetch{Partition: router.Partition{Ingress: "in", Topic: "in"}}}
-	for range 64 * payments.Keys {
+	for range max(64, warmUpPerKey[name]) * payments.Keys {
 		key, value := next()
 		source.records = append(source.records, router.Record{Key: key, Value: value, Time: 1_700_000_000_000})
 	}

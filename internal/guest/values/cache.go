@@ -7,9 +7,11 @@ import (
 )
 
 const (
-	// Texts outside these lengths are not memoized.
-	minMemoText = 768
-	maxMemoText = 1 << 20
+	// Texts within these lengths may get a memo of their own, or use the shared one of a flatType.
+	minMemoText, maxMemoText = 768, 1 << 20
+	minFlatText, maxFlatText = 48, 8 << 10
+	// unsharedTexts is the number of texts that prefer their own memos after one was slow to parse.
+	unsharedTexts = 1024
 	// The memos of one instance, and of all instances, take about this many bytes at most.
 	maxCacheBytes   = 24 << 20
 	maxProcessBytes = 32 << 20
@@ -26,7 +28,8 @@ const (
 // processBytes is the size of all caches. It changes only when a memo is added, removed or resized.
 var processBytes atomic.Int64
 
-// cache holds the memos of an instance.
+// cache holds the memos of an instance: one for each large state, and one that the small states of
+// a layout share.
 //
 // A function typically decodes a state, changes a few elements of its slices and maps, and encodes
 // it. A memo has an image of each of those collections as it was last decoded. Decoding copies the
@@ -51,15 +54,19 @@ type memo struct {
 	length int // of the text that was last decoded
 	bytes  int
 	images []image
+	shared bool // by all keys; see flatType
 }
 
 // recentMemo is the memo of the value that a layout decoded last.
 type recentMemo struct {
 	possible   bool // the layout has a shape
+	flat       bool // and a flatType
 	memo       *memo
+	shared     *memo
 	encodes    int  // that may still use memo
 	unfinished bool // the last text had patches, so the final one comes from splice
 	pause      int  // see admitPause
+	unshared   int  // see unsharedTexts
 }
 
 func newCache() *cache {
@@ -115,12 +122,16 @@ func (c *Converter) hashOf(s []byte) uint64 {
 // recall returns the memo with which to decode a state, or nil.
 func (c *Converter) recall(s text) *memo {
 	r := &c.layout.recent
-	if r.memo, r.encodes = nil, 0; !r.possible || len(s) < minMemoText || len(s) > maxMemoText {
+	if r.memo, r.encodes = nil, 0; !r.possible || len(s) < minFlatText || len(s) > maxMemoText {
 		return nil
 	}
 	if c.cache == nil {
 		c.cache = newCache()
 	}
+	if len(s) < minMemoText || r.flat && len(s) <= maxFlatText && r.unshared == 0 {
+		return c.sharedMemo()
+	}
+	r.unshared = max(r.unshared-1, 0)
 	hash := c.hashOf(s)
 	m := c.cache.memos[hash]
 	if m == nil {
@@ -138,6 +149,23 @@ func (c *Converter) recall(s text) *memo {
 	return m
 }
 
+// sharedMemo returns the layout's memo for states that have none of their own, or nil.
+func (c *Converter) sharedMemo() *memo {
+	r := &c.layout.recent
+	if !r.flat {
+		return nil
+	}
+	if r.shared == nil || r.shared.bytes == 0 { // it was removed
+		if r.pause > 0 {
+			r.pause--
+			return nil
+		}
+		r.shared = &memo{hash: c.layout.table, shared: true}
+		c.cache.memos[r.shared.hash] = r.shared
+	}
+	return r.shared
+}
+
 // decoded accounts for a memo after decoding, and offers it to the next encodings.
 func (c *Converter) decoded(m *memo, ok bool) {
 	bytes, r := memoOverhead, &c.layout.recent
@@ -146,7 +174,7 @@ func (c *Converter) decoded(m *memo, ok bool) {
 	}
 	grew := bytes > m.bytes
 	c.cache.resize(m, bytes)
-	if r.memo, r.encodes = m, maxEncodes; !ok {
+	if r.memo, r.encodes = m, maxEncodes; !ok && !m.shared {
 		c.cache.remove(m)
 	}
 	if grew && c.cache.full() {
@@ -165,7 +193,7 @@ func (e *encoder) state(at uint64) {
 	case e.matched > e.n/3:
 		e.refile()
 		r.unfinished = e.layout.patches && e.patchCount() > 0
-	case r.encodes == maxEncodes-1:
+	case r.encodes == maxEncodes-1 && !r.memo.shared:
 		e.cache.remove(r.memo)
 		r.pause = admitPause
 	}
@@ -173,7 +201,7 @@ func (e *encoder) state(at uint64) {
 
 // refile files the recent memo under the text that was just encoded.
 func (e *encoder) refile() {
-	if m := e.layout.recent.memo; m != nil && m.images != nil {
+	if m := e.layout.recent.memo; m != nil && m.images != nil && !m.shared {
 		delete(e.cache.memos, m.hash)
 		m.hash = e.hashOf(e.out[:e.n])
 		e.cache.remove(e.cache.memos[m.hash])
@@ -187,7 +215,7 @@ func follow(origin, at, target uint64) uint64 { return target - (at-origin+1)*0x
 
 // image returns the image of a collection, or nil. Only if create is set can it be empty.
 func (m *memo) image(t *valueType, place uint64, depth int, create bool) *image {
-	if m == nil || t.shape == nil {
+	if m == nil || t.shape == nil || m.shared && t.flat == nil {
 		return nil
 	}
 	for i := range m.images {
@@ -198,6 +226,10 @@ func (m *memo) image(t *valueType, place uint64, depth int, create bool) *image 
 	if !create || len(m.images) == maxImages {
 		return nil
 	}
-	m.images = append(m.images, image{typ: t, place: place, depth: depth, heaps: make([]heap, len(t.shape.pools))})
+	heaps := len(t.shape.pools)
+	if m.shared {
+		heaps = 1 // for strings, even if there are none
+	}
+	m.images = append(m.images, image{typ: t, place: place, depth: depth, heaps: make([]heap, heaps)})
 	return &m.images[len(m.images)-1]
 }

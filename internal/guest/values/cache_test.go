@@ -20,12 +20,12 @@ const (
 	region       = 16 << 10
 )
 
-// stateGuest has the layout of a state of type any at address 0.
+// stateGuest has the layout of a state at address 0.
 type stateGuest struct{ Converter }
 
+// newStateGuest has a state of type any.
 func newStateGuest(t *testing.T) *stateGuest {
-	var description []byte
-	for _, n := range []uint64{
+	return newGuestOf(t, 10, []uint64{
 		abi.ValueAny, 16, 0, 0, 0, 0,
 		abi.ValueBool, 1, 0, 0, 0, 0, abi.ValueFloat, 8, 0, 0, 0, 0, abi.ValueString, 16, 0, 0, 0, 0, abi.ValueSlice, 24, 0, 2, 0, 1,
 		abi.ValuePointer, 8, 1, 0, 0, 0, abi.ValuePointer, 8, 2, 3, 0, 0, abi.ValuePointer, 8, 3, 4, 0, 0, abi.ValuePointer, 8, 4, 5, 0, 0,
@@ -34,11 +34,16 @@ func newStateGuest(t *testing.T) *stateGuest {
 		0, 99, 5, 6, 7, 8, 9,
 		0, 1, 0, 2, 0, 3, 0, 4, 0, 5, 0, 6, 0, 7, 0, 8,
 		abi.TypePointerShaped, 9, 3, 32, 16, 8, 9, 10,
-	} {
+	})
+}
+
+func newGuestOf(t *testing.T, types uint64, numbers []uint64) *stateGuest {
+	var description []byte
+	for _, n := range numbers {
 		description = binary.AppendUvarint(description, n)
 	}
 	g := &stateGuest{Converter{Memory: make([]byte, (3+statePools)*region)}}
-	g.storeWords(0, abi.FormatGoJSON|10<<32, statePools|uint64(len(description))<<32)
+	g.storeWords(0, abi.FormatGoJSON|types<<32, statePools|uint64(len(description))<<32)
 	g.storeWords(stateRuntime, 1, 0x9E3779B9, 0x7F4A7C15, 0x85EBCA6B, stateRuntime)
 	copy(g.Memory[abi.LayoutHeader+statePools*abi.PoolSize:], description)
 	t.Cleanup(g.Close)
@@ -126,12 +131,15 @@ func TestMalformedTextRequestsNoMemory(t *testing.T) {
 
 // However the guest changes its layout, pools and values between calls, each call returns.
 func FuzzDamagedState(f *testing.F) {
-	for seed := range uint64(300) {
+	for seed := range uint64(600) {
 		f.Add(seed)
 	}
 	texts := stateTexts()
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		r, g, text := rand.New(rand.NewPCG(seed, 1)), newStateGuest(t), texts[seed%2]
+		if seed%4 >= 2 {
+			g, text = newFlatGuest(t, seed%2 == 0), flatText(12, seed%2 == 0)
+		}
 		anywhere := func() uint64 { return r.Uint64N(3+statePools)*region + r.Uint64N(80)*8 }
 		damage := func() {
 			switch r.IntN(6) {

@@ -57,7 +57,13 @@ func (d *decoder) countFrom(i, depth int) int {
 func (d *decoder) collection(t *valueType, at uint64, i int) int {
 	m, nested := d.memo, d.nested
 	d.memo, d.nested = nil, true
-	switch old := m.image(t, at-d.origin, d.depth, true); {
+	old, end := m.image(t, at-d.origin, d.depth, true), declined
+	if old != nil && m.shared {
+		old, end = nil, d.flat(old, at, i)
+	}
+	switch {
+	case end >= 0:
+		i = end
 	case old != nil && d.plan(old, i):
 		i = d.replay(old, at, i)
 	case t.kind == abi.ValueGoMap:
@@ -152,6 +158,7 @@ func (e *encoder) collection(t *valueType, at uint64) {
 		old.findChanges(e.Converter)
 	}
 	switch {
+	case old != nil && len(old.groups) > 0 && e.updatedMap(old, e.word(at)):
 	case t.kind == abi.ValueGoMap:
 		e.goMap(t, e.word(at), old)
 	case old != nil:

@@ -14,7 +14,8 @@ const (
 	costByte        = 4
 	costSkippedByte = 2 * costByte // in addition to costByte
 	costValue       = 60
-	costSlowValue   = 800 // a time, or a float with an exponent
+	costFloat       = 4 * costValue // to encode one, in addition to costValue
+	costSlowValue   = 800           // a time, or a float with an exponent
 	costSlowByte    = 40
 	costLayoutByte  = 200
 )
@@ -106,6 +107,9 @@ func (c *Converter) Decode(layout, src, size, dst uint64) (result int, err error
 		result = c.patchCount()
 	}
 	if d.memo != nil {
+		if d.memo.shared && size >= minMemoText && d.quick < len(d.src)/2 && !c.short {
+			c.layout.recent.unshared = unsharedTexts
+		}
 		c.decoded(d.memo, result >= 0 && !c.marked) // copied elements would not be marked again
 	}
 	c.markIfUnchecked(&c.layout.types[0])

@@ -21,6 +21,7 @@ type decoder struct {
 	memo      *memo  // nil inside a collection
 	origin    uint64 // see follow
 	nested    bool   // inside a collection
+	quick     int    // bytes of flat collections, less the time of their steps; see slowStepBytes
 }
 
 func (d *decoder) value(t *valueType, at uint64, i int) int {
@@ -40,7 +41,9 @@ func (d *decoder) value(t *valueType, at uint64, i int) int {
 		d.store(at, 1, 1)
 		return d.src.literal(i, "true")
 	case abi.ValueFloat:
-		return d.float(t, at, i)
+		end, raw, _ := d.float(t, i)
+		d.store(at, t.size, raw)
+		return end
 	case abi.ValueBytes:
 		return d.base64(at, i)
 	case abi.ValueTime:

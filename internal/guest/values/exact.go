@@ -58,7 +58,7 @@ func (d *decoder) longNumber(box *valueType, at uint64, i int) int {
 	if numberType == 0 {
 		return declined
 	}
-	if end, _ := d.src.decimal(i); end >= 0 {
+	if end, number := d.src.decimal(i); end >= 0 && (number.digits < shortDigits || number.spells(number.float())) {
 		return declined
 	}
 	f, end := d.slowFloat(64, i)

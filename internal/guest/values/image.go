@@ -26,6 +26,12 @@ type image struct {
 
 	groupsAt uint64   // of a map
 	entries  []uint32 // for each of its slots, the index of the entry plus 1, or 0
+
+	// These belong to a flat map, and are valid if groups is not empty.
+	groups   []byte
+	slots    []uint32 // the offset of each entry in groups
+	hasher   hasher
+	keyBytes int
 }
 
 // heap is what a collection's elements use of one pool.
@@ -71,7 +77,7 @@ func (im *image) forget() { im.encodeFuel = im.encodeFuel[:0] }
 
 func (im *image) bytes() int {
 	const heapSize = 64
-	n := cap(im.text) + cap(im.items) + 4*(cap(im.starts)+cap(im.decodeFuel)+cap(im.encodeFuel)+cap(im.entries))
+	n := cap(im.text) + cap(im.items) + cap(im.groups) + 4*(cap(im.slots)+cap(im.starts)+cap(im.decodeFuel)+cap(im.encodeFuel)+cap(im.entries))
 	for i := range im.heaps {
 		n += heapSize + cap(im.heaps[i].data) + 4*cap(im.heaps[i].starts)
 	}

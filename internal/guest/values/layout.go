@@ -55,8 +55,9 @@ type valueType struct {
 	gaps               []gap          // by the index of the expected field; nil until needed
 	goMap              *mapType
 	dynamic            *anyTypes
-	unchecked          bool   // it is the root of a layout with abi.LayoutUnchecked
-	shape              *shape // of a collection that can be memoized
+	unchecked          bool      // it is the root of a layout with abi.LayoutUnchecked
+	shape              *shape    // of a collection that can be memoized
+	flat               *flatType // nil unless it has a shape
 	// The last embedded pointer of this type, which a call that is short cannot store.
 	last struct{ at, target uint64 }
 }

@@ -8,11 +8,6 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// exactDigits is the number of decimal digits that always survive conversion to a float64.
-const exactDigits = 15
-
-var powersOf10 = [exactDigits + 1]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15}
-
 // leadingDigits returns how many digits w starts with, and their value. It has no branch, because
 // the lengths of numbers are hard to predict (BenchmarkOrders).
 func leadingDigits(w uint64) (count int, n uint64) {
@@ -38,7 +33,7 @@ func (d *decoder) integer(t *valueType, at uint64, i int) int {
 		count, n := leadingDigits(wordAt(s, i))
 		if count == 8 {
 			more, low := leadingDigits(wordAt(s, i+8))
-			count, n = 8+more, n*powersOf10[more]+low
+			count, n = 8+more, n*powerOf10(more)+low
 		}
 		if count < 16 && i+count <= len(s) {
 			putWordAt(d.target(at, 8), 0, n)
@@ -73,43 +68,26 @@ func (s text) integer(t *valueType, i int) (end int, n uint64) {
 	return end, n
 }
 
-// decimal reads a number of up to exactDigits without an exponent, and declines others. Both
-// operands of the division are exact, so the result is correctly rounded.
-func (s text) decimal(i int) (end int, f float64) {
-	sign := 1.0
-	if s.at(i) == '-' {
-		sign, i = -1, i+1
-	}
-	point, n := s.digits(i)
-	end, places, fraction := point, 0, uint64(0)
-	if s.at(point) == '.' {
-		end, fraction = s.digits(point + 1)
-		places = end - point - 1
-	}
-	if end < 0 || point-i+places > exactDigits || s[i] == '0' && point > i+1 || s.at(end)|0x20 == 'e' {
-		return declined, 0
-	}
-	return end, sign * float64(int64(n*powersOf10[places]+fraction)) / float64(int64(powersOf10[places]))
-}
-
-func (d *decoder) float(t *valueType, at uint64, i int) int {
-	if t.size == 8 {
-		if end, f := d.src.decimal(i); end >= 0 {
-			putWordAt(d.target(at, 8), 0, math.Float64bits(f))
-			return end
+// float returns the bits of a number, and reports whether the encoder is known to write the same text.
+func (d *decoder) float(t *valueType, i int) (end int, raw uint64, same bool) {
+	if end, number := d.src.decimal(i); end >= 0 && t.size == 8 {
+		f := number.float()
+		if same = number.spells(f); same || number.digits < shortDigits {
+			if d.src[i] == '-' {
+				f = -f
+			}
+			return end, math.Float64bits(f), same
 		}
 	}
 	f, end := d.slowFloat(int(8*t.size), i)
 	if end < 0 {
-		return declined
+		return declined, 0, false
 	}
 	d.checkFloat(f, int(8*t.size), d.src[i:end])
 	if t.size == 4 {
-		d.store(at, 4, uint64(math.Float32bits(float32(f))))
-	} else {
-		d.store(at, 8, math.Float64bits(f))
+		return end, uint64(math.Float32bits(float32(f))), false
 	}
-	return end
+	return end, math.Float64bits(f), false
 }
 
 // slowFloat reads any number that is within the range of a float.
@@ -190,14 +168,14 @@ func (e *encoder) digits(n uint64) {
 }
 
 func (e *encoder) float(t *valueType, at uint64) {
-	e.spend(4 * costValue)
+	e.spend(costFloat)
 	raw := e.load(at, t.size)
-	f, low, high := math.Float64frombits(raw), 1e-6, 1e21
+	f, low, high := math.Float64frombits(raw), minPlain, 1e21
 	if t.size == 4 {
 		f, low, high = float64(math.Float32frombits(uint32(raw))), float64(float32(low)), float64(float32(high))
 	}
 	switch abs := math.Abs(f); {
-	case t.size == 8 && abs < 1e9 && e.decimal(f):
+	case t.size == 8 && e.decimal(f):
 	case abs == 0 || abs >= low && abs < high:
 		e.appended(strconv.AppendFloat(e.tail(), f, 'f', -1, int(8*t.size)))
 	case abs <= math.MaxFloat64:
@@ -209,23 +187,4 @@ func (e *encoder) float(t *valueType, at uint64) {
 	default:
 		e.failure = abi.ValueDeclined
 	}
-}
-
-// decimal writes a number below 1e9 if it has at most 6 decimal places. That makes at most
-// exactDigits, so no shorter text has the same value.
-func (e *encoder) decimal(f float64) bool {
-	millionths := int64(math.Abs(f)*1e6 + 0.5)
-	if float64(millionths)/1e6 != math.Abs(f) {
-		return false
-	}
-	if math.Signbit(f) {
-		e.byte('-')
-	}
-	e.digits(uint64(millionths) / 1e6)
-	if w := eightDigits(uint64(millionths) % 1e6); w != 0 {
-		le.PutUint64(e.scratch[:], w+'0'*ones)
-		e.scratch[1] = '.'
-		e.write(view(e.scratch[1 : 8-bits.LeadingZeros64(w)/8]))
-	}
-	return true
 }

@@ -54,6 +54,8 @@ func (l *layout) findShapes() (steps int) {
 		}
 		if steps = s.steps; !s.failed && item.valid() {
 			t.shape, l.recent.possible = &shape{item, s.pools}, true
+			t.flat = flatten(t)
+			l.recent.flat = l.recent.flat || t.flat != nil
 		}
 	}
 	return steps

@@ -12,6 +12,8 @@ const (
 	unixOf1885  = -2682288000
 )
 
+const timeSize = 24
+
 // Offsets in a time.Location, which caches one zone and the period in which it applies.
 const (
 	locationStart = 80
@@ -30,9 +32,21 @@ func (c *Converter) local() uint64 {
 
 // time decodes a time. The guest decodes the first one with each offset, and so provides its zone.
 func (d *decoder) time(t *valueType, at uint64, i int) int {
-	end, _ := d.src.string(i)
+	words, end := d.parseTime(i)
+	if end == unknownZone {
+		return d.opaque(t, at, i)
+	}
+	d.storeWords(at, words[:]...)
+	return end
+}
+
+const unknownZone = declined - 1
+
+// parseTime returns the memory of a time. end may be unknownZone.
+func (d *decoder) parseTime(i int) (words [timeSize / 8]uint64, end int) {
+	end, _ = d.src.string(i)
 	if end < 0 {
-		return declined
+		return words, declined
 	}
 	var zone uint64
 	var offset int64
@@ -43,17 +57,29 @@ func (d *decoder) time(t *valueType, at uint64, i int) int {
 			zone, offset = d.zone(utc[len(utc)-suffix:])
 		}
 		if zone == 0 {
-			return d.opaque(t, at, i)
+			return words, unknownZone
 		}
 		utc = append(append(d.scratch[:0], utc[:len(utc)-suffix]...), 'Z')
 	}
 	d.spend(costSlowValue)
 	var parsed time.Time
 	if parsed.UnmarshalText(utc) != nil {
-		return declined
+		return words, declined
 	}
-	d.storeWords(at, uint64(parsed.Nanosecond()), uint64(parsed.Unix()-offset-unixOfYear1), zone)
-	return end
+	return [...]uint64{uint64(parsed.Nanosecond()), uint64(parsed.Unix() - offset - unixOfYear1), zone}, end
+}
+
+// isWrittenTime reports whether a valid, quoted time is in the form that the encoder writes.
+func (s text) isWrittenTime() bool {
+	const seconds = len(`"2006-01-02T15:04:05`)
+	zone := seconds
+	if s.at(seconds) == '.' {
+		zone, _ = s.digits(seconds + 1)
+		if zone > seconds+len(".999999999") || s.at(zone-1) == '0' {
+			return false
+		}
+	}
+	return s.at(zone) == 'Z' || (s.at(zone) == '+' || s.at(zone) == '-') && s.literal(zone+1, "00:00") < 0
 }
 
 // zone returns the guest's time zone for an offset such as +01:00, or 0, and the offset in seconds.

@@ -12,3 +12,6 @@ func copyVerbatim(to, from *byte, n int) int
 
 //go:noescape
 func matchSimple(steps []gapStep, s *byte, i, limit int) (done, end int)
+
+//go:noescape
+func parseSimple(p *flatParser)

@@ -39,3 +39,7 @@ func copyWord(to, from *byte, i int) uint64 {
 // matchSimple may match any number of leading steps against the text s from index i >= 0. It returns
 // their number and the index after them. It reads only below limit+shortBytes.
 func matchSimple(_ []gapStep, _ *byte, i, _ int) (done, end int) { return 0, i }
+
+// parseSimple may take any number of steps whose text is what the encoder writes. It reads text only
+// below limit+maxStepBytes, and ends an element only if the arrays have room for another.
+func parseSimple(*flatParser) {}

@@ -46,6 +46,8 @@ func change(r *rand.Rand, v reflect.Value) {
 		v.Set(reflect.ValueOf(time.Unix(r.Int64N(99), 0).In(time.FixedZone("x", r.IntN(3)*1800))))
 	case v.CanInt():
 		v.SetInt(pick(r, v.Int()*10, r.Int64N(999)-99, 1))
+	case k == reflect.Bool:
+		v.SetBool(!v.Bool())
 	case v.CanUint():
 		v.SetUint(r.Uint64N(9))
 	case v.CanFloat():
