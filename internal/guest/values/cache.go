@@ -10,8 +10,8 @@ const (
 	// Texts within these lengths may get a memo of their own, or use the shared one of a flatType.
 	minMemoText, maxMemoText = 768, 1 << 20
 	minFlatText, maxFlatText = 48, 8 << 10
-	// unsharedTexts is the number of texts that prefer their own memos after one was slow to parse.
-	unsharedTexts = 1024
+	// unsharedTexts is the number of texts that prefer their own memos once the credit is used up.
+	unsharedTexts, maxCredit = 4096, 256 << 10
 	// The memos of one instance, and of all instances, take about this many bytes at most.
 	maxCacheBytes   = 24 << 20
 	maxProcessBytes = 32 << 20
@@ -67,6 +67,16 @@ type recentMemo struct {
 	unfinished bool // the last text had patches, so the final one comes from splice
 	pause      int  // see admitPause
 	unshared   int  // see unsharedTexts
+	credit     int  // see earn
+}
+
+// earn adds what the shared memo saved on a text that could have its own. The balance keeps a few
+// slow texts from changing the choice for all keys.
+func (r *recentMemo) earn(bytes int) {
+	r.credit = min(r.credit+bytes, maxCredit)
+	if r.credit < 0 {
+		r.credit, r.unshared = 0, unsharedTexts
+	}
 }
 
 func newCache() *cache {
@@ -128,7 +138,13 @@ func (c *Converter) recall(s text) *memo {
 	if c.cache == nil {
 		c.cache = newCache()
 	}
-	if len(s) < minMemoText || r.flat && len(s) <= maxFlatText && r.unshared == 0 {
+	if len(s) < minMemoText {
+		return c.sharedMemo()
+	}
+	if r.flat && len(s) <= maxFlatText && r.unshared == 0 {
+		if r.credit < maxCredit/2 { // the text may still have a memo, which would never be used again
+			c.cache.remove(c.cache.memos[c.hashOf(s)])
+		}
 		return c.sharedMemo()
 	}
 	r.unshared = max(r.unshared-1, 0)

@@ -107,8 +107,8 @@ func (c *Converter) Decode(layout, src, size, dst uint64) (result int, err error
 		result = c.patchCount()
 	}
 	if d.memo != nil {
-		if d.memo.shared && size >= minMemoText && d.quick < len(d.src)/2 && !c.short {
-			c.layout.recent.unshared = unsharedTexts
+		if d.memo.shared && size >= minMemoText && !c.short {
+			c.layout.recent.earn(d.quick - len(d.src)/2)
 		}
 		c.decoded(d.memo, result >= 0 && !c.marked) // copied elements would not be marked again
 	}
