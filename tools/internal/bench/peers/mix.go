@@ -109,6 +109,7 @@ type mixBench struct {
 	*contest
 	selection, profiles string
 	warmUp, turn        time.Duration
+	untrusted           bool
 
 	prefix   string // of topics and jobs, because a broker given with -kafka remembers them
 	registry string // URL of the schema registry
@@ -119,6 +120,7 @@ func (c *contest) mixFlags() *mixBench {
 	flag.StringVar(&b.selection, "mix", "", "run only the everyday functions, where -records is the topic's size: six, extras, more, state, zipf, cluster, disk or function names, comma separated")
 	flag.StringVar(&b.baseline, "baseline", "", "another weir binary to compare with: with -mix, -json, -nexmark baseline, -workflows or -temporal, or else on the counter")
 	flag.DurationVar(&b.warmUp, "warm-up", mixWarmUp, "Flink's minimum warm-up with -mix; Weir gets a tenth")
+	flag.BoolVar(&b.untrusted, "untrusted", false, "with -mix, also measure a server that has --untrusted-tenants")
 	flag.DurationVar(&b.turn, "turn", mixTurn, "the least time for which a system runs in a round of -mix")
 	flag.StringVar(&b.profiles, "profiles", "", "a directory for CPU profiles of Weir with -mix")
 	flag.IntVar(&b.rounds, "rounds", mixRounds, "turns of each system with -mix, -temporal or -baseline")
@@ -221,6 +223,14 @@ func (b *mixBench) runFunction(ctx context.Context, f mixFunction, s setup, flin
 		b.useWeir(r, w, f, s)
 		runners = append(runners, r)
 	}
+	if b.untrusted && s != clustered {
+		r := b.newRunner("untrusted", id, in, s)
+		if f.name == "history" { // the warm-up is too short for this server to fill the state
+			r.fill = 50 * payments.Keys
+		}
+		b.useWeir(r, weirs[0], f, s, "WEIR_UNTRUSTED_TENANTS=true")
+		runners = append(runners, r)
+	}
 	if err := b.kafka.alternate(ctx, runners, b.rounds, records); err != nil {
 		return row, err
 	}
@@ -229,7 +239,7 @@ func (b *mixBench) runFunction(ctx context.Context, f mixFunction, s setup, flin
 		return row, err
 	}
 	for i, r := range results {
-		fmt.Printf("%s on %s: %.0f records per CPU-second, %.0f per second; %d outputs compared\n", f.name, runners[i].System, r.Turns, r.PerSecond, r.Compared)
+		fmt.Printf("%s on %s: %.0f records per CPU-second (turns: %.0f), %.0f per second; %d outputs compared\n", f.name, runners[i].System, r.PerCPUSecond, r.Turns, r.PerSecond, r.Compared)
 	}
 	row = page.MixRow{Name: f.name, Work: f.work}
 	if flink != nil {

@@ -140,7 +140,7 @@ spec: {id: out, address: embedded, topic: %s, deliverySemantic: {type: exactly-o
 `
 
 // useWeir makes r run a function on a Weir binary.
-func (b *mixBench) useWeir(r *runner, w *weirSystem, f mixFunction, s setup) {
+func (b *mixBench) useWeir(r *runner, w *weirSystem, f mixFunction, s setup, variables ...string) {
 	var registry, format string
 	if f.input == "avro" {
 		registry, format = fmt.Sprintf("schemaRegistry: {url: %q},", b.registry), "format: avro,"
@@ -166,6 +166,6 @@ func (b *mixBench) useWeir(r *runner, w *weirSystem, f mixFunction, s setup) {
 		if s == onDisk {
 			settings, env = "state: {backend: disk}", append(env, fmt.Sprintf("WEIR_STATE_MEMORY=%dKiB", b.stateMemory()>>10))
 		}
-		return w.run(ctx, a.dir, a.id, job(settings), a.brokers, env...)
+		return w.run(ctx, a.dir, a.id, job(settings), a.brokers, append(env, variables...)...)
 	}
 }
