@@ -6,7 +6,7 @@ fn run(ctx: &Context, seed: i64) -> Result<()> {
     ctx.reply(work::run(seed))
 }
 
-fn register(module: &mut Module) {
+pub fn register(module: &mut Module) {
     module.function("test/libraries", run);
 }
 
