@@ -42,6 +42,10 @@ const (
 	opI64Ne        = 0x52
 	opI32GeU       = 0x4F
 	opI64GeS       = 0x59
+	opI64GeU       = 0x5A
+	opI32And       = 0x71
+	opI64Add       = 0x7C
+	opI64And       = 0x83
 	opI64Or        = 0x84
 	opI64ExtendS   = 0xAC
 	opI64LtS       = 0x53

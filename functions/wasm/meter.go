@@ -63,6 +63,7 @@ const (
 	editCopy                         // a short memory.copy; arg: its size
 	editClear                        // a short memory.fill with 0; arg: its size
 	editRemainder                    // see expandRemainders
+	editAddZero                      // ahead of a comparison; see separateMask
 )
 
 // edit is one place where the rewriter departs from the code: drop bytes of it are replaced.
@@ -133,6 +134,7 @@ type planner struct {
 	run      run
 
 	shortCopies int
+	masked      bool // there was an AND since the last branch or call
 }
 
 // planFunction walks one function's code. It checks nesting and which instructions are allowed, not types. Pieces are cut
@@ -148,6 +150,7 @@ func (m *module) planFunction(i int, full uint32) (plan, *Refusal) {
 		at := w.c.at
 		if w.instruction(m); w.c.refusal == nil {
 			w.follow(at)
+			w.separateMask(at)
 			w.passed()
 		}
 	}
@@ -265,6 +268,8 @@ func (w *planner) index(op byte, at int, m *module) (misc uint32) {
 		}
 	case opI32Const:
 		w.now.arg = uint32(w.c.signed(32))
+	case opI64Const:
+		w.now.arg = uint32(w.c.signed(64))
 	case opGlobalGet, opGlobalSet:
 		w.below(uint64(len(m.globals)), "global")
 	case opBlock, opLoop, opIf:

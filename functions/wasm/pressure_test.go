@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 )
 
@@ -64,7 +65,7 @@ func moduleOfBodies(bodies ...[]byte) []byte {
 }
 
 // allOperators returns the numeric and vector instructions, with the types that pass validation.
-func allOperators() (all []operator) {
+var allOperators = sync.OnceValue(func() (all []operator) {
 	codes := [][]byte{{opSelect}}
 	for op := byte(opI32Eqz); op <= 0xC4; op++ {
 		codes = append(codes, []byte{op})
@@ -102,7 +103,7 @@ func allOperators() (all []operator) {
 		}
 	}
 	return all
-}
+})
 
 // The WebAssembly suite has small functions, so it misses faults that need a shortage of registers.
 func TestOperatorsWhenRegistersAreScarce(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 // rewriterVersion is part of every cache key: change it whenever rewritten code, machine code or
 // images change.
-const rewriterVersion = 15
+const rewriterVersion = 16
 
 // Names that the rewriter exports to the host.
 const (
@@ -156,6 +156,8 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 			out = appendShortCopy(out, e, locals)
 		case editRemainder:
 			out = appendRemainder(out, code[e.at], locals)
+		case editAddZero:
+			out = appendAddZero(out, code[e.at])
 		case editHelper:
 			out = w.call(out, w.helperIndex(e.arg), locals.fuel)
 		case editBulk:
