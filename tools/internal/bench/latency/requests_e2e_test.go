@@ -3,6 +3,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"os"
@@ -52,7 +53,8 @@ func startCounted(t *testing.T, cluster binary.ClusterConfig) *counted {
 	check(t, err)
 	t.Cleanup(proxy.Close)
 	proxy.Fault, cluster.Dir = c.record, t.TempDir()
-	cluster.Env = append(s3server.Env(), "WEIR_CHECKPOINT_STORAGE=s3://"+s3server.Bucket, "WEIR_S3_ENDPOINT="+proxy.URL(), "WEIR_S3_PATH_STYLE=true")
+	cluster.Env = append(slices.Concat(cluster.Env, s3server.Env()),
+		"WEIR_CHECKPOINT_STORAGE=s3://"+s3server.Bucket, "WEIR_S3_ENDPOINT="+proxy.URL(), "WEIR_S3_PATH_STYLE=true")
 	cluster.Path, err = binary.Find()
 	check(t, err)
 	if cluster.TaskManagers == 0 {
@@ -142,7 +144,12 @@ func tally(trips []string) map[string]int {
 // The log of this test has the counts behind the costs in docs/storage.md.
 func TestS3RequestsOfLightlyUsedJobs(t *testing.T) {
 	const jobs, writes, wakes = 100, 1000, 5
-	c := startCounted(t, binary.ClusterConfig{JobManagers: 2, TaskManagers: 2, Election: "file:" + filepath.Join(t.TempDir(), "lock")})
+	cluster := binary.ClusterConfig{JobManagers: 2, TaskManagers: 2, Election: "file:" + filepath.Join(t.TempDir(), "lock")}
+	c := startCounted(t, cluster)
+	token := filepath.Join(t.TempDir(), "token")
+	check(t, os.WriteFile(token, []byte(rand.Text()+rand.Text()), 0o600))
+	cluster.Election, cluster.Env = cluster.Election+"2", []string{"WEIR_ADMIN_TOKEN_FILE=" + token}
+	authenticated := startCounted(t, cluster)
 	count := func(what string, maxDear int, work func()) {
 		c.take()
 		work()
@@ -158,7 +165,10 @@ func TestS3RequestsOfLightlyUsedJobs(t *testing.T) {
 		write = c.deploy(fmt.Sprint("job", n), "parallelism: 1")
 	}
 	time.Sleep(idleTime / 2) // events are stored in the background
+	authenticated.take()
 	count("an idle minute", 0, func() { time.Sleep(time.Minute) })
+	_, polls := authenticated.take()
+	t.Log("that minute in a cluster with authentication:", tally(polls))
 	count(fmt.Sprint(writes, " writes"), writes*11/10, func() {
 		for range writes {
 			write()
