@@ -33,7 +33,7 @@ type system struct {
 var systems = []system{
 	{"directory", "Weir, shared directory", 1, (*trial).weirOnDirectory},
 	{"s3", "Weir, S3", 1, (*trial).weirOnS3},
-	{"kafka", "Weir, Kafka", 8, (*trial).weirOnKafka}, // the brokers' JVMs compile on the same cores
+	{"kafka", "Weir, Kafka", 3, (*trial).weirOnKafka},
 	// Restate reconfigures its logs about 10 s after it starts.
 	{"restate", "Restate", 2, func(t *trial, ctx context.Context) (string, error) { return t.restate(ctx, true) }},
 	{"restate-nosync", "Restate without `fsync`", 2, func(t *trial, ctx context.Context) (string, error) { return t.restate(ctx, false) }},

@@ -7,18 +7,13 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/weir-run/weir/internal/testenv/binary"
-	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/internal/testenv/s3server"
 )
 
@@ -49,30 +44,6 @@ func (t *trial) weir(ctx context.Context, env ...string) (string, error) {
 }
 
 func (t *trial) weirOnDirectory(ctx context.Context) (string, error) { return t.weir(ctx) }
-
-func (t *trial) weirOnKafka(ctx context.Context) (string, error) {
-	const topic = "checkpoints"
-	config := kafkabroker.Config{Dir: t.dir, Port: dataPort, Cache: t.KafkaCache, Heap: kafkabroker.UsualHeap}
-	brokers, err := kafkabroker.StartCluster(ctx, config, clusterSize, func(n int, c *kafkabroker.Config) {
-		c.Address, c.Begin = ip(firstBroker+n).String(), t.hosts.begin[firstBroker+n]
-	})
-	if err != nil {
-		return "", err
-	}
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(brokers[0].Address()))
-	if err != nil {
-		return "", errors.Join(err, brokers.Kill())
-	}
-	t.closers = append(t.closers, brokers.Kill, func() error { // the figures count only if they were replicated
-		defer admin.Close()
-		topics, err := admin.ListTopics(ctx, topic)
-		if inSync := topics[topic].Partitions[0].ISR; err == nil && len(inSync) != clusterSize {
-			err = fmt.Errorf("only the brokers %v have the checkpoints", inSync)
-		}
-		return err
-	})
-	return t.weir(ctx, "WEIR_KAFKA="+brokers.Seeds((*kafkabroker.Broker).Address), "WEIR_CHECKPOINT_STORAGE=kafka://"+topic)
-}
 
 func (t *trial) weirOnS3(ctx context.Context) (string, error) {
 	identity, endpoint := filepath.Join(t.dir, "s3.pem"), address(objectStore, dataPort)
