@@ -101,6 +101,9 @@ type Instance struct {
 	depth  api.MutableGlobal
 	linear *linearMemory
 
+	running  api.Function // the export that was called
+	deepened int          // depth that deepen has added to its call
+
 	limits   Limits
 	workflow *workflowLimit
 	rest     int64     // fuel beyond the current slice
@@ -202,6 +205,10 @@ func (i *Instance) ask(name string, arg uint64) (uint64, error) {
 
 // run calls a function of the guest. One that returned behind its last check may still have spent too much.
 func (i *Instance) run(f api.Function) error {
+	if i.deepened > 0 {
+		i.depth.Set(uint64(i.limits.Depth))
+	}
+	i.running, i.deepened = f, 0
 	if err := f.CallWithStack(i.ctx, i.stack[:]); err != nil {
 		return i.failed(err)
 	}
@@ -365,7 +372,7 @@ func (i *Instance) charge(units int64) {
 
 // yield is called by the guest when its slice is spent or its depth exceeded. It is a safepoint of Go's runtime.
 func (i *Instance) yield([]uint64) {
-	if int32(i.depth.Get()) < 0 {
+	if int32(i.depth.Get()) < 0 && !i.deepen() {
 		panic(i.limits.tooDeep())
 	}
 	i.rest += int64(i.fuel.Get()) - costHostCall

@@ -24,6 +24,8 @@ type Limits struct {
 	belt    time.Duration // of one Call, by the wall clock; from Fuel
 	draft   bool          // the code is interpreted
 	lowered bool          // Depth is the interpreter's, and was larger
+
+	extraDepth int // what deepen may add to Depth
 }
 
 const (
@@ -166,7 +168,7 @@ func (m *Module) instantiate(ctx context.Context, within *Allowance, log func(in
 	if err != nil {
 		return nil, err
 	}
-	i, err := launch(ctx, m.program.runtime, m.program.compiled, linear, m.limits, log)
+	i, err := launch(ctx, m.program.runtime, m.program.compiled, linear, m.Script.limits(m.limits), log)
 	if err != nil {
 		return nil, err
 	}
@@ -195,9 +197,9 @@ func (m *Module) initialise(i *Instance) error {
 	i.clock.wall, i.random.pinned = time.Now().UnixNano(), m.pinSeed.Load()
 	if m.Standard {
 		// The job's limits are sized for calls. Fuel varies with the seed, so leave a margin.
-		i.limits.Fuel, i.limits.belt = 2*trialFuel, trialBelt
+		i.limits.Fuel, i.limits.belt = 2*snapshotFuel, trialBelt
 	}
-	defer func() { i.limits, i.random.pinned = m.limits, false }()
+	defer func() { i.limits, i.random.pinned = m.Script.limits(m.limits), false }()
 	if err := i.boot(); err != nil || i.random.reads == 0 && !i.clock.wallRead {
 		return err
 	}

@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	// trialFuel bounds what a module runs while it is deployed. A standard-Go guest with json and fmt initialises itself
-	// with 1.1 million units.
+	// trialFuel bounds the start-up of a module that has no image, and so repeats it in every instance.
 	trialFuel = 30_000_000
 	// snapshotSection is the custom section with which a module asks to be pre-initialised. Such a
 	// module must reseed its random number generators in each batch.
 	snapshotSection = "weir:snapshot"
-	// snapshotFuel replaces trialFuel for such a module. Loading zod in QuickJS takes 200 million.
+	// snapshotFuel replaces trialFuel for such a module, and for standard Go. Loading zod in QuickJS
+	// takes 200 million, and the tables of the Go package phonenumbers 73 million.
 	snapshotFuel = 4_000_000_000
 	// draftSnapshotFuel replaces snapshotFuel in the interpreter. It fits a small TypeScript project,
-	// whose SDK alone takes about 50 million.
-	draftSnapshotFuel = 65_000_000
+	// whose SDK alone takes about 65 million.
+	draftSnapshotFuel = 80_000_000
 	// trialMemory bounds the memory of that run.
 	trialMemory = 256 << 20
 	// trialGrowth is the least room for growth that is reserved for it.
@@ -55,13 +55,12 @@ func trialLimits() Limits {
 
 // firstRun tries module m with its program. The error of a module that is not run is a *Refusal.
 func firstRun(ctx context.Context, p *program, m *module, bakeable bool, budget *membudget.Budget) (*trial, error) {
-	t, limits, snapshot := &trial{}, trialLimits(), bakeable && m.snapshot
-	if snapshot {
-		t.Script = m.script()
-		limits.Fuel = t.Script.fuel()
+	t, limits := &trial{}, trialLimits()
+	if bakeable && m.snapshot {
+		t.Script, limits.extraDepth = m.script(), scriptDepth
 	}
 	if bakeable {
-		limits.Memory = t.Script.memory(maxImage)
+		limits.Fuel, limits.Memory = t.Script.fuel(), t.Script.memory(maxImage)
 	}
 	if p.cache == nil {
 		limits = limits.interpreted()
@@ -78,7 +77,7 @@ func firstRun(ctx context.Context, p *program, m *module, bakeable bool, budget 
 	limits.Memory = room.Bytes / 2 / wasmPage * wasmPage
 	err = t.try(ctx, p, m, limits)
 	switch {
-	case snapshot && limits.draft && errors.Is(err, ErrFuel):
+	case bakeable && limits.draft && errors.Is(err, ErrFuel):
 		// Compiling is faster than interpreting the rest of a long initialisation.
 		return nil, initFailed("initialisation", ErrInterpreter)
 	case crowded && errors.Is(err, ErrMemory):
@@ -130,8 +129,10 @@ func (t *trial) try(ctx context.Context, p *program, m *module, limits Limits) e
 			return r
 		}
 	}
+	watch := &startup{module: m, instance: i}
+	i.PauseWith(watch.sample)
 	if err := t.run(i, t.Standard); err != nil {
-		return err
+		return watch.explain(err)
 	}
 	if t.Standard {
 		t.bake(m, i)

@@ -267,7 +267,11 @@ func (i *Instance) scriptStack() string {
 	profile, rest, fuel, depth := s.profile, i.rest, i.fuel.Get(), i.depth.Get()
 	s.profile, i.rest = nil, 0
 	i.fuel.Set(stackFuel)
+	extra := i.limits.extraDepth
+	i.limits.extraDepth = 0 // this call has another stack than the one that deepen measures
+	i.depth.Set(uint64(i.limits.Depth))
 	result, err := s.script.Call(i.ctx)
+	i.limits.extraDepth = extra
 	s.profile, i.rest = profile, rest
 	i.fuel.Set(fuel)
 	i.depth.Set(depth)

@@ -17,6 +17,10 @@ const (
 	scriptMemory = 6
 )
 
+// A script is interpreted, so its calls get this multiple of the module's fuel, up to defaultFuel.
+// The package yaml needs twice a job's default to parse 50 small records.
+const scriptFuelFactor = 5
+
 // script is the size in bytes of the data of a module that asks for a snapshot.
 type script int64
 
@@ -30,6 +34,15 @@ func (m *module) script() (size script) {
 func (s script) excess() int64 { return max(int64(s)-smallScript, 0) }
 
 func (s script) fuel() int64 { return snapshotFuel + scriptFuel*s.excess() }
+
+// limits returns the limits of a call, given those of the module.
+func (s script) limits(l Limits) Limits {
+	if s > 0 {
+		l.Fuel = max(l.Fuel, min(l.Fuel*scriptFuelFactor, defaultFuel))
+		l.belt, l.extraDepth = max(l.belt, beltFor(l.Fuel)), scriptDepth
+	}
+	return l
+}
 
 // memory returns an instance's limit. It at most doubles the job's, which is what quotas count.
 func (s script) memory(limit int64) int64 {

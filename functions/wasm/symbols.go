@@ -62,13 +62,15 @@ func staticData(m *module) (memory []byte) {
 	return memory
 }
 
+// firstFunction is the Go linker's funcValueOffset.
+const firstFunction = 0x1000
+
 // goSymbols reads the Go runtime's function table (runtime.pcHeader). Unlike the name section, it
 // survives -ldflags=-s and keeps punctuation. debug/gosym has no limits for untrusted input.
 func goSymbols(memory []byte, found func(function uint32, name []byte)) {
 	const (
 		magic                         = "\xf1\xff\xff\xff\x00\x00\x01\x08"
 		countAt, namesAt, functionsAt = 8, 32, 64
-		firstFunction                 = 0x1000 // the linker's funcValueOffset
 	)
 	start := bytes.Index(memory, []byte(magic))
 	if start < 0 {

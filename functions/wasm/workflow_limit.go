@@ -15,13 +15,14 @@ const workflowFuelFactor = 20
 type workflowLimit struct {
 	functions []functions.FunctionSpec
 	plain     Limits
+	fuel      int64 // of the module
 }
 
 func (m *Module) workflowLimit() *workflowLimit {
 	if !slices.ContainsFunc(m.Functions(), func(f functions.FunctionSpec) bool { return f.Workflow != nil }) {
 		return nil
 	}
-	return &workflowLimit{m.Functions(), m.limits}
+	return &workflowLimit{m.Functions(), m.Script.limits(m.limits), m.limits.Fuel}
 }
 
 // apply sets the limits for a batch, and reports whether it is for workflows. A batch does not mix
@@ -37,7 +38,7 @@ func (w *workflowLimit) apply(limits *Limits, batch []byte) bool {
 		return false
 	}
 	if limits.Fuel < defaultFuel {
-		limits.Fuel = min(limits.Fuel*workflowFuelFactor, defaultFuel)
+		limits.Fuel = min(w.fuel*workflowFuelFactor, defaultFuel)
 		limits.belt = max(limits.belt, beltFor(limits.Fuel))
 	}
 	return true
