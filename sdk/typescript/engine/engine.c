@@ -1,7 +1,7 @@
 // The JavaScript engine of TypeScript functions: QuickJS behind Weir's ABI (docs/abi.md).
 //
 // It is one translation unit because json_*.h use QuickJS's internal object layout. QuickJS itself
-// is changed only by ropes.patch. This file loads the program that weir build appends to the engine.
+// is changed only by *.patch. This file loads the program that weir build appends to the engine.
 
 // QuickJS reads its clocks through workflow.h, so that a workflow sees the time of its event.
 #include <sys/time.h>
@@ -63,6 +63,7 @@ static JSContext *context;
 static JSValue bridge; // globalThis.__weir
 
 #include "buffer.h"
+#include "dates.h"
 #include "free_lists.h"
 #include "text.h"
 #include "json_hooks.h"
@@ -123,12 +124,27 @@ NATIVE(host_random) {
 }
 
 NATIVE(host_common_prefix) {
+    JSValue left = JS_ToString(ctx, argv[0]), right = JS_ToString(ctx, argv[1]); // flattens ropes
+    if (JS_IsException(left) || JS_IsException(right)) abort();
+    JSString *a = JS_VALUE_GET_STRING(left), *b = JS_VALUE_GET_STRING(right);
     int n = 0;
-    if (JS_VALUE_GET_TAG(argv[0]) == JS_TAG_STRING && JS_VALUE_GET_TAG(argv[1]) == JS_TAG_STRING) {
-        JSString *a = JS_VALUE_GET_STRING(argv[0]), *b = JS_VALUE_GET_STRING(argv[1]);
-        while (n < a->len && n < b->len && string_get(a, n) == string_get(b, n)) n++;
-    }
+    while (n < a->len && n < b->len && string_get(a, n) == string_get(b, n)) n++;
+    JS_FreeValue(ctx, left);
+    JS_FreeValue(ctx, right);
     return js_int32(n);
+}
+
+NATIVE(host_set_matches_node) {
+    matches_node = JS_ToBool(ctx, argv[0]);
+    return JS_UNDEFINED;
+}
+
+NATIVE(js_Date_parse) {
+    JSValue text = JS_ToString(ctx, argv[0]);
+    if (JS_IsException(text)) return text;
+    double time = parse_date(JS_VALUE_GET_STRING(text), matches_node);
+    JS_FreeValue(ctx, text);
+    return js_float64(time);
 }
 
 static const JSCFunctionListEntry natives[] = {
@@ -172,6 +188,7 @@ static const JSCFunctionListEntry natives[] = {
     JS_CFUNC_DEF("parseJson", 2, host_parse_json),
     JS_CFUNC_DEF("plainJson", 2, host_plain_json),
     JS_CFUNC_DEF("setExactJson", 1, host_set_exact_json),
+    JS_CFUNC_DEF("setMatchesNode", 1, host_set_matches_node),
     JS_CFUNC_DEF("random", 1, host_random),
     JS_CFUNC_DEF("commonPrefix", 2, host_common_prefix),
 };
@@ -235,6 +252,15 @@ __attribute__((constructor)) static void start(void) {
     // room so that only handlers that create cycles cause one.
     JS_RunGC(rt);
     JS_SetGCThreshold(rt, rt->malloc_state.malloc_size + (2 << 20));
+}
+
+// weir_trace returns the source lines at which a limit has stopped start. The interpreter may be in
+// any state, so this can trap, and the host discards the instance afterwards.
+EXPORT(weir_trace) u64 weir_trace(void) {
+    size_t length = 0;
+    JS_SetGCThreshold(context->rt, -1);
+    const char *text = JS_ToCStringLen(context, &length, JS_GetPropertyStr(context, JS_NewError(context), "stack"));
+    return (u64)(uintptr_t)text << 32 | length;
 }
 
 EXPORT(weir_abi) int weir_abi(void) { return ABI_VERSION; }

@@ -7,6 +7,7 @@ function completeLength(data: Uint8Array): number {
   for (let n = 1; n <= Math.min(3, data.length); n++) {
     const byte = data[data.length - n]!;
     if (byte < 0x80) break;
+    if (byte > 0xf4 || byte === 0xc0 || byte === 0xc1) break; // these start no character
     if (byte >= 0xc0) return n < (byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4) ? data.length - n : data.length;
   }
   return data.length;

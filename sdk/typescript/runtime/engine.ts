@@ -14,6 +14,7 @@ interface Engine extends Host, PromiseHooks {
   readonly parseJson: (text: string, format?: Format) => unknown;
   readonly plainJson: (value: unknown, form: Form) => string | undefined;
   setExactJson(on: boolean): void;
+  setMatchesNode(on: boolean): void;
   random(data: Uint8Array): void;
   readonly commonPrefix: (a: string, b: string) => number;
   /** The line table of cmd/weir/internal/tsbuild/lines.go. The SDK's own files have empty names. */

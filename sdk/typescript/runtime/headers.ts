@@ -1,4 +1,5 @@
 // Headers of the fetch standard. The package headers-polyfill silently omits values such as 1 and "a ".
+import { matchesNode } from "../src/edition.ts";
 
 function keyOf(name: string): string {
   if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name)) throw new TypeError(`${JSON.stringify(name)} is not a valid header name`);
@@ -36,7 +37,8 @@ export class Headers {
   }
 
   get(name: string): string | null {
-    return this.#values.get(keyOf(name))?.join(", ") ?? null;
+    const key = keyOf(name);
+    return this.#values.get(key)?.join(key === "cookie" && matchesNode() ? "; " : ", ") ?? null;
   }
 
   getSetCookie(): string[] {
@@ -44,7 +46,7 @@ export class Headers {
   }
 
   keys(): IterableIterator<string> {
-    return [...this.#values.keys()].sort().values();
+    return Array.from(this, ([key]) => key).values();
   }
 
   values(): IterableIterator<string> {
@@ -52,7 +54,8 @@ export class Headers {
   }
 
   entries(): IterableIterator<[string, string]> {
-    return Array.from(this.keys(), (key): [string, string] => [key, this.get(key)!]).values();
+    const lines = (key: string) => (key === "set-cookie" && matchesNode() ? this.getSetCookie() : [this.get(key)!]);
+    return [...this.#values.keys()].sort().flatMap((key) => lines(key).map((value): [string, string] => [key, value])).values();
   }
 
   forEach(callback: (value: string, name: string, headers: this) => void, self?: unknown): void {

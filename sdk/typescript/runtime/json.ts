@@ -1,4 +1,4 @@
-import { observer, rules } from "../src/edition.ts";
+import { rules } from "../src/edition.ts";
 import { longNumber } from "../src/exact/decimal.ts";
 import { effectJson, stateJson } from "../src/exact/destination.ts";
 import { jsonParser, jsonText, readJson, revive } from "../src/exact/read.ts";
@@ -10,7 +10,6 @@ import { engine } from "./engine.ts";
 export function connectJson(): void {
   jsonParser.parse = engine.parseJson;
   jsonWriter.plain = engine.plainJson;
-  observer.changed = ({ exactJson }) => engine.setExactJson(exactJson);
   Object.assign(engine, { checkMember, stateJson, longNumber, revive });
   engine.effectJson = (value, kind, target) => effectJson(engine, value, kind, target);
   engine.readJson = (bytes, format) => {

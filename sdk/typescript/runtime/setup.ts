@@ -1,8 +1,9 @@
 // Runs before the user's code.
 import { StateMismatch } from "../src/check.ts";
+import { observer } from "../src/edition.ts";
 import { explainBigInt } from "../src/exact/decimal.ts";
 import { TerminalError } from "../src/http.ts";
-import { explainMissing } from "../src/missing.ts";
+import { explainMissing, refuseMatchProperties } from "../src/missing.ts";
 import { InvalidMessageError } from "../src/registry.ts";
 import { console } from "./console.ts";
 import { crypto } from "./crypto.ts";
@@ -15,6 +16,11 @@ import { installStackMapping } from "./stack.ts";
 Object.assign(globalThis, { self: globalThis, console, crypto, TextDecoder, TextEncoder });
 installStackMapping();
 connectJson();
+observer.changed = ({ exactJson, matchesNode }) => {
+  engine.setExactJson(exactJson);
+  engine.setMatchesNode(matchesNode);
+};
+refuseMatchProperties();
 
 // Failure codes of the ABI.
 const codeError = 1;

@@ -29,9 +29,12 @@ export interface Rules {
   readonly keepsOwnKeys: boolean;
   /** A fetch with an unknown outcome fails even if its last attempt got a response. */
   readonly strictOutcomes: boolean;
+  /** Dates, sorting and the toLocale methods have the results of Node.js, or throw. */
+  readonly matchesNode: boolean;
 }
 
 let declared: number | undefined;
+let expected: Rules | undefined;
 let inUse: Rules | undefined;
 let ofRun: Rules | undefined;
 
@@ -50,14 +53,24 @@ export function edition(n: 1 | 2 | 3): void {
     throw refuse(`code has already run in edition ${inUse.edition}; move the call to the top of the first file that is imported`);
   }
   declared = n;
+  expectEdition(n);
 }
+
+/** Sets the edition of the built-ins, which imported packages can call before the declaration. */
+export function expectEdition(n: number): void {
+  expected = rulesOf(n);
+  observer.changed?.(expected);
+}
+
+/** Unlike rules, this does not fix the edition. */
+export const matchesNode = () => (ofRun ?? inUse ?? expected)?.matchesNode ?? false;
 
 export const isDeclared = () => declared !== undefined;
 
 function rulesOf(n: number): Rules {
   return {
     edition: n, exactJson: n >= 2, countsFiringsOnce: n >= 2, keepsLateRecords: n >= 2, scopesCancellation: n >= 2, restartsChildren: n >= 2, hasFetch: n >= 2, followsLists: n >= 2, extendsCalls: n >= 2,
-    keepsOwnKeys: n >= 3, strictOutcomes: n >= 3, clearsTimers: n >= 3, keepsSeenSignals: n >= 3, continuesAfterHandlers: n >= 3,
+    keepsOwnKeys: n >= 3, strictOutcomes: n >= 3, clearsTimers: n >= 3, keepsSeenSignals: n >= 3, continuesAfterHandlers: n >= 3, matchesNode: n >= 3,
   };
 }
 

@@ -1,5 +1,6 @@
 // The locale-sensitive methods of the sandbox and the harness. The engine has no locale data and
 // would ignore their arguments, so these either honour them or throw.
+import { matchesNode } from "./edition.ts";
 import type { Defaults } from "./web/date-pattern.ts";
 import type { Options } from "./web/options.ts";
 
@@ -25,10 +26,10 @@ function isEmpty(argument: unknown): boolean {
   return argument === undefined || (typeof argument === "object" && Object.values(argument ?? [0]).every((v) => v === undefined));
 }
 
-/** Without arguments, a method keeps the engine's format, which existing keys and state may contain. */
+/** Before edition 3, a method without arguments keeps the engine's format, which existing keys and state may contain. */
 function formatPatch<T>(owner: object, name: string, plain: (value: T) => string, localized: Format<T>): Patch {
   function method(this: T, locales?: unknown, options?: Options) {
-    return isEmpty(locales) && isEmpty(options) ? plain(this) : localized(this, locales, options);
+    return !matchesNode() && isEmpty(locales) && isEmpty(options) ? plain(this) : localized(this, locales, options);
   }
   return [owner, name, method];
 }
@@ -47,10 +48,9 @@ export function formatPatches(formatters: Formatters): Patch[] {
       (date) => (Number.isNaN(date.getTime()) ? "Invalid Date" : plain(date)),
       (date, locales, options) => (Number.isNaN(date.getTime()) ? "Invalid Date" : formatters.date(date, defaults, locales, options)),
     );
-  const listPatch = (owner: { toLocaleString: () => string }) => {
-    const plain = owner.toLocaleString;
-    return formatPatch(owner, "toLocaleString", (list) => plain.call(list), () => unsupported("toLocaleString", "use join"));
-  };
+  const list = (items: ArrayLike<Date | undefined>, locales?: unknown, options?: Options) =>
+    Array.from(items, (item) => item?.toLocaleString(locales as string, options)).join();
+  const listPatch = (owner: object) => formatPatch(owner, "toLocaleString", list, list);
   return [
     datePatch("toLocaleDateString", "date", day),
     datePatch("toLocaleTimeString", "time", time),
@@ -80,7 +80,7 @@ const expand = (char: string) => expansions[char] ?? expansions[char.toLowerCase
 const weights = Array.from({ length: 128 }, (_, code) => ascii.indexOf(String.fromCharCode(code).toLowerCase()) + 1);
 
 /** Returns a text that sorts by letters, then accents, then case. Other characters sort last, by code. */
-function sortKey(text: string, exact: boolean): string {
+function sortKey(text: string): string {
   let letters = "";
   let marks = "";
   let cases = "";
@@ -89,7 +89,6 @@ function sortKey(text: string, exact: boolean): string {
     marks += String.fromCharCode(accent + 2);
     if (accent >= 0) continue;
     const weight = weights[char.charCodeAt(0)];
-    if (!weight && exact) unsupported("localeCompare", `omit the locale to sort ${JSON.stringify(char)} by its code`);
     letters += weight ? String.fromCharCode(weight) : `\x7f${char.toLowerCase()}`;
     cases += char === char.toLowerCase() ? "0" : "1";
   }
@@ -110,14 +109,20 @@ function comparePatch(commonPrefix: (a: string, b: string) => number): Patch {
     const x = at < a.length ? weights[a.charCodeAt(at)] : -1;
     const y = at < b.length ? weights[b.charCodeAt(at)] : -1;
     if (x && y && x !== y) return x < y ? -1 : 1;
-    const left = sortKey(a, exact);
-    const right = sortKey(b, exact);
+    const left = sortKey(a);
+    const right = sortKey(b);
+    for (const key of exact || matchesNode() ? [left, right] : []) {
+      const unknown = key.indexOf("\x7f");
+      if (unknown < 0 || unknown > commonPrefix(left, right)) continue;
+      const [char] = key.slice(unknown + 1);
+      unsupported("localeCompare", `it has no order for ${JSON.stringify(char)}, so compare with < and > to sort by code`);
+    }
     return left < right ? -1 : left > right ? 1 : 0;
   }
   return [String.prototype, "localeCompare", localeCompare];
 }
 
-/** Returns the replacements of String's methods. commonPrefix may return less than the true length. */
+/** Returns the replacements of String's methods. */
 export function textPatches(commonPrefix: (a: string, b: string) => number): Patch[] {
   return [
     casePatch("toLocaleLowerCase", (text) => text.toLowerCase()),

@@ -1,5 +1,6 @@
 // Advice for errors that come from an API which the sandbox lacks. Such APIs stay undefined, so
 // that libraries can detect their absence.
+import { matchesNode } from "./edition.ts";
 
 const hints = new Map([
   ["setTimeout", "use ctx.sendAfter, or wf.sleep in a workflow"],
@@ -14,12 +15,21 @@ const generalHint = "weir help typescript-runtime lists the APIs that functions 
 let lastMissing: string | undefined;
 
 /** Defines a member as undefined, and notes when it is read. A polyfill can replace it. */
-export function defineMissing(owner: object, ownerName: string, name: string): void {
+export function defineMissing(owner: object, ownerName: string, name: string, get = (): void => void (lastMissing = `${ownerName}.${name}`)): void {
   Object.defineProperty(owner, name, {
     configurable: true,
-    get: () => void (lastMissing = `${ownerName}.${name}`),
+    get,
     set: (value: unknown) => void Object.defineProperty(owner, name, { value, writable: true }),
   });
+}
+
+/** Makes RegExp.$1 and its relatives throw in edition 3, because code reads them without checking that they exist. */
+export function refuseMatchProperties(): void {
+  for (const name of "$1 $2 $3 $4 $5 $6 $7 $8 $9 $_ $& $+ $` $' input lastMatch lastParen leftContext rightContext".split(" ")) {
+    defineMissing(RegExp, "RegExp", name, () => {
+      if (matchesNode()) throw new TypeError(`functions have no RegExp.${name}; use the result of exec or match`);
+    });
+  }
 }
 
 /** Adds advice to the message of an error that a missing API has caused. */

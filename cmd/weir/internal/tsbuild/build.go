@@ -30,6 +30,7 @@ var polyfills = []optional{
 
 // optionalAPIs are files of the SDK's runtime that are also added only if the bundle mentions them.
 var optionalAPIs = []optional{
+	{"edition3.ts", regexp.MustCompile(`(\n|  )edition\d*\([3-9]\);`)},
 	{"clone.ts", regexp.MustCompile(`structuredClone\b`)},
 	{"locale.ts", regexp.MustCompile(`toLocale|localeCompare`)},
 	{"intl.ts", regexp.MustCompile(`\bIntl\b|toLocale(Date|Time)?String`)},

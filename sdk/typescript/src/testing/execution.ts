@@ -8,6 +8,7 @@ import type { Patch } from "../locale.ts";
 import { ignore } from "../workflow/promise.ts";
 import { type Event, Flag, Kind } from "../workflow/protocol.ts";
 import { type Program, reportUnhandled, Run } from "../workflow/run.ts";
+import { clockPatches } from "./builtins.ts";
 import { text } from "./formats.ts";
 import { consoleMethods } from "./globals.ts";
 import { Invocation, type PendingEffect } from "./invocation.ts";
@@ -162,13 +163,8 @@ export class Execution {
       new Uint8Array(array.buffer, array.byteOffset, array.byteLength).set(draw(array.byteLength));
       return array;
     };
-    const pinnedDate = new Proxy(Date, {
-      apply: (real) => new real(now()).toString(),
-      construct: (real, args, target) => Reflect.construct(real, args.length > 0 ? args : [now()], target) as Date,
-    });
     return [
-      [Date, "now", now],
-      [globalThis, "Date", pinnedDate],
+      ...clockPatches(now),
       [performance, "now", now],
       [generator, "random", () => draw(6).readUIntBE(0, 6) / 2 ** 48],
       [crypto, "getRandomValues", getRandomValues],

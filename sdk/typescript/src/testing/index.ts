@@ -249,7 +249,7 @@ export class Harness {
     if (sourcesOf(definition(type).layout().values).length === 0) throw new Error(`${type} has no state from weir.migrate`);
     await this.settle(async () => {
       const invocation = this.begin({ ...this.message(type, key, ""), migration: true });
-      await this.execute(() => definition(type).bind(invocation)(false));
+      await this.execute(() => definition(type).bind(invocation)(false), this.time);
       this.commit(invocation);
     });
   }
@@ -315,7 +315,7 @@ export class Harness {
     const invocation = this.begin(message);
     if (accumulator) invocation.values[0]!.set("", encodeKey(accumulator)); // the window state comes first
     try {
-      await this.execute(() => definition(message.type).bind(invocation)(Boolean(message.valueType)));
+      await this.execute(() => definition(message.type).bind(invocation)(Boolean(message.valueType)), this.time);
       this.queue.push(...this.chains.account(invocation, addressed));
       invocation.discarded = !this.chains.screen(invocation);
     } catch (error) {

@@ -7,9 +7,10 @@ import { keepingDecimals } from "../exact/clone.ts";
 import { explainBigInt } from "../exact/decimal.ts";
 import { classOf } from "../json.ts";
 import { formatPatches, type Patch, textPatches } from "../locale.ts";
-import { explainMissing } from "../missing.ts";
+import { explainMissing, refuseMatchProperties } from "../missing.ts";
 import { createFormatters, createIntl } from "../web/intl.ts";
 import { createSubtle } from "../web/subtle.ts";
+import { clockPatches, datePatches, mathPatches } from "./builtins.ts";
 import { consoleMethods, sandboxGlobals } from "./globals.ts";
 import { nodeCryptography, nodeZones } from "./primitives.ts";
 import { checkConnections, noConnections, webPatches } from "./web.ts";
@@ -80,6 +81,12 @@ function disable(prototype: object, api: string): Patch[] {
 const remove = (owner: object, names: string[]) => names.map((name): Patch => [owner, name, undefined]);
 const formatters = [Intl.PluralRules, Intl.RelativeTimeFormat, Intl.Segmenter];
 
+function commonPrefix(a: string, b: string): number {
+  let n = 0;
+  while (n < a.length && a[n] === b[n]) n++;
+  return n;
+}
+
 const commonPatches: Patch[] = [
   ...remove(globalThis, nodeGlobals()),
   ...remove(URL, ["createObjectURL", "revokeObjectURL"]),
@@ -88,8 +95,13 @@ const commonPatches: Patch[] = [
   ...Object.entries(subtle).map(([name, method]): Patch => [node.crypto.subtle, name, method]),
   ...formatters.flatMap((formatter) => disable(formatter.prototype as object, `Intl.${formatter.name}`)),
   ...formatPatches(createFormatters(nodeZones)),
-  ...textPatches(() => 0),
+  ...textPatches(commonPrefix),
+  ...datePatches,
 ];
+
+/** The time of the running handler's message. A workflow sets its own clock. */
+let time = 0;
+const edition3Patches = [...mathPatches, ...clockPatches(() => time)];
 
 /** What enter has replaced, while a handler runs. */
 let saved: { patches: Patch[]; properties: (PropertyDescriptor | undefined)[]; zone: string | undefined } | undefined;
@@ -109,10 +121,11 @@ function setZone(zone: string | undefined): void {
 
 function enter(): void {
   if (saved) return;
-  const patches = rules().hasFetch ? [...commonPatches, ...webPatches, ...noConnections] : commonPatches;
+  const patches = commonPatches.concat(rules().hasFetch ? [...webPatches, ...noConnections] : [], rules().matchesNode ? edition3Patches : []);
   saved = { patches, properties: patches.map(([owner, name]) => Object.getOwnPropertyDescriptor(owner, name)), zone: process.env.TZ };
   if (saved.zone !== undefined || !systemZoneIsUtc) setZone("UTC");
   for (const [owner, name, value] of patches) define(owner, name, value ? { value, writable: true, configurable: true } : undefined);
+  refuseMatchProperties(); // leave restores them, because commonPatches lists them
 }
 
 function leave(): void {
@@ -125,15 +138,19 @@ function leave(): void {
 
 function outside<T>(action: () => T): T {
   if (!saved) return action();
+  const { patches } = saved;
+  const current = patches.map(([owner, name]) => Object.getOwnPropertyDescriptor(owner, name)); // with a workflow's changes
   leave();
   try {
     return action();
   } finally {
     enter();
+    patches.forEach(([owner, name], i) => define(owner, name, current[i]));
   }
 }
 
-const continuations = new WeakSet<object>();
+/** The continuations of handlers, each with the time of its message. */
+const continuations = new WeakMap<object, number>();
 
 let held = false;
 
@@ -156,10 +173,12 @@ export async function holdSandbox<T>(action: () => Promise<T>): Promise<T> {
 
 const hook = createHook({
   init(_id, type, _trigger, resource) {
-    if (saved && !held && (type === "PROMISE" || type === "Microtask")) continuations.add(resource);
+    if (saved && !held && (type === "PROMISE" || type === "Microtask")) continuations.set(resource, time);
   },
   before() {
-    if (continuations.has(executionAsyncResource())) enter();
+    if (!continuations.has(executionAsyncResource())) return;
+    time = continuations.get(executionAsyncResource())!;
+    enter();
   },
   after() {
     if (continuations.has(executionAsyncResource())) leave();
@@ -167,8 +186,9 @@ const hook = createHook({
 });
 
 /** Runs a handler with the APIs of the sandbox. */
-export async function inSandbox(handler: () => void | Promise<void>): Promise<void> {
+export async function inSandbox(handler: () => void | Promise<void>, now = Date.now()): Promise<void> {
   hook.enable();
+  time = now;
   try {
     let result;
     enter();
