@@ -63,7 +63,7 @@ func (s *startup) running() *initTask {
 
 // sample runs after each slice of fuel.
 func (s *startup) sample() time.Duration {
-	spent := s.instance.limits.Fuel - s.instance.rest
+	spent := s.instance.limits.Fuel + s.instance.granted - s.instance.rest
 	if spent > trialFuel {
 		if task := s.running(); task != nil {
 			task.fuel += spent - s.sampled
@@ -81,6 +81,7 @@ func (s *startup) explain(err error) error {
 	}
 	var limit string
 	limits, task := s.instance.limits, s.running()
+	limits.Fuel += s.instance.granted
 	switch {
 	case errors.Is(r, ErrFuel):
 		limit = fmt.Sprintf("%d million units of fuel (%v), regardless of limits.time",
