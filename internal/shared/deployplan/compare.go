@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/endpointurl"
 )
 
 // maxValueBytes limits a value in a Change. A module's digest fits.
@@ -139,6 +140,11 @@ func addModule(parts map[part]settings, name string, m functions.Module) {
 	}
 	module := settingsOf(m)
 	module["edition"] = value{text: strconv.Itoa(int(edition))}
+	for i, e := range m.Endpoints {
+		at, replies := "endpoints["+strconv.Itoa(i)+"].", endpointurl.Replies(e.URL)
+		module[at+"url"] = value{text: endpointurl.Template(e.URL), hidden: true}
+		module[at+"replies"] = value{text: strconv.FormatBool(replies), zero: !replies}
+	}
 	parts[part{"module", name}] = module
 	if description == nil {
 		return

@@ -41,6 +41,21 @@ func lines(changes []Change) (text []string) {
 	return text
 }
 
+func TestRepliesAreASettingOfTheirOwn(t *testing.T) {
+	var jobs [2]*functions.Job
+	for i := range jobs {
+		source := fmt.Appendf(nil, "kind: io.statefun.endpoints.v2/http\nspec: {functions: t/f, urlPathTemplate: 'http://fn.invalid', replies: %t}", i == 1)
+		var err error
+		if jobs[i], err = functions.ParseJob(source, "module.yaml", nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, want := lines(New(jobs[0], jobs[1]).Changes), []string{"changed module t/* endpoints[0].replies false true"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestChanges(t *testing.T) {
 	for name, c := range map[string]struct {
 		edit func(*functions.Job)
