@@ -1,6 +1,10 @@
 package values
 
-import "github.com/weir-run/weir/sdk/abi"
+import (
+	"slices"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
 
 // flatType describes a collection in state whose elements are scalars, or structs of scalars.
 //
@@ -43,7 +47,7 @@ const (
 	simpleEnd
 )
 
-// flatten returns nil if a collection with a shape is not flat.
+// flatten returns nil if a collection with a shape is not flat, or would gain nothing.
 func flatten(t *valueType) *flatType {
 	flat, ok, prefix := &flatType{}, true, ""
 	var at uint64
@@ -67,7 +71,9 @@ func flatten(t *valueType) *flatType {
 	} else {
 		ok = ok && flat.add(t, flatStep{prefix: prefix, typ: t.elem, offset: at}, true)
 	}
-	if !ok {
+	// Steps in Go are slower than the general decoder, so they must save a sort or slow formatting.
+	pays := func(s flatStep) bool { return hasVectors && s.simple != notSimple || s.encodeFuel >= costFloat }
+	if !ok || t.goMap == nil && !slices.ContainsFunc(flat.steps, pays) {
 		return nil
 	}
 	flat.append(end)

@@ -1,7 +1,7 @@
 package values
 
 import (
-	"slices"
+	"unicode/utf8"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -132,23 +132,42 @@ func (d *decoder) flatField(p *flatParser, element *valueType) {
 	if s != first {
 		d.lookup(element, base+name) // for its fuel
 	}
-	end, same := d.flatScalar(s, item[s.offset:][:s.typ.size], base+p.i)
-	if !same {
+	var end, extra int
+	var same bool
+	if value := item[s.offset:][:s.typ.size]; s.typ.kind == abi.ValueString {
+		end, extra, same = d.flatString(s, value, base+p.i)
+	} else {
+		end, same = d.flatScalar(s, value, base+p.i)
+	}
+	if same && p.fuel[p.n] > 0 {
+		p.fuel[p.n] += uint32(extra)
+	} else {
 		p.fuel[p.n] = 0
 	}
 	p.i, p.step = end-base, p.step+1
+}
+
+// flatString is flatScalar for a string, and also returns the fuel for encoding it.
+func (d *decoder) flatString(s *flatStep, value []byte, i int) (end, fuel int, same bool) {
+	content, end := d.unquote(i)
+	le.PutUint64(value, d.keep(content))
+	le.PutUint64(value[8:], uint64(len(content)))
+	for _, r := range view(content) {
+		switch {
+		case r < utf8.RuneSelf && verbatim[byte(r)]:
+		case r < utf8.RuneSelf, r == '\u2028', r == '\u2029', r == utf8.RuneError:
+			return end, 0, false
+		default:
+			fuel = costSlowByte * len(content)
+		}
+	}
+	return end, fuel, end == i+len(content)+2 && (len(content) > 0 || !s.omits)
 }
 
 // flatScalar decodes a value, and reports whether the encoder is known to write the same text.
 func (d *decoder) flatScalar(s *flatStep, value []byte, i int) (end int, same bool) {
 	var word uint64
 	switch s.typ.kind {
-	case abi.ValueString:
-		content, end := d.unquote(i)
-		le.PutUint64(value, d.keep(content))
-		le.PutUint64(value[8:], uint64(len(content)))
-		plain := end == i+len(content)+2 && !slices.ContainsFunc(content, func(c byte) bool { return !verbatim[c] })
-		return end, plain && (len(content) > 0 || !s.omits)
 	case abi.ValueTime:
 		words, end := d.parseTime(i)
 		for k, w := range words {

@@ -2,6 +2,8 @@
 
 package values
 
+const hasVectors = true
+
 // See vector_other.go for the contracts of these functions, and BenchmarkEvent for their effect.
 
 //go:noescape

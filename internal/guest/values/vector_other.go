@@ -7,6 +7,8 @@ import (
 	"unsafe"
 )
 
+const hasVectors = false
+
 // copyPlain copies bytes up to the first that is special, and returns its index. If none of the
 // first n is, it returns at least n. Both addresses must have room for n+shortBytes, and n > 0.
 func copyPlain(to, from *byte, n int) int {

@@ -53,7 +53,7 @@ func rewrite(r *rand.Rand, text []byte) []byte {
 	case strings.HasPrefix(old, `"19`):
 		tokens[i] = `"0001-01-01T` + pick(r, "00:00:00", "1:00:00", "01:00:00.50", "01:00:00,5", "01:00:00.1234567891") + pick(r, `Z"`, `+00:00"`, `-02:00"`)
 	case old[0] == '"':
-		tokens[i] = pick(r, `""`, `"<"`, `"\u0041"`, `"\ud800"`, "\"\xff\"", `"-0"`, `"01"`, strings.ToLower(old), tokens[max(i-4, 0)])
+		tokens[i] = pick(r, `""`, `"<"`, `"\u0041"`, `"\ud800"`, "\"\u2028\"", `"\u00e4"`, "\"\xff\"", `"-0"`, `"01"`, strings.ToLower(old), tokens[max(i-4, 0)])
 	case old == "true":
 		tokens[i] = pick(r, "false", "falsy")
 	default:
