@@ -21,8 +21,8 @@ import (
 	"github.com/weir-run/weir/tools/internal/bench/calls"
 )
 
-// idleTime is longer than Weir keeps an unused connection to S3.
-const idleTime = 20 * time.Second
+// idleTime is longer than Weir keeps an unused connection to S3, and out of step with its polls.
+const idleTime = 17300 * time.Millisecond
 
 func check(t *testing.T, err error) {
 	t.Helper()
