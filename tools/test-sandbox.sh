@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 root=$PWD work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-suite='WebAssemblySuite|RegistersAreScarce'
+suite='WebAssemblySuite|RegistersAreScarce|TestExpressions'
 
 # emulate PACKAGE TESTS FLAGS... A test binary starts itself to compile modules, so the kernel has
 # to start qemu. A user namespace has its own binfmt_misc.
@@ -34,7 +34,7 @@ part_arm64() {
   go vet $libraries/go
   go run $libraries/go >"$work/go.txt"
   bin/weir build $libraries/go --file "$work/go.wasm"
-  emulate functions/wasm "$suite|LibrariesEqualNative" -libraries "$work"
+  emulate functions/wasm "$suite|LibrariesEqualNative" -libraries "$work" -expressions 20
   npm ci --prefix sdk/typescript --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel=error
   emulate cmd/weir/internal/tsbuild PackagesAgreeWithNode
 }
@@ -52,7 +52,7 @@ part_untrusted() {
       [ ! -d sdk/typescript ] || "$weir" build sdk/typescript/test/guest --file "$work/released-$release-typescript.wasm"
     )
   done
-  go test -vet=off -count=1 ./functions/wasm -run "$suite|ReleasedModules" -args -untrusted -modules "$work/released-*.wasm"
+  go test -vet=off -count=1 ./functions/wasm -run "$suite|ReleasedModules" -args -untrusted -expressions 40 -modules "$work/released-*.wasm"
   WEIR_UNTRUSTED_TENANTS=true go test -vet=off -count=1 -tags grpcnotrace ./cmd/weir -run ResultsOfEarlierReleases
 }
 

@@ -59,8 +59,8 @@ func compareWithInterpreter(t *testing.T, typ byte, expressions [][]byte) {
 	noError(t, err)
 	i, err := startAny(t, module, *specUntrusted)
 	noError(t, err)
-	got, _ := i.memory.Read(0, inputBytes+8)
-	want, _ := reference.Memory().Read(0, inputBytes+8)
+	got, _ := i.memory.Read(0, inputBytes+vectorBytes)
+	want, _ := reference.Memory().Read(0, inputBytes+vectorBytes)
 	r := rand.New(rand.NewPCG(1, 1))
 	for n, e := range expressions {
 		compiled, interpreted := i.guest.ExportedFunction(fmt.Sprint(n)), reference.ExportedFunction(fmt.Sprint(n))
@@ -96,11 +96,42 @@ func TestExpressionsThatCompareMaskedValues(t *testing.T) {
 	compareWithInterpreter(t, typeI32, all)
 }
 
+// An instruction that takes an i32 must ignore what a signed load leaves in the rest of its register.
+func TestExpressionsOfSignedLoads(t *testing.T) {
+	load, byResult := []byte{opI32Const, 0, 0x2C, 0, 0}, map[byte][][]byte{}
+	for _, o := range allOperators() {
+		var e []byte
+		for _, param := range o.params {
+			if param == typeI32 {
+				e = append(e, load...)
+			} else {
+				e = append(append(append(e, opI32Const, 0), accessOf[param][0]...), 8)
+			}
+		}
+		if slices.Contains(o.params, typeI32) {
+			byResult[o.result] = append(byResult[o.result], append(e, o.code...))
+		}
+	}
+	for typ, all := range byResult {
+		compareWithInterpreter(t, typ, all)
+	}
+}
+
 // expressionMaker generates integer expressions. Floats are only inputs, because the bits of a
 // computed NaN are not specified.
 type expressionMaker struct {
 	*rand.Rand
 	operators map[byte][]operator // by result
+}
+
+func newExpressionMaker(seed int) expressionMaker {
+	operators := map[byte][]operator{}
+	for _, o := range allOperators() {
+		if o.code[0] != opSIMD {
+			operators[o.result] = append(operators[o.result], o)
+		}
+	}
+	return expressionMaker{rand.New(rand.NewPCG(uint64(seed), 1)), operators}
 }
 
 var loadsOf = map[byte][]byte{typeI32: {opI32Load, 0x2C, 0x2D, 0x2E, 0x2F}, typeI64: {opI64Load, 0x30, 0x31, 0x32, 0x33, 0x34, 0x35}}
@@ -131,15 +162,9 @@ func (m expressionMaker) make(typ byte, depth int) (code []byte) {
 var expressionRounds = flag.Int("expressions", 2, "thousands of random expressions")
 
 func TestExpressionsAtRandom(t *testing.T) {
-	operators := map[byte][]operator{}
-	for _, o := range allOperators() {
-		if o.code[0] != opSIMD {
-			operators[o.result] = append(operators[o.result], o)
-		}
-	}
 	for seed := range *expressionRounds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			m, typ := expressionMaker{rand.New(rand.NewPCG(uint64(seed), 1)), operators}, byte(typeI32-seed%2)
+			m, typ := newExpressionMaker(seed), byte(typeI32-seed%2)
 			all := make([][]byte, 1000)
 			for k := range all {
 				all[k] = m.make(typ, 2+k%4)

@@ -43,6 +43,7 @@ const (
 	opI32GeU       = 0x4F
 	opI64GeS       = 0x59
 	opI64GeU       = 0x5A
+	opI32Popcnt    = 0x69
 	opI32And       = 0x71
 	opI64Add       = 0x7C
 	opI64And       = 0x83

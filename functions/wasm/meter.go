@@ -63,7 +63,8 @@ const (
 	editCopy                         // a short memory.copy; arg: its size
 	editClear                        // a short memory.fill with 0; arg: its size
 	editRemainder                    // see expandRemainders
-	editAddZero                      // ahead of a comparison; see separateMask
+	editAddZero32                    // see planAddZero
+	editAddZero64
 )
 
 // edit is one place where the rewriter departs from the code: drop bytes of it are replaced.
@@ -150,7 +151,7 @@ func (m *module) planFunction(i int, full uint32) (plan, *Refusal) {
 		at := w.c.at
 		if w.instruction(m); w.c.refusal == nil {
 			w.follow(at)
-			w.separateMask(at)
+			w.planAddZero(at)
 			w.passed()
 		}
 	}

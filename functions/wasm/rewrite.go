@@ -9,7 +9,7 @@ import (
 
 // rewriterVersion is part of every cache key: change it whenever rewritten code, machine code or
 // images change.
-const rewriterVersion = 16
+const rewriterVersion = 17
 
 // Names that the rewriter exports to the host.
 const (
@@ -156,8 +156,10 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 			out = appendShortCopy(out, e, locals)
 		case editRemainder:
 			out = appendRemainder(out, code[e.at], locals)
-		case editAddZero:
-			out = appendAddZero(out, code[e.at])
+		case editAddZero32:
+			out = append(out, opI32Const, 0, opI32Add)
+		case editAddZero64:
+			out = append(out, opI64Const, 0, opI64Add)
 		case editHelper:
 			out = w.call(out, w.helperIndex(e.arg), locals.fuel)
 		case editBulk:

@@ -108,7 +108,7 @@ func startAny(t *testing.T, b []byte, untrusted bool) (*Instance, error) {
 	c := &code{cache: &codeCache{untrusted: untrusted}}
 	noError(t, c.load(dir))
 	t.Cleanup(func() { noError(t, c.program.close()) })
-	i, err := launchTrial(c.program, m, Limits{Memory: 1 << 30, belt: time.Hour}.withDefaults())
+	i, err := launchTrial(c.program, m, Limits{Memory: maxMemory, belt: time.Hour}.withDefaults())
 	noError(t, err)
 	t.Cleanup(i.Close)
 	if m.start >= 0 {
