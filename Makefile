@@ -4,7 +4,7 @@ SHELL   := /bin/sh
 VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' | grep . || sed -n 's/^const sourceVersion = "\(.*\)"/\1/p' cmd/weir/version.go)
 TOOL     = go tool -modfile=tools/lint/go.mod
 # These tags only add tests. The linters then find the product in the build cache.
-TAGS     = e2e,goclient,upgrade,kubernetes,postgres,postgres18,statefun,payments,rust,typescript,formats,docs,record,lint,grpcnotrace
+TAGS     = e2e,goclient,upgrade,kubernetes,postgres,postgres18,statefun,payments,rust,sandbox,typescript,formats,docs,record,lint,grpcnotrace
 
 # Tests and tools compile as the binary does, so that they share its entries in the build cache.
 export CGO_ENABLED = 0

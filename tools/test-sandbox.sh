@@ -13,7 +13,7 @@ suite='WebAssemblySuite|RegistersAreScarce|TestExpressions'
 # emulate PACKAGE TESTS FLAGS... A test binary starts itself to compile modules, so the kernel has
 # to start qemu. A user namespace has its own binfmt_misc.
 emulate() {
-  GOARCH=arm64 go test -vet=off -tags rust,typescript -c -o "$work/test" "./$1"
+  GOARCH=arm64 go test -vet=off -tags sandbox,typescript -c -o "$work/test" "./$1"
   mkdir -p "$work/binfmt"
   (cd "$1" && unshare --user --map-root-user --mount sh -ec '
     mount -t binfmt_misc none "$0/binfmt"

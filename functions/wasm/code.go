@@ -52,8 +52,8 @@ type codeCache struct {
 	unusedBytes int64
 }
 
-func newCodeCache(dir string, budget *membudget.Budget) *codeCache {
-	c := &codeCache{dir: dir, budget: budget, byKey: map[string]*code{}}
+func newCodeCache(dir string, budget *membudget.Budget, untrusted bool) *codeCache {
+	c := &codeCache{dir: dir, budget: budget, untrusted: untrusted, byKey: map[string]*code{}}
 	c.unhook = budget.OnTight(func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -78,6 +78,11 @@ func New(cfg Config) (*Engine, error) {
 	if cfg.CompileMemory < minCompileMemory {
 		return nil, fmt.Errorf("wasm: compile memory %d is below %d", cfg.CompileMemory, minCompileMemory)
 	}
+	last := len(cfg.Compiler) - 1
+	untrusted := last >= 0 && cfg.Compiler[last] == untrustedMark
+	if untrusted {
+		cfg.Compiler, cfg.Drafts = cfg.Compiler[:last], false
+	}
 	if len(cfg.Compiler) == 0 {
 		exe, err := os.Executable()
 		if err != nil {
@@ -93,7 +98,7 @@ func New(cfg Config) (*Engine, error) {
 	if err := e.openDirs(); err != nil {
 		return nil, err
 	}
-	e.codes = newCodeCache(e.path(codeDir), cfg.Memory)
+	e.codes = newCodeCache(e.path(codeDir), cfg.Memory, untrusted)
 	return e, nil
 }
 

@@ -1,4 +1,4 @@
-//go:build rust
+//go:build sandbox
 
 package wasm_test
 
@@ -19,7 +19,7 @@ var libraries = flag.String("libraries", "", "the folder into which tools/test-s
 // Each program was also built natively, and has printed one line for each seed.
 func TestLibrariesEqualNative(t *testing.T) {
 	if *libraries == "" {
-		t.Skip("make test-sandbox runs this test")
+		t.Fatal("-libraries is missing; run make test-sandbox")
 	}
 	for _, language := range []string{"go", "rust"} {
 		t.Run(language, func(t *testing.T) {

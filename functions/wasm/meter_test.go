@@ -237,6 +237,8 @@ func TestNoArmIsPaidByTheOther(t *testing.T) {
 
 // TestAnotherRewriterHasAnotherVersion holds what the rewriter writes: the cache keeps it under the version.
 func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
+	defer func(before bool) { expandRemainders = before }(expandRemainders)
+	expandRemainders = false // for the same digest on arm64
 	b, err := os.ReadFile(filepath.Join("testdata", "guests", "control.wasm"))
 	if err != nil {
 		t.Fatal(err)
@@ -245,7 +247,7 @@ func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[int]string{14: "sha256:1d16ef9e35b1005794fcaf49b28fc29ad111c77f36bf782f606ef16b9406664b"}
+	want := map[int]string{17: "sha256:f730ef9f9f81f60a7915460fdd495d6eccd8de56f9cf9a49687f08af056ab02a"}
 	if got := Digest(out); want[rewriterVersion] != got {
 		t.Errorf("version %d writes %s: give it a new version, and put this digest here", rewriterVersion, got)
 	}

@@ -10,15 +10,7 @@ import (
 
 // An engine for untrusted tenants runs wazero's machine code unchanged, and does no work for a guest
 // that the guest can do itself. See docs/security.md.
-func init() {
-	untrusted.Restrict = func(engine any) {
-		e := engine.(*Engine)
-		e.codes.untrusted, e.cfg.Drafts = true, false
-	}
-}
-
-// untrustedMark identifies such an engine in its children's arguments and its cache entries' names.
-const untrustedMark = "untrusted"
+const untrustedMark = untrusted.Mark
 
 // untrustedFuncs replace the host functions with these names.
 var untrustedFuncs = map[string]func(*Instance, []uint64){

@@ -29,13 +29,10 @@ func check(t testing.TB, err error) {
 	}
 }
 
-func start(t testing.TB, module []byte, memory int64, settings ...func(engine any)) *wasm.Instance {
-	engine, err := wasm.New(wasm.Config{CacheDir: filepath.Join(guesttest.Scratch(t), "cache"), CompileTimeout: 10 * time.Minute})
+func start(t testing.TB, module []byte, memory int64, compiler ...string) *wasm.Instance {
+	engine, err := wasm.New(wasm.Config{CacheDir: filepath.Join(guesttest.Scratch(t), "cache"), CompileTimeout: 10 * time.Minute, Compiler: compiler})
 	check(t, err)
 	t.Cleanup(func() { check(t, engine.Close()) })
-	for _, apply := range settings {
-		apply(engine)
-	}
 	limits := wasm.Limits{Memory: memory, Fuel: wasm.FuelFor(time.Minute)}
 	m, err := engine.Load(t.Context(), wasm.Digest(module), func() ([]byte, error) { return module, nil }, limits)
 	check(t, err)
@@ -74,7 +71,7 @@ func TestGuestEqualsNative(t *testing.T) {
 	// With another descriptor, the host responds like a release without package stdhost.
 	encode := binary.LittleEndian.AppendUint32
 	alone := start(t, bytes.ReplaceAll(module, encode(nil, stdhost.Descriptor), encode(nil, stdhost.Descriptor+1)), 0)
-	helped, restricted := start(t, module, 0), start(t, module, 0, untrusted.Restrict)
+	helped, restricted := start(t, module, 0), start(t, module, 0, untrusted.Mark)
 	compare := func(t *testing.T, i *wasm.Instance, name, in string) (fuel int64) {
 		if got, want := run(t, i, name, in, 1), string(cases.Run(name, []byte(in))); got != want {
 			t.Fatalf("input %s\n guest: %q\nnative: %q", in, got, want)

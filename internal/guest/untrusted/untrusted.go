@@ -1,5 +1,6 @@
 // Package untrusted carries the setting --untrusted-tenants to the sandbox, outside its public API.
 package untrusted
 
-// Restrict applies the setting to a new *wasm.Engine, before its first use. Package wasm sets it.
-var Restrict func(engine any)
+// Mark, as the last or only word of wasm.Config.Compiler, restricts an engine and its compiler. It
+// also ends the names of that engine's cache entries.
+const Mark = "untrusted"

@@ -65,16 +65,18 @@ type Cache struct {
 
 // Open opens the module store and the WASM engine.
 func Open(config Config) (*Cache, error) {
+	var compiler []string
+	if config.Untrusted {
+		compiler, config.Tiered = []string{untrusted.Mark}, false
+	}
 	engine, err := wasm.New(wasm.Config{
 		CacheDir: config.CodeDir, Log: config.Log, Drafts: config.Tiered, CompileTimeout: config.PrepareLimit, Memory: config.Memory,
+		Compiler: compiler,
 	})
 	if err != nil {
 		return nil, err
 	}
-	if config.Untrusted {
-		untrusted.Restrict(engine)
-	}
-	c := newCache(engine, config.Tiered && !config.Untrusted, config.Log)
+	c := newCache(engine, config.Tiered, config.Log)
 	c.profiled = config.Profiled
 	if c.store, err = deploy.OpenModules(config.ModuleDir, c.prepare); err != nil {
 		return nil, errors.Join(err, engine.Close())

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/spf13/pflag"
-
 	"github.com/weir-run/weir/cmd/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/hostenv"
@@ -26,11 +24,11 @@ func TestEveryRoleCompilesForUntrustedTenants(t *testing.T) {
 	}
 	module, err := os.ReadFile("../../../../functions/wasm/testdata/guests/control.wasm")
 	must(err)
-	commands := map[string]*pflag.FlagSet{"dev": config.DevFlags(), "run": config.RunFlags(), "server": config.Flags("")}
-	for _, role := range []string{config.RoleJobManager, config.RoleResourceManager, config.RoleTaskManager} {
-		commands[role] = config.Flags(role)
-	}
-	for name, flags := range commands {
+	for _, name := range []string{"", "dev", config.RoleJobManager, config.RoleResourceManager, config.RoleTaskManager} {
+		flags := config.DevFlags()
+		if name != "dev" {
+			flags = config.Flags(name)
+		}
 		must(flags.Parse([]string{"--untrusted-tenants", "--data", t.TempDir()}))
 		c, err := config.Load(hostenv.Env{}, "", "", flags)
 		must(err)

@@ -1,10 +1,13 @@
 package tsbuild_test
 
 import (
+	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/guest/untrusted"
+	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 )
 
 func TestChecksPassForUntrustedTenants(t *testing.T) {
@@ -22,8 +25,10 @@ weir.handle("test/host", { input: weir.bytes }, async (ctx, bytes) => {
 }
 
 func startUntrusted(t *testing.T, folder string) *guest {
-	engine, code := newEngine(t), build(t, folder)
-	untrusted.Restrict(engine)
+	cache, code := filepath.Join(guesttest.Scratch(t), "cache"), build(t, folder)
+	engine, err := wasm.New(wasm.Config{CacheDir: cache, CompileTimeout: 10 * time.Minute, Compiler: []string{untrusted.Mark}})
+	check(t, err)
+	t.Cleanup(func() { check(t, engine.Close()) })
 	m, err := engine.Load(t.Context(), wasm.Digest(code), func() ([]byte, error) { return code, nil }, wasm.Limits{})
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })
