@@ -73,22 +73,27 @@ function casePatch(name: string, convert: (text: string) => string): Patch {
 
 // ASCII and the common accents, in the order of Unicode's default collation.
 const ascii = "\t\n\v\f\r _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz";
+/** The same with more punctuation and letters. Before edition 3, those sort last unless a locale is given. */
+const latin = "\t\n\v\f\r _-‐–—,;:!¡?¿.·'‹›\"«»()[]{}§¶@*/\\&#%‰†•`^°©®+±÷×<=>|~−¢$£¥₩€₹0123456789abcdefghiıjklmnŋopqrstuvwxyzþ";
 const accents = "\u0301\u0300\u0306\u0302\u030c\u030a\u0308\u030b\u0303\u0307\u0338\u0327\u0328\u0304\u0361";
 /** Letters that Unicode does not decompose, but sorts as if it did. The tie stands for a ligature. */
-const expansions: Record<string, string> = { ø: "o\u0338", ł: "l\u0338", đ: "d\u0338", ħ: "h\u0338", æ: "a\u0361e", œ: "o\u0361e", ß: "s\u0361s" };
+const expansions: Record<string, string> = {
+  "‘": "'\u0301", "’": "'\u0300", "‚": "'\u0306", "“": '"\u0301', "”": '"\u0300', "„": '"\u0306', ð: "d\u0361",
+  ø: "o\u0338", ł: "l\u0338", đ: "d\u0338", ħ: "h\u0338", æ: "a\u0361e", œ: "o\u0361e", ß: "s\u0361s",
+};
 const expand = (char: string) => expansions[char] ?? expansions[char.toLowerCase()]!.toUpperCase();
 const weights = Array.from({ length: 128 }, (_, code) => ascii.indexOf(String.fromCharCode(code).toLowerCase()) + 1);
 
 /** Returns a text that sorts by letters, then accents, then case. Other characters sort last, by code. */
-function sortKey(text: string): string {
+function sortKey(text: string, exact: boolean): string {
   let letters = "";
   let marks = "";
   let cases = "";
-  for (const char of text.normalize("NFD").replace(/[øłđħæœßØŁĐĦÆŒ]/g, expand)) {
+  for (const char of text.normalize("NFD").replace(exact ? /[øłđħæœßØŁĐĦÆŒðÐ‘’‚“”„]/g : /[øłđħæœßØŁĐĦÆŒ]/g, expand)) {
     const accent = accents.indexOf(char);
     marks += String.fromCharCode(accent + 2);
     if (accent >= 0) continue;
-    const weight = weights[char.charCodeAt(0)];
+    const weight = exact ? latin.indexOf(char.toLowerCase()) + 1 : weights[char.charCodeAt(0)];
     letters += weight ? String.fromCharCode(weight) : `\x7f${char.toLowerCase()}`;
     cases += char === char.toLowerCase() ? "0" : "1";
   }
@@ -97,8 +102,8 @@ function sortKey(text: string): string {
 
 function comparePatch(commonPrefix: (a: string, b: string) => number): Patch {
   function localeCompare(this: string, other: string, locales?: string | string[], options?: unknown) {
-    const exact = locales !== undefined && !isEmpty(locales);
-    if ((exact && !/^en(-[a-z]{2})?$/i.test(String(locales))) || (options !== undefined && !isEmpty(options))) {
+    const hasLocale = locales !== undefined && !isEmpty(locales);
+    if ((hasLocale && !/^en(-[a-z]{2})?$/i.test(String(locales))) || (options !== undefined && !isEmpty(options))) {
       unsupported("localeCompare", "omit them, or compare keys that you derive from the strings");
     }
     const a = `${this}`;
@@ -109,13 +114,14 @@ function comparePatch(commonPrefix: (a: string, b: string) => number): Patch {
     const x = at < a.length ? weights[a.charCodeAt(at)] : -1;
     const y = at < b.length ? weights[b.charCodeAt(at)] : -1;
     if (x && y && x !== y) return x < y ? -1 : 1;
-    const left = sortKey(a);
-    const right = sortKey(b);
-    for (const key of exact || matchesNode() ? [left, right] : []) {
+    const exact = hasLocale || matchesNode();
+    const left = sortKey(a, exact);
+    const right = sortKey(b, exact);
+    for (const key of exact ? [left, right] : []) {
       const unknown = key.indexOf("\x7f");
       if (unknown < 0 || unknown > commonPrefix(left, right)) continue;
       const [char] = key.slice(unknown + 1);
-      unsupported("localeCompare", `it has no order for ${JSON.stringify(char)}, so compare with < and > to sort by code`);
+      throw new RangeError(`localeCompare does not support the character ${JSON.stringify(char)}; compare with < and > to sort by code`);
     }
     return left < right ? -1 : left > right ? 1 : 0;
   }

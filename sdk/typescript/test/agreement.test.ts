@@ -19,7 +19,7 @@ test("built-ins have the results of Node.js, or throw", async () => {
   }
   assert.equal(await inHarness("RegExp.$1"), "TypeError");
   assert.equal(await evaluate("/(a)/.test('a') && RegExp.$1"), '["a"]');
-  assert.equal(await inHarness("'€'.localeCompare('a')"), "RangeError");
+  assert.equal(await inHarness("'😀'.localeCompare('a')"), "RangeError");
 });
 
 test("the engine's date parser agrees with Node.js", async () => {

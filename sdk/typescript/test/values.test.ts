@@ -57,7 +57,7 @@ test("richJson decodes messages and refuses malformed ones", async () => {
 });
 
 test("localeCompare agrees with ICU on Latin text", async () => {
-  const chars = [..."aAeEáàăâǎåäőãżçęāÉÖøłđħæœßØŁĐĦÆŒ", ...Array.from({ length: 95 }, (_, i) => String.fromCharCode(32 + i))];
+  const chars = [..."aAeEáàăâǎåäőãżçęāÉÖøłđħæœßØŁĐĦÆŒðÐþÞıŋ‘’‚“”„«»‹›‐–—¡¿·•§¶†‰°©®±÷×−¢£¥€₹₩", ...Array.from({ length: 95 }, (_, i) => String.fromCharCode(32 + i))];
   const words = chars.flatMap((first) => ["", ...chars.slice(0, 20)].map((second) => first + second));
   const want = words.toSorted(new Intl.Collator("en").compare);
   await run(() => words.sort((a, b) => a.localeCompare(b, "en")));

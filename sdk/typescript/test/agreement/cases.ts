@@ -25,7 +25,7 @@ export const everyEdition = [
   "[new Date(0).constructor === Date, new (class extends Date {})('2024-00-10'), new Date(new Date(5)), new Date(2024, 1, 30)]",
   "[1000.1 + 234.2 + 0.1, 1234n, new Date(0), [1234, null, new Date(0)], Int32Array.of(1234)].flatMap((v) => [v.toLocaleString(), v.toLocaleString('en')])",
   "[new Date(0).toLocaleDateString(), new Date(0).toLocaleTimeString()]",
-  "[['ab€', 'ac€'], ['Ab😀', 'aC'], ['€a', '€b']].flatMap(([a, b]) => [a.localeCompare(b), a.localeCompare(b, 'en')])",
+  "[['ab€', 'ac€'], ['Ab😀', 'aC'], ['яa', 'яb'], ['O’Neil', 'Olsen']].flatMap(([a, b]) => [a.localeCompare(b), a.localeCompare(b, 'en')])",
   "new TextDecoder().decode(Uint8Array.of(0xff), { stream: true })",
 ];
 
@@ -42,7 +42,7 @@ export const asNode = [
 export const unlikeNode = [
   "Promise.resolve().then(() => [Date.now(), new Date(), Date(), Intl.DateTimeFormat().format()])",
   "/(a)/.test('a') && RegExp.$1",
-  "'€'.localeCompare('a')",
+  "'😀'.localeCompare('a')",
   ..."sin cos tan asin acos atan sinh cosh tanh asinh acosh atanh atan2 cbrt exp expm1 hypot log log1p log2 log10 pow sqrt".split(" ").map(
     (name) => `Array.from({ length: 300 }, (_, i) => Math.${name}(i % 2 ? i / 301 : i * 0.137, i % 37))`,
   ),

@@ -55,10 +55,10 @@ function locales(): void {
     () => Int32Array.of(1234).toLocaleString("de"),
     () => "i".toLocaleUpperCase("tr-TR"),
     () => "ä".localeCompare("z", "sv"),
-    () => "þ".localeCompare("z", "en"),
+    () => "я".localeCompare("z", "en"),
     () => "10".localeCompare("9", undefined, { numeric: true }),
   ]) {
-    throws(call, /does not support (this locale or these options|the locale)/);
+    throws(call, /does not support (this locale or these options|the locale|the character)/);
   }
   equal([date.toLocaleString([]), [1234.5].toLocaleString(), date.getHours()], ["07/01/2024, 11:30:00 PM", "1234.5", 23]);
   equal("i".toLocaleUpperCase("en-US"), "I");
