@@ -18,7 +18,7 @@ func TestASlowGoPackage(t *testing.T) {
 	}
 	for want, limits := range map[string]wasm.Limits{
 		// The fuel ends in package main, which is not the slow one.
-		`million units of fuel .* package \S+/startup/table used \d\d%`: {Fuel: spent - spent/20},
+		`million units of fuel .* package \S+/startup/table used \d\d%`: {Fuel: spent - spent/10},
 		`6 MiB of memory, .* package \S+/startup/table;`:                {Memory: 6 << 20},
 	} {
 		if err := m.StartWithin(b, limits); err == nil || !regexp.MustCompile(want).MatchString(err.Error()) {

@@ -78,6 +78,8 @@ func limitHint(err error) string {
 		return ": do less in one call, or raise limits.time in module.yaml (docs/reference/sandbox.md#how-fuel-is-counted)"
 	case errors.Is(err, wasm.ErrMemory):
 		return ": use less memory, or raise limits.memory in module.yaml (docs/reference/sandbox.md#what-a-running-guest-may-use)"
+	case errors.Is(err, wasm.ErrDepth):
+		return ": replace deep recursion with a loop; no setting raises this limit (docs/reference/sandbox.md#what-a-running-guest-may-use)"
 	}
 	return ""
 }
