@@ -11,6 +11,9 @@ import (
 // accepts this import, so such a module needs no ABI feature.
 const stdlibName = "sock_send"
 
+// askLimit is the argument with which stdhost.HeapRoom returns the memory limit in KiB instead.
+const askLimit = 1
+
 // stdlibCall returns the complement of the result, which no WASI error number can be mistaken for.
 func (i *Instance) stdlibCall(stack []uint64) {
 	if uint32(stack[0]) != stdhost.Descriptor {
@@ -21,6 +24,9 @@ func (i *Instance) stdlibCall(stack []uint64) {
 	if uint32(stack[1]) == stdhost.HeapRoom {
 		i.charge(costHostCall)
 		stack[0] = uint64(^uint32(i.heapRoom()))
+		if uint32(stack[2]) == askLimit {
+			stack[0] = uint64(^uint32(i.limits.Memory >> 10))
+		}
 		return
 	}
 	budget := i.rest + sliceFuel // at least the remaining fuel, so charge fails if this is exceeded

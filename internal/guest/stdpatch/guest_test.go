@@ -122,6 +122,12 @@ func TestHeapGoalFollowsTheMemoryLimit(t *testing.T) {
 	}
 }
 
+func TestGarbageBesideALargeTableIsCollectedWithinTheLimit(t *testing.T) {
+	if got := run(t, start(t, guesttest.Build(t, "./testdata/guest"), 64<<20), "large table", "", 1); got != "kept" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestCollectionsFinishWithoutABackgroundWorker(t *testing.T) {
 	peak, err := strconv.Atoi(run(t, start(t, guesttest.Build(t, "./testdata/guest"), 0), "peak heap", "", 1))
 	if err != nil || peak > 16 {

@@ -19,6 +19,13 @@ func init() {
 			runtime.ReadMemStats(&stats)
 			return c.ReplyString(strconv.FormatUint(stats.NextGC>>20, 10))
 		}
+		if c.Key() == "large table" {
+			table := make([]byte, 40<<20)
+			for range 5000 {
+				garbage = make([]byte, 20<<10)
+			}
+			return c.ReplyBytes(append(table[:0], "kept"...))
+		}
 		if c.Key() == "peak heap" {
 			return c.ReplyString(strconv.FormatUint(peakHeap()>>20, 10))
 		}
