@@ -10,6 +10,7 @@ import (
 
 	sdk "github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -63,7 +64,11 @@ func (w *remoteWorld) wantResponse(command, idempotency, want string) {
 }
 
 func TestRemoteReplies(t *testing.T) {
-	withRemote(t, 2, "replies: true", func(_ *testing.T, w *remoteWorld) {
+	withRemote(t, 2, "replies: true", func(t *testing.T, w *remoteWorld) {
+		long := functions.AppendExt(nil, functions.TagType, []byte("io.statefun.types/long"))
+		if p := w.CallWith("t/a", "k", "80", long).Problem; p == nil || !strings.Contains(p.Detail, "Protobuf wrapper") {
+			t.Errorf("text with the type long: %v", p)
+		}
 		earlier := string(w.Call("t/a", "k", "caller").Body)
 		for _, c := range [][2]string{
 			{"reply", "200 2 [[content-type application/json]]"},
@@ -86,7 +91,7 @@ func TestRemoteReplies(t *testing.T) {
 func TestRemoteRequestsHaveNoCallerByDefault(t *testing.T) {
 	withRemote(t, 1, "", func(_ *testing.T, w *remoteWorld) {
 		w.wantResponse("put alone", "", "204")
-		w.wantResponse("reject 409", "", "send to weir/error")
+		w.wantResponse("reject 409", "", "needs replies: true")
 		w.wantOutput("a/k 1 alone")
 	})
 }

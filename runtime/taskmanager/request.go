@@ -55,6 +55,9 @@ func checkHandler(f *plan.Function, call *router.Call) *router.Answer {
 			fmt.Sprintf("handler %s of %s is read-only; use GET or POST", call.Handler, f.Name)))
 	case call.Handler == "" || access == abi.AccessRead:
 	case f.Workflow != nil && call.Handler == functions.WorkflowResult:
+	case f.Remote():
+		return new(refusal(http.StatusNotFound, "not-found", "no such handler",
+			fmt.Sprintf("a remote function has no named handlers. If %.255q is part of the key, encode / as %%2F", call.Handler)))
 	case access != abi.AccessWrite:
 		return new(refusal(http.StatusNotFound, "not-found", "no such handler",
 			fmt.Sprintf("%s has no handler %.255q for requests; it has %v. If this is part of the key, encode / as %%2F", f.Name, call.Handler, f.PublicHandlers())))

@@ -42,30 +42,35 @@ func ParsePrimitive(typeName, text string) ([]byte, error) {
 	return protowire.AppendString(b, text), nil
 }
 
-// Parse reverses Readable for a new value of v. If quoted is set, strings are in JSON's form. A
-// custom type takes JSON, unless v has a value that Readable returns as bytes.
+// Parse encodes an operator's new value for v. If quoted is set, a string is in JSON's form.
 func (v *Value) Parse(text []byte, quoted bool) ([]byte, error) {
-	_, binary := v.Readable().([]byte)
-	primitive := Primitive(string(v.Type))
-	if !primitive && (!binary || v.Bytes == nil) {
-		if !json.Valid(text) || !utf8.Valid(text) {
-			return nil, errors.New("invalid JSON")
-		}
-		return text, nil
+	s, typeName := string(text), string(v.Type)
+	switch {
+	case !utf8.Valid(text):
+		return nil, errors.New("invalid UTF-8")
+	case !Primitive(typeName):
+		return v.parseCustom(text)
+	case typeName != stringType:
+		s = strings.TrimSpace(s)
+	case quoted && (!strings.Contains(s, `"`) || json.Unmarshal(text, &s) != nil):
+		return nil, errors.New("want a JSON string")
 	}
-	s, isString := string(text), string(v.Type) == stringType
-	if quoted && (isString || !primitive) {
-		if json.Unmarshal(text, &s) != nil || !bytes.Contains(text, []byte(`"`)) {
-			return nil, errors.New("want a JSON string")
-		}
+	return ParsePrimitive(typeName, s)
+}
+
+// parseCustom needs a prefix for all but JSON, because only the function knows a type's encoding.
+func (v *Value) parseCustom(text []byte) ([]byte, error) {
+	if rest, ok := bytes.CutPrefix(text, []byte("text:")); ok {
+		return rest, nil
+	}
+	if rest, ok := bytes.CutPrefix(text, []byte("base64:")); ok {
+		return base64.StdEncoding.AppendDecode(nil, rest)
 	}
 	switch {
-	case !utf8.ValidString(s):
-		return nil, errors.New("invalid UTF-8")
-	case isString:
-		return ParsePrimitive(stringType, s)
-	case primitive:
-		return ParsePrimitive(string(v.Type), strings.TrimSpace(s))
+	case v.Bytes != nil && !json.Valid(v.Bytes):
+		return nil, errors.New("the stored value is not JSON, and is shown as base64; write text:VALUE or base64:VALUE")
+	case !json.Valid(text):
+		return nil, errors.New("invalid JSON, in which a string needs quotes; if the type is not JSON, write text:VALUE or base64:VALUE")
 	}
-	return base64.StdEncoding.DecodeString(s)
+	return text, nil
 }

@@ -7,6 +7,15 @@ import (
 	"github.com/weir-run/weir/internal/shared/statefun"
 )
 
+func TestAValueThatIsNotJSONNeedsItsEncodingNamed(t *testing.T) {
+	v := statefun.Value{Type: []byte("t/Status"), Bytes: []byte("open")}
+	for text, want := range map[string]string{"text:paid": "paid", "base64:AAE=": "\x00\x01", "paid": "", `"paid"`: "", "1234": ""} {
+		if got, err := v.Parse([]byte(text), false); string(got) != want || (err != nil) != (want == "") {
+			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
+		}
+	}
+}
+
 func TestAnEditedValueReadsBackAsWritten(t *testing.T) {
 	const primitive = "io.statefun.types/"
 	for _, c := range []struct {
@@ -19,7 +28,6 @@ func TestAnEditedValueReadsBackAsWritten(t *testing.T) {
 		{primitive + "double", nil, "0.1", "x"},
 		{"t/Cart", nil, `{"n":1}`, "{"},
 		{"t/Cart", []byte("[]"), `"AAE="`, "AAE="},
-		{"t/Model", []byte{0xff}, `"AAE="`, "{}"},
 	} {
 		v := statefun.Value{Type: []byte(c.kind), Bytes: c.old}
 		_, err := v.Parse([]byte(c.bad), true)

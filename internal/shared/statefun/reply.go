@@ -30,6 +30,9 @@ type Terminal struct {
 	Text string
 }
 
+// IsTerminal reports whether op is addressed as a terminal error.
+func IsTerminal(op abi.Op) bool { return string(op.Target) == errorType }
+
 // ResolveReplies turns the message to the Caller with the given ID into a reply. The ID is nil if no
 // request awaits one. If the function has sent a terminal error, none of its effects may be applied.
 func (r *Response) ResolveReplies(caller []byte) (*Terminal, error) {
@@ -37,7 +40,7 @@ func (r *Response) ResolveReplies(caller []byte) (*Terminal, error) {
 	replied := false
 	for i := range r.Ops {
 		op := &r.Ops[i]
-		switch isError := string(op.Target) == errorType; {
+		switch isError := IsTerminal(*op); {
 		case op.Kind == abi.Egress || !isError && string(op.Target) != callerType:
 		case op.Kind == abi.Later:
 			invalid = fmt.Errorf("a message to %s cannot be delayed; send it at once, or let a workflow do the waiting", op.Target)

@@ -182,6 +182,9 @@ func (d *Dispatcher) encode(c *call) error {
 		if len(argument.Type) == 0 {
 			argument.Type = []byte(statefun.BytesType)
 		}
+		if f.endpoint.replies() && statefun.Malformed(argument.Type, m.Value) { // the SDKs may read it as 0
+			return fmt.Errorf("the message has the type %s, but not its Protobuf wrapper; send plain text without this type", argument.Type)
+		}
 		caller := d.protocolAddress(m.Sender, m.SenderKey)
 		if f.endpoint.repliesTo(m) {
 			c.caller = []byte(rand.Text()) // a caller that the function has stored must match no later one
@@ -309,5 +312,9 @@ func (d *Dispatcher) validate(c *call) (err error) {
 	if d.stored = d.values.Append(d.stored[:0]); len(d.stored) > statestore.MaxValueBytes {
 		return fmt.Errorf("the states of this key would total %d bytes; the limit is %d", len(d.stored), statestore.MaxValueBytes)
 	}
-	return d.stage(c.address.function.target, d.response.Ops)
+	err = d.stage(c.address.function.target, d.response.Ops)
+	if err != nil && slices.ContainsFunc(d.response.Ops, statefun.IsTerminal) {
+		return fmt.Errorf("%w; a terminal error needs replies: true on the endpoint", err)
+	}
+	return err
 }

@@ -256,6 +256,31 @@ func TestPythonScaffoldInDev(t *testing.T) {
 	w.await("refused", func() string { return request(http.MethodGet, at[0], "") })
 }
 
+func TestPythonServiceReadsTextAndReportsFailures(t *testing.T) {
+	w, at := newWorld(t), must(loopback.Free(2))
+	w.scaffold(at[0])
+	w.check(os.WriteFile(w.dir+"/main.py", []byte(`import asyncio, service, statefun
+functions = statefun.StatefulFunctions()
+@functions.bind("example/counter")
+async def read(context, message):
+    if context.address.id == "cancel":
+        raise asyncio.CancelledError()
+    service.reply(context, [getattr(message, context.address.id)()], statefun.make_json_type("t/List"))
+service.serve(functions)
+`), 0o644))
+	w.start(binary.Config{Dev: w.dir, Kafka: at[1]})
+	w.await("  deployed ", w.output)
+	for _, c := range [][3]string{
+		{"as_long", "80", "[80]"}, {"as_string", "hi", `["hi"]`}, {"as_bool", "false", "[false]"},
+		{"as_bool", "80", "bool (main.py:7)"}, {"cancel", "", "CancelledError"},
+	} {
+		reply, err := w.server.Invoke(w.ctx, "example/counter", c[0], []byte(c[1]))
+		if got := fmt.Sprint(string(reply), err); !strings.Contains(got, c[2]) {
+			t.Errorf("%s of %q: got %s, want %s", c[0], c[1], got, c[2])
+		}
+	}
+}
+
 func TestPlaygroundInDev(t *testing.T) {
 	w, at := newWorld(t), must(loopback.Free(4))
 	w.serve(at[0], *sdks+"/.venv/bin/python", "testdata/hop.py")
