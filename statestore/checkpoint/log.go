@@ -279,7 +279,8 @@ func (l *Log) create(ctx context.Context, number uint64, b []byte) error {
 //
 // The other copy may arrive after a sweep has freed the name. If the two were equal, it would then
 // satisfy the fence of a replaced leader, and leave a gap that looks like damage. So the copies and
-// the later manifests all get different terms, as if the job had restarted in between.
+// the later manifests all get different terms, as if the job had restarted in between. A successor may
+// have one of these terms too, but never the same Claim.
 func (l *Log) replaceLost(ctx context.Context, m *Manifest, lost []byte) ([]byte, error) {
 	m.Term++
 	l.mu.Lock()

@@ -25,6 +25,7 @@ type bucket struct {
 	mu      sync.Mutex
 	objects map[string]object
 	trips   []string
+	claims  uint64 // as in the job store, each leader has its own
 	lose    bool   // close the connection after the next write has been received
 	lost    object // that write
 	missed  func() // runs after a request for a missing object
@@ -77,8 +78,8 @@ func (b *bucket) serve(w http.ResponseWriter, r *http.Request) {
 // leader appends to the log of a bucket.
 type leader struct {
 	*checkpoint.Log
-	t    *testing.T
-	term uint64
+	t           *testing.T
+	term, claim uint64
 }
 
 func lead(t *testing.T, b *bucket) leader {
@@ -87,13 +88,14 @@ func lead(t *testing.T, b *bucket) leader {
 	if _, err := log.Latest(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return leader{log, t, log.Term() + 1}
+	b.claims++
+	return leader{log, t, log.Term() + 1, b.claims}
 }
 
 func (l leader) commit(want error, numbers ...uint64) {
 	l.t.Helper()
 	for _, number := range numbers {
-		if err := l.Append(l.t.Context(), &checkpoint.Manifest{Number: number, Term: l.term}); !errors.Is(err, want) {
+		if err := l.Append(l.t.Context(), &checkpoint.Manifest{Number: number, Term: l.term, Claim: l.claim}); !errors.Is(err, want) {
 			l.t.Fatalf("manifest %d: error %v, want %v", number, err, want)
 		}
 	}
@@ -119,6 +121,32 @@ func TestACommitTakesTwoRoundTrips(t *testing.T) {
 	})
 }
 
+func TestAReplacedLeadersRaisedTermDoesNoHarm(t *testing.T) {
+	for _, oldest := range []uint64{3, 4} { // without and with a gap after the stray manifest
+		b := &bucket{objects: map[string]object{}}
+		replaced := lead(t, b)
+		replaced.commit(nil, 1)
+		successor := lead(t, b)
+		successor.commit(nil, 2, 3, 4)
+		successor.sweep(oldest)
+		b.with(func() { b.lose = true })
+		replaced.commit(checkpoint.ErrExists, 2)
+		if stray, err := successor.Get(t.Context(), 2); err != nil || stray.Term != successor.term {
+			t.Fatalf("stray manifest %+v, error %v; want the successor's term", stray, err)
+		}
+		successor.commit(nil, 5)
+		if numbers, err := successor.List(t.Context()); err != nil || slices.Max(numbers) != 5 {
+			t.Errorf("listed %v, error %v", numbers, err)
+		}
+		next := lead(t, b)
+		next.commit(nil, 6)
+		next.sweep(6)
+		if _, err := next.Get(t.Context(), 2); !errors.Is(err, checkpoint.ErrNotExist) {
+			t.Errorf("the stray manifest was not swept: %v", err)
+		}
+	}
+}
+
 func TestALostManifestIsReplacedSafely(t *testing.T) {
 	for name, test := range map[string]func(*bucket, leader){
 		"it arrives before its replacement": func(b *bucket, l leader) {
@@ -126,7 +154,7 @@ func TestALostManifestIsReplacedSafely(t *testing.T) {
 			l.commit(nil, 2, 3)
 		},
 		"another leader's arrives instead": func(b *bucket, l leader) {
-			other, err := checkpoint.EncodeManifest(&checkpoint.Manifest{Format: 1, Number: 2, Term: 2, Claim: 1})
+			other, err := checkpoint.EncodeManifest(&checkpoint.Manifest{Format: 1, Number: 2, Term: 2, Claim: 2})
 			if err != nil {
 				l.t.Fatal(err)
 			}

@@ -21,7 +21,6 @@ import (
 	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
-	"github.com/weir-run/weir/statestore/checkpoint/s3"
 )
 
 // Assemble builds the roles that the configuration selects.
@@ -82,9 +81,6 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 			group.Go(func() error {
 				return deploy.ModuleCollector{Modules: cache.Store(), InUse: jobs.ModulesInUse, Log: w.Log}.Run(ctx)
 			})
-			if bucket, ok := storage.(*s3.Storage); ok {
-				group.Go(func() error { keepConnected(ctx, bucket); return nil })
-			}
 			if w.Dev {
 				group.Go(func() error { return cache.Run(ctx) })
 			}

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/weir-run/weir/cmd/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/command/config"
@@ -58,24 +57,6 @@ func openStorage(ctx context.Context, w *Resources) (storage checkpoint.Storage,
 		return nil, nil, err
 	}
 	return directory, directory.Close, nil
-}
-
-// keepConnectedEvery is below the 5 s after which an S3 may close an idle connection.
-const keepConnectedEvery = 4 * time.Second
-
-// keepConnected reads a missing file until ctx ends, so that a write after idle time needs no TCP
-// and TLS handshakes. In a cluster, the health checks have that effect.
-func keepConnected(ctx context.Context, bucket *s3.Storage) {
-	for ticks := time.Tick(keepConnectedEvery); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticks:
-		}
-		if file, err := bucket.Open(ctx, "health/keep-alive"); err == nil { // jobs report outages
-			_ = file.Close()
-		}
-	}
 }
 
 // openTopic opens a storage in a topic of the server's own broker.

@@ -42,7 +42,6 @@ type counted struct {
 	ofJobs, ofCluster []string
 }
 
-// startCounted starts a cluster, or a single server if cluster is the zero value.
 func startCounted(t *testing.T, cluster binary.ClusterConfig) *counted {
 	c := &counted{t: t, dir: t.TempDir(), connections: map[string]bool{}}
 	check(t, guest.Build(t.Context(), filepath.Join(c.dir, "guest.wasm"), "github.com/weir-run/weir/tools/internal/bench/guest"))
@@ -57,12 +56,6 @@ func startCounted(t *testing.T, cluster binary.ClusterConfig) *counted {
 		"WEIR_CHECKPOINT_STORAGE=s3://"+s3server.Bucket, "WEIR_S3_ENDPOINT="+proxy.URL(), "WEIR_S3_PATH_STYLE=true")
 	cluster.Path, err = binary.Find()
 	check(t, err)
-	if cluster.TaskManagers == 0 {
-		c.Server, err = binary.Start(t.Context(), binary.Config{Path: cluster.Path, Data: cluster.Dir, Env: cluster.Env})
-		check(t, err)
-		t.Cleanup(func() { check(t, c.Kill()) })
-		return c
-	}
 	started, err := binary.StartCluster(t.Context(), cluster)
 	check(t, err)
 	t.Cleanup(func() { check(t, started.Close()) })
@@ -112,25 +105,20 @@ func (c *counted) deploy(name, settings string) (write func()) {
 }
 
 func TestAWriteAfterIdleTimeTakesTwoS3RoundTrips(t *testing.T) {
-	for name, cluster := range map[string]binary.ClusterConfig{"server": {}, "cluster": {TaskManagers: 2, Slots: 1}} {
-		t.Run(name, func(t *testing.T) {
-			c := startCounted(t, cluster)
-			write := c.deploy("counter", "parallelism: 2")
-			t.Parallel()
-			for range 3 { // a health check may happen to occupy the open connection
-				c.take()
-				time.Sleep(idleTime)
-				_, idle := c.take()
-				write()
-				trips, _ := c.take()
-				t.Log(trips, "after", tally(idle))
-				if slices.Equal(trips, []string{"PUT", "GET"}) {
-					return
-				}
-			}
-			t.Error("no write took only a PUT and a GET")
-		})
+	c := startCounted(t, binary.ClusterConfig{TaskManagers: 2, Slots: 1})
+	write := c.deploy("counter", "parallelism: 2")
+	for range 3 { // a health check may happen to occupy the open connection
+		c.take()
+		time.Sleep(idleTime)
+		_, idle := c.take()
+		write()
+		trips, _ := c.take()
+		t.Log(trips, "after", tally(idle))
+		if slices.Equal(trips, []string{"PUT", "GET"}) {
+			return
+		}
 	}
+	t.Error("no write took only a PUT and a GET")
 }
 
 func tally(trips []string) map[string]int {
