@@ -168,7 +168,7 @@ func (m *Module) instantiate(ctx context.Context, within *Allowance, log func(in
 	if err != nil {
 		return nil, err
 	}
-	i, err := launch(ctx, m.program.runtime, m.program.compiled, linear, m.Script.limits(m.limits), log)
+	i, err := launch(ctx, m.program.runtime, m.program.compiled, linear, m.callLimits(), log)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ func (m *Module) initialise(i *Instance) error {
 		// The job's limits are sized for calls. Fuel varies with the seed, so leave a margin.
 		i.limits.Fuel, i.limits.belt = 2*snapshotFuel, trialBelt
 	}
-	defer func() { i.limits, i.random.pinned = m.Script.limits(m.limits), false }()
+	defer func() { i.limits, i.random.pinned = m.callLimits(), false }()
 	if err := i.boot(); err != nil || i.random.reads == 0 && !i.clock.wallRead {
 		return err
 	}

@@ -3,6 +3,8 @@ package wasm
 import (
 	"errors"
 	"fmt"
+
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // A TypeScript module has its program in its data segments, and compiles it during initialisation.
@@ -35,11 +37,16 @@ func (s script) excess() int64 { return max(int64(s)-smallScript, 0) }
 
 func (s script) fuel() int64 { return snapshotFuel + scriptFuel*s.excess() }
 
-// limits returns the limits of a call, given those of the module.
-func (s script) limits(l Limits) Limits {
-	if s > 0 {
+// callLimits returns the limits of a call that is not for a workflow.
+func (m *Module) callLimits() Limits {
+	l := m.limits
+	if m.Script == 0 {
+		return l
+	}
+	l.extraDepth = scriptDepth
+	if abi.EditionOf(m.Description.Features).ScalesScriptFuel() {
 		l.Fuel = max(l.Fuel, min(l.Fuel*scriptFuelFactor, defaultFuel))
-		l.belt, l.extraDepth = max(l.belt, beltFor(l.Fuel)), scriptDepth
+		l.belt = max(l.belt, beltFor(l.Fuel))
 	}
 	return l
 }

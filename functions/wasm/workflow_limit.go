@@ -22,7 +22,7 @@ func (m *Module) workflowLimit() *workflowLimit {
 	if !slices.ContainsFunc(m.Functions(), func(f functions.FunctionSpec) bool { return f.Workflow != nil }) {
 		return nil
 	}
-	return &workflowLimit{m.Functions(), m.Script.limits(m.limits), m.limits.Fuel}
+	return &workflowLimit{m.Functions(), m.callLimits(), m.limits.Fuel}
 }
 
 // apply sets the limits for a batch, and reports whether it is for workflows. A batch does not mix

@@ -52,6 +52,9 @@ export function edition(n: 1 | 2 | 3): void {
   if (inUse && inUse.edition !== n) {
     throw refuse(`code has already run in edition ${inUse.edition}; move the call to the top of the first file that is imported`);
   }
+  if (observer.changed && matchesNode() !== rulesOf(n).matchesNode) {
+    throw refuse("the build must know the edition before imports run; declare it once, with a number and without a condition");
+  }
   declared = n;
   expectEdition(n);
 }

@@ -30,7 +30,6 @@ var polyfills = []optional{
 
 // optionalAPIs are files of the SDK's runtime that are also added only if the bundle mentions them.
 var optionalAPIs = []optional{
-	{"edition3.ts", regexp.MustCompile(`(\n|  )edition\d*\([3-9]\);`)},
 	{"clone.ts", regexp.MustCompile(`structuredClone\b`)},
 	{"locale.ts", regexp.MustCompile(`toLocale|localeCompare`)},
 	{"intl.ts", regexp.MustCompile(`\bIntl\b|toLocale(Date|Time)?String`)},
@@ -38,11 +37,24 @@ var optionalAPIs = []optional{
 	{"with-workflows.ts", regexp.MustCompile(`// weir:src/workflow/index\.ts`)},
 }
 
+// editionFunction finds the name that weir.edition has in a bundle.
+var editionFunction = regexp.MustCompile(`function (edition\d*)\(\w+\) \{\n.*weir\.edition\(`)
+
+// editionImport selects the built-ins of edition 3 before imported packages run. weir.edition
+// refuses a declaration that differs from this choice.
+func editionImport(code []byte) string {
+	name := editionFunction.FindSubmatch(code)
+	if name == nil || !regexp.MustCompile(`(\n|  )`+string(name[1])+`\(3\);`).Match(code) {
+		return ""
+	}
+	return `import "weir:runtime/edition3.ts"; `
+}
+
 // Build returns the module for the project in folder. The same sources give the same bytes in any
 // folder. It does not check types. If the sources do not compile, the error has esbuild's report.
 func Build(ctx context.Context, folder string) ([]byte, error) {
 	code, sourceMap, err := bundle(ctx, folder, entryCode)
-	imports := webImports(code)
+	imports := webImports(code) + editionImport(code)
 	for _, api := range optionalAPIs {
 		if api.mention.Match(code) {
 			imports += `import "weir:runtime/` + api.file + `"; `

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/functions/wasm"
 )
@@ -34,6 +35,35 @@ func TestEdition2KeepsItsValidResults(t *testing.T) {
 		`[3, 1, 2].sort((a, b) => a > b)`:  `[1,2,3]`,
 	} {
 		g.send(t, "test/evaluate", code).want(t, "["+want+"]")
+	}
+}
+
+func TestTheBuildAndTheDeclarationAgreeOnTheEdition(t *testing.T) {
+	for code, refused := range map[string]bool{
+		`weir.edition(Number("3"))`:                                                 true,
+		`if (Number("0")) { weir.edition(3) } else { weir.edition(2) }`:             true,
+		`function edition(n) { self.n = n }; edition(3); weir.edition(Number("2"))`: false,
+	} {
+		_, err := newEngine(t).Prepare(t.Context(), build(t, project(t, map[string]string{
+			"main.ts": `import * as weir from "@weir/sdk"; ` + code + `; weir.handle("a/b", { input: weir.string }, () => {});`,
+		})))
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "declare it once") {
+			t.Errorf("%s: got %v", code, err)
+		}
+	}
+}
+
+func TestOnlyEdition3MultipliesTheFuelLimit(t *testing.T) {
+	const limit = 10_000_000
+	for edition, want := range map[string]int64{"2": 1, "3": 5} {
+		g := startModule(t, build(t, project(t, map[string]string{
+			"main.ts": `import * as weir from "@weir/sdk"; weir.edition(` + edition + `); weir.handle("a/b", { input: weir.string }, () => { for (;;); });`,
+		})), wasm.Limits{Fuel: limit})
+		g.PauseWith(func() time.Duration { return time.Second }) // only fuel counts, not a busy machine
+		_, err := g.Call(g.batch("a/b", "", "x").Bytes())
+		if !errors.Is(err, wasm.ErrFuel) || g.Fuel()/limit != want {
+			t.Errorf("edition %s: spent %d, want %d: %v", edition, g.Fuel(), want*limit, err)
+		}
 	}
 }
 
