@@ -52,3 +52,19 @@ func TestDeploymentsWarnOfValuesThatAVersionCannotUse(t *testing.T) {
 	}
 	a.want(t, "900", "invoke", "t/price", "ann", "0")
 }
+
+func TestADeploymentDoesNotVouchForStateWithoutASchema(t *testing.T) {
+	version := func(field string) string {
+		dir := t.TempDir()
+		write(t, dir, "main.ts", `import * as weir from "@weir/sdk";
+weir.edition(3);
+const card = weir.value("card", weir.json());
+weir.handle("t/member", { input: weir.int }, (ctx, n) => card.set(ctx, { `+field+`: n }));`)
+		write(t, dir, "module.yaml", "kind: weir.v1/module\nspec: {file: app.wasm}\n")
+		return dir
+	}
+	a := &upgradeApp{app: app{dir: version("books")}}
+	a.startQuietDev(t)
+	a.says(t, 0, "invoke t/member ann 5")
+	a.says(t, 0, "deploy "+version("loans"), `state "card" of t/member was not checked for lost fields`)
+}

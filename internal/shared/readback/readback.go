@@ -30,10 +30,13 @@ func (d Difference) PartOf(other Difference) bool {
 // Envelope starts a message in which the TypeScript SDK of edition 2 keeps values that JSON lacks.
 const Envelope = `{"$weir":"Message",`
 
+// untyped is the echo of a module that cannot tell which fields its code reads.
+const untyped = "untyped"
+
 // Result is the outcome of Compare.
 type Result struct {
 	Found   []Difference
-	Opaque  bool // the value differs from its echo, but is not JSON
+	Opaque  bool // the value is not JSON, or the module has no schema for it
 	Partial bool // a limit has ended the tests of fields
 }
 
@@ -51,7 +54,7 @@ func Compare(value, echo []byte, message bool, send func(value []byte) (echo []b
 		}
 	}
 	c.stored = parseJSON(value)
-	if c.stored == (absent{}) {
+	if c.stored == (absent{}) || string(echo) == untyped {
 		return Result{Opaque: true}
 	}
 	c.compare(c.stored, parseJSON(echo), "$")

@@ -12,6 +12,9 @@ import type { State } from "./state.ts";
 /** The failure of a check. Its message is shown without a stack. */
 export class StateMismatch extends Error {}
 
+/** The reply for a state without a schema. Its type does not exist at run time, so its fields are unknown. */
+const untyped = "untyped";
+
 function reply(host: Host, value: unknown): void {
   host.effect(Effect.Reply, "", "", value as string | Uint8Array, undefined);
 }
@@ -25,7 +28,7 @@ function checkState(host: Host, state: State, read: (format: Format) => unknown)
       throw new Error("weir.richJson wrote the value, or edition 2 did, so weir.json would return its encoded form");
     }
     if (load && store) reply(host, isJson(format) ? textOf(store(load(stored))) : store(load(stored)));
-    else if (isJson(format)) reply(host, rules().exactJson ? read(Format.Bytes) : textOf(stored));
+    else if (isJson(format)) reply(host, rules().exactJson ? untyped : textOf(stored));
   } catch (error) {
     throw state.error(error);
   }

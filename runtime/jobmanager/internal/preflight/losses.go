@@ -172,7 +172,7 @@ func (l *losses) addCoverage(s *sample, checked int) {
 	case !m.Description.EchoesChecks:
 		note = fmt.Sprintf("module %q is too old to be checked for lost fields and messages; rebuild it with this release", m.File)
 	case s.opaque:
-		note = s.subject() + " could only be checked to decode, because its format is not JSON"
+		note = s.subject() + " was not checked for lost fields, because it is not JSON with a schema"
 	case s.holdsMessages():
 		l.messages += checked
 	default:

@@ -79,7 +79,7 @@ type sample struct {
 	thinned int     // only every 2^thinned-th of those is kept
 	scale   float64 // the estimated number of values, divided by seen; 0 if all were seen
 	partial bool    // some values were not fully checked
-	opaque  bool    // some values could only be decoded, because they are not JSON
+	opaque  bool    // some values could only be decoded, because they are not JSON with a schema
 
 	progress progress
 }
