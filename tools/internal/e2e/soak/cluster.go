@@ -52,7 +52,7 @@ func (c *cluster) start(ctx context.Context, weir string) error {
 	}
 	c.weir, err = binary.StartCluster(ctx, binary.ClusterConfig{
 		Path: c.path("weir"), Dir: c.dir, Kafka: strings.Join(c.kafka.seeds, ","), Election: "kafka",
-		JobManagers: jobManagers, TaskManagers: taskManagers, Slots: 4, Customize: c.addNode,
+		JobManagers: jobManagers, TaskManagers: taskManagers, Slots: 6, Customize: c.addNode,
 		// The heap profile grows with each new stack that it samples, and so does the memory to print it.
 		Env: []string{"GODEBUG=" + cmp.Or(os.Getenv("GODEBUG"), "memprofilerate=0")},
 	})

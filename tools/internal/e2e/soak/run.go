@@ -30,6 +30,8 @@ type run struct {
 	app      application
 	users    users
 	tenant   tenant
+	fleet    fleet
+	undo     undo
 	items    items
 	profiles profiles
 	output   output
@@ -61,6 +63,8 @@ func runTest(ctx context.Context, c *cluster, summary *report) error {
 	r.app = application{model: r.model, bankURL: "http://" + c.hosts.address(c.hosts.service, frontPort), state: r.state}
 	r.users = users{model: r.model}
 	r.items = items{database: &c.database, model: r.model, random: rand.New(rand.NewPCG(r.seed, 3))}
+	r.fleet = fleet{random: rand.New(rand.NewPCG(r.seed, 4))}
+	r.undo = undo{purse: purse{name: "undo", settings: undoSettings}}
 	planned := countKinds(plan(r.duration, r.seed))
 	r.profiles = profiles{users: &r.users, operator: &r.app.client, model: r.model, count: planned[erase] + planned[purge] + keptProfiles}
 	r.sampler = sampler{began: time.Now(), csv: samples, series: map[seriesID]*series{}}
@@ -76,6 +80,7 @@ func runTest(ctx context.Context, c *cluster, summary *report) error {
 	summary.elapsed, summary.faults, summary.findings = time.Since(r.sampler.began), r.injector.counts, r.sampler.findings()
 	summary.totals = r.model.Totals()
 	summary.totals["idempotent request"], summary.totals["second tenant's action"] = r.users.replies, r.tenant.checked
+	summary.totals["request to a small job"], summary.totals["restore with a replay"] = r.fleet.requests, r.undo.cycles
 	if err := context.Cause(ctx); err != errFinished {
 		return err
 	}
@@ -90,7 +95,7 @@ func runTest(ctx context.Context, c *cluster, summary *report) error {
 
 func (r *run) setUp(ctx context.Context) error {
 	log.Print("building and deploying the modules")
-	for _, name := range []string{"flat", "tiered", "noisy"} {
+	for _, name := range []string{"flat", "tiered", "noisy", "correct", "faulty"} {
 		if err := guest.Build(ctx, r.cluster.path(name+".wasm"), "./tools/internal/e2e/soak/guest/"+name); err != nil {
 			return err
 		}
@@ -104,7 +109,8 @@ func (r *run) setUp(ctx context.Context) error {
 	return inOrder(ctx,
 		login(&r.app.client, "deployer", "shop"), login(&r.users.client, "invoker", "shop"),
 		login(&r.tenant.client, "deployer", "noisy"), login(&r.sampler.client, "viewer", "*"),
-		r.items.fill, r.tenant.setUp)
+		login(&r.fleet.client, "deployer", "*"), login(&r.undo.client, "deployer", "undo"),
+		r.items.fill, r.tenant.setUp, r.undo.setUp, r.fleet.setUp)
 }
 
 // deploy starts the application while its input table changes, and kills PostgreSQL after the first
@@ -151,7 +157,7 @@ func (r *run) startCheckers(ctx context.Context) error {
 
 func (r *run) checkTables(ctx context.Context) error { return r.cluster.database.check(ctx, r.model) }
 
-// applyLoad runs the input and the second tenant until all faults have been injected.
+// applyLoad runs the input and the other jobs until all faults have been injected.
 func (r *run) applyLoad(ctx context.Context) error {
 	r.sampler.began = time.Now()
 	input := &feeder{kafka: &r.cluster.kafka, model: r.model, random: rand.New(rand.NewPCG(r.seed, 1))}
@@ -161,6 +167,8 @@ func (r *run) applyLoad(ctx context.Context) error {
 	group.Go(func() error { return until(ctx, stop, changeInterval, r.items.change) })
 	group.Go(func() error { return until(ctx, stop, time.Second, r.users.fillCart) })
 	group.Go(func() error { return r.tenant.run(ctx, stop) })
+	group.Go(func() error { return until(ctx, stop, time.Second, r.fleet.callOne) })
+	group.Go(func() error { return until(ctx, stop, 5*time.Second, r.undo.cycle) })
 	group.Go(func() error {
 		defer close(stop)
 		return r.injector.run(ctx, plan(r.duration, r.seed), r.duration)
@@ -174,7 +182,7 @@ func (r *run) finish(ctx context.Context) error {
 	if err := eventually(ctx, func() error { return r.model.Missing(time.Now()) }); err != nil {
 		return err
 	}
-	if err := r.profiles.checkAll(ctx); err != nil {
+	if err := inOrder(ctx, r.profiles.checkAll, r.fleet.callAll); err != nil {
 		return err
 	}
 	if err := r.app.apply(ctx, "stop shop"); err != nil {
