@@ -23,6 +23,7 @@ var ErrLeaderChanged = errors.New("another JobManager has become the leader")
 func AwaitFailedLeader(ctx context.Context, storage checkpoint.Storage, process string) (leadership uint64, cause string, err error) {
 	var seen hosthealth.Complaint
 	var due time.Time
+	writesFail := false // if so, the check repeats, so that the wait counts from the end of the outage
 	for hosthealth.Sleep(ctx, hosthealth.Tick) {
 		complaint, latest, err := currentComplaint(ctx, storage)
 		if err == nil && complaint.About(latest) {
@@ -30,11 +31,13 @@ func AwaitFailedLeader(ctx context.Context, storage checkpoint.Storage, process 
 				seen, leadership = *complaint, latest
 				due = time.Now().Add(max(dismissalTime, time.Until(due)))
 			}
-			if time.Now().Before(due) {
+			early := time.Now().Before(due)
+			if early && !writesFail {
 				continue
 			}
 			err = hosthealth.Try(ctx, func(ctx context.Context) error { return hosthealth.CheckWrite(ctx, storage, process) })
-			if err == nil {
+			writesFail = err != nil
+			if !early && !writesFail {
 				return leadership, seen.Cause, nil
 			}
 		}

@@ -282,6 +282,24 @@ func TestEveryFaultOfAllHostsMovesNothing(t *testing.T) {
 	}
 }
 
+// These outages end shortly before the standby's wait after its first failed write.
+func TestTheLeaderStaysWheneverAWriteOutageOfAllHostsEnds(t *testing.T) {
+	for _, length := range []time.Duration{34 * time.Second, 36 * time.Second, 38 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			l := startLoaded(t)
+			for _, host := range slices.Concat(jobManagerHosts, taskManagerHosts) {
+				l.fail(host, "storage-writes", oneWay)
+			}
+			l.run(length)
+			l.heal()
+			l.run(30 * time.Second)
+			if _, terms := l.leader(); terms != 1 {
+				t.Errorf("%d terms after an outage of %v", terms, length)
+			}
+		})
+	}
+}
+
 func TestTheLeaderStaysReadyAfterRepeatedStorageOutagesOfAllHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLoaded(t)
