@@ -117,7 +117,7 @@ func startAny(t *testing.T, b []byte, untrusted bool) (*Instance, error) {
 	return i, err
 }
 
-// callAny calls an export. Unlike a server, it goes on using an instance after a trap.
+// callAny calls an export. Unlike a server, it keeps using an instance after a trap.
 func callAny(i *Instance, name string, args ...uint64) ([]uint64, error) {
 	i.begin()
 	i.depth.Set(uint64(i.limits.Depth))
