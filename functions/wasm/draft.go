@@ -83,7 +83,7 @@ func (e *Engine) Interpret(ctx context.Context, d *Draft, limits Limits) (*Modul
 		return nil, fmt.Errorf("load module %s: %w", d.Digest, err)
 	}
 	return &Module{
-		preparedMeta: d.meta, program: p, release: p.close, image: &image{extents: d.meta.Extents, data: d.image},
+		instanceMeta: d.meta.instanceMeta, program: p, release: p.close, image: &image{extents: d.meta.Extents, data: d.image},
 		limits: limits.withDefaults().interpreted(), secret: e.secret,
 	}, nil
 }

@@ -181,7 +181,7 @@ func (i *Instance) growTo(bytes int64) error {
 }
 
 // resume makes the instance what it was when its image was taken.
-func (i *Instance) resume(p *preparedMeta) error {
+func (i *Instance) resume(p *instanceMeta) error {
 	if err := i.growTo(p.Memory); err != nil {
 		return err
 	}

@@ -93,11 +93,12 @@ func (l *Limits) tooLong(belt time.Duration) error {
 
 // Module is code from which instances are made: compiled, or for weir dev interpreted. It is safe for concurrent use.
 type Module struct {
-	preparedMeta
+	instanceMeta
 	// CodeFile is the path of the machine code within the cache's folder of code, and CodeSum is
 	// that file's SHA-256 in hexadecimal. Both are empty if the module is interpreted.
 	CodeFile, CodeSum string
 
+	codeKey string // empty if the module is interpreted
 	program *program
 	release func() error // of program; nil after Close
 	image   *image       // nil if the memory starts with zeros
@@ -123,7 +124,7 @@ func (e *Engine) Load(ctx context.Context, digest string, module func() ([]byte,
 		return nil, err
 	}
 	if uncached.Is(ctx) {
-		m.release = func() error { return e.codes.discard(m.Code) }
+		m.release = func() error { return e.codes.discard(m.codeKey) }
 	}
 	m.limits = limits.withDefaults()
 	return m, nil
@@ -174,7 +175,7 @@ func (m *Module) instantiate(ctx context.Context, within *Allowance, log func(in
 	}
 	i.random = entropy{secret: m.secret, seed: rand.Uint64(), stale: m.Generators}
 	if m.Standard && !m.InitEach {
-		err = i.resume(&m.preparedMeta)
+		err = i.resume(&m.instanceMeta)
 	} else {
 		err = m.initialise(i)
 	}

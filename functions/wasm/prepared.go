@@ -18,10 +18,16 @@ import (
 // preparedMeta is what a first run found out about a module. In the cache, it is the meta of a
 // cacheFile whose payload is the image.
 type preparedMeta struct {
+	instanceMeta
+	Code    string   `json:"code"`              // the key of its code; empty for a draft
+	Extents []extent `json:"extents,omitempty"` // of its image
+}
+
+// instanceMeta is the part of preparedMeta from which instances start. Module embeds it, so its
+// fields are public API.
+type instanceMeta struct {
 	Prepared
-	Code    string        `json:"code"`              // the key of its code; empty for a draft
-	Extents []extent      `json:"extents,omitempty"` // of its image
-	In      buffer        `json:"in"`                // of a pre-initialised guest, as its image has them
+	In      buffer        `json:"in"` // of a pre-initialised guest, as its image has them
 	Out     buffer        `json:"out"`
 	Globals []globalValue `json:"globals,omitempty"`
 	// Generators are the addresses of the Go runtime's random number generators.
@@ -86,22 +92,23 @@ func checkDigest(digest string) error {
 // openPrepared loads a module from the cache. The error is fs.ErrNotExist if the module or its code
 // is not there.
 func (e *Engine) openPrepared(digest string) (*Module, error) {
-	m := &Module{secret: e.secret}
-	f, err := openCacheFile(e.preparedPath(digest), &m.preparedMeta)
+	var meta preparedMeta
+	f, err := openCacheFile(e.preparedPath(digest), &meta)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close() // it was only read
-	if m.Digest != digest || checkDigest(m.Code) != nil || m.imageBytes() != f.payload {
+	if meta.Digest != digest || checkDigest(meta.Code) != nil || meta.imageBytes() != f.payload {
 		return nil, fmt.Errorf("read %s: %w: it describes another module", f.Name(), errCorrupt)
 	}
-	code, err := e.codes.acquire(m.Code)
+	code, err := e.codes.acquire(meta.Code)
 	if err != nil {
 		return nil, err
 	}
+	m := &Module{instanceMeta: meta.instanceMeta, codeKey: meta.Code, secret: e.secret}
 	m.program, m.release = code.program, code.release
 	m.CodeFile, m.CodeSum = code.file, code.Sum
-	if m.image, err = openImage(f, m.Extents); err != nil {
+	if m.image, err = openImage(f, meta.Extents); err != nil {
 		return nil, errors.Join(err, m.Close())
 	}
 	return m, nil
