@@ -271,7 +271,11 @@ func taskRows(t *table, tasks []jobmanager.TaskView) {
 		if first.TaskManager != "" {
 			where = " in " + first.TaskManager
 		}
-		t.row(name, fmt.Sprintf("%s%s since %s: %s", first.State, where, clock(first.Since), first.Cause))
+		state := fmt.Sprintf("%s%s since %s", first.State, where, clock(first.Since))
+		if first.Cause != "" {
+			state += ": " + first.Cause
+		}
+		t.row(name, state)
 	}
 }
 

@@ -21,7 +21,7 @@ func TestTheStatesOfAJobAndItsTasksAreDescribedWithTheirCauses(t *testing.T) {
 			{Task: 0, State: jobmanager.TaskRunning, Since: at, Cause: "checkpoint 7 in 3.1 ms", TaskManager: "tm1"},
 			{Task: 1, State: jobmanager.TaskRunning, Since: at, Cause: "checkpoint 7 in 3.1 ms", TaskManager: "tm1"},
 			{Task: 2, State: jobmanager.TaskFailed, Since: at.Add(time.Second), Cause: "taskmanager tm2 is lost", TaskManager: "tm2"},
-			{Task: 3, State: jobmanager.TaskRunning, Since: at, Cause: "checkpoint 7 in 3.1 ms", TaskManager: "tm1"},
+			{Task: 3, State: jobmanager.TaskRunning, Since: at, TaskManager: "tm1"},
 		},
 	}}
 	for i := range 12 {
@@ -36,7 +36,7 @@ func TestTheStatesOfAJobAndItsTasksAreDescribedWithTheirCauses(t *testing.T) {
 		"state       failing since 2026-11-21 07:14:03: taskmanager tm2 is lost\n",
 		"tasks 0-1   running in tm1 since 2026-11-21 07:14:03: checkpoint 7 in 3.1 ms\n" +
 			"task 2      failed in tm2 since 2026-11-21 07:14:04: taskmanager tm2 is lost\n" +
-			"task 3      running in tm1 since 2026-11-21 07:14:03: checkpoint 7 in 3.1 ms\n",
+			"task 3      running in tm1 since 2026-11-21 07:14:03\n",
 		"event       2026-11-21 07:14:03  savepoint s12\nearlier     2 events: weir events ads\n",
 	} {
 		if !strings.Contains(out.String(), want) {
