@@ -66,7 +66,7 @@ func replayTest(t *testing.T, test func(*replayer)) {
 	for name, inline := range map[string]int{"inline": 0, "files": -1} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := &replayer{undoer: undoer{runtimetest.New(t, runtimetest.NewBroker(1, "in", "out", "dead")), t}, points: functions.RestorePoints{KeepInput: true}}
+				r := &replayer{undoer: undoer{runtimetest.New(t, runtimetest.NewBroker(2, "in", "out", "dead")), t}, points: functions.RestorePoints{KeepInput: true}}
 				r.Modules["good"], r.Modules["bad"], r.Inline, r.Log = diary(false), diary(true), inline, io.Discard
 				r.Configure = func(c *taskmanager.Config) {
 					c.CallService = func(ctx context.Context, _ *router.ServiceRequest) (router.ServiceResponse, error) {
@@ -126,7 +126,9 @@ func (r *replayer) has(key, want string) {
 	state, err := r.Jobs.State(r.t.Context(), "job", functions.TypeName{Namespace: "t", Name: "diary"}, key, jobmanager.StateRead{})
 	var got []byte
 	for _, s := range state.States {
-		got, _ = s.Value.([]byte)
+		if s.Name == "text" {
+			got, _ = s.Value.([]byte)
+		}
 	}
 	if string(got) != want || err != nil && want != "" {
 		r.t.Fatalf("%s has %q (%v), want %q", key, got, err, want)
@@ -215,7 +217,9 @@ func TestKeptInputIsReplayedByFixedCode(t *testing.T) {
 		r.write("ann", "d")
 		request := r.request(replayplan.Input{})
 		request.KeepCode = true
-		r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
+		view, err := r.Jobs.Restore(r.t.Context(), "job", request)
+		r.ok(view, err)
+		r.counts("changes", view.DeploymentPlan.Changes, "[]")
 		r.has("ann", "aBcd")
 	})
 }

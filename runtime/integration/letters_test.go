@@ -399,3 +399,16 @@ func TestLettersOfAFinishedBoundedJobCanBeClosed(t *testing.T) {
 		j.expect(0, 2)
 	})
 }
+
+func TestAPlanWarnsOfTheLettersThatARenamedJobLeavesBehind(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.write("ann", "x")
+		r.ok(r.Jobs.StopWithSavepoint(r.t.Context(), "job", "saved"))
+		r.ok(nil, r.Jobs.Delete(r.t.Context(), "job"))
+		for name, want := range map[string]bool{"job": false, "other": true} {
+			view, err := r.Jobs.Deploy(r.t.Context(), r.Job(name, "bad", 1, "t/diary"), jobmanager.DeployOptions{Savepoint: "saved", DryRun: true})
+			r.ok(view, err)
+			r.counts("warns "+name, strings.Contains(strings.Join(view.Warnings, ""), "1 open dead letter"), want)
+		}
+	})
+}

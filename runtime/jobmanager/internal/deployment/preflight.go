@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/deployplan"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/preflight"
@@ -66,6 +67,9 @@ func (i inheritance) plan(ctx context.Context, next *registry.Version, override 
 	if i.savepoint != nil && next.Job.Compatibility == "" && jobspec.DependsOnRules(&next.Job) {
 		report.Notes = append(report.Notes, "the job gets the newest rules; if Weir 0.3.0 or earlier deployed the savepoint's job, set compatibility to keep its results")
 	}
+	if i.savepoint != nil {
+		report.Warnings = append(report.Warnings, lettersLeftBehind(i.savepoint, &next.Job)...)
+	}
 	removesState := func(c deployplan.Change) bool { return c.Kind == "state" && c.Action == deployplan.Removed }
 	if !i.restores && slices.ContainsFunc(report.Changes, removesState) {
 		report.Notes = append(report.Notes, "the values of a removed state are kept, but inaccessible until a version declares it again")
@@ -74,6 +78,16 @@ func (i inheritance) plan(ctx context.Context, next *registry.Version, override 
 		return &report, &deployplan.Refusal{Err: err, Plan: &report}
 	}
 	return &report, nil
+}
+
+// lettersLeftBehind warns of the open dead letters that a job does not inherit; see deadletter.Ledger.Adopt.
+func lettersLeftBehind(from *checkpoint.Savepoint, job *functions.Job) []string {
+	open, saved := deadletter.Sum(from.Letters).Topic, from.Spec()
+	if open == 0 || saved.Name == job.Name && saved.Namespace == job.Namespace {
+		return nil
+	}
+	return []string{fmt.Sprintf("the savepoint has %d open dead letter(s) in Kafka, which a job with another name or namespace cannot list or redrive; "+
+		"to move the job, redrive them under its old name, and take a new savepoint", open)}
 }
 
 // restarts reports whether an existing job needs a new attempt to run next.

@@ -23,5 +23,6 @@ func (d *Deployer) PlanOn(ctx context.Context, job *registry.Record, point *snap
 	next.Dictionary = old.Dictionary.Extend(&next.Job)
 	next.Offsets, _ = d.planOffsets(ctx, &then, nil, &next.Job, true)
 	plan, err := inheritance{deployer: d, job: &then, point: point, restores: true}.plan(ctx, &next, false)
+	plan.Previous, plan.Changes, plan.Widens = job.Current, plan.Changes[:0], nil // only the state returns
 	return &next, plan, err
 }
