@@ -94,6 +94,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	if barrier.Final || t.paused {
 		t.output.Flush(t.transmit) // the worker must know of all unsent output
 	}
+	t.ingress.KeepProgress()
 	positions, unsettled, settled := t.ingress.Positions()
 	t.sealed = &snapshot.Snapshot{
 		Began: started, Task: t.scope.ID, Trigger: barrier.Trigger, Final: barrier.Final, Paused: t.paused,

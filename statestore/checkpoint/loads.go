@@ -56,6 +56,7 @@ func (l *Loads) Add(other Loads) {
 		} else {
 			sum := &(*l)[i]
 			sum.Stage, sum.Remaining = min(sum.Stage, load.Stage), sum.Remaining+load.Remaining
+			sum.HeldAt = min(sum.HeldAt, load.HeldAt)
 		}
 	}
 }

@@ -35,6 +35,8 @@ const (
 	// Unfinished reports that a message has failed, and Finished that it runs again. Value is its identity.
 	Unfinished
 	Finished
+	// Progress has in After how far partitions were read between Accepted and Message.Time.
+	Progress
 )
 
 // Flags are properties of an entry. Their bits are stored.

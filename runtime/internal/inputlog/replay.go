@@ -80,7 +80,8 @@ func (c Cursors) With(others Cursors) Cursors {
 	return all
 }
 
-// ScanPending visits the entries that a checkpoint has yet to replay, with their numbers from 1.
+// ScanPending visits the entries that a checkpoint has yet to replay, with their numbers from 1. It
+// visits all Progress, because the positions of the partitions show whether that has been passed.
 func ScanPending(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest, visit func(int64, *Entry) error) error {
 	if !loading.HoldsInput(m.Loads) {
 		return nil
@@ -99,7 +100,7 @@ func ScanPending(ctx context.Context, storage checkpoint.Storage, m *checkpoint.
 		if e.Kind != Record {
 			passed = byGroup[functions.GroupOf(functions.Hash(e.Message.Key), m.KeyGroups)]
 		}
-		if number <= passed {
+		if number <= passed && e.Kind != Progress {
 			return nil
 		}
 		return visit(number, e)

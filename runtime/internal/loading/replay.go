@@ -15,6 +15,11 @@ const ReplayMark = "replay of "
 // KeptInput stands for an ingress in the replay of the input log. No ingress has such an ID.
 const KeptInput = "kept input"
 
+// Round stands for an ingress in the load that keeps the tasks of that replay together. Its HeldAt is the
+// time of the next entry. Its stage is LoadReading while messages can run, LoadProcessing while only
+// service calls or retries are pending, and otherwise LoadDone.
+const Round = "round of kept input"
+
 // HoldsInput reports whether new input must wait for the replay of the input log.
 func HoldsInput(loads checkpoint.Loads) bool {
 	return ReplayStage(loads, KeptInput) == checkpoint.LoadReading

@@ -34,8 +34,9 @@ type InputMerge struct {
 // Write copies the entries.
 func (g *InputMerge) Write(ctx context.Context, storage checkpoint.Storage, w *checkpoint.Writer) error {
 	return inputlog.Write(w, func(add func(*inputlog.Entry) error) (err error) {
-		g.intactFrom, err = inputlog.ScanIntact(ctx, storage, g.Files, add)
-		return err
+		compactor := inputlog.Compactor{Next: add, Partial: true}
+		g.intactFrom, err = inputlog.ScanIntact(ctx, storage, g.Files, compactor.Add)
+		return cmp.Or(err, compactor.Flush())
 	})
 }
 

@@ -84,10 +84,7 @@ func (s *Selection) scan(ctx context.Context, visit func(*inputlog.Entry) error)
 		if s.selects(e, void[origin(functions.Ext(e.Message.Ext, tags.Origin))], ledger, c) {
 			return visit(e)
 		}
-		if len(e.After) == 0 {
-			return nil
-		}
-		return visit(&inputlog.Entry{Checkpoint: e.Checkpoint, Kind: inputlog.Notice, Flags: inputlog.Removed, After: e.After})
+		return nil
 	}
 	if err == nil {
 		err = inputlog.ScanPending(ctx, s.Storage, s.Point, func(_ int64, e *inputlog.Entry) error { return take(e) })
@@ -111,7 +108,7 @@ func (s *Selection) selects(e *inputlog.Entry, outcome inputlog.Kind, ledger *er
 	skip := slices.IndexFunc(s.Skips, func(skip inputlog.Skip) bool { return skip.Matches(e, s.Names) })
 	switch {
 	case !e.Counted():
-		return !gone && (e.Kind == inputlog.Timer || e.Kind == inputlog.Notice && skip < 0)
+		return !gone && (e.Kind == inputlog.Timer || e.Kind == inputlog.Progress || e.Kind == inputlog.Notice && skip < 0)
 	case outcome == inputlog.Duplicate, e.Kind == inputlog.Record && !slices.Contains(s.Ingresses, string(e.Source)):
 		return false
 	case gone:
@@ -166,7 +163,8 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 	entries, err := e.Create(ctx, func(w *checkpoint.Writer) error {
 		return inputlog.Write(w, func(add func(*inputlog.Entry) error) (err error) {
 			replay.Entries = 0
-			counts, err = s.scan(ctx, func(e *inputlog.Entry) error { replay.Entries++; return add(e) })
+			compactor := inputlog.Compactor{Next: func(e *inputlog.Entry) error { replay.Entries++; return add(e) }}
+			counts, err = s.scan(ctx, compactor.Add) // Reached stands for what Flush would add
 			return err
 		})
 	})

@@ -20,11 +20,11 @@ const maxMissed = 1 << 18
 
 // FireAgain fires the timer of an entry of the input log, if the replay has set it too. Its message
 // gets the extensions marks.
-func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) error {
+func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ error) {
 	name := e.Message.Value
 	if origin := functions.Ext(e.Message.Ext, tags.Origin); origin != nil && delayed.NumberIn(name) != 0 { // its number can differ
 		if err := x.indexUnnamed(); err != nil {
-			return err
+			return false, err
 		}
 		if now, known := x.effects.Unnamed[string(origin)]; known {
 			name = []byte(now)
@@ -33,23 +33,23 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) error {
 	}
 	entries := []statestore.Entry{{Group: x.Scope.GroupOf(e.Message.Key), State: functions.DelayedState, Hash: functions.Hash(name), Key: name}}
 	if err := x.State.Read(x.Scope.Now, entries); err != nil {
-		return err
+		return false, err
 	}
 	var d timers.Delayed
 	if !entries[0].Present || d.Parse(name, entries[0].Value) != nil || !e.IsTimer(&d) { // Fire reports damage
 		if identity.IsQuiet(marks) && functions.Ext(e.Message.Ext, tags.Delay) != nil && len(x.missed) < maxMissed {
 			x.missed[string(e.Message.Ext)] = true
 		}
-		return x.State.Trim()
+		return false, x.State.Trim()
 	}
 	d.Message.Ext = slices.Concat(d.Message.Ext, marks)
 	x.effects.Deliver(&d.Message)
 	entries[0].Present, entries[0].Value = false, nil
-	return x.State.Write(entries)
+	return true, x.State.Write(entries)
 }
 
-// noteFired keeps a firing. If the timer's cause came from another task, the replay may have set it after
-// its place had passed, and it then fires here without output.
+// noteFired keeps a firing. If a replay has set the timer after its place had passed, as after a slow
+// service call, it fires here without output.
 func (x *Executor) noteFired(name []byte, d *timers.Delayed) {
 	x.Fired(name, d)
 	if len(x.missed) > 0 && x.missed[string(inputlog.AppendCause(nil, d))] {

@@ -54,7 +54,7 @@ func (l *loaded) close() {
 // It is valid until a call for another module. While it is loaded in the background, Earlier returns
 // only the milliseconds after which to ask again. An error does not end the attempt.
 func (r *Runner) Earlier(module int, digest string) (_ *Earlier, delay int64, _ error) {
-	now, ordered := r.Scope.Steady, r.Scope.Plan.Shadow != nil // both forks must run the same turns in the same order
+	now, ordered := r.Scope.Steady, r.Scope.KeepsOrder()
 	r.closeIdle()
 	e := r.earlier[digest]
 	if e == nil {

@@ -36,6 +36,7 @@ func (rd *Reader) StartLoads(restored checkpoint.Loads) {
 		in.replaying = rd.scope.Plan.Shadow == nil // a shadow has its own clock
 	}
 	rd.CommitLoads(restored)
+	rd.kept.round = rounds{} // a restore point may have the round of another replay
 }
 
 // CommitLoads adopts the loads of a committed checkpoint, and releases the sources that they allow.
@@ -65,7 +66,7 @@ func (rd *Reader) CheckLoads() (delivered bool) {
 		rd.scope.Changed()
 	}
 	for i := 0; rd.scope.Loading && i < len(rd.Sources); i++ {
-		if in := &rd.Sources[i]; in.readsInitial() && !in.held() && !(rd.kept.holds && in.identity != nil) && router.LoadOf(in.Ingress).Done {
+		if in := &rd.Sources[i]; in.readsInitial() && !(rd.kept.holds && in.identity != nil) && in.loaded() {
 			in.stage, delivered = checkpoint.LoadProcessing, true
 			in.watermarks.SetOrder(false, false)
 			rd.scope.Changed()
@@ -86,6 +87,9 @@ func (rd *Reader) Wait(wait time.Duration) time.Duration {
 func (rd *Reader) SealLoads() (loads checkpoint.Loads) {
 	if rd.kept.replaying {
 		loads = append(loads, rd.sealKept())
+	}
+	if rd.kept.holds && rd.scope.Tasks > 1 {
+		loads, rd.kept.round.requested = append(loads, rd.roundState()), false
 	}
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
@@ -113,7 +117,7 @@ func (in *Source) remaining() (records int64) {
 // HoldWatermark stops event time while a source is held, so that waiting makes no record late.
 // progress may be nil.
 func (rd *Reader) HoldWatermark(progress *wire.Progress) {
-	if rd.kept.holds && rd.kept.passed < rd.kept.Entries && progress != nil {
+	if rd.holdsWatermark() && progress != nil {
 		progress.Hold(functions.NoWatermark, loading.KeptInput, "a restore replays it", false)
 	}
 	for i := range rd.Sources {

@@ -14,13 +14,19 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-const originBytes = 16
+const (
+	originBytes = 16
+	// progressMillis is the longest period of a task's inputlog.Progress.
+	progressMillis = roundMillis / 4
+)
 
 // keeper adds the task's input to the input log.
 type keeper struct {
 	random *rand.ChaCha8
 	entry  inputlog.Entry    // scratch
 	read   []router.Position // the partitions that have advanced since the last entry
+
+	firstRead, lastRead int64 // by Scope.Now
 }
 
 func (k *keeper) identify(id []byte) {
@@ -90,6 +96,11 @@ func (rd *Reader) keepFetch(in *Source, fetch *router.Fetch) {
 		return
 	}
 	if in.identity == nil {
+		if len(k.read) == 0 || rd.scope.Now-k.firstRead >= progressMillis {
+			rd.KeepProgress()
+			k.firstRead = rd.scope.Now
+		}
+		k.lastRead = rd.scope.Now
 		k.read = append(slices.DeleteFunc(k.read, func(p router.Position) bool { return p.Partition == fetch.Partition }), fetch.Next)
 		return
 	}
@@ -128,14 +139,26 @@ func targetsOf(route *plan.Route) (targets []byte) {
 	return targets
 }
 
-// keep adds an entry together with what preceded it, so that a replay can wait for the same.
-func (rd *Reader) keep(e *inputlog.Entry) {
-	e.Accepted, e.After = rd.scope.Now, e.After[:0]
-	e.Flags |= inputlog.Idle.If(!rd.calls.Awaits(e.Message.Key))
-	for _, p := range rd.keeper.read {
+// KeepProgress keeps how far the sources have been read. Call it before the epoch's output is sealed,
+// because the next entry may be that of another task or attempt.
+func (rd *Reader) KeepProgress() {
+	k := &rd.keeper
+	if len(k.read) == 0 {
+		return
+	}
+	e := inputlog.Entry{Kind: inputlog.Progress, Accepted: k.firstRead, Message: functions.Message{Time: k.lastRead}}
+	for _, p := range k.read {
 		e.After = inputlog.AppendOffset(e.After, p.Partition, p.Offset)
 	}
-	rd.keeper.read = rd.keeper.read[:0]
+	k.read = k.read[:0]
+	rd.output.Input.Add(&e)
+}
+
+// keep adds an entry together with what preceded it, so that a replay can wait for the same.
+func (rd *Reader) keep(e *inputlog.Entry) {
+	rd.KeepProgress()
+	e.Accepted = rd.scope.Now
+	e.Flags |= inputlog.Idle.If(!rd.calls.Awaits(e.Message.Key))
 	rd.output.Input.Add(e)
 	e.Message = functions.Message{Ext: e.Message.Ext} // it must not retain a large body
 	rd.scope.Changed()

@@ -2,9 +2,9 @@ package ingress
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -24,7 +24,8 @@ import (
 // A replay is much faster than the original, so an entry could overtake work that had finished before
 // it arrived. It therefore waits for the messages of earlier checkpoints in this task, for the records
 // that the task had read, and for the service calls of its key, if none was pending at first.
-// Timers are held, except that each fires at the place at which it fired at first.
+// Timers are held, except that each fires at the place at which it fired at first. For the work
+// of other keys and tasks, see rounds.
 type keptReplay struct {
 	inputlog.Replay
 	rewound
@@ -37,6 +38,7 @@ type keptReplay struct {
 	passed     int64  // the number of the last entry
 	checkpoint uint64 // of the entries that may still be queued
 	unordered  bool   // the replay was stuck, so entries no longer wait
+	round      rounds
 	ledger     *erased.Ledger
 	mark       string // see markAt
 	ext        []byte // scratch
@@ -44,7 +46,7 @@ type keptReplay struct {
 
 type numbered struct {
 	inputlog.Entry
-	number int64
+	number int64 // 0 for the second try of a timer
 }
 
 // Replay prepares the replay of a checkpoint. Call it after all sources are added and before StartLoads,
@@ -60,6 +62,7 @@ func (rd *Reader) Replay(r *inputlog.Replay, admit func(*functions.Message), wak
 	rd.kept = keptReplay{Replay: *r, rewound: rewound{replaying: true}, admit: admit, names: names, batches: batches}
 	return func(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) error {
 		var batch []numbered
+		var latest int64
 		size := 0 // includes the entries of other tasks, which share the memory
 		send := func() {
 			select {
@@ -74,17 +77,18 @@ func (rd *Reader) Replay(r *inputlog.Replay, admit func(*functions.Message), wak
 		}
 		err := inputlog.ScanPending(ctx, storage, m, func(number int64, e *inputlog.Entry) error {
 			group := int(rd.scope.GroupOf(e.Message.Key))
-			if e.Kind != inputlog.Record && from <= group && group < to || slices.Contains(names, string(e.Source)) {
+			latest = max(latest, e.Time())
+			if e.Kind == inputlog.Progress || e.Kind != inputlog.Record && from <= group && group < to || slices.Contains(names, string(e.Source)) {
 				batch = append(batch, numbered{*e, number})
 			}
-			size += e.Message.Size()
+			size += e.Message.Size() + len(e.After)
 			if size >= queue.IngressLimit {
 				send()
 			}
 			return nil
 		})
 		if err == nil {
-			batch = append(batch, lastEntry(r))
+			batch = append(batch, lastEntry(r, latest))
 			send()
 		} else if ctx.Err() == nil {
 			return fmt.Errorf("read the input to replay: %w", err)
@@ -94,8 +98,8 @@ func (rd *Reader) Replay(r *inputlog.Replay, admit func(*functions.Message), wak
 }
 
 // lastEntry follows the stored ones, and makes new input wait for the records that are read again.
-func lastEntry(r *inputlog.Replay) numbered {
-	last := numbered{inputlog.Entry{Flags: inputlog.Removed}, r.Entries + 1}
+func lastEntry(r *inputlog.Replay, latest int64) numbered {
+	last := numbered{inputlog.Entry{Accepted: latest + roundMillis, Flags: inputlog.Removed}, r.Entries + 1}
 	for _, p := range r.Reached {
 		last.After = inputlog.AppendOffset(last.After, p.Partition, p.Offset)
 	}
@@ -126,34 +130,78 @@ func (rd *Reader) replayKept() (err error) {
 	k := &rd.kept
 	if len(k.pending) == 0 && len(k.batches) > 0 {
 		k.pending, rd.scope.Worked = <-k.batches, true
+		rd.scope.Changed()
 	}
 	for room := rd.fetchLimit(); room > 0 && len(k.pending) > 0 && err == nil; {
 		e, n := &k.pending[0], 1
-		k.passed = e.number - 1
-		if rd.waits(&e.Entry) {
-			return nil
-		}
-		if in, records := rd.behind(&e.Entry); in != nil {
-			k.checkpoint, k.mark = math.MaxUint64, "" // the operator chooses for these records
-			return rd.poll(in, int(min(records, int64(room))))
-		}
-		k.mark = k.markAt(e.Checkpoint)
+		k.passed = max(k.passed, e.number-1)
+		in, records := rd.behind(e)
 		switch {
-		case e.Flags&inputlog.Removed != 0:
-		case e.Kind == inputlog.Timer:
-			err = rd.executor.FireAgain(&e.Entry, k.marks())
-		case e.Kind == inputlog.Record:
-			n, err = rd.replayRecords(k.pending[:min(room, len(k.pending))])
+		case e.Kind == inputlog.Progress && in == nil:
+		case e.Time() >= k.round.end && !k.unordered:
+			if !rd.nextRound() {
+				return nil
+			}
+			continue
+		case rd.waits(&e.Entry):
+			return nil
+		case in != nil:
+			return rd.readAgain(in, e, int(min(records, int64(room))))
 		default:
-			e.Message = e.Request(k.marks())
-			k.ext = e.Message.Ext
-			k.admit(&e.Message)
+			n, err = rd.replayEntries(k.pending[:min(room, len(k.pending))])
 		}
-		k.checkpoint, k.passed, k.pending, room = e.Checkpoint, k.pending[n-1].number, k.pending[n:], room-n
+		k.passed, k.pending, room = max(k.passed, k.pending[n-1].number), k.pending[n:], room-n
 		rd.scope.Worked, rd.progress.at = true, rd.scope.Steady
 		rd.scope.Changed()
 	}
 	return err
+}
+
+// readAgain polls a source for the records that precede an entry.
+func (rd *Reader) readAgain(in *Source, e *numbered, limit int) error {
+	k := &rd.kept
+	k.checkpoint, k.mark = math.MaxUint64, "" // the operator chooses for these records
+	in.watermarks.SetOrder(false, in.readsInitial() || rd.holdsWatermark())
+	if e.number > k.Entries {
+		return rd.poll(in, limit, nil)
+	}
+	return rd.poll(in, limit, maps.Collect(e.Offsets))
+}
+
+// holdsWatermark reports whether input waits whose event time is not known yet.
+func (rd *Reader) holdsWatermark() bool {
+	return rd.kept.holds && (rd.kept.passed < rd.kept.Entries || rd.sourceAhead() != nil)
+}
+
+func (rd *Reader) sourceAhead() *Source {
+	for i := range rd.Sources {
+		if len(rd.Sources[i].ahead) > 0 {
+			return &rd.Sources[i]
+		}
+	}
+	return nil
+}
+
+// replayEntries runs the first entry and any records that were read with it, and returns their number.
+func (rd *Reader) replayEntries(entries []numbered) (int, error) {
+	k, e := &rd.kept, &entries[0]
+	k.checkpoint, k.mark = e.Checkpoint, k.markAt(e.Checkpoint)
+	switch {
+	case e.Flags&inputlog.Removed != 0:
+	case e.Kind == inputlog.Timer:
+		fired, err := rd.executor.FireAgain(&e.Entry, k.marks())
+		if !fired && e.number != 0 {
+			k.round.unset = append(k.round.unset, numbered{Entry: e.Entry})
+		}
+		return 1, err
+	case e.Kind == inputlog.Record:
+		return rd.replayRecords(entries)
+	default:
+		e.Message = e.Request(k.marks())
+		k.ext = e.Message.Ext
+		k.admit(&e.Message)
+	}
+	return 1, nil
 }
 
 // marks returns the extensions for the message of the current entry.
@@ -166,12 +214,15 @@ func (k *keptReplay) marks() []byte {
 }
 
 func (rd *Reader) waits(e *inputlog.Entry) bool {
-	queued := rd.queue.Ready() > 0 && (e.Checkpoint != rd.kept.checkpoint || !e.Counted())
+	queued := rd.hasMessages() && (e.Checkpoint != rd.kept.checkpoint || !e.Counted())
 	return !rd.kept.unordered && (queued || e.Flags&inputlog.Idle != 0 && rd.calls.Awaits(e.Message.Key))
 }
 
 // behind returns a source that has unread records from before an entry, and their number.
-func (rd *Reader) behind(e *inputlog.Entry) (*Source, int64) {
+func (rd *Reader) behind(e *numbered) (*Source, int64) {
+	if in := rd.sourceAhead(); in != nil && e.number > rd.kept.Entries {
+		return in, 1
+	}
 	for partition, offset := range e.Offsets {
 		in := rd.source(partition.Ingress)
 		if in == nil || in.identity != nil || !in.readsAgain() || in.held() {
@@ -197,7 +248,7 @@ func (rd *Reader) replayRecords(entries []numbered) (n int, _ error) {
 	}
 	for ; n < len(entries); n++ {
 		e := &entries[n]
-		if n > 0 && (e.Checkpoint != first.Checkpoint || len(e.After) > 0 || rd.waits(&e.Entry) || !bytes.Equal(identity, functions.Ext(e.Message.Ext, tags.Origin))) {
+		if n > 0 && (e.Checkpoint != first.Checkpoint || e.Kind != inputlog.Record || e.Time() >= rd.kept.round.end || rd.waits(&e.Entry) || !bytes.Equal(identity, functions.Ext(e.Message.Ext, tags.Origin))) {
 			break
 		}
 		if r := e.Record(); r.Cause != "" {
@@ -221,7 +272,7 @@ func (rd *Reader) checkKept(stuck bool) (advanced bool) {
 	if k.readsAgain() && k.passed <= k.Entries || !k.readsAgain() && !stuck {
 		return false
 	}
-	k.pending, k.mark = nil, ""
+	k.pending, k.round.unset, k.mark = nil, nil, ""
 	rd.executor.EndReplay()
 	k.replayStage++
 	rd.scope.Changed()
@@ -247,12 +298,4 @@ func (rd *Reader) Cursors() inputlog.Cursors {
 		cursors[name] = rd.kept.passed
 	}
 	return cursors
-}
-
-// splitFetch separates the valid records before an offset from the rest of a fetch.
-func splitFetch(fetch *router.Fetch, offset int64) (before, rest *router.Fetch) {
-	n, _ := slices.BinarySearchFunc(fetch.Records, offset, func(r router.Record, at int64) int { return cmp.Compare(r.Offset, at) })
-	rest = new(*fetch)
-	rest.Records = fetch.Records[n:]
-	return &router.Fetch{Partition: fetch.Partition, Topic: fetch.Topic, Records: fetch.Records[:n], Next: fetch.Next, HighWater: fetch.HighWater}, rest
 }

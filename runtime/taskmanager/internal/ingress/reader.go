@@ -96,6 +96,7 @@ type Source struct {
 	Ingress     router.Ingress
 	routes      []plan.Route                         // by topic of spec
 	consumed    map[router.Partition]router.Position // position after the last record read
+	ahead       []*router.Fetch                      // polled, but not consumed; see next
 	lag         map[router.Partition]int64
 	cluster     int // receives dead letters; index into Plan.Clusters
 	ext         []byte
@@ -146,7 +147,7 @@ func (rd *Reader) Poll(blocked bool) error {
 	wait := rd.drainsFirst(blocked) || rd.executor.Crowded()
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; !in.held() && (in.scheduled || !wait && !in.watermarks.Paused()) {
-			if err := rd.poll(in, rd.fetchLimit()); err != nil {
+			if err := rd.poll(in, rd.fetchLimit(), nil); err != nil {
 				return err
 			}
 		}
@@ -154,11 +155,13 @@ func (rd *Reader) Poll(blocked bool) error {
 	return nil
 }
 
-// poll handles one fetch.
-func (rd *Reader) poll(in *Source, limit int) error {
-	fetch := in.Ingress.Poll(limit)
+// poll handles one fetch. For ends, see Source.next.
+func (rd *Reader) poll(in *Source, limit int, ends map[router.Partition]int64) error {
+	fetch := in.next(limit, ends)
 	if fetch == nil {
-		in.watermarks.Drained()
+		if len(in.ahead) == 0 {
+			in.watermarks.Drained()
+		}
 		return nil
 	}
 	rd.keepFetch(in, fetch)

@@ -41,6 +41,10 @@ func (r *rewound) readsAgain() bool { return r.replaying && r.replayStage == che
 func (rd *Reader) commitReplay(committed checkpoint.Loads) {
 	rd.scope.HeldAt = 0
 	rd.kept.holds = rd.kept.replaying && loading.HoldsInput(committed)
+	rd.kept.round.committed = committed.Of(loading.Round)
+	if rd.kept.holds && rd.scope.Tasks > 1 {
+		rd.recheckAt = rd.scope.Steady + recheckMillis
+	}
 	rd.commitStage(&rd.kept.rewound, loading.KeptInput, committed)
 	for i := range rd.Sources {
 		rd.commitStage(&rd.Sources[i].rewound, rd.Sources[i].spec.ID, committed)
@@ -62,16 +66,16 @@ func (rd *Reader) commitStage(r *rewound, id string, committed checkpoint.Loads)
 	}
 }
 
-// CheckReplay reports whether the task has just finished or abandoned a stage of a replay.
+// CheckReplay reports whether the task has just finished or abandoned a stage or a round of a replay.
 func (rd *Reader) CheckReplay(paused bool) (advanced bool) {
 	if paused {
 		rd.progress.at = rd.scope.Steady
 	}
 	stuck := rd.scope.Steady-rd.progress.at >= replayPatience.Milliseconds()
-	advanced = rd.checkKept(stuck)
+	advanced = rd.checkKept(stuck) || rd.endsRound()
 	for i := range rd.Sources {
 		switch in := &rd.Sources[i]; {
-		case in.readsAgain() && !in.held() && router.LoadOf(in.Ingress).Done:
+		case in.readsAgain() && in.loaded():
 			in.replayStage = checkpoint.LoadProcessing
 		case stuck && in.replaying && in.replayStage == rd.progress.stage():
 			rd.scope.Log.Warn("the replay after a restore is stuck, so timers fire and values expire ahead of its records; "+

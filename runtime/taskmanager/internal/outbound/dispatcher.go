@@ -103,6 +103,17 @@ func (d *Dispatcher) Awaits(key []byte) bool {
 	return len(d.callers) > 0 && d.callers[functions.Hash(key)] > 0
 }
 
+// ExpectsResult reports whether a call is pending that began after a time of Scope.Steady, and that no
+// other job holds.
+func (d *Dispatcher) ExpectsResult(after int64) bool {
+	for _, t := range d.tickets {
+		if t.tracked > after && t.waitingSince == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // Bytes returns the size of the calls that Pending counts, less the reserve for end users.
 func (d *Dispatcher) Bytes() int { return d.bytes - min(d.userBytes, requestLimit) }
 

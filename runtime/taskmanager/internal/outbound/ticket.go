@@ -32,6 +32,7 @@ type ticket struct {
 	release      *router.ServiceRequest // nil unless the service is a job
 	waitingSince int64                  // by Scope.Now; 0 until its first router.ErrWaiting
 
+	tracked   int64  // by Scope.Steady
 	caller    uint64 // the hash of the key that made it
 	eventTime int64  // of its result
 	function  uint16 // receives its result
@@ -41,7 +42,7 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	t := &ticket{key: string(e.Key), group: e.Group, due: c.timer.Due, size: sizeOf(e), line: d.lineOf(c.Service)}
 	t.eventTime, t.function = c.timer.Message.Time, c.timer.Message.Target
 	d.tickets[t.key] = t
-	t.caller = functions.Hash(c.timer.Message.Key)
+	t.caller, t.tracked = functions.Hash(c.timer.Message.Key), d.Scope.Steady
 	d.callers[t.caller]++
 	d.steps.add(t, c)
 	d.tags.add(t, c)

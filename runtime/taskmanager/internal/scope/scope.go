@@ -86,6 +86,10 @@ func (s *Scope) Held(now int64) int64 {
 	return now
 }
 
+// KeepsOrder reports whether a workflow run must not let later input go first. Both forks of a shadow must
+// run the same turns, and a replay holds the timer that would wake the run.
+func (s *Scope) KeepsOrder() bool { return s.Plan.Shadow != nil || s.HeldAt != 0 }
+
 // Changed records that the open epoch has something to commit.
 func (s *Scope) Changed() { s.Dirty = true }
 

@@ -11,7 +11,14 @@ import (
 // FinishLoads ends the loads that the task has read, and for which the snapshot has no message. Call
 // it after all messages in flight are recorded.
 func (s *Snapshot) FinishLoads() {
-	processing := func(load checkpoint.Load) bool { return load.Stage == checkpoint.LoadProcessing }
+	for i, load := range s.Loads {
+		if load.Ingress == loading.Round && len(s.Queued)+len(queue.AppendRuns(nil, s.Recorded)) > 0 {
+			s.Loads[i].Stage = checkpoint.LoadReading
+		}
+	}
+	processing := func(load checkpoint.Load) bool {
+		return load.Stage == checkpoint.LoadProcessing && load.Ingress != loading.Round
+	}
 	if !slices.ContainsFunc(s.Loads, processing) {
 		return
 	}

@@ -46,7 +46,7 @@ func (r *run) replayDelay() int64 {
 	d, g, head := r.driver, &r.driver.replays, &r.machine.Run
 	step := r.machine.ReplaysFor()
 	if step == nil || !isCall(*step) || head.Entries < cheapEntries || d.Scope.Now-step.Since > maxDeferMillis ||
-		head.Cancelled || len(r.resuming) > 0 || d.Scope.Plan.Shadow != nil {
+		head.Cancelled || len(r.resuming) > 0 || d.Scope.KeepsOrder() {
 		return 0
 	}
 	now := d.Scope.Steady

@@ -1,0 +1,75 @@
+package inputlog
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/weir-run/weir/router"
+)
+
+// Time returns the place of an entry among those of other tasks, in Unix milliseconds. For Progress it
+// is the middle of its period, which keeps a long period apart from the entries at both of its ends.
+func (e *Entry) Time() int64 {
+	if e.Kind == Progress {
+		return (e.Accepted + e.Message.Time) / 2
+	}
+	return e.Accepted
+}
+
+// Compactor passes entries on, and joins the Progress of consecutive checkpoints that have nothing
+// else. So the log of a job that only reads Kafka stays small.
+type Compactor struct {
+	Next    func(*Entry) error
+	Partial bool // the first checkpoint may have other entries in an earlier file
+
+	checkpoint uint64
+	mixed      bool    // checkpoint has other entries
+	undecided  []Entry // the Progress of checkpoint, until it is mixed or complete
+	joined     Entry
+	offsets    map[router.Partition]int64 // of joined; nil if there is none
+}
+
+// Add takes the next entry of a scan.
+func (c *Compactor) Add(e *Entry) error {
+	if e.Checkpoint != c.checkpoint {
+		for i := range c.undecided {
+			c.join(&c.undecided[i])
+		}
+		c.checkpoint, c.mixed, c.undecided = e.Checkpoint, c.Partial && c.checkpoint == 0, c.undecided[:0]
+	}
+	if e.Kind == Progress && !c.mixed {
+		c.undecided = append(c.undecided, *e)
+		return nil
+	}
+	c.mixed = true
+	return cmp.Or(c.Flush(), c.Next(e))
+}
+
+func (c *Compactor) join(e *Entry) {
+	j := &c.joined
+	if c.offsets == nil {
+		*j, c.offsets = Entry{Kind: Progress, Accepted: e.Accepted}, map[router.Partition]int64{}
+	}
+	j.Checkpoint, j.Accepted, j.Message.Time = e.Checkpoint, min(j.Accepted, e.Accepted), max(j.Message.Time, e.Message.Time)
+	maps.Insert(c.offsets, e.Offsets)
+}
+
+// Flush passes on the Progress after the last other entry.
+func (c *Compactor) Flush() (err error) {
+	if c.offsets != nil {
+		for _, p := range slices.SortedFunc(maps.Keys(c.offsets), comparePartitions) {
+			c.joined.After = AppendOffset(c.joined.After, p, c.offsets[p])
+		}
+		err = c.Next(&c.joined)
+	}
+	for i := range c.undecided {
+		err = cmp.Or(err, c.Next(&c.undecided[i]))
+	}
+	c.offsets, c.undecided = nil, c.undecided[:0]
+	return err
+}
+
+func comparePartitions(a, b router.Partition) int {
+	return cmp.Or(cmp.Compare(a.Ingress, b.Ingress), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
+}

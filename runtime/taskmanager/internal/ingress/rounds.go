@@ -1,0 +1,87 @@
+package ingress
+
+import (
+	"math"
+
+	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// roundMillis is the original time that one round covers. A shorter one keeps more of the order, and
+	// needs more checkpoints.
+	roundMillis = 200
+	// awaitMillis limits the wait for a call or a retry. It is well below replayPatience.
+	awaitMillis = 60_000
+)
+
+// rounds keeps the tasks of a replay together. Otherwise one task could fire a timeout before another
+// has read the payment that prevents it.
+//
+// A round has the entries of roundMillis of the original time. The next one begins when all tasks have
+// passed them, and no message is queued or in flight. Service calls and retries take real time, so they
+// get as much of it as they had at first. Tasks report their state as the load loading.Round. A checkpoint
+// is a consistent cut, so its sum is the state of the job. A single task needs no checkpoint.
+type rounds struct {
+	end       int64           // of the current round, by inputlog.Entry.Time
+	began     int64           // by Scope.Steady
+	committed checkpoint.Load // of this attempt
+	requested bool            // a checkpoint, in the open epoch
+	unset     []numbered      // timers whose causes may still be in flight; the next round tries again
+}
+
+// hasMessages reports whether the task has work that can run at once.
+func (rd *Reader) hasMessages() bool {
+	return rd.queue.Bytes() > 0 || rd.executor.Timers.Due() <= rd.scope.Cutoff()
+}
+
+// roundState returns the task's part of loading.Round, without regard to messages between tasks.
+func (rd *Reader) roundState() checkpoint.Load {
+	k, state := &rd.kept, checkpoint.Load{Ingress: loading.Round, Stage: checkpoint.LoadDone}
+	switch {
+	case k.passed > k.Entries:
+		state.HeldAt = math.MaxInt64
+	case len(k.pending) > 0:
+		state.HeldAt = k.pending[0].Time()
+	}
+	if len(k.round.unset) > 0 {
+		state.HeldAt = min(state.HeldAt, k.round.end)
+	}
+	switch {
+	case rd.hasMessages() || state.HeldAt == 0:
+		state.Stage = checkpoint.LoadReading
+	case rd.queue.ParkedBytes() > 0 || rd.calls.ExpectsResult(rd.scope.Steady-awaitMillis):
+		state.Stage = checkpoint.LoadProcessing
+	}
+	return state
+}
+
+// nextRound begins the next round if the current one is complete, and reports whether it did.
+func (rd *Reader) nextRound() bool {
+	k, r := &rd.kept, &rd.kept.round
+	job := r.committed
+	if rd.scope.Tasks == 1 {
+		job = rd.roundState()
+	}
+	pause := min(job.HeldAt-max(r.end-roundMillis, rd.scope.HeldAt), awaitMillis)
+	if job.HeldAt < r.end || job.Stage == checkpoint.LoadReading || job.Stage == checkpoint.LoadProcessing && rd.scope.Steady-r.began < pause {
+		return false
+	}
+	rd.scope.Worked = true
+	if len(r.unset) > 0 {
+		k.pending, r.unset = append(r.unset, k.pending...), nil
+	}
+	r.end, r.began = (job.HeldAt/roundMillis+1)*roundMillis, rd.scope.Steady
+	return true
+}
+
+// endsRound reports whether the task has just finished its part of a round, which a checkpoint must tell
+// the other tasks.
+func (rd *Reader) endsRound() bool {
+	k, r := &rd.kept, &rd.kept.round
+	if rd.scope.Tasks == 1 || r.requested || !rd.scope.Dirty || len(k.pending) == 0 || k.pending[0].Time() < r.end || rd.hasMessages() {
+		return false
+	}
+	r.requested = true
+	return true
+}
