@@ -15,19 +15,11 @@ import (
 // Every document runs in an empty directory, with bin/weir in the path. The page of an example runs in a copy of the
 // repository, at the place of the example, because its commands name files beside it.
 func TestDocumentsDoWhatTheyShow(t *testing.T) {
-	root, err := filepath.Abs(filepath.Join("..", "..", "..", ".."))
-	if err != nil {
-		t.Fatal(err)
-	}
-	bin := filepath.Join(root, "bin")
-	if _, err := os.Stat(filepath.Join(bin, "weir")); err != nil {
-		t.Fatalf("run make build first: %v", err)
-	}
+	root, env := testEnvironment(t)
 	tree, err := repo.Load(root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := append(os.Environ(), "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"), "NO_COLOR=1")
 	for _, f := range tree.Files {
 		if !strings.HasSuffix(f.Path, ".md") || strings.Contains(f.Path, "/testdata/") {
 			continue
@@ -45,6 +37,19 @@ func TestDocumentsDoWhatTheyShow(t *testing.T) {
 			runDocument(t, f.Path, steps, dir, env)
 		})
 	}
+}
+
+// testEnvironment returns the repository's root, and an environment with bin/weir in the path.
+func testEnvironment(t *testing.T) (root string, env []string) {
+	root, err := filepath.Abs(filepath.Join("..", "..", "..", ".."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	bin := filepath.Join(root, "bin")
+	if _, err := os.Stat(filepath.Join(bin, "weir")); err != nil {
+		t.Fatalf("run make build first: %v", err)
+	}
+	return root, append(os.Environ(), "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"), "NO_COLOR=1")
 }
 
 // runDocument stops at the first step that fails: those behind it build on it.
