@@ -59,7 +59,8 @@ type replayer struct {
 	undoer
 	point   string
 	points  functions.RestorePoints
-	latency atomic.Int64 // of the service
+	adjust  func(*functions.Job) // optional
+	latency atomic.Int64         // of the service
 }
 
 func replayTest(t *testing.T, test func(*replayer)) {
@@ -69,6 +70,7 @@ func replayTest(t *testing.T, test func(*replayer)) {
 				r := &replayer{undoer: undoer{runtimetest.New(t, runtimetest.NewBroker(2, "in", "out", "dead")), t}, points: functions.RestorePoints{KeepInput: true}}
 				r.Modules["good"], r.Modules["bad"], r.Inline, r.Log = diary(false), diary(true), inline, io.Discard
 				r.Configure = func(c *taskmanager.Config) {
+					withSchedules(c)
 					c.CallService = func(ctx context.Context, _ *router.ServiceRequest) (router.ServiceResponse, error) {
 						select {
 						case <-time.After(time.Duration(r.latency.Load()) + 100*time.Millisecond):
@@ -92,6 +94,9 @@ func replayTest(t *testing.T, test func(*replayer)) {
 func (r *replayer) deploy(digest string, tasks int) {
 	job := r.Job("job", digest, tasks, "t/diary")
 	job.RestorePoints, job.Services = r.points, []functions.Service{{ID: "pay", Concurrency: 8, Retry: functions.Retry{Attempts: 3}}}
+	if r.adjust != nil {
+		r.adjust(job)
+	}
 	r.Deploy(job)
 }
 

@@ -15,6 +15,8 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
+var eventEpoch = time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
+
 // relayDiary appends the word of a message "ROUTE KEY WORD" to the state of KEY, after a detour.
 func relayDiary() runtimetest.Module {
 	handlers := []functions.HandlerSpec{{Name: "done", Access: "internal"}}
@@ -26,6 +28,8 @@ func relayDiary() runtimetest.Module {
 			c.SendLater("t/diary", m[1], []byte(m[2]), 20, "")
 		case "later":
 			c.SendLater("t/diary", m[1], []byte(m[2]), 3000, "")
+		case "at":
+			c.SendAt("t/diary", m[1], []byte(m[2]), eventEpoch.Add(time.Minute).UnixMilli(), "")
 		case "call":
 			c.Set(1, slices.Clone(c.Value))
 			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("done")})
@@ -113,5 +117,87 @@ func TestAReplayWaitsForTheCodeOfARun(t *testing.T) {
 		if after := c.Broker.Count("out"); before != 3 || after != 3 {
 			t.Errorf("%d records before the replay and %d after it, want 3", before, after)
 		}
+	})
+}
+
+func TestAReplayKeepsTheOrderWithinALongCheckpointAfterARescale(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.Modules["relay"], r.adjust = relayDiary(), func(job *functions.Job) { job.Checkpoints.Interval = 20 * time.Second }
+		r.deploy("relay", 3)
+		r.point = r.keep()
+		for i := range 9 {
+			r.Broker.Produce("in", fmt.Sprint("k", i), fmt.Append(nil, "later log ", i))
+			time.Sleep(time.Second)
+		}
+		r.has("log", "012345678")
+		r.deploy("relay", 1)
+		request := r.request(replayplan.Input{})
+		request.KeepCode = true
+		r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
+		r.has("log", "012345678")
+	})
+}
+
+// orderTest runs a test of the good diary with one task and with several.
+func orderTest(t *testing.T, prepare, test func(*replayer)) {
+	for _, tasks := range []int{1, 3} {
+		replayTest(t, func(r *replayer) {
+			prepare(r)
+			r.deploy("good", tasks)
+			r.write("other", "z")
+			r.point = r.keep()
+			test(r)
+		})
+	}
+}
+
+func (r *replayer) hasAgain(key, want string) {
+	r.t.Helper()
+	for range 2 {
+		r.has(key, want)
+		r.replay(replayplan.Input{})
+	}
+	r.has(key, want)
+}
+
+func TestAReplayHoldsTheResultOfACallThatWasSlow(t *testing.T) {
+	orderTest(t, func(r *replayer) { r.latency.Store(int64(3400 * time.Millisecond)) }, func(r *replayer) {
+		r.write("ann", "call timer b +c d")
+		r.latency.Store(int64(time.Hour))
+		r.write("bob", "call e")
+		r.latency.Store(0)
+		r.hasAgain("ann", "abtcrd")
+		r.has("bob", "er")
+	})
+}
+
+func TestAReplayHasTheRunsOfASchedule(t *testing.T) {
+	s := schedule("hourly", "0 * * * *", "t/diary")
+	s.Key, s.Value = "ann", "s"
+	add := func(job *functions.Job) { job.Schedules = []functions.Schedule{s} }
+	orderTest(t, func(r *replayer) { r.adjust = add }, func(r *replayer) {
+		for _, word := range []string{"b", "+c"} {
+			r.write("ann", word)
+			time.Sleep(time.Hour)
+		}
+		r.write("ann", "d")
+		r.hasAgain("ann", "abscsd")
+		r.counts("output", r.Broker.Count("out"), 7)
+	})
+}
+
+func TestAReplayRepeatsTheWatermarks(t *testing.T) {
+	orderTest(t, func(r *replayer) {
+		r.Modules["good"] = relayDiary()
+		r.Modules["good"][0].EventTime = &functions.EventTimeSpec{}
+		r.adjust = func(job *functions.Job) { job.Ingresses[0].Watermark = functions.Watermark{IdleTimeout: time.Second} }
+	}, func(r *replayer) {
+		for i, value := range []string{"at ann t", "b", "c", "d"} { // the other partition is idle
+			at := eventEpoch.Add(time.Duration(i) * 40 * time.Second)
+			r.Broker.ProduceRecord("in", runtimetest.Record{Key: []byte("ann"), Value: []byte(value), Time: at})
+			time.Sleep(3 * time.Second)
+		}
+		r.write("ann", "e")
+		r.hasAgain("ann", "abctde")
 	})
 }

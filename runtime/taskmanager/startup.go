@@ -271,7 +271,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 		Load: s.config.Modules, Go: s.group.Go, Attempt: ctx,
 	})
 	t.ingress = ingress.New(ingress.Config{
-		Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor, Calls: t.calls,
+		Clock: t.clock, Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor, Calls: t.calls,
 		Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
 	})
 	t.serveSubscriptions(max(w.epochs.Last.Number, s.deploy.Manifest.Number))

@@ -37,6 +37,10 @@ const (
 	Finished
 	// Progress has in After how far partitions were read between Accepted and Message.Time.
 	Progress
+	// Watermark has fired event-time timers. Message.Time is the job's watermark, and Value identifies the
+	// settings that gave records their times.
+	Watermark
+	Result // a slow service call has ended; Value is its key in the state
 )
 
 // Flags are properties of an entry. Their bits are stored.
@@ -96,6 +100,9 @@ func (e *Entry) parse(b []byte) ([]byte, error) {
 
 // Counted reports whether users count the entry as input.
 func (e *Entry) Counted() bool { return e.Kind == Request || e.Kind == Record }
+
+// Shared reports whether every task takes the entry in a replay.
+func (e *Entry) Shared() bool { return e.Kind == Progress || e.Kind == Watermark }
 
 // Remove deletes the entry's message. The entry stays, because cursors and counts depend on it.
 func (e *Entry) Remove() { e.Flags, e.Message = Removed, functions.Message{} }

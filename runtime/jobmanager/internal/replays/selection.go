@@ -107,8 +107,10 @@ func (s *Selection) selects(e *inputlog.Entry, outcome inputlog.Kind, ledger *er
 	})
 	skip := slices.IndexFunc(s.Skips, func(skip inputlog.Skip) bool { return skip.Matches(e, s.Names) })
 	switch {
+	case e.Kind == inputlog.Watermark: // without all Progress, it could make unread records late
+		return !c.Gap
 	case !e.Counted():
-		return !gone && (e.Kind == inputlog.Timer || e.Kind == inputlog.Progress || e.Kind == inputlog.Notice && skip < 0)
+		return !gone && (e.Kind == inputlog.Timer || e.Kind == inputlog.Progress || e.Kind == inputlog.Result || e.Kind == inputlog.Notice && skip < 0)
 	case outcome == inputlog.Duplicate, e.Kind == inputlog.Record && !slices.Contains(s.Ingresses, string(e.Source)):
 		return false
 	case gone:
@@ -164,8 +166,10 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 		return inputlog.Write(w, func(add func(*inputlog.Entry) error) (err error) {
 			replay.Entries = 0
 			compactor := inputlog.Compactor{Next: func(e *inputlog.Entry) error { replay.Entries++; return add(e) }}
-			counts, err = s.scan(ctx, compactor.Add) // Reached stands for what Flush would add
-			return err
+			return inputlog.InOrder(func(visit func(*inputlog.Entry) error) (err error) {
+				counts, err = s.scan(ctx, visit)
+				return err
+			}, compactor.Add) // Reached stands for what its Flush would add
 		})
 	})
 	if err != nil {

@@ -26,8 +26,9 @@ func (s *Selection) unfinished(ctx context.Context, e *rewrite.Edit) (ids [][]by
 		return nil
 	})
 	if s.Quiet {
-		err = cmp.Or(err, s.addQueued(ctx, found), s.addCalls(ctx, e, found))
+		err = cmp.Or(err, s.addQueued(ctx, found))
 	}
+	err = cmp.Or(err, s.addCalls(ctx, e, found))
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		if found[id] {
 			ids = append(ids, []byte(id))

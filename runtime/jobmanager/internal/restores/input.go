@@ -69,6 +69,9 @@ func (s *Service) planInput(ctx context.Context, h *master.Handle, p *planned) e
 	if err != nil {
 		return err
 	}
+	for _, id := range selection.Ingresses {
+		delete(p.view.Schedules, id) // its runs are replayed instead of missed
+	}
 	p.input, p.view.Replay = &selection.Choice, plan
 	return p.describeInput(counts)
 }
@@ -107,7 +110,7 @@ func (p *planned) skips(plan *replayplan.ReplayPlan) (skips []inputlog.Skip, err
 }
 
 // continuous returns the ingresses whose records are kept, and which have read the same source in the
-// same way in every version since the point.
+// same way in every version since the point. An unchanged schedule counts as one.
 func (p *planned) continuous() (ids []string) {
 	r := p.info.Record
 	versions := []*registry.Version{p.then.Version, r.Version(r.Current)}
@@ -122,6 +125,11 @@ func (p *planned) continuous() (ids []string) {
 		}
 		if inputlog.Keeps(&in) && !slices.ContainsFunc(versions, func(v *registry.Version) bool { return !slices.ContainsFunc(v.Job.Ingresses, same) }) {
 			ids = append(ids, in.ID)
+		}
+	}
+	for _, s := range p.target.Job.Schedules {
+		if !slices.ContainsFunc(versions, func(v *registry.Version) bool { return !slices.Contains(v.Job.Schedules, s) }) {
+			ids = append(ids, s.ID)
 		}
 	}
 	return ids

@@ -54,6 +54,12 @@ func (c *Clock) Track(spec *functions.Ingress, in router.Ingress, restored []rou
 // of windows that fire early.
 func (c *Clock) Enabled() bool { return c.committed != nil }
 
+// Input returns the committed watermark of the job's input. The clock must be enabled.
+func (c *Clock) Input() int64 { return c.committed.Input }
+
+// Lags reports whether a timer that the input has passed has yet to fire.
+func (c *Clock) Lags() bool { return c.Enabled() && c.hasTimer(c.committed.Input) }
+
 // Commit adopts the watermarks of a checkpoint.
 func (c *Clock) Commit(committed *checkpoint.EventTime) {
 	c.committed = committed

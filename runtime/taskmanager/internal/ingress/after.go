@@ -75,6 +75,24 @@ func (rd *Reader) CheckLoads() (delivered bool) {
 	return delivered
 }
 
+// pollAwaited reads initial data during the replay of kept input, whose entries may wait for the load.
+func (rd *Reader) pollAwaited() error {
+	for i := range rd.Sources {
+		if in := &rd.Sources[i]; in.readsInitial() && !in.held() && in.identity == nil {
+			rd.kept.mark = ""
+			if err := rd.poll(in, rd.fetchLimit(), nil); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// loadsAfterReplay reports whether a load can end only after the replay, because its records are kept.
+func (rd *Reader) loadsAfterReplay() bool {
+	return slices.ContainsFunc(rd.Sources, func(in Source) bool { return in.identity != nil && in.readsInitial() })
+}
+
 // Wait shortens an idle task's sleep so that it wakes when CheckLoads has work.
 func (rd *Reader) Wait(wait time.Duration) time.Duration {
 	if rd.recheckAt == 0 {
@@ -89,8 +107,9 @@ func (rd *Reader) SealLoads() (loads checkpoint.Loads) {
 		loads = append(loads, rd.sealKept())
 	}
 	if rd.kept.holds && rd.scope.Tasks > 1 {
-		loads, rd.kept.round.requested = append(loads, rd.roundState()), false
+		loads = append(loads, rd.roundState())
 	}
+	rd.kept.round.requested = false
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
 		if in.replaying {
@@ -118,7 +137,8 @@ func (in *Source) remaining() (records int64) {
 // progress may be nil.
 func (rd *Reader) HoldWatermark(progress *wire.Progress) {
 	if rd.holdsWatermark() && progress != nil {
-		progress.Hold(functions.NoWatermark, loading.KeptInput, "a restore replays it", false)
+		progress.Input, progress.Checked = functions.EndOfTime, nil
+		progress.Hold(rd.watermarks.replayed, loading.KeptInput, "a restore replays it", false)
 	}
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; in.held() && progress != nil {

@@ -26,7 +26,8 @@ type keeper struct {
 	entry  inputlog.Entry    // scratch
 	read   []router.Position // the partitions that have advanced since the last entry
 
-	firstRead, lastRead int64 // by Scope.Now
+	firstRead, lastRead int64 // by keptNow
+	now                 int64
 }
 
 func (k *keeper) identify(id []byte) {
@@ -89,29 +90,34 @@ func (rd *Reader) KeepRequest(m *functions.Message) {
 	}
 }
 
-// keepFetch keeps the records of a source that is read once, and notes how far any other has been read.
+// keepFetch keeps the records of a schedule or of a source that is read once, and notes how far any
+// other has been read.
 func (rd *Reader) keepFetch(in *Source, fetch *router.Fetch) {
 	k := &rd.keeper
-	if !rd.keeps() || in.scheduled {
+	if !rd.keeps() {
 		return
 	}
-	if in.identity == nil {
+	identity := in.identity
+	if in.scheduled {
+		identity = in.topicIdentity(fetch)
+	}
+	if identity == nil {
 		if len(k.read) == 0 || rd.scope.Now-k.firstRead >= progressMillis {
 			rd.KeepProgress()
-			k.firstRead = rd.scope.Now
+			k.firstRead = rd.keptNow()
 		}
-		k.lastRead = rd.scope.Now
+		k.lastRead = rd.keptNow()
 		k.read = append(slices.DeleteFunc(k.read, func(p router.Position) bool { return p.Partition == fetch.Partition }), fetch.Next)
 		return
 	}
 	targets := targetsOf(&in.routes[fetch.Topic])
 	k.entry.Source = []byte(in.spec.ID)
 	for i := range fetch.Rejected {
-		k.entry.SetRecord(&fetch.Rejected[i], in.identity, targets)
+		k.entry.SetRecord(&fetch.Rejected[i], identity, targets)
 		rd.keep(&k.entry)
 	}
 	for i := range fetch.Records {
-		k.entry.SetRecord(&router.Rejected{Record: fetch.Records[i]}, in.identity, targets)
+		k.entry.SetRecord(&router.Rejected{Record: fetch.Records[i]}, identity, targets)
 		rd.keep(&k.entry)
 	}
 }
@@ -122,6 +128,19 @@ func (rd *Reader) keepTimer(name []byte, d *delayed.Entry) {
 		rd.keeper.entry.SetTimer(name, d)
 		rd.keep(&rd.keeper.entry)
 	}
+}
+
+// keepResult keeps the place at which a call has ended, unless that may be in the round of its start.
+func (rd *Reader) keepResult(name string, caller *functions.Message, began int64) {
+	if !rd.kept.readsAgain() && (began == 0 || rd.scope.Steady-began >= roundMillis) {
+		rd.keep(&inputlog.Entry{Kind: inputlog.Result, Message: functions.Message{Target: caller.Target, Key: caller.Key, Value: []byte(name)}})
+	}
+}
+
+// keptNow returns the time for an entry. It never decreases, because a replay sorts by it.
+func (rd *Reader) keptNow() int64 {
+	rd.keeper.now = max(rd.keeper.now, rd.scope.Now)
+	return rd.keeper.now
 }
 
 // targetsOf lists the functions that get a route's records under the records' keys.
@@ -157,7 +176,7 @@ func (rd *Reader) KeepProgress() {
 // keep adds an entry together with what preceded it, so that a replay can wait for the same.
 func (rd *Reader) keep(e *inputlog.Entry) {
 	rd.KeepProgress()
-	e.Accepted = rd.scope.Now
+	e.Accepted = rd.keptNow()
 	e.Flags |= inputlog.Idle.If(!rd.calls.Awaits(e.Message.Key))
 	rd.output.Input.Add(e)
 	e.Message = functions.Message{Ext: e.Message.Ext} // it must not retain a large body

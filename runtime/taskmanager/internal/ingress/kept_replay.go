@@ -55,7 +55,8 @@ func (rd *Reader) Replay(r *inputlog.Replay, admit func(*functions.Message), wak
 	from, to := rd.scope.Range()
 	names, batches := []string{inputlog.GroupCursor(from, to)}, make(chan []numbered, 2)
 	for _, p := range r.Resume {
-		if in := rd.source(p.Ingress); in == nil && rd.scope.ID == 0 || in != nil && in.offset(p.Partition) >= 0 {
+		scheduled := slices.ContainsFunc(rd.scope.Plan.Job.Schedules, func(s functions.Schedule) bool { return s.ID == p.Ingress })
+		if in := rd.source(p.Ingress); in == nil && !scheduled && rd.scope.ID == 0 || in != nil && in.offset(p.Partition) >= 0 {
 			names = append(names, p.Ingress)
 		}
 	}
@@ -78,7 +79,7 @@ func (rd *Reader) Replay(r *inputlog.Replay, admit func(*functions.Message), wak
 		err := inputlog.ScanPending(ctx, storage, m, func(number int64, e *inputlog.Entry) error {
 			group := int(rd.scope.GroupOf(e.Message.Key))
 			latest = max(latest, e.Time())
-			if e.Kind == inputlog.Progress || e.Kind != inputlog.Record && from <= group && group < to || slices.Contains(names, string(e.Source)) {
+			if e.Shared() || e.Kind != inputlog.Record && from <= group && group < to || slices.Contains(names, string(e.Source)) {
 				batch = append(batch, numbered{*e, number})
 			}
 			size += e.Message.Size() + len(e.After)
@@ -137,13 +138,15 @@ func (rd *Reader) replayKept() (err error) {
 		k.passed = max(k.passed, e.number-1)
 		in, records := rd.behind(e)
 		switch {
-		case e.Kind == inputlog.Progress && in == nil:
+		case e.Kind == inputlog.Progress && in == nil, e.Kind == inputlog.Watermark && !rd.advancesWatermark(&e.Entry):
 		case e.Time() >= k.round.end && !k.unordered:
 			if !rd.nextRound() {
 				return nil
 			}
 			continue
-		case rd.waits(&e.Entry):
+		case rd.awaitsCall(&e.Entry):
+			return rd.calls.ReleaseResults(e.Message.Key)
+		case rd.waits(&e.Entry), in != nil && in.held():
 			return nil
 		case in != nil:
 			return rd.readAgain(in, e, int(min(records, int64(room))))
@@ -168,11 +171,6 @@ func (rd *Reader) readAgain(in *Source, e *numbered, limit int) error {
 	return rd.poll(in, limit, maps.Collect(e.Offsets))
 }
 
-// holdsWatermark reports whether input waits whose event time is not known yet.
-func (rd *Reader) holdsWatermark() bool {
-	return rd.kept.holds && (rd.kept.passed < rd.kept.Entries || rd.sourceAhead() != nil)
-}
-
 func (rd *Reader) sourceAhead() *Source {
 	for i := range rd.Sources {
 		if len(rd.Sources[i].ahead) > 0 {
@@ -194,6 +192,10 @@ func (rd *Reader) replayEntries(entries []numbered) (int, error) {
 			k.round.unset = append(k.round.unset, numbered{Entry: e.Entry})
 		}
 		return 1, err
+	case e.Kind == inputlog.Result:
+		return 1, rd.calls.ReleaseResult(string(e.Message.Value), e.Time())
+	case e.Kind == inputlog.Watermark:
+		rd.watermarks.replayed = max(rd.watermarks.replayed, e.Message.Time)
 	case e.Kind == inputlog.Record:
 		return rd.replayRecords(entries)
 	default:
@@ -215,7 +217,11 @@ func (k *keptReplay) marks() []byte {
 
 func (rd *Reader) waits(e *inputlog.Entry) bool {
 	queued := rd.hasMessages() && (e.Checkpoint != rd.kept.checkpoint || !e.Counted())
-	return !rd.kept.unordered && (queued || e.Flags&inputlog.Idle != 0 && rd.calls.Awaits(e.Message.Key))
+	return !rd.kept.unordered && queued || rd.awaitsCall(e)
+}
+
+func (rd *Reader) awaitsCall(e *inputlog.Entry) bool {
+	return !rd.kept.unordered && e.Flags&inputlog.Idle != 0 && rd.calls.Awaits(e.Message.Key)
 }
 
 // behind returns a source that has unread records from before an entry, and their number.
@@ -225,7 +231,7 @@ func (rd *Reader) behind(e *numbered) (*Source, int64) {
 	}
 	for partition, offset := range e.Offsets {
 		in := rd.source(partition.Ingress)
-		if in == nil || in.identity != nil || !in.readsAgain() || in.held() {
+		if in == nil || in.identity != nil || !in.readsAgain() || in.held() && rd.loadsAfterReplay() {
 			continue
 		}
 		if at := in.offset(partition); at < offset && (at >= 0 || !in.resolved) {
@@ -274,6 +280,7 @@ func (rd *Reader) checkKept(stuck bool) (advanced bool) {
 	}
 	k.pending, k.round.unset, k.mark = nil, nil, ""
 	rd.executor.EndReplay()
+	rd.calls.EndReplay()
 	k.replayStage++
 	rd.scope.Changed()
 	return true

@@ -41,6 +41,7 @@ type Config struct {
 	Executor *executor.Executor
 	Output   *output.Buffer
 	Calls    *outbound.Dispatcher
+	Clock    *eventtime.Clock
 	Account  *quota.Account
 	Meter    *monitor.Meter  // optional
 	Tracer   *monitor.Tracer // optional
@@ -57,6 +58,7 @@ type Reader struct {
 	executor *executor.Executor
 	output   *output.Buffer
 	calls    *outbound.Dispatcher
+	clock    *eventtime.Clock
 	account  *quota.Account
 	meter    *monitor.Meter
 	tracer   *monitor.Tracer
@@ -67,10 +69,11 @@ type Reader struct {
 	replay   replayFilter
 	done     bool // CheckEnd has seen the end of all sources
 
-	recheckAt int64 // by Scope.Steady, or 0; see recheckMillis
-	progress  replayProgress
-	keeper    keeper
-	kept      keptReplay
+	recheckAt  int64 // by Scope.Steady, or 0; see recheckMillis
+	progress   replayProgress
+	keeper     keeper
+	kept       keptReplay
+	watermarks keptWatermarks
 
 	inputs     []functions.Message // scratch for runSteps
 	taskKeys   [][]byte            // see taskKey
@@ -82,9 +85,10 @@ func New(c Config) *Reader {
 	rd := &Reader{
 		scope: c.Scope, state: c.State, queue: c.Queue, exchange: c.Exchange, executor: c.Executor,
 		output: c.Output, calls: c.Calls, account: c.Account, meter: c.Meter, tracer: c.Tracer,
+		clock: c.Clock, watermarks: keptWatermarks{logged: functions.NoWatermark, replayed: functions.NoWatermark},
 	}
 	if rd.keeps() {
-		rd.executor.Fired = rd.keepTimer
+		rd.executor.Fired, rd.calls.Ended = rd.keepTimer, rd.keepResult
 	}
 	return rd
 }
@@ -142,7 +146,7 @@ func (rd *Reader) Add(spec *functions.Ingress, source router.Ingress, started bo
 func (rd *Reader) Poll(blocked bool) error {
 	rd.pace.observe(rd.scope.Stats.Fuel.Load(), rd.scope.Stats.Invocations.Load())
 	if rd.kept.holds {
-		return rd.replayKept()
+		return cmp.Or(rd.pollAwaited(), rd.replayKept())
 	}
 	wait := rd.drainsFirst(blocked) || rd.executor.Crowded()
 	for i := range rd.Sources {

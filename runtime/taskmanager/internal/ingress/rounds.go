@@ -32,7 +32,7 @@ type rounds struct {
 
 // hasMessages reports whether the task has work that can run at once.
 func (rd *Reader) hasMessages() bool {
-	return rd.queue.Bytes() > 0 || rd.executor.Timers.Due() <= rd.scope.Cutoff()
+	return rd.queue.Bytes() > 0 || rd.executor.Timers.Due() <= rd.scope.Cutoff() || rd.clock.Due()
 }
 
 // roundState returns the task's part of loading.Round, without regard to messages between tasks.
@@ -48,9 +48,9 @@ func (rd *Reader) roundState() checkpoint.Load {
 		state.HeldAt = min(state.HeldAt, k.round.end)
 	}
 	switch {
-	case rd.hasMessages() || state.HeldAt == 0:
+	case rd.hasMessages() || state.HeldAt == 0 || rd.clock.Enabled() && rd.clock.Input() < rd.watermarks.replayed:
 		state.Stage = checkpoint.LoadReading
-	case rd.queue.ParkedBytes() > 0 || rd.calls.ExpectsResult(rd.scope.Steady-awaitMillis):
+	case rd.queue.ParkedBytes() > 0 || rd.clock.Lags() || rd.calls.ExpectsResult(rd.scope.Steady-awaitMillis):
 		state.Stage = checkpoint.LoadProcessing
 	}
 	return state
@@ -76,12 +76,12 @@ func (rd *Reader) nextRound() bool {
 }
 
 // endsRound reports whether the task has just finished its part of a round, which a checkpoint must tell
-// the other tasks.
+// the other tasks. Calls and watermarks wait for one too.
 func (rd *Reader) endsRound() bool {
 	k, r := &rd.kept, &rd.kept.round
-	if rd.scope.Tasks == 1 || r.requested || !rd.scope.Dirty || len(k.pending) == 0 || k.pending[0].Time() < r.end || rd.hasMessages() {
+	if r.requested || !rd.scope.Dirty || len(k.pending) == 0 || k.pending[0].Time() < r.end || rd.hasMessages() {
 		return false
 	}
-	r.requested = true
-	return true
+	r.requested = rd.scope.Tasks > 1 || rd.roundState().Stage != checkpoint.LoadDone
+	return r.requested
 }

@@ -223,11 +223,16 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, qui
 		return
 	}
 	in.unnamed = identity == nil && fetch.Next.TopicID == [originBytes]byte{}
-	if identity == nil { // two ingresses can read one topic
-		sum := sha256.Sum256(append([]byte(in.spec.ID), fetch.Next.TopicID[:]...))
-		identity = sum[:originBytes]
+	if identity == nil {
+		identity = in.topicIdentity(fetch)
 	}
 	in.marks = functions.AppendExt(in.marks, tags.Origin, identity)
+}
+
+// topicIdentity includes the source's ID, because two ingresses can read one topic.
+func (in *Source) topicIdentity(fetch *router.Fetch) []byte {
+	sum := sha256.Sum256(append([]byte(in.spec.ID), fetch.Next.TopicID[:]...))
+	return sum[:originBytes]
 }
 
 // appendOrigin appends the extensions common to a partition's records: the value type, the marks,

@@ -79,6 +79,10 @@ type Dispatcher struct {
 	userBytes   int // the part of bytes that end users caused
 	users       share.Tally
 	health      health
+	early       earlyResults
+
+	// Ended, if set, is called when a call ends. began is by Scope.Steady, and 0 for a restored call.
+	Ended func(name string, caller *functions.Message, began int64)
 
 	committed atomic.Uint64 // the last committed trigger
 	awaited   atomic.Bool   // a call waits for a commit
@@ -103,11 +107,11 @@ func (d *Dispatcher) Awaits(key []byte) bool {
 	return len(d.callers) > 0 && d.callers[functions.Hash(key)] > 0
 }
 
-// ExpectsResult reports whether a call is pending that began after a time of Scope.Steady, and that no
-// other job holds.
+// ExpectsResult reports whether a call is pending that began after a time of Scope.Steady, and whose
+// result neither another job nor the replay holds.
 func (d *Dispatcher) ExpectsResult(after int64) bool {
 	for _, t := range d.tickets {
-		if t.tracked > after && t.waitingSince == 0 {
+		if t.tracked > after && t.waitingSince == 0 && d.early.held[t.key] == nil {
 			return true
 		}
 	}
@@ -224,9 +228,14 @@ func (d *Dispatcher) Turn() error {
 				r.ticket.cancel()
 			}
 		}
-		if err := d.finish(r); err != nil {
+		if d.holdsBack(r) {
+			d.Scope.Changed() // the replay's round may be waiting for it
+		} else if err := d.finish(r); err != nil {
 			return err
 		}
+	}
+	if err := d.limitEarly(); err != nil {
+		return err
 	}
 	for len(d.uncommitted) > 0 && d.uncommitted[0].created < d.committed.Load() {
 		t := shift(&d.uncommitted)

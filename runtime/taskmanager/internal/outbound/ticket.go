@@ -33,7 +33,9 @@ type ticket struct {
 	waitingSince int64                  // by Scope.Now; 0 until its first router.ErrWaiting
 
 	tracked   int64  // by Scope.Steady
+	place     int64  // see placeOf
 	caller    uint64 // the hash of the key that made it
+	callerKey string // only for Dispatcher.Ended
 	eventTime int64  // of its result
 	function  uint16 // receives its result
 }
@@ -43,6 +45,10 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	t.eventTime, t.function = c.timer.Message.Time, c.timer.Message.Target
 	d.tickets[t.key] = t
 	t.caller, t.tracked = functions.Hash(c.timer.Message.Key), d.Scope.Steady
+	t.place = d.placeOf(e.Key, c)
+	if d.Ended != nil {
+		t.callerKey = string(c.timer.Message.Key)
+	}
 	d.callers[t.caller]++
 	d.steps.add(t, c)
 	d.tags.add(t, c)
@@ -59,6 +65,9 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 // forget stops tracking a call, and cancels its request.
 func (d *Dispatcher) forget(t *ticket) {
 	t.forgotten = true
+	if d.Ended != nil {
+		d.Ended(t.key, &functions.Message{Target: t.function, Key: []byte(t.callerKey)}, t.tracked)
+	}
 	if t.cancel != nil {
 		t.cancel()
 	}

@@ -52,7 +52,9 @@ func (c *Compactor) join(e *Entry) {
 		*j, c.offsets = Entry{Kind: Progress, Accepted: e.Accepted}, map[router.Partition]int64{}
 	}
 	j.Checkpoint, j.Accepted, j.Message.Time = e.Checkpoint, min(j.Accepted, e.Accepted), max(j.Message.Time, e.Message.Time)
-	maps.Insert(c.offsets, e.Offsets)
+	for p, offset := range e.Offsets {
+		c.offsets[p] = max(c.offsets[p], offset) // a restore rewinds them
+	}
 }
 
 // Flush passes on the Progress after the last other entry.
@@ -72,4 +74,26 @@ func (c *Compactor) Flush() (err error) {
 
 func comparePartitions(a, b router.Partition) int {
 	return cmp.Or(cmp.Compare(a.Ingress, b.Ingress), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
+}
+
+// InOrder passes the entries that scan visits to next, with those of each checkpoint sorted by Time.
+// The log has them task by task, which is the wrong order for tasks with other key groups.
+func InOrder(scan func(visit func(*Entry) error) error, next func(*Entry) error) error {
+	var entries []Entry
+	flush := func() (err error) {
+		slices.SortStableFunc(entries, func(a, b Entry) int { return cmp.Compare(a.Time(), b.Time()) })
+		for i := 0; i < len(entries) && err == nil; i++ {
+			err = next(&entries[i])
+		}
+		entries = slices.Delete(entries, 0, len(entries))
+		return err
+	}
+	err := scan(func(e *Entry) (err error) {
+		if len(entries) > 0 && e.Checkpoint != entries[0].Checkpoint {
+			err = flush()
+		}
+		entries = append(entries, *e)
+		return err
+	})
+	return cmp.Or(err, flush())
 }
