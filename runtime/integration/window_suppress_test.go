@@ -228,7 +228,7 @@ func TestMoreLatenessOpensOnlyUpstreamWindowsThatHadNoResult(t *testing.T) {
 			w.Lateness = 60
 			j.Deploy(j.forwarding(2, w))
 			j.restart()
-			j.step(key, "6 3", "25 12", "1000")
+			j.step(key, "6 3", "25 12", "95", "1000") // the final 12 is behind the watermark, so nothing would wait for it
 			j.expect(key+" late 3", "difference 0-100/0 12")
 			j.expectRefusals("")
 		})
