@@ -69,6 +69,7 @@ func (t *Tracker) ready(e *Epoch) *Epoch {
 		return nil
 	}
 	e.written = true
+	slices.SortFunc(e.Snapshots, func(a, b *Snapshot) int { return a.Task - b.Task }) // so that simulated runs replay
 	e.carried, t.carried = t.carried, nil
 	if e.unwritten() {
 		t.awaiting = e
