@@ -57,7 +57,7 @@ func compareWithInterpreter(t *testing.T, typ byte, expressions [][]byte) {
 	defer rt.Close(unbounded)
 	reference, err := rt.Instantiate(unbounded, module)
 	noError(t, err)
-	i, err := startAny(t, module, *specUntrusted)
+	i, err := startAny(t, module, *specUntrusted, maxMemory)
 	noError(t, err)
 	got, _ := i.memory.Read(0, inputBytes+vectorBytes)
 	want, _ := reference.Memory().Read(0, inputBytes+vectorBytes)

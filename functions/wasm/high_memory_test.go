@@ -21,7 +21,7 @@ func TestExpressionsAsAddressesInTheLargestMemory(t *testing.T) {
 			m.make(typeI32, n%3), []byte{opLocalTee, address[1], opI32Load8U, 0}, offset, []byte{opDrop, opCall, 0},
 			address, []byte{opI32Const, marker, store8, 0}, offset, address)))
 	}
-	i, err := startAny(t, moduleOfBodies(bodies...), *specUntrusted)
+	i, err := startAny(t, moduleOfBodies(bodies...), *specUntrusted, maxMemory)
 	noError(t, err)
 	noError(t, i.growTo(maxMemory))
 	memory, high := i.linear.reserved, 0

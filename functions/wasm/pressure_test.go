@@ -117,7 +117,7 @@ func TestOperatorsWhenRegistersAreScarce(t *testing.T) {
 			bodies = append(bodies, o.body(live))
 		}
 	}
-	i, err := startAny(t, moduleOfBodies(bodies...), *specUntrusted)
+	i, err := startAny(t, moduleOfBodies(bodies...), *specUntrusted, maxMemory)
 	noError(t, err)
 	r := rand.New(rand.NewPCG(1, 1))
 	memory, _ := i.memory.Read(0, 2*pressureBytes)

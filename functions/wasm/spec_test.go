@@ -96,7 +96,7 @@ func decodeAny(b []byte) (*module, error) {
 }
 
 // startAny does to a module what the compiler child and the server do, except for calling the ABI.
-func startAny(t *testing.T, b []byte, untrusted bool) (*Instance, error) {
+func startAny(t *testing.T, b []byte, untrusted bool, memory int64) (*Instance, error) {
 	m, err := decodeAny(b)
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func startAny(t *testing.T, b []byte, untrusted bool) (*Instance, error) {
 	c := &code{cache: &codeCache{untrusted: untrusted}}
 	noError(t, c.load(dir))
 	t.Cleanup(func() { noError(t, c.program.close()) })
-	i, err := launchTrial(c.program, m, Limits{Memory: maxMemory, belt: time.Hour}.withDefaults())
+	i, err := launchTrial(c.program, m, Limits{Memory: memory, belt: time.Hour}.withDefaults())
 	noError(t, err)
 	t.Cleanup(i.Close)
 	if m.start >= 0 {
@@ -128,7 +128,7 @@ func callAny(i *Instance, name string, args ...uint64) ([]uint64, error) {
 func (s *specScript) module(t *testing.T, c *specCommand) (string, error) {
 	b, err := os.ReadFile(filepath.Join(s.dir, c.Filename))
 	noError(t, err)
-	i, err := startAny(t, b, s.untrusted)
+	i, err := startAny(t, b, s.untrusted, 128<<20) // qemu keeps 4 MB for each GB that was ever reserved
 	refusal, refused := errors.AsType[*Refusal](err)
 	if refused && refusal.Code == ForbiddenImport {
 		// It might have changed what it imports.
