@@ -180,7 +180,7 @@ const client = new Client({ url: "http://$DATA_PLANE" });
 console.log(await client.invoke<number>("example/counter", "ann", "", 5));
 EOF
   node_modules/.bin/tsc --strict --module nodenext --rewriteRelativeImportExtensions --outDir out ./*.ts
-  expect '*# pass 1*' node --test --test-reporter=tap out/main.test.js
+  expect '*# pass 2*' node --test --test-reporter=tap out/main.test.js
   serve
   check_counter
   expect 12 node out/call.js
