@@ -47,9 +47,10 @@ func (rd *Reader) KeepWatermark() {
 	}
 }
 
-// advancesWatermark reports whether the replay needs an inputlog.Watermark.
+// advancesWatermark reports whether the replay needs an inputlog.Watermark. All tasks must agree, whenever
+// they ask, because the job commits the lowest of their watermarks.
 func (rd *Reader) advancesWatermark(e *inputlog.Entry) bool {
-	held := slices.ContainsFunc(rd.Sources, func(in Source) bool { return in.held() })
+	held := rd.loadsAfterReplay() && slices.ContainsFunc(rd.Sources, func(in Source) bool { return in.held() })
 	return rd.clock.Enabled() && !held && !rd.kept.unordered && e.Message.Time > rd.clock.Input() && bytes.Equal(e.Message.Value, rd.timeBasis())
 }
 
