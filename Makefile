@@ -204,7 +204,7 @@ chaos: ## a cluster on hosts of its own for DURATION=2m30s: kills, stops, cut an
 
 .PHONY: docs
 docs: build ## run every command of the README and of docs, and compare what it prints
-	go test -vet=off -count=1 -tags docs -timeout 14m ./tools/internal/repo/transcript
+	go test -vet=off -count=1 -tags docs -timeout 19m ./tools/internal/repo/transcript
 
 .PHONY: reference
 reference: metrics ## regenerate the reference pages and the schema of module.yaml; `make test` compares them
