@@ -2,7 +2,6 @@ package workflows
 
 import (
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -43,7 +42,7 @@ func (r *run) readLater() {
 		return
 	}
 	d.backlogged[id] = true
-	d.ext = abi.AppendHeader(stepresult.AppendStep(identity.InheritQuiet(d.ext[:0], m.Ext), id, backlogStep, 0, 0), abi.HeaderPart, "stored")
+	d.ext = abi.AppendHeader(stepresult.AppendStep(d.ext[:0], id, backlogStep, 0, 0), abi.HeaderPart, "stored")
 	d.Queue.Append(&functions.Message{
 		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: functions.UserOf(m.Ext).Append(d.ext),
 	})

@@ -190,7 +190,7 @@ func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	d.ext = stepresult.AppendStep(d.ext[:0], run, step, 0, 0)
 	switch {
 	case d.Scope.Secret == nil:
-	case step == 0: // the run only yields or backs off, which a replay must not prolong
+	case step == 0 && (due <= d.Scope.Now || d.Scope.HeldAt != 0): // the run only yields or backs off, which a replay must not prolong
 		d.ext, due = identity.InheritQuiet(d.ext, m.Ext), d.Scope.Held(due)
 	default:
 		d.ext = inputlog.AppendDelay(d.ext, due-d.Scope.Now)
