@@ -81,8 +81,13 @@ func (d *Dispatcher) EndReplay() { d.early.places = nil }
 
 // limitEarly gives up the order if held results would stop the input that releases them.
 func (d *Dispatcher) limitEarly() error {
-	if e := &d.early; len(e.held) > 0 && (e.places == nil || d.Bytes()+e.bytes >= PendingLimit) {
-		return d.ReleaseResults(nil)
+	e := &d.early
+	if len(e.held) == 0 || e.places != nil && d.Bytes()+e.bytes < PendingLimit {
+		return nil
 	}
-	return nil
+	if e.places != nil {
+		d.Scope.Log.Warn("the replay has too many pending calls, so their results may overtake timers and requests that came first; "+
+			"compare the state with the point that undoes the restore", "warning", "replay-reordered", "subject", "service calls")
+	}
+	return d.ReleaseResults(nil)
 }
