@@ -12,7 +12,7 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// A sweep lists the job's directory. It is due after sweepEvery epochs, or after sweepFiles files
+// A sweep lists the job's directory. It is due after sweepEvery manifests, or after sweepFiles files
 // and minSweepEpochs, so that a large cluster does not keep thousands of obsolete files.
 const (
 	sweepEvery     = 64
@@ -28,7 +28,8 @@ type Sweeper struct {
 	Workspaces Workspaces
 
 	sweeping      atomic.Bool
-	epochs, files int // since the last sweep started
+	epochs, files int    // since the last sweep started
+	swept         uint64 // the newest manifest at that time; 0 under a new leader
 }
 
 // Due counts a committed epoch and reports whether it is time to sweep.
@@ -39,7 +40,7 @@ func (s *Sweeper) Due(m *checkpoint.Manifest) bool {
 			s.files++
 		}
 	}
-	return (s.epochs >= planted.Limit(sweepEvery, 6) || s.epochs >= minSweepEpochs && s.files >= sweepFiles) && !s.sweeping.Load()
+	return (m.Number >= s.swept+uint64(planted.Limit(sweepEvery, 6)) || s.epochs >= minSweepEpochs && s.files >= sweepFiles) && !s.sweeping.Load()
 }
 
 // Busy reports whether a sweep is in progress.
@@ -58,7 +59,7 @@ type Keep struct {
 // fixed now: a savepoint that begins meanwhile reads later manifests.
 func (s *Sweeper) Plan(log *checkpoint.Log, at Head, keep Keep) func(context.Context) error {
 	s.sweeping.Store(true)
-	s.epochs, s.files = 0, 0
+	s.epochs, s.files, s.swept = 0, 0, at.Manifest.Number
 	newest, retain, age := at.Manifest.Number, uint64(max(keep.Retain, 1)), keep.RetainFor
 	oldest := newest + 1 - min(retain, newest)
 	if keep.Unkept != nil {

@@ -59,3 +59,17 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 }
 
 func noPoints(context.Context) (map[string][]checkpoint.FileRef, error) { return nil, nil }
+
+// A job that mostly sleeps may never commit many epochs under one leader.
+func TestASweepCountsTheManifestsOfEarlierLeadersAndAttempts(t *testing.T) {
+	var s Sweeper
+	m := &checkpoint.Manifest{Number: sweepEvery}
+	if !s.Due(m) {
+		t.Fatal("a new leader does not sweep")
+	}
+	s.Plan(nil, Head{Manifest: m}, Keep{})
+	s.sweeping.Store(false)
+	if s.Due(&checkpoint.Manifest{Number: 2*sweepEvery - 1}) || !s.Due(&checkpoint.Manifest{Number: 2 * sweepEvery}) {
+		t.Errorf("the next sweep is not due after %d manifests", sweepEvery)
+	}
+}
