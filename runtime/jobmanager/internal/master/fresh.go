@@ -2,20 +2,35 @@ package master
 
 import (
 	"context"
+	"slices"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // CommitChanges returns after the last checkpoint includes the changes that the job's tasks have
 // reported so far. If it lacks any, CommitChanges triggers a checkpoint, whatever the job's interval.
 func (h *Handle) CommitChanges(ctx context.Context) error {
+	return h.commitIf(ctx, func(j *master) bool { return j.epochs.coordinator.Uncommitted() })
+}
+
+// CommitVersion triggers a checkpoint if modules were swapped at the barrier of the last one. As a
+// restore point, that one belongs to the replaced version.
+func (h *Handle) CommitVersion(ctx context.Context) error {
+	return h.commitIf(ctx, func(j *master) bool {
+		m := j.store.Manifest()
+		return m != nil && slices.ContainsFunc(m.Replaced, func(r checkpoint.Replaced) bool { return r.Checkpoint == m.Number })
+	})
+}
+
+func (h *Handle) commitIf(ctx context.Context, needed func(*master) bool) error {
 	var asked *coordinator.Coordinator
 	var before uint64 // the last trigger before the request
 	return h.changeWhen(ctx, func(ctx context.Context, j *master) (bool, error) {
 		c := j.epochs.coordinator
 		switch {
-		case c == nil || j.life.Phase() != lifecycle.Active || !c.Uncommitted():
+		case c == nil || j.life.Phase() != lifecycle.Active || !needed(j):
 			return true, nil
 		case c == asked:
 			return c.CommittedAfter(before), nil

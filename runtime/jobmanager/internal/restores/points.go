@@ -80,6 +80,9 @@ func (s *Service) Create(ctx context.Context, job, at string) (kept snapshots.Mo
 		return kept, err
 	}
 	if at == "" {
+		if err := h.CommitVersion(ctx); err != nil {
+			return kept, err
+		}
 		latest, _, release, err := h.PinLatest(ctx)
 		if err != nil {
 			return kept, err
