@@ -110,7 +110,7 @@ func (f *replayFlags) inputRows(t *table, plan *replayplan.ReplayPlan) {
 		counted("replays", plan.Requests[name], "request", " to "+strings.TrimSuffix(name, "#"))
 	}
 	for _, id := range slices.Sorted(maps.Keys(plan.Changes)) {
-		counted("replays", plan.Changes[id], "change", " of ingress "+id)
+		counted("replays", plan.Changes[id], "record", " from "+id)
 	}
 	verbs := map[string]string{"": "undecided", replayplan.Skip: "leaves out", replayplan.Replay: "including"}
 	counted(verbs[f.FailedRequests], plan.Failed, "failed or rejected request", "")

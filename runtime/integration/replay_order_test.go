@@ -201,3 +201,18 @@ func TestAReplayRepeatsTheWatermarks(t *testing.T) {
 		r.hasAgain("ann", "abctde")
 	})
 }
+
+func TestAReplayKeepsTheResultOfAFastCallAmongRecords(t *testing.T) {
+	orderTest(t, func(*replayer) {}, func(r *replayer) {
+		r.write("ann", "+b +call +c +call +d +e")
+		r.hasAgain("ann", "abrcrde")
+	})
+}
+
+func TestAPointAfterADeploymentHasTheNewVersion(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.point = r.keep() // the bad version has had no input
+		r.write("ann", "b")
+		r.hasAgain("ann", "aB")
+	})
+}

@@ -109,7 +109,7 @@ func undoBadVersion(t *testing.T, backend string, env ...string) {
 	deposit()
 	deposit()
 	expect(778, 7)
-	run("rollback MINE --with-state", "2 requests to bank/account", "2 changes of ingress in", "rows of balances", "the output to entries stays", "--ignore-versions")
+	run("rollback MINE --with-state", "2 requests to bank/account", "2 records from in", "rows of balances", "the output to entries stays", "--ignore-versions")
 	run("rollback MINE --with-state --yes --repeated-output skip")
 	must(t, errors.Join(weir.Kill(), weir.Restart(ctx), weir.WaitRunning(ctx, db.name)))
 	deposit()

@@ -40,7 +40,7 @@ const (
 	// Watermark has fired event-time timers. Message.Time is the job's watermark, and Value identifies the
 	// settings that gave records their times.
 	Watermark
-	Result // a slow service call has ended; Value is its key in the state
+	Result // a service call has ended; Value is its key in the state
 )
 
 // Flags are properties of an entry. Their bits are stored.

@@ -130,9 +130,9 @@ func (rd *Reader) keepTimer(name []byte, d *delayed.Entry) {
 	}
 }
 
-// keepResult keeps the place at which a call has ended, unless that may be in the round of its start.
-func (rd *Reader) keepResult(name string, caller *functions.Message, began int64) {
-	if !rd.kept.readsAgain() && (began == 0 || rd.scope.Steady-began >= roundMillis) {
+// keepResult keeps the place at which a call has ended.
+func (rd *Reader) keepResult(name string, caller *functions.Message) {
+	if !rd.kept.readsAgain() {
 		rd.keep(&inputlog.Entry{Kind: inputlog.Result, Message: functions.Message{Target: caller.Target, Key: caller.Key, Value: []byte(name)}})
 	}
 }

@@ -81,8 +81,8 @@ type Dispatcher struct {
 	health      health
 	early       earlyResults
 
-	// Ended, if set, is called when a call ends. began is by Scope.Steady, and 0 for a restored call.
-	Ended func(name string, caller *functions.Message, began int64)
+	// Ended, if set, is called when a call ends.
+	Ended func(name string, caller *functions.Message)
 
 	committed atomic.Uint64 // the last committed trigger
 	awaited   atomic.Bool   // a call waits for a commit

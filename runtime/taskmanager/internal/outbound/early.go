@@ -12,7 +12,7 @@ import (
 // earlyResults keeps the results of a replay in their places. A service responds at once to a key that
 // it knows, so a result could otherwise overtake the timeout that came first.
 type earlyResults struct {
-	// places has when each slow call ended at first, by the hash of its ticket's key. It is nil outside a
+	// places has when each call ended at first, by the hash of its ticket's key. It is nil outside a
 	// replay. Tasks share it.
 	places  map[uint64]int64
 	reached int64
@@ -44,7 +44,6 @@ func (d *Dispatcher) holdsBack(a *attempt) bool {
 	if e.places == nil || t.place <= e.reached || t.forgotten || retried || a.rest != nil || a.response.Rest != nil {
 		return false
 	}
-	t.tracked = 0 // it counts as slow
 	e.held[t.key], e.bytes = a, e.bytes+len(a.response.Body)
 	return true
 }

@@ -66,7 +66,7 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 func (d *Dispatcher) forget(t *ticket) {
 	t.forgotten = true
 	if d.Ended != nil {
-		d.Ended(t.key, &functions.Message{Target: t.function, Key: []byte(t.callerKey)}, t.tracked)
+		d.Ended(t.key, &functions.Message{Target: t.function, Key: []byte(t.callerKey)})
 	}
 	if t.cancel != nil {
 		t.cancel()
