@@ -23,22 +23,23 @@ type Log struct {
 	storage Storage
 	prefix  string // ends in '/'
 
-	mu      sync.Mutex    // guards what follows
-	ended   error         // of the term: why nothing can be appended
-	opened  bool          // Latest came through
-	numbers []uint64      // of manifests that exist, ascending
-	seal    []byte        // the last line of the latest of them
-	writing chan struct{} // closed when the Append under way is over; nil without one
-	coming  []byte        // the last line of what it writes
-	term    uint64        // the highest of any manifest that Latest met
-	minTerm uint64        // of further manifests: above that of every write that may still arrive
-	files   map[uint64][]FileRef
-	doomed  map[string]bool // files that are nobody's unless a kept manifest names them
+	mu      sync.Mutex        // guards what follows
+	ended   error             // of the term: why nothing can be appended
+	opened  bool              // Latest came through
+	numbers []uint64          // of manifests that exist, ascending
+	seal    []byte            // the last line of the latest of them
+	writing chan struct{}     // closed when the Append under way is over; nil without one
+	coming  []byte            // the last line of what it writes
+	term    uint64            // the highest of any manifest that Latest met
+	minTerm uint64            // of further manifests: above that of every write that may still arrive
+	indexed map[uint64]bool   // the manifests that lastUse covers
+	lastUse map[string]uint64 // by file, the newest manifest that names it
+	doomed  map[string]bool   // files that are nobody's unless a kept manifest names them
 }
 
 // OpenLog makes a log of the manifests below a prefix such as "jobs/ab12". It reads nothing.
 func OpenLog(storage Storage, prefix string) *Log {
-	return &Log{storage: storage, prefix: strings.TrimSuffix(prefix, "/") + "/", files: map[uint64][]FileRef{}}
+	return &Log{storage: storage, prefix: strings.TrimSuffix(prefix, "/") + "/", indexed: map[uint64]bool{}, lastUse: map[string]uint64{}}
 }
 
 // Name is the name of a file of this log's job, for snapshots and bases: they belong below the prefix.
@@ -141,7 +142,7 @@ func (l *Log) Latest(ctx context.Context) (*Manifest, error) {
 	defer l.mu.Unlock()
 	l.opened, l.numbers, l.seal, l.doomed, l.term = true, found.numbers, seal, doomed, found.term
 	if latest != nil {
-		l.files[latest.Number] = latest.Files()
+		l.index(latest.Number, latest.Files())
 		l.term = max(l.term, latest.Term)
 	}
 	return latest, nil
@@ -264,7 +265,7 @@ func (l *Log) Append(ctx context.Context, m *Manifest) error {
 		return fmt.Errorf("append manifest %d: %w", m.Number, err)
 	}
 	l.numbers, l.seal = append(l.numbers, m.Number), lastLine(b)
-	l.files[m.Number] = files
+	l.index(m.Number, files)
 	return nil
 }
 
@@ -414,32 +415,42 @@ func (l *Log) Sweep(ctx context.Context, oldest uint64, inUse func(name string) 
 	return nil
 }
 
-// named is every file that the kept manifests name; those of earlier terms are read once.
+// index notes the files of a manifest. The caller holds the lock.
+func (l *Log) index(number uint64, files []FileRef) {
+	l.indexed[number] = true
+	for _, ref := range files {
+		l.lastUse[ref.Name] = max(l.lastUse[ref.Name], number)
+	}
+}
+
+// named returns the files of the kept manifests and of any newer ones. It reads those of earlier terms once.
 func (l *Log) named(ctx context.Context, kept []uint64) (map[string]bool, error) {
-	named := map[string]bool{}
 	err := concurrently(len(kept), maxRequests, func(i int) error {
 		l.mu.Lock()
-		files, known := l.files[kept[i]]
+		known := l.indexed[kept[i]]
 		l.mu.Unlock()
-		if !known {
-			m, err := l.Get(ctx, kept[i])
-			if err != nil {
-				return err
-			}
-			files = m.Files()
+		if known {
+			return nil
+		}
+		m, err := l.Get(ctx, kept[i])
+		if err != nil {
+			return err
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if !known {
-			l.files[kept[i]] = files
-		}
-		for _, ref := range files {
-			named[ref.Name] = true
-		}
+		l.index(m.Number, m.Files())
 		return nil
 	})
-	if err != nil {
+	if err != nil || len(kept) == 0 {
 		return nil, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	named := map[string]bool{}
+	for name, last := range l.lastUse {
+		if last >= kept[0] {
+			named[name] = true
+		}
 	}
 	return named, nil
 }
@@ -465,12 +476,16 @@ func (l *Log) Names(ctx context.Context, prefix string) (names, empty bool, err 
 func (l *Log) forget(number uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, ref := range l.files[number] {
-		if strings.HasPrefix(ref.Name, l.prefix) {
-			l.doomed[ref.Name] = true
+	for name, last := range l.lastUse {
+		if last > number {
+			continue
+		}
+		delete(l.lastUse, name)
+		if strings.HasPrefix(name, l.prefix) {
+			l.doomed[name] = true
 		}
 	}
-	delete(l.files, number)
+	delete(l.indexed, number)
 	l.numbers = l.numbers[1:]
 }
 
