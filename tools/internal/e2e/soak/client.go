@@ -131,6 +131,17 @@ func (c client) apply(ctx context.Context, line string, applied ...string) error
 	})
 }
 
+// recreateJob deletes a job, and deploys its document again.
+func (c client) recreateJob(ctx context.Context, name string) error {
+	if err := c.apply(ctx, "cancel "+name); err != nil {
+		return err
+	}
+	if err := c.apply(ctx, "delete "+name, "unknown-job"); err != nil {
+		return err
+	}
+	return c.apply(ctx, "deploy -f "+name+".yaml")
+}
+
 // withRole returns a client with a new token.
 func (c client) withRole(ctx context.Context, role, namespace string) (client, error) {
 	created := client{cluster: c.cluster}

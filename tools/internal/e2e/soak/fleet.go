@@ -10,6 +10,14 @@ import (
 // fleetSize exceeds the cluster's slots, so jobs must sleep for others to run.
 const fleetSize = 50
 
+// A job's events and deltas take about 100 wakes to reach their limits, and would look like a leak until
+// then. So the first job wakes often enough to get there during the warm-up, and the others are replaced
+// after meanLife requests on average.
+const (
+	veteranEvery = 3 // requests
+	meanLife     = 3
+)
+
 const purseDocument = `{kind: weir.v1/job, spec: {name: %[1]s, namespace: %[1]s, restart: {maxDelay: 2s}, %[3]s}}
 ---
 {kind: weir.v1/module, spec: {file: %[2]s.wasm, limits: {time: 1s}}}
@@ -52,6 +60,7 @@ type fleet struct {
 	random   *rand.Rand
 	jobs     []*purse
 	requests int
+	replaced int
 }
 
 func (f *fleet) setUp(ctx context.Context) error {
@@ -67,7 +76,16 @@ func (f *fleet) setUp(ctx context.Context) error {
 
 func (f *fleet) callOne(ctx context.Context) error {
 	f.requests++
-	return f.jobs[f.random.IntN(len(f.jobs))].deposit(ctx, 1)
+	if f.requests%veteranEvery == 0 {
+		return f.jobs[0].deposit(ctx, 1)
+	}
+	p := f.jobs[1+f.random.IntN(len(f.jobs)-1)]
+	if err := p.deposit(ctx, 1); err != nil || f.random.IntN(meanLife) > 0 {
+		return err
+	}
+	p.balance = 0
+	f.replaced++
+	return p.recreateJob(ctx, p.name)
 }
 
 func (f *fleet) callAll(ctx context.Context) error {

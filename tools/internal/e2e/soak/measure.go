@@ -55,13 +55,19 @@ func measureNode(ctx context.Context, n *node, token string) (measurement, error
 	return m, nil
 }
 
+// cachedModule matches the files that only count by number. A new leader stores each module when it first
+// needs it, which may be long after the warm-up.
+var cachedModule = regexp.MustCompile(`^/(cache|modules)/`)
+
 // measureDirectory skips files that are deleted during the walk.
 func measureDirectory(dir string) (measurement, error) {
 	m := measurement{}
 	return m, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 		if err == nil {
 			m[diskFiles]++
-			m[diskBytes] += info.Size()
+			if !cachedModule.MatchString(path[len(dir):]) {
+				m[diskBytes] += info.Size()
+			}
 		} else if path != dir && errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}

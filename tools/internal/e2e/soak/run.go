@@ -81,6 +81,7 @@ func runTest(ctx context.Context, c *cluster, summary *report) error {
 	summary.totals = r.model.Totals()
 	summary.totals["idempotent request"], summary.totals["second tenant's action"] = r.users.replies, r.tenant.checked
 	summary.totals["request to a small job"], summary.totals["restore with a replay"] = r.fleet.requests, r.undo.cycles
+	summary.totals["replaced small job"] = r.fleet.replaced
 	if err := context.Cause(ctx); err != errFinished {
 		return err
 	}

@@ -110,11 +110,5 @@ func (t *tenant) sendCommands(ctx context.Context) error {
 
 // recreate frees the state quota, and exposes whatever a deleted job leaves behind.
 func (t *tenant) recreate(ctx context.Context) error {
-	if err := t.apply(ctx, "cancel noisy"); err != nil {
-		return err
-	}
-	if err := t.apply(ctx, "delete noisy", "unknown-job"); err != nil {
-		return err
-	}
-	return t.apply(ctx, "deploy -f noisy.yaml")
+	return t.recreateJob(ctx, "noisy")
 }
