@@ -23,26 +23,21 @@ var ErrLeaderChanged = errors.New("another JobManager has become the leader")
 func AwaitFailedLeader(ctx context.Context, storage checkpoint.Storage, process string) (leadership uint64, cause string, err error) {
 	var seen hosthealth.Complaint
 	var due time.Time
-	writesFail := false // if so, the check repeats, so that the wait counts from the end of the outage
 	for hosthealth.Sleep(ctx, hosthealth.Tick) {
 		complaint, latest, err := currentComplaint(ctx, storage)
+		expired := !time.Now().Before(due)
 		if err == nil && complaint.About(latest) {
-			if *complaint != seen || latest != leadership {
-				seen, leadership = *complaint, latest
-				due = time.Now().Add(max(dismissalTime, time.Until(due)))
-			}
-			early := time.Now().Before(due)
-			if early && !writesFail {
-				continue
-			}
 			err = hosthealth.Try(ctx, func(ctx context.Context) error { return hosthealth.CheckWrite(ctx, storage, process) })
-			writesFail = err != nil
-			if !early && !writesFail {
-				return leadership, seen.Cause, nil
-			}
 		}
-		if err != nil {
+		switch {
+		case err != nil:
 			due = time.Now().Add(hosthealth.SettleTime) // the outage may have been the leader's too
+		case !complaint.About(latest):
+		case *complaint != seen || latest != leadership: // the leader's time counts from a write that worked
+			seen, leadership = *complaint, latest
+			due = time.Now().Add(max(dismissalTime, time.Until(due)))
+		case expired:
+			return leadership, seen.Cause, nil
 		}
 	}
 	return 0, "", ctx.Err()
