@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/internal/testenv/binary"
 	"github.com/weir-run/weir/tools/internal/bench/machine"
+	"github.com/weir-run/weir/tools/internal/bench/page"
 )
 
 // samples is the number of deployments of which a figure is the mean.
@@ -42,7 +43,7 @@ func (b *bench) server(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	b.report("Memory per idle job, MiB", full/(1<<20)/float64(b.jobs), "workerd", peer.mib)
+	b.report(page.IdleMemoryMeasure, full/(1<<20)/float64(b.jobs), "workerd", peer.mib)
 
 	if err := errors.Join(s.Stop(), s.Restart(ctx), callAll(ctx, jobs)); err != nil {
 		return err

@@ -15,3 +15,16 @@ type DensityRow struct {
 	Against string  `json:"against,omitempty"`
 	Other   float64 `json:"other,omitempty"`
 }
+
+// IdleMemoryMeasure names the row that the README repeats.
+const IdleMemoryMeasure = "Memory per idle job, MiB"
+
+// IdleMemory returns the value of that row, or 0 if it was not measured.
+func (r *DensityRun) IdleMemory() float64 {
+	for _, row := range r.Rows {
+		if row.Measure == IdleMemoryMeasure {
+			return row.Value
+		}
+	}
+	return 0
+}
