@@ -57,10 +57,12 @@ func diary(bad bool) runtimetest.Module {
 // replayer has deployed the bad version after the good one, which has written "a" for ann.
 type replayer struct {
 	undoer
-	point   string
-	points  functions.RestorePoints
-	adjust  func(*functions.Job) // optional
-	latency atomic.Int64         // of the service
+	point    string
+	points   functions.RestorePoints
+	adjust   func(*functions.Job) // optional
+	latency  atomic.Int64         // of the service
+	status   atomic.Int64         // likewise; 0 means 200
+	requests atomic.Int64
 }
 
 func replayTest(t *testing.T, test func(*replayer)) {
@@ -72,11 +74,12 @@ func replayTest(t *testing.T, test func(*replayer)) {
 				r.Configure = func(c *taskmanager.Config) {
 					withSchedules(c)
 					c.CallService = func(ctx context.Context, _ *router.ServiceRequest) (router.ServiceResponse, error) {
+						r.requests.Add(1)
 						select {
 						case <-time.After(time.Duration(r.latency.Load()) + 100*time.Millisecond):
 						case <-ctx.Done():
 						}
-						return router.ServiceResponse{Status: 200, Body: []byte("r")}, ctx.Err()
+						return router.ServiceResponse{Status: cmp.Or(int(r.status.Load()), 200), Body: []byte("r")}, ctx.Err()
 					}
 				}
 				r.Start()

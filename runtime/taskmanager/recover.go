@@ -70,14 +70,14 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 	for _, id := range s.replay.Unfinished {
 		unfinished[string(id)] = true
 	}
-	var results map[uint64]int64
+	var endings map[uint64]inputlog.Ending
 	if len(s.plan.Job.Services) > 0 && loading.HoldsInput(m.Loads) {
-		if results, err = inputlog.PendingResults(ctx, &s.worker.storage, m); err != nil {
+		if endings, err = inputlog.Endings(ctx, &s.worker.storage, m); err != nil {
 			return fmt.Errorf("read the input to replay: %w", err)
 		}
 	}
 	for _, t := range s.worker.tasks {
-		t.calls.HoldResults(results)
+		t.calls.KeepPlaces(endings)
 		t.scope.Unfinished, t.scope.Repeats = unfinished, s.replay.Quiet && len(m.Replay.Cursors) == 0
 	}
 	return nil

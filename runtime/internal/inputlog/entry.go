@@ -40,7 +40,7 @@ const (
 	// Watermark has fired event-time timers. Message.Time is the job's watermark, and Value identifies the
 	// settings that gave records their times.
 	Watermark
-	Result // a service call has ended; Value is its key in the state
+	Result // a service call has ended; see SetResult
 )
 
 // Flags are properties of an entry. Their bits are stored.
@@ -53,6 +53,8 @@ const (
 	NoKey                       // see router.Rejected
 	Final                       // likewise
 	Oversized                   // see router.Record
+	Known                       // see Outcome
+	Cancelled                   // likewise
 )
 
 // Entry is one item of the log. Its bytes belong to its buffer or file.

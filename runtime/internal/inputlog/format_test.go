@@ -29,6 +29,9 @@ func TestFormatOneStaysReadable(t *testing.T) {
 	for _, kind := range []Kind{Timer, Progress, Watermark, Result} {
 		b.Add(&Entry{Kind: kind, Accepted: 10, Message: functions.Message{Time: 20}})
 	}
+	var result Entry
+	result.SetResult(2, "ann", "call", Outcome{499, true, true})
+	b.Add(&result)
 	var file bytes.Buffer
 	w, ref := checkpoint.NewWriter(&file), checkpoint.FileRef{Name: "input"}
 	err := errors.Join(b.Write(w, 7), (&Replay{Entries: 2, Quiet: true, Resume: []router.Position{{Partition: partition}}}).Write(w), w.Close(&ref))
@@ -44,7 +47,7 @@ func TestFormatOneStaysReadable(t *testing.T) {
 		read = append(read, *e)
 		return nil
 	})
-	if err != nil || len(read) != 6 || read[3].Time() != 15 || read[1].Checkpoint != 7 || !reflect.DeepEqual(read[1].Record(), record) {
+	if err != nil || len(read) != 7 || read[6].outcome() != (Outcome{499, true, true}) || read[3].Time() != 15 || read[1].Checkpoint != 7 || !reflect.DeepEqual(read[1].Record(), record) {
 		t.Fatalf("%+v, %v", read, err)
 	}
 	if m := read[0].Request(nil); AcceptedAt(&m) != 9 || !Acknowledged(&m) || bytes.Contains(m.Ext, []byte("1234")) || maps.Collect(read[0].Offsets)[partition] != 42 {

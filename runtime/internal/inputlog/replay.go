@@ -83,6 +83,15 @@ func (c Cursors) With(others Cursors) Cursors {
 // ScanPending visits the entries that a checkpoint has yet to replay, with their numbers from 1. It
 // visits all shared entries, because positions and watermarks show whether those have been passed.
 func ScanPending(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest, visit func(int64, *Entry) error) error {
+	return scanReplay(ctx, storage, m, func(number int64, e *Entry, passed bool) error {
+		if passed && !e.Shared() {
+			return nil
+		}
+		return visit(number, e)
+	})
+}
+
+func scanReplay(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest, visit func(number int64, e *Entry, passed bool) error) error {
 	if !loading.HoldsInput(m.Loads) {
 		return nil
 	}
@@ -100,21 +109,6 @@ func ScanPending(ctx context.Context, storage checkpoint.Storage, m *checkpoint.
 		if e.Kind != Record {
 			passed = byGroup[functions.GroupOf(functions.Hash(e.Message.Key), m.KeyGroups)]
 		}
-		if number <= passed && !e.Shared() {
-			return nil
-		}
-		return visit(number, e)
-	})
-}
-
-// PendingResults returns the Time of each Result that a checkpoint has yet to replay, by the hash of its Value.
-func PendingResults(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (map[uint64]int64, error) {
-	places := map[uint64]int64{}
-	return places, ScanPending(ctx, storage, m, func(_ int64, e *Entry) error {
-		if e.Kind == Result {
-			call := functions.Hash(e.Message.Value)
-			places[call] = cmp.Or(places[call], e.Time())
-		}
-		return nil
+		return visit(number, e, number <= passed)
 	})
 }

@@ -130,10 +130,10 @@ func (rd *Reader) keepTimer(name []byte, d *delayed.Entry) {
 	}
 }
 
-// keepResult keeps the place at which a call has ended.
-func (rd *Reader) keepResult(name string, caller *functions.Message) {
-	if !rd.kept.readsAgain() {
-		rd.keep(&inputlog.Entry{Kind: inputlog.Result, Message: functions.Message{Target: caller.Target, Key: caller.Key, Value: []byte(name)}})
+// keepResult keeps the end of a call. A replay keeps only one that contradicts the log.
+func (rd *Reader) keepResult(e *inputlog.Entry, differs bool) {
+	if !rd.kept.readsAgain() || differs {
+		rd.keep(e)
 	}
 }
 

@@ -38,6 +38,8 @@ type keptReplay struct {
 	passed     int64  // the number of the last entry
 	checkpoint uint64 // of the entries that may still be queued
 	unordered  bool   // the replay was stuck, so entries no longer wait
+	passedAt   int64  // by Scope.Steady
+	polling    bool   // a key keeps making calls, so entries no longer wait for those of their keys
 	round      rounds
 	ledger     *erased.Ledger
 	mark       string // see markAt
@@ -144,8 +146,6 @@ func (rd *Reader) replayKept() (err error) {
 				return nil
 			}
 			continue
-		case rd.awaitsCall(&e.Entry):
-			return rd.calls.ReleaseResults(e.Message.Key)
 		case rd.waits(&e.Entry), in != nil && in.held():
 			return nil
 		case in != nil:
@@ -154,7 +154,7 @@ func (rd *Reader) replayKept() (err error) {
 			n, err = rd.replayEntries(k.pending[:min(room, len(k.pending))])
 		}
 		k.passed, k.pending, room = max(k.passed, k.pending[n-1].number), k.pending[n:], room-n
-		rd.scope.Worked, rd.progress.at = true, rd.scope.Steady
+		rd.scope.Worked, rd.progress.at, k.passedAt = true, rd.scope.Steady, rd.scope.Steady
 		rd.scope.Changed()
 	}
 	return err
@@ -193,7 +193,7 @@ func (rd *Reader) replayEntries(entries []numbered) (int, error) {
 		}
 		return 1, err
 	case e.Kind == inputlog.Result:
-		return 1, rd.calls.ReleaseResult(string(e.Message.Value), e.Time())
+		return 1, rd.calls.PassPlace(string(e.Message.Value), e.Time())
 	case e.Kind == inputlog.Watermark:
 		rd.watermarks.replayed = max(rd.watermarks.replayed, e.Message.Time)
 	case e.Kind == inputlog.Record:
@@ -220,8 +220,19 @@ func (rd *Reader) waits(e *inputlog.Entry) bool {
 	return !rd.kept.unordered && queued || rd.awaitsCall(e)
 }
 
+// awaitsCall reports whether an entry waits for a call of its key. That orders the calls of new code.
 func (rd *Reader) awaitsCall(e *inputlog.Entry) bool {
-	return !rd.kept.unordered && e.Flags&inputlog.Idle != 0 && rd.calls.Awaits(e.Message.Key)
+	k := &rd.kept
+	if k.unordered || k.polling || e.Flags&inputlog.Idle == 0 {
+		return false
+	}
+	began, found := rd.calls.NewestDue(e.Message.Key)
+	k.polling = found && began-max(k.passedAt, k.round.began) >= awaitMillis
+	if k.polling {
+		rd.scope.Log.Warn("a key keeps making service calls, so replayed requests and timers no longer wait for the calls of new code; "+
+			"compare the state with the point that undoes the restore", "warning", "replay-reordered", "subject", loading.KeptInput)
+	}
+	return found && !k.polling
 }
 
 // behind returns a source that has unread records from before an entry, and their number.

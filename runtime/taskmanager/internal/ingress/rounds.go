@@ -19,8 +19,10 @@ const (
 // has read the payment that prevents it.
 //
 // A round has the entries of roundMillis of the original time. The next one begins when all tasks have
-// passed them, and no message is queued or in flight. Service calls and retries take real time, so they
-// get as much of it as they had at first. Tasks report their state as the load loading.Round. A checkpoint
+// passed them, no message is queued or in flight, and the calls that had ended by then have ended again.
+// Other calls and retries get as much real time as they had at first.
+//
+// Tasks report their state as the load loading.Round. A checkpoint
 // is a consistent cut, so its sum is the state of the job. A single task needs no checkpoint.
 type rounds struct {
 	end       int64           // of the current round, by inputlog.Entry.Time
@@ -32,7 +34,7 @@ type rounds struct {
 
 // hasMessages reports whether the task has work that can run at once.
 func (rd *Reader) hasMessages() bool {
-	return rd.queue.Bytes() > 0 || rd.executor.Timers.Due() <= rd.scope.Cutoff() || rd.clock.Due()
+	return rd.queue.Bytes() > 0 || rd.executor.Timers.Due() <= rd.scope.Cutoff() || rd.clock.Due() || rd.calls.Unsettled()
 }
 
 // roundState returns the task's part of loading.Round, without regard to messages between tasks.
@@ -48,7 +50,7 @@ func (rd *Reader) roundState() checkpoint.Load {
 		state.HeldAt = min(state.HeldAt, k.round.end)
 	}
 	switch {
-	case rd.hasMessages() || state.HeldAt == 0 || rd.clock.Enabled() && rd.clock.Input() < rd.watermarks.replayed:
+	case rd.hasMessages() || state.HeldAt == 0 || rd.calls.Overdue() || rd.clock.Enabled() && rd.clock.Input() < rd.watermarks.replayed:
 		state.Stage = checkpoint.LoadReading
 	case rd.queue.ParkedBytes() > 0 || rd.clock.Lags() || rd.calls.ExpectsResult(rd.scope.Steady-awaitMillis):
 		state.Stage = checkpoint.LoadProcessing
@@ -68,6 +70,7 @@ func (rd *Reader) nextRound() bool {
 		return false
 	}
 	rd.scope.Worked = true
+	rd.calls.EndRound()
 	if len(r.unset) > 0 {
 		k.pending, r.unset = append(r.unset, k.pending...), nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stepresult"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -54,7 +55,7 @@ func (d *Dispatcher) Abort(writes []statestore.Entry, function uint16, key []byt
 		tickets = append(tickets, t)
 	}
 	for _, t := range tickets {
-		d.forget(t)
+		d.end(t, inputlog.Outcome{Cancelled: true})
 		writes = append(writes, t.entry())
 	}
 	return writes

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -39,6 +40,9 @@ func (a *attempt) run(send router.CallService) {
 func (d *Dispatcher) start(t *ticket, service *functions.Service) error {
 	job := d.Scope.Plan.Job
 	switch {
+	case !t.forgotten && d.places.withholds(t):
+		d.places.unsent[t.key] = t
+		return nil
 	case service == nil:
 		return d.failUnsent(t, "the job no longer declares this service")
 	case job.HTTP.CallsDisabled || d.Send == nil:
@@ -90,7 +94,8 @@ func (d *Dispatcher) finish(r *attempt) error {
 	if location := c.redirectIn(r); location != "" {
 		return d.follow(c, r, location)
 	}
-	r.resumed = r.resumed || d.mayRepeatUndone(caller, edition)
+	asBefore := t.first.Known && int(t.first.Status) == r.response.Status // as it ended before a restore
+	r.resumed = r.resumed || !asBefore && d.mayRepeatUndone(caller, edition)
 	wait, retry := c.record(r, d.Scope.Plan.Job.Service(c.Service), edition, d.Scope.Now)
 	t.unrecorded = false
 	d.health.attempted(t, c.LastError)
@@ -100,7 +105,7 @@ func (d *Dispatcher) finish(r *attempt) error {
 		return d.openStream(t, c, &r.response)
 	}
 	if !retry {
-		return d.complete(t, c, c.resultOf(r))
+		return d.completeInPlace(t, c, c.resultOf(r))
 	}
 	if body := r.response.Body; r.err == nil && max(edition, caller.Edition).ExtendsCalls() {
 		c.Earlier = &earlierResponse{r.response.Status, body[:min(len(body), maxEarlierBytes)]}
@@ -112,7 +117,7 @@ func (d *Dispatcher) finish(r *attempt) error {
 // complete replaces a call with the message that carries its last result.
 func (d *Dispatcher) complete(t *ticket, c *call, r result) error {
 	r.unknown = r.failure != "" && c.Parts == 0 && c.mayHaveActed(t)
-	d.forget(t)
+	d.end(t, inputlog.Outcome{Status: uint16(r.Status), Known: !r.unknown, Cancelled: r.cancelled})
 	d.count(c, true)
 	d.Queue.Append(c.message(r))
 	return d.write(t, t.entry())

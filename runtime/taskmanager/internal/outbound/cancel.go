@@ -64,6 +64,9 @@ func (d *Dispatcher) cancelTagged(m *functions.Message, op *abi.Op) {
 	delete(d.tags, l)
 }
 
+// Unsettled reports whether Settle has results to queue.
+func (d *Dispatcher) Unsettled() bool { return len(d.endings) > 0 }
+
 // Settle queues the results of the calls that this turn has ended. Call it after the turn's
 // invocations, so that both are in one epoch.
 func (d *Dispatcher) Settle() error {
@@ -73,7 +76,9 @@ func (d *Dispatcher) Settle() error {
 		switch {
 		case c == nil:
 		case e.cause == errCancelled:
-			err = d.complete(e.ticket, c, failure(abi.StatusCancelled, errCancelled.Error()))
+			r := failure(abi.StatusCancelled, errCancelled.Error())
+			r.cancelled = true
+			err = d.complete(e.ticket, c, r)
 		default:
 			err = d.breakStream(e.ticket, c, e.cause)
 		}

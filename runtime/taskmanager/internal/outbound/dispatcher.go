@@ -21,6 +21,7 @@ import (
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -79,10 +80,10 @@ type Dispatcher struct {
 	userBytes   int // the part of bytes that end users caused
 	users       share.Tally
 	health      health
-	early       earlyResults
+	places      places
 
-	// Ended, if set, is called when a call ends.
-	Ended func(name string, caller *functions.Message)
+	// Ended, if set, gets the end of each call, and whether it differs from the one before a restore.
+	Ended func(e *inputlog.Entry, differs bool)
 
 	committed atomic.Uint64 // the last committed trigger
 	awaited   atomic.Bool   // a call waits for a commit
@@ -105,17 +106,6 @@ func (d *Dispatcher) Pending() int { return len(d.tickets) }
 // Awaits reports whether any function with a key has a call without a result.
 func (d *Dispatcher) Awaits(key []byte) bool {
 	return len(d.callers) > 0 && d.callers[functions.Hash(key)] > 0
-}
-
-// ExpectsResult reports whether a call is pending that began after a time of Scope.Steady, and whose
-// result neither another job nor the replay holds.
-func (d *Dispatcher) ExpectsResult(after int64) bool {
-	for _, t := range d.tickets {
-		if t.tracked > after && t.waitingSince == 0 && d.early.held[t.key] == nil {
-			return true
-		}
-	}
-	return false
 }
 
 // Bytes returns the size of the calls that Pending counts, less the reserve for end users.
@@ -228,13 +218,11 @@ func (d *Dispatcher) Turn() error {
 				r.ticket.cancel()
 			}
 		}
-		if d.holdsBack(r) {
-			d.Scope.Changed() // the replay's round may be waiting for it
-		} else if err := d.finish(r); err != nil {
+		if err := d.finish(r); err != nil {
 			return err
 		}
 	}
-	if err := d.limitEarly(); err != nil {
+	if err := d.limitHeld(); err != nil {
 		return err
 	}
 	for len(d.uncommitted) > 0 && d.uncommitted[0].created < d.committed.Load() {

@@ -49,7 +49,9 @@ func (d *Dispatcher) Restore() error {
 // adopt tracks a restored call, which waits for its alarm unless its response had begun.
 func (d *Dispatcher) adopt(e *statestore.Entry, c *call) *ticket {
 	t := d.track(e, c)
-	t.unrecorded = t.due <= time.Now().UnixMilli() && c.UnsentUntil != d.Attempt
+	if !t.first.Cancelled || !d.places.early(t) { // otherwise the input log knows whether it was sent
+		t.unrecorded = t.unrecorded || t.due <= time.Now().UnixMilli() && c.UnsentUntil != d.Attempt
+	}
 	t.line.callee = cmp.Or(c.Callee, t.line.callee)
 	if c.Parts > 0 {
 		d.endings = append(d.endings, ending{t, errInterrupted})

@@ -20,6 +20,8 @@ type result struct {
 	complete bool   // abi.HeaderComplete
 	unknown  bool   // abi.HeaderUnknown
 	more     bool   // abi.HeaderMore
+
+	cancelled bool // by the caller
 }
 
 func failure(status int, text string) result {

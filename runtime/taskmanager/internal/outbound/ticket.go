@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -32,12 +33,12 @@ type ticket struct {
 	release      *router.ServiceRequest // nil unless the service is a job
 	waitingSince int64                  // by Scope.Now; 0 until its first router.ErrWaiting
 
-	tracked   int64  // by Scope.Steady
-	place     int64  // see placeOf
-	caller    uint64 // the hash of the key that made it
-	callerKey string // only for Dispatcher.Ended
-	eventTime int64  // of its result
-	function  uint16 // receives its result
+	tracked   int64           // by Scope.Steady
+	first     inputlog.Ending // see places
+	caller    uint64          // the hash of the key that made it
+	callerKey string          // only for Dispatcher.Ended
+	eventTime int64           // of its result
+	function  uint16          // receives its result
 }
 
 func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
@@ -45,7 +46,8 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	t.eventTime, t.function = c.timer.Message.Time, c.timer.Message.Target
 	d.tickets[t.key] = t
 	t.caller, t.tracked = functions.Hash(c.timer.Message.Key), d.Scope.Steady
-	t.place = d.placeOf(e.Key, c)
+	t.first = d.firstEnding(e.Key, c)
+	t.unrecorded = t.first.Cancelled && !t.first.Known
 	if d.Ended != nil {
 		t.callerKey = string(c.timer.Message.Key)
 	}
@@ -62,12 +64,21 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	return t
 }
 
+// end forgets a call that is not sent again.
+func (d *Dispatcher) end(t *ticket, o inputlog.Outcome) {
+	o.Cancelled = o.Cancelled && t.stream == nil
+	if d.Ended != nil {
+		var e inputlog.Entry
+		e.SetResult(t.function, t.callerKey, t.key, o)
+		d.Ended(&e, t.first.Known && o != t.first.Outcome)
+	}
+	d.forget(t)
+}
+
 // forget stops tracking a call, and cancels its request.
 func (d *Dispatcher) forget(t *ticket) {
 	t.forgotten = true
-	if d.Ended != nil {
-		d.Ended(t.key, &functions.Message{Target: t.function, Key: []byte(t.callerKey)})
-	}
+	d.places.remove(t)
 	if t.cancel != nil {
 		t.cancel()
 	}

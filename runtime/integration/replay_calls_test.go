@@ -1,0 +1,131 @@
+package integration_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/replayplan"
+	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// callDiary appends each word to its state, and the status of each result, with ? if its outcome is unknown.
+// The words c, x and l make a call, cancel it, and send t later. meanings replaces words and statuses.
+func callDiary(meanings map[string]string) runtimetest.Module {
+	handlers := []functions.HandlerSpec{{Name: "done", Access: "internal"}}
+	return runtimetest.Module{{Type: "t/diary", States: []string{"text"}, Handlers: handlers, Run: func(c *runtimetest.Call) error {
+		word := string(c.Value)
+		if status := abi.PseudoHeader(c.Ext, abi.HeaderStatus); status != nil {
+			word = string(status) + strings.Repeat("?", len(abi.PseudoHeader(c.Ext, abi.HeaderUnknown)))
+		}
+		if meaning, ok := meanings[word]; ok {
+			word = meaning
+		} else {
+			c.Set(0, append(slices.Clone(c.States[0]), word...))
+		}
+		tag := abi.AppendHeader(nil, abi.HeaderTag, "t")
+		switch word {
+		case "c":
+			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("done"), Ext: tag})
+		case "x":
+			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Ext: abi.AppendHeader(tag, abi.HeaderCancel, "1")})
+		case "l":
+			c.SendLater("t/diary", c.Key, []byte("t"), 1500, "")
+		}
+		return nil
+	}}}
+}
+
+func oneCallAtATime(job *functions.Job) {
+	job.Services[0].Concurrency = 1
+	job.Modules[0].Description.Features = []string{abi.Edition2.Feature()} // for cancelling
+}
+
+func callOrderTest(t *testing.T, test func(*replayer)) {
+	orderTest(t, func(r *replayer) {
+		r.Modules["good"] = callDiary(nil)
+		r.adjust = oneCallAtATime
+	}, test)
+}
+
+func (r *replayer) replayOn(module runtimetest.Module) {
+	r.Modules["fixed"] = module
+	r.deploy("fixed", 2)
+	request := r.request(replayplan.Input{})
+	request.KeepCode = true
+	r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
+}
+
+func TestAReplaySendsACancelledCallOnlyIfItIsNotCancelledAgain(t *testing.T) {
+	callOrderTest(t, func(r *replayer) {
+		r.latency.Store(int64(time.Hour))
+		r.write("ann", "c x b")
+		r.latency.Store(0)
+		r.hasAgain("ann", "acx499?b")
+		r.counts("requests", int(r.requests.Load()), 1)
+		r.replayOn(callDiary(map[string]string{"x": ""}))
+		r.has("ann", "ac200b")
+	})
+}
+
+func TestAReplayKnowsThatACancelledCallWasNotSent(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		r.Modules["calls"], r.adjust = callDiary(nil), oneCallAtATime
+		r.deploy("calls", 1)
+		r.point = r.keep()
+		r.latency.Store(int64(5 * time.Second))
+		r.write("bob", "c")
+		r.write("ann", "c x")
+		r.latency.Store(0)
+		r.hasAgain("ann", "acx499")
+		r.replayOn(callDiary(map[string]string{"x": ""}))
+		r.has("ann", "ac200")
+		r.replay(replayplan.Input{})
+		r.has("ann", "acx499?") // the other code has sent it
+	})
+}
+
+func TestAReplayWaitsForAServiceThatHasBecomeSlow(t *testing.T) {
+	callOrderTest(t, func(r *replayer) {
+		r.write("ann", "+c +l +b")
+		time.Sleep(2 * time.Second)
+		r.latency.Store(int64(20 * time.Second))
+		for _, crash := range []bool{false, true} {
+			r.replay(replayplan.Input{})
+			time.Sleep(5 * time.Second)
+			if crash {
+				r.Crash()
+				r.Start()
+			}
+			time.Sleep(time.Minute)
+			r.has("ann", "ac200lbt")
+		}
+	})
+}
+
+func TestAReplayGivesTheSameRefusalAtItsPlace(t *testing.T) {
+	for status, want := range map[int64]string{409: "acb409d", 501: "acb501d"} {
+		callOrderTest(t, func(r *replayer) {
+			r.status.Store(status)
+			r.latency.Store(int64(1400 * time.Millisecond))
+			r.write("ann", "c b d")
+			r.latency.Store(0)
+			r.hasAgain("ann", want)
+		})
+	}
+}
+
+func TestAReplayEndsAlthoughNewCodeKeepsCalling(t *testing.T) {
+	callOrderTest(t, func(r *replayer) {
+		r.write("ann", "c b d")
+		r.latency.Store(int64(time.Second))
+		r.replayOn(callDiary(map[string]string{"200": "c"}))
+		time.Sleep(90 * time.Second)
+		r.write("ann", "e")
+		r.has("ann", "acbde")
+		expectAttention(r.t, r.Cluster, "replay-reordered")
+	})
+}

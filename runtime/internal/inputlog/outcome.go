@@ -1,0 +1,58 @@
+package inputlog
+
+import (
+	"context"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Outcome says how a service call has ended.
+type Outcome struct {
+	Status    uint16
+	Known     bool // the caller could tell whether the call took effect
+	Cancelled bool // by the caller, before any response
+}
+
+// Ending is the first Result of a call.
+type Ending struct {
+	Outcome       // not Known if the call has ended differently in a replay
+	Place   int64 // its Entry.Time, or Passed
+}
+
+// Passed is the place of a Result that a replay has passed before the current attempt.
+const Passed = 1
+
+// SetResult makes e the end of a call, which has the key name in the state. Message.SenderKey has the status.
+func (e *Entry) SetResult(function uint16, key, name string, o Outcome) {
+	e.Kind, e.Flags, e.Source = Result, Known.If(o.Known)|Cancelled.If(o.Cancelled), nil
+	e.Message = functions.Message{Target: function, Key: []byte(key), Value: []byte(name), SenderKey: le.AppendUint16(nil, o.Status)}
+}
+
+func (e *Entry) outcome() Outcome {
+	var status [2]byte
+	copy(status[:], e.Message.SenderKey)
+	return Outcome{le.Uint16(status[:]), e.Flags&Known != 0, e.Flags&Cancelled != 0}
+}
+
+// Endings returns the calls in a checkpoint's replay, by the hash of their keys in the state.
+func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (map[uint64]Ending, error) {
+	endings := map[uint64]Ending{}
+	return endings, scanReplay(ctx, storage, m, func(_ int64, e *Entry, passed bool) error {
+		if e.Kind != Result {
+			return nil
+		}
+		call := functions.Hash(e.Message.Value)
+		first, repeated := endings[call]
+		switch {
+		case repeated:
+			first.Known = first.Known && first.Outcome == e.outcome()
+		case passed:
+			first = Ending{e.outcome(), Passed}
+		default:
+			first = Ending{e.outcome(), e.Time()}
+		}
+		endings[call] = first
+		return nil
+	})
+}
