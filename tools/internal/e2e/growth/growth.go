@@ -31,6 +31,9 @@ type Figure struct {
 	// Floor is the lowest level that growth is compared with. Without it, the work in progress or a
 	// bounded history that is still filling would count as a leak in a small figure.
 	Floor int64
+	// Limit, if set, decides instead of the slope. It is for a figure that rises to a known bound
+	// over more time than a run has.
+	Limit int64
 }
 
 // Finding is the judgement of one figure.
@@ -54,6 +57,13 @@ func (f Figure) Judge(samples []Sample) Finding {
 	found.Verdict = found.Slope.verdict()
 	if found.Verdict != TooShort && late > maxRatio*max(early, float64(f.Floor)) {
 		found.Verdict = Grows
+	}
+	switch {
+	case f.Limit == 0:
+	case late > float64(f.Limit):
+		found.Verdict = Grows
+	default:
+		found.Verdict = BelowLimit
 	}
 	return found
 }

@@ -48,3 +48,12 @@ func TestTable(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestALimitDecidesInsteadOfTheSlope(t *testing.T) {
+	samples := series(100, time.Minute, func(i int) int64 { return int64(i) })
+	for limit, want := range map[int64]growth.Verdict{0: growth.Grows, 50: growth.Grows, 100: growth.BelowLimit} {
+		if got := (growth.Figure{Unit: 1, Limit: limit}).Judge(samples).Verdict; got != want {
+			t.Errorf("limit %d: %s, want %s", limit, got, want)
+		}
+	}
+}

@@ -26,10 +26,11 @@ type Verdict string
 
 // Only Grows fails a run, and only Flat shows that a figure keeps to its limit.
 const (
-	Grows    Verdict = "**grows**"
-	Flat     Verdict = "flat"
-	TooNoisy Verdict = "too noisy to tell"
-	TooShort Verdict = "too short to tell"
+	Grows      Verdict = "**grows**"
+	Flat       Verdict = "flat"
+	BelowLimit Verdict = "below its limit"
+	TooNoisy   Verdict = "too noisy to tell"
+	TooShort   Verdict = "too short to tell"
 )
 
 // Slope is how fast a figure grows, in percent of its mean or its floor per hour.

@@ -20,6 +20,9 @@ var (
 	diskBytes      = growth.Figure{Name: "disk, MiB", Unit: 1 << 20, Floor: 32 << 20}
 	diskFiles      = growth.Figure{Name: "stored files and folders", Unit: 1, Floor: 200}
 	stateValues    = growth.Figure{Name: "state values", Unit: 1, Floor: 1000}
+
+	// A job merges 32 MiB of deltas before it writes a base without the deleted and expired values.
+	compactedBytes = growth.Figure{Name: "compacted files, MiB", Unit: 1 << 20, Floor: 32 << 20, Limit: 48 << 20}
 )
 
 // processFigures finds figures in a process's metrics and heap profile.
@@ -65,7 +68,10 @@ func measureDirectory(dir string) (measurement, error) {
 	return m, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 		if err == nil {
 			m[diskFiles]++
-			if !cachedModule.MatchString(path[len(dir):]) {
+			switch {
+			case filepath.Base(filepath.Dir(path)) == "base":
+				m[compactedBytes] += info.Size()
+			case !cachedModule.MatchString(path[len(dir):]):
 				m[diskBytes] += info.Size()
 			}
 		} else if path != dir && errors.Is(err, fs.ErrNotExist) {
