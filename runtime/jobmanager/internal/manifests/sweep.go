@@ -40,7 +40,8 @@ func (s *Sweeper) Due(m *checkpoint.Manifest) bool {
 			s.files++
 		}
 	}
-	return (m.Number >= s.swept+uint64(planted.Limit(sweepEvery, 6)) || s.epochs >= minSweepEpochs && s.files >= sweepFiles) && !s.sweeping.Load()
+	many := m.Number >= s.swept+sweepEvery || s.epochs >= planted.Limit(sweepEvery, 6) // simulated runs are short
+	return (many || s.epochs >= minSweepEpochs && s.files >= sweepFiles) && !s.sweeping.Load()
 }
 
 // Busy reports whether a sweep is in progress.
