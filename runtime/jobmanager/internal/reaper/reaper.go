@@ -30,7 +30,7 @@ type Reaper struct {
 
 // removal is a job that was deleted.
 type removal struct {
-	record *registry.Record
+	record registry.Tombstone
 	files  bool // all files except the tombstone are removed
 	state  bool // state in external backends is removed
 }
@@ -74,24 +74,24 @@ func (p *Reaper) Sweep(ctx context.Context) {
 }
 
 // keepsTombstone reports whether a tombstone has expired, but still lists unreleased reservations.
-func (p *Reaper) keepsTombstone(r *registry.Record) bool {
+func (p *Reaper) keepsTombstone(r registry.Tombstone) bool {
 	return time.Since(r.DeletedAt) >= registry.TombstoneRetention && len(p.Unreleased(r.Name)) > 0
 }
 
 // Schedule leaves a deleted job to the next sweep.
 func (p *Reaper) Schedule(ctx context.Context, r *registry.Record) {
 	p.release(ctx, r)
-	p.add(removal{record: r})
+	p.add(removal{record: r.Tombstone()})
 }
 
 // Remove deletes the files of a job whose tombstone is durable. Sweeps remove the rest.
 func (p *Reaper) Remove(ctx context.Context, r *registry.Record) {
 	p.release(ctx, r)
-	err := p.Registry.Remove(ctx, r)
+	err := p.Registry.Remove(ctx, r.Tombstone())
 	if err != nil {
 		p.Log.Warn("cannot remove the files of a deleted job; retrying later", "job", r.Name, "err", err)
 	}
-	p.add(removal{record: r, files: err == nil})
+	p.add(removal{record: r.Tombstone(), files: err == nil})
 	if p.Forget != nil { // in the background, because the backend may be down
 		p.Sweep(ctx)
 	}

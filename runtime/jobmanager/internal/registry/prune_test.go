@@ -17,7 +17,7 @@ func TestDeletedJobLeavesNoDirectories(t *testing.T) {
 	for _, name := range []string{FilesPrefix("ab") + "manifests/1", eventlog.Prefix("ab") + "1", recordName("job", 1), FilesPrefix("other") + "1"} {
 		err = errors.Join(err, storage.Create(t.Context(), name, func(io.Writer) error { return nil }))
 	}
-	if err := errors.Join(err, New(storage).Remove(t.Context(), &Record{UID: "ab", Name: "job", Sequence: 1, Deleted: true})); err != nil {
+	if err := errors.Join(err, New(storage).Remove(t.Context(), (&Record{UID: "ab", Name: "job", Sequence: 1, Deleted: true}).Tombstone())); err != nil {
 		t.Fatal(err)
 	}
 	if left, _ := filepath.Glob(filepath.Join(root, "*", "*")); len(left) != 1 || filepath.Base(left[0]) != "other" {

@@ -193,7 +193,7 @@ func (g *Registry) Vacate(ctx context.Context, job string) (above uint64, err er
 	case err != nil || r == nil:
 		return 0, err
 	case r.Deleted:
-		return r.Sequence, errors.Join(g.Remove(ctx, r), g.retire(ctx, r))
+		return r.Sequence, errors.Join(g.Remove(ctx, r.Tombstone()), g.retire(ctx, r.Tombstone()))
 	}
 	mine, err := g.own(ctx, recordName(job, r.Sequence))
 	if err == nil && mine == nil {
@@ -276,10 +276,22 @@ func (g *Registry) read(ctx context.Context, name string) (*Record, error) {
 	return r, nil
 }
 
+// Tombstone is what Remove needs of a deleted job's record, which is too large to keep for a day.
+type Tombstone struct {
+	Name, UID        string
+	DeletedAt        time.Time
+	file, kafkaOwner string
+}
+
+// Tombstone summarizes the record of a deleted job.
+func (r *Record) Tombstone() Tombstone {
+	return Tombstone{r.Name, r.UID, r.DeletedAt, recordName(r.Name, r.Sequence), r.kafkaOwner()}
+}
+
 // Remove deletes the files of the job with tombstone r, and the tombstone once it has expired.
 // Later records belong to a new job of the same name.
-func (g *Registry) Remove(ctx context.Context, r *Record) error {
-	tombstone := recordName(r.Name, r.Sequence)
+func (g *Registry) Remove(ctx context.Context, r Tombstone) error {
+	tombstone := r.file
 	for _, prefix := range []string{FilesPrefix(r.UID), eventlog.Prefix(r.UID), registryPrefix + r.Name + "/"} {
 		names, err := g.storage.List(ctx, prefix)
 		if err != nil {

@@ -74,7 +74,7 @@ func makeAgain(t *testing.T, g *Registry) *Record {
 func TestARecordIsNotWrittenBehindTheEndOfItsJob(t *testing.T) {
 	g, current, stale := saved(t)
 	current.Deleted, current.DeletedAt = true, time.Now()
-	if err := errors.Join(g.Save(t.Context(), current), g.Remove(t.Context(), current)); err != nil {
+	if err := errors.Join(g.Save(t.Context(), current), g.Remove(t.Context(), current.Tombstone())); err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Save(t.Context(), stale); !errors.Is(err, checkpoint.ErrExists) {
@@ -95,7 +95,7 @@ func TestADeletionThatGoesOnLateLeavesTheNextJobOfTheName(t *testing.T) {
 	for changes := range 3 * keptRecords {
 		g, current, _ := saved(t)
 		current.Deleted, current.DeletedAt = true, time.Now()
-		if err := errors.Join(g.Save(t.Context(), current), g.Remove(t.Context(), current)); err != nil {
+		if err := errors.Join(g.Save(t.Context(), current), g.Remove(t.Context(), current.Tombstone())); err != nil {
 			t.Fatal(err)
 		}
 		again := makeAgain(t, g)
@@ -104,7 +104,7 @@ func TestADeletionThatGoesOnLateLeavesTheNextJobOfTheName(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := g.Remove(t.Context(), current); err != nil {
+		if err := g.Remove(t.Context(), current.Tombstone()); err != nil {
 			t.Fatal(err)
 		}
 		if records, err := g.Load(t.Context()); err != nil || len(records) != 1 || records[0].UID != "cd34" {
@@ -116,7 +116,7 @@ func TestADeletionThatGoesOnLateLeavesTheNextJobOfTheName(t *testing.T) {
 func TestNothingIsLeftOfAJobThatWasDeletedADayAgo(t *testing.T) {
 	g, current, _ := saved(t)
 	current.Deleted, current.DeletedAt = true, time.Now().Add(-TombstoneRetention)
-	if err := errors.Join(g.Save(t.Context(), current), g.Remove(t.Context(), current)); err != nil {
+	if err := errors.Join(g.Save(t.Context(), current), g.Remove(t.Context(), current.Tombstone())); err != nil {
 		t.Fatal(err)
 	}
 	if names, err := g.storage.List(t.Context(), ""); err != nil || len(names) > 0 {

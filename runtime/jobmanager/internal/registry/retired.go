@@ -63,8 +63,8 @@ func (r *Record) kafkaOwner() (namespace string) {
 }
 
 // retire records the owner of a tombstone. The first owner of a name stays.
-func (g *Registry) retire(ctx context.Context, r *Record) error {
-	namespace := r.kafkaOwner()
+func (g *Registry) retire(ctx context.Context, r Tombstone) error {
+	namespace := r.kafkaOwner
 	if namespace == "" {
 		return nil
 	}

@@ -26,7 +26,7 @@ func TestKafkaOwnerOutlivesTheTombstone(t *testing.T) {
 		check("without Kafka", "")
 		r.Versions, r.Deleted, r.DeletedAt = make([]Version, 1), true, time.Now().Add(-age)
 		r.Versions[0].Job = functions.Job{Namespace: "red", Egresses: []functions.Egress{{}}}
-		if err := errors.Join(g.Save(t.Context(), r), g.Remove(t.Context(), r)); err != nil {
+		if err := errors.Join(g.Save(t.Context(), r), g.Remove(t.Context(), r.Tombstone())); err != nil {
 			t.Fatal(err)
 		}
 		check("deleted", "red")
