@@ -110,10 +110,24 @@ func (r *replayer) write(key, words string) {
 		if word[0] == '+' {
 			r.Broker.Produce("in", key, []byte(word[1:]))
 		} else {
-			r.ok(r.Tasks.Dispatch(r.t.Context(), &router.Call{Namespace: "default", Type: "t/diary", Key: []byte(key), Body: []byte(word), Idempotency: id}))
+			r.send(router.Call{Namespace: "default", Type: "t/diary", Key: []byte(key), Body: []byte(word), Idempotency: id})
 		}
 		time.Sleep(time.Second)
 	}
+}
+
+// send holds a request as the data plane does. A TaskManager learns of a replay's end after the JobManager.
+func (r *replayer) send(call router.Call) {
+	for range 10 {
+		answer, err := r.Tasks.Dispatch(r.t.Context(), new(call))
+		r.ok(answer, err)
+		if answer.Problem == nil || answer.Problem.Type != "job-not-running" {
+			return
+		}
+		r.t.Log("holding a request:", answer.Problem.Title)
+		time.Sleep(100 * time.Millisecond)
+	}
+	r.t.Fatal("the job takes no requests")
 }
 
 func (r *replayer) request(in replayplan.Input) jobmanager.RestoreRequest {
