@@ -28,7 +28,7 @@ type Log struct {
 	opened  bool              // Latest came through
 	numbers []uint64          // of manifests that exist, ascending
 	seal    []byte            // the last line of the latest of them
-	writing chan struct{}     // closed when the Append under way is over; nil without one
+	writing chan struct{}     // closed when the current Append ends; nil if there is none
 	coming  []byte            // the last line of what it writes
 	term    uint64            // the highest of any manifest that Latest met
 	minTerm uint64            // of further manifests: above that of every write that may still arrive
