@@ -72,20 +72,29 @@ func TestAReplaySendsACancelledCallOnlyIfItIsNotCancelledAgain(t *testing.T) {
 }
 
 func TestAReplayKnowsThatACancelledCallWasNotSent(t *testing.T) {
-	replayTest(t, func(r *replayer) {
-		r.Modules["calls"], r.adjust = callDiary(nil), oneCallAtATime
-		r.deploy("calls", 1)
-		r.point = r.keep()
-		r.latency.Store(int64(5 * time.Second))
-		r.write("bob", "c")
-		r.write("ann", "c x")
-		r.latency.Store(0)
-		r.hasAgain("ann", "acx499")
-		r.replayOn(callDiary(map[string]string{"x": ""}))
-		r.has("ann", "ac200")
-		r.replay(replayplan.Input{})
-		r.has("ann", "acx499?") // the other code has sent it
-	})
+	for latency, want := range map[time.Duration]string{0: "ac200", time.Hour: "ac"} {
+		replayTest(t, func(r *replayer) {
+			r.Modules["calls"], r.adjust = callDiary(nil), oneCallAtATime
+			r.deploy("calls", 1)
+			r.point = r.keep()
+			r.latency.Store(int64(5 * time.Second))
+			r.write("bob", "c")
+			r.write("ann", "c x")
+			r.latency.Store(0)
+			r.hasAgain("ann", "acx499")
+			go func(before int64) {
+				for r.requests.Load() == before && r.t.Context().Err() == nil { // bob's call comes first
+					time.Sleep(10 * time.Millisecond)
+				}
+				r.latency.Store(int64(latency))
+			}(r.requests.Load())
+			r.replayOn(callDiary(map[string]string{"x": ""}))
+			r.has("ann", want)
+			r.latency.Store(0)
+			r.replay(replayplan.Input{})
+			r.has("ann", "acx499?") // the other code has sent it
+		})
+	}
 }
 
 func TestAReplayWaitsForAServiceThatHasBecomeSlow(t *testing.T) {

@@ -156,7 +156,7 @@ func (d *Dispatcher) limitHeld() error {
 	}
 	if p.endings == nil || len(p.held) == 0 { // sending is the last resort
 		for _, t := range slices.SortedFunc(maps.Values(p.unsent), byKey) {
-			t.first.Cancelled = false
+			t.first.Place = 0
 			t.line.push(t)
 		}
 		clear(p.unsent)
