@@ -135,7 +135,10 @@ func FuzzStoredValues(f *testing.F) {
 	f.Add(repaired(f).values[workflow.ID{}])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if run, err := workflow.ParseRun(b); err == nil {
-			if again, err := workflow.ParseRun(run.Encode()); err != nil || !reflect.DeepEqual(run, again) {
+			// Encode chooses the oldest format that the run needs. A head in a newer one is not its output, and
+			// may have fields that mean nothing for the run.
+			encoded := run.Encode()
+			if again, err := workflow.ParseRun(encoded); err != nil || encoded[0] >= b[0] && !reflect.DeepEqual(run, again) {
 				t.Errorf("%+v became %+v (%v)", run, again, err)
 			}
 		}
