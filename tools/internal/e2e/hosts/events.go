@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/weir-run/weir/internal/testenv/child"
 	"github.com/weir-run/weir/tools/internal/e2e/network"
@@ -50,7 +51,13 @@ type event struct {
 	reported bool // the TaskManager must report the fault
 	seamless bool // no surviving server may return an error
 	brief    bool // there is no failure to detect, so the fault need not last
+
+	roundTrip time.Duration // of a slow link
 }
+
+// timeout returns how long a client waits for a write. A checkpoint can take several round trips on a
+// slow link, and a client that always gave up sooner could miss every response.
+func (e *event) timeout() time.Duration { return requestTimeout + 10*e.roundTrip }
 
 // allEvents returns the events of one election, starting with the baseline.
 func (o *options) allEvents(election string) []event {
@@ -76,7 +83,7 @@ func (o *options) allEvents(election string) []event {
 			}
 			for _, f := range failures {
 				events = append(events, event{
-					name: row.role + "/" + dependency + "/" + f.name, role: row.role, dependency: dependency,
+					name: row.role + "/" + dependency + "/" + f.name, role: row.role, dependency: dependency, roundTrip: f.out.Delay + f.back.Delay,
 					reported: row.role == oneTaskManager && (dependency == storage || dependency == kafka) && f.out != slow,
 					inject: func(t *trial, _ context.Context) error {
 						t.setLinks(t.hostsOf(row.role), t.hostsOf(dependency), f.out, f.back)

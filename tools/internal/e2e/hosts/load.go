@@ -24,6 +24,7 @@ const (
 // load sends HTTP requests and Kafka records to jobs during one event.
 type load struct {
 	large            bool
+	timeout          time.Duration // of a request
 	draining         chan struct{} // closed to start no more messages
 	senders, readers sync.WaitGroup
 
@@ -85,7 +86,7 @@ func (l *load) try(ctx context.Context, j *job, host, key string, n int, body st
 		port = controlPort
 	}
 	stopping := j.nodes[host].stopping.Load()
-	status, reply := exchange(ctx, http.MethodPost, fmt.Sprintf("http://%v:%d/n/%s/in/test/count/%s", ip(host), port, j.name, key), body,
+	status, reply := exchange(ctx, l.timeout, http.MethodPost, fmt.Sprintf("http://%v:%d/n/%s/in/test/count/%s", ip(host), port, j.name, key), body,
 		http.Header{"Authorization": {"Bearer " + j.invoker}, "Idempotency-Key": {fmt.Sprint(n)}})
 	if status == http.StatusOK {
 		j.model.reply(key, reply)

@@ -22,10 +22,12 @@ const (
 	requestTimeout = 2 * time.Second
 )
 
-var httpClient = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 64}}
+var httpClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}
 
 // exchange returns the status and body of a response, or the status 0 and the error's text.
-func exchange(ctx context.Context, method, url, body string, header http.Header) (int, string) {
+func exchange(ctx context.Context, timeout time.Duration, method, url, body string, header http.Header) (int, string) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return 0, err.Error()
@@ -46,7 +48,7 @@ func exchange(ctx context.Context, method, url, body string, header http.Header)
 func controlURL(host string) string { return fmt.Sprint("http://", ip(host), ":", controlPort) }
 
 func (c *cluster) get(ctx context.Context, host, path string) (int, string) {
-	return exchange(ctx, http.MethodGet, controlURL(host)+path, "", http.Header{"Authorization": {"Bearer " + c.admin}})
+	return exchange(ctx, requestTimeout, http.MethodGet, controlURL(host)+path, "", http.Header{"Authorization": {"Bearer " + c.admin}})
 }
 
 // query decodes the response of the first JobManager that succeeds.

@@ -55,6 +55,7 @@ func (t *trial) run(ctx context.Context) error {
 		return errors.Join(fmt.Errorf("before the fault: %w", err), t.describe(ctx, "before "+t.event.name))
 	}
 	t.load.large, t.load.draining, t.load.refusals = t.dependency == storage, make(chan struct{}), map[int]int{}
+	t.load.timeout = t.event.timeout()
 	loading, stopLoad := context.WithCancel(ctx)
 	defer stopLoad()
 	for _, j := range t.loaded {
