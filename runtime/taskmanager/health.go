@@ -237,13 +237,24 @@ func (h *health) reportOutages(dep *deployment) {
 	}
 }
 
+// secondary reports whether a failed check only follows from another event.
+func (h *health) secondary(c wire.Check) bool {
+	switch c.Key {
+	case wire.DependencyStorageWrites:
+		return h.monitor.Problem(wire.DependencyStorage) != ""
+	case wire.DependencyLeader: // a change of the leader is an outage only for hosts whose check was under way
+		return c.Condition == wire.Degraded && time.Since(h.manager.leader.Load().followed) < hosthealth.SettleTime
+	}
+	return false
+}
+
 // describe adds the results of the checks to an offer.
 func (h *health) describe(o *wire.Offer) {
 	m := h.manager
 	o.Health = &wire.Health{Checks: h.jobs.checks(), Warning: *h.warning.Load()}
 	for _, c := range h.monitor.Checks() {
-		if c.Key == wire.DependencyStorageWrites && h.monitor.Problem(wire.DependencyStorage) != "" {
-			continue // the same fault
+		if h.secondary(c) {
+			continue
 		}
 		o.Health.Checks = append(o.Health.Checks, c)
 		if c.Condition == wire.Down { // these two lists are for older releases

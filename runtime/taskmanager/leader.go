@@ -22,11 +22,12 @@ type leader struct {
 	number          uint64
 	jobManager      string
 	resourceManager string
+	followed        time.Time
 }
 
 func (m *Manager) newLeader(number uint64) *leader {
 	return &leader{
-		number: number, jobManager: wire.LeaderName(jobManager, number),
+		number: number, jobManager: wire.LeaderName(jobManager, number), followed: time.Now(),
 		resourceManager: cmp.Or(m.config.Resources, wire.LeaderName(resourceManager, number)),
 	}
 }
