@@ -97,6 +97,55 @@ func TestAReplayKnowsThatACancelledCallWasNotSent(t *testing.T) {
 	}
 }
 
+// cancelUnsent has ann cancel a call that waits behind bob's, and replays that on code that does not cancel.
+func cancelUnsent(r *replayer, latency time.Duration) {
+	r.Modules["calls"], r.adjust = callDiary(nil), oneCallAtATime
+	r.deploy("calls", 1)
+	r.point = r.keep()
+	r.latency.Store(int64(latency))
+	r.write("bob", "c")
+	r.write("ann", "c x")
+	r.has("ann", "acx499")
+	r.Modules["fixed"] = callDiary(map[string]string{"x": ""})
+	r.deploy("fixed", 1)
+	request := r.request(replayplan.Input{})
+	request.KeepCode = true
+	r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
+	r.has("ann", "ac")
+}
+
+func TestAReplayKnowsThatACancelledCallWasSentAfterARestart(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		cancelUnsent(r, time.Hour)
+		r.adjust = func(job *functions.Job) {
+			oneCallAtATime(job)
+			job.Services[0].Concurrency = 4
+		}
+		r.deploy("fixed", 2)
+		r.has("ann", "ac")
+		r.replay(replayplan.Input{})
+		r.has("ann", "acx499?")
+	})
+}
+
+func TestSendingAReopenedCallIsNotItsEnd(t *testing.T) {
+	replayTest(t, func(r *replayer) {
+		cancelUnsent(r, 20*time.Second)
+		r.point = r.keep()
+		sent := r.requests.Load()
+		r.latency.Store(int64(3 * time.Second))
+		for range 600 {
+			if r.requests.Load() == sent {
+				time.Sleep(100 * time.Millisecond)
+			}
+		}
+		r.write("ann", "b d")
+		time.Sleep(5 * time.Second)
+		r.latency.Store(0)
+		r.hasAgain("ann", "acbd200")
+	})
+}
+
 func TestAReplayWaitsForAServiceThatHasBecomeSlow(t *testing.T) {
 	callOrderTest(t, func(r *replayer) {
 		r.write("ann", "+c +l +b")

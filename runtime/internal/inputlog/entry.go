@@ -41,6 +41,8 @@ const (
 	// settings that gave records their times.
 	Watermark
 	Result // a service call has ended; see SetResult
+	// Reopened reports that a replay may send a call that was cancelled unsent. It has a Result's message.
+	Reopened
 )
 
 // Flags are properties of an entry. Their bits are stored.

@@ -39,14 +39,16 @@ func (e *Entry) outcome() Outcome {
 func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (map[uint64]Ending, error) {
 	endings := map[uint64]Ending{}
 	return endings, scanReplay(ctx, storage, m, func(_ int64, e *Entry, passed bool) error {
-		if e.Kind != Result {
+		if e.Kind != Result && e.Kind != Reopened {
 			return nil
 		}
 		call := functions.Hash(e.Message.Value)
 		first, repeated := endings[call]
 		switch {
 		case repeated:
-			first.Known = first.Known && first.Outcome == e.outcome()
+			first.Known = first.Known && e.Kind == Result && first.Outcome == e.outcome()
+		case e.Kind == Reopened: // it was cancelled before the restore point, and its Result follows
+			return nil
 		case passed:
 			first = Ending{e.outcome(), Passed}
 		default:

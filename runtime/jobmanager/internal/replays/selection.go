@@ -110,7 +110,8 @@ func (s *Selection) selects(e *inputlog.Entry, outcome inputlog.Kind, ledger *er
 	case e.Kind == inputlog.Watermark: // without all Progress, it could make unread records late
 		return !c.Gap
 	case !e.Counted():
-		return !gone && (e.Kind == inputlog.Timer || e.Kind == inputlog.Progress || e.Kind == inputlog.Result || e.Kind == inputlog.Notice && skip < 0)
+		call := e.Kind == inputlog.Result || e.Kind == inputlog.Reopened
+		return !gone && (call || e.Kind == inputlog.Timer || e.Kind == inputlog.Progress || e.Kind == inputlog.Notice && skip < 0)
 	case outcome == inputlog.Duplicate, e.Kind == inputlog.Record && !slices.Contains(s.Ingresses, string(e.Source)):
 		return false
 	case gone:

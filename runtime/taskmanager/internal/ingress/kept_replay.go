@@ -185,7 +185,7 @@ func (rd *Reader) replayEntries(entries []numbered) (int, error) {
 	k, e := &rd.kept, &entries[0]
 	k.checkpoint, k.mark = e.Checkpoint, k.markAt(e.Checkpoint)
 	switch {
-	case e.Flags&inputlog.Removed != 0:
+	case e.Flags&inputlog.Removed != 0, e.Kind == inputlog.Reopened:
 	case e.Kind == inputlog.Timer:
 		fired, err := rd.executor.FireAgain(&e.Entry, k.marks())
 		if !fired && e.number != 0 {

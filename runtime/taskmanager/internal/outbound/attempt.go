@@ -55,10 +55,7 @@ func (d *Dispatcher) start(t *ticket, service *functions.Service) error {
 	if c.NoRetry && c.LastError != "" {
 		return d.cancelRetry(t, c)
 	}
-	if t.first.Cancelled && t.first.Known { // a later replay must not report it as unsent
-		d.keepOutcome(t, inputlog.Outcome{})
-		t.first.Known = false
-	}
+	d.reopen(t)
 	t.line.sent()
 	a := &attempt{ticket: t, request: c.request(job, service), resumed: t.unrecorded}
 	t.unrecorded = true

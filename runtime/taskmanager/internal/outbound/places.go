@@ -141,7 +141,20 @@ func (d *Dispatcher) NewestDue(key []byte) (began int64, found bool) {
 }
 
 // EndReplay makes the next turn release all calls and results.
-func (d *Dispatcher) EndReplay() { d.places.endings = nil }
+func (d *Dispatcher) EndReplay() {
+	d.places.endings = nil
+	for _, t := range slices.SortedFunc(maps.Values(d.tickets), byKey) {
+		d.reopen(t) // after a restart, the task no longer knows how it ended at first
+	}
+}
+
+// reopen keeps later replays from reporting a call as cancelled before it was sent.
+func (d *Dispatcher) reopen(t *ticket) {
+	if t.first.Cancelled && t.first.Known {
+		d.keep(t, inputlog.Reopened, inputlog.Outcome{})
+		t.first.Known = false
+	}
+}
 
 // limitHeld gives up the order after the replay, or if held calls would stop the input that releases them.
 func (d *Dispatcher) limitHeld() error {

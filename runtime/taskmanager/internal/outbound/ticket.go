@@ -67,14 +67,15 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 // end forgets a call that is not sent again.
 func (d *Dispatcher) end(t *ticket, o inputlog.Outcome) {
 	o.Cancelled = o.Cancelled && t.stream == nil
-	d.keepOutcome(t, o)
+	d.keep(t, inputlog.Result, o)
 	d.forget(t)
 }
 
-func (d *Dispatcher) keepOutcome(t *ticket, o inputlog.Outcome) {
+func (d *Dispatcher) keep(t *ticket, kind inputlog.Kind, o inputlog.Outcome) {
 	if d.Ended != nil {
 		var e inputlog.Entry
 		e.SetResult(t.function, t.callerKey, t.key, o)
+		e.Kind = kind
 		d.Ended(&e, t.first.Known && o != t.first.Outcome)
 	}
 }
