@@ -236,7 +236,7 @@ bench: build ## system scenarios; results go to .cache/results
 	go run ./tools/internal/bench -weir bin/weir $(BENCHFLAGS)
 
 .PHONY: bench-publish
-bench-publish: build ## measure every figure of docs/benchmarks.md at this commit, and rewrite the page; about 2 hours
+bench-publish: build ## measure every figure of docs/benchmarks.md at this commit, and rewrite the page; about 3 hours
 	@git diff --quiet HEAD || { echo 'commit your changes first: published figures name their commit' >&2; exit 1; }
 	rm -rf .cache/results
 	go run ./tools/internal/bench/peers -mix six,more,disk -records 28000000
