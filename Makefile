@@ -208,7 +208,7 @@ docs: build ## run every command of the README and of docs, and compare what it 
 
 .PHONY: reference
 reference: metrics ## regenerate the reference pages and the schema of module.yaml; `make test` compares them
-	go test -count=1 ./cmd/weir -run 'TestReferencePagesAreCurrent|TestConnectorReferenceIsCurrent' -rewrite
+	go test -count=1 ./cmd/weir -run 'TestReferencePagesAreCurrent|TestSchemaReferencesAreCurrent' -rewrite
 
 .PHONY: metrics
 metrics: ## write docs/reference/metrics.md from the declarations in the code; `make test` compares it

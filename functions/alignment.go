@@ -11,7 +11,10 @@ const (
 // alignedTimeout reads the alignment settings of checkpoints. As in Flink, a timeout alone makes
 // checkpoints start aligned, and a timeout of 0 makes them unaligned.
 func (p *parsing) alignedTimeout(checkpoints *object) time.Duration {
-	aligned, field := checkpoints.field("aligned"), checkpoints.field("alignedTimeout")
+	aligned := checkpoints.field("aligned").
+		doc("[Processes messages in flight](exactly-once.md#aligned-checkpoints) before each checkpoint, instead of storing them. Default: `false`.")
+	field := checkpoints.field("alignedTimeout").
+		doc("The time until an aligned checkpoint falls back to unaligned, up to 5m. It implies `aligned`, unless it is 0.")
 	timeout := field.duration(defaultAlignedTimeout)
 	switch {
 	case !aligned.flag(field.node != nil && timeout != 0):

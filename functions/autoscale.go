@@ -43,16 +43,21 @@ func parseAutoscale(v value) *Autoscale {
 	}
 	o := v.object()
 	defer o.done()
-	period := func(name string) time.Duration {
-		field := o.field(name)
+	period := func(name, doc string) time.Duration {
+		field := o.field(name).doc(doc)
 		d := field.duration(-1)
 		if d == 0 {
 			field.problem("omit it to use the default", "autoscale.%s must be at least 1s", name)
 		}
 		return max(d, 0)
 	}
-	a := &Autoscale{Min: o.field("min").integer(1), CoolDown: period("coolDown"), IdleAfter: period("idleAfter")}
-	limit := o.field("max")
+	a := &Autoscale{
+		Min: o.field("min").doc("The lowest parallelism. With 0, an idle job [sleeps](../scaling.md#sleeping).").integer(1),
+		CoolDown: period("coolDown", "The minimum time between rescales, and how long the load must stay low before scaling down. "+
+			"1s to 24h. Default: 1m."),
+		IdleAfter: period("idleAfter", "The time without work before the job sleeps, 1s to 24h. It requires `min: 0`. Default: 5m."),
+	}
+	limit := o.field("max").doc("The highest parallelism, up to `keyGroups`. Default: required.")
 	if a.Max = limit.integer(0); !limit.present() {
 		v.problem("write autoscale: {min: 1, max: 8}", "autoscale has no max")
 	}

@@ -28,12 +28,13 @@ type HandlerSpec struct {
 }
 
 func (p *parsing) httpSettings(o *object) (s HTTPSettings) {
-	for _, name := range o.field("requestHeaders").texts() {
+	for _, name := range o.field("requestHeaders").doc("[Request headers](../http.md#requests-and-responses) that functions can read.").texts() {
 		s.RequestHeaders = append(s.RequestHeaders, strings.ToLower(name))
 	}
-	s.CallsDisabled = !o.field("calls").flag(true)
-	s.After = o.field("after").doc("Requests get 503 until the initial data of these ingresses is processed.").texts()
-	s.Callers = o.field("callers").doc("The jobs of other namespaces that may call this job, as `NAMESPACE/JOB` or `NAMESPACE/*`.").texts()
+	s.CallsDisabled = !o.field("calls").doc("If `false`, calls to [services](../services.md) fail without being sent.").flag(true)
+	s.After = o.field("after").doc("Requests get 503 until these ingresses are [loaded](sources.md#loading-reference-data).").texts()
+	s.Callers = o.field("callers").
+		doc("The jobs of other namespaces that may [call this job](service-calls.md#access), as `NAMESPACE/JOB` or `NAMESPACE/*`.").texts()
 	s.HTTPPolicy = p.httpPolicy(o)
 	o.done()
 	return s

@@ -84,15 +84,19 @@ func (p *HTTPPolicy) Empty() bool {
 }
 
 func (p *parsing) httpPolicy(o *object) (s HTTPPolicy) {
-	if v := o.field("auth"); v.present() {
+	if v := o.field("auth").doc("The OpenID Connect provider of the job's [end users](../browser-apps.md)."); v.present() {
 		auth := v.object()
-		s.Auth.Issuer = auth.required("issuer", "set it to the iss claim of your users' tokens").text("")
-		s.Auth.Audience = auth.required("audience", "set it to the aud claim of your users' tokens; if they have none, also set audienceClaim").text("")
-		s.Auth.AudienceClaim = auth.field("audienceClaim").text("")
-		s.Auth.KeysURL = auth.field("keysUrl").text("")
+		s.Auth.Issuer = auth.required("issuer", "set it to the iss claim of your users' tokens").doc("The `iss` claim of the users' tokens.").text("")
+		s.Auth.Audience = auth.required("audience", "set it to the aud claim of your users' tokens; if they have none, also set audienceClaim").
+			doc("The audience that the tokens must name.").text("")
+		s.Auth.AudienceClaim = auth.field("audienceClaim").
+			doc("The claim that holds the audience: `aud`, `azp` or `client_id`. " +
+				"See [identity providers](end-users.md#identity-providers). Default: `aud`.").text("")
+		s.Auth.KeysURL = auth.field("keysUrl").doc("The URL of the provider's public keys. Default: from discovery.").text("")
 		auth.done()
 	}
-	if rules := o.field("rules").object(); len(rules.order) > 0 {
+	rules := o.field("rules").doc("A [rule](../browser-apps.md#rules) for each handler that end users may call.").object()
+	if len(rules.order) > 0 {
 		s.Rules = map[string]AccessRule{}
 		for _, name := range rules.order {
 			s.Rules[name] = accessRule(rules.entry(name))
@@ -103,16 +107,20 @@ func (p *parsing) httpPolicy(o *object) (s HTTPPolicy) {
 			o.field(name).problem("fill it in, or remove it", "%s is empty, which would leave the job open", name)
 		}
 	}
-	s.MaxBody = o.field("maxBody").size(0)
-	s.Private = o.field("private").texts()
+	s.MaxBody = o.field("maxBody").
+		doc("A lower limit for the body of a request to a function, such as `16KiB`. " +
+			"Larger requests get 413. It does not apply to webhooks. Default: 1MiB.").size(0)
+	s.Private = o.field("private").doc("Functions that accept no requests.").texts()
 	cors := o.field("cors").object()
-	s.CORS.Origins = cors.field("origins").texts()
+	s.CORS.Origins = cors.field("origins").doc("[Origins](end-users.md#cors) whose pages may call the job.").texts()
 	cors.done()
-	if v := o.field("rateLimit"); v.present() {
+	if v := o.field("rateLimit").doc("A [rate limit](end-users.md#rate-limit) for end users."); v.present() {
 		limit := v.object()
-		s.RateLimit.Requests = limit.required("requests", "set the number of requests per user, such as 20").integer(0)
-		s.RateLimit.Anonymous = limit.field("anonymous").integer(s.RateLimit.Requests)
-		s.RateLimit.Per = limit.field("per").duration(time.Second)
+		s.RateLimit.Requests = limit.required("requests", "set the number of requests per user, such as 20").
+			doc("Requests per user in each period.").integer(0)
+		s.RateLimit.Anonymous = limit.field("anonymous").
+			doc("Requests per address, for callers without a token. Default: `requests`.").integer(s.RateLimit.Requests)
+		s.RateLimit.Per = limit.field("per").doc("The period, 1s to 24h.").duration(time.Second)
 		limit.done()
 	}
 	return s

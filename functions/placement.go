@@ -93,11 +93,11 @@ func (l Labels) check() error {
 // placement reads where a job's tasks are to run.
 func (p *parsing) placement(o *object) Placement {
 	w := Placement{
-		Strategy:   o.field("strategy").text(""),
-		SpreadOver: o.field("spreadOver").text(""),
-		SlotGroup:  o.field("slotGroup").text(""),
+		Strategy:   o.field("strategy").doc("`spread` distributes tasks evenly, and `pack` uses the fewest TaskManagers. Default: `spread`.").text(""),
+		SpreadOver: o.field("spreadOver").doc("Spreads tasks over the values of this label first.").text(""),
+		SlotGroup:  o.field("slotGroup").doc("Jobs share TaskManagers only within a group. Default: `default`.").text(""),
 	}
-	labels := o.field("labels").object()
+	labels := o.field("labels").doc("Uses only TaskManagers with all these labels, such as `{zone: a}`.").object()
 	for _, name := range labels.order {
 		if w.Labels == nil {
 			w.Labels = Labels{}
@@ -105,7 +105,11 @@ func (p *parsing) placement(o *object) Placement {
 		w.Labels[name] = labels.entry(name).text("")
 	}
 	task := o.field("perTask").object()
-	w.PerTask = Resources{Cores: task.field("cores").float(0), Memory: task.field("memory").size(0)}
+	w.PerTask = Resources{
+		Cores: task.field("cores").doc("Cores [reserved](capacity.md#cores-and-memory) per task, at least 0.001.").float(0),
+		Memory: task.field("memory").
+			doc("Memory reserved per task, at least 1MiB. The `disk` backend uses 40% of it. Reservations do not count towards quotas.").size(0),
+	}
 	task.done()
 	o.done()
 	return w

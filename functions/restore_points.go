@@ -37,10 +37,11 @@ func (j *Job) PointPolicy() RestorePoints {
 }
 
 func (p *parsing) restorePoints(o *object) (r RestorePoints) {
-	disabled := o.field("disabled").doc("Keeps no restore points, except those that you create and those that undo a restore.")
+	disabled := o.field("disabled").doc("Keeps no restore points, except those that you create and those that undo a restore. Default: `false`.")
 	r.Disabled = disabled.flag(false)
-	r.Every = o.field("every").doc("The interval of scheduled restore points. Default: none, unless `checkpoints.retainFor` is set.").duration(0)
-	keep := o.field("keepFor").doc("How long restore points are kept. Default: 72h.")
+	r.Every = o.field("every").doc("The interval of scheduled [restore points](restore.md#restore-points), at least 1s. " +
+		"Default: none; with `checkpoints.retainFor`, a tenth of that period, and at most 1m.").duration(0)
+	keep := o.field("keepFor").doc("How long restore points are kept. It is raised to `checkpoints.retainFor`. Default: 72h.")
 	r.KeepFor = keep.duration(0)
 	if keep.present() && r.KeepFor == 0 {
 		keep.problem("to keep none, set restorePoints.disabled: true", "restorePoints.keepFor is 0")
@@ -48,7 +49,8 @@ func (p *parsing) restorePoints(o *object) (r RestorePoints) {
 	if c := p.job.Checkpoints; r.Disabled && c.RetainFor > MaxRetain*c.Interval {
 		p.warn(disabled, "without restore points, the limit of %d checkpoints may not cover checkpoints.retainFor %v", MaxRetain, c.RetainFor)
 	}
-	r.KeepInput = o.field("keepInput").doc("Keeps the input that no source can deliver again, such as requests, so that a restore replays it.").flag(false)
+	r.KeepInput = o.field("keepInput").
+		doc("Keeps requests and PostgreSQL changes, so that a restore [replays](restore.md#replaying-kept-input) them. Default: `false`.").flag(false)
 	limit := o.field("maxInput").doc("The size at which the oldest kept input is dropped. Default: 1GiB.")
 	r.MaxInput = limit.size(0)
 	if limit.present() && r.MaxInput == 0 {

@@ -69,8 +69,8 @@ func SplitWorkflowHandler(handler string) (prefix, name string) {
 
 func parseWorkflows(o *object) Workflows {
 	retention := o.field("retention").doc("How long a finished run keeps its result and its key. Default: 24h.")
-	steps := o.field("maxSteps").doc("A run pauses if it needs more steps. Default: 50000, or 10000 in edition 1.")
-	journal := o.field("maxJournal").doc("A run pauses if its journal would be larger. Default: 32MiB, or 8MiB in edition 1.")
+	steps := o.field("maxSteps").doc("A run pauses if it needs more steps. Default: see [limits](limits.md#workflows).")
+	journal := o.field("maxJournal").doc("A run pauses if its journal would be larger. Default: see [limits](limits.md#workflows).")
 	w := Workflows{Retention: retention.duration(0), MaxSteps: steps.integer(0), MaxJournal: journal.size(0)}
 	positive := func(v value, name string, n int64) {
 		if v.present() && n == 0 {
