@@ -150,7 +150,7 @@ func (p *parsing) module(o *object) {
 
 func (p *parsing) retry(o *object, d Retry) Retry {
 	r := Retry{
-		Attempts:   o.field("attempts").doc("Total invocations per message, 1 to 100.").integer(d.Attempts),
+		Attempts:   o.field("attempts").doc("The total number of attempts, 1 to 100.").integer(d.Attempts),
 		Backoff:    o.field("backoff").doc("The first delay. It doubles after each retry.").duration(d.Backoff),
 		MaxBackoff: o.field("maxBackoff").doc("The longest delay.").duration(d.MaxBackoff),
 	}
