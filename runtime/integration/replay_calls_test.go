@@ -97,6 +97,37 @@ func TestAReplayKnowsThatACancelledCallWasNotSent(t *testing.T) {
 	}
 }
 
+func TestCancellingAQueuedCallInAReplayLeavesItsOutcomeUnknown(t *testing.T) {
+	for name, c := range map[string]struct {
+		latency time.Duration
+		first   string
+	}{
+		"it had succeeded": {5 * time.Second, "ac200"},
+		"it was in flight": {20 * time.Second, "ac"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			replayTest(t, func(r *replayer) {
+				r.Modules["bad"], r.adjust = callDiary(map[string]string{"x": ""}), oneCallAtATime
+				r.deploy("bad", 1)
+				r.point = r.keep()
+				r.latency.Store(int64(c.latency))
+				r.write("bob", "c")
+				r.write("ann", "c x")
+				time.Sleep(c.latency)
+				r.has("ann", c.first)
+				r.counts("requests", int(r.requests.Load()), 2)
+				r.Modules["fixed"] = callDiary(nil)
+				r.deploy("fixed", 1)
+				request := r.request(replayplan.Input{})
+				request.KeepCode = true
+				r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
+				time.Sleep(c.latency)
+				r.has("ann", "acx499?")
+			})
+		})
+	}
+}
+
 // cancelUnsent has ann cancel a call that waits behind bob's, and replays that on code that does not cancel.
 func cancelUnsent(r *replayer, latency time.Duration) {
 	r.Modules["calls"], r.adjust = callDiary(nil), oneCallAtATime

@@ -95,8 +95,7 @@ func (d *Dispatcher) finish(r *attempt) error {
 	if location := c.redirectIn(r); location != "" {
 		return d.follow(c, r, location)
 	}
-	asBefore := t.first.Known && int(t.first.Status) == r.response.Status // as it ended before a restore
-	r.resumed = r.resumed || !asBefore && d.mayRepeatUndone(caller, edition)
+	r.resumed = r.resumed || d.mayRepeatUndone(t, c, r.response.Status)
 	wait, retry := c.record(r, d.Scope.Plan.Job.Service(c.Service), edition, d.Scope.Now)
 	t.unrecorded = false
 	d.health.attempted(t, c.LastError)
@@ -117,7 +116,7 @@ func (d *Dispatcher) finish(r *attempt) error {
 
 // complete replaces a call with the message that carries its last result.
 func (d *Dispatcher) complete(t *ticket, c *call, r result) error {
-	r.unknown = r.failure != "" && c.Parts == 0 && c.mayHaveActed(t)
+	r.unknown = r.failure != "" && c.Parts == 0 && (c.mayHaveActed(t) || d.mayRepeatUndone(t, c, r.Status))
 	d.end(t, inputlog.Outcome{Status: uint16(r.Status), Known: !r.unknown, Cancelled: r.cancelled})
 	d.count(c, true)
 	d.Queue.Append(c.message(r))

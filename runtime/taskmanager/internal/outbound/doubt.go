@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -48,11 +47,15 @@ func (a *attempt) leavesDoubt(edition abi.Edition) bool {
 // undoneLifetime is how long a service may work on a request that was sent before a restore.
 const undoneLifetime = time.Hour
 
-// mayRepeatUndone reports whether a request can have the key of one that is still in progress, and of
-// which a restore has removed every record.
-func (d *Dispatcher) mayRepeatUndone(caller *plan.Function, edition abi.Edition) bool {
-	derived := d.Scope.Secret != nil || caller.Workflow != nil && edition.StrictOutcomes()
-	return derived && d.RestoredAt != 0 && d.Scope.Now < d.RestoredAt+undoneLifetime.Milliseconds()
+// mayRepeatUndone reports whether a call that now has a status can have had another outcome before
+// a restore. That call had the same key, and may have taken effect or still be in progress.
+func (d *Dispatcher) mayRepeatUndone(t *ticket, c *call, status int) bool {
+	if d.RestoredAt == 0 || t.first.Known && int(t.first.Status) == status {
+		return false
+	}
+	caller := &d.Scope.Plan.Functions[t.function]
+	derived := d.Scope.Secret != nil || caller.Workflow != nil && c.edition(caller).StrictOutcomes()
+	return derived && (t.replayed || d.Scope.Now < d.RestoredAt+undoneLifetime.Milliseconds())
 }
 
 // SaveUnsent marks the calls that have no attempt in flight. Call it before the final seal.

@@ -35,6 +35,7 @@ type ticket struct {
 
 	tracked   int64           // by Scope.Steady
 	first     inputlog.Ending // see places
+	replayed  bool            // it was pending during a replay
 	caller    uint64          // the hash of the key that made it
 	callerKey string          // only for Dispatcher.Ended
 	eventTime int64           // of its result
@@ -46,7 +47,7 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	t.eventTime, t.function = c.timer.Message.Time, c.timer.Message.Target
 	d.tickets[t.key] = t
 	t.caller, t.tracked = functions.Hash(c.timer.Message.Key), d.Scope.Steady
-	t.first = d.firstEnding(e.Key, c)
+	t.first, t.replayed = d.firstEnding(e.Key, c), d.places.endings != nil
 	t.unrecorded = t.first.Cancelled && !t.first.Known
 	if d.Ended != nil {
 		t.callerKey = string(c.timer.Message.Key)
