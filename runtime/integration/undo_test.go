@@ -68,6 +68,7 @@ func TestRollbackWithStateUndoesDeploymentsInTurn(t *testing.T) {
 		"repeated":           "a <=no b c <=b:ab crash <=a:a <=no",
 		"past a rescale":     "a scale b scale c scale <=b:ab <=a:a <=no",
 		"to a version":       "a scale b c <9=no <1=a:a <4=c:abc <=b:ab",
+		"twice to a version": "a b code=a:ab c <1=a:ab <1=a:ab <1=a:ab <=a:a",
 		"after a new branch": "a b c <=b:ab d <=b:ab <=a:a",
 		"undone":             "a b c <1=a:a undo=c:abc <=b:ab",
 		"after only code":    "a b c code=b:abc <=b:ab <=a:a",

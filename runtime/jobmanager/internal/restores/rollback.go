@@ -19,7 +19,7 @@ func rollbackPoint(r *registry.Record, version int) (string, error) {
 	for _, p := range ancestry(r) {
 		replaced := deployed(r, p.Version)
 		switch {
-		case p.Reason != registry.BeforeDeployment:
+		case p.Reason != registry.BeforeDeployment || p.undone:
 		case replaced > current: // a rollback without state has left that version's effects
 			rolledBack = true
 		case sameProgram(r, p.Version, r.Current) && !rolledBack: // that deployment failed
@@ -36,10 +36,12 @@ func rollbackPoint(r *registry.Record, version int) (string, error) {
 }
 
 func lastPointOf(r *registry.Record, version int) (string, error) {
-	abandoned := slices.Clone(r.Points)
-	slices.Reverse(abandoned)
+	candidates := ancestry(r)
+	for _, p := range slices.Backward(r.Points) { // those that a restore has abandoned come last
+		candidates = append(candidates, ancestor{Point: p})
+	}
 	var rescaled uint64
-	for _, p := range append(ancestry(r), abandoned...) {
+	for _, p := range candidates {
 		switch {
 		case p.Reason != registry.BeforeDeployment && p.Reason != registry.BeforeRestore:
 		case p.Version == version:
@@ -58,18 +60,26 @@ func noPoint(r *registry.Record, version int) error {
 	return refuse("job %s keeps no state from the moment that version %d was replaced; see weir restore-points list %[1]s", r.Name, version)
 }
 
-// ancestry returns the points that led to the current state, newest first. It omits those that a
-// restore has abandoned, and the restored point itself, whose deployment is undone.
-func ancestry(r *registry.Record) []registry.Point {
+// ancestor is a point that led to the current state.
+type ancestor struct {
+	registry.Point
+	undone bool // the job has returned to it, so the deployment that followed it has no effects left
+}
+
+// ancestry returns the ancestors, newest first. It omits the points that a restore has abandoned.
+func ancestry(r *registry.Record) (ancestors []ancestor) {
 	all, before := slices.Clone(r.Points), uint64(math.MaxUint64)
+	restored := map[uint64]bool{}
 	for _, back := range slices.Backward(r.Returns) {
 		if back.From < before {
-			all = slices.DeleteFunc(all, func(p registry.Point) bool { return back.To <= p.Checkpoint && p.Checkpoint <= back.From })
-			before = back.To
+			all = slices.DeleteFunc(all, func(p registry.Point) bool { return back.To < p.Checkpoint && p.Checkpoint <= back.From })
+			before, restored[back.To] = back.To, true
 		}
 	}
-	slices.Reverse(all)
-	return all
+	for _, p := range slices.Backward(all) {
+		ancestors = append(ancestors, ancestor{p, restored[p.Checkpoint]})
+	}
+	return ancestors
 }
 
 func deployed(r *registry.Record, version int) int {
