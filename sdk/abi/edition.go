@@ -77,6 +77,9 @@ func (e Edition) KeepsCode() bool { return e >= Edition3 }
 // ScalesScriptFuel reports whether a TypeScript call gets a multiple of the module's time limit.
 func (e Edition) ScalesScriptFuel() bool { return e >= Edition3 }
 
+// RetriesAtOnce reports whether a retry.backoff of 0 means no delay. Otherwise it means maxBackoff.
+func (e Edition) RetriesAtOnce() bool { return e >= Edition3 }
+
 // Includes reports whether a module can follow the rules of a workflow run that started in an edition.
 func (e Edition) Includes(run Edition) bool { return max(e, Edition1) >= run }
 

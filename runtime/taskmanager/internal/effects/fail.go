@@ -1,7 +1,6 @@
 package effects
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -37,7 +36,7 @@ func (a *Applier) Fail(m *functions.Message, cause string, terminal bool) error 
 	m.Attempts++
 	if !terminal && int(m.Attempts) < function.Retry.Attempts {
 		r := &function.Retry
-		wait := backoff.Delay(cmp.Or(r.Backoff, r.MaxBackoff), r.MaxBackoff, int(m.Attempts))
+		wait := backoff.Delay(r.Backoff, r.MaxBackoff, int(m.Attempts))
 		a.LogFailure(abi.LogWarn, m, "failed, will retry", cause)
 		a.Queue.Park(m, a.Scope.Steady+max(wait.Milliseconds(), 1))
 		return nil

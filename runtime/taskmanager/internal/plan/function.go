@@ -1,9 +1,11 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/held"
@@ -114,13 +116,10 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 			return fmt.Errorf("function %s is not in the job's dictionary", spec.Type)
 		}
 		f := &p.Functions[id]
-		f.Module, f.Index, f.migrates, f.Retry, f.DeadLetter = i, uint16(index), len(spec.Moves) > 0, module.Retry, module.DeadLetter
+		f.Module, f.Index, f.migrates, f.Retry, f.DeadLetter = i, uint16(index), len(spec.Moves) > 0, retryOf(module, spec.Type), module.DeadLetter
 		f.handlers, f.Edition = spec.Handlers, module.Edition()
 		f.EventTime, f.Step, f.Workflow = spec.EventTime, spec.Step, spec.Workflow
 		f.Ordered = slices.Contains(module.Description.Features, abi.FeatureOrderedWorkflows)
-		if override, ok := module.Overrides[spec.Type.String()]; ok {
-			f.Retry = override
-		}
 		var aggregates, maps []functions.StateSpec
 		var ids []uint16
 		for _, state := range spec.States {
@@ -166,4 +165,17 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 		p.Renews = p.Renews || f.Lifetimes.renewed()
 	}
 	return nil
+}
+
+// retryOf returns the retry policy of a module's function.
+func retryOf(module *functions.Module, function functions.TypeName) functions.Retry {
+	r, overridden := module.Overrides[function.String()]
+	if !overridden {
+		r = module.Retry
+	}
+	if r.Backoff == 0 && module.Edition().RetriesAtOnce() {
+		r.MaxBackoff = time.Millisecond // the shortest wait
+	}
+	r.Backoff = cmp.Or(r.Backoff, r.MaxBackoff)
+	return r
 }

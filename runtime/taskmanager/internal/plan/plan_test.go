@@ -2,9 +2,11 @@ package plan
 
 import (
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 func link(t *testing.T, job functions.Job) *Plan {
@@ -38,6 +40,16 @@ func TestLaneIDsStartWithTheKafkaPrefix(t *testing.T) {
 		c := link(t, functions.Job{KafkaPrefix: prefix, Egresses: make([]functions.Egress, 1)}).Clusters[0]
 		if got, want := c.LaneID(3), prefix+"weir-uid-"+c.Key+"-3"; got != want {
 			t.Errorf("LaneID = %q, want %q", got, want)
+		}
+	}
+}
+
+func TestABackoffOfZeroRetriesAtOnceInEdition3(t *testing.T) {
+	for edition, want := range map[abi.Edition]time.Duration{abi.Edition2: time.Minute, abi.Edition3: time.Millisecond} {
+		module := functions.Module{Retry: functions.Retry{Attempts: 3, MaxBackoff: time.Minute}}
+		module.Description = &functions.Description{Features: []string{edition.Feature()}}
+		if got := retryOf(&module, functions.TypeName{}); got.Backoff != want || got.MaxBackoff != want {
+			t.Errorf("edition %d: got %+v, want delays of %v", edition, got, want)
 		}
 	}
 }

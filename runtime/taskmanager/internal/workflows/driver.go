@@ -2,7 +2,6 @@
 package workflows
 
 import (
-	"cmp"
 	secure "crypto/rand"
 	"errors"
 	"fmt"
@@ -187,7 +186,7 @@ func configOf(p *plan.Plan, f *plan.Function) workflow.Config {
 	limits := &p.Job.Workflows
 	c := workflow.Config{
 		MaxSteps: limits.MaxSteps, MaxBytes: limits.MaxJournal, Retention: limits.Retention.Milliseconds(), Secrets: p.Job.Secrets,
-		Attempts: f.Retry.Attempts, Backoff: cmp.Or(f.Retry.Backoff, f.Retry.MaxBackoff).Milliseconds(), MaxBackoff: f.Retry.MaxBackoff.Milliseconds(),
+		Attempts: f.Retry.Attempts, Backoff: f.Retry.Backoff.Milliseconds(), MaxBackoff: f.Retry.MaxBackoff.Milliseconds(),
 		Pin: p.Shadow == nil && p.Job.Bounded(), Ordered: f.Ordered, Code: f.Mark, DerivedKeys: true, Services: p.Job,
 	}
 	if f.Workflow != nil {
