@@ -1,6 +1,7 @@
 package integration_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/replayplan"
+	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -205,6 +207,54 @@ func TestAReplayGivesTheSameRefusalAtItsPlace(t *testing.T) {
 			r.hasAgain("ann", want)
 		})
 	}
+}
+
+func TestAnInterruptedReplayLeavesARefusalInDoubt(t *testing.T) {
+	for status, want := range map[int64]string{409: "ac0?", 429: "ac429?"} {
+		callOrderTest(t, func(r *replayer) {
+			configure := r.adjust
+			r.adjust = func(job *functions.Job) {
+				configure(job)
+				job.Services[0].RetryOn = []int{429}
+			}
+			r.deploy("good", 1)
+			r.point = r.keep()
+			r.status.Store(status)
+			r.write("ann", "c")
+			r.hasAgain("ann", fmt.Sprint("ac", status))
+			r.latency.Store(int64(time.Hour)) // the service works on the call
+			sent := r.requests.Load()
+			r.replay(replayplan.Input{})
+			r.counts("requests", r.requests.Load()-sent, 1)
+			r.latency.Store(0)
+			r.replay(replayplan.Input{})
+			r.hasAgain("ann", want)
+		})
+	}
+}
+
+func TestAReplayOnARenamedServiceNeedsAChoice(t *testing.T) {
+	callOrderTest(t, func(r *replayer) {
+		onServices := func(services ...string) jobmanager.RestoreRequest {
+			r.adjust = func(job *functions.Job) {
+				first := job.Services[0]
+				job.Services = nil
+				for _, first.ID = range services {
+					job.Services = append(job.Services, first)
+				}
+			}
+			r.deploy("good", 1)
+			request := r.request(replayplan.Input{})
+			request.KeepCode = true
+			return request
+		}
+		r.ok(r.Jobs.Restore(r.t.Context(), "job", onServices("pay", "mail")))
+		request := onServices("bank", "mail")
+		r.refuses(request, "add --accept-repeats: the services differ from those of version 3 (removed: pay; added: bank, mail)")
+		request.AcceptRepeats = true
+		r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
+		r.refuses(r.request(replayplan.Input{}), "(removed: bank, mail; added: pay)")
+	})
 }
 
 func TestAReplayEndsAlthoughNewCodeKeepsCalling(t *testing.T) {

@@ -41,7 +41,8 @@ const (
 	// settings that gave records their times.
 	Watermark
 	Result // a service call has ended; see SetResult
-	// Reopened reports that a replay may send a call that was cancelled unsent. It has a Result's message.
+	// Reopened reports that a replay may send a call that had no effect at first. Its outcome is then
+	// unknown, unless a Result follows. It has a Result's message.
 	Reopened
 )
 

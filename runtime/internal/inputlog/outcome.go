@@ -16,7 +16,7 @@ type Outcome struct {
 
 // Ending is the first Result of a call.
 type Ending struct {
-	Outcome       // not Known if the call has ended differently in a replay
+	Outcome       // not Known if a replay has ended the call differently, or left it Reopened
 	Place   int64 // its Entry.Time, or Passed
 }
 
@@ -37,18 +37,20 @@ func (e *Entry) outcome() Outcome {
 
 // Endings returns the calls in a checkpoint's replay, by the hash of their keys in the state.
 func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (map[uint64]Ending, error) {
-	endings := map[uint64]Ending{}
-	return endings, scanReplay(ctx, storage, m, func(_ int64, e *Entry, passed bool) error {
+	endings, open := map[uint64]Ending{}, map[uint64]bool{}
+	err := scanReplay(ctx, storage, m, func(_ int64, e *Entry, passed bool) error {
 		if e.Kind != Result && e.Kind != Reopened {
 			return nil
 		}
 		call := functions.Hash(e.Message.Value)
 		first, repeated := endings[call]
 		switch {
-		case repeated:
-			first.Known = first.Known && e.Kind == Result && first.Outcome == e.outcome()
-		case e.Kind == Reopened: // it was cancelled before the restore point, and its Result follows
+		case e.Kind == Reopened:
+			open[call] = repeated // otherwise it first ended before the restore point
 			return nil
+		case repeated:
+			first.Known = first.Known && first.Outcome == e.outcome()
+			open[call] = false
 		case passed:
 			first = Ending{e.outcome(), Passed}
 		default:
@@ -57,4 +59,9 @@ func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Mani
 		endings[call] = first
 		return nil
 	})
+	for call, first := range endings {
+		first.Known = first.Known && !open[call]
+		endings[call] = first
+	}
+	return endings, err
 }

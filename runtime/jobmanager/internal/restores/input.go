@@ -73,6 +73,7 @@ func (s *Service) planInput(ctx context.Context, h *master.Handle, p *planned) e
 		delete(p.view.Schedules, id) // its runs are replayed instead of missed
 	}
 	p.input, p.view.Replay = &selection.Choice, plan
+	p.planCalls()
 	return p.describeInput(counts)
 }
 
@@ -109,9 +110,8 @@ func (p *planned) skips(plan *replayplan.ReplayPlan) (skips []inputlog.Skip, err
 	return skips, err
 }
 
-// continuous returns the ingresses whose records are kept, and which have read the same source in the
-// same way in every version since the point. An unchanged schedule counts as one.
-func (p *planned) continuous() (ids []string) {
+// versionsSince returns the versions that may have run since the point.
+func (p *planned) versionsSince() []*registry.Version {
 	r := p.info.Record
 	versions := []*registry.Version{p.then.Version, r.Version(r.Current)}
 	for _, point := range r.Points {
@@ -119,6 +119,13 @@ func (p *planned) continuous() (ids []string) {
 			versions = append(versions, v)
 		}
 	}
+	return versions
+}
+
+// continuous returns the ingresses whose records are kept, and which have read the same source in the
+// same way in every version since the point. An unchanged schedule counts as one.
+func (p *planned) continuous() (ids []string) {
+	versions := p.versionsSince()
 	for _, in := range p.target.Job.Ingresses {
 		same := func(other functions.Ingress) bool {
 			return other.ID == in.ID && inputlog.Keeps(&other) && maps.Equal(other.Settings.Values, in.Settings.Values) && other.Topics[0].Decoding == in.Topics[0].Decoding

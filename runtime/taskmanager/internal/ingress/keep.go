@@ -130,9 +130,9 @@ func (rd *Reader) keepTimer(name []byte, d *delayed.Entry) {
 	}
 }
 
-// keepResult keeps the end of a call. A replay keeps only one that contradicts the log.
-func (rd *Reader) keepResult(e *inputlog.Entry, differs bool) {
-	if !rd.kept.readsAgain() || differs {
+// keepResult keeps the end of a call. A replay keeps only one that changes what the log says.
+func (rd *Reader) keepResult(e *inputlog.Entry, needed bool) {
+	if !rd.kept.readsAgain() || needed {
 		rd.keep(e)
 	}
 }

@@ -82,8 +82,8 @@ type Dispatcher struct {
 	health      health
 	places      places
 
-	// Ended, if set, gets the end of each call, and whether it differs from the one before a restore.
-	Ended func(e *inputlog.Entry, differs bool)
+	// Ended, if set, gets the end of each call, and whether the log needs it even in a replay.
+	Ended func(e *inputlog.Entry, needed bool)
 
 	committed atomic.Uint64 // the last committed trigger
 	awaited   atomic.Bool   // a call waits for a commit
@@ -162,6 +162,9 @@ func (d *Dispatcher) Apply(writes []statestore.Entry, m *functions.Message, op *
 }
 
 func (d *Dispatcher) sendAfterCommit(t *ticket) {
+	if !d.places.withholds(t) {
+		d.reopen(t) // in the checkpoint that lets it be sent, so that no crash loses the entry
+	}
 	t.created = d.Scope.Trigger
 	d.uncommitted = append(d.uncommitted, t)
 	d.awaited.Store(true)

@@ -148,11 +148,12 @@ func (d *Dispatcher) EndReplay() {
 	}
 }
 
-// reopen keeps later replays from reporting a call as cancelled before it was sent.
+// reopen logs that a call may take effect although it had none at first. Until its end is logged too,
+// a later replay treats its outcome as unknown.
 func (d *Dispatcher) reopen(t *ticket) {
-	if t.first.Cancelled && t.first.Known {
+	if t.first.Known && t.first.Status/100 != 2 && !t.reopened {
+		t.reopened = true
 		d.keep(t, inputlog.Reopened, inputlog.Outcome{})
-		t.first.Known = false
 	}
 }
 

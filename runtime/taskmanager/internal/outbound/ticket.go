@@ -36,6 +36,7 @@ type ticket struct {
 	tracked   int64           // by Scope.Steady
 	first     inputlog.Ending // see places
 	replayed  bool            // it was pending during a replay
+	reopened  bool            // see Dispatcher.reopen
 	caller    uint64          // the hash of the key that made it
 	callerKey string          // only for Dispatcher.Ended
 	eventTime int64           // of its result
@@ -77,7 +78,7 @@ func (d *Dispatcher) keep(t *ticket, kind inputlog.Kind, o inputlog.Outcome) {
 		var e inputlog.Entry
 		e.SetResult(t.function, t.callerKey, t.key, o)
 		e.Kind = kind
-		d.Ended(&e, t.first.Known && o != t.first.Outcome)
+		d.Ended(&e, t.reopened || t.first.Known && o != t.first.Outcome)
 	}
 }
 
