@@ -94,6 +94,7 @@ func TestBadFieldsAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
 		"bad topic name":        {"topic: clicks", "topic: a/b", `14:20: topic "a/b": character '/' is not allowed; use letters, digits, '.', '_' and '-'`},
 		"bad address":           {"address: broker:9092\n", "address: broker\n", "11:12: address \"broker\" is not host:port\n  use a comma-separated list of host:port"},
 		"no address":            {"  address: broker:9092\n", "", "10:3: address is missing\n  use a comma-separated list of host:port"},
+		"similar choices":       {"parallelism: 2", "compatibility: 0.5.0", "3:41: compatibility \"0.5.0\" is not known\n  did you mean \"0.2.0\" or \"0.3.0\" or \"0.4.0\"?"},
 		"bad delivery":          {"delivery: exactly-once}", "delivery: once}", "3:83: delivery \"once\" is not known\n  known: at-least-once, at-most-once, exactly-once"},
 		"bad semantic":          {"{type: exactly-once}", "{type: exactly_once}", "17:65: delivery \"exactly_once\" is not known\n  did you mean \"exactly-once\"?"},
 		"unknown backend":       {"parallelism: 2", "state: {backend: rocksdb}", "3:43: state.backend \"rocksdb\" is not known\n  use one of memory, disk, redis"},

@@ -49,7 +49,7 @@ func (p *parsing) parseJobSpec(o *object) {
 		}
 	}
 	j.Standby = o.field("standby").doc("[Standby copies](../cluster.md#standbys) of each task's state, up to 3. Default: 0.").integer(0)
-	j.Autoscale = parseAutoscale(o.field("autoscale").doc("[Sets the parallelism from the load](capacity.md#autoscaler-decisions). Default: off."))
+	j.Autoscale = parseAutoscale(o.field("autoscale").doc("[Sets the parallelism from the load](capacity.md#autoscaler-decisions)."))
 	j.After = o.field("after").doc("[Bounded jobs that must finish](sources.md#running-jobs-in-order) before this one starts.").texts()
 	j.KeyGroups = o.field("keyGroups").
 		doc("The maximum parallelism: a power of two up to 32,768. It changes only [through a savepoint](savepoints.md#changing-key-groups).").integer(DefaultKeyGroups)
@@ -106,8 +106,8 @@ func (p *parsing) restart(o *object) Restart {
 		Strategy:   o.field("strategy").doc("When a failed job restarts.", restartStrategies...).text(d.Strategy),
 		Delay:      o.field("delay").doc("The delay before a restart. For `exponential-delay`, it is the first delay.").duration(d.Delay),
 		MaxDelay:   o.field("maxDelay").doc("For `exponential-delay`, the longest delay.").duration(d.MaxDelay),
-		Multiplier: o.field("multiplier").doc("For `exponential-delay`, the factor by which the delay grows.").float(d.Multiplier),
-		Jitter:     o.field("jitter").doc("For `exponential-delay`, the random variation of the delay.").float(d.Jitter),
+		Multiplier: o.field("multiplier").doc("For `exponential-delay`, the factor by which the delay grows, 1 to 100.").float(d.Multiplier),
+		Jitter:     o.field("jitter").doc("For `exponential-delay`, the random variation of the delay, 0 to 1.").float(d.Jitter),
 		ResetAfter: o.field("resetAfter").
 			doc("For `exponential-delay`, failures are forgotten after the job has run this long. Losing a " +
 				"TaskManager resets the delay sooner, unless the job has run for less than 10s since it last lost one.").duration(d.ResetAfter),
@@ -151,7 +151,7 @@ func (p *parsing) module(o *object) {
 func (p *parsing) retry(o *object, d Retry) Retry {
 	r := Retry{
 		Attempts:   o.field("attempts").doc("The total number of attempts, 1 to 100.").integer(d.Attempts),
-		Backoff:    o.field("backoff").doc("The first delay. It doubles after each retry.").duration(d.Backoff),
+		Backoff:    o.field("backoff").doc("The first delay. It doubles after each retry, and never exceeds `maxBackoff`.").duration(d.Backoff),
 		MaxBackoff: o.field("maxBackoff").doc("The longest delay.").duration(d.MaxBackoff),
 	}
 	o.done()

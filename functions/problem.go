@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"sort"
+	"strconv"
 	"strings"
 )
 
@@ -138,7 +139,13 @@ func (f *findings) err() error {
 // didYouMean is a sentence that offers the candidate closest to name, or lists the candidates when none is close.
 func didYouMean(name string, candidates []string) string {
 	if near := Closest(name, candidates); len(near) > 0 {
-		return fmt.Sprintf("did you mean %q?", near[0])
+		var tied []string
+		for _, other := range near {
+			if editDistance(name, other) == editDistance(name, near[0]) {
+				tied = append(tied, strconv.Quote(other))
+			}
+		}
+		return "did you mean " + strings.Join(tied, " or ") + "?"
 	}
 	if len(candidates) == 0 {
 		return ""

@@ -40,7 +40,7 @@ func (p *parsing) restorePoints(o *object) (r RestorePoints) {
 	disabled := o.field("disabled").doc("Keeps no restore points, except those that you create and those that undo a restore. Default: `false`.")
 	r.Disabled = disabled.flag(false)
 	r.Every = o.field("every").doc("The interval of scheduled [restore points](restore.md#restore-points), at least 1s. " +
-		"Default: none; with `checkpoints.retainFor`, a tenth of that period, and at most 1m.").duration(0)
+		"If it is not set, `checkpoints.retainFor` sets it to a tenth of that period, and at most 1m.").duration(0)
 	keep := o.field("keepFor").doc("How long restore points are kept. It is raised to `checkpoints.retainFor`. Default: 72h.")
 	r.KeepFor = keep.duration(0)
 	if keep.present() && r.KeepFor == 0 {
