@@ -32,7 +32,8 @@ func rollbackPoint(r *registry.Record, version int) (string, error) {
 			return strconv.FormatUint(p.Checkpoint, 10), nil
 		}
 	}
-	return "", refuse("job %s keeps no state from before the deployment of version %d; see weir restore-points list %[1]s", r.Name, r.Current)
+	return "", refuse("job %s keeps no state from before the deployment of version %d, or has already returned to it; "+
+		"see weir restore-points list %[1]s, and select a version with --to", r.Name, r.Current)
 }
 
 func lastPointOf(r *registry.Record, version int) (string, error) {
