@@ -28,7 +28,7 @@ func (f *replayFlags) register(cmd *cobra.Command) {
 	f.set.BoolVar(&f.KeepCode, "keep-code", false, "run the current version on the restored state, as after deploying a fix")
 	f.set.BoolVar(&f.IgnoreVersions, "ignore-versions", false, "write rows regardless of their versionColumn, until the next deployment")
 	f.set.BoolVar(&f.AcceptGap, "accept-gap", false, "restore although some input since the point is missing")
-	f.set.BoolVar(&f.AcceptRepeats, "accept-repeats", false, "restore although calls take effect again if their service was renamed")
+	f.set.BoolVar(&f.AcceptRepeats, "accept-repeats", false, "restore although service calls may take effect twice, for the reasons in the plan")
 	f.set.StringVar(&f.RepeatedOutput, "repeated-output", "", "publish or skip what the replay appends to topics and tables")
 	f.set.StringVar(&f.FailedRequests, "failed-requests", "", "replay or skip the requests that failed or were rejected")
 	f.set.StringVar(&f.SkippedBefore, "skipped-before", "", "replay or skip the input that an earlier restore has left out")

@@ -224,10 +224,10 @@ func TestAnInterruptedReplayLeavesARefusalInDoubt(t *testing.T) {
 			r.hasAgain("ann", fmt.Sprint("ac", status))
 			r.latency.Store(int64(time.Hour)) // the service works on the call
 			sent := r.requests.Load()
-			r.replay(replayplan.Input{})
+			r.replay(replayplan.Input{AcceptRepeats: true})
 			r.counts("requests", r.requests.Load()-sent, 1)
 			r.latency.Store(0)
-			r.replay(replayplan.Input{})
+			r.replay(replayplan.Input{AcceptRepeats: true})
 			r.hasAgain("ann", want)
 		})
 	}
@@ -248,12 +248,12 @@ func TestAReplayOnARenamedServiceNeedsAChoice(t *testing.T) {
 			request.KeepCode = true
 			return request
 		}
-		r.ok(r.Jobs.Restore(r.t.Context(), "job", onServices("pay", "mail")))
+		r.refuses(onServices("pay", "mail"), "(mail)")
 		request := onServices("bank", "mail")
-		r.refuses(request, "add --accept-repeats: the services differ from those of version 3 (removed: pay; added: bank, mail)")
+		r.refuses(request, "add --accept-repeats: the services differ from those of version 3 (pay, bank, mail)")
 		request.AcceptRepeats = true
 		r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
-		r.refuses(r.request(replayplan.Input{}), "(removed: bank, mail; added: pay)")
+		r.refuses(r.request(replayplan.Input{}), "(bank, mail, pay)")
 	})
 }
 
@@ -266,5 +266,28 @@ func TestAReplayEndsAlthoughNewCodeKeepsCalling(t *testing.T) {
 		r.write("ann", "e")
 		r.has("ann", "acbde")
 		expectAttention(r.t, r.Cluster, "replay-reordered")
+	})
+}
+
+func TestAReplayOfAFailedCallNeedsAChoice(t *testing.T) {
+	callOrderTest(t, func(r *replayer) {
+		r.status.Store(402)
+		r.write("ann", "c")
+		r.status.Store(200)
+		r.refuses(r.request(replayplan.Input{}), "add --accept-repeats: 1 call(s) failed or were refused")
+		undo := r.keep()
+		r.replay(replayplan.Input{AcceptRepeats: true})
+		r.has("ann", "ac200")
+		r.point = undo
+		r.refuses(r.request(replayplan.Input{}), "add --accept-repeats: an earlier replay has sent 1 call(s)")
+	})
+}
+
+func TestARefusalInAReplayDoesNotDenyAnEarlierSuccess(t *testing.T) {
+	callOrderTest(t, func(r *replayer) {
+		r.write("ann", "c")
+		r.status.Store(401)
+		r.replay(replayplan.Input{})
+		r.has("ann", "ac401?")
 	})
 }

@@ -21,7 +21,7 @@ type Options struct {
 // Input has the options that need kept input.
 type Input struct {
 	AcceptGap      bool   `query:"acceptGap" doc:"Restore although input since the point is missing."`
-	AcceptRepeats  bool   `query:"acceptRepeats" doc:"Restore although calls take effect again if their service was renamed."`
+	AcceptRepeats  bool   `query:"acceptRepeats" doc:"Restore although service calls may take effect twice, for the reasons in the plan."`
 	RepeatedOutput string `query:"repeatedOutput" enum:"publish,skip" doc:"Whether the replay appends to topics and tables again. Required if the plan has appends."`
 	FailedRequests string `query:"failedRequests" enum:"replay,skip" doc:"Whether to replay the requests that failed or were rejected. Required if the plan has any."`
 	SkippedBefore  string `query:"skippedBefore" enum:"replay,skip" doc:"Whether to replay the input that an earlier restore has left out. Required if the plan has any."`

@@ -47,7 +47,7 @@ func TestFormatOneStaysReadable(t *testing.T) {
 		read = append(read, *e)
 		return nil
 	})
-	if err != nil || len(read) != 8 || read[7].outcome() != (Outcome{499, true, true}) || read[3].Time() != 15 || read[1].Checkpoint != 7 || !reflect.DeepEqual(read[1].Record(), record) {
+	if err != nil || len(read) != 8 || read[7].Outcome() != (Outcome{499, true, true}) || read[3].Time() != 15 || read[1].Checkpoint != 7 || !reflect.DeepEqual(read[1].Record(), record) {
 		t.Fatalf("%+v, %v", read, err)
 	}
 	if m := read[0].Request(nil); AcceptedAt(&m) != 9 || !Acknowledged(&m) || bytes.Contains(m.Ext, []byte("1234")) || maps.Collect(read[0].Offsets)[partition] != 42 {

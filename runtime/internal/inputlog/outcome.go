@@ -14,6 +14,9 @@ type Outcome struct {
 	Cancelled bool // by the caller, before any response
 }
 
+// Succeeded reports whether the status is 2xx.
+func (o Outcome) Succeeded() bool { return o.Status/100 == 2 }
+
 // Ending is the first Result of a call.
 type Ending struct {
 	Outcome       // not Known if a replay has ended the call differently, or left it Reopened
@@ -29,7 +32,8 @@ func (e *Entry) SetResult(function uint16, key, name string, o Outcome) {
 	e.Message = functions.Message{Target: function, Key: []byte(key), Value: []byte(name), SenderKey: le.AppendUint16(nil, o.Status)}
 }
 
-func (e *Entry) outcome() Outcome {
+// Outcome returns the outcome in a Result.
+func (e *Entry) Outcome() Outcome {
 	var status [2]byte
 	copy(status[:], e.Message.SenderKey)
 	return Outcome{le.Uint16(status[:]), e.Flags&Known != 0, e.Flags&Cancelled != 0}
@@ -49,12 +53,12 @@ func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Mani
 			open[call] = repeated // otherwise it first ended before the restore point
 			return nil
 		case repeated:
-			first.Known = first.Known && first.Outcome == e.outcome()
+			first.Known = first.Known && first.Outcome == e.Outcome()
 			open[call] = false
 		case passed:
-			first = Ending{e.outcome(), Passed}
+			first = Ending{e.Outcome(), Passed}
 		default:
-			first = Ending{e.outcome(), e.Time()}
+			first = Ending{e.Outcome(), e.Time()}
 		}
 		endings[call] = first
 		return nil

@@ -37,6 +37,7 @@ type Counts struct {
 	Failed   int64            // requests, whether or not they are replayed
 	Erased   int64
 	Commands int64
+	Calls    Calls
 
 	Gap     bool
 	Dropped int64 // the part of the gap that the job had kept
@@ -82,6 +83,7 @@ func (s *Selection) scan(ctx context.Context, visit func(*inputlog.Entry) error)
 	})
 	take := func(e *inputlog.Entry) error {
 		if s.selects(e, void[origin(functions.Ext(e.Message.Ext, tags.Origin))], ledger, c) {
+			c.Calls.add(e)
 			return visit(e)
 		}
 		return nil

@@ -5,20 +5,31 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/replays"
 )
 
-// planCalls needs a choice if a service may have been renamed. Idempotency keys derive from its ID,
-// and only the operator knows whether one service has replaced another.
-func (p *planned) planCalls() {
+// planCalls needs a choice if a service can end up with more effects than the state shows. Only the
+// operator knows whether one call was a retry of another, or one service has replaced another.
+func (p *planned) planCalls(calls *replays.Calls) {
+	var risks []string
+	if calls.Failed > 0 {
+		risks = append(risks, fmt.Sprintf("%d call(s) failed or were refused, and the replay sends them again; "+
+			"if a later call has retried one with another idempotency key, both can take effect", calls.Failed))
+	}
+	if calls.Hidden > 0 {
+		risks = append(risks, fmt.Sprintf("an earlier replay has sent %d call(s) that the point shows as failed or cancelled; "+
+			"any effects remain, so a retry would repeat them", calls.Hidden))
+	}
+	target := &p.target.Job
 	for _, v := range p.versionsSince() {
-		added, removed := servicesMissing(&p.target.Job, &v.Job), servicesMissing(&v.Job, &p.target.Job)
-		if len(added) > 0 && len(removed) > 0 {
-			p.need(!p.AcceptRepeats, "--accept-repeats", fmt.Sprintf("the services differ from those of version %d (removed: %s; added: %s); "+
-				"calls to a renamed service take effect again, unless the replay runs on a version with the same service IDs",
-				v.Number, strings.Join(removed, ", "), strings.Join(added, ", ")))
-			return
+		changed := append(servicesMissing(&v.Job, target), servicesMissing(target, &v.Job)...)
+		if len(changed) > 0 && len(v.Job.Services) > 0 && len(target.Services) > 0 {
+			risks = append(risks, fmt.Sprintf("the services differ from those of version %d (%s); "+
+				"a call that now goes to another service ID takes effect again", v.Number, strings.Join(changed, ", ")))
+			break
 		}
 	}
+	p.need(len(risks) > 0 && !p.AcceptRepeats, "--accept-repeats", strings.Join(risks, ". Also, "))
 }
 
 // servicesMissing returns the IDs of a job's services that another job lacks.

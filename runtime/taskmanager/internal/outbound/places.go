@@ -151,7 +151,7 @@ func (d *Dispatcher) EndReplay() {
 // reopen logs that a call may take effect although it had none at first. Until its end is logged too,
 // a later replay treats its outcome as unknown.
 func (d *Dispatcher) reopen(t *ticket) {
-	if t.first.Known && t.first.Status/100 != 2 && !t.reopened {
+	if t.first.Known && !t.first.Succeeded() && !t.reopened {
 		t.reopened = true
 		d.keep(t, inputlog.Reopened, inputlog.Outcome{})
 	}
