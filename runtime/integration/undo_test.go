@@ -62,12 +62,12 @@ func (u undoer) responds(function, body, want string) {
 }
 
 // In a script, a letter deploys a program that appends that letter to the state once. "<" rolls back
-// with state, and "<N" to version N. "=p:s" expects program p with state s, and "=no" a refusal.
+// with state, and "<N" to version N. "=p:s" expects program p with state s, and "=no" or "=unknown" a refusal.
 func TestRollbackWithStateUndoesDeploymentsInTurn(t *testing.T) {
 	for name, script := range map[string]string{
 		"repeated":           "a <=no b c <=b:ab crash <=a:a <=no",
 		"past a rescale":     "a scale b scale c scale <=b:ab <=a:a <=no",
-		"to a version":       "a scale b c <9=no <1=a:a <4=c:abc <=b:ab",
+		"to a version":       "a scale b c <9=unknown <1=a:a <4=c:abc <=b:ab",
 		"twice to a version": "a b code=a:ab c <1=a:ab <1=a:ab <1=a:ab <=a:a",
 		"after a new branch": "a b c <=b:ab d <=b:ab <=a:a",
 		"undone":             "a b c <1=a:a undo=c:abc <=b:ab",
@@ -91,13 +91,14 @@ func (u undoer) runScript(script string) {
 	verbs := map[string]func(context.Context, string) (jobmanager.JobView, error){
 		"stop": u.Jobs.Stop, "cancel": u.Jobs.Cancel, "pause": u.Jobs.Pause, "code": u.Jobs.Rollback,
 	}
+	refusals := map[string]string{"no": "keeps no state", "unknown": "has no version"}
 	for step := range strings.FieldsSeq(script) {
 		u.t.Log(step)
 		action, want, _ := strings.Cut(step, "=")
 		version, _ := strconv.Atoi(action[1:])
 		switch {
-		case want == "no":
-			u.refuses(jobmanager.RestoreRequest{Version: version}, "keeps no state")
+		case refusals[want] != "":
+			u.refuses(jobmanager.RestoreRequest{Version: version}, refusals[want])
 			continue
 		case action[0] == '<':
 			var err error

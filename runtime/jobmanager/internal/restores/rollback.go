@@ -58,6 +58,9 @@ func lastPointOf(r *registry.Record, version int) (string, error) {
 }
 
 func noPoint(r *registry.Record, version int) error {
+	if version > r.Latest() {
+		return refuse("job %s has no version %d; its latest is %d", r.Name, version, r.Latest())
+	}
 	return refuse("job %s keeps no state from the moment that version %d was replaced; see weir restore-points list %[1]s", r.Name, version)
 }
 
