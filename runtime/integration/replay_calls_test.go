@@ -1,6 +1,7 @@
 package integration_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/replayplan"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/sdk/abi"
@@ -56,7 +58,7 @@ func callOrderTest(t *testing.T, test func(*replayer)) {
 func (r *replayer) replayOn(module runtimetest.Module) {
 	r.Modules["fixed"] = module
 	r.deploy("fixed", 2)
-	request := r.request(replayplan.Input{})
+	request := r.request(replayplan.Input{AcceptRepeats: true})
 	request.KeepCode = true
 	r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
 }
@@ -93,7 +95,7 @@ func TestAReplayKnowsThatACancelledCallWasNotSent(t *testing.T) {
 			r.replayOn(callDiary(map[string]string{"x": ""}))
 			r.has("ann", want)
 			r.latency.Store(0)
-			r.replay(replayplan.Input{})
+			r.replay(replayplan.Input{AcceptRepeats: true})
 			r.has("ann", "acx499?") // the other code has sent it
 		})
 	}
@@ -120,7 +122,7 @@ func TestCancellingAQueuedCallInAReplayLeavesItsOutcomeUnknown(t *testing.T) {
 				r.counts("requests", int(r.requests.Load()), 2)
 				r.Modules["fixed"] = callDiary(nil)
 				r.deploy("fixed", 1)
-				request := r.request(replayplan.Input{})
+				request := r.request(replayplan.Input{AcceptRepeats: true})
 				request.KeepCode = true
 				r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
 				time.Sleep(c.latency)
@@ -141,7 +143,7 @@ func cancelUnsent(r *replayer, latency time.Duration) {
 	r.has("ann", "acx499")
 	r.Modules["fixed"] = callDiary(map[string]string{"x": ""})
 	r.deploy("fixed", 1)
-	request := r.request(replayplan.Input{})
+	request := r.request(replayplan.Input{AcceptRepeats: true})
 	request.KeepCode = true
 	r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
 	r.has("ann", "ac")
@@ -156,7 +158,7 @@ func TestAReplayKnowsThatACancelledCallWasSentAfterARestart(t *testing.T) {
 		}
 		r.deploy("fixed", 2)
 		r.has("ann", "ac")
-		r.replay(replayplan.Input{})
+		r.replay(replayplan.Input{AcceptRepeats: true})
 		r.has("ann", "acx499?")
 	})
 }
@@ -274,7 +276,7 @@ func TestAReplayOfAFailedCallNeedsAChoice(t *testing.T) {
 		r.status.Store(402)
 		r.write("ann", "c")
 		r.status.Store(200)
-		r.refuses(r.request(replayplan.Input{}), "add --accept-repeats: 1 call(s) failed or were refused")
+		r.refuses(r.request(replayplan.Input{}), "add --accept-repeats: 1 call(s) failed, were refused")
 		undo := r.keep()
 		r.replay(replayplan.Input{AcceptRepeats: true})
 		r.has("ann", "ac200")
@@ -284,10 +286,37 @@ func TestAReplayOfAFailedCallNeedsAChoice(t *testing.T) {
 }
 
 func TestARefusalInAReplayDoesNotDenyAnEarlierSuccess(t *testing.T) {
+	for _, status := range []int64{302, 401} {
+		callOrderTest(t, func(r *replayer) {
+			r.write("ann", "c")
+			r.status.Store(status)
+			r.replay(replayplan.Input{})
+			r.has("ann", fmt.Sprint("ac", status, "?"))
+		})
+	}
+}
+
+func TestAReplayOfACancelledCallNeedsAChoice(t *testing.T) {
 	callOrderTest(t, func(r *replayer) {
-		r.write("ann", "c")
-		r.status.Store(401)
+		r.latency.Store(int64(time.Hour))
+		r.write("ann", "c x")
+		r.refuses(r.request(replayplan.Input{}), "add --accept-repeats: 1 call(s)")
+	})
+}
+
+func TestAReplayWarnsOfACallThatFailedAfterItsPlan(t *testing.T) {
+	callOrderTest(t, func(r *replayer) {
+		r.Crash()
+		r.ConfigureJobs = func(c *jobmanager.Config) {
+			c.Rewind = func(context.Context, *functions.Ingress, []router.Position) (*functions.Ingress, error) {
+				r.write("ann", "c") // the plan has counted the calls by now
+				return nil, nil
+			}
+		}
+		r.Start()
+		r.Ready()
+		r.status.Store(402)
 		r.replay(replayplan.Input{})
-		r.has("ann", "ac401?")
+		expectAttention(r.t, r.Cluster, "replay-repeats")
 	})
 }

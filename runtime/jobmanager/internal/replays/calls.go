@@ -7,7 +7,7 @@ import (
 
 // Calls counts the service calls whose effects a replay can repeat or hide.
 type Calls struct {
-	Failed int64 // the replay sends them again, and they may succeed
+	Failed int64 // or cancelled; the replay can send them again, and they may succeed
 	Hidden int64 // had no effect at the point, and an earlier replay has sent them since
 
 	seen map[uint64]bool // by the hash of their keys in the state
@@ -18,13 +18,13 @@ func (c *Calls) add(e *inputlog.Entry) {
 	if e.Kind != inputlog.Result && e.Kind != inputlog.Reopened {
 		return
 	}
-	call, outcome := functions.Hash(e.Message.Value), e.Outcome()
+	call := functions.Hash(e.Message.Value)
 	switch {
-	case outcome.Succeeded() || c.seen[call]:
+	case e.Outcome().Succeeded() || c.seen[call]:
 		return
 	case e.Kind == inputlog.Reopened:
 		c.Hidden++
-	case !outcome.Cancelled:
+	default:
 		c.Failed++
 	}
 	if c.seen == nil {

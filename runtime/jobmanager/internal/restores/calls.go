@@ -13,7 +13,7 @@ import (
 func (p *planned) planCalls(calls *replays.Calls) {
 	var risks []string
 	if calls.Failed > 0 {
-		risks = append(risks, fmt.Sprintf("%d call(s) failed or were refused, and the replay sends them again; "+
+		risks = append(risks, fmt.Sprintf("%d call(s) failed, were refused or were cancelled, and can succeed in the replay; "+
 			"if a later call has retried one with another idempotency key, both can take effect", calls.Failed))
 	}
 	if calls.Hidden > 0 {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -117,11 +116,13 @@ func (d *Dispatcher) finish(r *attempt) error {
 
 // complete replaces a call with the message that carries its last result.
 func (d *Dispatcher) complete(t *ticket, c *call, r result) error {
-	if t.first.Succeeded() && r.failure == "" && r.Status >= http.StatusBadRequest { // a refusal does not undo the first effect
+	outcome := inputlog.Outcome{Status: uint16(r.Status), Cancelled: r.cancelled}
+	if t.first.Succeeded() && !outcome.Succeeded() && r.failure == "" { // a refusal does not undo the first effect
 		r.failure = fmt.Sprintf("service %s returned status %d in a replay, but %d before the restore", c.Service, r.Status, t.first.Status)
 	}
 	r.unknown = r.failure != "" && c.Parts == 0 && (c.mayHaveActed(t) || d.mayRepeatUndone(t, c, r.Status))
-	d.end(t, inputlog.Outcome{Status: uint16(r.Status), Known: !r.unknown, Cancelled: r.cancelled})
+	outcome.Known = !r.unknown
+	d.end(t, outcome)
 	d.count(c, true)
 	d.Queue.Append(c.message(r))
 	return d.write(t, t.entry())
