@@ -127,7 +127,7 @@ func (l *leading) term(ctx context.Context, delay time.Duration) error {
 		return portFailure(err, bound, "--"+config.KeyRPC)
 	}
 	err = l.lead(ctx, c.lost, replaces)
-	if replaces != 0 && errors.Is(err, errNotLeading) { // another standby has won the election
+	if replaces != 0 && errors.Is(err, errNotLeading) && !errors.Is(err, errReplaced) { // another standby has won the election
 		return jobmanager.ErrLeaderChanged
 	}
 	return err
