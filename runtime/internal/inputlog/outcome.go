@@ -21,6 +21,7 @@ func (o Outcome) Succeeded() bool { return o.Status/100 == 2 }
 type Ending struct {
 	Outcome       // not Known if a replay has ended the call differently, or left it Reopened
 	Place   int64 // its Entry.Time, or Passed
+	Failed  bool  // it has not succeeded, at first or in a replay
 }
 
 // Passed is the place of a Result that a replay has passed before the current attempt.
@@ -54,11 +55,12 @@ func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Mani
 			return nil
 		case repeated:
 			first.Known = first.Known && first.Outcome == e.Outcome()
+			first.Failed = first.Failed && !e.Outcome().Succeeded()
 			open[call] = false
 		case passed:
-			first = Ending{e.Outcome(), Passed}
+			first = Ending{e.Outcome(), Passed, !e.Outcome().Succeeded()}
 		default:
-			first = Ending{e.Outcome(), e.Time()}
+			first = Ending{e.Outcome(), e.Time(), !e.Outcome().Succeeded()}
 		}
 		endings[call] = first
 		return nil

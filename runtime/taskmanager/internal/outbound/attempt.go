@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
@@ -99,6 +101,9 @@ func (d *Dispatcher) finish(r *attempt) error {
 	wait, retry := c.record(r, d.Scope.Plan.Job.Service(c.Service), edition, d.Scope.Now)
 	t.unrecorded = false
 	d.health.attempted(t, c.LastError)
+	if t.first.Failed && c.LastError == "" && r.response.Status/100 == 2 { // the output of its success is not a repeat
+		c.link = identity.Without(c.link, tags.Quiet)
+	}
 	if c.LastError != "" {
 		d.reportFailure(c, retry)
 	} else if r.response.Rest != nil {

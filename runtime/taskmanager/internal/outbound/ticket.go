@@ -78,7 +78,7 @@ func (d *Dispatcher) keep(t *ticket, kind inputlog.Kind, o inputlog.Outcome) {
 		var e inputlog.Entry
 		e.SetResult(t.function, t.callerKey, t.key, o)
 		e.Kind = kind
-		d.Ended(&e, t.reopened || t.first.Known && o != t.first.Outcome)
+		d.Ended(&e, t.reopened || t.first.Known && o != t.first.Outcome || t.first.Failed && o.Succeeded())
 	}
 }
 
