@@ -28,7 +28,8 @@ func (f *replayFlags) register(cmd *cobra.Command) {
 	f.set.BoolVar(&f.KeepCode, "keep-code", false, "run the current version on the restored state, as after deploying a fix")
 	f.set.BoolVar(&f.IgnoreVersions, "ignore-versions", false, "write rows regardless of their versionColumn, until the next deployment")
 	f.set.BoolVar(&f.AcceptGap, "accept-gap", false, "restore although some input since the point is missing")
-	f.set.BoolVar(&f.AcceptRepeats, "accept-repeats", false, "restore although service calls may take effect twice, for the reasons in the plan")
+	f.set.BoolVar(&f.AcceptRepeats, "accept-repeats", false, "restore although a service call that differs in the replay takes effect again")
+	f.set.BoolVar(&f.AcceptStaleRows, "accept-stale-rows", false, "undo a restore although upserted rows keep the values of its replay")
 	f.set.StringVar(&f.RepeatedOutput, "repeated-output", "", "publish or skip what the replay appends to topics and tables")
 	f.set.StringVar(&f.FailedRequests, "failed-requests", "", "replay or skip the requests that failed or were rejected")
 	f.set.StringVar(&f.SkippedBefore, "skipped-before", "", "replay or skip the input that an earlier restore has left out")
@@ -57,8 +58,11 @@ func (f *replayFlags) extend(query string) (_ string, err error) {
 		if value == "" { // without the condition, more would be left out
 			err = usererr.Usagef("--%s is empty; pass a value, or omit it", flag.Name)
 		}
-		first, second, _ := strings.Cut(flag.Name, "-")
-		query = cmp.Or(query, "?") + "&" + first + strings.ToUpper(second[:1]) + second[1:] + "=" + url.QueryEscape(value)
+		words := strings.Split(flag.Name, "-")
+		for i := 1; i < len(words); i++ {
+			words[i] = strings.ToUpper(words[i][:1]) + words[i][1:]
+		}
+		query = cmp.Or(query, "?") + "&" + strings.Join(words, "") + "=" + url.QueryEscape(value)
 	})
 	return query, err
 }

@@ -131,7 +131,7 @@ func (r *replayer) send(call router.Call) {
 }
 
 func (r *replayer) request(in replayplan.Input) jobmanager.RestoreRequest {
-	in.RepeatedOutput = cmp.Or(in.RepeatedOutput, "skip")
+	in.RepeatedOutput, in.AcceptRepeats = cmp.Or(in.RepeatedOutput, "skip"), true
 	return jobmanager.RestoreRequest{At: r.point, Options: replayplan.Options{Input: in}}
 }
 
@@ -349,7 +349,7 @@ func TestKeptInputRepeatsTheKeyOfItsRedrive(t *testing.T) {
 		}
 		u.ok(u.Jobs.Redrive(t.Context(), "job", nil))
 		first, request := service.settled(), jobmanager.RestoreRequest{Version: 1}
-		request.FailedRequests = "replay"
+		request.FailedRequests, request.AcceptRepeats = "replay", true
 		u.ok(u.Jobs.Restore(t.Context(), "job", request))
 		if again := service.settled(); len(first) != 2 || !slices.Equal(first, again) {
 			t.Fatalf("the redrive paid with %v, and the replay with %v", first, again)

@@ -1,7 +1,6 @@
 package integration_test
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/replayplan"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/sdk/abi"
@@ -58,7 +56,7 @@ func callOrderTest(t *testing.T, test func(*replayer)) {
 func (r *replayer) replayOn(module runtimetest.Module) {
 	r.Modules["fixed"] = module
 	r.deploy("fixed", 2)
-	request := r.request(replayplan.Input{AcceptRepeats: true})
+	request := r.request(replayplan.Input{})
 	request.KeepCode = true
 	r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
 }
@@ -95,7 +93,7 @@ func TestAReplayKnowsThatACancelledCallWasNotSent(t *testing.T) {
 			r.replayOn(callDiary(map[string]string{"x": ""}))
 			r.has("ann", want)
 			r.latency.Store(0)
-			r.replay(replayplan.Input{AcceptRepeats: true})
+			r.replay(replayplan.Input{})
 			r.has("ann", "acx499?") // the other code has sent it
 		})
 	}
@@ -122,7 +120,7 @@ func TestCancellingAQueuedCallInAReplayLeavesItsOutcomeUnknown(t *testing.T) {
 				r.counts("requests", int(r.requests.Load()), 2)
 				r.Modules["fixed"] = callDiary(nil)
 				r.deploy("fixed", 1)
-				request := r.request(replayplan.Input{AcceptRepeats: true})
+				request := r.request(replayplan.Input{})
 				request.KeepCode = true
 				r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
 				time.Sleep(c.latency)
@@ -143,7 +141,7 @@ func cancelUnsent(r *replayer, latency time.Duration) {
 	r.has("ann", "acx499")
 	r.Modules["fixed"] = callDiary(map[string]string{"x": ""})
 	r.deploy("fixed", 1)
-	request := r.request(replayplan.Input{AcceptRepeats: true})
+	request := r.request(replayplan.Input{})
 	request.KeepCode = true
 	r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
 	r.has("ann", "ac")
@@ -158,7 +156,7 @@ func TestAReplayKnowsThatACancelledCallWasSentAfterARestart(t *testing.T) {
 		}
 		r.deploy("fixed", 2)
 		r.has("ann", "ac")
-		r.replay(replayplan.Input{AcceptRepeats: true})
+		r.replay(replayplan.Input{})
 		r.has("ann", "acx499?")
 	})
 }
@@ -226,37 +224,13 @@ func TestAnInterruptedReplayLeavesARefusalInDoubt(t *testing.T) {
 			r.hasAgain("ann", fmt.Sprint("ac", status))
 			r.latency.Store(int64(time.Hour)) // the service works on the call
 			sent := r.requests.Load()
-			r.replay(replayplan.Input{AcceptRepeats: true})
+			r.replay(replayplan.Input{})
 			r.counts("requests", r.requests.Load()-sent, 1)
 			r.latency.Store(0)
-			r.replay(replayplan.Input{AcceptRepeats: true})
+			r.replay(replayplan.Input{})
 			r.hasAgain("ann", want)
 		})
 	}
-}
-
-func TestAReplayOnARenamedServiceNeedsAChoice(t *testing.T) {
-	callOrderTest(t, func(r *replayer) {
-		onServices := func(services ...string) jobmanager.RestoreRequest {
-			r.adjust = func(job *functions.Job) {
-				first := job.Services[0]
-				job.Services = nil
-				for _, first.ID = range services {
-					job.Services = append(job.Services, first)
-				}
-			}
-			r.deploy("good", 1)
-			request := r.request(replayplan.Input{})
-			request.KeepCode = true
-			return request
-		}
-		r.refuses(onServices("pay", "mail"), "(mail)")
-		request := onServices("bank", "mail")
-		r.refuses(request, "add --accept-repeats: the services differ from those of version 3 (pay, bank, mail)")
-		request.AcceptRepeats = true
-		r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
-		r.refuses(r.request(replayplan.Input{}), "(bank, mail, pay)")
-	})
 }
 
 func TestAReplayEndsAlthoughNewCodeKeepsCalling(t *testing.T) {
@@ -271,20 +245,6 @@ func TestAReplayEndsAlthoughNewCodeKeepsCalling(t *testing.T) {
 	})
 }
 
-func TestAReplayOfAFailedCallNeedsAChoice(t *testing.T) {
-	callOrderTest(t, func(r *replayer) {
-		r.status.Store(402)
-		r.write("ann", "c")
-		r.status.Store(200)
-		r.refuses(r.request(replayplan.Input{}), "add --accept-repeats: 1 call(s) failed, were refused")
-		undo := r.keep()
-		r.replay(replayplan.Input{AcceptRepeats: true})
-		r.has("ann", "ac200")
-		r.point = undo
-		r.refuses(r.request(replayplan.Input{}), "add --accept-repeats: an earlier replay has sent 1 call(s)")
-	})
-}
-
 func TestARefusalInAReplayDoesNotDenyAnEarlierSuccess(t *testing.T) {
 	for _, status := range []int64{302, 401} {
 		callOrderTest(t, func(r *replayer) {
@@ -296,27 +256,43 @@ func TestARefusalInAReplayDoesNotDenyAnEarlierSuccess(t *testing.T) {
 	}
 }
 
-func TestAReplayOfACancelledCallNeedsAChoice(t *testing.T) {
+func TestAReplayOfAJobWithServicesNeedsAChoice(t *testing.T) {
 	callOrderTest(t, func(r *replayer) {
+		request := jobmanager.RestoreRequest{At: r.point}
+		request.RepeatedOutput = "skip"
+		r.write("ann", "c")
+		r.refuses(request, "add --accept-repeats: calls to pay keep their effects")
+		r.status.Store(402)
+		r.write("ann", "c")
 		r.latency.Store(int64(time.Hour))
 		r.write("ann", "c x")
-		r.refuses(r.request(replayplan.Input{}), "add --accept-repeats: 1 call(s)")
+		r.refuses(request, "2 call(s) failed, were refused or were cancelled")
+		r.adjust = func(job *functions.Job) { job.Services[0].ID = "bank" }
+		r.deploy("good", 1)
+		r.refuses(request, "calls to bank, pay keep")
+		r.adjust = func(job *functions.Job) { job.Services = nil }
+		r.deploy("good", 1)
+		request.KeepCode = true
+		r.refuses(request, "calls to bank, pay keep")
+		request.At = r.keep()
+		r.ok(r.Jobs.Restore(r.t.Context(), "job", request))
 	})
 }
 
-func TestAReplayWarnsOfACallThatFailedAfterItsPlan(t *testing.T) {
-	callOrderTest(t, func(r *replayer) {
-		r.Crash()
-		r.ConfigureJobs = func(c *jobmanager.Config) {
-			c.Rewind = func(context.Context, *functions.Ingress, []router.Position) (*functions.Ingress, error) {
-				r.write("ann", "c") // the plan has counted the calls by now
-				return nil, nil
+func TestAReplayPublishesTheFirstSuccessOfACallOnce(t *testing.T) {
+	for _, status := range []int64{402, 504} { // a known and an unknown outcome
+		orderTest(t, func(r *replayer) {
+			r.adjust = func(job *functions.Job) { job.Services[0].Retry.Attempts, job.Services[0].RetryOn = 1, []int{504} }
+		}, func(r *replayer) {
+			r.status.Store(status)
+			r.write("ann", "call")
+			before := r.Broker.Count("out")
+			for _, replay := range []struct{ status, published int }{{int(status), 0}, {200, 1}, {200, 1}} {
+				r.status.Store(int64(replay.status))
+				r.replay(replayplan.Input{})
+				r.has("ann", "ar")
+				r.counts(fmt.Sprint("output after status ", replay.status), r.Broker.Count("out")-before, replay.published)
 			}
-		}
-		r.Start()
-		r.Ready()
-		r.status.Store(402)
-		r.replay(replayplan.Input{})
-		expectAttention(r.t, r.Cluster, "replay-repeats")
-	})
+		})
+	}
 }

@@ -135,7 +135,7 @@ func TestAReplayRepeatsEveryKeyAndSharesNone(t *testing.T) {
 func (u undoer) replayQuietly(job, at string) {
 	u.t.Helper()
 	r := jobmanager.RestoreRequest{At: at}
-	r.RepeatedOutput = "skip"
+	r.RepeatedOutput, r.AcceptRepeats = "skip", true
 	u.ok(u.Jobs.Restore(u.t.Context(), job, r))
 }
 

@@ -155,7 +155,7 @@ func (r *replayer) hasAgain(key, want string) {
 	r.t.Helper()
 	for range 2 {
 		r.has(key, want)
-		r.replay(replayplan.Input{AcceptRepeats: true})
+		r.replay(replayplan.Input{})
 	}
 	r.has(key, want)
 }

@@ -20,11 +20,12 @@ type Options struct {
 
 // Input has the options that need kept input.
 type Input struct {
-	AcceptGap      bool   `query:"acceptGap" doc:"Restore although input since the point is missing."`
-	AcceptRepeats  bool   `query:"acceptRepeats" doc:"Restore although service calls may take effect twice, for the reasons in the plan."`
-	RepeatedOutput string `query:"repeatedOutput" enum:"publish,skip" doc:"Whether the replay appends to topics and tables again. Required if the plan has appends."`
-	FailedRequests string `query:"failedRequests" enum:"replay,skip" doc:"Whether to replay the requests that failed or were rejected. Required if the plan has any."`
-	SkippedBefore  string `query:"skippedBefore" enum:"replay,skip" doc:"Whether to replay the input that an earlier restore has left out. Required if the plan has any."`
+	AcceptGap       bool   `query:"acceptGap" doc:"Restore although input since the point is missing."`
+	AcceptRepeats   bool   `query:"acceptRepeats" doc:"Restore although a service call that differs in the replay takes effect again. Required if the job has services."`
+	AcceptStaleRows bool   `query:"acceptStaleRows" doc:"Undo a restore although upserted rows keep the values of its replay."`
+	RepeatedOutput  string `query:"repeatedOutput" enum:"publish,skip" doc:"Whether the replay appends to topics and tables again. Required if the plan has appends."`
+	FailedRequests  string `query:"failedRequests" enum:"replay,skip" doc:"Whether to replay the requests that failed or were rejected. Required if the plan has any."`
+	SkippedBefore   string `query:"skippedBefore" enum:"replay,skip" doc:"Whether to replay the input that an earlier restore has left out. Required if the plan has any."`
 
 	SkipFrom     string   `query:"skipFrom" maxLength:"250" doc:"Leave out the kept input that meets all skip conditions: accepted at or after this time."`
 	SkipUntil    string   `query:"skipUntil" maxLength:"250" doc:"Accepted before this time."`

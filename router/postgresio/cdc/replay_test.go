@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -122,4 +123,8 @@ func undoBadVersion(t *testing.T, backend string, env ...string) {
 	expect(1660, 16)
 	deposit()
 	expect(1882, 19)
+	abandoned := list.Points[slices.IndexFunc(list.Points, func(p jobmanager.RestorePoint) bool { return p.Reason == "restore" })]
+	undo := fmt.Sprint("restore MINE --repeated-output skip --skipped-before skip --at ", abandoned.Checkpoint)
+	run(undo, "--accept-stale-rows: the restore to point", "has rewritten rows of balances")
+	run(undo + " --accept-stale-rows --yes")
 }

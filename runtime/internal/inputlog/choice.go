@@ -14,8 +14,6 @@ type Choice struct {
 	Failed bool   `json:"failed,omitempty"` // replays the requests that failed
 	Quiet  bool   `json:"quiet,omitempty"`  // see Replay
 	Gap    bool   `json:"gap,omitempty"`    // accepts that input is missing
-	// Repeats accepts that calls which had failed can succeed in the replay.
-	Repeats bool `json:"repeats,omitempty"`
 	// Ingresses lists those whose records are replayed, and which then resume where they are.
 	Ingresses []string `json:"ingresses,omitempty"`
 }

@@ -110,7 +110,7 @@ func (w *world) checkDiaries(m *checkpoint.Manifest, values map[stateKey][]byte)
 	}
 }
 
-var replayOptions = replayplan.Options{Input: replayplan.Input{RepeatedOutput: replayplan.Publish}}
+var replayOptions = replayplan.Options{Input: replayplan.Input{RepeatedOutput: replayplan.Publish, AcceptRepeats: true}}
 
 // judgeReplay checks that a replay with the fixed code leaves no trace of the bug.
 func (w *world) judgeReplay() {

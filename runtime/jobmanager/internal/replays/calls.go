@@ -5,30 +5,17 @@ import (
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 )
 
-// Calls counts the service calls whose effects a replay can repeat or hide.
-type Calls struct {
-	Failed int64 // or cancelled; the replay can send them again, and they may succeed
-	Hidden int64 // had no effect at the point, and an earlier replay has sent them since
-
-	seen map[uint64]bool // by the hash of their keys in the state
-}
+// FailedCalls has the service calls that have not succeeded since the point, by the hash of their
+// keys in the state. The replay can send them again.
+type FailedCalls map[uint64]bool
 
 // add must get the entries in the order of the log.
-func (c *Calls) add(e *inputlog.Entry) {
-	if e.Kind != inputlog.Result && e.Kind != inputlog.Reopened {
-		return
-	}
-	call := functions.Hash(e.Message.Value)
+func (f FailedCalls) add(e *inputlog.Entry) {
 	switch {
-	case e.Outcome().Succeeded() || c.seen[call]:
-		return
-	case e.Kind == inputlog.Reopened:
-		c.Hidden++
+	case e.Kind != inputlog.Result:
+	case e.Outcome().Succeeded():
+		delete(f, functions.Hash(e.Message.Value))
 	default:
-		c.Failed++
+		f[functions.Hash(e.Message.Value)] = true
 	}
-	if c.seen == nil {
-		c.seen = map[uint64]bool{}
-	}
-	c.seen[call] = true
 }

@@ -37,7 +37,7 @@ type Counts struct {
 	Failed   int64            // requests, whether or not they are replayed
 	Erased   int64
 	Commands int64
-	Calls    Calls
+	Calls    FailedCalls
 
 	Gap     bool
 	Dropped int64 // the part of the gap that the job had kept
@@ -63,7 +63,7 @@ func (s *Selection) scanLog(ctx context.Context, visit func(*inputlog.Entry) err
 
 // scan visits the entries of the replay in order.
 func (s *Selection) scan(ctx context.Context, visit func(*inputlog.Entry) error) (*Counts, error) {
-	c := &Counts{Matched: map[string]bool{}, Requests: map[string]int64{}, Records: map[string]int64{}, Skipped: make([]int64, len(s.Skips))}
+	c := &Counts{Matched: map[string]bool{}, Requests: map[string]int64{}, Records: map[string]int64{}, Skipped: make([]int64, len(s.Skips)), Calls: FailedCalls{}}
 	ledger, err := erased.Read(ctx, s.Storage, s.Latest)
 	if err != nil {
 		return nil, err
@@ -182,24 +182,11 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 	m, load := e.Manifest, loading.Replay(loading.KeptInput, loading.Cutoff(s.Point, s.Point.Time.UnixMilli()))
 	m.Replay.Files, m.Replay.Cursors = []checkpoint.FileRef{description, entries}, nil
 	m.Loads = append(slices.DeleteFunc(slices.Clone(m.Loads), func(l checkpoint.Load) bool { return l.Ingress == load.Ingress }), load)
-	for _, w := range s.unplanned(counts) {
-		m.Warnings = m.Warnings.With(checkpoint.Warning{Checkpoint: m.Number, Time: m.Time, Warning: w})
+	if counts.Gap && !s.Gap {
+		m.Warnings = m.Warnings.With(checkpoint.Warning{Checkpoint: m.Number, Time: m.Time, Warning: functions.Warning{
+			Code: "replay-gap", Text: fmt.Sprintf("%d requests or changes were dropped after the restore was planned, and are not replayed; "+
+				"to undo it, restore point %d", counts.Dropped, s.Latest.Number),
+		}})
 	}
 	return err
-}
-
-// unplanned returns what would have needed a choice, but happened between the plan and the job's
-// last checkpoint.
-func (s *Selection) unplanned(c *Counts) (warnings []functions.Warning) {
-	if c.Gap && !s.Gap {
-		warnings = append(warnings, functions.Warning{Code: "replay-gap", Text: fmt.Sprintf(
-			"%d requests or changes were dropped after the restore was planned, and are not replayed; "+
-				"to undo it, restore point %d", c.Dropped, s.Latest.Number)})
-	}
-	if c.Calls.Failed > 0 && !s.Repeats {
-		warnings = append(warnings, functions.Warning{Code: "replay-repeats", Text: fmt.Sprintf(
-			"%d call(s) failed after the restore was planned, and can succeed in the replay; "+
-				"if a later call has retried one with another idempotency key, check the service for a second effect", c.Calls.Failed)})
-	}
-	return warnings
 }

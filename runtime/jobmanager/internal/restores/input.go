@@ -55,8 +55,7 @@ func (s *Service) planInput(ctx context.Context, h *master.Handle, p *planned) e
 	}
 	defer release()
 	selection := replays.Selection{Storage: s.Storage, Point: p.then.Manifest, Latest: latest, Names: p.info.Record.Dictionary(), Choice: inputlog.Choice{
-		Skips: skips, Failed: p.FailedRequests == replayplan.Replay, Quiet: p.RepeatedOutput == replayplan.Skip,
-		Gap: p.AcceptGap, Repeats: p.AcceptRepeats, Ingresses: p.continuous(),
+		Skips: skips, Failed: p.FailedRequests == replayplan.Replay, Quiet: p.RepeatedOutput == replayplan.Skip, Gap: p.AcceptGap, Ingresses: p.continuous(),
 	}}
 	_, unknown := selection.Positions(ctx)
 	if unknown != nil && (selection.Quiet || !errors.Is(unknown, checkpoint.ErrDamaged)) {
@@ -74,7 +73,7 @@ func (s *Service) planInput(ctx context.Context, h *master.Handle, p *planned) e
 		delete(p.view.Schedules, id) // its runs are replayed instead of missed
 	}
 	p.input, p.view.Replay = &selection.Choice, plan
-	p.planCalls(&counts.Calls)
+	p.planCalls(len(counts.Calls))
 	return p.describeInput(counts)
 }
 

@@ -2,6 +2,7 @@ package restores
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -35,5 +36,21 @@ func (s *Service) planOutput(ctx context.Context, p *planned) {
 	if plan != nil {
 		p.need(len(plan.Appends) > 0 && p.RepeatedOutput == "", "--repeated-output publish|skip",
 			"the output to "+strings.Join(plan.Appends, ", ")+" stays published, so the replay either adds its own or writes none")
+		p.planStaleRows()
+	}
+}
+
+// planStaleRows needs a choice if a restore has abandoned the point. That restore has rewritten rows
+// for input from before the point, which this one does not replay.
+func (p *planned) planStaleRows() {
+	point, upserts := p.then.Manifest.Number, p.view.Replay.Upserts
+	for _, back := range p.info.Record.Returns {
+		if back.To < point && point <= back.From {
+			p.need(len(upserts) > 0 && !p.AcceptStaleRows, "--accept-stale-rows", fmt.Sprintf(
+				"the restore to point %d has rewritten rows of %s, and they keep those values until the job next writes them; "+
+					"to make them match the state instead, deploy the code that you want, and restore point %[1]d with --keep-code",
+				back.To, strings.Join(upserts, ", ")))
+			return
+		}
 	}
 }
