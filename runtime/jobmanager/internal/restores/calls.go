@@ -16,11 +16,11 @@ func (p *planned) planCalls(failed int) {
 		}
 	}
 	slices.Sort(services)
-	reason := fmt.Sprintf("calls to %s keep their effects, including those of an earlier replay; an identical call is not repeated, but one that "+
-		"differs takes effect too, as when the code changes an amount or a service ID, or input less than half a second apart swaps",
+	reason := fmt.Sprintf("calls to %s keep their effects, including those of an earlier replay. An identical call has its earlier idempotency key, "+
+		"but a different one takes effect again. A call can differ because the code has changed, or because almost simultaneous inputs are replayed in another order",
 		strings.Join(slices.Compact(services), ", "))
 	if failed > 0 {
-		reason += fmt.Sprintf("; %d call(s) failed, were refused or were cancelled, and can now succeed beside their retries", failed)
+		reason += fmt.Sprintf(". Also, %d call(s) failed, were refused or were cancelled, and can now succeed beside their retries", failed)
 	}
 	p.need(len(services) > 0 && !p.AcceptRepeats, "--accept-repeats", reason)
 }
