@@ -99,7 +99,7 @@ func TestATaskManagerThatMissesKafkaGetsItsTasksOnlyWhenOthersHaveNoRoom(t *test
 	}
 }
 
-// cutOff is a table in which jobs a and b have a task each on t1, which misses their Kafka, and t2 has one slot.
+// cutOff has jobs a and b on t1, which cannot reach their Kafka, and one slot on t2.
 func cutOff(second wire.Offer) *slots {
 	s := newSlots(false, "jobmanager")
 	s.step(start, "t1", &wire.Offer{Slots: 2, Unreached: []string{"near"}})

@@ -8,17 +8,16 @@ import (
 	"time"
 )
 
-// driveLimit is how long a driver may take for one order: what it runs may wait for a platform, and a TaskManager that ends has
-// half a minute to move its tasks.
+// driveLimit is the timeout of one driver call. The call may wait for a platform, and a stopping
+// TaskManager has 30 seconds to hand over its tasks.
 const driveLimit = time.Minute
 
-// driven is an order that a driver is done with.
 type driven struct {
 	order
 	err error
 }
 
-// drive has the driver follow an order, and tells Run.
+// drive executes an order and sends the result to Run.
 func (m *Manager) drive(ctx context.Context, o order) {
 	m.log.Info("scaling TaskManagers", "order", o.verb(), "taskmanager", o.name, "why", o.why)
 	err := m.fleet.follow(ctx, o)
@@ -47,8 +46,8 @@ func (f *fleet) follow(ctx context.Context, o order) error {
 	return f.Driver.Start(ctx, o.name)
 }
 
-// Dismiss stops all TaskManagers of the fleet, also those whose connection has ended before. It is called after Run, when no other
-// ResourceManager is to follow: the next one would find them.
+// Dismiss stops all TaskManagers of the fleet, including disconnected ones. Call it after Run, and
+// only if no other ResourceManager will take over, since that one would adopt them.
 func (m *Manager) Dismiss(ctx context.Context) error {
 	if m.fleet == nil {
 		return nil

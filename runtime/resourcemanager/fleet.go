@@ -13,63 +13,64 @@ import (
 )
 
 const (
-	// demandAfter is how long a request waits before TaskManagers are started for it: a job that restarts gets the slots that it
-	// gives back.
+	// demandAfter is how long a request waits before TaskManagers are started for it, so that a
+	// restarting job can reuse the slots that it releases.
 	demandAfter = time.Second
-	// registerLimit is how long the first TaskManager may take from its start until it registers. It doubles with every failure,
-	// because platforms may have to make a machine first, up to maxRegisterLimit. A JobManager that was replaced knows it long before,
-	// and gives nobody up who has registered with the next one.
+	// registerLimit is how long a TaskManager may take to register. It doubles with each failure,
+	// up to maxRegisterLimit, because a platform may have to provision a machine. A deposed
+	// JobManager finds out much sooner, so it never stops one that registered with its successor.
 	registerLimit    = 30 * time.Second
 	maxRegisterLimit = 15 * time.Minute
-	// retryPause is what follows the first failure to start one. It doubles with every further one, up to maxRetryPause.
+	// retryPause is the backoff after a failed start. It doubles up to maxRetryPause.
 	retryPause    = time.Second
 	maxRetryPause = time.Minute
-	// steadyAfter is how long a TaskManager is there before failures are forgotten: one that dies of its tasks is there for seconds.
+	// steadyAfter is the uptime that resets the backoff. Tasks that crash a host do so in seconds.
 	steadyAfter = time.Minute
-	// leaveLimit is how long one that was told to end may go on before it counts as one that stays: twice what it has to move tasks.
+	// leaveLimit is how long a TaskManager may keep running after a stop before it is put back in
+	// service: twice the time that it has to hand over its tasks.
 	leaveLimit = time.Minute
 )
 
-// fleet decides which TaskManagers a driver starts and stops. It reads the slot table, and closes what is to end there.
+// fleet decides which TaskManagers to start and stop. It reads the slot table, and closes the
+// TaskManagers that are stopping to new tasks.
 type fleet struct {
 	Fleet
 	hired    map[string]*hired
 	began    time.Time
-	stepped  time.Time            // when it decided last
-	failures int                  // without one since that stayed
-	failed   time.Time            // when the last one was
-	resume   time.Time            // nothing is started before
+	stepped  time.Time            // time of the last step
+	failures int                  // since a TaskManager last proved stable
+	failed   time.Time            // time of the last failure
+	resume   time.Time            // end of the backoff; nothing is started earlier
 	spoilt   map[string]time.Time // when a name last failed; other names are tried first
-	left     map[string]time.Time // when who had a name was last heard of
-	astray   map[string]bool      // names of those that went without being told to, or at which the driver has failed: they may live
-	trouble  string               // why none could be started, until one comes
-	latest   functions.Resources  // of the one that came last
-	doubt    time.Duration        // for which the next ones are expected to have as little
-	older    bool                 // it could not hold standbys
-	came     time.Time            // when it did
+	left     map[string]time.Time // when each name's TaskManager was last seen
+	astray   map[string]bool      // disappeared, or the driver failed; these may still be running
+	trouble  string               // why the last start failed; cleared by a registration
+	latest   functions.Resources  // of the TaskManager that registered last
+	doubt    time.Duration        // how long new TaskManagers are expected to have only latest
+	older    bool                 // the last one to register cannot hold standbys
+	came     time.Time            // time of the last registration
 
 	inventory inventory // the latest; empty unless the driver is a Lister
 	unstable  time.Time // when a TaskManager was last starting, stopping or failing
 }
 
-// hired is a TaskManager that a driver was told to start, or that has the name of one.
+// hired is a TaskManager that the fleet started, or adopted because of its name.
 type hired struct {
 	stage   stage
 	since   time.Time     // when the stage began
-	busy    time.Time     // when it had a task last
+	busy    time.Time     // when it last had a task
 	pending time.Duration // its age when the platform last reported a reason for the delay
-	calling bool          // the driver is at it
+	calling bool          // a driver call is in progress
 }
 
 type stage int
 
 const (
-	coming  stage = iota // was asked for
-	there                // has registered
-	leaving              // was told to end
+	coming  stage = iota // start requested
+	there                // registered
+	leaving              // stop requested
 )
 
-// order is what the driver is to do.
 type order struct {
 	name string
 	stop bool
@@ -80,15 +81,16 @@ func newFleet(config Fleet) *fleet {
 	return &fleet{Fleet: config, hired: map[string]*hired{}, spoilt: map[string]time.Time{}, left: map[string]time.Time{}, astray: map[string]bool{}}
 }
 
-// begin has a JobManager that has just come tell what there is before anything is started or stopped: TaskManagers have to meet it, and jobs to ask for their slots.
+// begin restarts the grace period for a new JobManager. Nothing is started or stopped until
+// TaskManagers have had time to connect to it, and jobs to request their slots.
 func (f *fleet) begin() {
 	f.began = time.Time{}
 	for _, h := range f.hired {
-		h.since, h.busy = time.Now(), time.Now() // nobody can register without a JobManager
+		h.since, h.busy = time.Now(), time.Now() // registering needs a JobManager
 	}
 }
 
-// step looks at the slots as they are, and says what the driver is to do.
+// step returns the orders that the current slot table calls for.
 func (f *fleet) step(now time.Time, s *slots) []order {
 	orders := f.decide(now, s)
 	s.outlook, s.recruit, s.coming = f.outlook(), *f.recruit(), f.count(coming) > 0
@@ -102,7 +104,7 @@ func (f *fleet) decide(now time.Time, s *slots) []order {
 	}
 	f.wake(now)
 	orders := slices.Concat(f.review(now, s), f.adopt(now, s), f.dropOutdatedPending(now, s))
-	if now.Sub(f.began) < explainAfter { // those that are there since before still register
+	if now.Sub(f.began) < explainAfter { // existing TaskManagers are still registering
 		return orders
 	}
 	wanted := f.demand(now, s)
@@ -113,8 +115,8 @@ func (f *fleet) decide(now time.Time, s *slots) []order {
 	return slices.Concat(orders, f.dismiss(now, s), f.replace(now, s))
 }
 
-// wake leaves what this process has stood still itself out of all times, as that of the slots does: who was without tasks before may have
-// been given some by another JobManager, and who was to come may have registered.
+// wake excludes a pause of this process from all timeouts, like slots.wake. During the pause,
+// another JobManager may have used an idle TaskManager, or a starting one may have registered.
 func (f *fleet) wake(now time.Time) {
 	if pause := now.Sub(f.stepped) - tick; pause > 0 {
 		for _, h := range f.hired {
@@ -124,7 +126,7 @@ func (f *fleet) wake(now time.Time) {
 	f.stepped = now
 }
 
-// outlook is what who waits for slots may expect.
+// outlook returns the status or advice shown to jobs that wait for slots.
 func (f *fleet) outlook() string {
 	switch n := f.count(coming); {
 	case f.trouble != "":
@@ -135,7 +137,7 @@ func (f *fleet) outlook() string {
 	return fmt.Sprintf("lower the parallelism, stop another job, or allow more than %d TaskManagers", f.Max)
 }
 
-// review brings the fleet up to what the slot table says, and gives up whom it has waited for in vain.
+// review reconciles the fleet with the slot table, and handles start and stop timeouts.
 func (f *fleet) review(now time.Time, s *slots) []order {
 	for name, m := range s.managers {
 		if f.owns(name) {
@@ -160,7 +162,7 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 			f.welcome(now, m)
 		case h.stage == coming && age > f.patienceFor(name) && !h.calling:
 			f.trouble = fmt.Sprintf("%s has not registered within %s", name, f.patienceFor(name)) + f.problemOf(name)
-			s.close(name, true) // it may register yet
+			s.close(name, true) // it may still register
 			orders = append(orders, f.tell(now, name, f.trouble))
 			f.fail(now, name)
 		case h.stage == there && m == nil && !h.calling:
@@ -185,24 +187,24 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 	return orders
 }
 
-// owns says whether a name is one that the fleet gives.
+// owns reports whether a name has the fleet's pattern.
 func (f *fleet) owns(name string) bool {
 	number, ok := strings.CutPrefix(name, f.Name+"-")
 	n, err := strconv.Atoi(number)
 	return ok && err == nil && n > 0 && strconv.Itoa(n) == number
 }
 
-// demand is what is missing.
+// demand counts the missing TaskManagers.
 type demand struct {
-	jobs    int  // TaskManagers for jobs that wait
+	jobs    int  // for waiting jobs
 	standby int  // for standbys without a slot
-	spare   int  // for slots that are to be free beside them
+	spare   int  // for Fleet.Spare
 	relief  int  // 1 if all are busy or out of memory
-	waits   bool // a job waits for those that are on their way, or are missing
+	waits   bool // a job is waiting for starting or missing TaskManagers
 }
 
-// demand tries how jobs that wait would fit into what is there, on its way, and still to be started. What would not fit into all that
-// may be started is left out: it would have them started and stopped for nothing.
+// demand simulates placing the waiting jobs on running, starting and additional TaskManagers. It
+// skips jobs that would not fit even at Max, which would start and stop TaskManagers for nothing.
 func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 	trial, vacant := s.managers.copied(), f.Max-len(f.hired)
 	for name, h := range f.hired {
@@ -240,8 +242,9 @@ func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 	return d
 }
 
-// welcome learns from a TaskManager that has come: who starts them may give them others than it was said. One with less than expected is taken for
-// the rule for a while, which doubles each time: all may be so, and would be started in vain one after the other, or only that one.
+// welcome records the labels and resources of a new TaskManager, which may differ from the
+// configured ones. If it is smaller than expected, so are its successors assumed to be, for a
+// period that doubles each time. It may be an exception, but if not, more starts would be futile.
 func (f *fleet) welcome(now time.Time, m *taskManager) {
 	switch {
 	case m.resources == f.Resources:
@@ -253,7 +256,7 @@ func (f *fleet) welcome(now time.Time, m *taskManager) {
 	f.Labels, f.latest, f.came = m.labels, m.resources, now
 }
 
-// recruit is a TaskManager as it is expected when it comes.
+// recruit returns the expected table entry of a new TaskManager.
 func (f *fleet) recruit() *taskManager {
 	next := &taskManager{slots: f.Slots, labels: f.Labels, resources: f.Resources, tasks: map[string]int{}}
 	next.spare.Follows = !f.older
@@ -263,7 +266,7 @@ func (f *fleet) recruit() *taskManager {
 	return next
 }
 
-// filled is how many TaskManagers so many tasks take, of which each has room for some.
+// filled returns how many TaskManagers the tasks need, at each tasks per TaskManager.
 func filled(tasks, each int) int { return (max(0, tasks) + each - 1) / each }
 
 func (f *fleet) count(in stage) int {
@@ -276,7 +279,7 @@ func (f *fleet) count(in stage) int {
 	return n
 }
 
-// hire has as many started as are missing, and as are always there.
+// hire starts enough TaskManagers to cover the demand and Fleet.Min.
 func (f *fleet) hire(now time.Time, missing demand) []order {
 	if now.Before(f.resume) {
 		return nil
@@ -301,22 +304,22 @@ func (f *fleet) hire(now time.Time, missing demand) []order {
 	return orders
 }
 
-// part gives up a TaskManager that is not heard of any more.
 func (f *fleet) part(now time.Time, name string) {
 	delete(f.hired, name)
 	f.left[name] = now
 }
 
-// living are the names of all that may run, also of those that are only cut off.
+// living returns the names of all TaskManagers that may be running, even if disconnected.
 func (f *fleet) living() []string {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(f.hired)), maps.Keys(f.astray))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// vacant is the lowest name that nobody has. Where there are others, it is none whose TaskManager was heard of a moment ago: that one may
-// still be ending, or only be cut off, and a driver starts nothing beside it. Names that failed come last, in turn, because
-// their disks may be the cause. Each terminating TaskManager makes one number above Max available.
+// vacant returns the lowest unused name. It avoids recently seen names if it can: that TaskManager
+// may still be stopping or only disconnected, and the driver would then start nothing. Names that
+// failed come last, in turn, because their disks may be the cause. Each terminating TaskManager
+// makes one number above Max available.
 func (f *fleet) vacant(now time.Time) string {
 	const free, left, spoilt, taken = 0, 1, 2, 3
 	best, least := "", taken
@@ -339,7 +342,7 @@ func (f *fleet) vacant(now time.Time) string {
 	return best
 }
 
-// dismiss has those end that were without tasks for long, but for as many as are always there, and as have the slots that are to be free.
+// dismiss stops idle TaskManagers, except those needed for Fleet.Min and Fleet.Spare.
 func (f *fleet) dismiss(now time.Time, s *slots) []order {
 	more, free := f.count(there)-f.Min, s.managers.room()
 	var orders []order
@@ -366,7 +369,6 @@ func (f *fleet) tell(now time.Time, name, why string) order {
 	return order{name: name, stop: true, why: why}
 }
 
-// done takes notice that the driver has done as it was told, or could not.
 func (f *fleet) done(now time.Time, o order, err error, s *slots) {
 	h := f.hired[o.name]
 	h.calling = false
@@ -384,13 +386,13 @@ func (f *fleet) done(now time.Time, o order, err error, s *slots) {
 	}
 }
 
-// keep has one that was to end be there again: it is told anew when it has had no task for as long again.
+// keep puts a TaskManager that did not stop back in service, and restarts its idle timer.
 func (f *fleet) keep(now time.Time, name string, s *slots) {
 	f.hired[name] = &hired{stage: there, since: now, busy: now}
 	s.close(name, false)
 }
 
-// fail counts a failure. Those that come together are one.
+// fail records a failure. Failures within one backoff period count once.
 func (f *fleet) fail(now time.Time, name string) {
 	f.spoilt[name], f.failed = now, now
 	if !now.Before(f.resume) {
@@ -399,7 +401,7 @@ func (f *fleet) fail(now time.Time, name string) {
 	}
 }
 
-// patience is how long one may take to register.
+// patience returns the current registration timeout.
 func (f *fleet) patience() time.Duration {
 	return backoff.Delay(registerLimit, maxRegisterLimit, f.failures+1)
 }

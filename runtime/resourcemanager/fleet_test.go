@@ -17,7 +17,7 @@ type troop struct {
 	now   time.Time
 	alive map[string]int // TaskManagers that have registered, and their slots
 	open  map[string]order
-	table string // all that the slot table has said
+	table string // all output of the slot table
 }
 
 func newTroop(least, most int) *troop {
@@ -29,7 +29,7 @@ func newTroop(least, most int) *troop {
 	return r
 }
 
-// tell gives the slot table a message, and returns what the driver is told.
+// tell sends the slot table a message, and returns the driver's orders.
 func (r *troop) tell(from string, m wire.Message) string {
 	r.table += words(r.slots.step(r.now, from, m)) + "\n"
 	var said []string
@@ -40,7 +40,7 @@ func (r *troop) tell(from string, m wire.Message) string {
 	return strings.Join(said, ", ")
 }
 
-// until lets seconds pass until the driver is told something, and returns when that was and what; at most so many.
+// until advances by at most seconds, and returns the time and text of the first orders.
 func (r *troop) until(seconds int) string {
 	for second := range seconds {
 		r.now = r.now.Add(time.Second)
@@ -55,7 +55,7 @@ func (r *troop) until(seconds int) string {
 	return ""
 }
 
-// comes has a TaskManager register that the driver was told to start.
+// comes registers a TaskManager that the driver was ordered to start.
 func (r *troop) comes(name string) string {
 	r.obeyed(name, nil)
 	r.alive[name] = 2
@@ -69,7 +69,7 @@ func (r *troop) goes(name string) string {
 
 func (r *troop) obeyed(name string, err error) { r.done(r.now, r.open[name], err, r.slots) }
 
-// explained looks for what a job was told that waits.
+// explained checks the reason that a waiting job was given.
 func (r *troop) explained(t *testing.T, want string) {
 	t.Helper()
 	if !strings.Contains(r.table, want+"\n") {
@@ -81,7 +81,7 @@ func released(job string) *wire.Release {
 	return &wire.Release{Attempt: wire.Attempt{Job: job, Attempt: 1}}
 }
 
-// expects compares what a step said.
+// expects checks the output of a step.
 func expects(t *testing.T, what, got, want string) {
 	t.Helper()
 	if got != want {
@@ -116,7 +116,7 @@ func TestTheNameOfOneThatMayStillBeEndingIsUsedLast(t *testing.T) {
 	expects(t, "one comes", r.comes("tm-1"), "")
 	r.tell("jm", released("a"))
 	expects(t, "the command is empty", r.until(60), "10: stop tm-1")
-	r.obeyed("tm-1", nil) // as a command that does not wait for what it has begun
+	r.obeyed("tm-1", nil) // like a command that returns without waiting
 	expects(t, "nothing is heard of it", r.goes("tm-1"), "")
 	r.tell("jm", ask("b", 1, 3))
 	expects(t, "the other name comes first", r.until(5), "1: start tm-2, start tm-1")
@@ -182,7 +182,7 @@ func TestADriverThatFailsIsToldAgainWithLongerAndLongerPauses(t *testing.T) {
 	r.alive["tm-2"] = 2
 	r.until(5)
 	r.tell("jm", ask("full", 1, 2))
-	r.until(100) // that one has stayed does not make up for failures of others after it
+	r.until(100) // one stable TaskManager does not cancel later failures
 	r.tell("jm", ask("a", 1, 1))
 	var all []string
 	for range 9 {

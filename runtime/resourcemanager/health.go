@@ -40,7 +40,7 @@ type health struct {
 	verdict   wire.Verdict         // as last sent
 }
 
-// offered takes in a TaskManager's report. An older release reports only these lists.
+// offered records a TaskManager's health report. An older release reports only these lists.
 func (m *taskManager) offered(o *wire.Offer) {
 	m.report, m.failing, m.apart, m.unreached, m.shaky = o.Health, nil, o.Apart, o.Unreached, o.Shaky
 	if o.Health == nil {

@@ -6,26 +6,28 @@ import (
 	"slices"
 )
 
-// homes says where the state of a job is whose tasks are given places: a TaskManager that ran some of them hands their key groups on in
-// memory, and what comes to another one is read from the storage. Task i of n has the i-th n-th of the key groups, whatever their number is.
+// homes assigns a job's tasks to TaskManagers by state locality. A TaskManager passes the key
+// groups of its previous tasks on in memory, whereas any other must read them from storage. Task i
+// of n owns the i-th of n equal ranges of key groups, whatever their total.
 type homes struct {
-	places []string           // of each task; empty while it has none
-	parts  map[string][]share // by TaskManager, the largest first
-	others []string           // places whose TaskManagers have nothing of any task that is left
-	whole  map[string][]share // parts, of which nothing is taken
+	places []string           // by task; empty until assigned
+	parts  map[string][]share // by TaskManager, largest first
+	others []string           // chosen TaskManagers with no state of any unassigned task
+	whole  map[string][]share // parts before any assignment
 }
 
-// exchanged is how many tasks are looked at in pairs: with more of them that takes longer than what it saves.
+// exchanged is the most tasks for which pairwise swaps are tried. Beyond it they cost too much.
 const exchanged = 1024
 
 // share is how much of a task's state a TaskManager has.
 type share struct{ task, part int }
 
-// homesOf is for so many tasks, of a job whose tasks were at these places before, if it had any.
+// homesOf prepares to place tasks. before lists the job's previous places, if any.
 func homesOf(before []string, tasks int) *homes {
 	h := &homes{places: make([]string, tasks), parts: map[string][]share{}}
 	for i, name := range before {
-		// Task i had [i*tasks, (i+1)*tasks) of tasks*len(before) parts, and task t is to have [t*len(before), (t+1)*len(before)).
+		// Of tasks*len(before) units, old task i had [i*tasks, (i+1)*tasks), and new task t gets
+		// [t*len(before), (t+1)*len(before)).
 		from, to := i*tasks, (i+1)*tasks
 		for t := from / len(before); t*len(before) < to; t++ {
 			part := min(to, (t+1)*len(before)) - max(from, t*len(before))
@@ -44,7 +46,6 @@ func homesOf(before []string, tasks int) *homes {
 	return h
 }
 
-// part is how much of a task's state a TaskManager has.
 func (h *homes) part(name string, task int) int {
 	for _, s := range h.whole[name] {
 		if s.task == task {
@@ -54,7 +55,7 @@ func (h *homes) part(name string, task int) int {
 	return 0
 }
 
-// most is the largest part that a TaskManager has of the state of a task without a place.
+// most returns the largest share that a TaskManager has of any unassigned task's state.
 func (h *homes) most(name string) int {
 	parts := h.parts[name]
 	for len(parts) > 0 && h.places[parts[0].task] != "" {
@@ -67,7 +68,7 @@ func (h *homes) most(name string) int {
 	return parts[0].part
 }
 
-// give has a TaskManager take one more task: that of which it has most, or any that is left in the end.
+// give assigns a TaskManager the task of which it has the most state, or else a leftover one.
 func (h *homes) give(name string) {
 	if h.most(name) == 0 {
 		h.others = append(h.others, name)
@@ -76,8 +77,8 @@ func (h *homes) give(name string) {
 	h.places[h.parts[name][0].task] = name
 }
 
-// all is the place of each task, once all are given. Tasks of one TaskManager are neighbours where they can be: so a later change of their
-// number leaves most of the state where it is.
+// all returns each task's place, after the last give. A TaskManager gets adjacent tasks if
+// possible, so that a later rescale moves little state.
 func (h *homes) all() []string {
 	slices.Sort(h.others)
 	for t := range h.places {
@@ -90,8 +91,8 @@ func (h *homes) all() []string {
 	return h.places
 }
 
-// exchange gives two tasks one another's places where less is read then, and says whether it did: whoever was given a task first may have
-// taken a small part of one that the next has most of.
+// exchange swaps pairs of tasks if that reduces the state to read, and reports whether it did. give
+// is greedy, so it may have assigned a task of which a later TaskManager has more state.
 func (h *homes) exchange() (did bool) {
 	for a, x := range h.places {
 		for b, y := range h.places[:a] {

@@ -9,7 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-// stays is how many of the key groups have the TaskManager that they had.
+// stays counts the key groups that remain on their TaskManager.
 func stays(before, after []string, groups int) (n int) {
 	for g := range groups {
 		group := functions.KeyGroup(g)
@@ -20,7 +20,7 @@ func stays(before, after []string, groups int) (n int) {
 	return n
 }
 
-// eachOrder calls do with every order of places.
+// eachOrder calls do with every permutation of places.
 func eachOrder(places []string, do func([]string)) {
 	var rec func(at int)
 	rec = func(at int) {
@@ -41,10 +41,10 @@ func eachOrder(places []string, do func([]string)) {
 	rec(0)
 }
 
-// TestTasksComeToTheirState scales a job that is spread over some TaskManagers to each parallelism and back, and looks whether tasks in
-// another order would have left more state where it was.
+// TestTasksComeToTheirState rescales a job to each parallelism and back, and checks that no other
+// order of tasks would have kept more state local.
 func TestTasksComeToTheirState(t *testing.T) {
-	const groups, most = 3 * 4 * 5, 6 // so that every task has as many as another
+	const groups, most = 3 * 4 * 5, 6 // divides evenly among the tasks
 	for hosts := 1; hosts <= 4; hosts++ {
 		all := table{}
 		for i := range hosts {

@@ -8,10 +8,11 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// A ResourceManager whose endpoint has a number is in the process of the JobManager with that leadership, and ends with it. One without a number is in a
-// process of its own, and serves one JobManager after the other. What jobs have it is told by who leads, anew for each connection, so that it keeps nothing itself.
+// A ResourceManager whose endpoint has a leadership number runs in that JobManager's process and
+// ends with it. One without a number runs in its own process and serves successive JobManagers. It
+// persists nothing: on each connection, the leader resends the slots that its jobs hold.
 
-// heed takes notice of a JobManager, and tells whether a message is to be listened to: not that of one who was replaced.
+// heed tracks the leading JobManager. It returns false for a message from a deposed one.
 func (m *Manager) heed(from string, message wire.Message) bool {
 	role, number := wire.ParseLeader(from)
 	if !m.slots.apart || role != jobManager {
@@ -35,7 +36,7 @@ func (m *Manager) heed(from string, message wire.Message) bool {
 	return true
 }
 
-// Ready says whether there is a JobManager to give slots to, which there always is in its own process.
+// Ready returns an error if no JobManager is connected. One in the same process always is.
 func (m *Manager) Ready() error {
 	if m.slots.apart && m.leader.Load() == nil {
 		return errors.New("not connected to a leading JobManager")
@@ -43,7 +44,7 @@ func (m *Manager) Ready() error {
 	return nil
 }
 
-// follow forgets what jobs have, and who waits: the JobManager tells of all that it knows.
+// follow clears all grants and requests, because the new leader resends them.
 func (s *slots) follow(jobs string) {
 	s.jobs, s.waiting, s.began = jobs, nil, time.Time{}
 	clear(s.grants)
@@ -53,6 +54,6 @@ func (s *slots) follow(jobs string) {
 	for _, m := range s.managers {
 		clear(m.tasks)
 		m.reserved = functions.Resources{}
-		m.way, m.away = nil, true // until it says that it has met that JobManager
+		m.way, m.away = nil, true // until it reports that it follows this leader
 	}
 }

@@ -12,35 +12,35 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// jobManager is the role that requests come from: its endpoint has the number of leadership that this one has.
+// jobManager is the role that sends requests. Its endpoint has the same leadership number.
 const jobManager = "jobmanager"
 
-// tick is how often time-outs are looked at.
+// tick is how often timeouts are checked.
 const tick = time.Second
 
 // Manager is the ResourceManager role.
 type Manager struct {
 	endpoint *wire.Endpoint
 	slots    *slots
-	fleet    *fleet                 // nil: TaskManagers are started by hand
+	fleet    *fleet                 // nil if TaskManagers are started manually
 	leader   atomic.Pointer[string] // nil: none is connected; unused unless slots.apart
 	driven   chan driven
 	log      *slog.Logger
 }
 
-// Config is what a Manager is made of.
+// Config configures a Manager.
 type Config struct {
-	// Fixed says that every TaskManager is there from the beginning, as in one process: what does not fit into all of them is
-	// refused at once.
+	// Fixed means that all TaskManagers exist from the start, as in a single process. A request
+	// that exceeds their total slots is refused immediately.
 	Fixed bool
-	// Settle is how long the TaskManagers have to be the same before jobs are spread over those that have come; 0 is 30 s.
+	// Settle is how long membership must be stable before jobs are rebalanced; 0 means 30 s.
 	Settle time.Duration
-	// Fleet is what is started and stopped as demand is; the zero value is nothing.
+	// Fleet configures autoscaling. The zero value disables it.
 	Fleet Fleet
 	Log   *slog.Logger
 }
 
-// New makes a Manager on its endpoint; nothing runs before Run.
+// New returns a Manager that uses endpoint. Nothing runs before Run.
 func New(endpoint *wire.Endpoint, config Config) *Manager {
 	_, number := wire.ParseLeader(endpoint.Name())
 	slots := newSlots(config.Fixed, wire.LeaderName(jobManager, number))
@@ -79,7 +79,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		case d := <-m.driven:
 			m.fleet.done(time.Now(), d.order, d.err, m.slots)
 		case <-m.endpoint.Ready():
-			if ctx.Err() != nil { // both came: what one that has ended still does is not to be left to select
+			if ctx.Err() != nil { // select picks at random if both are ready; never act after cancellation
 				return nil
 			}
 			received, err := m.endpoint.Receive()
@@ -90,7 +90,7 @@ func (m *Manager) Run(ctx context.Context) error {
 				m.step(time.Now(), r.From, r.Message)
 			}
 		}
-		if m.fleet != nil && m.Ready() == nil { // who has tasks, and who needs some, a JobManager knows
+		if m.fleet != nil && m.Ready() == nil { // only a JobManager knows the demand
 			for _, o := range m.fleet.step(time.Now(), m.slots) {
 				calls.Go(func() { m.drive(ctx, o) })
 			}

@@ -9,12 +9,12 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-// table is TaskManagers by name.
+// table holds TaskManagers by name.
 type table map[string]*taskManager
 
-// choose finds a place for every task of a job, or none when they do not fit, and takes nothing. Among places that are as good as one
-// another it looks where the job's state is: before are those that its tasks had, if it had any. TaskManagers that do not reach one
-// another are tried together only when there is no room without, and the same holds for busy ones that are new to the job.
+// choose returns a place for each task of a job, or nil if they do not fit. It does not change the
+// table. State locality breaks ties; before lists the previous places, if any. It uses TaskManagers
+// that cannot reach each other, or busy ones that are new to the job, only as a last resort.
 func (t table) choose(tasks int, p *functions.Placement, before []string) []string {
 	if t.roomFor(p) < tasks {
 		return nil
@@ -44,16 +44,16 @@ func (t table) choose(tasks int, p *functions.Placement, before []string) []stri
 // candidate is a TaskManager with room for tasks of a job.
 type candidate struct {
 	name  string
-	value string // of the label whose values the job is spread over
+	value string // of the job's SpreadOver label
 	free  int
-	own   int // tasks that the job gets there
+	own   int // tasks of the job assigned so far
 	empty bool
 	// standbys use some of the free slots. A task displaces one only if it gains by that.
 	standbys int
 }
 
-// spread gives the next task to the value of the label that has fewest of the job's, there to the TaskManager that has fewest, of those
-// to the one with most of a task's state, or else with most room.
+// spread assigns each task to the label value with the fewest tasks of the job, and within it to
+// the TaskManager with the fewest. Ties go to the most local state, then to the most free slots.
 func spread(candidates []*candidate, tasks int, state *homes) {
 	over := map[string]int{}
 	for range tasks {
@@ -70,8 +70,8 @@ func spread(candidates []*candidate, tasks int, state *homes) {
 	}
 }
 
-// pack fills one TaskManager after the other: an empty one only when there is no room for all that are left elsewhere; the fullest that
-// takes all, or else the one with most room.
+// pack fills one TaskManager at a time, and uses empty ones only if the others lack room. It picks
+// the fullest one that fits all remaining tasks, or else the one with the most room.
 func pack(candidates []*candidate, tasks int, state *homes) {
 	for left := tasks; left > 0; {
 		begun, room := []*candidate{}, 0
@@ -97,7 +97,7 @@ func pack(candidates []*candidate, tasks int, state *homes) {
 	}
 }
 
-// crowding is less the better tasks are spread: over the values of a label, and over TaskManagers.
+// crowding scores the skew over a label's values, then over TaskManagers. Lower is better.
 func (t table) crowding(places []string, label string) []int {
 	values, names := map[string]int{}, map[string]int{}
 	for _, name := range places {
@@ -123,7 +123,7 @@ func (t table) where(is func(*taskManager) bool) table {
 	return some
 }
 
-// roomFor is how many tasks of a job they can be given. Every event asks so for every job that waits.
+// roomFor returns how many tasks of a job fit. It runs for every waiting job on every event.
 func (t table) roomFor(p *functions.Placement) (free int) {
 	for _, m := range t {
 		if m.takes(p) {
@@ -133,7 +133,8 @@ func (t table) roomFor(p *functions.Placement) (free int) {
 	return free
 }
 
-// company is the TaskManagers without those that keep the others from reaching one another: who is apart from most is left out first.
+// company returns a subset of TaskManagers that all reach each other. It repeatedly drops the one
+// with the most broken connections.
 func (t table) company() table {
 	together := maps.Clone(t)
 	for {
@@ -169,7 +170,7 @@ func (t table) crowded() (crowded bool) {
 	return crowded
 }
 
-// room is how many tasks they can be given that need nothing but a slot.
+// room returns the number of free slots, ignoring cores and memory.
 func (t table) room() (free int) {
 	for _, m := range t {
 		free += m.free()
@@ -177,7 +178,6 @@ func (t table) room() (free int) {
 	return free
 }
 
-// total is how many slots they have.
 func (t table) total() (slots int) {
 	for _, m := range t {
 		slots += m.slots
@@ -185,7 +185,7 @@ func (t table) total() (slots int) {
 	return slots
 }
 
-// take gives places to tasks of a job, and leave takes them back.
+// take occupies slots for a job's tasks, and leave releases them.
 func (t table) take(places []string, p *functions.Placement) {
 	t.count(1, places, p.Group(), p.PerTask)
 }
@@ -194,7 +194,7 @@ func (t table) leave(places []string, p *functions.Placement) {
 	t.count(-1, places, p.Group(), p.PerTask)
 }
 
-// count enters a task at each place, or with -1 takes it out. A TaskManager that is gone has none.
+// count adds a task at each place, or removes one if sign is -1. It skips lost TaskManagers.
 func (t table) count(sign int, places []string, group string, each functions.Resources) {
 	for _, name := range places {
 		if m := t[name]; m != nil {
@@ -206,7 +206,7 @@ func (t table) count(sign int, places []string, group string, each functions.Res
 	}
 }
 
-// vacated has TaskManagers belong to nobody where the last slots were given back, before they say so themselves.
+// vacated clears the slot groups of TaskManagers that are now empty, ahead of their next Offer.
 func (t table) vacated(places []string) {
 	for _, name := range places {
 		if m := t[name]; m != nil && len(m.tasks) == 0 {
@@ -215,7 +215,7 @@ func (t table) vacated(places []string) {
 	}
 }
 
-// copied is a table of its own, to try something in.
+// copied returns a copy for trial placements.
 func (t table) copied() table {
 	all := make(table, len(t))
 	for name, m := range t {

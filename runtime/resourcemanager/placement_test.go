@@ -11,7 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// offer reads the slots and the labels of a TaskManager: "4 zone=a".
+// offer parses a TaskManager's slots and labels, such as "4 zone=a".
 func offer(t *testing.T, text string) *wire.Offer {
 	t.Helper()
 	slots, labels, _ := strings.Cut(text, " ")
@@ -26,7 +26,7 @@ func offer(t *testing.T, text string) *wire.Offer {
 	return o
 }
 
-// placed is ask for a job that says where it is to run.
+// placed is like ask, with a placement.
 func placed(job string, tasks int, p functions.Placement) *wire.Request {
 	r := ask(job, 1, tasks)
 	r.Placement = p

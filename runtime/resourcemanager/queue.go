@@ -8,8 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// enqueue adds a request to those that wait. A job that restarts goes first, so that it gets its
-// own slots back.
+// enqueue queues a request. A restarting job goes first, so that it gets its own slots back.
 func (s *slots) enqueue(now time.Time, m *wire.Request) {
 	s.waiting = slices.DeleteFunc(s.waiting, func(r request) bool { return r.Job == m.Job })
 	next, at, held := request{Request: *m, since: now}, len(s.waiting), s.grants[m.Job]
@@ -83,7 +82,7 @@ func (s *slots) respond(now time.Time, r *request) wire.Message {
 	return nil
 }
 
-// explain tells the JobManager why requests wait, once they have for a while, and when that changes.
+// explain tells the JobManager why a request waits, after explainAfter and on each change.
 func (s *slots) explain(now time.Time) []action {
 	if now.Sub(s.explained) < tick {
 		return nil
@@ -92,7 +91,8 @@ func (s *slots) explain(now time.Time) []action {
 	var actions []action
 	for i := range s.waiting {
 		r := &s.waiting[i]
-		if r.ahead != nil || s.fixed && !r.OnDemand || now.Sub(r.since) < explainAfter { // the job runs, or will be refused
+		// Skip jobs that are running, and requests that will be refused.
+		if r.ahead != nil || s.fixed && !r.OnDemand || now.Sub(r.since) < explainAfter {
 			continue
 		}
 		if why := s.shortage(r); why != r.told {

@@ -8,22 +8,22 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// startLimit is how long a job that runs waits for slots which its next version needs, while TaskManagers may be started for them:
-// whoever deploys it has an answer within the two minutes that a call may take.
+// startLimit is how long a running job waits for its next version's slots if TaskManagers can be
+// started for them. It ensures a response to the deployment within the 2-minute request timeout.
 const startLimit = 90 * time.Second
 
-// keeping is what is kept for the next attempt of a job beside what this one has.
+// keeping is what is reserved for a job's next attempt, in addition to what it holds now.
 type keeping struct {
 	places    []string
-	group     string                         // the slot group of that attempt
-	resources map[string]functions.Resources // by TaskManager: also one without more tasks may have larger ones
+	group     string                         // slot group of the next attempt
+	resources map[string]functions.Resources // by TaskManager; even without more tasks, they may be larger
 }
 
-// reserve takes notice of what a version needs that is to take over from one that runs, in place of what it has needed before.
+// reserve queues a reservation for a running job's next version, replacing any earlier one.
 func (s *slots) reserve(now time.Time, m *wire.Reserve) {
 	s.waiting = slices.DeleteFunc(s.waiting, func(r request) bool { return r.ahead != nil && r.Job == m.Job })
 	held, holds := s.grants[m.Job]
-	if held.attempt > m.Attempt.Attempt { // it has what was kept
+	if held.attempt > m.Attempt.Attempt { // a later attempt already holds the reserved slots
 		return
 	}
 	if holds {
@@ -36,7 +36,8 @@ func (s *slots) reserve(now time.Time, m *wire.Reserve) {
 	}
 }
 
-// evade keeps slots for all tasks of an attempt on TaskManagers without faults, if there are as many: of several jobs that could leave, only those do that have some.
+// evade reserves slots for a whole attempt on fault-free TaskManagers, if they have room. If
+// several jobs could leave a host, only those with a reservation do.
 func (s *slots) evade(m *wire.Reserve) []action {
 	if s.keepAnew(m.Attempt, s.refuge) == nil {
 		return nil
@@ -44,7 +45,8 @@ func (s *slots) evade(m *wire.Reserve) []action {
 	return []action{{to: s.jobs, message: &wire.Rebalance{Attempt: m.Attempt, Evade: true}}}
 }
 
-// move keeps slots for all tasks of an attempt that is about to move: of several jobs each reads its state ahead where there is room for it.
+// move reserves slots for an attempt that is about to move, so that each moving job prefetches its
+// state where there will be room for it.
 func (s *slots) move(m *wire.Reserve) []action {
 	places := s.keepAnew(m.Attempt, func(held *grant) table {
 		return s.without(held).preferring(held.clusters, len(held.places), &held.placement)
@@ -52,7 +54,8 @@ func (s *slots) move(m *wire.Reserve) []action {
 	return []action{{to: s.jobs, message: &wire.Reserved{Attempt: m.Attempt, ID: m.ID, Places: places}}}
 }
 
-// keepAnew keeps slots among some for as many tasks as an attempt has, in place of those that were kept, and says where; nil without room.
+// keepAnew replaces an attempt's reservation with slots for all of its tasks, chosen from among. It
+// returns their places, or nil if there is no room.
 func (s *slots) keepAnew(attempt wire.Attempt, among func(*grant) table) []string {
 	held, holds := s.grants[attempt.Job]
 	if !holds || held.attempt != attempt.Attempt {
@@ -68,7 +71,7 @@ func (s *slots) keepAnew(attempt wire.Attempt, among func(*grant) table) []strin
 	return places
 }
 
-// more is what a job asks for beyond the slots that it has and could have again.
+// more returns a request for the slots that a job needs beyond those that it can reuse.
 func (s *slots) more(held *grant, m *wire.Reserve) wire.Request {
 	more := wire.Request{Attempt: m.Attempt, Placement: m.Placement}
 	if s.fixed {
@@ -78,7 +81,7 @@ func (s *slots) more(held *grant, m *wire.Reserve) wire.Request {
 	return more
 }
 
-// foresee says where the tasks of a job would be in its next attempt, or what is missing for that.
+// foresee returns where a job's next attempt would be placed, or else what is missing.
 func (s *slots) foresee(m *wire.Survey) (places []string, short string) {
 	held := s.grants[m.Job]
 	more := s.more(&held, &wire.Reserve{Tasks: m.Tasks, Placement: m.Placement})
@@ -88,7 +91,7 @@ func (s *slots) foresee(m *wire.Survey) (places []string, short string) {
 	return places, short
 }
 
-// without is the table as it is when a job has left its slots.
+// without returns a copy of the table with a job's slots released.
 func (s *slots) without(held *grant) table {
 	left := s.managers.copied()
 	left.leave(held.places, &held.placement)
@@ -96,14 +99,14 @@ func (s *slots) without(held *grant) table {
 	return left
 }
 
-// lasting is how many slots of a job its next version could have again: not those of a TaskManager that is about to end, or has not the
-// labels which that version asks for, and fewer where its tasks need more.
+// lasting returns how many slots of a job its next version can reuse. That excludes TaskManagers
+// that are stopping or lack the new labels, and is fewer if the new tasks need more resources.
 func (s *slots) lasting(held *grant, next *functions.Placement) int {
 	return s.without(held).roomFor(next) - s.managers.roomFor(next)
 }
 
-// keep answers a job that asks ahead: places are there for its next attempt from now on. Without places it says how many are missing
-// once no more can be expected, and nil before.
+// keep responds to a reservation request, and reserves the places if they exist. Otherwise it
+// returns nil while more slots may appear, and after that a response that says what is missing.
 func (s *slots) keep(now time.Time, r *request) *wire.Reserved {
 	answer := &wire.Reserved{Attempt: r.Attempt, ID: r.ahead.ID}
 	held := s.grants[r.Job]
@@ -128,15 +131,15 @@ func (s *slots) keep(now time.Time, r *request) *wire.Reserved {
 	return answer
 }
 
-// most is how many tasks of a job there may be room for, once all TaskManagers are started that may be.
+// most returns how many tasks of a job would fit with the fleet at its maximum size.
 func (s *slots) most(p *functions.Placement) int {
 	return s.managers.roomFor(p) + s.recruits*s.recruit.freeFor(p)
 }
 
-// toKeep is what a next attempt at these places needs beyond what this one has.
+// toKeep returns what an attempt at these places needs beyond what the current one holds.
 func (g *grant) toKeep(places []string, next *functions.Placement) keeping {
 	k := keeping{places: beyond(places, g.places), group: next.Group(), resources: map[string]functions.Resources{}}
-	if k.group != g.placement.Group() { // the slots that it has would keep nobody of its present group out
+	if k.group != g.placement.Group() { // its current slots would not keep its old group out
 		k.places = places
 	}
 	for _, name := range places {
@@ -150,7 +153,7 @@ func (g *grant) toKeep(places []string, next *functions.Placement) keeping {
 	return k
 }
 
-// keep enters what is kept for an attempt, or with -1 takes it out.
+// keep adds a reservation to the table, or removes it if sign is -1.
 func (t table) keep(sign int, k *keeping) {
 	t.count(sign, k.places, k.group, functions.Resources{})
 	for name, more := range k.resources {
@@ -158,7 +161,7 @@ func (t table) keep(sign int, k *keeping) {
 	}
 }
 
-// beyond is what of some places is not among others, each as often as it is there more often.
+// beyond returns the multiset difference of places and others.
 func beyond(places, others []string) []string {
 	others = slices.Clone(others)
 	return slices.DeleteFunc(slices.Clone(places), func(place string) bool {

@@ -20,7 +20,7 @@ func each(cores float64, gib int64) functions.Placement {
 	return functions.Placement{PerTask: some(cores, gib)}
 }
 
-// offering has TaskManagers of eight slots.
+// offering returns a cluster of TaskManagers with 8 slots each.
 func offering(t *testing.T, all ...functions.Resources) *cluster {
 	c := newCluster(t, slices.Repeat([]string{"8"}, len(all))...)
 	for i, name := range c.names {
@@ -168,7 +168,7 @@ func TestTaskManagersThatAnotherLeaderHasStartedTellWhatTheNextOnesHave(t *testi
 	expects(t, "one like the first", r.until(60), "1: start tm-2")
 }
 
-// The simulation has no versions that ask ahead, and sees nothing of what is kept for them.
+// The simulation makes no reservations, so it does not cover this.
 func TestNoTaskManagerIsGivenMoreThanItHasAndAllComesBack(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -183,7 +183,7 @@ func TestNoTaskManagerIsGivenMoreThanItHasAndAllComesBack(t *testing.T) {
 				c.slots.step(c.now, name, &wire.Gone{})
 				c.slots.step(c.now, name, c.offers[name])
 			case 2, 3, 4:
-				if attempt == 0 { // only a job that runs asks ahead
+				if attempt == 0 { // only a running job reserves slots
 					continue
 				}
 				next := ahead(job, attempt, step, tasks-1)

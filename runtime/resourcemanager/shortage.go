@@ -11,7 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// byHand is what helps who waits for slots, where nothing starts TaskManagers.
+// byHand is the advice for a job that waits for slots in a cluster without autoscaling.
 const byHand = "lower the parallelism, stop another job, or start a TaskManager"
 
 // shortage says what a request waits for, and what may help.
@@ -62,7 +62,7 @@ func (s *slots) memoryShortage(r *wire.Request) string {
 	return fmt.Sprintf("%stoo little is left for more tasks on %s: %s", wire.MemoryShortage, strings.Join(full, ", "), s.advice(&r.Placement))
 }
 
-// missing says how many slots a job lacks that is to have so many tasks, and what may be done about it, or expected.
+// missing describes how many slots a job lacks for the given number of tasks, with advice.
 func (s *slots) missing(more *wire.Request, tasks int) string {
 	if why := s.memoryShortage(more); why != "" {
 		return why
@@ -73,7 +73,7 @@ func (s *slots) missing(more *wire.Request, tasks int) string {
 		tasks, wishes(p), tasks-more.Tasks, free, s.managers.total(), s.managers.lacking(p), more.Tasks-free, s.advice(p))
 }
 
-// wishes words what a job asks of a slot, to follow "needed".
+// wishes formats a job's slot requirements, to follow the word "needed".
 func wishes(p *functions.Placement) string {
 	var all []string
 	if len(p.Labels) > 0 {
@@ -88,7 +88,7 @@ func wishes(p *functions.Placement) string {
 	return " with " + strings.Join(all, " and ")
 }
 
-// lacking words the slots that nobody holds and a job cannot have, by what their TaskManager runs out of first.
+// lacking describes the free slots that a job cannot use, by the resource that runs out first.
 func (t table) lacking(p *functions.Placement) (text string) {
 	without := map[string]int{}
 	for _, m := range t {
@@ -111,7 +111,7 @@ func (t table) lacking(p *functions.Placement) (text string) {
 	return text
 }
 
-// advice is what who waits for such slots may do, or expect.
+// advice returns what the operator can do or expect if a job waits for such slots.
 func (s *slots) advice(p *functions.Placement) string {
 	var flags string
 	if len(p.Labels) > 0 {
@@ -127,11 +127,11 @@ func (s *slots) advice(p *functions.Placement) string {
 	switch {
 	case s.fixed:
 		return "lower the parallelism, stop another job, or add slots"
-	case suits(&s.recruit): // also where nothing is started, of a job that asks for nothing
+	case suits(&s.recruit): // also true without a fleet, if the job has no requirements
 		return s.outlook
 	case p.PerTask == functions.Resources{}:
 		return byHand + " with" + flags
-	case len(s.managers.where(suits)) == 0: // no job that ends would help
+	case len(s.managers.where(suits)) == 0: // stopping another job would not help
 		return "lower placement.perTask, or start a TaskManager with at least" + flags
 	}
 	return "lower the parallelism or placement.perTask, stop another job, or start a TaskManager with at least" + flags

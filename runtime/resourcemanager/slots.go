@@ -12,38 +12,39 @@ import (
 )
 
 const (
-	// lostAfter is how long a TaskManager may be silent: five heartbeats, so that a pause of its machine is not a failure.
+	// lostAfter is the heartbeat timeout: 5 heartbeats, so that a brief pause is not a failure.
 	lostAfter = 5 * time.Second
-	// waitLimit is how long a request may wait for slots before it is refused: a job that ends, or a TaskManager that
-	// restarts, has given them back by then. What could never fit is refused at once. Where a TaskManager may come, nothing is
-	// refused: the JobManager is told why it waits.
+	// waitLimit is how long a request waits before it is refused. By then, a stopping job or a
+	// restarting TaskManager has released its slots. A request that can never fit is refused at
+	// once. If TaskManagers can still join, none is refused, and the JobManager is told why.
 	waitLimit = 10 * time.Second
 )
 
-// settleAfter is how long the TaskManagers have to be the same before jobs are spread anew: hosts that are started or upgraded one
-// after the other are there by then.
+// settleAfter is how long membership must be stable before jobs are rebalanced. It covers a rolling
+// start or upgrade of hosts.
 const settleAfter = 30 * time.Second
 
-// explainAfter is how long a request waits before a reason is given: TaskManagers that all start at once are there by then.
+// explainAfter is how long a request waits before a reason is reported. TaskManagers that start
+// together have registered by then.
 const explainAfter = 3 * time.Second
 
 // slots is the slot table.
 type slots struct {
 	managers  table
 	grants    map[string]grant // by job uid
-	closed    map[string]bool  // names of TaskManagers that are told to end
+	closed    map[string]bool  // names of TaskManagers that are being stopped
 	waiting   []request
-	fixed     bool        // no TaskManager comes that is not there from the beginning
+	fixed     bool        // see Config.Fixed
 	apart     bool        // the JobManager is in another process
 	jobs      string      // endpoint of the JobManager
-	outlook   string      // what those who wait for slots may do, or expect
-	recruit   taskManager // what TaskManagers are like that are started as demand is
-	coming    bool        // some of those are on their way
-	recruits  int         // how many of those are on their way, or may be started
+	outlook   string      // status or advice for jobs that wait for slots
+	recruit   taskManager // the expected entry of a new fleet TaskManager
+	coming    bool        // fleet TaskManagers are starting
+	recruits  int         // how many are starting or may still be started
 	settle    time.Duration
-	changed   time.Time // when a TaskManager came or went last, or jobs were told to leave some
+	changed   time.Time // last membership change, or last eviction by makeWay
 	stepped   time.Time // when the last event was applied
-	explained time.Time // when it was last looked at why requests wait
+	explained time.Time // when explain last ran
 
 	yieldable  map[string]*yieldable     // by job uid
 	conditions map[string]wire.Condition // the best of each dependency that fails somewhere
@@ -59,28 +60,27 @@ type taskManager struct {
 	slots     int
 	ceiling   int            // while it has no memory for more tasks, how many it may have; otherwise 0
 	busy      bool           // its tasks use nearly all of its cores
-	tasks     map[string]int // that hold some, by slot group
-	running   int            // tasks, as it says itself: more than hold slots here until a takeover has found them
-	groups    []string       // slot groups of those
+	tasks     map[string]int // held slots, by slot group
+	running   int            // self-reported tasks; exceeds held slots until a takeover finds them
+	groups    []string       // slot groups of those tasks
 	address   string
 	labels    functions.Labels
 	apart     []string // TaskManagers that it cannot reach
 	unreached []string // keys of the dependencies for which it is suspected
 	shaky     []string // keys of those that fail its checks or are recovering
 	seen      time.Time
-	away      bool // it listens to another JobManager, or cannot be reached from here, and gets no task
-	// resources are what it offers, and reserved what the tasks need that hold its slots.
+	away      bool // unreachable, or follows another JobManager; gets no tasks
+	// resources is what it offers, and reserved is what the tasks in its slots have requested.
 	resources, reserved functions.Resources
-	hired               bool // of the fleet: it is stopped when it is empty
-	closed              bool // it is told to end, and gets no task
-	way                 *way // it is kept for a job; nil: for none
+	hired               bool // belongs to the fleet, which stops it when idle
+	closed              bool // being stopped; gets no tasks
+	way                 *way // the job for which it is set aside, or nil
 
 	health
 	spare    wire.SpareOffer
 	standbys int // free slots that standbys use
 }
 
-// used is how many of its slots are held.
 func (m *taskManager) used() (n int) {
 	for _, tasks := range m.tasks {
 		n += tasks
@@ -88,8 +88,8 @@ func (m *taskManager) used() (n int) {
 	return n
 }
 
-// takes says that a job may have tasks there: it has the labels, and no other slot group has tasks there. One without tasks belongs to
-// nobody.
+// takes reports whether a job may run here: the labels match, and no other slot group uses the
+// TaskManager. An empty TaskManager belongs to no group.
 func (m *taskManager) takes(p *functions.Placement) bool {
 	group := p.Group()
 	if !m.labels.Have(p.Labels) || m.way != nil && m.way.group != group {
@@ -103,7 +103,7 @@ func (m *taskManager) takes(p *functions.Placement) bool {
 	return !slices.ContainsFunc(m.groups, func(other string) bool { return other != group })
 }
 
-// free is how many tasks it can be given: one that is about to end, or away, offers none, and one may be overfilled by what it holds.
+// free returns the number of available slots: 0 if it is closed, away or overcommitted.
 func (m *taskManager) free() int {
 	if m.closed || m.away {
 		return 0
@@ -111,7 +111,7 @@ func (m *taskManager) free() int {
 	return max(0, min(m.slots, cmp.Or(m.ceiling, m.slots))-m.used())
 }
 
-// freeFor is how many tasks of a job it can be given, by slots, cores and memory.
+// freeFor returns how many tasks of a job fit, by slots, cores and memory.
 func (m *taskManager) freeFor(p *functions.Placement) int {
 	byCores, byMemory := m.unreserved().Fit(p.PerTask)
 	return min(m.free(), byCores, byMemory)
@@ -119,7 +119,7 @@ func (m *taskManager) freeFor(p *functions.Placement) int {
 
 func (m *taskManager) unreserved() functions.Resources { return m.resources.Plus(-1, m.reserved) }
 
-// suits says that a task of a job could be there if nothing else were.
+// suits reports whether a task of a job would fit if the TaskManager were empty.
 func (m *taskManager) suits(p *functions.Placement) bool {
 	byCores, byMemory := m.resources.Fit(p.PerTask)
 	return m.labels.Have(p.Labels) && min(byCores, byMemory) > 0
@@ -132,21 +132,20 @@ type grant struct {
 	clusters     []string                     // keys of its dependencies; see needs
 	destinations map[string]functions.Cluster // nil if its JobManager cannot receive wire.Unfit
 	needs        wire.SpareNeeds
-	kept         keeping   // for the next attempt beside these
-	spread       time.Time // when it was looked at last
+	kept         keeping   // additional reservation for the next attempt
+	spread       time.Time // when rebalance last checked it
 	woken        time.Time // when it was granted, if the job scales to zero
 }
 
 type request struct {
 	wire.Request
 	since  time.Time
-	asked  time.Time     // when others were asked last to make way
-	told   string        // why it waits, as the JobManager knows
+	asked  time.Time     // when makeWay last considered it
+	told   string        // the reason last sent to the JobManager
 	outage string        // a dependency of the job that no TaskManager reaches
-	ahead  *wire.Reserve // nil: it is of an attempt that has none
+	ahead  *wire.Reserve // nil unless this is a reservation for a running job
 }
 
-// action is a message to send.
 type action struct {
 	to      string
 	message wire.Message
@@ -159,7 +158,7 @@ func newSlots(fixed bool, jobs string) *slots {
 	}
 }
 
-// step applies one event: a message from a role, or nil for the passing of time.
+// step applies one event: a message from a role, or nil for a tick.
 func (s *slots) step(now time.Time, from string, message wire.Message) []action {
 	s.wake(now)
 	var actions []action
@@ -177,13 +176,14 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 			known.groups = nil
 		}
 	case *wire.Gone:
-		if m := s.managers[from]; s.apart && m != nil { // the JobManager has a connection of its own, and tasks may run on
+		if m := s.managers[from]; s.apart && m != nil { // tasks may still run: the JobManager has its own connection
 			m.away = true
 			break
 		}
 		actions = append(actions, s.gone(now, from)...)
 	case *wire.Request:
-		if held, ok := s.grants[m.Job]; ok && held.attempt == m.Attempt.Attempt && !slices.Contains(held.places, "") { // it was asked twice
+		// A duplicate request gets the same grant.
+		if held, ok := s.grants[m.Job]; ok && held.attempt == m.Attempt.Attempt && !slices.Contains(held.places, "") {
 			return []action{{to: s.jobs, message: &wire.Grant{Attempt: m.Attempt, Places: s.located(held.places)}}}
 		}
 		s.enqueue(now, m)
@@ -226,8 +226,8 @@ func (s *slots) decide(now time.Time, message wire.Message) []action {
 	return append(actions, s.rebalance(now, message == nil || heartbeat)...)
 }
 
-// wake leaves out of everybody's silence what this process has stood still itself, for time passes in ticks while it runs: what others
-// have sent meanwhile is still to be read.
+// wake excludes a pause of this process, seen as a gap longer than a tick, from the heartbeat
+// timeouts. Heartbeats that were sent during the pause have not been read yet.
 func (s *slots) wake(now time.Time) {
 	if pause := now.Sub(s.stepped) - tick; pause > 0 {
 		for _, m := range s.managers {
@@ -239,8 +239,8 @@ func (s *slots) wake(now time.Time) {
 	}
 }
 
-// rebalance finds jobs that would be spread better, when the TaskManagers have settled and nobody waits for slots, since a move takes a
-// job's tasks down for a moment. A job that cannot move is told again later.
+// rebalance finds jobs that could be spread more evenly. A move briefly stops a job, so it waits
+// until membership is stable and no request is queued. A job that cannot move is asked again later.
 func (s *slots) rebalance(now time.Time, everyJob bool) []action {
 	switch {
 	case s.fixed || now.Sub(s.changed) < s.settle:
@@ -269,11 +269,11 @@ func (s *slots) rebalance(now time.Time, everyJob bool) []action {
 	return actions
 }
 
-// uneven says that a job would be better spread if its slots were given anew. TaskManagers of the fleet that are empty are left to be
-// stopped, unless the job is on a busy one.
+// uneven reports whether placing a job again would spread it better. It ignores empty fleet
+// TaskManagers, so that they can be stopped, unless the job is on a busy one.
 func (s *slots) uneven(held *grant) bool {
 	p := &held.placement
-	if p.Strategy == functions.PackTasks || slices.Contains(held.places, "") { // of one that is gone
+	if p.Strategy == functions.PackTasks || slices.Contains(held.places, "") { // "" is a lost TaskManager
 		return false
 	}
 	without := s.managers.cautious()
@@ -285,7 +285,7 @@ func (s *slots) uneven(held *grant) bool {
 	return places != nil && slices.Compare(s.managers.crowding(places, p.SpreadOver), s.managers.crowding(held.places, p.SpreadOver)) < 0
 }
 
-// manager is a TaskManager's row, which is made when there is none.
+// manager returns a TaskManager's entry, creating it if needed.
 func (s *slots) manager(name string, now time.Time) *taskManager {
 	m := s.managers[name]
 	if m == nil {
@@ -295,7 +295,7 @@ func (s *slots) manager(name string, now time.Time) *taskManager {
 	return m
 }
 
-// close has a TaskManager get no task, also when it only comes later; or lets it have some again.
+// close sets whether a TaskManager is barred from new tasks, even if it registers later.
 func (s *slots) close(name string, closed bool) {
 	if s.closed[name] = closed; !closed {
 		delete(s.closed, name)
@@ -305,21 +305,20 @@ func (s *slots) close(name string, closed bool) {
 	}
 }
 
-// hold enters slots that an attempt has already. A TaskManager that has not offered any yet has as long for it as one may be
-// silent.
+// hold records slots that an attempt already has. A TaskManager that has not registered yet gets
+// the heartbeat timeout to do so.
 func (s *slots) hold(now time.Time, m *wire.Hold) {
 	s.release(m.Job, m.Attempt.Attempt)
 	held := grant{attempt: m.Attempt.Attempt, placement: m.Placement, clusters: needs(m.Job, m.Clusters), destinations: m.Destinations, needs: m.Spares}
 	for _, place := range m.Places {
 		if s.managers[place.Endpoint] == nil {
-			s.manager(place.Endpoint, now).away = s.apart // until it comes itself
+			s.manager(place.Endpoint, now).away = s.apart // until it registers
 		}
 		held.places = append(held.places, place.Endpoint)
 	}
 	s.admit(m.Job, held)
 }
 
-// admit enters a job's slots.
 func (s *slots) admit(job string, held grant) {
 	s.managers.take(held.places, &held.placement)
 	s.grants[job] = held
@@ -328,7 +327,7 @@ func (s *slots) admit(job string, held grant) {
 	}
 }
 
-// release frees a job's slots unless a later attempt holds them, and says whether it did.
+// release frees a job's slots unless a later attempt holds them, and reports whether it did.
 func (s *slots) release(job string, attempt uint64) bool {
 	held, ok := s.grants[job]
 	if !ok || held.attempt > attempt {
@@ -342,16 +341,17 @@ func (s *slots) release(job string, attempt uint64) bool {
 	return true
 }
 
-// expire finds out who is lost because it is silent. One in this process can only be held up, once it has offered its slots.
+// expire removes TaskManagers whose heartbeats have timed out. An in-process TaskManager that has
+// registered can only be delayed, so it never expires.
 func (s *slots) expire(now time.Time) []action {
 	limit := lostAfter
-	if s.apart { // its connection with this process may be what is lost, which is known before then
+	if s.apart { // only its connection to this process may be broken; allow time to detect that
 		limit *= 2
 	}
 	var actions []action
 	for name, m := range s.managers {
 		inside, cut := s.fixed && m.slots > 0, s.apart && m.away
-		if inside || now.Sub(m.seen) <= limit || cut && m.used() > 0 { // what jobs hold there is not free when it comes back
+		if inside || now.Sub(m.seen) <= limit || cut && m.used() > 0 { // its slots stay held in case it returns
 			continue
 		}
 		if lost := s.gone(now, name); !cut {
@@ -361,7 +361,7 @@ func (s *slots) expire(now time.Time) []action {
 	return actions
 }
 
-// answer tells of every TaskManager, and where tasks of a job would come to.
+// answer lists the TaskManagers and, if asked, where a job's tasks would be placed.
 func (s *slots) answer(m *wire.Survey) *wire.Surveyed {
 	answer := &wire.Surveyed{ID: m.ID, TaskManagers: s.survey()}
 	if m.Tasks > 0 {
@@ -370,7 +370,6 @@ func (s *slots) answer(m *wire.Survey) *wire.Surveyed {
 	return answer
 }
 
-// survey tells of every TaskManager.
 func (s *slots) survey() []wire.TaskManager {
 	jobs := map[string][]string{} // by TaskManager
 	for _, job := range slices.Sorted(maps.Keys(s.grants)) {
@@ -390,7 +389,6 @@ func (s *slots) survey() []wire.TaskManager {
 	return all
 }
 
-// gone takes a TaskManager out of the table.
 func (s *slots) gone(now time.Time, name string) []action {
 	if s.managers[name] == nil {
 		return nil
@@ -401,7 +399,6 @@ func (s *slots) gone(now time.Time, name string) []action {
 	return []action{{to: s.jobs, message: &wire.Lost{TaskManager: name}}}
 }
 
-// located says where TaskManagers are reached.
 func (s *slots) located(names []string) []wire.Place {
 	places := make([]wire.Place, len(names))
 	for i, name := range names {
@@ -410,7 +407,7 @@ func (s *slots) located(names []string) []wire.Place {
 	return places
 }
 
-// vacate takes a TaskManager that is gone out of all grants: when it comes back it starts with free slots.
+// vacate removes a lost TaskManager from all grants, so that its slots are free if it returns.
 func (s *slots) vacate(name string) {
 	for _, g := range s.grants {
 		delete(g.kept.resources, name)

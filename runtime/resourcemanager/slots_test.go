@@ -44,7 +44,7 @@ func ask(job string, attempt uint64, tasks int) *wire.Request {
 	return &wire.Request{Attempt: wire.Attempt{Job: job, Attempt: attempt}, Tasks: tasks}
 }
 
-// ahead asks for the slots of a next attempt.
+// ahead reserves slots for the next attempt.
 func ahead(job string, attempt, id uint64, tasks int) *wire.Reserve {
 	return &wire.Reserve{Attempt: wire.Attempt{Job: job, Attempt: attempt}, ID: id, Tasks: tasks}
 }
@@ -121,7 +121,7 @@ type line struct {
 	want   string
 }
 
-// slotScripts are what the slot table is told, and what it says to each.
+// slotScripts are inputs to the slot table, each with the expected output.
 var slotScripts = map[string][]line{
 	"a job gets all its slots or waits, and gets them when others give theirs back": {
 		{0, "t1", &wire.Offer{Slots: 2}, ""},
@@ -152,7 +152,7 @@ var slotScripts = map[string][]line{
 		{1, "t2", &wire.Offer{Slots: 1}, ""},
 		{1, "jm", ask("b", 1, 1), "grant b [t1]"},
 		{2, "jm", ask("c", 1, 1), ""},
-		{3, "jm", ask("a", 5, 1), "grant a [t1]; grant c [t2]"}, // the attempt before has given both back
+		{3, "jm", ask("a", 5, 1), "grant a [t1]; grant c [t2]"}, // the previous attempt released both
 	},
 	"a request that does not fit is refused in time, and does not hold back a smaller one": {
 		{0, "t1", &wire.Offer{Slots: 1}, ""},
@@ -207,7 +207,7 @@ var slotScripts = map[string][]line{
 	},
 }
 
-// silenceScripts are the same where TaskManagers are processes of their own.
+// silenceScripts are like slotScripts, with TaskManagers in separate processes.
 var silenceScripts = map[string][]line{
 	"a taskmanager that holds slots and does not come is lost": {
 		{0, "jm", &wire.Hold{Attempt: wire.Attempt{Job: "a", Attempt: 4}, Places: []wire.Place{{Endpoint: "t1"}}}, ""},
@@ -299,7 +299,7 @@ func TestAJobIsSpreadOverTaskManagersThatHaveCome(t *testing.T) {
 	if got := at(200, "jm", ask("a", 3, 4)); got != "grant a [t1 t1 t1 t1]" {
 		t.Fatal(got)
 	}
-	at(201, "t2", &wire.Offer{Slots: 0}) // it is about to end
+	at(201, "t2", &wire.Offer{Slots: 0}) // it is shutting down
 	for second := 201; second < 300; second++ {
 		if got := at(second, "t1", &wire.Offer{Slots: 8}) + at(second, "t2", &wire.Offer{Slots: 0}); got != "" {
 			t.Fatalf("second %d: %q, and there is no room elsewhere", second, got)
@@ -307,7 +307,7 @@ func TestAJobIsSpreadOverTaskManagersThatHaveCome(t *testing.T) {
 	}
 }
 
-// What a ResourceManager in a process of its own cannot reach, its JobManager may.
+// The JobManager may still reach a TaskManager that a standalone ResourceManager cannot.
 func TestATaskManagerIsNotLostToJobsBecauseOneConnectionIs(t *testing.T) {
 	s := newSlots(false, "jobmanager/1")
 	s.apart = true
@@ -340,7 +340,7 @@ func TestJobsThatAreAboutToMoveAreEachToldOfSlotsOfTheirOwn(t *testing.T) {
 	}
 	s.step(start, "t2", &wire.Offer{Slots: 1})
 	s.step(start, "t3", &wire.Offer{Slots: 1})
-	s.step(start, "t1", &wire.Offer{Running: 3}) // it is about to end
+	s.step(start, "t1", &wire.Offer{Running: 3}) // it is shutting down
 	var told []string
 	for _, job := range []string{"a", "b", "c"} {
 		actions := s.step(start, "jm", &wire.Reserve{Attempt: wire.Attempt{Job: job, Attempt: 1}, Move: true})

@@ -65,7 +65,7 @@ func (p *standbyPlan) keep(uid string, names []string, assigned map[string][]int
 	j := p.jobs[uid]
 	for pass := range 3 {
 		for _, name := range names {
-			if m := p.free[name]; len(m.verdict.Faults) > 0 && m.misses(j.clusters) { // fill uses it only as a last resort
+			if m := p.free[name]; len(m.verdict.Faults) > 0 && m.misses(j.clusters) { // only a last resort for fill
 				continue
 			}
 			tasks := assigned[name]
@@ -191,7 +191,7 @@ func (s *slots) assignSpares(tick bool, sent []action) (actions []action) {
 			affected[g.Job] = true
 		}
 	}
-	if tick && (len(s.managers) > 1 || len(s.spares) > 0) { // a sole TaskManager has all tasks, and so compiles for no job
+	if tick && (len(s.managers) > 1 || len(s.spares) > 0) { // a sole TaskManager precompiles nothing
 		for uid := range s.grants {
 			affected[uid] = true
 		}

@@ -9,11 +9,11 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// way is what a TaskManager is kept for: a job that has waited for long, because tasks of other slot groups are everywhere.
+// way sets a TaskManager aside for a job that is starved because other slot groups use them all.
 type way struct{ job, group string }
 
-// makeWay has jobs of other slot groups leave TaskManagers to one that waits for long: jobs are spread, and without this a group that
-// comes later would find no TaskManager that is empty. A job that cannot move is told again later.
+// makeWay moves jobs of other slot groups off TaskManagers for a starved request. Jobs spread out,
+// so a later group would otherwise find none empty. A job that cannot move is asked again later.
 func (s *slots) makeWay(now time.Time) []action {
 	for i := range s.waiting {
 		r := &s.waiting[i]
@@ -23,7 +23,7 @@ func (s *slots) makeWay(now time.Time) []action {
 		r.asked = now
 		s.closeWays(func(w *way) bool { return w.job == r.Job })
 		if s.managers.roomFor(&r.Placement) >= r.Tasks {
-			continue // others have not left, and a TaskManager has come meanwhile
+			continue // the other jobs have not moved, but a TaskManager has joined
 		}
 		jobs, places := s.clear(r)
 		for _, name := range places {
@@ -36,15 +36,15 @@ func (s *slots) makeWay(now time.Time) []action {
 			}})
 		}
 		if len(actions) > 0 {
-			s.changed = now // nobody is to be spread over slots that those jobs are about to ask for again
+			s.changed = now // delay rebalancing onto the slots that these jobs will request
 			return actions
 		}
 	}
 	return nil
 }
 
-// clear finds which jobs would have to leave their TaskManagers, those with fewest tasks first, and which places a request would then
-// get; none when there is no such way.
+// clear returns the jobs that must move for a request to fit, and its places, or nil if there is no
+// solution. It empties the TaskManagers with the fewest tasks first.
 func (s *slots) clear(r *request) (jobs, places []string) {
 	others := s.managers.where(func(m *taskManager) bool {
 		return m.suits(&r.Placement) && !m.closed && m.way == nil && m.used() > 0 && !m.takes(&r.Placement)
@@ -66,8 +66,9 @@ func (s *slots) clear(r *request) (jobs, places []string) {
 	return nil, nil
 }
 
-// emptied tries what follows when jobs leave some TaskManagers: which those are, and the places that a request gets then, none when they
-// are too few. It is not ok when the jobs do not fit elsewhere, or another one that waits could come before them.
+// emptied simulates emptying some TaskManagers. It returns the jobs that move and the request's
+// places, which are nil if it still does not fit. ok is false if the jobs do not fit elsewhere, or
+// if another waiting request could take their slots first.
 func (s *slots) emptied(names []string, r *request) (jobs, places []string, ok bool) {
 	trial, elsewhere := s.managers.copied(), map[string][]string{}
 	for _, job := range slices.Sorted(maps.Keys(s.grants)) {
@@ -108,7 +109,7 @@ func (s *slots) emptied(names []string, r *request) (jobs, places []string, ok b
 	return jobs, places, true
 }
 
-// kept is the TaskManagers that who waits may choose from: those that are kept for it, if there are any.
+// kept returns the TaskManagers set aside for a request, or all if there are none.
 func (s *slots) kept(r *request) table {
 	if r.asked.IsZero() {
 		return s.managers
@@ -120,7 +121,6 @@ func (s *slots) kept(r *request) table {
 	return kept
 }
 
-// closeWays gives TaskManagers back to everybody.
 func (s *slots) closeWays(which func(*way) bool) {
 	for _, m := range s.managers {
 		if m.way != nil && which(m.way) {

@@ -21,7 +21,7 @@ type cluster struct {
 	last   uint64 // attempt
 }
 
-// newCluster has TaskManagers as offer reads them.
+// newCluster returns a cluster with one TaskManager per offer; see offer for the syntax.
 func newCluster(t *testing.T, offers ...string) *cluster {
 	c := &cluster{t: t, slots: newSlots(false, "jobmanager"), now: start, offers: map[string]*wire.Offer{}, jobs: map[string]*wire.Request{}}
 	for n, text := range offers {
@@ -40,7 +40,8 @@ func (c *cluster) ask(job string, tasks int, p functions.Placement) string {
 	return words(c.slots.step(c.now, "jm", r))
 }
 
-// until lets seconds pass, and returns all that is said but for why jobs wait. Who is told to move gives its slots back and asks anew.
+// until advances by seconds, and returns all output except reasons for waiting. A job that is told
+// to move releases its slots and requests new ones.
 func (c *cluster) until(seconds int) string {
 	var said []string
 	tell := func(from string, m wire.Message) (moves []*wire.Rebalance) {
@@ -102,7 +103,7 @@ func TestNobodyIsToldToLeaveWhenATaskManagerHasCome(t *testing.T) {
 		case second == 0:
 			at(second, "jm", ask("a", 1, 2))
 			at(second, "jm", placed("bills", 1, group("bills")))
-		case second > 35: // a has not left, because it is busy with something else
+		case second > 35: // a is busy and has not moved
 			at(second, "t3", &wire.Offer{Slots: 2})
 		}
 	}

@@ -9,21 +9,22 @@ import (
 )
 
 const (
-	// maxLinks bounds the processes of a cluster: an operator who has more wants to know first.
+	// maxLinks limits the processes in a cluster, so that an operator notices unexpected growth.
 	maxLinks = 1024
-	// maxLives is how many incarnations of a process are remembered, so that one that was replaced stays out.
+	// maxLives is how many incarnations of a process are remembered, to refuse replaced ones.
 	maxLives = 8
-	// maxNames bounds for how many processes they are: names that come and go with elastic hosts.
+	// maxNames limits the remembered process names, which come and go with autoscaling.
 	maxNames = 4096
-	// probeTimeout is in what time a process must show that it is alive, when another comes with its name. A healthy one
-	// answers in milliseconds; the one who asks waits handshakeTimeout.
+	// probeTimeout is how long a process has to prove that it is alive when another claims its
+	// name. A healthy one responds in milliseconds, and the claimant waits for handshakeTimeout.
 	probeTimeout = 2 * time.Second
 )
 
 var errReplaced = errors.New("replaced by another connection with that process")
 
-// acquainted tells the one who dials that the two are connected already, or about to be, before it proves anything: for a second
-// connection the other side would end the first. Unless it says so, greeted has to be called when the handshake is over.
+// acquainted returns an error if the dialed process is already connected or in a handshake. It runs
+// before the dialer sends its proof, because the peer would replace the first connection with the
+// second. If it returns nil, call greeted after the handshake.
 func (h *Host) acquainted(s *session) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -35,7 +36,7 @@ func (h *Host) acquainted(s *session) error {
 	return nil
 }
 
-// greeted lets that process be dialed again.
+// greeted allows the process to be dialed again.
 func (h *Host) greeted(s *session) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -46,9 +47,9 @@ func connected(p *Peer) error {
 	return &refusal{reason: reasonConnected, text: fmt.Sprintf("process %s is already connected", p.Name)}
 }
 
-// admit makes a link the one with its process. An older one is ended first, to its last message, so that nothing of it can
-// come behind the first of the other. Of two processes of one name, the one that is alive stays, unless an attempt has its
-// tasks on the other: that is the one which the JobManager knows.
+// admit makes l the only link to its process. It first ends any older link and waits for it, so
+// that no old message arrives after a new one. If two processes share a name, the connected one
+// stays if it is alive, unless the JobManager has placed an attempt's tasks on the new one.
 func (h *Host) admit(ctx context.Context, l *link) error {
 	for {
 		old, err := h.register(l)
@@ -61,10 +62,10 @@ func (h *Host) admit(ctx context.Context, l *link) error {
 				return &refusal{reason: reasonDuplicate, text: fmt.Sprintf("a process named %s is already running at %s: rename this one, or stop that one",
 					l.peer.Name, old.conn.RemoteAddr())}
 			}
-			if ctx.Err() != nil { // nobody has found out whether that one is alive
+			if ctx.Err() != nil { // the liveness probe was cut short
 				return ctx.Err()
 			}
-		case h.leads(old) && !h.leads(l): // both have dialed at once; the other side decides alike
+		case h.leads(old) && !h.leads(l): // simultaneous dials; the peer makes the same choice
 			return connected(&l.peer)
 		}
 		old.end(errReplaced)
@@ -72,10 +73,10 @@ func (h *Host) admit(ctx context.Context, l *link) error {
 	}
 }
 
-// leads says that the process with the smaller name has dialed.
+// leads reports whether the link was dialed by the process with the smaller name.
 func (h *Host) leads(l *link) bool { return l.dialed == (h.config.Name < l.peer.Name) }
 
-// register enters a link, or gives the one that is in its place.
+// register adds a link, or returns the existing link to that process.
 func (h *Host) register(l *link) (*link, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -124,7 +125,7 @@ func nameTaken(endpoint, process string) error {
 	return &refusal{reason: reasonName, text: fmt.Sprintf("endpoint %s already belongs to process %s", endpoint, process)}
 }
 
-// remember keeps the lives of a process. The caller holds mu.
+// remember stores the incarnations of a process. The caller holds mu.
 func (h *Host) remember(name string, lives []Peer) {
 	if len(h.lives) >= maxNames && h.lives[name] == nil {
 		for other := range h.lives {
@@ -137,9 +138,10 @@ func (h *Host) remember(name string, lives []Peer) {
 	h.lives[name] = lives[max(0, len(lives)-maxLives):]
 }
 
-// reinstate has a process that was replaced take the place of its successor again, when a new attempt has tasks at its address and not
-// at the successor's: the JobManager has gone back to it. Attempts that were there before say nothing, as they may be over. One that
-// was placed before its process began anew keeps the successor from connecting again, until the next attempt says otherwise. The caller holds mu.
+// reinstate makes a replaced incarnation current again if a new attempt has tasks at its address
+// and not at its successor's, since the JobManager has then gone back to it. Existing attempts are
+// ignored, because they may have ended. An attempt that was placed before the process restarted
+// keeps the successor from reconnecting until the next attempt. The caller holds mu.
 func (h *Host) reinstate(places []Place) {
 	for name, lives := range h.lives {
 		for at, life := range slices.Backward(lives[:len(lives)-1]) {
@@ -151,13 +153,13 @@ func (h *Host) reinstate(places []Place) {
 	}
 }
 
-// discard takes out a link that never ran.
+// discard removes a link that never ran.
 func (h *Host) discard(l *link, err error) {
 	h.part(l, err)
 	close(l.done)
 }
 
-// part takes a link out that delivers nothing any more, and tells who has to know.
+// part removes a link that has stopped delivering, and notifies endpoints and exchanges.
 func (h *Host) part(l *link, cause error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

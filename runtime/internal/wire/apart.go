@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// apartFor is how long a process that could not be reached counts as apart: nobody tries again before something needs it, which costs
-// an attempt. In that time a network is mended, or is not at all.
+// apartFor is how long an unreachable process is reported. It is only dialed again when needed, and
+// a failure then costs an attempt. A transient network fault is repaired within this time.
 const apartFor = 5 * time.Minute
 
-// Apart names the endpoints that channels of this process could not reach in the last minutes, and that it has not met since.
+// Apart returns the endpoints that channels failed to reach within apartFor, and that have not
+// connected since.
 func (h *Host) Apart() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -9,10 +9,10 @@ import (
 	"github.com/weir-run/weir/router"
 )
 
-// Between whoever takes calls from outside and the TaskManager of the task that owns their address.
+// Messages between a listener for external calls and the TaskManager that owns the address.
 type (
-	// Call asks for one invocation. Without an Attempt it goes to the JobManager, who knows where the task is. The answer is
-	// Reply with the same ID, to ReplyTo.
+	// Call requests one invocation. Without an Attempt it goes to the JobManager, which routes it
+	// to the task. The response is a Reply with the same ID, sent to ReplyTo.
 	Call struct {
 		Attempt
 		ID          uint64 `json:"id"`
@@ -31,10 +31,10 @@ type (
 		Policy      string `json:"policy,omitempty"`
 
 		Watch *router.Watch `json:"watch,omitempty"`
-		// Parts are the body and the extensions, as they are.
+		// Parts holds the body and the extensions as raw bytes.
 		Parts map[string][]byte `json:"-"`
 	}
-	// Reply is what became of a Call, behind the commit point of its effects.
+	// Reply is the result of a Call. It is sent after the call's effects are committed.
 	Reply struct {
 		ID       uint64            `json:"id"`
 		Status   int               `json:"status"`
@@ -71,7 +71,7 @@ const policyMark = "\t"
 // refusedMark is the handler of a call with router.TagRefused, which an older release must not run.
 const refusedMark = "\trefused"
 
-// NewCall is a call as it travels.
+// NewCall converts a call to its wire form.
 func NewCall(call *router.Call, id uint64, replyTo string) *Call {
 	c := &Call{
 		ID: id, ReplyTo: replyTo, Namespace: call.Namespace, Type: call.Type, Key: call.Key, ContentType: call.ContentType,
@@ -97,7 +97,7 @@ func NewCall(call *router.Call, id uint64, replyTo string) *Call {
 	return c
 }
 
-// Call is what NewCall was given.
+// Call is the inverse of NewCall.
 func (c *Call) Call() *router.Call {
 	function, handler, _ := strings.Cut(strings.TrimSuffix(c.Type, policyMark), handlerSeparator)
 	handler = strings.TrimSuffix(handler, refusedMark)
@@ -108,17 +108,16 @@ func (c *Call) Call() *router.Call {
 	}
 }
 
-// NewReply is the answer to a call as it travels.
+// NewReply converts a response to its wire form.
 func NewReply(id uint64, answer *router.Answer) *Reply {
 	return &Reply{ID: id, Status: answer.Status, Epoch: answer.Epoch, Fuel: answer.Fuel, Redriven: answer.Redriven, Replayed: answer.Replayed, Problem: answer.Problem, Header: answer.Header, Cursor: answer.Cursor, AwaitsSuccessor: answer.AwaitsSuccessor, Parts: parts(answer.Body, nil)}
 }
 
-// Answer is what NewReply was given.
+// Answer is the inverse of NewReply.
 func (r *Reply) Answer() router.Answer {
 	return router.Answer{Status: r.Status, Epoch: r.Epoch, Fuel: r.Fuel, Redriven: r.Redriven, Replayed: r.Replayed, Problem: r.Problem, Header: r.Header, Cursor: r.Cursor, AwaitsSuccessor: r.AwaitsSuccessor, Body: r.Parts[partBody]}
 }
 
-// parts leaves out what is empty.
 func parts(body, ext []byte) map[string][]byte {
 	all := map[string][]byte{}
 	if len(body) > 0 {
@@ -134,8 +133,8 @@ func (c *Call) files() *map[string][]byte { return &c.Parts }
 
 func (r *Reply) files() *map[string][]byte { return &r.Parts }
 
-// Await sends a call on its way and waits for its answer; send has tell called once, unless the id that it returns is forgotten
-// before. A caller that asked for no answer gets 202.
+// Await sends a call and waits for its response. send must arrange for tell to be called once,
+// unless its id is passed to forget first. A successful asynchronous call returns 202.
 func Await(ctx context.Context, call *router.Call, send func(tell func(router.Answer)) (id uint64), forget func(id uint64)) (router.Answer, error) {
 	if call.Watch != nil && call.Watch.Detach {
 		return awaitDetached(send, forget), nil

@@ -8,33 +8,34 @@ import (
 	"github.com/weir-run/weir/internal/base/buffers"
 )
 
-// shareBytes is what one channel sends before it is the turn of the next, and of control messages.
+// shareBytes is how much a channel sends before other channels and control messages get a turn.
 const shareBytes = 128 << 10
 
-// Window is what may be in flight on one channel: enough to cover a scheduling delay of 10 ms at 100 MB/s. A task begins with
-// so much credit for every other task, or less in a large job with trunks. A frame may begin within it and end beyond it.
+// Window limits the bytes in flight on one channel. It covers a scheduling delay of 10 ms at 100
+// MB/s. It is a task's initial credit for each other task, which is less in a large job with
+// trunks. A frame may be sent while any credit remains, even if it is larger than that.
 const Window = 1 << 20
 
-// outlet is the sending half of a channel between two tasks. It belongs to one connection, the first that there is when it
-// has a frame: with that it ends, because frames would be missing on another one.
+// outlet is the sending half of a channel between two tasks. It binds to the first connection that
+// is available once it has a frame, and ends with it, because another would be missing frames.
 type outlet struct {
 	exchange *Exchange
 	from, to uint16
-	place    Place // of the other task
+	place    Place // of the receiving task
 	inbox    *Inbox[[]byte]
-	back     *atomic.Int64 // what may still come on the channel of the other direction
+	back     *atomic.Int64 // the peer's remaining credit on the reverse channel
 	link     *link         // guarded by the host's mu
-	ended    atomic.Bool   // the exchange is closed: nothing is put any more, and what was put is sent
+	ended    atomic.Bool   // the exchange is closed; queued frames are still sent
 
-	// The link's writer owns what follows.
+	// The link's writer owns the fields below.
 	id      uint32 // 0 until it is opened
 	left    [][]byte
-	at      int // first of left that is not sent
+	at      int // index of the first unsent frame in left
 	waiting bool
 	closed  bool
 }
 
-// stir is called when the outlet has frames and had none.
+// stir is called when the outlet's queue becomes non-empty.
 func (o *outlet) stir() {
 	h := o.exchange.host
 	h.mu.Lock()
@@ -42,7 +43,7 @@ func (o *outlet) stir() {
 	o.seek()
 }
 
-// seek has an outlet with frames sent, or wait for the connection with its place. The caller holds the host's mu.
+// seek schedules the outlet, or parks it until it has a connection. The caller holds the host's mu.
 func (o *outlet) seek() {
 	h := o.exchange.host
 	switch l := h.way(o.place); {
@@ -64,7 +65,6 @@ func (o *outlet) bind(l *link) {
 	l.active.Put(o)
 }
 
-// next is the frame to send.
 func (o *outlet) next() []byte {
 	if o.at == len(o.left) {
 		clear(o.left)
@@ -77,14 +77,14 @@ func (o *outlet) next() []byte {
 	return o.left[o.at-1]
 }
 
-// turns are the channels that have frames, in the order in which they come to send.
+// turns is the round-robin queue of channels that have frames.
 type turns struct {
 	line  []*outlet
 	fresh []*outlet
 	spare []packet
 }
 
-// share adds all messages that wait, and a share of the first channel in line. It says whether there may be more.
+// share writes all queued packets and one channel's share, and reports whether more may remain.
 func (l *link) share(t *turns) (bool, error) {
 	t.spare = l.queue.Take(t.spare)
 	for i := range t.spare {
@@ -115,9 +115,9 @@ func (l *link) share(t *turns) (bool, error) {
 	return len(t.line) > 0, err
 }
 
-// sendShare sends some frames of a channel, and says whether they were all.
+// sendShare sends about shareBytes of a channel, and reports whether that drained it.
 func (l *link) sendShare(o *outlet) (done bool, err error) {
-	ended := o.ended.Load() // before the last look for frames
+	ended := o.ended.Load() // must be read before the last check for frames
 	for sent := 0; sent < shareBytes; {
 		frame := o.next()
 		if frame == nil {
@@ -149,7 +149,7 @@ func (l *link) sendShare(o *outlet) (done bool, err error) {
 	return done, nil
 }
 
-// appendOpen appends what a channel is: u64 attempt, u16 from task, u16 to task, and the uid of the job.
+// appendOpen appends a channel's identity: u64 attempt, u16 from task, u16 to task, job uid.
 func (o *outlet) appendOpen(b []byte) []byte {
 	le := binary.LittleEndian
 	b = le.AppendUint64(b, o.exchange.attempt.Attempt)
@@ -166,7 +166,7 @@ func parseOpen(b []byte) (attempt Attempt, from, to uint16, err error) {
 	return Attempt{Job: string(b[12:]), Attempt: le.Uint64(b)}, le.Uint16(b[8:]), le.Uint16(b[10:]), nil
 }
 
-// inlet is the receiving half of a channel. Without an inbox it is stale: nobody here has that attempt.
+// inlet is the receiving half of a channel. Its inbox is nil if the attempt does not run here.
 type inlet struct {
 	inbox    *Inbox[[]byte]
 	attempt  uint64
@@ -197,8 +197,8 @@ func (l *link) open(p *packet) error {
 	return nil
 }
 
-// deliver hands a frame to its task. It never waits: how much a task has to take at once is bounded by credits, so that a slow
-// one holds nobody else back.
+// deliver passes a frame to its task. It never blocks, so a slow task delays no other. Credits
+// bound the size of the task's inbox.
 func (l *link) deliver(p *packet) error {
 	in, open := l.in[p.channel]
 	f, err := ParseFrame(p.payload)

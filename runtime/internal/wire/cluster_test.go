@@ -13,18 +13,18 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// streets is the network of a test: over loopback, or, for time that is not real, of pipes.
+// streets is a test network: loopback, or in-memory pipes for fake time.
 type streets struct {
 	pipes bool
-	wrap  func(net.Conn) net.Conn // when set, of connections that are dialed
+	wrap  func(net.Conn) net.Conn // if set, wraps dialed connections
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	doors map[string]chan net.Conn
 	conns []net.Conn
-	shut  bool // nobody is reached
+	shut  bool // all dials fail
 }
 
-// door is a listener of pipes.
+// door is a listener for pipes.
 type door struct {
 	address string
 	arrived chan net.Conn
@@ -93,7 +93,7 @@ func (s *streets) dial(ctx context.Context, address string) (net.Conn, error) {
 	return conn, nil
 }
 
-// cut breaks every connection, without a word; with shut none is made until open.
+// cut breaks every connection abruptly. With shut, dials fail until open is called.
 func (s *streets) cut(shut bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,7 +112,7 @@ func (s *streets) open() {
 
 // journal is a log that tests read.
 type journal struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	text  bytes.Buffer
 	wants []want
 }
@@ -142,7 +142,7 @@ func filter(wants []want, text string) []want {
 	return left
 }
 
-// await waits until the log says something.
+// await waits until the log contains text.
 func (j *journal) await(t testing.TB, text string) {
 	t.Helper()
 	found := make(chan struct{})
@@ -166,13 +166,13 @@ func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 const token = wire.Token("0123456789abcdef-secret")
 
-// process is a Host that runs.
+// process is a running Host.
 type process struct {
 	*wire.Host
-	endpoint *wire.Endpoint // of the same name, and watching
+	endpoint *wire.Endpoint // has the process's name, and is watching
 	address  string
 	log      *journal
-	stop     func() // ends it in order; it may be called again
+	stop     func() // graceful and idempotent
 }
 
 // start runs a process with one endpoint, and ends it with the test.
@@ -181,7 +181,7 @@ func start(t testing.TB, s *streets, name string, change func(*wire.HostConfig))
 	return startAt(t, s, name+":1", name, change)
 }
 
-// startAt is start of a process at an address of the test's choice, where the network is of pipes.
+// startAt is like start with a chosen address. The network must use pipes.
 func startAt(t testing.TB, s *streets, address, name string, change func(*wire.HostConfig)) *process {
 	t.Helper()
 	listener := s.listen(t, address)
@@ -216,12 +216,11 @@ func startAt(t testing.TB, s *streets, address, name string, change func(*wire.H
 	return p
 }
 
-// seeds lets a process dial others.
 func seeds(addresses ...string) func(*wire.HostConfig) {
 	return func(c *wire.HostConfig) { c.Seeds = addresses }
 }
 
-// mail receives one message after the other.
+// mail receives messages one at a time.
 type mail struct {
 	t       testing.TB
 	from    *wire.Endpoint
@@ -246,7 +245,6 @@ func (m *mail) next() wire.Received {
 	return r
 }
 
-// here waits until an endpoint can be reached.
 func (m *mail) here(name string) {
 	m.t.Helper()
 	if r := m.next(); r.From != name || !is[*wire.Here](r.Message) {
@@ -254,7 +252,7 @@ func (m *mail) here(name string) {
 	}
 }
 
-// gone waits until an endpoint is lost, and gives the cause.
+// gone waits until an endpoint is lost, and returns the cause.
 func (m *mail) gone(name string) string {
 	m.t.Helper()
 	r := m.next()
@@ -267,10 +265,8 @@ func (m *mail) gone(name string) string {
 
 func is[T any](m wire.Message) bool { _, ok := m.(T); return ok }
 
-// numbered is the n-th message of a test.
 func numbered(n int) *wire.Trigger { return &wire.Trigger{Trigger: uint64(n)} }
 
-// number waits for a numbered message.
 func (m *mail) number(from string) int {
 	m.t.Helper()
 	r := m.next()

@@ -6,14 +6,14 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// pair is two endpoints of a transport, "a" and "b", which watch and have met.
+// pair is two connected, watching endpoints of a transport, "a" and "b".
 type pair struct {
 	a, b  *mail
-	crash func()       // ends the process of b, without a word
-	again func() *mail // starts it anew; a is told
+	crash func()       // ends b's process abruptly
+	again func() *mail // restarts it; a is notified
 }
 
-// Both transports behave alike, as far as one can be asked to: what a role may rely on is here.
+// This is the contract that roles may rely on with either transport.
 func TestTransportsConform(t *testing.T) {
 	for name, meet := range map[string]func(*testing.T) *pair{"memory": meetInMemory, "tcp": meetOverTCP} {
 		t.Run(name, func(t *testing.T) {
@@ -83,7 +83,7 @@ func inOrder(t *testing.T, p *pair) {
 }
 
 func withFiles(t *testing.T, p *pair) {
-	file := make([]byte, 3<<20) // more than is read and written at once
+	file := make([]byte, 3<<20) // larger than the read and write buffers
 	for i := range file {
 		file[i] = byte(i * 7)
 	}
@@ -118,12 +118,12 @@ func lossAndNewLife(t *testing.T, p *pair) {
 		}
 		at++
 	}
-	p.a.from.Send("b", numbered(1000)) // to nobody: it must not wait for the next life
+	p.a.from.Send("b", numbered(1000)) // must be dropped, not queued for the restart
 	b := p.again()
 	p.a.here("b")
 	p.a.from.Send("b", numbered(1001))
 	r := b.next()
-	if is[*wire.Here](r.Message) { // only who dials is told, of those that were there
+	if is[*wire.Here](r.Message) { // only the dialer is told of existing endpoints
 		r = b.next()
 	}
 	if n, ok := r.Message.(*wire.Trigger); !ok || n.Trigger != 1001 {

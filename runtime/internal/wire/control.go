@@ -18,10 +18,10 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// Message is a control message: one of the structs that messages lists, by pointer.
+// Message is a control message: a pointer to one of the structs listed in messages.
 type Message any
 
-// Attempt names one life of a job's tasks.
+// Attempt identifies one run of a job's tasks, between two restarts.
 type Attempt struct {
 	Job     string `json:"job"` // uid
 	Attempt uint64 `json:"attempt"`
@@ -41,7 +41,7 @@ type Version struct {
 
 // From JobManager to TaskManager.
 type (
-	// Deploy asks for tasks restored from a manifest; the answer is Deployed or Failed. Nothing runs before Start.
+	// Deploy restores tasks from a manifest, to run at Start. The response is Deployed or Failed.
 	Deploy struct {
 		Attempt
 		Version  Version              `json:"version"`
@@ -49,11 +49,11 @@ type (
 		Prefix   string               `json:"prefix"`           // of the job's files in the checkpoint storage
 		Term     uint64               `json:"term"`             // part of file names, so that they are unique
 		Manifest *checkpoint.Manifest `json:"manifest"`         // what to restore; never nil
-		Orphans  []checkpoint.Lane    `json:"orphans"`          // lanes of tasks that no longer exist, to be recovered here
-		Divert   []Refused            `json:"divert,omitempty"` // records of pending outboxes that go to the dead-letter topic instead
+		Orphans  []checkpoint.Lane    `json:"orphans"`          // lanes of removed tasks, to recover here
+		Divert   []Refused            `json:"divert,omitempty"` // pending outbox records to dead-letter
 		Places   []Place              `json:"places"`           // of each task of the job
-		Widest   int                  `json:"widest,omitempty"` // the most tasks that have run since the last epoch: lanes of all are fenced
-		// Warm is the ID of the warm-up, if any, whose manifests are in the past of this one.
+		Widest   int                  `json:"widest,omitempty"` // most tasks since the last epoch; fence all
+		// Warm is the ID of the warm-up, if any, whose manifests precede this one.
 		Warm uint64 `json:"warm,omitempty"`
 		// Trunks says that every TaskManager of the attempt has FeatureTrunks, and must use it.
 		Trunks bool `json:"trunks,omitempty"`
@@ -64,11 +64,11 @@ type (
 		// Lazy lets the tasks load their modules when they first have work.
 		Lazy bool `json:"lazy,omitempty"`
 	}
-	// Start lets the tasks run: every TaskManager of the attempt has answered Deployed.
+	// Start lets the tasks run, after every TaskManager of the attempt has sent Deployed.
 	Start struct{ Attempt }
-	// Prepare loads the modules of another version ahead of a switch; the answer is Prepared or Failed. With Restart the version
-	// takes over with another attempt: its modules have to load, and its brokers to answer. With Tasks all have said so, and these are
-	// to come here which the job has not yet: what they need is made ready.
+	// Prepare loads another version's modules before a switch. The response is Prepared or Failed.
+	// With Restart, the version needs a new attempt: its modules must load and its brokers respond.
+	// Tasks, sent after all have confirmed that, lists additional tasks to prepare for here.
 	Prepare struct {
 		Attempt
 		ID      uint64  `json:"id"`
@@ -76,8 +76,9 @@ type (
 		Restart bool    `json:"restart,omitempty"`
 		Tasks   []int   `json:"tasks,omitempty"`
 	}
-	// Warm has a TaskManager read ahead what the job's next attempt is to have there, while this one runs: the modules of Version, and Groups as of
-	// Manifest. The answer is Warmed. Another one with the same ID brings them up to a later manifest; without a manifest they are given up.
+	// Warm prefetches for the job's next attempt while this one runs: the modules of Version, and
+	// Groups as of Manifest. The response is Warmed. A further Warm with the same ID advances them
+	// to a later manifest, or discards them if it has none.
 	Warm struct {
 		Attempt
 		ID       uint64               `json:"id"`
@@ -85,23 +86,23 @@ type (
 		Groups   []functions.KeyGroup `json:"groups,omitempty"` // ascending
 		Manifest *checkpoint.Manifest `json:"manifest,omitempty"`
 	}
-	// Trigger starts an epoch's end: every task seals.
+	// Trigger starts a checkpoint: every task seals its current epoch.
 	Trigger struct {
 		Attempt
 		Trigger uint64 `json:"trigger"`
-		Number  uint64 `json:"number"` // that the epoch's manifest would have, so that its output can be prepared
+		Number  uint64 `json:"number"` // of the future manifest, so that output can be prepared
 		Switch  int    `json:"switch,omitempty"`
 		Final   bool   `json:"final,omitempty"`
-		Inline  int    `json:"inline,omitempty"` // bytes of this TaskManager's files that the manifest would hold
-		Trace   string `json:"trace,omitempty"`  // traceparent of an epoch that is traced
+		Inline  int    `json:"inline,omitempty"` // bytes of this TaskManager's files that may be inlined
+		Trace   string `json:"trace,omitempty"`  // traceparent, if the epoch is traced
 		Pause   bool   `json:"pause,omitempty"`  // no message runs until after the next barrier without it
 	}
-	// Complete tells that the manifest of a trigger is written: outboxes and replies leave.
+	// Complete reports that a trigger's manifest is committed, which releases outboxes and replies.
 	Complete struct {
 		Attempt
 		Trigger uint64 `json:"trigger"`
 		Number  uint64 `json:"number"`
-		Folded  uint64 `json:"folded,omitempty"` // the last epoch whose changes are in a base, or on their way into one
+		Folded  uint64 `json:"folded,omitempty"` // last epoch that is in a base, or being compacted into one
 
 		EventTime *checkpoint.EventTime `json:"eventTime,omitempty"` // of the manifest
 		Loads     checkpoint.Loads      `json:"loads,omitempty"`     // of the manifest
@@ -110,31 +111,31 @@ type (
 		// OverShare has the end users whose requests all tasks refuse.
 		OverShare share.Excess `json:"overShare,omitempty"`
 	}
-	// Abort tells that a trigger's epoch failed: what it sealed joins the next one.
+	// Abort reports that a trigger's epoch failed. Its sealed changes join the next epoch.
 	Abort struct {
 		Attempt
 		Trigger uint64 `json:"trigger"`
 	}
-	// Fold asks for one base out of files; the answer is Folded.
+	// Fold requests a compaction of files into one base. The response is Folded.
 	Fold struct {
 		Attempt
 		Name   string               `json:"name"`
 		Bases  []checkpoint.FileRef `json:"bases"`
 		Deltas []checkpoint.FileRef `json:"deltas"`
 		Groups int                  `json:"groups"`
-		Merge  bool                 `json:"merge"`         // one delta out of deltas; the bases stay
-		Now    int64                `json:"now,omitempty"` // by the JobManager's clock, unix ms; 0 of an earlier release
-		Inline map[string][]byte    `json:"-"`             // those of the files that the manifest holds
+		Merge  bool                 `json:"merge"`         // merge the deltas into one; keep the bases
+		Now    int64                `json:"now,omitempty"` // JobManager's Unix ms; 0 from older releases
+		Inline map[string][]byte    `json:"-"`             // contents of the files inlined in the manifest
 		// Only, unless empty, restricts the result to some key groups. It needs FeatureRangeCompaction.
 		Only checkpoint.GroupSet `json:"only,omitzero"`
 	}
-	// Adopt takes the tasks of an attempt over that began under a JobManager before this one; the answer is Adopted. Nothing of it
-	// starts anew: epochs that are not decided are now.
+	// Adopt takes over an attempt that started under an earlier JobManager, without restarting its
+	// tasks, and resolves its undecided epochs. The response is Adopted.
 	Adopt struct {
 		Attempt
 		Term    uint64 `json:"term"`    // part of file names from now on
-		Number  uint64 `json:"number"`  // of the last epoch that has a manifest: later ones failed, and join the next
-		Trigger uint64 `json:"trigger"` // the last one that any task of the attempt may have sealed for
+		Number  uint64 `json:"number"`  // last committed epoch; later ones failed and join the next
+		Trigger uint64 `json:"trigger"` // the last for which any task of the attempt may have sealed
 
 		EventTime *checkpoint.EventTime `json:"eventTime,omitempty"` // of the manifest
 		Loads     checkpoint.Loads      `json:"loads,omitempty"`     // of the manifest
@@ -144,37 +145,39 @@ type (
 
 		SharedTransactions bool `json:"sharedTransactions,omitempty"` // as in Deploy
 	}
-	// Free answers Leave when no job has tasks there, or is about to have.
+	// Free is the response to Leave, once no job has or is about to have tasks there.
 	Free struct{}
-	// Halt ends an attempt's tasks at once; the answer is Halted.
+	// Halt stops an attempt's tasks immediately. The response is Halted.
 	Halt struct{ Attempt }
-	// Share is the part of a namespace's quota that its tasks in this TaskManager have together: of its rates and its state. It
-	// counts from then on, also for attempts to come.
+	// Share is the part of a namespace's rate and state quotas that its tasks in this TaskManager
+	// have in total. It applies from now on, including to future attempts.
 	Share struct {
 		Namespace string          `json:"namespace"`
 		Quota     functions.Quota `json:"quota"`
 	}
-	// Forget tells that a job is deleted: its functions are unknown from then on.
+	// Forget reports that a job is deleted, so its functions become unknown.
 	Forget struct {
 		Job string `json:"job"` // uid
 	}
-	// Query reads committed state, statistics or logs, or edits state; the answer is Answer with the same ID.
+	// Query reads committed state, statistics or logs, or edits state. The response is Answer.
 	Query struct {
 		Attempt
 		ID       uint64             `json:"id"`
-		Function functions.TypeName `json:"function,omitzero"` // with Key: a linearizable read of one address
+		Function functions.TypeName `json:"function,omitzero"` // with Key: linearizable read of one address
 		Key      []byte             `json:"key,omitempty"`
-		Since    uint64             `json:"since,omitempty"`   // with Key: its state as of this checkpoint or a later one, when that is known at once
-		States   []string           `json:"states,omitempty"`  // with Since: the answer may omit other states; older tasks ignore it
-		Latest   uint64             `json:"latest,omitempty"`  // of a linearizable read: the last epoch that may have been committed when it began
-		Edits    []Value            `json:"edits,omitempty"`   // that are made first, all in one epoch
-		Erase    []Erased           `json:"erase,omitempty"`   // values in the key group of Key that nobody declares any more
-		Migrate  [][]byte           `json:"migrate,omitempty"` // keys in the key group of Key whose states Function is to move first
-		Letters  []Letter           `json:"letters,omitempty"` // what became of these when they were redriven
+		// Since, with Key, accepts the state as of this checkpoint or later, if available at once.
+		Since  uint64   `json:"since,omitempty"`
+		States []string `json:"states,omitempty"` // with Since: others may be omitted, but need not
+		// Latest is the last epoch that may have been committed when a linearizable read began.
+		Latest   uint64             `json:"latest,omitempty"`
+		Edits    []Value            `json:"edits,omitempty"`   // applied first, all in one epoch
+		Erase    []Erased           `json:"erase,omitempty"`   // undeclared values in Key's key group
+		Migrate  [][]byte           `json:"migrate,omitempty"` // keys in Key's group for Function to migrate first
+		Letters  []Letter           `json:"letters,omitempty"` // letters whose redrive results are wanted
 		Close    *deadletter.Change `json:"close,omitempty"`   // dead letters of the key group of Key
 		Stats    bool               `json:"stats,omitempty"`
 		Load     *LoadQuery         `json:"load,omitempty"`     // with Stats
-		LogsFrom uint64             `json:"logsFrom,omitempty"` // sequence number of the first line wanted, from 1
+		LogsFrom uint64             `json:"logsFrom,omitempty"` // sequence number of the first line, from 1
 		Watch    *Watch             `json:"watch,omitempty"`
 		Heat     bool               `json:"heat,omitempty"`
 		Profile  *ProfileQuery      `json:"profile,omitempty"`
@@ -190,51 +193,51 @@ type (
 		Messages int64   `json:"messages"`
 		Outboxes int     `json:"outboxes"`
 	}
-	// Running tells a JobManager that has begun to lead of tasks that run. The answer is Adopt or Halt.
+	// Running reports running tasks to a new leader. The response is Adopt or Halt.
 	Running struct {
 		Attempt
 		Version int    `json:"version"`
 		Tasks   []int  `json:"tasks"`
 		Address string `json:"address,omitempty"` // where other processes reach this one
-		Trigger uint64 `json:"trigger"`           // the last one that is known here
-		Steady  bool   `json:"steady"`            // the tasks have started, and neither end nor change their version
+		Trigger uint64 `json:"trigger"`           // the last one seen here
+		Steady  bool   `json:"steady"`            // started, and neither stopping nor switching version
 	}
 	Adopted struct {
 		Attempt
-		Published map[string]uint64 `json:"published"` // by lane of these tasks, the epoch up to which everything is out
+		Published map[string]uint64 `json:"published"` // by lane, the last fully published epoch
 		// Unresolved is Acknowledge.Unresolved of the last committed epoch.
 		Unresolved string `json:"unresolved,omitempty"`
 	}
 	Prepared struct {
 		Attempt
 		ID    uint64 `json:"id"`
-		Error string `json:"error,omitempty"` // the attempt goes on with what it has
-		Away  string `json:"away,omitempty"`  // the same: a broker that the version needs does not answer
+		Error string `json:"error,omitempty"` // the attempt continues with its current version
+		Away  string `json:"away,omitempty"`  // like Error, for an unreachable broker
 	}
 	Warmed struct {
 		Attempt
 		ID    uint64 `json:"id"`
-		Error string `json:"error,omitempty"` // the next attempt reads all by itself
+		Error string `json:"error,omitempty"` // the next attempt loads everything itself
 		// Local means that the TaskManager could not load the modules or the first state.
 		Local bool `json:"local,omitempty"`
 	}
-	// Failed ends the attempt. Fatal says that a restart cannot help.
+	// Failed ends the attempt. Fatal means that a restart cannot help.
 	Failed struct {
 		Attempt
 		Error   string   `json:"error"`
 		Fatal   bool     `json:"fatal"`
-		Refused *Refused `json:"refused,omitempty"` // a broker takes a committed record for no attempt: a person decides
+		Refused *Refused `json:"refused,omitempty"` // permanently rejected record; an operator must decide
 		// Denied is set, along with Fatal, if a broker refused authentication or authorization.
 		Denied bool `json:"denied,omitempty"`
 		// Local means that the version could not be loaded here, and may load elsewhere.
 		Local bool `json:"local,omitempty"`
-		// TaskManager is where it has failed, as its receiver knows.
+		// TaskManager is the sender. The receiver fills it in.
 		TaskManager string `json:"-"`
 	}
-	// Leave tells that this TaskManager is about to end: its tasks are to go elsewhere, behind a final epoch. The answer is Free,
-	// once they have.
+	// Leave announces that this TaskManager is shutting down, so its tasks must move after a final
+	// epoch. The response is Free, once they have.
 	Leave struct{}
-	// Waiting tells what keeps the tasks from starting, such as a broker that does not answer; empty when it is over.
+	// Waiting reports what blocks the tasks' start, such as a broker. For is empty once resolved.
 	Waiting struct {
 		Attempt
 		For string `json:"for"`
@@ -244,12 +247,13 @@ type (
 		// Storage replaces the other fields. See ReportStorage.
 		Storage *storagewatch.Report `json:"storage,omitempty"`
 	}
-	// Want tells that something changed since the last seal, or (Urgent) that something waits for the commit point.
+	// Want requests an epoch: something changed since the last seal or, if Urgent, awaits a commit.
 	Want struct {
 		Attempt
 		Urgent bool `json:"urgent"`
-		Lone   bool `json:"lone"` // nothing else is queued: the floor of auto epochs does not bind
-		// Awaited says that somebody waits for the answer to a call or a read. It is told where there may be a DrainUnlessAwaited.
+		Lone   bool `json:"lone"` // nothing else is queued, so the minimum auto interval does not apply
+		// Awaited means that a client is waiting for a call or read. It is sent if
+		// DrainUnlessAwaited may apply.
 		Awaited bool `json:"awaited,omitempty"`
 		// Now requests an epoch regardless of the checkpoint interval.
 		Now bool `json:"now,omitempty"`
@@ -257,17 +261,17 @@ type (
 		// With Now, it means that changes fill the memory; a backlog of compaction may still delay that epoch.
 		Full bool `json:"full,omitempty"`
 	}
-	// Acknowledge tells that a trigger's file is durable. Error instead declines the trigger.
+	// Acknowledge reports that a trigger's file is durable or, with Error, declines the trigger.
 	Acknowledge struct {
 		Attempt
 		Trigger uint64             `json:"trigger"`
 		File    checkpoint.FileRef `json:"file"`
-		Delta   checkpoint.FileRef `json:"delta,omitzero"` // the file with state changes, which may be the same; without a name there are none
+		Delta   checkpoint.FileRef `json:"delta,omitzero"` // state changes; may be File; unnamed if none
 		Lanes   []LaneOutput       `json:"lanes"`          // one for every lane of this TaskManager
 		Cost    time.Duration      `json:"cost"`           // CPU time that the epoch took here
-		Seal    time.Duration      `json:"seal"`           // the longest pause of a task here
-		Write   time.Duration      `json:"write"`          // until the file was durable
-		Idle    bool               `json:"idle,omitempty"` // every ingress of these tasks is done, and the file holds no message
+		Seal    time.Duration      `json:"seal"`           // longest pause of a task here
+		Write   time.Duration      `json:"write"`          // time until the file was durable
+		Idle    bool               `json:"idle,omitempty"` // all ingresses ended, and File has no messages
 		Error   string             `json:"error,omitempty"`
 		Drain   Drain              `json:"drain,omitempty"` // of Lanes
 		// Unresolved names an ingress whose start or end offsets are missing from File, and could
@@ -281,14 +285,14 @@ type (
 		Quiet *Quiet `json:"quiet,omitempty"`
 		// DeletedTopics is as in Stats.
 		DeletedTopics []string `json:"deletedTopics,omitempty"`
-		// Inline holds File and Delta when they are small: the manifest is to hold them.
+		// Inline holds File and Delta if they are small enough to be stored in the manifest.
 		Inline map[string][]byte `json:"-"`
 		// Input is the file with InputCount entries for the input log. It is File, or is in Inline.
 		Input      checkpoint.FileRef `json:"input,omitzero"`
 		InputCount int64              `json:"inputCount,omitempty"`
 		// Cursors are inputlog.Cursors.
 		Cursors map[string]int64 `json:"cursors,omitempty"`
-		// Segments are files beside File that it refers to.
+		// Segments are additional files that File refers to.
 		Segments []checkpoint.FileRef `json:"segments,omitempty"`
 		// Letters has the counts of the key groups that have had dead letters.
 		Letters []checkpoint.LetterCount `json:"letters,omitempty"`
@@ -318,32 +322,32 @@ type (
 	}
 	Folded struct {
 		Attempt
-		Name  string             `json:"name"`  // as in Fold: an attempt may see several, and of several leaders
+		Name  string             `json:"name"`  // as in Fold; an attempt may have several, from several leaders
 		Merge bool               `json:"merge"` // likewise
 		File  checkpoint.FileRef `json:"file"`
 		Error string             `json:"error,omitempty"`
 	}
-	// Halted tells that the attempt's tasks have ended. Sent says that of their at-least-once output no snapshot holds any
-	// that its broker has not acknowledged; without it some may.
+	// Halted reports that the attempt's tasks have ended. Sent guarantees that brokers have
+	// acknowledged all of their at-least-once output that any snapshot holds.
 	Halted struct {
 		Attempt
 		Sent bool `json:"sent,omitempty"`
 	}
-	// Finished tells that a final trigger's tasks have ended and everything of theirs is published.
+	// Finished reports that the tasks have ended after a final trigger and published all output.
 	Finished struct {
 		Attempt
 		Stats *Stats `json:"stats,omitempty"`
 	}
-	// Answer answers a Query.
+	// Answer is the response to the Query with the same ID.
 	Answer struct {
 		Attempt
 		ID      uint64 `json:"id"`
 		Problem string `json:"problem,omitempty"`
-		// Refused says that the same question gets no other answer.
+		// Refused is a permanent error: retrying the query cannot help.
 		Refused *router.Problem `json:"refused,omitempty"`
 		State   []Value         `json:"state,omitempty"` // in the order of the function's states
 		Number  uint64          `json:"number,omitempty"`
-		// Redrives are those of the letters asked for whose addresses are here.
+		// Redrives has the results for the queried letters whose addresses are here.
 		Redrives []Redrive `json:"redrives,omitempty"`
 		Closed   int64     `json:"closed,omitempty"` // open letters that Query.Close closed
 		Stats    *Stats    `json:"stats,omitempty"`
@@ -353,33 +357,33 @@ type (
 		Captured []Captured `json:"captured,omitempty"`
 		Heat     []Heat     `json:"heat,omitempty"`
 		Profile  *Profile   `json:"profile,omitempty"`
-		// TaskManager is who sent it, as its receiver knows.
+		// TaskManager is the sender. The receiver fills it in.
 		TaskManager string `json:"-"`
 	}
 )
 
-// Refused names a record of a committed outbox that its broker refuses for good.
+// Refused identifies a record of a committed outbox that its broker rejects permanently.
 type Refused struct {
 	Lane   string `json:"lane"`
 	Number uint64 `json:"number"`
 	Record int    `json:"record"`
 	Topic  string `json:"topic"`
 	Cause  string `json:"cause"`
-	Large  bool   `json:"large,omitempty"` // it is refused for its size
+	Large  bool   `json:"large,omitempty"` // rejected because of its size
 }
 
-// SendSection begins the names of outbox sections that hold at-least-once output not yet acknowledged; the cluster's key
-// follows. It is sent again after a recovery.
+// SendSection, followed by a cluster key, names an outbox section with unacknowledged at-least-once
+// output. That output is sent again after a recovery.
 const SendSection = "send/"
 
-// LaneOutput says what a lane has in an acknowledged file.
+// LaneOutput describes a lane's part of an acknowledged file.
 type LaneOutput struct {
 	ID      string `json:"id"`
 	Cluster string `json:"cluster"`
 	Task    int    `json:"task"`
 	Cookie  []byte `json:"cookie,omitempty"`
 	Output  bool   `json:"output"`
-	// Published is the epoch up to which everything of the lane was out when its cookie was taken.
+	// Published is the last epoch that the lane had fully published when Cookie was taken.
 	Published uint64   `json:"published"`
 	Carries   []string `json:"carries,omitempty"` // as in checkpoint.Lane
 }
@@ -413,8 +417,8 @@ var messages = func() map[string]reflect.Type {
 	return byName
 }()
 
-// holder is a message with whole files in it. They follow the JSON as they are.
-type holder interface{ files() *map[string][]byte } // nil where there is no place for any
+// holder is a message that carries whole files, which follow the JSON as raw bytes.
+type holder interface{ files() *map[string][]byte } // nil if it cannot hold any
 
 func (m *Deploy) files() *map[string][]byte { return filesOf(m.Manifest) }
 
@@ -431,9 +435,9 @@ func (m *Fold) files() *map[string][]byte { return &m.Inline }
 
 func (m *Acknowledge) files() *map[string][]byte { return &m.Inline }
 
-// Encode writes a control message: its name, a zero byte, JSON; and, when it holds files, a zero byte and those
-// (checkpoint.AppendFiles). Control messages are few per epoch, so that JSON's cost does not count, and a trace of them can
-// be read.
+// Encode returns a control message's name, a zero byte and its JSON. If it has files, another zero
+// byte and checkpoint.AppendFiles follow. There are few control messages per epoch, so the cost of
+// JSON is negligible, and it keeps traces readable.
 func Encode(m Message) []byte {
 	body, err := json.Marshal(m)
 	if err != nil {
@@ -449,7 +453,7 @@ func Encode(m Message) []byte {
 	return b
 }
 
-// Decode reads what Encode writes; the message is a pointer to one of this package's structs, and its files are views of b.
+// Decode is the inverse of Encode. The files of the returned message alias b.
 func Decode(b []byte) (Message, error) {
 	name, body, found := bytes.Cut(b, []byte{0})
 	if !found {
@@ -479,11 +483,12 @@ func Decode(b []byte) (Message, error) {
 	return m, nil
 }
 
-// Drain says whether the next epoch is to be cut only when some lanes owe nothing. One that is asked for, as a final one, never waits for that.
+// Drain says whether the next epoch must wait until some lanes have published all their output. An
+// explicitly requested epoch, such as a final one, never waits.
 type Drain uint8
 
 const (
 	DrainNot           Drain = iota
-	DrainUnlessAwaited       // its output would only queue at these lanes
-	DrainFirst               // its output is to take other lanes than theirs has
+	DrainUnlessAwaited       // its output would only queue up in these lanes
+	DrainFirst               // its output will use different lanes
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// Where things are in a packet, see the package's comment.
+// See the package comment for the packet layout.
 const packetHeader = 28
 
 // tamperer changes the first two control packets that are written once it is armed.
@@ -20,7 +20,7 @@ type tamperer struct {
 	net.Conn
 	change func(first, second []byte) [][]byte
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	armed bool
 	held  [][]byte
 }
@@ -59,7 +59,7 @@ func (c *tamperer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// sealed gives a header that was changed its checksum.
+// sealed recomputes the checksum of a modified header.
 func sealed(p []byte) []byte {
 	table := crc32.MakeTable(crc32.Castagnoli)
 	binary.LittleEndian.PutUint32(p[20:], crc32.Checksum(p[packetHeader:], table))
@@ -105,8 +105,8 @@ func TestDamageEndsTheConnectionAndNothingWrongArrives(t *testing.T) {
 	}
 }
 
-// tampered sends 1 and 2 over a connection that is tampered with, and gives what arrived and how it ended; what is sent on the
-// next connection arrives.
+// tampered sends 1 and 2 over a tampered connection, and returns what arrived and why it ended. It
+// also checks that the next connection works.
 func tampered(t *testing.T, change func(first, second []byte) [][]byte) (got []int, cause string) {
 	var c *tamperer
 	s := &streets{pipes: true, wrap: func(conn net.Conn) net.Conn {
@@ -161,8 +161,8 @@ func TestAConnectionThatEndsWithinAPacketSaysSo(t *testing.T) {
 		to.here("b")
 		synctest.Wait()
 		c.change = func(p, _ []byte) [][]byte {
-			_, _ = c.Conn.Write(p[:len(p)-1]) // what comes of it is what is tested
-			_ = c.Conn.Close()                // the same
+			_, _ = c.Conn.Write(p[:len(p)-1]) // the test checks the effect
+			_ = c.Conn.Close()                // as above
 			return nil
 		}
 		c.arm()

@@ -13,29 +13,29 @@ import (
 )
 
 const (
-	// dialTimeout bounds connecting: it takes milliseconds, unless a packet filter is silent.
+	// dialTimeout bounds a dial, which takes milliseconds unless a firewall drops the packets.
 	dialTimeout = 5 * time.Second
-	// firstPause and lastPause bound the time between two attempts to connect, which doubles: a process that restarts is found
-	// at once, a JobManager that begins to lead within a second, and one that stays away costs next to nothing.
+	// firstPause and lastPause bound the exponential backoff between dials. A restarted process is
+	// found at once and a new leader within a second, and an absent one costs almost nothing.
 	firstPause = 50 * time.Millisecond
 	lastPause  = time.Second
-	// reachLimit is how long channels wait for a process that cannot be reached: as long as a TaskManager may be silent.
+	// reachLimit is how long channels wait for an unreachable process: the heartbeat timeout.
 	reachLimit = 5 * time.Second
 )
 
-// dialer keeps a connection with the process at one address, for as long as somebody wants it.
+// dialer maintains a connection to one address for as long as it has users.
 type dialer struct {
 	host     *Host
 	address  string
-	endpoint string // that was first looked for there; empty for a seed
-	users    int    // guarded by the host's mu; a seed's are never none
+	endpoint string // the first one wanted at this address; empty for a seed
+	users    int    // guarded by the host's mu; never 0 for a seed
 	unwanted chan struct{}
 
-	process string // that was met there
+	process string // name of the process last found there
 	said    string // the last error that was logged
 }
 
-// want has an address dialed until unwant is called as often. endpoint is whom to find there, when that is known.
+// want keeps an address dialed until the matching unwant. endpoint is expected there, if set.
 func (h *Host) want(address, endpoint string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -69,7 +69,7 @@ func (d *dialer) run(ctx context.Context) {
 			d.host.unreachable(d.address, err)
 		}
 		pause := backoff.Delay(firstPause, lastPause, retry)
-		wait := time.NewTimer(pause/2 + rand.N(pause/2)) // so that processes that lost the same peer do not come back at once
+		wait := time.NewTimer(pause/2 + rand.N(pause/2)) // jitter, so that processes do not reconnect together
 		select {
 		case <-ctx.Done():
 		case <-d.unwanted:
@@ -81,8 +81,8 @@ func (d *dialer) run(ctx context.Context) {
 	}
 }
 
-// connect makes a connection and runs it to its end, or waits for the end of the one that there is. It says whether there was
-// one.
+// connect dials and runs a connection until it ends, or waits for an existing one to end. It
+// reports whether there was a connection.
 func (d *dialer) connect(ctx context.Context) (bool, error) {
 	if l := d.existing(); l != nil {
 		select {
@@ -109,8 +109,8 @@ func (d *dialer) connect(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// existing is the connection with the process of this address, if there is one. The address of a seed may be written in another
-// way than the process does.
+// existing returns the link to the process at this address, or nil. A seed's address may be spelled
+// differently from the one that the process advertises.
 func (d *dialer) existing() *link {
 	h := d.host
 	h.mu.Lock()
@@ -134,7 +134,7 @@ func (d *dialer) dial(ctx context.Context) (*link, error) {
 		if l != nil {
 			d.host.discard(l, err)
 		}
-		_ = raw.Close() // the error says what matters
+		_ = raw.Close() // err is the error to report
 		return nil, err
 	}
 	return l, nil

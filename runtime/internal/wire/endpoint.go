@@ -7,18 +7,18 @@ import (
 
 // transport carries what an endpoint sends: Network within a process, Host between processes.
 type transport interface {
-	// send delivers a message or loses it; it never blocks, and keeps the order of calls.
-	// One that need not is not sent behind others that fill the way: then the result is false, as it is without any way.
+	// send never blocks and preserves order, but may lose the message. It returns false if there is
+	// no route, or if needNot is set and the send queue is too full.
 	send(from, to string, message Message, needNot bool) bool
-	// reaches says whether there is a way to an endpoint right now.
+	// reaches reports whether there is a route to an endpoint now.
 	reaches(to string) bool
 	supports(to, feature string) bool
 	allSupport(feature string) bool
-	// introduce tells an endpoint that has begun to watch of those that it can reach already.
+	// introduce sends Here to a new watcher for the endpoints that it can already reach.
 	introduce(*Endpoint)
 }
 
-// Endpoint is one role's place among the others. Send may be called from any goroutine; one goroutine receives.
+// Endpoint is a role's named mailbox. Any goroutine may call Send; only one may receive.
 type Endpoint struct {
 	name     string
 	net      transport
@@ -26,11 +26,11 @@ type Endpoint struct {
 	watching atomic.Bool
 }
 
-// Delivery is one control message and who sent it.
+// Delivery is a control message and its sender.
 type Delivery struct {
 	From    string
-	Body    []byte  // encoded, when Message is nil
-	Message Message // decoded already, by a transport that had to know whether it is sound
+	Body    []byte  // encoded form, if Message is nil
+	Message Message // set if the transport has already decoded it for validation
 }
 
 // Received is one decoded control message.
@@ -39,45 +39,45 @@ type Received struct {
 	Message Message
 }
 
-// Gone tells an endpoint that watches that the endpoint which the message is "from" is lost. It never travels: the transport
-// of who receives it makes it. What was on its way between the two may be lost; what came before Gone has arrived, and
-// what comes after it is of a new connection, or of a new process.
+// Gone notifies a watcher that the endpoint in From is lost. The local transport generates it.
+// Messages in flight between the two may be lost. Messages before Gone belong to the old
+// connection, and those after it to a new connection or process.
 type Gone struct{ Cause string }
 
-// Here tells an endpoint that watches that the endpoint which the message is "from" can be reached from now on. It never travels.
+// Here notifies a watcher that the endpoint in From is reachable. It is generated locally.
 type Here struct{}
 
 func newEndpoint(name string, net transport) *Endpoint {
 	return &Endpoint{name: name, net: net, inbox: NewInbox[Delivery](nil)}
 }
 
-// Name is the endpoint's own.
+// Name returns the endpoint's name.
 func (e *Endpoint) Name() string { return e.name }
 
-// Watch asks for Here and Gone among the messages received: of whoever comes and goes from then on, and between processes Here
-// also of who is there.
+// Watch subscribes to Here and Gone for endpoints that connect or disconnect from now on. Between
+// processes, it also delivers Here for those that are already connected.
 func (e *Endpoint) Watch() {
 	e.watching.Store(true)
 	e.net.introduce(e)
 }
 
-// Send encodes a control message and delivers it. A receiver that is gone loses it, as a network would: whoever waits for
-// an answer has a deadline, or learns of the loss from Gone or from the ResourceManager.
+// Send encodes and sends a control message. It is lost if the receiver is gone, so a caller that
+// awaits a response needs a deadline, or must learn of the loss from Gone or the ResourceManager.
 func (e *Endpoint) Send(to string, message Message) { e.net.send(e.name, to, message, false) }
 
-// TrySend sends a message of which there may be very many, such as a Call: it says false, and has sent nothing, when there is
-// no way to the receiver, or too much waits on it. What does not arrive is lost as with Send.
+// TrySend is Send for high-volume messages such as Call. It sends nothing and returns false if
+// there is no route or the send queue is too full. A message that was sent can still be lost.
 func (e *Endpoint) TrySend(to string, message Message) bool {
 	return e.net.send(e.name, to, message, true)
 }
 
-// Reaches says whether there is a way to a receiver right now.
+// Reaches reports whether there is a route to an endpoint now.
 func (e *Endpoint) Reaches(to string) bool { return e.net.reaches(to) }
 
-// Ready has a token when Receive may return something.
+// Ready is signaled when Receive may have messages.
 func (e *Endpoint) Ready() <-chan struct{} { return e.inbox.Ready() }
 
-// Receive returns all deliveries that wait, decoded, in order of arrival.
+// Receive returns all queued messages, decoded, in order of arrival.
 func (e *Endpoint) Receive() ([]Received, error) {
 	deliveries := e.inbox.Take(nil)
 	received := make([]Received, 0, len(deliveries))
@@ -93,7 +93,7 @@ func (e *Endpoint) Receive() ([]Received, error) {
 	return received, nil
 }
 
-// tell puts Here or Gone among what arrives, when the endpoint's role wants to know.
+// tell delivers Here or Gone, if the endpoint is watching.
 func (e *Endpoint) tell(of string, event Message) {
 	if e.watching.Load() && e.name != of {
 		e.inbox.Put(Delivery{From: of, Message: event})

@@ -12,9 +12,9 @@ import (
 	"unicode"
 )
 
-// Version of the protocol. Releases of one major version work together: a minor one may add fields, which the others do not read, but
-// no messages and frames, since an unknown one ends the connection. The envelope and the verdict never change, so that every version can
-// tell every other one that they do not fit.
+// The protocol version. Releases with the same major version interoperate. A minor version may add
+// fields, which older ones ignore, but not messages or frames, since an unknown one ends the
+// connection. The envelope and verdict never change, so any two versions can report a mismatch.
 const (
 	protocolMajor = 1
 	protocolMinor = 0
@@ -22,18 +22,17 @@ const (
 
 const (
 	magic = "weirwire"
-	// envelopeHeader is magic, u16 major, u16 minor, u8 step, 3 zero bytes and u32 length; a CRC32C of all follows the payload.
+	// envelopeHeader is the size of the magic, versions, step and length; see the package comment.
 	envelopeHeader = len(magic) + 12
-	// maxEnvelopeBytes bounds what a stranger can make this process hold: a hello with its longest names has 3 KiB.
+	// maxEnvelopeBytes limits memory per unauthenticated peer. The largest hello has about 3 KiB.
 	maxEnvelopeBytes = 4 << 10
-	// maxNameBytes bounds names of clusters, processes and endpoints, and addresses: a DNS name has up to 253.
+	// maxNameBytes limits addresses and cluster, process and endpoint names. DNS allows 253.
 	maxNameBytes = 255
-	// maxEndpoints is how many endpoints a process may have: one per role, and room for as many again.
+	// maxEndpoints limits the endpoints of a process: one per role, with as many to spare.
 	maxEndpoints = 8
 	nonceBytes   = 32
 )
 
-// step says which part of the handshake an envelope is.
 type step uint8
 
 const (
@@ -63,12 +62,12 @@ func appendEnvelope(b []byte, e *envelope) []byte {
 	return le.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
-// readEnvelope reads one, and no byte more.
+// readEnvelope reads exactly one envelope.
 func readEnvelope(from io.Reader) (*envelope, error) {
 	le := binary.LittleEndian
 	b := make([]byte, envelopeHeader, envelopeHeader+256)
 	n, err := io.ReadFull(from, b)
-	if n > 0 && (b[0] == 0x15 || b[0] == 0x16) { // an alert or a handshake of TLS
+	if n > 0 && (b[0] == 0x15 || b[0] == 0x16) { // a TLS alert or handshake record
 		return nil, fmt.Errorf("%w: the peer uses TLS and this process does not: configure certificates on both or neither", errHandshake)
 	}
 	if err != nil {
@@ -94,23 +93,23 @@ func readEnvelope(from io.Reader) (*envelope, error) {
 	return e, nil
 }
 
-// Peer is what a process says of itself when it connects.
+// Peer is how a process describes itself when it connects.
 type Peer struct {
 	Role        string   `json:"role"`              // such as taskmanager; for logs
 	Name        string   `json:"name"`              // of the process, unique in its cluster
-	Incarnation uint64   `json:"incarnation"`       // differs in every life of the process
-	Endpoints   []string `json:"endpoints"`         // that it has
+	Incarnation uint64   `json:"incarnation"`       // changes with every restart
+	Endpoints   []string `json:"endpoints"`         // hosted by the process
 	Address     string   `json:"address,omitempty"` // where other processes can reach it
 
 	Level    int      `json:"features,omitempty"` // 1 stands for the features in levelOne
 	Features []string `json:"supports,omitempty"` // all later ones, by name
 }
 
-// hello begins the handshake of either side. Fields that a later minor version adds are not read here.
+// hello is each side's first message. Fields from later minor versions are ignored.
 type hello struct {
 	Cluster string `json:"cluster"`
 	Peer
-	Nonce []byte `json:"nonce"` // makes the proofs and sequence numbers of this connection its own
+	Nonce []byte `json:"nonce"` // makes proofs and sequence numbers unique per connection
 }
 
 func (h *hello) encode() []byte {
@@ -146,7 +145,7 @@ func (h *hello) check() error {
 	return nil
 }
 
-// plain names can be logged as they are, and take no more room in JSON than they have bytes.
+// plain reports whether a name is valid, and so needs no escaping in logs or JSON.
 func plain(name string) bool {
 	for i := range len(name) {
 		if c := name[i]; c <= ' ' || c > '~' || strings.IndexByte(`"\<>&`, c) >= 0 {
@@ -156,28 +155,27 @@ func plain(name string) bool {
 	return name != "" && len(name) <= maxNameBytes
 }
 
-// reason is why a connection is refused.
 type reason uint8
 
-// The reasons; a later version may have more.
+// Later versions may add reasons.
 const (
 	welcome         reason = iota
-	reasonVersion          // of the protocol
-	reasonCluster          // the processes are of two clusters
-	reasonToken            // they do not have the same join token
-	reasonDuplicate        // a process of that name is alive, or has taken the place of this one
-	reasonName             // an endpoint of that name is elsewhere
-	reasonTooMany          // there is no room for another process
-	reasonConnected        // the two are connected already
-	reasonDamaged          // the greeting was not understood
+	reasonVersion          // incompatible protocol versions
+	reasonCluster          // different clusters
+	reasonToken            // different join tokens
+	reasonDuplicate        // a process with that name is alive, or has replaced this one
+	reasonName             // another process has an endpoint with that name
+	reasonTooMany          // maxLinks is reached
+	reasonConnected        // already connected
+	reasonDamaged          // malformed handshake
 	reasonObjection        // see Objection; a proof follows
 )
 
-// refusal says that one of the two sides does not want the connection. Both log it.
+// refusal is the error for a connection that one side rejects. Both sides log it.
 type refusal struct {
 	reason reason
-	byPeer bool   // it was the other side
-	text   string // what does not fit, and what to do
+	byPeer bool   // the peer rejected it
+	text   string // the problem and its remedy
 }
 
 func (r *refusal) Error() string {
@@ -191,7 +189,7 @@ func encodeVerdict(why reason, text []byte) []byte {
 	return append([]byte{byte(why)}, text[:min(len(text), maxByeBytes)]...)
 }
 
-// decodeVerdict gives the proof of a side that says welcome, or its refusal.
+// decodeVerdict returns the peer's proof if it accepts, or else its refusal.
 func decodeVerdict(b []byte) ([]byte, error) {
 	switch {
 	case len(b) == 0 || len(b) > 1+maxByeBytes:
@@ -202,7 +200,7 @@ func decodeVerdict(b []byte) ([]byte, error) {
 	return nil, &refusal{reason: reason(b[0]), byPeer: true, text: printable(b[1:])}
 }
 
-// printable makes one line of what the other side says.
+// printable sanitizes text from the peer into one line.
 func printable(b []byte) string {
 	text := []rune(string(b))
 	for i, r := range text {

@@ -10,15 +10,16 @@ import (
 // Place is where a task runs.
 type Place struct {
 	Endpoint string // of its TaskManager
-	Address  string // where that is reached, as its process says itself
+	Address  string // advertised by that process
 }
 
-// is says whether a place may be in a process that has its endpoint: of two that live with one name the address tells which.
+// is reports whether the place matches a peer that has its endpoint. The address distinguishes two
+// live processes with the same name.
 func (p Place) is(peer *Peer) bool {
 	return p.Address == peer.Address || p.Address == "" || peer.Address == ""
 }
 
-// way is the connection with the process that a place is in, if there is one. The caller holds mu.
+// way returns the link to a place's process, or nil. The caller holds mu.
 func (h *Host) way(p Place) *link {
 	if l := h.routes[p.Endpoint]; l != nil && p.is(&l.peer) {
 		return l
@@ -26,7 +27,7 @@ func (h *Host) way(p Place) *link {
 	return nil
 }
 
-// placed says that an attempt has tasks in the process of a connection, and not in the other one of that name.
+// placed reports whether an attempt has tasks in l's process and not in its namesake, other.
 func (h *Host) placed(l, other *link) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -38,15 +39,15 @@ func (h *Host) placed(l, other *link) bool {
 	return false
 }
 
-// prefer says that one of the places is in a process, and not in the other one of that name.
+// prefer reports whether one of the places is in peer and not in its namesake, other.
 func prefer(places []Place, peer, other *Peer) bool {
 	return slices.ContainsFunc(places, func(p Place) bool {
 		return slices.Contains(peer.Endpoints, p.Endpoint) && p.Address == peer.Address && !p.is(other)
 	})
 }
 
-// Exchange is the channels between the tasks of one attempt, as far as they have an end in this process. What breaks one of
-// them ends the exchange, because frames are missing then: another attempt has another one.
+// Exchange holds the channels of one attempt that have an end in this process. If one breaks,
+// frames are missing, so the whole exchange ends. Each attempt has its own.
 type Exchange struct {
 	host    *Host
 	attempt Attempt
@@ -57,14 +58,14 @@ type Exchange struct {
 
 	// Guarded by the host's mu.
 	inboxes map[uint16]*Inbox[[]byte]   // of the tasks that run here
-	credits map[[2]uint16]*atomic.Int64 // by the task elsewhere, and the one here: what may still come
-	outlets map[[2]uint16]*outlet       // by the task here, and the one elsewhere
-	used    map[*link]bool              // connections that have carried a frame, or were to
+	credits map[[2]uint16]*atomic.Int64 // remaining inbound credit, by remote and local task
+	outlets map[[2]uint16]*outlet       // by local and remote task
+	used    map[*link]bool              // links that its channels are bound to
 	over    bool
 }
 
-// Exchange makes the channels of an attempt, of which places says where each task runs; self is the endpoint of those here.
-// Every TaskManager of the attempt must have made its own, and linked its tasks, before a task of any of them sends.
+// Exchange creates the channels of an attempt. places locates each task, and self is the local
+// endpoint. No task may send until every TaskManager has created its Exchange and linked its tasks.
 func (h *Host) Exchange(attempt Attempt, self string, places []Place) (*Exchange, error) {
 	if err := checkPairs(self, places); err != nil {
 		return nil, err
@@ -95,7 +96,7 @@ func (h *Host) Trunks(attempt Attempt, self string, places []Place) (*Exchange, 
 	return x, nil
 }
 
-// checkPairs refuses what would end a connection, and with it the attempts of all other jobs that have channels there.
+// checkPairs refuses a job that needs over maxChannels, which would break a shared connection.
 func checkPairs(self string, places []Place) error {
 	tasks := map[string]int{}
 	for _, p := range places {
@@ -110,7 +111,7 @@ func checkPairs(self string, places []Place) error {
 	return nil
 }
 
-// dialed yields the places that this process connects with: of two, the one with the smaller name dials.
+// dialed yields the places that this process dials. In each pair, the smaller name dials.
 func (x *Exchange) dialed() func(func(Place) bool) {
 	return func(yield func(Place) bool) {
 		met := map[string]bool{}
@@ -125,8 +126,8 @@ func (x *Exchange) dialed() func(func(Place) bool) {
 	}
 }
 
-// Link gives where task from puts its frames for task to, whose inbox is given when it runs here; it fits taskmanager.Config.
-// from and to may also be the ends of a trunk.
+// Link returns the queue for frames from task from to task to, as taskmanager.Config requires.
+// inbox is the receiver's if it runs here, or else nil. from and to may be the ends of a trunk.
 func (x *Exchange) Link(from, to int, inbox *Inbox[[]byte]) *Inbox[[]byte] {
 	x.host.mu.Lock()
 	defer x.host.mu.Unlock()
@@ -144,7 +145,7 @@ func (x *Exchange) Link(from, to int, inbox *Inbox[[]byte]) *Inbox[[]byte] {
 	return o.inbox
 }
 
-// credit is what may still come from a task elsewhere for one here. The caller holds the host's mu.
+// credit returns a remote task's credit for a local one. The caller holds the host's mu.
 func (x *Exchange) credit(from, to uint16) *atomic.Int64 {
 	key := [2]uint16{from, to}
 	if x.credits[key] == nil {
@@ -154,21 +155,21 @@ func (x *Exchange) credit(from, to uint16) *atomic.Int64 {
 	return x.credits[key]
 }
 
-// Broken has the reason when a connection is lost that has carried frames, or cannot be made: the attempt has to end.
+// Broken delivers an error if a needed connection is lost or cannot be made. The attempt must end.
 func (x *Exchange) Broken() <-chan error { return x.broken }
 
-// Close ends the channels once no task here sends any more; what was put is still sent.
+// Close closes the channels. Call it after local tasks stop sending. Queued frames are still sent.
 func (x *Exchange) Close() {
 	h := x.host
 	h.mu.Lock()
 	if h.exchanges[x.attempt] != x {
 		h.mu.Unlock()
-		return // it is closed
+		return // already closed
 	}
 	delete(h.exchanges, x.attempt)
 	for _, o := range x.outlets {
 		o.ended.Store(true)
-		if o.link != nil { // of an exchange that is broken too: its other connections are whole
+		if o.link != nil { // even if the exchange is broken, since its other links still work
 			o.link.active.Put(o)
 		}
 	}
@@ -195,7 +196,7 @@ func (h *Host) dropWaiting(x *Exchange) {
 	}
 }
 
-// part ends the exchange when the connection has carried anything of it. The caller holds the host's mu.
+// part ends the exchange if it has used the lost link. The caller holds the host's mu.
 func (x *Exchange) part(l *link, cause error) {
 	if x.used[l] {
 		x.end(cause)
@@ -214,13 +215,13 @@ func (x *Exchange) end(cause error) {
 	x.host.dropWaiting(x)
 }
 
-// unreachable ends the attempts that have had tasks at an address for long enough, where nobody can be connected.
+// unreachable ends the exchanges older than reachLimit that have tasks at an unreachable address.
 func (h *Host) unreachable(address string, cause error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, x := range h.exchanges {
 		for _, p := range x.places {
-			// An attempt that is over may have the address of before a restart.
+			// An ended attempt may have the address from before a restart.
 			met := h.way(p) != nil || x.over && h.routes[p.Endpoint] != nil
 			if p.Address == address && !met && time.Since(x.began) > reachLimit {
 				h.apart[p.Endpoint] = time.Now()

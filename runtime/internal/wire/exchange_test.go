@@ -15,7 +15,7 @@ import (
 
 var attempt = wire.Attempt{Job: "0011223344556677", Attempt: 3}
 
-// worker is a task, as far as channels know it: it sends within its credit, and gives credit back.
+// worker is a minimal task: it sends within its credit, and returns credit.
 type worker struct {
 	t      testing.TB
 	id     int
@@ -25,7 +25,7 @@ type worker struct {
 	frames [][]byte
 }
 
-// join links the tasks of one process, which are those that places gives to it.
+// join links the tasks that places assigns to one process.
 func join(t testing.TB, p *process, a wire.Attempt, places []wire.Place) (*wire.Exchange, []*worker) {
 	t.Helper()
 	x, err := p.Exchange(a, p.endpoint.Name(), places)
@@ -52,14 +52,14 @@ func join(t testing.TB, p *process, a wire.Attempt, places []wire.Place) (*wire.
 	return x, workers
 }
 
-// frame is a data frame of so many bytes with a number in it.
+// frame returns a numbered data frame of the given size.
 func (w *worker) frame(to, number, size int) []byte {
 	b := wire.AppendFrame(make([]byte, 0, max(size, 33<<10)), wire.FrameData, uint16(w.id), uint16(to), attempt.Attempt)
 	b = binary.LittleEndian.AppendUint32(b, uint32(number))
 	return b[:size]
 }
 
-// receive waits for frames, and takes credits out of them.
+// receive waits for frames, and applies and removes the credit frames.
 func (w *worker) receive() []wire.Frame {
 	w.t.Helper()
 	select {
@@ -83,7 +83,7 @@ func (w *worker) receive() []wire.Frame {
 	return data
 }
 
-// send sends numbered frames as credit comes.
+// send sends numbered frames as credit allows.
 func (w *worker) send(to, count, size int) {
 	w.t.Helper()
 	for n := range count {
@@ -96,7 +96,7 @@ func (w *worker) send(to, count, size int) {
 	}
 }
 
-// drain receives numbered frames of one task, and gives credit back.
+// drain receives one task's numbered frames, and returns credit.
 func (w *worker) drain(from, count int) {
 	w.t.Helper()
 	owed := 0
@@ -148,14 +148,14 @@ func TestASlowTaskHoldsNobodyElseBack(t *testing.T) {
 	_, as := join(t, a, attempt, places)
 	_, bs := join(t, b, attempt, places)
 	slow, quick := as[0], as[1]
-	for n := 0; slow.credit[2] > 0; n++ { // task 2 takes nothing: all of its window is on the way
+	for n := 0; slow.credit[2] > 0; n++ { // task 2 reads nothing, so its window fills
 		f := slow.frame(2, n, size)
 		slow.credit[2] -= len(f)
 		slow.out[2].Put(f)
 	}
 	done := make(chan struct{})
 	go func() { defer close(done); bs[1].drain(1, 500) }()
-	quick.send(3, 500, size) // more than buffers take
+	quick.send(3, 500, size) // more than the buffers hold
 	<-done
 	to := &mail{t: t, from: b.endpoint}
 	to.here("a")
@@ -168,7 +168,7 @@ func TestASlowTaskHoldsNobodyElseBack(t *testing.T) {
 	}
 }
 
-// metered is a connection that counts its bytes, of both ways.
+// metered is a connection that counts its bytes in both directions.
 type metered struct {
 	net.Conn
 	bytes *atomic.Int64
@@ -187,7 +187,7 @@ func (c metered) Write(b []byte) (int, error) {
 }
 
 func TestChannelsThatAreIdleCostNoByte(t *testing.T) {
-	const keepAlive = 4 * (28 + 8) // of a second: a ping and its answer, each way
+	const keepAlive = 4 * (28 + 8) // per second: a ping and a pong each way
 	for _, tasks := range []int{1, 16} {
 		synctest.Test(t, func(t *testing.T) {
 			var bytes atomic.Int64
@@ -196,12 +196,12 @@ func TestChannelsThatAreIdleCostNoByte(t *testing.T) {
 			_, as := join(t, a, attempt, places)
 			_, bs := join(t, b, attempt, places)
 			for i := range as {
-				for _, w := range [][2]*worker{{as[i], bs[0]}, {bs[i], as[0]}} { // those to other tasks are never used
+				for _, w := range [][2]*worker{{as[i], bs[0]}, {bs[i], as[0]}} { // the other channels stay unused
 					w[0].send(w[1].id, 1, 100)
 					w[1].receive()
 				}
 			}
-			<-time.After(time.Second / 2) // of the bubble: between two pings
+			<-time.After(time.Second / 2) // fake time; between two pings
 			bytes.Store(0)
 			<-time.After(time.Minute)
 			if got := bytes.Load(); got != 60*keepAlive {
@@ -267,8 +267,8 @@ func TestAChannelEndsWithItsConnectionAndTheNextAttemptHasItsOwn(t *testing.T) {
 		}
 		to.gone("a")
 		to.here("a")
-		synctest.Wait()                          // the one who dialed has got its welcome
-		as[0].out[1].Put(as[0].frame(1, 1, 100)) // behind a gap
+		synctest.Wait()                          // the dialer has received its welcome
+		as[0].out[1].Put(as[0].frame(1, 1, 100)) // after a gap
 		a.endpoint.Send("b", numbered(1))
 		to.number("a")
 		synctest.Wait()
@@ -313,13 +313,13 @@ func TestAnExchangeThatIsClosedSendsWhatItWasGiven(t *testing.T) {
 			as[0].out[1].Put(as[0].frame(1, n, 32<<10))
 		}
 		ax.Close()
-		as[0].out[1].Put(as[0].frame(1, 99, 100)) // too late, or in time: never damage
+		as[0].out[1].Put(as[0].frame(1, 99, 100)) // may be dropped, but must break nothing
 		synctest.Wait()
 		if got := bs[0].receive(); len(got) < 10 {
 			t.Errorf("%d frames arrived", len(got))
 		}
 		bx.Close()
-		bs[0].out[0].Put(bs[0].frame(0, 0, 100)) // to an attempt that is over there
+		bs[0].out[0].Put(bs[0].frame(0, 0, 100)) // the attempt has ended at the receiver
 		synctest.Wait()
 		if len(ax.Broken())+len(bx.Broken()) > 0 {
 			t.Error("an exchange is broken")
@@ -351,7 +351,7 @@ func TestAnExchangeWithAPlaceThatCannotBeReachedIsBroken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := start(t, &streets{pipes: true}, "a", nil)
 		var open []*wire.Exchange
-		for n, name := range []string{"b", "c"} { // a process may come back under another name while an attempt with the first ends
+		for n, name := range []string{"b", "c"} { // a process may return under a new name while an attempt ends
 			next := wire.Attempt{Job: attempt.Job, Attempt: attempt.Attempt + uint64(n)}
 			x, as := join(t, a, next, []wire.Place{{Endpoint: "a", Address: a.address}, {Endpoint: name, Address: "b:1"}})
 			open = append(open, x)
@@ -362,7 +362,7 @@ func TestAnExchangeWithAPlaceThatCannotBeReachedIsBroken(t *testing.T) {
 				if !strings.Contains(err.Error(), name+" at b:1 cannot be reached: connection refused") {
 					t.Error(err)
 				}
-			case <-time.After(time.Minute): // of the bubble
+			case <-time.After(time.Minute): // fake time
 			}
 			if took := time.Since(began); took < 5*time.Second || took > 12*time.Second {
 				t.Errorf("%s: it took %v", name, took)

@@ -31,7 +31,7 @@ const frameVersion = 1
 // ErrFrame reports bytes that are not a frame of this version.
 var ErrFrame = errors.New("corrupt frame")
 
-// Frame is one frame as a view into its bytes.
+// Frame is a parsed frame. Payload aliases the input.
 type Frame struct {
 	Kind    FrameKind
 	From    uint16
@@ -67,10 +67,10 @@ func ParseFrame(b []byte) (Frame, error) {
 
 const barrierBytes = 13
 
-// Barrier is the mark in the stream: it separates an epoch from the next on one channel.
+// Barrier is a checkpoint barrier: it separates two epochs on one channel.
 type Barrier struct {
 	Trigger uint64
-	Switch  int  // job version whose modules take over behind the barrier; 0 is none
+	Switch  int  // job version whose modules run after the barrier; 0 for none
 	Final   bool // the task stops once it has sealed
 }
 
@@ -97,7 +97,7 @@ func (f *Frame) Barrier() Barrier {
 	return Barrier{Trigger: le.Uint64(f.Payload), Switch: int(le.Uint32(f.Payload[8:])), Final: f.Payload[12] == 1}
 }
 
-// AppendCredit appends a whole credit frame: from has room for so many more bytes of to.
+// AppendCredit appends a credit frame, in which task from lets task to send that many more bytes.
 func AppendCredit(b []byte, from, to uint16, attempt uint64, bytes int) []byte {
 	b = AppendFrame(b, FrameCredit, from, to, attempt)
 	return binary.LittleEndian.AppendUint32(b, uint32(bytes))

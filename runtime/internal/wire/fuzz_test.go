@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// These look inside of the package: what they decode has no other way in but a connection.
+// These tests are internal, because the decoders are otherwise reachable only over a connection.
 
-// FuzzHandshake reads what a stranger may send before it has proved anything.
+// FuzzHandshake decodes what an unauthenticated peer may send.
 func FuzzHandshake(f *testing.F) {
 	own := &hello{Cluster: "c", Peer: Peer{Role: "r", Name: "n", Incarnation: 1, Endpoints: []string{"n"}}, Nonce: make([]byte, nonceBytes)}
 	f.Add(appendEnvelope(nil, &envelope{major: protocolMajor, minor: protocolMinor, step: stepHello, payload: own.encode()}))
@@ -22,7 +22,7 @@ func FuzzHandshake(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		from := bytes.NewReader(b)
 		e, err := readEnvelope(from)
-		if err != nil { // as most do whose checksum was not made for them
+		if err != nil { // most inputs have a wrong checksum
 			e = &envelope{major: protocolMajor, step: stepHello, payload: b}
 			b = appendEnvelope(nil, e)
 			from = bytes.NewReader(b)
@@ -44,7 +44,7 @@ func FuzzHandshake(f *testing.F) {
 	})
 }
 
-// FuzzPacket reads a stream of packets: whatever is taken is what was sent, and no byte more is kept than came.
+// FuzzPacket checks that accepted packets match the input, and hold no more bytes than arrived.
 func FuzzPacket(f *testing.F) {
 	one := appendPacket(nil, &packet{kind: packetPing, payload: make([]byte, pingBytes)}, 7)
 	f.Add(one)
@@ -53,7 +53,7 @@ func FuzzPacket(f *testing.F) {
 	f.Add(appendPacket(nil, &packet{kind: packetControl, payload: make([]byte, 3*readBytes)}, 7)[:2*readBytes])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		readPackets(t, b)
-		if len(b) >= packetHeader { // with the checksums that let it further in
+		if len(b) >= packetHeader { // fix the checksums to reach deeper code
 			b = bytes.Clone(b)
 			payload := b[packetHeader:]
 			payload = payload[:min(len(payload), int(binary.LittleEndian.Uint32(b[16:])))]
@@ -90,7 +90,7 @@ func readPackets(t *testing.T, b []byte) {
 	}
 }
 
-// FuzzPayload decodes what packets hold.
+// FuzzPayload decodes packet payloads.
 func FuzzPayload(f *testing.F) {
 	f.Add(appendControl(nil, "a", "b", &Want{Urgent: true}))
 	x := &Exchange{attempt: Attempt{Job: "ab", Attempt: 3}}

@@ -12,15 +12,13 @@ import (
 	"time"
 )
 
-// handshakeTimeout bounds a whole handshake: a round trip or two, and the time in which a process of the same name may show
-// that it is alive.
+// handshakeTimeout bounds a whole handshake: one or two round trips, plus probeTimeout.
 const handshakeTimeout = 10 * time.Second
 
-// Token is the secret that processes of a cluster share where they have no certificates. It is never sent and never
-// printed.
+// Token is the shared secret of a cluster without certificates. It is never sent or printed.
 type Token string
 
-// minTokenBytes keeps a token from being guessed by who has heard a handshake: 16 random bytes cannot be tried out.
+// minTokenBytes prevents a brute-force attack on the token from a recorded handshake.
 const minTokenBytes = 16
 
 const hidden = "(hidden)"
@@ -28,10 +26,10 @@ const hidden = "(hidden)"
 // String hides the token from fmt, GoString from %#v, and MarshalText from JSON and logs.
 func (Token) String() string { return hidden }
 
-// GoString is as String.
+// GoString is like String.
 func (Token) GoString() string { return hidden }
 
-// MarshalText is as String.
+// MarshalText is like String.
 func (Token) MarshalText() ([]byte, error) { return []byte(hidden), nil }
 
 // session is one side of a handshake.
@@ -41,14 +39,15 @@ type session struct {
 	dialed bool
 	sent   []byte // the whole hello
 	got    []byte
-	hello  *hello // of the other side
+	hello  *hello // the peer's
 }
 
-// greet shakes hands. The one who dialed proves first, so that a stranger gets no proof to try tokens against. admit is asked
-// before the side that was dialed says welcome. The session says whom it met also when that ends in an error.
+// greet performs the handshake. The dialer sends its proof first, so that an unauthenticated peer
+// gets no proof to test tokens against. The acceptor calls admit before it sends welcome. The
+// session identifies the peer even after an error, if its hello was read.
 //
 //	dialed -> hello             accepted -> hello
-//	dialed -> proof or verdict  accepted -> verdict: welcome and its own proof, or why not
+//	dialed -> proof or verdict  accepted -> verdict: welcome and its own proof, or a refusal
 func (h *Host) greet(ctx context.Context, conn net.Conn, dialed bool, admit func(*session) error) (*session, error) {
 	s := &session{host: h, conn: conn, dialed: dialed}
 	if err := conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
@@ -57,14 +56,14 @@ func (h *Host) greet(ctx context.Context, conn net.Conn, dialed bool, admit func
 	stopped := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(stopped)
-		_ = conn.SetDeadline(time.Unix(1, 0)) // ends what waits for the other side
+		_ = conn.SetDeadline(time.Unix(1, 0)) // unblocks reads and writes
 	})
 	defer stop()
 	admitted := func(s *session) error {
 		if err := admit(s); err != nil {
 			return err
 		}
-		// The link has what is sent from here on, and must live to send it, also when ctx is done.
+		// The link now queues messages, and must survive to send them even if ctx is done.
 		if !stop() {
 			<-stopped
 		}
@@ -139,7 +138,7 @@ func wrongToken() error {
 	return &refusal{reason: reasonToken, text: "wrong join token: give every process of the cluster the same one"}
 }
 
-// refuse tells the other side why, unless it was the one who refused, or is gone.
+// refuse sends the reason to the peer, unless the peer refused first or is gone.
 func (s *session) refuse(err error) error {
 	var refused *refusal
 	switch {
@@ -150,7 +149,7 @@ func (s *session) refuse(err error) error {
 		return err
 	}
 	if !refused.byPeer {
-		_ = s.send(stepVerdict, encodeVerdict(refused.reason, []byte(refused.text))) // the refusal is what counts
+		_ = s.send(stepVerdict, encodeVerdict(refused.reason, []byte(refused.text))) // best effort
 	}
 	return err
 }
@@ -168,7 +167,7 @@ func (s *session) sendHello() error {
 	return s.send(stepHello, s.sent)
 }
 
-// read reads the wanted part. A verdict may come in the place of any.
+// read reads the expected step. The peer may send a refusal instead of any step.
 func (s *session) read(want step) ([]byte, error) {
 	e, err := readEnvelope(s.conn)
 	if err != nil {
@@ -188,7 +187,7 @@ func (s *session) read(want step) ([]byte, error) {
 	return e.payload, nil
 }
 
-// otherVersion words the refusal for both logs: neither says "this process".
+// otherVersion returns a refusal that avoids "this process", because both sides log it.
 func (s *session) otherVersion(e *envelope) error {
 	which := "the accepting process"
 	if !s.dialed {
@@ -213,7 +212,7 @@ func (s *session) readHello() error {
 	return s.checkRole()
 }
 
-// transcript is what both sides have said, the one who dialed first.
+// transcript returns a hash of both hellos, the dialer's first.
 func (s *session) transcript() []byte {
 	first, second := s.sent, s.got
 	if !s.dialed {
@@ -227,7 +226,7 @@ func (s *session) transcript() []byte {
 	return sum.Sum(nil)
 }
 
-// proof shows that a side has the token, for this connection only and not for the other side.
+// proof proves knowledge of the token. It is valid only for this connection and side.
 func (s *session) proof(side string, token Token) []byte {
 	mac := hmac.New(sha256.New, []byte(token))
 	mac.Write([]byte("weir " + side + "\x00"))
@@ -235,7 +234,7 @@ func (s *session) proof(side string, token Token) []byte {
 	return mac.Sum(nil)
 }
 
-// sequences are where the numbers of packets begin, so that a packet of another connection is never the next of this one.
+// sequences derives the initial sequence numbers, so that packets of other connections are invalid.
 func (s *session) sequences() (out, in uint64) {
 	sum := sha256.Sum256(append([]byte("weir sequences\x00"), s.transcript()...))
 	dialed, accepted := binary.LittleEndian.Uint64(sum[:]), binary.LittleEndian.Uint64(sum[8:])

@@ -21,22 +21,22 @@ import (
 )
 
 const (
-	// maxPending is how many handshakes go on at once: strangers hold no more of this process than so many of them.
+	// maxPending limits concurrent handshakes, and so the resources of unauthenticated peers.
 	maxPending = 64
-	// acceptPause is how long no connection is taken when the system has no room for one, such as no file descriptor.
+	// acceptPause is the delay after Accept fails, for example for lack of file descriptors.
 	acceptPause = 100 * time.Millisecond
 )
 
-// HostConfig is what a Host is made of. TLS or Token has to be there; Address, Seeds and Dial need not.
+// HostConfig configures a Host. TLS or Token is required; Address, Seeds and Dial are optional.
 type HostConfig struct {
-	Cluster  string // id of the cluster; processes of another one are refused
+	Cluster  string // cluster ID; processes of other clusters are refused
 	Role     string // for logs and views
-	Name     string // of the process, unique in its cluster; the same again after a restart
+	Name     string // of the process; unique in the cluster, and stable across restarts
 	Address  string // host:port where other processes reach Listener
 	Seeds    []string
 	Listener net.Listener
-	TLS      *functions.TLS // certificates, of which none may miss: both sides show one
-	Token    Token          // shared by the cluster; without TLS it is all that keeps strangers out
+	TLS      *functions.TLS // mutual TLS; CA, certificate and key are all required
+	Token    Token          // shared by the cluster; the only authentication without TLS
 	Log      *slog.Logger
 	// ManagerCertName, if set, is the DNS name that the certificate of a JobManager or
 	// ResourceManager must have. Certificates then identify roles instead of addresses.
@@ -46,34 +46,34 @@ type HostConfig struct {
 	Verify func(context.Context, Peer) error
 	// Objected, if set, receives the text of another process's Objection. It must not block.
 	Objected func(text string)
-	// Dial is how addresses are reached; nil is TCP. For tests, which have networks of their own.
+	// Dial replaces TCP if set. Tests use it for their own networks.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Host is the transport between processes: it has one connection with every other process, for all endpoints and tasks of
-// the two. Endpoints and exchanges may be made before Run.
+// Host is the transport between processes. It has one connection to each other process, which all
+// endpoints and tasks share. Endpoints and exchanges may be created before Run.
 type Host struct {
 	config      HostConfig
 	log         *slog.Logger
 	incarnation uint64
 	certs       *certs.Files // nil without TLS
 	dials       *Inbox[*dialer]
-	stale       atomic.Uint64 // frames and messages for nobody here
+	stale       atomic.Uint64 // see Stale
 
-	mu        sync.Mutex // guards what follows; no call that blocks is made while it is held
+	mu        sync.Mutex // guards the fields below; never held while blocking
 	endpoints map[string]*Endpoint
-	links     map[string]*link     // by name of the process
-	routes    map[string]*link     // by name of the endpoint
-	lives     map[string][]Peer    // incarnations of a process that were met; all but the last were replaced
+	links     map[string]*link     // by process name
+	routes    map[string]*link     // by endpoint name
+	lives     map[string][]Peer    // known incarnations by name; all but the last were replaced
 	dialers   map[string]*dialer   // by address
-	greeting  map[uint64]bool      // incarnations with which this side, having dialed, shakes hands
-	waiting   map[string][]*outlet // channels that have frames and no connection, by endpoint
+	greeting  map[uint64]bool      // incarnations that this side dialed and is in a handshake with
+	waiting   map[string][]*outlet // channels with frames but no connection, by endpoint
 	exchanges map[Attempt]*Exchange
 	apart     map[string]time.Time // endpoints that could not be reached, and when
 	watchers  map[*Place]func()    // see WatchPeer
 }
 
-// NewHost makes a Host and reads its certificates; nothing runs before Run. The listener is the Host's from then on.
+// NewHost returns a Host, which owns the listener, and loads its certificates. Run starts it.
 func NewHost(config HostConfig) (*Host, error) {
 	own := hello{Cluster: config.Cluster, Peer: Peer{Role: config.Role, Name: config.Name, Address: config.Address}, Nonce: make([]byte, nonceBytes)}
 	if err := own.check(); err != nil {
@@ -110,8 +110,8 @@ func NewHost(config HostConfig) (*Host, error) {
 	return h, nil
 }
 
-// Join adds an endpoint, before Run: other processes learn of endpoints when they connect. A name joined twice replaces the
-// first.
+// Join adds an endpoint, replacing any with the same name. Call it before Run, because peers learn
+// of endpoints only when they connect.
 func (h *Host) Join(name string) *Endpoint {
 	e := newEndpoint(name, h)
 	h.mu.Lock()
@@ -120,7 +120,6 @@ func (h *Host) Join(name string) *Endpoint {
 	return e
 }
 
-// self is what this process says of itself.
 func (h *Host) self() Peer {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -131,7 +130,7 @@ func (h *Host) self() Peer {
 	return p
 }
 
-// Peer says which process has an endpoint, while there is a connection with it.
+// Peer returns the process that hosts an endpoint, if it is connected.
 func (h *Host) Peer(endpoint string) (Peer, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -141,10 +140,11 @@ func (h *Host) Peer(endpoint string) (Peer, bool) {
 	return Peer{}, false
 }
 
-// Stale counts frames and messages that were dropped, because nobody here waits for them any more.
+// Stale counts the frames and messages dropped because their receiver no longer exists.
 func (h *Host) Stale() uint64 { return h.stale.Load() }
 
-// Run takes connections and makes them, until ctx is done; then it sends what waits, says farewell and joins everything.
+// Run accepts and dials connections until ctx is done. It then flushes queued data, notifies the
+// peers, and waits for its goroutines.
 func (h *Host) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	stop := context.AfterFunc(ctx, func() { _ = h.config.Listener.Close() }) // ends Accept
@@ -175,7 +175,7 @@ func (h *Host) accept(ctx context.Context, group *errgroup.Group) error {
 		switch {
 		case ctx.Err() != nil:
 			if err == nil {
-				_ = conn.Close() // nothing was said on it
+				_ = conn.Close() // not used yet
 			}
 			return nil
 		case errors.Is(err, net.ErrClosed):
@@ -193,12 +193,12 @@ func (h *Host) accept(ctx context.Context, group *errgroup.Group) error {
 			group.Go(func() error { h.serve(ctx, conn, func() { <-pending }); return nil })
 		default:
 			h.log.Warn("connection closed: too many handshakes at once", "from", conn.RemoteAddr(), "limit", maxPending)
-			_ = conn.Close() // it may come again
+			_ = conn.Close() // the peer can retry
 		}
 	}
 }
 
-// serve shakes hands on a connection that was taken, and then runs it. greeted is called between the two.
+// serve performs the handshake on an accepted connection, calls greeted, and runs the link.
 func (h *Host) serve(ctx context.Context, raw net.Conn, greeted func()) {
 	conn, l := raw, (*link)(nil)
 	var err error
@@ -216,13 +216,13 @@ func (h *Host) serve(ctx context.Context, raw net.Conn, greeted func()) {
 		if l != nil {
 			h.discard(l, err)
 		}
-		_ = raw.Close() // the error says what matters
+		_ = raw.Close() // err is the error to report
 		level := slog.LevelWarn
 		var refused *refusal
 		switch {
-		case errors.Is(err, io.EOF): // the other side only wanted to know who listens, as JobManagers do that stand by
+		case errors.Is(err, io.EOF): // only a probe, such as from a standby JobManager
 			level = slog.LevelDebug
-		case errors.As(err, &refused) && refused.reason == reasonConnected: // both have dialed
+		case errors.As(err, &refused) && refused.reason == reasonConnected: // simultaneous dials
 			level = slog.LevelDebug
 		}
 		if ctx.Err() == nil {
@@ -233,7 +233,6 @@ func (h *Host) serve(ctx context.Context, raw net.Conn, greeted func()) {
 	l.run(ctx)
 }
 
-// secure shakes the hands of TLS.
 func (h *Host) secure(ctx context.Context, conn *tls.Conn) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -243,7 +242,6 @@ func (h *Host) secure(ctx context.Context, conn *tls.Conn) (net.Conn, error) {
 	return conn, nil
 }
 
-// send implements transport.
 func (h *Host) send(from, to string, message Message, needNot bool) bool {
 	h.mu.Lock()
 	sender, target, l := h.endpoints[from], h.endpoints[to], h.routes[to]
@@ -267,14 +265,13 @@ func (h *Host) send(from, to string, message Message, needNot bool) bool {
 	return true
 }
 
-// reaches implements transport.
 func (h *Host) reaches(to string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.endpoints[to] != nil || h.routes[to] != nil
 }
 
-// introduce implements transport. Of one that comes at this moment the endpoint may be told twice.
+// introduce implements transport. A peer that connects concurrently may be announced twice.
 func (h *Host) introduce(e *Endpoint) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -283,7 +280,7 @@ func (h *Host) introduce(e *Endpoint) {
 	}
 }
 
-// appendControl appends the payload of a packet: the names, each behind its length in a byte, and the message.
+// appendControl appends a control payload: two names, each after a length byte, and the message.
 func appendControl(b []byte, from, to string, message Message) []byte {
 	body := Encode(message)
 	b = append(b, make([]byte, 0, 2+len(from)+len(to)+len(body))...)
@@ -292,7 +289,6 @@ func appendControl(b []byte, from, to string, message Message) []byte {
 	return append(b, body...)
 }
 
-// parseControl gives the parts of a control packet's payload.
 func parseControl(b []byte) (from, to string, message Message, err error) {
 	for _, name := range []*string{&from, &to} {
 		if len(b) == 0 || len(b) < 1+int(b[0]) {

@@ -12,7 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// A bubble ends only when every goroutine in it has: none is left of a Host, whatever it was doing.
+// A synctest bubble ends only after all its goroutines, so this detects any that a Host leaks.
 func TestAHostThatEndsLeavesNoGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &streets{pipes: true}
@@ -23,7 +23,7 @@ func TestAHostThatEndsLeavesNoGoroutine(t *testing.T) {
 		as[0].out[1].Put(as[0].frame(1, 0, 100))
 		bs[0].receive()
 		(&mail{t: t, from: c.endpoint}).here("a")
-		stranger, err := s.dial(t.Context(), "a:1") // which says nothing
+		stranger, err := s.dial(t.Context(), "a:1") // sends nothing
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,10 +41,10 @@ func TestAHostThatEndsLeavesNoGoroutine(t *testing.T) {
 	})
 }
 
-// held is a connection whose writes wait while it is held.
+// held is a connection whose writes can be blocked.
 type held struct {
 	net.Conn
-	hold chan struct{} // capacity 1: who has put something in holds the connection
+	hold chan struct{} // capacity 1: writes block while it is full
 }
 
 func (c *held) Write(b []byte) (int, error) {
@@ -54,7 +54,7 @@ func (c *held) Write(b []byte) (int, error) {
 }
 
 func TestWhatWasSentBeforeAProcessEndsArrives(t *testing.T) {
-	for range 10 { // what the writer sees first, messages or the end, is Go's choice
+	for range 10 { // select decides at random whether the writer sees messages or the shutdown first
 		synctest.Test(t, sentBeforeTheEnd)
 	}
 }
@@ -84,7 +84,7 @@ func sentBeforeTheEnd(t *testing.T) {
 	}
 }
 
-// late is a dialed connection on which the answer to the second write, the proof, is read when it is let.
+// late is a dialed connection that delays the response to its second write, the proof.
 type late struct {
 	net.Conn
 	writes int
@@ -135,7 +135,7 @@ func TestAMessageThatIsTooLargeEndsTheConnection(t *testing.T) {
 		t.Error(cause)
 	}
 	to.gone("b")
-	to.here("b") // and the next is made
+	to.here("b") // the next connection succeeds
 }
 
 func TestAHostThatCannotListenSaysWhere(t *testing.T) {
@@ -168,7 +168,7 @@ func (c *gated) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// Processes that have one another as seeds dial at once: one connection stays, and no third is made.
+// Mutual seeds dial simultaneously. One connection survives, and no third is made.
 func TestTwoThatDialEachOtherHaveOneConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var gate sync.WaitGroup
@@ -176,7 +176,7 @@ func TestTwoThatDialEachOtherHaveOneConnection(t *testing.T) {
 		s := &streets{pipes: true, wrap: func(conn net.Conn) net.Conn { return &gated{Conn: conn, gate: &gate} }}
 		a := start(t, s, "a", seeds("b:1"))
 		b := start(t, s, "b", seeds("a:1"))
-		<-time.After(time.Minute) // of the bubble: whatever they had to settle is settled
+		<-time.After(time.Minute) // fake time, for the connections to settle
 		for of, e := range map[string]*wire.Endpoint{"b": a.endpoint, "a": b.endpoint} {
 			received, err := e.Receive()
 			if err != nil || len(received) == 0 || !is[*wire.Here](received[len(received)-1].Message) {
@@ -198,7 +198,7 @@ func TestTwoThatDialEachOtherHaveOneConnection(t *testing.T) {
 	})
 }
 
-// An attempt may end while its process is dialed, and the next one have it dialed too.
+// An attempt may end during a dial, and the next attempt may dial the same process.
 func TestADialThatNobodyWantsAnyMoreBreaksNoOtherConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var gates [2]sync.WaitGroup // for a connection and the test
@@ -227,14 +227,14 @@ func TestADialThatNobodyWantsAnyMoreBreaksNoOtherConnection(t *testing.T) {
 		select {
 		case err := <-x.Broken():
 			t.Error(err)
-		default: // as it should be
+		default: // expected
 		}
 		a.stop()
 		b.stop()
 	})
 }
 
-// In a bubble, whose clock stands still while the way is filled: the connection is not silent for long.
+// The fake clock stands still while the queue fills, so the connection does not time out.
 func TestCallsThatFillTheWayAreRefusedAndTheConnectionHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var conn *held
@@ -256,7 +256,7 @@ func TestCallsThatFillTheWayAreRefusedAndTheConnectionHolds(t *testing.T) {
 		if b.endpoint.TrySend("a", &wire.Call{Parts: map[string][]byte{"body": make([]byte, 73<<20)}}) {
 			t.Error("a call was sent that is larger than any message")
 		}
-		b.endpoint.Send("a", numbered(7)) // the protocol has its room
+		b.endpoint.Send("a", numbered(7)) // protocol messages still fit
 		<-conn.hold
 		if sent == 0 || sent == 200 {
 			t.Errorf("%d calls of 1 MiB were taken", sent)

@@ -2,19 +2,19 @@ package wire
 
 import "sync"
 
-// Inbox is a queue of frames or messages with one reader, in the order of Put. Put never blocks.
+// Inbox is an unbounded FIFO queue of frames or messages with one reader. Put never blocks.
 type Inbox[T any] struct {
 	ready chan struct{}
-	first func()  // takes the place of ready
-	sink  func(T) // takes the place of the queue
+	first func()  // if set, replaces ready
+	sink  func(T) // if set, replaces the queue
 
-	mu     sync.Mutex // guards what follows; a leaf, never held while blocking
+	mu     sync.Mutex // guards the fields below; a leaf lock, never held while blocking
 	items  []T
 	closed bool
 }
 
-// NewInbox makes an inbox. It signals ready, a channel of capacity 1 or more that several inboxes may share, after
-// every Put to an empty inbox; nil makes one of its own.
+// NewInbox returns an inbox that signals ready after each Put to an empty queue. ready must be
+// buffered, and inboxes may share it. If it is nil, the inbox creates its own.
 func NewInbox[T any](ready chan struct{}) *Inbox[T] {
 	if ready == nil {
 		ready = make(chan struct{}, 1)
@@ -22,7 +22,7 @@ func NewInbox[T any](ready chan struct{}) *Inbox[T] {
 	return &Inbox[T]{ready: ready}
 }
 
-// newOutbox makes an inbox whose reader is told of by first, which is called after every Put to an empty inbox, by who put.
+// newOutbox returns an inbox whose Put calls first, synchronously, if the queue was empty.
 func newOutbox[T any](first func()) *Inbox[T] { return &Inbox[T]{first: first} }
 
 // NewSink returns an inbox that queues nothing: Put calls sink, which must not block.
@@ -52,11 +52,11 @@ func (q *Inbox[T]) signal() {
 	}
 	select {
 	case q.ready <- struct{}{}:
-	default: // a token is there already, and the reader takes all there is
+	default: // already signaled, and the reader takes everything
 	}
 }
 
-// Take returns everything queued. spare becomes the queue's next buffer, so that two buffers go back and forth.
+// Take returns all queued items. spare becomes the next buffer, so that two buffers alternate.
 func (q *Inbox[T]) Take(spare []T) []T {
 	q.mu.Lock()
 	items := q.items
@@ -65,7 +65,7 @@ func (q *Inbox[T]) Take(spare []T) []T {
 	return items
 }
 
-// Ready has a token when Take may return something.
+// Ready is signaled when Take may have items.
 func (q *Inbox[T]) Ready() <-chan struct{} { return q.ready }
 
 // Close drops what is queued and whatever is put later.

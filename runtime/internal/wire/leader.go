@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// LeaderName is the endpoint of a role of the JobManager's process under a leadership: JobManagers of one cluster lead one
-// after the other, and the number of each is higher than those before. A message to or from a leader that was replaced thus
-// never reaches, and never comes from, the one that follows it. Number 0 is of a process that is a cluster by itself.
+// LeaderName returns a role's endpoint name under a leadership number. Each new leader has a higher
+// number, so messages to or from a deposed leader are never confused with its successor's. Number 0
+// is for a single-process cluster.
 func LeaderName(role string, number uint64) string {
 	if number == 0 {
 		return role
@@ -15,7 +15,7 @@ func LeaderName(role string, number uint64) string {
 	return role + "/" + strconv.FormatUint(number, 10)
 }
 
-// ParseLeader gives the parts of a name that LeaderName made. Any other is a role of number 0.
+// ParseLeader is the inverse of LeaderName. Any other name is a role with number 0.
 func ParseLeader(endpoint string) (role string, number uint64) {
 	role, digits, found := strings.Cut(endpoint, "/")
 	n, err := strconv.ParseUint(digits, 10, 64)

@@ -2,7 +2,7 @@ package wire
 
 import "github.com/weir-run/weir/functions"
 
-// Letter names a dead letter's message: its redrives are requests with this Idempotency-Key.
+// Letter identifies a dead letter's message. Its redrives are requests with this Idempotency-Key.
 type Letter struct {
 	Function    functions.TypeName `json:"function"`
 	Key         []byte             `json:"key"`
@@ -10,7 +10,7 @@ type Letter struct {
 	Handler     string             `json:"handler,omitempty"`
 }
 
-// Redrive tells how often a letter, by its place in the query, was sent again, and whether it came through.
+// Redrive reports how often a letter, by index in the query, was resent, and if that succeeded.
 type Redrive struct {
 	Letter  int    `json:"letter"`
 	Times   int    `json:"times"`

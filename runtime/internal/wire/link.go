@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	// pingEvery is how often a connection is tried out; it costs two packets.
+	// pingEvery is the keepalive interval. Each ping costs two packets.
 	pingEvery = time.Second
-	// silentPings is how many pings in a row may pass without a byte from the peer, or without a write that it takes: as long as the
-	// ResourceManager waits for a TaskManager. They are counted, and not the time, so that a pause of the machine is not a failure.
-	// Answers alone would not do: they wait behind a large message, which a slow network carries for longer.
+	// silentPings is how many ping intervals may pass without a byte read, or without a completed
+	// write. It matches the heartbeat timeout. Counting intervals keeps a pause of this machine
+	// from being a failure. Any byte counts, since a pong can queue behind a large, slow message.
 	silentPings = 5
-	// maxQueuedBytes bounds what waits to be written besides frames, which have credits: the largest message, and as much
-	// again. Control traffic is bounded by the protocol, so a peer that is so far behind will not come back.
+	// maxQueuedBytes limits the send queue to two of the largest messages. Frames use credits
+	// instead. The protocol bounds control traffic, so a peer this far behind will not recover.
 	maxQueuedBytes = 2 * maxControlBytes
-	// callBytes is how much may wait when a call or its answer comes: an answer of the largest size, and room for what the
-	// protocol itself says. Who calls is told to come back.
+	// callBytes is the queue size above which calls and replies are refused, and clients must
+	// retry. It fits the largest reply, and leaves room for the protocol's own messages.
 	callBytes = maxControlBytes / 2
-	// maxChannels bounds the channels that a peer has open on a connection: 1,000 jobs of 8 tasks on either side.
+	// maxChannels limits a peer's open channels per connection: 1,000 jobs with 8 tasks per side.
 	maxChannels = 1 << 16
-	// byeTimeout is how long an orderly end waits for a peer to take what is left.
+	// byeTimeout is how long a graceful shutdown waits for the peer to read the remaining data.
 	byeTimeout = time.Second
 )
 
@@ -38,27 +38,27 @@ var (
 	errClosed  = errors.New("this process is shutting down")
 )
 
-// link is one connection with another process, from the end of its handshake on.
+// link is a connection to another process, after its handshake.
 type link struct {
 	worker bool // the peer may act only as a TaskManager
 	host   *Host
 	peer   Peer
 	began  time.Time
 	dialed bool          // by this side
-	raw    net.Conn      // below TLS, which can be closed without waiting for the other side
-	conn   net.Conn      // what is read and written
-	done   chan struct{} // closed when nothing of this connection is delivered any more, and everybody knows
+	raw    net.Conn      // beneath TLS, so that Close does not wait for the peer
+	conn   net.Conn      // used for reads and writes
+	done   chan struct{} // closed after the last delivery and the Gone notifications
 
 	wake   chan struct{}    // capacity 1: queue and active signal it
 	queue  *Inbox[packet]   // for the writer: everything but frames
 	active *Inbox[*outlet]  // for the writer: channels that have frames
 	queued atomic.Int64     // bytes in queue
 	failed chan error       // capacity 1: the first error ends the connection
-	heard  atomic.Bool      // something came since the last ping
-	pulse  chan struct{}    // capacity 1: signalled by every answer to a ping
-	in     map[uint32]inlet // of the reader: channels by the number that the peer has given them
-	out    packetWriter     // of the writer
-	outID  uint32           // of the writer: the last number given to a channel
+	heard  atomic.Bool      // bytes arrived since the last ping
+	pulse  chan struct{}    // capacity 1: signaled by every pong
+	in     map[uint32]inlet // owned by the reader: channels by the peer's ID for them
+	out    packetWriter     // owned by the writer
+	outID  uint32           // owned by the writer: the last channel ID assigned
 	next   *packetReader
 }
 
@@ -74,7 +74,7 @@ func newLink(h *Host, s *session, raw net.Conn) *link {
 	return l
 }
 
-// Read reads from the connection, and takes notice that the peer is there.
+// Read reads from the connection, and records that the peer is alive.
 func (l *link) Read(b []byte) (int, error) {
 	n, err := l.conn.Read(b)
 	if n > 0 {
@@ -83,7 +83,7 @@ func (l *link) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// run moves packets until the connection ends, and takes the link out.
+// run transfers packets until the connection ends, and then removes the link.
 func (l *link) run(ctx context.Context) {
 	l.host.log.Info("process connected", "peer", l.peer.Name, "peer_role", l.peer.Role, "address", l.conn.RemoteAddr())
 	ended := make(chan error, 2)
@@ -94,17 +94,17 @@ func (l *link) run(ctx context.Context) {
 	err := l.watch(ended)
 	stop()
 	if errors.Is(err, errClosed) {
-		// What the peer has not read is lost when this side closes before it does.
-		_ = l.raw.SetReadDeadline(time.Now().Add(byeTimeout)) // of a connection that is closed next
+		// Let the peer close first, or it may lose the data that it has not read.
+		_ = l.raw.SetReadDeadline(time.Now().Add(byeTimeout)) // about to be closed anyway
 		<-ended
-		_ = l.raw.Close() // the same
+		_ = l.raw.Close() // nothing left to report
 	} else {
-		_ = l.raw.Close() // the error says what matters
+		_ = l.raw.Close() // err is the error to report
 		<-ended
 	}
 	select {
 	case err = <-l.failed:
-	default: // nobody else has ended it
+	default: // end was not called
 	}
 	l.queue.Close()
 	l.host.part(l, fmt.Errorf("connection with process %s: %w", l.peer.Name, err))
@@ -116,7 +116,7 @@ func (l *link) run(ctx context.Context) {
 	close(l.done)
 }
 
-// watch tries the connection out until its reader or its writer has ended.
+// watch pings the peer and enforces the timeouts until the reader or writer ends.
 func (l *link) watch(ended <-chan error) error {
 	ticker := time.NewTicker(pingEvery)
 	defer ticker.Stop()
@@ -138,7 +138,7 @@ func (l *link) watch(ended <-chan error) error {
 		case deaf >= silentPings:
 			l.end(errDeaf)
 		default:
-			l.offer(l.ping()) // behind so much else it is not needed
+			l.offer(l.ping()) // unnecessary if the queue is full
 		}
 	}
 }
@@ -147,12 +147,12 @@ func (l *link) watch(ended <-chan error) error {
 func (l *link) end(err error) {
 	select {
 	case l.failed <- err:
-	default: // an earlier error ends it already
+	default: // an earlier error is recorded
 	}
 	_ = l.raw.Close() // ends reads and writes
 }
 
-// put queues a packet that is no frame.
+// put queues a packet other than a frame.
 func (l *link) put(p packet) {
 	size := int64(len(p.payload) + packetHeader)
 	if len(p.payload) > p.kind.limit() {
@@ -166,7 +166,7 @@ func (l *link) put(p packet) {
 	l.queue.Put(p)
 }
 
-// offer is put of a packet that need not be sent: not when it is too large, nor behind callBytes of others.
+// offer is put for an optional packet. It returns false if that is too large or exceeds callBytes.
 func (l *link) offer(p packet) bool {
 	size := int64(len(p.payload) + packetHeader)
 	if len(p.payload) > p.kind.limit() || l.queued.Load()+size > callBytes {
@@ -177,11 +177,11 @@ func (l *link) offer(p packet) bool {
 	return true
 }
 
-// alive asks the peer for a sign of life.
+// alive pings the peer, and reports whether it responds within probeTimeout.
 func (l *link) alive(ctx context.Context) bool {
 	select {
 	case <-l.pulse:
-	default: // there is no old one
+	default: // no stale pong to discard
 	}
 	l.put(l.ping())
 	timer := time.NewTimer(probeTimeout)
@@ -196,7 +196,6 @@ func (l *link) alive(ctx context.Context) bool {
 	return false
 }
 
-// read delivers what comes.
 func (l *link) read() error {
 	for {
 		p, err := l.next.next()
@@ -231,7 +230,7 @@ func (l *link) take(p *packet) error {
 		l.ponged(p.payload)
 		select {
 		case l.pulse <- struct{}{}:
-		default: // nobody has taken the last one
+		default: // already signaled
 		}
 	case packetBye:
 		return fmt.Errorf("%w: %s", errEnded, printable(p.payload))
@@ -261,7 +260,7 @@ func (l *link) takeControl(b []byte) error {
 	return nil
 }
 
-// write sends what waits: messages first, then a share of every channel that has frames in turn.
+// write sends queued messages first, and then frames from the channels in round-robin order.
 func (l *link) write(ctx context.Context) error {
 	var turns turns
 	for {
@@ -271,7 +270,7 @@ func (l *link) write(ctx context.Context) error {
 		}
 		wake := l.wake
 		if more {
-			wake = closedChannel // there is no waiting
+			wake = closedChannel // do not block
 		} else if err := l.out.flush(); err != nil {
 			return err
 		}
@@ -283,23 +282,22 @@ func (l *link) write(ctx context.Context) error {
 	}
 }
 
-// closedChannel is always ready.
 var closedChannel = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
 
-// farewell sends what waits, and that nothing follows.
+// farewell flushes queued data and sends packetBye.
 func (l *link) farewell(turns *turns) error {
 	last := time.Now().Add(byeTimeout)
 	if err := l.conn.SetWriteDeadline(last); err != nil {
-		return errClosed // the peer has gone before, or takes no more
+		return errClosed // the peer is gone or not reading
 	}
 	for more := true; more && time.Now().Before(last); {
 		var err error
 		if more, err = l.share(turns); err != nil {
-			return errClosed // the same
+			return errClosed // as above
 		}
 	}
 	if l.out.add(&packet{kind: packetBye, payload: []byte("process " + l.host.config.Name + " is shutting down")}) == nil {
-		_ = l.out.flush() // the same
+		_ = l.out.flush() // best effort
 	}
 	return errClosed
 }

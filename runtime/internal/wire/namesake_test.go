@@ -9,7 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// meet has the first two tasks of an attempt send one another a frame, and fails when one does not arrive.
+// meet exchanges a frame between an attempt's first two tasks, and fails if one is lost.
 func meet(t *testing.T, number uint64, first, second *process) (ends []*wire.Exchange) {
 	t.Helper()
 	next := wire.Attempt{Job: attempt.Job, Attempt: number}
@@ -30,29 +30,29 @@ func meet(t *testing.T, number uint64, first, second *process) (ends []*wire.Exc
 			}
 		case err := <-ends[id].Broken():
 			t.Fatalf("attempt %d, task %d: %v", number, id, err)
-		case <-time.After(time.Minute): // of the bubble
+		case <-time.After(time.Minute): // fake time
 			t.Fatalf("attempt %d: nothing arrives at task %d", number, id)
 		}
 	}
 	return ends
 }
 
-// The JobManager knows the second b, which took the place of one that it had lost: the first is alive, and connected with the others.
+// The JobManager has lost the first b and uses a second, but the first is alive and connected.
 func TestFramesGoToTheProcessThatTasksArePlacedIn(t *testing.T) {
-	for _, name := range []string{"a", "c"} { // of two, the one with the smaller name dials
+	for _, name := range []string{"a", "c"} { // the smaller name dials
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &streets{pipes: true}
 				other, first := start(t, s, name, nil), start(t, s, "b", nil)
-				meet(t, 1, other, first) // and it goes on: nobody tells the first that it is over
+				meet(t, 1, other, first) // stays open: the first b is never told that it ended
 				second := startAt(t, s, "b:2", "b", nil)
 				ends := meet(t, 2, other, second)
-				<-time.After(time.Minute) // of the bubble
+				<-time.After(time.Minute) // fake time
 				for _, x := range ends {
 					select {
 					case err := <-x.Broken():
 						t.Errorf("the first is let in again: %v", err)
-					default: // as it should be
+					default: // expected
 					}
 				}
 				other.stop()
@@ -63,21 +63,21 @@ func TestFramesGoToTheProcessThatTasksArePlacedIn(t *testing.T) {
 	}
 }
 
-// JobManagers that follow one another know the first b and the second in turn.
+// Successive JobManagers alternate between the first b and the second.
 func TestAProcessThatWasReplacedIsLetInAgainWhenTasksArePlacedInIt(t *testing.T) {
-	for _, name := range []string{"a", "c"} { // of two, the one with the smaller name dials
+	for _, name := range []string{"a", "c"} { // the smaller name dials
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &streets{pipes: true}
 				other, first, second := start(t, s, name, nil), start(t, s, "b", nil), startAt(t, s, "b:2", "b", nil)
 				for number, b := range []*process{first, second, first, second, first} {
-					ends := meet(t, uint64(number+1), other, b) // those before go on: nobody tells that they are over
-					<-time.After(time.Minute)                   // of the bubble
+					ends := meet(t, uint64(number+1), other, b) // earlier attempts stay open
+					<-time.After(time.Minute)                   // fake time
 					for _, x := range ends {
 						select {
 						case err := <-x.Broken():
 							t.Errorf("attempt %d: its namesake is let in: %v", number+1, err)
-						default: // as it should be
+						default: // expected
 						}
 					}
 				}
@@ -99,7 +99,7 @@ func TestAPlaceThatCannotBeReachedIsSaidAlsoWhenAnotherOfItsNameIsConnected(t *t
 			if !strings.Contains(err.Error(), "b at b:2 cannot be reached: connection refused") {
 				t.Error(err)
 			}
-		case <-time.After(time.Minute): // of the bubble
+		case <-time.After(time.Minute): // fake time
 			t.Error("nobody says it")
 		}
 		a.stop()
@@ -111,7 +111,7 @@ func TestProcessesMayComeBackAtOneAnothersAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &streets{pipes: true}
 		a, b, c := start(t, s, "a", nil), startAt(t, s, "x:1", "b", nil), startAt(t, s, "y:1", "c", nil)
-		meet(t, 1, a, b) // its channels are not closed yet when the next ones are made
+		meet(t, 1, a, b) // still open when the next attempt starts
 		meet(t, 2, a, c)
 		b.stop()
 		c.stop()

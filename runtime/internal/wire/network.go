@@ -8,13 +8,13 @@ import (
 
 // Network is the in-memory transport: endpoints by name in one process.
 type Network struct {
-	// Carry, when set before use, takes the place of immediate delivery: it is told of every message as it is sent, and
-	// calls deliver, from any goroutine, when the message is to arrive; never, when it is lost. For simulation.
+	// Carry, if set before use, replaces immediate delivery, for simulation. It is called for each
+	// message, and calls deliver from any goroutine when the message should arrive, or never.
 	Carry func(from, to string, message Message, deliver func())
 	// Lacks, if set before use, makes an endpoint look like a release without a feature. For simulation.
 	Lacks func(endpoint, feature string) bool
 
-	mu        sync.Mutex // guards endpoints; held while inboxes are told of it, which never blocks
+	mu        sync.Mutex // guards endpoints; held while notifying inboxes, which never blocks
 	endpoints map[string]*Endpoint
 }
 
@@ -34,7 +34,7 @@ func (n *Network) Join(name string) *Endpoint {
 	return e
 }
 
-// Leave takes an endpoint out, as the end of its process does. One that was replaced is out already.
+// Leave removes an endpoint, as if its process had exited. It ignores a replaced endpoint.
 func (n *Network) Leave(e *Endpoint) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -44,14 +44,15 @@ func (n *Network) Leave(e *Endpoint) {
 	}
 }
 
-// tell lets the others know of one. The caller holds mu.
+// tell sends Here or Gone about one endpoint to the others. The caller holds mu.
 func (n *Network) tell(of string, event Message) {
 	for _, name := range slices.Sorted(maps.Keys(n.endpoints)) { // sorted, so that simulated runs replay
 		n.endpoints[name].tell(of, event)
 	}
 }
 
-// introduce implements transport. Whoever has no number of leadership has joined before anybody runs, and needs no introduction.
+// introduce implements transport. It skips endpoints without a leadership number, because those
+// join before any role runs.
 func (n *Network) introduce(e *Endpoint) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -62,7 +63,6 @@ func (n *Network) introduce(e *Endpoint) {
 	}
 }
 
-// reaches implements transport.
 func (n *Network) reaches(to string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -14,46 +14,44 @@ import (
 	"github.com/weir-run/weir/internal/base/buffers"
 )
 
-// packetKind says what the payload of a packet is.
 type packetKind uint8
 
 const (
 	packetControl packetKind = 1 + iota // a control message from one endpoint to another
-	packetOpen                          // begins a channel
+	packetOpen                          // opens a channel
 	packetData                          // one frame of a channel
-	packetClose                         // ends a channel
+	packetClose                         // closes a channel
 	packetPing
 	packetPong
-	packetBye // the last of an orderly connection; says why
+	packetBye // last packet of a graceful shutdown, with the reason
 )
 
 const (
 	// maxControlBytes bounds a control message: a Deploy holds a manifest, which has up to 64 MiB.
 	maxControlBytes = 72 << 20
-	// maxDataBytes bounds a frame: 32 KiB of messages, and one more that may be as large as messages get.
+	// maxDataBytes bounds a frame: 32 KiB of messages, plus one of the maximum size.
 	maxDataBytes = functions.MaxMessageBytes + 64<<10
-	// maxOpenBytes bounds the packet that names a channel: numbers, and the uid of a job.
+	// maxOpenBytes bounds packetOpen, which holds the attempt, two tasks and a job uid.
 	maxOpenBytes = 256
-	// maxByeBytes bounds the words of a farewell: a line.
+	// maxByeBytes bounds the one-line reason in packetBye.
 	maxByeBytes = 512
-	// pingBytes is the number that a ping and its answer carry.
-	pingBytes = 8
-	// packetHeader is the size of a packet's header in bytes.
+	// pingBytes is the size of the payload of a ping or pong.
+	pingBytes    = 8
 	packetHeader = 28
-	// readBytes is what is read, and made room for, at once: a length that was not paid for in bytes allocates no more.
+	// readBytes is the read buffer size, and the most that a length field alone can allocate.
 	readBytes = 64 << 10
-	// flushBytes is what is collected for one write: some frames, so that the cost of a system call counts little, and little
-	// enough that a control message waits for some tens of microseconds.
+	// flushBytes is the write batch size. It amortizes a system call over several frames, yet
+	// delays a control message by only tens of microseconds.
 	flushBytes = 128 << 10
 )
 
 // errPacket reports bytes that are not the next packet of a connection.
 var errPacket = errors.New("corrupt packet")
 
-// castagnoli is CRC32C, which processors compute.
+// castagnoli is CRC32C, which has hardware support.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// limit is the longest payload of a kind; -1 when there is no such kind.
+// limit returns the maximum payload size of a kind, or -1 if the kind is unknown.
 func (k packetKind) limit() int {
 	switch k {
 	case packetControl:
@@ -72,14 +70,13 @@ func (k packetKind) limit() int {
 	return -1
 }
 
-// packet is one unit of a connection. The payload is the receiver's.
+// packet is the unit of transfer on a connection. The receiver owns the payload.
 type packet struct {
 	kind    packetKind
 	channel uint32
 	payload []byte
 }
 
-// appendPacket appends a whole packet.
 func appendPacket(b []byte, p *packet, sequence uint64) []byte {
 	return append(appendPacketHeader(b, p, sequence), p.payload...)
 }
@@ -97,7 +94,7 @@ func appendPacketHeader(b []byte, p *packet, sequence uint64) []byte {
 // packetReader reads the packets of one direction of a connection.
 type packetReader struct {
 	from     *bufio.Reader
-	sequence uint64 // of the packet that must come next
+	sequence uint64 // expected in the next packet
 	header   [packetHeader]byte
 }
 
@@ -105,7 +102,7 @@ func newPacketReader(from io.Reader, sequence uint64) *packetReader {
 	return &packetReader{from: bufio.NewReaderSize(from, readBytes), sequence: sequence}
 }
 
-// next reads one packet. io.EOF means that the connection ended between two.
+// next reads one packet. io.EOF means that the connection ended at a packet boundary.
 func (r *packetReader) next() (packet, error) {
 	if _, err := io.ReadFull(r.from, r.header[:]); err != nil {
 		return packet{}, within("a packet's header", err)
@@ -135,10 +132,11 @@ func (r *packetReader) next() (packet, error) {
 	return p, nil
 }
 
-// readPayload makes room as bytes come: at most twice what has arrived, and readBytes.
+// readPayload starts with up to readBytes, and grows to at most twice the bytes received.
 func readPayload(from io.Reader, kind packetKind, length int) ([]byte, error) {
 	var b []byte
-	if first := min(length, readBytes); kind == packetData && first > buffers.MinBytes/2 { // many small frames would take many times their credit
+	// Small frames avoid the pool, whose buffers would take many times their credit in memory.
+	if first := min(length, readBytes); kind == packetData && first > buffers.MinBytes/2 {
 		b = buffers.Take(first)[:first]
 	} else {
 		b = make([]byte, first)
@@ -157,7 +155,7 @@ func readPayload(from io.Reader, kind packetKind, length int) ([]byte, error) {
 	}
 }
 
-// within says where a connection ended.
+// within adds what was being read to an unexpected EOF.
 func within(what string, err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("connection closed while reading %s: %w", what, err)
@@ -165,15 +163,15 @@ func within(what string, err error) error {
 	return err
 }
 
-// packetWriter writes the packets of one direction of a connection, many at once.
+// packetWriter batches and writes the packets of one direction of a connection.
 type packetWriter struct {
 	conn     net.Conn
 	sequence uint64
 	buf      []byte
-	taken    atomic.Bool // a write has ended since the last ping
+	taken    atomic.Bool // a write has completed since the last ping
 }
 
-// add appends a packet, and writes when there is enough.
+// add buffers a packet, and flushes whenever the buffer exceeds flushBytes.
 func (w *packetWriter) add(p *packet) error {
 	w.buf = appendPacketHeader(w.buf, p, w.sequence)
 	w.sequence++
@@ -190,7 +188,6 @@ func (w *packetWriter) add(p *packet) error {
 	return nil
 }
 
-// flush writes what was collected.
 func (w *packetWriter) flush() error {
 	if len(w.buf) == 0 {
 		return nil

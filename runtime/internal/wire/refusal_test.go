@@ -70,7 +70,7 @@ func TestAProcessWithoutSecretsIsNotMade(t *testing.T) {
 	}
 }
 
-// envelope is a part of the handshake in bytes: magic, versions, step, length, payload, checksum.
+// envelope encodes a handshake step: magic, versions, step, length, payload, checksum.
 func envelope(major uint16, step byte, payload string) []byte {
 	le := binary.LittleEndian
 	b := append([]byte("weirwire"), 0, 0, 0, 0, step, 0, 0, 0)
@@ -79,7 +79,7 @@ func envelope(major uint16, step byte, payload string) []byte {
 	return le.AppendUint32(b, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
 }
 
-// answer is what a process says to who dials it and says some bytes.
+// answer dials a process, sends bytes, and returns the response.
 func answer(t *testing.T, s *streets, address string, said []byte) string {
 	t.Helper()
 	conn, err := s.dial(t.Context(), address)
@@ -87,10 +87,10 @@ func answer(t *testing.T, s *streets, address string, said []byte) string {
 		t.Fatal(err)
 	}
 	go func() {
-		_, _ = conn.Write(said) // it may be refused before it is read
+		_, _ = conn.Write(said) // may be refused before it is read
 	}()
 	all, _ := io.ReadAll(conn) // how it ends does not matter
-	_ = conn.Close()           // nor this
+	_ = conn.Close()           // nor does this
 	return string(all)
 }
 
@@ -103,7 +103,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	damaged[30] ^= 1
 	for name, c := range map[string]struct {
 		said    []byte
-		answers string // to who dialed
+		answers string // sent to the dialer
 		logs    string
 	}{
 		"a newer major version":    {envelope(2, 1, "whatever it says"), "speaks protocol 2.0, the other 1.0", "speaks protocol 2.0, the other 1.0: run one release"},
@@ -166,8 +166,8 @@ func TestAProcessOfAnotherMajorVersionThatIsDialedIsRefused(t *testing.T) {
 			if err != nil {
 				return
 			}
-			go func() { _, _ = io.Copy(io.Discard, conn) }()         // it understands nothing
-			_, _ = conn.Write(envelope(7, 3, "\x01run one release")) // what a verdict is never changes
+			go func() { _, _ = io.Copy(io.Discard, conn) }()         // ignore the hello
+			_, _ = conn.Write(envelope(7, 3, "\x01run one release")) // the verdict's format never changes
 			told <- "refused"
 			_ = conn.Close()
 		}()
@@ -197,7 +197,7 @@ func TestADuplicateIsRefusedAndARestartedProcessIsNot(t *testing.T) {
 		a.log.await(t, "a process named b is already running")
 		second.stop()
 
-		frozen := conns[0] // the first is stopped with its connection open, and another takes its place before it is missed
+		frozen := conns[0] // freeze the first with its connection open; replace it before it times out
 		close(frozen.deaf)
 		close(frozen.mute)
 		third := start(t, s, "b", seeds("a:1"))
@@ -205,14 +205,14 @@ func TestADuplicateIsRefusedAndARestartedProcessIsNot(t *testing.T) {
 			t.Error(cause)
 		}
 		to.here("b")
-		synctest.Wait() // the third has got its welcome
+		synctest.Wait() // the third has received its welcome
 		third.endpoint.Send("a", numbered(3))
 		if got := to.number("b"); got != 3 {
 			t.Errorf("%d arrived", got)
 		}
 		third.stop()
 		to.gone("b")
-		_ = frozen.Close() // the first goes on: it is not let in, although nobody has its name
+		_ = frozen.Close() // the first resumes, and is refused although its name is free
 		first.log.await(t, "process b was replaced by another with the same name")
 		first.stop()
 		a.stop()

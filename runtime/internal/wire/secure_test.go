@@ -22,7 +22,7 @@ func authority(t testing.TB) *kafkabroker.Authority {
 	return a
 }
 
-// issue puts the certificates of a process into a folder, in the place of those that are there.
+// issue writes a process's certificates to dir, replacing any that are there.
 func issue(t testing.TB, a *kafkabroker.Authority, dir string) *functions.TLS {
 	t.Helper()
 	if err := a.Issue(dir, "weir"); err != nil {
@@ -48,17 +48,17 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 
 	issue(t, second, ofA)
 	issue(t, second, ofB)
-	b.endpoint.Send("a", numbered(1)) // the connection that there is goes on
+	b.endpoint.Send("a", numbered(1)) // the existing connection still works
 	if n := to.number("b"); n != 1 {
 		t.Errorf("%d arrived", n)
 	}
 	old := start(t, s, "old", secured(issue(t, first, ofC), a.address))
-	old.log.await(t, "certificate") // of an authority that is trusted no more
+	old.log.await(t, "certificate") // its CA is no longer trusted
 	a.log.await(t, "connection refused")
 	s.cut(false)
 	to.gone("b")
 	from.gone("a")
-	to.here("b") // with what was renewed
+	to.here("b") // with the renewed certificates
 	from.here("a")
 	b.endpoint.Send("a", numbered(2))
 	if n := to.number("b"); n != 2 {
@@ -123,9 +123,9 @@ func TestWhoShowsNoCertificateIsNotLetIn(t *testing.T) {
 	conf := &tls.Config{ServerName: "127.0.0.1", RootCAs: x509.NewCertPool()}
 	conf.RootCAs.AppendCertsFromPEM(pem)
 	conn, err := tls.Dial("tcp", a.address, conf)
-	if err == nil { // who dials is done before the other side has looked
+	if err == nil { // the dialer finishes before the peer verifies its certificate
 		_, err = conn.Read(make([]byte, 1))
-		_ = conn.Close() // what was read counts
+		_ = conn.Close() // only the read's result matters
 	}
 	if err == nil || !strings.Contains(err.Error(), "certificate required") {
 		t.Error(err)

@@ -12,10 +12,10 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// sleeper is the connection of a process that can be stopped: what it does next waits until the connection is closed.
+// sleeper is a connection that can be frozen. Its operations then block until it is closed.
 type sleeper struct {
 	net.Conn
-	deaf, mute chan struct{} // closed: it reads no more, it writes no more
+	deaf, mute chan struct{} // closed to block reads and writes, respectively
 	once       sync.Once
 	closed     chan struct{}
 }
@@ -84,7 +84,7 @@ func stopAndWatch(t *testing.T, a, b *process, to *mail, slept *sleeper, deaf, m
 		close(slept.mute)
 	}
 	if !deaf && !mute {
-		<-time.After(time.Hour) // of the bubble
+		<-time.After(time.Hour) // fake time
 		if strings.Contains(a.log.String(), "process lost") {
 			t.Error("a peer that answers was lost")
 		}
@@ -96,12 +96,12 @@ func stopAndWatch(t *testing.T, a, b *process, to *mail, slept *sleeper, deaf, m
 			t.Errorf("lost after %v", took)
 		}
 	}
-	_ = slept.Close() // what is stopped goes on, and finds that it was lost
+	_ = slept.Close() // the frozen process resumes and sees the disconnect
 	b.stop()
 	a.stop()
 }
 
-// clogged is a connection that takes a byte a second, once it is.
+// clogged is a connection that can be slowed to one byte per second.
 type clogged struct {
 	net.Conn
 	is atomic.Bool
@@ -115,7 +115,7 @@ func (c *clogged) Write(b []byte) (int, error) {
 		if _, err := c.Conn.Write(b[n : n+1]); err != nil {
 			return n, err
 		}
-		<-time.After(time.Second) // of the bubble
+		<-time.After(time.Second) // fake time
 	}
 	return len(b), nil
 }
@@ -142,11 +142,11 @@ func TestAPeerThatHardlyReadsIsLostInTime(t *testing.T) {
 	})
 }
 
-// slow is a connection that takes a while for every write.
+// slow is a connection that delays every write.
 type slow struct{ net.Conn }
 
 func (c slow) Write(b []byte) (int, error) {
-	<-time.After(20 * time.Millisecond) // of the bubble
+	<-time.After(20 * time.Millisecond) // fake time
 	return c.Conn.Write(b)
 }
 

@@ -26,24 +26,24 @@ const (
 // cores decide how many tasks it takes.
 const MaxSlots = 4096
 
-// Between ResourceManager and the others.
+// Messages to and from the ResourceManager.
 type (
 	// Offer is a TaskManager's registration and heartbeat.
 	Offer struct {
 		Slots   int    `json:"slots"`
-		Running int    `json:"running,omitempty"` // tasks that it has
-		Address string `json:"address,omitempty"` // where other processes reach it; empty within one
-		// Leader is the JobManager that it listens to, which may be another one than the ResourceManager has met.
+		Running int    `json:"running,omitempty"` // number of tasks
+		Address string `json:"address,omitempty"` // advertised address; empty in a single process
+		// Leader is the JobManager that it follows, which may differ from the ResourceManager's.
 		Leader string `json:"leader,omitempty"`
-		// Apart are TaskManagers that it cannot reach, though the ResourceManager may.
+		// Apart lists TaskManagers that it cannot reach, even if the ResourceManager can.
 		Apart  []string         `json:"apart,omitempty"`
 		Labels functions.Labels `json:"labels,omitempty"`
-		// Resources are all that it has for tasks, also those that some need already. One of an earlier release names none.
+		// Resources is its total for tasks, including what is in use. Older releases send none.
 		Resources functions.Resources `json:"resources,omitzero"`
-		// Groups are the slot groups of its tasks: those that end are there a little longer than their slots are taken.
+		// Groups lists its tasks' slot groups. Stopping tasks briefly outlast their slots.
 		Groups []string `json:"groups,omitempty"`
-		// Unreached are the keys of Kafka clusters that do not answer it, of those that its tasks have needed. Shaky are these, and those
-		// that have answered for a moment only.
+		// Unreached has the keys of the Kafka clusters that its tasks have needed and it cannot
+		// reach. Shaky has those, and the ones that have only just recovered.
 		Unreached []string `json:"unreached,omitempty"`
 		Shaky     []string `json:"shaky,omitempty"`
 
@@ -56,13 +56,13 @@ type (
 		// Health replaces Apart, Unreached and Shaky, which only older releases read.
 		Health *Health `json:"health,omitempty"`
 	}
-	// Request asks for one slot per task; the answer is Grant or Refuse.
+	// Request asks for one slot per task. The response is Grant or Refuse.
 	Request struct {
 		Attempt
 		Namespace string              `json:"namespace"`
 		Tasks     int                 `json:"tasks"`
 		Placement functions.Placement `json:"placement,omitzero"`
-		// Before is where each task of the last attempt was, which may have given its slots back long ago: its state is there.
+		// Before locates the last attempt's tasks, and so their state, even if it ended long ago.
 		Before []string `json:"before,omitempty"`
 		// Clusters are the keys of the job's destinations, and of its state backend if that has one.
 		Clusters []string `json:"clusters,omitempty"`
@@ -82,26 +82,27 @@ type (
 		Attempt
 		Reason string `json:"reason"`
 	}
-	// Reserve asks ahead of another version of a job, of so many tasks: what its next attempt needs beside the slots that this
-	// one has is kept for it. The answer is Reserved. With no tasks it gives back what is kept.
+	// Reserve reserves the additional slots that a job's next version needs for Tasks tasks. The
+	// response is Reserved. If Tasks is 0, it cancels the reservation.
 	Reserve struct {
 		Attempt
 		ID        uint64              `json:"id"`
 		Tasks     int                 `json:"tasks"`
 		Placement functions.Placement `json:"placement,omitzero"`
-		// Evade asks for this version instead, away from TaskManagers with faults. The answer is a Rebalance with Evade when slots
-		// are kept for that, and else there is none.
+		// Evade reserves for the current version instead, avoiding TaskManagers with faults. The
+		// response is a Rebalance with Evade on success; otherwise there is none.
 		Evade bool `json:"evade,omitempty"`
-		// Move asks for this version too, wherever its tasks would be now. The answer comes at once, without places where there is no room.
+		// Move also reserves for the current version, wherever it would be placed now. The response
+		// is immediate, and has no places if there is no room.
 		Move bool `json:"move,omitempty"`
 	}
 	Reserved struct {
 		Attempt
 		ID     uint64   `json:"id"`
-		Places []string `json:"places,omitempty"` // TaskManagers of its tasks, as things are
-		Reason string   `json:"reason,omitempty"` // why nothing is kept
+		Places []string `json:"places,omitempty"` // the expected TaskManager of each task
+		Reason string   `json:"reason,omitempty"` // why nothing was reserved
 	}
-	// Hold tells of slots that an attempt has since before this ResourceManager was there.
+	// Hold reports slots that an attempt got before this ResourceManager took over.
 	Hold struct {
 		Attempt
 		Namespace    string                       `json:"namespace"`
@@ -111,7 +112,7 @@ type (
 		Destinations map[string]functions.Cluster `json:"destinations"`       // as in Request
 		Spares       SpareNeeds                   `json:"spares,omitzero"`
 	}
-	// Release gives a job's slots back.
+	// Release frees a job's slots.
 	Release struct{ Attempt }
 	// Yieldable tells the ResourceManager whether it may ask for an attempt's slots.
 	Yieldable struct {
@@ -121,18 +122,18 @@ type (
 	// Yield asks a job to give up its slots. It responds with Release or a new Request, or declines
 	// with Yieldable.
 	Yield struct{ Attempt }
-	// Rebalance tells the JobManager that an attempt's tasks are to get other slots.
+	// Rebalance tells the JobManager to move an attempt's tasks to other slots.
 	Rebalance struct {
 		Attempt
 		Why   string `json:"why"`
 		Evade bool   `json:"evade,omitempty"` // see Reserve
 	}
-	// Lost tells the JobManager that a TaskManager no longer answers.
+	// Lost tells the JobManager that a TaskManager no longer responds.
 	Lost struct {
 		TaskManager string `json:"taskManager"`
 	}
-	// Survey asks which TaskManagers there are; the answer is Surveyed with the same ID. With Tasks it asks, too, where so many of a
-	// job that runs would be, were it to begin another attempt: nothing is kept for it.
+	// Survey lists the TaskManagers. The response is Surveyed with the same ID. With Tasks, it also
+	// asks where a new attempt of a running job would be placed, but reserves nothing.
 	Survey struct {
 		ID        uint64              `json:"id"`
 		Job       string              `json:"job,omitempty"` // uid
@@ -143,11 +144,11 @@ type (
 		ID           uint64        `json:"id"`
 		TaskManagers []TaskManager `json:"taskManagers"`     // by name
 		Places       []string      `json:"places,omitempty"` // TaskManagers of the tasks asked for
-		Short        string        `json:"short,omitempty"`  // why there are none
+		Short        string        `json:"short,omitempty"`  // why Places is empty
 	}
 )
 
-// TaskManager is one of the cluster.
+// TaskManager describes a member of the cluster.
 type TaskManager struct {
 	Name      string              `json:"name"`
 	Address   string              `json:"address,omitempty" doc:"Address at which other processes reach the TaskManager."`
@@ -157,8 +158,9 @@ type TaskManager struct {
 	Resources functions.Resources `json:"resources,omitzero" doc:"Cores and memory offered."`
 	Reserved  functions.Resources `json:"reserved,omitzero" doc:"Cores and memory that jobs have requested for their tasks. This is not measured usage."`
 	SlotGroup string              `json:"slotGroup,omitempty" doc:"Slot group of the jobs on this TaskManager. Absent if it has no jobs."`
-	Jobs      []string            `json:"jobs,omitempty" doc:"Jobs with tasks on this TaskManager."` // uids until the JobManager has named them
-	Standbys  int                 `json:"standbys,omitempty" doc:"Number of free slots that standbys use until a task needs them."`
-	Faults    []Fault             `json:"faults,omitempty" doc:"Dependencies that work for other TaskManagers but not for this one. Jobs that need them avoid it."`
-	Warning   string              `json:"warning,omitempty" doc:"Present if the TaskManager's disk is almost full."`
+	// Jobs holds uids until the JobManager replaces them with names.
+	Jobs     []string `json:"jobs,omitempty" doc:"Jobs with tasks on this TaskManager."`
+	Standbys int      `json:"standbys,omitempty" doc:"Number of free slots that standbys use until a task needs them."`
+	Faults   []Fault  `json:"faults,omitempty" doc:"Dependencies that work for other TaskManagers but not for this one. Jobs that need them avoid it."`
+	Warning  string   `json:"warning,omitempty" doc:"Present if the TaskManager's disk is almost full."`
 }

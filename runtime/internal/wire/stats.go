@@ -40,13 +40,13 @@ type Stats struct {
 	Subscriptions int64 `json:"subscriptions,omitempty"`
 }
 
-// Usage is what all tasks of a job's namespace in one TaskManager use: the state they keep, and what they spent in the last second.
+// Usage is a namespace's total in one TaskManager: its state, and its use in the last second.
 type Usage struct {
 	functions.Quota
-	Held []string `json:"held,omitempty"` // what they have used up, so that they are held back
+	Held []string `json:"held,omitempty"` // exhausted quotas, which throttle its tasks
 }
 
-// Add sums the statistics of several TaskManagers, but for Tenant, which several jobs share.
+// Add adds another TaskManager's statistics, except Tenant, which several jobs share.
 func (s *Stats) Add(t *Stats) {
 	s.Tasks += t.Tasks
 	s.In += t.In

@@ -20,7 +20,8 @@ func TestTrunkCarriesOnlyFramesBetweenItsProcesses(t *testing.T) {
 		"a task's barrier":   wire.AppendBarrier(nil, 0, 1, attempt.Attempt, wire.Barrier{}),
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			a, b, places := twoHosts(t, &streets{pipes: true}, slices.Repeat([]string{"a", "b"}, 300)...) // too many pairs for Exchange
+			// These are too many task pairs for Exchange.
+			a, b, places := twoHosts(t, &streets{pipes: true}, slices.Repeat([]string{"a", "b"}, 300)...)
 			defer a.stop()
 			defer b.stop()
 			ax, errA := a.Trunks(attempt, "a", places)

@@ -1,6 +1,6 @@
 package wire
 
-// Value is one state of an address, as the version that runs declares it.
+// Value is one state of an address, as the running version declares it.
 type Value struct {
 	Name    string `json:"name"`
 	Type    string `json:"type,omitempty"`
@@ -31,7 +31,7 @@ type TimerEdit struct {
 	NewDue int64  `json:"newDue,omitempty"` // 0 cancels the message
 }
 
-// Erased names a value that is to go, as backends know it.
+// Erased identifies a value to delete, by its state ID and key in the backend.
 type Erased struct {
 	State uint16 `json:"state"`
 	Key   []byte `json:"key"`

@@ -40,7 +40,7 @@ func TestControlMessagesSurviveTheWire(t *testing.T) {
 	}
 }
 
-// fill sets every field of a struct to something.
+// fill sets every field of a struct to a non-zero value.
 func fill(v reflect.Value) {
 	for i := range v.NumField() {
 		switch f := v.Field(i); f.Kind() {
@@ -65,7 +65,7 @@ func fill(v reflect.Value) {
 		case reflect.Pointer:
 			f.Set(reflect.New(f.Type().Elem()))
 			fill(f.Elem())
-		case reflect.Interface: // stays in its process
+		case reflect.Interface: // never sent
 		default:
 			panic("a field of another kind: " + v.Type().Field(i).Name)
 		}

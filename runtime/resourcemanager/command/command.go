@@ -1,7 +1,8 @@
-// Package command has a platform start and stop TaskManagers, by commands that its user writes: for Nomad, YARN, Mesos or systemd.
+// Package command starts and stops TaskManagers with user-supplied commands, for platforms such as
+// Nomad, YARN, Mesos or systemd.
 //
-// It hides templates and how commands run: without a shell, within the time of the call, and with what they write in the log. What
-// the contract asks for beyond, such as that nothing is started twice, is the commands' to keep.
+// Commands run without a shell, are bounded by the call's context, and have their output logged.
+// They must meet the rest of the Driver contract themselves, such as never starting a name twice.
 package command
 
 import (
@@ -20,16 +21,16 @@ import (
 )
 
 const (
-	// maxOutputBytes of what a command writes are kept: its last words say what went wrong.
+	// maxOutputBytes is how much of the end of a command's output is kept, where errors appear.
 	maxOutputBytes = 4 << 10
-	// outputDelay is how long a command that has ended may leave its output open, to what it has started.
+	// outputDelay is how long a command's children may keep its output open after it exits.
 	outputDelay = time.Second
 )
 
 // Config says which commands a Driver runs.
 type Config struct {
-	// Start and Stop are words, with spaces between and quotes around those that have some. In both {name} is that of the
-	// TaskManager, and {slots} how many it is to offer.
+	// Start and Stop are space-separated arguments; quote those that contain spaces. {name} expands
+	// to the TaskManager's name, and {slots} to its number of slots.
 	Start, Stop string
 	Slots       int
 	Log         *slog.Logger
@@ -44,7 +45,7 @@ type Driver struct {
 
 var _ resourcemanager.Driver = (*Driver)(nil)
 
-// New makes a Driver, or says which command is wrong.
+// New returns a Driver, or an error that names the invalid command.
 func New(config Config) (*Driver, error) {
 	d := &Driver{slots: strconv.Itoa(config.Slots), log: config.Log}
 	var err error
@@ -84,7 +85,6 @@ func (d *Driver) run(ctx context.Context, template []string, name string) error 
 	return nil
 }
 
-// tail keeps the end of what is written to it.
 type tail struct{ text []byte }
 
 func (t *tail) Write(b []byte) (int, error) {
@@ -95,12 +95,11 @@ func (t *tail) Write(b []byte) (int, error) {
 
 var placeholder = regexp.MustCompile(`\{[a-z]+\}`)
 
-// parse splits a template into words.
 func parse(template string) ([]string, error) {
 	var words []string
 	var word strings.Builder
 	var quote rune
-	begun := false // a word, which may be empty within quotes
+	begun := false // inside a word, which may be empty if quoted
 	for _, r := range template {
 		switch {
 		case r == quote:

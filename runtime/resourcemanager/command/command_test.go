@@ -24,7 +24,7 @@ func driver(t *testing.T, log *strings.Builder, start, stop string) *command.Dri
 	return d
 }
 
-// A platform is a folder here, where a folder for each TaskManager says that it runs.
+// The platform is a directory, with a subdirectory for each running TaskManager.
 func TestADriverOfCommandsKeepsTheContract(t *testing.T) {
 	drivertest.Run(t, func(t *testing.T) drivertest.Platform {
 		dir := t.TempDir()
@@ -82,7 +82,7 @@ func TestACommandThatHangsEndsWithItsCall(t *testing.T) {
 	defer cancel()
 	ended := make(chan error)
 	go func() { ended <- d.Start(ctx, "tm") }()
-	if _, err := os.ReadFile(began); err != nil { // returns when it runs
+	if _, err := os.ReadFile(began); err != nil { // blocks until the command runs
 		t.Fatal(err)
 	}
 	cancel()

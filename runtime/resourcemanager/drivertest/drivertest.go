@@ -1,6 +1,5 @@
-// Package drivertest is the conformance suite that every resourcemanager.Driver passes unchanged.
-//
-// It hides nothing, and owns the TaskManagers that it starts, which need not be real ones.
+// Package drivertest is the conformance suite for resourcemanager.Driver. It owns the TaskManagers
+// that it starts, which may be fakes.
 package drivertest
 
 import (
@@ -12,17 +11,17 @@ import (
 	"github.com/weir-run/weir/runtime/resourcemanager"
 )
 
-// Platform is where a driver starts TaskManagers, seen from beside it.
+// Platform lets the suite observe a driver's TaskManagers independently of the driver.
 type Platform struct {
-	// Open makes another driver of the platform.
+	// Open returns a new driver for the platform.
 	Open func() resourcemanager.Driver
-	// Await returns when the TaskManager of a name runs, or when none does.
+	// Await blocks until the named TaskManager is running, or stopped if running is false.
 	Await func(name string, running bool)
-	// Begun is how many TaskManagers of a name have ever begun.
+	// Begun returns how many times the named TaskManager has started.
 	Begun func(name string) int
 }
 
-// Run holds a driver to the contract; open makes a platform on which nothing runs.
+// Run checks a driver against the contract. open must return an empty platform.
 func Run(t *testing.T, open func(t *testing.T) Platform) {
 	for _, test := range []struct {
 		name string

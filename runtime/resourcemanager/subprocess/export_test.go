@@ -1,4 +1,4 @@
 package subprocess
 
-// Hasten has a Driver kill at once what does not end.
+// Hasten removes the grace period before SIGKILL.
 func (d *Driver) Hasten() { d.patience = 0 }

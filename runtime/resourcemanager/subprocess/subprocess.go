@@ -1,9 +1,8 @@
-// Package subprocess starts and stops TaskManagers as processes of this host.
+// Package subprocess starts and stops TaskManagers as local processes.
 //
-// It hides how a process is found again: by the file that it holds locked while it lives, with its process id inside. So there is
-// one of a name at most, and a Driver that is made after its maker died stops what the one before has started. Ids are used again by
-// other processes, so a file that nobody holds is emptied: what stands in one that is held is its holder's. Processes outlive their
-// Driver; who wants them gone stops them.
+// Each process locks a file that contains its PID. So at most one runs per name, and a later Driver
+// can stop the processes of an earlier one. PIDs are reused, so an unlocked file is truncated, and
+// a PID in a locked file is always the holder's. Processes outlive their Driver unless stopped.
 package subprocess
 
 import (
@@ -24,44 +23,45 @@ import (
 )
 
 const (
-	// killAfter is how long a process may take to end before it is killed: as long as orchestrators give it.
+	// killAfter is the grace period before SIGKILL, the same as orchestrators allow.
 	killAfter = 30 * time.Second
-	// lookAgain is the pause between two looks at a process of which nothing tells that it has begun or ended.
+	// lookAgain is the interval for polling whether a process has started or exited.
 	lookAgain = 20 * time.Millisecond
-	// maxLockBytes bounds what is read of a lock file: a process id.
+	// maxLockBytes limits the read of a lock file, which holds only a PID.
 	maxLockBytes = 32
 )
 
 // Config says what a Driver starts.
 type Config struct {
-	// Command makes what runs the TaskManager of a name. Its output has to be a file, because it may outlive this process.
+	// Command returns the command for the named TaskManager. Its output must go to a file, because
+	// it may outlive this process.
 	Command func(name string) *exec.Cmd
-	// Lock is the file that it locks, and writes its process id into.
+	// Lock returns the path of the file that the TaskManager locks and writes its PID to.
 	Lock func(name string) string
 }
 
 // Driver is a resourcemanager.Driver.
 type Driver struct {
 	config   Config
-	patience time.Duration // before it kills
+	patience time.Duration // grace period before SIGKILL
 	mutex    sync.Mutex    // guards children
 	children map[string]int
 }
 
 var _ resourcemanager.Driver = (*Driver)(nil)
 
-// New makes a Driver, which finds what one before it has started.
+// New returns a Driver, which also finds the processes of earlier Drivers.
 func New(config Config) *Driver {
 	return &Driver{config: config, patience: killAfter, children: map[string]int{}}
 }
 
-// Start returns when the process has its lock, or has ended without.
+// Start returns when the process holds its lock, or has exited without it.
 func (d *Driver) Start(ctx context.Context, name string) error {
 	if _, running, err := d.find(name); running || err != nil || ctx.Err() != nil {
 		return errors.Join(err, ctx.Err())
 	}
 	cmd := d.config.Command(name)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // an interrupt from the terminal is for this process, which may stop it
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a terminal interrupt must reach only this process
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start a process: %w", err)
 	}
@@ -69,7 +69,7 @@ func (d *Driver) Start(ctx context.Context, name string) error {
 	d.mutex.Lock()
 	d.children[name] = pid
 	d.mutex.Unlock()
-	if err := cmd.Process.Release(); err != nil { // its end is looked at by its id
+	if err := cmd.Process.Release(); err != nil { // reap waits for it by PID
 		return fmt.Errorf("start a process: %w", err)
 	}
 	return wait(ctx, func() (bool, error) {
@@ -81,7 +81,7 @@ func (d *Driver) Start(ctx context.Context, name string) error {
 	})
 }
 
-// Stop returns when the process has ended. One that does not end in time is killed.
+// Stop returns when the process has exited. It kills the process after killAfter.
 func (d *Driver) Stop(ctx context.Context, name string) error {
 	var told int
 	var deadline time.Time
@@ -90,7 +90,7 @@ func (d *Driver) Stop(ctx context.Context, name string) error {
 		switch {
 		case !running || err != nil:
 			return true, err
-		case pid == 0: // it is about to write its id
+		case pid == 0: // it is about to write its PID
 		case pid != told:
 			told, deadline = pid, time.Now().Add(d.patience)
 			return false, d.send(name, pid, syscall.SIGTERM)
@@ -101,14 +101,14 @@ func (d *Driver) Stop(ctx context.Context, name string) error {
 	})
 }
 
-// send signals the process of a name, and no other that has got its id since: a handle of a process stays with it, so that one which
-// is still there after the handle was made is who the handle is of.
+// send signals the named process, and never one that has reused its PID. A handle stays bound to
+// one process, so it is the right one if the name still has that PID after the handle is opened.
 func (d *Driver) send(name string, pid int, signal syscall.Signal) error {
 	process, err := os.FindProcess(pid)
 	if err != nil {
 		return fmt.Errorf("find process %d: %w", pid, err)
 	}
-	defer process.Release() // it was only a handle
+	defer process.Release() // frees only the handle
 	if holder, running, err := d.find(name); holder != pid || !running || err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (d *Driver) send(name string, pid int, signal syscall.Signal) error {
 	return nil
 }
 
-// find is the process of a name: a child of this one, or whoever has the lock.
+// find returns the named process: a child of this one, or else the holder of the lock.
 func (d *Driver) find(name string) (pid int, running bool, err error) {
 	d.mutex.Lock()
 	pid, running = d.children[name]
@@ -131,7 +131,7 @@ func (d *Driver) find(name string) (pid int, running bool, err error) {
 	return locked(d.config.Lock(name))
 }
 
-// reap says whether a child has ended, and forgets it then.
+// reap reports whether a child has exited, and if so forgets it.
 func (d *Driver) reap(name string) (status int, ended bool) {
 	d.mutex.Lock()
 	defer d.mutex.Unlock()
@@ -144,7 +144,7 @@ func (d *Driver) reap(name string) (status int, ended bool) {
 	return how.ExitStatus(), true
 }
 
-// locked says whether a process holds a file locked, and which: 0 when it has not written that yet.
+// locked reports whether a file is locked, and the holder's PID, or 0 if not yet written.
 func locked(path string) (pid int, held bool, err error) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -153,7 +153,7 @@ func locked(path string) (pid int, held bool, err error) {
 	if err != nil {
 		return 0, false, fmt.Errorf("find process: %w", err)
 	}
-	defer file.Close() // it lets go of the lock
+	defer file.Close() // releases the lock
 	switch err := syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); {
 	case err == nil:
 		return 0, false, file.Truncate(0)
@@ -170,7 +170,6 @@ func locked(path string) (pid int, held bool, err error) {
 	return pid, true, nil
 }
 
-// wait looks until something has come to pass.
 func wait(ctx context.Context, done func() (bool, error)) error {
 	again := time.NewTicker(lookAgain)
 	defer again.Stop()

@@ -18,13 +18,13 @@ import (
 	"github.com/weir-run/weir/runtime/resourcemanager/subprocess"
 )
 
-// fake is the variable that makes this program a TaskManager: one of the kinds below, and the file that it locks.
+// fake is the variable that makes this binary a TaskManager. It holds a kind and a lock file.
 const fake = "FAKE_TASKMANAGER"
 
 const (
 	sound  = "sound"
-	deaf   = "deaf"   // to SIGTERM
-	broken = "broken" // ends before it has its lock
+	deaf   = "deaf"   // ignores SIGTERM
+	broken = "broken" // exits before it takes its lock
 )
 
 func TestMain(m *testing.M) {
@@ -50,7 +50,7 @@ func taskManager(kind, path string) int {
 	if errors.Join(err, openErr) != nil || syscall.Flock(int(lock.Fd()), syscall.LOCK_EX) != nil {
 		return 1
 	}
-	if left, err := io.ReadAll(lock); err != nil || len(left) > 0 { // who looks here before the next line would take it for this one's id
+	if left, err := io.ReadAll(lock); err != nil || len(left) > 0 { // a stale PID would be mistaken for this one's
 		return 8
 	}
 	if _, err := fmt.Fprintln(lock, os.Getpid()); err != nil {
@@ -72,7 +72,7 @@ type host struct {
 
 func newHost(t *testing.T) host {
 	h := host{t, t.TempDir()}
-	t.Cleanup(func() { // what a test leaves that has failed
+	t.Cleanup(func() { // stop the processes that a failed test leaves
 		left, err := filepath.Glob(h.lock("*"))
 		if err != nil {
 			t.Error(err)
@@ -109,7 +109,7 @@ func (h host) await(name string, running bool) {
 	}
 	defer file.Close()
 	how := syscall.LOCK_SH
-	if running { // Start has returned after it had its lock
+	if running { // Start returns only after the lock is held
 		how |= syscall.LOCK_NB
 	}
 	if err := syscall.Flock(int(file.Fd()), how); errors.Is(err, syscall.EWOULDBLOCK) != running {
@@ -143,7 +143,7 @@ func TestAProcessThatEndsAtOnceIsAnError(t *testing.T) {
 
 func TestTheIDOfAProcessThatIsGoneIsForgotten(t *testing.T) {
 	h := newHost(t)
-	if err := os.WriteFile(h.lock("tm"), fmt.Appendln(nil, os.Getpid()), 0o600); err != nil { // ids are used again: this one is ours by now
+	if err := os.WriteFile(h.lock("tm"), fmt.Appendln(nil, os.Getpid()), 0o600); err != nil { // simulate PID reuse
 		t.Fatal(err)
 	}
 	d := h.driver(sound)
