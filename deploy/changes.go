@@ -84,7 +84,7 @@ func (a *API) registerVerbs(api huma.API, c jobChanger) {
 	scale.Errors = append(scale.Errors, http.StatusUnprocessableEntity, http.StatusTooManyRequests)
 	huma.Register(api, scale, func(ctx context.Context, in *scaleInput) (*body[jobmanager.DeployedView], error) {
 		return bounded(ctx, func(ctx context.Context) (jobmanager.DeployedView, error) {
-			return c.Scale(ctx, in.Job, in.Body.Parallelism, jobmanager.DeployOptions{DryRun: in.DryRun})
+			return c.Scale(ctx, in.Job, in.Body.Parallelism, jobmanager.DeployOptions{DryRun: in.DryRun, Conditions: &callerOf(ctx).conditions})
 		})
 	})
 	huma.Register(api, verbOperation("divert", "Move a permanently rejected output record to the dead-letter topic"),

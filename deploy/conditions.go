@@ -27,11 +27,12 @@ var (
 	otherChanges = []string{"rollback-job", "rollback-to-job", "scale-job", "promote-shadow-job", "restore-job", "rollback-with-state-job", "delete-job"}
 )
 
-// receiptKeeper is an optional extension of Controller. It also checks the conditional.Request in the
-// context of each change.
+// receiptKeeper is an optional extension of Controller. It also checks the Conditions in the options
+// of each change.
 type receiptKeeper interface {
-	AwaitETag(ctx context.Context, job string) (etag string, earlier *jobmanager.DeployedView, _ error)
-	KeepResponse(ctx context.Context, job string, response jobmanager.DeployedView) error
+	AwaitReceipt(context.Context, *conditional.Request) (etag string, earlier *jobmanager.DeployedView, _ error)
+	KeepReceipt(context.Context, *conditional.Request, jobmanager.DeployedView) error
+	DeleteIf(context.Context, *conditional.Request) error
 }
 
 // changeQueue runs the conditional changes of each job one at a time. So the loser of a race gets 412
@@ -59,11 +60,10 @@ func (q *changeQueue) enter(ctx context.Context, job string) (leave func(), _ er
 
 // run calls change in its turn, if the request's preconditions hold. If the request repeats an
 // earlier one, it returns that response instead.
-func (q *changeQueue) run(ctx context.Context, r conditional.Request, change func(context.Context) error) (earlier *jobmanager.DeployedView, _ error) {
+func (q *changeQueue) run(ctx context.Context, r *conditional.Request, change func() error) (earlier *jobmanager.DeployedView, _ error) {
 	if q.controller == nil {
 		return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not take conditional changes")
 	}
-	ctx = conditional.With(ctx, r)
 	waiting, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
 	leave, err := q.enter(waiting, r.Job)
@@ -71,34 +71,34 @@ func (q *changeQueue) run(ctx context.Context, r conditional.Request, change fun
 		return nil, err
 	}
 	defer leave()
-	etag, earlier, err := q.controller.AwaitETag(waiting, r.Job)
+	etag, earlier, err := q.controller.AwaitReceipt(waiting, r)
 	if earlier != nil || err != nil {
 		return earlier, err
 	}
 	if err := r.Check(etag); err != nil && etag != "" { // a missing job is a 404, except for its creation
 		return nil, err
 	}
-	return nil, change(ctx)
+	return nil, change()
 }
 
 // deployOnce is run for a deployment of a job. content identifies the request's body.
 func (a *API) deployOnce(ctx context.Context, job string, dryRun bool, content []byte,
-	deploy func(context.Context) (jobmanager.DeployedView, error)) (view jobmanager.DeployedView, _ error) {
-	r := callerOf(ctx).conditions
+	deploy func(context.Context, *conditional.Request) (jobmanager.DeployedView, error)) (view jobmanager.DeployedView, _ error) {
+	r := new(callerOf(ctx).conditions)
 	r.Job, r.Digest = job, hashOf(r.Digest, string(content))
 	if dryRun {
 		r.Key = ""
 	}
-	earlier, err := a.changes.run(ctx, r, func(ctx context.Context) (err error) {
+	earlier, err := a.changes.run(ctx, r, func() (err error) {
 		if r.Key != "" { // the client will ask for the response again
 			ctx = context.WithoutCancel(ctx)
 		}
-		if view, err = deploy(ctx); err != nil || r.Key == "" {
+		if view, err = deploy(ctx, r); err != nil || r.Key == "" {
 			return err
 		}
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		if err = a.changes.controller.KeepResponse(ctx, job, view); err != nil && !view.Unchanged {
+		if err = a.changes.controller.KeepReceipt(ctx, r, view); err != nil && !view.Unchanged {
 			a.cfg.Log.Warn("cannot store the response to a deployment; a repeated request gets a shorter one", "job", job, "err", err)
 			return nil // its key was stored with the version
 		}
@@ -142,8 +142,8 @@ func (a *API) readConditions(hc huma.Context, next func(huma.Context)) {
 	case match == nil && noneMatch == nil:
 		next(hc)
 	default:
-		_, err = a.changes.run(hc.Context(), c.conditions, func(ctx context.Context) error {
-			next(huma.WithContext(hc, ctx))
+		_, err = a.changes.run(hc.Context(), &c.conditions, func() error {
+			next(hc)
 			return nil
 		})
 	}

@@ -110,6 +110,9 @@ func (a jobRoutes) register(api huma.API) {
 	}, func(ctx context.Context, in *JobPath) (*struct{}, error) {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
+		if c := &callerOf(ctx).conditions; c.IfMatch != nil || c.IfNoneMatch != nil {
+			return nil, answer(a.changes.controller.DeleteIf(ctx, c))
+		}
 		return nil, answer(a.controller.Delete(ctx, in.Job))
 	})
 }
@@ -137,10 +140,10 @@ func (a jobRoutes) deployDocument(request context.Context, in *deployInput) (non
 		job = a.asStored(ctx, job, in.RawBody)
 	}
 	if c := callerOf(ctx).conditions; c.IfMatch == nil && c.IfNoneMatch == nil && c.Key == "" {
-		return a.deploy(request, job, in)
+		return a.deploy(request, job, in, nil)
 	}
-	return a.deployOnce(request, job.Name, in.DryRun, in.RawBody, func(ctx context.Context) (jobmanager.DeployedView, error) {
-		return a.deploy(ctx, job, in)
+	return a.deployOnce(request, job.Name, in.DryRun, in.RawBody, func(ctx context.Context, c *jobmanager.Conditions) (jobmanager.DeployedView, error) {
+		return a.deploy(ctx, job, in, c)
 	})
 }
 
@@ -153,7 +156,7 @@ func (a *API) admit(ctx context.Context, name string, job *functions.Job, savepo
 }
 
 // deploy deploys an admitted job, whose name is its ID.
-func (a jobRoutes) deploy(request context.Context, job *functions.Job, in *deployInput) (none jobmanager.DeployedView, _ error) {
+func (a jobRoutes) deploy(request context.Context, job *functions.Job, in *deployInput, conditions *jobmanager.Conditions) (none jobmanager.DeployedView, _ error) {
 	ctx, cancel := context.WithTimeout(request, callTimeout)
 	defer cancel()
 	notes, err := a.names.checkNamesakes(ctx, job, in.Savepoint)
@@ -170,7 +173,7 @@ func (a jobRoutes) deploy(request context.Context, job *functions.Job, in *deplo
 	}
 	view, err := a.controller.Deploy(ctx, job, jobmanager.DeployOptions{
 		DryRun: in.DryRun, Savepoint: in.Savepoint, AllowNonRestoredState: in.AllowNonRestoredState,
-		AllowIncompatibleWorkflows: in.AllowIncompatibleWorkflows, CheckAll: in.CheckAll,
+		AllowIncompatibleWorkflows: in.AllowIncompatibleWorkflows, CheckAll: in.CheckAll, Conditions: conditions,
 	})
 	if view.Version == 1 {
 		view.Checked, view.Warnings = slices.Concat(view.Checked, notes), slices.Concat(view.Warnings, warnings)

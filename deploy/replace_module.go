@@ -42,19 +42,18 @@ func (a jobRoutes) registerReplaceModule(api huma.API) {
 				}
 				in.Digest = uploaded.Digest
 			}
-			return a.deployOnce(ctx, in.Job, in.DryRun, []byte(in.Digest), func(ctx context.Context) (jobmanager.DeployedView, error) {
-				return a.replace(ctx, in, replaceAttempts)
+			return a.deployOnce(ctx, in.Job, in.DryRun, []byte(in.Digest), func(ctx context.Context, c *conditional.Request) (jobmanager.DeployedView, error) {
+				return a.replace(ctx, in, *c, replaceAttempts)
 			})
 		})
 	})
 }
 
 // replace deploys the current definition with another module, on condition that it is still current.
-func (a jobRoutes) replace(request context.Context, in *replaceInput, attempts int) (none jobmanager.DeployedView, _ error) {
+func (a jobRoutes) replace(request context.Context, in *replaceInput, conditions conditional.Request, attempts int) (none jobmanager.DeployedView, _ error) {
 	ctx, cancel := context.WithTimeout(request, callTimeout)
 	defer cancel()
 	stored, etag, err := a.current(ctx, in.Job)
-	conditions := *conditional.From(ctx, in.Job)
 	if err == nil {
 		err = conditions.Check(etag)
 	}
@@ -70,10 +69,11 @@ func (a jobRoutes) replace(request context.Context, in *replaceInput, attempts i
 	if err := a.admit(ctx, in.Job, job, ""); err != nil {
 		return none, err
 	}
-	job.Name, conditions.IfMatch = stored.Name, []string{etag}
-	view, err := a.deploy(conditional.With(request, conditions), job, &deployInput{DeployQuery: in.DeployQuery})
+	unchanged := conditions
+	job.Name, unchanged.IfMatch = stored.Name, []string{etag}
+	view, err := a.deploy(request, job, &deployInput{DeployQuery: in.DeployQuery}, &unchanged)
 	if hasStatus(err, http.StatusPreconditionFailed) && attempts > 1 {
-		return a.replace(request, in, attempts-1)
+		return a.replace(request, in, conditions, attempts-1)
 	}
 	return view, err
 }

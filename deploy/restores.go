@@ -88,7 +88,7 @@ func (a restoreRoutes) register(api huma.API) {
 }
 
 func (a restoreRoutes) restore(ctx context.Context, in *RestoreQuery, r jobmanager.RestoreRequest) (jobmanager.RestoreView, error) {
-	r.DryRun, r.NewSnapshot, r.ErasedRecords = in.DryRun, in.NewSnapshot, in.ErasedRecords
+	r.DryRun, r.NewSnapshot, r.ErasedRecords, r.Conditions = in.DryRun, in.NewSnapshot, in.ErasedRecords, &callerOf(ctx).conditions
 	if a.modules != nil {
 		r.CheckModule = func(digest string) error {
 			_, err := a.modules.Get(digest)

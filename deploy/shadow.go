@@ -87,7 +87,7 @@ func (a shadowRoutes) promote(ctx context.Context, in *SwitchQuery) (*body[jobma
 		return shadowHandler(a, shadower.PromoteShadow)(ctx, &in.JobPath)
 	}
 	return within(ctx, switchTimeout(c.HasWorkflows(in.Job)), func(ctx context.Context) (jobmanager.DeployedView, error) {
-		return c.PromoteShadowWith(ctx, in.Job, in.options())
+		return c.PromoteShadowWith(ctx, in.Job, in.options(callerOf(ctx)))
 	})
 }
 

@@ -28,8 +28,8 @@ type SwitchQuery struct {
 	AllowNonRestoredState      bool `query:"allowNonRestoredState" doc:"Switch even if stored values or pending messages would be lost, or if the savepoint contains functions or ingresses that the job lacks."`
 }
 
-func (q *SwitchQuery) options() jobmanager.SwitchOptions {
-	return jobmanager.SwitchOptions{AllowIncompatibleWorkflows: q.AllowIncompatibleWorkflows, AllowNonRestoredState: q.AllowNonRestoredState}
+func (q *SwitchQuery) options(c *caller) jobmanager.SwitchOptions {
+	return jobmanager.SwitchOptions{AllowIncompatibleWorkflows: q.AllowIncompatibleWorkflows, AllowNonRestoredState: q.AllowNonRestoredState, Conditions: &c.conditions}
 }
 
 func switchTimeout(workflows bool) time.Duration {
@@ -42,7 +42,7 @@ func switchTimeout(workflows bool) time.Duration {
 // rollBack switches to a retained version, or to the previous one if version is 0.
 func rollBack(ctx context.Context, c checkedSwitcher, in *SwitchQuery, version int) (*body[jobmanager.JobView], error) {
 	return within(ctx, switchTimeout(c.HasWorkflows(in.Job)), func(ctx context.Context) (jobmanager.JobView, error) {
-		return c.RollbackWith(ctx, in.Job, version, in.options())
+		return c.RollbackWith(ctx, in.Job, version, in.options(callerOf(ctx)))
 	})
 }
 
@@ -58,7 +58,7 @@ func registerDryRuns(api huma.API, c checkedSwitcher) {
 		if c == nil {
 			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not plan changes")
 		}
-		options := in.options()
+		options := in.options(callerOf(ctx))
 		options.DryRun = true
 		return within(ctx, switchTimeout(c.HasWorkflows(in.Job)), func(ctx context.Context) (jobmanager.DeployedView, error) { return plan(ctx, options) })
 	}

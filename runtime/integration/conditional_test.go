@@ -1,7 +1,6 @@
 package integration_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-run/weir/internal/shared/conditional"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
@@ -25,7 +23,7 @@ func TestTheJobManagerChecksTheETagOfEveryChange(t *testing.T) {
 		next := startEcho(c)
 		first, _, _ := c.Jobs.AwaitETag(t.Context(), "job")
 		current := c.Deploy(next).ETag
-		stale := conditional.With(t.Context(), conditional.Request{Job: "job", IfMatch: []string{first}})
+		stale := &jobmanager.Conditions{Job: "job", IfMatch: []string{first}}
 		refused := func(_ any, err error) {
 			t.Helper()
 			if p, ok := errors.AsType[*router.Problem](err); !ok || p.Status != http.StatusPreconditionFailed {
@@ -36,24 +34,24 @@ func TestTheJobManagerChecksTheETagOfEveryChange(t *testing.T) {
 			}
 		}
 		older := c.Job("job", "v1", 2, "t/echo")
-		refused(c.Jobs.Deploy(stale, older, jobmanager.DeployOptions{}))
-		refused(c.Jobs.Scale(stale, "job", 1, jobmanager.DeployOptions{}))
-		refused(c.Jobs.Rollback(stale, "job"))
-		refused(c.Jobs.Restore(stale, "job", jobmanager.RestoreRequest{}))
+		refused(c.Jobs.Deploy(t.Context(), older, jobmanager.DeployOptions{Conditions: stale}))
+		refused(c.Jobs.Scale(t.Context(), "job", 1, jobmanager.DeployOptions{Conditions: stale}))
+		refused(c.Jobs.RollbackWith(t.Context(), "job", 0, jobmanager.SwitchOptions{Conditions: stale}))
+		refused(c.Jobs.Restore(t.Context(), "job", jobmanager.RestoreRequest{Conditions: stale}))
 		startShadow(t, c, older)
-		refused(c.Jobs.PromoteShadow(stale, "job"))
+		refused(c.Jobs.PromoteShadowWith(t.Context(), "job", jobmanager.SwitchOptions{Conditions: stale}))
 		if _, err := c.Jobs.Cancel(t.Context(), "job"); err != nil {
 			t.Fatal(err)
 		}
-		refused(nil, c.Jobs.Delete(stale, "job"))
+		refused(nil, c.Jobs.DeleteIf(t.Context(), stale))
 	})
 }
 
-func withKey(t *testing.T, key string) context.Context {
-	return conditional.With(t.Context(), conditional.Request{Job: "job", Key: key})
+func withKey(key string) *jobmanager.Conditions {
+	return &jobmanager.Conditions{Job: "job", Key: key}
 }
 
-// No test here calls KeepResponse for a new version, as if the JobManager had crashed before that.
+// No test here calls KeepReceipt for a new version, as if the JobManager had crashed before that.
 func TestAnIdempotencyKeyIsStoredAndRevertedWithItsVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
@@ -72,12 +70,12 @@ func TestAnIdempotencyKeyIsStoredAndRevertedWithItsVersion(t *testing.T) {
 		deploy := func(key string, tasks int) error {
 			job := c.Job("job", "v1", tasks, "t/counter")
 			job.Restart.Strategy = "none"
-			_, err := c.Jobs.Deploy(withKey(t, key), job, jobmanager.DeployOptions{})
+			_, err := c.Jobs.Deploy(t.Context(), job, jobmanager.DeployOptions{Conditions: withKey(key)})
 			return err
 		}
 		want := func(key string, version int) {
 			t.Helper()
-			_, earlier, err := c.Jobs.AwaitETag(withKey(t, key), "job")
+			_, earlier, err := c.Jobs.AwaitReceipt(t.Context(), withKey(key))
 			if err != nil || (earlier == nil) != (version == 0) || earlier != nil && (earlier.Version != version || earlier.ETag == "") {
 				t.Fatalf("key %s has the response %+v, want version %d: %v", key, earlier, version, err)
 			}
@@ -105,7 +103,7 @@ func TestAnIdempotencyKeyIsStoredAndRevertedWithItsVersion(t *testing.T) {
 		want("fails", 0)
 
 		for i := range 49 {
-			if err := c.Jobs.KeepResponse(withKey(t, fmt.Sprint(i)), "job", jobmanager.DeployedView{Version: 2}); err != nil {
+			if err := c.Jobs.KeepReceipt(t.Context(), withKey(fmt.Sprint(i)), jobmanager.DeployedView{Version: 2}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -7,13 +7,21 @@ import (
 	"github.com/weir-run/weir/internal/shared/conditional"
 )
 
+// Conditions holds the preconditions and the idempotency key of a request that changes a job.
+type Conditions = conditional.Request
+
 // AwaitETag returns a job's entity tag after any deployment in progress, or "" if there is no such
-// job. If the control API's request in ctx repeats an earlier one, it also returns the response.
+// job. earlier is always nil; see AwaitReceipt.
 func (m Manager) AwaitETag(ctx context.Context, job string) (etag string, earlier *DeployedView, _ error) {
+	return m.AwaitReceipt(ctx, &Conditions{Job: job})
+}
+
+// AwaitReceipt is AwaitETag, and also returns the response that is stored under c.Key, if any.
+func (m Manager) AwaitReceipt(ctx context.Context, c *Conditions) (etag string, earlier *DeployedView, _ error) {
 	if err := errors.Join(m.jobs.CheckReady(), m.leader.Check(ctx)); err != nil {
 		return "", nil, err
 	}
-	h := m.jobs.Get(job)
+	h := m.jobs.Get(c.Job)
 	if h == nil {
 		return "", nil, nil
 	}
@@ -22,16 +30,30 @@ func (m Manager) AwaitETag(ctx context.Context, job string) (etag string, earlie
 		return "", nil, nil
 	}
 	if err == nil {
-		earlier, err = r.Response(conditional.From(ctx, job))
+		earlier, err = r.Response(c)
 	}
 	return r.ETag(), earlier, err
 }
 
-// KeepResponse stores the response to the control API's request in ctx, under its idempotency key.
-func (m Manager) KeepResponse(ctx context.Context, job string, response DeployedView) error {
-	h, err := m.jobs.Find(job)
+// KeepReceipt stores the response to a request under c.Key.
+func (m Manager) KeepReceipt(ctx context.Context, c *Conditions, response DeployedView) error {
+	h, err := m.jobs.Find(c.Job)
 	if err != nil {
 		return err
 	}
-	return h.KeepResponse(ctx, response)
+	return h.KeepResponse(ctx, c, response)
+}
+
+// KeepResponse stores nothing, because it has no idempotency key. Use KeepReceipt.
+func (m Manager) KeepResponse(ctx context.Context, job string, response DeployedView) error {
+	return m.KeepReceipt(ctx, &Conditions{Job: job}, response)
+}
+
+// DeleteIf is Delete for the job c.Job, if the preconditions hold.
+func (m Manager) DeleteIf(ctx context.Context, c *Conditions) error {
+	h, err := m.jobs.Find(c.Job)
+	if err != nil {
+		return err
+	}
+	return h.Delete(ctx, c)
 }

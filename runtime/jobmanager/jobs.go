@@ -243,11 +243,7 @@ func (m Manager) DismissWarnings(ctx context.Context, name string) (JobView, err
 
 // Delete removes a job that is not running, with its versions, state and checkpoints.
 func (m *Manager) Delete(ctx context.Context, name string) error {
-	h, err := m.jobs.Find(name)
-	if err != nil {
-		return err
-	}
-	return h.Delete(ctx)
+	return m.DeleteIf(ctx, &Conditions{Job: name})
 }
 
 // Divert moves the record that suspended a job to the dead-letter topic, in the transaction of its

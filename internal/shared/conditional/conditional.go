@@ -1,13 +1,12 @@
 // Package conditional defines the entity tags of jobs, and the preconditions (RFC 9110, section 13)
 // and idempotency key of a request that changes a job's definition.
 //
-// A Request travels in the context from the control API to the job's master, which checks it in the
-// turn that accepts the change. So every kind of change has the same atomic check.
+// The control API passes a Request with each change, and the job's master checks it in the turn
+// that accepts the change. So every kind of change has the same atomic check.
 package conditional
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -44,21 +43,6 @@ type Request struct {
 	IfMatch, IfNoneMatch []string
 	// Key is a hash of the Idempotency-Key, or empty. Digest is a hash of what the request asks for.
 	Key, Digest string
-}
-
-type contextKey struct{}
-
-// With returns a context that carries r.
-func With(ctx context.Context, r Request) context.Context {
-	return context.WithValue(ctx, contextKey{}, &r)
-}
-
-// From returns the Request in ctx, or nil if there is none for that job.
-func From(ctx context.Context, job string) *Request {
-	if r, ok := ctx.Value(contextKey{}).(*Request); ok && r.Job == job {
-		return r
-	}
-	return nil
 }
 
 // Check returns an error unless the preconditions hold. etag is empty if the job does not exist.

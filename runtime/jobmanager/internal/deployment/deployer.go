@@ -95,6 +95,8 @@ type DeployOptions struct {
 	AllowIncompatibleWorkflows bool
 	// CheckAll checks every value of a large job for losses, instead of a sample.
 	CheckAll bool
+	// Conditions, if set, must hold when the job accepts the change.
+	Conditions *conditional.Request
 	// shadow is set if the version only runs as a shadow, so it cannot harm the job's state.
 	shadow bool
 	// scales is the version being rescaled, or 0.
@@ -110,9 +112,10 @@ func ForShadow() DeployOptions { return DeployOptions{DryRun: true, shadow: true
 
 // SwitchOptions changes what a rollback or the promotion of a shadow does.
 type SwitchOptions struct {
-	AllowIncompatibleWorkflows bool // as in DeployOptions
-	AllowNonRestoredState      bool // likewise
-	DryRun                     bool // return the plan and change nothing
+	AllowIncompatibleWorkflows bool                 // as in DeployOptions
+	AllowNonRestoredState      bool                 // likewise
+	DryRun                     bool                 // return the plan and change nothing
+	Conditions                 *conditional.Request // as in DeployOptions
 }
 
 // Deploy creates a job or a new version of one.
@@ -121,7 +124,7 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		return api.DeployedView{}, err
 	}
 	current, err := d.Jobs.Record(ctx, job.Name)
-	if err := cmp.Or(err, conditional.From(ctx, job.Name).Check(current.ETag())); err != nil {
+	if err := cmp.Or(err, options.Conditions.Check(current.ETag())); err != nil {
 		return api.DeployedView{}, err
 	}
 	if options.Savepoint != "" {
@@ -163,14 +166,14 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 	}
 	defer release()
 	if current == nil {
-		return d.create(ctx, plan)
+		return d.create(ctx, plan, options.Conditions)
 	}
 	deleted := status.Error(status.Conflict, "deploy-in-progress", "the job was deleted during the deployment", "deploy again to create it")
 	h, err := d.Jobs.Find(job.Name)
 	if err != nil {
 		return api.DeployedView{}, deleted
 	}
-	deployed, err := h.Deploy(ctx, plan.view, func(r *registry.Record) (*registry.Version, error) {
+	deployed, err := h.Deploy(ctx, plan.view, options.Conditions, func(r *registry.Record) (*registry.Version, error) {
 		err := options.outdated(r)
 		if err == nil && (plan.next.Number <= r.Latest() || !plan.current(r)) {
 			err = status.Error(status.Conflict, "deploy-in-progress", "another deployment of this job came first", "check the job with weir jobs, then deploy again")
@@ -206,13 +209,13 @@ func (d *Deployer) reserve(job *functions.Job, exists bool) (func(), error) {
 // createLimit bounds the write of a job's first record, including the storage's retries.
 const createLimit = time.Minute
 
-func (d *Deployer) create(ctx context.Context, plan *plan) (api.DeployedView, error) {
+func (d *Deployer) create(ctx context.Context, plan *plan, request *conditional.Request) (api.DeployedView, error) {
 	if plan.savepoint != nil {
 		if err := plan.savepoint.Sync(ctx, d.Storage); err != nil {
 			return api.DeployedView{}, err
 		}
 	}
-	h, err := d.register(ctx, plan.next, plan.from, plan.view)
+	h, err := d.register(ctx, plan.next, plan.from, request, plan.view)
 	if err != nil {
 		return api.DeployedView{}, err
 	}
@@ -224,7 +227,7 @@ func (d *Deployer) CreateFork(ctx context.Context, fork *functions.Job, names *f
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit)
 	defer cancel()
 	version := wire.Version{Number: 1, Job: *fork, Dictionary: names.Extend(fork), Shadow: &shadow.Target{}}
-	h, err := d.register(ctx, &registry.Version{Version: version, CreatedAt: time.Now(), KnowsCompatibility: true}, &from, api.DeployedView{})
+	h, err := d.register(ctx, &registry.Version{Version: version, CreatedAt: time.Now(), KnowsCompatibility: true}, &from, nil, api.DeployedView{})
 	if err == nil {
 		d.Jobs.Add(h)
 	}
@@ -232,7 +235,7 @@ func (d *Deployer) CreateFork(ctx context.Context, fork *functions.Job, names *f
 }
 
 // register writes a job's first record. The caller must add the job to the directory.
-func (d *Deployer) register(ctx context.Context, first *registry.Version, from *registry.Origin, response api.DeployedView) (*master.Handle, error) {
+func (d *Deployer) register(ctx context.Context, first *registry.Version, from *registry.Origin, request *conditional.Request, response api.DeployedView) (*master.Handle, error) {
 	above, err := d.Registry.Vacate(ctx, first.Job.Name)
 	if errors.Is(err, checkpoint.ErrExists) && d.Leader.Elected {
 		return nil, d.pickUp(ctx, first.Job.Name, err)
@@ -242,7 +245,7 @@ func (d *Deployer) register(ctx context.Context, first *registry.Version, from *
 	}
 	r := registry.NewRecord(newUID(), above, first, from)
 	response.ETag = r.ETag()
-	r.AddReceipt(conditional.From(ctx, r.Name), response)
+	r.AddReceipt(request, response)
 	r.Releases = d.Masters.Reaper.Unreleased(r.Name)
 	if first.Shadow != nil { // round 0 is complete, and no task starts
 		r.Desired, r.Discard, r.Exhausted = lifecycle.WantCanceled, true, true
@@ -281,7 +284,7 @@ func newUID() string {
 // Promote deploys a shadow's version, provided that the job still runs the one that was forked.
 func (d *Deployer) Promote(ctx context.Context, spec *registry.Shadow, options SwitchOptions) (api.DeployedView, error) {
 	return d.Deploy(ctx, &spec.Next, DeployOptions{
-		promotes: spec, DryRun: options.DryRun,
+		promotes: spec, DryRun: options.DryRun, Conditions: options.Conditions,
 		AllowIncompatibleWorkflows: options.AllowIncompatibleWorkflows, AllowNonRestoredState: options.AllowNonRestoredState,
 	})
 }

@@ -53,7 +53,7 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, 
 	}
 	carry, _ := d.planOffsets(ctx, planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
 	defer h.MakeRoom(ctx, &older.Job)()
-	return h.Deploy(ctx, view, func(r *registry.Record) (*registry.Version, error) {
+	return h.Deploy(ctx, view, options.Conditions, func(r *registry.Record) (*registry.Version, error) {
 		target, err := rollbackTarget(r, version)
 		if err == nil && r.Current != planned.Current {
 			err = status.Error(status.Conflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")

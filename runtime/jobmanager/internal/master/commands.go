@@ -53,8 +53,7 @@ func (h *Handle) Restart(ctx context.Context) error {
 }
 
 // Delete removes a job that is not running and has no unpublished output.
-func (h *Handle) Delete(ctx context.Context) error {
-	request := conditional.From(ctx, h.Name)
+func (h *Handle) Delete(ctx context.Context, request *conditional.Request) error {
 	return h.change(ctx, func(ctx context.Context, j *master) error {
 		if err := request.Check(j.store.Record().ETag()); err != nil {
 			return err
@@ -126,8 +125,8 @@ func (h *Handle) LogHoldup(limit time.Duration) {
 
 // Deploy rolls out a version, and returns planned with the outcome filled in. The master calls
 // choose with its record, so that a plan made from an earlier record can be refused.
-func (h *Handle) Deploy(ctx context.Context, planned api.DeployedView, choose func(*registry.Record) (*registry.Version, error)) (api.DeployedView, error) {
-	done, request := make(chan changed, 1), conditional.From(ctx, h.Name)
+func (h *Handle) Deploy(ctx context.Context, planned api.DeployedView, request *conditional.Request, choose func(*registry.Record) (*registry.Version, error)) (api.DeployedView, error) {
+	done := make(chan changed, 1)
 	h.post(func(ctx context.Context, j *master) error {
 		next, err := choose(j.store.Record())
 		if err := cmp.Or(request.Check(j.store.Record().ETag()), err); err != nil {

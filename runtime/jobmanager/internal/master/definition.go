@@ -27,9 +27,8 @@ func (h *Handle) SettledRecord(ctx context.Context) (*registry.Record, error) {
 	}
 }
 
-// KeepResponse stores the response to the request in ctx.
-func (h *Handle) KeepResponse(ctx context.Context, response api.DeployedView) error {
-	request := conditional.From(ctx, h.Name)
+// KeepResponse stores the response to a request.
+func (h *Handle) KeepResponse(ctx context.Context, request *conditional.Request, response api.DeployedView) error {
 	return h.change(ctx, func(ctx context.Context, j *master) error {
 		if j.life.Done() {
 			return status.UnknownJob(h.Name)

@@ -25,7 +25,7 @@ type RestoreCheck func(*registry.Record, *checkpoint.Manifest, *registry.Version
 // Restore deploys the version of a restore point together with its state and input positions. The
 // state that it replaces becomes a restore point too. check may refuse the record, or adjust the
 // version. If the version fails to start, both the version and the state are reverted.
-func (h *Handle) Restore(ctx context.Context, restore *registry.Restore, check RestoreCheck) (api.DeployedView, error) {
+func (h *Handle) Restore(ctx context.Context, restore *registry.Restore, request *conditional.Request, check RestoreCheck) (api.DeployedView, error) {
 	checkpoint := restore.Checkpoint
 	point, release, err := h.OpenPoint(ctx, checkpoint)
 	if err != nil {
@@ -33,7 +33,7 @@ func (h *Handle) Restore(ctx context.Context, restore *registry.Restore, check R
 	}
 	defer release()
 	defer h.MakeRoom(ctx, &point.Version.Job)()
-	done, request := make(chan changed, 1), conditional.From(ctx, h.Name)
+	done := make(chan changed, 1)
 	h.post(func(ctx context.Context, j *master) error {
 		r, target, current := j.store.Record(), point.Version, *j.store.Version()
 		// States have the names that they had then, even if they were dropped or migrated since.

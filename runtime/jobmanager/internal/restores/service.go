@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/conditional"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
@@ -51,6 +52,7 @@ type Request struct {
 	ErasedRecords string
 	// CheckModule, if set, returns an error unless a module is stored and intact.
 	CheckModule func(digest string) error
+	Conditions  *conditional.Request // as in DeployOptions
 }
 
 func refuse(format string, args ...any) error {
@@ -253,7 +255,7 @@ func (s *Service) commit(ctx context.Context, h *master.Handle, p *planned) (api
 		}
 	}
 	restore := &registry.Restore{Checkpoint: then.Manifest.Number, ErasedRecords: p.view.ErasedRecords, Input: p.input}
-	return h.Restore(ctx, restore, func(r *registry.Record, m *checkpoint.Manifest, v *registry.Version) error {
+	return h.Restore(ctx, restore, p.Conditions, func(r *registry.Record, m *checkpoint.Manifest, v *registry.Version) error {
 		erasedSince := m != nil && before.Manifest != nil && !slices.Equal(m.Erasures, before.Manifest.Erasures)
 		if erasedSince || r.Version(r.Current).Deployed() != before.Record.Version(before.Record.Current).Deployed() {
 			return status.Error(status.Conflict, "deploy-in-progress", "the job changed during the restore", "check its version with weir jobs, then try again")
