@@ -209,6 +209,7 @@ docs: build ## run every command of the README and of docs, and compare what it 
 .PHONY: reference
 reference: metrics ## regenerate the reference pages and the schema of module.yaml; `make test` compares them
 	go test -count=1 ./cmd/weir -run 'TestReferencePagesAreCurrent|TestSchemaReferencesAreCurrent' -rewrite
+	go test -count=1 ./tools/internal/repo -run TestCodePagesAreCurrent -rewrite
 
 .PHONY: metrics
 metrics: ## write docs/reference/metrics.md from the declarations in the code; `make test` compares it

@@ -1,68 +1,52 @@
 package repo_test
 
 import (
+	"flag"
 	"os"
-	"regexp"
+	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/tools/internal/repo"
+	"github.com/weir-run/weir/tools/internal/repo/codetable"
 )
 
-// The source has the names of errors and warnings, and their pages have the explanations. This test
-// compares the names in both directions.
-func TestErrorsAndWarningsMatchTheirPages(t *testing.T) {
-	source := productSource(t)
-	for _, page := range []struct {
-		name, entry string
-		raisedBy    []string // what precedes a code in the source
-	}{
-		{"errors.md", `(?m)^### (\S+)$`, []string{`Error\(status\.\w+, "`, `Problem\(\w*http\.Status\w+, "`}},
-		{"warnings.md", "(?m)^\\| `([a-z-]+)` \\|", []string{`\.[wW]arn\("`, `Warning\{Code: "`, `\[weir:`}},
+var rewrite = flag.Bool("rewrite", false, "write the pages of errors and warnings")
+
+func TestCodePagesAreCurrent(t *testing.T) {
+	for source, render := range map[string]func(codetable.Table) string{
+		codetable.Errors: codetable.Table.ErrorsPage, codetable.Warnings: codetable.Table.WarningsPage,
 	} {
-		text, err := os.ReadFile("../../../docs/reference/" + page.name)
+		path := filepath.Join("..", "..", "..", source)
+		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		listed := submatches(page.entry, string(text))
-		for code := range listed {
-			if !strings.Contains(source, code+`"`) && !strings.Contains(source, code+"]") {
-				t.Errorf("%s lists %s, which the source does not have", page.name, code)
+		table, err := codetable.Parse(text)
+		if err != nil {
+			t.Fatalf("%s: %v", source, err)
+		}
+		page, want := strings.TrimSuffix(path, ".yaml")+".md", render(table)
+		if *rewrite {
+			if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
+				t.Fatal(err)
 			}
 		}
-		for _, prefix := range page.raisedBy {
-			raised := submatches(prefix+`([a-z]+(?:-[a-z]+)+)["\]]`, source)
-			if len(raised) == 0 {
-				t.Errorf("no code in the source follows %s", prefix)
-			}
-			for code := range raised {
-				if !listed[code] {
-					t.Errorf("%s does not explain %s", page.name, code)
-				}
-			}
+		if got, err := os.ReadFile(page); err != nil || string(got) != want {
+			t.Errorf("%s differs from its table: edit %s, and run this test with -rewrite, or make reference", filepath.Base(page), source)
 		}
 	}
 }
 
-func submatches(pattern, text string) map[string]bool {
-	found := map[string]bool{}
-	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
-		found[match[1]] = true
-	}
-	return found
-}
-
-func productSource(t *testing.T) string {
-	tree, err := repo.Load("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	code, other := regexp.MustCompile(`\.(go|ts|rs)$`), regexp.MustCompile(`^(tools|bench|examples)/|_test\.go|/test`)
-	var source strings.Builder
-	for _, f := range tree.Files {
-		if code.MatchString(f.Path) && !other.MatchString(f.Path) {
-			source.Write(f.Text)
+func TestABadTableOfCodesIsRefused(t *testing.T) {
+	for entries, want := range map[string]string{
+		"{code: a, advice: x}, {code: a, advice: y}": "a is declared twice",
+		"{code: a}":                   "a has no advice",
+		"{code: Bad_Name, advice: x}": "lowercase words",
+		"{code: a, advice: x, causes: [{titles: [t]}]}": "lacks titles or advice",
+		"{code: a, advice: x, statuses: [404]}":         "unknown field",
+	} {
+		if _, err := codetable.Parse([]byte("- codes: [" + entries + "]")); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", entries, err, want)
 		}
 	}
-	return source.String()
 }

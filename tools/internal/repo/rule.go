@@ -29,6 +29,7 @@ func Rules() []Rule {
 		{"names", "packages and files are named after what they hold", names},
 		{"habits", "no init but in guests, no skipped test or open TODO without an issue", habits},
 		{"format", "Go source is formatted by gofmt", format},
+		{"codes", "each error and warning is declared in docs/reference/errors.yaml or warnings.yaml, as the source uses it", codes},
 		{"links", "relative links and their anchors resolve", links},
 		{"words", "tracked files hold nothing of the machine they were written on, and refer to nothing outside", words},
 	}

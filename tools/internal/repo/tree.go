@@ -32,8 +32,8 @@ type File struct {
 // GoFile is a parsed Go file.
 type GoFile struct {
 	*ast.File
-	Set       *token.FileSet
-	Test      bool // a _test.go file
+	Set       *token.FileSet // shared by the files of a Tree
+	Test      bool           // a _test.go file
 	Generated bool
 }
 
@@ -52,12 +52,12 @@ func Load(root string) (*Tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	tree := &Tree{Root: root}
+	tree, set := &Tree{Root: root}, token.NewFileSet()
 	for _, name := range names {
 		if strings.HasPrefix(name, ownFaults) {
 			continue
 		}
-		f, err := load(root, name)
+		f, err := load(set, root, name)
 		if err != nil {
 			return nil, err
 		}
@@ -114,7 +114,7 @@ func walk(root string) ([]string, error) {
 }
 
 // load returns nil for a file that is binary, not regular, or gone from the work tree.
-func load(root, name string) (*File, error) {
+func load(set *token.FileSet, root, name string) (*File, error) {
 	full := filepath.Join(root, filepath.FromSlash(name))
 	info, err := os.Lstat(full)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
@@ -132,7 +132,6 @@ func load(root, name string) (*File, error) {
 	}
 	f := &File{Path: name, Text: text}
 	if strings.HasSuffix(name, ".go") && !underTestdata(name) {
-		set := token.NewFileSet()
 		parsed, err := parser.ParseFile(set, name, text, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return nil, fmt.Errorf("parse %s: %w", name, err)

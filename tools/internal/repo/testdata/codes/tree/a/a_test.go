@@ -1,0 +1,5 @@
+package a
+
+import "github.com/weir-run/weir/status"
+
+var _ = status.Error(status.Conflict, "only-tested", "")

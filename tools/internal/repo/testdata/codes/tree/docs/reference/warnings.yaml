@@ -1,0 +1,6 @@
+- text: "# Warnings"
+  codes:
+    - code: known
+      advice: Text.
+    - code: unused
+      advice: Text.

@@ -1,0 +1,3 @@
+package functions
+
+type Warning struct{ Code string }

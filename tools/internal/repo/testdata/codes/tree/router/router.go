@@ -1,0 +1,6 @@
+package router
+
+type Problem struct {
+	Type, Title string
+	Status      int
+}

@@ -1,0 +1,1 @@
+run.warn("from-rust", text);

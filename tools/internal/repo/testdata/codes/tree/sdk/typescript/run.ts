@@ -1,0 +1,1 @@
+console.warn("[weir:from-typescript] text");
