@@ -1,5 +1,5 @@
-// Package lifecycle is the state machine of a job, and its restart strategies. It has no I/O, clock
-// or goroutines.
+// Package lifecycle is the state machine of a job, and its restart strategies. It also decides which
+// operations may overlap: see [Machine.Admit]. It has no I/O, clock or goroutines.
 //
 // The job's master passes an Event and the current Facts to Machine.Step, and performs the returned
 // Actions in order. An action that can fail reports its success with another event, so the machine

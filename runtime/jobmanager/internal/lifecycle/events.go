@@ -1,11 +1,12 @@
 package lifecycle
 
-// Facts are the inputs to a transition that other components own.
+// Facts are the inputs to a transition or an admission that other components own.
 type Facts struct {
 	// From the job record.
-	Desired Desired
-	Discard bool // a cancel may drop unpublished output
-	Refused bool // a broker has permanently refused a committed record
+	Desired       Desired
+	Discard       bool // a cancel may drop unpublished output
+	Refused       bool // a broker has permanently refused a committed record
+	RecordInDoubt bool // its last write has failed
 
 	// From the latest manifest. The others are false unless LogKnown is set.
 	LogKnown     bool // the log was read, and no write is in doubt
@@ -13,14 +14,21 @@ type Facts struct {
 	Final        bool // the last attempt ended cleanly
 	Unpublished  bool // it lists outboxes
 	OtherVersion bool // its version is not the record's current one
+	HasRun       bool // tasks of the job have used its checkpoint
+	Replaying    bool // a restore has kept input left to replay
 
-	Asleep     bool // the job has scaled to zero, and nothing has woken it
-	Blocked    bool // the job has never run, and an upstream job is not complete
-	Publishing bool // the running attempt has unpublished outboxes
-	Unresolved bool // start offsets are not in a checkpoint yet
-	Takeover   bool // tasks of a previous leader are being collected or adopted
-	Deployment bool // a caller is waiting for a deployment
-	Attempted  bool // the latest attempt ran that deployment's version
+	Asleep       bool // the job has scaled to zero, and nothing has woken it
+	Blocked      bool // the job has never run, and an upstream job is not complete
+	Publishing   bool // the running attempt has unpublished outboxes
+	Unresolved   bool // start offsets are not in a checkpoint yet
+	Takeover     bool // tasks of a previous leader are being collected or adopted
+	Deployment   bool // a caller is waiting for a deployment
+	Attempted    bool // the latest attempt ran that deployment's version
+	Restoring    bool // a restore is requested, and not complete
+	Warming      bool // other TaskManagers prefetch the state
+	Stalled      bool // something keeps the attempt from starting
+	Saving       bool // a savepoint is in progress
+	SavepointDue bool // its checkpoint is not committed yet
 }
 
 // Event is an input of the machine.

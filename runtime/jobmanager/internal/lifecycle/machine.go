@@ -59,9 +59,6 @@ func (m *Machine) Blocked() bool { return m.phase == Idle && m.state == Created 
 // Finishing reports whether a final checkpoint is in progress.
 func (m *Machine) Finishing() bool { return m.afterFinal != none }
 
-// Flushing reports whether a cancel is waiting for committed output to be published.
-func (m *Machine) Flushing() bool { return m.flushing }
-
 // Draining reports whether the JobManager is shutting down.
 func (m *Machine) Draining() bool { return m.draining }
 

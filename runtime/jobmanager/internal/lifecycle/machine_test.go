@@ -9,7 +9,10 @@ import (
 )
 
 // TestScripts runs the scripts in testdata/lifecycle.txt, which describes their format.
-func TestScripts(t *testing.T) {
+func TestScripts(t *testing.T) { runScripts(t) }
+
+// runScripts returns the end of each script, by its name.
+func runScripts(t *testing.T) map[string]scripted {
 	text, err := os.ReadFile("testdata/lifecycle.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -33,6 +36,7 @@ func TestScripts(t *testing.T) {
 		}
 		ends[name] = s
 	}
+	return ends
 }
 
 type scripted struct {
@@ -40,14 +44,18 @@ type scripted struct {
 	facts   Facts
 }
 
-func (s *scripted) step(input []string) string {
-	for _, change := range input[1:] {
+func (s *scripted) change(changes []string) {
+	for _, change := range changes {
 		if desired, ok := strings.CutPrefix(change, "want="); ok {
 			s.facts.Desired = Desired(desired)
 		} else {
 			reflect.ValueOf(&s.facts).Elem().FieldByName(change[1:]).SetBool(change[0] == '+')
 		}
 	}
+}
+
+func (s *scripted) step(input []string) string {
+	s.change(input[1:])
 	actions := s.machine.Step(Event(input[0]), s.facts)
 	result := fmt.Sprintf("%s %s %v", s.machine.Phase(), s.machine.State(), actions)
 	if s.machine.Done() {

@@ -20,32 +20,21 @@ import (
 
 // End starts to stop, pause or cancel the job.
 func (h *Handle) End(ctx context.Context, to lifecycle.Desired) error {
-	return h.change(ctx, func(ctx context.Context, j *master) error { return j.end(ctx, to, false) })
+	return h.operate(ctx, lifecycle.OpStop, func(ctx context.Context, j *master) error { return j.end(ctx, to, false) })
 }
 
 // Resume starts a job that is not running.
 func (h *Handle) Resume(ctx context.Context) error {
 	defer h.MakeRoom(ctx, h.Spec())()
-	return h.change(ctx, func(ctx context.Context, j *master) error {
-		if !j.life.Inactive() || j.takeover != nil {
-			return status.Error(status.Conflict, "job-running", "the job is already running", fmt.Sprintf("job %s is %s", j.name, j.life.State()))
-		}
-		return j.resume(ctx)
-	})
+	return h.operate(ctx, lifecycle.OpResume, func(ctx context.Context, j *master) error { return j.resume(ctx) })
 }
 
 // Restart starts a new attempt.
 func (h *Handle) Restart(ctx context.Context) error {
 	defer h.MakeRoom(ctx, h.Spec())()
-	return h.change(ctx, func(ctx context.Context, j *master) error {
+	return h.operate(ctx, lifecycle.OpRestart, func(ctx context.Context, j *master) error {
 		if j.life.Phase() == lifecycle.Idle {
 			return j.resume(ctx)
-		}
-		if j.life.Flushing() {
-			return canceling()
-		}
-		if j.store.Record().Desired != lifecycle.WantRunning {
-			return status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "restart it after it has stopped; see weir jobs")
 		}
 		j.events.note(eventlog.Restart, "requested by a user")
 		return j.fire(ctx, lifecycle.Restart)
@@ -55,15 +44,8 @@ func (h *Handle) Restart(ctx context.Context) error {
 // Delete removes a job that is not running and has no unpublished output.
 func (h *Handle) Delete(ctx context.Context, request *conditional.Request) error {
 	return h.change(ctx, func(ctx context.Context, j *master) error {
-		if err := request.Check(j.store.Record().ETag()); err != nil {
+		if err := cmp.Or(request.Check(j.store.Record().ETag()), j.gate.refusal(lifecycle.OpDelete)); err != nil {
 			return err
-		}
-		if !j.life.Inactive() || j.life.State() == lifecycle.Running || j.life.State() == lifecycle.Sleeping || j.takeover != nil {
-			return status.Error(status.Conflict, "job-running", "the job is running", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.Record().Name, j.life.State()))
-		}
-		if j.saver.saving != nil {
-			return status.Error(status.Conflict, "savepoint-in-progress", "a savepoint of the job is in progress",
-				fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job after it completes", j.saver.saving.savepoint.Name, j.name))
 		}
 		if err := j.alive(ctx); j.life.Done() {
 			return nil
@@ -98,7 +80,7 @@ func (h *Handle) Divert(ctx context.Context, lane string) error {
 
 // CancelDiscarding starts to cancel the job without publishing its output.
 func (h *Handle) CancelDiscarding(ctx context.Context) error {
-	return h.change(ctx, func(ctx context.Context, j *master) error {
+	return h.operate(ctx, lifecycle.OpStop, func(ctx context.Context, j *master) error {
 		r := *j.store.Record()
 		r.Desired, r.Discard = lifecycle.WantCanceled, true
 		if err := j.save(ctx, &r); err != nil {
@@ -168,7 +150,7 @@ func (h *Handle) FreeState(ctx context.Context, state functions.StateKey, by str
 // Migrations returns the states that a function of the running version migrates to others.
 func (h *Handle) Migrations(ctx context.Context, function functions.TypeName) ([]string, error) {
 	return ask(ctx, h, func(j *master) ([]string, error) {
-		if err := settledVersion(j, "the previous version may still write values; migrate the state after the change completes"); err != nil {
+		if err := j.gate.refusal(lifecycle.OpRetireState); err != nil {
 			return nil, err
 		}
 		spec, err := j.handle.Function(function)
@@ -226,7 +208,7 @@ func (h *Handle) StartRound(ctx context.Context, target *shadow.Target) error {
 }
 
 func freeStateName(ctx context.Context, j *master, state functions.StateKey, by string) (ids []uint16, inUse, err error) {
-	if err := settledVersion(j, "the previous version may still write values; drop the state after the change completes"); err != nil {
+	if err := j.gate.refusal(lifecycle.OpRetireState); err != nil {
 		return nil, nil, err
 	}
 	r := *j.store.Record()
@@ -251,17 +233,6 @@ func freeStateName(ctx context.Context, j *master, state functions.StateKey, by 
 			fmt.Sprintf("job %s has never declared state %q of %s", j.name, state.State, state.Function))
 	}
 	return ids, nil, nil
-}
-
-// settledVersion returns an error if the job is stopped, or another version may still be running.
-func settledVersion(j *master, advice string) error {
-	if rests := j.status.stoppedProblem(); rests != nil {
-		return rests
-	}
-	if j.rollout.change != nil || j.store.Manifest() == nil || j.store.Manifest().Version != j.store.Record().Current {
-		return status.Error(status.Conflict, "deploy-in-progress", "another change to this job is in progress", advice)
-	}
-	return nil
 }
 
 // RecordEdit durably adds an event to the job's history. It also logs it, because the history is
@@ -336,9 +307,4 @@ func (h *Handle) HoldOpen(ctx context.Context) (release func(), err error) {
 		case <-time.After(SettlePoll):
 		}
 	}
-}
-
-// canceling rejects a request that needs another checkpoint of a job that is being canceled.
-func canceling() error {
-	return status.Error(status.Conflict, "deploy-in-progress", "the job is being canceled", "try again after it has stopped; see weir jobs")
 }

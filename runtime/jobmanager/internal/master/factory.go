@@ -125,11 +125,13 @@ func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 		status: &jobStatus{handle: h, store: store, life: life, tasks: tasks, epochs: epochs, events: events, outages: outages, unwatched: map[destinationPath]string{}},
 	}
 	j := h.master
+	j.gate = &gate{facts: j.facts, status: j.status, saver: j.saver}
+	j.rollout.gate = j.gate
 	j.paused = &pausedRuns{handle: h, store: store, pinned: pinned}
 	j.status.paused = j.paused
 	j.spares = newSpares(env, store, pinned, life, alarm)
 	j.rollout.spares, j.status.spares = j.spares, j.spares
-	j.sleeper = &sleeper{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, saver: j.saver, driver: j}
+	j.sleeper = &sleeper{handle: h, store: store, life: life, events: events, status: j.status, gate: j.gate, driver: j}
 	j.yielder = &yielder{sleeper: j.sleeper, tasks: tasks}
 	j.upstream = &upstreamGate{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, driver: j}
 	h.holds.Store(r.Sleep != nil) // until the log has been read

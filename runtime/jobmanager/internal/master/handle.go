@@ -185,6 +185,16 @@ func (h *Handle) change(ctx context.Context, do func(context.Context, *master) e
 	return h.env.Leader.Check(ctx) // a new leader may have read the job before this change
 }
 
+// operate is change for an operation that the admission table may refuse.
+func (h *Handle) operate(ctx context.Context, op lifecycle.Operation, do func(context.Context, *master) error) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error {
+		if err := j.gate.refusal(op); err != nil {
+			return err
+		}
+		return do(ctx, j)
+	})
+}
+
 // await waits for the result of a deployment, which continues if ctx ends.
 func (h *Handle) await(ctx context.Context, done <-chan changed) (api.DeployedView, error) {
 	c, err := reply(ctx, h, done)

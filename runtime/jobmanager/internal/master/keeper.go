@@ -42,17 +42,10 @@ func replacedVersions(s *jobstore.Store, next *checkpoint.Manifest) []checkpoint
 	return pending
 }
 
-// settled reports whether the job runs or rests, with no change in progress.
-func (j *master) settled() bool {
-	m := j.store.Manifest()
-	return (j.life.Steady() || j.life.Phase() == lifecycle.Idle) && !j.life.Done() && j.rollout.change == nil &&
-		hasRun(m) && !j.store.Record().AwaitsRestore(m) && !j.store.RecordInDoubt()
-}
-
 // advancePoints creates and expires restore points after each turn.
 func (j *master) advancePoints(ctx context.Context) error {
 	k, r, m := &j.keeper, j.store.Record(), j.store.Manifest()
-	if k.writing || !j.settled() || j.store.Version().Shadow != nil || !j.reached(k.notBefore) {
+	if k.writing || !j.gate.allows(lifecycle.OpUpkeep) || j.store.Version().Shadow != nil || !j.reached(k.notBefore) {
 		return nil
 	}
 	if next := r.NextUnkept(m); next != nil {
@@ -107,7 +100,7 @@ func (j *master) savePoints(ctx context.Context, change func(*registry.Record)) 
 	}
 	r := *j.store.Record()
 	change(&r)
-	if j.settled() {
+	if j.gate.allows(lifecycle.OpUpkeep) {
 		r.Points, r.Restoring = points.Prune(r.Points, j.store.Version().Job.PointPolicy(), time.Now()), nil
 	}
 	removed := func(p registry.Point) bool { return r.Point(p.Checkpoint) == nil }

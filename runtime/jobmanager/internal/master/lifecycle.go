@@ -34,14 +34,17 @@ func (j *master) notify(ctx context.Context, e lifecycle.Event) {
 }
 
 func (j *master) facts() lifecycle.Facts {
-	r, c := j.store.Record(), j.rollout.change
+	r, m, c, s := j.store.Record(), j.store.Manifest(), j.rollout.change, j.saver.saving
 	f := lifecycle.Facts{
-		Desired: r.Desired, Discard: r.Discard, Refused: r.Refused != nil,
+		Desired: r.Desired, Discard: r.Discard, Refused: r.Refused != nil, RecordInDoubt: j.store.RecordInDoubt(),
 		Publishing: j.epochs.coordinator != nil && j.epochs.coordinator.Publishing(),
 		Unresolved: !j.epochs.starts.open(), Takeover: j.takeover != nil, Deployment: c != nil,
 		Asleep: j.sleeper.asleep(), Blocked: needsRegroup(j.store) || j.upstream.blocked(),
+		Restoring: c != nil && c.restore != nil || r.Restoring != nil && (m == nil || r.AwaitsRestore(m)),
+		Warming:   j.rollout.warming != nil, Stalled: j.events.waitingFor != "", Saving: s != nil, SavepointDue: s != nil && s.manifest == nil,
 	}
-	if m := j.store.Manifest(); m != nil {
+	if m != nil {
+		f.HasRun, f.Replaying = hasRun(m), len(m.Replay.Files) > 0
 		f.LogKnown, f.Empty, f.Final, f.Unpublished = true, m.Number == 0, m.Final, manifests.HasUnpublished(m)
 		f.OtherVersion, f.Attempted = !j.store.RunsCurrent(m), c != nil && c.attempted(r, m)
 	}

@@ -39,6 +39,7 @@ type master struct {
 	continues bool  // the log that was read last has checkpoints of the current version
 
 	life     *lifecycle.Machine
+	gate     *gate
 	restarts lifecycle.RestartStrategy
 	excused  outageRestarts
 	alarm    *alarm

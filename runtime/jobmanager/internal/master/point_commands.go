@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/points"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -44,7 +44,7 @@ func (h *Handle) InspectPoints(ctx context.Context) (*Info, error) {
 		switch next := j.store.Record().NextUnkept(j.store.Manifest()); {
 		case next == nil || j.rollout.change != nil || time.Now().Before(j.keeper.notBefore):
 			return true, nil
-		case j.keeper.writing || j.takeover != nil:
+		case j.keeper.writing || !j.gate.allows(lifecycle.OpKeepPoint):
 			return false, nil
 		default:
 			return false, j.retryPoints(j.keepLater(ctx, *next))
@@ -84,7 +84,7 @@ func (h *Handle) KeepPoint(ctx context.Context, c *points.Content) error {
 	var log *checkpoint.Log
 	err := h.changeWhen(ctx, func(_ context.Context, j *master) (bool, error) {
 		log = j.store.Log()
-		return !j.epochs.sweeper.Busy() && j.takeover == nil, nil
+		return !j.epochs.sweeper.Busy() && j.gate.allows(lifecycle.OpKeepPoint), nil
 	})
 	if err == nil {
 		err = log.Verify(ctx, c.Manifest, false)
@@ -108,14 +108,14 @@ func (h *Handle) KeepPoint(ctx context.Context, c *points.Content) error {
 // DeletePoints removes the selected restore points. A later sweep deletes their files.
 func (h *Handle) DeletePoints(ctx context.Context, why string, selected func(registry.Point) bool) error {
 	return h.changeWhen(ctx, func(ctx context.Context, j *master) (bool, error) {
-		r, m, c := *j.store.Record(), j.store.Manifest(), j.rollout.change
+		r := *j.store.Record()
 		switch {
 		case j.keeper.writing:
 			return false, nil
 		case !slices.ContainsFunc(r.Points, selected):
 			return true, nil
-		case c != nil && c.restore != nil || r.Restoring != nil && (m == nil || r.AwaitsRestore(m)):
-			return true, status.Error(status.Conflict, "deploy-in-progress", "the job is being restored", "try again after the restore of job "+j.name+" has ended")
+		case !j.gate.allows(lifecycle.OpDeletePoint):
+			return true, j.gate.refusal(lifecycle.OpDeletePoint)
 		}
 		err := j.savePoints(ctx, func(r *registry.Record) { r.Points = slices.DeleteFunc(slices.Clone(r.Points), selected) })
 		for _, p := range r.Points {

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/points"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
@@ -41,7 +42,7 @@ func (h *Handle) ReplacePoint(ctx context.Context, file string, next registry.Po
 func (h *Handle) SweepBefore(ctx context.Context, number uint64) error {
 	done := make(chan error, 1)
 	err := h.change(ctx, func(ctx context.Context, j *master) error {
-		if _, claimed := j.store.Claimed(); !claimed || !j.settled() || j.epochs.sweeper.Busy() {
+		if _, claimed := j.store.Claimed(); !claimed || !j.gate.allows(lifecycle.OpUpkeep) || j.epochs.sweeper.Busy() {
 			done <- nil
 			return nil
 		}

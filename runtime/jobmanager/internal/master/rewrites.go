@@ -97,9 +97,8 @@ func (j *master) advanceRewrites(ctx context.Context) error {
 	j.rewrites = slices.DeleteFunc(j.rewrites, func(r *rewriteRequest) bool { return r.caller.Err() != nil })
 	phase, m := j.life.Phase(), j.store.Manifest()
 	restoring := m != nil && j.store.Record().AwaitsRestore(m) && phase == lifecycle.Idle && j.life.State() != lifecycle.Failed
-	stuck := (phase == lifecycle.Requesting || phase == lifecycle.Deploying) && j.events.waitingFor != ""
 	switch {
-	case len(j.rewrites) == 0 && !restoring || j.takeover != nil || j.life.Done():
+	case len(j.rewrites) == 0 && !restoring || !j.gate.allows(lifecycle.OpEdit):
 	case j.life.Inactive():
 		err := j.reread(ctx)
 		if err == nil {
@@ -113,10 +112,9 @@ func (j *master) advanceRewrites(ctx context.Context) error {
 			return j.sleeper.wake(ctx, "its state was changed")
 		}
 		return err
-	case j.rollout.change != nil || j.saver.saving != nil && j.saver.saving.manifest == nil || j.store.Record().Desired != lifecycle.WantRunning:
 	case j.life.Steady() && time.Now().Before(j.nextRewrite()):
 		j.alarm.wakeBy(j.nextRewrite())
-	case j.life.Steady() || stuck:
+	default:
 		j.rewritten = time.Now()
 		return j.fire(ctx, lifecycle.Restart)
 	}

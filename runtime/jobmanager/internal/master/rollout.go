@@ -31,6 +31,7 @@ type rollout struct {
 	alarm  *alarm
 	starts *startGate
 	spares *spares
+	gate   *gate
 
 	change    *change   // the deployment in progress, or nil
 	warming   *warming  // the warm-up in progress, or nil
@@ -108,12 +109,8 @@ type changed struct {
 // deploy starts a deployment. If only modules differ, they are swapped at a barrier; any other
 // change restarts the job from a final checkpoint.
 func (r *rollout) deploy(next *registry.Version, restore *registry.Restore, planned api.DeployedView, request *conditional.Request, done chan<- changed) rolloutStep {
-	if r.change != nil {
-		done <- changed{err: status.Error(status.Conflict, "deploy-in-progress", "another change to this job is in progress", "wait for it, or cancel the job")}
-		return stepNone
-	}
-	if r.life.State() == lifecycle.Cancelling || r.life.Flushing() {
-		done <- changed{err: canceling()}
+	if err := r.gate.refusal(lifecycle.OpDeploy); err != nil {
+		done <- changed{err: err}
 		return stepNone
 	}
 	release, err := r.env.Quotas.Reserve(r.handle.Name, quotas.UsageOf(&next.Job, true)) // held even if the caller leaves
@@ -323,7 +320,7 @@ func (r *rollout) attemptEnded() rolloutStep {
 
 // move restarts the job so that its tasks get other slots, unless another change is in progress.
 func (r *rollout) move(why string) rolloutStep {
-	if !r.life.Steady() || r.change != nil || r.warming != nil {
+	if !r.gate.allows(lifecycle.OpMove) {
 		return stepNone
 	}
 	r.events.note(eventlog.Moving, why)

@@ -128,9 +128,6 @@ func (v *saver) write(ctx context.Context, s *saving) error {
 		return !s.manifest.Sent && strings.HasPrefix(section.Name, wire.SendSection)
 	}
 	m := *s.manifest
-	if len(m.Replay.Files) > 0 {
-		return errors.New("the job is replaying its input after a restore; try again after weir jobs shows no replay")
-	}
 	facts.Savepoint(&m)
 	if err := s.savepoint.Write(ctx, v.env.Storage, &m, unsent); err != nil {
 		return err
@@ -209,7 +206,11 @@ func (h *Handle) Savepoint(ctx context.Context, name string, release func()) (*c
 			return nil
 		}
 		answer := func(a savingDone) { release(); done <- a }
-		if live, err := j.savable(ctx); err != nil {
+		live, err := j.life.Steady(), j.savable(ctx, lifecycle.OpSavepoint)
+		if err == nil && !live {
+			err = j.saver.checkStopped(ctx)
+		}
+		if err != nil {
 			answer(savingDone{err: err})
 		} else if j.saver.begin(ctx, name, live, answer) {
 			return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Savepoint: true, Quiesce: mayRefuse(j.store)}})

@@ -43,14 +43,13 @@ type driver interface {
 // the same exactly-once guarantee. The desired state stays "running". The record notes the sleep
 // only after that checkpoint, so a crash at any earlier point leaves the job awake.
 type sleeper struct {
-	handle  *Handle
-	store   *jobstore.Store
-	life    *lifecycle.Machine
-	events  *recorder
-	status  *jobStatus
-	rollout *rollout
-	saver   *saver
-	driver  driver
+	handle *Handle
+	store  *jobstore.Store
+	life   *lifecycle.Machine
+	events *recorder
+	status *jobStatus
+	gate   *gate
+	driver driver
 
 	quiet     *wire.Quiet // of the last checkpoint; nil if that had pending work
 	preparing bool        // between prepare and confirm
@@ -107,8 +106,7 @@ func (s *sleeper) nothingDue() bool {
 func (s *sleeper) undisturbed() bool {
 	job := &s.store.Version().Job
 	return job.ScalesToZero() && !job.Bounded() && (len(job.Ingresses) == 0 || s.handle.env.AwaitInput != nil) &&
-		s.life.Steady() && s.life.State() == lifecycle.Running && s.status.waitReason() == "" && !s.status.epochs.coordinator.Publishing() &&
-		s.rollout.change == nil && s.rollout.warming == nil && s.saver.saving == nil
+		s.gate.allows(lifecycle.OpSleep) && s.status.waitReason() == ""
 }
 
 // prepare starts holding calls if the job can sleep, and reports whether confirm must follow.

@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -192,27 +193,15 @@ func (j *master) removeDeleted(ctx context.Context) {
 	j.env.Reaper.Remove(ctx, j.store.Record())
 }
 
-// savable reports whether a savepoint needs a new checkpoint, or returns why none can be taken now.
-func (j *master) savable(ctx context.Context) (live bool, err error) {
-	if j.life.Done() {
-		return false, status.UnknownJob(j.name)
+// savable returns why an operation that takes a savepoint cannot start. A stopped job's log may have
+// to be read before that is known.
+func (j *master) savable(ctx context.Context, op lifecycle.Operation) error {
+	err := j.gate.refusal(op)
+	if err == nil {
+		err = j.alive(ctx)
 	}
-	if s := j.saver.saving; s != nil {
-		return false, status.Error(status.Conflict, "savepoint-in-progress", "another savepoint of this job is in progress",
-			fmt.Sprintf("savepoint %s of job %s is not complete yet; see weir savepoints list", s.savepoint.Name, j.name))
+	if err == nil && j.life.Phase() == lifecycle.Idle {
+		err = cmp.Or(j.reread(ctx), j.gate.refusal(op))
 	}
-	if err := j.alive(ctx); err != nil {
-		return false, err
-	}
-	switch {
-	case j.life.Steady() && j.store.Record().Desired == lifecycle.WantRunning && j.rollout.change == nil:
-		return true, nil
-	case j.life.Phase() != lifecycle.Idle:
-		return false, status.Error(status.Unavailable, "job-not-running", "the job is changing state",
-			fmt.Sprintf("job %s is %s and is being changed or restarted; try again when weir jobs %s shows it running", j.name, j.life.State(), j.name))
-	}
-	if err := j.reread(ctx); err != nil {
-		return false, err
-	}
-	return false, j.saver.checkStopped(ctx)
+	return err
 }

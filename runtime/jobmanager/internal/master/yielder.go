@@ -35,11 +35,10 @@ type yielder struct {
 func (y *yielder) condition() wire.YieldCondition {
 	s := y.sleeper
 	job, holds := &s.store.Version().Job, s.life.HasTasks() || s.life.Phase() == lifecycle.Waiting
-	changing := s.rollout.change != nil || s.saver.saving != nil || s.life.Draining() || s.store.Record().Desired != lifecycle.WantRunning
 	running := s.life.State() == lifecycle.Running
 	stalled := len(s.status.outages) > 0 && (!running || job.ScalesToZero()) || s.status.lastError != "" && !running
 	switch {
-	case changing || y.tasks.slotsOf != s.store.Attempt():
+	case y.tasks.slotsOf != s.store.Attempt() || !s.gate.allows(lifecycle.OpYield):
 	case holds && stalled:
 		return wire.InOutage
 	case s.fallingAsleep():
