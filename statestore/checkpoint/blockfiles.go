@@ -14,12 +14,12 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// blockFiles are open files and where the blocks of each key group are in them, in the order to be applied.
+// blockFiles holds open files and locates each key group's blocks, in the order to apply them.
 type blockFiles struct {
 	open   []io.Closer
-	memory [][]byte // of the blocks that join read, used again for the next key group: BenchmarkFold pays for it
+	memory [][]byte // buffers that join reuses for each key group; see BenchmarkFold
 	folder statestore.Folder
-	spare  *sync.Pool // takes memory in the end, as *[][]byte; nil: it is garbage
+	spare  *sync.Pool // if not nil, close returns memory to it, as *[][]byte
 	bases  map[functions.KeyGroup][]blockPlace
 	deltas map[functions.KeyGroup][]blockPlace
 
@@ -78,7 +78,7 @@ func (f *blockFiles) place(s *Snapshot, base bool, groups GroupSet) {
 func (f *blockFiles) close() error {
 	f.ahead.close()
 	if f.spare != nil {
-		memory := f.memory // alone, and not what f has beside it
+		memory := f.memory // a copy, so that the pool does not keep all of f alive
 		f.spare.Put(&memory)
 	}
 	var errs []error
@@ -98,8 +98,8 @@ func (f *blockFiles) since(group functions.KeyGroup, number uint64) []blockPlace
 	return places
 }
 
-// join reads a key group's blocks and joins them; nil when it has none, or nothing is left. The result is valid until the
-// next call.
+// join reads and combines a key group's blocks. It returns nil if no entry remains. The result is
+// valid until the next call.
 func (f *blockFiles) join(ctx context.Context, group functions.KeyGroup, join joiner) ([]byte, error) {
 	f.waited = 0
 	if err := ctx.Err(); err != nil || len(f.bases[group])+len(f.deltas[group]) == 0 {

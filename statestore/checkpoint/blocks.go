@@ -9,18 +9,19 @@ import (
 )
 
 const (
-	// blockBytes is how much of a file is written at a time: many pages, so that a system call is a small part of the cost.
+	// blockBytes is the size of one write, large enough to amortize the system call.
 	blockBytes = 512 << 10
-	// smallBytes is the memory that a file begins with, so that one of a few kilobytes, as a lone request makes, costs no
-	// more: with whole blocks an idle server collects garbage for every few requests.
+	// smallBytes is the initial buffer size. With a whole block for each small checkpoint, a nearly
+	// idle server would collect garbage every few requests.
 	smallBytes = 32 << 10
-	// directAlign is what offset, length and memory of a direct write are multiples of: the largest that devices ask for.
+	// directAlign aligns a direct write's offset, length and buffer. No device requires more.
 	directAlign = 4 << 10
 )
 
-// blockWriter writes a file in large blocks. A file of one block or less goes through the page cache. A larger one passes it
-// by (O_DIRECT, open(2)) where the file system can: nobody reads a checkpoint soon, pages for it cost 3 to 10 times the CPU of
-// the write itself, and they would push out those of a broker on the same machine. BenchmarkDirectoryCreate16MiB pays for it.
+// blockWriter writes a file in large blocks. A file larger than one block bypasses the page cache
+// (O_DIRECT) if the file system allows it: checkpoints are rarely read soon, caching costs 3 to 10
+// times the CPU of the write, and it would evict the pages of a broker on the same machine. See
+// BenchmarkDirectoryCreate16MiB.
 type blockWriter struct {
 	file   *os.File
 	blocks *sync.Pool // of *[]byte, whole blocks
@@ -28,22 +29,22 @@ type blockWriter struct {
 	whole  *[]byte // nil while small is enough
 	block  []byte  // small or whole, aligned
 	used   int
-	direct bool // writes pass the page cache by
-	full   bool // a block was written, so that direct says what the file system can
+	direct bool // writes bypass the page cache
+	full   bool // a whole block was written, so O_DIRECT has been tried
 }
 
 func newBlockWriter(blocks *sync.Pool) *blockWriter {
 	return &blockWriter{blocks: blocks, small: aligned(smallBytes)}
 }
 
-// aligned is memory for direct writes.
+// aligned allocates a buffer for direct writes.
 func aligned(size int) []byte {
 	room := make([]byte, size+directAlign)
 	skip := -int(uintptr(unsafe.Pointer(unsafe.SliceData(room)))) & (directAlign - 1)
 	return room[skip : skip+size : skip+size]
 }
 
-// reset begins a file, or, with nil, gives back what the last one took.
+// reset releases the previous file's block and starts a new file, which may be nil.
 func (w *blockWriter) reset(file *os.File) {
 	if w.whole != nil {
 		w.blocks.Put(w.whole)
@@ -51,7 +52,7 @@ func (w *blockWriter) reset(file *os.File) {
 	w.file, w.whole, w.block, w.used, w.direct, w.full = file, nil, w.small, 0, false, false
 }
 
-// grow goes on in a whole block.
+// grow switches from the small buffer to a whole block.
 func (w *blockWriter) grow() {
 	whole, ok := w.blocks.Get().(*[]byte)
 	if !ok {
@@ -63,7 +64,7 @@ func (w *blockWriter) grow() {
 	w.block = *whole
 }
 
-// Write takes p into the block, and writes the block when it is full.
+// Write buffers p, and writes each block that fills up.
 func (w *blockWriter) Write(p []byte) (int, error) {
 	taken := 0
 	for taken < len(p) {
@@ -88,7 +89,7 @@ func (w *blockWriter) Write(p []byte) (int, error) {
 	return taken, nil
 }
 
-// flush writes what is left. The end of a file that is no multiple of the alignment goes through the page cache.
+// flush writes the buffered bytes. An unaligned tail goes through the page cache.
 func (w *blockWriter) flush() error {
 	aligned := w.used &^ (directAlign - 1)
 	if w.direct && aligned > 0 {
@@ -113,7 +114,7 @@ func (w *blockWriter) write(b []byte) error {
 	if !w.direct || !errors.Is(err, syscall.EINVAL) {
 		return err
 	}
-	// It could be set, but this file system, or device, asks for more.
+	// O_DIRECT was accepted, but the file system or device has stricter requirements.
 	if err := w.buffered(); err != nil {
 		return err
 	}
@@ -121,7 +122,7 @@ func (w *blockWriter) write(b []byte) error {
 	return err
 }
 
-// buffered goes back to the page cache.
+// buffered turns direct writes off.
 func (w *blockWriter) buffered() error {
 	if !w.direct {
 		return nil

@@ -40,8 +40,8 @@ const (
 	// key, or 0 for all keys. The record applies while the job has the modules that Program identifies,
 	// and afterwards to the windows that start up to Start. Until is the job's version.
 	ChainTainted ChainKind = "tainted"
-	// ChainFailed: a firing that was not final has become a dead letter, so its way is unknown. This
-	// kind and the following ones apply for as long as ChainTainted.
+	// ChainFailed: a firing that was not final has become a dead letter, so its path is unknown.
+	// This kind and the following ones apply for as long as ChainTainted.
 	ChainFailed ChainKind = "failed"
 	// ChainLeads: results have reached Window through To. Number is the window.Obstacle that To causes.
 	ChainLeads ChainKind = "leads"

@@ -1,9 +1,10 @@
-// Package checkpoint keeps what a job needs to go on after a crash: snapshot files, and the manifest log that says which
-// of them count.
+// Package checkpoint stores what a job needs to recover from a crash: snapshot files, and the
+// manifest log that lists the committed ones.
 //
-// It hides formats, checksums, storage and retention. Its invariant: a manifest that can be read is complete, every file
-// it names exists with that length and checksum, and numbers are dense and never reused. The write of a manifest, by
-// create-if-absent, is the commit point of an epoch. It decides nothing: the coordinator (runtime/jobmanager) does.
+// It hides formats, checksums, storage and retention. Invariants: a readable manifest is complete,
+// every file that it lists exists with that length and checksum, and manifest numbers are
+// consecutive and never reused. Creating a manifest (create-if-absent) commits an epoch. All
+// decisions are left to the coordinator in runtime/jobmanager.
 package checkpoint
 
 import (
@@ -15,25 +16,25 @@ import (
 	"time"
 )
 
-// Storage is where files live. Names are flat or use '/', as in "jobs/ab12/manifest-0000000000000007". Calls are safe from several
-// goroutines. An extension point: storages are in this package (directory, memory) and in s3; checkpointtest is their suite.
+// Storage stores files. Names may contain '/', as in "jobs/ab12/manifest-0000000000000007".
+// Implementations must be safe for concurrent use and pass the checkpointtest suite.
 type Storage interface {
-	// Create makes name durable with what write writes, or does nothing: after a nil return the file survives a power
-	// loss, and it is never seen half written. ErrExists when the name is taken. Any other error leaves unclear
-	// whether the file exists.
+	// Create atomically stores the output of write under name. If it returns nil, the file survives
+	// a power loss. It returns ErrExists if the name is taken. After any other error, the file may
+	// or may not exist.
 	Create(ctx context.Context, name string, write func(io.Writer) error) error
-	// Open reads; ErrNotExist when there is no such file. ctx lasts until the file is closed: where reads go over a
-	// network, they end with it.
+	// Open opens a file, or returns ErrNotExist. ctx must last until the file is closed, because it
+	// also cancels reads over a network.
 	Open(ctx context.Context, name string) (File, error)
 	// List returns all names with the prefix, sorted.
 	List(ctx context.Context, prefix string) ([]string, error)
-	// Delete removes a file; a missing one is no error. A power loss may take back the last deletions in a directory.
+	// Delete removes a file if it exists. A power loss may undo a directory's latest deletions.
 	Delete(ctx context.Context, name string) error
-	// Sync makes durable what a directory shows, and not those below it: its deletions, and files whose Create has ended in doubt. It writes
-	// nothing. A missing one is no error.
+	// Sync makes a directory's entries durable, including deletions and files whose Create had an
+	// unknown outcome. It is not recursive, writes nothing, and ignores a missing directory.
 	Sync(ctx context.Context, directory string) error
-	// Refresh has Open and List find below a directory all that any process had created when it was called. Without it they may miss the newest,
-	// though no Create does.
+	// Refresh makes all files that any process has created below a directory visible to Open and
+	// List. Without it, they may miss recent files. Create always detects a taken name.
 	Refresh(ctx context.Context, directory string) error
 }
 
@@ -44,8 +45,8 @@ type File interface {
 	Size() int64
 }
 
-// ReadPieces is ReadAt of a File that comes in pieces: piece gives what is at a place below size, of which want bytes are missing, and may
-// give fewer or more.
+// ReadPieces implements ReadAt for a File that is fetched in pieces. piece returns bytes from an
+// offset below size, and may return fewer or more than want.
 func ReadPieces(b []byte, at int64, name string, size int64, piece func(at, want int64) ([]byte, error)) (int, error) {
 	if at < 0 {
 		return 0, fmt.Errorf("read %s: offset %d", name, at)
@@ -64,7 +65,7 @@ func ReadPieces(b []byte, at int64, name string, size int64, piece func(at, want
 	return n, nil
 }
 
-// CheckName refuses what is no name of a file. Elements that start with a dot are a storage's own.
+// CheckName rejects invalid file names. Elements that start with a dot are reserved.
 func CheckName(name string) error {
 	if !validName(name) {
 		return fmt.Errorf("file name %q: want elements separated by '/', none empty or starting with a dot", name)
@@ -87,39 +88,39 @@ func validName(name string) bool {
 var (
 	ErrExists   = errors.New("file already exists")
 	ErrNotExist = errors.New("file does not exist")
-	// ErrDamaged comes wrapped with the file's name and what is wrong with it. Nothing is guessed.
+	// ErrDamaged reports a corrupt file. It is wrapped with the file's name and the defect.
 	ErrDamaged = errors.New("damaged")
 	// ErrNewer reports a format written by a later version of Weir.
 	ErrNewer = errors.New("written by a newer version of weir")
 )
 
-// Manifest is one entry of a job's manifest log. JSON and a checksum line, with small files between them; version in Format.
+// Manifest is one entry of a job's manifest log. It is stored as JSON, inline files and a checksum
+// line.
 //
 // A new field needs a row in runtime/jobmanager/internal/facts/table.go. A savepoint can hold it if
 // its tag "savepoint" names a new feature, which releases without the field then refuse.
 type Manifest struct {
 	Format      int       `json:"format"`
-	Number      uint64    `json:"number"`          // dense, from 1; never reused. Also the number of the epoch it commits
-	Term        uint64    `json:"term"`            // the coordinator's reign
-	Claim       uint64    `json:"claim,omitempty"` // of the coordinator: two that began one term at once have different ones
-	Attempt     uint64    `json:"attempt"`         // of the tasks whose snapshot this is, or that start from it
+	Number      uint64    `json:"number"`          // consecutive from 1, never reused; also the epoch number
+	Term        uint64    `json:"term"`            // the coordinator's term
+	Claim       uint64    `json:"claim,omitempty"` // distinguishes coordinators that began the same term
+	Attempt     uint64    `json:"attempt"`         // of the tasks that took the snapshot, or start from it
 	UID         string    `json:"uid"`             // the job's
 	Job         string    `json:"job"`
 	Version     int       `json:"version"` // of the job, as deployed
 	KeyGroups   int       `json:"keyGroups"`
 	Parallelism int       `json:"parallelism"`
 	Time        time.Time `json:"time"`
-	Epoch       bool      `json:"epoch"`              // false: a term or attempt entry that repeats its predecessor
-	Final       bool      `json:"final,omitempty"`    // of a job that stopped: nothing runs after it
-	Sent        bool      `json:"sent,omitempty"`     // the at-least-once output that the snapshots hold is with its brokers
-	Bases       []FileRef `json:"bases"`              // folded state
-	Deltas      []FileRef `json:"deltas"`             // in the order to be applied, after the bases
+	Epoch       bool      `json:"epoch"`              // false if it only starts a term or attempt
+	Final       bool      `json:"final,omitempty"`    // the job stopped after this checkpoint
+	Sent        bool      `json:"sent,omitempty"`     // the snapshots' at-least-once output has been delivered
+	Bases       []FileRef `json:"bases"`              // compacted state
+	Deltas      []FileRef `json:"deltas"`             // applied in order, after the bases
 	Snapshots   []FileRef `json:"snapshots"`          // of this epoch: positions, mailboxes, in-flight messages
-	Segments    []FileRef `json:"segments,omitempty"` // that the snapshots refer to: messages out of memory
+	Segments    []FileRef `json:"segments,omitempty"` // spilled messages that the snapshots refer to
 	Lanes       []Lane    `json:"lanes"`
-	Origins     []Origin  `json:"origins,omitempty"` // of the last attempts, the oldest first, where hosts keep state beyond one
-	// Inline holds snapshot files that are small, by the name by which the others refer to them; see InlineBytes. They follow
-	// the JSON as they are.
+	Origins     []Origin  `json:"origins,omitempty"` // recent attempts, oldest first, if hosts keep state
+	// Inline holds small snapshot files by name (see InlineBytes), stored raw after the JSON.
 	Inline map[string][]byte `json:"-"`
 	// Letters has an entry for each key group that has had dead letters.
 	Letters []LetterCount `json:"letters,omitempty" savepoint:"field"`
@@ -175,8 +176,8 @@ type Lane struct {
 	ID        string   `json:"id"`      // transactional id and marker key; holds the job's uid
 	Cluster   string   `json:"cluster"` // key of the egress cluster in the job's version (functions.Cluster, hashed)
 	Task      int      `json:"task"`
-	Published uint64   `json:"published"`        // the last epoch known to be out
-	Cookie    []byte   `json:"cookie,omitempty"` // the egress's own, as of the seal of the last outbox
+	Published uint64   `json:"published"`        // the last epoch known to be published
+	Cookie    []byte   `json:"cookie,omitempty"` // opaque egress data, from sealing the last outbox
 	Outboxes  []Outbox `json:"outboxes,omitempty"`
 	// Carries lists the keys of the destinations whose records the lane writes in one transaction.
 	Carries []string `json:"carries,omitempty"`
@@ -185,15 +186,15 @@ type Lane struct {
 // Outbox is the output of one epoch in one lane, committed but not yet known to be published.
 type Outbox struct {
 	Number uint64  `json:"number"`
-	File   FileRef `json:"file"` // sections KindOutbox with this lane's id, in order
+	File   FileRef `json:"file"` // holds this lane's KindOutbox sections, in order
 }
 
-// FileRef names a snapshot file, what it must be, and the epoch that wrote it.
+// FileRef identifies a snapshot file by name, length and checksum, and the epoch that wrote it.
 type FileRef struct {
 	Name   string `json:"name"`
 	Length int64  `json:"length"`
 	CRC    uint32 `json:"crc"`            // CRC32C of the footer, which holds the CRC32C of every section
-	Rest   int64  `json:"rest,omitempty"` // bytes of sections that are no blocks of state: output, positions, messages
+	Rest   int64  `json:"rest,omitempty"` // bytes that are not state: output, positions, messages
 	Number uint64 `json:"number,omitempty"`
 	// Groups, unless empty, includes every key group of which a base or delta has a block. It only
 	// saves reads: a reader that ignores it gets the same state.

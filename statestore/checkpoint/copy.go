@@ -7,12 +7,13 @@ import (
 	"io"
 )
 
-// CopySavepoint copies a complete savepoint to another storage, byte for byte and under its name: ErrExists when that has one of the
-// name, in whatever state. The copy counts once its description is there, which is written last, when all else has been read back.
-// One that was cut short is damaged until it is made again, which keeps the files that have arrived.
+// CopySavepoint copies a complete savepoint byte for byte to another storage, under the same name.
+// It returns ErrExists if a savepoint in any state has that name. The description is written last,
+// after the other files are verified. An interrupted copy is damaged until a retry, which keeps the
+// files already copied.
 //
-// It does not take the name by a file "begun": a JobManager that begins to lead would call the copy failed. So a savepoint that is written
-// meanwhile may have the name first: ErrExists again, and what was copied is removed.
+// It does not reserve the name with a "begun" file, because a new leader would mark the copy as
+// failed. If another savepoint takes the name first, it removes its files and returns ErrExists.
 func CopySavepoint(ctx context.Context, from, to Storage, name string) (*Savepoint, error) {
 	described := savepointDirectory(name) + describedFile
 	description, err := readFile(ctx, from, described, maxSavepointBytes)
@@ -48,10 +49,11 @@ func CopySavepoint(ctx context.Context, from, to Storage, name string) (*Savepoi
 	return s, nil
 }
 
-// giveWay removes the files of a copy, but for those that the savepoint which has the name needs: it may be another copy of this one.
+// giveWay removes the copied files, except those that the savepoint which took the name needs: that
+// may be another copy of s.
 func (s *Savepoint) giveWay(ctx context.Context, to Storage) error {
 	there, err := readDescription(ctx, to, s.Name, describedFile)
-	if errors.Is(err, ErrNotExist) { // it is being deleted, with all that is beside it
+	if errors.Is(err, ErrNotExist) { // the whole savepoint is being deleted
 		return nil
 	}
 	if err != nil {
@@ -61,7 +63,7 @@ func (s *Savepoint) giveWay(ctx context.Context, to Storage) error {
 }
 
 func (s *Savepoint) copyContent(ctx context.Context, from, to Storage) error {
-	// Else a damaged file would stay in the way of a copy of the mended one.
+	// A damaged file, once copied, would block a retry from a repaired source.
 	if err := s.Verify(ctx, from); err != nil {
 		return err
 	}

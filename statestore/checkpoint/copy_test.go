@@ -10,7 +10,7 @@ import (
 
 func TestACopyOfASavepointCountsWholeOrNotAtAll(t *testing.T) {
 	from, s := saved(t)
-	for cut := 0; ; cut++ { // the step at which the storage fails, and loses its power
+	for cut := 0; ; cut++ { // the step at which the storage fails and loses power
 		to, steps := &checkpoint.MemoryStorage{}, 0
 		to.Fail = func(string, string) error {
 			if steps++; steps == cut+1 {
@@ -43,7 +43,7 @@ func TestACopyOfASavepointCountsWholeOrNotAtAll(t *testing.T) {
 func TestASavepointIsNotCopiedOverAnotherOrWhenItIsDamaged(t *testing.T) {
 	from, s := saved(t)
 	to, _ := saved(t)
-	before, _ := to.List(t.Context(), "") // memory does not fail unless it is told to
+	before, _ := to.List(t.Context(), "") // cannot fail
 	if _, err := checkpoint.CopySavepoint(t.Context(), from, to, "s"); !errors.Is(err, checkpoint.ErrExists) {
 		t.Errorf("over another: %v", err)
 	}
@@ -86,7 +86,7 @@ func TestACopyThatFindsItsNameTakenAtItsEndLeavesTheOtherAsItIs(t *testing.T) {
 		if _, err := checkpoint.CopySavepoint(t.Context(), from, to, "s"); !errors.Is(err, checkpoint.ErrExists) {
 			t.Errorf("%s: %v", what, err)
 		}
-		want, _ := first.List(t.Context(), "savepoints/")                          // memory does not fail unless it is told to
+		want, _ := first.List(t.Context(), "savepoints/")                          // cannot fail
 		if got, _ := to.List(t.Context(), ""); !reflect.DeepEqual(got, want[1:]) { // a copy has no file "begun"
 			t.Errorf("%s: %q, want %q", what, got, want[1:])
 		}

@@ -15,11 +15,11 @@ import (
 // Change is how the values of one state differ between two checkpoints.
 type Change struct {
 	Added, Changed, Removed, Same int64 // values
-	Bytes                         int64 // of the values that were added, less those that were removed
+	Bytes                         int64 // net change in the size of the values
 }
 
-// Difference is a value that only one of two checkpoints has, or that they do not have in common. nil is none; what is there is valid
-// until the next one.
+// Difference is a value that differs between two checkpoints. Before or After is nil if the value
+// is absent. Both are valid until the next Difference.
 type Difference struct {
 	State         uint16
 	Key           string
@@ -27,9 +27,9 @@ type Difference struct {
 	Group         functions.KeyGroup
 }
 
-// Diff compares the state of two checkpoints of a job, by state id. It reads all of both, and holds a key group of each in memory.
-// What has expired at now (unix ms) is not there. Unless differs is nil it gets each value that differs, and ends the comparison when it
-// returns false.
+// Diff compares two checkpoints of a job, by state ID. It reads both in full, one key group at a
+// time, and ignores values that have expired at now (Unix ms). If differs is not nil, it is called
+// for each difference, and can return false to stop.
 func Diff(ctx context.Context, storage Storage, from, to *Manifest, now int64, differs func(*Difference) bool) (map[uint16]*Change, error) {
 	return DiffCanonical(ctx, storage, from, to, now, nil, differs)
 }
@@ -69,13 +69,12 @@ func DiffCanonical(ctx context.Context, storage Storage, from, to *Manifest, now
 	return changes, nil
 }
 
-// entryKey names a value within a key group.
 type entryKey struct {
 	state uint16
 	key   string
 }
 
-// diffGroup counts how a key group differs, and lists the values when list says so, in the order of their keys.
+// diffGroup counts a key group's differences. If list is set, it also returns them in key order.
 func diffGroup(ctx context.Context, files [2]*blockFiles, group functions.KeyGroup, now int64, canonical Canonical, changes map[uint16]*Change, list bool) (found []Difference, err error) {
 	before := map[entryKey][]byte{}
 	if err := eachValue(ctx, files[0], group, now, canonical, func(k entryKey, value []byte) { before[k] = value }); err != nil {
@@ -120,7 +119,7 @@ func diffGroup(ctx context.Context, files [2]*blockFiles, group functions.KeyGro
 	return found, err
 }
 
-// eachValue yields what a key group holds; values stay as they are until the next call of files.
+// eachValue yields a key group's values, which are valid until the next read from files.
 func eachValue(ctx context.Context, files *blockFiles, group functions.KeyGroup, now int64, canonical Canonical, yield func(entryKey, []byte)) error {
 	block, err := files.join(ctx, group, foldAt(now, nil))
 	if err != nil || block == nil {

@@ -6,7 +6,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setDirect makes writes of a file pass the page cache by, or go through it again.
 func setDirect(f *os.File, on bool) error {
 	raw, err := f.SyscallConn()
 	if err != nil {

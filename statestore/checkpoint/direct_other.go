@@ -7,5 +7,4 @@ import (
 	"os"
 )
 
-// setDirect is for Linux only.
 func setDirect(*os.File, bool) error { return errors.ErrUnsupported }

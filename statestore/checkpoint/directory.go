@@ -16,29 +16,28 @@ import (
 )
 
 const (
-	// tempPrefix begins the name of a file that is being written. Names with an element that starts with a dot are
-	// refused, so it is no other file's of the storage; and it names Weir, so it is no other program's.
+	// tempPrefix marks a file that is being written. It cannot clash with stored files, whose names
+	// never start with a dot, or with the files of other programs.
 	tempPrefix = ".tmp-weir-"
-	// tempAge is after what an unfinished file counts as left over: another process may share the directory, and no
-	// write takes that long.
+	// tempAge is the age at which a temporary file counts as abandoned. Another process may share
+	// the directory, but no write takes this long.
 	tempAge = 10 * time.Minute
 )
 
-// DirectoryStorage keeps files in a directory of one machine, or of a mount that several share and that has hard links.
-// A file is written without a name (or, where the file system cannot do that, under another), synced, and then linked to
-// its name, which fails if the name is taken; then the directory is synced: two syncs per file. A Delete is not synced: after
-// a power loss a deleted file may be back, as it was. With Recycle a deleted file is written over instead of a new one.
+// DirectoryStorage stores files in a local directory, or on a shared mount that supports hard
+// links. Create writes an unnamed (or temporary) file, syncs it, links it to its name, which fails
+// if the name is taken, and syncs the directory. Delete does not sync, so a deleted file may
+// reappear intact after a power loss. See also Recycle.
 type DirectoryStorage struct {
 	root    string
-	writers sync.Pool // of *blockWriter: one per file would be most of what an epoch allocates
+	writers sync.Pool // of *blockWriter, which would dominate an epoch's allocations
 	blocks  sync.Pool // of *[]byte, for writers of large files
 	spares  spares
-	// syncs takes the place of every sync, in the test that has the power fail; nil everywhere else.
+	// syncs replaces every sync in the power-loss test. Otherwise it is nil.
 	syncs func(*os.File) error
 }
 
-// Directory opens a directory, makes it if it is missing, tries that it can be written, and removes what earlier
-// processes of Weir left unfinished.
+// Directory opens or creates a directory, tests writing, and removes abandoned temporary files.
 func Directory(path string) (*DirectoryStorage, error) {
 	d := DirectoryAsItIs(path)
 	if err := d.makeDir(d.root); err != nil {
@@ -54,14 +53,14 @@ func Directory(path string) (*DirectoryStorage, error) {
 	return d, nil
 }
 
-// DirectoryAsItIs is for who comes for a few files: nothing is made, tried or removed. A directory that is missing has no files, and is made by
-// the first Create.
+// DirectoryAsItIs is Directory without the setup, checks and cleanup, for access to a few files. A
+// missing directory is treated as empty until the first Create makes it.
 func DirectoryAsItIs(path string) *DirectoryStorage {
 	return &DirectoryStorage{root: filepath.Clean(path)}
 }
 
-// probe does once what Create needs, so that a mount that cannot do it is refused at the start. It returns what time it is for the mount: the clock of this host may
-// be wrong, and unfinished files of others are not old for that.
+// probe tries the operations that Create needs, to reject an unsuitable mount at startup. It
+// returns the mount's time, so that a wrong local clock cannot make others' files look abandoned.
 func (d *DirectoryStorage) probe() (now time.Time, err error) {
 	temp, err := os.CreateTemp(d.root, tempPrefix)
 	if err != nil {
@@ -76,8 +75,8 @@ func (d *DirectoryStorage) probe() (now time.Time, err error) {
 	return now, errors.Join(err, temp.Close(), os.Remove(temp.Name()), ignoreMissing(os.Remove(linked)))
 }
 
-// sweepTemps passes by directories that are not the storage's: those with a dot, such as the snapshots of a mount, and
-// those that it may not read, such as lost+found.
+// sweepTemps removes old temporary files. It skips hidden directories, such as a mount's snapshots,
+// and unreadable ones, such as lost+found.
 func (d *DirectoryStorage) sweepTemps(before time.Time) error {
 	return filepath.WalkDir(d.root, func(path string, entry fs.DirEntry, err error) error {
 		if path != d.root && entry.IsDir() && (entry.Name()[0] == '.' || errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)) {
@@ -101,7 +100,7 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// path is where a name is, always below the root.
+// path maps a name to a path, which is always below the root.
 func (d *DirectoryStorage) path(name string) (string, error) {
 	if err := CheckName(name); err != nil {
 		return "", err
@@ -131,7 +130,7 @@ func (d *DirectoryStorage) create(path string, write func(io.Writer) error) erro
 		err = d.createNew(path, dir, write)
 	}
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return errors.Join(err, d.discard()) // the next try finds what room there is
+		return errors.Join(err, d.discard()) // frees space for a retry
 	}
 	if err != nil {
 		return err
@@ -144,7 +143,7 @@ func (d *DirectoryStorage) create(path string, write func(io.Writer) error) erro
 	return nil
 }
 
-// createNew makes an inode for the file, and the directories that it is in.
+// createNew writes the file to a new inode, and creates missing parent directories.
 func (d *DirectoryStorage) createNew(path, dir string, write func(io.Writer) error) error {
 	written := false // write cannot be repeated if Prune removes the directory meanwhile
 	supported, err := d.createUnnamed(path, dir, func(w io.Writer) error { written = true; return write(w) })
@@ -160,7 +159,7 @@ func (d *DirectoryStorage) createNew(path, dir string, write func(io.Writer) err
 	return err
 }
 
-// createTemp writes a file under a temporary name, and links it to its own.
+// createTemp writes a file under a temporary name, and links it to path.
 func (d *DirectoryStorage) createTemp(path, dir string, write func(io.Writer) error) error {
 	temp, err := os.CreateTemp(dir, tempPrefix)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -173,15 +172,15 @@ func (d *DirectoryStorage) createTemp(path, dir string, write func(io.Writer) er
 		return err
 	}
 	if err := errors.Join(d.fill(temp, write, func() error { return d.sync(temp, (*os.File).Sync) }), temp.Close()); err != nil {
-		// What is left over is swept at the next open; the first error says more.
+		// If this fails too, the next open removes the file.
 		_ = os.Remove(temp.Name())
 		return err
 	}
 	return linkTemp(temp.Name(), path)
 }
 
-// linkTemp gives a file its name, and takes the temporary one away. A client of NFS sends either again when the answer is lost, and may
-// then be told of what it has done itself (link(2), BUGS).
+// linkTemp links temp to path and removes temp. An NFS client resends either call if the response
+// is lost, and may then get an error caused by its own first attempt (link(2), BUGS).
 func linkTemp(temp, path string) error {
 	err := os.Link(temp, path)
 	if errors.Is(err, syscall.EEXIST) {
@@ -190,7 +189,7 @@ func linkTemp(temp, path string) error {
 	return errors.Join(err, ignoreMissing(os.Remove(temp)))
 }
 
-// takenBy is nil when the name that is taken is the file's own.
+// takenBy returns ErrExists unless path is a link to temp.
 func takenBy(temp, path string) error {
 	ours, err := os.Lstat(temp)
 	if err != nil {
@@ -203,7 +202,6 @@ func takenBy(temp, path string) error {
 	return err
 }
 
-// fill writes a file and syncs it.
 func (d *DirectoryStorage) fill(f *os.File, write func(io.Writer) error, sync func() error) error {
 	blocks, ok := d.writers.Get().(*blockWriter)
 	if !ok {
@@ -224,7 +222,7 @@ func (d *DirectoryStorage) fill(f *os.File, write func(io.Writer) error, sync fu
 	return err
 }
 
-// makeDir makes a directory and those above it that are missing, and makes that durable.
+// makeDir durably creates a directory and its missing parents.
 func (d *DirectoryStorage) makeDir(dir string) error {
 	stat, err := os.Stat(dir)
 	if err == nil && !stat.IsDir() {
@@ -251,7 +249,7 @@ func (d *DirectoryStorage) syncDir(dir string) error {
 	return errors.Join(d.sync(f, (*os.File).Sync), f.Close())
 }
 
-// sync makes a file or a directory durable, by a call that does so.
+// sync runs call on a file or directory, unless a test has replaced it.
 func (d *DirectoryStorage) sync(f *os.File, call func(*os.File) error) error {
 	if d.syncs != nil {
 		return d.syncs(f)
@@ -308,7 +306,7 @@ type directoryFile struct {
 
 func (f *directoryFile) Size() int64 { return f.size }
 
-// Close ends reading, the first time.
+// Close closes the file. Only the first call decrements the reader count.
 func (f *directoryFile) Close() error {
 	err := f.File.Close()
 	if !errors.Is(err, os.ErrClosed) {
@@ -331,8 +329,8 @@ func (d *DirectoryStorage) List(ctx context.Context, prefix string) ([]string, e
 		if err == nil {
 			err = ctx.Err()
 		}
-		if err != nil || entry.IsDir() || entry.Name()[0] == '.' { // also what NFS makes of a file that is deleted while it is open
-			return ignoreMissing(err) // deleted meanwhile, or a directory that is not there
+		if err != nil || entry.IsDir() || entry.Name()[0] == '.' { // includes NFS's .nfs files
+			return ignoreMissing(err) // deleted concurrently, or a missing directory
 		}
 		relative, err := filepath.Rel(d.root, path)
 		if name := filepath.ToSlash(relative); err == nil && strings.HasPrefix(name, prefix) {
@@ -381,8 +379,8 @@ func (d *DirectoryStorage) Sync(ctx context.Context, directory string) error {
 	return nil
 }
 
-// Refresh opens the directory; see Storage. A client of NFS remembers for a while that a file is not there, unless the directory has changed when it is
-// opened (nfs(5), close-to-open cache consistency).
+// Refresh opens the directory, which makes an NFS client revalidate its cached lookups of missing
+// files (nfs(5), close-to-open cache consistency). See Storage.
 func (d *DirectoryStorage) Refresh(_ context.Context, directory string) error {
 	path, err := d.path(directory)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Where files can be written without a name, nobody outside gets to those that have a temporary one.
+// This tests the temporary-name path directly, because O_TMPFILE hides it from the public API.
 
 func TestANameThatIsTakenByTheFileItselfIsNotTaken(t *testing.T) {
 	for _, test := range []struct {

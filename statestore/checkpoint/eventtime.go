@@ -16,7 +16,7 @@ type EventTime struct {
 	Proposed *int64            `json:"proposed,omitempty"`
 	Backlog  bool              `json:"backlog,omitempty"` // Slowest has many unread records
 	Idle     bool              `json:"idle,omitempty"`    // all partitions are idle
-	Reason   string            `json:"reason,omitempty"`  // why Input does not advance, if there is more to say than Slowest
+	Reason   string            `json:"reason,omitempty"`  // further detail on why Input does not advance
 	Waiting  map[string]string `json:"waiting,omitempty"` // what keeps a function's watermark below Input
 
 	// Senders lists, by function, the functions that have ever sent it a message. Only a job with

@@ -14,31 +14,32 @@ import (
 )
 
 const (
-	// foldFloorBytes keeps a small job from folding all the time: with a million keys and half a million changes a second
-	// 8 MiB took a tenth of the CPU. To replay as much takes some 50 ms.
+	// foldFloorBytes keeps a small job from compacting constantly. At 8 MiB, a million keys with
+	// 500,000 changes per second spent 10% of the CPU on it. Replaying 32 MiB takes about 50 ms.
 	foldFloorBytes = 32 << 20
-	// maxDeltas is how many delta files a manifest names before the latest are joined: a restore opens them all.
+	// maxDeltas is the number of delta files that triggers a merge. A restore opens them all.
 	maxDeltas = 64
-	// minDeltas is the least that a share gets of maxDeltas. Fewer would cost too many joins.
+	// minDeltas is a share's minimum part of maxDeltas. Fewer would cause too many merges.
 	minDeltas = 16
-	// smallBaseBytes is up to where a fold costs no more than joining deltas does.
+	// smallBaseBytes is the base size up to which a full compaction is as cheap as a delta merge.
 	smallBaseBytes = 4 << 20
-	// maxRest is how much of other kind, output above all, deltas may hold that were files of an epoch, which takes disk and no
-	// time of a restore: then they are joined, which leaves it out.
+	// maxRest limits the bytes in deltas that are not state, mostly output. They cost disk space
+	// but no restore time. A merge drops them.
 	maxRest = 256 << 20
-	// mergeShare is how much larger than all later ones together a delta may be to be joined with them. So every entry
-	// is copied once per factor of its delta's size, not once per join.
+	// mergeShare: a merge includes a delta that is at most this many times the size of all later
+	// ones. An entry is thus copied a logarithmic number of times, not once per merge.
 	mergeShare = 2
-	// restShare is how long a fold rests per time it works: it takes a sixteenth of a core at most. When changes come faster
-	// than that, deltas grow longer, and a fold of longer deltas costs less per change.
+	// restShare is a compaction's ratio of sleep to work, which limits it to 1/16 of a core. If it
+	// falls behind, the deltas grow, which lowers its cost per change.
 	restShare = 15
-	// hurryShare is restShare of a join, and when deltas are longer than hurryDeltas times the bases: a restore reads them all.
+	// hurryShare replaces restShare for merges, and if the deltas exceed hurryDeltas times the
+	// bases, which slows restores.
 	hurryShare  = 3
 	hurryDeltas = 2
 )
 
-// restFor is how long a fold of these files into one of a kind rests per time it works. A join is short, and until it is done
-// manifests repeat what it joins.
+// restFor returns the ratio of sleep to work for compacting these files into one of a kind. Merges
+// hurry: they are short, and manifests repeat their input until they finish.
 func restFor(kind SectionKind, bases, deltas []FileRef) time.Duration {
 	if kind == KindDelta || blocks(deltas...) > hurryDeltas*blocks(bases...)+foldFloorBytes {
 		return hurryShare
@@ -58,10 +59,10 @@ func (s Share) divisor() int { return min(max(s.Of, 1), maxDeltas/minDeltas) }
 // MaxDeltas returns the number of deltas above which the share is compacted.
 func (s Share) MaxDeltas() int { return maxDeltas / s.divisor() }
 
-// deltasLimit is MaxDeltas, but for builds whose short runs are to reach it.
+// deltasLimit is MaxDeltas, but lower in test builds, so that short runs reach it.
 func (s Share) deltasLimit() int { return planted.Limit(s.MaxDeltas(), 4) }
 
-// blocks is how many bytes of state files hold: what a restore reads of them.
+// blocks returns the bytes of state in the files, which is what a restore reads.
 func blocks(refs ...FileRef) (sum int64) {
 	for _, ref := range refs {
 		sum += ref.Length - ref.Rest
@@ -69,8 +70,8 @@ func blocks(refs ...FileRef) (sum int64) {
 	return sum
 }
 
-// FoldNeeded tells that m's deltas exceed half of its bases, so that replaying them would make a restore slow; or that
-// they are too many and the bases are small.
+// FoldNeeded reports whether m needs a full compaction: its deltas exceed half of its bases, which
+// slows restores, or there are too many deltas and the bases are small.
 func FoldNeeded(m *Manifest) bool { return Share{Bases: m.Bases, Deltas: m.Deltas}.FoldNeeded() }
 
 // FoldNeeded is the function of that name for one share.
@@ -80,9 +81,10 @@ func (s Share) FoldNeeded() bool {
 		len(s.Deltas) > s.deltasLimit() && base <= int64(planted.Limit(smallBaseBytes/s.divisor(), 1<<10))
 }
 
-// MergeNeeded returns the latest of m's deltas, in their order, to be joined into one by MergeFiles; nil while a
-// manifest names few enough, they hold little else, and it holds few enough of their bytes itself. The bases stay: at 100 epochs a second folding them all the time would cost more than
-// everything else. The first folding deltas are in a fold that is under way, and are left alone.
+// MergeNeeded returns the newest deltas of m, in order, that MergeFiles should merge. It returns
+// nil while their number, their inline bytes and their bytes other than state are within limits. A
+// merge leaves the bases alone, because rewriting them at 100 epochs per second would dominate all
+// other costs. The first folding deltas are already being compacted, and are skipped.
 func MergeNeeded(m *Manifest, folding int) []FileRef {
 	return Share{Deltas: m.Deltas[folding:]}.MergeNeeded(m)
 }
@@ -110,8 +112,8 @@ func (s Share) MergeNeeded(m *Manifest) []FileRef {
 	return deltas[from:]
 }
 
-// laden is the first of deltas with more of other kind than of state, when such hold more than maxRest of it, and else their
-// number.
+// laden returns the index of the first delta that is mostly not state, if such deltas hold more
+// than maxRest bytes of other data. Otherwise it returns len(deltas).
 func laden(deltas []FileRef) int {
 	first, rest := len(deltas), int64(0)
 	for i, ref := range slices.Backward(deltas) {
@@ -125,25 +127,25 @@ func laden(deltas []FileRef) int {
 	return len(deltas)
 }
 
-// FoldFiles writes the base file name for the key groups [from, to): the bases, which may lack some, and on them the
-// deltas in their order, without what is deleted or expired at now (unix ms). It holds one key group in memory. The
-// result's Number is the highest of its arguments'.
+// FoldFiles compacts the key groups [from, to) into the base file name. It applies the deltas in
+// order to the bases, which may lack some groups, and drops entries that are deleted or expired at
+// now (Unix ms). It holds one key group in memory. The result has the highest input Number.
 func FoldFiles(ctx context.Context, storage Storage, name string, bases, deltas []FileRef, from, to functions.KeyGroup,
 	now int64) (FileRef, error) {
 	return FoldGroups(ctx, storage, name, bases, deltas, GroupRange(int(from), int(to)), now)
 }
 
-// joiner makes one block of those of a key group, oldest first.
+// joiner combines the blocks of a key group, given oldest first.
 type joiner func(folder *statestore.Folder, blocks ...[]byte) ([]byte, error)
 
-// foldAt joins blocks into one of a base, of the entries that wanted picks; nil picks all.
+// foldAt returns a joiner that builds a base block of the wanted entries. nil selects all.
 func foldAt(now int64, wanted func(*statestore.Entry) bool) joiner {
 	return func(folder *statestore.Folder, blocks ...[]byte) ([]byte, error) {
 		return folder.Pick(now, wanted, blocks...)
 	}
 }
 
-// MergeFiles joins deltas, in their order, into the delta file name, for the key groups [from, to). Deletes stay.
+// MergeFiles merges the key groups [from, to) of deltas into one delta file. It keeps deletes.
 func MergeFiles(ctx context.Context, storage Storage, name string, deltas []FileRef, from, to functions.KeyGroup) (FileRef, error) {
 	return MergeGroups(ctx, storage, name, deltas, GroupRange(int(from), int(to)))
 }
@@ -158,7 +160,7 @@ func MergeGroups(ctx context.Context, storage Storage, name string, deltas []Fil
 	return joinGroups(ctx, storage, name, KindDelta, nil, deltas, groups, restFor(KindDelta, nil, deltas), (*statestore.Folder).Merge)
 }
 
-// joinFiles rests for share times as long as it works.
+// joinFiles sleeps share times as long as it works.
 func joinFiles(ctx context.Context, storage Storage, name string, kind SectionKind, bases, deltas []FileRef,
 	from, to functions.KeyGroup, share time.Duration, join joiner) (FileRef, error) {
 	return joinGroups(ctx, storage, name, kind, bases, deltas, GroupRange(int(from), int(to)), share, join)

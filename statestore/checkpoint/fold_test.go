@@ -71,7 +71,6 @@ func entry(key, value string) statestore.Entry {
 	return e
 }
 
-// contents is all that is alive in a backend.
 func contents(t *testing.T, backend *memory.Backend, now int64) map[string]string {
 	t.Helper()
 	all := map[string]string{}

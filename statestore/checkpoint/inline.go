@@ -10,22 +10,21 @@ import (
 )
 
 const (
-	// InlineBytes is how much of an epoch its manifest may hold itself, over all TaskManagers, instead of in files of their
-	// own: to write so much again takes less time than the two syncs of a file. Flink has the same
-	// (execution.checkpointing.data-inline-threshold, 20 KiB by default and 1 MiB at most).
+	// InlineBytes is how much of an epoch, over all TaskManagers, its manifest may hold inline.
+	// Rewriting this much is faster than the two syncs of a separate file. Compare Flink's
+	// execution.checkpointing.data-inline-threshold (20 KiB by default, at most 1 MiB).
 	InlineBytes = 64 << 10
-	// maxInlineDeltas is how many bytes of changes manifests repeat before they are joined into a file: a manifest holds
-	// those of all epochs since the last join.
+	// maxInlineDeltas is the size of inline deltas that triggers a merge into a file. Each manifest
+	// repeats all those since the last merge.
 	maxInlineDeltas = 64 << 10
-	// crowdedInline is how many they may be while a join is under way, or waits for a fold to end.
+	// crowdedInline is the limit while a merge is running, or waiting for a compaction.
 	crowdedInline = 4 * maxInlineDeltas
-	// trailerRoom is more than the last line of a manifest takes, which comes behind its files.
+	// trailerRoom is enough for a manifest's last line, which follows its inline files.
 	trailerRoom = 64
 )
 
-// AppendFiles appends files as bytes, in the order of their names: for each the length of its name (uvarint), the name, the
-// length of its content (uvarint), the content. In JSON they would be base64, which at 100 epochs a second took a sixth of
-// all CPU time.
+// AppendFiles appends files in name order, each as its name and its content, both prefixed with a
+// uvarint length. Base64 in JSON took a sixth of all CPU time at 100 epochs per second.
 func AppendFiles(b []byte, files map[string][]byte) []byte {
 	room := trailerRoom
 	for name, content := range files {
@@ -41,7 +40,7 @@ func AppendFiles(b []byte, files map[string][]byte) []byte {
 	return b
 }
 
-// ReadFiles reads what AppendFiles writes, nil when that is nothing, as views of b: ErrDamaged for anything else.
+// ReadFiles decodes AppendFiles into slices of b. It returns nil for no files, or ErrDamaged.
 func ReadFiles(b []byte) (map[string][]byte, error) {
 	var files map[string][]byte
 	var name, content []byte
@@ -65,7 +64,7 @@ func ReadFiles(b []byte) (map[string][]byte, error) {
 	return files, nil
 }
 
-// cutCounted takes a length and so many bytes off b.
+// cutCounted cuts a length-prefixed byte string from the front of b.
 func cutCounted(b []byte) (counted, rest []byte, ok bool) {
 	n, size := binary.Uvarint(b)
 	if size <= 0 || n > uint64(len(b)-size) {
@@ -75,10 +74,10 @@ func cutCounted(b []byte) (counted, rest []byte, ok bool) {
 	return b[size:end:end], b[end:], true
 }
 
-// Over is storage with the snapshot files that m holds itself on top of it: for whoever reads what m names.
+// Over returns storage overlaid with m's inline files. Use it to read the files that m lists.
 func (m *Manifest) Over(storage Storage) Storage { return WithInline(storage, m.Inline) }
 
-// WithInline is storage with some snapshot files on top of it, by name.
+// WithInline returns storage overlaid with in-memory files.
 func WithInline(storage Storage, inline map[string][]byte) Storage {
 	if len(inline) == 0 {
 		return storage
@@ -102,7 +101,7 @@ type inlineFile struct{ *bytes.Reader }
 
 func (inlineFile) Close() error { return nil }
 
-// KeepInline makes m hold what it names of some snapshot files, and nothing else.
+// KeepInline sets m.Inline to those of the given files that m refers to.
 func (m *Manifest) KeepInline(from ...map[string][]byte) {
 	m.Inline = nil
 	for ref := range m.refs {
@@ -117,7 +116,7 @@ func (m *Manifest) KeepInline(from ...map[string][]byte) {
 	}
 }
 
-// InlineOf is the part of what m holds that some references name.
+// InlineOf returns the inline files among refs.
 func (m *Manifest) InlineOf(refs []FileRef) map[string][]byte {
 	named := map[string][]byte{}
 	for _, ref := range refs {
@@ -128,12 +127,12 @@ func (m *Manifest) InlineOf(refs []FileRef) map[string][]byte {
 	return named
 }
 
-// Crowded says that m holds so many changes itself that the next epoch is to be written to files.
+// Crowded reports whether m holds so much inline that the next epoch must be written to files.
 func (m *Manifest) Crowded() bool {
 	return max(m.inlineBytes(m.Deltas), m.inlineBytes(m.Input.Files)) > crowdedInline
 }
 
-// inlineBytes is how many bytes of some files m holds itself.
+// inlineBytes returns the total size of the inline files among refs.
 func (m *Manifest) inlineBytes(refs []FileRef) (sum int64) {
 	for _, ref := range refs {
 		if _, ok := m.Inline[ref.Name]; ok {
@@ -143,13 +142,13 @@ func (m *Manifest) inlineBytes(refs []FileRef) (sum int64) {
 	return sum
 }
 
-// LimitedBuffer is a buffer that takes limit bytes and no more: the Write that would exceed them fails, and changes nothing.
+// LimitedBuffer holds at most Limit bytes. A Write that would exceed it fails and changes nothing.
 type LimitedBuffer struct {
 	Limit int
 	b     []byte
 }
 
-// Bytes is what was written.
+// Bytes returns the bytes written.
 func (l *LimitedBuffer) Bytes() []byte { return l.b }
 
 func (l *LimitedBuffer) Write(p []byte) (int, error) {

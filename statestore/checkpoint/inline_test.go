@@ -32,7 +32,7 @@ func small(t testing.TB, name string, key int) (checkpoint.FileRef, []byte) {
 	return ref, b.Bytes()
 }
 
-// inlined is a manifest that holds its one file of changes.
+// inlined returns a manifest with one inline delta.
 func inlined(t testing.TB, number uint64) *checkpoint.Manifest {
 	ref, content := small(t, "3-2-7-tm-delta", 1)
 	m := full(number)
@@ -157,7 +157,7 @@ func TestFilesInBytesReadBackAsTheyWere(t *testing.T) {
 			t.Errorf("%s is %q, want %q", name, got[name], content)
 		}
 	}
-	whole := map[int]bool{0: true} // where a file ends: less of them is a set of files too
+	whole := map[int]bool{0: true} // a cut between files leaves a valid set
 	for _, first := range []map[string][]byte{{"a": nil}, {"a": nil, "b": files["b"]}} {
 		whole[len(checkpoint.AppendFiles(nil, first))] = true
 	}

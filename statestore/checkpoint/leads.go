@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Leads says whether nobody else had appended anything since Latest when it was called: ErrExists when somebody had. It looks at two files, or
-// four beside an Append, for which it waits only when they leave a doubt.
+// Leads returns ErrExists if another leader has appended between Latest and this call. It checks
+// two files, or four during an Append, for which it waits only if they are inconclusive.
 func (l *Log) Leads(ctx context.Context) error {
 	if err := l.storage.Refresh(ctx, strings.TrimSuffix(l.prefix, "/")); err != nil {
 		return fmt.Errorf("manifest log %s: %w", l.prefix, err)
@@ -41,7 +41,7 @@ func (l *Log) Leads(ctx context.Context) error {
 	}
 }
 
-// ends says whether the log ends below a number, with what has that last line.
+// ends returns nil if the log ends just before next, with a manifest whose last line is seal.
 func (l *Log) ends(ctx context.Context, next uint64, seal []byte) error {
 	above, err := l.storage.Open(ctx, manifestName(l.prefix, next))
 	if errors.Is(err, ErrNotExist) {
@@ -53,8 +53,9 @@ func (l *Log) ends(ctx context.Context, next uint64, seal []byte) error {
 	return err
 }
 
-// endsBeside says that the log ends below the manifest that is being written, or with that, durable or not: a disk that stalls in its syncs holds no
-// read up. What went before it is looked at last: while that is there, nothing above it has been swept.
+// endsBeside reports whether the log ends with the manifest being written, durable or not, or just
+// before it. A stalled sync thus does not block reads. The predecessor is checked last: while it
+// exists, no later manifest has been swept.
 func (l *Log) endsBeside(ctx context.Context, next uint64, seal, coming []byte) bool {
 	err := l.ends(ctx, next, seal)
 	return err == nil || errors.Is(err, ErrExists) && l.ends(ctx, next+1, coming) == nil && l.follows(ctx, next, seal) == nil

@@ -39,7 +39,7 @@ func TestATermLeadsUntilSomebodyElseAppends(t *testing.T) {
 func TestWhoLeadsIsToldSoWhileItsManifestIsWritten(t *testing.T) {
 	for _, test := range []struct {
 		name, step string
-		others     uint64 // manifests that another appends meanwhile
+		others     uint64 // manifests that another leader appends meanwhile
 		swept      bool
 	}{
 		{"before it is there", "write", 0, false},
@@ -61,7 +61,7 @@ func TestWhoLeadsIsToldSoWhileItsManifestIsWritten(t *testing.T) {
 				first, _ := begin(t, storage)
 				appendTo(t, first, 1)
 				stalls.Store(true)
-				go func() { _ = first.Append(t.Context(), &checkpoint.Manifest{Number: 2, Term: 1}) }() // Leads tells what becomes of it
+				go func() { _ = first.Append(t.Context(), &checkpoint.Manifest{Number: 2, Term: 1}) }() // see Leads
 				synctest.Wait()
 				second, latest := begin(t, storage)
 				for n := range test.others {
@@ -107,7 +107,7 @@ func TestWhoWritesUnderANumberThatWasSweptDoesNotLead(t *testing.T) {
 			t.Fatal(err)
 		}
 		stalls.Store(true)
-		go func() { _ = first.Append(t.Context(), &checkpoint.Manifest{Number: 2, Term: 1}) }() // Leads tells what becomes of it
+		go func() { _ = first.Append(t.Context(), &checkpoint.Manifest{Number: 2, Term: 1}) }() // see Leads
 		synctest.Wait()
 		told := make(chan error, 1)
 		go func() { told <- first.Leads(t.Context()) }()

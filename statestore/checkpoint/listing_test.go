@@ -9,10 +9,10 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// torn lists as a directory does while an earlier term sweeps: what it has seen first is still there, what follows is gone.
+// torn simulates a listing during a sweep, which has a deleted file but not its successors.
 type torn struct {
 	*checkpoint.MemoryStorage
-	stale []string // seen by the first listing although they are deleted by its end
+	stale []string // in the first listing, although already deleted
 }
 
 func (s *torn) List(ctx context.Context, prefix string) ([]string, error) {

@@ -15,57 +15,58 @@ import (
 	"github.com/weir-run/weir/internal/base/commitpath"
 )
 
-// Log is a job's manifest log, as one coordinator uses it during its term: Latest, then Append and Sweep. Get, List and
-// Verify serve any reader. It is safe from several goroutines.
+// Log is a job's manifest log. In each term, a coordinator calls Latest, then Append and Sweep. Any
+// reader may call Get, List and Verify. It is safe for concurrent use.
 //
-// All files under the prefix are the log's: what no kept manifest names is deleted by Sweep in time.
+// The log owns all files under its prefix. Sweep eventually deletes those that no retained manifest
+// lists.
 type Log struct {
 	storage Storage
 	prefix  string // ends in '/'
 
 	mu      sync.Mutex        // guards what follows
-	ended   error             // of the term: why nothing can be appended
-	opened  bool              // Latest came through
+	ended   error             // why the term ended; Append fails once it is set
+	opened  bool              // Latest has succeeded
 	numbers []uint64          // of manifests that exist, ascending
-	seal    []byte            // the last line of the latest of them
+	seal    []byte            // the last line of the newest manifest
 	writing chan struct{}     // closed when the current Append ends; nil if there is none
-	coming  []byte            // the last line of what it writes
-	term    uint64            // the highest of any manifest that Latest met
-	minTerm uint64            // of further manifests: above that of every write that may still arrive
+	coming  []byte            // the last line of the manifest being written
+	term    uint64            // the highest term that Latest saw
+	minTerm uint64            // for later manifests; above that of any write still in flight
 	indexed map[uint64]bool   // the manifests that lastUse covers
 	lastUse map[string]uint64 // by file, the newest manifest that names it
-	doomed  map[string]bool   // files that are nobody's unless a kept manifest names them
+	doomed  map[string]bool   // files to delete unless a retained manifest lists them
 }
 
-// OpenLog makes a log of the manifests below a prefix such as "jobs/ab12". It reads nothing.
+// OpenLog returns the log below a prefix such as "jobs/ab12". It does no I/O.
 func OpenLog(storage Storage, prefix string) *Log {
 	return &Log{storage: storage, prefix: strings.TrimSuffix(prefix, "/") + "/", indexed: map[uint64]bool{}, lastUse: map[string]uint64{}}
 }
 
-// Name is the name of a file of this log's job, for snapshots and bases: they belong below the prefix.
+// Name returns the full name of a job's file, such as a snapshot or base, below the log's prefix.
 func (l *Log) Name(file string) string { return l.prefix + file }
 
-// List returns the numbers of all manifests that count, ascending: ErrDamaged when one between them is missing.
+// List returns the numbers of the valid manifests in ascending order, or ErrDamaged for a gap.
 func (l *Log) List(ctx context.Context) ([]uint64, error) {
 	found, err := l.look(ctx, l.prefix+manifestPrefix)
 	return found.numbers, err
 }
 
-// maxLooks bounds how often a listing is made again that has a gap, or whose newest manifest is gone: each time but one, a sweep has to
-// have gone on meanwhile.
+// maxLooks limits the retries of a listing that has a gap or whose newest manifest is gone. Every
+// retry but one requires progress by a concurrent sweep.
 const maxLooks = 64
 
-// listing is what is below the prefix.
+// listing classifies the files below the prefix.
 type listing struct {
-	others  []string // that are no manifests
+	others  []string // files other than manifests
 	numbers []uint64
-	stale   []string // manifests that do not count
-	term    uint64   // the highest of those
+	stale   []string // invalid manifests; see numbersOf
+	term    uint64   // the highest term of the stale manifests
 }
 
-// look lists the files with a prefix, and the numbers of the manifests among them. A listing is not made in one moment:
-// beside the sweep of an earlier term it may hold a manifest and lack a later one, both deleted by its end. So a gap counts
-// when two listings in a row have it: a sweep deletes the oldest first, and the second would lack what is below too.
+// look lists the files with a prefix. A listing is not atomic: during an earlier term's sweep, it
+// may include a manifest and miss a later one, although both are deleted. So a gap is real only if
+// two consecutive listings agree. Sweeps delete the oldest first, so the second would lack both.
 func (l *Log) look(ctx context.Context, prefix string) (found listing, err error) {
 	var before []string
 	for looks := 1; ; looks++ {
@@ -92,10 +93,10 @@ func (l *Log) look(ctx context.Context, prefix string) (found listing, err error
 	}
 }
 
-// numbersOf reads the numbers out of names. A number is taken only by who has the one before, so the log went up to what lies above
-// a gap. What lies below it is stale when it is of another term: a coordinator wrote it under a number that others had swept,
-// one that was paused in an earlier term, or one that began its own behind what it had read before. Otherwise something is
-// missing.
+// numbersOf parses manifest names. A writer takes a number only if it knows the previous one, so
+// the manifests above a gap are the real log. Those below it are stale if they are from another
+// term: a paused coordinator, or one that began its term from an outdated read, reused a swept
+// number. A gap within one term is damage.
 func (l *Log) numbersOf(ctx context.Context, names []string) (found listing, err error) {
 	for _, name := range names {
 		number, ok := manifestNumber(l.prefix, name)
@@ -126,9 +127,9 @@ func (l *Log) numbersOf(ctx context.Context, names []string) (found listing, err
 	return found, nil
 }
 
-// Latest reads the manifest with the highest number, nil when there is none. One that cannot be read is an error that
-// names the file; no older one takes its place. It begins a term: what is under the prefix at this time and named by no
-// kept manifest is left over from earlier terms.
+// Latest begins a term and returns the newest manifest, or nil if there is none. If that is
+// unreadable, it returns an error with the file's name, and never falls back to an older one.
+// Existing files that no retained manifest lists are marked for deletion.
 func (l *Log) Latest(ctx context.Context) (*Manifest, error) {
 	found, latest, seal, err := l.newest(ctx)
 	if err != nil {
@@ -148,8 +149,8 @@ func (l *Log) Latest(ctx context.Context) (*Manifest, error) {
 	return latest, nil
 }
 
-// newest lists everything below the prefix, and reads the manifest with the highest number. When that is gone by then, an earlier term
-// has gone on meanwhile and swept it: there are higher ones.
+// newest lists the prefix and reads the newest manifest. It retries if an earlier term has
+// meanwhile swept that manifest, which means that newer ones exist.
 func (l *Log) newest(ctx context.Context) (found listing, m *Manifest, seal []byte, err error) {
 	for range maxLooks {
 		if found, err = l.look(ctx, l.prefix); err != nil {
@@ -165,7 +166,7 @@ func (l *Log) newest(ctx context.Context) (found listing, m *Manifest, seal []by
 	return found, m, seal, err
 }
 
-// Term is the highest of any manifest that Latest met, also of those that do not count: the next one is higher.
+// Term returns the highest term that Latest saw, even if stale. A new term must exceed it.
 func (l *Log) Term() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -178,8 +179,8 @@ func (l *Log) Get(ctx context.Context, number uint64) (*Manifest, error) {
 	return m, err
 }
 
-// Since is the number of the oldest manifest that was written at a time or later, among those from one number on, and below another: which it is when
-// there is none.
+// Since returns the oldest manifest number in [from, below) that was written at or after a time. It
+// returns below if there is none.
 func (l *Log) Since(ctx context.Context, at time.Time, from, below uint64) (uint64, error) {
 	l.mu.Lock()
 	numbers := slices.Clone(l.numbers)
@@ -200,7 +201,6 @@ func (l *Log) Since(ctx context.Context, at time.Time, from, below uint64) (uint
 	return numbers[older], nil
 }
 
-// read reads a manifest and its last line.
 func (l *Log) read(ctx context.Context, number uint64) (m *Manifest, seal []byte, err error) {
 	name := manifestName(l.prefix, number)
 	b, err := readFile(ctx, l.storage, name, maxManifestBytes)
@@ -216,9 +216,10 @@ func (l *Log) read(ctx context.Context, number uint64) (m *Manifest, seal []byte
 	return m, lastLine(b), nil
 }
 
-// Append makes m durable under its number, which must follow the last one; it sets m.Format and may raise m.Term. ErrExists means that
-// another coordinator has the number. Any other error leaves unclear whether m is committed. After either the term has
-// ended, and every further Append fails. One that would be too large to be read back is refused, and nothing has happened.
+// Append commits m, whose number must follow the last one. It sets m.Format and may raise m.Term.
+// ErrExists means that another coordinator took the number. After another storage error, m may or
+// may not be committed. Both end the term, so that later calls fail. A manifest too large to read
+// back is rejected without any effect.
 func (l *Log) Append(ctx context.Context, m *Manifest) error {
 	m.Format = m.format()
 	l.mu.Lock()
@@ -241,7 +242,7 @@ func (l *Log) Append(ctx context.Context, m *Manifest) error {
 	if ended != nil {
 		return fmt.Errorf("append manifest %d: the term has ended: %w", m.Number, ended)
 	}
-	// Without any manifest a log may begin above 1: a job made from a savepoint goes on above its numbers.
+	// An empty log may start above 1, because a job continues the numbering of its savepoint.
 	if !opened || m.Number < next || next > 1 && m.Number != next {
 		panic(fmt.Sprintf("checkpoint: append manifest %d, want %d after Latest (called: %v)", m.Number, next, opened))
 	}
@@ -298,7 +299,7 @@ func (l *Log) replaceLost(ctx context.Context, m *Manifest, lost []byte) ([]byte
 	return second, err
 }
 
-// next is the number that the next manifest has. It is called with the lock held.
+// next returns the number of the next manifest. The caller holds the lock.
 func (l *Log) next() uint64 {
 	if n := len(l.numbers); n > 0 {
 		return l.numbers[n-1] + 1
@@ -306,10 +307,11 @@ func (l *Log) next() uint64 {
 	return 1
 }
 
-// follows says whether a manifest that was just written is the latest of its log. The number of a coordinator that was
-// paused may be free although it was taken, when its successors have swept it. Sweeps delete the oldest first, and keep the
-// newest: so what went before it is gone then, or is what another paused coordinator wrote in its place, or, when nothing went
-// before, there are higher numbers. seal is the last line of what went before, which holds its checksum; nil: nothing did.
+// follows checks that a manifest just written is the newest in the log. A paused coordinator can
+// write a number that its successors have already used and swept. Sweeps delete the oldest first
+// and keep the newest, so the predecessor is then missing, or replaced by another paused
+// coordinator. seal is the predecessor's last line, with its checksum. If seal is nil, there was no
+// predecessor, and follows looks for higher numbers instead.
 func (l *Log) follows(ctx context.Context, number uint64, seal []byte) error {
 	if seal != nil {
 		before, err := l.storage.Open(commitpath.Fence.On(ctx), manifestName(l.prefix, number-1))
@@ -336,7 +338,7 @@ func (l *Log) follows(ctx context.Context, number uint64, seal []byte) error {
 	return err
 }
 
-// Verify checks every file that m names or holds, by length and footer; deep reads all their sections too.
+// Verify checks the length and footer of every file of m, and with deep also all sections.
 func (l *Log) Verify(ctx context.Context, m *Manifest, deep bool) error {
 	var errs []error
 	files := m.Over(l.storage)
@@ -354,7 +356,7 @@ func (l *Log) Verify(ctx context.Context, m *Manifest, deep bool) error {
 	return errors.Join(errs...)
 }
 
-// Sync makes the log durable as it is seen: without the manifests that were swept, and with one whose Append has ended in doubt.
+// Sync makes the visible log durable, including sweeps and an Append whose outcome was unknown.
 func (l *Log) Sync(ctx context.Context) error {
 	return l.storage.Sync(ctx, strings.TrimSuffix(l.prefix, "/"))
 }

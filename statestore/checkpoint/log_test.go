@@ -99,7 +99,7 @@ func FuzzManifest(f *testing.F) {
 	f.Add([]byte("{}\nweir-manifest 1 3 00000000\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		reread(t, b)
-		// The last line is made right, so that the parsers behind its checksum are reached.
+		// Fix the checksum, so that the input reaches the parsers.
 		text := b[:bytes.LastIndexByte(bytes.TrimSuffix(b, []byte("\n")), '\n')+1]
 		for format := 1; format <= checkpoint.ManifestVersion; format++ {
 			reread(t, checkpoint.SealText("weir-manifest", format, bytes.Clone(text)))
@@ -107,8 +107,8 @@ func FuzzManifest(f *testing.F) {
 	})
 }
 
-// reread wants b refused, or a manifest that stays the same when it is written and read. Their bytes are compared, in which a list
-// that is empty may be one that is not there.
+// reread checks that b is rejected or survives a round trip. It compares the encoded bytes, which
+// ignore the difference between some empty and nil lists.
 func reread(t *testing.T, b []byte) {
 	m, err := checkpoint.DecodeManifest(b)
 	if err != nil {
@@ -264,7 +264,7 @@ func TestAnUnclearAppendEndsTheTerm(t *testing.T) {
 			t.Errorf("%s: the next append: %v", step, err)
 		}
 		storage.Crash()
-		next, latest := begin(t, storage) // whatever the storage kept is whole
+		next, latest := begin(t, storage) // whatever survived is intact
 		appendTo(t, next, latest.Number+1)
 	}
 }
@@ -376,7 +376,7 @@ func TestVerifyNamesEveryFileThatIsMissingOrDamaged(t *testing.T) {
 	}
 }
 
-// A random history of terms, appends, failures, crashes and sweeps: whatever a manifest names that can be read is there.
+// Readable manifests keep their files through random terms, appends, failures, crashes and sweeps.
 func TestNothingThatAManifestNamesIsEverDeleted(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		h := &history{t: t, r: r}
@@ -396,7 +396,7 @@ type history struct {
 	next    uint64
 }
 
-// epoch makes a file and appends a manifest that names it and some of the last one's: a fold let the others go.
+// epoch appends a manifest with a new file and some previous ones, as if the others were compacted.
 func (h *history) epoch(*rapid.T) {
 	h.made++
 	file := fmt.Sprint("jobs/ab12/file-", h.made)

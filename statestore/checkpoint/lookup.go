@@ -10,40 +10,40 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-// lookupIdle is how long files stay open that nobody reads: a file that was swept meanwhile keeps its room for as long.
+// lookupIdle is how long unused files stay open, and so how long swept files keep their disk space.
 const lookupIdle = 10 * time.Second
 
-// Lookups reads single key groups of one job's checkpoints, again and again. A checkpoint shares most files with the one before it, and to
-// open them takes most of the time of such a read (scenario reads of tools/internal/bench): those of the newest checkpoint that was asked
-// for stay open. Safe for several goroutines.
+// Lookups serves repeated reads of single key groups from one job's checkpoints. Opening files
+// dominates such a read (scenario reads of tools/internal/bench), and consecutive checkpoints share
+// most files, so it keeps those of the newest requested one open. It is safe for concurrent use.
 type Lookups struct {
 	storage Storage
 	memory  sync.Pool // see blockFiles.spare
 
-	mu     sync.Mutex // guards what follows, and readers and dropped of files; never held over a call of the storage
+	mu     sync.Mutex // guards what follows, and sharedFile.readers and dropped; never held during I/O
 	newest uint64     // number of the checkpoint whose files stay open
 	files  map[FileRef]*sharedFile
 	idle   *time.Timer // nil before the first read
 }
 
-// sharedFile is a snapshot file that several may read at once. Whoever comes last closes it when it was dropped.
+// sharedFile is a snapshot file with concurrent readers. Once dropped, its last reader closes it.
 type sharedFile struct {
 	from     *Lookups
-	opened   chan struct{} // closed when what follows is set
+	opened   chan struct{} // closed after snapshot, err and end are set
 	snapshot *Snapshot
 	err      error
-	end      context.CancelFunc // of the reads of snapshot
+	end      context.CancelFunc // cancels reads of snapshot
 
 	readers int
 	dropped bool
 }
 
-// NewLookups opens nothing yet.
+// NewLookups returns a Lookups with no open files.
 func NewLookups(storage Storage) *Lookups {
 	return &Lookups{storage: storage, files: map[FileRef]*sharedFile{}}
 }
 
-// Open opens one key group of a checkpoint; other groups seem empty. What has expired at now (unix ms) is not there.
+// Open opens only one key group of a checkpoint. It hides values expired at now (Unix ms).
 func (l *Lookups) Open(ctx context.Context, m *Manifest, group functions.KeyGroup, now int64) (*State, error) {
 	files, err := l.open(ctx, m, group)
 	if err != nil {
@@ -77,8 +77,8 @@ func (l *Lookups) open(ctx context.Context, m *Manifest, group functions.KeyGrou
 	return f, nil
 }
 
-// share takes the files that may hold a key group, bases first. Those that were not open are being opened then, and all that a newer
-// checkpoint does not name any more are dropped.
+// share acquires the files that may hold a key group, bases first, and starts opening new ones. If
+// m is the newest checkpoint so far, it drops the files that m no longer lists.
 func (l *Lookups) share(ctx context.Context, m *Manifest, group functions.KeyGroup) (shared []*sharedFile) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,7 +116,7 @@ func (l *Lookups) share(ctx context.Context, m *Manifest, group functions.KeyGro
 	return shared
 }
 
-// Close gives all files back, each when nobody reads it any more. A later Open opens them again.
+// Close closes each file once it has no readers. A later Open reopens them.
 func (l *Lookups) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -126,7 +126,8 @@ func (l *Lookups) Close() {
 	clear(l.files)
 }
 
-// load opens the file, for longer than the one lasts who wanted it first. One that cannot be opened is not shared any more when that is told.
+// load opens the file independently of the first caller's context. On failure, it unshares the file
+// before the readers see the error.
 func (s *sharedFile) load(ctx context.Context, storage Storage, ref FileRef) {
 	defer close(s.opened)
 	ctx, s.end = context.WithCancel(context.WithoutCancel(ctx))
@@ -147,7 +148,7 @@ func (s *sharedFile) drop() {
 	s.closeUnused()
 }
 
-// Close ends the use of one reader.
+// Close releases one reader.
 func (s *sharedFile) Close() error {
 	s.from.mu.Lock()
 	defer s.from.mu.Unlock()
@@ -163,7 +164,7 @@ func (s *sharedFile) closeUnused() {
 	go func() {
 		<-s.opened
 		if s.snapshot != nil {
-			_ = s.snapshot.Close() // it was read to the end
+			_ = s.snapshot.Close() // it was only read
 		}
 		s.end()
 	}()

@@ -22,7 +22,7 @@ type watched struct {
 	opened int
 	open   int
 	fails  error         // of the next Open
-	holds  chan struct{} // Open waits for it; nil: it does not
+	holds  chan struct{} // if not nil, Open waits for it
 }
 
 type watchedFile struct {
@@ -56,7 +56,7 @@ func (f watchedFile) Close() error {
 	return f.File.Close()
 }
 
-// want compares what was opened since the last look, and what is open, when nothing moves any more.
+// want waits until idle, then checks the opens since its last call, and the files still open.
 func (w *watched) want(t *testing.T, opened, open int) {
 	t.Helper()
 	synctest.Wait()
@@ -68,7 +68,7 @@ func (w *watched) want(t *testing.T, opened, open int) {
 	w.opened = 0
 }
 
-// looked is all state of a manifest as single key groups tell it.
+// looked reads a manifest's whole state through single key group lookups.
 func looked(t *testing.T, l *checkpoint.Lookups, m *checkpoint.Manifest) map[string]string {
 	t.Helper()
 	found := map[string]string{}
@@ -124,7 +124,7 @@ func TestLookupsOpenEachFileOnceAndKeepThoseOfTheNewestCheckpoint(t *testing.T) 
 			t.Fatal(err)
 		}
 		looked(t, l, third)
-		storage.want(t, 0, 3) // one is still read
+		storage.want(t, 0, 3) // one still has a reader
 		if _, err := held.Group(t.Context(), 0); err != nil {
 			t.Error(err)
 		}
@@ -153,7 +153,7 @@ func TestALookupThatFailedIsTriedAgainByTheNext(t *testing.T) {
 		}
 		looked(t, l, m)
 
-		// Whoever gives up takes the file from nobody else.
+		// A canceled reader does not affect the file's other readers.
 		time.Sleep(time.Minute)
 		storage.holds = make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())

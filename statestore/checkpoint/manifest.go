@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// ManifestVersion is the latest Format without PagedMaps. holdsManifest is written when a manifest holds small files itself, segmentsManifest
-	// when it names segments: a reader that does not know them would lose their messages. Otherwise the format is
-	// plainManifest. So an earlier release reads what it can.
+	// ManifestVersion is the latest Format without PagedMaps. A manifest uses the lowest format
+	// that can hold it, so that older releases read it if they safely can: holdsManifest for inline
+	// files, segmentsManifest for segments, whose messages they would lose, and otherwise
+	// plainManifest.
 	ManifestVersion  = holdsManifest
 	codeManifest     = 6 // like pagedManifest, for Code
 	sharedManifest   = 5 // like pagedManifest, for SharesOutput
@@ -21,17 +22,17 @@ const (
 	segmentsManifest = 2
 	plainManifest    = 1
 
-	// maxManifestBytes bounds what is read for a manifest: 1000 tasks with 100 files each, many times over.
+	// maxManifestBytes limits a manifest's size. It is ample for 1000 tasks with 100 files each.
 	maxManifestBytes = 64 << 20
 
 	manifestWord   = "weir-manifest" // of SealText
 	manifestPrefix = "manifest-"
-	// manifestDigits makes names sort as numbers; at 100 epochs a second they last three million years.
+	// manifestDigits makes names sort numerically, for 3 million years at 100 epochs per second.
 	manifestDigits = 16
 )
 
-// EncodeManifest is the bytes of a manifest file: its JSON in one line, the files it holds, and a line that says format,
-// length of all before it, and CRC32C.
+// EncodeManifest returns a manifest file: one line of JSON, the inline files, and a trailer line
+// with the format, the preceding length and a CRC32C.
 func EncodeManifest(m *Manifest) ([]byte, error) {
 	text, err := json.Marshal(m)
 	if err != nil {
@@ -44,7 +45,7 @@ func EncodeManifest(m *Manifest) ([]byte, error) {
 	return SealText(manifestWord, m.Format, text), nil
 }
 
-// DecodeManifest reads what EncodeManifest writes: ErrDamaged for anything else, ErrNewer for a later format.
+// DecodeManifest reverses EncodeManifest. It returns ErrDamaged, or ErrNewer for a later format.
 func DecodeManifest(b []byte) (*Manifest, error) {
 	text, format, err := OpenText(manifestWord, codeManifest, b)
 	if err != nil {
@@ -73,7 +74,7 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 	return m, nil
 }
 
-// Files lists every file of the storage that m names, each once.
+// Files returns each file that m lists once, except for inline files.
 func (m *Manifest) Files() []FileRef {
 	files := slices.Grow([]FileRef(nil), len(m.Bases)+len(m.Deltas)+len(m.Snapshots))
 	for ref := range m.refs {
@@ -84,7 +85,7 @@ func (m *Manifest) Files() []FileRef {
 	return files
 }
 
-// refs yields everything that m names, each once.
+// refs yields each file that m lists once, including inline files.
 func (m *Manifest) refs(yield func(FileRef) bool) {
 	seen := make(map[string]bool, len(m.Bases)+len(m.Deltas)+len(m.Snapshots))
 	all := [][]FileRef{m.Bases, m.Deltas, m.Snapshots, m.Segments, m.Erasures, m.Input.Files, m.Replay.Files}
@@ -111,7 +112,7 @@ func (m *Manifest) SharesOutput() bool {
 	})
 }
 
-// format is the version that holds what m says.
+// format returns the lowest format that can hold m.
 func (m *Manifest) format() int {
 	switch {
 	case len(m.Code) > 0:
@@ -132,7 +133,7 @@ func manifestName(prefix string, number uint64) string {
 	return fmt.Sprintf("%s%s%0*d", prefix, manifestPrefix, manifestDigits, number)
 }
 
-// manifestNumber reads the number out of a name as manifestName makes it.
+// manifestNumber reverses manifestName.
 func manifestNumber(prefix, name string) (uint64, bool) {
 	digits, ok := strings.CutPrefix(name, prefix+manifestPrefix)
 	if !ok {

@@ -13,20 +13,19 @@ import (
 	"syscall"
 )
 
-// MemoryStorage keeps files in memory, for tests and simulation, and can be made to fail as storages do. The zero value
-// is ready and never fails.
+// MemoryStorage is an in-memory Storage with fault injection, for tests and simulation. The zero
+// value is ready to use and never fails.
 type MemoryStorage struct {
-	// Fail is asked before each step of an operation on a file, in the caller's goroutine; an error ends the operation
-	// at that step. Set it before use. Steps: "open", "list" (name is the prefix), "delete", and those of Create:
+	// Fail is called on the caller's goroutine before each step of an operation, and aborts it by
+	// returning an error. Set it before use. The steps are "open", "list" (name is the prefix),
+	// "delete", "directory" (Sync), and those of Create:
 	//
 	//	"create"  nothing has happened
-	//	"write"   after half of the bytes; nothing can be seen
-	//	"sync"    the file can be seen, and is lost at the next Crash
-	//	"ack"     the file is durable, only the answer is lost
-	//
-	// Sync asks it with "directory", before it has done anything.
+	//	"write"   partly written, and not visible
+	//	"sync"    the file is visible, but the next Crash loses it
+	//	"ack"     the file is durable, and only the response is lost
 	Fail func(step, name string) error
-	// Capacity is the bytes that fit, 0 for any number. Beyond it Create fails with ENOSPC.
+	// Capacity is the size in bytes beyond which Create fails with ENOSPC. 0 means no limit.
 	Capacity int64
 
 	mu    sync.Mutex // guards files and bytes
@@ -39,7 +38,6 @@ type memoryFile struct {
 	durable bool
 }
 
-// fail asks Fail.
 func (s *MemoryStorage) fail(ctx context.Context, step, name string) error {
 	err := ctx.Err()
 	if err == nil && s.Fail != nil {
@@ -149,7 +147,7 @@ func (s *MemoryStorage) remove(name string) {
 	delete(s.files, name)
 }
 
-// Crash takes back every file whose Create did not come as far as being durable, as a power loss does.
+// Crash simulates a power loss by removing every file that is not yet durable.
 func (s *MemoryStorage) Crash() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,7 +171,7 @@ func (s *MemoryStorage) Flip(name string, bit int) {
 	})
 }
 
-// change replaces a file's content by what f makes of a copy.
+// change replaces a file's content with the result of f, which gets a copy.
 func (s *MemoryStorage) change(name string, f func([]byte) []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,27 +6,28 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// maxOrigins is how many attempts a manifest names. What a backend keeps is renewed in each, so the older ones are for a host that was away.
+// maxOrigins limits the attempts that a manifest lists. Backends renew their kept state in every
+// attempt, so only a host that missed some needs the older ones.
 const maxOrigins = 8
 
-// Origin is where an attempt has begun. Its number would not tell it from another one: a log that is put back from a backup, or loses
-// its last manifest, gives numbers out again. So origins are what the history of timelines is to PostgreSQL.
+// Origin identifies the start of an attempt, like a timeline in PostgreSQL. The attempt number is
+// not enough: a log that is restored from a backup, or loses its last manifest, reuses numbers.
 type Origin struct {
 	ID    int64  `json:"id"`    // the time of its first manifest, in unix ns
 	After uint64 `json:"after"` // the last epoch before it
 }
 
-// Begin notes that an attempt begins with m. One before it that has committed nothing is left out.
+// Begin records that an attempt starts with m. It drops an earlier attempt that committed nothing.
 func (m *Manifest) Begin() {
 	next := Origin{ID: m.Time.UnixNano(), After: m.LastEpoch()}
 	before := slices.DeleteFunc(slices.Clone(m.Origins), func(o Origin) bool { return o.After == next.After })
 	m.Origins = append(before[max(len(before)+1-maxOrigins, 0):], next)
 }
 
-// LastEpoch is the number of the epoch that m commits, or repeats.
+// LastEpoch returns the number of the epoch that m commits or repeats.
 func (m *Manifest) LastEpoch() uint64 { return Latest(m.Snapshots) }
 
-// Latest is the last epoch of which some of the files has something; 0 without any.
+// Latest returns the newest epoch in any of the files, or 0 if there are none.
 func Latest(files []FileRef) (number uint64) {
 	for i := range files {
 		number = max(number, files[i].Number)
@@ -34,8 +35,9 @@ func Latest(files []FileRef) (number uint64) {
 	return number
 }
 
-// Since is how many bytes of state the deltas of m have that hold a change of after an earlier manifest of its log. Whoever has the state of that
-// one gets m's by them, unless a base has come since that has later changes, and not what they delete: then ok is false.
+// Since returns the bytes of state in m's deltas that have changes after manifest number. Those
+// deltas bring that manifest's state up to date, unless there is a newer base, which omits
+// deletions. In that case ok is false.
 func (m *Manifest) Since(number uint64) (bytes int64, ok bool) {
 	for _, delta := range m.Deltas {
 		if delta.Number > number {
@@ -45,7 +47,7 @@ func (m *Manifest) Since(number uint64) (bytes int64, ok bool) {
 	return bytes, Latest(m.Bases) <= number
 }
 
-// Continues says that a point is in the past of m, and that its deltas have every change since.
+// Continues reports whether p is in m's history, and m's deltas hold every change since.
 func (m *Manifest) Continues(p statestore.Point) bool {
 	until := m.LastEpoch()
 	for _, o := range slices.Backward(m.Origins) {

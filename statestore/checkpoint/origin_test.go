@@ -8,7 +8,7 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// attempt is the manifest of an epoch that an attempt with an id has come to, which began from m.
+// attempt returns the manifest at an epoch of attempt id, which started from m.
 func attempt(m checkpoint.Manifest, id int64, epoch uint64) checkpoint.Manifest {
 	m.Time = time.Unix(0, id)
 	m.Begin()
@@ -17,7 +17,7 @@ func attempt(m checkpoint.Manifest, id int64, epoch uint64) checkpoint.Manifest 
 }
 
 func TestAManifestContinuesPointsOfItsOwnPastThatAreNotFolded(t *testing.T) {
-	backup := attempt(checkpoint.Manifest{}, 1, 10) // and the first attempt went on to 20
+	backup := attempt(checkpoint.Manifest{}, 1, 10) // the first attempt then continued to 20
 	putBack := attempt(backup, 2, 30)
 	folded := putBack
 	folded.Bases = []checkpoint.FileRef{{Number: 15}}

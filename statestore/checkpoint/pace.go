@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// leastWork is how long a fold works before it rests: less than it takes to write a block of a file, so that it rests behind each, and
-// enough for the timer to cost little.
+// leastWork is the minimum work between a compaction's sleeps. It is less than one block write, so
+// that a sleep follows each, but enough to amortize the timer.
 const leastWork = 250 * time.Microsecond
 
 // longestWrite is how much of one write counts as work. A longer one waits for an upload or a stalled
 // disk, and resting in proportion would make compaction fall behind when the storage is slow.
 const longestWrite = 5 * time.Millisecond
 
-// pacer keeps a fold in the background: it rests for share times as long as it has worked since its last rest.
+// pacer throttles a compaction, by sleeping share times as long as it worked since the last sleep.
 type pacer struct {
 	share time.Duration
 	since time.Time
@@ -23,7 +23,6 @@ type pacer struct {
 // exclude does not count a wait as work.
 func (p *pacer) exclude(wait time.Duration) { p.since = p.since.Add(max(wait, 0)) }
 
-// pace rests, if enough work was done.
 func (p *pacer) pace(ctx context.Context) error {
 	worked := time.Since(p.since)
 	if worked < leastWork {
@@ -34,8 +33,8 @@ func (p *pacer) pace(ctx context.Context) error {
 	return err
 }
 
-// over paces behind each write to out. So a key group of many megabytes goes to a disk piece by piece: the sync of an epoch waits for all
-// that the disk was given before it.
+// over paces after each write to out, so that a large key group reaches the disk gradually. An
+// epoch's sync waits for all earlier writes to the disk.
 func (p *pacer) over(ctx context.Context, out io.Writer) io.Writer {
 	return writerFunc(func(b []byte) (int, error) {
 		started := time.Now()
@@ -52,7 +51,6 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
-// rest pauses, unless ctx is done first.
 func rest(ctx context.Context, d time.Duration) error {
 	if d == 0 {
 		return ctx.Err()

@@ -13,7 +13,7 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// slowDisk takes a millisecond for a write, and knows how many bytes it was given at most without a pause of twice as long.
+// slowDisk takes 1 ms per write, and records the largest burst of bytes without a 2 ms pause.
 type slowDisk struct {
 	checkpoint.Storage
 	burst int

@@ -58,7 +58,7 @@ func TestOfTwoPausedCoordinatorsNeitherTakesTheOthersManifestForItsOwn(t *testin
 	reign(t, second, 2, 4, 4)
 	leader, _ := begin(t, storage)
 	reign(t, leader, 3, 5, 12)
-	// The first writes where the second's last one was, and stops before it looks; the second finds something there.
+	// The first leader overwrites the second's swept manifest, and stops before its fence check.
 	put(t, storage, &checkpoint.Manifest{Number: 4, Term: 1, Format: 1})
 	if err := second.Append(t.Context(), &checkpoint.Manifest{Number: 5, Term: 2}); !errors.Is(err, checkpoint.ErrExists) {
 		t.Errorf("append behind another's manifest: %v", err)
@@ -73,7 +73,7 @@ func TestOfTwoPausedCoordinatorsNeitherTakesTheOthersManifestForItsOwn(t *testin
 	}
 }
 
-// put writes a manifest as a coordinator does that stops right behind it.
+// put writes a manifest like a coordinator that stops right afterwards.
 func put(t *testing.T, storage checkpoint.Storage, m *checkpoint.Manifest) {
 	t.Helper()
 	b, err := checkpoint.EncodeManifest(m)
@@ -90,7 +90,7 @@ func TestATermThatBeginsBehindWhatWasReadBeforeDoesNotCount(t *testing.T) {
 	storage := &checkpoint.MemoryStorage{}
 	before, _ := begin(t, storage)
 	reign(t, before, 1, 1, 3)
-	reign(t, before, 1, 4, 12) // meanwhile another one has read up to 3
+	reign(t, before, 1, 4, 12) // meanwhile another leader has read up to 3
 	put(t, storage, &checkpoint.Manifest{Number: 4, Term: 2, Format: 1})
 	next, latest := begin(t, storage)
 	if latest.Number != 12 || latest.Term != 1 || next.Term() != 2 {

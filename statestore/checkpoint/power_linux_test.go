@@ -15,13 +15,13 @@ import (
 	"testing"
 )
 
-// platter knows what of a real directory is durable, from the syncs that it is asked for in place of the system. Of everything else a loss of
-// power leaves what it likes: each name as it is or as it was synced, whatever becomes of the others, and each file torn.
+// platter intercepts syncs to track what is durable in a real directory. After a power loss, each
+// name independently is either current or as last synced, and unsynced content is torn.
 type platter struct {
 	t      *testing.T
 	random *rand.Rand
 	root   uint64
-	open   map[uint64]*os.File          // by inode, so that no number is used again
+	open   map[uint64]*os.File          // by inode; kept open so that no number is reused
 	bytes  map[uint64][]byte            // of files, as synced
 	names  map[uint64]map[string]uint64 // of directories, as synced
 }
@@ -61,7 +61,7 @@ func (p *platter) sync(f *os.File) {
 	}
 }
 
-// fail adds to files what a loss of power might leave below a directory now.
+// fail adds to files a possible state of a directory after a power loss now.
 func (p *platter) fail(dir uint64, prefix string, files map[string][]byte) {
 	now, synced := p.entries(dir), p.names[dir]
 	all := maps.Clone(now)
@@ -78,7 +78,7 @@ func (p *platter) fail(dir uint64, prefix string, files map[string][]byte) {
 	}
 }
 
-// torn is the beginning of what was written, and behind it the rest of what was there.
+// torn returns a prefix of the new content, followed by the rest of the old.
 func (p *platter) torn(synced, now []byte) []byte {
 	if bytes.Equal(synced, now) {
 		return now
@@ -87,7 +87,7 @@ func (p *platter) torn(synced, now []byte) []byte {
 	return slices.Concat(now[:cut], synced[min(cut, len(synced)):])
 }
 
-// newPlatter takes the place of the syncs of a directory that is empty; look comes ahead of each.
+// newPlatter intercepts the syncs of an empty directory, and calls look before each.
 func newPlatter(t *testing.T, d *DirectoryStorage, look func()) *platter {
 	p := &platter{t: t, random: rand.New(rand.NewPCG(1, 2)), open: map[uint64]*os.File{}, bytes: map[uint64][]byte{}, names: map[uint64]map[string]uint64{}}
 	p.root = p.inode(d.root)
@@ -102,12 +102,12 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// outage writes and deletes files of a DirectoryStorage, and looks at every sync, and in the middle of every file, at what a loss of power would leave.
+// outage writes and deletes files, and simulates a power loss at every sync and within every file.
 type outage struct {
 	*platter
 	whole map[string][]byte // every file that was begun
-	owed  map[string]bool   // those that were acknowledged, and not deleted
-	tears int               // torn files that were left, under names that are the storage's own
+	owed  map[string]bool   // acknowledged and not deleted
+	tears int               // torn files seen under temporary names
 }
 
 func (o *outage) look() {
@@ -140,7 +140,7 @@ func (o *outage) create(name string, by func(write func(io.Writer) error) error)
 		if _, err := w.Write(content[:half]); err != nil {
 			return err
 		}
-		if err := w.(*blockWriter).flush(); err != nil { // as of a file that has several blocks
+		if err := w.(*blockWriter).flush(); err != nil { // as if the file had several blocks
 			return err
 		}
 		w.(*blockWriter).used = 0

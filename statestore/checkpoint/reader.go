@@ -12,10 +12,10 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-// tailBytes is what is read of a file's end at first: trailer and footer of a usual snapshot in one request.
+// tailBytes is the size of the first read, which usually covers both trailer and footer.
 const tailBytes = 64 << 10
 
-// Snapshot is an open snapshot file whose footer is verified. Read may be called from several goroutines.
+// Snapshot is an open snapshot file with a verified footer. Read is safe for concurrent use.
 type Snapshot struct {
 	name     string
 	number   uint64 // as in its FileRef
@@ -23,8 +23,8 @@ type Snapshot struct {
 	sections []Section
 }
 
-// OpenSnapshot opens a file and checks that it is the one that ref names, by length and footer checksum: ErrDamaged if
-// not, ErrNewer for a later format. The sections' own checksums are checked when they are read.
+// OpenSnapshot opens a file and checks its length and footer checksum against ref. It returns
+// ErrDamaged on a mismatch, and ErrNewer for a later format. Sections are verified when read.
 func OpenSnapshot(ctx context.Context, storage Storage, ref FileRef) (*Snapshot, error) {
 	file, err := storage.Open(ctx, ref.Name)
 	if errors.Is(err, ErrNotExist) {
@@ -115,7 +115,7 @@ func readAt(file File, b []byte, at int64) error {
 	return nil
 }
 
-// parseFooter never trusts a length: sections stand back to back from the header to the footer.
+// parseFooter validates every length. Sections must be contiguous from the header to the footer.
 func parseFooter(footer []byte, count uint32, end int64) ([]Section, error) {
 	if count > maxSections || int64(count)*footerEntryBytes > int64(len(footer)) {
 		return nil, fmt.Errorf("%w: %d sections in a footer of %d bytes", ErrDamaged, count, len(footer))
@@ -152,13 +152,13 @@ func parseFooter(footer []byte, count uint32, end int64) ([]Section, error) {
 	return sections, nil
 }
 
-// Sections lists the file's sections in their order; the slice is the snapshot's.
+// Sections returns the file's sections in order. The caller must not modify the slice.
 func (s *Snapshot) Sections() []Section { return s.sections }
 
-// Read returns a section's bytes, which are the caller's: ErrDamaged when their checksum is wrong.
+// Read returns a section's bytes, which the caller owns, or ErrDamaged on a checksum mismatch.
 func (s *Snapshot) Read(section Section) ([]byte, error) { return s.readInto(nil, section) }
 
-// readInto is Read into memory that it may use, and replaces when there is too little.
+// readInto is like Read, but reuses memory if it is large enough.
 func (s *Snapshot) readInto(memory []byte, section Section) ([]byte, error) {
 	b := slices.Grow(memory[:0], int(section.Length))[:section.Length]
 	if err := readAt(s.file, b, section.offset); err != nil {
@@ -177,7 +177,7 @@ func (s *Snapshot) check(section *Section, b []byte) error {
 	return nil
 }
 
-// Close ends reading.
+// Close closes the file.
 func (s *Snapshot) Close() error { return s.file.Close() }
 
 // verify reads the header and every section.

@@ -12,33 +12,35 @@ import (
 )
 
 const (
-	// sparePrefix begins the name of a deleted file that waits to be written over.
+	// sparePrefix starts the name of a deleted file that is kept for reuse.
 	sparePrefix = tempPrefix + "spare-"
-	// maxSpareBytes is up to what length a file is recycled: of a larger one the data costs more than the inode, and it is rare.
+	// maxSpareBytes limits a spare. Larger files are rare, and their data outweighs the inode.
 	maxSpareBytes = 1 << 20
-	// maxSpares is how many wait: a sweep deletes 64 manifests and as many snapshots at once, of a few jobs.
+	// maxSpares allows for a few jobs, whose sweeps each delete 64 manifests and 64 snapshots.
 	maxSpares = 256
-	// maxSparesBytes is what they hold of the disk together: as much as 256 snapshots of small epochs take.
+	// maxSparesBytes limits the spares' total size. It fits 256 snapshots of small epochs.
 	maxSparesBytes = 32 << 20
-	// spareStale is after how many takings by others a spare gives way: nobody writes to its directory any more.
+	// A spare is stale after spareStale calls of take, as its directory is no longer written.
 	spareStale = 4 * maxSpares
 )
 
-// spares are deleted files that wait to be written over. Making an inode and freeing it is a third of the processor time that
-// a small file costs, its syncs included: BenchmarkDirectoryRecycle pays for this. A spare stays in the directory where it was deleted: the sync of that directory, which every
-// Create makes, is then also what makes the deletion durable, and a rename within a directory excludes no other.
+// spares are deleted files that are kept to be overwritten. Allocating and freeing an inode is a
+// third of a small file's CPU cost, syncs included; see BenchmarkDirectoryRecycle. A spare stays in
+// its directory, so the directory sync of every Create also makes the deletion durable, and the
+// rename does not block renames elsewhere.
 //
-// Two things must hold before a spare is written to. Nobody reads it: files that are open are counted by path, before they
-// are opened, and a file that is open after its name is gone is removed. And its deletion is durable: else it might be back
-// after a power loss, under its name, with another's content. So a spare is ripe after a sync of its directory that began
-// after the deletion.
+// A spare may be overwritten only if:
+//   - It has no reader. Readers are counted by path before they open a file, and a file that is
+//     open when deleted is removed instead.
+//   - Its deletion is durable. Otherwise, a power loss could bring back its name with another
+//     file's content. It is "ripe" after a sync of its directory that began after the deletion.
 type spares struct {
-	mu      sync.Mutex // guards what follows; never held over a system call
+	mu      sync.Mutex // guards what follows; never held during a system call
 	on      bool
 	open    map[string]int // readers by path
 	waiting []spare        // the oldest first
-	bytes   int64          // of all that wait
-	named   uint64         // names given
+	bytes   int64          // total size of waiting
+	named   uint64         // names generated
 	added   uint64         // spares added
 	taken   uint64         // calls of take
 }
@@ -47,16 +49,16 @@ type spare struct {
 	dir   string
 	path  string
 	size  int64
-	order uint64 // among those added
-	since uint64 // taken when it was added
+	order uint64 // value of added when it was added
+	since uint64 // value of taken when it was added
 	ripe  bool
 }
 
-// Recycle makes Delete keep small files, and Create write over them. It comes before every other call, and says that until
-// Close no one else, in this process or another, uses the directory: what others read might change, and they would take the
-// same spares. No lock in here would prove that, as it would have to be asked of readers too; cmd/weir holds the lock of the
-// whole data directory. So what earlier processes left is removed, however young. Without effect where a file cannot be
-// renamed to a free name only: RENAME_NOREPLACE, Linux.
+// Recycle makes Delete keep small files for Create to overwrite. Call it before any other method,
+// and only with exclusive use of the directory until Close: other users could see files change, or
+// take the same spares. A lock here could not exclude readers, so cmd/weir locks the whole data
+// directory. Recycle removes all temporary files, however recent. Recycling needs Linux's
+// RENAME_NOREPLACE, and stays off without it.
 func (d *DirectoryStorage) Recycle() error {
 	if err := d.sweepTemps(time.Now().Add(tempAge)); err != nil {
 		return fmt.Errorf("reuse files in checkpoint directory: %w", err)
@@ -71,13 +73,12 @@ func (d *DirectoryStorage) Recycle() error {
 	return nil
 }
 
-// Close ends recycling and removes the spares. Nothing else need be closed.
+// Close stops recycling and removes the spares. It is only needed after Recycle.
 func (d *DirectoryStorage) Close() error {
 	d.spares.end()
 	return d.discard()
 }
 
-// discard gives the room of all spares back.
 func (d *DirectoryStorage) discard() error {
 	var errs []error
 	for _, s := range d.spares.empty() {
@@ -86,14 +87,14 @@ func (d *DirectoryStorage) discard() error {
 	return errors.Join(errs...)
 }
 
-// recycle deletes a file by making it a spare; false when it is to be removed instead.
+// recycle deletes a file by making it a spare. If done is false, the caller must remove it.
 func (d *DirectoryStorage) recycle(path string) (done bool, err error) {
 	if !d.spares.wants(path, 0) {
 		return false, nil
 	}
 	stat, err := os.Lstat(path)
 	if err != nil || !stat.Mode().IsRegular() || !d.spares.wants(path, stat.Size()) {
-		return false, nil // the removal says what is wrong
+		return false, nil // the removal will report any error
 	}
 	s := spare{dir: filepath.Dir(path), size: stat.Size()}
 	s.path = filepath.Join(s.dir, d.spares.name())
@@ -103,7 +104,7 @@ func (d *DirectoryStorage) recycle(path string) (done bool, err error) {
 	return true, d.keep(path, s)
 }
 
-// keep lets a spare wait that was the file at path, or removes it, or the stale one whose place it takes.
+// keep adds the spare that was at path. It removes a rejected spare, or an evicted stale one.
 func (d *DirectoryStorage) keep(path string, s spare) error {
 	surplus, ok := d.spares.add(path, s)
 	if !ok {
@@ -115,7 +116,7 @@ func (d *DirectoryStorage) keep(path string, s spare) error {
 	return ignoreMissing(os.Remove(surplus))
 }
 
-// opening counts a reader; it comes before the file is opened, so that a deletion which does not see it has come first.
+// opening counts a reader before the open, so that a deletion either sees it or precedes it.
 func (s *spares) opening(path string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +134,6 @@ func (s *spares) closed(path string) {
 	}
 }
 
-// name makes a name that no other spare has.
 func (s *spares) name() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +141,7 @@ func (s *spares) name() string {
 	return sparePrefix + strconv.FormatUint(s.named, 10)
 }
 
-// wants says whether a file may become a spare.
+// wants reports whether a file may become a spare.
 func (s *spares) wants(path string, size int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,11 +159,10 @@ func (s *spares) fits(path string, size int64) bool {
 	return count < maxSpares && bytes <= maxSparesBytes
 }
 
-// stale says that the oldest spare is.
 func (s *spares) stale() bool { return len(s.waiting) > 0 && s.taken-s.waiting[0].since > spareStale }
 
-// add takes in what was the file at path; false when it has been opened meanwhile, or there is no room. A stale spare that
-// gives way for it is to be removed.
+// add registers the spare that was at path. It fails if path has been opened meanwhile, or there is
+// no room. It returns the path of an evicted stale spare, which the caller must remove.
 func (s *spares) add(path string, fresh spare) (stale string, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,7 +180,7 @@ func (s *spares) add(path string, fresh spare) (stale string, ok bool) {
 	return stale, true
 }
 
-// take gives a ripe spare of a directory away, or "".
+// take removes a ripe spare of dir from the list and returns its path, or "" if there is none.
 func (s *spares) take(dir string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -200,7 +199,7 @@ func (s *spares) drop(i int) {
 	s.waiting = slices.Delete(s.waiting, i, i+1)
 }
 
-// last is the order of the latest spare: those up to it are ripe after a sync of their directory that begins now.
+// last returns the newest spare's order. A directory sync that starts now ripens spares up to it.
 func (s *spares) last() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

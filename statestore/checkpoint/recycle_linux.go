@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// canRecycle tries what createRecycled needs.
+// canRecycle reports whether dir supports RENAME_NOREPLACE.
 func canRecycle(dir string) (bool, error) {
 	temp, err := os.CreateTemp(dir, tempPrefix)
 	if err != nil {
@@ -21,7 +21,7 @@ func canRecycle(dir string) (bool, error) {
 	return failed == nil, err
 }
 
-// renameNew renames a file if the name is free: EEXIST.
+// renameNew renames a file, or fails with EEXIST if the new name is taken.
 func renameNew(from, to string) error {
 	if err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE); err != nil {
 		return &fs.PathError{Op: "rename", Path: to, Err: err}
@@ -29,8 +29,8 @@ func renameNew(from, to string) error {
 	return nil
 }
 
-// createRecycled writes a file over a spare of its directory; false, and nothing has happened, when there is none. The file
-// gets its name when it is whole and synced, as an unnamed one does.
+// createRecycled overwrites a spare in dir, and renames it to path once it is complete and synced.
+// If there is no spare, it does nothing and returns false.
 func (d *DirectoryStorage) createRecycled(path, dir string, write func(io.Writer) error) (done bool, err error) {
 	from := d.spares.take(dir)
 	if from == "" {
@@ -38,7 +38,7 @@ func (d *DirectoryStorage) createRecycled(path, dir string, write func(io.Writer
 	}
 	f, size := openSpare(from)
 	if f == nil {
-		_ = os.Remove(from) // somebody did something to it; what is left over is swept
+		_ = os.Remove(from) // modified externally; sweepTemps cleans up if this fails
 		return false, nil
 	}
 	err = d.fill(f, write, func() (err error) {
@@ -52,13 +52,13 @@ func (d *DirectoryStorage) createRecycled(path, dir string, write func(io.Writer
 		return true, errors.Join(ErrExists, f.Close(), d.keep("", spare{dir: dir, path: from, size: size, ripe: true}))
 	}
 	if err != nil {
-		_ = os.Remove(from) // the error says more, and what is left over is swept
+		_ = os.Remove(from) // sweepTemps cleans up if this fails
 	}
 	return true, errors.Join(err, f.Close())
 }
 
-// openSpare opens a spare to be written over, and says how long it is; nil when it is not as Delete left it. One with a
-// second name is a copy that somebody keeps.
+// openSpare opens a spare for writing and returns its size. It returns nil if the spare has changed
+// since Delete. A second hard link means that someone keeps the file as a copy.
 func openSpare(path string) (*os.File, int64) {
 	fd, err := unix.Open(path, unix.O_WRONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -72,7 +72,7 @@ func openSpare(path string) (*os.File, int64) {
 	return os.NewFile(uintptr(fd), path), stat.Size
 }
 
-// syncRecycled ends a file, which was size bytes long, where the writing has ended, syncs it, and returns its length.
+// syncRecycled truncates a file of size bytes at the write offset, which it returns, and syncs it.
 func (d *DirectoryStorage) syncRecycled(f *os.File, size int64) (int64, error) {
 	end, err := f.Seek(0, io.SeekCurrent)
 	if err == nil && end < size {

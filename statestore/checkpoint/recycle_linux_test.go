@@ -79,7 +79,7 @@ func (r recycler) read(name string) string {
 	return string(b)
 }
 
-// spares is what the spares hold, in the order of their names.
+// spares returns the spares' contents in name order.
 func (r recycler) spares() string {
 	r.Helper()
 	paths, err := filepath.Glob(filepath.Join(r.path, ".tmp-*"))
@@ -105,7 +105,7 @@ func TestADeletedFileIsWrittenOverOnceItsDeletionIsDurable(t *testing.T) {
 	r.create("a", "the first")
 	r.delete("a")
 	r.wantSpares("the first")
-	r.create("b", "b") // syncs the directory, behind its own writing
+	r.create("b", "b") // syncs the directory only after writing
 	r.wantSpares("the first")
 	r.create("c", "c")
 	r.wantSpares("")
@@ -286,7 +286,7 @@ func TestASpareThatNobodyTakesGivesWay(t *testing.T) {
 	r := recycling(t, t.TempDir())
 	r.create("old", "the oldest")
 	r.delete("old")
-	for range 1025 { // each looks for a spare, and then costs no sync
+	for range 1025 { // each looks for a spare, but fails before any sync
 		fails := func(io.Writer) error { return io.ErrClosedPipe }
 		if err := r.Create(t.Context(), "busy/none", fails); !errors.Is(err, io.ErrClosedPipe) {
 			t.Fatal(err)
@@ -325,8 +325,8 @@ func TestLeftoversOfACrashAreNotListedAndGoWithTheNextStart(t *testing.T) {
 	}
 }
 
-// TestFilesAreWholeWhileOthersAreRecycled has goroutines create and delete files, which the others read: whoever comes too late
-// finds nothing, and never another's content.
+// Goroutines create and delete files that others read. A late reader finds no file, and never
+// another file's content.
 func TestFilesAreWholeWhileOthersAreRecycled(t *testing.T) {
 	r := recycling(t, t.TempDir())
 	content := func(name string) string { return strings.Repeat(name+" ", 300+len(name)*int(name[len(name)-1])) }
@@ -368,9 +368,9 @@ func TestFilesAreWholeWhileOthersAreRecycled(t *testing.T) {
 	wait.Wait()
 }
 
-// BenchmarkDirectoryRecycle creates files of 20 kB, and deletes them 64 at a time, as sweeps of epochs do. Recycling takes
-// 0.64 of the processor time that new files take (median of 8 pairs on ext4, of 0.53 to 0.75), both syncs included: what is
-// left is mostly those.
+// BenchmarkDirectoryRecycle creates 20 kB files and deletes them 64 at a time, like sweeps.
+// Recycling takes 0.64 of the CPU time of new files (median of 8 pairs on ext4, range 0.53 to
+// 0.75). Most of the remainder is the two syncs.
 func BenchmarkDirectoryRecycle(b *testing.B) {
 	const burst = 64
 	for _, recycle := range []bool{false, true} {

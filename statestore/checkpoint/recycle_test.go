@@ -2,7 +2,7 @@ package checkpoint
 
 import "testing"
 
-// Calls that meet within a system call cannot be arranged from outside.
+// This race lies within a system call, so the public API cannot reproduce it.
 
 func TestAFileThatIsOpenedWhileItIsDeletedIsNoSpare(t *testing.T) {
 	s := spares{on: true}

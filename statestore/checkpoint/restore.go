@@ -15,16 +15,17 @@ import (
 // those that are read ahead.
 const restorePart = 8
 
-// Restore calls load with every block of the key groups [from, to) that m names: of one group in order, its bases and
-// then its deltas, and for as many groups at once as there are processors. A block is valid until load returns. The first
-// error ends it.
+// Restore calls load with every block of m's key groups [from, to). A group's blocks come in order,
+// bases first, and up to GOMAXPROCS groups load concurrently. A block is valid until load returns.
+// Restore stops at the first error.
 func Restore(ctx context.Context, storage Storage, m *Manifest, from, to functions.KeyGroup,
 	load func(group functions.KeyGroup, block []byte) error) error {
 	return Resume(ctx, storage, m, from, to, func(functions.KeyGroup) (uint64, error) { return 0, nil }, load)
 }
 
-// Resume is Restore for who may have key groups already, at points that m continues. It asks since for the checkpoint of each, ahead of its
-// blocks, and loads only deltas from that one on, of which some may hold earlier changes too. With 0 it loads all.
+// Resume is Restore for a caller that may already have key groups, at points that m continues. It
+// first calls since for each group's checkpoint, and loads only the deltas from that one on, which
+// may include earlier changes. If since returns 0, it loads the whole group.
 func Resume(ctx context.Context, storage Storage, m *Manifest, from, to functions.KeyGroup,
 	since func(group functions.KeyGroup) (uint64, error), load func(group functions.KeyGroup, block []byte) error) error {
 	return ResumeGroups(ctx, storage, m, GroupRange(int(from), int(to)), since, load)

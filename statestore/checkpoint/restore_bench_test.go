@@ -13,8 +13,7 @@ import (
 	"github.com/weir-run/weir/statestore/memory"
 )
 
-// BenchmarkRestore reads 128 MiB of blocks, a base and three deltas, from a directory, and loads them into nothing. It also
-// tells the CPU time of the process.
+// BenchmarkRestore reads and discards 128 MiB (a base and 3 deltas), and reports the CPU time.
 func BenchmarkRestore(b *testing.B) {
 	const groups, blockBytes = 128, 256 << 10
 	d, err := checkpoint.Directory(b.TempDir())
@@ -60,8 +59,8 @@ func writeBlocks(b *testing.B, storage checkpoint.Storage, kind checkpoint.Secti
 	return ref
 }
 
-// BenchmarkFold folds 32 MiB in entries of 100 bytes, a base and a delta of the same keys. It rests most of the time: what
-// counts are the CPU time of the process and what it allocates.
+// BenchmarkFold compacts a base and a delta with the same keys, 32 MiB in 100-byte entries. It
+// mostly sleeps, so compare CPU time and allocations.
 func BenchmarkFold(b *testing.B) {
 	const groups, entries = 16, 10_000
 	d, err := checkpoint.Directory(b.TempDir())

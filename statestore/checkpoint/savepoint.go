@@ -27,22 +27,22 @@ const (
 
 	savepointPrefix = "savepoints/"
 	savepointWord   = "weir-savepoint" // of SealText
-	// maxSavepointBytes bounds what is read of a description: the documents of a job's last versions.
+	// maxSavepointBytes limits a description, which holds the specs of a job's recent versions.
 	maxSavepointBytes = 64 << 20
 	// maxTrailerBytes is more than SealText appends.
 	maxTrailerBytes = 128
 
-	// The files of a savepoint. begunFile takes the name, describedFile completes it, or says why it was not completed.
+	// begunFile reserves a savepoint's name. describedFile completes it, or records why it failed.
 	begunFile     = "begun"
 	describedFile = "savepoint"
-	// Those with content are named for their writer too, so that one that was left behind cannot touch another's.
+	// Data files carry their writer's token, so a stale writer cannot touch another's files.
 	stateFile   = "state"
 	tasksFile   = "tasks"
 	segmentFile = "segment-%d"
 	erasureFile = "erasures-%d"
 )
 
-// SavepointState is how far a savepoint has come.
+// SavepointState is the progress of a savepoint.
 type SavepointState string
 
 const (
@@ -52,13 +52,12 @@ const (
 	SavepointDamaged  SavepointState = "damaged"
 )
 
-// Savepoint is a checkpoint in files of its own, which are kept until somebody deletes them: what a job is moved, forked or
-// started again from. They are in one directory of the storage, savepoints/<name>, and name one another by their last
-// elements, so that a copy of the directory is the same savepoint, in any storage and under any name. It holds the whole state
-// and no exactly-once output: what its epoch had put out was published before it was complete. See docs/internals/formats.md for every
-// byte.
+// Savepoint is a self-contained checkpoint, kept until a user deletes it, from which a job can be
+// moved, forked or restarted. Its files are in savepoints/<name> and refer to each other by base
+// name, so the directory can be copied to any storage and name. It holds all state but no
+// exactly-once output, which is published before it completes. See docs/internals/formats.md.
 type Savepoint struct {
-	Name  string         `json:"-"` // its directory's
+	Name  string         `json:"-"` // the name of its directory
 	State SavepointState `json:"-"`
 
 	Format      int                  `json:"format"`
@@ -71,12 +70,12 @@ type Savepoint struct {
 	Checkpoint  uint64               `json:"checkpoint"` // number of the manifest that it holds
 	KeyGroups   int                  `json:"keyGroups"`
 	Parallelism int                  `json:"parallelism"`
-	Versions    []functions.Job      `json:"versions"`   // as deployed, those whose states may be there; the current one last
-	Dictionary  functions.Dictionary `json:"dictionary"` // of the numbers in its files
+	Versions    []functions.Job      `json:"versions"`   // all that may have state here; the current one last
+	Dictionary  functions.Dictionary `json:"dictionary"` // explains the IDs in its files
 	Base        FileRef              `json:"base"`
 	Tasks       FileRef              `json:"tasks"`              // positions, mailboxes, messages in flight
 	Segments    []FileRef            `json:"segments,omitempty"` // that Tasks refers to
-	SHA256      map[string]string    `json:"sha256,omitempty"`   // of every file, in hexadecimal digits
+	SHA256      map[string]string    `json:"sha256,omitempty"`   // of every file, in hexadecimal
 	Letters     []LetterCount        `json:"letters,omitempty"`
 	EventTime   *EventTime           `json:"eventTime,omitempty"`
 	Totals      *Totals              `json:"totals,omitempty"`
@@ -100,10 +99,10 @@ func savepointDirectory(name string) string { return savepointPrefix + name + "/
 // Directory is the prefix of its files' names.
 func (s *Savepoint) Directory() string { return savepointDirectory(s.Name) }
 
-// Spec is the version of the job that it is of.
+// Spec returns the job version from which the savepoint was taken.
 func (s *Savepoint) Spec() *functions.Job { return &s.Versions[len(s.Versions)-1] }
 
-// Bytes is the length of its files.
+// Bytes returns the total size of its files.
 func (s *Savepoint) Bytes() (sum int64) {
 	for _, ref := range s.refs() {
 		sum += ref.Length
@@ -136,13 +135,13 @@ func (s *Savepoint) create(ctx context.Context, storage Storage, file string) er
 	return nil
 }
 
-// Begin takes the savepoint's name: ErrExists when there is one already, in whatever state.
+// Begin reserves the savepoint's name. It returns ErrExists if a savepoint in any state has it.
 func (s *Savepoint) Begin(ctx context.Context, storage Storage) error {
 	s.Format, s.State, s.Token = SavepointVersion, SavepointBegun, rand.Text()
 	if err := s.heading("").create(ctx, storage, begunFile); err != nil {
 		return err
 	}
-	// One that was copied here has no such file.
+	// A copied savepoint has no begunFile.
 	_, err := readFile(ctx, storage, s.Directory()+describedFile, maxSavepointBytes)
 	if errors.Is(err, ErrNotExist) {
 		return nil
@@ -153,10 +152,10 @@ func (s *Savepoint) Begin(ctx context.Context, storage Storage) error {
 	return fmt.Errorf("savepoint %s: %w", s.Name, errors.Join(err, storage.Delete(ctx, s.Directory()+begunFile)))
 }
 
-// file is the name of one with content, of this writer.
+// file returns the full name of one of this writer's data files.
 func (s *Savepoint) file(name string) string { return s.Directory() + name + "-" + s.Token }
 
-// heading is what is said of a savepoint that is not complete.
+// heading returns the description of an incomplete savepoint.
 func (s *Savepoint) heading(failed string) *Savepoint {
 	return &Savepoint{
 		Name: s.Name, Namespaced: s.Namespaced, Format: SavepointVersion, Failed: failed, Token: s.Token,
@@ -164,11 +163,11 @@ func (s *Savepoint) heading(failed string) *Savepoint {
 	}
 }
 
-// Write makes what m names durable in files of the savepoint, and describes them in it; Complete follows. Of output it takes the
-// sections that keep wants.
+// Write durably copies m's content into the savepoint's files and records them in s. Call Complete
+// next. It copies only the output sections that keep accepts.
 //
-// Values that seem to have expired go along, and whoever reads them finds them absent. A fold leaves out only what has expired by two
-// clocks; here there is one, which may be ahead.
+// Expired values are copied too, and readers ignore them. Compaction drops a value only if two
+// clocks agree that it has expired. Here there is just one, which may be fast.
 func (s *Savepoint) Write(ctx context.Context, storage Storage, m *Manifest, keep func(*Section) bool) error {
 	s.Checkpoint, s.KeyGroups, s.Parallelism = m.Number, m.KeyGroups, m.Parallelism
 	s.eachFact(m, func(_ string, field, saved reflect.Value) { saved.Set(field) })
@@ -204,7 +203,7 @@ func (s *Savepoint) Write(ctx context.Context, storage Storage, m *Manifest, kee
 	return nil
 }
 
-// copyFiles copies each file once, under a numbered name, and notes in places where it is now.
+// copyFiles copies each file once, under a numbered name, and records the copy in places.
 func (s *Savepoint) copyFiles(ctx context.Context, to Storage, name string, files []FileRef, places map[string]FileRef) (copies []FileRef, _ error) {
 	for _, ref := range files {
 		if _, twice := places[ref.Name]; twice {
@@ -222,7 +221,7 @@ func (s *Savepoint) copyFiles(ctx context.Context, to Storage, name string, file
 	return copies, nil
 }
 
-// copyTasks copies what snapshots hold beside state and output, with references to the segments' new places.
+// copyTasks copies the snapshots without state and unwanted output, and updates segment references.
 func (s *Savepoint) copyTasks(ctx context.Context, to Storage, m *Manifest, places map[string]FileRef, keep func(*Section) bool) error {
 	s.Tasks = FileRef{Name: s.file(tasksFile)}
 	return copySections(ctx, to, &s.Tasks, m.Snapshots, func(file *Snapshot, section *Section, body []byte) ([]byte, bool, error) {
@@ -249,7 +248,7 @@ func (s *Savepoint) copyTasks(ctx context.Context, to Storage, m *Manifest, plac
 	})
 }
 
-// copySections writes a file of the sections of others, as change returns them, or not at all.
+// copySections writes one file with the sections of others, as transformed or dropped by change.
 func copySections(ctx context.Context, storage Storage, to *FileRef, from []FileRef,
 	change func(*Snapshot, *Section, []byte) (body []byte, wanted bool, err error)) error {
 	files, err := OpenSnapshots(ctx, storage, from)
@@ -272,7 +271,7 @@ func copySections(ctx context.Context, storage Storage, to *FileRef, from []File
 	return errors.Join(err, CloseSnapshots(files))
 }
 
-// refs are the files, to be changed.
+// refs returns pointers to the savepoint's file references.
 func (s *Savepoint) refs() []*FileRef {
 	refs := []*FileRef{&s.Base, &s.Tasks}
 	for _, list := range [][]FileRef{s.Segments, s.facts.Erasures} {
@@ -283,13 +282,13 @@ func (s *Savepoint) refs() []*FileRef {
 	return refs
 }
 
-// Complete makes the savepoint count, once all its files are written: ErrExists when it has been declared failed, or was deleted
-// since it was begun. After any other error it is unclear whether it counts: Fail tells.
+// Complete commits the savepoint after Write. It returns ErrExists if the savepoint was marked as
+// failed or deleted since Begin. After any other error, call Fail to learn the outcome.
 func (s *Savepoint) Complete(ctx context.Context, storage Storage) error {
 	if err := s.create(ctx, storage, describedFile); err != nil {
 		return err
 	}
-	// The name was free for a writer that was left behind also when others have deleted what it began.
+	// The create also succeeds for a stale writer whose savepoint has been deleted.
 	err := s.ours(ctx, storage, begunFile)
 	if err == nil {
 		s.State = SavepointComplete
@@ -301,7 +300,7 @@ func (s *Savepoint) Complete(ctx context.Context, storage Storage) error {
 	return fmt.Errorf("savepoint %s: %w", s.Name, err)
 }
 
-// ours is nil when a description is there and of this writer, and ErrExists when it is not.
+// ours returns ErrExists unless the description file exists and has this writer's token.
 func (s *Savepoint) ours(ctx context.Context, storage Storage, file string) error {
 	there, err := readDescription(ctx, storage, s.Name, file)
 	if errors.Is(err, ErrNotExist) || err == nil && there.Token != s.Token {
@@ -310,7 +309,6 @@ func (s *Savepoint) ours(ctx context.Context, storage Storage, file string) erro
 	return err
 }
 
-// remove deletes files of the savepoint.
 func (s *Savepoint) remove(ctx context.Context, storage Storage, which func(file string) bool) error {
 	names, err := storage.List(ctx, s.Directory())
 	for _, name := range names {
@@ -324,7 +322,7 @@ func (s *Savepoint) remove(ctx context.Context, storage Storage, which func(file
 	return nil
 }
 
-// Delete removes the savepoint: what makes it count goes first, what takes its name last.
+// Delete removes the savepoint: first describedFile, which commits it, and last begunFile.
 func (s *Savepoint) Delete(ctx context.Context, storage Storage) error {
 	defer Prune(storage, s.Directory())
 	for _, which := range []func(string) bool{
@@ -339,8 +337,8 @@ func (s *Savepoint) Delete(ctx context.Context, storage Storage) error {
 	return nil
 }
 
-// Manifest is what a job starts from: an entry with the files of the savepoint, under its number. Neither term nor attempt, nor
-// whose it is, are in it.
+// Manifest returns the manifest from which a job starts, with the savepoint's files and checkpoint
+// number. The term, the attempt and the job's identity are not set.
 func (s *Savepoint) Manifest() *Manifest {
 	absolute := func(refs ...FileRef) []FileRef {
 		refs = slices.Clone(refs)
@@ -355,7 +353,7 @@ func (s *Savepoint) Manifest() *Manifest {
 	return m
 }
 
-// Verify reads all of the savepoint: ErrDamaged unless every file is there, as long as it was, with the SHA-256 that it had.
+// Verify reads every file. It returns ErrDamaged for a missing one, or a wrong length or SHA-256.
 func (s *Savepoint) Verify(ctx context.Context, storage Storage) error {
 	var errs []error
 	for _, ref := range s.refs() {
@@ -384,7 +382,7 @@ func (s *Savepoint) verify(ctx context.Context, storage Storage, ref *FileRef) e
 	return nil
 }
 
-// ReadSavepoint reads what a savepoint says of itself: ErrNotExist when there is none of that name.
+// ReadSavepoint reads a savepoint's description, or returns ErrNotExist.
 func ReadSavepoint(ctx context.Context, storage Storage, name string) (*Savepoint, error) {
 	s, err := readDescription(ctx, storage, name, describedFile)
 	if errors.Is(err, ErrNotExist) {
@@ -451,7 +449,7 @@ func decodeSavepoint(b []byte, described bool) (*Savepoint, error) {
 	return s, nil
 }
 
-// summed is a storage that keeps the SHA-256 of what is written to it, by the last element of the name.
+// summed is a Storage that records the SHA-256 of each file that it creates, by base name.
 type summed struct {
 	Storage
 	sums map[string]string

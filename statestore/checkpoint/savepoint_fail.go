@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// Fail says why the savepoint was not completed, and removes what its writer has written of it. Whoever still writes it finds that out
-// by Complete. ErrExists says that it is complete, or another's by now: a copy may have taken its name.
+// Fail records why the savepoint failed, and removes its writer's files. If the writer is still
+// running, its Complete fails. ErrExists means that the savepoint is complete, or that another one,
+// such as a copy, has taken its name.
 func (s *Savepoint) Fail(ctx context.Context, storage Storage, why string) error {
 	if err := s.ours(ctx, storage, begunFile); err != nil {
 		return fmt.Errorf("savepoint %s: %w", s.Name, err)
@@ -32,8 +33,8 @@ func (s *Savepoint) Fail(ctx context.Context, storage Storage, why string) error
 	return s.remove(ctx, storage, written)
 }
 
-// Sync makes a description durable that may be there though its write has failed: else a loss of power could take it back, and the next leader
-// would remove the files that a job has started from.
+// Sync makes a description durable that exists although its write returned an error. Otherwise, a
+// power loss could undo it, and the next leader would remove files that a job has started from.
 func (s *Savepoint) Sync(ctx context.Context, storage Storage) error {
 	if err := storage.Sync(ctx, savepointPrefix+s.Name); err != nil {
 		return fmt.Errorf("savepoint %s: %w", s.Name, err)

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// BegunSavepoints are the names of savepoints that somebody writes, or has left unfinished.
+// BegunSavepoints returns the names of savepoints that are in progress or were left unfinished.
 func BegunSavepoints(ctx context.Context, storage Storage) (names []string, err error) {
 	files, err := storage.List(ctx, savepointPrefix)
 	if err != nil {
@@ -24,7 +24,8 @@ func BegunSavepoints(ctx context.Context, storage Storage) (names []string, err 
 	return names, nil
 }
 
-// ListSavepoints reads what all savepoints say of themselves, by name. One that cannot be read is damaged, and Failed says why.
+// ListSavepoints returns all descriptions, sorted by name. An unreadable savepoint has the state
+// SavepointDamaged, with the reason in Failed.
 func ListSavepoints(ctx context.Context, storage Storage) ([]*Savepoint, error) {
 	names, err := storage.List(ctx, savepointPrefix)
 	if err != nil {

@@ -96,7 +96,7 @@ func sectionsOf(t *testing.T, storage checkpoint.Storage, s *checkpoint.Savepoin
 	return kinds
 }
 
-// A job that was started from a savepoint begins with its files, and may be saved before it has any of its own.
+// A job started from a savepoint uses its files, and may be saved before it has any of its own.
 func TestASavepointOfASavepointStandsAlone(t *testing.T) {
 	storage, first := saved(t)
 	second := &checkpoint.Savepoint{Name: "second", Job: "job", UID: "cd34", Versions: []functions.Job{{Name: "job"}}}
@@ -126,7 +126,7 @@ func TestASavepointWhoseMessagesAreNotNamedIsNotWritten(t *testing.T) {
 	}
 }
 
-// A savepoint is its directory: a copy under another name, in another storage, is one as well.
+// A copy of a savepoint's directory is valid under another name, in another storage.
 func TestACopyOfASavepointIsOne(t *testing.T) {
 	storage, _ := saved(t)
 	other := &checkpoint.MemoryStorage{}
@@ -202,7 +202,7 @@ func TestASavepointIsOfOneWriter(t *testing.T) {
 	if err := s.Verify(t.Context(), storage); err != nil {
 		t.Errorf("the first: %v", err)
 	}
-	// Whoever declares one failed that is still written wins over its writer.
+	// Marking a savepoint as failed wins over a writer that is still running.
 	third := &checkpoint.Savepoint{Name: "third", Job: "job", Versions: []functions.Job{{}}}
 	if err := third.Begin(t.Context(), storage); err != nil {
 		t.Fatal(err)
@@ -237,7 +237,7 @@ func FuzzSavepoint(f *testing.F) {
 	f.Add(checkpoint.SealText("weir-savepoint", 1, []byte(`{"format":1,"keyGroups":1,"versions":[{}],"base":{"name":"a"},"tasks":{"name":"b"}}`+"\n")))
 	f.Add([]byte("weir-savepoint 1 0 00000000\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// The text is what an attacker, or a bug, has sealed.
+		// Arbitrary text with a valid checksum, as from an attacker or a bug.
 		storage := &checkpoint.MemoryStorage{}
 		for name, content := range map[string][]byte{"savepoints/a/savepoint": b, "savepoints/b/savepoint": checkpoint.SealText("weir-savepoint", 1, append(b, '\n'))} {
 			if err := storage.Create(t.Context(), name, func(w io.Writer) error { _, err := w.Write(content); return err }); err != nil {
@@ -261,7 +261,7 @@ func FuzzSavepoint(f *testing.F) {
 	})
 }
 
-// A writer that was left behind completes what others have deleted since, or have begun anew.
+// A stale writer completes a savepoint that has since been deleted or restarted.
 func TestALateCompletionOfADeletedSavepointCountsForNothing(t *testing.T) {
 	for _, again := range []bool{false, true} {
 		storage := &checkpoint.MemoryStorage{}

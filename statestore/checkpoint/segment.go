@@ -11,16 +11,16 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-// Segment is a part of a task's queue that lies in a file of its own: epochs refer to it, and do not write it again.
-// Its place in the queue is that of the KindReferences section that names it.
+// Segment is a part of a task's queue that was spilled to a file, so that epochs can refer to it
+// without rewriting it. Its KindReferences section marks its position in the queue.
 type Segment struct {
 	File  FileRef            `json:"file"`
-	Taken int64              `json:"taken,omitempty"` // bytes of messages at its start that have been taken
-	From  functions.KeyGroup `json:"from"`            // the messages of key groups in [From, To) count; others are another task's
+	Taken int64              `json:"taken,omitempty"` // bytes already consumed from its start
+	From  functions.KeyGroup `json:"from"`            // the task owns only the key groups [From, To)
 	To    functions.KeyGroup `json:"to"`
 }
 
-// EncodeSegments is the body of a KindReferences section.
+// EncodeSegments returns the body of a KindReferences section.
 func EncodeSegments(segments []Segment) ([]byte, error) {
 	b, err := json.Marshal(segments)
 	if err != nil {
@@ -29,7 +29,7 @@ func EncodeSegments(segments []Segment) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeSegments reads what EncodeSegments writes: ErrDamaged for anything else.
+// DecodeSegments reverses EncodeSegments. It returns ErrDamaged for invalid input.
 func DecodeSegments(b []byte) ([]Segment, error) {
 	var segments []Segment
 	if err := json.Unmarshal(b, &segments); err != nil {
@@ -45,7 +45,7 @@ func DecodeSegments(b []byte) ([]Segment, error) {
 	return segments, nil
 }
 
-// Segments reads the body of a KindReferences section of the file. A name without a directory is that of a file beside this one, as in a savepoint.
+// Segments decodes a KindReferences section. Bare names, as in savepoints, are siblings of s.
 func (s *Snapshot) Segments(body []byte) ([]Segment, error) {
 	segments, err := DecodeSegments(body)
 	for i := range segments {
@@ -56,7 +56,7 @@ func (s *Snapshot) Segments(body []byte) ([]Segment, error) {
 	return segments, err
 }
 
-// CreateSegment makes runs of messages durable as the segment file name, a snapshot file with one section.
+// CreateSegment durably writes runs of messages to a snapshot file with one section.
 func CreateSegment(ctx context.Context, storage Storage, name string, task int, runs [][]byte) (FileRef, error) {
 	ref := FileRef{Name: name}
 	err := storage.Create(ctx, name, func(out io.Writer) error {
@@ -72,7 +72,7 @@ func CreateSegment(ctx context.Context, storage Storage, name string, task int, 
 	return ref, nil
 }
 
-// ReadSegment returns the messages that s refers to, of every key group that the file has; they are the caller's.
+// ReadSegment returns the unconsumed messages of s, for all key groups. The caller owns them.
 func ReadSegment(ctx context.Context, storage Storage, s *Segment) ([]byte, error) {
 	file, err := OpenSnapshot(ctx, storage, s.File)
 	if err != nil {

@@ -106,7 +106,7 @@ func FuzzSegments(f *testing.F) {
 	})
 }
 
-// withSegments is a manifest of the format that names segments.
+// withSegments returns a manifest of format 2, with segments.
 func withSegments(number uint64) *checkpoint.Manifest {
 	m := full(number)
 	m.Format = 2

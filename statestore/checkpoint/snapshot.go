@@ -10,8 +10,8 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-// A snapshot file is sections of bytes and a footer that says where each is and what its checksum is; see
-// docs/internals/formats.md for every byte. It is written front to back and read back to front.
+// A snapshot file consists of sections and a footer with their offsets and checksums. It is written
+// front to back and read footer first. See docs/internals/formats.md.
 const (
 	// SnapshotVersion is what this package writes, and the only version so far.
 	SnapshotVersion = 1
@@ -20,34 +20,34 @@ const (
 	trailerMagic     = "WEND"
 	headerBytes      = 8
 	trailerBytes     = 24
-	footerEntryBytes = 32 // and the name
+	footerEntryBytes = 32 // excluding the name
 
 	// maxNameBytes bounds a section's name, so that its length fits two bytes and the footer stays small.
 	maxNameBytes = 1 << 10
-	// maxSections bounds the footer's memory: the key groups of the largest job, many times over.
+	// maxSections limits the footer's memory. It far exceeds the key groups of the largest job.
 	maxSections = 1 << 20
-	// pieceBytes is how much is written before it is summed: a copy brings bytes into the processor's cache faster than a checksum
-	// does, and so many are still there.
+	// pieceBytes is how much is written before it is checksummed. Copying loads bytes into the CPU
+	// cache faster than the checksum does, and this many stay cached.
 	pieceBytes = 64 << 10
 )
 
-// castagnoli is CRC32C, which processors compute.
+// castagnoli is CRC32C, which has hardware support.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// SectionKind says what a section's bytes are.
+// SectionKind is the type of a section's content.
 type SectionKind uint8
 
 const (
 	KindDelta      SectionKind = iota + 1 // changes of one key group, a statestore block
 	KindBase                              // all of one key group, a statestore block
-	KindPositions                         // where an ingress, its name, resumes in one task
+	KindPositions                         // one task's positions for the ingress Name
 	KindMailbox                           // messages of one task not yet processed
-	KindRecorded                          // messages that came in on one task's channels before their barriers
+	KindRecorded                          // messages that reached one task before their channel's barrier
 	KindQueued                            // output of one task not yet sent
-	KindOutbox                            // egress records of one lane, its name
-	KindMeta                              // whatever else a worker needs again
-	KindSegment                           // messages that a queue has moved out of memory; see Segment
-	KindReferences                        // which segments stand here in a queue of one task, its name
+	KindOutbox                            // egress records of the lane Name
+	KindMeta                              // other data that a worker needs to recover
+	KindSegment                           // messages spilled from a queue; see Segment
+	KindReferences                        // the segments at this position in one task's queue Name
 )
 
 var kindNames = [...]string{KindDelta: "delta", KindBase: "base", KindPositions: "positions", KindMailbox: "mailbox",
@@ -61,7 +61,8 @@ func (k SectionKind) String() string {
 	return kindNames[k]
 }
 
-// Section is one part of a snapshot file. Group counts for blocks only, Task for all but bases, Name where its kind says.
+// Section is one part of a snapshot file. Group applies only to state blocks, Task to all kinds
+// except bases, and Name to the kinds that mention it.
 type Section struct {
 	Kind   SectionKind
 	Task   int
@@ -77,12 +78,12 @@ func (s *Section) String() string {
 	return fmt.Sprintf("%s section of task %d, key group %d, name %q", s.Kind, s.Task, s.Group, s.Name)
 }
 
-// Writer writes a snapshot file, front to back. It keeps 32 bytes and the name of each section. After an error the file
-// is void.
+// Writer writes a snapshot file sequentially. It keeps 32 bytes and the name of each section in
+// memory. After an error, the file is invalid.
 type Writer struct {
 	w      io.Writer
 	at     int64
-	rest   int64 // bytes of sections that are no blocks
+	rest   int64 // bytes of sections other than state
 	footer []byte
 	count  int
 	begun  bool
@@ -115,7 +116,7 @@ func snapshotHeader() []byte {
 	return header
 }
 
-// Section appends a section of all chunks.
+// Section appends one section that consists of the concatenated chunks.
 func (w *Writer) Section(kind SectionKind, task int, group functions.KeyGroup, name string, chunks ...[]byte) error {
 	if len(name) > maxNameBytes {
 		return fmt.Errorf("snapshot section name of %d bytes exceeds %d", len(name), maxNameBytes)
@@ -152,7 +153,7 @@ func (w *Writer) Section(kind SectionKind, task int, group functions.KeyGroup, n
 	return nil
 }
 
-// Close completes the file, and notes in ref what it says of it: all but name and number. It does not close what it writes to.
+// Close completes the file and sets ref's Length, CRC and Rest. The underlying writer stays open.
 func (w *Writer) Close(ref *FileRef) error {
 	if err := w.begin(); err != nil {
 		return err

@@ -35,7 +35,6 @@ var everyKind = []section{
 	{checkpoint.KindMeta, 1, 0, "timers", "meta"},
 }
 
-// encode makes a snapshot file.
 func encode(t testing.TB, sections []section) (content []byte, ref checkpoint.FileRef) {
 	t.Helper()
 	var out bytes.Buffer
@@ -62,7 +61,6 @@ func store(t testing.TB, name string, content []byte) *checkpoint.MemoryStorage 
 	return s
 }
 
-// decode reads a whole snapshot file.
 func decode(t testing.TB, storage checkpoint.Storage, ref checkpoint.FileRef) ([]section, error) {
 	t.Helper()
 	s, err := checkpoint.OpenSnapshot(t.Context(), storage, ref)
@@ -83,7 +81,7 @@ func decode(t testing.TB, storage checkpoint.Storage, ref checkpoint.FileRef) ([
 
 func TestASnapshotReadsBackAsItWasWritten(t *testing.T) {
 	large := []section{{checkpoint.KindDelta, 0, 1, "", strings.Repeat("v", 3<<20)}}
-	for i := range 5000 { // a footer beyond what is read at first
+	for i := range 5000 { // a footer larger than the first read
 		large = append(large, section{checkpoint.KindMeta, i, 0, fmt.Sprint("name ", i), fmt.Sprint(i)})
 	}
 	for name, want := range map[string][]section{"every kind": everyKind, "empty": nil, "large": large} {
@@ -168,8 +166,8 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
-// golden compares content with a file that a released version wrote; -update would hide a change of format, so there is
-// none: a change of format makes a new file.
+// golden compares content with a file that a release wrote. There is no -update flag, because it
+// would hide a format change. A new format needs a new file.
 func golden(t *testing.T, file string, content []byte) {
 	t.Helper()
 	path := filepath.Join("testdata", file)
@@ -199,7 +197,7 @@ func FuzzSnapshot(f *testing.F) {
 	empty, ref := encode(f, nil)
 	f.Add(empty, ref.CRC)
 	f.Fuzz(func(t *testing.T, content []byte, crc uint32) {
-		// The checksum is made right, so that the parser behind it is reached.
+		// Fix the checksum, so that the input reaches the parser.
 		if n := len(content); n >= 32 {
 			from := n - 24 - int(uint32(content[n-16])|uint32(content[n-15])<<8)
 			if from >= 8 {

@@ -9,10 +9,10 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// readShare is how long who reads much of a state rests per time it works: it takes a fourth of a core, which tasks may want.
+// readShare is a scan's ratio of sleep to work. It leaves 3/4 of a core to tasks.
 const readShare = 3
 
-// State reads the state of a checkpoint key group by key group, and holds one in memory. It is used from one goroutine.
+// State reads a checkpoint's state, one key group at a time. It is not safe for concurrent use.
 type State struct {
 	number uint64
 	now    int64
@@ -23,7 +23,7 @@ type State struct {
 	unpaced bool
 }
 
-// OpenState opens the files that m names. What has expired at now (unix ms) is not there.
+// OpenState opens m's state files. It hides values that have expired at now (Unix ms).
 func OpenState(ctx context.Context, storage Storage, m *Manifest, now int64) (*State, error) {
 	files, err := openBlocks(ctx, m.Over(storage), m.Bases, m.Deltas)
 	if err != nil {
@@ -32,13 +32,13 @@ func OpenState(ctx context.Context, storage Storage, m *Manifest, now int64) (*S
 	return &State{number: m.Number, now: now, files: files}, nil
 }
 
-// Only has Group return nothing but the entries that wanted picks by state and key, sooner.
+// Only makes Group return just the entries that wanted selects by state and key, which is faster.
 func (s *State) Only(wanted func(*statestore.Entry) bool) { s.wanted = wanted }
 
 // Unpaced makes Group read at full speed. By default, it uses a quarter of a core.
 func (s *State) Unpaced() { s.unpaced = true }
 
-// Group reads a key group: one block, valid until the next call, and nil when it has no state.
+// Group returns a key group as one block, valid until the next call, or nil if it is empty.
 func (s *State) Group(ctx context.Context, group functions.KeyGroup) ([]byte, error) {
 	if s.unpaced {
 		s.worked = 0
@@ -55,7 +55,7 @@ func (s *State) Group(ctx context.Context, group functions.KeyGroup) ([]byte, er
 	return block, nil
 }
 
-// Bytes is how much a restore reads of a key group.
+// Bytes returns how much a restore reads for a key group.
 func (s *State) Bytes(group functions.KeyGroup) (sum int64) {
 	for _, places := range [][]blockPlace{s.files.bases[group], s.files.deltas[group]} {
 		for i := range places {
@@ -65,5 +65,5 @@ func (s *State) Bytes(group functions.KeyGroup) (sum int64) {
 	return sum
 }
 
-// Close ends reading.
+// Close closes the files.
 func (s *State) Close() error { return s.files.close() }

@@ -203,13 +203,13 @@ func BenchmarkDirectoryCreate16KiB(b *testing.B) { benchmarkCreate(b, 16<<10) }
 
 func BenchmarkDirectoryCreate16MiB(b *testing.B) { benchmarkCreate(b, 16<<20) }
 
-// benchmarkCreate also tells the CPU time of the process, which waits for the disk in between.
+// benchmarkCreate also reports CPU time, which excludes waiting for the disk.
 func benchmarkCreate(b *testing.B, size int) {
 	d, err := checkpoint.Directory(b.TempDir())
 	if err != nil {
 		b.Fatal(err)
 	}
-	chunk := bytes.Repeat([]byte("v"), min(size, 64<<10)) // as outboxes come
+	chunk := bytes.Repeat([]byte("v"), min(size, 64<<10)) // like the chunks of an outbox
 	content := func(w io.Writer) error {
 		for written := 0; written < size; written += len(chunk) {
 			if _, err := w.Write(chunk); err != nil {

@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// Reclaim gives the files of this log that left picks to the following sweeps: those that no manifest may ever have named, as the epoch,
-// the fold or the attempt that made them has failed. What a manifest may yet name is for left to spare, or for inUse of Sweep.
+// Reclaim marks the files that left selects for later sweeps. It is for files of failed epochs,
+// compactions and attempts, which no manifest may ever have listed. A file that a future manifest
+// could list must be excluded by left, or by Sweep's inUse.
 func (l *Log) Reclaim(ctx context.Context, left func(name string) bool) error {
 	names, err := l.storage.List(ctx, l.prefix)
 	if err != nil {
@@ -25,10 +26,11 @@ func (l *Log) Reclaim(ctx context.Context, left func(name string) bool) error {
 	return nil
 }
 
-// Sweep deletes the manifests before the oldest that is to stay, then every file that only deleted manifests named, what earlier
-// terms left over, and what Reclaim was given. It never deletes what a kept manifest names, nor what inUse says is needed: files of
-// the epoch in progress, of a fold that runs, of savepoints. When a kept manifest cannot be read nothing is deleted. One Sweep runs
-// at a time; Append may run beside it. What inUse does not know of, because it came later, is in manifests that stay.
+// Sweep deletes the manifests before oldest, then the files that only those listed, leftovers of
+// earlier terms, and files marked by Reclaim. It never deletes a file that a retained manifest
+// lists or that inUse reports, such as those of the current epoch, a running compaction or a
+// savepoint. If a retained manifest is unreadable, it deletes nothing. Only one Sweep may run at a
+// time. Append may run concurrently: files too new for inUse are listed by retained manifests.
 func (l *Log) Sweep(ctx context.Context, oldest uint64, inUse func(name string) bool) error {
 	l.mu.Lock()
 	ended, cut := l.ended, 0
@@ -54,7 +56,7 @@ func (l *Log) Sweep(ctx context.Context, oldest uint64, inUse func(name string) 
 	if err := l.deleteManifests(ctx, drop); err != nil {
 		return fmt.Errorf("sweep manifest log: %w", err)
 	}
-	// A manifest that a power loss brings back has to find its files.
+	// Sync first, so that a power loss cannot bring back a manifest without its files.
 	if err := l.Sync(ctx); err != nil {
 		return fmt.Errorf("sweep manifest log: %w", err)
 	}
@@ -64,7 +66,7 @@ func (l *Log) Sweep(ctx context.Context, oldest uint64, inUse func(name string) 
 	return nil
 }
 
-// index notes the files of a manifest. The caller holds the lock.
+// index records the files of a manifest. The caller holds the lock.
 func (l *Log) index(number uint64, files []FileRef) {
 	l.indexed[number] = true
 	for _, ref := range files {
@@ -104,7 +106,7 @@ func (l *Log) named(ctx context.Context, kept []uint64) (map[string]bool, error)
 	return named, nil
 }
 
-// Names says whether a manifest that is kept names a file with a prefix; empty that there is none yet.
+// Names reports whether a retained manifest lists a file with prefix, and whether the log is empty.
 func (l *Log) Names(ctx context.Context, prefix string) (names, empty bool, err error) {
 	l.mu.Lock()
 	kept := slices.Clone(l.numbers)
@@ -115,13 +117,13 @@ func (l *Log) Names(ctx context.Context, prefix string) (names, empty bool, err 
 			return true, false, nil
 		}
 	}
-	if errors.Is(err, ErrNotExist) { // swept meanwhile; the next time it is not looked for
+	if errors.Is(err, ErrNotExist) { // swept concurrently; the next call skips it
 		return true, false, nil
 	}
 	return false, len(kept) == 0, err
 }
 
-// forget removes a manifest that is deleted; its files wait to be deleted too.
+// forget removes a deleted manifest from the index, and marks its unshared files for deletion.
 func (l *Log) forget(number uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,7 +151,7 @@ func (l *Log) leftover() []string {
 	return names
 }
 
-// isDoomed looks again, as a manifest may have been appended meanwhile.
+// isDoomed rechecks a file, because a manifest appended meanwhile may list it.
 func (l *Log) isDoomed(name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// SealText appends to text, which ends in a line feed, a line by which OpenText finds every flipped bit: the word, the format,
-// the length of the text, and the CRC32C, in eight hexadecimal digits, of the text and of that line up to there.
+// SealText appends a trailer line to text, which must end in a newline. The line has word, format,
+// the text's length, and a CRC32C (8 hex digits) of everything before the checksum.
 func SealText(word string, format int, text []byte) []byte {
 	return append(text, trailer(word, format, text)...)
 }
@@ -25,7 +25,7 @@ func lastLine(b []byte) []byte {
 	return b[bytes.LastIndexByte(bytes.TrimSuffix(b, []byte("\n")), '\n')+1:]
 }
 
-// OpenText returns what SealText was given: ErrDamaged for anything else, ErrNewer for a format later than latest.
+// OpenText reverses SealText. It returns ErrDamaged, or ErrNewer for a format above latest.
 func OpenText(word string, latest int, b []byte) (text []byte, format int, err error) {
 	text = b[:len(b)-len(lastLine(b))]
 	last := string(b[len(text):])

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// createUnnamed writes a file that has no name until it is whole (O_TMPFILE, open(2)), which spares an entry in the
-// directory and its removal: 0.84 ms for a kilobyte instead of 1.59 ms with a temporary name, both syncs included
-// (ext4). supported is false where the file system cannot do it; nothing has happened then.
+// createUnnamed writes an unnamed file (O_TMPFILE) and links it when complete. That saves adding
+// and removing a directory entry: 1 KB takes 0.84 ms instead of 1.59 ms on ext4, including both
+// syncs. If the file system lacks support, it does nothing and supported is false.
 func (d *DirectoryStorage) createUnnamed(path, dir string, write func(io.Writer) error) (supported bool, err error) {
 	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EISDIR) || errors.Is(err, unix.EINVAL) {
@@ -34,5 +34,5 @@ func (d *DirectoryStorage) createUnnamed(path, dir string, write func(io.Writer)
 	return true, errors.Join(err, f.Close())
 }
 
-// syncData syncs what it takes to read a file, and not its times.
+// syncData syncs a file's content, but not its timestamps.
 func syncData(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }

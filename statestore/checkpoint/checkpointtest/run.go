@@ -1,7 +1,7 @@
 // Package checkpointtest is the conformance suite that every checkpoint.Storage passes unchanged.
 //
-// It hides nothing and owns nothing but the files it makes below the prefix "suite/". What only a power loss shows, that
-// a file is durable when Create returns, it cannot show.
+// It owns only the files that it creates below "suite/". It cannot check that a file is durable
+// when Create returns, because that takes a power loss.
 package checkpointtest
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// Run holds a storage to the contract; open returns an empty one.
+// Run tests a storage against the contract. open must return an empty storage.
 func Run(t *testing.T, open func(t *testing.T) checkpoint.Storage) {
 	for _, test := range []struct {
 		name string
@@ -88,7 +88,7 @@ func (s subject) list(prefix string) []string {
 
 func refreshes(s subject) {
 	for n := range 3 {
-		if err := s.Refresh(s.ctx, "suite"); err != nil { // also of a directory that is not there yet
+		if err := s.Refresh(s.ctx, "suite"); err != nil { // the directory does not exist at first
 			s.Fatal(err)
 		}
 		if got := len(s.list("suite/")); got != n {
@@ -265,7 +265,7 @@ func openOutlives(s subject) {
 	if n, _ := f.ReadAt(b, 0); string(b[:n]) != "content" {
 		s.Errorf("read %q", b[:n])
 	}
-	for i := range 8 { // a storage may use the room of what is deleted
+	for i := range 8 { // a storage may reuse the space of deleted files
 		s.create(fmt.Sprint("suite/b-", i), "another")
 	}
 	if n, _ := f.ReadAt(b, 0); string(b[:n]) != "content" {
@@ -273,7 +273,7 @@ func openOutlives(s subject) {
 	}
 }
 
-// endsWhereWritten makes files of falling and rising length after others are deleted.
+// endsWhereWritten creates shorter and longer files after deleting others.
 func endsWhereWritten(s subject) {
 	for _, length := range []int{100_000, 70, 0, 5_000, 4_096, 3, 700_000, 1, 100} {
 		content := strings.Repeat(fmt.Sprint(length%10), length)

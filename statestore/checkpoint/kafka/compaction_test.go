@@ -50,7 +50,7 @@ func start(t *testing.T, log *topic) *member {
 	return m
 }
 
-// model is what a storage has to say, one call after another.
+// model holds the expected contents of the storage, for sequential calls.
 type model struct {
 	*testing.T
 	log       *topic
@@ -59,8 +59,8 @@ type model struct {
 	files     map[string]string
 }
 
-// TestProcessesAgreeHoweverTheLogIsCompacted has several processes work on a few names, kills some in the middle of a call, lets others
-// sleep, and compacts. After each step one of them, or one that has just begun, has to have what the model has.
+// Several processes work on a few names, while some are killed mid-call, others sleep, and the log
+// is compacted. After each step, an old or new process must agree with the model.
 func TestProcessesAgreeHoweverTheLogIsCompacted(t *testing.T) {
 	for seed := range uint64(seeds) {
 		synctest.Test(t, func(t *testing.T) {
@@ -87,7 +87,7 @@ func (m *model) step() {
 	name := fmt.Sprint("a/", m.random.IntN(4))
 	n, killed := m.random.IntN(len(m.processes)), m.random.IntN(4) == 0
 	storage := m.processes[n]
-	if killed { // with what it knows, which may be old
+	if killed { // keeps its index, which may be stale
 		storage.life, storage.taken = 1+m.random.IntN(4), m.random.IntN(2) == 0
 		m.processes[n] = start(m.T, m.log)
 	}
@@ -120,7 +120,7 @@ func (m *model) create(storage *member, name string, killed bool) {
 	case there:
 	case err == nil:
 		m.files[name] = content
-	case killed: // and perhaps the file is there; then it is for everybody
+	case killed: // the file may exist, but then for every process
 		if read(m.T, start(m.T, m.log), name) == content {
 			m.files[name] = content
 		}
@@ -141,7 +141,7 @@ func (m *model) delete(storage *member, name string, killed bool) {
 	}
 }
 
-// read is the content of a file, empty when there is none.
+// read returns a file's content, or "" if it does not exist.
 func read(t *testing.T, storage checkpoint.Storage, name string) string {
 	t.Helper()
 	f, err := storage.Open(t.Context(), name)
@@ -170,12 +170,12 @@ func (m *model) compare(storage *member) {
 	}
 }
 
-// nothingIsLeft deletes all files: also what killed processes have left is gone when the cleaner was there.
+// nothingIsLeft checks that deleting all files and compacting leaves nothing, even of dead writers.
 func (m *model) nothingIsLeft() {
 	for name := range m.files {
 		m.delete(m.processes[0], name, false)
 	}
-	for range 3 { // they are met, given up, and forgotten with their parts
+	for range 3 { // dead writes are seen, aborted, then removed with their parts
 		time.Sleep(31 * 24 * time.Hour)
 		m.delete(m.processes[0], "none", false)
 	}
@@ -187,8 +187,8 @@ func (m *model) nothingIsLeft() {
 	}
 }
 
-// TestNobodyIsToldWrongWhoWins has processes write and delete one name at once, each of which is stopped for up to days in the middle of
-// a call. What a writer is told is compared with the whole log up to its record, as if no time had passed and nothing had been removed.
+// Processes write and delete one name concurrently, and pause for up to days mid-call. Each
+// writer's result must match the uncompacted log up to its record.
 func TestNobodyIsToldWrongWhoWins(t *testing.T) {
 	var won, lost atomic.Int64
 	for seed := range uint64(40) {
@@ -237,7 +237,7 @@ func TestNobodyIsToldWrongWhoWins(t *testing.T) {
 	}
 }
 
-// TestWhatIsGivenUpMakesNoFile has a writer stand still for hours between the parts of a file, in which another process removes them.
+// A writer pauses for hours between parts, and another process removes them meanwhile.
 func TestWhatIsGivenUpMakesNoFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &topic{random: rand.New(rand.NewPCG(1, 4))}
@@ -262,8 +262,8 @@ func TestWhatIsGivenUpMakesNoFile(t *testing.T) {
 	})
 }
 
-// TestNobodyIsGivenUpByTheClockOfAnother has a process begin two hours after a writer's last record: to it that is as one of a writer whose
-// clock is two hours behind. What is heard of the writer later on counts as well.
+// A process starts 2 hours after a writer's last record, which looks like a writer whose clock is 2
+// hours slow. Later heartbeats must count too.
 func TestNobodyIsGivenUpByTheClockOfAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &topic{random: rand.New(rand.NewPCG(1, 6))}
@@ -285,10 +285,10 @@ func TestNobodyIsGivenUpByTheClockOfAnother(t *testing.T) {
 	})
 }
 
-// TestWhoStoodStillIsNotToldThatItWon has a writer lose, and stand still until the winner's file is deleted, and the cleaner has removed
-// its record but not yet that of the writer.
+// A writer loses, and pauses until the winner's file is deleted and compacted away, while its own
+// record remains.
 func TestWhoStoodStillIsNotToldThatItWon(t *testing.T) {
-	for range 20 { // whether the end of its time is noticed first is chance
+	for range 20 { // whether the timeout is noticed first is random
 		synctest.Test(t, func(t *testing.T) {
 			log := &topic{random: rand.New(rand.NewPCG(1, 5))}
 			writer, other := start(t, log), start(t, log)
@@ -315,15 +315,14 @@ func TestWhoStoodStillIsNotToldThatItWon(t *testing.T) {
 	}
 }
 
-// TestWhoseClockIsSetForwardIsNotLate has more time pass within a call than reading may take, and the caller goes on: so it is when a clock is
-// set.
+// A call outlasts the read deadline but continues, as when the clock jumps forward.
 func TestWhoseClockIsSetForwardIsNotLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		storage := start(t, &topic{random: rand.New(rand.NewPCG(1, 7))})
 		storage.hurry = time.Second
 		calls := 0
 		storage.stops = func() {
-			if calls++; calls == 2 { // an Append has written, or an End is about to ask
+			if calls++; calls == 2 { // after an Append, or before an End
 				time.Sleep(storage.hurry)
 			}
 		}
@@ -337,7 +336,7 @@ func TestWhoseClockIsSetForwardIsNotLate(t *testing.T) {
 	})
 }
 
-// TestReadingAnewGoesOnWhereAnOperationEnded has more in the log than is read in the time of one.
+// The log takes longer to read than one operation's timeout.
 func TestReadingAnewGoesOnWhereAnOperationEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &topic{random: rand.New(rand.NewPCG(1, 8))}

@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	// inlineBytes is up to what a file is one record, which every process reads: most manifests, with the changes that they repeat.
+	// inlineBytes fits most manifests. Smaller files are one record, which all processes read.
 	inlineBytes = 2 * checkpoint.InlineBytes
-	// partBytes fits with its key into the largest batch that Kafka takes by default, 1,048,588 bytes.
+	// partBytes and a key fit in Kafka's default maximum batch of 1,048,588 bytes.
 	partBytes = 960 << 10
-	// maxParts is how many a record has room to name: a file has at most 196 GB.
+	// maxParts is how many part offsets fit in a record. It limits a file to 196 GB.
 	maxParts = 200_000
-	// firstReserve is for how many parts a writer says that they may be there; it is four times as many whenever they are used up.
+	// firstReserve is how many parts a writer announces at first. It quadruples when exhausted.
 	firstReserve = 16
-	// sweepTime bounds what a failed write does to remove its parts; others do after abandoned.
+	// sweepTime limits the cleanup of a failed write. Other processes finish it; see abandoned.
 	sweepTime = 5 * time.Second
 )
 
@@ -57,24 +57,23 @@ func (s *Storage) Create(ctx context.Context, name string, write func(io.Writer)
 
 type writer func([]byte) (int, error)
 
-// Write takes bytes.
+// Write implements io.Writer.
 func (w writer) Write(b []byte) (int, error) { return w(b) }
 
 // upload is the write of one file.
 type upload struct {
 	*Storage
-	record           // as it will be
+	record           // the file record to commit
 	own     *outcome // guarded by Storage.mu
-	begun   record   // what is said of parts before there is a file; none are reserved as long as it is small
-	buffer  []byte   // what is in no part yet
+	begun   record   // announces the parts; reserves none while the file is small
+	buffer  []byte   // bytes not yet sent
 	offsets []*int64 // of parts; each is set by the goroutine that sends it
 	sends   *errgroup.Group
 }
 
-// run has the content written, and makes the file of it.
 func (u *upload) run(ctx context.Context, write func(io.Writer) error) error {
 	sends, sending := errgroup.WithContext(ctx)
-	sends.SetLimit(1) // parts stand in their order, so that they are read in a row
+	sends.SetLimit(1) // keeps parts in order, for sequential reads
 	u.sends = sends
 	err := write(writer(func(b []byte) (int, error) { return u.write(sending, b) }))
 	if err == nil && (len(u.buffer) > inlineBytes || u.kind == large) {
@@ -90,7 +89,7 @@ func (u *upload) run(ctx context.Context, write func(io.Writer) error) error {
 	return u.commit(ctx)
 }
 
-// write collects bytes, and sends a part when it is full and more comes.
+// write buffers b. It sends a full part only when more bytes follow.
 func (u *upload) write(ctx context.Context, b []byte) (int, error) {
 	taken := 0
 	for taken < len(b) {
@@ -106,7 +105,7 @@ func (u *upload) write(ctx context.Context, b []byte) (int, error) {
 	return taken, nil
 }
 
-// sendPart sends the buffer beside what the caller writes next.
+// sendPart sends the buffer in the background.
 func (u *upload) sendPart(ctx context.Context) error {
 	number := len(u.offsets)
 	if ctx.Err() != nil {
@@ -133,7 +132,7 @@ func (u *upload) sendPart(ctx context.Context) error {
 	return nil
 }
 
-// reserve says that parts may be there, before they are: whoever finds that nothing comes of them removes them.
+// reserve announces parts before they are sent, so that others can remove them if the writer dies.
 func (u *upload) reserve(ctx context.Context) error {
 	if u.begun.reserved == 0 {
 		u.partition = 1 + mathrand.IntN(u.topic.Partitions()-1)
@@ -150,12 +149,12 @@ func (u *upload) reserve(ctx context.Context) error {
 	return err
 }
 
-// takeable says that a name is free, or ErrExists: before a record is written that only makes litter.
+// takeable returns ErrExists if the name is known to be taken, which avoids a useless record.
 func (u *upload) takeable(ctx context.Context) error {
 	u.mu.Lock()
 	there := u.index.file(u.name) != nil
 	u.mu.Unlock()
-	if !there { // as far as is known, which the record finds out
+	if !there { // the index may be stale, but commit decides
 		return nil
 	}
 	ctx, cancel := storagewatch.WithTimeout(ctx, patience)
@@ -169,7 +168,7 @@ func (u *upload) takeable(ctx context.Context) error {
 	return nil
 }
 
-// abandon removes the parts of a file that will not be.
+// abandon removes the parts of a failed write.
 func (u *upload) abandon(ctx context.Context) {
 	if u.begun.reserved == 0 {
 		return
@@ -179,10 +178,10 @@ func (u *upload) abandon(ctx context.Context) {
 	u.begun.reserved = len(u.offsets)
 	w := newWaste(time.Now())
 	w.throw(&entry{record: u.begun})
-	_ = u.dispose(ctx, w) // who cannot do so leaves it to others
+	_ = u.dispose(ctx, w) // on failure, another process cleans up
 }
 
-// commit writes the record that makes the file, if there is none, and reads whether it did.
+// commit appends the file record, and reads up to it to learn whether it won the name.
 func (u *upload) commit(ctx context.Context) error {
 	ctx, cancel := storagewatch.WithTimeout(ctx, patience)
 	defer cancel()
@@ -220,8 +219,8 @@ func (u *upload) commit(ctx context.Context) error {
 	return errUnseen
 }
 
-// search looks for the file of a writer that was late, or whose clock was set forward. What its record met may be gone; but a file that is
-// there has won. Of one that is not, it stays unclear whether it was.
+// search resolves a write after a pause or a clock jump, when competing records may be gone. If the
+// file exists with this token, the write won. Otherwise its outcome is unknown.
 func (u *upload) search(ctx context.Context) error {
 	there := false
 	err := u.refresh(ctx, func(x *index) {

@@ -12,18 +12,19 @@ import (
 )
 
 const (
-	// abandoned is how long nothing is heard of a writer before its parts are removed: it writes one in milliseconds, and says
-	// so every renewal. It is measured by who removes them: clocks of machines differ.
+	// abandoned is how long a writer may be silent before its parts are removed. A live writer
+	// sends a part in milliseconds, and repeats its announcement every renewal. Clocks differ, so
+	// the removing process measures the time.
 	abandoned = time.Hour
 	renewal   = abandoned / 10
-	// remembered is how long it is known of a write that it was given up: a machine that sleeps longer in the middle of one could
-	// end it with parts that are gone.
+	// remembered is how long a givenUp record is kept. A machine that is suspended for longer
+	// during a write could commit a file whose parts are gone.
 	remembered = 30 * 24 * time.Hour
-	// maxWaste bounds the keys that are removed at once; each takes some 100 bytes in a batch.
+	// maxWaste limits the tombstones per batch. Each takes about 100 bytes.
 	maxWaste = 5000
 )
 
-// Delete removes a file, and what files before it have left; see checkpoint.Storage.
+// Delete removes a file, and the garbage of earlier ones; see checkpoint.Storage.
 func (s *Storage) Delete(ctx context.Context, name string) error {
 	return s.DeleteAll(ctx, []string{name})
 }
@@ -50,7 +51,7 @@ func (s *Storage) DeleteAll(ctx context.Context, names []string) error {
 	return nil
 }
 
-// Sync has nothing to do: what can be read is durable, and a deletion is a record, as durable as that of a file; see checkpoint.Storage.
+// Sync does nothing, because visible files and deletions are already durable records.
 func (s *Storage) Sync(ctx context.Context, _ string) error { return ctx.Err() }
 
 func (s *Storage) delete(ctx context.Context, names ...string) error {
@@ -71,13 +72,13 @@ func (s *Storage) delete(ctx context.Context, names ...string) error {
 	return s.dispose(ctx, w)
 }
 
-// sign is the last that was heard of a writer: the offset of its record, and when this process found it.
+// sign is a writer's last heartbeat: the offset of its record, and when this process first saw it.
 type sign struct {
 	offset int64
 	at     time.Time
 }
 
-// hear is what was heard of those who write in parts, by token, after what was heard before.
+// hear returns the updated heartbeats of the multipart writes in progress, by token.
 func (x *index) hear(before map[string]sign, now time.Time) map[string]sign {
 	heard := make(map[string]sign, len(x.begun))
 	for token, e := range x.begun {
@@ -90,7 +91,7 @@ func (x *index) hear(before map[string]sign, now time.Time) map[string]sign {
 	return heard
 }
 
-// dispose removes waste.
+// dispose writes the records that remove w.
 func (s *Storage) dispose(ctx context.Context, w *waste) error {
 	for partition, parts := range w.parts {
 		for some := range slices.Chunk(parts, maxWaste) {
@@ -107,7 +108,7 @@ func (s *Storage) dispose(ctx context.Context, w *waste) error {
 	return nil
 }
 
-// waste is what nobody needs: parts, by partition, which are removed first, and then changes of the first partition, in their order.
+// waste is garbage to remove: first the parts, by partition, then changes to partition 0, in order.
 type waste struct {
 	now     time.Time
 	parts   map[int][][2][]byte
@@ -116,7 +117,7 @@ type waste struct {
 
 func newWaste(now time.Time) *waste { return &waste{now: now, parts: map[int][][2][]byte{}} }
 
-// waste finds what can be removed but for names of which a file is open here.
+// waste collects the garbage, except under names that have a file open in this process.
 func (x *index) waste(now time.Time, heard map[string]sign, isOpen func(*entry) bool) *waste {
 	w := newWaste(now)
 	for _, token := range slices.Sorted(maps.Keys(x.begun)) {
@@ -130,12 +131,12 @@ func (x *index) waste(now time.Time, heard map[string]sign, isOpen func(*entry) 
 	return w
 }
 
-// settleWrite gives up a write of which nothing is heard any more. When that is in the log, and no file came before it, none comes
-// later, and the parts can go.
+// settleWrite aborts the write of a silent writer. Once the givenUp record is in the log with no
+// file record before it, the write cannot commit, and its parts can be removed.
 func (w *waste) settleWrite(x *index, e *entry, heard time.Time) {
 	isThis := func(o *entry) bool { return o.kind == givenUp && o.target == e.token }
 	switch {
-	case x.keys[fileWord+"/"+e.token] != nil: // the file has the parts
+	case x.keys[fileWord+"/"+e.token] != nil: // committed, so the file owns the parts
 		w.changes = append(w.changes, removal(e.key()))
 	case slices.ContainsFunc(x.names[e.name], isThis):
 		w.throw(e)
@@ -145,8 +146,8 @@ func (w *waste) settleWrite(x *index, e *entry, heard time.Time) {
 	}
 }
 
-// clear throws away all records of a name but its file: first files that never were there, then those that were, and last what is said
-// of them. However much of that is done, what is left says the same.
+// clear removes all records of a name except its current file: first the writes that lost, then
+// deleted files, and last the records that refer to them. Stopping at any point changes no outcome.
 func (w *waste) clear(entries []*entry) {
 	file, over := settle(entries)
 	known := map[string]bool{}

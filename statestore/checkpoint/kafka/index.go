@@ -6,37 +6,37 @@ import (
 	"strings"
 )
 
-// recentBytes of small files are kept in memory: a coordinator looks at the manifest before its own.
+// recentBytes limits the cache of small files, where a coordinator finds its previous manifest.
 const recentBytes = 4 << 20
 
-// index is what the first partition says up to an offset. The records that are the last of their key decide, in the order of their
-// offsets, and nothing else does: so it does not matter which of the others compaction has removed already.
+// index is the state of partition 0 up to an offset. It depends only on the last record of each
+// key, in offset order, so it does not matter which other records have been compacted away.
 type index struct {
-	next   int64               // up to where the log was read
+	next   int64               // the next offset to read
 	whole  bool                // it has reached the end of the log at least once
-	keys   map[string]*entry   // all that is not removed, by key
-	names  map[string][]*entry // all but begun writes, by offset
-	litter map[string]bool     // names of which there is more than a file
-	begun  map[string]*entry   // writes in parts, by token
-	writes map[string]*outcome // of this process, by token; shared with the index that takes this one's place
-	recent []*entry            // small files with their content, the oldest first
-	bytes  int                 // of that
+	keys   map[string]*entry   // live records, by key
+	names  map[string][]*entry // records other than begun, in offset order
+	litter map[string]bool     // names that have garbage records
+	begun  map[string]*entry   // multipart writes in progress, by token
+	writes map[string]*outcome // this process's writes, by token; passed on to the next index
+	recent []*entry            // small files with cached content, oldest first
+	bytes  int                 // total size of that content
 }
 
-// entry is a record and where it stands. The content is there while it is recent.
+// entry is a record and its offset. Only recent entries keep their content.
 type entry struct {
 	record
 	offset int64
 }
 
-// outcome is what became of a write of this process.
+// outcome is the result of a write by this process.
 type outcome int
 
 const (
-	pending outcome = iota // its record was not met
+	pending outcome = iota // its record has not been read yet
 	won
 	lost    // the name was taken
-	refused // it had been given up
+	refused // another process aborted it
 )
 
 func newIndex(next int64, writes map[string]*outcome) *index {
@@ -45,7 +45,7 @@ func newIndex(next int64, writes map[string]*outcome) *index {
 	}
 }
 
-// apply takes the record at an offset, and passes over one that it took before. Key and value stay the caller's.
+// apply adds a record, unless its offset was already applied. It does not retain value.
 func (x *index) apply(offset int64, key string, value []byte) error {
 	if offset < x.next {
 		return nil
@@ -79,7 +79,7 @@ func (x *index) apply(offset int64, key string, value []byte) error {
 	return nil
 }
 
-// outcome is what becomes of a file whose record is the last one.
+// outcome returns the result of the file record that was just applied.
 func (x *index) outcome(e *entry) outcome {
 	switch x.file(e.name) {
 	case e:
@@ -90,7 +90,6 @@ func (x *index) outcome(e *entry) outcome {
 	return lost
 }
 
-// remove takes a record out.
 func (x *index) remove(key string) {
 	e := x.keys[key]
 	if e == nil {
@@ -105,7 +104,7 @@ func (x *index) remove(key string) {
 	x.look(e.name)
 }
 
-// look says whether there is litter of a name.
+// look updates x.litter for a name, and forgets a name without records.
 func (x *index) look(name string) {
 	delete(x.litter, name)
 	switch entries := x.names[name]; {
@@ -126,14 +125,14 @@ func (x *index) remember(e *entry) {
 	}
 }
 
-// file is the file of a name, or nil.
+// file returns the current file with a name, or nil.
 func (x *index) file(name string) *entry {
 	file, _ := settle(x.names[name])
 	return file
 }
 
-// settle goes through the records of a name: a file is there that was written while there was none, and had not been given up, until
-// it is deleted. over are those that were there.
+// settle replays the records of a name. A file record wins if no file exists and its write was not
+// aborted. The file then exists until it is deleted. over lists the deleted files.
 func settle(entries []*entry) (file *entry, over []*entry) {
 	for n, e := range entries {
 		switch {
@@ -146,7 +145,6 @@ func settle(entries []*entry) (file *entry, over []*entry) {
 	return file, over
 }
 
-// list are the names of files with a prefix, sorted.
 func (x *index) list(prefix string) []string {
 	var names []string
 	for name := range maps.Keys(x.names) {

@@ -1,19 +1,20 @@
-// Package kafka keeps checkpoint files as records of a compacted topic, so that a cluster needs no storage but Kafka.
+// Package kafka stores checkpoint files in a compacted topic, so that a cluster needs only Kafka.
 //
-// It hides how a log becomes a storage that creates a file once. Its invariant: who has a name is decided by the order of the
-// records in the topic's first partition, in which every write has a token of its own, and every process comes to the same answer,
-// however much of the log has been compacted when it reads it. Nobody is fenced and nobody leads.
+// It hides how create-if-absent is built on a log. Invariant: every write has a unique token, and
+// the order of records in partition 0 decides which write owns a name. All processes reach the same
+// result, however much of the log has been compacted. There is no fencing and no leader.
 //
-//	partition 0    file/TOKEN      a small file with its content, or where the parts of a large one are
-//	               deleted/TOKEN   that the file of another token is there no more
-//	               write/TOKEN     that parts are written of a file that is not there yet
-//	               given-up/TOKEN  that what comes of the write of another token is no file
+//	partition 0    file/TOKEN      a small file's content, or the offsets of a large file's parts
+//	               deleted/TOKEN   deletes the file with another token
+//	               write/TOKEN     announces the parts of a file that is being written
+//	               given-up/TOKEN  aborts the write with another token
 //	the others     part/TOKEN/N    a part of a large file
 //
-// A file is there whose record came while there was none of its name. What lost, and what is deleted, is removed by the next
-// Delete of any process, in an order after each step of which the rest says the same. record.go has the bytes.
+// A file record wins if no file has its name at that offset. The next Delete by any process removes
+// lost writes and deleted files, in an order that is safe to interrupt. record.go has the format.
 //
-// It knows no Kafka client: the topic is handed in. It is not for files that many processes write under one name again and again.
+// The caller supplies the Topic, so the package has no Kafka client. It is not suited to names that
+// many processes write repeatedly.
 package kafka
 
 import (
@@ -27,50 +28,51 @@ import (
 )
 
 const (
-	// Partitions is how many a topic should have: large files that are written at once go to several, and so to several brokers.
+	// Partitions is the recommended count. It spreads concurrent large files over several brokers.
 	Partitions = 9
-	// patience is how long one operation is tried, as on S3: a broker that is killed is back in seconds, or another has its partitions.
+	// patience is an operation's timeout, as on S3. Broker restarts and failovers take seconds.
 	patience = time.Minute
-	// readBytes of the first partition are read at once.
+	// readBytes is the fetch size for partition 0.
 	readBytes = 8 << 20
 )
 
-// Topic is a log of several partitions. Its calls are safe from several goroutines and wait out what heals until ctx ends.
+// Topic is a partitioned log. Its methods are safe for concurrent use, and retry transient errors
+// until ctx ends.
 type Topic interface {
-	// Partitions is how many there are: two or more.
+	// Partitions returns the partition count, which is at least 2.
 	Partitions() int
-	// Append makes records durable in one piece, each of them a key and a value, and returns the offset of the first; the others follow
-	// it. After an error they may be there all the same, once.
+	// Append durably and atomically writes key-value pairs at consecutive offsets, and returns the
+	// first. After an error they may still have been written, at most once.
 	Append(ctx context.Context, partition int, records ...[2][]byte) (int64, error)
-	// Start and End are the offset of the first record and the one after the last; an end below least is waited for.
+	// Start and End return the log's start and end offsets. End waits for an offset >= least.
 	Start(ctx context.Context, partition int) (int64, error)
 	End(ctx context.Context, partition int, least int64) (int64, error)
-	// Read visits some records in order from an offset on, which is below the end, and returns where to go on. Keys and values are
-	// views that end with the visit.
+	// Read visits some records in order, starting at an offset below the end, and returns the next
+	// offset. Keys and values are valid only during visit.
 	Read(ctx context.Context, partition int, from int64, bytes int, visit func(offset int64, key, value []byte)) (next int64, err error)
-	// Lag is how long a record is found at least after a later one of its key was written, and Retention how long that one is, when
-	// it has no value.
+	// Lag is the minimum time that a record stays readable after a later one replaces it. Retention
+	// is the minimum time that a tombstone stays readable.
 	Lag() time.Duration
 	Retention() time.Duration
 }
 
 var errLate = errors.New("reading took longer than the topic's compaction lag: the process was paused, or the topic is too large")
 
-// Storage is a checkpoint.Storage; see there. A file that is open here outlives its deletion by this process, and not one
-// by another.
+// Storage implements checkpoint.Storage. An open file stays readable if this process deletes it,
+// but not if another does.
 type Storage struct {
 	topic   Topic
-	reading chan struct{} // capacity 1: held by who reads the first partition
+	reading chan struct{} // a lock for reading partition 0
 
-	mu      sync.Mutex // guards what follows, and what index holds
+	mu      sync.Mutex // guards what follows, and the contents of index
 	index   *index
-	asOf    time.Time       // the index had all there was, or was begun
-	seen    int64           // up to where the indexes before it were read
+	asOf    time.Time       // when the index was last current, or was started
+	seen    int64           // the highest offset that earlier indexes reached
 	readers map[string]int  // of large files, by token
-	heard   map[string]sign // of who writes in parts, by token, at the last Delete
+	heard   map[string]sign // heartbeats of multipart writes, by token, as of the last Delete
 }
 
-// Open reads what is in the topic.
+// Open reads the topic's index and returns the storage.
 func Open(ctx context.Context, topic Topic) (*Storage, error) {
 	if topic.Partitions() < 2 {
 		return nil, errors.New("open checkpoint storage: its topic needs two partitions or more")
@@ -82,10 +84,11 @@ func Open(ctx context.Context, topic Topic) (*Storage, error) {
 	return s, nil
 }
 
-// refresh makes the index hold all that is in the topic when it is called, and then looks at it: later on it may be an empty one again.
+// refresh reads to the topic's current end and calls look. Use the index only within look, because
+// an empty one may replace it afterwards.
 func (s *Storage) refresh(ctx context.Context, look func(*index)) error {
 	err := s.readAll(ctx, look)
-	if errors.Is(err, errLate) { // the clock may have been set forward; what was read is kept
+	if errors.Is(err, errLate) { // the clock may have jumped forward; the retry keeps the progress
 		err = s.readAll(ctx, look)
 	}
 	return err
@@ -103,8 +106,8 @@ func (s *Storage) readAll(ctx context.Context, look func(*index)) error {
 	return s.readTo(ctx, end, began, look)
 }
 
-// readTo makes the index hold all below an offset, behind which nothing was at a time. It ends within the topic's lag after that: so
-// at the place of every record that came since, it has seen what was there when that was written.
+// readTo reads up to end, which was the end of the log at the time at. It must finish within the
+// compaction lag of that time, so that it judges each newer record by all that preceded it.
 func (s *Storage) readTo(ctx context.Context, end int64, at time.Time, look func(*index)) error {
 	select {
 	case s.reading <- struct{}{}:
@@ -136,8 +139,8 @@ func (s *Storage) readTo(ctx context.Context, end int64, at time.Time, look func
 	}
 }
 
-// following is the index to read on with: an empty one when records may have been removed since, and what removed them too. That takes the
-// place of the other before it is read, so that who comes next goes on where the time of this caller ends.
+// following returns the index to continue with, or an empty one if unread tombstones may have
+// expired. That is installed before it is filled, so the next caller resumes after a timeout.
 func (s *Storage) following(ctx context.Context, end int64, at time.Time) (*index, error) {
 	s.mu.Lock()
 	x, old := s.index, s.index.next < end && since(s.asOf) > s.topic.Retention()/2
@@ -155,24 +158,25 @@ func (s *Storage) following(ctx context.Context, end int64, at time.Time) (*inde
 	return s.index, nil
 }
 
-// renew puts an empty index in the place of the one that is there. The caller has the lock.
+// renew installs an empty index. The caller holds the lock.
 func (s *Storage) renew(next int64, asOf time.Time) {
 	s.seen = max(s.seen, s.index.next)
 	s.index, s.asOf = newIndex(next, s.index.writes), asOf
 }
 
-// since is the time since t. Clocks of machines that sleep stand still, and those on the wall are set.
+// since uses both clocks, because the monotonic one stops in suspend and the wall clock can jump.
 func since(t time.Time) time.Duration { return max(time.Since(t), time.Now().Round(0).Sub(t.Round(0))) }
 
-// take looks at the index when it has all that is wanted; else it returns where to read on. Who is late may have missed what was replaced,
-// but not what replaced it, which is further on: so the index can be read on, unless that may be gone as well.
+// take calls look if the index has reached end, and otherwise returns the next offset. A late
+// reader may have missed compacted records, but not their replacements, which come later. So the
+// index stays usable, unless tombstones may have expired too.
 func (s *Storage) take(x *index, end int64, at time.Time, look func(*index)) (next int64, done bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case since(at) > s.topic.Lag()/2:
 		if since(s.asOf) > s.topic.Retention()/2 {
-			s.renew(0, time.Time{}) // the next one begins anew
+			s.renew(0, time.Time{}) // the next read starts over
 		}
 		return 0, false, errLate
 	case x.next < end:
@@ -206,7 +210,7 @@ func (s *Storage) change(ctx context.Context, records ...[2][]byte) (offset int6
 	if s.index.next != offset {
 		return offset, nil
 	}
-	for n, r := range records { // nothing came between, so that they need not be read
+	for n, r := range records { // no other record intervened, so there is no need to read them back
 		if err := s.index.apply(offset+int64(n), string(r[0]), r[1]); err != nil {
 			return 0, err
 		}
@@ -215,11 +219,11 @@ func (s *Storage) change(ctx context.Context, records ...[2][]byte) (offset int6
 	return offset, nil
 }
 
-// fence is the key of records that say nothing: see Refresh.
+// fence is the key of the no-op records that Refresh writes.
 const fence = "fence"
 
-// Refresh writes a record and reads up to it; see checkpoint.Storage. A broker that leads the partition no more, and does not know it, names an end from
-// before, but takes no record.
+// Refresh writes a record and reads up to it; see checkpoint.Storage. A deposed partition leader
+// can report a stale end offset, but cannot accept a write.
 func (s *Storage) Refresh(ctx context.Context, _ string) error {
 	ctx, cancel := storagewatch.WithTimeout(ctx, patience)
 	defer cancel()

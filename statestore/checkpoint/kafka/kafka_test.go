@@ -29,7 +29,7 @@ func TestATopicMeetsTheContract(t *testing.T) {
 	})
 }
 
-// open is a storage in a topic of a cluster of one broker.
+// open returns a storage on a single-broker cluster.
 func open(t *testing.T, address, topic string) *kafka.Storage {
 	t.Helper()
 	journal, err := kafkaio.OpenJournal(t.Context(), kafkaio.JournalConfig{

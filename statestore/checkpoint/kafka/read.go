@@ -12,10 +12,10 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// readParts of a file are read at once at most, so that they come within the time of a request.
+// readParts limits the parts per fetch, so that they arrive within the request timeout.
 const readParts = 8
 
-// errGone says that a record is not where it was.
+// errGone means that a record is no longer at its offset.
 var errGone = errors.New("the file was deleted while being read")
 
 // Open reads a file; see checkpoint.Storage.
@@ -30,7 +30,7 @@ func (s *Storage) Open(ctx context.Context, name string) (checkpoint.File, error
 	}
 	for {
 		f, err := s.open(ctx, name)
-		if errors.Is(err, errGone) { // the next look finds none, or another
+		if errors.Is(err, errGone) { // the file has been deleted or replaced
 			continue
 		}
 		if err != nil {
@@ -74,7 +74,7 @@ func (s *Storage) open(ctx context.Context, name string) (checkpoint.File, error
 	return smallFile{bytes.NewReader(content)}, nil
 }
 
-// look finds a file, counts a reader of its parts, and gives the content that is in memory. The caller has the lock.
+// look finds a file and its cached content, and counts a large file's reader. The caller has s.mu.
 func (s *Storage) look(x *index, name string) (e *entry, content []byte) {
 	if e = x.file(name); e == nil {
 		return nil, nil
@@ -104,10 +104,10 @@ func (s *Storage) readSmall(ctx context.Context, e *entry) (content []byte, err 
 
 type smallFile struct{ *bytes.Reader }
 
-// Close ends reading.
+// Close does nothing.
 func (smallFile) Close() error { return nil }
 
-// closed counts a reader less.
+// closed releases one reader.
 func (s *Storage) closed(token string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +116,7 @@ func (s *Storage) closed(token string) {
 	}
 }
 
-// fetch reads parts of a file: one, and of those that follow as many as come with it, up to count.
+// fetch reads up to count consecutive parts of a file, and at least one.
 func (s *Storage) fetch(ctx context.Context, r *record, first, count int) ([]byte, error) {
 	ctx, cancel := storagewatch.WithTimeout(ctx, patience)
 	defer cancel()
@@ -137,7 +137,7 @@ func (s *Storage) fetch(ctx context.Context, r *record, first, count int) ([]byt
 	return b, nil
 }
 
-// largeFile is an open file of parts.
+// largeFile is an open multipart file.
 type largeFile struct {
 	*record
 	fetch  func(first, count int) ([]byte, error) // ends with the context of Open
@@ -145,19 +145,19 @@ type largeFile struct {
 	closed sync.Once
 
 	mu   sync.Mutex // guards what follows
-	at   int64      // where last begins
-	last []byte     // what was read last
+	at   int64      // file offset of last
+	last []byte     // the result of the last fetch
 }
 
-// Size is the file's.
+// Size returns the file's length.
 func (f *largeFile) Size() int64 { return f.size }
 
-// ReadAt reads from memory what was read last, and the rest from the topic.
+// ReadAt reads from the last fetch if it can, and otherwise from the topic.
 func (f *largeFile) ReadAt(b []byte, at int64) (int, error) {
 	return checkpoint.ReadPieces(b, at, f.name, f.size, f.from)
 }
 
-// from is what the file has at a place, as much as is at hand: want bytes, fewer or more.
+// from returns bytes from offset at. It may return fewer or more than want.
 func (f *largeFile) from(at, want int64) ([]byte, error) {
 	f.mu.Lock()
 	begin, last := f.at, f.last
@@ -176,7 +176,7 @@ func (f *largeFile) from(at, want int64) ([]byte, error) {
 	return last[at-begin:], nil
 }
 
-// Close ends reading.
+// Close releases the file.
 func (f *largeFile) Close() error {
 	f.closed.Do(f.close)
 	return nil

@@ -14,7 +14,7 @@ import (
 // formatVersion begins the value of every record of the first partition.
 const formatVersion = 1
 
-// Keys are text, for who looks at the topic with other tools: one of these words, a token, and for a part its number.
+// Keys are text, so that Kafka tools can show them: a word, a token, and for a part its number.
 const (
 	fileWord    = "file"
 	writeWord   = "write"
@@ -23,7 +23,7 @@ const (
 	partWord    = "part"
 )
 
-// kind is what a record says, its second byte.
+// kind is a record's type, stored in its second byte.
 type kind byte
 
 const (
@@ -31,18 +31,18 @@ const (
 	small kind = iota + 1
 	// large: a file, whose parts are records of another partition.
 	large
-	// deleted: that a file, named by its token, is there no more.
+	// deleted: deletes the file with the target token.
 	deleted
-	// begun: parts of a file are written, which is not there yet.
+	// begun: announces the parts of a file that is being written.
 	begun
-	// givenUp: what comes of a write, named by its token, is no file, unless it was there before.
+	// givenUp: aborts the write with the target token, unless it has already committed.
 	givenUp
 )
 
-// words are the beginnings of keys by kind.
+// words maps each kind to its key prefix.
 var words = map[kind]string{small: fileWord, large: fileWord, deleted: deletedWord, begun: writeWord, givenUp: givenUpWord}
 
-// ours says whether a key begins with a word that has a meaning: somebody may have written others.
+// ours reports whether a key prefix is known. Other producers may have written to the topic.
 func ours(word string) bool {
 	return word == fileWord || word == deletedWord || word == writeWord || word == givenUpWord
 }
@@ -53,14 +53,14 @@ type record struct {
 	token string // of the write, or of this record alone
 	name  string // of the file
 
-	content []byte // small: a view of what was decoded
+	content []byte // small: aliases the decoded value
 
 	partition int     // large, begun: where the parts are
 	size      int64   // large: of the file
 	parts     []int64 // large: their offsets
-	reserved  int     // begun: so many parts there are at most
+	reserved  int     // begun: upper bound on the number of parts
 
-	since  time.Time // begun, deleted, givenUp: when this was said, by the clock of who did
+	since  time.Time // begun, deleted, givenUp: when it was written, by the writer's clock
 	target string    // deleted, givenUp: the token of the file
 }
 
@@ -72,7 +72,6 @@ func partKey(token string, number int) []byte {
 	return []byte(partWord + "/" + token + "/" + strconv.Itoa(number))
 }
 
-// encode is the record's value.
 func (r *record) encode() []byte {
 	b := binary.AppendUvarint([]byte{formatVersion, byte(r.kind)}, uint64(len(r.name)))
 	b = append(b, r.name...)
@@ -101,7 +100,7 @@ func (r *record) encode() []byte {
 
 var errRecord = fmt.Errorf("%w: not a checkpoint storage record", checkpoint.ErrDamaged)
 
-// decode reads what key and encode write: ErrDamaged for anything else, ErrNewer for a later format. Its content is a view of value.
+// decode reverses key and encode, or returns ErrDamaged or ErrNewer. The content aliases value.
 func decode(key string, value []byte) (*record, error) {
 	word, token, _ := strings.Cut(key, "/")
 	if token == "" || len(value) < 2 || value[0] == 0 {
@@ -125,7 +124,7 @@ func decode(key string, value []byte) (*record, error) {
 		r.partition, r.size = int(n.next(maxPartitions)), n.next(maxParts*partBytes)
 		before := int64(0)
 		for range partsOf(r.size) {
-			if n.failed { // before a length that means nothing fills the memory
+			if n.failed { // a corrupt size must not exhaust memory
 				break
 			}
 			before += n.next(maxOffset - before)
@@ -153,7 +152,6 @@ const (
 	maxOffset = 1 << 62
 )
 
-// partsOf is how many parts a file has.
 func partsOf(size int64) int { return int((size + partBytes - 1) / partBytes) }
 
 // numbers reads unsigned varints.
@@ -172,13 +170,12 @@ func (n *numbers) next(most int64) int64 {
 	return int64(v)
 }
 
-// pair is a record as a topic takes it.
 func (r *record) pair() [2][]byte { return [2][]byte{[]byte(r.key()), r.encode()} }
 
-// removal is the pair that removes a record.
+// removal returns a tombstone.
 func removal(key string) [2][]byte { return [2][]byte{[]byte(key), nil} }
 
-// clone is a record that shares nothing with what it was decoded from.
+// clone returns a copy that does not alias the decoded value.
 func (r record) clone() record {
 	r.content = slices.Clone(r.content)
 	return r

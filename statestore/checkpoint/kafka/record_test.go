@@ -12,7 +12,6 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// ofEveryKind is one record of each.
 func ofEveryKind() []*record {
 	since := time.Unix(1_790_000_000, 0)
 	return []*record{

@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// lag and retention are those of topics in memory. Their time is synctest's.
+// lag and retention apply to in-memory topics, in synctest time.
 const (
 	lag       = 5 * time.Minute
 	retention = 24 * time.Hour
 )
 
-// topic is a compacted topic in memory, which does to its records whatever Kafka may.
+// topic is an in-memory compacted topic, which may compact in any way that Kafka can.
 type topic struct {
 	random *rand.Rand
 
@@ -26,8 +26,8 @@ type topic struct {
 }
 
 type partition struct {
-	records []stored // those that are left
-	written []stored // all that ever were
+	records []stored // after compaction
+	written []stored // before compaction
 }
 
 type stored struct {
@@ -35,14 +35,13 @@ type stored struct {
 	at     time.Time
 	key    string
 	value  []byte
-	gone   time.Time // of one without a value: when it may go, zero until it was looked at
+	gone   time.Time // when a tombstone may be removed; zero until the cleaner sees it
 }
 
 func (p *partition) end() int64 { return int64(len(p.written)) }
 
-// compact is a run of Kafka's cleaner over all partitions: up to any offset, but not to what is younger than the lag, all but the last of
-// a key go, and those without a value when their time is over. It may be killed: then it has done the beginning of the log. How far it gets
-// is chosen from how far it can.
+// compact simulates Kafka's log cleaner: it removes replaced records and expired tombstones, up to
+// an offset older than the lag. If killed, it cleans only a prefix. choose picks both offsets.
 func (t *topic) compact(choose func(most int64) (upTo, killed int64)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,13 +70,13 @@ func (t *topic) compact(choose func(most int64) (upTo, killed int64)) {
 
 func wholly(most int64) (upTo, killed int64) { return most, most }
 
-// partly is any choice; it is called under the topic's lock.
+// partly chooses at random. It is called under the topic's lock.
 func (t *topic) partly(most int64) (upTo, killed int64) {
 	upTo = t.random.Int64N(most + 1)
 	return upTo, t.random.Int64N(upTo + 1)
 }
 
-// before is the topic as it was before an offset of the first partition, without what compaction has done to it.
+// before returns the uncompacted topic as it was before an offset of partition 0.
 func (t *topic) before(offset int64) *topic {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -92,7 +91,7 @@ func (t *topic) before(offset int64) *topic {
 	return was
 }
 
-// left is how many records with a value there are.
+// left counts the records that are not tombstones.
 func (t *topic) left() (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -108,16 +107,16 @@ func (t *topic) left() (n int) {
 
 var errKilled = errors.New("this process was killed")
 
-// process is the topic as one process has it. It may be killed in the middle of an Append, before or after the broker has taken it, or
-// be stopped in any call.
+// process is one process's view of the topic. It can be killed during an Append, before or after
+// the broker accepts it, or paused in any call.
 type process struct {
 	*topic
-	life  int // so many calls of Append
+	life  int // Append calls until it is killed
 	taken bool
 	stops func()        // called within every call
-	hurry time.Duration // if set, the lag that it is told
+	hurry time.Duration // if set, overrides the lag
 
-	file int64 // offset of the last record of a file that it appended
+	file int64 // offset of its last file record
 }
 
 func (p *process) Partitions() int          { return len(p.partitions) }
@@ -191,7 +190,7 @@ func (p *process) Read(_ context.Context, partition int, from int64, _ int, visi
 	return next, nil
 }
 
-// slow is a topic of which a read takes a third of an operation's time, and none ends after it.
+// slow is a topic whose reads take a third of the operation timeout, and fail after it.
 type slow struct{ *process }
 
 func (s slow) Read(ctx context.Context, partition int, from int64, bytes int, visit func(int64, []byte, []byte)) (int64, error) {

@@ -13,8 +13,7 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint/s3"
 )
 
-// latencies are what a request takes besides: on this machine; within one of Amazon's regions, where writes are said to take
-// 10 to 30 ms; and far away.
+// latencies are added per request: local, in an AWS region (reportedly 10 to 30 ms), and remote.
 var latencies = []time.Duration{0, 20 * time.Millisecond, 100 * time.Millisecond}
 
 func overLatencies(b *testing.B, run func(b *testing.B, s *s3.Storage)) {
@@ -40,7 +39,7 @@ func overLatencies(b *testing.B, run func(b *testing.B, s *s3.Storage)) {
 	}
 }
 
-// BenchmarkSmallEpoch commits an epoch that its manifest holds whole, as a job with little output has it.
+// BenchmarkSmallEpoch commits a fully inline epoch, as for a job with little output.
 func BenchmarkSmallEpoch(b *testing.B) {
 	overLatencies(b, func(b *testing.B, s *s3.Storage) {
 		log := checkpoint.OpenLog(s, "jobs/a")

@@ -23,20 +23,20 @@ import (
 )
 
 const (
-	// partBytes is up to what a file is one request, and what a larger one is sent in; S3 takes parts from 5 MiB on.
+	// partBytes is the multipart threshold and the part size. S3's minimum is 5 MiB.
 	partBytes = 8 << 20
-	// maxParts is S3's: a file has at most 80 GB.
+	// maxParts is S3's limit. It limits a file to 80 GB.
 	maxParts = 10_000
-	// parallelParts of one file are sent at once, as one connection alone does not fill a network; each is in memory.
+	// parallelParts are buffered and sent concurrently, as one connection cannot fill a network.
 	parallelParts = 3
-	// partTime is how much longer than another request the one that puts the parts together may take, for each of them and up to
-	// maxPartsTime: Amazon's takes minutes at times, and to send all parts again costs more than to wait.
+	// partTime is the extra timeout per part for completing an upload, up to maxPartsTime. Amazon
+	// can take minutes, and waiting is cheaper than resending all parts.
 	partTime     = time.Second
 	maxPartsTime = 5 * time.Minute
-	// visible is how long an object that a server has called there may not be found: some take names before they show what
-	// has them. Amazon's is found at once.
+	// visible is how long to look for an object that the server reported as existing. Some servers
+	// reserve a name before the object is readable. Amazon does not.
 	visible = time.Second
-	// tokenKey names the write that made an object, in its metadata.
+	// tokenKey is the metadata key that identifies the write that created an object.
 	tokenKey = "weir-write"
 )
 
@@ -63,7 +63,7 @@ func (s *Storage) Create(ctx context.Context, name string, write func(io.Writer)
 
 type writer func([]byte) (int, error)
 
-// Write takes bytes.
+// Write implements io.Writer.
 func (w writer) Write(b []byte) (int, error) { return w(b) }
 
 // upload is the write of one object.
@@ -72,12 +72,12 @@ type upload struct {
 	key    *string
 	token  string
 	eager  bool                   // the next request does not wait for 100 Continue
-	buffer *[]byte                // what is not sent yet
-	id     *string                // of an upload in parts; nil: none has begun
+	buffer *[]byte                // bytes not yet sent
+	id     *string                // of the multipart upload; nil until it begins
 	parts  []*types.CompletedPart // each is set by the goroutine that sends it
-	sends  *errgroup.Group        // of parts, beside what the caller writes next
+	sends  *errgroup.Group        // sends parts in the background
 	send   func(part *types.CompletedPart, body *[]byte) error
-	failed func() error // why no further part need be sent
+	failed func() error // returns the error of an earlier part
 }
 
 func (s *Storage) takeBuffer() *[]byte {
@@ -92,7 +92,7 @@ func (s *Storage) giveBuffer(b *[]byte) {
 	s.buffers.Put(b)
 }
 
-// write collects bytes, and sends a part when it is full and more comes.
+// write buffers b. It sends a full part only when more bytes follow.
 func (u *upload) write(ctx context.Context, b []byte) (int, error) {
 	taken := 0
 	for taken < len(b) {
@@ -108,7 +108,7 @@ func (u *upload) write(ctx context.Context, b []byte) (int, error) {
 	return taken, nil
 }
 
-// sendPart sends the buffer beside what the caller writes next.
+// sendPart sends the buffer in the background.
 func (u *upload) sendPart(ctx context.Context) error {
 	if u.id == nil {
 		if err := u.begin(ctx); err != nil {
@@ -133,7 +133,7 @@ func (u *upload) sendPart(ctx context.Context) error {
 	return nil
 }
 
-// begin begins an upload in parts. One that is begun twice, as the first answer was lost, leaves an upload without parts.
+// begin starts a multipart upload. A retry after a lost response leaves an empty upload behind.
 func (u *upload) begin(ctx context.Context) error {
 	err := u.retry(ctx, func(ctx context.Context) error {
 		begun, err := u.client.CreateMultipartUpload(ctx, &sdk.CreateMultipartUploadInput{
@@ -162,7 +162,7 @@ func (u *upload) begin(ctx context.Context) error {
 	return err
 }
 
-// commit makes the object, if there is none.
+// commit creates the object unless it exists.
 func (u *upload) commit(ctx context.Context) error {
 	if u.id == nil {
 		sum := checksum(*u.buffer)
@@ -198,9 +198,9 @@ func (u *upload) commit(ctx context.Context) error {
 	})
 }
 
-// decide sends the request that makes the object until it is known whether it did. It is not sent again while an earlier
-// one may still be under way: that one could make the object anew after a sweep has removed it. work is how much longer than for
-// another request the server may take, also when what stands between has given up waiting for its answer.
+// decide sends the request that creates the object until the outcome is known. It never resends
+// while an earlier request may be in flight, which could recreate the object after a sweep. work is
+// the extra time that the server may take, even after a proxy has timed out.
 func (u *upload) decide(ctx context.Context, work time.Duration, send func(context.Context) error) (err error) {
 	operation := storagewatch.Begin(ctx, work)
 	defer func() { operation.End(ctx, temporary(err)) }()
@@ -220,7 +220,7 @@ func (u *upload) decide(ctx context.Context, work time.Duration, send func(conte
 			return err
 		case rejected:
 			u.eager = false
-			if u.id != nil && isConflict(err) { // S3 will not complete this upload, and only the caller can write the parts again
+			if u.id != nil && isConflict(err) { // the upload is dead, and only the caller can resend its parts
 				return u.look(ctx, fmt.Errorf("a concurrent write or deletion ended the upload: %w", err), time.Now().Add(visible))
 			}
 			if ended := pause(limited, n); ended != nil {
@@ -240,9 +240,9 @@ func (u *upload) decide(ctx context.Context, work time.Duration, send func(conte
 	}
 }
 
-// look finds out whose object is there, after an answer that leaves it open or says that there is one: what stands between
-// may have sent the request twice. Equal bytes prove nothing, as two writers may have them; the token does. An object that is not
-// there is looked for until then.
+// look finds out who wrote the object, after an unclear response or a 412, which a proxy's retry
+// can cause. It compares tokens, because two writers may have equal content. It polls for a missing
+// object up to the time until.
 func (u *upload) look(ctx context.Context, cause error, until time.Time) error {
 	var there *sdk.HeadObjectOutput
 	head := func(ctx context.Context) (err error) {
@@ -266,21 +266,20 @@ func (u *upload) look(ctx context.Context, cause error, until time.Time) error {
 	return fmt.Errorf("the outcome of the write is unknown: %w; checking it failed: %w", cause, err)
 }
 
-// end gives back what the upload holds. Parts of one that failed are removed; what that cannot reach is for the bucket's
-// lifecycle rule.
+// end releases the buffers and aborts a failed upload. If that fails too, the parts are left to the
+// bucket's lifecycle rule.
 func (u *upload) end(ctx context.Context, failed error) error {
 	defer u.giveBuffer(u.buffer)
 	if u.id == nil {
 		return nil
 	}
-	_ = u.sends.Wait() // its error is behind that which failed
+	_ = u.sends.Wait() // failed already covers its error
 	if failed == nil {
 		return nil
 	}
 	return u.abort(context.WithoutCancel(ctx), u.key, u.id)
 }
 
-// abort removes an upload in parts.
 func (s *Storage) abort(ctx context.Context, key, id *string) error {
 	err := s.attempt(ctx, s.timeout, func(ctx context.Context) error {
 		_, err := s.client.AbortMultipartUpload(ctx, &sdk.AbortMultipartUploadInput{Bucket: &s.bucket, Key: key, UploadId: id})
@@ -294,7 +293,7 @@ func (s *Storage) abort(ctx context.Context, key, id *string) error {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksum is what the server holds a body to, as the header has it.
+// checksum returns the header value with which the server verifies a body.
 func checksum(b []byte) *string {
 	sum := binary.BigEndian.AppendUint32(nil, crc32.Checksum(b, castagnoli))
 	return aws.String(base64.StdEncoding.EncodeToString(sum))

@@ -16,10 +16,9 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// server answers requests without a network, which the time of a bubble does not wait for.
+// server handles requests without a network, for which synctest time would not wait.
 type server http.HandlerFunc
 
-// Do answers a request.
 func (s server) Do(r *http.Request) (*http.Response, error) {
 	if r.Body != nil {
 		if _, err := io.Copy(io.Discard, r.Body); err != nil {
@@ -31,7 +30,7 @@ func (s server) Do(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-// storageOver is a storage that a function answers.
+// storageOver returns a storage whose requests go to a handler.
 func storageOver(answer server) *Storage {
 	return &Storage{bucket: "bucket", timeout: attemptTimeout, client: sdk.New(sdk.Options{
 		Region: otherRegion, Retryer: aws.NopRetryer{},
@@ -76,13 +75,13 @@ func TestALargeFileIsLookedForAsLongAsTheServerMayPutItTogether(t *testing.T) {
 			switch query := r.URL.Query(); {
 			case query.Has("uploads"):
 				token = r.Header.Get(tokenHeader)
-				_, _ = io.WriteString(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>") // a recorder takes all
+				_, _ = io.WriteString(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
 			case query.Has("partNumber"):
 				w.Header().Set("ETag", "1")
 			case r.Method == http.MethodPost:
 				asked = time.Now()
 				time.Sleep(attemptTimeout / 2)
-				w.WriteHeader(http.StatusGatewayTimeout) // the server is still at work
+				w.WriteHeader(http.StatusGatewayTimeout) // the server is still working
 			case r.Method == http.MethodHead && time.Since(asked) < attemptTimeout:
 				w.WriteHeader(http.StatusNotFound)
 			case r.Method == http.MethodHead:

@@ -27,7 +27,7 @@ import (
 // buildLimit covers a first build of the server from its modules.
 const buildLimit = 10 * time.Minute
 
-var server *s3server.Server // of all tests; each has a prefix of its own
+var server *s3server.Server // shared by all tests, each with its own prefix
 
 func TestMain(m *testing.M) {
 	os.Exit(run(m))
@@ -77,7 +77,7 @@ func open(t *testing.T, c s3.Config) *s3.Storage {
 	return s
 }
 
-// faulty is a storage behind a proxy, whose faults begin when it is open.
+// faulty returns a storage behind a proxy that injects faults after Open.
 func faulty(t *testing.T, timeout time.Duration, fault func(*http.Request) s3server.Fault) *s3.Storage {
 	t.Helper()
 	proxy, err := s3server.NewProxy(server.URL())
@@ -107,7 +107,7 @@ func isCompletion(r *http.Request) bool {
 	return r.Method == http.MethodPost && r.URL.Query().Has("uploadId")
 }
 
-// once does one fault to the first request that matches, and counts all that do.
+// once injects a fault into the first matching request, and counts all matches.
 func once(fault s3server.Fault, match func(*http.Request) bool, seen *atomic.Int64) func(*http.Request) s3server.Fault {
 	return func(r *http.Request) s3server.Fault {
 		if match(r) && seen.Add(1) == 1 {
@@ -131,7 +131,7 @@ func create(t *testing.T, s checkpoint.Storage, name string, b []byte) error {
 	return s.Create(t.Context(), name, func(w io.Writer) error { _, err := w.Write(b); return err })
 }
 
-// read is what a file holds, nil when it is not there.
+// read returns a file's content, or nil if it does not exist.
 func read(t *testing.T, s checkpoint.Storage, name string) []byte {
 	t.Helper()
 	f, err := s.Open(t.Context(), name)
@@ -228,7 +228,7 @@ func TestAWriteThatIsLostIsUnclearAndNotSentAgain(t *testing.T) {
 	}
 }
 
-// Two writers with the same bytes, one of whose answers is lost, are told apart by their tokens.
+// Tokens distinguish two writers of equal bytes when responses are lost.
 func TestOfTwoWritersOfEqualBytesOneWinsAlsoWhenAnswersAreLost(t *testing.T) {
 	s := faulty(t, 0, func(r *http.Request) s3server.Fault {
 		if isWrite(r) {
@@ -249,7 +249,7 @@ func TestOfTwoWritersOfEqualBytesOneWinsAlsoWhenAnswersAreLost(t *testing.T) {
 			})
 		}
 		wait.Wait()
-		// A loser that looks before the winner's object can be seen does not know; it may not believe that it has won.
+		// A loser that checks before the winner's object is visible must not report a win.
 		if won.Load() != 1 {
 			t.Errorf("%s: %d won", name, won.Load())
 		}
@@ -342,7 +342,7 @@ func TestALargeOpenFileOutlivesItsDeletion(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Delete(t.Context(), "another"); err != nil { // which removes what waited
+	if err := s.Delete(t.Context(), "another"); err != nil { // runs the deferred deletion
 		t.Fatal(err)
 	}
 	if err := create(t, s, "a", want); err != nil {

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// probePrefix begins the name of the object by which a bucket is tried; no file has such a name.
+	// probePrefix starts the name of the object that tests a bucket. It is not a valid file name.
 	probePrefix = ".weir-probe-"
-	// probeWriters try at once: some S3s look first and write then, and let several through.
+	// probeWriters race, because some services check and write non-atomically, and let several win.
 	probeWriters = 8
 )
 
-// errUnconditional says what to do about an S3 that the manifest log cannot stand on.
+// errUnconditional rejects a service on which the manifest log would be unsafe.
 var errUnconditional = errors.New("this S3 does not honour conditional writes (If-None-Match: *), without which two servers could commit the same checkpoint: " +
 	"use a service that does, or a directory")
 
@@ -35,8 +35,8 @@ func serviceHint(endpoint string) string {
 	return ""
 }
 
-// probe does once what Create needs, so that an S3 that cannot do it is refused at the start: of many writes at once one
-// wins, another is told 412, for an object in one piece and for one in parts, and the metadata comes back.
+// probe rejects an unsuitable service at startup. It checks that one of several concurrent writes
+// wins, that the others get 412, also for multipart uploads, and that metadata is kept.
 func (s *Storage) probe(ctx context.Context) (err error) {
 	name := probePrefix + rand.Text()
 	defer func() { err = errors.Join(err, s.remove(ctx, name)) }()
@@ -83,7 +83,7 @@ func (s *Storage) probe(ctx context.Context) (err error) {
 	return nil
 }
 
-// probeParts completes an upload in parts over an object that is there.
+// probeParts checks that a multipart upload cannot replace an existing object.
 func (s *Storage) probeParts(ctx context.Context, key *string) error {
 	var begun *sdk.CreateMultipartUploadOutput
 	err := s.retry(ctx, func(ctx context.Context) (err error) {

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// readAhead is what is read at least: sections of key groups stand behind one another, and a request costs what
-	// a megabyte does.
+	// readAhead is the minimum read. Key groups are adjacent, and a request costs about as much as
+	// transferring a megabyte.
 	readAhead = 1 << 20
-	// tailBytes of a file come with its opening: a large one is read from its footer, and a small one is whole then. Manifests and the
-	// records of jobs are small: what is deleted of them is to be gone, and in the order of its deletion, whoever reads it.
+	// tailBytes are fetched by Open: a large file's footer, or all of a small file. Manifests and
+	// job records are small, so readers never delay or reorder their deletion.
 	tailBytes = readAhead
-	// maxRead is what one request reads at most, so that it ends within its time.
+	// maxRead limits one request, so that it finishes within its timeout.
 	maxRead = 8 << 20
 	// directBytes is the size from which a read goes straight into the caller's buffer, without read-ahead.
 	directBytes = 256 << 10
@@ -35,13 +35,13 @@ type file struct {
 	name string
 	size int64
 	tail []byte
-	// fetch reads a part; it ends with the context of Open.
+	// fetch reads a range, under the context of Open.
 	fetch  func(b []byte, at int64) error
 	opened *openFiles
 	close  sync.Once
 
 	mu   sync.Mutex // guards what follows
-	last window     // what was read last
+	last window     // the result of the last fetch
 }
 
 // window is a part of a file.
@@ -111,16 +111,16 @@ func (s *Storage) open(ctx context.Context, name string) (*file, error) {
 	return f, nil
 }
 
-// isEmpty says that there is no last byte.
+// isEmpty reports whether a range request failed because the object is empty.
 func isEmpty(err error) bool {
 	var api smithy.APIError
 	return errors.As(err, &api) && api.ErrorCode() == "InvalidRange"
 }
 
-// place says where an answer begins in its object, and how long that is.
+// place returns a response's offset in its object, and the object's size.
 func place(got *sdk.GetObjectOutput) (at, size int64, err error) {
 	length := aws.ToInt64(got.ContentLength)
-	if got.ContentRange == nil { // all of it, as it is no longer than what was asked for
+	if got.ContentRange == nil { // the whole object, which is no longer than the range
 		if length > tailBytes {
 			return 0, 0, errors.New("the server does not support range requests")
 		}
@@ -134,7 +134,6 @@ func place(got *sdk.GetObjectOutput) (at, size int64, err error) {
 	return at, size, nil
 }
 
-// readBody fills b.
 func readBody(body io.Reader, b []byte) error {
 	if _, err := io.ReadFull(body, b); err != nil {
 		return &lostError{fmt.Errorf("the response is truncated: %w", err), true}
@@ -142,7 +141,7 @@ func readBody(body io.Reader, b []byte) error {
 	return nil
 }
 
-// part reads a part of the object that was opened, and of no other that came in its place.
+// part reads a range of the opened object. It fails if the object has been replaced.
 func (s *Storage) part(ctx context.Context, name string, tag *string, b []byte, at int64) (err error) {
 	n := int64(len(b))
 	err = s.retry(ctx, func(ctx context.Context) error {
@@ -168,10 +167,10 @@ func (s *Storage) part(ctx context.Context, name string, tag *string, b []byte, 
 	return nil
 }
 
-// Size is the file's.
+// Size returns the file's length.
 func (f *file) Size() int64 { return f.size }
 
-// ReadAt reads from memory what is there, and the rest over the network.
+// ReadAt reads from memory if it can, and otherwise over the network.
 func (f *file) ReadAt(b []byte, at int64) (int, error) {
 	done, beforeTail := int64(0), min(int64(len(b)), f.size-int64(len(f.tail))-at)
 	for at >= 0 && beforeTail-done >= directBytes {
@@ -185,7 +184,7 @@ func (f *file) ReadAt(b []byte, at int64) (int, error) {
 	return int(done) + n, err
 }
 
-// at is what the file has at a place, as much as is at hand: want bytes, fewer or more.
+// at returns bytes from an offset. It may return fewer or more than want.
 func (f *file) at(at, want int64) ([]byte, error) {
 	begin := f.size - int64(len(f.tail))
 	if part := (window{begin, f.tail}).from(at); part != nil {
@@ -207,23 +206,23 @@ func (f *file) at(at, want int64) ([]byte, error) {
 	return got, nil
 }
 
-// Close ends reading.
+// Close releases the file.
 func (f *file) Close() error {
 	f.close.Do(func() { f.opened.close(f) })
 	return nil
 }
 
-// whole says that Open has read all that its caller needs.
+// whole reports whether Open has read all that its caller needs.
 func (f *file) whole() bool { return f.size <= tailBytes }
 
-// openFiles are those that this process reads over the network, and those that it has deleted meanwhile.
+// openFiles tracks the files that this process is reading remotely, and defers their deletion.
 type openFiles struct {
 	mu      sync.Mutex // guards what follows
 	readers map[string]int
 	deleted map[string]bool // and not yet removed
 }
 
-// open counts a reader of a file that is not whole; false when the file is deleted.
+// open counts a reader, unless the file is whole. It returns false if the file is deleted.
 func (o *openFiles) open(f *file) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -257,7 +256,7 @@ func (o *openFiles) isDeleted(name string) bool {
 	return o.deleted[name]
 }
 
-// deletable are the files that can be removed: name unless it is open, and what was open when it was deleted.
+// deletable returns name, unless it is open, and the deferred deletions that have no readers.
 func (o *openFiles) deletable(name string) []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()

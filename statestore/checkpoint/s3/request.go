@@ -21,29 +21,29 @@ import (
 )
 
 const (
-	// attemptTimeout ends a request that is not answered: to send a part takes 22 s at 3 Mbit/s.
+	// attemptTimeout limits one request. Sending a part takes 22 s at 3 Mbit/s.
 	attemptTimeout = 30 * time.Second
-	// patience is how long one operation is tried: an S3 that answers "slow down" to a new load takes some seconds to spread
-	// it. A checkpoint that fails then costs nothing but itself.
+	// patience limits an operation with its retries. S3 returns SlowDown for some seconds while it
+	// scales to a new load. A timeout loses only the current checkpoint.
 	patience = 60 * time.Second
-	// firstBackoff is about what one request takes, maxBackoff what a server that is asked to be spared may expect.
+	// firstBackoff is about one request's duration. maxBackoff relieves a throttling server.
 	firstBackoff = 50 * time.Millisecond
 	maxBackoff   = 2 * time.Second
 )
 
-// fate is what a failed request has done.
+// fate is the effect of a failed request.
 type fate int
 
 const (
-	refused  fate = iota // nothing, and will not when it is sent again
-	rejected             // nothing any more: it may be sent again
-	unclear              // nothing, or all of it; perhaps only later
-	taken                // nothing, as the object is there
-	missing              // nothing, as what it is about is not there
+	refused  fate = iota // none, and a retry would fail too
+	rejected             // no longer in flight, so it can be retried
+	unclear              // it may have taken effect, or may still do so
+	taken                // none, because the object exists
+	missing              // none, because the object or upload does not exist
 )
 
-// fateOf tells errors apart. A server's own answer says that it is done with a request; what stands between may answer
-// while the server still works on it.
+// fateOf classifies an error. A response from the server itself means that the request is over, but
+// a proxy may respond while the server is still working.
 func fateOf(err error) fate {
 	var lost *lostError
 	var undecoded *smithy.DeserializationError
@@ -55,9 +55,9 @@ func fateOf(err error) fate {
 		}
 		return rejected
 	case errors.As(err, &undecoded):
-		return unclear // the answer was torn
+		return unclear // the response was truncated
 	case !errors.As(err, &answer):
-		return refused // it was never sent: no credentials, for one
+		return refused // never sent, for example for lack of credentials
 	}
 	code := ""
 	if api := smithy.APIError(nil); errors.As(err, &api) {
@@ -74,7 +74,7 @@ func fateOf(err error) fate {
 		return rejected
 	case strings.HasSuffix(code, "ThrottlingException"): // a 400 from KMS, with or without the prefix "KMS."
 		return rejected
-	// Amazon's 409 for a conditional write says that a deletion came between, and asks to send it again.
+	// Amazon's 409 means that a deletion interfered with a conditional write, and asks for a retry.
 	case code == "ConditionalRequestConflict", code == "OperationAborted", code == "RequestTimeout", code == "InternalError":
 		return rejected
 	case status == http.StatusNotImplemented, status == http.StatusInsufficientStorage:
@@ -98,7 +98,7 @@ func isHead(err error) bool {
 	return errors.As(err, &operation) && operation.Operation() == "HeadObject"
 }
 
-// attempt sends a request once, within its time. Of one whose time is over the SDK only says that.
+// attempt sends a request once. After a timeout, the SDK does not report whether it was sent.
 func (s *Storage) attempt(ctx context.Context, within time.Duration, send func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -109,7 +109,7 @@ func (s *Storage) attempt(ctx context.Context, within time.Duration, send func(c
 	return err
 }
 
-// retry sends a request that may be done twice until it is answered.
+// retry repeats an idempotent request while it fails temporarily.
 func (s *Storage) retry(ctx context.Context, send func(context.Context) error) (err error) {
 	operation := storagewatch.Begin(ctx, 0)
 	defer func(ctx context.Context) { operation.End(ctx, temporary(err)) }(ctx)
@@ -150,8 +150,8 @@ type lostError struct {
 
 func (e *lostError) Unwrap() error { return e.error }
 
-// sender is the SDK's way to the network. It says of a request that fails whether all of it was sent: without the end of
-// its body no server can have done it.
+// sender is the SDK's HTTP client. It records whether a failed request was sent completely, because
+// a server cannot execute one with an incomplete body.
 type sender struct{ client aws.HTTPClient }
 
 // Do sends a request.
@@ -162,7 +162,7 @@ func (s sender) Do(r *http.Request) (*http.Response, error) {
 		body = &countedBody{ReadCloser: r.Body}
 		r.Body, r.GetBody = body, nil // a copy would not be counted
 	}
-	// The SDK leaves it out, and then the network does not wait for 100 Continue.
+	// The SDK leaves this unset, and net/http then does not wait for 100 Continue.
 	r.Proto, r.ProtoMajor, r.ProtoMinor = "HTTP/1.1", 1, 1
 	answer, err := s.client.Do(r)
 	if err != nil {
@@ -173,7 +173,7 @@ func (s sender) Do(r *http.Request) (*http.Response, error) {
 	return answer, nil
 }
 
-// countedBody counts the bytes of a body that were taken; the connection takes them in a goroutine of its own.
+// countedBody counts the bytes read from a body. The transport reads on its own goroutine.
 type countedBody struct {
 	io.ReadCloser
 	read atomic.Int64

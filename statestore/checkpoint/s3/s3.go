@@ -1,12 +1,12 @@
-// Package s3 keeps checkpoint files as objects below a prefix of a bucket.
+// Package s3 stores checkpoint files as objects below a prefix of a bucket.
 //
-// It hides Amazon's protocol: conditional writes, uploads in parts, ranged reads, paged listings, and which failures may be
-// tried again. Its invariant: of all writes of a name one wins, and the one that has won is never told otherwise. Each
-// write carries a token of its own in the object's metadata, so that a lost answer is resolved by looking whose object is
-// there, and not by sending it again. Credentials are the SDK's: they come from the environment, from files or from the
-// machine, and are in no error, log line or setting of Weir.
+// It hides conditional writes, multipart uploads, range reads, paged listings and retries.
+// Invariant: one write of a name wins, and the winner is never told that it lost. Each write puts a
+// unique token in the object's metadata, so a lost response is resolved by reading the token, not
+// by resending. The AWS SDK finds the credentials, which appear in no error, log or setting of
+// Weir.
 //
-// Keys are the prefix and the file's name. Under the prefix nothing else may live, and one server at a time leads.
+// A key is the prefix and the file's name. The prefix must hold nothing else, and have one leader.
 package s3
 
 import (
@@ -29,19 +29,19 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// Config says where the objects are. What it leaves out is as the SDK finds it in the environment and in AWS's files.
+// Config locates the objects. Unset fields default to the AWS environment variables and files.
 type Config struct {
 	Bucket    string
 	Prefix    string        // of all keys, without slashes around it; may be empty
-	Region    string        // empty: the SDK's; with Endpoint, us-east-1
-	Endpoint  string        // URL of an S3 that is not Amazon's; empty: Amazon's of the region
-	PathStyle bool          // the bucket stands in the path, not in the host's name
+	Region    string        // empty: the SDK's default, or us-east-1 with Endpoint
+	Endpoint  string        // URL of an S3-compatible service; empty: Amazon S3
+	PathStyle bool          // put the bucket in the path instead of the host name
 	Timeout   time.Duration // of one request; 0: attemptTimeout
-	ReadOnly  bool          // the caller only reads: Open writes nothing, and does not try the bucket
+	ReadOnly  bool          // Open skips the probe, and so writes nothing
 }
 
-// Storage is a checkpoint.Storage; see there. A file that is open here outlives its deletion by this process, and not one
-// by another.
+// Storage implements checkpoint.Storage. An open file stays readable if this process deletes it,
+// but not if another does.
 type Storage struct {
 	client  *sdk.Client
 	close   func()
@@ -56,22 +56,22 @@ type Storage struct {
 const (
 	// scheme begins the address of a storage.
 	scheme = "s3://"
-	// otherRegion is what every S3 but Amazon's takes for a region.
+	// otherRegion is the region that S3-compatible services accept.
 	otherRegion = "us-east-1"
 	// maxDeletes lets a sweep delete one checkpoint of 64 TaskManagers per round trip.
 	maxDeletes = 64
 	// maxIdle keeps enough connections open for a sweep and a multipart upload.
 	maxIdle = maxDeletes + 16
-	// idleTimeout is below the time after which servers and load balancers close an idle connection, tens of seconds: a
-	// write on one that is being closed is lost.
+	// idleTimeout is shorter than that of servers and load balancers (tens of seconds), because a
+	// write on a closing connection is lost.
 	idleTimeout = 15 * time.Second
 )
 
-// Parse reads an address, s3://bucket or s3://bucket/prefix.
+// Parse parses s3://bucket or s3://bucket/prefix.
 func Parse(address string) (bucket, prefix string, err error) {
 	rest, ok := strings.CutPrefix(address, scheme)
 	if strings.ContainsAny(rest, "@?#%\\") {
-		// It may hold credentials, so it is not repeated.
+		// The address may contain credentials, so the error omits it.
 		return "", "", errors.New("the address must not contain @ ? # % or \\; want s3://bucket/prefix, with credentials in the environment")
 	}
 	bucket, prefix, _ = strings.Cut(rest, "/")
@@ -82,8 +82,7 @@ func Parse(address string) (bucket, prefix string, err error) {
 	return bucket, prefix, nil
 }
 
-// Open connects to a bucket, and refuses one that does not keep the promise on which the manifest log stands: that an
-// object is only created when there is none.
+// Open connects to a bucket. It refuses one without create-if-absent, which the manifest log needs.
 func Open(ctx context.Context, c Config) (*Storage, error) {
 	s := &Storage{bucket: c.Bucket, prefix: c.Prefix, timeout: c.Timeout}
 	if s.prefix != "" {
@@ -136,15 +135,15 @@ func (s *Storage) connect(ctx context.Context, c Config) error {
 	}
 	s.client = sdk.NewFromConfig(found, func(o *sdk.Options) {
 		o.HTTPClient = sender{transport}
-		o.Retryer = aws.NopRetryer{} // what may be sent again is decided here
-		o.Logger = logging.Nop{}     // errors say what there is to say
+		o.Retryer = aws.NopRetryer{} // this package decides what to retry
+		o.Logger = logging.Nop{}     // the returned errors suffice
 		o.UsePathStyle = c.PathStyle
 		if c.Endpoint != "" {
 			o.BaseEndpoint = &c.Endpoint
 		}
-		// A server that is asked before it gets the body takes no write over a connection that is dead already.
+		// With Expect: 100-continue, a dead connection fails before the body is sent.
 		o.ContinueHeaderThresholdBytes = 1
-		// Files have checksums of their own, which parts read by range are held to.
+		// Files have their own checksums, which also cover range reads.
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.DisableLogOutputChecksumValidationSkipped = true
@@ -152,7 +151,7 @@ func (s *Storage) connect(ctx context.Context, c Config) error {
 	return nil
 }
 
-// CheckEndpoint checks Config.Endpoint. It does not repeat what it refuses: there may be credentials in it.
+// CheckEndpoint validates Config.Endpoint. The error omits it, because it may contain credentials.
 func CheckEndpoint(endpoint string) error {
 	if endpoint == "" {
 		return nil
@@ -164,7 +163,7 @@ func CheckEndpoint(endpoint string) error {
 	return nil
 }
 
-// Close ends idle connections.
+// Close closes idle connections.
 func (s *Storage) Close() error {
 	if s.close != nil {
 		s.close()
@@ -178,7 +177,7 @@ func (s *Storage) key(name string) *string { return aws.String(s.prefix + name) 
 func (s *Storage) List(ctx context.Context, prefix string) ([]string, error) {
 	var names []string
 	input := &sdk.ListObjectsV2Input{Bucket: &s.bucket, Prefix: s.key(prefix)}
-	if strings.HasSuffix(s.bucket, "--x-s3") { // AWS reserves this for directory buckets, which list only whole directories
+	if strings.HasSuffix(s.bucket, "--x-s3") { // a directory bucket, which lists only whole directories
 		input.Prefix = s.key(prefix[:strings.LastIndexByte(prefix, '/')+1])
 	}
 	for more := true; more; {
@@ -192,7 +191,7 @@ func (s *Storage) List(ctx context.Context, prefix string) ([]string, error) {
 		}
 		for i := range page.Contents {
 			name := strings.TrimPrefix(aws.ToString(page.Contents[i].Key), s.prefix)
-			// Probes, and what consoles leave as folders, are no files of ours.
+			// Skip probes, and the folder objects that consoles create.
 			if strings.HasPrefix(name, prefix) && checkpoint.CheckName(name) == nil && !s.opened.isDeleted(name) {
 				names = append(names, name)
 			}
@@ -200,12 +199,12 @@ func (s *Storage) List(ctx context.Context, prefix string) ([]string, error) {
 		input.ContinuationToken = page.NextContinuationToken
 		more = aws.ToBool(page.IsTruncated) && page.NextContinuationToken != nil
 	}
-	slices.Sort(names) // not every S3 does
+	slices.Sort(names) // not every service sorts
 	return names, nil
 }
 
-// Delete removes a file; see checkpoint.Storage. One of more than tailBytes that is open in this process is removed by a later Delete,
-// when it is not open any more, or when a later term sweeps what is left over.
+// Delete removes a file; see checkpoint.Storage. If it exceeds tailBytes and is open in this
+// process, its removal is deferred to a Delete after it is closed, or to a later term's sweep.
 func (s *Storage) Delete(ctx context.Context, name string) error {
 	if err := checkpoint.CheckName(name); err != nil {
 		return err
@@ -236,8 +235,8 @@ func (s *Storage) remove(ctx context.Context, name string) error {
 	return err
 }
 
-// Sync has nothing to do: what can be seen is durable; see checkpoint.Storage.
+// Sync does nothing, because visible objects are durable.
 func (s *Storage) Sync(ctx context.Context, _ string) error { return ctx.Err() }
 
-// Refresh has nothing to do: a bucket answers with what was written before; see checkpoint.Storage.
+// Refresh does nothing, because S3 has read-after-write consistency.
 func (s *Storage) Refresh(ctx context.Context, _ string) error { return ctx.Err() }

@@ -33,7 +33,7 @@ func TestAnAddressIsABucketAndAPrefix(t *testing.T) {
 
 const tokenHeader = "X-Amz-Meta-Weir-Write"
 
-// script is a storage over a server that answers as a test says; what real servers do is for the tests with the tag e2e.
+// script returns a storage on a scripted server. The tests with the e2e tag use a real one.
 func script(t *testing.T, answer http.HandlerFunc) *s3.Storage {
 	t.Helper()
 	for name, value := range map[string]string{
@@ -41,16 +41,16 @@ func script(t *testing.T, answer http.HandlerFunc) *s3.Storage {
 	} {
 		t.Setenv(name, value)
 	}
-	var probe atomic.Pointer[string] // token of the first write in one piece, which wins
+	var probe atomic.Pointer[string] // token of the first single-part write, which wins
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body) // a client that has gone needs no answer
+		body, _ := io.ReadAll(r.Body) // fails only if the client has gone
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		token := r.Header.Get(tokenHeader)
 		switch query := r.URL.Query(); {
 		case !strings.Contains(r.URL.Path, "/.weir-probe-"):
 			answer(w, r)
 		case query.Has("uploads"):
-			_, _ = io.WriteString(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>") // likewise
+			_, _ = io.WriteString(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
 		case query.Has("partNumber"), r.Method == http.MethodDelete:
 			w.Header().Set("ETag", "1")
 		case r.Method == http.MethodHead:
@@ -74,8 +74,8 @@ func TestWhoseTheObjectIsDecidesWhatAWriteIsTold(t *testing.T) {
 	}
 	for _, test := range []struct {
 		name   string
-		answer func(http.ResponseWriter) // of the first write; the next succeeds
-		there  string                    // the token that is there then: "own", another's, or none
+		answer func(http.ResponseWriter) // to the first write; the next succeeds
+		there  string                    // the stored token: "own", another writer's, or none
 		writes int64
 		want   error // nil, ErrExists, or errUnclear
 	}{
@@ -135,7 +135,7 @@ func TestAWriteOverAConnectionThatTheServerClosesIsSentAgain(t *testing.T) {
 		if err := http.NewResponseController(w).Flush(); err != nil {
 			t.Error(err)
 		}
-		panic(http.ErrAbortHandler) // the answer is whole, and the next request may be on its way
+		panic(http.ErrAbortHandler) // after a complete response, while the next request may be in flight
 	})
 	const files = 100
 	for n := range files {
@@ -148,7 +148,7 @@ func TestAWriteOverAConnectionThatTheServerClosesIsSentAgain(t *testing.T) {
 	}
 }
 
-// A manifest that stayed until it was read, while later ones were removed, would leave a gap in the log if the process died.
+// Deferring a manifest's deletion past later ones would leave a gap in the log after a crash.
 func TestASmallFileIsRemovedAtOnceWhileItIsRead(t *testing.T) {
 	want := strings.Repeat("0123456789", 50_000)
 	var removed atomic.Bool
