@@ -16,7 +16,7 @@ func (f osFile) Expect(at, size int64) {
 	f.control(func(fd int) { _ = unix.Fadvise(fd, at, size, unix.FADV_WILLNEED) })
 }
 
-// control does something with the file, while nobody closes it.
+// control calls do with the file descriptor, which stays open during the call.
 func (f osFile) control(do func(fd int)) {
 	if c, err := f.SyscallConn(); err == nil {
 		_ = c.Control(func(fd uintptr) { do(int(fd)) })

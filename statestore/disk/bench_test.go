@@ -11,8 +11,7 @@ import (
 
 const batch = 64
 
-// turn is what a task does with a batch: it reads the states of random keys among many, and writes them. An operation is one
-// entry.
+// turn reads and then writes batches of random keys, like a task. An operation is one entry.
 func turn(b *testing.B, keys uint64, valueBytes int, memory int64) {
 	space, err := disk.Open(b.TempDir(), disk.Config{Memory: memory})
 	if err != nil {

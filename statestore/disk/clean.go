@@ -1,11 +1,11 @@
 package disk
 
-// cleanedPart is how much is cleaned for what was written: half of it counts at most, so that twice as much is freed.
+// cleanedPart is the bytes cleaned per byte written. At most half are live, so 2 or more are freed.
 const cleanedPart = 4
 
-// clean makes room on disk, when more than half of what a key group has there does not count: it moves what counts out of the extent that
-// has least of it, one window at a time, as a log-structured file system does (Rosenblum and Ousterhout, 1992). So the disk has at most
-// twice what counts, and a few extents.
+// clean frees disk space if more than half of a key group's log is garbage. Like a log-structured
+// file system (Rosenblum and Ousterhout, 1992), it moves live records out of the emptiest extent,
+// one window at a time. Disk usage is thus at most twice the live data, plus a few extents.
 func (m *mover) clean(t *table, written int) error {
 	for left := cleanedPart * written; left > 0; left -= len(m.in) {
 		if more, err := m.cleanWindow(t); !more || err != nil {
@@ -30,7 +30,7 @@ func (m *mover) cleanWindow(t *table) (more bool, err error) {
 	return true, m.flush()
 }
 
-// emptiest is the extent to clean, if any is.
+// emptiest returns the extent to clean, if any needs it.
 func (l *log) emptiest() (spot, bool) {
 	if l.written <= 2*l.live {
 		return spot{}, false
@@ -51,7 +51,8 @@ func (l *log) emptiest() (spot, bool) {
 	return spot{number: found, serial: l.extents[found].Serial}, true
 }
 
-// rescue moves a record to the end of the log, if it counts. An entry that is in memory too is written when it leaves that.
+// rescue moves a live record to the end of the log. If the entry is also in memory, it drops the
+// record instead, and the entry is written again when evicted.
 func (m *mover) rescue(t *table, p packed, ref uint32) error {
 	tag := t.tag(p.state(), p.key())
 	if at := t.index.find(tag, ref); at >= 0 {

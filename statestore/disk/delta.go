@@ -9,28 +9,28 @@ import (
 )
 
 const (
-	// maxDeltaBytes bounds one key group's changes of one epoch, which are in memory whatever the disk holds; marks stay
-	// within 32 bits.
+	// maxDeltaBytes limits a key group's delta, which is always in memory. Marks must fit 32 bits.
 	maxDeltaBytes = 1 << 30
-	// maxBase is where marks start again: every entry in memory is visited once per 2 GiB of changes.
+	// maxBase is where marks wrap, which visits every entry in memory once per 2 GiB of changes.
 	maxBase = math.MaxUint32 - maxDeltaBytes
 	// minVoidBytes keeps small deltas from being rewritten, which would save little.
 	minVoidBytes = 64 << 10
 )
 
-// delta is the block of what changed in one table since the last seal, written as entries change; sealing takes it away.
+// delta is the block of a table's changes since the last seal. Each write updates it.
 //
-// The mark of an entry is base plus the offset of its record, and base moves past all marks at every seal. An entry takes its mark
-// along to disk. Where it loses that, and is changed again in the same epoch, the block has two records of it, of which the later
-// one counts: such a block is torn, and merged with itself when it is sealed.
+// An entry's mark is base plus the offset of its record in the block, and each seal moves base past
+// all marks. An evicted entry keeps its mark on disk. If it loses the mark and changes again in the
+// same epoch, the block has two records for it, and the later one wins. Such a block is "torn", and
+// sealing deduplicates it.
 type delta struct {
 	base  uint32
 	block []byte // nil before the first change of an epoch
 	count int
-	void  int  // bytes of records that others have replaced
-	away  bool // an entry with a record has left memory
-	torn  bool // one of them has lost its mark
-	last  int  // size of the last epoch's block: what the next one starts with
+	void  int  // bytes of replaced records
+	away  bool // an entry with a record has been evicted
+	torn  bool // such an entry has lost its mark
+	last  int  // size of the previous block, used as the initial capacity
 }
 
 // begin prepares for the first change of an epoch.
@@ -42,7 +42,7 @@ func (t *table) begin() {
 	t.count, t.void, t.away, t.torn = 0, 0, false, false
 }
 
-// unmark has marks begin again.
+// unmark invalidates all marks and resets base.
 func (t *table) unmark() {
 	for p := range t.entries {
 		p.setMark(0)
@@ -51,10 +51,10 @@ func (t *table) unmark() {
 	t.base = 1
 }
 
-// recorded says that the epoch's block has a record of an entry.
+// recorded reports whether the epoch's block has a record of p.
 func (t *table) recorded(p packed) bool { return t.block != nil && p.mark() >= t.base }
 
-// record notes a change of the entry p, which is e.
+// record writes the change e to the block, and marks its stored entry p.
 func (t *table) record(p packed, e *statestore.Entry) error {
 	size := statestore.EntryBytes(e)
 	if mark := p.mark(); mark >= t.base {
@@ -83,7 +83,7 @@ func (t *table) record(p packed, e *statestore.Entry) error {
 	return nil
 }
 
-// rewrite leaves void records out. The marks of entries on disk do not mean anything behind it.
+// rewrite drops void records from the block. This invalidates the marks of entries on disk.
 func (t *table) rewrite() {
 	statestore.PutBlockHeader(t.block, t.group, t.count)
 	t.torn = t.torn || t.away
@@ -97,7 +97,7 @@ func (t *table) rewrite() {
 		}
 		at := len(block)
 		if p, _ := t.lookup(t.tag(e.State, e.Key), e.State, e.Key); p != nil {
-			t.detach(p) // its record has the mark of before
+			t.detach(p) // its record on disk has the old mark
 			p.setMark(t.base + uint32(at))
 		}
 		block = block[:at+statestore.EntryBytes(&e)]
@@ -106,7 +106,7 @@ func (t *table) rewrite() {
 	t.block, t.void = block, 0
 }
 
-// changed says that the epoch's block has a record of e.
+// changed reports whether the epoch's block has a record of e.
 func (t *table) changed(e *statestore.Entry) bool {
 	if t.block == nil {
 		return false
@@ -115,7 +115,7 @@ func (t *table) changed(e *statestore.Entry) bool {
 	return statestore.Changed([]statestore.Block{{Group: t.group, Bytes: t.block}}, e)
 }
 
-// encoded is the block with its header, and one record for each entry.
+// encoded returns the block with its header and one record per entry.
 func (t *table) encoded() []byte {
 	statestore.PutBlockHeader(t.block, t.group, t.count)
 	if !t.torn {
@@ -128,7 +128,7 @@ func (t *table) encoded() []byte {
 	return merged
 }
 
-// seal completes the block and takes it away.
+// seal completes the block and hands it over.
 func (t *table) seal() statestore.Block {
 	s := statestore.Block{Group: t.group, Bytes: t.encoded()}
 	t.base += uint32(len(t.block))
@@ -136,7 +136,7 @@ func (t *table) seal() statestore.Block {
 	return s
 }
 
-// sealed are the blocks of an epoch, in the order of their groups. They are the garbage collector's.
+// sealed seals the dirty tables. The blocks are sorted by key group, and garbage collected.
 func sealed(dirty []*table) statestore.Sealed {
 	s := statestore.Sealed{Release: func() {}}
 	for _, t := range dirty {

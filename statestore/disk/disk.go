@@ -1,23 +1,24 @@
 // Package disk is the backend for keyed state that is larger than memory.
 //
-// It hides where an entry is. Entries in use are in memory, flat and outside the Go heap, and a task finds them there in a
-// fraction of a microsecond. When the memory of its slot, or that which tasks of a process share, is full, the oldest ones that were not
-// read again go to disk, into one file for the whole process; a read or a write of such an entry brings it back first, with one
-// read of that file. So state that fits into memory never touches the disk.
+// It hides where an entry is stored. Hot entries are packed in memory outside the Go heap, where a
+// lookup takes under a microsecond. When a slot's memory, or the process's shared memory, is full,
+// the oldest entries that were not read again are evicted to one file per process. Accessing such
+// an entry loads it back with one read. State that fits in memory never touches the disk.
 //
 //	table.go, entry.go   one key group's entries in memory
-//	index.go             where each entry of the group is, in memory or on disk
-//	delta.go             the group's changes of the epoch, as a block
-//	mover.go, load.go    entries on their way between memory and disk
-//	log.go, clean.go     what the group has on disk: records in extents, which are cleaned as those of a log-structured file system
-//	file.go              the file, which hands out extents
-//	image.go             a key group as of a checkpoint: its index and entries in memory in a file, and its extents held
-//	keeper.go, shelf.go  when images are taken and used, and how they outlive a task and its process
+//	index.go             the location of each entry, in memory or on disk
+//	delta.go             the group's changes in this epoch, as a block
+//	mover.go, load.go    moving entries between memory and disk
+//	log.go, clean.go     the group's records on disk, in extents, and their garbage collection
+//	file.go              the file, which allocates extents
+//	image.go             a local copy of a key group at a checkpoint, for fast recovery
+//	keeper.go, shelf.go  when images are taken and used, and how they outlive tasks and processes
 //
-// It is what Bitcask (Sheehy and Smith, 2010) does for a database, and as there the index has every key's place: some 11 bytes a key,
-// in memory. Its invariant: an entry is in one place, which the index says; only of one that came from the disk and has not changed since
-// the record is still there. The backend owns its key groups. It is not durable, and syncs nothing: the checkpoint is the truth. Images
-// spare a recovery most of that, and whatever is missing or damaged of them is found by a checksum, and read from the checkpoint.
+// As in Bitcask (Sheehy and Smith, 2010), an in-memory index locates every key, at about 11 bytes
+// each. Invariant: an entry is in the one place that the index names, except that an entry loaded
+// from disk keeps its record there until it changes. The backend owns its key groups. It never
+// syncs, because the checkpoint is the source of truth. Images only speed up recovery: checksums
+// detect missing or damaged ones, and the checkpoint is then read instead.
 package disk
 
 import (
@@ -35,14 +36,14 @@ type Backend struct {
 	from      functions.KeyGroup
 	tables    []*table // by group; nil while a group is empty
 	dirty     []*table // with a block for this epoch
-	now       int64    // that the last Read has told
-	hand      int      // the group after which room is looked for
+	now       int64    // the time passed to the last Read
+	hand      int      // where the search for a table to evict from resumes
 	mover     mover
 	reclaimer reclaimer
 	keeper    keeper
 	undo      *undo    // nil unless KeepUndo was called
 	found     []packed // of the last lookup
-	err       error    // of entries on their way: some may be in neither place, so that nothing is served any more
+	err       error    // a failed move, which may have lost entries; all later access fails
 }
 
 // Load applies a block; see statestore.Backend.
@@ -53,7 +54,7 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 	return nil
 }
 
-// place is where the table of a group is, or belongs.
+// place returns the element of b.tables for a group.
 func (b *Backend) place(group functions.KeyGroup) (**table, error) {
 	if group < b.from || int(group-b.from) >= len(b.tables) {
 		return nil, fmt.Errorf("key group %d is outside this task's range of %d to %d", group, b.from, int(b.from)+len(b.tables)-1)
@@ -61,7 +62,7 @@ func (b *Backend) place(group functions.KeyGroup) (**table, error) {
 	return &b.tables[group-b.from], nil
 }
 
-// table is the table of a group, made if it is missing.
+// table returns a group's table, and creates it if needed.
 func (b *Backend) table(group functions.KeyGroup) (*table, error) {
 	t, err := b.place(group)
 	if err == nil && *t == nil {
@@ -73,7 +74,7 @@ func (b *Backend) table(group functions.KeyGroup) (*table, error) {
 	return *t, nil
 }
 
-// Adopt takes the table of a key group over, with what it has in memory and on disk; see statestore.Backend.
+// Adopt takes over a key group's table, in memory and on disk; see statestore.Backend.
 func (b *Backend) Adopt(group functions.KeyGroup, from statestore.Backend) bool {
 	other, ok := from.(*Backend)
 	if !ok || other.account.pool != b.account.pool || other.err != nil {
@@ -107,7 +108,7 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 	return nil
 }
 
-// lookup finds entries in memory, after it has brought there what the disk has. What neither has is nil.
+// lookup sets b.found to the entries, loading them from disk if needed. Missing ones are nil.
 func (b *Backend) lookup(entries []statestore.Entry, mark byte) error {
 	if b.err != nil {
 		return b.err
@@ -174,13 +175,13 @@ func (b *Backend) write(e *statestore.Entry, p packed) error {
 	return t.record(p, e)
 }
 
-// Crowds says that the backend has memory which it gives up at its next Write. Any goroutine may call it.
+// Crowds reports whether the next Write would evict entries. Any goroutine may call it.
 func (b *Backend) Crowds() bool { return b.account.over() }
 
 // Resident returns the bytes of memory that entries and their index take. Any goroutine may call it.
 func (b *Backend) Resident() int64 { return b.account.used.Load() + b.account.index.Load() }
 
-// settle gives memory up, when there is too much of it in use.
+// settle evicts entries while the backend is over its budget.
 func (b *Backend) settle() error {
 	for b.account.over() {
 		t := b.oldest()
@@ -196,10 +197,10 @@ func (b *Backend) settle() error {
 	return b.reclaim()
 }
 
-// candidates is among how many key groups the one with the oldest entries is looked for: all, in a usual task.
+// candidates limits the key groups examined per search. That covers all of a typical task.
 const candidates = 128
 
-// oldest is a table whose oldest chunk is the oldest of many; nil when nothing is in memory.
+// oldest returns the candidate table with the oldest chunk, or nil if nothing is in memory.
 func (b *Backend) oldest() *table {
 	var found *table
 	for seen := 0; seen < len(b.tables) && (seen < candidates || found == nil); seen++ {
@@ -221,13 +222,13 @@ func (b *Backend) Seal() statestore.Sealed {
 	return s
 }
 
-// Changed looks through the epoch's block; see statestore.Backend.
+// Changed searches the epoch's block; see statestore.Backend.
 func (b *Backend) Changed(e *statestore.Entry) bool {
 	t := b.tables[e.Group-b.from]
 	return t != nil && t.changed(e)
 }
 
-// ReadSealed knows of entries that have not changed since; see statestore.Backend.
+// ReadSealed knows only entries that are unchanged since the last Seal; see statestore.Backend.
 func (b *Backend) ReadSealed(now int64, entries []statestore.Entry) (known bool, err error) {
 	for i := range entries {
 		if b.Changed(&entries[i]) {
@@ -257,7 +258,7 @@ func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestor
 		}
 	}
 	for at, ok := t.after(spot{}); ok && more; at, ok = t.after(at) {
-		var m mover // for each window its own, so that views of it stay
+		var m mover // one per window, so that yielded slices stay valid
 		if at, err = m.walk(t, at, func(p packed, ref uint32) error {
 			if t.index.find(t.tag(p.state(), p.key()), ref) >= 0 {
 				visit(p)
@@ -270,7 +271,7 @@ func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestor
 	return nil
 }
 
-// Stats counts entries that have expired until they are reclaimed.
+// Stats includes expired entries until they are reclaimed.
 func (b *Backend) Stats() statestore.Stats {
 	s := statestore.Stats{Bytes: b.Resident()}
 	for _, t := range b.tables {
@@ -287,7 +288,7 @@ func (b *Backend) Stats() statestore.Stats {
 	return s
 }
 
-// State counts entries that have expired until they are reclaimed.
+// State includes expired entries until they are reclaimed.
 func (b *Backend) State(state uint16) (sum statestore.Kept) {
 	for _, t := range b.tables {
 		kept := t.keptOf(state)
@@ -297,7 +298,7 @@ func (b *Backend) State(state uint16) (sum statestore.Kept) {
 	return sum
 }
 
-// Close frees all memory, and removes what is on disk and no image holds.
+// Close frees all memory, and the extents that no image holds.
 func (b *Backend) Close() error {
 	b.leave()
 	var errs []error

@@ -20,7 +20,7 @@ import (
 )
 
 func TestDiskMeetsTheContract(t *testing.T) {
-	statestoretest.Fewer(t, 4) // three times as many, and a minute with the race detector otherwise
+	statestoretest.Fewer(t, 4) // it runs 3 times, and would take a minute under the race detector
 	for name, bytes := range map[string]int64{
 		"InMemory":     0,
 		"PartlyOnDisk": 64 << 10,
@@ -40,7 +40,7 @@ func TestDiskMeetsTheContract(t *testing.T) {
 	}
 }
 
-// open makes a space with so much memory for entries; 0 is the default.
+// open returns a space with bytes of memory for entries. 0 is the default.
 func open(t testing.TB, dir string, bytes int64) *disk.Space {
 	t.Helper()
 	space, err := disk.Open(dir, disk.Config{Memory: disk.MinMemory})
@@ -53,14 +53,14 @@ func open(t testing.TB, dir string, bytes int64) *disk.Space {
 
 const groups = functions.DefaultKeyGroups
 
-// setKey makes e the entry of a number, in keys that are in no order.
+// setKey sets e's key for a number. The keys are not in numeric order.
 func setKey(e *statestore.Entry, n uint64) {
 	e.Key = binary.BigEndian.AppendUint64(e.Key[:0], n*0x9E3779B97F4A7C15)
 	e.Hash = functions.Hash(e.Key)
 	e.Group = functions.GroupOf(e.Hash, groups)
 }
 
-// fill writes entries with the numbers [from, to), and values that tell number and round.
+// fill writes the entries numbered [from, to), with values that encode number and round.
 func fill(t testing.TB, b statestore.Backend, from, to uint64, round int) {
 	t.Helper()
 	entries := make([]statestore.Entry, 0, 64)
@@ -161,7 +161,7 @@ func TestStateIsLargerThanMemory(t *testing.T) {
 func TestFilesOfAnEarlierProcessAreRemoved(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "state")
 	space := open(t, dir, 1)
-	fill(t, space.New(0, groups), 0, 100, 0) // nobody closes it, as after a kill -9
+	fill(t, space.New(0, groups), 0, 100, 0) // never closed, as after a kill -9
 	if files, _ := filepath.Glob(dir + "/*"); len(files) == 0 {
 		t.Fatal("nothing is on disk")
 	}
@@ -181,13 +181,13 @@ func TestADamagedFileIsAnErrorAndNoValue(t *testing.T) {
 	damage(t, dir)
 	var err error
 	for n := uint64(0); n < keys && err == nil; n++ {
-		err = check(t, b, n, n+1, 0) // one by one: the read that meets it has to say so, and not the one after it
+		err = check(t, b, n, n+1, 0) // one by one, so that the affected read must fail, not a later one
 	}
 	if !errors.Is(err, disk.ErrDisk) || !strings.Contains(err.Error(), "corrupt") || !strings.Contains(err.Error(), dir) {
 		t.Fatalf("reading ends with %v", err)
 	}
 
-	again := space.New(0, groups) // what the next attempt has
+	again := space.New(0, groups) // the next attempt's backend
 	for group := range functions.KeyGroup(groups) {
 		if again.Adopt(group, b) {
 			t.Fatalf("key group %d is taken over with its damaged records", group)
@@ -298,7 +298,7 @@ func TestWhatHasExpiredLeavesTheDisk(t *testing.T) {
 	if err := b.Write(renewed); err != nil {
 		t.Fatal(err)
 	}
-	const rounds = 20 // as many entries are looked at as go to disk, of which some are there several times
+	const rounds = 20 // each eviction examines one entry, and some entries have several records
 	for round := range rounds {
 		fill(t, b, 0, keys, round)
 	}
@@ -318,7 +318,7 @@ func TestWhatHasExpiredLeavesTheDisk(t *testing.T) {
 	}
 }
 
-// discarding tells what is given back to the disk.
+// discarding reports the size of each Discard.
 type discarding struct {
 	disk.Storage
 	sizes chan int64
@@ -330,7 +330,7 @@ func (d discarding) Discard(at, size int64) {
 }
 
 func TestTheDiskHasRoomAgainThoughOthersUseIt(t *testing.T) {
-	space, given := open(t, t.TempDir(), 1), make(chan int64, 2*groups) // room for what nobody waits for
+	space, given := open(t, t.TempDir(), 1), make(chan int64, 2*groups) // buffers sizes that the test does not receive
 	space.KeepNoRoom()
 	space.OnDisk(func(s disk.Storage) disk.Storage { return discarding{s, given} })
 	ends, stays := space.New(0, groups), space.New(0, groups)
@@ -350,7 +350,7 @@ func TestTheDiskHasRoomAgainThoughOthersUseIt(t *testing.T) {
 }
 
 func TestWhatWasReplacedLeavesTheDisk(t *testing.T) {
-	const keys, bytes = 10_000, 500 // of each, in the mean
+	const keys, bytes = 10_000, 500 // mean size of a value
 	space := open(t, t.TempDir(), 64<<10)
 	b := space.New(0, 1)
 	defer closed(t, b)
@@ -371,7 +371,7 @@ func TestWhatWasReplacedLeavesTheDisk(t *testing.T) {
 	}
 	for round := range 5 {
 		write(0, keys, round)
-		write(0, keys/10, round+1) // of these more is there
+		write(0, keys/10, round+1) // these keys get more records
 		if taken := b.Extents(); taken > 3*keys*bytes {
 			t.Errorf("after %d rounds %d bytes are on disk, for some %d", round+1, taken, keys*bytes)
 		}
@@ -385,7 +385,7 @@ func TestWhatWasReplacedLeavesTheDisk(t *testing.T) {
 	}
 }
 
-// distant is a disk that takes a moment for every read, and knows what it was told to expect.
+// distant is a disk with slow reads, which records calls of Expect.
 type distant struct {
 	disk.Storage
 	expected   map[int64]bool
@@ -425,7 +425,7 @@ func TestASlowDiskIsAskedForAWholeBatchAtOnce(t *testing.T) {
 	}
 }
 
-// The list of a map's keys is written anew with each key, and is much larger than what is there of it.
+// A map's key list is rewritten for each new key, so its garbage far exceeds its live size.
 func TestOneLargeValueThatChangesDoesNotFillTheDisk(t *testing.T) {
 	space := open(t, t.TempDir(), 1)
 	b := space.New(0, 1)
@@ -446,14 +446,14 @@ func TestOneLargeValueThatChangesDoesNotFillTheDisk(t *testing.T) {
 	}
 }
 
-// forgetful is a disk that loses one write in so many, and tells nobody.
+// forgetful is a disk that silently loses some writes.
 type forgetful struct {
 	disk.Storage
 	writes *int
 }
 
 func (f forgetful) WriteAt(b []byte, at int64) (int, error) {
-	if *f.writes++; *f.writes > 10_000 && *f.writes%500 == 0 { // when extents are used again
+	if *f.writes++; *f.writes > 10_000 && *f.writes%500 == 0 { // once extents are being reused
 		return len(b), nil
 	}
 	return f.Storage.WriteAt(b, at)
@@ -466,7 +466,7 @@ func TestALostWriteIsAnErrorAndNoOldValue(t *testing.T) {
 	defer closed(t, b)
 	e := []statestore.Entry{{State: 1}}
 	for n := uint64(0); ; n++ {
-		setKey(&e[0], 0) // what stood there before is of the same key
+		setKey(&e[0], 0) // the stale record has the same key
 		e[0].Group = 0
 		err := b.Read(1, e)
 		if err == nil && (e[0].Present != (n > 0) || e[0].Present && binary.LittleEndian.Uint64(e[0].Value) != n-1) {

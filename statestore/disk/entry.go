@@ -7,20 +7,20 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// An entry, little endian, at a multiple of 8 bytes:
+// Layout of an entry, little endian and 8-byte aligned:
 //
-//	 0  4  mark: where its record in the delta is (delta.go); 0 is none
-//	 4  2  size in memory in units of 8 bytes, what follows included; 0 is the rest of the chunk
+//	 0  4  mark: locates its record in the delta (delta.go); 0 is none
+//	 4  2  total size in memory, in units of 8 bytes; 0 is the rest of the chunk
 //	 6  1  flags
 //	 8  2  state id
 //	10  2  key length K
 //	12  4  value length V
 //	16  K  key
 //	    V  value
-//	    8  unix ms after which the value is gone; only with flagExpires
-//	    4  in memory, with flagStored: the reference of its record on disk; on disk: the CRC-32C of all before
+//	    8  expiry in Unix ms; only with flagExpires
+//	    4  in memory, with flagStored: reference to its disk record; on disk: CRC-32C of the above
 //
-// An absent entry was deleted, and stays in memory as long as others of its age.
+// An absent entry is a tombstone, which stays in memory until its chunk is evicted.
 const (
 	entryHead = 16
 	entryTail = 4
@@ -32,15 +32,14 @@ const (
 
 	flagAbsent  = 1 << 0
 	flagExpires = 1 << 1
-	flagStored  = 1 << 2 // the disk has it like this
-	flagTouched = 1 << 3 // read again since it came
-	flagDead    = 1 << 4 // another entry has taken its place
+	flagStored  = 1 << 2 // an identical record is on disk
+	flagTouched = 1 << 3 // read again since it was loaded or inserted
+	flagDead    = 1 << 4 // replaced by another entry
 )
 
-// packed is an entry, and what follows it in its chunk.
+// packed is an entry, followed by the rest of its chunk.
 type packed []byte
 
-// sizeOf is what e takes in memory.
 func sizeOf(e *statestore.Entry) int {
 	n := entryHead + len(e.Key) + len(e.Value)
 	if e.Expires != 0 {
@@ -62,7 +61,7 @@ func (p packed) is(state uint16, key []byte) bool {
 	return p.state() == state && bytes.Equal(p.key(), key)
 }
 
-// size is what it takes in memory.
+// size returns the entry's size in memory.
 func (p packed) size() int {
 	if n := int(binary.LittleEndian.Uint16(p[4:])); n != 0 {
 		return n * unit
@@ -70,7 +69,7 @@ func (p packed) size() int {
 	return len(p)
 }
 
-// length is that of all but the tail.
+// length returns the entry's length without the tail.
 func (p packed) length() int {
 	n := entryHead + p.keyLen() + p.valueLen()
 	if p.has(flagExpires) {
@@ -95,13 +94,12 @@ func (p packed) expires() int64 {
 	return int64(binary.LittleEndian.Uint64(p[entryHead+p.keyLen()+p.valueLen():]))
 }
 
-// expired says whether the entry has been gone since the given time, in unix ms.
+// expired reports whether the entry has expired at a time, in Unix ms.
 func (p packed) expired(at int64) bool {
 	expires := p.expires()
 	return expires != 0 && expires <= at
 }
 
-// init begins an entry of a size.
 func (p packed) init(size int) {
 	units := size / unit
 	if size > maxPacked {
@@ -112,7 +110,7 @@ func (p packed) init(size int) {
 	p[6], p[7] = 0, 0
 }
 
-// set puts e in, for which there is room, and keeps mark, size and the flags in keep.
+// set stores e, which must fit. It preserves the mark, the size and the flags in keep.
 func (p packed) set(e *statestore.Entry, keep byte) {
 	flags := p[6] & keep
 	binary.LittleEndian.PutUint16(p[8:], e.State)
@@ -132,7 +130,7 @@ func (p packed) set(e *statestore.Entry, keep byte) {
 	p[6] = flags
 }
 
-// entry is a view of p. Its hash is not in it.
+// entry returns an Entry that aliases p. Hash is not set.
 func (p packed) entry() statestore.Entry {
 	e := statestore.Entry{State: p.state(), Key: p.key()}
 	if !p.has(flagAbsent) {

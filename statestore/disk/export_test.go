@@ -1,15 +1,15 @@
 package disk
 
-// Storage is what tests put faults into.
+// Storage lets tests inject faults.
 type Storage = storage
 
-// Squeeze leaves so many bytes of memory for entries; a backend keeps nothing beyond.
+// Squeeze sets the memory limit, and removes each backend's minimum.
 func (s *Space) Squeeze(bytes int64) { s.shared.limit, s.shared.least = bytes, 0 }
 
-// KeepNoRoom has all room on disk that is free given back.
+// KeepNoRoom makes the file discard all free extents.
 func (s *Space) KeepNoRoom() { s.file.spare = 0 }
 
-// OnDisk has the file go through wrap, from the next time on that it is made.
+// OnDisk wraps every file that is created from now on.
 func (s *Space) OnDisk(wrap func(Storage) Storage) {
 	s.file.open = func(dir string) (storage, error) {
 		file, err := create(dir)
@@ -20,16 +20,16 @@ func (s *Space) OnDisk(wrap func(Storage) Storage) {
 	}
 }
 
-// Used is the memory that entries take, with where they are.
+// Used returns the memory of entries and indexes.
 func (s *Space) Used() int64 { return s.shared.used.Load() + s.shared.index.Load() }
 
-// Mapped is what the job of a backend has of the system's memory.
+// Mapped returns the memory that the backend's pool has mapped.
 func (b *Backend) Mapped() int { return len(b.account.pool.regions) * regionBytes }
 
-// Jobs is how many have memory in slots.
+// Jobs returns the number of jobs with reserved memory.
 func (s *Space) Jobs() int { return len(s.pools) }
 
-// Extents is the sum of what key groups have of the file.
+// Extents returns the total size of the key groups' extents.
 func (b *Backend) Extents() (bytes int64) {
 	for _, t := range b.tables {
 		if t != nil {
@@ -39,8 +39,8 @@ func (b *Backend) Extents() (bytes int64) {
 	return bytes
 }
 
-// Reboot has images be of another run of the machine than the next process is.
+// Reboot makes new images appear to be from an earlier boot.
 func (s *Space) Reboot() { s.shelf.boot = "another" }
 
-// AwaitImages returns when those that were committed are written.
+// AwaitImages waits until the committed images are written.
 func (b *Backend) AwaitImages() { b.keeper.writer.Wait() }

@@ -14,50 +14,49 @@ import (
 	"syscall"
 )
 
-// ErrDisk reports that what the disk holds of a task's state cannot be read or written. An attempt that ends by it is restored
-// from the checkpoint, and writes it anew.
+// ErrDisk reports that a task's state on disk cannot be read or written. The next attempt rebuilds
+// it from the checkpoint.
 var ErrDisk = errors.New("state on disk cannot be used")
 
-// errDamaged reports bytes that nobody has written like this.
 var errDamaged = errors.New("a record is corrupt")
 
-// storage is an open file.
 type storage interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
 	Name() string
-	// Discard gives the room of a part back to the disk. Where that cannot be done the part is zeroed.
+	// Discard frees the disk space of a range, or zeroes the range if that is not possible.
 	Discard(at, size int64)
-	// Expect says that a part will be read soon.
+	// Expect hints that a range will be read soon.
 	Expect(at, size int64)
 }
 
-// maxSpare is how much room on disk waits to be used again. Beyond it is given back, which takes long: Linux first writes what is in
-// memory of it.
+// maxSpare is the free space kept for reuse. The excess is returned to the file system, which is
+// slow, because Linux first writes its dirty pages.
 const maxSpare = 64 << 20
 
-// file has the state on disk of all tasks of a process. It is there while a key group or an image has an extent of it, and never synced.
+// file holds the evicted state of all tasks of a process. It exists while a key group or an image
+// has an extent in it, and is never synced.
 type file struct {
 	dir   string
-	open  func(dir string) (storage, error) // another one in tests
-	spare int64                             // maxSpare, but in tests
+	open  func(dir string) (storage, error) // replaced in tests
+	spare int64                             // maxSpare, except in tests
 	log   *slog.Logger
 
-	mu    sync.Mutex // guards what follows, and all of a volume but its storage
-	on    *volume    // nil: nobody has an extent
-	given uint32     // the last serial number; the first is drawn, as an earlier process has given some out
+	mu    sync.Mutex // guards what follows, and all fields of volume except storage
+	on    *volume    // nil while no extent is allocated
+	given uint32     // the last serial number; starts at random, to avoid an earlier process's
 }
 
-// volume is the file from its first extent to its last.
+// volume is one incarnation of the file, from the first allocation to the last release.
 type volume struct {
 	storage
 	end   int64
-	users int               // extents that are taken
-	holds map[int64]int     // by where they are: how many have them beside the first
-	free  map[int64][]int64 // extents that were given back, by size
-	holes map[int64][]int64 // those whose room the disk has back
-	bytes int64             // of free
+	users int               // allocated extents
+	holds map[int64]int     // extra references to extents, by offset
+	free  map[int64][]int64 // offsets of released extents, by size
+	holes map[int64][]int64 // like free, but their disk space has been discarded
+	bytes int64             // total size of free
 
 	trimming bool
 	trimmer  sync.WaitGroup
@@ -67,7 +66,7 @@ func newVolume(s storage) *volume {
 	return &volume{storage: s, holds: map[int64]int{}, free: map[int64][]int64{}, holes: map[int64][]int64{}}
 }
 
-// place is an extent as the file gives it out. Its serial number, from 1 on, is that of no other, also when the part of the file is given out again.
+// place is an allocated extent. Serial is unique and nonzero, even if the range is reused.
 type place struct {
 	At     int64
 	Size   int
@@ -110,7 +109,7 @@ func pop(extents map[int64][]int64, size int64) (at int64, ok bool) {
 	return list[len(list)-1], true
 }
 
-// reopen goes on with the file of an earlier process, of which these extents are taken. What lies between them is free.
+// reopen opens an earlier process's file with the given extents allocated. The gaps are free.
 func (f *file) reopen(name string, taken []place) error {
 	opened, err := os.OpenFile(filepath.Join(f.dir, name), os.O_RDWR, 0)
 	if err != nil {
@@ -119,7 +118,7 @@ func (f *file) reopen(name string, taken []place) error {
 	v := newVolume(osFile{opened})
 	slices.SortFunc(taken, func(a, b place) int { return cmp.Compare(a.At, b.At) })
 	for _, p := range taken {
-		if p.At < v.end { // images of two times, which a loss of power has left
+		if p.At < v.end { // overlapping images, left by a power loss
 			return errors.Join(errDamaged, opened.Close())
 		}
 		for v.end < p.At {
@@ -136,7 +135,7 @@ func (f *file) reopen(name string, taken []place) error {
 	return nil
 }
 
-// hold has extents that are taken stay until they are given back once more, and says in which file they are.
+// hold adds a reference to each allocated extent, and returns their volume.
 func (f *file) hold(taken []place) *volume {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -146,7 +145,7 @@ func (f *file) hold(taken []place) *volume {
 	return f.on
 }
 
-// give takes an extent back, and with the last one removes the file.
+// give releases a reference to an extent. Releasing the last extent removes the file.
 func (f *file) give(p place) {
 	f.mu.Lock()
 	v, n := f.on, int64(p.Size)
@@ -177,7 +176,7 @@ func (f *file) give(p place) {
 	}
 }
 
-// trim gives room back to the disk while more than spare bytes are free.
+// trim discards free extents until at most spare bytes remain.
 func (f *file) trim(v *volume, spare int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -211,7 +210,7 @@ func (v *volume) read(b []byte, at int64) error {
 	return nil
 }
 
-// describe says what a person can do.
+// describe wraps err in ErrDisk, with advice for the operator.
 func describe(name string, err error) error {
 	switch {
 	case full(err):
@@ -224,7 +223,6 @@ func describe(name string, err error) error {
 
 func full(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// osFile is a file of the operating system.
 type osFile struct{ *os.File }
 
 func create(dir string) (storage, error) {

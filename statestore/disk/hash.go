@@ -6,13 +6,13 @@ import (
 	"math/rand/v2"
 )
 
-// seed makes the hashes of a table unpredictable, so that nobody can choose keys that collide. Unlike that of hash/maphash it means
-// the same to the next process, which takes the index over.
+// seed makes a table's hashes unpredictable, so that users cannot choose colliding keys. Unlike a
+// maphash.Seed, it is valid in the next process, which takes over the index.
 type seed [3]uint64
 
 func newSeed() seed { return seed{rand.Uint64(), rand.Uint64(), rand.Uint64()} }
 
-// hash folds 128-bit products of the key and the seed, as wyhash does (Wang Yi, 2019), with a secret in both factors.
+// hash folds 128-bit products like wyhash (Wang Yi, 2019), with a secret in both factors.
 func (s *seed) hash(key []byte) uint64 {
 	le, n, h := binary.LittleEndian, len(key), s[0]
 	for ; len(key) > 16; key = key[16:] {

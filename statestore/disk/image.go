@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	// imageFormat changes with anything that an image or a record holds. One of another format is thrown away: the checkpoint has it all.
+	// imageFormat must change with the layout of images or records. Other formats are discarded,
+	// because the checkpoint has all the state.
 	imageFormat = 1
 	imageSuffix = ".image"
 )
 
-// image is a key group as it was at a seal: its index and its entries in memory as they stood, and the extents that they refer to,
-// which it holds as a hard link would. Records are never written over, so these stay as they were. Its file is
+// image is a key group as of a seal: a copy of its index and in-memory entries, and references that
+// keep its extents alive, like hard links. Records are never overwritten, so the extents stay
+// valid. An image is immutable once written. Its file has:
 //
-//	one line   the CRC-32C of the rest of the line in eight hexadecimal digits, and these fields as JSON
-//	the body   the slots of the index, and each chunk up to its end, in the byte order of the machine
-//
-// It does not change once it is written.
+//	one line   the CRC-32C of the rest of the line (8 hex digits), and these fields as JSON
+//	the body   the index slots, and the used part of each chunk, in native byte order
 type image struct {
 	Format int
 	Boot   string // see bootID
@@ -60,7 +60,7 @@ type image struct {
 
 type chunkShape struct{ Size, End int }
 
-// imageBytes is about what an image of the table takes.
+// imageBytes estimates the size of the table's image.
 func (t *table) imageBytes() int64 { return int64(slotBytes*len(t.slots) + t.held) }
 
 // image copies a table that has just been sealed.
@@ -94,14 +94,13 @@ func (m *image) places() (all []place) {
 	return all
 }
 
-// bootID names this run of the machine, where the system tells it. Nothing is synced, so what an earlier run has left may lack any record: checksums
-// would find each when it is read, at the price of an attempt.
+// bootID identifies this boot, if the system reports it. Nothing is synced, so any record from an
+// earlier boot may be lost. Checksums would catch that, but only by failing an attempt.
 func bootID() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it checksums have to do
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, checksums are the only check
 	return string(bytes.TrimSpace(id))
 }
 
-// write makes its file.
 func (m *image) write(dir, boot string) error {
 	body := m.body
 	m.Boot, m.body, m.Bytes, m.Sum = boot, nil, int64(len(body)), crc32.Checksum(body, castagnoli)
@@ -124,7 +123,7 @@ func lineSum(fields []byte) []byte {
 	return fmt.Appendf(nil, "%08x", crc32.Checksum(fields, castagnoli))
 }
 
-// readImage reads the first line of a file that has all of its body.
+// readImage reads an image's header line, and checks that the body has its full length.
 func readImage(path string) (*image, error) {
 	f, size, err := openSized(path)
 	if err != nil {
@@ -155,7 +154,8 @@ func openSized(path string) (f *os.File, size int64, err error) {
 	return f, stat.Size(), nil
 }
 
-// restore makes an empty table what an image says, whose extents are held for it. After an error it is to be freed.
+// restore fills an empty table from an image, whose extents the caller has held for it. After an
+// error, the caller must free the table.
 func (t *table) restore(m *image, on *volume) error {
 	t.on, t.extents, t.writing = on, slices.Clone(m.Extents), m.Writing
 	for _, x := range t.extents {
@@ -164,7 +164,7 @@ func (t *table) restore(m *image, on *volume) error {
 		t.live += int64(x.Live)
 		t.records += x.Records
 	}
-	t.close() // behind its end are records of before, which have the extent's checksum
+	t.close() // do not append: stale records past its end have valid checksums
 	t.seed, t.first, t.open, t.grain, t.base = m.Seed, m.First, m.Open, m.Grain, m.Base
 	t.expiring, t.lapsed, t.kept = m.Expiring, m.Lapsed, slices.Clone(m.Kept)
 	if err := t.resize(m.Slots); err != nil {

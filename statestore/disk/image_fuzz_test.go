@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// FuzzImage reads any bytes as the file of an image: as they are, and behind the right checksum, so that the fields are reached.
-// What is taken has all of its body.
+// FuzzImage reads arbitrary bytes as an image, with and without a valid checksum. An accepted image
+// must have its whole body.
 func FuzzImage(f *testing.F) {
 	dir := f.TempDir()
 	m := &image{Format: imageFormat, Job: "job", Group: 3, Extents: make([]extent, 1), Slots: 1, Chunks: []chunkShape{{16, 4}}, body: []byte("slots...body")}
@@ -39,7 +39,7 @@ func FuzzImage(f *testing.F) {
 			case m.Format != imageFormat || m.Bytes != int64(len(body)):
 				t.Fatalf("format %d with a body of %d bytes is taken, and there are %d", m.Format, m.Bytes, len(body))
 			}
-			if err := os.Remove(path); err != nil { // a file that is written over goes to the disk at once
+			if err := os.Remove(path); err != nil { // overwriting a file would flush it to disk
 				t.Fatal(err)
 			}
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/weir-run/weir/statestore/disk"
 )
 
-// history is a job with one key group, as its checkpoints have it, and the process that runs it.
+// history is the checkpoints of a job with one key group, and the process that runs it.
 type history struct {
 	t       *testing.T
 	dir     string
@@ -39,12 +39,12 @@ func newHistory(t *testing.T, seed uint64) *history {
 	return h
 }
 
-// kill begins another process, and nobody has closed anything.
+// kill simulates a new process, without closing anything.
 func (h *history) kill() {
 	h.space, h.b = open(h.t, h.dir, 48<<10), nil
 }
 
-// begin starts an attempt from the last checkpoint, and says how many bytes of blocks that has taken.
+// begin starts an attempt from the last checkpoint, and returns the bytes of blocks loaded.
 func (h *history) begin() (loaded int) {
 	h.t.Helper()
 	h.end()
@@ -72,7 +72,7 @@ func (h *history) end() {
 	h.b = nil
 }
 
-// change sets and deletes so many of 1500 keys.
+// change sets or deletes n of 1500 keys.
 func (h *history) change(n int) {
 	h.t.Helper()
 	for range n {
@@ -91,7 +91,7 @@ func (h *history) change(n int) {
 	}
 }
 
-// setLarge writes an entry of a number with a value that has an extent of its own.
+// setLarge writes entry n with a value that needs its own extent.
 func (h *history) setLarge(n uint64, e statestore.Entry) {
 	setKey(&e, n)
 	if e.Group, e.State = 0, 1; e.Present {
@@ -120,7 +120,7 @@ func (h *history) commit() {
 	h.b.AwaitImages()
 }
 
-// renew has an image taken, as a fold does.
+// renew forces a new image, as a compaction does.
 func (h *history) renew() (folded uint64) {
 	folded = uint64(len(h.deltas) - 1)
 	h.b.Folding(folded)
@@ -128,7 +128,7 @@ func (h *history) renew() (folded uint64) {
 	return folded
 }
 
-// grow commits epochs that change more than there is, and says how many bytes all have.
+// grow commits more changes than there is state, and returns the size of all deltas.
 func (h *history) grow() (bytes int) {
 	for range 40 {
 		h.change(100)
@@ -167,7 +167,7 @@ func TestAnImageAndTheChangesSinceAreTheCheckpoint(t *testing.T) {
 			case 0:
 				h.seal()
 			case 1:
-				h.change(2000) // which nobody commits, and which cleans extents that the image has
+				h.change(2000) // never committed; cleans extents that the image holds
 				h.carried = nil
 				h.kill()
 				h.begin()
@@ -339,7 +339,7 @@ func TestImagesGoWhenNoTaskHasHadThemForTenMinutes(t *testing.T) {
 		h.grow()
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go func() { _ = h.space.Run(ctx) }() // it has no error
+		go func() { _ = h.space.Run(ctx) }() // always returns nil
 		time.Sleep(time.Hour + time.Second)
 		h.end()
 		if time.Sleep(9 * time.Minute); len(h.files("*")) != 2 {

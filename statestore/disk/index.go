@@ -8,21 +8,21 @@ import (
 
 const (
 	slotBytes = 8
-	// minSlots is what an index begins with.
-	minSlots = 8
-	// loadNum/loadDen is how full an index gets. Then it grows by a fourth, which costs a copy more often than doubling, and leaves
-	// an entry 9.6 to 12 bytes in place of 9.6 to 19. A small one doubles.
+	minSlots  = 8
+	// loadNum/loadDen is the maximum load factor. A small index then doubles, and others grow by a
+	// quarter. That copies more often, but costs 9.6 to 12 bytes per entry instead of 9.6 to 19.
 	loadNum, loadDen = 5, 6
 	smallSlots       = 1 << 10
-	// mappedBytes is from where on an index is not on the Go heap, which would let as much again be garbage beside it.
+	// mappedBytes is the size from which an index leaves the Go heap, where it would cost double.
 	mappedBytes = 64 << 10
 )
 
-// index maps the tags of entries to where they are: open addressing, linear probing, no tombstones. A slot is tag<<32 | reference,
-// and 0 when empty. The home of a tag grows with it, so growing keeps the order, and reads no entry.
+// index maps tags (32-bit hashes) to entry references, with linear probing and no tombstones. A
+// slot is tag<<32 | reference, or 0 if empty. Home slots ascend with tags, so growing preserves the
+// order and reads no entries.
 type index struct {
 	slots  []uint64
-	mapped []byte // memory of slots from the operating system, or nil
+	mapped []byte // backs slots if they are off the heap
 	used   int
 }
 
@@ -37,7 +37,7 @@ func (x *index) next(at int) int {
 	return at
 }
 
-// find is the slot of a tag and reference; -1 when they are not there.
+// find returns the slot with a tag and reference, or -1.
 func (x *index) find(tag, ref uint32) int {
 	if x.used == 0 {
 		return -1
@@ -50,7 +50,7 @@ func (x *index) find(tag, ref uint32) int {
 	return -1
 }
 
-// add puts a tag and reference in, for which there is room.
+// add inserts a tag and reference. The caller has reserved room.
 func (x *index) add(tag, ref uint32) {
 	at := x.home(tag)
 	for x.slots[at] != 0 {
@@ -60,7 +60,7 @@ func (x *index) add(tag, ref uint32) {
 	x.used++
 }
 
-// remove empties a slot and moves later ones of its run up, each no further than to its home.
+// remove empties a slot by backward-shift deletion.
 func (x *index) remove(hole int) {
 	for at := x.next(hole); x.slots[at] != 0; at = x.next(at) {
 		if home := x.home(uint32(x.slots[at] >> 32)); x.steps(home, at) >= x.steps(hole, at) {
@@ -78,7 +78,7 @@ func (x *index) steps(from, to int) int {
 	return to - from
 }
 
-// reserve makes room for n more, and says by how many bytes the index has grown.
+// reserve makes room for n more entries, and returns how many bytes the index grew.
 func (x *index) reserve(n int) (bytes int, err error) {
 	need := (x.used+n)*loadDen/loadNum + 1
 	if need <= len(x.slots) {
@@ -116,7 +116,6 @@ func (x *index) resize(n int) error {
 	return err
 }
 
-// free gives the memory back.
 func (x *index) free() error {
 	mapped := x.mapped
 	*x = index{}

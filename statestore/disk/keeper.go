@@ -14,46 +14,47 @@ import (
 )
 
 const (
-	// sealImageBytes is how much a seal copies into images, which takes a millisecond or two, unless its epoch has changed more than half of that.
+	// sealImageBytes is how much one seal copies into images, in 1 to 2 ms. The limit is twice the
+	// epoch's changes if that is more.
 	sealImageBytes = 4 << 20
-	// leastImageBytes is what an image counts for at least: making its file costs as much.
+	// leastImageBytes is the minimum charged for an image, for the cost of creating its file.
 	leastImageBytes = 64 << 10
-	// imagePause is how long no image is taken after one could not be written, as on a full disk.
+	// imagePause suspends images after a failed write, such as on a full disk.
 	imagePause = time.Minute
 )
 
-// keeper renews the images of a backend's key groups. An image is renewed when the changes since outweigh it, so that as much is written as
-// has changed, and a recovery replays about as much as it reads of images. So is one that alone holds much of the disk.
-// A key group with nothing there has none.
+// keeper renews the images of a backend's key groups. It renews one when the changes since exceed
+// its size, so images write about as much as has changed, and a recovery replays about as much as
+// it reads. It also renews one that pins much disk space. A group with nothing on disk needs none.
 type keeper struct {
 	job      string // empty: no images are kept
 	origin   int64
 	from, to functions.KeyGroup
-	hand     int // the table that was looked at last
+	hand     int // the table examined last
 
-	folded atomic.Uint64         // the last checkpoint whose changes are, or will be, in a base of the job
-	busy   atomic.Bool           // images of a seal are neither written nor given up
-	paused atomic.Int64          // until when, in unix ms
-	fault  atomic.Pointer[error] // of the disk, that the backend has met
+	folded atomic.Uint64         // the last checkpoint that is, or will be, compacted into a base
+	busy   atomic.Bool           // a seal's images are neither written nor discarded yet
+	paused atomic.Int64          // until this time, in Unix ms
+	fault  atomic.Pointer[error] // a disk error that the backend has seen
 	writer sync.WaitGroup
 }
 
 func (k *keeper) has(m *image) bool { return m.Job == k.job && k.from <= m.Group && m.Group < k.to }
 
-// Follow has the backend keep images of its key groups, as those of a job in the attempt with an origin: see statestore.Point. It is called
-// once, before anything else.
+// Follow makes the backend keep images for a job, in the attempt that origin identifies (see
+// statestore.Point). Call it once, before any other method.
 func (b *Backend) Follow(job string, origin int64) {
 	k := &b.keeper
 	k.job, k.origin, k.from, k.to = job, origin, b.from, b.from+functions.KeyGroup(len(b.tables))
 	b.space.shelf.use(b, true)
 }
 
-// Folding tells that changes up to a checkpoint become part of a base, from which they cannot be told: images that lack some are
-// renewed. Any goroutine may call it.
+// Folding reports that changes up to a checkpoint are being compacted into a base. They can no
+// longer be replayed, so images that lack them are renewed. Any goroutine may call it.
 func (b *Backend) Folding(checkpoint uint64) { b.keeper.folded.Store(checkpoint) }
 
-// Resume takes an empty key group from its image, if there is one that is whole and at a point that is usable, and returns the first checkpoint
-// whose changes are to be loaded then. With 0 the group is still empty. It is called as Load is.
+// Resume fills an empty key group from its image, if that is intact and usable. It returns the
+// first checkpoint whose changes must be loaded, or 0 if the group stays empty. Call it like Load.
 func (b *Backend) Resume(group functions.KeyGroup, usable func(statestore.Point) bool) (since uint64, err error) {
 	at, err := b.place(group)
 	if err != nil {
@@ -65,8 +66,8 @@ func (b *Backend) Resume(group functions.KeyGroup, usable func(statestore.Point)
 		return 0, nil
 	}
 	t := newTable(group, &b.account, &b.space.file)
-	if !usable(m.Point) || m.Lapsed > time.Now().UnixMilli() { // a clock that was ahead has removed what the checkpoint still has
-		t.extents = m.Extents // to give them back
+	if !usable(m.Point) || m.Lapsed > time.Now().UnixMilli() { // a fast clock expired entries too early
+		t.extents = m.Extents // so that free releases them
 	} else if err := t.restore(m, on); err != nil {
 		shelf.log.Warn("key group image is unusable; restoring from the checkpoint", "key_group", group, "err", describe(m.path, err))
 	} else {
@@ -86,12 +87,12 @@ func (b *Backend) DropImages(job string, obsolete func(statestore.Point) bool) {
 	b.space.shelf.drop(func(m *shelved) bool { return m.Job == job && obsolete(m.Point) })
 }
 
-// Holds says whether a key group has entries of a state. It is called as Load is.
+// Holds reports whether a key group has entries of a state. Call it like Load.
 func (b *Backend) Holds(group functions.KeyGroup, state uint16) bool {
 	return b.tables[group-b.from].keptOf(state).Keys > 0
 }
 
-// failed notes an error of the disk, after which nothing is resumed from what this backend has there.
+// failed records a disk error, so that this backend's images are not resumed.
 func (b *Backend) failed(err error) error {
 	if errors.Is(err, ErrDisk) {
 		b.keeper.fault.Store(&err)
@@ -99,7 +100,7 @@ func (b *Backend) failed(err error) error {
 	return err
 }
 
-// keep has a seal take the images that are due. They are written when it is committed.
+// keep takes the images that are due at a seal. They are written when it is committed.
 func (b *Backend) keep(s *statestore.Sealed) {
 	k, changed := &b.keeper, int64(0)
 	for _, block := range s.Blocks {
@@ -135,7 +136,7 @@ func (b *Backend) keep(s *statestore.Sealed) {
 	}
 }
 
-// due are the tables, of the next ones, whose images are to be renewed: the oldest first.
+// due returns those of the next candidate tables whose images need renewal, oldest first.
 func (b *Backend) due() []*table {
 	k := &b.keeper
 	var tables []*table
@@ -155,10 +156,10 @@ func (b *Backend) due() []*table {
 	return tables
 }
 
-// outgrown says that the image of a table holds much of the disk which that does not need any more.
+// outgrown reports whether the image pins much disk space that the table no longer needs.
 func (t *table) outgrown() bool { return t.imaged && t.freed > t.taken/2+minExtentBytes }
 
-// letGo gives an image up that holds what has expired: no seal may come that renews it.
+// letGo drops an image that pins expired data, because an idle task may never renew it.
 func (b *Backend) letGo(t *table) {
 	if t != nil && t.outgrown() {
 		b.space.shelf.put(groupOf{b.keeper.job, t.group}, nil)
@@ -166,7 +167,8 @@ func (b *Backend) letGo(t *table) {
 	}
 }
 
-// shelve writes images whose seal is in a checkpoint. They do not have all of that when their own epoch has failed, and has joined the next.
+// shelve writes the images of a committed seal. If their epoch failed and was merged into the next,
+// they hold only part of the checkpoint's changes.
 func (b *Backend) shelve(images []*image, checkpoint uint64) {
 	k, shelf := &b.keeper, &b.space.shelf
 	defer k.busy.Store(false)
@@ -177,7 +179,7 @@ func (b *Backend) shelve(images []*image, checkpoint uint64) {
 			err = m.write(b.space.file.dir, shelf.boot)
 		}
 		of := groupOf{m.Job, m.Group}
-		if err != nil { // the one before goes too: it may hold the room that is missing
+		if err != nil { // drop the previous image too, which may hold the missing space
 			shelf.discard(m)
 			m = nil
 		}
@@ -189,12 +191,13 @@ func (b *Backend) shelve(images []*image, checkpoint uint64) {
 	}
 }
 
-// leave waits for images that are being written. After a fault of the disk they go, and when it is full also those that no task has.
+// leave waits for image writes. After a disk error it drops the backend's images, and if the disk
+// is full, also those that no task uses.
 func (b *Backend) leave() {
 	k, shelf := &b.keeper, &b.space.shelf
 	k.writer.Wait()
 	shelf.use(b, false)
-	_ = b.failed(b.err) // its caller has it
+	_ = b.failed(b.err) // already returned to the caller
 	fault := k.fault.Load()
 	if fault == nil {
 		return

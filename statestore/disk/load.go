@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// loadWindow is how many entries of a block are looked for together.
+	// loadWindow is how many entries of a block are looked up together.
 	loadWindow = 64
-	// entryOverhead is what an entry in memory takes beside its record in a block: its header, and its slot in the index.
+	// entryOverhead is what a header and an index slot add to an entry's size in a block.
 	entryOverhead = 24
 )
 
-// load applies a block. The first one of a key group is the bulk of it: when there is no room for it in memory, it goes to disk as it is.
+// load applies a block. A group's first block, its bulk, goes straight to disk if memory is short.
 func (b *Backend) load(group functions.KeyGroup, block []byte) error {
 	of, count, err := statestore.ReadBlockHeader(block)
 	if err != nil {
@@ -45,7 +45,7 @@ func (b *Backend) load(group functions.KeyGroup, block []byte) error {
 	return m.ingest(t, block)
 }
 
-// fit has a table that is being loaded give memory up, while there is too much in use. Other groups load meanwhile, so only this one does.
+// fit evicts from t while over budget. It cannot touch other tables, which load concurrently.
 func (m *mover) fit(t *table) error {
 	for t.account.over() && len(t.chunks) > 0 {
 		if _, err := m.spill(t, 0); err != nil {
@@ -55,7 +55,6 @@ func (m *mover) fit(t *table) error {
 	return nil
 }
 
-// apply changes a table by every entry of a block.
 func (m *mover) apply(t *table, block []byte) error {
 	window, found := make([]statestore.Entry, 0, loadWindow), make([]packed, loadWindow)
 	put := func() error {

@@ -8,7 +8,7 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// A delta that does not fit into memory moves entries to disk while it is loaded, and deletes some of these.
+// Loading a delta that does not fit in memory evicts entries, some of which it then deletes.
 func TestWhatADeltaDeletesStaysDeletedThoughItIsOnItsWayToDisk(t *testing.T) {
 	const before, added = 600, 800
 	space := open(t, t.TempDir(), 0)

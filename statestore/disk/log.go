@@ -8,51 +8,51 @@ import (
 )
 
 const (
-	// A reference to a record is onDisk, the number of its extent, and the offset in it, in units.
+	// A record's reference is onDisk, the extent number, and the offset in units.
 	placeBits  = 18
 	maxExtents = 1 << (31 - placeBits)
 
-	// An extent is a sixteenth of what the key group has on disk, within these bounds: what it takes beside its records is little
-	// then, and so is what one pass of cleaning leaves. So a key group has 16 GiB on disk at most, and 4 GiB of records that get extents of
-	// their own.
+	// An extent is 1/16 of the key group's size on disk, within these bounds, which keeps unused
+	// space and cleaning passes small. A key group can thus have 16 GiB on disk, or 4 GiB of
+	// records that need their own extents.
 	minExtentBytes = 64 << 10
 	maxExtentBytes = unit << placeBits
 	extentPart     = 16
-	// sharedPart of an extent is the largest record that does not get one of its own.
+	// A record larger than 1/sharedPart of an extent gets its own.
 	sharedPart = 4
 )
 
-// log is what a key group has on disk: records back to back in extents of the file. One that was replaced or deleted stays until its
-// extent is cleaned (clean.go), or has nothing else.
+// log holds a key group's records on disk, packed in extents. A replaced or deleted record stays
+// until its extent is cleaned (clean.go) or has no live records.
 type log struct {
 	file    *file
-	on      *volume  // that has the extents
-	extents []extent // by number; one without a size is a number that is free
+	on      *volume  // holds the extents
+	extents []extent // by number; Size 0 marks an unused number
 	writing int      // the extent that takes small records; -1: none
 	taken   int64    // bytes of all extents
-	freed   int64    // bytes of those that were given back since the last image, which may hold them
+	freed   int64    // bytes released since the last image, which may still pin them
 	written int64    // bytes of all records in them
-	live    int64    // of these, in records that count
-	records int      // their number, whether they count or not
-	cleaned spot     // where the next window of the extent that is cleaned begins; its beginning: none is
+	live    int64    // bytes of live records
+	records int      // live and dead
+	cleaned spot     // where cleaning resumes; offset 0 if it is not in progress
 }
 
 // extent is a part of the file.
 type extent struct {
 	place
-	End, Live int // bytes of its records, and of those that count
+	End, Live int // bytes of all its records, and of the live ones
 	Records   int
-	Marked    bool // marks of its records mean what they say
+	Marked    bool // the marks in its records are valid
 }
 
-// spot is a place in a log. Its extent may be gone, and another one have the number.
+// spot is a position in a log. serial detects that the extent number has been reused.
 type spot struct {
 	number int
 	serial uint32
 	offset int
 }
 
-// room finds the place of a record, behind which the next one follows: in the log, and in its extent.
+// room allocates size bytes at the end of the log, and returns their reference and extent.
 func (l *log) room(size int) (ref uint32, x *extent, err error) {
 	n := l.writing
 	if n < 0 || l.extents[n].End+size > l.extents[n].Size {
@@ -75,7 +75,7 @@ func refOf(number, offset int) uint32 {
 	return onDisk | uint32(number)<<placeBits | uint32(offset/unit)
 }
 
-// extend takes another extent for a record, and returns its number.
+// extend allocates an extent for a record, and returns its number.
 func (l *log) extend(size int) (int, error) {
 	usual := minExtentBytes
 	for int64(usual) < l.taken/extentPart && usual < maxExtentBytes {
@@ -108,7 +108,7 @@ func (l *log) extend(size int) (int, error) {
 	return n, nil
 }
 
-// close has no more records follow in the extent that takes them.
+// close stops appending to the current extent.
 func (l *log) close() {
 	n := l.writing
 	if l.writing = -1; n >= 0 && l.extents[n].Live == 0 {
@@ -116,15 +116,15 @@ func (l *log) close() {
 	}
 }
 
-// extent is the number of the one that a reference names, and the offset in it.
+// extent splits a reference into an extent number and a byte offset.
 func (l *log) extent(ref uint32) (n, offset int) {
 	return int(ref &^ onDisk >> placeBits), int(ref&(1<<placeBits-1)) * unit
 }
 
-// usual is what is read of a record at first: twice the mean, so that one read is enough for most, and little is read for nothing.
+// usual returns the size of a record's first read. Twice the mean covers most, with little waste.
 func (l *log) usual() int { return int(2 * l.written / int64(l.records)) }
 
-// release notes that a record of some bytes does not count any more.
+// release marks a record of size bytes as dead.
 func (l *log) release(ref uint32, size int) {
 	n, _ := l.extent(ref)
 	x := &l.extents[n]
@@ -135,7 +135,7 @@ func (l *log) release(ref uint32, size int) {
 	}
 }
 
-// giveBack returns an extent in which nothing counts.
+// giveBack releases an extent without live records.
 func (l *log) giveBack(n int) {
 	x := &l.extents[n]
 	l.taken -= int64(x.Size)
@@ -146,12 +146,12 @@ func (l *log) giveBack(n int) {
 	*x = extent{}
 }
 
-// has says whether there are records at a place.
+// has reports whether there are records at a position.
 func (l *log) has(at spot) bool {
 	return at.number < len(l.extents) && l.extents[at.number].Serial == at.serial && at.offset < l.extents[at.number].End
 }
 
-// after is the first place from one on that has records.
+// after returns the first position with records at or after from.
 func (l *log) after(from spot) (spot, bool) {
 	if l.has(from) {
 		return from, true
@@ -164,7 +164,7 @@ func (l *log) after(from spot) (spot, bool) {
 	return spot{}, false
 }
 
-// unmark has the marks of all records mean nothing any more.
+// unmark invalidates the marks of all records.
 func (l *log) unmark() {
 	for i := range l.extents {
 		l.extents[i].Marked = false
@@ -172,7 +172,6 @@ func (l *log) unmark() {
 	l.close()
 }
 
-// free gives all extents back.
 func (l *log) free() {
 	for i := range l.extents {
 		if l.extents[i].Size > 0 {

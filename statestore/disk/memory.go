@@ -11,25 +11,25 @@ import (
 )
 
 const (
-	// chunkBytes is what a key group takes and gives up at once. It is small, since a task waits while a chunk's entries
-	// are written: some hundred, in a tenth of a millisecond.
+	// chunkBytes is the unit of allocation and eviction. It is small because the task waits during
+	// an eviction: a few hundred entries take 0.1 ms.
 	chunkBytes = 16 << 10
-	// firstChunkBytes is what a key group begins with: an idle job has one in each of 128.
+	// firstChunkBytes is small, because an idle job has a chunk in each of 128 key groups.
 	firstChunkBytes = 512
 	// regionBytes is what is mapped at once: one huge page.
 	regionBytes = 2 << 20
-	// minTaskBytes is what a task may keep though others fill the memory, so that it finds what it has just read.
+	// minTaskBytes is what a task may keep even if memory is full, so that its latest reads stay.
 	minTaskBytes = 256 << 10
-	minTaskPart  = 64 // or this part of little memory
-	// unevenness is the part of the limit by which tasks that have less than their share may exceed it: those that have more
-	// give it up at their next write, for which those at rest are woken.
+	minTaskPart  = 64 // or 1/minTaskPart of a small budget
+	// Tasks below their share may exceed the limit by 1/unevenness. Tasks above it evict at their
+	// next write, for which idle ones are woken.
 	unevenness = 8
-	// entriesPart of the memory is for entries, at least, however much the indexes take: they cannot be smaller, and a task has to
-	// find what it works on.
+	// Entries get at least 1/entriesPart of the memory, however large the indexes are. Indexes
+	// cannot shrink, and a task needs its working set.
 	entriesPart = 4
 )
 
-// budget is how much memory some backends may take together: one whose slot has memory of its own, or all others of the process.
+// budget limits the memory of one backend with a reserved slot, or of all the others together.
 type budget struct {
 	limit int64
 	least int64        // what a task may keep
@@ -44,20 +44,20 @@ func newBudget(limit int64) *budget {
 	return &budget{limit: limit, least: min(minTaskBytes, limit/minTaskPart)}
 }
 
-// pool is where chunks come from, for backends that may adopt them from one another. Its mutex guards all but the counters and is never held
-// while anything waits.
+// pool allocates chunks for backends that may adopt key groups from each other. Its mutex guards
+// all but the counters, and is never held while blocking.
 type pool struct {
-	job   string        // whose slots it is for; empty: it is the process's
+	job   string        // whose slots it serves; empty for the process's shared pool
 	tasks atomic.Int64  // backends that are open
-	taken atomic.Uint64 // chunks so far: their order
+	taken atomic.Uint64 // chunks allocated so far, which orders them by age
 
 	mu      sync.Mutex
 	free    [][]byte // of chunkBytes
-	unused  int      // the first of free, which take no memory since discard
+	unused  int      // how many chunks at the start of free have been discarded
 	regions [][]byte
 }
 
-// account is one backend's part of a budget. Key groups that load at once use it together.
+// account is one backend's use of a budget. Key groups that load concurrently share it.
 type account struct {
 	pool        *pool
 	budget      *budget
@@ -74,12 +74,12 @@ func (a *account) chargeIndex(bytes int) {
 	a.budget.index.Add(int64(bytes))
 }
 
-// room is what entries may take.
+// room returns the bytes available to entries.
 func (b *budget) room() int64 {
 	return b.process.Cache(max(b.limit-b.index.Load(), b.limit/entriesPart))
 }
 
-// over says whether a backend should give memory up.
+// over reports whether the backend should evict.
 func (a *account) over() bool {
 	limit, used, mine := a.budget.room(), a.budget.used.Load(), a.used.Load()
 	if used <= limit || mine <= a.budget.least {
@@ -88,16 +88,16 @@ func (a *account) over() bool {
 	return mine > limit/max(a.budget.tasks.Load(), 1) || used > limit+limit/unevenness
 }
 
-// fits says whether a backend may take so much at once without giving anything up.
+// fits reports whether the backend can allocate bytes without evicting.
 func (a *account) fits(bytes int64) bool {
 	return a.budget.used.Load()+bytes <= a.budget.room()
 }
 
-// chunk is memory in which entries of one key group stand back to back.
+// chunk holds contiguous entries of one key group.
 type chunk struct {
 	bytes []byte
 	end   int    // of the last entry
-	born  uint64 // its place among all chunks of its pool
+	born  uint64 // allocation order within its pool
 }
 
 func (a *account) take(size int) (chunk, error) {
@@ -114,7 +114,7 @@ func (a *account) take(size int) (chunk, error) {
 	return c, nil
 }
 
-// give returns a chunk: those of another size are the garbage collector's.
+// give returns a chunk to the pool. Other sizes are garbage collected.
 func (a *account) give(c chunk) {
 	a.charge(-len(c.bytes))
 	if len(c.bytes) == chunkBytes {
@@ -153,7 +153,7 @@ func (p *pool) discard() {
 	p.unused = len(p.free)
 }
 
-// leave counts a backend out. The last one, which has given all its chunks back, returns the memory.
+// leave unregisters a backend that has returned its chunks. The last one unmaps the memory.
 func (p *pool) leave() error {
 	if p.tasks.Add(-1) > 0 {
 		return nil

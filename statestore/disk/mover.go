@@ -10,26 +10,26 @@ import (
 )
 
 const (
-	// keptPart is the part of a chunk, at most, that stays in memory since it was read again: so that room is made in any case.
+	// Entries read again may keep only 1/keptPart of an evicted chunk, so space is always freed.
 	keptPart = 4
-	// slowRead is the mean time of a read that tells a disk from memory, which takes 1 us, and on a busy machine 10.
+	// slowRead separates disk reads from page cache hits, which take 1 µs, or 10 µs under load.
 	slowRead = 30 * time.Microsecond
-	// windowBytes is read at once where all records of an extent are looked at, and written at once: a task waits meanwhile.
+	// windowBytes is the I/O size for scans and writes. The task waits for each.
 	windowBytes = 64 << 10
-	// maxBufferBytes is what is kept of buffers that were needed for a large record.
+	// maxBufferBytes is the largest buffer that is kept for reuse.
 	maxBufferBytes = 1 << 20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// mover takes entries from disk to memory and back, for one goroutine.
+// mover moves entries between disk and memory, for one goroutine.
 type mover struct {
 	misses []miss
-	slow   bool    // reads take as long as those of a disk
-	in     []byte  // the record, or the window, that was read last
+	slow   bool    // recent reads missed the page cache
+	in     []byte  // the last record or window read
 	out    []byte  // records that flush writes
-	on     *volume // there
-	to     int64   // and there in it
+	on     *volume // the volume that flush writes to
+	to     int64   // and the offset
 
 	written int // bytes of records so far
 }
@@ -38,15 +38,15 @@ type mover struct {
 type miss struct {
 	table *table
 	entry *statestore.Entry
-	at    int // in what was looked for
+	at    int // its index in the lookup
 }
 
 func (m *mover) miss(t *table, e *statestore.Entry, at int) {
 	m.misses = append(m.misses, miss{t, e, at})
 }
 
-// fetch brings what was missed into memory, and puts it where it was looked for. Records that come from the disk itself, and not from
-// the memory that the system has of the file, are asked for all at once, when those before did.
+// fetch loads the missed entries into memory and stores them in found. If the previous reads were
+// slow, it first asks the kernel to prefetch all the records.
 func (m *mover) fetch(found []packed) error {
 	if len(m.misses) == 0 {
 		return nil
@@ -71,7 +71,7 @@ func (m *mover) fetch(found []packed) error {
 	return nil
 }
 
-// expect has the disk bring what may be the record of a miss.
+// expect prefetches the records that may match a miss.
 func (m *miss) expect() {
 	t := m.table
 	tag := t.tag(m.entry.State, m.entry.Key)
@@ -83,7 +83,7 @@ func (m *miss) expect() {
 	}
 }
 
-// bring takes an entry from disk into memory. It is nil when the tag is another entry's.
+// bring loads an entry from disk. It returns nil if only other entries have its tag.
 func (m *mover) bring(t *table, e *statestore.Entry) (packed, error) {
 	tag := t.tag(e.State, e.Key)
 	if p, _ := t.lookup(tag, e.State, e.Key); p != nil { // the batch names it twice
@@ -119,7 +119,7 @@ func (m *mover) bring(t *table, e *statestore.Entry) (packed, error) {
 	return nil, nil
 }
 
-// read is the record at a place on disk, as a view that holds until the next one.
+// read returns the record at ref, which is valid until the next read.
 func (m *mover) read(t *table, ref uint32) (packed, error) {
 	n, offset := t.extent(ref)
 	x := &t.extents[n]
@@ -135,7 +135,6 @@ func (m *mover) read(t *table, ref uint32) (packed, error) {
 	return t.log.check(m.in, x)
 }
 
-// load reads a part of the file into m.in.
 func (m *mover) load(on *volume, at int64, size int) error {
 	if cap(m.in) > maxBufferBytes && size <= maxBufferBytes {
 		m.in = nil
@@ -144,15 +143,15 @@ func (m *mover) load(on *volume, at int64, size int) error {
 	return on.read(m.in, at)
 }
 
-// recordBytes is the size on disk of the record at the start of b, as far as that can be believed. A record has at least 24 bytes.
+// recordBytes returns the unverified size of the record at the start of b. The minimum is 24 bytes.
 func recordBytes(b []byte) int { return rounded(packed(b).length() + entryTail) }
 
-// sum is the checksum of a record. It begins with the extent's serial number, since a disk that loses a write has what stood there before.
+// sum returns a record's checksum. Seeding it with Serial detects old data after a lost write.
 func (x *extent) sum(p packed) uint32 {
 	return crc32.Update(x.Serial, castagnoli, p[:p.length()])
 }
 
-// check is the record at the start of b, if it is whole.
+// check verifies and returns the record at the start of b.
 func (l *log) check(b packed, x *extent) (packed, error) {
 	if len(b) < entryHead || recordBytes(b) > len(b) || x.sum(b) != b.tail() {
 		return nil, describe(l.on.Name(), errDamaged)
@@ -163,10 +162,10 @@ func (l *log) check(b packed, x *extent) (packed, error) {
 	return b, nil
 }
 
-// walk visits the whole records of a window, with their references, and returns the place behind them. What it visits holds until the
-// next read.
+// walk visits the complete records in one window, and returns the position after them. The records
+// are valid until the next read.
 func (m *mover) walk(t *table, from spot, visit func(packed, uint32) error) (spot, error) {
-	x := t.extents[from.number] // a copy, since what is visited may move
+	x := t.extents[from.number] // a copy, because visit may change the extents
 	if err := m.load(t.on, x.At+int64(from.offset), min(windowBytes, x.End-from.offset)); err != nil {
 		return from, err
 	}
@@ -194,7 +193,7 @@ func (m *mover) walk(t *table, from spot, visit func(packed, uint32) error) (spo
 	return from, nil
 }
 
-// store gives an entry a place on disk. It is there when flush has returned.
+// store appends an entry to the log. It reaches the file by the next flush.
 func (m *mover) store(t *table, p packed) (uint32, error) {
 	n := p.length()
 	size := rounded(n + entryTail)
@@ -220,7 +219,6 @@ func (m *mover) store(t *table, p packed) (uint32, error) {
 	return ref, nil
 }
 
-// flush writes what has left memory.
 func (m *mover) flush() error {
 	if len(m.out) == 0 {
 		return nil
@@ -233,8 +231,8 @@ func (m *mover) flush() error {
 	return err
 }
 
-// spill gives up the oldest chunk of a table: entries that were read again move on, the others go to disk if it does not
-// have them like this. It says how many have left.
+// spill evicts a table's oldest chunk, and returns how many entries left memory. Entries that were
+// read again move to a new chunk. The others are written to disk unless they are already there.
 func (m *mover) spill(t *table, now int64) (left int, err error) {
 	c := t.chunks[0]
 	if t.open == 0 {
@@ -267,7 +265,7 @@ func (m *mover) spill(t *table, now int64) (left int, err error) {
 	return left, m.clean(t, m.written-before)
 }
 
-// leave takes an entry out of memory, which the index has at a place.
+// leave evicts the entry in index slot at.
 func (m *mover) leave(t *table, p packed, tag uint32, at int, now int64) (err error) {
 	recorded := t.recorded(p)
 	t.away = t.away || recorded

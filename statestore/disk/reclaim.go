@@ -3,39 +3,40 @@ package disk
 import "github.com/weir-run/weir/statestore"
 
 const (
-	// reclaimAfter is how long an expired entry stays at least, in ms. Nobody waits for its room, and until then a clock that is
-	// put back finds it as it was.
+	// reclaimAfter is the minimum time in ms that an expired entry is kept. Its space is not
+	// urgent, and a clock that is set back finds it intact.
 	reclaimAfter = 60_000
-	// reclaimWindow is how many entries on disk are looked at together.
+	// reclaimWindow is how many entries on disk are examined together.
 	reclaimWindow = 256
-	// reclaimRate is how many entries on disk are looked at per ms that has passed: less than 1 % of a core.
+	// reclaimRate is the entries on disk examined per elapsed ms. It uses under 1% of a core.
 	reclaimRate = 8
-	// maxReclaim bounds what time that has passed adds at once, since no message runs meanwhile: some ms.
+	// maxReclaim caps the work that elapsed time adds at once, as it blocks messages for a few ms.
 	maxReclaim = 4 * reclaimWindow
-	// memoryShare is how many entries in memory are looked at in the time of one on disk.
+	// memoryShare entries in memory cost as much to examine as one on disk.
 	memoryShare = 8
-	// walkShare is how many entries on disk are looked at in the time that it takes to begin there, so that key groups with few of
-	// them are not looked at all the time.
+	// walkShare is the fixed cost of a disk read, in entries. It keeps key groups with few entries
+	// from being scanned constantly.
 	walkShare = 32
-	// reclaimBytes take as long as looking at an entry.
+	// reclaimBytes cost as much to read as one entry costs to examine.
 	reclaimBytes = 128
 )
 
-// reclaimer removes entries that have expired, upon which nobody comes. It looks at as many as time allows, and at as many as go to disk:
-// so those that have expired never outnumber the others for long. A task that has never had any pays nothing.
+// reclaimer removes expired entries that are never accessed. It examines entries in proportion to
+// elapsed time, plus one per eviction, so expired entries never outnumber live ones for long. A
+// task without expiry pays nothing.
 //
-// In memory an entry leaves its key group at once, and its room is free when its chunk is the oldest one, and has no other.
+// An entry in memory leaves the index at once. Its chunk is freed when it is the oldest and empty.
 type reclaimer struct {
-	last  int64 // when time was last counted
-	owed  int   // entries to look at
-	group int   // whose turn it is
-	chunk int   // of it, to look at next; behind the last one it is the disk's turn
-	from  spot  // where on disk
+	last  int64 // when elapsed time was last credited
+	owed  int   // entries to examine
+	group int   // the current key group
+	chunk int   // its next chunk; after the last one, the scan moves to disk
+	from  spot  // the position on disk
 }
 
 func (r *reclaimer) next(groups int) { r.group, r.chunk, r.from = (r.group+1)%groups, 0, spot{} }
 
-// reclaim does what is owed, and at most one round.
+// reclaim examines the entries owed, in at most one pass over the key groups.
 func (b *Backend) reclaim() error {
 	r := &b.reclaimer
 	if b.now < r.last-statestore.LookBack { // the clock was ahead
@@ -69,7 +70,8 @@ func (b *Backend) reclaim() error {
 	return nil
 }
 
-// reclaimFrom looks at one chunk of a group, or at one window on disk. It says at how many entries, and whether the group is done.
+// reclaimFrom examines one chunk or one window on disk. It returns the cost in entries, and whether
+// the group is done.
 func (b *Backend) reclaimFrom(t *table) (seen int, done bool, err error) {
 	if b.reclaimer.chunk < len(t.chunks) {
 		return b.reclaimMemory(t), false, nil
@@ -83,7 +85,7 @@ func (b *Backend) reclaimFrom(t *table) (seen int, done bool, err error) {
 		if !p.expired(b.now - reclaimAfter) {
 			return nil
 		}
-		if at := t.index.find(t.tag(p.state(), p.key()), ref); at >= 0 { // else it is in memory, and had its turn, or does not count
+		if at := t.index.find(t.tag(p.state(), p.key()), ref); at >= 0 { // else dead, or in memory
 			t.torn = t.torn || t.recorded(p)
 			t.index.remove(at)
 			t.lapse(p)
@@ -94,7 +96,7 @@ func (b *Backend) reclaimFrom(t *table) (seen int, done bool, err error) {
 	return max(walkShare+seen, len(b.mover.in)/reclaimBytes), false, err
 }
 
-// reclaimMemory looks at one chunk. An entry with a record in the epoch's delta stays, so that the delta keeps one record per key.
+// reclaimMemory examines one chunk. Entries in the delta stay, so that it has one record per key.
 func (b *Backend) reclaimMemory(t *table) (seen int) {
 	at, others := b.reclaimer.chunk, false
 	for p := range t.chunks[at].entries {

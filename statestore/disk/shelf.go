@@ -13,15 +13,15 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// shelf has the last image of each key group that has one, for whichever task of this process or the next has the group.
+// shelf keeps each key group's latest image for its next owner, in this process or the next.
 type shelf struct {
 	file *file
 	boot string
 	log  *slog.Logger
 
-	mu     sync.Mutex // guards what follows; the file's is taken behind it
+	mu     sync.Mutex // guards what follows; acquired before file.mu
 	images map[groupOf]*shelved
-	users  map[*Backend]bool // that are open, and follow a job
+	users  map[*Backend]bool // open backends that follow a job
 }
 
 type groupOf struct {
@@ -31,11 +31,11 @@ type groupOf struct {
 
 type shelved struct {
 	*image
-	unused int // sweeps in a row that have found no task with its key group
+	unused int // consecutive sweeps in which no task had its key group
 }
 
-// open takes over the images that an earlier process has left, and removes all else from the directory. That itself stays: it may be
-// a mount, or lead to another disk.
+// open adopts an earlier process's images and removes all other files. It keeps the directory,
+// which may be a mount point or a symbolic link.
 func (s *shelf) open() error {
 	s.images, s.users = map[groupOf]*shelved{}, map[*Backend]bool{}
 	left, err := os.ReadDir(s.file.dir)
@@ -48,7 +48,7 @@ func (s *shelf) open() error {
 		}
 		m, err := readImage(filepath.Join(s.file.dir, entry.Name()))
 		if err != nil || m.Boot != s.boot {
-			continue // of one that the process was writing when it died, the one before is still there
+			continue // if the process died while writing it, the previous image remains
 		}
 		if other := s.images[groupOf{m.Job, m.Group}]; other == nil || other.Point.Checkpoint < m.Point.Checkpoint {
 			s.images[groupOf{m.Job, m.Group}] = &shelved{image: m}
@@ -70,7 +70,7 @@ func (s *shelf) open() error {
 	return nil
 }
 
-// reopen has the images hold their extents again, and names the files that all of this is in.
+// reopen reallocates the images' extents, and returns the names of the files in use.
 func (s *shelf) reopen() (names map[string]bool, err error) {
 	names = map[string]bool{}
 	volume, taken := "", []place(nil)
@@ -94,7 +94,7 @@ func (s *shelf) reopen() (names map[string]bool, err error) {
 	return names, nil
 }
 
-// point is where the image of a key group stands; zero when there is none.
+// point returns the point of a key group's image, or zero if it has none.
 func (s *shelf) point(of groupOf) statestore.Point {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +104,7 @@ func (s *shelf) point(of groupOf) statestore.Point {
 	return statestore.Point{}
 }
 
-// lend is the image of a key group, or nil, with its extents held once more, and the file that has them.
+// lend returns a key group's image, if any, and its volume. It adds a reference to the extents.
 func (s *shelf) lend(of groupOf) (*image, *volume) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,7 +115,7 @@ func (s *shelf) lend(of groupOf) (*image, *volume) {
 	return m.image, s.file.hold(m.places())
 }
 
-// put has an image that is written, or none, take the place of the one that a key group has.
+// put replaces a key group's image with m, which is already written, or nil.
 func (s *shelf) put(of groupOf, m *image) {
 	s.mu.Lock()
 	before := s.images[of]
@@ -128,7 +128,7 @@ func (s *shelf) put(of groupOf, m *image) {
 	}
 }
 
-// drop takes the images off that gone picks, which is called with the mutex held.
+// drop removes the images that gone selects. It calls gone with the mutex held.
 func (s *shelf) drop(gone func(*shelved) bool) {
 	var dropped []*image
 	s.mu.Lock()
@@ -144,7 +144,7 @@ func (s *shelf) drop(gone func(*shelved) bool) {
 	}
 }
 
-// discard ends an image that is not on the shelf: its file goes ahead of its extents.
+// discard removes an image that is off the shelf: first its file, then its extents.
 func (s *shelf) discard(m *image) {
 	if m.path != "" {
 		if err := os.Remove(m.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -156,7 +156,6 @@ func (s *shelf) discard(m *image) {
 	}
 }
 
-// use notes whether a backend is open.
 func (s *shelf) use(b *Backend, open bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,7 +166,7 @@ func (s *shelf) use(b *Backend, open bool) {
 	}
 }
 
-// sweep drops the images that so many sweeps in a row have found without a task.
+// sweep drops the images that have had no task for after consecutive sweeps.
 func (s *shelf) sweep(after int) {
 	s.drop(func(m *shelved) bool {
 		for b := range s.users {

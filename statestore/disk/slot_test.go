@@ -7,7 +7,7 @@ import (
 	"github.com/weir-run/weir/statestore/disk"
 )
 
-// taken is the memory of a backend without the changes of its epoch.
+// taken returns a backend's memory without its delta.
 func taken(b *disk.Backend) int64 { return b.Stats().Bytes - b.Stats().DeltaBytes }
 
 func TestATaskHasTheMemoryOfItsSlotWhateverOthersDo(t *testing.T) {

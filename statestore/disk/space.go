@@ -13,23 +13,24 @@ import (
 )
 
 const (
-	// DefaultMemory is for all tasks of a process that have none of their own, together: enough for two million small keys, and a part of a small machine.
+	// DefaultMemory is shared by the tasks of a process that have no reserved memory. It holds 2
+	// million small keys, and fits a small machine.
 	DefaultMemory = 512 << 20
-	// MinMemory works, and is for tests, in which everything is to move to disk: a usual task needs a thousand times as much.
+	// MinMemory is for tests that force everything to disk. A typical task needs 1000 times more.
 	MinMemory = 64 << 10
-	// slotPercent is the part of a slot's memory that is for state, as with Flink's taskmanager.memory.managed.fraction. The rest is for instances,
-	// messages, and the changes of epochs.
+	// slotPercent is the part of a slot's memory for state, like Flink's
+	// taskmanager.memory.managed.fraction. The rest is for instances, messages and deltas.
 	slotPercent = 40
 
-	// An image outlasts unusedSweeps without a task: longer than restarts wait, and than a cluster takes to give a host its tasks back.
+	// An unused image lasts unusedSweeps, which outlasts restart delays and task reassignment.
 	sweepEvery   = time.Minute
 	unusedSweeps = 10
 )
 
-// Config of a Space. The zero value is good.
+// Config configures a Space. The zero value is valid.
 type Config struct {
-	Memory int64        // bytes, for all backends but those of NewInSlot; 0 is DefaultMemory
-	Log    *slog.Logger // nil is silence
+	Memory int64        // bytes, shared by backends without a reservation; 0 is DefaultMemory
+	Log    *slog.Logger // nil disables logging
 	// Budget, if set, reduces Memory while the process has little left.
 	Budget *membudget.Budget
 }
@@ -37,15 +38,15 @@ type Config struct {
 // Space is the memory and the directory that the backends of a process share.
 type Space struct {
 	shared *budget
-	pool   pool // of those who share it
+	pool   pool // for the backends that use shared
 	file   file
 	shelf  shelf
 
-	mu    sync.Mutex       // guards what follows; a leaf
-	pools map[string]*pool // by job: what its slots had goes back to the system with the last of them, as others may reserve it then
+	mu    sync.Mutex       // guards what follows; no other lock is taken under it
+	pools map[string]*pool // by job; unmapped with its last slot, so that others can reserve the memory
 }
 
-// Open gives a directory to this process, which is the only one that uses it, and removes what an earlier one has left there, but for its images.
+// Open takes a directory for this process's exclusive use, and removes all but images from it.
 func Open(dir string, cfg Config) (*Space, error) {
 	if cfg.Memory == 0 {
 		cfg.Memory = DefaultMemory
@@ -66,8 +67,8 @@ func Open(dir string, cfg Config) (*Space, error) {
 	return s, nil
 }
 
-// Run removes, until ctx is done, what is on disk of key groups that no task has had for ten minutes: those of a job that is at
-// rest, was deleted, or runs elsewhere.
+// Run frees the disk space of key groups that have had no task for 10 minutes, because their job is
+// stopped, deleted or running elsewhere. It returns when ctx is done.
 func (s *Space) Run(ctx context.Context) error {
 	sweeps := time.NewTicker(sweepEvery)
 	defer sweeps.Stop()
@@ -83,14 +84,14 @@ func (s *Space) Run(ctx context.Context) error {
 	}
 }
 
-// New returns an empty backend for the key groups [from, to). It takes nothing before the first write. Of the memory that it shares an even
-// part is its own, and it has more as long as others leave theirs.
+// New returns an empty backend for the key groups [from, to). It allocates nothing before the first
+// write. It is entitled to an equal share of the memory, and may use what others leave.
 func (s *Space) New(from, to functions.KeyGroup) *Backend {
 	return s.backend(from, to, &s.pool, s.shared)
 }
 
-// NewInSlot is New for a task of a job that has reserved so many bytes for each. It has a part of these whatever others do, and none of what
-// they share. With 0 it is New.
+// NewInSlot is like New, for a task that has reserved bytes. It gets a fixed part of those, and
+// none of the shared memory. If reserved is 0, it is New.
 func (s *Space) NewInSlot(from, to functions.KeyGroup, job string, reserved int64) *Backend {
 	if reserved == 0 {
 		return s.New(from, to)
@@ -109,7 +110,7 @@ func (s *Space) backend(from, to functions.KeyGroup, p *pool, within *budget) *B
 	return &Backend{space: s, from: from, tables: make([]*table, to-from), account: account{pool: p, budget: within}}
 }
 
-// leave counts a backend out that has given all its chunks back.
+// leave unregisters a backend that has returned all its chunks.
 func (s *Space) leave(a *account) error {
 	a.budget.tasks.Add(-1)
 	err := a.pool.leave()

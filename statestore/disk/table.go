@@ -8,18 +8,18 @@ import (
 )
 
 const (
-	// onDisk says that a reference is one of log.go. Others are the number of a chunk, from 0 on since the group exists and modulo
-	// 2^20, and the offset in it, in units.
+	// onDisk marks a reference to a record; see log.go. Other references are a chunk's sequence
+	// number modulo 2^20, and the offset in units.
 	onDisk     = 1 << 31
 	offsetBits = 11
 	numberBits = 31 - offsetBits
-	// Numbers and marks begin shortly before they start again, as the jiffies of Linux do, so that every test meets that.
+	// Chunk numbers and marks start just before they wrap, like Linux's jiffies, so all tests wrap.
 	firstChunk = 1<<numberBits - 3
 	firstBase  = maxBase - 32<<10
 )
 
-// table is one key group: the entries that are in memory, in chunks from the oldest to the newest; those that are on disk; an
-// index over all of them; and the changes of the epoch.
+// table is one key group: its entries in memory (in chunks, oldest first) and on disk, an index of
+// both, and the epoch's delta.
 type table struct {
 	group   functions.KeyGroup
 	account *account
@@ -31,15 +31,15 @@ type table struct {
 	open     int    // the chunk that takes small entries; -1: none
 	grain    int    // its size
 	held     int    // bytes of all chunks
-	lapsed   int64  // the latest expiry of an entry that was removed for it
+	lapsed   int64  // the latest expiry time of any reclaimed entry
 	expiring bool   // there may be entries that expire
 	kept     []kept
 	imaged   bool  // an image was taken of it
-	behind   int64 // bytes of blocks since
+	behind   int64 // bytes of blocks since that image
 	delta
 }
 
-// kept is what a table has of one state, on disk and in memory.
+// kept counts a table's entries of one state, on disk and in memory.
 type kept struct {
 	State uint16
 	statestore.Kept
@@ -56,7 +56,7 @@ func (t *table) tag(state uint16, key []byte) uint32 {
 	return uint32(t.seed.hash(key)) + uint32(state)*0x9E3779B1
 }
 
-// lookup is the entry of a tag, state and key in memory, or nil; then stored says that the disk may have it.
+// lookup finds an entry in memory. If p is nil, stored reports whether it may be on disk.
 func (t *table) lookup(tag uint32, state uint16, key []byte) (p packed, stored bool) {
 	if t.used == 0 {
 		return nil, false
@@ -75,7 +75,7 @@ func (t *table) lookup(tag uint32, state uint16, key []byte) (p packed, stored b
 	return nil, stored
 }
 
-// slotOf is where the index has an entry that is in memory.
+// slotOf returns the index slot of an entry in memory.
 func (t *table) slotOf(tag uint32, p packed) int {
 	for at := t.home(tag); ; at = t.next(at) {
 		if slot := t.slots[at]; uint32(slot>>32) == tag && slot&onDisk == 0 && &t.at(uint32(slot))[0] == &p[0] {
@@ -89,9 +89,9 @@ func (t *table) at(ref uint32) packed {
 	return t.chunks[n].bytes[ref&(1<<offsetBits-1)*unit:]
 }
 
-// put changes the entry that was found as p, or makes one when that is nil. What is deleted and was not there is nil.
+// put updates the entry p, or inserts one if p is nil. Deleting a missing entry returns nil.
 func (t *table) put(e *statestore.Entry, p packed) (packed, error) {
-	if p == nil || p.has(flagDead) { // another entry of the batch may have put it there, or moved it
+	if p == nil || p.has(flagDead) { // an earlier write in the batch may have added or moved it
 		p, _ = t.lookup(t.tag(e.State, e.Key), e.State, e.Key)
 	}
 	if !e.Present && (p == nil || p.has(flagAbsent)) {
@@ -126,7 +126,6 @@ func (t *table) put(e *statestore.Entry, p packed) (packed, error) {
 	return p, nil
 }
 
-// insert puts an entry into memory that is nowhere.
 func (t *table) insert(e *statestore.Entry) (packed, error) {
 	if err := t.reserve(1); err != nil {
 		return nil, err
@@ -140,7 +139,7 @@ func (t *table) insert(e *statestore.Entry) (packed, error) {
 	return p, nil
 }
 
-// detach forgets the record of an entry that is about to change, or to go.
+// detach releases the disk record of an entry that is about to change or be removed.
 func (t *table) detach(p packed) {
 	if p.has(flagStored) {
 		p[6] &^= flagStored
@@ -148,14 +147,12 @@ func (t *table) detach(p packed) {
 	}
 }
 
-// reserve makes room for n entries more.
 func (t *table) reserve(n int) error {
 	bytes, err := t.index.reserve(n)
 	t.account.chargeIndex(bytes)
 	return err
 }
 
-// alloc finds room in memory for an entry.
 func (t *table) alloc(size int) (packed, uint32, error) {
 	at := t.open
 	if size > maxPacked || at < 0 || t.chunks[at].end+size > len(t.chunks[at].bytes) {
@@ -186,7 +183,6 @@ func (t *table) alloc(size int) (packed, uint32, error) {
 	return p, ref, nil
 }
 
-// grow puts an empty chunk behind the others.
 func (t *table) grow(size int) error {
 	c, err := t.account.take(size)
 	if err != nil {
@@ -196,7 +192,7 @@ func (t *table) grow(size int) error {
 	return nil
 }
 
-// entries yields what is in memory, also absent entries.
+// entries yields the entries in memory, including tombstones.
 func (t *table) entries(yield func(packed) bool) {
 	for i := range t.chunks {
 		for p := range t.chunks[i].entries {
@@ -217,7 +213,7 @@ func (c *chunk) entries(yield func(packed) bool) {
 	}
 }
 
-// shift takes the oldest chunk out, to which nothing refers any more.
+// shift frees the oldest chunk, which must no longer be referenced.
 func (t *table) shift() {
 	t.held -= len(t.chunks[0].bytes)
 	t.account.give(t.chunks[0])
@@ -230,7 +226,6 @@ func (t *table) shift() {
 	}
 }
 
-// free gives all memory and all of the disk back.
 func (t *table) free() error {
 	for _, c := range t.chunks {
 		t.account.give(c)
@@ -241,7 +236,7 @@ func (t *table) free() error {
 	return t.index.free()
 }
 
-// moveTo charges another account for what the table has in memory.
+// moveTo transfers the table's memory usage to another account.
 func (t *table) moveTo(a *account) {
 	for account, sign := range map[*account]int{t.account: -1, a: 1} {
 		account.charge(sign * t.held)
@@ -250,7 +245,7 @@ func (t *table) moveTo(a *account) {
 	t.account = a
 }
 
-// keptOf is what a table, which may be nil, has of a state.
+// keptOf returns the counts for a state. t may be nil.
 func (t *table) keptOf(state uint16) statestore.Kept {
 	if t != nil {
 		for i := range t.kept {
@@ -262,13 +257,13 @@ func (t *table) keptOf(state uint16) statestore.Kept {
 	return statestore.Kept{}
 }
 
-// lapse counts an entry out that has expired, which no delta tells.
+// lapse updates the counts for an expired entry. Expiry is not recorded in deltas.
 func (t *table) lapse(p packed) {
 	t.tally(p.state(), -1, -p.keyLen()-p.valueLen())
 	t.lapsed = max(t.lapsed, p.expires())
 }
 
-// tally notes that a state has gained or lost entries.
+// tally adjusts the counts for a state.
 func (t *table) tally(state uint16, keys, bytes int) {
 	for i := range t.kept {
 		if t.kept[i].State == state {
