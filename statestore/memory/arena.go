@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// minBlockBytes is the smallest block of an arena: an idle job has up to three in each of its 128 key groups, and
-	// that must stay below 100 KiB.
+	// minBlockBytes is an arena's smallest block. An idle job has up to 3 in each of its 128 key
+	// groups, and must stay below 100 KiB.
 	minBlockBytes = 256
 	// firstRegionBytes is what an arena maps first, for the same reason.
 	firstRegionBytes = 64 << 10
-	// maxRegionBytes bounds what is mapped ahead, and keeps mappings below Linux's default of 65 530 up to 256 GiB.
+	// maxRegionBytes limits mapping ahead, yet 256 GiB fit Linux's default of 65,530 mappings.
 	maxRegionBytes = 4 << 20
 
 	maxOrder = 14 // of a block in a region: minBlockBytes << maxOrder == maxRegionBytes
@@ -26,29 +26,29 @@ const (
 	noBlock  = ^uint64(0)
 )
 
-// arena hands out blocks of memory outside the Go heap, in powers of two: a buddy allocator over mapped regions. Blocks
-// above maxRegionBytes are regions of their own. It outlives the backend by its sealed deltas, and by key groups that
-// another backend has adopted (loan.go): whoever lets go last unmaps everything. The mutex guards all fields and is never
-// held while something blocks.
+// arena is a buddy allocator of power-of-two blocks outside the Go heap. A block above
+// maxRegionBytes gets its own region. Sealed deltas and adopted key groups (loan.go) keep it alive
+// after its backend closes, and the last user unmaps it. The mutex guards all fields, and is never
+// held while blocking.
 type arena struct {
 	mu       sync.Mutex
-	limit    int64 // of mapped and borrowed
+	limit    int64 // on mapped + borrowed
 	mapped   int64
 	borrowed int64 // of all loans
 	loans    []loan
-	users    int // the backend, every delta not released, and every arena with a loan
+	users    int // the backend, unreleased deltas, and arenas that borrow from this one
 	regions  []*region
 	byAddr   []uint32             // indexes of regions, sorted by address
 	spare    []uint32             // unused indexes of regions
 	free     [maxOrder + 1]uint64 // first free block by order: region index << 32 | unit; noBlock is none
 	nextSize int
-	err      error // of giving memory back
+	err      error // the first error from unmapping
 }
 
 // region is one mapping. Free blocks are linked through their own first 16 bytes.
 type region struct {
 	mem   []byte
-	units []byte // by unit of minBlockBytes, at a block's first: blockTag | order when free, order + 1 when taken
+	units []byte // at each block's first unit: blockTag | order if free, order + 1 if taken
 }
 
 func newArena(limit int64) *arena {
@@ -59,7 +59,7 @@ func newArena(limit int64) *arena {
 	return a
 }
 
-// take returns a block of at least size bytes, a power of two long, with anything in it.
+// take returns an uninitialized block whose size is a power of two, and at least size.
 func (a *arena) take(size int) ([]byte, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -84,7 +84,7 @@ func (a *arena) take(size int) ([]byte, error) {
 	return a.fit(order), nil
 }
 
-// fit takes a block from what is mapped and free; nil when none is large enough.
+// fit allocates from the mapped regions. It returns nil if no free block is large enough.
 func (a *arena) fit(order int) []byte {
 	from := order
 	for from <= maxOrder && a.free[from] == noBlock {
@@ -104,7 +104,7 @@ func (a *arena) fit(order int) []byte {
 	return r.mem[at : at+n : at+n]
 }
 
-// put gives back a block as take returned it, or as it came with a key group.
+// put frees a block that came from take, or with an adopted key group.
 func (a *arena) put(block []byte) {
 	if block == nil {
 		return
@@ -181,7 +181,7 @@ func (r *region) links(ref uint64) []byte { return r.mem[int(uint32(ref))*minBlo
 
 func (r *region) addr() uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(r.mem))) }
 
-// addRegion maps a region with room for a block of this order; each is larger than the one before, up to maxRegionBytes.
+// addRegion maps a region that fits a block of this order. Regions grow up to maxRegionBytes.
 func (a *arena) addRegion(order int) error {
 	size := max(a.nextSize, minBlockBytes<<order)
 	if !a.hasRoom(size) {
@@ -225,7 +225,7 @@ func (a *arena) mapRegion(size int, shared bool) (*region, uint32, error) {
 	return r, id, nil
 }
 
-// find is the region that a block lies in; false when it is another arena's.
+// find returns the region that contains a block, or false if it is another arena's.
 func (a *arena) find(block []byte) (id uint32, ours bool) {
 	addr := uintptr(unsafe.Pointer(unsafe.SliceData(block)))
 	behind := sort.Search(len(a.byAddr), func(i int) bool { return a.regions[a.byAddr[i]].addr() > addr })
@@ -249,7 +249,7 @@ func (a *arena) unmap(id uint32) {
 	}
 }
 
-// hold adds a user, and release ends one: the last unmaps everything.
+// hold adds a user. release removes one, and the last unmaps everything.
 func (a *arena) hold() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -266,7 +266,7 @@ func (a *arena) release() error {
 				a.unmap(uint32(id))
 			}
 		}
-		for _, l := range a.loans { // left when a table could not be put in order
+		for _, l := range a.loans { // left over if a table operation failed midway
 			if err := l.from.release(); err != nil && a.err == nil {
 				a.err = err
 			}

@@ -13,7 +13,7 @@ import (
 
 const batch = 64
 
-// fill writes n keys of 16 bytes with values of 8, and gives entries to reuse.
+// fill writes n 16-byte keys with 8-byte values, and returns entries for reuse.
 func fill(b testing.TB, backend *memory.Backend, n int, expires int64) []statestore.Entry {
 	entries := make([]statestore.Entry, batch)
 	for i := range entries {
@@ -41,8 +41,8 @@ func setKey(e *statestore.Entry, n uint64) {
 	e.Group = functions.GroupOf(e.Hash, functions.DefaultKeyGroups)
 }
 
-// benchmark runs one operation on batches of random keys; an operation is one entry, the making of its key included
-// (BenchmarkKey).
+// benchmark calls run on batches of random keys. An operation is one entry, including the
+// generation of its key (BenchmarkKey).
 func benchmark(b *testing.B, keys int, run func(*memory.Backend, []statestore.Entry) error) {
 	benchmarkOf(b, keys, 0, run)
 }
@@ -80,17 +80,17 @@ func BenchmarkRead10M(b *testing.B) {
 	})
 }
 
-// BenchmarkTurn1M is what a task does with a batch: it reads the states of its keys, and writes them.
+// BenchmarkTurn1M reads and then writes each batch of keys, like a task.
 func BenchmarkTurn1M(b *testing.B) { benchmarkTurn(b, 0) }
 
-// BenchmarkTurn1MWithTTL is the same with values that expire, and memory that is given back: it took 1.0 to 1.4 times as long, on a busy machine.
+// BenchmarkTurn1MWithTTL adds expiry and reclaiming. It took 1.0 to 1.4 times as long under load.
 func BenchmarkTurn1MWithTTL(b *testing.B) { benchmarkTurn(b, 1000) }
 
 func benchmarkTurn(b *testing.B, ttl int64) {
 	writes := make([]statestore.Entry, batch)
 	now, turns := int64(1), 0
 	benchmarkOf(b, 1_000_000, ttl, func(backend *memory.Backend, entries []statestore.Entry) error {
-		if turns++; turns%64 == 0 { // a ms for 4096 entries
+		if turns++; turns%64 == 0 { // 1 ms per 4096 entries
 			now++
 		}
 		if err := backend.Read(now, entries); err != nil {

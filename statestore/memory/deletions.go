@@ -3,17 +3,18 @@ package memory
 import "github.com/weir-run/weir/statestore"
 
 const (
-	// revived is the mark of a deletion whose timer was set again. No record has it, since a block begins with its header.
+	// revived marks a deletion whose timer was set again. Real marks lie past the block header.
 	revived = 1
-	// minDeletions have room in a table that ever had one, also when it is idle.
+	// minDeletions is the smallest capacity, which even an idle table keeps.
 	minDeletions = 8
 )
 
-// deletion is what is left of a timer that was deleted in the open epoch: where its record is, which has to give way if the timer is set again.
+// deletion locates the delete record of a timer in the open epoch. Setting the timer replaces it.
 type deletion struct{ tag, mark uint32 }
 
-// deletions are found by their tags, with linear probing; a free slot has no mark. With them a timer goes at once, while it is in the processor's
-// cache, and not behind the epoch as other entries do: coming back for it was an eighth of BenchmarkDelayed of runtime/taskmanager.
+// deletions is a hash table by tag, with linear probing. Mark 0 is a free slot. It lets a timer be
+// removed at once, while in the CPU cache, and not after the epoch like other entries. Revisiting
+// timers took an eighth of BenchmarkDelayed of runtime/taskmanager.
 type deletions struct {
 	slots []deletion
 	used  int
@@ -40,7 +41,7 @@ func (d *deletions) add(n deletion) {
 	d.slots[at] = n
 }
 
-// deletion is that of a timer's key; nil when the epoch has none.
+// deletion returns this epoch's deletion of a timer, or nil.
 func (t *table) deletion(key []byte, tag uint32) *deletion {
 	d := &t.timers.deleted
 	if d.used == 0 {
@@ -55,7 +56,7 @@ func (t *table) deletion(key []byte, tag uint32) *deletion {
 	return nil
 }
 
-// forgetDeletions is for when their marks are no longer true. It keeps room for about as many as there were.
+// forgetDeletions clears the deletions when their marks go stale. It keeps a similar capacity.
 func (t *table) forgetDeletions() {
 	if t.timers == nil {
 		return

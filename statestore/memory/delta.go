@@ -12,33 +12,33 @@ import (
 const (
 	// maxDeltaBytes bounds one key group's delta of one epoch, so that marks stay within 32 bits.
 	maxDeltaBytes = 1 << 30
-	// maxBase is where marks start again: every entry is visited once per 2 GiB of deltas.
+	// maxBase is where marks wrap, which visits every entry once per 2 GiB of deltas.
 	maxBase = math.MaxUint32 - maxDeltaBytes
 	// minVoidBytes keeps small deltas from being rewritten, which would save little.
 	minVoidBytes = 4 << 10
-	// aheadBytes is how far behind its end a block is fetched, for the changes of later batches: a processor follows a few streams by itself, and not one
-	// for each key group. BenchmarkEngine of runtime/taskmanager takes 2 % less than when the end itself is fetched.
+	// aheadBytes is how far past a block's end to prefetch for later batches. The CPU cannot track
+	// a stream per key group. It saves 2% in BenchmarkEngine of runtime/taskmanager over using 0.
 	aheadBytes = 96
 )
 
-// delta is the block of what changed in one table since the last seal. It is written as entries change, while they are
-// hot; sealing only takes it away.
+// delta is the block of a table's changes since the last seal. Each write updates it while the
+// entry is in the CPU cache, so sealing only hands it over.
 //
-// The mark of an entry is base plus the offset of its record, and base moves past all marks at every seal: so a mark of
-// at least base tells that the entry has a record in this epoch, and where. A changed value of the same size overwrites
-// the record; any other makes it void and appends, and when void records outweigh the rest the block is rewritten.
+// An entry's mark is base plus the offset of its record, and each seal moves base past all marks.
+// So a mark of at least base locates the entry's record in this epoch. A change of equal size
+// overwrites the record. Any other voids it and appends. A mostly void block is rewritten.
 type delta struct {
 	base    uint32
 	block   []byte // nil before the first write of an epoch
 	written int
 	count   int
 	void    int // bytes
-	last    int // size of the last epoch's block: what the next one starts with
+	last    int // size of the previous block, used as the initial capacity
 	deleted []uint32
 }
 
-// amend puts a value into the record that its entry p has in this epoch, if it has one. The value before had the same size, so
-// the record does too and is not read: that is a cache miss, a tenth of a write to one of a million keys (BenchmarkUpdate).
+// amend overwrites p's record in this epoch, if it has one. The value's size must be unchanged. It
+// avoids reading the record, a cache miss that costs 10% of BenchmarkUpdate at a million keys.
 func (t *table) amend(p []byte, e *statestore.Entry) bool {
 	mark := markOf(p)
 	if mark < t.base {
@@ -53,7 +53,7 @@ func (t *table) amend(p []byte, e *statestore.Entry) bool {
 	return true
 }
 
-// record notes a change of the entry p. The entry's key, value and expiry are e's.
+// record writes the change e to the block, and marks its stored entry p.
 func (t *table) record(p []byte, e *statestore.Entry) error {
 	size := statestore.EntryBytes(e)
 	if mark := markOf(p); mark >= t.base {
@@ -122,7 +122,7 @@ func (t *table) restartMarks() {
 	t.base = 1
 }
 
-// extend makes room for size more bytes: it leaves void records out if they are many, else it doubles the block.
+// extend makes room for size more bytes, by dropping void records if many, or else by doubling.
 func (t *table) extend(size int) error {
 	keep, room := t.written+size, 2*t.written
 	rewrite := t.void > minVoidBytes && 2*t.void > t.written
@@ -171,14 +171,14 @@ func (t *table) rewrite(block []byte) {
 	t.written, t.void = at, 0
 }
 
-// encoded is the block with its header.
+// encoded returns the block with its header.
 func (t *table) encoded() []byte {
 	block := t.block[:t.written:t.written]
 	statestore.PutBlockHeader(block, t.group, t.count)
 	return block
 }
 
-// seal completes the block and takes it away.
+// seal completes the block and hands it over.
 func (t *table) seal() statestore.Block {
 	sealed := t.encoded()
 	t.base += uint32(t.written)
@@ -188,8 +188,9 @@ func (t *table) seal() statestore.Block {
 	return statestore.Block{Group: t.group, Bytes: sealed}
 }
 
-// warmRecords fetches the places in deltas that changes of the first window of these entries go to, all at once: the record that one has in this epoch, else what comes behind the end of
-// its block. Writes that miss the cache wait for one another: in scenario throughput Write takes 10 % of the time with it, and 12 without.
+// warmRecords prefetches where the first window of entries will be written in their deltas: the
+// existing record, or past the block's end. Writes that miss the cache wait for each other. It cuts
+// Write from 12% to 10% of scenario throughput.
 func warmRecords(seen []candidate) {
 	var cold [window]*byte
 	seen = seen[:min(len(seen), window)]
@@ -208,7 +209,7 @@ func warmRecords(seen []candidate) {
 	prefetch.All(cold[:len(seen)])
 }
 
-// recordAt is a place of the block; nil behind its end.
+// recordAt returns the address of an offset in the block, or nil if it is out of range.
 func (d *delta) recordAt(at int) *byte {
 	if uint(at) >= uint(len(d.block)) {
 		return nil

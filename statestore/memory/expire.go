@@ -3,19 +3,19 @@ package memory
 import "github.com/weir-run/weir/statestore"
 
 const (
-	// insertSlots is how many slots an insert looks at for expired entries, in tables that have any which expire: two, so that
-	// the hand comes round before as many entries as the table holds are added.
+	// insertSlots is how many slots each insert checks for expired entries, if the table has
+	// expiry. With 2, a pass ends before the number of entries doubles.
 	insertSlots = 2
-	// reclaimSlots is how many slots a backend looks at per ms that has passed: 0.2 % of a core, and ten million entries in some minutes.
+	// reclaimSlots are checked per elapsed ms: 0.2% of a core, or 10 million entries in minutes.
 	reclaimSlots = 64
-	// maxReclaimSlots bounds that at once, between two epochs, since no message runs meanwhile: 0.3 ms.
+	// maxReclaimSlots caps one run between epochs, which blocks messages, at 0.3 ms.
 	maxReclaimSlots = 16 << 10
-	// shrinkShare is how much larger an index may be than its entries need before it is made anew.
+	// shrinkShare is the factor by which an index may be too large before it is rebuilt.
 	shrinkShare = 4
 )
 
-// reclaim gives back the memory of entries that have expired, a part of them ahead of the first change of each epoch: then no entry has a
-// record in the epoch's delta, and nothing is to be recorded, since what has expired is absent for everybody already.
+// reclaim frees some expired entries before an epoch's first change, when no entry has a record in
+// the delta. It records nothing, because every reader already treats expired entries as absent.
 func (b *Backend) reclaim() error {
 	if b.now < b.reclaimed-statestore.LookBack { // the clock was ahead
 		b.reclaimed = b.now
@@ -28,7 +28,7 @@ func (b *Backend) reclaim() error {
 	for range b.tables {
 		t := b.tables[b.next]
 		if t != nil && (t.expiring > 0 || t.hand > 0) {
-			if t.hand == 0 { // a round begins
+			if t.hand == 0 { // a new pass
 				t.hand = len(t.slots)
 			}
 			slots := min(budget, t.hand)
@@ -47,8 +47,8 @@ func (b *Backend) reclaim() error {
 	return nil
 }
 
-// sweep moves the hand down by some slots and removes what has expired. An entry with a record in the epoch's delta stays,
-// so that the delta keeps one record per key. What moves up into a slot that becomes free comes from where the hand has been.
+// sweep moves the hand down and removes expired entries. Entries in the delta stay, so that it has
+// one record per key. Entries that shift into a freed slot come from slots already checked.
 func (t *table) sweep(now int64, slots int) error {
 	for range slots {
 		if t.hand == 0 {
@@ -70,8 +70,8 @@ func (t *table) sweep(now int64, slots int) error {
 	return nil
 }
 
-// shrink gives back what a table has too much, behind a look at all of it. There is no delta. What stays is copied when that is less
-// than half, so a pause is bounded by the key group, as it is when others are deleted.
+// shrink frees a table's excess memory after a full pass, while it has no delta. It copies the
+// entries if they fill less than half, so the pause is bounded by one key group, as for deletes.
 func (t *table) shrink() error {
 	if err := t.purge(); err != nil {
 		return err
@@ -91,7 +91,7 @@ func (t *table) shrink() error {
 	return nil
 }
 
-// shrinkTimers gives back what timers that have gone have left, since no write may come that would. There is no delta.
+// shrinkTimers frees the memory of removed timers, as no write may follow. No table has a delta.
 func (b *Backend) shrinkTimers() error {
 	b.fired = false
 	for _, t := range b.tables {

@@ -2,7 +2,7 @@ package memory
 
 import "math"
 
-// RestartMarks brings every table to where marks start again at the next epoch, as after 4 GiB of deltas.
+// RestartMarks makes every table's marks wrap at the next epoch, as after 4 GiB of deltas.
 func (b *Backend) RestartMarks() {
 	for _, t := range b.tables {
 		if t != nil {
@@ -28,7 +28,7 @@ func (b *Backend) Mapped() int64 {
 	return b.arena.mapped
 }
 
-// Taken is the memory that the tables have, without what is mapped ahead.
+// Taken returns the memory allocated to tables, without unused mappings.
 func (b *Backend) Taken() (bytes int) {
 	for _, t := range b.tables {
 		if t != nil {

@@ -10,26 +10,26 @@ import (
 
 const (
 	minSlots = minBlockBytes / slotBytes
-	// slotBytes is one reference and 32 bits of hash, so that neither growing nor deleting reads an entry.
+	// slotBytes holds a reference and 32 hash bits, so that growing and deleting read no entries.
 	slotBytes = 8
-	// loadNum/loadDen is how full an index gets: right after doubling it costs 20 bytes a key, on average 14.
+	// loadNum/loadDen is the maximum load. A key costs 20 bytes after doubling, and 14 on average.
 	loadNum, loadDen = 4, 5
-	// maxProbe is the run of slots from which an index suspects chosen keys. With hashes at random a run of this length
-	// in a table of any size we can hold is less likely than one in a million.
+	// maxProbe is the probe length that suggests hash flooding. With random hashes, its probability
+	// is below one in a million at any supported size.
 	maxProbe = 1024
-	// nearSlots is how many slots behind a home are fetched with it: a run that goes on in the next line of the cache would wait for that alone.
-	// BenchmarkEngine of runtime/taskmanager takes 3 % less with ten million keys.
+	// nearSlots after the home slot are prefetched too, for probes that cross a cache line. It
+	// saves 3% in BenchmarkEngine of runtime/taskmanager with 10 million keys.
 	nearSlots = 7
-	// stateBits of a tag tell the states of one key apart; the others are of the hash, so all states of a key are
-	// neighbours and find each other to share the key.
+	// stateBits of a tag come from the state ID, and the rest from the hash. All states of a key
+	// are thus neighbors, and can share the key's bytes.
 	stateBits = 5
 	stateMask = 1<<stateBits - 1
-	// maxSlots is what the other bits tell apart: states of a key would not be neighbours in more.
+	// maxSlots is what the hash bits can address. Beyond it, a key's states would be separated.
 	maxSlots = 1 << (32 - stateBits)
 )
 
-// index maps tags to references: open addressing, linear probing, no tombstones. A slot is tag<<32 | reference, and 0
-// when empty. The home of a tag is given by its upper bits, so growing keeps the order.
+// index maps tags to entry references, with linear probing and no tombstones. A slot is tag<<32 |
+// reference, or 0 if empty. A tag's upper bits select its home, so growing keeps the order.
 type index struct {
 	slots  []uint64
 	memory []byte // of slots
@@ -41,13 +41,13 @@ func slotOf(tag, ref uint32) uint64 { return uint64(tag)<<32 | uint64(ref) }
 
 func (x *index) mask() int { return len(x.slots) - 1 }
 
-// home is where the run of a tag begins. The remainder changes nothing, and tells the compiler so.
+// home returns the first slot to probe. The modulo only spares the compiler a range check.
 func (x *index) home(tag uint32) int { return int(tag >> (x.shift % 32)) }
 
-// full tells that one more slot would exceed the load.
+// full reports whether one more entry would exceed the maximum load.
 func (x *index) full() bool { return (x.used+1)*loadDen > len(x.slots)*loadNum }
 
-// resize makes room for n slots at the load.
+// resize rebuilds the index with room for n entries.
 func (x *index) resize(a *arena, n int) error {
 	slots := minSlots
 	for slots*loadNum < n*loadDen {
@@ -85,7 +85,7 @@ func (x *index) insert(slot uint64) {
 	x.used++
 }
 
-// remove empties a slot and moves later ones of its run up, each no further than to its home.
+// remove empties a slot by backward-shift deletion.
 func (x *index) remove(at int) {
 	mask := x.mask()
 	hole := at
@@ -100,10 +100,10 @@ func (x *index) remove(at int) {
 	x.used--
 }
 
-// first is the first reference with this tag, 0 if there is none; its entry may be another's.
+// first returns the first reference with a tag, or 0. Its entry may have a different key.
 func (x *index) first(tag uint32) uint32 {
 	slots := x.slots
-	for at := x.home(tag); len(slots) > 0; at++ { // asking spares the check of bounds
+	for at := x.home(tag); len(slots) > 0; at++ { // the condition eliminates the bounds check
 		if slot := slots[at&(len(slots)-1)]; slot == 0 || uint32(slot>>32) == tag {
 			return uint32(slot)
 		}

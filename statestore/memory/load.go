@@ -26,13 +26,13 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 		return err
 	}
 	if t.used == 0 {
-		for range statestore.EntriesThat(block, isTimer) { // which have no slots; an error comes again below
+		for range statestore.EntriesThat(block, isTimer) { // timers need no slots; loadBlock reports errors
 			count--
 		}
 		if err := t.index.resize(b.arena, max(count, 0)); err != nil {
 			return fmt.Errorf("load key group %d: %w", group, err)
 		}
-		t.hand = 0 // which was in the index before
+		t.hand = 0 // it pointed into the old index
 	}
 	if err := t.loadBlock(block); err != nil {
 		return fmt.Errorf("load key group %d: %w", group, err)
@@ -40,8 +40,8 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 	return nil
 }
 
-// loadBlock applies entries window by window, whose slots are waited for together: one by one, that was two fifths of the user time of a restore with ten
-// million keys (scenario state).
+// loadBlock applies entries in windows, and prefetches their slots. Without that, cache misses took
+// 40% of the user time of a restore with 10 million keys (scenario state).
 func (t *table) loadBlock(block []byte) error {
 	var room [window]statestore.Entry
 	n := 0

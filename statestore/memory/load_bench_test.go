@@ -9,8 +9,8 @@ import (
 	"github.com/weir-run/weir/statestore/memory"
 )
 
-// loadKeys makes the blocks of a tenth of a gigabyte, with keys of 9 bytes and values of 91: as many entries per key group
-// as one of 16 tasks of a job with ten million keys has.
+// loadKeys make 100 MB of blocks, with 9-byte keys and 91-byte values. That is about one of 16
+// tasks of a job with 10 million keys.
 const loadKeys = 1_000_000
 
 // BenchmarkLoad restores whole key groups, one after the other; an operation is one entry.
@@ -58,7 +58,6 @@ func BenchmarkAdopt(b *testing.B) {
 	}
 }
 
-// loaded is a backend with loadKeys.
 func loaded(b *testing.B) *memory.Backend {
 	source := memory.New(memory.Config{})
 	entries := []statestore.Entry{{State: 1, Key: make([]byte, 9), Value: make([]byte, 91), Present: true}}

@@ -8,17 +8,17 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// maxLoans bounds from how many arenas a backend has memory, since each may be asked for a block that is taken or given back.
-// Key groups that change their backend again and again leave some memory in each arena on their way; one that would exceed
-// the bound is loaded instead, which brings all that it has into one.
+// maxLoans limits the arenas that a backend borrows from, because each allocation may search them
+// all. A key group that moves repeatedly leaves memory in each arena. At the limit it is loaded
+// instead of adopted, which gathers it into one.
 const maxLoans = 32
 
-// loan is memory of another arena that tables here have: a key group that changes its backend keeps its blocks. They count
-// against the limit of who has them, and go back to where they are from. What is free there is taken before more is mapped, so
-// that the arena of a backend that is closed holds no memory which nobody can use.
+// loan is memory from another arena, which came with an adopted key group. Its blocks count against
+// the borrower's limit, and are freed to the lender. The lender's free blocks are used before
+// mapping more, so a closed backend's arena wastes no memory.
 //
-// An arena is locked behind those that borrow from it. No two borrow from each other, since a backend that has given key
-// groups away takes none.
+// Lock order is borrower, then lender. There are no cycles, because a backend that has given key
+// groups away adopts none.
 type loan struct {
 	from  *arena
 	bytes int64
@@ -26,7 +26,7 @@ type loan struct {
 
 func (l loan) same(other loan) bool { return l.from == other.from }
 
-// Adopt takes the table of a key group over with its memory; see statestore.Backend.
+// Adopt takes over a key group's table with its memory; see statestore.Backend.
 func (b *Backend) Adopt(group functions.KeyGroup, from statestore.Backend) bool {
 	other, ok := from.(*Backend)
 	if !ok {
@@ -64,7 +64,7 @@ func (t *table) blocks(yield func([]byte) bool) {
 	}
 }
 
-// adopt makes the blocks of another arena's table loans of this one. False, and nothing has changed, when that exceeds a limit.
+// adopt borrows a table's blocks. If that would exceed a limit, it does nothing and returns false.
 func (a *arena) adopt(t *table, other *arena) bool {
 	var moved []loan
 	sum := 0
@@ -100,7 +100,7 @@ func (a *arena) adopt(t *table, other *arena) bool {
 	return true
 }
 
-// lender is the loan from an arena, made when there is none.
+// lender returns the loan from an arena, and creates it if needed.
 func lender(loans *[]loan, from *arena) *loan {
 	at := slices.IndexFunc(*loans, loan{from: from}.same)
 	if at < 0 {
@@ -110,7 +110,7 @@ func lender(loans *[]loan, from *arena) *loan {
 	return &(*loans)[at]
 }
 
-// home is the arena that a block lies in: this one, or one that it borrows from.
+// home returns the arena that contains a block: this one, or a lender.
 func (a *arena) home(block []byte) *arena {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -136,7 +136,7 @@ func (a *arena) has(block []byte) bool {
 	return ours
 }
 
-// borrow takes a block that is free in another arena; nil when there is none, or no room within the limit.
+// borrow allocates from a lender. It returns nil if none has room, or the limit is reached.
 func (a *arena) borrow(order int) []byte {
 	size := minBlockBytes << order
 	if !a.hasRoom(size) {
@@ -156,14 +156,13 @@ func (a *arena) borrow(order int) []byte {
 	return nil
 }
 
-// giveBack returns a borrowed block.
 func (a *arena) giveBack(block []byte) {
 	from := a.lenderOf(block)
 	from.put(block)
 	a.repay(loan{from: from, bytes: int64(cap(block))})
 }
 
-// repay lowers a loan, and lets go of an arena from which nothing is left.
+// repay reduces a loan, and releases the lender when it reaches zero.
 func (a *arena) repay(part loan) {
 	a.borrowed -= part.bytes
 	l := lender(&a.loans, part.from)

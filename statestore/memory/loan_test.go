@@ -11,7 +11,7 @@ import (
 	"github.com/weir-run/weir/statestore/memory"
 )
 
-// adoptAll has a fresh backend take over whatever it can, and gives the key groups that it cannot.
+// adoptAll makes a new backend adopt all it can, and returns the key groups that it could not.
 func adoptAll(cfg memory.Config, from *memory.Backend) (next *memory.Backend, left []functions.KeyGroup) {
 	from.Seal().Release()
 	next = memory.New(cfg)
@@ -47,14 +47,13 @@ func TestAdoptedKeyGroupsCountAgainstTheLimit(t *testing.T) {
 	}
 }
 
-// A backend that went on with an arena of each one before it, with the holes in them, or with what was deleted in the last epoch
-// of each, would take many times the limit.
+// Retaining every earlier arena, its holes, or its last deletes would far exceed the limit.
 func TestKeyGroupsThatChangeTheirBackendAgainAndAgainTakeNoMoreMemory(t *testing.T) {
 	const keys, share, rounds, limit = 20_000, 10, 100, 8 << 20
 	b := memory.New(memory.Config{})
 	var mapped []func() int64
 	for round := range rounds {
-		for i := range keys / share { // as many come as go, once there are all
+		for i := range keys / share { // the key count is steady after the first rounds
 			write(t, b, entry(fmt.Sprint(round, " ", i), strings.Repeat("v", 50+(i*round)%100)))
 			gone := entry(fmt.Sprint(round-share, " ", i), "")
 			gone.Present = false

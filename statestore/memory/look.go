@@ -9,12 +9,12 @@ import (
 	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
-// candidate is the entry that a state and key seem to have, before the key's bytes were compared.
+// candidate is the probable entry for a state and key, before the key is compared.
 type candidate struct {
 	hash  uint64
-	table *table // nil when the group is empty, or another task's, and for a timer
+	table *table // nil for a timer, or if the group is empty or another task's
 	entry []byte // nil when there is none
-	frees uint32 // the table's, when it was found: while they are the same it is an entry
+	frees uint32 // table.frees at the lookup; entry is valid while they are equal
 	group functions.KeyGroup
 	state uint16
 }
@@ -23,18 +23,18 @@ func (c *candidate) is(e *statestore.Entry) bool {
 	return c.hash == e.Hash && c.group == e.Group && c.state == e.State
 }
 
-// probes are the look-ups of a window, between their steps.
+// probes holds the intermediate results of a window's lookups.
 type probes struct {
 	tables [window]*table
-	homes  [window]*uint64 // nil where the index cannot tell by the hash
+	homes  [window]*uint64 // nil if the index is empty, or has its own seed
 	tags   [window]uint32
 	refs   [window]uint32
-	cold   [2 * window]*byte // what the next step reads
+	cold   [2 * window]*byte // addresses to prefetch for the next step
 }
 
-// look finds the candidates of a window and fetches what is read next: first all slots, then where their chunks are, then all entries,
-// each with a short value, so that the processor waits for many at once. BenchmarkUpdate10M pays for it: with one entry after the
-// other it takes twice as long. The candidates are valid until the next look.
+// look finds the candidates of a window, which are valid until the next look. It prefetches in
+// stages, so that cache misses overlap: slots, chunk pointers, then entries with short values. That
+// halves the time of BenchmarkUpdate10M.
 func (b *Backend) look(entries []statestore.Entry) []candidate {
 	if len(b.seen)+len(entries) > maxSeen {
 		b.seen = b.seen[:0]
@@ -54,7 +54,7 @@ func (b *Backend) look(entries []statestore.Entry) []candidate {
 	return b.seen[from:]
 }
 
-// aim finds tables and homes, and tells whether some entries are timers.
+// aim finds the tables and home slots, and reports whether any entry is a timer.
 func (p *probes) aim(b *Backend, entries []statestore.Entry) (timers bool) {
 	tables, from := b.tables, b.from
 	for i := range entries[:min(len(entries), window)] {
@@ -79,7 +79,6 @@ func (p *probes) aim(b *Backend, entries []statestore.Entry) (timers bool) {
 	return timers
 }
 
-// probe finds the references.
 func (p *probes) probe(n int) {
 	for i, home := range p.homes[:n] {
 		if home == nil {
@@ -95,7 +94,6 @@ func (p *probes) probe(n int) {
 	}
 }
 
-// reach makes the candidates.
 func (p *probes) reach(entries []statestore.Entry, found []candidate) {
 	found = found[:min(len(entries), window)]
 	for i := range found {
@@ -111,7 +109,7 @@ func (p *probes) reach(entries []statestore.Entry, found []candidate) {
 	}
 }
 
-// shortEnd is where an entry ends if it has a key of so many bytes and a number, which is not known before it is fetched.
+// shortEnd guesses the address of an entry's last byte, assuming an 8-byte value.
 func shortEnd(p []byte, keyBytes int) *byte { return &p[min(entryBytes+keyBytes+7, len(p)-1)] }
 
 // prefetchValues fetches more of a window's values than look, which does not know their sizes. The

@@ -1,16 +1,17 @@
-// Package memory is the default backend of keyed state: every entry in memory, flat and outside the Go heap, and the
-// delta of an epoch written as entries change.
+// Package memory is the default backend for keyed state. It packs all entries in memory outside the
+// Go heap, and builds each epoch's delta as they change.
 //
-// It hides the layout: one table per key group, made when the group has its first entry; an index of 8-byte slots, a
-// slab of packed entries, the epoch's block, and what its entries were before (index.go, slab.go, delta.go, undo.go), all in
-// blocks of one arena that is mapped from the operating system (arena.go; on the Go heap under the race detector). A small
-// key of 16 bytes with a value of 8 takes 50 to 60 bytes, all in; timers stand apart, and take less (timers.go).
-// Its invariant is that every change since the last Seal has exactly one live record in its group's block, so that sealing
-// hands blocks over and touches no entry. The backend owns all memory; sealed blocks are the holder's until released. It is
-// not durable, and no cache: what does not fit is ErrFull.
+// It hides the layout. A key group gets a table with its first entry: an index of 8-byte slots, a
+// slab of entries, the epoch's block, and previous values (index.go, slab.go, delta.go, undo.go).
+// All are allocated from one mapped arena (arena.go). A 16-byte key with an 8-byte value takes 50
+// to 60 bytes in total. Timers are stored separately, and take less (timers.go).
 //
-// Hashes come from the caller and can be predicted, so keys can be chosen to collide: a table that meets a run of more
-// than 1024 slots hashes with a random seed of its own from then on.
+// Invariant: every entry changed since the last Seal has exactly one live record in its group's
+// block, so sealing touches no entry. The backend owns all memory, except sealed blocks until they
+// are released. It is not durable and never evicts: if state does not fit, it returns ErrFull.
+//
+// The caller's hashes are predictable, so keys can be chosen to collide. A table that probes more
+// than 1024 slots switches to its own random seed.
 package memory
 
 import (
@@ -22,20 +23,19 @@ import (
 )
 
 const (
-	// DefaultMaxBytes stops a key space that grows without bound before it takes a usual machine with it.
+	// DefaultMaxBytes stops unbounded state before it exhausts a typical machine.
 	DefaultMaxBytes = 16 << 30
-	// window is how many entries of a batch are looked up together, so that their cache misses overlap: as many as a
-	// usual batch has.
+	// window is how many lookups overlap their cache misses. It is the size of a typical batch.
 	window = 64
-	// maxSeen bounds what is kept of a Read for the Write that follows it: a usual batch of a function with four states.
+	// maxSeen limits the lookups cached for the next Write. It fits a typical batch with 4 states.
 	maxSeen = 4 * window
 )
 
-// Config of a backend. The zero value is a task that owns all of the default key groups.
+// Config configures a backend. The zero value owns all of the default key groups.
 type Config struct {
 	From, To functions.KeyGroup // the groups owned, half open; both 0 is [0, functions.DefaultKeyGroups)
 	MaxBytes int64              // limit of memory, overhead and deltas included; 0 is DefaultMaxBytes
-	Undo     bool               // all that is sealed can be taken back, which makes BenchmarkTurn1M a tenth slower
+	Undo     bool               // every Seal provides Undo; slows BenchmarkTurn1M by 10%
 }
 
 // Backend implements statestore.Backend.
@@ -44,14 +44,14 @@ type Backend struct {
 	from   functions.KeyGroup
 	tables []*table    // by group; nil while a group is empty
 	dirty  []*table    // with a block for this epoch
-	now    int64       // that the last Read has told
-	seen   []candidate // of the last Read, and of those of one entry behind it, in their order, for the Write that follows
-	views  []byte      // keys and values of timers that were put together since the last Write
+	now    int64       // the time passed to the last Read
+	seen   []candidate // lookups of the last Read and later single reads, in order, for the next Write
+	views  []byte      // timer keys and values decoded since the last Write
 	undo   undo
 
-	fired     bool  // timers have gone since shrinkTimers
-	reclaimed int64 // when reclaim last looked for what has expired
-	next      int   // the table that it looks at next
+	fired     bool  // timers were removed since the last shrinkTimers
+	reclaimed int64 // when reclaim last ran
+	next      int   // the table that reclaim checks next
 }
 
 // New returns an empty backend. It takes no memory before the first write.
@@ -65,7 +65,7 @@ func New(cfg Config) *Backend {
 	return &Backend{arena: newArena(cfg.MaxBytes), from: cfg.From, tables: make([]*table, cfg.To-cfg.From), undo: newUndo(cfg.Undo)}
 }
 
-// table is the table of a group, made if it is missing.
+// table returns a group's table, and creates it if needed.
 func (b *Backend) table(group functions.KeyGroup) (*table, error) {
 	t, err := b.place(group)
 	if err != nil {
@@ -77,7 +77,7 @@ func (b *Backend) table(group functions.KeyGroup) (*table, error) {
 	return *t, nil
 }
 
-// place is where the table of a group is, or belongs.
+// place returns the element of b.tables for a group.
 func (b *Backend) place(group functions.KeyGroup) (**table, error) {
 	if group < b.from || int(group-b.from) >= len(b.tables) {
 		return nil, fmt.Errorf("key group %d is outside this task's range of %d to %d", group, b.from, int(b.from)+len(b.tables)-1)
@@ -128,8 +128,8 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 	return nil
 }
 
-// readOne is Read of one entry, as a guest asks for those of maps (BenchmarkKinds): there are no others to wait for together. What it finds
-// joins what was seen, since a batch makes many of them ahead of its Write.
+// readOne reads a single entry, as guests do for maps (BenchmarkKinds), with no lookups to overlap.
+// It appends to b.seen, because a batch makes many such reads before its Write.
 func (b *Backend) readOne(e *statestore.Entry) error {
 	e.Present, e.Expires, e.Value = false, 0, nil
 	place, err := b.place(e.Group)
@@ -152,8 +152,8 @@ func (b *Backend) readOne(e *statestore.Entry) error {
 	return nil
 }
 
-// Write applies changes; see statestore.Backend. For entries of the last Read, in its order, it takes what that found
-// instead of looking again, which is a tenth of BenchmarkTurn1M.
+// Write applies changes; see statestore.Backend. It reuses the lookups of the last Read for entries
+// in the same order, which saves 10% of BenchmarkTurn1M.
 func (b *Backend) Write(entries []statestore.Entry) error {
 	if len(b.dirty)+len(entries) == 0 && b.fired {
 		if err := b.shrinkTimers(); err != nil {
@@ -236,7 +236,7 @@ func (b *Backend) write(e *statestore.Entry, found *candidate) error {
 	return nil
 }
 
-// delete makes an entry absent. It leaves the table after the epoch, when its record in the delta is sealed.
+// delete marks an entry as absent. It leaves the table after its delta record is sealed.
 func (t *table) delete(e *statestore.Entry) error {
 	tag := t.tag(e.State, e.Key, e.Hash)
 	_, ref := t.find(e, tag)
@@ -278,7 +278,7 @@ func (b *Backend) Seal() statestore.Sealed {
 			a.put(block)
 		}
 		undo.free(a)
-		// An error of giving memory back is Close's to report: nobody waits here.
+		// The caller cannot handle an unmap error. Close reports it.
 		_ = a.release()
 	}}
 	if !undo.lost {
@@ -287,7 +287,8 @@ func (b *Backend) Seal() statestore.Sealed {
 	return sealed
 }
 
-// ReadSealed knows what has changed in an epoch that has an undo, which one has when somebody has asked before; see statestore.Backend.
+// ReadSealed knows changed entries only if the epoch has an undo log, which a call turns on for
+// later epochs; see statestore.Backend.
 func (b *Backend) ReadSealed(now int64, entries []statestore.Entry) (known bool, err error) {
 	if err := b.Read(now, entries); err != nil {
 		return false, err
@@ -305,7 +306,7 @@ func (b *Backend) ReadSealed(now int64, entries []statestore.Entry) (known bool,
 	return known, nil
 }
 
-// Changed says whether the open epoch has a record of an entry; see statestore.Backend.
+// Changed reports whether the open epoch has a record of an entry; see statestore.Backend.
 func (b *Backend) Changed(e *statestore.Entry) bool {
 	t := b.tables[e.Group-b.from]
 	if t == nil || t.block == nil {
@@ -327,7 +328,7 @@ func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestor
 	return err
 }
 
-// Stats counts entries that have expired until they are reclaimed.
+// Stats includes expired entries until they are reclaimed.
 func (b *Backend) Stats() statestore.Stats {
 	s := statestore.Stats{Bytes: b.arena.bytes()}
 	for _, t := range b.tables {
@@ -345,7 +346,7 @@ func (b *Backend) Stats() statestore.Stats {
 // goroutine may call it.
 func (b *Backend) Resident() int64 { return b.arena.bytes() }
 
-// State counts entries that have expired until they are reclaimed.
+// State includes expired entries until they are reclaimed.
 func (b *Backend) State(state uint16) (sum statestore.Kept) {
 	for _, t := range b.tables {
 		if t == nil {
@@ -361,8 +362,8 @@ func (b *Backend) State(state uint16) (sum statestore.Kept) {
 	return sum
 }
 
-// Close frees everything but sealed blocks, which go when they are released, and what other backends have adopted. Tables give
-// their memory back one by one, because the arenas that it is from may go on.
+// Close frees everything except unreleased sealed blocks and key groups that others have adopted.
+// It frees each block separately, because its arena may outlive the backend.
 func (b *Backend) Close() error {
 	for _, t := range b.tables {
 		if t == nil {

@@ -120,7 +120,7 @@ func TestWhoAsksForWhatWasSealedIsToldFromTheNextEpochOn(t *testing.T) {
 }
 
 func TestAnEpochThatDeletesTheLastKeyIsTakenBackWhileExpiredOnesAreReclaimed(t *testing.T) {
-	for keys := 100; keys < 2000; keys += 100 { // the more there were, the longer the way of who looks for expired ones
+	for keys := 100; keys < 2000; keys += 100 { // more keys make the expiry scan longer
 		b, now := open(t, memory.Config{To: 1, Undo: true}), int64(0)
 		turn := func(b *memory.Backend, key int, present bool) {
 			e := entry(fmt.Sprint(key), "v")
@@ -193,7 +193,7 @@ func TestASmallKeyTakesAtMost60Bytes(t *testing.T) {
 		write(t, b, entries...)
 		if n%(1<<14) == 0 {
 			b.Seal().Release()
-			if n > 1_000_000 { // from where what is mapped ahead does not count; growth doubles every index on the way
+			if n > 1_000_000 { // unused mappings are negligible from here, and every index still doubles
 				worst = max(worst, float64(b.Stats().Bytes)/float64(n))
 			}
 		}
@@ -226,7 +226,7 @@ func TestMemoryOfWhatHasExpiredIsGivenBack(t *testing.T) {
 	if got := b.Stats(); got.Keys != 1 || got.Bytes > full.Bytes/4 {
 		t.Errorf("a minute later %d bytes for %d keys, and before %d for %d", got.Bytes, got.Keys, full.Bytes, full.Keys)
 	}
-	write(t, b, entries...) // into tables that were given back
+	write(t, b, entries...) // into tables that were freed
 	if got := value(t, b, string(entries[0].Key)); got != string(entries[0].Value) {
 		t.Errorf("written again: %q", got)
 	}
@@ -286,11 +286,11 @@ func TestAKeyGroupOfAnotherTaskIsRefused(t *testing.T) {
 
 const collidingGroup = 3
 
-// reseed writes keys to collidingGroup, each as its own value, that make its table take a seed.
+// reseed forces collidingGroup's table to reseed. Each key that it writes is its own value.
 func reseed(t *testing.T, b *memory.Backend) (keys []string) {
 	for i := 0; len(keys) < 3000; i++ {
 		key := fmt.Sprint("chosen ", i)
-		if functions.Hash([]byte(key))>>54 == 0 { // alike where an index looks first
+		if functions.Hash([]byte(key))>>54 == 0 { // the same home slot
 			keys = append(keys, key)
 		}
 	}
@@ -373,7 +373,7 @@ func TestExpiredEntriesAreReclaimedAsOthersCome(t *testing.T) {
 	}
 }
 
-// Each history leaves few bytes alive, and would take many times the limit if it left others behind.
+// Each history keeps few bytes alive, and would far exceed the limit if it leaked the rest.
 func TestMemoryIsUsedAgain(t *testing.T) {
 	const key = "a key that several states share"
 	put := func(b *memory.Backend, state uint16, key string, size int) {
@@ -446,7 +446,7 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 
 func TestASealedEpochIsWhatWasWrittenHoweverOftenItChanged(t *testing.T) {
 	b := open(t, memory.Config{})
-	for i := range 3000 { // voids outweigh the rest many times over
+	for i := range 3000 { // void records far outweigh the rest
 		write(t, b, entry("hot", strings.Repeat("v", i%700)), entry("cold", "1"))
 	}
 	sealed := b.Seal()

@@ -7,47 +7,49 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// A timer, which here is any delayed message with a token, has a key and a value that are much like those of others:
+// A timer here is any delayed message with a token. Timers have very similar keys and values:
 //
-//	key    u16 function   u16 length A of its address's key, with bit 15   A bytes   token
-//	value  i64 due, of which the upper half changes every 50 days   the rest
+//	key    u16 function   u16 length A of the address's key, with bit 15   A bytes   token
+//	value  i64 due time, whose upper half (the era) changes every 50 days   the rest
 //
-// Function, token and that half are its mold, which a table keeps once. What is left stands in a slab, little endian:
+// The function, token and era form a "mold", which a table stores once. The remainder is in a slab,
+// little endian:
 //
-//	0  4  mark, as every entry has it
-//	4  4  the next timer of its bucket, in the order of the machine
+//	0  4  mark, as in every entry
+//	4  4  the next timer in its bucket, in native byte order
 //	8  2  bits 10 to 14 mold, bits 4 to 9 length K, bits 0 to 3 length V
-//	   4  only where K is 63: the real K and V. V is 65535 for a large value, and 4 bytes stand for it, its number
-//	   K  key of the address, and without a mold all of the entry's key
-//	   V  value without its bytes 4 to 7, and without a mold all of it
+//	   4  only if K is 63: the real K and V. V is 65535 for a large value, stored as a 4-byte ID
+//	   K  the address's key, or the whole key if there is no mold
+//	   V  the value without bytes 4 to 7, or the whole value if there is no mold
 //
-// So any bytes come back as they were written, and blocks have them as they are: a timer that fits no mold only takes more room.
+// The packing is lossless, and blocks do not use it. A timer that fits no mold just takes more
+// space.
 const (
 	timerBytes   = 10
 	lengthsBytes = 4
 
 	moldShift  = 10
-	maxMolds   = 1<<5 - 1 // 0 is none; all are looked through for a timer that has a token of its own
+	maxMolds   = 1<<5 - 1 // 0 is none; small, because a timer with a unique token searches them all
 	keyShift   = 4
 	longKey    = 1<<6 - 1
 	shortValue = 1<<4 - 1
 	largeValue = 1<<16 - 1
 
-	addressAt = 4       // in a key
-	withToken = 1 << 15 // of the length of an address's key
-	eraAt     = 4       // in a value
+	addressAt = 4       // offset in a key
+	withToken = 1 << 15 // flag in the length of the address's key
+	eraAt     = 4       // offset in a value
 	restAt    = 8
-	// maxMoldToken keeps molds small, which are on the Go heap and not counted.
+	// maxMoldToken keeps molds small, because they are on the Go heap and not counted.
 	maxMoldToken = 64
 )
 
-// mold is what timers have in common.
+// mold is the part that many timers share.
 type mold struct {
 	function uint16
 	era      uint32
-	hash     uint32 // of the token, so that looking for a mold reads no other tokens
+	hash     uint32 // of the token, so that a search reads no other tokens
 	token    string
-	timers   int // 0: its place is free
+	timers   int // 0 if the mold is unused
 }
 
 func isTimer(e *statestore.Entry) bool {
@@ -62,7 +64,7 @@ func formOf(p []byte) uint16     { return binary.LittleEndian.Uint16(p[8:]) }
 func setForm(p []byte, f uint16) { binary.LittleEndian.PutUint16(p[8:], f) }
 func moldOf(p []byte) int        { return int(formOf(p) >> moldShift) }
 
-// places tells where key and value of a timer begin, and where it ends. It is small enough to be inlined.
+// places returns the offsets of a timer's key, value and end. It is small enough to be inlined.
 func places(p []byte) (key, value, end int) {
 	form := int(formOf(p))
 	key, k, v := timerBytes, form>>keyShift&longKey, form&shortValue
@@ -79,7 +81,7 @@ func isLarge(p []byte) bool {
 	return formOf(p)>>keyShift&longKey == longKey && binary.LittleEndian.Uint16(p[timerBytes+2:]) == largeValue
 }
 
-// packing is how an entry is going to stand in the slab.
+// packing is how an entry will be stored in the slab.
 type packing struct {
 	mold  int
 	key   []byte
@@ -87,7 +89,7 @@ type packing struct {
 	large bool
 }
 
-// packingOf chooses that, and counts the entry among those of its mold.
+// packingOf chooses a packing, and counts the entry as a user of its mold.
 func (x *timers) packingOf(e *statestore.Entry) packing {
 	if len(e.Value) > maxInlineBytes {
 		return packing{key: e.Key, value: largeIDBytes, large: true}
@@ -102,7 +104,7 @@ func (x *timers) packingOf(e *statestore.Entry) packing {
 	return packing{key: e.Key, value: len(e.Value)}
 }
 
-// moldFor finds or makes a mold; 0 when there are too many.
+// moldFor finds or creates a mold. It returns 0 if there are too many.
 func (x *timers) moldFor(function uint16, era uint32, token []byte) int {
 	free, hash := len(x.molds), timerTag(token)
 	for i := range x.molds {
@@ -133,7 +135,7 @@ func (k *packing) size() int {
 	return timerBytes + len(k.key) + k.value
 }
 
-// pack writes all of a timer but its mark and the next one.
+// pack writes a timer, except for its mark and link.
 func (t *table) pack(p []byte, k *packing, e *statestore.Entry) error {
 	at := timerBytes
 	if k.long() {
@@ -161,7 +163,7 @@ func (t *table) pack(p []byte, k *packing, e *statestore.Entry) error {
 	return nil
 }
 
-// holds tells that p is the timer of an entry's key.
+// holds reports whether p is the timer with a key.
 func (x *timers) holds(p, key []byte) bool {
 	from, to, _ := places(p)
 	if moldOf(p) == 0 {
@@ -172,12 +174,11 @@ func (x *timers) holds(p, key []byte) bool {
 		binary.LittleEndian.Uint32(key) == m.keyHead(to-from) && string(key[end:]) == m.token
 }
 
-// keyHead is what stands before the address in a key.
+// keyHead returns the 4 bytes before the address in a key.
 func (m *mold) keyHead(addressBytes int) uint32 {
 	return uint32(m.function) | uint32(addressBytes|withToken)<<16
 }
 
-// appendKey appends the key of a timer's entry.
 func (x *timers) appendKey(b, p []byte) []byte {
 	from, to, _ := places(p)
 	if moldOf(p) == 0 {
@@ -188,7 +189,7 @@ func (x *timers) appendKey(b, p []byte) []byte {
 	return append(append(b, p[from:to]...), m.token...)
 }
 
-// timerValue is the value of a timer. One that has to be put together is appended to b.
+// timerValue returns a timer's value. If it must be unpacked, it is appended to b.
 func (t *table) timerValue(b, p []byte) (value, grown []byte) {
 	_, from, to := places(p)
 	switch {
@@ -204,7 +205,7 @@ func (t *table) timerValue(b, p []byte) (value, grown []byte) {
 	return b[at:len(b):len(b)], b
 }
 
-// isDue tells that the value of a timer begins with a time.
+// isDue reports whether a timer's due time equals due.
 func (t *table) isDue(p []byte, due int64) bool {
 	if m := moldOf(p); m != 0 {
 		_, at, _ := places(p)
@@ -214,7 +215,7 @@ func (t *table) isDue(p []byte, due int64) bool {
 	return len(value) >= restAt && int64(binary.LittleEndian.Uint64(value)) == due
 }
 
-// overwriteTimer gives a timer another value, if that has the same size and mold.
+// overwriteTimer replaces a timer's value in place, if its size and mold are unchanged.
 func (t *table) overwriteTimer(p []byte, e *statestore.Entry) bool {
 	_, from, to := places(p)
 	m := moldOf(p)
@@ -226,7 +227,7 @@ func (t *table) overwriteTimer(p []byte, e *statestore.Entry) bool {
 	return true
 }
 
-// putMolded writes a value without what its mold has.
+// putMolded writes a value without its era.
 func putMolded(to, value []byte) {
 	*(*[eraAt]byte)(to) = [eraAt]byte(value)
 	copy(to[eraAt:], value[restAt:])

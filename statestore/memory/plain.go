@@ -7,10 +7,12 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// An entry is plain when it is present, and has its own key and its value in the slab, as nearly all have. Reading one, and giving it another value of the
-// same size, decodes its head once: that takes a twentieth of the instructions off BenchmarkEngine of runtime/taskmanager.
+// Nearly all entries are "plain": present, with key and value inline in the slab. This fast path
+// decodes their header once, which saves 5% of the instructions in BenchmarkEngine of
+// runtime/taskmanager.
 
-// plainValue is where the value of p stands, its size, and whether an expiry is ahead of it, if p is plain, of e's state, and has a key as long as e's.
+// plainValue returns the offset and size of p's value, and whether an expiry precedes it. ok
+// reports whether p is plain and has e's state and key length.
 func plainValue(p []byte, e *statestore.Entry) (from, size int, expires, ok bool) {
 	h := binary.LittleEndian.Uint64(head(p)[4:])
 	const free = (flagExpires|flagShared)<<32 | 0xFFFF<<48 // these flags, and the length of the value
@@ -18,7 +20,8 @@ func plainValue(p []byte, e *statestore.Entry) (from, size int, expires, ok bool
 	return from, int(h >> 48), h>>32&flagExpires != 0, h&^free == uint64(e.State)|uint64(len(e.Key))<<16
 }
 
-// readPlain fills the first of entries, as long as their candidates are their entries, plain, and alive at now, and says how many these were.
+// readPlain fills entries up to the first whose candidate is not a plain, unexpired match, and
+// returns how many it filled.
 func readPlain(found []candidate, now int64, entries []statestore.Entry) int {
 	entries = entries[:len(found)]
 	for i := range found {
@@ -41,8 +44,8 @@ func readPlain(found []candidate, now int64, entries []statestore.Entry) int {
 	return len(found)
 }
 
-// writePlain is Backend.write for the first of entries, as long as their candidates are their entries and plain, values keep their size, and deltas have
-// room. It says how many these were.
+// writePlain is the fast path of Backend.write. It writes entries while they match plain
+// candidates, keep their size and fit in the delta, and returns how many it wrote.
 func writePlain(seen []candidate, entries []statestore.Entry) int {
 	entries = entries[:min(len(entries), len(seen))]
 	for i := range entries {

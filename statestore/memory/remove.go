@@ -9,7 +9,7 @@ import (
 	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
-// remove takes an entry out of the table: its slot, its memory and, when others share its key, its part in that.
+// remove frees an entry and its slot. If others share its key, one of them inherits it.
 func (t *table) remove(at int) error {
 	slot := t.slots[at]
 	ref := uint32(slot)
@@ -29,7 +29,7 @@ func (t *table) remove(at int) error {
 	return nil
 }
 
-// inherit moves the key of an entry that goes to the first of those that share it. They are all in one run of slots.
+// inherit moves a removed entry's key to the first entry that shares it. All are in one probe run.
 func (t *table) inherit(tag, ref uint32) error {
 	heir := uint32(0)
 	mask := t.mask()
@@ -61,7 +61,7 @@ func (t *table) inherit(tag, ref uint32) error {
 	return nil
 }
 
-// repoint tells the entries that share a key where its owner moved. The slot is the owner's.
+// repoint updates the entries that share a key after its owner, in slot, has moved.
 func (t *table) repoint(slot uint64, from, to uint32) {
 	mask := t.mask()
 	for at := t.home(uint32(slot >> 32)); t.slots[at] != 0; at = (at + 1) & mask {
@@ -93,7 +93,8 @@ func (t *table) purge() error {
 	return nil
 }
 
-// warm fetches the slots of a window of tags and then their entries, as look does: purging took a seventh of BenchmarkDelayed of runtime/taskmanager.
+// warm prefetches slots and entries like look. Without it, purge took a seventh of BenchmarkDelayed
+// of runtime/taskmanager.
 func (t *table) warm(tags []uint32) {
 	var cold [window]*byte
 	for i, tag := range tags {
@@ -110,7 +111,7 @@ func (t *table) warm(tags []uint32) {
 	prefetch.All(cold[:n])
 }
 
-// reseed hashes all keys anew with a random seed, as too many have hashes alike: somebody may have chosen them.
+// reseed rehashes all keys with a random seed, as a defense against hash flooding.
 func (t *table) reseed() {
 	seed := maphash.MakeSeed()
 	t.seed = &seed
@@ -149,7 +150,7 @@ func (t *table) compact() error {
 			return err
 		}
 		copy(t.slab.at(ref)[:size], p)
-		setMark(p, ref) // for those who share its key
+		setMark(p, ref) // forwarding reference for entries that share its key
 		t.slots[at] = slotOf(uint32(slot>>32), ref)
 	}
 	for _, slot := range t.slots {
@@ -165,7 +166,6 @@ func (t *table) compact() error {
 	return nil
 }
 
-// each calls yield for every entry alive at now.
 func (t *table) each(now int64, yield func(statestore.Entry) bool) {
 	for _, slot := range t.slots {
 		if slot == 0 {

@@ -13,19 +13,19 @@ import (
 	"github.com/weir-run/weir/statestore/statestoretest"
 )
 
-// What a Read found must not mislead the Write after it, whichever of its entries that has, and whatever moved in between.
+// A Read's cached lookups must not mislead the next Write, even for a subset or moved entries.
 func TestAWriteAfterAReadAgreesWithTheTwin(t *testing.T) {
 	b, twin := open(t, memory.Config{}), statestoretest.NewTwin()
 	random := rand.New(rand.NewPCG(1, 2))
 	for round := range 1000 {
 		reads := readAlike(t, random, b, twin)
-		if round%4 == 0 { // what was deleted leaves its table, which may compact, within the Write that follows
+		if round%4 == 0 { // the next Write purges deleted entries, and may compact
 			b.Seal().Release()
 		}
 		var writes []statestore.Entry
 		for _, e := range reads {
 			for range random.IntN(3) {
-				size := random.IntN(400) - 100*(round/25%4) // in turn more keys than go, and fewer
+				size := random.IntN(400) - 100*(round/25%4) // alternates between growing and shrinking
 				e.Value, e.Present = bytes.Repeat([]byte{byte(round)}, max(size, 0)), size >= 0
 				writes = append(writes, e)
 			}
@@ -49,7 +49,7 @@ func readAlike(t *testing.T, random *rand.Rand, b *memory.Backend, twin *statest
 		reads[i].State, reads[i].Group = uint16(random.IntN(2)), functions.KeyGroup(random.IntN(2))
 	}
 	want := append([]statestore.Entry(nil), reads...)
-	for some := range slices.Chunk(reads, []int{1, len(reads) + 1}[random.IntN(2)]) { // one by one, as of maps, or all at once
+	for some := range slices.Chunk(reads, []int{1, len(reads) + 1}[random.IntN(2)]) { // singly, or all at once
 		if err := b.Read(1, some); err != nil {
 			t.Fatal(err)
 		}
@@ -87,7 +87,7 @@ func TestAWriteOfAKeyThatWasReadInAnotherGroupGoesToItsOwn(t *testing.T) {
 	}
 }
 
-// In a table with a seed an entry is found by Read, and not by look: it must not pass for one that is still there by what another table has freed.
+// With a seed, Read finds the entry, not look. Another table's free count must not validate it.
 func TestAnEntryOfAReseededTableThatExpiresBetweenReadAndWriteIsWrittenAnew(t *testing.T) {
 	b := open(t, memory.Config{})
 	reseed(t, b)

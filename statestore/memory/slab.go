@@ -8,18 +8,18 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// An entry in the slab, little endian, packed:
+// Layout of an entry in the slab, little endian and packed:
 //
-//	 0  4  mark: where its record in the delta stands (see delta.go); below the table's base when it has none
+//	 0  4  mark: locates its record in the delta (delta.go); below the table's base if it has none
 //	 4  2  state id
 //	 6  2  key length K
 //	 8  2  flags
-//	10  2  length V of what stands for the value
-//	12     K bytes of key, or 4 bytes: the entry of another state that holds the same key
-//	    8  expiry, unix ms, if flagged
-//	    V  value, or 4 bytes: its number among the table's large values
+//	10  2  length V of the value field
+//	12     K bytes of key, or a 4-byte reference to another state's entry with the same key
+//	    8  expiry in Unix ms, if flagged
+//	    V  value, or a 4-byte index into the table's large values
 //
-// Its size follows from its fields, rounded up to a class; so a value that changes its size within a class stays.
+// Its size is rounded up to a size class, so a value can change within its class without moving.
 const (
 	entryBytes   = 12
 	keyRefBytes  = 4
@@ -27,24 +27,24 @@ const (
 	largeIDBytes = 4
 
 	flagExpires = 1 << 0
-	flagKeyRef  = 1 << 1 // the key stands in another entry
+	flagKeyRef  = 1 << 1 // the key is stored in another entry
 	flagShared  = 1 << 2 // other entries refer to this one's key
-	flagLarge   = 1 << 3 // the value stands in a block of its own
-	flagAbsent  = 1 << 4 // deleted; kept until the epoch is sealed, as its delta has a record of it
+	flagLarge   = 1 << 3 // the value is stored in its own block
+	flagAbsent  = 1 << 4 // deleted; kept until its delta record is sealed
 
-	// maxInlineBytes is the largest value in the slab; larger ones would tear holes into chunks.
+	// maxInlineBytes is the largest value in the slab. Larger ones would fragment the chunks.
 	maxInlineBytes = 32 << 10
 	// minInternBytes is the key length from which referring to another entry's key saves memory.
 	minInternBytes = 9
 
 	unitBytes = 4 // references count in units, so that 32 bits reach 16 GiB per key group
-	// chunkUnitBits is the part of a reference that counts inside a chunk: 4 MiB.
+	// chunkUnitBits of a reference are the offset in a chunk, up to 4 MiB.
 	chunkUnitBits = 20
 	maxChunks     = 1 << (32 - chunkUnitBits)
 	maxChunkBytes = unitBytes << chunkUnitBits
-	// chunkShare bounds the unused end of the last chunk: a chunk is at most a sixteenth of what the slab has.
+	// chunkShare limits unused space: a new chunk is at most 1/16 of the slab.
 	chunkShare = 16
-	// lateChunks are seven eighths of a slab whose chunks still grow: they double after chunkShare.
+	// The last lateChunks hold 7/8 of a growing slab, as chunks double in size every chunkShare.
 	lateChunks = 3 * chunkShare
 
 	smallClasses = 64 // of 4 to 256 bytes, then eight per power of two
@@ -56,17 +56,16 @@ const (
 type slab struct {
 	chunks    [][]byte
 	bytes     int              // of all chunks
-	tail      uint32           // unit of the last chunk from which nothing is taken
-	free      *[classes]uint32 // first free entry by class, linked through mark; made when something is freed
+	tail      uint32           // the first unallocated unit of the last chunk
+	free      *[classes]uint32 // free lists by class, linked through marks; nil until the first free
 	freeBytes int
-	frees     uint32 // how often something was freed: what was an entry before may be none after
+	frees     uint32 // counts frees, each of which may invalidate a cached entry
 }
 
 func (s *slab) at(ref uint32) []byte {
 	return s.chunks[ref>>chunkUnitBits][int(ref&(1<<chunkUnitBits-1))*unitBytes:]
 }
 
-// classOf rounds a size up to its class.
 func classOf(size int) (class, rounded int) {
 	if size <= smallBytes {
 		class = (size + unitBytes - 1) / unitBytes
@@ -148,7 +147,7 @@ func setValueLen(p []byte, n int)     { binary.LittleEndian.PutUint16(head(p)[10
 func keyRefOf(p []byte) uint32        { return binary.LittleEndian.Uint32(p[entryBytes:]) }
 func setKeyRef(p []byte, ref uint32)  { binary.LittleEndian.PutUint32(p[entryBytes:], ref) }
 
-// head is the fields that every entry has: one check of bounds serves all of them.
+// head returns an entry's fixed fields, with a single bounds check.
 func head(p []byte) *[entryBytes]byte { return (*[entryBytes]byte)(p) }
 
 // afterKey is where the expiry, or the value, begins.
@@ -166,7 +165,7 @@ func expiresOf(p []byte) int64 {
 	return int64(binary.LittleEndian.Uint64(p[afterKey(p):]))
 }
 
-// inline is what stands in the entry for its value.
+// inline returns an entry's value field: the value, or the index of a large one.
 func inline(p []byte) []byte {
 	at := afterKey(p)
 	if flagsOf(p)&flagExpires != 0 {

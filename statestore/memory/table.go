@@ -14,8 +14,8 @@ import (
 // minCompactBytes keeps small tables from compacting, which would save little.
 const minCompactBytes = 64 << 10
 
-// table holds the entries of one key group. Every entry but a timer has one slot; entries of several states with one key share its
-// bytes. Only the task's goroutine uses it, or one that loads.
+// table holds one key group's entries. Each entry but a timer has one slot, and the states of a key
+// share its bytes. Only the task's goroutine, or one loader, uses it.
 type table struct {
 	index
 	slab
@@ -24,12 +24,12 @@ type table struct {
 	arena    *arena
 	undo     *undo // of its backend
 	group    functions.KeyGroup
-	seed     *maphash.Seed // nil until chosen keys were suspected
+	seed     *maphash.Seed // nil until hash flooding is suspected
 	live     int
 	kept     []keptState // of live entries
-	lastKept int         // the one looked at last: most changes in a row are of one state
+	lastKept int         // the last index used in kept; consecutive changes mostly share a state
 	expiring int         // entries with an expiry, absent ones included
-	hand     int         // the slot that was looked at last for what has expired
+	hand     int         // the slot last checked for expiry
 	large    [][]byte
 	spare    []uint32 // unused numbers of large values
 }
@@ -40,7 +40,7 @@ func newTable(b *Backend, group functions.KeyGroup) *table {
 	return t
 }
 
-// tag is what an index knows of a state and key.
+// tag returns the index's 32-bit hash of a state and key.
 func (t *table) tag(state uint16, key []byte, hash uint64) uint32 {
 	if t.seed != nil {
 		hash = maphash.Bytes(*t.seed, key)
@@ -53,7 +53,6 @@ func plainTag(state uint16, hash uint64) uint32 {
 	return uint32(hash>>32)&^stateMask | uint32(state)&stateMask
 }
 
-// key is the key of an entry.
 func (t *table) key(p []byte) []byte {
 	n := keyLenOf(p)
 	if flagsOf(p)&flagKeyRef != 0 {
@@ -62,7 +61,7 @@ func (t *table) key(p []byte) []byte {
 	return p[entryBytes : entryBytes+n : entryBytes+n]
 }
 
-// find returns the slot and reference of an entry, absent ones included; the reference is 0 when there is none.
+// find returns an entry's slot and reference, even if it is absent. ref is 0 if there is none.
 func (t *table) find(e *statestore.Entry, tag uint32) (at int, ref uint32) {
 	if len(t.slots) == 0 {
 		return 0, 0
@@ -82,9 +81,9 @@ func (t *table) find(e *statestore.Entry, tag uint32) (at int, ref uint32) {
 	}
 }
 
-// approach fetches what find will read, so that the processor waits twice and not four times: with the slot, where those chunks are that have most entries, and
-// where the next change will be noted; with the head of the entry, where a short value ends. BenchmarkKinds of runtime/taskmanager pays for it: with a million
-// entries it takes a twentieth off a record of the task.
+// approach prefetches for find, so that the CPU waits twice instead of 4 times: first the slot, the
+// pointers to the largest chunks and the delta's end, then the entry with a short value. It saves
+// 5% per record in BenchmarkKinds of runtime/taskmanager with a million entries.
 func (t *table) approach(tag uint32, keyBytes int) {
 	if len(t.slots) == 0 {
 		return
@@ -92,7 +91,7 @@ func (t *table) approach(tag uint32, keyBytes int) {
 	var cold [2 + lateChunks/2]*byte
 	cold[0], cold[1] = (*byte)(unsafe.Pointer(&t.slots[t.home(tag)])), t.recordAt(t.written+aheadBytes)
 	late, n := t.chunks[max(len(t.chunks)-lateChunks, 0):], 2
-	for i := 0; i < len(late); i += 2 { // two are less than a line of the cache
+	for i := 0; i < len(late); i += 2 { // two slice headers fit in a cache line
 		cold[n] = (*byte)(unsafe.Pointer(&late[i]))
 		n++
 	}
@@ -103,12 +102,12 @@ func (t *table) approach(tag uint32, keyBytes int) {
 	}
 }
 
-// holds tells that p is the entry of e's state and key.
+// holds reports whether p has e's state and key.
 func (t *table) holds(p []byte, e *statestore.Entry) bool {
 	return stateOf(p) == e.State && string(t.key(p)) == string(e.Key)
 }
 
-// read fills e with views of an entry that is alive at now.
+// read fills e from p, unless p is absent or expired at now. The value aliases p.
 func (t *table) read(p []byte, now int64, e *statestore.Entry) {
 	flags := flagsOf(p)
 	if flags&flagAbsent != 0 {
@@ -131,7 +130,7 @@ func (t *table) value(p []byte) []byte {
 	return v
 }
 
-// put writes a present entry and returns where it stands.
+// put writes a present entry and returns its stored form.
 func (t *table) put(e *statestore.Entry) ([]byte, error) {
 	at, ref := t.find(e, t.tag(e.State, e.Key, e.Hash))
 	if ref == 0 {
@@ -143,7 +142,7 @@ func (t *table) put(e *statestore.Entry) ([]byte, error) {
 	return t.update(at, ref, e)
 }
 
-// keep counts an entry in or out, by its flags: absent ones are not counted.
+// keep adds an entry to the counts, or subtracts it. It ignores absent entries.
 func (t *table) keep(flags, state uint16, keyBytes, valueBytes, sign int) {
 	if flags&flagAbsent != 0 {
 		return
@@ -154,7 +153,7 @@ func (t *table) keep(flags, state uint16, keyBytes, valueBytes, sign int) {
 	kept.Bytes += int64(sign * (keyBytes + valueBytes))
 }
 
-// keptState is what a table holds of one state. There are few of them, and their ids are not dense.
+// keptState counts a table's entries of one state. States are few, and their IDs are sparse.
 type keptState struct {
 	state uint16
 	statestore.Kept
@@ -171,7 +170,7 @@ func (t *table) keptOf(state uint16) *statestore.Kept {
 	return &t.kept[t.lastKept].Kept
 }
 
-// overwrite replaces a plain value by one of the same size, if it is that, and its expiry by another.
+// overwrite replaces an inline value and its expiry in place, if the layout is unchanged.
 func (t *table) overwrite(p []byte, e *statestore.Entry) bool {
 	flags := flagsOf(p)
 	if flags&(flagLarge|flagAbsent) != 0 || (flags&flagExpires != 0) != (e.Expires != 0) || valueLenOf(p) != len(e.Value) {
@@ -187,7 +186,7 @@ func (t *table) overwrite(p []byte, e *statestore.Entry) bool {
 	return true
 }
 
-// update gives an entry another value, in place if its class stays.
+// update replaces an entry's value, in place if its size class is unchanged.
 func (t *table) update(at int, ref uint32, e *statestore.Entry) ([]byte, error) {
 	p := t.at(ref)
 	t.remember(e, p)
@@ -218,7 +217,7 @@ func (t *table) update(at int, ref uint32, e *statestore.Entry) ([]byte, error) 
 	return p, t.setValue(p, e)
 }
 
-// shape is the flags that an entry has for its value, and valueBytes what its value and expiry take in the slab.
+// shape returns the flags for e's value. valueBytes returns the slab size of value and expiry.
 func shape(e *statestore.Entry) (flags uint16) {
 	if e.Expires != 0 {
 		flags |= flagExpires
@@ -240,7 +239,7 @@ func valueBytes(e *statestore.Entry) int {
 	return n
 }
 
-// setValue writes expiry and value to an entry whose flags are those of e and whose size suffices.
+// setValue writes e's expiry and value to p, which must have e's flags and enough room.
 func (t *table) setValue(p []byte, e *statestore.Entry) error {
 	at := afterKey(p)
 	if e.Expires != 0 {
@@ -278,7 +277,7 @@ func (t *table) keepLarge(value []byte) (id uint32, err error) {
 	return id, nil
 }
 
-// dropLarge frees an entry's large value; what stands in the entry for it means nothing from then on.
+// dropLarge frees an entry's large value, which invalidates its value field.
 func (t *table) dropLarge(p []byte) {
 	if flagsOf(p)&flagLarge == 0 {
 		return
@@ -293,7 +292,6 @@ func (t *table) freeLarge(id uint32) {
 	t.spare = append(t.spare, id)
 }
 
-// insert adds an entry that is not in the table.
 func (t *table) insert(e *statestore.Entry) ([]byte, error) {
 	t.remember(e, nil)
 	if t.index.full() {
@@ -332,8 +330,8 @@ func (t *table) insert(e *statestore.Entry) ([]byte, error) {
 	return p, t.setValue(p, e)
 }
 
-// place finds the empty slot for an entry that is not in the table and, if the key is worth it, the entry of another
-// state that holds the same key. A run that is too long makes the table hash with a random seed from then on.
+// place finds the slot for a new entry and, if the key is long enough to share, the entry of
+// another state that owns it. It reseeds the table if the probe is too long.
 func (t *table) place(e *statestore.Entry) (at int, tag, owner uint32) {
 	tag = t.tag(e.State, e.Key, e.Hash)
 	mask := t.mask()

@@ -8,11 +8,12 @@ import (
 	"github.com/weir-run/weir/statestore/internal/prefetch"
 )
 
-// maxViewBytes of keys and values that were put together are kept for the next ones; more are the garbage collector's.
+// maxViewBytes is the largest buffer for unpacked keys and values that is kept for reuse.
 const maxViewBytes = 64 << 10
 
-// Tag is what finds the entry of a delayed message in ReadTagged, in place of its key: in every backend of this process, and whether or not
-// there is such an entry yet. False for a message without a token. It may be called from any goroutine.
+// Tag returns the hash by which ReadTagged finds a delayed message, or false if it has no token. It
+// is valid in all backends of this process, even before the entry exists. Any goroutine may call
+// it.
 func (b *Backend) Tag(key []byte) (tag uint32, ok bool) {
 	if !hasToken(key) {
 		return 0, false
@@ -20,7 +21,8 @@ func (b *Backend) Tag(key []byte) (tag uint32, ok bool) {
 	return timerTag(key), true
 }
 
-// ReadTagged appends all entries that the tags stand for, in their order, and tells each tag how many these are. Keys are views, as values are.
+// ReadTagged appends the entries that match each tag, in order, and sets Found. Keys are views,
+// like the values of Read.
 func (b *Backend) ReadTagged(tags []statestore.Tag, found []statestore.Entry) []statestore.Entry {
 	first := len(found)
 	for i := range tags {
@@ -33,7 +35,7 @@ func (b *Backend) ReadTagged(tags []statestore.Tag, found []statestore.Entry) []
 		}
 		tag.Found = len(found) - before
 	}
-	b.seen = b.seen[:0] // so that a Write of them does not load them again
+	b.seen = b.seen[:0] // so that a Write of these entries does not prefetch them again
 	for i := first; i < min(len(found), first+maxSeen); i++ {
 		b.seen = append(b.seen, candidate{hash: found[i].Hash, group: found[i].Group, state: functions.DelayedState})
 	}
@@ -62,7 +64,7 @@ func (b *Backend) appendTagged(found []statestore.Entry, t *table, tag *statesto
 	return found
 }
 
-// readTimer fills an entry that has been made absent.
+// readTimer fills e, which the caller has reset to absent.
 func (b *Backend) readTimer(e *statestore.Entry) {
 	if t := b.withTimers(e.Group); t != nil {
 		if p := t.timer(e.Key); p != nil {
@@ -73,7 +75,6 @@ func (b *Backend) readTimer(e *statestore.Entry) {
 	}
 }
 
-// eachTimer is each for the timers of a table.
 func (t *table) eachTimer(yield func(statestore.Entry) bool) {
 	for _, ref := range t.timers.all {
 		p := t.timers.at(ref)
@@ -85,7 +86,7 @@ func (t *table) eachTimer(yield func(statestore.Entry) bool) {
 	}
 }
 
-// view is where the next view begins.
+// view returns the offset of the next view, after dropping an oversized buffer.
 func (b *Backend) view() int {
 	if len(b.views) > maxViewBytes {
 		b.views = nil
@@ -93,7 +94,7 @@ func (b *Backend) view() int {
 	return len(b.views)
 }
 
-// withTimers is the table of a group; nil when it never had a timer, or is another task's.
+// withTimers returns a group's table, or nil if it has no timers or is another task's.
 func (b *Backend) withTimers(group functions.KeyGroup) *table {
 	if at := int(group) - int(b.from); at >= 0 && at < len(b.tables) && b.tables[at] != nil && b.tables[at].timers != nil {
 		return b.tables[at]
@@ -114,7 +115,7 @@ func (b *Backend) warmTimers(entries []statestore.Entry) {
 	b.warmTags(tags[:n])
 }
 
-// warmTags fetches the buckets of a window of tags, and where their deletions would stand.
+// warmTags prefetches the buckets and deletion slots of a window of tags.
 func (b *Backend) warmTags(tags []statestore.Tag) {
 	var chains [window]chain
 	var cold [2 * window]*byte

@@ -13,23 +13,23 @@ import (
 const (
 	bucketBytes = 4
 	minBuckets  = minBlockBytes / bucketBytes
-	// chainNum/chainDen timers are in a bucket on average when their number is doubled: so buckets cost a timer 3 to 5 bytes.
+	// Buckets double at a mean chain length of chainNum/chainDen, and cost 3 to 5 bytes a timer.
 	chainNum, chainDen = 3, 2
-	// Timers are compacted when they take half of their slab in a task that has nothing to do, and a fourth in others: there more are about to
-	// go, and at a half each would be moved once in the mean, which was a thirteenth of the time that it takes to come.
+	// Timers are compacted when they fill 1/2 of the slab in an idle task, or 1/4 in a busy one,
+	// where more are about to fire. At 1/2, each moved once on average, which was 1/13 of its cost.
 	idleParts, busyParts = 2, 4
-	// usualBytes of a key or value are put together on the stack.
+	// usualBytes is the size of the stack buffer for unpacking a key or value.
 	usualBytes = 96
 )
 
-// timerSeed keeps keys from being chosen to collide. It is the process's, since a tag stays good when its key group is adopted.
+// timerSeed prevents hash flooding. It is per process, so that tags stay valid after Adopt.
 var timerSeed = maphash.MakeSeed()
 
 var errTimerExpires = errors.New("a delayed message has an expiry")
 
-// timers are the entries of a table that isTimer tells. There are often as many as keys, and they are small, so the index and head of other
-// entries would be most of them: apart they take 41 bytes and not 67 (BenchmarkDelayed of runtime/taskmanager). They stand in a slab of
-// their own (packed.go), chained in buckets. Delta, undo, large values and what is counted are the table's.
+// timers holds the entries that isTimer selects, in their own slab (packed.go) with chained
+// buckets. They are small and numerous, and this cuts them from 67 to 41 bytes (BenchmarkDelayed of
+// runtime/taskmanager). They share the table's delta, undo, large values and counts.
 type timers struct {
 	slab
 	buckets []uint32 // the first timer of each
@@ -43,10 +43,10 @@ func timerTag(key []byte) uint32 { return uint32(maphash.Bytes(timerSeed, key)) 
 
 func (x *timers) bucket(tag uint32) *uint32 { return &x.buckets[int(tag)&(len(x.buckets)-1)] }
 
-// link is where the reference to the timer behind p stands. Entries of a slab are aligned for it.
+// link returns the field of p that refers to the next timer. Slab entries are aligned for it.
 func link(p []byte) *uint32 { return (*uint32)(unsafe.Pointer((*[4]byte)(p[4:]))) }
 
-// find is the link to the timer of a key, or the empty one at the end of its bucket.
+// find returns the link to a key's timer, or the zero link at the end of its bucket.
 func (x *timers) find(key []byte, tag uint32) *uint32 {
 	to := x.bucket(tag)
 	for *to != 0 {
@@ -59,7 +59,6 @@ func (x *timers) find(key []byte, tag uint32) *uint32 {
 	return to
 }
 
-// timer is that of a key; nil when there is none.
 func (t *table) timer(key []byte) []byte {
 	if ref := *t.timers.find(key, timerTag(key)); ref != 0 {
 		return t.timers.at(ref)
@@ -67,7 +66,7 @@ func (t *table) timer(key []byte) []byte {
 	return nil
 }
 
-// timerChanged tells that the open epoch has a record of a timer.
+// timerChanged reports whether the open epoch has a record of a timer.
 func (t *table) timerChanged(key []byte) bool {
 	if t.timers == nil {
 		return false
@@ -95,7 +94,7 @@ func (t *table) writeTimer(e *statestore.Entry) error {
 	if *to == 0 {
 		return nil
 	}
-	var gone [4]byte // all that record knows of an entry
+	var gone [4]byte // record needs only the mark
 	setMark(gone[:], t.removeTimer(to, e))
 	if err := t.record(gone[:], e); err != nil {
 		return err
@@ -104,7 +103,6 @@ func (t *table) writeTimer(e *statestore.Entry) error {
 	return nil
 }
 
-// loadTimer applies an entry of a block.
 func (t *table) loadTimer(e *statestore.Entry) error {
 	if e.Present {
 		_, _, err := t.putTimer(e)
@@ -118,7 +116,7 @@ func (t *table) loadTimer(e *statestore.Entry) error {
 	return nil
 }
 
-// putTimer writes a present entry and returns where it stands, and whether it has overwritten a value of its size.
+// putTimer writes a present entry. It returns the stored form, and whether it was updated in place.
 func (t *table) putTimer(e *statestore.Entry) (p []byte, inPlace bool, err error) {
 	if e.Expires != 0 {
 		return nil, false, errTimerExpires
@@ -166,7 +164,6 @@ func (t *table) roomForTimer() error {
 	return nil
 }
 
-// rememberTimer is remember for the timer p.
 func (t *table) rememberTimer(e *statestore.Entry, p []byte) {
 	if !t.undo.lost && t.block != nil && markOf(p) < t.base {
 		var room [usualBytes]byte
@@ -175,7 +172,7 @@ func (t *table) rememberTimer(e *statestore.Entry, p []byte) {
 	}
 }
 
-// removeTimer takes out the timer of e that a link leads to, and returns its mark.
+// removeTimer removes e's timer, to which the link to refers, and returns its mark.
 func (t *table) removeTimer(to *uint32, e *statestore.Entry) (mark uint32) {
 	x, ref := t.timers, *to
 	p := x.at(ref)
@@ -214,7 +211,7 @@ func (x *timers) spread(a *arena) error {
 	return nil
 }
 
-// compact copies all timers into fresh chunks, and into fewer buckets if these do, when they take no more than one of so many parts of the slab.
+// compact copies the timers to new chunks, and shrinks the buckets, if they fill at most 1/parts.
 func (x *timers) compact(a *arena, parts int) error {
 	if x.bytes < minCompactBytes || (x.bytes-x.freeBytes)*parts > x.bytes {
 		return nil
@@ -234,7 +231,7 @@ func (x *timers) compact(a *arena, parts int) error {
 		if err != nil {
 			return err
 		}
-		q, to := x.at(moved), x.bucket(bucket) // whose number is as much of the tag as fewer buckets need
+		q, to := x.at(moved), x.bucket(bucket) // the old bucket number has all the tag bits that are needed
 		copy(q, p[:size])
 		*link(q), *to = *to, moved
 	}
@@ -253,7 +250,7 @@ func (x *timers) makeBuckets(a *arena, n int) error {
 	return nil
 }
 
-// all yields bucket and reference of every timer. Its link may be changed then.
+// all yields the bucket and reference of every timer. yield may change that timer's link.
 func (x *timers) all(yield func(bucket, ref uint32) bool) {
 	var chains [window]chain
 	for at := range x.buckets {
@@ -273,15 +270,15 @@ func (x *timers) all(yield func(bucket, ref uint32) bool) {
 	}
 }
 
-// chain is what is left of a bucket, from a link on.
+// chain is the remainder of a bucket, starting at a link.
 type chain struct {
 	of   *timers
 	link *uint32
 }
 
-// warmChains fetches all timers of a window of buckets, as look does: the first of each, then the second. It uses the chains up.
+// warmChains prefetches a window of buckets, one timer of each per round. It overwrites chains.
 func warmChains(chains []chain) {
-	const likelyBytes = 35 // to the end of a timer, whose own size is not known before it is fetched
+	const likelyBytes = 35 // a guess, as the size is unknown before the fetch
 	var refs [window]uint32
 	var cold [2 * window]*byte
 	for len(chains) > 0 {
@@ -289,7 +286,7 @@ func warmChains(chains []chain) {
 		for _, c := range chains {
 			ref := *c.link
 			chains[n].of, refs[n] = c.of, ref
-			if ref != 0 { // nothing more in here, so that it is no jump, which would be guessed wrongly
+			if ref != 0 { // keep this branch-free: a jump would be mispredicted
 				n++
 			}
 		}

@@ -15,14 +15,14 @@ import (
 	"github.com/weir-run/weir/statestore/memory"
 )
 
-// timer is the entry of a delayed message with a token in key group 0; without a value it deletes.
+// timer returns a delayed message with a token, in key group 0. A nil value makes it a delete.
 func timer(function uint16, address, token string, value []byte) statestore.Entry {
 	key := binary.LittleEndian.AppendUint32(nil, uint32(function)|uint32(len(address)|1<<15)<<16)
 	key = append(append(key, address...), token...)
 	return statestore.Entry{State: functions.DelayedState, Hash: functions.Hash(key), Key: key, Value: value, Present: value != nil}
 }
 
-// someTimer is one of so many, of all forms: on both sides of each bound of lengths, and with more tokens than there are molds.
+// someTimer picks from a set that spans every length limit, and has more tokens than molds.
 func someTimer(random *rand.Rand, of int) statestore.Entry {
 	i := random.IntN(of)
 	address := fmt.Sprintf("%0*d", []int{1, 16, 16, 16, 62, 63, 64, 300}[i%8], i)
@@ -41,7 +41,7 @@ func someTimer(random *rand.Rand, of int) statestore.Entry {
 	return timer(uint16(i%3), address, token, value)
 }
 
-// apply is the slow twin of loading blocks, and fails when one has a key twice.
+// apply is the reference implementation of loading blocks. It fails on a duplicate key.
 func apply(t *testing.T, to map[string]string, blocks []statestore.Block) {
 	t.Helper()
 	for _, block := range blocks {
@@ -58,7 +58,7 @@ func apply(t *testing.T, to map[string]string, blocks []statestore.Block) {
 	}
 }
 
-// holdsTimers checks all that a backend tells of its timers: walked, by key, by tag and counted.
+// holdsTimers checks a backend's timers by iteration, by key, by tag and by count.
 func holdsTimers(t *testing.T, b *memory.Backend, want map[string]string) {
 	t.Helper()
 	walked, byKey, byTag := map[string]string{}, map[string]string{}, map[string]string{}
@@ -68,7 +68,7 @@ func holdsTimers(t *testing.T, b *memory.Backend, want map[string]string) {
 	for key, value := range want {
 		entries = append(entries, statestore.Entry{State: functions.DelayedState, Hash: functions.Hash([]byte(key)), Key: []byte(key)})
 		if tag, _ := b.Tag([]byte(key)); len(value) < 8 {
-			byTag[key] = value // it has no time to be found by
+			byTag[key] = value // it has no due time to search by
 		} else {
 			tags = append(tags, statestore.Tag{Tag: tag, Due: int64(binary.LittleEndian.Uint64([]byte(value)))})
 		}
@@ -103,7 +103,7 @@ func TestTimersAgreeWithAMapWhileTheyGrowAndGo(t *testing.T) {
 	random, config := rand.New(rand.NewPCG(5, 6)), memory.Config{To: 1, Undo: true}
 	b := open(t, config)
 	want := map[string]string{}
-	for epoch, deletes := range []int{0, 10, 50, 100, 100, 100, 30, 0, 90, 100, 100, 10} { // per cent
+	for epoch, deletes := range []int{0, 10, 50, 100, 100, 100, 30, 0, 90, 100, 100, 10} { // percent
 		before := maps.Clone(want)
 		for range 100 {
 			entries := make([]statestore.Entry, 100)
@@ -123,7 +123,7 @@ func TestTimersAgreeWithAMapWhileTheyGrowAndGo(t *testing.T) {
 		if apply(t, after, sealed.Blocks); !maps.Equal(after, want) {
 			t.Fatalf("the block of epoch %d leaves %d timers, and not the %d that were written", epoch, len(after), len(want))
 		}
-		if epoch%4 == 2 { // no checkpoint has it
+		if epoch%4 == 2 { // this epoch is not committed
 			for _, block := range sealed.Undo() {
 				if err := b.Load(0, block.Bytes); err != nil {
 					t.Fatal(err)
@@ -149,7 +149,7 @@ func TestTimersAgreeWithAMapWhileTheyGrowAndGo(t *testing.T) {
 func TestATimerThatIsSetAgainHasOneRecordThoughTheDeltaWasRewritten(t *testing.T) {
 	b := open(t, memory.Config{To: 1})
 	write(t, b, timer(0, "gone", "t", []byte("12345678")), timer(0, "gone", "t", nil))
-	for i := range 100 { // of which each makes the record before it void
+	for i := range 100 { // each voids the previous record
 		write(t, b, timer(0, "busy", "t", make([]byte, 10_000+i)))
 	}
 	write(t, b, timer(0, "gone", "t", []byte("once more")), timer(0, "busy", "t", nil))
@@ -161,7 +161,7 @@ func TestATimerThatIsSetAgainHasOneRecordThoughTheDeltaWasRewritten(t *testing.T
 	}
 }
 
-// twinTimers delete two timers with the same tag. It takes some 80,000 tries to find them.
+// twinTimers returns deletes for two timers with the same tag, after about 80,000 tries.
 func twinTimers(b *memory.Backend) (twins []statestore.Entry, tag uint32) {
 	for i, seen := 0, map[uint32]int{}; ; i++ {
 		e := timer(0, fmt.Sprint(i), "t", nil)
@@ -184,7 +184,8 @@ func TestATagFindsAllTimersThatHaveItAndNoOthers(t *testing.T) {
 	write(t, b, set(twins[0]), set(twins[1]))
 	for ; ; twins = twins[1:] {
 		due := int64(binary.LittleEndian.Uint64([]byte("12345678")))
-		tags := []statestore.Tag{{Tag: tag, Due: due}, {Tag: tag ^ 1<<31, Due: due}, {Tag: tag, Due: due + 1}, {Tag: tag, Due: due + 1<<32}} // of one bucket
+		// All these tags are in one bucket.
+		tags := []statestore.Tag{{Tag: tag, Due: due}, {Tag: tag ^ 1<<31, Due: due}, {Tag: tag, Due: due + 1}, {Tag: tag, Due: due + 1<<32}}
 		found := b.ReadTagged(tags, nil)
 		if len(found) != len(twins) || tags[0].Found != len(twins) {
 			t.Fatalf("%d timers are found, and %d told of; want %d", len(found), tags[0].Found, len(twins))
@@ -248,7 +249,6 @@ func TestATimerWithAnExpiryIsRefused(t *testing.T) {
 	}
 }
 
-// manyTimers sets or deletes so many.
 func manyTimers(t *testing.T, b *memory.Backend, n int, value []byte) statestore.Sealed {
 	t.Helper()
 	for i := range n {

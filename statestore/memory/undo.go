@@ -10,40 +10,40 @@ import (
 )
 
 const (
-	// maxUndoChunk is where the chunks of an undo stop to grow: what is left of the last one is little then, beside the others.
+	// maxUndoChunk caps the growth of chunks, so that the last one wastes little.
 	maxUndoChunk = 256 << 10
-	// undoShare is which part of a backend's memory an undo may take, and leaves free: the rest is for state, which fails without room.
+	// An undo may take 1/undoShare of the limit, and leaves as much free for state to grow.
 	undoShare = 8
-	// askedMillis is for how long epochs have an undo after somebody has asked for what an entry was: as long as who looks at a job may pause.
+	// askedMillis is how long undo stays on after ReadSealed. It covers a reader's pauses.
 	askedMillis = 10_000
-	// maxSearched bounds what is looked through for one entry, while the task waits: a millisecond or two.
+	// maxSearched limits the search for one entry, which blocks the task, to 1 or 2 ms.
 	maxSearched = 16 << 20
-	// filterBits are a sixteenth of a whole chunk, and records of 30 bytes set a fifteenth of them.
+	// filterBits take 1/16 of a full chunk's size. Records of 30 bytes set 1/15 of them.
 	filterBits = maxUndoChunk / 2
 )
 
-// undo is what entries were before the epoch changed them, those of all tables in the order of the changes: a task that ends between
-// two checkpoints is taken back by it, and a read finds what is committed. An epoch has none when it changes too much, or nobody needs one.
+// undo logs the previous values of the entries that an epoch changes, for all tables, in order. It
+// lets a task roll back to its last checkpoint, and serves committed reads. An epoch has none if it
+// changes too much, or if none is needed.
 //
-// A record is the entry as the slab has it, so that most are copied as they are (BenchmarkTurn1M), but for
+// A record has the slab's layout, so most are plain copies (BenchmarkTurn1M). Key and value are
+// always inline, an entry that did not exist is flagged as absent, and the mark is replaced by:
 //
-//	0  2  key group, and
+//	0  2  key group
 //	2  2  upper half of the value's length
-//
-// in place of the mark, and with key and value in it wherever they are. An entry that was not there is flagged as absent.
 type undo struct {
-	chunks  [][]byte  // each as long as what it holds, but for the last
-	filters []*filter // by chunk; nil for one that is small, or was begun while nobody asked
-	written int       // of the last
-	bytes   int       // of all
-	always  bool      // also when nobody asks
-	until   int64     // unix ms: so long epochs have one because somebody has asked
-	asked   bool      // in this epoch, or it is one of these
-	lost    bool      // there is none of this epoch
+	chunks  [][]byte  // all but the last are cut to their used length
+	filters []*filter // by chunk; nil if it is small, or began while asked was false
+	written int       // bytes used in the last chunk
+	bytes   int       // size of all chunks
+	always  bool      // keep an undo even without readers
+	until   int64     // epochs keep an undo for readers until this time, in Unix ms
+	asked   bool      // a reader asked in this epoch, or recently before it
+	lost    bool      // this epoch has no undo
 }
 
-// filter has a bit set for the hash of each record of a chunk: a Bloom filter with one function. Without it a read of what a busy job has just changed looks
-// through megabytes, and the task waits four times as long (BenchmarkBefore).
+// filter is a Bloom filter of a chunk's records, with one hash function. Without it, reading a busy
+// job's recent change scans megabytes, and blocks the task 4 times as long (BenchmarkBefore).
 type filter [filterBits / 64]uint64
 
 func (f *filter) place(hash uint64) (word *uint64, bit uint64) {
@@ -52,10 +52,10 @@ func (f *filter) place(hash uint64) (word *uint64, bit uint64) {
 
 func newUndo(always bool) undo { return undo{always: always, lost: !always} }
 
-// remember notes the entry p, ahead of its first change in the epoch; p is nil when there is none of e's state and key. While a table
-// is loaded there is no epoch.
+// remember logs p before its first change in the epoch. p is nil if e's state and key are new. It
+// does nothing during a load, which belongs to no epoch.
 func (t *table) remember(e *statestore.Entry, p []byte) {
-	if !t.undo.lost { // apart, so that it is inlined
+	if !t.undo.lost { // note is separate so that this check is inlined
 		t.note(e, p)
 	}
 }
@@ -79,7 +79,7 @@ func (t *table) note(e *statestore.Entry, p []byte) {
 	t.noteValue(e, flagsOf(p)&flagExpires, expiresOf(p), t.value(p))
 }
 
-// noteValue makes the record of what e's state and key had.
+// noteValue logs a previous value of e's state and key.
 func (t *table) noteValue(e *statestore.Entry, flags uint16, expires int64, value []byte) {
 	size := entryBytes + len(e.Key) + len(value)
 	if expires != 0 {
@@ -102,7 +102,7 @@ func (t *table) noteValue(e *statestore.Entry, flags uint16, expires int64, valu
 	copy(to[size-len(value):], value)
 }
 
-// take returns room for the record of a key with this hash; nil when there is none.
+// take allocates a record for a key's hash. If it cannot, it drops the undo and returns nil.
 func (u *undo) take(a *arena, size int, hash uint64) []byte {
 	last := len(u.chunks) - 1
 	if last < 0 || u.written+size > len(u.chunks[last]) {
@@ -142,7 +142,7 @@ func (u *undo) free(a *arena) {
 	u.chunks, u.filters = nil, nil
 }
 
-// close cuts the last chunk to what it holds.
+// close cuts the last chunk to its used length.
 func (u *undo) close() {
 	if last := len(u.chunks) - 1; last >= 0 {
 		u.chunks[last] = u.chunks[last][:u.written]
@@ -150,7 +150,7 @@ func (u *undo) close() {
 	u.written = 0
 }
 
-// seal ends the epoch: the next one begins with an empty undo, or with none.
+// seal returns the epoch's undo, and starts an empty one if the next epoch needs it.
 func (u *undo) seal(now int64) undo {
 	u.close()
 	sealed := *u
@@ -158,13 +158,13 @@ func (u *undo) seal(now int64) undo {
 	return sealed
 }
 
-// ask has the epochs to come have an undo for a while, and the open one when nothing has changed in it yet.
+// ask turns undo on for the next epochs, and for the open one if it is still unchanged.
 func (u *undo) ask(now int64, unchanged bool) {
 	u.until, u.asked = now+askedMillis, true
 	u.lost = u.lost && !unchanged
 }
 
-// before gives an entry that the epoch has changed what it had until then; see statestore.Sealed.
+// before sets a changed entry to its value before the epoch; see statestore.Sealed.
 func (u *undo) before(e *statestore.Entry) bool {
 	if u.lost || u.bytes > maxSearched {
 		return false
@@ -186,7 +186,7 @@ func (u *undo) before(e *statestore.Entry) bool {
 	return false
 }
 
-// records yields those of a chunk, in the order of the changes.
+// records yields the records of chunk i in order.
 func (u *undo) records(i int) iter.Seq[record] {
 	return func(yield func(record) bool) {
 		chunk := u.chunks[i]
@@ -203,7 +203,7 @@ func (u *undo) records(i int) iter.Seq[record] {
 	}
 }
 
-// record is an entry as it was; see undo.
+// record is an entry's previous value; see undo.
 type record []byte
 
 func (r record) group() functions.KeyGroup {
@@ -222,7 +222,7 @@ func (r record) entry() statestore.Entry {
 	}
 }
 
-// blocks are the records as blocks of their key groups.
+// blocks encodes the records as one block per key group.
 func (u *undo) blocks() (blocks []statestore.Block) {
 	groups := map[functions.KeyGroup]*statestore.BlockWriter{}
 	for i := range u.chunks {

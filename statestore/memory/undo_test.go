@@ -8,10 +8,10 @@ import (
 	"github.com/weir-run/weir/statestore/memory"
 )
 
-// changedKeys are those of a busy epoch: their undo has 6 MB.
+// changedKeys simulates a busy epoch, with an undo of 6 MB.
 const changedKeys = 200_000
 
-// changed is an epoch that has changed each key from its number, while somebody was reading.
+// changed returns an epoch that changed every key from its number, with undo turned on by a read.
 func changed(t testing.TB) statestore.Sealed {
 	b := memory.New(memory.Config{})
 	var sealed statestore.Sealed
@@ -42,7 +42,7 @@ func TestWhatALargeEpochHasChangedIsFoundAsItWas(t *testing.T) {
 	}
 }
 
-// BenchmarkBefore is what a task waits for a read of committed state that has changed since.
+// BenchmarkBefore measures how long a committed read of changed state blocks a task.
 func BenchmarkBefore(b *testing.B) {
 	sealed := changed(b)
 	for i := 0; b.Loop(); i += 7919 {
