@@ -2,8 +2,8 @@ package redis
 
 import "github.com/weir-run/weir/statestore"
 
-// arguments gathers fields and values for commands. They share their memory, and go as pointers, which take none: one by one an entry took
-// three allocations on its way to Redis (scenario stores).
+// arguments collects a command's fields and values in one buffer, and passes them as pointers,
+// which need no allocation. Separately, each entry took 3 allocations (scenario stores).
 type arguments struct {
 	text []byte
 	ends []int // of each in text
@@ -19,7 +19,7 @@ func (a *arguments) addValue(e *statestore.Entry) {
 	a.ends = append(a.ends, len(a.text))
 }
 
-// take appends all that were added to args, and begins anew.
+// take appends the collected arguments to args, and resets a.
 func (a *arguments) take(args []any) []any {
 	text, each, from := string(a.text), make([]string, len(a.ends)), 0
 	for i, end := range a.ends {

@@ -12,10 +12,10 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// scanEntries is how many entries Each asks for at a time: more keep Redis from its other clients.
+// scanEntries is the page size of Each. Larger pages would block Redis's other clients.
 const scanEntries = 1000
 
-// Backend implements statestore.Backend. The contract gives no context: the Store's limits bound how long a call takes.
+// Backend implements statestore.Backend. Its calls have no context, so the Store's timeouts apply.
 type Backend struct {
 	store   *Store
 	from    functions.KeyGroup
@@ -23,17 +23,17 @@ type Backend struct {
 	cache   cache
 	seal    uint64 // number of the next Seal
 	dirty   []*item
-	delta   int64 // bytes of these
+	delta   int64 // bytes written in this epoch
 	missing []statestore.Entry
-	found   []*item // by the last look
+	found   []*item // the result of the last look
 	tags    []uint32
 	backlog *backlog
 	sweep   sweep
 	cached  atomic.Int64 // cache.bytes, for other goroutines
 
-	counting sync.Mutex // guards what follows while groups load at once; from then on that is the task's
+	counting sync.Mutex // guards what follows during concurrent loads; then only the task uses it
 	kept     map[uint16]statestore.Kept
-	largest  map[uint16]int // value that each state has had in this attempt
+	largest  map[uint16]int // the largest value size of each state in this attempt
 }
 
 func newBackend(s *Store, t Task) *Backend {
@@ -89,11 +89,11 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 	return nil
 }
 
-// loading is a block on its way to Redis.
+// loading is the progress of writing one block to Redis.
 type loading struct {
 	backend *Backend
 	group   *group
-	empty   bool // the group was, before this block
+	empty   bool // the group was empty before this block
 	writes  *writes
 	entries []statestore.Entry // of the next write
 	kept    map[uint16]statestore.Kept
@@ -113,7 +113,7 @@ func (l *loading) add(e *statestore.Entry) error {
 	return nil
 }
 
-// flush writes what was added, and counts it: what it takes the place of is looked up, since a block does not say.
+// flush writes the added entries and updates the counts, for which it reads the replaced values.
 func (l *loading) flush() error {
 	if len(l.entries) == 0 {
 		return nil
@@ -137,7 +137,7 @@ func (l *loading) flush() error {
 	return l.writes.flush(ctx)
 }
 
-// count adds an entry to the sums, or takes it away, if it is there.
+// count adds a present entry to the sums, or subtracts it.
 func count(kept map[uint16]statestore.Kept, e *statestore.Entry, sign int64) {
 	if e.Present {
 		sum := kept[e.State]
@@ -145,7 +145,7 @@ func count(kept map[uint16]statestore.Kept, e *statestore.Entry, sign int64) {
 	}
 }
 
-// Adopt does not take groups over: those of an attempt that has ended were emptied by Open.
+// Adopt returns false, because Open has emptied the key groups of earlier attempts.
 func (b *Backend) Adopt(functions.KeyGroup, statestore.Backend) bool { return false }
 
 // Read looks entries up; see statestore.Backend.
@@ -189,15 +189,15 @@ func (b *Backend) Crowds() bool {
 
 // Cached implements statestore.Remote.
 func (b *Backend) Cached(e *statestore.Entry) bool {
-	_, err := b.group(e.Group) // of another task: Read says so at once
+	_, err := b.group(e.Group) // another task's group makes Read fail at once
 	return err != nil || b.cache.whole[e.Group-b.from] || b.cache.find(e) != nil
 }
 
 // Largest implements statestore.Remote.
 func (b *Backend) Largest(state uint16) int { return b.largest[state] }
 
-// look has all entries in the cache, until it is trimmed, and returns them in their order, until the next look. The caller clears what
-// it gets: the cache alone keeps items.
+// look loads entries into the cache and returns their items in order, valid until the next trim or
+// look. The caller must clear the slice, so that only the cache retains items.
 func (b *Backend) look(entries []statestore.Entry) ([]*item, error) {
 	b.missing, b.found, b.tags = b.missing[:0], b.found[:0], b.tags[:0]
 	for i := range entries {
@@ -233,7 +233,7 @@ func (b *Backend) look(entries []statestore.Entry) ([]*item, error) {
 		if it != nil {
 			continue
 		}
-		if it = b.cache.findTagged(&fetched[0], b.tags[i]); it == nil { // else it is twice among them
+		if it = b.cache.findTagged(&fetched[0], b.tags[i]); it == nil { // else it is a duplicate
 			it = b.cache.add(&fetched[0])
 		}
 		b.found[i], fetched = it, fetched[1:]
@@ -242,7 +242,7 @@ func (b *Backend) look(entries []statestore.Entry) ([]*item, error) {
 	return b.found, nil
 }
 
-// Write applies changes; see statestore.Backend. It waits while too much of what is committed is not in Redis yet.
+// Write applies changes; see statestore.Backend. It blocks while the backlog for Redis is full.
 func (b *Backend) Write(entries []statestore.Entry) error {
 	for i := range entries {
 		if e := &entries[i]; len(e.Key) > statestore.MaxKeyBytes || len(e.Value) > statestore.MaxValueBytes {
@@ -251,12 +251,12 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 	}
 	budget := b.store.config.Budget
 	b.backlog.await(budget.Cache(min(backlogBytes, budget.Limit()/budgetPart)))
-	if len(b.dirty) == 0 && (len(entries) > 0 || len(b.sweep.gone) < maxGone) { // what is found goes to Redis with the changes of an epoch
+	if len(b.dirty) == 0 && (len(entries) > 0 || len(b.sweep.gone) < maxGone) { // deletes go with the epoch's changes
 		if err := b.reclaim(); err != nil {
 			return err
 		}
 	}
-	if len(b.dirty)+len(entries) == 0 { // or alone, since none may come
+	if len(b.dirty)+len(entries) == 0 { // or alone, because no change may follow
 		b.sendGone()
 	}
 	found, err := b.look(entries)
@@ -289,11 +289,11 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 	return nil
 }
 
-// Seal ends the epoch; see statestore.Backend. What it returns goes to Redis when it is committed.
+// Seal ends the epoch; see statestore.Backend. Its changes go to Redis after they are committed.
 func (b *Backend) Seal() statestore.Sealed {
 	sealed := statestore.Sealed{Release: func() {}} // the blocks are on the heap
 	defer func() {
-		if len(b.sweep.gone) == 0 { // nothing else has an item
+		if len(b.sweep.gone) == 0 { // no pointers to items remain
 			b.cache.pack()
 		}
 	}()
@@ -313,16 +313,16 @@ func (b *Backend) Seal() statestore.Sealed {
 	return sealed
 }
 
-// Changed looks into the cache, which has all that no checkpoint has; see statestore.Backend.
+// Changed checks the cache, which holds all uncommitted changes; see statestore.Backend.
 func (b *Backend) Changed(e *statestore.Entry) bool {
 	it := b.cache.find(e)
 	return it != nil && it.dirty
 }
 
-// ReadSealed does not tell: it would read from Redis, while the task waits.
+// ReadSealed returns false, because it would have to block the task on a read from Redis.
 func (b *Backend) ReadSealed(int64, []statestore.Entry) (known bool, err error) { return false, nil }
 
-// blocksOf encodes items as they are, one block per key group, in the order of these.
+// blocksOf encodes items as one block per key group, in key group order.
 func (b *Backend) blocksOf(items []*item) (blocks []statestore.Block) {
 	if len(items) == 0 {
 		return nil
@@ -343,7 +343,7 @@ func (b *Backend) blocksOf(items []*item) (blocks []statestore.Block) {
 	return blocks
 }
 
-// Each walks a key group; see statestore.Backend. What Redis does not have yet is taken from the cache.
+// Each walks a key group; see statestore.Backend. Changes not yet in Redis come from the cache.
 func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestore.Entry) bool) error {
 	g, err := b.group(group)
 	if err != nil {
@@ -373,7 +373,7 @@ func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestor
 	if err != nil {
 		return b.store.failure("walk state", err)
 	}
-	conn := server.Conn() // a cursor means something else to a replica that takes over, and to a server that was restarted
+	conn := server.Conn() // a cursor is invalid after a failover or restart
 	defer conn.Close()
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
 		var fields []string
@@ -400,7 +400,7 @@ func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestor
 	return g.check(mark[0], written)
 }
 
-// Stats counts entries that have expired. Bytes are of keys and values, wherever they are.
+// Stats includes expired entries. Bytes counts keys and values, cached or not.
 func (b *Backend) Stats() statestore.Stats {
 	s := statestore.Stats{DeltaBytes: b.delta}
 	for _, sum := range b.kept {
@@ -410,10 +410,10 @@ func (b *Backend) Stats() statestore.Stats {
 	return s
 }
 
-// State counts entries that have expired.
+// State includes expired entries.
 func (b *Backend) State(state uint16) statestore.Kept { return b.kept[state] }
 
-// Close frees the cache. Redis keeps what is there, for whoever reads it, until another attempt begins.
+// Close frees the cache. The state stays in Redis for other readers until the next attempt begins.
 func (b *Backend) Close() error {
 	b.cache, b.dirty, b.missing, b.found = newCache(0, 0, 0), nil, nil, nil
 	return nil

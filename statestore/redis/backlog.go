@@ -12,35 +12,35 @@ import (
 )
 
 const (
-	// pace is the shortest time between two rounds of writes: epochs of some milliseconds go to Redis together, and other
-	// clients see them that much later.
+	// pace is the minimum interval between rounds of writes. It batches short epochs, and delays
+	// their visibility to other clients.
 	pace = 50 * time.Millisecond
-	// backlogBytes is how much may be committed and not in Redis, before the task waits.
+	// backlogBytes limits committed changes that are not yet in Redis. Beyond it, the task blocks.
 	backlogBytes = 64 << 20
-	// lastLimit is how long an attempt that ends takes to write what is committed. Only other readers miss it: the next
-	// attempt begins from the checkpoint.
+	// lastLimit is the timeout for an attempt's final write. A failure affects only other readers,
+	// because the next attempt starts from the checkpoint.
 	lastLimit = 2 * time.Second
 )
 
-// backlog is what was sealed and is not in Redis yet. The task adds, the worker commits, Run takes.
+// backlog holds sealed epochs not yet in Redis. The task adds, the worker commits, and Run writes.
 type backlog struct {
 	committed chan struct{} // capacity 1
-	ended     chan struct{} // closed when Run has
+	ended     chan struct{} // closed when Run returns
 
-	mu     sync.Mutex    // guards what follows; a leaf
-	epochs []epoch       // by seal
-	bytes  int           // of those that are committed
+	mu     sync.Mutex    // guards what follows; no other lock is taken under it
+	epochs []epoch       // in seal order
+	bytes  int           // of the committed epochs
 	there  uint64        // the last seal that Redis has
-	last   uint64        // the last checkpoint that was told of
-	room   chan struct{} // closed, and made anew, when there is less
+	last   uint64        // the last checkpoint passed to commit
+	room   chan struct{} // closed and replaced when the backlog shrinks
 }
 
-// epoch is what one Seal returned, or what was found to have expired.
+// epoch is the result of one Seal, or a batch of deletes for expired entries.
 type epoch struct {
 	seal       uint64
 	blocks     []statestore.Block
 	committed  bool
-	checkpoint uint64 // that has it
+	checkpoint uint64 // that committed it
 }
 
 func newBacklog() *backlog {
@@ -53,14 +53,14 @@ func (l *backlog) add(seal uint64, blocks []statestore.Block) {
 	l.epochs = append(l.epochs, epoch{seal: seal, blocks: blocks})
 }
 
-// empty tells that Redis has all that was sealed.
+// empty reports whether all sealed epochs are in Redis.
 func (l *backlog) empty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.epochs) == 0
 }
 
-// commit notes the checkpoint of everything up to a seal; 0 is the same as before.
+// commit marks the epochs up to seal as committed. Checkpoint 0 means the previous one.
 func (l *backlog) commit(seal, checkpoint uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,7 +74,7 @@ func (l *backlog) commit(seal, checkpoint uint64) {
 	}
 	select {
 	case l.committed <- struct{}{}:
-	default: // Run will look
+	default: // Run is already signaled
 	}
 }
 
@@ -85,14 +85,14 @@ func (e *epoch) size() (n int) {
 	return n
 }
 
-// written is the last seal that Redis has, with all before it.
+// written returns the seal up to which all epochs are in Redis.
 func (l *backlog) written() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.there
 }
 
-// take is everything that is committed; it stays until done.
+// take returns the committed epochs. They stay in the backlog until done.
 func (l *backlog) take() []epoch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,7 +103,7 @@ func (l *backlog) take() []epoch {
 	return slices.Clone(l.epochs[:n])
 }
 
-// done forgets epochs that Redis has.
+// done removes epochs that have been written.
 func (l *backlog) done(epochs []epoch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,7 +116,7 @@ func (l *backlog) done(epochs []epoch) {
 	l.room = make(chan struct{})
 }
 
-// await returns when at most limit bytes are committed and not in Redis, or nothing will change that.
+// await blocks until at most limit committed bytes are pending, or Run has returned.
 func (l *backlog) await(limit int64) {
 	for {
 		l.mu.Lock()
@@ -133,7 +133,7 @@ func (l *backlog) await(limit int64) {
 	}
 }
 
-// Run writes to Redis what is committed, until ctx ends.
+// Run writes committed changes to Redis until ctx ends.
 func (b *Backend) Run(ctx context.Context) error {
 	defer close(b.backlog.ended)
 	rest := time.NewTimer(0)
@@ -156,7 +156,7 @@ func (b *Backend) Run(ctx context.Context) error {
 	}
 }
 
-// writeLast writes what is still committed when the attempt ends. That it fails changes nothing for the next one.
+// writeLast flushes the backlog when the attempt ends. A failure does not affect the next attempt.
 func (b *Backend) writeLast(ctx context.Context) error {
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), lastLimit)
 	defer stop()
@@ -166,7 +166,7 @@ func (b *Backend) writeLast(ctx context.Context) error {
 	return nil
 }
 
-// writeCommitted brings Redis to the last checkpoint. Each key group is written once, however many epochs there are.
+// writeCommitted brings Redis up to the last checkpoint. It merges each key group's epochs first.
 func (b *Backend) writeCommitted(ctx context.Context) error {
 	epochs := b.backlog.take()
 	if len(epochs) == 0 {
@@ -206,7 +206,7 @@ func (b *Backend) writeGroup(ctx context.Context, w *writes, group functions.Key
 		if err != nil {
 			return err
 		}
-		if w.full() { // and this one follows
+		if w.full() { // e goes into the next write
 			if err := w.write(ctx, g, 0); err != nil {
 				return err
 			}

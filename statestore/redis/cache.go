@@ -8,33 +8,33 @@ import (
 )
 
 const (
-	// inlineBytes of key and value stand in an item itself, which with them is one line of the processor's cache.
+	// inlineBytes of key and value fit in an item, which then fills one CPU cache line.
 	inlineBytes = 24
-	// itemBytes is what an item takes: itself, and its part of the index at its emptiest.
+	// itemBytes is the size of an item and its share of the index at the lowest load.
 	itemBytes = 96
-	// apartBytes is what one takes beside key and value when these are not in it: their slice, and rounding.
+	// apartBytes is the overhead of a separate key and value: a slice header and rounding.
 	apartBytes = 40
-	// chunkItems are made at a time: few for a job with little state, and the collector still sees thousands of objects for millions.
+	// chunkItems are allocated together, which suits a small job and still spares the GC.
 	chunkItems = 256
-	// trimSteps bounds how far one call looks for what can go: some times what one batch adds.
+	// trimSteps limits the scan of one trim, to several times what a batch adds.
 	trimSteps = 1024
-	// viewBytes is the memory that is taken at a time for copies of small values.
+	// viewBytes is the allocation size for copies of small values.
 	viewBytes = 4 << 10
 )
 
-// item is an entry as it is for this task, and also one that is absent.
+// item is a cached entry, or the knowledge that an entry is absent.
 type item struct {
-	apart    *[]byte // key and value; nil: they are in inline
+	apart    *[]byte // key and value, or nil if they are inline
 	expires  int64
-	seal     uint64 // that the last change belongs to; 0: it is as Redis has it
+	seal     uint64 // of the last change; 0 if unchanged since it was read from Redis
 	tag      uint32
 	group    functions.KeyGroup
 	state    uint16
 	keyBytes uint16
-	length   uint8 // of what is in inline
-	taken    bool  // it is an entry, and no gap
+	length   uint8 // bytes used in inline
+	taken    bool  // false for a free slot
 	present  bool
-	used     bool // since the hand has passed
+	used     bool // accessed since the clock hand passed
 	dirty    bool // changed in this epoch
 	inline   [inlineBytes]byte
 }
@@ -50,7 +50,7 @@ func (it *item) key() []byte { return it.bytes()[:it.keyBytes:it.keyBytes] }
 
 func (it *item) value() []byte { return it.bytes()[it.keyBytes:] }
 
-// entry has views that end with the next change of the cache.
+// entry returns an Entry whose slices are valid until the cache next changes.
 func (it *item) entry() statestore.Entry {
 	return statestore.Entry{Group: it.group, State: it.state, Key: it.key(), Value: it.value(), Present: it.present, Expires: it.expires}
 }
@@ -62,7 +62,7 @@ func (it *item) size() int64 {
 	return itemBytes
 }
 
-// hold makes an item that of an entry. The memory of its old value is used again, unless it is far too large.
+// hold stores an entry in the item. It reuses the old buffer, unless that is far too large.
 func (it *item) hold(e *statestore.Entry) {
 	it.expires, it.present, it.keyBytes = e.Expires, e.Present, uint16(len(e.Key))
 	size := len(e.Key) + len(e.Value)
@@ -78,23 +78,24 @@ func (it *item) hold(e *statestore.Entry) {
 	*it.apart = append(append((*it.apart)[:0], e.Key...), e.Value...)
 }
 
-// cache holds entries: those that were used last, and whatever Redis does not have yet. It is of the task's goroutine. Items stay where they
-// are until they are trimmed, or all are packed.
+// cache holds recently used entries, and all changes that are not yet in Redis. Only the task's
+// goroutine uses it. Items do not move until they are trimmed or packed.
 //
-// With a Go map of items that are objects of their own, map and collector took a third of the time of a job whose state is not all here: the scenario stores pays for it.
+// With a Go map of separate objects, the map and the GC took a third of the time of a job whose
+// state exceeds the cache (scenario stores).
 type cache struct {
 	chunks []*[chunkItems]item
-	gaps   []uint32 // numbers of items that are no entries
-	index  []uint64 // tag<<32 | number of an item plus one; linear probing, a power of two long and at most half full
+	gaps   []uint32 // numbers of free items
+	index  []uint64 // tag<<32 | item number + 1; linear probing, power-of-two size, at most half full
 	count  int
-	seed   maphash.Seed // keys come from outside
+	seed   maphash.Seed // random, because keys are untrusted
 	hand   uint32
 	views  []byte
 	bytes  int64
 	limit  int64
-	whole  []bool // of each key group: everything in it is here, so that what is not here is not there
+	whole  []bool // by key group: it is fully cached, so a miss means absent
 	from   functions.KeyGroup
-	sink   uint64 // keeps the loads of warm
+	sink   uint64 // keeps the compiler from removing the loads in warm
 }
 
 func newCache(limit int64, from, to functions.KeyGroup) cache {
@@ -126,7 +127,7 @@ func (c *cache) findTagged(e *statestore.Entry, tag uint32) *item {
 	return nil
 }
 
-// warm loads what is read to find entries, so that the processor waits for many at once.
+// warm touches the slots and items of tags, so that their cache misses overlap.
 func (c *cache) warm(tags []uint32) {
 	sum := c.sink
 	for _, tag := range tags {
@@ -140,7 +141,8 @@ func (c *cache) warm(tags []uint32) {
 	c.sink = sum
 }
 
-// view is the value of an item, which stays as it is until the item is set: the place of one that is trimmed is another's before that.
+// view returns an item's value, valid until the item is set. It copies an inline value, because
+// trim may free the item for reuse before then.
 func (c *cache) view(it *item) []byte {
 	value := it.value()
 	if it.apart == nil {
@@ -153,7 +155,7 @@ func (c *cache) view(it *item) []byte {
 	return value[:len(value):len(value)]
 }
 
-// add takes what Redis has of an entry that is not here. It counts as used, so that it is still here for the write that most reads are for.
+// add caches an entry from Redis. It is marked as used, because a write usually follows.
 func (c *cache) add(e *statestore.Entry) *item {
 	it := item{tag: c.tag(e), group: e.Group, state: e.State, taken: true, used: true}
 	it.hold(e)
@@ -161,7 +163,7 @@ func (c *cache) add(e *statestore.Entry) *item {
 	return c.place(&it)
 }
 
-// place puts an item into a gap.
+// place copies an item into a free slot.
 func (c *cache) place(it *item) *item {
 	if len(c.gaps) == 0 {
 		c.chunks = append(c.chunks, new([chunkItems]item))
@@ -194,7 +196,7 @@ func (c *cache) insert(slot uint64) {
 	c.index[at] = slot
 }
 
-// remove leaves a gap, and moves later slots of the item's run up, each no further than to where it belongs.
+// remove frees an item, and its index slot by backward-shift deletion.
 func (c *cache) remove(number uint32) {
 	it, mask := c.at(number), c.mask()
 	hole := it.tag & mask
@@ -211,7 +213,6 @@ func (c *cache) remove(number uint32) {
 	*it = item{}
 }
 
-// set changes an item.
 func (c *cache) set(it *item, e *statestore.Entry, seal uint64) {
 	before := it.size()
 	it.hold(e)
@@ -219,8 +220,8 @@ func (c *cache) set(it *item, e *statestore.Entry, seal uint64) {
 	c.bytes += it.size() - before
 }
 
-// trim lets entries go that Redis has: those that no call has used since the hand came by last. Changes up to a seal are there.
-// It goes further than a call can add: each entry is passed twice before it goes.
+// trim evicts with the CLOCK algorithm, but keeps changes after the seal there, which Redis lacks.
+// It scans more items than a call can add, because the hand passes each twice before evicting it.
 func (c *cache) trim(there uint64, added int) {
 	for steps := min(trimSteps+4*added, 2*c.count); c.bytes > c.limit && steps > 0; c.hand++ {
 		if int(c.hand) >= len(c.chunks)*chunkItems {
@@ -239,7 +240,7 @@ func (c *cache) trim(there uint64, added int) {
 	}
 }
 
-// pack gives back the memory of gaps when they are most of it: one large epoch has left them. No item stays where it was.
+// pack frees the unused slots if they are the majority, as after a large epoch. It moves all items.
 func (c *cache) pack() {
 	if len(c.gaps) <= c.count+chunkItems {
 		return
@@ -251,7 +252,6 @@ func (c *cache) pack() {
 	}
 }
 
-// all yields the entries.
 func (c *cache) all(yield func(*item) bool) {
 	for _, chunk := range c.chunks {
 		for i := range chunk {

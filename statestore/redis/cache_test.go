@@ -11,7 +11,7 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// What Redis does not have stays, through floods that leave gaps behind; and whatever is there is as it was set.
+// Unwritten changes survive floods of evictions, and every cached entry keeps its value.
 func TestTheCacheAgreesWithAMap(t *testing.T) {
 	const limit, flood = 50 * itemBytes, 8 * chunkItems
 	random, c := rand.New(rand.NewPCG(1, 2)), newCache(limit, 2, 4)
@@ -45,7 +45,7 @@ func TestTheCacheAgreesWithAMap(t *testing.T) {
 		if len(missing) > 0 || bytes != c.bytes || seal%2 == 1 && (bytes > limit || len(c.chunks) > 1) {
 			t.Fatalf("seal %d: %d are gone; %d bytes in %d chunks, counted as %d", seal, len(missing), bytes, len(c.chunks), c.bytes)
 		}
-		for range 2 * flood { // others take their places
+		for range 2 * flood { // new items reuse their slots
 			c.add(&statestore.Entry{Group: 2, State: 9, Key: fmt.Append(nil, random.Uint64()), Value: []byte("?")})
 			c.trim(seal, 1)
 		}

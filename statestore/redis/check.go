@@ -12,23 +12,23 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// ErrUnfit reports a Redis that is there and cannot hold state as it is set up: somebody has to change that.
+// ErrUnfit reports a reachable Redis that cannot hold state until an operator reconfigures it.
 var ErrUnfit = errors.New("this redis cannot hold state")
 
-// errReplica passes.
+// errReplica is a transient error.
 var errReplica = errors.New("the server is a replica; a failover is in progress")
 
 const (
 	// The oldest version that is tested.
 	leastMajor = 6
 	leastMinor = 2
-	// clusterSlots is how many every Redis Cluster has.
+	// clusterSlots is the number of hash slots in every Redis Cluster.
 	clusterSlots = "16384"
-	// serverKeys are enough to come to every server of a cluster that has a hundredth of the slots or more.
+	// serverKeys random keys are enough to hit every server with at least 1% of the slots.
 	serverKeys = 1000
 )
 
-// Check says whether Redis can hold state: ErrUnfit with what to do, or another error when it does not answer.
+// Check returns ErrUnfit, with a remedy, for an unsuitable Redis, or another error if it is down.
 func (s *Store) Check(ctx context.Context) error {
 	if err := s.look(ctx); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (s *Store) Check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for server, key := range servers { // each has users of its own
+	for server, key := range servers { // each server has its own ACL
 		if err := s.tryRights(ctx, server, key); err != nil {
 			return s.failure("check read and write access", err)
 		}
@@ -49,7 +49,7 @@ func (s *Store) Check(ctx context.Context) error {
 // it writes nothing.
 func (s *Store) Probe(ctx context.Context) error { return s.look(ctx) }
 
-// look asks every server that holds state for its settings, and says whether they fit.
+// look checks the settings of every server that holds state.
 func (s *Store) look(ctx context.Context) error {
 	if cluster, ok := s.client.(*redis.ClusterClient); ok {
 		if err := s.lookForSlots(ctx, cluster); err != nil {
@@ -68,9 +68,9 @@ func (s *Store) look(ctx context.Context) error {
 	return nil
 }
 
-// lookForSlots says whether all slots of a cluster have a server, and has the client learn which.
+// lookForSlots checks that every slot has a server, and refreshes the client's slot map.
 func (s *Store) lookForSlots(ctx context.Context, cluster *redis.ClusterClient) error {
-	// It begins by reading who has which slots; nothing else does so at once.
+	// ForEachMaster is the only call that reloads the slot map synchronously.
 	read := cluster.ForEachMaster(ctx, func(context.Context, *redis.Client) error { return nil })
 	text, err := cluster.ClusterInfo(ctx).Result()
 	if err != nil {
@@ -83,7 +83,7 @@ func (s *Store) lookForSlots(ctx context.Context, cluster *redis.ClusterClient) 
 	return read
 }
 
-// servers are those that hold state, each with a key for it.
+// servers returns the servers that hold state, each with a key that it owns.
 func (s *Store) servers(ctx context.Context) (map[*redis.Client]string, error) {
 	found := map[*redis.Client]string{}
 	for range serverKeys {
@@ -139,7 +139,7 @@ func parseInfo(text string) map[string]string {
 	return info
 }
 
-// unfit names what is wrong with a server, and the remedy.
+// unfit returns a server's problem and its remedy, or "" if there is none.
 func unfit(info map[string]string, cluster bool) string {
 	major, rest, _ := strings.Cut(info["redis_version"], ".")
 	minor, _, _ := strings.Cut(rest, ".")
@@ -164,7 +164,7 @@ func unfit(info map[string]string, cluster bool) string {
 	return ""
 }
 
-// tryRights does once, on a key of its own, all that a backend does.
+// tryRights runs every command that a backend uses, on a scratch key.
 func (s *Store) tryRights(ctx context.Context, server *redis.Client, key string) error {
 	pipe := server.Pipeline()
 	pipe.Eval(ctx, beginScript, []string{key}, 1)
@@ -179,13 +179,13 @@ func (s *Store) tryRights(ctx context.Context, server *redis.Client, key string)
 	return err
 }
 
-// explained adds the remedy to errors that only a person can end.
+// explained adds a remedy to errors that need an operator.
 func explained(err error) error {
 	const rights = "the user lacks a permission: ACL SETUSER name on >password ~weir:* +@hash +@scripting +unlink +exists +info +ping, and in a cluster +asking +cluster|info +cluster|slots +cluster|shards; " +
 		"on a Sentinel, only +sentinel|get-master-addr-by-name"
 	remedies := []struct {
 		says, remedy string
-		passes       bool // it may, while an attempt waits
+		passes       bool // the error may clear while an attempt waits
 	}{
 		{"NOPERM", rights, false},
 		{"user executing the script can't", rights, false},

@@ -17,23 +17,22 @@ import (
 )
 
 const (
-	// answerLimit is how long Redis may take for one answer. A task that waits for its state does nothing else, so this is only
-	// what tells a server that hangs from one that saves its data to a slow disk.
+	// answerLimit is the response timeout. A waiting task can do nothing else, so it only needs to
+	// tell a hung server from one that is saving to a slow disk.
 	answerLimit = 5 * time.Second
-	// dialLimit is for a host that is gone.
+	// dialLimit detects an unreachable host.
 	dialLimit = 3 * time.Second
-	// askLimit is for one Sentinel, which has nothing else to do. Others are asked behind it.
+	// askLimit is the timeout for one Sentinel, which is lightly loaded. Then the next is tried.
 	askLimit = time.Second
-	// connectionLimit is how long a connection is used. One to a server that is no master any more, or is gone without a word, looks
-	// like any other.
+	// connectionLimit is a connection's lifetime, as one to a demoted or dead server looks fine.
 	connectionLimit = 10 * time.Second
 )
 
-// connect makes a client of one server, of the one that Sentinels name, or of a cluster.
+// connect creates a client for a single server, a Sentinel-managed master, or a cluster.
 func connect(cfg *Config) (redis.UniversalClient, error) {
 	options := &redis.UniversalOptions{
 		Addrs: cfg.Addresses, DialTimeout: dialLimit, ReadTimeout: answerLimit, WriteTimeout: answerLimit, ContextTimeoutEnabled: true,
-		MaxRetries:      1, // a connection that Redis has closed is found out by its next use
+		MaxRetries:      1, // a closed connection is detected only by its next use
 		ConnMaxLifetime: connectionLimit,
 		DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}
@@ -51,7 +50,7 @@ func connect(cfg *Config) (redis.UniversalClient, error) {
 		if err != nil {
 			return nil, err
 		}
-		options.TLSConfig = files.Client() // says to a cluster which of its ports are meant
+		options.TLSConfig = files.Client() // makes a cluster client use the TLS ports
 		dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			return (&tls.Dialer{Config: files.Client()}).DialContext(ctx, network, address)
 		}
@@ -67,16 +66,16 @@ func connect(cfg *Config) (redis.UniversalClient, error) {
 	return redis.NewClient(options.Simple()), nil
 }
 
-// sentinels know where the master is. They may be wrong, during a failover and behind a cut network: the marks tell.
+// sentinels locate the master. The marks detect wrong answers during a failover or partition.
 type sentinels struct {
 	addresses []string
 	master    string
-	options   redis.Options // by which they are reached, as Redis is
+	options   redis.Options // the same as for Redis
 	connect   func(ctx context.Context, network, address string) (net.Conn, error)
-	first     atomic.Int64 // the one that is asked first: it has answered last
+	first     atomic.Int64 // the Sentinel to ask first: the last that responded
 }
 
-// dial connects to the master of the moment.
+// dial connects to the current master.
 func (s *sentinels) dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	var errs []error
 	unfit := 0
@@ -92,13 +91,13 @@ func (s *sentinels) dial(ctx context.Context, network, _ string) (net.Conn, erro
 			unfit++
 		}
 	}
-	if unfit < len(errs) { // another one may know better when it is back
+	if unfit < len(errs) { // drop ErrUnfit: another Sentinel may succeed once it is back
 		return nil, errors.New(errors.Join(errs...).Error())
 	}
 	return nil, errors.Join(errs...)
 }
 
-// check refuses a connection to a replica. Whoever has named it may not have seen a failover, and is not asked first again.
+// check rejects a replica. Its Sentinel may have missed a failover, so another is asked first.
 func (s *sentinels) check(ctx context.Context, connection *redis.Conn) error {
 	text, err := connection.Info(ctx).Result()
 	if err == nil && parseInfo(text)["role"] == "slave" {
@@ -108,7 +107,7 @@ func (s *sentinels) check(ctx context.Context, connection *redis.Conn) error {
 	return err
 }
 
-// ask asks one Sentinel. It is told the user of Redis only when it wants one: most have none, and refuse any.
+// ask queries one Sentinel. It sends credentials only if required, as most would reject them.
 func (s *sentinels) ask(ctx context.Context, address string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
@@ -133,6 +132,6 @@ func (s *sentinels) ask(ctx context.Context, address string) (string, error) {
 
 func masterOf(ctx context.Context, options *redis.Options, master string) ([]string, error) {
 	client := redis.NewSentinelClient(options)
-	defer client.Close() // the answer is here, or an error
+	defer client.Close() // the result is already known
 	return client.GetMasterAddrByName(ctx, master).Result()
 }

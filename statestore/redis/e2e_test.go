@@ -37,7 +37,7 @@ func TestTheBackendMeetsTheContractOnARealRedis(t *testing.T) {
 	conforms(t, redis.Config{Addresses: []string{startReal(t).Address}})
 }
 
-// documented are the rights that docs/storage.md#state-backends names, and ofCluster those that a cluster takes too.
+// documented is the ACL from docs/storage.md#state-backends. ofCluster is what a cluster adds.
 const (
 	documented = "~weir:* +@hash +@scripting +unlink +exists +info +ping"
 	ofCluster  = " +asking +cluster|info +cluster|slots +cluster|shards"
@@ -102,7 +102,7 @@ func TestEveryServerOfAClusterHasToFit(t *testing.T) {
 	refused("lacks a permission")
 	order(t, last, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
 	refused("redis " + last.Address + ": this redis cannot hold state: its maxmemory-policy is allkeys-lru")
-	for _, server := range c.Servers { // none hears of it from another
+	for _, server := range c.Servers { // the change does not propagate
 		order(t, server, "CLUSTER", "DELSLOTS", "7")
 	}
 	refused("only 16383 of the cluster's 16384 slots have a server")
@@ -131,7 +131,7 @@ func TestServersThatAreSomethingElseAreRefused(t *testing.T) {
 	}
 }
 
-// A cursor of one process leads another past some entries.
+// A cursor from one server process would skip entries in another.
 func TestAWalkDoesNotGoOnBehindARestart(t *testing.T) {
 	server := startReal(t)
 	b := open(t, newStore(t, server.Address, 1), "job", 1)
@@ -166,7 +166,7 @@ func TestAWalkDoesNotGoOnBehindARestart(t *testing.T) {
 	}
 }
 
-// A server of a cluster names two ports of each, one of them for TLS.
+// A cluster reports two ports for each server, one of them for TLS.
 func TestAClusterIsReachedOverTLS(t *testing.T) {
 	authority, err := kafkabroker.NewAuthority("authority")
 	if err != nil {

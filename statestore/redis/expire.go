@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// sweepPause is the shortest time between two looks for what has expired, in ms of the task's clock: each is a round trip of a
-	// millisecond or less, for which the task waits. Ten million entries take a quarter of an hour.
+	// sweepPause is the minimum interval between expiry scans, in ms of the task's clock. Each
+	// blocks the task for a round trip of up to 1 ms. 10 million entries take about 15 minutes.
 	sweepPause = 100
-	// sweepEntries and sweepBytes bound one look, since Redis does nothing else meanwhile.
+	// sweepEntries and sweepBytes limit one scan, which blocks Redis.
 	sweepEntries = 1000
 	sweepBytes   = 1 << 20
-	// maxGone is how many that were found may wait for Redis to get the epochs before them, while a task writes nothing.
+	// maxGone limits the expired entries that an idle task queues behind unwritten epochs.
 	maxGone = 100_000
 )
 
-// sweepScript finds entries of a key group that have expired: KEYS its hash, ARGV the cursor, about how many entries to look at, and
-// the time. It returns the mark, the next cursor, and the fields and sizes of values.
+// sweepScript finds a key group's expired entries. KEYS is the hash. ARGV is the cursor, the scan
+// count and the time. It returns the mark, the next cursor, and each entry's field and value size.
 const sweepScript = `
 local page = redis.call('HSCAN', KEYS[1], ARGV[1], 'COUNT', ARGV[2])
 local found = {redis.call('HGET', KEYS[1], 'mark') or 'no mark', page[1]}
@@ -39,17 +39,17 @@ for i = 1, #page[2], 2 do
 end
 return found`
 
-// sweep is the way round all key groups in search of what has expired.
+// sweep is the position of the expiry scan, which cycles through the key groups.
 type sweep struct {
-	now    int64 // that the last Read has told
-	due    int64 // when it looks again
-	next   int   // the key group, by its place among the task's
+	now    int64 // the time passed to the last Read
+	due    int64 // the time of the next scan
+	next   int   // index into Backend.groups
 	cursor string
-	gone   []*item // found, and deleted from Redis with the next epoch, or by sendGone
+	gone   []*item // expired items, to delete with the next epoch or by sendGone
 }
 
-// reclaim looks at some entries of one key group and takes away those that have expired, ahead of an epoch's first change. They are absent
-// for everybody already, so that they are in no delta.
+// reclaim scans part of one key group for expired entries, before an epoch's first change. Every
+// reader already treats them as absent, so their removal is in no delta.
 func (b *Backend) reclaim() error {
 	s := &b.sweep
 	if s.now < s.due && s.now >= s.due-sweepPause-statestore.LookBack { // else the clock was ahead
@@ -96,8 +96,8 @@ func (b *Backend) sweepGroup(g *group) error {
 	return nil
 }
 
-// expire takes an entry away that Redis has and that has expired, unless the task has changed it since. Redis has all changes up to the
-// seal there, and those of every entry that is not in the cache.
+// expire removes an entry that has expired in Redis, unless the task has changed it since. Redis is
+// current up to the seal there, and for all entries that are not cached.
 func (b *Backend) expire(e *statestore.Entry, bytes int64, there uint64) {
 	it := b.cache.find(e)
 	if it == nil {
@@ -111,7 +111,8 @@ func (b *Backend) expire(e *statestore.Entry, bytes int64, there uint64) {
 	b.kept[e.State] = statestore.Kept{Keys: sum.Keys - 1, Bytes: sum.Bytes - int64(len(e.Key)) - bytes}
 }
 
-// sendGone has what was found deleted under a seal of its own, which needs no checkpoint: it is absent in all of them. Nothing has changed since the last Seal.
+// sendGone deletes the expired entries under their own seal, which needs no checkpoint, because
+// they are absent in all. Call it only if nothing has changed since the last Seal.
 func (b *Backend) sendGone() {
 	if len(b.sweep.gone) == 0 || !b.backlog.empty() {
 		return
@@ -121,7 +122,7 @@ func (b *Backend) sendGone() {
 	b.seal++
 }
 
-// takeGone is what was found, as blocks that delete it, without what was written again in the same epoch.
+// takeGone returns blocks that delete the expired entries, except those rewritten in this epoch.
 func (b *Backend) takeGone() []statestore.Block {
 	s := &b.sweep
 	blocks := b.blocksOf(slices.DeleteFunc(s.gone, func(it *item) bool { return it.dirty }))

@@ -2,7 +2,7 @@ package redis
 
 import "github.com/redis/go-redis/v9"
 
-// Watch has a hook see what is sent.
+// Watch adds a hook to the client.
 func (s *Store) Watch(hook redis.Hook) { s.client.AddHook(hook) }
 
 // Settle returns when Redis has all that is committed, or Run has ended.

@@ -56,7 +56,7 @@ func TestTheBackendMeetsTheContractOnACluster(t *testing.T) {
 	conformsOnce(t, redis.Config{Addresses: []string{"127.0.0.1:1", c.Servers[1].Address}, Cluster: true, CacheBytes: hardlyAny})
 }
 
-// loses has the master die that holds an entry, before its replica has heard of that, and come back when the replica has taken over.
+// loses kills an entry's master before the write is replicated, and restarts it after the failover.
 func loses(t *testing.T, cfg redis.Config, master *redisserver.Server, e statestore.Entry, replaced, settle func(context.Context) error) {
 	cfg.CacheBytes = 1
 	s := newStoreOf(t, cfg)

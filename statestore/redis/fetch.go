@@ -18,7 +18,7 @@ type request struct {
 	cmd     *redis.SliceCmd
 }
 
-// byGroup is key group<<32 | index of each entry, in order: entries themselves are ten times as much to move.
+// byGroup returns key group<<32 | index for each entry, sorted. Whole entries are 10 times larger.
 func byGroup(entries []statestore.Entry) []uint64 {
 	places := make([]uint64, len(entries))
 	for i := range entries {
@@ -35,7 +35,7 @@ func (b *Backend) fetch(entries []statestore.Entry) error {
 	for _, place := range places {
 		names.addField(&entries[uint32(place)])
 	}
-	const head = 3 // arguments of a command ahead of its fields
+	const head = 3 // arguments before the fields
 	ctx, pipe := context.Background(), b.store.client.Pipeline()
 	most := min(len(entries), len(b.groups))
 	requests, args, fields := make([]request, 0, most), make([]any, 0, head*most+len(entries)), names.take(make([]any, 0, len(entries)))

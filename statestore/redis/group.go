@@ -12,20 +12,20 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// markField is the field of a key group's hash that says who has written it. No entry has it: theirs begin with a digit.
+// markField holds a key group's version mark. The fields of entries all start with a digit.
 const markField = "mark"
 
-// expiresMark stands before values that expire, and before those that begin like that.
+// expiresMark prefixes values that expire, and values that themselves start with it.
 const expiresMark = "\x00ttl"
 
-// done is what the scripts return when there was nothing against them. Otherwise it is what they found.
+// The scripts return done on success, and otherwise the mark that they found.
 const (
 	done   = "done"
 	noMark = "no mark"
 )
 
-// beginScript empties a key group for an attempt: KEYS its hash, ARGV the attempt. Not for an attempt that is older than what is
-// there, nor once it has written: the script may come late, and twice.
+// beginScript empties a key group for an attempt. KEYS is the hash, and ARGV the attempt. It may
+// arrive late or twice, so it refuses an older attempt, and one that has already written.
 const beginScript = `
 local mark = redis.call('HGET', KEYS[1], 'mark')
 if mark then
@@ -39,9 +39,10 @@ redis.call('UNLINK', KEYS[1])
 redis.call('HSET', KEYS[1], 'mark', ARGV[1] .. '/0/0')
 return 'done'`
 
-// writeScript changes a key group, all or nothing: KEYS its hash, ARGV the attempt, the number of this write, the checkpoint, how many
-// entries are put, these as fields and values, and the fields to delete. A write that was made already is made no second time,
-// and one whose predecessor is missing is not made. Redis takes some thousand arguments of one command from Lua.
+// writeScript changes a key group atomically. KEYS is the hash. ARGV is the attempt, the write's
+// sequence number, the checkpoint, the number of puts, their fields and values, and the fields to
+// delete. It ignores a duplicate write and refuses one after a gap. It works in batches, because
+// Lua can pass only a few thousand arguments to a command.
 const writeScript = `
 local mark = redis.call('HGET', KEYS[1], 'mark') or 'no mark'
 local attempt, writes = string.match(mark, '^(%d+)/(%d+)/')
@@ -59,14 +60,14 @@ return 'done'`
 type group struct {
 	key     string
 	attempt uint64
-	sent    uint64        // writes; of who writes: the loader of this group, then Run
+	sent    uint64        // writes sent; used by the group's loader, then by Run
 	written atomic.Uint64 // writes that Redis has confirmed
-	expires bool          // some of its entries may; of the loader, then the task
+	expires bool          // some entries may expire; used by the loader, then by the task
 }
 
 func keyOf(job string, group int) string { return fmt.Sprintf("weir:{%s/%d}", job, group) }
 
-// check holds a mark that came with values against what Redis has confirmed before they were asked for.
+// check validates the mark of a read against the writes that were confirmed before it was sent.
 func (g *group) check(mark any, written uint64) error {
 	text, _ := mark.(string)
 	attempt, rest, _ := strings.Cut(text, "/")
@@ -78,7 +79,7 @@ func (g *group) check(mark any, written uint64) error {
 	return nil
 }
 
-// refused is the error of a mark that is not this attempt's last.
+// refused returns the error for an unexpected mark.
 func (g *group) refused(mark string) error {
 	if mark == "" || mark == noMark {
 		return fmt.Errorf("%s has no version mark: Redis lost data, or another client wrote the key and it must be removed", g.key)
@@ -92,7 +93,7 @@ func appendField(b []byte, e *statestore.Entry) []byte {
 	return append(append(strconv.AppendUint(b, uint64(e.State), 10), ':'), e.Key...)
 }
 
-// parseField sets what the name of a field says of an entry.
+// parseField sets an entry's State, Key and Hash from its field name.
 func parseField(field string, e *statestore.Entry) error {
 	state, key, ok := strings.Cut(field, ":")
 	n, err := strconv.ParseUint(state, 10, 16)
@@ -104,7 +105,7 @@ func parseField(field string, e *statestore.Entry) error {
 	return nil
 }
 
-// appendValue appends the value of an entry as Redis has it.
+// appendValue appends an entry's value in its Redis encoding.
 func appendValue(b []byte, e *statestore.Entry) []byte {
 	if e.Expires != 0 || bytes.HasPrefix(e.Value, []byte(expiresMark)) {
 		b = binary.LittleEndian.AppendUint64(append(b, expiresMark...), uint64(e.Expires))
@@ -112,7 +113,7 @@ func appendValue(b []byte, e *statestore.Entry) []byte {
 	return append(b, e.Value...)
 }
 
-// parseValue sets what a value says of an entry; nil is one that is not there.
+// parseValue decodes a Redis value into e. nil means absent.
 func parseValue(value any, e *statestore.Entry) {
 	text, ok := value.(string)
 	e.Present, e.Value, e.Expires = ok, []byte(text), 0

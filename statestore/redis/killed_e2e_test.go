@@ -18,7 +18,7 @@ import (
 
 const endless = "while true do end "
 
-// stalling has the scripts of a pipeline hang at their beginning: as they are, they end before anybody could kill them.
+// stalling makes a pipeline's scripts hang at the start, so that they can be killed.
 type stalling struct{}
 
 func (stalling) DialHook(next client.DialHook) client.DialHook          { return next }
@@ -34,7 +34,7 @@ func (stalling) ProcessPipelineHook(next client.ProcessPipelineHook) client.Proc
 	}
 }
 
-// aboutToWrite is a backend that has loaded ann as 1, and has a checkpoint with ann as 2 that Redis lacks until it runs.
+// aboutToWrite returns a backend that has loaded ann=1, and committed ann=2 but not yet written it.
 func aboutToWrite(t *testing.T) (*redisserver.Server, *redis.Store, *redis.Backend) {
 	t.Helper()
 	server := startReal(t, "--lua-time-limit", "10")
@@ -60,7 +60,7 @@ func awaitBusy(t *testing.T, server *redisserver.Server) {
 	}
 }
 
-// goesOn wants the write that has failed to have changed nothing, and the next attempt to make it.
+// goesOn checks that the failed write changed nothing, and that the next attempt makes it.
 func goesOn(t *testing.T, server *redisserver.Server) {
 	t.Helper()
 	ann := statestoretest.Entry(1, "ann", "2")

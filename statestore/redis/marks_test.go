@@ -16,7 +16,7 @@ import (
 	"github.com/weir-run/weir/statestore/statestoretest"
 )
 
-// commit writes entries, and has a checkpoint that holds them.
+// commit writes entries and commits them in a checkpoint.
 func commit(t *testing.T, b running, checkpoint uint64, entries ...statestore.Entry) {
 	t.Helper()
 	if err := b.Write(entries); err != nil {
@@ -31,7 +31,7 @@ func read(b running, key string) (string, error) {
 	return string(e[0].Value), err
 }
 
-// keyOf is where an entry is in Redis.
+// keyOf returns the Redis key of an entry's key group.
 func keyOf(job string, e statestore.Entry) string {
 	return "weir:{" + job + "/" + string(rune('0'+e.Group)) + "}"
 }
@@ -105,12 +105,12 @@ func TestStateThatRedisHasLostIsNotServed(t *testing.T) {
 	ann := statestoretest.Entry(1, "ann", "3")
 	commit(t, b, 2, ann)
 	b.stop()
-	for range 2 { // out of the cache, and then out of Redis
+	for range 2 { // from the cache, then from Redis
 		if got, err := read(b, "ann"); got != "3" || err != nil {
 			t.Fatalf("read %q, error %v", got, err)
 		}
 	}
-	m.HSet(keyOf("job", ann), "mark", "1/0/0") // a replica took over that had not heard of the write
+	m.HSet(keyOf("job", ann), "mark", "1/0/0") // a replica that missed the write took over
 	if got, err := read(b, "ann"); err == nil {
 		t.Errorf("behind a lost write %q is served", got)
 	}
@@ -120,7 +120,7 @@ func TestStateThatRedisHasLostIsNotServed(t *testing.T) {
 	}
 }
 
-// forgetful passes bytes on to a server, and breaks the connection off in place of an answer whenever lose is set.
+// forgetful is a proxy that closes the connection instead of responding while lose is set.
 func forgetful(t *testing.T, to string, lose *atomic.Bool) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -224,7 +224,8 @@ func TestAWriteWhoseScriptIsNotRunSaysWhy(t *testing.T) {
 		"BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.":     "another client's script is blocking the server: redis-cli SCRIPT KILL",
 		"READONLY You can't write against a read only replica. script: 694a5fe1, on @user_script:9.": "read-only replica",
 		"CLUSTERDOWN Hash slot not served": "redis-cli --cluster check",
-		"ERR Error running script: @user_script:9: -READONLY You can't write against a read only replica.": "read-only replica", // 6.2
+		// The next one is from Redis 6.2.
+		"ERR Error running script: @user_script:9: -READONLY You can't write against a read only replica.": "read-only replica",
 	} {
 		m := startMini(t, fits)
 		b, err := newStore(t, m.Addr(), 0).Open(t.Context(), redis.Task{Job: "job", Attempt: 1, To: statestoretest.Groups})

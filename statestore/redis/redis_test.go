@@ -17,10 +17,10 @@ import (
 	"github.com/weir-run/weir/statestore/statestoretest"
 )
 
-// fits is what a server says of itself that can hold state.
+// fits is the INFO response of a suitable server.
 const fits = "redis_version:7.0.15\r\nredis_mode:standalone\r\nrole:master\r\nmaxmemory_policy:noeviction\r\n"
 
-// startMini starts a Redis in this process, which says what info holds.
+// startMini starts an in-process Redis that responds to INFO with info.
 func startMini(t *testing.T, info string) *miniredis.Miniredis {
 	m := miniredis.RunT(t)
 	m.Server().SetPreHook(func(c *server.Peer, command string, _ ...string) bool {
@@ -33,7 +33,6 @@ func startMini(t *testing.T, info string) *miniredis.Miniredis {
 	return m
 }
 
-// newStore makes a Store for one server.
 func newStore(t *testing.T, address string, cache int64) *redis.Store {
 	t.Helper()
 	return newStoreOf(t, redis.Config{Addresses: []string{address}, CacheBytes: cache})
@@ -56,13 +55,13 @@ func newStoreOf(t *testing.T, cfg redis.Config) *redis.Store {
 
 var jobs atomic.Int64
 
-// running is a backend whose Run does, until it is closed.
+// running is a backend whose Run is active until Close.
 type running struct {
 	*redis.Backend
 	end func()
 }
 
-// stop ends Run when Redis has what is committed: an attempt that ends sooner has little time for that.
+// stop drains the backlog before it ends Run, whose final write has a short timeout.
 func (r running) stop() {
 	r.Settle()
 	r.end()
@@ -94,7 +93,7 @@ func open(t *testing.T, s *redis.Store, job string, attempt uint64) running {
 	return run(t, b)
 }
 
-// committing has every epoch committed as soon as it is sealed.
+// committing commits every epoch as soon as it is sealed.
 type committing struct {
 	running
 	checkpoint uint64
@@ -108,7 +107,7 @@ func (c *committing) Seal() statestore.Sealed {
 	return sealed
 }
 
-// fewerHistories is the share of random histories that runs here: one takes a thousand round trips and more, and not microseconds.
+// fewerHistories divides the number of random histories, as each takes over 1000 round trips.
 const fewerHistories = 10
 
 // conforms runs the suite with all entries in the cache, and with hardly any.
@@ -121,7 +120,7 @@ func conforms(t *testing.T, cfg redis.Config) {
 	}
 }
 
-// hardlyAny is a cache that most entries are not in.
+// hardlyAny is a cache size too small for most entries.
 const hardlyAny = 10_000
 
 func conformsOnce(t *testing.T, cfg redis.Config) {

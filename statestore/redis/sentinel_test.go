@@ -15,13 +15,13 @@ import (
 	"github.com/weir-run/weir/statestore/statestoretest"
 )
 
-// sentinel says that the master called "main" is where its test wants it.
+// sentinel is a fake Sentinel, whose master "main" the test chooses.
 type sentinel struct {
 	address string
 	names   atomic.Pointer[miniredis.Miniredis]
 }
 
-// startSentinel starts one that answers who has said the password, unless that is empty.
+// startSentinel starts a sentinel that requires a password, unless that is empty.
 func startSentinel(t *testing.T, password string, master *miniredis.Miniredis) *sentinel {
 	l, err := server.NewServer("127.0.0.1:0")
 	if err != nil {
@@ -64,7 +64,7 @@ func TestAMasterThatLacksWritesIsNotBelieved(t *testing.T) {
 	ann := statestoretest.Entry(1, "ann", "3")
 	key := keyOf("job", ann)
 	b := open(t, s, "job", 1)
-	second.HSet(key, "mark", first.HGet(key, "mark")) // the last that the replica hears
+	second.HSet(key, "mark", first.HGet(key, "mark")) // the last write that is replicated
 	if err := b.Write([]statestore.Entry{ann}); err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func TestSentinelsAreAskedUntilOneNamesTheMaster(t *testing.T) {
 	}
 }
 
-// In a failover the Sentinels may name a server that is a replica still, or again.
+// During a failover, the Sentinels may name a server that is still, or again, a replica.
 func TestAReplicaThatSentinelsNameIsWaitedFor(t *testing.T) {
 	m := startMini(t, strings.Replace(fits, "role:master", "role:slave", 1))
 	s := newStoreOf(t, redis.Config{Addresses: []string{startSentinel(t, "", m).address}, Master: "main"})

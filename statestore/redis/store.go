@@ -17,30 +17,30 @@ import (
 )
 
 const (
-	// DefaultCacheBytes holds some hundred thousand small entries of a task.
+	// DefaultCacheBytes holds a few hundred thousand small entries per task.
 	DefaultCacheBytes = 64 << 20
 	// budgetPart of the memory limit is the most that a task caches by default, and the most that
 	// it keeps of committed changes.
 	budgetPart = 16
-	// awayLimit is how long an attempt waits for a Redis that is away before it says so: longer than a failover, or a restart
-	// that reads some gigabytes.
+	// awayLimit is how long an attempt waits for an unavailable Redis before it fails. It outlasts
+	// a failover, or a restart that loads a few gigabytes.
 	awayLimit = time.Minute
-	// lookAgain is how often it looks meanwhile.
+	// lookAgain is the retry interval during that wait.
 	lookAgain = 200 * time.Millisecond
 	// forgetKeys are removed by one command.
 	forgetKeys = 1000
 )
 
-// Config says how Redis is reached. Everything but Addresses, Secrets and Log may be left out.
+// Config configures the connection to Redis. Only Addresses, Secrets and Log are required.
 type Config struct {
 	Addresses  []string       // host:port of a server, of Sentinels, or of some servers of a cluster
-	Master     string         // what Sentinels call the server whose place they know; empty without Sentinels
+	Master     string         // the Sentinel master name; empty without Sentinels
 	Cluster    bool           // the servers are a Redis Cluster
-	TLS        *functions.TLS // nil: in clear
-	Username   string         // a reference, as Password
+	TLS        *functions.TLS // nil for plaintext
+	Username   string         // a secret reference, like Password
 	Password   string         // ${env:NAME} or ${file:PATH}, looked up for each connection
 	Secrets    func(ref string) (string, error)
-	CacheBytes int64 // that each task keeps of its entries in memory; 0 is DefaultCacheBytes
+	CacheBytes int64 // per task; 0 is DefaultCacheBytes
 	Log        *slog.Logger
 	// Budget, if set, reduces the default of CacheBytes in a small process, and each cache while the
 	// process has little memory left.
@@ -70,10 +70,10 @@ func New(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// Close ends the connections; every Backend is closed.
+// Close closes the connections. Close every Backend first.
 func (s *Store) Close() error { return s.client.Close() }
 
-// Task is whose state a Backend holds.
+// Task identifies the task whose state a Backend holds.
 type Task struct {
 	Job      string // uid
 	Attempt  uint64
@@ -81,8 +81,8 @@ type Task struct {
 	States   []functions.StateKey // by number, for other readers
 }
 
-// Open makes the backend of a task, whose key groups are empty from then on: whatever earlier attempts have left there is gone, and
-// what they still write is refused. It waits for a Redis that is away, until awayLimit. The caller runs the backend's Run.
+// Open returns a task's backend. It empties the key groups and fences earlier attempts. It waits up
+// to awayLimit for an unavailable Redis. The caller must run the backend's Run.
 func (s *Store) Open(ctx context.Context, t Task) (*Backend, error) {
 	if err := s.await(ctx); err != nil {
 		return nil, err
@@ -116,11 +116,11 @@ func (s *Store) Open(ctx context.Context, t Task) (*Backend, error) {
 	return b, nil
 }
 
-// Forget removes everything of a job that no task has any more.
+// Forget removes all state of a job that no longer has tasks.
 func (s *Store) Forget(ctx context.Context, job string) error {
 	pipe := s.client.Pipeline()
 	keys := []string{"weir:{" + job + "}"}
-	for group := range functions.MaxKeyGroups { // how many it had is not known, and the name of none costs next to nothing
+	for group := range functions.MaxKeyGroups { // the job's count is unknown, and missing keys are cheap
 		keys = append(keys, keyOf(job, group))
 	}
 	together := forgetKeys
@@ -136,7 +136,7 @@ func (s *Store) Forget(ctx context.Context, job string) error {
 	return nil
 }
 
-// await returns when Redis answers and fits.
+// await waits until Redis responds with suitable settings.
 func (s *Store) await(ctx context.Context) error {
 	waiting, stop := context.WithTimeout(ctx, awayLimit)
 	defer stop()
@@ -162,7 +162,7 @@ func (s *Store) failure(what string, err error) error {
 	return fmt.Errorf("redis %s: %s: %w", s.name, what, explained(err))
 }
 
-// server is who has a key. Its answers come from one process as long as one connection is used.
+// server returns the client for a key's server. One connection always reaches the same process.
 func (s *Store) server(ctx context.Context, key string) (*redis.Client, error) {
 	if cluster, ok := s.client.(*redis.ClusterClient); ok {
 		return cluster.MasterForKey(ctx, key)

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// writeBytes and writeEntries bound one script: Redis does nothing else while it runs, for some milliseconds.
+	// writeBytes and writeEntries limit one script, which blocks Redis for a few milliseconds.
 	writeBytes   = 1 << 20
 	writeEntries = 4096
-	// flightBytes and flightEntries bound what is sent before answers are read: all of these have to come within answerLimit, also
-	// from a Redis that works for many tasks at once.
+	// flightBytes and flightEntries limit a pipeline. All responses must arrive within answerLimit,
+	// even from a Redis that serves many tasks.
 	flightBytes   = 8 << 20
 	flightEntries = 8 * writeEntries
 )
@@ -38,7 +38,6 @@ type flight struct {
 
 func (s *Store) writes() *writes { return &writes{store: s, pipe: s.client.Pipeline()} }
 
-// add appends an entry to the next write.
 func (w *writes) add(e *statestore.Entry) {
 	if e.Present {
 		w.puts.addField(e)
@@ -48,18 +47,16 @@ func (w *writes) add(e *statestore.Entry) {
 	}
 }
 
-// full says that what was added is enough for one write.
+// full reports whether the next write has reached its limits.
 func (w *writes) full() bool {
 	return w.size() >= writeBytes || w.count() >= writeEntries
 }
 
-// count is how many entries the next write has.
 func (w *writes) count() int { return len(w.puts.ends)/2 + len(w.deletes.ends) }
 
-// size is their bytes.
 func (w *writes) size() int { return len(w.puts.text) + len(w.deletes.text) }
 
-// write makes what was added one write to a key group, which brings it to a checkpoint, or 0.
+// write queues the added entries as one write, which brings a key group to checkpoint, or to 0.
 func (w *writes) write(ctx context.Context, g *group, checkpoint uint64) error {
 	g.sent++
 	w.bytes, w.entries = w.bytes+w.size(), w.entries+w.count()
@@ -73,7 +70,7 @@ func (w *writes) write(ctx context.Context, g *group, checkpoint uint64) error {
 	return nil
 }
 
-// flush returns when all writes are made, or one is refused.
+// flush sends the queued writes, and returns an error if any is refused.
 func (w *writes) flush(ctx context.Context) error {
 	if len(w.flight) == 0 {
 		return nil

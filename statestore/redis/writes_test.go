@@ -12,7 +12,7 @@ import (
 	"github.com/weir-run/weir/statestore/statestoretest"
 )
 
-// flights notes how many arguments are sent before answers are read, and answers itself that all is written.
+// flights records the arguments per pipeline, and fakes successful responses.
 type flights struct{ most, all int }
 
 func (f *flights) DialHook(next goredis.DialHook) goredis.DialHook          { return next }
@@ -29,7 +29,7 @@ func (f *flights) ProcessPipelineHook(goredis.ProcessPipelineHook) goredis.Proce
 	}
 }
 
-// Redis has the same time for the answers to all that is sent at once, however much it is.
+// One timeout covers all responses of a pipeline, however large it is.
 func TestManySmallEntriesAreNotSentAtOnce(t *testing.T) {
 	const entries, few = 60_000, 40_000
 	s := newStore(t, startMini(t, fits).Addr(), 0)
