@@ -11,26 +11,26 @@ import (
 	"github.com/weir-run/weir/internal/base/short"
 )
 
-// A block is the entries of one key group in bytes, the same for a base and for a delta. All integers are little endian.
-// Offsets and lengths only: a block can be moved, mapped and concatenated into files as it is.
+// A block encodes the entries of one key group, for both bases and deltas. Integers are little
+// endian. It has no pointers, so it can be copied, mapped or concatenated into files unchanged.
 //
 //	header, 24 bytes
 //	 0  4  magic "WBLK"
 //	 4  1  version, 1
 //	 5  1  zero
 //	 6  2  key group
-//	 8  8  count: entries, void ones not counted
+//	 8  8  number of entries, excluding void ones
 //	16  8  length of the block in bytes, header included
-//	entry, 8 bytes and what follows; entries stand back to back up to length
+//	entry, 8 bytes and a body; entries are contiguous up to the block's length
 //	 0  2  state id
 //	 2  2  key length K, at most MaxKeyBytes
-//	 4  4  bit 31 delete, bit 30 expires, bit 29 void, bits 0-28 value length V, at most MaxValueBytes
-//	 8  8  unix ms after which the value is gone; only with bit 30
+//	 4  4  bit 31 delete, bit 30 expires, bit 29 void, bits 0-28 value length V (<= MaxValueBytes)
+//	 8  8  expiry in Unix ms; only with bit 30
 //	    K  key
 //	    V  value
 //
-// A deleted entry has no value and no expiry. A void entry is to be skipped: a later one of the block replaced it while
-// the block was being written. At most one entry of a block has a given state and key, void ones not counted.
+// A deleted entry has no value or expiry. Readers skip a void entry, which a later one replaced
+// while the block was written. A block has at most one non-void entry per state and key.
 const (
 	// BlockVersion is what this package writes, and the only version so far.
 	BlockVersion = 1
@@ -59,7 +59,7 @@ func EntryBytes(e *Entry) int {
 	return n + len(e.Value)
 }
 
-// PutEntry encodes e at the start of dst, which has room for EntryBytes(e). Hash and Group do not stand in an entry.
+// PutEntry encodes e, without Hash and Group, at the start of dst, which must hold EntryBytes(e).
 func PutEntry(dst []byte, e *Entry) {
 	marks, at, key, value := uint64(len(e.Value)), entryHeaderBytes, e.Key, e.Value
 	if !e.Present {
@@ -83,7 +83,7 @@ func VoidEntry(b []byte) {
 	binary.LittleEndian.PutUint32(b[4:], binary.LittleEndian.Uint32(b[4:])|markVoid)
 }
 
-// PutBlockHeader encodes a header at the start of block, whose length becomes that of the block.
+// PutBlockHeader writes a header at the start of block, with len(block) as the length.
 func PutBlockHeader(block []byte, group functions.KeyGroup, count int) {
 	copy(block, blockMagic)
 	block[4], block[5] = BlockVersion, 0
@@ -92,7 +92,7 @@ func PutBlockHeader(block []byte, group functions.KeyGroup, count int) {
 	binary.LittleEndian.PutUint64(block[16:], uint64(len(block)))
 }
 
-// BlockWriter builds a block entry by entry. The caller adds a state and key once.
+// BlockWriter builds a block entry by entry. The caller must add each state and key at most once.
 type BlockWriter struct {
 	group functions.KeyGroup
 	count int
@@ -104,7 +104,8 @@ func NewBlockWriter(group functions.KeyGroup, buf []byte) *BlockWriter {
 	return &BlockWriter{group: group, buf: append(buf[:0], make([]byte, BlockHeaderBytes)...)}
 }
 
-// Add appends an entry within the limits of MaxKeyBytes and MaxValueBytes, a delete mark when it is not Present.
+// Add appends an entry, or a delete if it is not Present. It must fit MaxKeyBytes and
+// MaxValueBytes.
 func (w *BlockWriter) Add(e *Entry) {
 	from, n := len(w.buf), EntryBytes(e)
 	w.grow(n)
@@ -125,13 +126,13 @@ func (w *BlockWriter) grow(n int) {
 // Count is the number of entries added.
 func (w *BlockWriter) Count() int { return w.count }
 
-// Bytes completes the header and returns the block; the writer's memory is the caller's from then on.
+// Bytes completes the header and returns the block, which the caller then owns.
 func (w *BlockWriter) Bytes() []byte {
 	PutBlockHeader(w.buf, w.group, w.count)
 	return w.buf
 }
 
-// ReadBlockHeader checks a block's header and tells its key group and number of entries, which is at most what fits.
+// ReadBlockHeader validates a header, including that count entries can fit in the block.
 func ReadBlockHeader(block []byte) (group functions.KeyGroup, count int, err error) {
 	if len(block) < BlockHeaderBytes {
 		return 0, 0, fmt.Errorf("%w: %d bytes are shorter than a header", ErrBlock, len(block))
@@ -152,8 +153,8 @@ func ReadBlockHeader(block []byte) (group functions.KeyGroup, count int, err err
 	return functions.KeyGroup(binary.LittleEndian.Uint16(block[6:])), int(entries), nil
 }
 
-// Entries walks a block in its order: Key and Value are views into it, Hash is computed, a delete is not Present, void
-// entries are left out. It never trusts a length. An ErrBlock comes once, last, with an empty entry.
+// Entries yields a block's non-void entries in order, with Hash set. Key and Value alias the block,
+// and deletes are not Present. It validates every length. On damage, it ends with one ErrBlock.
 func Entries(block []byte) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		walk, err := openBlock(block)
@@ -173,7 +174,8 @@ func Entries(block []byte) iter.Seq2[Entry, error] {
 	}
 }
 
-// EntriesThat is Entries of those that wanted picks by state and key, without their Hash: it takes a fraction of the time where they are few.
+// EntriesThat is like Entries, but yields only those that wanted selects by state and key, and
+// omits Hash. It is much faster if few match.
 func EntriesThat(block []byte, wanted func(*Entry) bool) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		walk, err := openBlock(block)
@@ -192,8 +194,8 @@ func EntriesThat(block []byte, wanted func(*Entry) bool) iter.Seq2[Entry, error]
 	}
 }
 
-// Changed says whether blocks, which are in the order of their key groups as those of an epoch are, have a record of an entry's state and key. It
-// panics when one is damaged: they come from the same process.
+// Changed reports whether blocks, sorted by key group, have a record for an entry's state and key.
+// It panics on a damaged block, because they come from the same process.
 func Changed(blocks []Block, of *Entry) bool {
 	at, found := slices.BinarySearchFunc(blocks, of.Group, func(b Block, group functions.KeyGroup) int { return int(b.Group) - int(group) })
 	if !found {
@@ -208,12 +210,12 @@ func Changed(blocks []Block, of *Entry) bool {
 	return false
 }
 
-// blockWalk steps through a block; it yields at most as many entries as the header says.
+// blockWalk iterates over a block, and never yields more entries than the header declares.
 type blockWalk struct {
 	block []byte
 	left  int   // entries still to come
-	at    int   // where entry stands
-	end   int   // where it ends
+	at    int   // start offset of entry
+	end   int   // end offset of entry
 	entry Entry // without its Hash
 }
 
@@ -245,7 +247,7 @@ func (w *blockWalk) next() (bool, error) {
 	return false, nil
 }
 
-// readEntry decodes the entry at the start of b and tells its size.
+// readEntry decodes the entry at the start of b and returns its size.
 func readEntry(b []byte, e *Entry) (n int, void bool, err error) {
 	if len(b) < entryHeaderBytes {
 		return 0, false, fmt.Errorf("%w: %d bytes left", ErrBlock, len(b))

@@ -169,7 +169,7 @@ func TestFoldRefusesDamagedAndForeignBlocks(t *testing.T) {
 	good := encode(sample)
 	other := bytes.Clone(good)
 	other[6]++
-	more := bytes.Clone(good) // has more entries than it says
+	more := bytes.Clone(good) // has more entries than its header declares
 	more[8]--
 	for what, block := range map[string][]byte{"torn": good[:len(good)-1], "of another key group": other, "with a wrong count": more} {
 		if _, err := statestore.Fold(0, good, block); !errors.Is(err, statestore.ErrBlock) {
@@ -178,7 +178,7 @@ func TestFoldRefusesDamagedAndForeignBlocks(t *testing.T) {
 	}
 }
 
-// Folding in any portions gives what a map gives, whatever was folded before.
+// Folding in any batches agrees with a map, whatever the Folder was used for before.
 func TestFoldAgreesWithAMap(t *testing.T) {
 	var folder statestore.Folder
 	rapid.Check(t, func(r *rapid.T) {
@@ -277,7 +277,7 @@ func BenchmarkFold100k(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/100_000, "ns/entry")
 }
 
-// BenchmarkFoldDeltas is a key group of a busy job: a base, and deltas of which each has a tenth of its keys.
+// BenchmarkFoldDeltas folds a busy key group: a base, and deltas that each change 10% of its keys.
 func BenchmarkFoldDeltas(b *testing.B) {
 	const keys, deltas = 8000, 20
 	random := rand.New(rand.NewPCG(1, 2))

@@ -11,50 +11,52 @@ import (
 )
 
 const (
-	// offsetBits of a slot of a Folder are where its entry stands: 1 TiB, more than a key group has. The others are of its hash.
+	// offsetBits of an index slot hold the entry's offset (up to 1 TiB). The rest hold hash bits.
 	offsetBits = 40
-	// minVoidBytes keeps a small result from being closed up ahead of its end, which would save little.
+	// minVoidBytes keeps a small result from being compacted early, which would save little.
 	minVoidBytes = 64 << 10
 )
 
-// Fold merges the blocks of one key group, oldest first, into one base block: the newest entry of a state and key wins;
-// deleted entries and those expired at now (unix ms) are left out. An empty base or delta is skipped; without any block
-// the result is nil. It needs memory for the newest entries, up to as much again for those that they have replaced, and 16 to 32 bytes
-// for each state and key.
+// Fold compacts one key group's blocks, oldest first, into a base block. The newest entry of each
+// state and key wins. Entries that are deleted or expired at now (Unix ms) are dropped. Empty
+// blocks are skipped, and if all are empty it returns nil. It needs up to twice the memory of the
+// newest entries, plus 16 to 32 bytes for each.
 func Fold(now int64, base []byte, deltas ...[]byte) ([]byte, error) {
 	return new(Folder).Pick(now, nil, append([][]byte{base}, deltas...)...)
 }
 
-// Merge joins delta blocks of one key group, oldest first, into one delta block: the newest entry of a state and key
-// wins, also within a block, and deletes stay, as there is a base below. Otherwise as Fold.
+// Merge is like Fold, but merges deltas into one delta, and so keeps deletes. The newest entry also
+// wins within a block.
 func Merge(deltas ...[]byte) ([]byte, error) { return new(Folder).Merge(deltas...) }
 
-// Folder folds one key group after the other in the same memory: a result is valid until the next call. The zero value is ready.
+// Folder compacts key groups with reused buffers, so a result is valid until the next call. The
+// zero value is ready to use.
 //
-// An entry is copied to the result when it is met, over the one that it replaces where that is as large. So what is looked up stays
-// small enough for the processor's cache, however many deltas there are: BenchmarkFoldDeltas pays for it.
+// Each entry is copied straight to the result, over its predecessor if the size is equal. Lookups
+// thus stay in the CPU cache, however many deltas there are; see BenchmarkFoldDeltas.
 type Folder struct {
 	result []byte
-	index  []uint64 // open addressing, a power of two long and at most half full; a Go map of strings would copy every key
+	index  []uint64 // open addressing, power-of-two size, at most half full; a Go map would copy keys
 	count  int      // of states and keys
-	void   int      // bytes of result
+	void   int      // bytes of void entries in result
 	plain  bool     // no entry of result is void, deleted, or expires
 	seed   maphash.Seed
 }
 
-// Pick is Fold of those entries alone that wanted picks by state and key, which takes a fraction of the time; nil picks all.
+// Pick is a faster Fold of the entries that wanted selects by state and key. nil selects all.
 func (f *Folder) Pick(now int64, wanted func(*Entry) bool, blocks ...[]byte) ([]byte, error) {
 	return f.fold(blocks, wanted, func(e *Entry) bool { return e.Present && (e.Expires == 0 || e.Expires > now) })
 }
 
-// Merge is as the function of that name.
+// Merge is like the function Merge.
 func (f *Folder) Merge(deltas ...[]byte) ([]byte, error) {
 	return f.fold(deltas, nil, all)
 }
 
 func all(*Entry) bool { return true }
 
-// fold finds the newest of the wanted entries, and leaves those of them that keep wants: all that are there for ever.
+// fold collects the newest wanted entries and filters them with keep, which must accept every
+// present entry without an expiry.
 func (f *Folder) fold(blocks [][]byte, wanted, keep func(*Entry) bool) ([]byte, error) {
 	group, entries, size, err := largest(blocks)
 	if err != nil || size == 0 {
@@ -80,7 +82,7 @@ func (f *Folder) fold(blocks [][]byte, wanted, keep func(*Entry) bool) ([]byte, 
 	return f.result, nil
 }
 
-// largest reads all headers, and tells the most entries and bytes that a block has.
+// largest checks all headers, and returns the highest entry count and size of any block.
 func largest(blocks [][]byte) (group functions.KeyGroup, entries, size int, err error) {
 	for i, block := range blocks {
 		if len(block) == 0 {
@@ -142,7 +144,7 @@ func (f *Folder) put(e *Entry, encoded []byte) {
 
 func (f *Folder) at(slot uint64) []byte { return f.result[slot&(1<<offsetBits-1):] }
 
-// find returns the slot of e's state and key, which is 0 when it has none yet, and what of its hash belongs there.
+// find returns the slot for e's state and key, which holds 0 if it is new, and its hash bits.
 func (f *Folder) find(e *Entry) (slot *uint64, tag uint64) {
 	hash := maphash.Bytes(f.seed, e.Key) + uint64(e.State)*0x9E3779B97F4A7C15
 	tag, mask := hash>>offsetBits<<offsetBits, uint64(len(f.index)-1)
@@ -154,7 +156,7 @@ func (f *Folder) find(e *Entry) (slot *uint64, tag uint64) {
 	}
 }
 
-// encodes tells that the entry at the start of b, which has been read before, is of e's state and key.
+// encodes reports whether the validated entry at the start of b has e's state and key.
 func encodes(b []byte, e *Entry) bool {
 	head := binary.LittleEndian.Uint64(b)
 	key := b[entryHeaderBytes:]
@@ -164,7 +166,7 @@ func encodes(b []byte, e *Entry) bool {
 	return uint32(head) == uint32(e.State)|uint32(len(e.Key))<<16 && string(key[:len(e.Key)]) == string(e.Key)
 }
 
-// reindex makes an index of the result with room for so many states and keys.
+// reindex rebuilds the index of the result, with room for a number of entries.
 func (f *Folder) reindex(entries int) {
 	slots := 2 << bits.Len(uint(entries))
 	f.index = slices.Grow(f.index[:0], slots)[:slots]
@@ -175,7 +177,7 @@ func (f *Folder) reindex(entries int) {
 	})
 }
 
-// sift closes the result up over what is void, or not to be kept.
+// sift compacts the result, dropping void entries and those that keep rejects.
 func (f *Folder) sift(keep func(*Entry) bool) {
 	end := BlockHeaderBytes
 	f.each(func(e *Entry, at, size int) {
@@ -192,7 +194,7 @@ func (f *Folder) sift(keep func(*Entry) bool) {
 func (f *Folder) each(visit func(e *Entry, at, size int)) {
 	var e Entry
 	for at := BlockHeaderBytes; at < len(f.result); {
-		size, void, _ := readEntry(f.result[at:], &e) // it was read when it was added
+		size, void, _ := readEntry(f.result[at:], &e) // validated when it was added
 		if !void {
 			visit(&e, at, size)
 		}

@@ -9,11 +9,11 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// adoptRounds is how often the groups change their backends, back and forth between one and two.
+// adoptRounds is how often the groups move, alternating between one backend and two.
 const adoptRounds = 6
 
-// adopts has key groups change their backends with what a test has prepared in them: what is deleted and not forgotten yet, what
-// expires, values of every kind. In the end they come from one that has read ahead. A backend that cannot adopt is loaded.
+// adopts moves key groups between backends, with pending deletes, expiring entries and values of
+// all sizes. The last move is from a standby. A backend that cannot adopt loads instead.
 func adopts(t *testing.T, open opener) {
 	owners := []subject{{t, open.open(t)}}
 	var sealed [Groups][]statestore.Block
@@ -74,7 +74,7 @@ func readAhead(t *testing.T, open opener, sealed *[Groups][]statestore.Block) su
 	return s
 }
 
-// catchUp loads what readAhead has left out.
+// catchUp loads the blocks that readAhead skipped.
 func catchUp(owners []subject, sealed *[Groups][]statestore.Block) {
 	for group, blocks := range sealed {
 		owners[group%len(owners)].loadAll(blocks[len(blocks)/2:])
@@ -97,7 +97,7 @@ func closeAll(backends []subject) {
 	}
 }
 
-// handOver moves every group to so many other backends, and closes those that had them.
+// handOver moves every group to n new backends, and closes the old ones.
 func handOver(t *testing.T, open opener, from []subject, n int, sealed *[Groups][]statestore.Block) (to []subject) {
 	for range n {
 		to = append(to, subject{t, open.open(t)})

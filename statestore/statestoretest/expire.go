@@ -7,11 +7,11 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// reclaims holds a backend to give back what has expired while epochs go by, without anybody looking at it or writing to its key groups.
-// Time passes by the calls of Read; nothing of it is in a delta.
+// reclaims checks that expired entries are freed as epochs pass, without being accessed and without
+// appearing in a delta. Time advances through the calls of Read.
 func reclaims(t *testing.T, open opener) { givesBack(t, open.backend()) }
 
-// forgetsTheFuture holds it to the same when the clock was an hour ahead for an epoch.
+// forgetsTheFuture checks the same after the clock was an hour ahead for one epoch.
 func forgetsTheFuture(t *testing.T, open opener) {
 	s := open.backend()
 	s.get(3_600_000, 2, "tick")
@@ -35,7 +35,7 @@ func givesBack(t *testing.T, s subject) {
 			batch = batch[:0]
 		}
 	}
-	if b, ok := s.Backend.(interface{ Settle() }); ok { // it writes in background, for which the time of the task does not wait
+	if b, ok := s.Backend.(interface{ Settle() }); ok { // background writes do not follow the simulated time
 		b.Settle()
 	}
 	tick := Entry(2, "tick", "")

@@ -40,15 +40,15 @@ type model struct {
 	backend statestore.Backend
 	twin    *Twin
 	now     int64
-	blocks  [Groups][][]byte // what was sealed, in order
+	blocks  [Groups][][]byte // the sealed blocks, in order
 }
 
-// A few keys, states and sizes, so that histories meet.
+// Few keys, states and sizes, so that operations collide.
 var (
 	modelKeys   = []string{"", "a", "b", "12345678", "123456789", strings.Repeat("k", 16), strings.Repeat("k", 300), "c", "d", "e"}
 	modelStates = []uint16{0, 1, 2, 33, 65535}
 	modelSizes  = []int{0, 1, 8, 8, 8, 9, 30, 300, 5000, 33_000, 100_000}
-	// modelDelayed are keys of delayed messages, which a backend may keep in a way of their own: with a token, without one, and neither.
+	// modelDelayed are keys that a backend may pack: with a token, without one, and malformed.
 	modelDelayed = []string{"\x01\x00\x01\x80at", "\x01\x00\x02\x80at", "\x01\x00\x01\x80bt", "\x01\x00\x01\x00a\x07", "\x01\x00\x09\x80a"}
 )
 
@@ -57,7 +57,7 @@ func (m *model) entry() statestore.Entry {
 	if rapid.IntRange(0, 5).Draw(m.r, "delayed") == 5 {
 		e = deleted(functions.DelayedState, rapid.SampledFrom(modelDelayed).Draw(m.r, "key"))
 	}
-	e.Group = functions.KeyGroup(rapid.IntRange(0, 1).Draw(m.r, "group")) // two groups, so that keys meet
+	e.Group = functions.KeyGroup(rapid.IntRange(0, 1).Draw(m.r, "group")) // two groups, so that keys collide
 	return e
 }
 
@@ -102,20 +102,20 @@ func (m *model) seal(*rapid.T) {
 	sealed.Release()
 }
 
-// restore goes on with a fresh backend, which adopts groups of the one before, or loads what was sealed: folded, or as it was.
+// restore switches to a new backend, which adopts each group or loads it, compacted or not.
 func (m *model) restore(r *rapid.T) {
 	m.seal(r)
 	m.replace(true)
 }
 
-// undo has some epochs that no checkpoint has, and goes on from before them: with a backend that was taken back, or another one.
+// undo runs uncommitted epochs, then continues from before them, by rollback or by reloading.
 func (m *model) undo(r *rapid.T) {
 	m.seal(r)
 	before := maps.Clone(m.twin.entries)
 	var epochs []statestore.Sealed
 	for range rapid.IntRange(1, 3).Draw(m.r, "epochs") {
 		for range rapid.IntRange(0, 2).Draw(m.r, "batches") {
-			m.compare() // which lets what has expired be given back
+			m.compare() // lets expired entries be reclaimed
 			m.write(r)
 			m.wait(r)
 		}
@@ -138,7 +138,6 @@ func (m *model) undo(r *rapid.T) {
 	m.replace(back)
 }
 
-// replace makes the fresh backend.
 func (m *model) replace(adoptable bool) {
 	fresh := m.open.open(m.open.t)
 	for group, blocks := range m.blocks {
@@ -184,7 +183,7 @@ func everything() (entries []statestore.Entry) {
 	return entries
 }
 
-// same compares what was read, and counts what is there.
+// same compares the results of two reads, and returns how many entries are present.
 func (m *model) same(when string, got, want []statestore.Entry) (alive int) {
 	for i := range want {
 		g, w := got[i], want[i]
@@ -199,7 +198,7 @@ func (m *model) same(when string, got, want []statestore.Entry) (alive int) {
 	return alive
 }
 
-// compareBefore holds what the backend says that there was before some epochs against what there was.
+// compareBefore checks Sealed.Before against the state before some epochs.
 func (m *model) compareBefore(epochs []statestore.Sealed, before map[twinKey]statestore.Entry) {
 	got, want := everything(), everything()
 	if err := m.backend.Read(m.now, got); err != nil {
@@ -208,7 +207,7 @@ func (m *model) compareBefore(epochs []statestore.Sealed, before map[twinKey]sta
 	for _, sealed := range slices.Backward(epochs) {
 		for i := range got {
 			if e := &got[i]; statestore.Changed(sealed.Blocks, e) && (sealed.Before == nil || !sealed.Before(e)) {
-				return // it does not know
+				return // the backend does not know
 			}
 		}
 	}
@@ -221,7 +220,7 @@ func (m *model) compareBefore(epochs []statestore.Sealed, before map[twinKey]sta
 	m.same("before some epochs", got, want)
 }
 
-// compare reads every key of both, as it is and as it was at the last Seal, and walks the backend.
+// compare checks Read, ReadSealed, Changed and Each against the twin, for every key.
 func (m *model) compare() {
 	got, want := everything(), everything()
 	known, err := m.backend.ReadSealed(m.now, got)
@@ -255,8 +254,7 @@ func (m *model) compare() {
 	m.compareKept()
 }
 
-// compareKept holds what the backend says it keeps against its entries, those included that have expired and are not
-// reclaimed yet.
+// compareKept checks State against the entries, including expired ones that are not yet reclaimed.
 func (m *model) compareKept() {
 	want := map[uint16]statestore.Kept{}
 	for group := range functions.KeyGroup(2) {

@@ -17,7 +17,7 @@ import (
 // Groups is how many key groups a backend under test must own: [0, Groups).
 const Groups = 8
 
-// Fewer divides the random histories of this test, for a backend of which one takes much longer than a moment.
+// Fewer divides the number of random histories in this test, for a slow backend.
 func Fewer(t *testing.T, by int) {
 	t.Helper()
 	checks := flag.Lookup("rapid.checks").Value
@@ -28,11 +28,11 @@ func Fewer(t *testing.T, by int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = checks.Set(strconv.Itoa(all)) }) // it was that
+	t.Cleanup(func() { _ = checks.Set(strconv.Itoa(all)) }) // the value was valid before
 }
 
-// Run holds a backend to the contract. open returns an empty backend that owns Groups key groups and has room for
-// 64 MiB; the tests close it.
+// Run tests a backend against the contract. open must return an empty backend that owns Groups key
+// groups and has room for 64 MiB. The tests close it.
 func Run(t *testing.T, open func(t *testing.T) statestore.Backend) {
 	for _, test := range []struct {
 		name string
@@ -105,7 +105,7 @@ func (s subject) write(entries ...statestore.Entry) {
 	}
 }
 
-// get is "value", or "-" when absent.
+// get returns the value, or "-" if it is absent.
 func (s subject) get(now int64, state uint16, key string) string {
 	s.t.Helper()
 	entries := []statestore.Entry{deleted(state, key)}
@@ -125,7 +125,7 @@ func (s subject) want(state uint16, key, want string) {
 	}
 }
 
-// seal copies an epoch as "state key=value" by entry, and releases it. It fails when a key comes twice.
+// seal copies and releases an epoch, and fails on a duplicate. entries maps "state key" to values.
 func (s subject) seal() (blocks []statestore.Block, entries map[string]string) {
 	s.t.Helper()
 	sealed := s.Seal()

@@ -1,7 +1,7 @@
-// Package statestoretest is what every statestore.Backend passes unchanged: Run, a conformance suite of named promises,
-// and a model test that holds a backend against Twin, a slow and obvious one, on random histories.
+// Package statestoretest is the conformance suite that every statestore.Backend passes unchanged.
+// Run tests each guarantee, and compares the backend with Twin on random histories.
 //
-// It hides nothing and owns nothing; a backend under test is made, used and closed by the tests.
+// It hides and owns nothing. The tests create, use and close the backend.
 package statestoretest
 
 import (
@@ -15,13 +15,13 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// Twin is the obvious backend: a Go map of copies, and a map of changes. It is the reference of what Read returns.
+// Twin is the reference backend: a Go map of copies, and a map of changes.
 type Twin struct {
 	loading sync.Mutex // guards entries during Load, which may run for several groups at once
 	entries map[twinKey]statestore.Entry
 	changed map[twinKey]bool
 	sealed  map[twinKey]statestore.Entry // entries at the last Seal
-	now     int64                        // that the last Read has told
+	now     int64                        // the time passed to the last Read
 }
 
 type twinKey struct {
@@ -85,7 +85,7 @@ func (w *Twin) Read(now int64, entries []statestore.Entry) error {
 	return nil
 }
 
-// Changed says whether an entry was written.
+// Changed reports whether an entry was written since the last Seal.
 func (w *Twin) Changed(e *statestore.Entry) bool { return w.changed[keyOf(e)] }
 
 // ReadSealed looks entries up in a copy.
@@ -121,7 +121,7 @@ func (w *Twin) Write(entries []statestore.Entry) error {
 	return nil
 }
 
-// Seal copies what changed, and gives back what has expired.
+// Seal copies the changes and drops expired entries.
 func (w *Twin) Seal() statestore.Sealed {
 	sealed := statestore.Sealed{Blocks: w.delta(), Release: func() {}}
 	w.changed = map[twinKey]bool{}

@@ -1,5 +1,5 @@
-// Package pages takes memory for state from the operating system: the garbage collector neither scans nor counts it.
+// Package pages maps memory for state, which the garbage collector neither scans nor counts.
 //
-// It hides the system calls, and that under the race detector, which sees no other memory, it is the Go heap. Who takes
-// memory owns it, and returns it whole; what lies in it is the caller's matter.
+// It hides the system calls. Under the race detector, which sees only the Go heap, it uses that
+// instead. The caller owns the memory and its contents, and must return it whole.
 package pages

@@ -2,5 +2,5 @@
 
 package pages
 
-// hugePages is a wish that only Linux knows.
+// hugePages does nothing outside Linux.
 func hugePages([]byte) {}

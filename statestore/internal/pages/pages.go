@@ -12,7 +12,7 @@ import (
 
 const hugePageBytes = 2 << 20
 
-// Take takes size bytes, zeroed, from the operating system.
+// Take maps size bytes of zeroed memory.
 func Take(size int) ([]byte, error) {
 	at, err := unix.MmapPtr(-1, 0, nil, uintptr(size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
@@ -25,7 +25,7 @@ func Take(size int) ([]byte, error) {
 	return b, nil
 }
 
-// Return gives back what Take took.
+// Return unmaps memory from Take.
 func Return(b []byte) error {
 	if err := unix.MunmapPtr(unsafe.Pointer(unsafe.SliceData(b)), uintptr(len(b))); err != nil {
 		return fmt.Errorf("unmap %d bytes of state: %w", len(b), os.NewSyscallError("munmap", err))

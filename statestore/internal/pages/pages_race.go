@@ -2,10 +2,10 @@
 
 package pages
 
-// Take takes from the Go heap under the race detector, which does not see other memory.
+// Take allocates on the Go heap, because the race detector does not see other memory.
 func Take(size int) ([]byte, error) { return make([]byte, size), nil }
 
-// Return has nothing to do: the garbage collector finds it.
+// Return leaves the memory to the garbage collector.
 func Return([]byte) error { return nil }
 
 // Discard does nothing, because a part of an object cannot be freed.

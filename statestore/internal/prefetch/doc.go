@@ -1,6 +1,7 @@
-// Package prefetch has the processor fetch many places of memory at once, which would else be waited for one after the other.
+// Package prefetch makes the CPU fetch many addresses at once, so that their cache misses overlap.
 //
-// Places are gathered first and fetched in one burst. In a virtual machine a prefetch waits for its page to be looked up, so that one between other work
-// gains nothing; but unlike a load it does not wait for its data too, and more are under way. With ten million keys BenchmarkEngine of runtime/taskmanager takes a
-// twentieth less than with gathered loads.
+// Callers gather addresses and prefetch them in one burst. In a virtual machine a prefetch waits
+// for the page walk, so interleaving it with other work gains nothing. Unlike a load, it does not
+// wait for the data, so more are in flight. With 10 million keys, that makes BenchmarkEngine of
+// runtime/taskmanager 5% faster than gathered loads.
 package prefetch

@@ -2,7 +2,7 @@
 
 package prefetch
 
-// All begins to fetch the line of the cache of each place, and changes nothing that a program can see. A place may be nil.
+// All starts to fetch the cache line of each address, which may be nil. It has no visible effect.
 //
 //go:noescape
 func All(places []*byte)
