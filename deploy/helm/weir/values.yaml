@@ -4,11 +4,21 @@ kafka:
 image:
   repository: weir
   tag: "" # default: the chart's appVersion
+  digest: "" # sha256:HEX; pins the image, whatever the tag
   pullPolicy: ""
   pullSecrets: []
 
 # s3://BUCKET/PREFIX or kafka://TOPIC. The default is a topic named after the namespace and release.
 checkpointStorage: ""
+
+backup:
+  # s3://BUCKET/PREFIX, or the directory at which to mount `volume`. Empty turns backups off.
+  storage: ""
+  # A volume source that all JobManagers can write, such as {persistentVolumeClaim: {claimName: NAME}}.
+  volume: {}
+  interval: 24h # 0 turns the schedule off
+  keep: 7 # complete backups
+  maxAge: 25h # an alert fires if the newest backup is older
 
 # An existing Secret with the first admin token, under the key "token". By default, the chart
 # generates this Secret and both tlsSecrets, and keeps them across upgrades. Set all three if you
@@ -25,10 +35,14 @@ volumeMounts: []
 # Replaces the default: runAsNonRoot, fsGroup 65532 and the RuntimeDefault seccomp profile.
 podSecurityContext: {}
 
+networkPolicy:
+  enabled: false # only this release's pods may connect to the RPC port
+  clients: [] # NetworkPolicy peers that may connect to the HTTPS ports; default: any
+
 jobManager:
   replicas: 2
-  # Cluster DNS may cache a replaced pod's address for 30 s. TaskManagers must find the new pod
-  # before the next one stops.
+  # TaskManagers from chart 0.5.0 or earlier dial pod addresses, which cluster DNS may cache for
+  # 30 s. They must find a new pod before the next one stops. Without such pods, 5 is enough.
   minReadySeconds: 35
   tlsSecret: "" # keys: ca.crt, tls.crt, tls.key
   settings: {}
@@ -39,13 +53,14 @@ jobManager:
   nodeSelector: {}
   tolerations: []
   affinity: {}
+  topologySpreadConstraints: [] # default: prefer different nodes; labelSelector defaults to the role
   priorityClassName: ""
   podLabels: {}
   env: []
   dataVolume: {} # the volume source of /data; default: emptyDir
 
 taskManager:
-  min: 0
+  min: 0 # the disruption budget keeps all but one of these available
   max: 8
   slots: 8
   tlsSecret: ""
@@ -61,6 +76,7 @@ taskManager:
   nodeSelector: {}
   tolerations: []
   affinity: {}
+  topologySpreadConstraints: [] # default: prefer different nodes; labelSelector defaults to the role
   priorityClassName: ""
   podLabels: {}
   env: []

@@ -13,6 +13,18 @@ app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
+{{/* The Service of one JobManager pod has the pod's name. Takes (list $ ORDINAL). */}}
+{{- define "weir.jobManagerPod" -}}
+{{ include "weir.name" (first .) }}-jobmanager-{{ last . }}
+{{- end }}
+
+{{- define "weir.image" -}}
+{{- $image := .Values.image }}
+{{- $image.repository }}
+{{- with $image.digest | empty | ternary (default .Chart.AppVersion $image.tag) $image.tag }}:{{ . }}{{ end }}
+{{- with $image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
 {{/* The pod template of a role. Takes (dict "root" $ "role" ROLE "values" VALUES "args" ARGS). */}}
 {{- define "weir.pod" -}}
 {{- $name := include "weir.name" .root }}
@@ -20,6 +32,7 @@ app.kubernetes.io/component: {{ last . }}
 {{- $jobManager := eq .role "jobmanager" }}
 {{- $resources := default dict $all.taskManager.resources }}
 {{- $offer := merge dict (default dict $resources.limits) (default dict $resources.requests) }}
+{{- $backupVolume := and $jobManager ($all.backup).volume }}
 {{- $labels := include "weir.labels" (list .root .role) -}}
 metadata:
   labels: {{- merge (fromYaml $labels) (default dict .values.podLabels) | toYaml | nindent 4 }}
@@ -40,11 +53,10 @@ spec:
   priorityClassName: {{ quote . }}
   {{- end }}
   topologySpreadConstraints:
-    - maxSkew: 1
-      topologyKey: kubernetes.io/hostname
-      whenUnsatisfiable: ScheduleAnyway
-      labelSelector:
-        matchLabels: {{- $labels | nindent 10 }}
+    {{- $byNode := dict "maxSkew" 1 "topologyKey" "kubernetes.io/hostname" "whenUnsatisfiable" "ScheduleAnyway" }}
+    {{- range .values.topologySpreadConstraints | default (list $byNode) }}
+    - {{ hasKey . "labelSelector" | ternary dict (dict "labelSelector" (dict "matchLabels" (fromYaml $labels))) | merge (deepCopy .) | toJson }}
+    {{- end }}
   securityContext:
     {{- with $all.podSecurityContext }}
     {{- toYaml . | nindent 4 }}
@@ -55,7 +67,7 @@ spec:
     {{- end }}
   containers:
     - name: weir
-      image: {{ printf "%s:%s" $all.image.repository (default .root.Chart.AppVersion $all.image.tag) | quote }}
+      image: {{ include "weir.image" .root | quote }}
       {{- with $all.image.pullPolicy }}
       imagePullPolicy: {{ . }}
       {{- end }}
@@ -128,6 +140,9 @@ spec:
         {{- if $jobManager }}
         - {name: admin, mountPath: /etc/weir/admin, readOnly: true}
         {{- end }}
+        {{- if $backupVolume }}
+        - {name: weir-backups, mountPath: {{ quote $all.backup.storage }}}
+        {{- end }}
         {{- range $all.volumeMounts }}
         - {{ toJson . }}
         {{- end }}
@@ -137,6 +152,9 @@ spec:
     - {name: tls, secret: {secretName: {{ default (print $name "-" .role) .values.tlsSecret | quote }}}}
     {{- if $jobManager }}
     - {name: admin, secret: {secretName: {{ default (print $name "-admin") $all.adminSecret | quote }}}}
+    {{- end }}
+    {{- with $backupVolume }}
+    - {{ merge (dict "name" "weir-backups") . | toJson }}
     {{- end }}
     {{- range $all.volumes }}
     - {{ toJson . }}

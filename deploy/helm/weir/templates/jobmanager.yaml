@@ -2,9 +2,19 @@
 {{- $labels := include "weir.labels" (list . "jobmanager") }}
 {{- $args := dict "high-availability" "kubernetes" "driver" "kubernetes" "pod-template" (print $name "-taskmanager") }}
 {{- $_ := set $args "taskmanagers" (printf "%v..%v" .Values.taskManager.min .Values.taskManager.max) }}
-{{- $_ = set $args "rpc-address" (printf "$(POD_NAME).%s-jobmanager:6123" $name) }}
+{{- $_ = set $args "rpc-address" "$(POD_NAME):6123" }}
 {{- $_ = set $args "admin-token-file" "/etc/weir/admin/token" }}
 {{- $_ = set $args "tls-ca" "/etc/weir/tls/ca.crt" }}
+{{- /* With --reuse-values, the values of an earlier chart replace this chart's defaults. */}}
+{{- $backup := default dict .Values.backup }}
+{{- if ne (hasPrefix "/" (default "" $backup.storage)) (not (empty $backup.volume)) }}
+{{- fail "set backup.storage to s3://BUCKET/PREFIX, or set backup.volume and the directory backup.storage at which to mount it" }}
+{{- end }}
+{{- with $backup.storage }}
+{{- $_ = set $args "backup-storage" . }}
+{{- $_ = set $args "backup-interval" (dig "interval" "24h" $backup) }}
+{{- $_ = set $args "backup-keep" (dig "keep" 7 $backup) }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -28,6 +38,21 @@ spec:
   selector: {{- $labels | nindent 4 }}
   ports:
     - {name: rpc, port: 6123}
+{{- /* Unlike a pod's address, a Service's survives the pod, so cached DNS records stay correct. */}}
+{{- range until (int .Values.jobManager.replicas) }}
+{{- $pod := include "weir.jobManagerPod" (list $ .) }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $pod }}
+spec:
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: {{ $pod }}}
+  ports:
+    - {name: rpc, port: 6123}
+    - {name: control, port: 8088}
+{{- end }}
 ---
 apiVersion: v1
 kind: Service

@@ -4,7 +4,7 @@
 {{- end }}
 {{- $seeds := list }}
 {{- range until (int .Values.jobManager.replicas) }}
-{{- $seeds = append $seeds (printf "%s-jobmanager-%d.%s-jobmanager:6123" $name . $name) }}
+{{- $seeds = append $seeds (print (include "weir.jobManagerPod" (list $ .)) ":6123") }}
 {{- end }}
 {{- $args := dict "name" "$(POD_NAME)" "rpc-address" "[$(POD_IP)]:6123" "jobmanager" (join "," $seeds) "data-plane" ":8089" "authenticate" true }}
 apiVersion: v1
@@ -21,3 +21,17 @@ spec:
   selector: {{- include "weir.labels" (list . "taskmanager") | nindent 4 }}
   ports:
     - {name: data, port: 8089}
+---
+{{- /*
+Pods without a scalable owner allow only an integer minAvailable. The leader guarantees no more than
+taskManager.min pods, so a higher budget could block a drain forever.
+*/}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}-taskmanager
+spec:
+  minAvailable: {{ sub (int .Values.taskManager.min) 1 | max 0 }}
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {{- include "weir.labels" (list . "taskmanager") | nindent 6 }}

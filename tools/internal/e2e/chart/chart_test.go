@@ -4,8 +4,10 @@ package chart
 
 import (
 	"log/slog"
+	"net"
 	"os/exec"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -49,10 +51,22 @@ func TestOptionalValuesAreRendered(t *testing.T) {
 		"--cores=1.5": 2, "--state-memory=100000000": 2, "--spare-slots=2": 1, "--log-level=warn": 1, "--log-level=debug": 1, "/etc/kafka": 2,
 		"fsGroup": 0, "imagePullPolicy: Always": 2, "--memory=1536Mi": 2, "team: ads": 1, "not-a-selector": 0, "priorityClassName": 1,
 		"nodeAffinity": 1, "ROLE_ONLY": 1, "sizeLimit": 1, "ephemeral-storage": 2, "--untrusted-tenants=true": 2,
+		`"weir@sha256:0123`: 2, "topology.kubernetes.io/zone": 1, "kubernetes.io/hostname": 1, `"labelSelector":{"matchLabels":{"app`: 2,
+		"--backup-storage=/backups": 1, "--backup-interval=0": 1, "--backup-keep=7": 1, `mountPath: "/backups"`: 1, "own-claim": 1,
+		"kind: NetworkPolicy": 1, "own-clients": 1, "minAvailable: 2": 1,
 	} {
 		if got := strings.Count(out, text); got != want {
 			t.Errorf("%q appears %d times; want %d", text, got, want)
 		}
+	}
+}
+
+// With --reuse-values, an upgrade from chart 0.5.0 has no defaults for the newer values.
+func TestNewerValuesMayBeMissing(t *testing.T) {
+	out := run(t, exec.Command("helm", "template", "weir", chart, brokers, "--set=monitoring.prometheusRule=true",
+		"--set=backup=null,networkPolicy=null,image.digest=null,taskManager.topologySpreadConstraints=null"))
+	if strings.Contains(out, "--backup") || strings.Contains(out, "NetworkPolicy") || strings.Count(out, "kubernetes.io/hostname") != 2 {
+		t.Errorf("want no backups, no NetworkPolicy and the default spread:\n%s", out)
 	}
 }
 
@@ -64,6 +78,13 @@ func TestInvalidValuesAreRefused(t *testing.T) {
 		"taskManager.min=9":        "greater than taskManager.max",
 		"checkpointStorage=/data":  "checkpointStorage",
 		"jobManager.tlsSecret=own": "set both",
+		"image.digest=latest":      "digest",
+		"backup.storage=/backups":  "set backup.volume",
+		"backup.volume.nfs.path=/": "set backup.storage",
+		"backup.storage=kafka://a": "storage",
+		"backup.interval=24":       "interval",
+		"backup.interval=1d":       "interval",
+		"backup.keep=0":            "keep",
 	} {
 		out, err := exec.Command("helm", "template", "weir", chart, brokers, "--set="+value).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
@@ -80,6 +101,9 @@ func TestInstalledChart(t *testing.T) {
 	must(t, err)
 	defer func() { must(t, cluster.Stop()) }()
 	must(t, cluster.Command(ctx, "helm", "install", "weir", chart, brokers))
+	// The API server validates the optional objects, except those of the Prometheus Operator.
+	must(t, cluster.Command(ctx, "helm", "install", "optional", chart, "--values=testdata/values.yaml",
+		"--set=monitoring.prometheusRule=false,monitoring.tokenSecret=,taskManager.affinity=null"))
 	client, err := cluster.ServiceAccount(ctx, "weir-jobmanager", t.TempDir())
 	must(t, err)
 	driver := kubernetes.Driver{Client: client, Template: "weir-taskmanager"}
@@ -100,7 +124,28 @@ func TestInstalledChart(t *testing.T) {
 			}
 		}
 	})
+	t.Run("JobManagersHaveStableAddresses", func(t *testing.T) { testStableAddresses(t, cluster) })
 	t.Run("Upgrade", func(t *testing.T) { testUpgrade(t, cluster, driver) })
+}
+
+// testStableAddresses checks that each address that TaskManagers dial is a Service with an IP address.
+func testStableAddresses(t *testing.T, cluster *kubecluster.Cluster) {
+	var template struct {
+		Template struct {
+			Spec struct{ Containers []struct{ Args []string } }
+		}
+	}
+	must(t, cluster.Admin.Get(t.Context(), kubeapi.PodTemplates, "weir-taskmanager", &template))
+	if args := template.Template.Spec.Containers[0].Args; !slices.Contains(args, "--jobmanager=weir-jobmanager-0:6123,weir-jobmanager-1:6123") {
+		t.Errorf("TaskManagers have the arguments %q", args)
+	}
+	for _, name := range []string{"weir-jobmanager-0", "weir-jobmanager-1"} {
+		var service struct{ Spec struct{ ClusterIP string } }
+		must(t, cluster.Admin.Get(t.Context(), "services", name, &service))
+		if net.ParseIP(service.Spec.ClusterIP) == nil {
+			t.Errorf("Service %s has the address %q", name, service.Spec.ClusterIP)
+		}
+	}
 }
 
 // platform counts pods by UID. No scheduler runs, so a deleted pod is gone at once.
