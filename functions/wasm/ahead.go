@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// aheadKey marks the context of a compilation that nobody waits for.
+// aheadKey marks the context of a background compilation.
 type aheadKey struct{}
 
 func isAhead(ctx context.Context) bool { return ctx.Value(aheadKey{}) != nil }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// assembly is a module to be written: by itself a guest that answers every batch with its first byte. Entries are the encoded
-// entries of each section, whose counts are written for them.
+// assembly builds a module, by default a guest that returns each batch's first byte. entries holds
+// the encoded entries of each section, without their counts.
 type assembly struct {
 	entries map[byte][][]byte
 	start   []byte
@@ -17,7 +17,7 @@ type assembly struct {
 	custom  []byte // whole sections, written last
 }
 
-// Section ids, types of the guest and functions every guest has, behind its imports.
+// Section IDs, and the types and functions that every guest has after its imports.
 const (
 	types, imports, funcs, tables, memories, globals, exports, elements, codes, datas, dataCount = 1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12
 
@@ -28,13 +28,13 @@ const (
 	outAt      = 131072
 )
 
-// answer is the code of a weir_batch that answers with eight bytes.
+// answer is the code of a weir_batch that returns 8 bytes.
 const answer = "i32.const 8"
 
 const description = `{"abi":1,"functions":[{"type":"test/hostile"}]}`
 
-// hostileGuest is a guest whose weir_batch has this code, in the notation of asm. imported are names of WASI and weir
-// functions, by their index.
+// hostileGuest returns a guest whose weir_batch has this code, in the notation of asm. imported
+// names the WASI and weir functions to import, in index order.
 func hostileGuest(batch string, imported ...string) *assembly {
 	a := &assembly{entries: map[byte][][]byte{}, imports: len(imported)}
 	for _, t := range []string{"|7f", "|7e", "7f|7f", "|", "7f 7f|7f"} {
@@ -109,7 +109,7 @@ func (a *assembly) raw(typ int, locals string, code []byte) *assembly {
 	return a.body(typ, append(append(size(len(declared)/2), declared...), code...))
 }
 
-// body adds a function as it stands in the code section, behind its length.
+// body adds a function from its raw encoding, without the length prefix.
 func (a *assembly) body(typ int, b []byte) *assembly {
 	a.add(funcs, size(typ))
 	return a.add(codes, append(size(len(b)), b...))
@@ -125,7 +125,6 @@ func (a *assembly) table(held ...int) *assembly {
 	return a.add(elements, e)
 }
 
-// section is a section of this content.
 func section(id byte, content []byte) []byte {
 	return append(append([]byte{id}, size(len(content))...), content...)
 }
@@ -160,7 +159,6 @@ func unhex(s string) (b []byte) {
 
 func vector(s string) []byte { return append(size(len(strings.Fields(s))), unhex(s)...) }
 
-// size is n as an unsigned LEB128.
 func size(n int) []byte { return binary.AppendUvarint(nil, uint64(n)) }
 
 // opcodes are the instructions that asm knows. Immediates follow them as numbers.
@@ -176,8 +174,8 @@ var opcodes = map[string]string{
 	"i8x16.add": "fd 6e", "f32.const": "43", "void": "40", "value": "7f", "funcref": "70",
 }
 
-// asm assembles code in the notation of WASM's text format, flat: names of instructions, and numbers, which are written as
-// signed LEB128 behind a constant and unsigned elsewhere. A word that begins with # is a byte in hexadecimal.
+// asm assembles flat WASM text: instruction names and numbers. Numbers are signed LEB128 after a
+// const instruction, and otherwise unsigned. A word that starts with # is a hexadecimal byte.
 func asm(code string) (out []byte) {
 	constant := false
 	for _, word := range strings.Fields(code) {
@@ -204,7 +202,6 @@ func asm(code string) (out []byte) {
 	return out
 }
 
-// signed is n as a signed LEB128.
 func signed(n int64) (b []byte) {
 	for {
 		c := byte(n & 0x7F)
@@ -215,5 +212,4 @@ func signed(n int64) (b []byte) {
 	}
 }
 
-// times repeats code.
 func times(n int, code string) string { return strings.Repeat(code+" ", n) }

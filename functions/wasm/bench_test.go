@@ -21,7 +21,7 @@ func counterBatch(n int) *abi.Batch {
 	return &b
 }
 
-// result is what an instance answers to a batch.
+// result returns an instance's result for a batch.
 func result(t *testing.T, i *wasm.Instance, b *abi.Batch) *abi.Result {
 	t.Helper()
 	out, err := i.Call(b.Bytes())
@@ -73,7 +73,7 @@ func BenchmarkCall(b *testing.B) {
 	}
 }
 
-// BenchmarkInterpretedCall is what a call costs until there is compiled code.
+// BenchmarkInterpretedCall measures a call before the compiled code is ready.
 func BenchmarkInterpretedCall(b *testing.B) {
 	draft := interpret(b, drafting(b), build(b, "counter"), wasm.Limits{})
 	measure(b, draft, counterBatch(64).Bytes(), 64)

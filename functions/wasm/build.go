@@ -11,9 +11,8 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 )
 
-// build is the pipeline from a decoded module to a code directory, or to a draft. It belongs in the
-// compiler child, because wazero is the first code that a stranger's function bodies reach. The
-// error of a module that is not run is a *Refusal.
+// build turns a decoded module into a code directory or a draft. It runs in the compiler child,
+// because it passes untrusted function bodies to wazero. It returns a *Refusal for a bad module.
 func (m *module) build(dir, digest string, draft, untrusted bool) (err error) {
 	plans, refusal := m.plan(pieceCost)
 	if refusal != nil {
@@ -82,14 +81,14 @@ func (m *module) fill(i *Instance) *Refusal {
 	return nil
 }
 
-// globalValue is a global of a guest after its first run, in the encoding of wazero.
+// globalValue is a guest's global after its first run, in wazero's encoding.
 type globalValue struct {
 	Name  string `json:"name"`
 	Value uint64 `json:"value"`
 }
 
-// bake takes memory and globals of an instance that has run. If instances must not share that
-// state, the image holds only the data segments.
+// bake snapshots the memory and globals of an instance that has run. If instances must not share
+// that state, the image holds only the data segments.
 func (t *trial) bake(m *module, i *Instance) {
 	memory, _ := i.memory.Read(0, i.memory.Size()) // all of it: cannot fail
 	unknownRuntime := i.random.reads > 0 && len(t.Generators) < runtimeGenerators

@@ -33,7 +33,7 @@ const (
 	maxHelperFill = 1024
 )
 
-// bulkAccess has the instructions that load and store so many bytes, with their alignment.
+// bulkAccess has the load and store instructions for each width in bytes, with their alignment.
 var bulkAccess = map[int64]struct{ load, store string }{
 	1:           {"\x31\x00", "\x3c\x00"},
 	2:           {"\x33\x00", "\x3d\x00"},

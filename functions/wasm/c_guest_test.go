@@ -46,7 +46,7 @@ func TestAGuestInCAnswersAsOneOfTheGoSDK(t *testing.T) {
 	}
 }
 
-// answers is what a guest says to a batch, as text, but for the text of failures.
+// answers returns a guest's result for a batch as text, without the messages of failures.
 func answers(t *testing.T, i *wasm.Instance, b *abi.Batch) string {
 	t.Helper()
 	r := result(t, i, b)

@@ -18,12 +18,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CompilerCommand is the argument that makes an executable the compiler child: its main calls RunCompiler with the
-// arguments that follow.
+// CompilerCommand is the argument that makes an executable the compiler child. Its main must call
+// RunCompiler with the remaining arguments.
 const CompilerCommand = "__compile-module"
 
-// compilerMark is in the environment of the child, so that an executable which does not know CompilerCommand, such as a
-// test binary, cannot start children of its own without end.
+// compilerMark is set in the child's environment, so that an executable that does not handle
+// CompilerCommand, such as a test binary, cannot spawn children recursively.
 const compilerMark = "WEIR_COMPILER"
 
 // compilerBudget names the environment variable that holds the bytes a child may allocate.
@@ -35,14 +35,14 @@ const (
 	compilerMemoryPerByte = 18
 )
 
-// compileSeconds of processor time end a child whose parent was killed, and so cannot end it.
+// compileSeconds limits a child's CPU time, so that it ends even if its parent was killed.
 const compileSeconds = 120
 
-// verdict is what the child prints, as JSON: done, a refusal, or another error.
+// verdict is the child's JSON output: success, a refusal, or another error.
 type verdict struct {
 	Done    bool     `json:"done,omitempty"`
 	Refusal *Refusal `json:"refusal,omitempty"`
-	Cause   string   `json:"cause,omitempty"` // which of the errors of Call stopped the module
+	Cause   string   `json:"cause,omitempty"` // the error of Call that stopped the module
 	Err     string   `json:"err,omitempty"`
 	// NoMemory means that the child reached its memory limit.
 	NoMemory bool `json:"noMemory,omitempty"`
@@ -51,15 +51,16 @@ type verdict struct {
 const (
 	// maxCode bounds the compiled code of a module; a standard-Go guest of 3.5 MB has 12 MB.
 	maxCode = 512 << 20
-	// maxVerdict bounds what the child prints; one that dies of memory prints every goroutine.
+	// maxVerdict limits the child's output. One that runs out of memory dumps every goroutine.
 	maxVerdict = 16 << 10
 )
 
-// draftMark is the argument of the child that interprets the module and compiles nothing.
+// draftMark is the argument that makes the child interpret the module instead of compiling it.
 const draftMark = "draft"
 
-// RunCompiler is the compiler child: it takes the module on stdin through the whole pipeline. args are a directory for the
-// results, the limit of its address space in bytes, 0 for none, and optionally "draft" or "untrusted". It returns the exit code.
+// RunCompiler is the main function of the compiler child. It builds the module on stdin, and
+// returns the exit code. args are the output directory, the address space limit in bytes (0 for
+// none), and optionally "draft" or "untrusted".
 func RunCompiler(args []string, stdin io.Reader, stdout io.Writer) int {
 	v, code := verdict{Done: true}, 0
 	if err := runCompiler(args, stdin); err != nil {
@@ -88,7 +89,7 @@ func verdictOn(err error) verdict {
 	return v
 }
 
-// err is the error of the verdict in the parent.
+// err reconstructs the child's error in the parent.
 func (v *verdict) err() error {
 	if v.Refusal == nil {
 		return fmt.Errorf("compile module: %s", v.Err)
@@ -127,17 +128,17 @@ func runCompiler(args []string, stdin io.Reader) error {
 	return m.build(args[0], Digest(module), draft, untrusted)
 }
 
-// compilerGC is how much garbage a child makes before it collects, in percent of what it holds.
+// compilerGC is the child's GOGC.
 const compilerGC = 400
 
-// limitCompiler bounds what the process may use, whatever a module does to the code that reads it.
+// limitCompiler sets the process's resource limits, to contain any module that it compiles.
 func limitCompiler(bytes int64) error {
 	budget, err := strconv.ParseInt(os.Getenv(compilerBudget), 10, 64)
 	if err != nil {
 		budget = bytes
 	}
 	debug.SetMemoryLimit(budget / 3 * 2) // the rest is for machine code, and for overshoot
-	debug.SetGCPercent(compilerGC)       // a process of a second's life had better not collect; its memory is limited
+	debug.SetGCPercent(compilerGC)       // a short-lived process with a memory limit rarely needs to collect
 	for _, l := range []struct {
 		what     string
 		resource int
@@ -164,7 +165,7 @@ func lowerLimit(resource int, to uint64) error {
 	return unix.Setrlimit(resource, &unix.Rlimit{Cur: to, Max: to})
 }
 
-// inChild has a child take a module through the pipeline, and hands the directory of its results to adopt.
+// inChild builds a module in a child process, and passes its output directory to adopt.
 //
 // The child must fail before the process's memory is exhausted, because Kubernetes then kills every
 // process in the container. So it may allocate only what is reserved for it. A large reservation
@@ -199,7 +200,7 @@ func (e *Engine) inChildWith(ctx context.Context, budget int64, module []byte, a
 	if err != nil {
 		return fmt.Errorf("compile module: %w", err)
 	}
-	defer os.RemoveAll(dir) // what stays behind is swept when the engine starts
+	defer os.RemoveAll(dir) // leftovers are removed when the engine starts
 	cmd := e.child(ctx, dir, budget, options)
 	cmd.Stdin = bytes.NewReader(module)
 	stdout, stderr := limitedBuffer{}, limitedBuffer{}
@@ -231,7 +232,7 @@ func outOfMemory(budget int64) *Refusal {
 		Detail: fmt.Sprintf("preparing the module needs more than the %d MiB of memory that are available", budget>>20)}
 }
 
-// child is the command of a child whose results go into dir.
+// child returns the command for a child that writes its output to dir.
 func (e *Engine) child(ctx context.Context, dir string, budget int64, options []string) *exec.Cmd {
 	limit := e.cfg.CompileMemory
 	if raceEnabled {
@@ -243,8 +244,8 @@ func (e *Engine) child(ctx context.Context, dir string, budget int64, options []
 	}
 	cmd := exec.CommandContext(ctx, e.cfg.Compiler[0], append(args, options...)...)
 	cmd.Env = []string{compilerMark + "=1", compilerBudget + "=" + strconv.FormatInt(budget, 10)}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a signal to the server's terminal is not for the child
-	// Its own children, if it has some, would hold its output open.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // terminal signals must not reach the child
+	// Kill the whole group, because grandchildren would hold its output open.
 	cmd.Cancel = func() error {
 		if err := unix.Kill(-cmd.Process.Pid, unix.SIGKILL); err != unix.ESRCH {
 			return err
@@ -258,13 +259,12 @@ func (e *Engine) child(ctx context.Context, dir string, budget int64, options []
 // that it finishes within CompileTimeout on a saturated host.
 const compilerNice = 5
 
-// runChild runs a child to its end.
 func runChild(cmd *exec.Cmd, background bool) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 	if background {
-		// Of all threads; it fails when the child has ended, and is a matter of speed only.
+		// This covers all threads. It fails if the child has exited, and affects only speed.
 		_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, compilerNice)
 	}
 	return cmd.Wait()

@@ -1,5 +1,5 @@
 package wasm
 
-// limitMemory does nothing: darwin does not hold RLIMIT_AS. The static limits, the soft memory limit of the child
-// and its time remain.
+// limitMemory does nothing, because darwin does not enforce RLIMIT_AS. The static limits, the
+// child's soft memory limit and its timeout still apply.
 func limitMemory(_, _ uint64) error { return nil }

@@ -25,8 +25,9 @@ func TestTheCompilerKeepsLowerHardLimits(t *testing.T) {
 	}
 	child := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -d 1000000 && ulimit -t 20 && ulimit -f 20000 && exec "$@"`, "sh", os.Args[0], "-test.run", t.Name())
 	child.Env = append(os.Environ(), limited+"=1")
-	runtime.LockOSThread()                                               // the thread ends with the test
-	_ = unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_SYS_RESOURCE, 0, 0, 0) // only root can raise limits, or drop that right
+	runtime.LockOSThread() // the thread ends with the test
+	// Only root can raise limits, or drop that capability.
+	_ = unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_SYS_RESOURCE, 0, 0, 0)
 	if out, err := child.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

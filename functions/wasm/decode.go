@@ -17,9 +17,9 @@ const (
 	typeExt  = 0x6F
 )
 
-// valueType says whether b alone is a value type. What else wazero takes as one has two parts or belongs to proposals that
-// are not run; every place that reads a type asks here, because a type that is read with another length than wazero reads it
-// hides instructions from the rewriter.
+// valueType reports whether b is a one-byte value type. wazero's other types have two parts or
+// belong to unsupported proposals. Every type must be checked here: if wazero read one with a
+// different length, that would hide instructions from the rewriter.
 func valueType(b byte) bool { return b >= typeV128 && b <= typeI32 || b == typeFunc || b == typeExt }
 
 // Kinds of imports and exports.
@@ -30,7 +30,7 @@ const (
 	kindGlobal = 3
 )
 
-// Section ids, which are also the order of sections but for data count.
+// Section IDs. Sections appear in this order, except for the data count.
 const (
 	secCustom = iota
 	secType
@@ -50,16 +50,16 @@ const (
 	secTag = 13 // of the exception handling proposal
 )
 
-// sectionOrder is the place of each section id in a module: data count stands between element and code.
+// sectionOrder is the position of each section. The data count comes between element and code.
 var sectionOrder = [sectionIDs]int{secType: 1, secImport: 2, secFunction: 3, secTable: 4, secMemory: 5, secGlobal: 6,
 	secExport: 7, secStart: 8, secElement: 9, secDataCount: 10, secCode: 11, secData: 12}
 
-// module is a decoded binary. Every slice of bytes is a view of the input.
+// module is a decoded binary. Its byte slices alias the input.
 type module struct {
 	types     []funcType
-	imports   []funcImport // functions: nothing else may be imported
+	imports   []funcImport // only functions may be imported
 	funcs     []uint32     // type index of each function that the module defines
-	tables    []byte       // the section as it was
+	tables    []byte       // the raw section
 	tableMins []uint32
 	memory    limitsPair
 	hasMemory bool
@@ -68,15 +68,15 @@ type module struct {
 	start     int64 // function index, or -1
 	elements  []element
 	bodies    []body
-	data      []byte // the section as it was
-	passive   bool   // a passive data segment
+	data      []byte // the raw section
+	passive   bool   // it has a passive data segment
 	segments  []segment
-	dataCount []byte // the section as it was
+	dataCount []byte // the raw section
 	names     []byte // the content of the name section
 	producers []byte // the content of the producers section
-	standard  bool   // made by the standard Go toolchain: it leaves a go:buildid section
+	standard  bool   // built by the standard Go toolchain, which writes a go:buildid section
 	snapshot  bool   // it has a snapshotSection
-	reshapes  bool   // an instruction writes to a table or names a segment: memory and globals are not all its state
+	reshapes  bool   // it writes to a table or names a segment, so it has state beyond memory and globals
 
 	// startDeclared means that ref.func may name the start function. wazero cannot tell, because
 	// the rewriter exports that function, which declares it.
@@ -99,7 +99,7 @@ type limitsPair struct {
 type global struct {
 	typ     byte
 	mutable bool
-	init    []byte // constant expression, its end included
+	init    []byte // constant expression, including its end opcode
 }
 
 type export struct {
@@ -108,7 +108,7 @@ type export struct {
 	index uint32
 }
 
-// element is one element segment: head are its bytes up to the list, then the functions or the expressions.
+// element is an element segment. head is its raw bytes before the list of funcs or exprs.
 type element struct {
 	head   []byte
 	funcs  []uint32
@@ -122,7 +122,7 @@ type segment struct {
 	data []byte
 }
 
-// body is the code of one function: its locals declaration and its instructions, and where they stand in the module.
+// body is a function's local declarations and instructions.
 type body struct {
 	localGroups uint32
 	locals      []byte // the groups, without their count
@@ -132,7 +132,7 @@ type body struct {
 	at          int // byte offset of code in the module
 }
 
-// cursor reads a view of the module and keeps the first refusal; after one, every read returns zero.
+// cursor reads part of a module. It keeps the first refusal, after which every read returns zero.
 type cursor struct {
 	b       []byte
 	at      int
@@ -212,8 +212,8 @@ func (c *cursor) name() string {
 	return string(v)
 }
 
-// count reads how many entries follow. Each has at least one byte, so a count above what remains is refused before
-// anything is allocated for it.
+// count reads the length of a vector. Each entry has at least one byte, so a count above the
+// remaining bytes is refused before anything is allocated.
 func (c *cursor) count(what string, limit int) int {
 	n := c.u32()
 	if int64(n) > int64(limit) {
@@ -229,7 +229,7 @@ func (c *cursor) count(what string, limit int) int {
 
 var header = []byte("\x00asm\x01\x00\x00\x00")
 
-// decode reads a module and holds it to the static limits. It never panics, whatever the bytes.
+// decode parses a module and enforces the static limits. It never panics on any input.
 func decode(b []byte) (*module, *Refusal) {
 	if len(b) < len(header) || !bytes.Equal(b[:4], header[:4]) {
 		return nil, &Refusal{Code: NotWASM, Detail: "the file does not begin with the WASM magic number"}

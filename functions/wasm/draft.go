@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// Draft is a module that has passed the deploy pipeline with wazero's interpreter, which takes a fraction of the
-// compiler's time: validated, metered, tried and pre-initialised like any other. It is in memory only, some 10 MB for a
-// standard-Go guest, and never in the cache: what is there is compiled.
+// Draft is a module that was validated, metered, tried and pre-initialised with wazero's
+// interpreter, in a fraction of the compiler's time. It exists only in memory (about 10 MB for a
+// standard Go guest), because the cache holds only compiled code.
 type Draft struct {
 	Prepared
 	meta          preparedMeta
@@ -21,12 +21,11 @@ type Draft struct {
 // draftFile is a draft child's result: a cacheFile whose payload is the image and the module.
 const draftFile = "draft"
 
-// errNoDrafts is the answer of a server: figures and limits hold for compiled code.
+// errNoDrafts is returned on a server, whose limits and performance assume compiled code.
 var errNoDrafts = errors.New("wasm: interpreted code is disabled in this engine")
 
-// Draft takes a module through the pipeline without compiling it. Refusals are those of Prepare, but for one: when the error
-// is ErrInterpreter the interpreter cannot tell, or Prepare is faster.
-// An engine without Config.Drafts makes none.
+// Draft prepares a module without compiling it, and requires Config.Drafts. It refuses the same
+// modules as Prepare. ErrInterpreter means that only Prepare can decide, or that it is faster.
 func (e *Engine) Draft(ctx context.Context, module []byte) (*Draft, error) {
 	if !e.cfg.Drafts {
 		return nil, errNoDrafts
@@ -35,7 +34,7 @@ func (e *Engine) Draft(ctx context.Context, module []byte) (*Draft, error) {
 		return nil, tooLarge(module)
 	}
 	m, refusal := decode(module)
-	if refusal != nil { // most damaged files need no child
+	if refusal != nil { // most corrupt files are refused without a child
 		refusal.shorten()
 		return nil, refusal
 	}
@@ -58,7 +57,7 @@ func (e *Engine) Draft(ctx context.Context, module []byte) (*Draft, error) {
 	return d, nil
 }
 
-// adopt takes the one result of a child that interprets.
+// adopt reads the output of a draft child.
 func (d *Draft) adopt(dir, digest string) error {
 	payload, err := readCacheFile(filepath.Join(dir, draftFile), &d.meta)
 	if err != nil {
@@ -72,8 +71,8 @@ func (d *Draft) adopt(dir, digest string) error {
 	return nil
 }
 
-// Interpret makes a draft ready to run, in the interpreter. Its instances answer as those of compiled code do, for the same
-// fuel, ten to a hundred times slower; where they cannot, they end with ErrInterpreter.
+// Interpret loads a draft into the interpreter. Its instances return the same results for the same
+// fuel as compiled code, 10 to 100 times slower, or else fail with ErrInterpreter.
 func (e *Engine) Interpret(ctx context.Context, d *Draft, limits Limits) (*Module, error) {
 	if !e.cfg.Drafts {
 		return nil, errNoDrafts
@@ -88,7 +87,7 @@ func (e *Engine) Interpret(ctx context.Context, d *Draft, limits Limits) (*Modul
 	}, nil
 }
 
-// Has says whether the cache holds a module, so that Load need not prepare it.
+// Has reports whether the cache holds a module, so that Load need not prepare it.
 func (e *Engine) Has(digest string) bool {
 	if checkDigest(digest) != nil {
 		return false

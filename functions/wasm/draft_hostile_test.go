@@ -1,6 +1,6 @@
 //go:build !race
 
-// The race detector makes the interpreter so slow that it stops by the clock what it should stop by fuel.
+// Under the race detector, the interpreter hits the wall-clock limit before the fuel limit.
 
 package wasm_test
 
@@ -20,7 +20,7 @@ func TestHostileModulesAreStoppedInTheInterpreterWhereCompiledCodeIs(t *testing.
 				want := attempt(t, load(t, e, b, limits), []byte("hello"))
 				got := attempt(t, interpret(t, e, b, limits), []byte("hello"))
 				if strings.Contains(c.name, "recursi") && strings.HasPrefix(got[0].failure, "interpreter's limit reached") {
-					return // it cannot tell
+					return // the interpreter cannot decide
 				}
 				if got[0] != want[0] {
 					t.Errorf("a draft answered %+v, compiled code %+v", got, want)

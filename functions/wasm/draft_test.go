@@ -35,13 +35,12 @@ func interpret(t testing.TB, e *wasm.Engine, b []byte, limits wasm.Limits) *wasm
 	return closing(t, m)
 }
 
-// outcome is all that can be seen of one call.
 type outcome struct {
 	out, failure string
 	fuel         int64
 }
 
-// attempt hands batches to a fresh instance, each at the same time with the same seed, until one fails.
+// attempt passes batches to a fresh instance, with a fixed time and seed, until one fails.
 func attempt(t *testing.T, m *wasm.Module, batches ...[]byte) (all []outcome) {
 	t.Helper()
 	i := instance(t, m, func(int, []byte) {})
@@ -172,7 +171,7 @@ func TestAServerRunsNoInterpretedCode(t *testing.T) {
 	}
 }
 
-// stalled is an engine whose compiler never ends, with a pipe that it opens when it begins; drafts are made as ever.
+// stalled returns an engine whose compiler opens the pipe began and then hangs. Drafts still work.
 func stalled(t *testing.T) (e *wasm.Engine, began string) {
 	t.Helper()
 	self, err := os.Executable()
@@ -186,7 +185,7 @@ func stalled(t *testing.T) (e *wasm.Engine, began string) {
 	return open(t, cfg), began
 }
 
-// pipe is the path of a pipe: who opens an end waits for the other.
+// pipe returns the path of a FIFO. Opening one end blocks until the other is opened.
 func pipe(t *testing.T) string {
 	t.Helper()
 	path := t.TempDir() + "/pipe"

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// encode writes a metered module. When it is bakeable, its host fills the memory and sets the globals, for the first run and
-// for every instance: so one compilation serves both.
+// encode returns a metered module's binary. A bakeable one has no data: the host sets its memory
+// and globals, so one compilation serves both the first run and all instances.
 func (w *metered) encode() []byte {
 	m := w.m
 	imports, functions := w.importSection(), w.functionSection() // both may add a type
@@ -141,7 +141,7 @@ func (w *metered) globalSection() []byte {
 	return append(b, typeI32, 1, opI32Const, 0, opEnd)
 }
 
-// constExpr is a constant expression with its function indices moved.
+// constExpr returns a constant expression with its function indices adjusted.
 func (w *metered) constExpr(expr []byte) []byte {
 	var out []byte
 	c := &cursor{b: expr}
@@ -204,11 +204,11 @@ func (w *metered) elementSection() []byte {
 // functionNames is the subsection of the name section that names functions.
 const functionNames = 1
 
-// maxNameBytes is where the name of a function is cut: a failure carries 20 of them.
+// maxNameBytes is the length at which function names are truncated. A failure holds 20 of them.
 const maxNameBytes = 256
 
-// nameSection keeps the names of functions, with their indices moved, for the stacks of failures. Damaged names are
-// left out: they are decoration.
+// nameSection keeps function names, with adjusted indices, for stack traces. It drops a corrupt
+// section, since names are optional.
 func (w *metered) nameSection() []byte {
 	c := &cursor{b: w.m.names}
 	for !c.done() {

@@ -20,17 +20,17 @@ import (
 	"github.com/weir-run/weir/internal/base/turns"
 )
 
-// Config is what an Engine needs. Zero values mean the defaults.
+// Config configures an Engine. Zero values select the defaults.
 type Config struct {
 	// CacheDir holds prepared and compiled modules. It is created with mode 0700, emptied if it is
 	// group-writable, and refused if it is world-writable or another user's. Required.
 	CacheDir string
 	Log      *slog.Logger // nothing is logged when nil
-	// Compiler is the command line of the compiler child; the directory and the limit are appended. The default is this
-	// executable with CompilerCommand.
+	// Compiler is the command line of the compiler child, to which the directory and the limit are
+	// appended. The default is this executable with CompilerCommand.
 	Compiler       []string
-	CompileTimeout time.Duration // of one module, from the start of its turn; 60 s
-	CompileMemory  int64         // address space of the child in bytes; 4 GiB, at least 2 GiB
+	CompileTimeout time.Duration // per module, excluding queueing; default 60 s
+	CompileMemory  int64         // the child's address space in bytes; default 4 GiB, minimum 2 GiB
 	// Memory, if set, limits the compiler, first runs and loaded code to what the process can spare.
 	Memory *membudget.Budget
 	// Drafts allows interpreted code. weir dev sets it.
@@ -39,7 +39,7 @@ type Config struct {
 
 const (
 	defaultCompileTimeout = time.Minute // 60 times what a standard-Go guest takes on an idle machine
-	defaultCompileMemory  = 4 << 30     // a guest of 3.5 MB takes 100 MB, beside what Go's runtime reserves
+	defaultCompileMemory  = 4 << 30     // a 3.5 MB guest needs 100 MB, plus what Go's runtime reserves
 	minCompileMemory      = 2 << 30     // at 1 GiB Go's runtime does not start
 )
 
@@ -50,18 +50,18 @@ const (
 	tempDir     = "temp"
 )
 
-// Engine prepares and loads modules. It is safe for concurrent use; modules are prepared one at a time.
+// Engine prepares modules, one at a time, and loads them. It is safe for concurrent use.
 type Engine struct {
 	cfg    Config
 	secret [32]byte // keys the random bytes of guests
 	codes  *codeCache
-	turn   turns.Queue // to prepare a module
-	draft  turns.Queue // the same for drafts, which do not wait for a compiler
-	demand demand      // for turn, apart from PrepareAhead
+	turn   turns.Queue // serializes preparation
+	draft  turns.Queue // serializes drafts, which do not wait for the compiler
+	demand demand      // callers waiting for turn, except PrepareAhead
 }
 
-// New opens the cache directory. It fails where wazero has no compiler: its interpreter is ten times slower and more, and
-// figures and limits would not hold.
+// New opens the cache directory. It fails on platforms where wazero has no compiler, because the
+// interpreter is over 10 times slower, and the limits would not hold.
 func New(cfg Config) (*Engine, error) {
 	if cfg.CacheDir == "" {
 		return nil, errors.New("wasm: no cache directory")
@@ -102,10 +102,10 @@ func New(cfg Config) (*Engine, error) {
 	return e, nil
 }
 
-// Close releases the compiled code. Every Module must be closed before.
+// Close releases the compiled code. Close every Module first.
 func (e *Engine) Close() error { return e.codes.close() }
 
-// probeCompiler finds out whether wazero can compile here: it panics where it cannot.
+// probeCompiler checks that wazero can compile on this platform. wazero panics if it cannot.
 func probeCompiler() (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -124,14 +124,14 @@ type Prepared struct {
 	Digest      string                `json:"digest"` // sha256:hex of the bytes as uploaded
 	Description functions.Description `json:"description"`
 	Standard    bool                  `json:"standard"` // pre-initialised: standard Go, or marked with weir:snapshot
-	Memory      int64                 `json:"memory"`   // bytes an instance begins with
+	Memory      int64                 `json:"memory"`   // initial bytes of an instance
 }
 
 // Digest names a module by its content.
 func Digest(module []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(module)) }
 
-// Prepare takes a module through the whole deploy pipeline and leaves the result in the cache. The error of a module that
-// is not run is a *Refusal; others are the machine's. A module that is already in the cache costs a read of it.
+// Prepare validates, compiles, tries and caches a module, or only reads it if it is cached. It
+// returns a *Refusal if the module is at fault. Any other error is the host's.
 func (e *Engine) Prepare(ctx context.Context, module []byte) (*Prepared, error) {
 	if len(module) > MaxModuleBytes {
 		return nil, tooLarge(module)
@@ -162,7 +162,7 @@ func (e *Engine) prepare(ctx context.Context, digest string, module func() ([]by
 	}
 	defer release()
 	m, err := e.openPrepared(digest)
-	if !needsBuilding(err) { // someone else prepared it meanwhile
+	if !needsBuilding(err) { // another caller prepared it meanwhile
 		return m, err
 	}
 	if !errors.Is(err, fs.ErrNotExist) {

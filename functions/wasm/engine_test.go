@@ -53,7 +53,7 @@ func TestAPreparedModuleLoadsWithoutItsBytes(t *testing.T) {
 	}
 }
 
-// TestAModuleIsLoadedWithSeveralLimitsAtOnce has a module with many types: an entry to each is made whenever it is loaded.
+// The module has many types, and each load creates an entry point for each type.
 func TestAModuleIsLoadedWithSeveralLimitsAtOnce(t *testing.T) {
 	many := hostileGuest(answer)
 	for range 500 {
@@ -123,7 +123,6 @@ func TestTheBytesMustHaveTheDigest(t *testing.T) {
 	}
 }
 
-// files are all regular files below dir.
 func files(t *testing.T, dir string) (all []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -145,7 +144,7 @@ func TestADamagedCacheIsMadeAgain(t *testing.T) {
 			c[len(c)/2] ^= 1
 			return os.WriteFile(path, c, 0o600)
 		},
-		"other places where functions begin": func(path string, c []byte) error { // wazero's checksum leaves them out
+		"other places where functions begin": func(path string, c []byte) error { // wazero's checksum omits them
 			for at := 32; at < 80; at++ {
 				c[at] ^= 0x10
 			}
@@ -189,7 +188,7 @@ func TestACacheThatOthersMayWriteIsRefused(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		if err := spoil(dir); err != nil {
-			if errors.Is(err, fs.ErrPermission) { // only root gives a directory away
+			if errors.Is(err, fs.ErrPermission) { // only root can change the owner
 				continue
 			}
 			t.Fatal(err)
@@ -249,7 +248,7 @@ func TestACallerWhoLeavesStopsTheCompilerAndWhatItHasStarted(t *testing.T) {
 	if r, err := new(wasm.Refusal), <-ended; errors.As(err, &r) || !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
-	if _, err := io.ReadAll(held); err != nil { // returns when nobody has it open to write
+	if _, err := io.ReadAll(held); err != nil { // returns when no writer is left
 		t.Error(err)
 	}
 }

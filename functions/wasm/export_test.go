@@ -25,8 +25,7 @@ func Meter(b []byte) ([]byte, error) {
 	return rewrite(m, plans).encode(), nil
 }
 
-// CheckMetered holds a module that is not refused here to what rewrite says: wazero takes it metered exactly when it takes
-// it as it was read.
+// CheckMetered checks that wazero accepts both the metered and the original module, or neither.
 func CheckMetered(b []byte) error {
 	out, err := Meter(b)
 	if err != nil {
@@ -40,7 +39,7 @@ func CheckMetered(b []byte) error {
 	return nil
 }
 
-// SameButForCode compares a draft with what the cache holds of the module: all but the compiled code is the same.
+// SameButForCode checks that a draft equals the cached module, except for the compiled code.
 func SameButForCode(e *Engine, d *Draft, digest string) error {
 	var meta preparedMeta
 	image, err := readCacheFile(e.preparedPath(digest), &meta)
@@ -57,16 +56,15 @@ func SameButForCode(e *Engine, d *Draft, digest string) error {
 	return nil
 }
 
-// Unhurried has only fuel end a call: on a busy machine a thread may rest for longer than the belt.
+// Unhurried lifts the wall-clock limit, which a busy machine could hit, so only fuel ends a call.
 func Unhurried(l Limits) Limits {
 	l.belt = time.Hour
 	return l
 }
 
-// RaceEnabled says that the race detector is built in.
 const RaceEnabled = raceEnabled
 
-// validate has wazero check a module, in its interpreter, which is ten times faster to compile.
+// validate checks a module with wazero's interpreter, which loads it 10 times faster.
 func validate(b []byte) error {
 	ctx := context.Background()
 	rt := wazero.NewRuntimeWithConfig(ctx, runtimeConfig(wazero.NewRuntimeConfigInterpreter()))
@@ -74,7 +72,8 @@ func validate(b []byte) error {
 	return errors.Join(err, rt.Close(ctx))
 }
 
-// AsksAtOnce says that a module which is not refused has bulk instructions or calls the host: these are charged first, whatever they ask for.
+// AsksAtOnce reports whether a valid module has bulk instructions or host calls. Those are charged
+// in advance, however much they request.
 func AsksAtOnce(b []byte) bool {
 	m, _ := decode(b)
 	plans, _ := m.plan(pieceCost)

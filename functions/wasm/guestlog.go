@@ -12,28 +12,28 @@ import (
 var le = binary.LittleEndian
 
 const (
-	// maxLogLine is where a line is cut: long enough for any message, short enough for any collector.
+	// maxLogLine is the length at which lines are truncated, short enough for any log collector.
 	maxLogLine = 8 << 10
-	// logLineCost is what a line takes of the budget beyond its text, so that empty lines do not come for free.
+	// logLineCost is the fixed charge per line, so that empty lines are not free.
 	logLineCost = 64
-	// maxStderr is how much of what a guest wrote before it failed stays with the failure.
+	// maxStderr is how much of a guest's standard error is attached to a failure.
 	maxStderr = 4 << 10
-	// maxWrite is what one fd_write takes at most, because a host function is not interrupted; the rest is for the next.
+	// maxWrite limits one fd_write, which cannot be interrupted. More is a short write.
 	maxWrite = 64 << 10
 )
 
-// logBook is what a guest may write: a bucket of bytes that refills by the wall clock. Lines above it are dropped and
-// counted, and the next line that fits is preceded by one that says how many.
+// logBook rate-limits a guest's log with a token bucket of bytes. Excess lines are dropped, and
+// their number is logged before the next line that fits.
 type logBook struct {
 	write   func(level int, text []byte)
 	limit   int64 // bytes per second, and the size of the bucket
 	left    int64
 	filled  time.Time
-	dropped int64 // lines, in all
+	dropped int64 // total lines
 	untold  int64 // lines dropped since the last line written
 	out     []byte
 	err     []byte
-	first   []byte // the first of standard error since the call began
+	first   []byte // the start of standard error in the current call
 }
 
 // begin refills the bucket at the start of a call.
@@ -46,7 +46,7 @@ func (l *logBook) begin(now time.Time) {
 	l.first = l.first[:0]
 }
 
-// end writes what is left of lines that the call did not finish.
+// end flushes unterminated lines at the end of a call.
 func (l *logBook) end() {
 	if len(l.out) > 0 {
 		l.line(abi.LogInfo, l.out)
@@ -81,7 +81,7 @@ func (l *logBook) line(level int, text []byte) {
 	l.write(level, text)
 }
 
-// stream takes a piece of standard output or error, and writes the lines that it completes.
+// stream buffers standard output or error, and logs each completed line.
 func (l *logBook) stream(stderr bool, b []byte) {
 	pending, level := &l.out, abi.LogInfo
 	if stderr {
@@ -99,12 +99,12 @@ func (l *logBook) stream(stderr bool, b []byte) {
 	}
 }
 
-// keepFirst keeps the first bytes of standard error: a Go guest prints the panic first and its stack after it.
+// keepFirst keeps the start of standard error, where a Go guest prints its panic before the stack.
 func (l *logBook) keepFirst(b []byte) {
 	l.first = append(l.first, b[:min(len(b), maxStderr-len(l.first))]...)
 }
 
-// guestLog is the import weir.log.
+// guestLog implements the import weir.log.
 func (i *Instance) guestLog(stack []uint64) {
 	n := uint32(stack[2])
 	i.charge(int64(n >> bulkShift))
@@ -113,10 +113,10 @@ func (i *Instance) guestLog(stack []uint64) {
 	}
 }
 
-// maxVectors bounds the parts of one fd_write; Go's runtime and libc write one or two.
+// maxVectors limits the iovecs of one fd_write. Go's runtime and libc use one or two.
 const maxVectors = 1024
 
-// vectorCost is what one part costs beyond its bytes, so that empty ones do not come for free.
+// vectorCost is the fixed fuel per iovec, so that empty ones are not free.
 const vectorCost = 32
 
 // fdWrite is WASI's fd_write for standard output and error.

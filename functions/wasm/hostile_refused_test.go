@@ -10,7 +10,7 @@ import (
 	"github.com/weir-run/weir/functions/wasm"
 )
 
-// refusal is a module and what its refusal says: the code, where, why, and what to do next.
+// refusal is a module and its expected refusal: the code, place, cause and advice.
 type refusal struct {
 	name   string
 	module []byte
@@ -20,11 +20,11 @@ type refusal struct {
 	next   string
 }
 
-// plain is a guest that does no harm.
+// plain returns a harmless guest.
 func plain() *assembly { return hostileGuest(answer) }
 
-// desyncs are modules that wazero and a careless reader read differently: what one takes for the operand of an instruction
-// is an instruction to the other, such as the head of a loop, which then has no meter.
+// desyncs returns modules that wazero and a naive decoder parse differently. What one reads as an
+// operand, the other reads as an instruction, such as a loop, which would then be unmetered.
 func desyncs() []refusal {
 	function := func(name string, code, why string) refusal {
 		return refusal{name, plain().raw(void, "", unhex(code)).bytes(), wasm.Malformed, "function 5, byte", why, "build it again"}
@@ -52,7 +52,7 @@ func desyncs() []refusal {
 	}
 }
 
-// posing is a guest that passes for one of standard Go, whose memory becomes a file, and begins with 256 MiB.
+// posing returns a guest with 256 MiB that poses as standard Go, so its memory would be cached.
 func posing() *assembly {
 	m := plain()
 	m.entries[memories] = [][]byte{append([]byte{0}, size(4096)...)}
@@ -229,7 +229,7 @@ func startups() []refusal {
 	}
 }
 
-// described is a guest that describes so many functions.
+// described returns a guest that describes n functions.
 func described(n int) []byte {
 	var b strings.Builder
 	b.WriteString(`{"abi":1,"functions":[`)
@@ -304,8 +304,7 @@ func (c *refusal) check(t *testing.T, tier string, err error) {
 	}
 }
 
-// TestDecorationIsNotRead holds that wazero sees nothing that was not checked: its reader of names takes memory for as many
-// as the section claims.
+// Unchecked sections must not reach wazero, whose name decoder allocates for any claimed count.
 func TestDecorationIsNotRead(t *testing.T) {
 	for name, content := range map[string]string{
 		"a billion names of functions": "01 05 ff ff ff ff 03",

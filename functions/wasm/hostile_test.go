@@ -10,26 +10,25 @@ import (
 )
 
 const (
-	// hostileFuel is the limit of every hostile call, and slice is how far a guest may run between two looks at it.
+	// hostileFuel limits every hostile call, and slice is the most fuel between two checks.
 	hostileFuel = 2_000_000
 	slice       = 300_000
-	// tooLarge is what a single instruction or call of the host may have asked for beyond: it was charged, and not run.
+	// tooLarge bounds the excess of one instruction or host call that was charged but not run.
 	tooLarge = 64 << 20
 )
 
-// hostile is one guest that does its worst in weir_batch.
+// hostile is a guest with a malicious weir_batch.
 type hostile struct {
 	name string
 	m    *assembly
 	kind error
-	text string // within the error
-	asks int64  // for so much at once that it was not run
+	text string // expected in the error
+	asks int64  // size of a single request that is charged but not run
 }
 
-// wasi is the name of a function of WASI.
 func wasi(name string) string { return "wasi_snapshot_preview1." + name }
 
-// first is the index of the first function behind those that every guest has, without imports.
+// first is the index of the first function after the standard ones, if there are no imports.
 const first = guestFuncs
 
 func endlessLoops() []hostile {
@@ -103,12 +102,12 @@ func recursions() []hostile {
 	tree := recurse("a tree of calls", "i32.const 60 call 5", wasm.ErrFuel, "fuel spent")
 	tree.m.fn(convert, "", "local.get 0 i32.eqz if void i32.const 1 return end "+
 		"local.get 0 i32.const 1 i32.sub call 5 local.get 0 i32.const 1 i32.sub call 5 i32.add")
-	// The way back runs 650 units in each of 5000 frames.
+	// Returning uses 650 units in each of 5,000 frames.
 	back := recurse("work on the way out of a recursion", "i32.const 5000 call 5", wasm.ErrFuel, "fuel spent")
 	back.m.fn(convert, "", "local.get 0 if void local.get 0 i32.const 1 i32.sub call 5 drop end "+times(450, "i32.const 1 drop")+"i32.const 1")
 	leaves := recurse("calls of leaves without a loop", times(60_000, "call 5")+"i32.const 1", wasm.ErrFuel, "fuel spent")
 	leaves.m.fn(void, "", times(125, "i32.const 1 drop"))
-	// Every other piece of code may be passed by, and with it what checks there.
+	// Every other piece can be skipped, along with its checks.
 	passed := recurse("calls of leaves beside conditions", times(15, times(200, "call 5")+"local.get 0 if void else "+
 		times(300, "call 5")+"end block void local.get 0 br_if 0 "+times(300, "call 5")+"end ")+times(9000, "call 5")+"i32.const 1", wasm.ErrFuel, "fuel spent")
 	passed.m.fn(void, "", times(125, "i32.const 1 drop"))
@@ -187,8 +186,7 @@ func TestACallThatReturnsBehindItsFuelHasFailed(t *testing.T) {
 	}
 }
 
-// TestTheStackOfAGuestIsBounded has a limit of fuel that does not matter: the depth alone must keep the stack, which no
-// limit of memory counts, in bounds.
+// With ample fuel, the depth limit alone must bound the stack, which no memory limit counts.
 func TestTheStackOfAGuestIsBounded(t *testing.T) {
 	m := hostileGuest("i32.const 16000 call 5")
 	m.fn(convert, "01 7b", "local.get 0 i32.eqz if void i32.const 1 return end "+times(330, "local.get 1 #fd #4d")+
@@ -208,8 +206,8 @@ func TestTheStackOfAGuestIsBounded(t *testing.T) {
 	runtime.KeepAlive(i)
 }
 
-// TestALimitOfFourGigabytesLacksTheLastPage has a guest that asks for all of it, and then has its input at the very end. Its
-// batch takes what there is and writes there.
+// The guest requests all 4 GiB, and has its input at the very end. Its batch takes the remaining
+// memory and writes there.
 func TestALimitOfFourGigabytesLacksTheLastPage(t *testing.T) {
 	m := hostileGuest("i32.const 65531 memory.grow 0 drop i32.const -65540 i32.const 7 i32.store 2 0 " +
 		"memory.size 0 i32.const 65535 i32.eq if value " + answer + " else i32.const 0 end")

@@ -18,69 +18,69 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// Errors of Call. After any of them the instance is dead: it must be closed, and a fresh one takes its place.
+// Errors of Call. After any of them the instance is dead, and must be closed and replaced.
 var (
-	ErrFuel   = errors.New("fuel spent")                     // the call ran longer than its limit
-	ErrDepth  = errors.New("call depth exceeded")            // recursion without end
-	ErrMemory = errors.New("memory limit reached")           // a growth was refused, and the guest gave up
+	ErrFuel   = errors.New("fuel spent")                     // the call exceeded its limit
+	ErrDepth  = errors.New("call depth exceeded")            // too much recursion
+	ErrMemory = errors.New("memory limit reached")           // the guest trapped after a failed growth
 	ErrTrap   = errors.New("guest trapped")                  // any other trap: a panic, a division by zero, an exit
-	ErrResult = errors.New("guest returned no valid result") // an error code, or a length outside of its buffer
+	ErrResult = errors.New("guest returned no valid result") // an error code, or a length beyond its buffer
 	ErrDead   = errors.New("instance is dead")               // Call after one of the errors above
-	// ErrInterpreter ends a call of interpreted code that goes deeper or takes longer than the interpreter can tell, or than it
-	// need: compiled code may well survive it, or end with ErrDepth or ErrFuel.
+	// ErrInterpreter ends an interpreted call that exceeds the interpreter's depth or time, or is
+	// superseded. Compiled code may succeed, or fail with ErrDepth or ErrFuel.
 	ErrInterpreter = errors.New("interpreter's limit reached")
 )
 
 // failureKinds are the errors of Call that the guest causes.
 var failureKinds = []error{ErrFuel, ErrDepth, ErrMemory, ErrTrap, ErrResult, ErrInterpreter}
 
-// ErrInput reports a batch above MaxInputBytes. The instance lives on.
+// ErrInput reports a batch larger than MaxInputBytes. The instance stays usable.
 var ErrInput = errors.New("batch is too large")
 
 const (
-	// MaxInputBytes bounds one batch: twice the largest message, so that one with its state always fits.
+	// MaxInputBytes limits a batch. It is twice the largest message, to fit one with its state.
 	MaxInputBytes = 32 << 20
 	// MaxOutputBytes bounds one result.
 	MaxOutputBytes = 32 << 20
-	// bufferBytes is how large both buffers begin: a batch of 64 messages rarely has more.
+	// bufferBytes is the initial size of both buffers. A batch of 64 messages rarely needs more.
 	bufferBytes = 64 << 10
 
-	// sliceFuel is how much runs between two yields: 0.1 to 0.3 ms, which is how long Go's GC may have to wait.
+	// sliceFuel is the fuel between two yields: 0.1 to 0.3 ms, for which Go's GC may have to wait.
 	sliceFuel = 300_000
-	// unitsPerSecond is the rate that turns a time into fuel. docs/internals/guest-execution.md has the calibration: standard-Go guests spend
-	// 1.4 to 6 units per nanosecond, C 5 to 11, so the rate stands between them.
+	// unitsPerSecond converts time to fuel. Standard Go guests use 1.4 to 6 units per nanosecond,
+	// and C guests 5 to 11. See docs/internals/guest-execution.md.
 	unitsPerSecond = 4_000_000_000
-	// beltFactor is how much longer than its fuel a call may take by the wall clock before it is stopped: instructions
-	// that wait for memory are slower than the calibration.
+	// beltFactor sets a call's wall-clock limit (its belt) as a multiple of its fuel's nominal
+	// time, because memory-bound code is slower than the calibration.
 	beltFactor = 10
-	// minBelt is the least of it: a machine may be busy for that long without being lost.
+	// minBelt is the lowest wall-clock limit, because a healthy machine can stall for that long.
 	minBelt = time.Second
 )
 
-// FuelFor turns a limit of time into fuel, at a calibrated and constant rate.
+// FuelFor converts a time limit to fuel, at a fixed, calibrated rate.
 func FuelFor(d time.Duration) int64 {
 	return int64(math.Ceil(d.Seconds() * unitsPerSecond))
 }
 
-// beltFor is how long a call with this fuel may take by the wall clock.
+// beltFor returns the wall-clock limit of a call with this much fuel.
 func beltFor(fuel int64) time.Duration {
 	return max(minBelt, time.Duration(float64(fuel)/unitsPerSecond*beltFactor*float64(time.Second)))
 }
 
-// Failure is the error of a call that the guest did not survive. It wraps one of the errors of Call.
+// Failure is the error of a call that killed the instance. It wraps one of the errors of Call.
 type Failure struct {
 	Kind   error  // ErrFuel, ErrDepth, ErrMemory, ErrTrap, ErrResult or ErrInterpreter
-	Text   string // what happened, one line
+	Text   string // one-line description
 	Stack  string // the guest's functions, innermost first
-	Stderr string // what the guest wrote to standard error in this call, at most 4 KiB: a Go guest's panic
+	Stderr string // up to 4 KiB of the call's standard error, such as a Go guest's panic
 }
 
 func (f *Failure) Error() string { return f.Text }
 
 func (f *Failure) Unwrap() error { return f.Kind }
 
-// guestContext is the context of every call into a guest, which host functions find their instance by. It carries nothing
-// else and never ends: fuel ends a call. wazero asks it for values on every call, so it has no parent to ask in turn.
+// guestContext is the context of every guest call, where host functions find their instance. It
+// never ends, since fuel ends calls. It has no parent, because wazero queries it on every call.
 type guestContext struct{ instance *Instance }
 
 func (*guestContext) Deadline() (time.Time, bool) { return time.Time{}, false }
@@ -88,10 +88,10 @@ func (*guestContext) Done() <-chan struct{}       { return nil }
 func (*guestContext) Err() error                  { return nil }
 func (*guestContext) Value(any) any               { return nil }
 
-// unbounded is for calls that take a context but neither block nor look at it, such as wazero's Close.
+// unbounded is for calls that take a context but neither block nor use it, such as wazero's Close.
 var unbounded context.Context = &guestContext{}
 
-// Instance is one instantiated guest: one linear memory. It belongs to one goroutine at a time.
+// Instance is an instantiated guest with its own memory. It is not safe for concurrent use.
 type Instance struct {
 	ctx    *guestContext
 	guest  api.Module
@@ -134,7 +134,7 @@ type buffer struct {
 	Size uint32 `json:"size"`
 }
 
-// launch instantiates compiled code in a memory of its own. Nothing of the guest runs.
+// launch instantiates compiled code in the given memory. It runs no guest code.
 func launch(ctx context.Context, rt wazero.Runtime, code wazero.CompiledModule, linear *linearMemory, limits Limits,
 	log func(int, []byte)) (*Instance, error) {
 	i := &Instance{linear: linear, limits: limits, log: logBook{write: log, limit: limits.LogBytes, left: limits.LogBytes}}
@@ -152,7 +152,7 @@ func launch(ctx context.Context, rt wazero.Runtime, code wazero.CompiledModule, 
 	return i, nil
 }
 
-// boot runs what a guest runs before its first batch, and asks for both buffers.
+// boot runs the guest's initialisers, and requests both buffers.
 func (i *Instance) boot() error {
 	i.begin()
 	defer i.finish()
@@ -180,7 +180,7 @@ func (i *Instance) growTo(bytes int64) error {
 	return nil
 }
 
-// resume makes the instance what it was when its image was taken.
+// resume restores the memory size, globals and buffers that belong to the image.
 func (i *Instance) resume(p *instanceMeta) error {
 	if err := i.growTo(p.Memory); err != nil {
 		return err
@@ -203,7 +203,7 @@ func (i *Instance) ask(name string, arg uint64) (uint64, error) {
 	return i.stack[0], err
 }
 
-// run calls a function of the guest. One that returned behind its last check may still have spent too much.
+// run calls a guest function, and checks the fuel that it used after its last check.
 func (i *Instance) run(f api.Function) error {
 	if i.deepened > 0 {
 		i.depth.Set(uint64(i.limits.Depth))
@@ -232,7 +232,7 @@ func (i *Instance) buffer(name string, b *buffer, size uint32) error {
 	return nil
 }
 
-// SetTime sets what the guest's clock answers, in unix milliseconds, and seeds its random numbers, until the next SetTime.
+// SetTime sets the guest's clock, in Unix milliseconds, and its random seed, for later calls.
 func (i *Instance) SetTime(ms int64, seed uint64) {
 	i.clock.wall = ms * int64(time.Millisecond)
 	i.random.reset(ms, seed)
@@ -242,9 +242,9 @@ func (i *Instance) SetTime(ms int64, seed uint64) {
 // long it did, which does not count against the time limit. It may be nil.
 func (i *Instance) PauseWith(pause func() time.Duration) { i.pause = pause }
 
-// Call hands a batch to the guest and returns its result, a view of guest memory that holds until the next Call or
-// Close. When the guest says that its output buffer is too small, the buffer is enlarged and the batch handed over again,
-// on the same fuel. An error other than ErrInput ends the instance.
+// Call passes a batch to the guest. The result aliases guest memory, and is valid until the next
+// Call or Close. If the output buffer is too small, Call enlarges it and reruns the batch within
+// the same fuel limit. Any error other than ErrInput kills the instance.
 func (i *Instance) Call(in []byte) ([]byte, error) {
 	if i.dead != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDead, i.dead)
@@ -320,28 +320,28 @@ func (i *Instance) result(n int32) ([]byte, error) {
 	return out, nil
 }
 
-// Fuel is what the last Call spent: the same for the same batch, time and seed on a fresh instance. Before the first one it is what
-// the guest spent to begin.
+// Fuel returns the fuel that the last Call used or, before the first, that initialisation used. It
+// is deterministic for the same batch, time and seed on a fresh instance.
 func (i *Instance) Fuel() int64 { return i.spent }
 
 // Grown is the number of bytes by which the memory exceeds that with which the instance started.
 func (i *Instance) Grown() int64 { return max(int64(i.linear.usable)-i.linear.initial, 0) }
 
-// DroppedLines counts the log lines that the limit of the log dropped, since the instance began.
+// DroppedLines returns the total number of log lines that the rate limit has dropped.
 func (i *Instance) DroppedLines() int64 { return i.log.dropped }
 
-// Close gives the memory back. Results of Call are gone with it.
+// Close frees the memory, which invalidates the results of Call.
 func (i *Instance) Close() {
 	if i.dead == nil {
 		i.dead = errors.New("it was closed")
 	}
 	i.values.Close()
 	if err := i.guest.Close(i.ctx); err != nil {
-		panic(fmt.Sprintf("wasm: close an instance: %v", err)) // no file, no socket: nothing in it can fail
+		panic(fmt.Sprintf("wasm: close an instance: %v", err)) // it has no files or sockets, so this is a bug
 	}
 }
 
-// begin opens the budget of a call.
+// begin resets the budgets for a call.
 func (i *Instance) begin() {
 	now := time.Now()
 	i.deadline = now.Add(i.limits.belt)
@@ -360,8 +360,8 @@ func (i *Instance) finish() {
 	i.log.end()
 }
 
-// charge takes what a host function is about to do from the fuel. It settles at once: a function may call the host many
-// thousand times between two checks of its own.
+// charge deducts fuel for a host function's work. It checks the limit at once, because a guest can
+// make thousands of host calls between two of its own checks.
 func (i *Instance) charge(units int64) {
 	left := int64(i.fuel.Get()) - units
 	i.fuel.Set(uint64(left))
@@ -370,7 +370,7 @@ func (i *Instance) charge(units int64) {
 	}
 }
 
-// yield is called by the guest when its slice is spent or its depth exceeded. It is a safepoint of Go's runtime.
+// yield is called when the guest has used its slice or exceeded its depth. It is a Go safepoint.
 func (i *Instance) yield([]uint64) {
 	if int32(i.depth.Get()) < 0 && !i.deepen() {
 		panic(i.limits.tooDeep())
@@ -396,7 +396,7 @@ func (i *Instance) yield([]uint64) {
 	i.fuel.Set(uint64(next))
 }
 
-// failed ends the instance after a call that did not return.
+// failed marks the instance dead after a trap, and returns the Failure.
 func (i *Instance) failed(err error) error {
 	text, stack, _ := strings.Cut(err.Error(), "\nwasm stack trace:\n")
 	f := &Failure{Kind: ErrTrap, Text: strings.TrimSuffix(text, " (recovered by wazero)"), Stack: trimStack(stack), Stderr: string(i.log.first)}
@@ -415,10 +415,10 @@ func (i *Instance) failed(err error) error {
 	return f
 }
 
-// maxStack is how many frames of a failure are kept: enough to see where a recursion turns.
+// maxStack is how many frames a failure keeps: enough to show the cycle of a recursion.
 const maxStack = 20
 
-// trimStack takes wazero's decoration and the yield of the rewriter off a stack.
+// trimStack removes wazero's formatting and the rewriter's yield from a stack trace.
 func trimStack(stack string) string {
 	var frames []string
 	for line := range strings.Lines(stack) {
@@ -430,7 +430,7 @@ func trimStack(stack string) string {
 	return strings.Join(frames, "\n")
 }
 
-// broken ends the instance after a call whose result makes no sense.
+// broken marks the instance dead after an invalid result.
 func (i *Instance) broken(text string) error {
 	i.dead = &Failure{Kind: ErrResult, Text: ErrResult.Error() + ": " + text, Stderr: string(i.log.first)}
 	return i.dead

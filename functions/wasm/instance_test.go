@@ -15,7 +15,7 @@ import (
 	"github.com/weir-run/weir/functions/wasm"
 )
 
-// guest reads a module of testdata/guests; its source stands beside it.
+// guest reads a module from testdata/guests, which also has its source.
 func guest(t testing.TB, name string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("testdata", "guests", name+".wasm"))
@@ -96,7 +96,7 @@ func TestHostileGuestsAreStopped(t *testing.T) {
 			if !errors.Is(err, c.want) {
 				t.Fatalf("got %v, want %v", err, c.want)
 			}
-			// Beyond the limit there is at most one pass over a function between two checks; a fill counts whole.
+			// The overshoot is at most one pass over a function. A fill counts in full.
 			if spent := i.Fuel(); spent <= 0 || spent > fuel+50_000_000/4+1000 {
 				t.Errorf("it spent %d of %d", spent, fuel)
 			}
@@ -141,7 +141,7 @@ func TestAFailureTellsWhatHappened(t *testing.T) {
 func TestCallsGiveTheirDepthBack(t *testing.T) {
 	m := load(t, newEngine(t), guest(t, "control"), wasm.Limits{Depth: 64})
 	i := instance(t, m, nil)
-	for n := range 300 { // 12 exits each: one that kept its frame would be out of depth
+	for n := range 300 { // 12 exits each; one that leaked its frame would exhaust the depth
 		in := fmt.Appendf(nil, "%04d%04d", n, n*7)
 		if _, err := i.Call(in); err != nil {
 			t.Fatalf("call %d: %v", n, err)

@@ -2,7 +2,7 @@ package wasm
 
 import "math"
 
-// Opcodes that the rewriter looks at; every other one is only skipped.
+// Opcodes that the rewriter inspects. It skips all others.
 const (
 	opUnreachable  = 0x00
 	opNop          = 0x01
@@ -68,7 +68,7 @@ const (
 	opSIMD         = 0xFD
 )
 
-// Instructions behind opMisc.
+// Instructions with the prefix opMisc.
 const (
 	miscMemoryInit = 8
 	miscDataDrop   = 9
@@ -84,7 +84,7 @@ const (
 // simdConst follows opSIMD in a v128.const.
 const simdConst = 12
 
-// bulk says whether an instruction behind opMisc works on as much as the count on top of the stack says.
+// bulk reports whether an opMisc instruction's work depends on the count on top of the stack.
 func bulk(misc uint32) bool {
 	switch misc {
 	case miscMemoryInit, miscMemoryCopy, miscMemoryFill, miscTableInit, miscTableCopy, miscTableFill:
@@ -93,7 +93,7 @@ func bulk(misc uint32) bool {
 	return false
 }
 
-// reshapes says whether an instruction behind opMisc writes to a table or names a segment.
+// reshapes reports whether an opMisc instruction writes to a table or names a segment.
 func reshapes(misc uint32) bool {
 	switch misc {
 	case miscMemoryInit, miscDataDrop, miscTableInit, miscElemDrop, miscTableCopy, miscTableFill:
@@ -102,7 +102,6 @@ func reshapes(misc uint32) bool {
 	return false
 }
 
-// immediate says what follows an opcode.
 type immediate uint8
 
 const (
@@ -150,7 +149,7 @@ var immediates = func() (t [256]immediate) {
 	return t
 }()
 
-// immediates skips what follows op, where the planner does not read that itself, and for opMisc returns which instruction it is.
+// immediates skips the immediates of op. For opMisc, it returns the sub-opcode.
 func (c *cursor) immediates(op byte) (misc uint32) {
 	switch immediates[op] {
 	case immNone:
@@ -205,8 +204,8 @@ func (c *cursor) misc() uint32 {
 // blockEmpty is the type of a block without parameters and results.
 const blockEmpty = 0x40
 
-// blockType reads the type of a block: empty or one value, both -1, or the index of a function type. All but an index are
-// one byte here; an index may be padded.
+// blockType reads a block type, and returns its function type index, which may be padded. It
+// returns -1 for an empty or single-value type, which must be one byte.
 func (c *cursor) blockType() int64 {
 	at := c.at
 	if first := c.u8(); first == blockEmpty || valueType(first) {
@@ -220,8 +219,8 @@ func (c *cursor) blockType() int64 {
 	return v
 }
 
-// simd skips what follows the prefix. wazero reads the instruction as one byte, and the second byte of those above 127 as
-// a nop: so they are taken in their shortest form only, which both read alike.
+// simd skips a SIMD instruction. wazero reads a one-byte opcode, and treats the second byte of
+// those above 127 as a nop. So only the shortest encoding, on which both agree, is accepted.
 func (c *cursor) simd() {
 	first := c.u8()
 	sub := uint32(first)

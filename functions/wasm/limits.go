@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// Static limits of a module. They hold before anything is compiled, because validation and compilation are the first
-// code that a stranger's bytes reach. A standard-Go guest with json, fmt, regexp and text/template stays below half of
-// each; the figures are in docs/reference/limits.md.
+// Static limits, checked before untrusted bytes reach wazero's validator and compiler. A standard
+// Go guest with json, fmt, regexp and text/template uses less than half of each. See
+// docs/reference/limits.md.
 const (
-	// MaxModuleBytes bounds an upload: a Go guest with json and fmt has 3.3 MB, one with gRPC stubs 20 MB.
+	// MaxModuleBytes limits an upload. A Go guest has 3.3 MB with json and fmt, or 20 MB with gRPC.
 	MaxModuleBytes = 32 << 20
 
 	maxTypes     = 10_000
 	maxParams    = 256 // C has at most 127; wazero copies them for every block of the type
-	maxResults   = 64  // toolchains write one
+	maxResults   = 64  // toolchains emit at most one
 	maxImports   = 1000
 	maxFunctions = 20_000 // a million tiny functions take 7 s to compile
 	maxTables    = 1
@@ -25,15 +25,15 @@ const (
 	maxExports   = 10_000
 	maxElements  = 1 << 16
 	maxSegments  = 100_000   // the Go linker's own limit; json and fmt make 40 000
-	maxBodyBytes = 256 << 10 // the largest of net/http has 50 KB
+	maxBodyBytes = 256 << 10 // the largest function of net/http has 50 KB
 	maxLocals    = 2000
-	// maxMemoryPages is 1 GiB: more than the first run may have.
+	// maxMemoryPages is 1 GiB, which is more than the first run may use.
 	maxMemoryPages = 1 << 14
-	// maxNesting bounds blocks within blocks in one function: 50 000 take 19 s to compile, 10 000 take 0.5 s. Standard
-	// Go opens one block per resume point of a function, all nested, and reaches 550 in its own library.
+	// maxNesting limits the block depth of a function: 50,000 takes 19 s to compile, and 10,000
+	// takes 0.5 s. Go nests one block per resume point, and reaches 550 in its standard library.
 	maxNesting = 4000
-	// maxNestingSquares bounds the sum of squares over all functions, because compiling is quadratic in the nesting. It
-	// is worth 0.5 s; a guest with net/http has an eighth of it.
+	// maxNestingSquares limits the sum of squared depths over all functions, since compile time is
+	// quadratic. It corresponds to 0.5 s, and a guest with net/http uses an eighth of it.
 	maxNestingSquares = 100_000_000
 	// reservedPrefix begins the names that the rewriter exports.
 	reservedPrefix = "__weir"
@@ -52,15 +52,15 @@ const (
 	ForbiddenExport      Code = "forbidden-export"
 	MissingExport        Code = "missing-export"
 	Invalid              Code = "invalid"      // wazero's validation
-	WrongABI             Code = "abi-version"  // weir_abi answered another version
+	WrongABI             Code = "abi-version"  // weir_abi returned another version
 	BadDescription       Code = "description"  // weir_describe
 	InitFailed           Code = "init-failed"  // the start function, _initialize, or the first calls
-	CompileFailed        Code = "compile"      // the compiler gave up, or died at its memory limit
-	CompileTimeout       Code = "compile-time" // the compiler took longer than it may
+	CompileFailed        Code = "compile"      // the compiler failed or ran out of memory
+	CompileTimeout       Code = "compile-time" // the compiler timed out
 )
 
-// Refusal is the error of a module that is not run. Where names the place: a byte offset, a function index, an import
-// or an export; it is empty when the whole module is meant.
+// Refusal is the error for a rejected module. Where is a byte offset, function index, import or
+// export, or is empty if the whole module is at fault.
 type Refusal struct {
 	Code   Code
 	Where  string
@@ -71,7 +71,7 @@ type Refusal struct {
 // Error says what, where, why, and what to do next.
 func (r *Refusal) Error() string { return "module refused: " + r.Reason() }
 
-// Reason is the error's text without its first words. What to do has a line of its own behind a guest's stack.
+// Reason returns the error's text without its prefix. After a stack, the advice starts a new line.
 func (r *Refusal) Reason() string {
 	where, detail, next := r.Where, strings.TrimRight(r.Detail, "\n"), "; "
 	if where != "" {
@@ -83,7 +83,7 @@ func (r *Refusal) Reason() string {
 	return string(r.Code) + ": " + where + detail + next + r.next()
 }
 
-// next is what the author of the module can do.
+// next returns the advice for the module's author.
 func (r *Refusal) next() string {
 	switch r.Code {
 	case NotWASM:
@@ -120,7 +120,7 @@ func (r *Refusal) next() string {
 	panic("wasm: a refusal with the code " + string(r.Code))
 }
 
-// maxRefusal is where each part of a refusal is cut: names in it are the guest's, and may have megabytes.
+// maxRefusal limits each part of a refusal, because names from the guest can be megabytes long.
 const maxRefusal = 1 << 10
 
 func (r *Refusal) shorten() {
@@ -131,7 +131,7 @@ func (r *Refusal) shorten() {
 	}
 }
 
-// Unwrap gives the error that stopped the module while it was tried, such as ErrFuel; nil for static checks.
+// Unwrap returns the error that ended the trial run, such as ErrFuel, or nil for a static check.
 func (r *Refusal) Unwrap() error { return r.cause }
 
 func byteOffset(at int) string      { return "byte " + strconv.Itoa(at) }
@@ -139,7 +139,7 @@ func function(index int) string     { return "function " + strconv.Itoa(index) }
 func hex(b byte) string             { return fmt.Sprintf("%#02x", b) }
 func ofLimit(n, limit int64) string { return fmt.Sprintf("%d, the limit is %d", n, limit) }
 
-// check holds a decoded module to what may be imported, exported and reserved.
+// check validates a decoded module's sizes, indices, imports and exports.
 func (m *module) check() *Refusal {
 	if !m.hasMemory {
 		return &Refusal{Code: MissingExport, Where: "export memory", Detail: "the module has no memory"}
@@ -188,7 +188,7 @@ func (m *module) checkImports() *Refusal {
 	return nil
 }
 
-// guestExports are the functions that the host calls, by name. The first of every pair in the signature are parameters.
+// guestExports lists the functions that the host calls.
 var guestExports = []struct {
 	name     string
 	typ      signature
@@ -212,7 +212,7 @@ func (m *module) checkExports() *Refusal {
 		if e.kind == kindFunc && int64(e.index) >= int64(len(m.imports)+len(m.funcs)) {
 			return &Refusal{Code: Malformed, Where: where, Detail: "the function index is out of range"}
 		}
-		if e.kind == kindGlobal && int64(e.index) >= int64(len(m.globals)) { // the rewriter's own follow
+		if e.kind == kindGlobal && int64(e.index) >= int64(len(m.globals)) { // the rewriter's globals come next
 			return &Refusal{Code: Malformed, Where: where, Detail: "the global index is out of range"}
 		}
 		byName[e.name] = e
@@ -242,7 +242,7 @@ func (m *module) checkExports() *Refusal {
 	return nil
 }
 
-// functionType is the type of a function by its index, which is in range.
+// functionType returns a function's type. index must be in range.
 func (m *module) functionType(index uint32) funcType {
 	if int(index) < len(m.imports) {
 		return m.types[m.imports[index].typ]

@@ -6,20 +6,20 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// costEntry is what looking for an entry of a map takes beyond the call: 0.1 us, most of it waiting for memory.
+// costEntry is the fuel for one map lookup, beyond the host call: 0.1 us, mostly memory latency.
 const costEntry = 400
 
-// Maps keeps the maps of functions.
+// Maps stores the map states of functions.
 type Maps interface {
 	abi.Maps
-	// Begin forgets what the batch has written: the guest gets it from its beginning.
+	// Begin discards the batch's writes, because the guest is about to run it from the start.
 	Begin()
 }
 
-// ServeMaps sets who keeps the maps of functions for the calls that follow. Without anybody there are none.
+// ServeMaps sets the map store for later calls. Without one, every map is unknown.
 func (i *Instance) ServeMaps(m Maps) { i.maps = m }
 
-// guestBytes is a part of the guest's memory, as a view. Who takes it charges for it.
+// guestBytes returns a view of guest memory. The caller charges fuel for it.
 func (i *Instance) guestBytes(at, size uint64) []byte {
 	b, ok := i.memory.Read(uint32(at), uint32(size))
 	if !ok {
@@ -28,12 +28,13 @@ func (i *Instance) guestBytes(at, size uint64) []byte {
 	return b
 }
 
-// chargeMap takes all that a call for a map costs at once, crossing to the host too: each look at the guest's fuel is a fortieth of BenchmarkKinds.
+// chargeMap charges a map call's whole cost, including the host call, in one step. Each access to
+// the guest's fuel costs 2.5% of BenchmarkKinds.
 func (i *Instance) chargeMap(entries int64, key, value []byte) {
 	i.charge(costHostCall + entries*costEntry + int64(len(key)>>bulkShift+len(value)>>bulkShift))
 }
 
-// signed is a parameter as an index; no group, message or map has a negative one.
+// signed converts a parameter to an index. A negative one matches no group, message or map.
 func signed(v uint64) int { return int(int32(v)) }
 
 func (i *Instance) mapGet(stack []uint64) {

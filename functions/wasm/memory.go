@@ -11,14 +11,14 @@ import (
 
 const wasmPage = 64 << 10
 
-// Allowance bounds the linear memory of the instances that are made within it: those of one job, because others may run the
-// same module, and are not to go without for its sake. It is safe for concurrent use.
+// Allowance limits the total linear memory of one job's instances of a module, so that the job
+// cannot starve others that run the same module. It is safe for concurrent use.
 type Allowance struct {
 	limit int64
 	used  atomic.Int64
 }
 
-// Allowance is that of one user of a module with these limits.
+// Allowance returns a new allowance with these limits.
 func (l Limits) Allowance() *Allowance { return &Allowance{limit: l.withDefaults().ModuleMemory} }
 
 func (a *Allowance) take(n int64) bool {
@@ -31,18 +31,18 @@ func (a *Allowance) take(n int64) bool {
 
 func (a *Allowance) give(n int64) { a.used.Add(-n) }
 
-// linearMemory is the memory of one instance: a reservation of its limit, of which the head is readable and writable.
-// Its base never moves, it is outside the Go heap, and pages that the guest never touches cost nothing. It is handed to
-// wazero as the allocator of exactly one memory; wazero frees it with the instance.
+// linearMemory is an instance's memory: a mapping of its full limit, of which a prefix is
+// accessible. It never moves, is outside the Go heap, and untouched pages cost nothing. It is
+// wazero's allocator for exactly one memory, and wazero frees it with the instance.
 type linearMemory struct {
 	reserved []byte
 	usable   uint64
 	initial  int64
 	within   *Allowance
-	refused  bool // a growth was refused, so what traps next ran out of memory
+	refused  bool // a growth was refused, so the next trap counts as ErrMemory
 }
 
-// reserve maps limit bytes, the first initial of them usable. With an image, they are its pages, copied on write.
+// reserve maps limit bytes, of which initial are usable. Any image is mapped copy-on-write.
 func reserve(initial, limit int64, within *Allowance, image *image) (*linearMemory, error) {
 	if initial > limit {
 		return nil, fmt.Errorf("%w: an instance needs %d bytes to start, but the limit per instance is %d", ErrMemory, initial, limit)
@@ -69,10 +69,10 @@ func reserve(initial, limit int64, within *Allowance, image *image) (*linearMemo
 	return l, nil
 }
 
-// Allocate makes a linearMemory the allocator of itself.
+// Allocate implements wazero's allocator by returning l itself.
 func (l *linearMemory) Allocate(_, _ uint64) experimental.LinearMemory { return l }
 
-// Reallocate makes size bytes usable, or answers nil when a limit forbids it: memory.grow then returns -1.
+// Reallocate makes size bytes usable. At a limit it returns nil, so memory.grow returns -1.
 func (l *linearMemory) Reallocate(size uint64) []byte {
 	if size <= l.usable {
 		return l.reserved[:size:l.usable]
@@ -91,7 +91,7 @@ func (l *linearMemory) Reallocate(size uint64) []byte {
 	return l.reserved[:size:size]
 }
 
-// Free gives the memory back; wazero calls it when the instance closes.
+// Free unmaps the memory. wazero calls it when the instance closes.
 func (l *linearMemory) Free() {
 	if l.reserved == nil {
 		return

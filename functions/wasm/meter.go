@@ -1,45 +1,45 @@
 package wasm
 
-// How execution is charged.
+// How fuel is charged.
 //
-// A function's instructions are cut into pieces. A piece is charged, whole and in advance, where it begins; what can be
-// reached without passing that place begins a piece of its own. So the places are: the entry of a function, the header
-// of every loop, the instruction after which a piece is full, and the end of every block that was opened before such a
-// cut, because a branch may skip the cut. Small blocks without a cut cost nothing of their own.
+// A function is split into pieces, each charged in full at its start. Code that is reachable
+// without passing that start needs its own piece. So pieces start at the function's entry, at each
+// loop header, where the previous piece is full, and at the end of each block that contains a
+// split, since a branch may skip it. A small block without a split needs no charge of its own.
 //
-// What follows a block that is never left at its end is a piece too, unless the block is a guard, as LLVM makes of `if (bad) return x`: a
-// br_if to its end, and a branch elsewhere behind that. This is a br_if in other words, and is charged as one. BenchmarkEngine of
-// runtime/taskmanager takes 1.4 % less for it with the guest in C.
+// Code after a block that never falls through is a new piece too, unless the block is a guard: a
+// br_if to its end, followed by a branch elsewhere. LLVM emits that for `if (bad) return x`, and it
+// is charged like a plain br_if. This saves 1.4% in taskmanager's BenchmarkEngine with the C guest.
 //
-// Without the cuts, a jump back in standard-Go code would be charged with the whole function: Go compiles a function
-// with jumps to one loop around a br_table.
+// Without splits, each backward jump in standard Go would be charged for the whole function,
+// because Go compiles a function with jumps to one loop around a br_table.
 //
-// Some places also check: below zero, the host is called. They are the entries of functions and the headers of loops, the
-// exits of functions that call, and wherever a way through a function may have run checkCost since the last of them. Small
-// leaves do not check: their callers count them in. So two checks are at most two checkCost apart on any way, also on the
-// way back out of a deep recursion.
+// Some places also check the fuel, and call the host if it is negative: function entries, loop
+// headers, exits of functions that make calls, and wherever a path may have used checkCost since
+// the last check. Small leaf functions do not check; their callers account for them. So checks are
+// at most 2*checkCost apart on any path, even while a deep recursion returns.
 
 // Costs in units of fuel. An instruction costs 1; structure (block, loop, else, end, nop) costs nothing.
 const (
 	costCall = 4
-	// costGrow covers the system call behind memory.grow; the limit of the memory bounds how many pages it touches.
+	// costGrow covers the system call of memory.grow. The memory limit bounds the pages touched.
 	costGrow = 4096
 	// bulkShift: bulk memory and table instructions cost one unit per 2^bulkShift bytes or elements.
 	bulkShift = 2
-	// pieceCost is where a piece is full: what a branch may be charged too much.
+	// pieceCost is the size of a full piece, and so the most that a branch is overcharged.
 	pieceCost = 256
-	// guardInstructions is how many follow the br_if of a guard: a result, where it is kept, a branch, and the end.
+	// guardInstructions is how many may follow a guard's br_if: result, store, branch and end.
 	guardInstructions = 4
-	// costRef covers that wazero asks the host for a reference to a function.
+	// costRef covers the host call that wazero makes for ref.func.
 	costRef = 64
-	// checkCost is how far a way through a function may run without a check: two of them and a small leaf are less than half
-	// a slice.
+	// checkCost is how much fuel a path may use without a check. Twice that, plus a small leaf, is
+	// less than half a slice.
 	checkCost = 64 << 10
 )
 
-// What one frame takes of the call depth, so that the depth bounds the bytes of wazero's stack: a unit is a small
-// frame, and functions with many locals or long bodies count more, because every value that is alive across a call has a
-// place of its own in the frame, of which three instructions make one. Vectors take two places.
+// These set a frame's cost in call depth, so that the depth bounds wazero's stack in bytes. A small
+// frame costs 1 unit. Many locals or a long body cost more, because each value that is live across
+// a call needs a slot, and every three instructions can produce one. Vectors need two slots.
 const (
 	depthSlots        = 64
 	depthInstructions = 768
@@ -49,16 +49,16 @@ type editKind uint8
 
 const (
 	editCharge       editKind = iota // arg: piece
-	editReturn                       // arg: how many blocks are open
+	editReturn                       // arg: number of open blocks
 	editCall                         // arg: function index
 	editCallIndirect                 // arg: type index
 	editRef                          // arg: function index
 	editBranch                       // arg: label
-	editEntry                        // ahead of a br_table; arg: the local that it takes
-	editNarrow                       // arg: place in plan.narrowed, where the result is kept
-	editNarrowed                     // likewise, where it is taken from
-	editProbe                        // ahead of an access; arg: place in plan.probes
-	editBulk                         // the count on top of the stack is charged
+	editEntry                        // before a br_table; arg: the local that selects its target
+	editNarrow                       // arg: index in plan.narrowed at which to cache the result
+	editNarrowed                     // arg: index in plan.narrowed from which to reuse it
+	editProbe                        // before a memory access; arg: index in plan.probes
+	editBulk                         // charges the count on top of the stack
 	editHelper                       // a memory.copy or memory.fill; arg: the helper that replaces it
 	editCopy                         // a short memory.copy; arg: its size
 	editClear                        // a short memory.fill with 0; arg: its size
@@ -67,7 +67,7 @@ const (
 	editAddZero64
 )
 
-// edit is one place where the rewriter departs from the code: drop bytes of it are replaced.
+// edit is one change that the rewriter makes. It replaces drop bytes of the code.
 type edit struct {
 	at   int32 // offset in the code
 	drop int32
@@ -80,15 +80,15 @@ type piece struct {
 	checked bool
 }
 
-// plan is how one function is rewritten. edits are in order of their place; the entry's charge is not among them.
+// plan describes a function's rewrite. edits are sorted by offset, and omit the entry charge.
 type plan struct {
 	edits        []edit
 	pieces       []piece
-	narrowed     []uint32 // locals whose lower half is kept in another one
+	narrowed     []uint32 // locals whose low 32 bits are cached in another local
 	probes       []probe
 	instructions uint32
 	nesting      int
-	calls        bool // it calls: it takes part in recursion, so depth is counted and its entry checks
+	calls        bool // it makes calls and may recurse, so it counts depth and checks on entry
 	loops        bool
 	bulk         bool
 	vectors      bool
@@ -99,18 +99,18 @@ type openBlock struct {
 	op    byte
 	plain bool   // it has no parameters and no results
 	piece int32  // the piece in which it was opened
-	entry way    // where it was opened
-	exits way    // the branches to its end
-	guard uint32 // up to this instruction its end is that of a guard
+	entry way    // the state where it was opened
+	exits way    // the merged state of the branches to its end
+	guard uint32 // the block is a guard if it ends by this instruction count
 }
 
-// way is what holds on all ways to a place.
+// way is the dataflow state at a point, merged over all paths to it.
 type way struct {
-	far   uint32      // the most that may have run since the last check
-	fresh narrowedSet // those that have what their locals have
+	far   uint32      // the most fuel used since the last check
+	fresh narrowedSet // the narrowed locals whose cached value is current
 }
 
-// noWay is what holds where no way leads.
+// noWay is the state of unreachable code.
 var noWay = way{fresh: allNarrowed}
 
 func (a way) join(b way) way { return way{max(a.far, b.far), a.fresh & b.fresh} }
@@ -120,17 +120,17 @@ type planner struct {
 	plan
 	c      *cursor
 	blocks []openBlock
-	locals uint64 // of the function, its parameters included
+	locals uint64 // count, including parameters
 	free   uint64 // the first local that costs no fuel
 	piece  int32  // current
 	full   uint32
-	way         // to this place
-	linear bool // nothing so far can have branched: the first loop is reached for sure
-	dead   bool // what follows is reached by a branch only
+	way         // at the current instruction
+	linear bool // no branch so far, so the first loop is always reached
+	dead   bool // the next instruction is reachable only by a branch
 
-	now      step     // the instruction at hand
-	last     [2]step  // those ahead of it, in their order
-	head     int      // the place of a loop in blocks behind which nothing but blocks were opened, and perhaps a local read; 0: none
+	now      step     // the current instruction
+	last     [2]step  // the previous two, oldest first
+	head     int      // index in blocks of a loop followed only by blocks and at most a local.get; 0 if none
 	dispatch dispatch // the latest
 	run      run
 
@@ -138,8 +138,8 @@ type planner struct {
 	masked      bool // there was an AND since the last branch or call
 }
 
-// planFunction walks one function's code. It checks nesting and which instructions are allowed, not types. Pieces are cut
-// when they cost full: with 0, every instruction is charged by itself, which is what tests compare with.
+// planFunction walks a function's code, and checks its nesting and opcodes, but not types. It
+// splits pieces at the cost full. Tests pass 0, which charges each instruction exactly.
 func (m *module) planFunction(i int, full uint32) (plan, *Refusal) {
 	b := &m.bodies[i]
 	w := planner{c: &cursor{b: b.code, base: b.at}, full: full, linear: true}
@@ -213,7 +213,7 @@ func (w *planner) instruction(m *module) {
 		if bulk(misc) && !w.shortCopy(at) {
 			w.planBulk(at)
 		}
-	case opBrIf, opBr, opBrTable: // paid where their labels were read
+	case opBrIf, opBr, opBrTable: // charged by index
 		w.linear = false
 		w.dead = w.dead || op != opBrIf
 	case opUnreachable:
@@ -231,14 +231,14 @@ func (w *planner) instruction(m *module) {
 		if expandRemainders {
 			w.edits = append(w.edits, edit{at: int32(at), drop: 1, kind: editRemainder})
 		}
-	case opCall, opCallIndirect, opRefFunc: // paid where their index was read
+	case opCall, opCallIndirect, opRefFunc: // charged by index
 	default:
 		w.spend(1, at)
 	}
 }
 
-// index skips the immediates of an instruction. Those that hold a function index become an edit, which a charge at the same
-// place must precede: they are paid here.
+// index reads an instruction's immediates. One with a function index becomes an edit, and is
+// charged here, because a charge at the same offset must precede that edit.
 func (w *planner) index(op byte, at int, m *module) (misc uint32) {
 	switch op {
 	case opCall, opRefFunc:
@@ -300,8 +300,8 @@ func (w *planner) index(op byte, at int, m *module) (misc uint32) {
 	return 0
 }
 
-// below reads an index. The rewriter adds types, functions, globals and locals behind those of the module, so that wazero
-// would not notice an index that reaches them.
+// below reads an index and checks that it is below n. wazero would accept one that reaches the
+// types, functions, globals or locals that the rewriter appends.
 func (w *planner) below(n uint64, what string) uint32 {
 	index := w.c.u32()
 	if uint64(index) >= n {
@@ -310,7 +310,7 @@ func (w *planner) below(n uint64, what string) uint32 {
 	return index
 }
 
-// label reads one, as the place of its block in the control stack.
+// label reads a label, and returns its block's index in the control stack.
 func (w *planner) label() int {
 	label := w.c.u32()
 	if int64(label) >= int64(len(w.blocks)) {
@@ -320,22 +320,22 @@ func (w *planner) label() int {
 	return len(w.blocks) - 1 - int(label)
 }
 
-// branch notes a way to the end of a block. A loop checks where it begins, and takes nothing over.
+// branch records a path to a block's end. A loop ignores it, because its header checks anyway.
 func (w *planner) branch(target int) {
 	b := &w.blocks[target]
 	b.exits = b.exits.join(w.way)
 }
 
-// call also counts what a small leaf may run; every other function checks.
+// call charges a call, and counts a small leaf's cost toward the next check. Other callees check.
 func (w *planner) call(at int) {
 	w.spend(costCall, at)
 	w.far += pieceCost
-	w.fresh = 0 // none is worth a place in the frame
+	w.fresh = 0 // cached values are not worth spilling across a call
 	w.calls = true
 	w.linear = false
 }
 
-// spend adds an instruction to the current piece, or begins a piece with it.
+// spend adds an instruction to the current piece, or starts a new piece with it.
 func (w *planner) spend(cost uint32, at int) {
 	if check := w.far >= checkCost; check || w.pieces[w.piece].cost >= w.full {
 		w.begin(at, check)
@@ -399,7 +399,7 @@ func (w *planner) end() {
 		w.way = noWay
 	}
 	w.way = w.join(b.exits)
-	if b.op == opIf { // without an else: its body may be passed by
+	if b.op == opIf { // no else, so the body may be skipped
 		w.way = w.join(b.entry)
 	}
 	if w.optimized() && !w.c.done() && w.c.b[w.c.at] == opNop {
@@ -410,7 +410,7 @@ func (w *planner) end() {
 	w.dead = false
 }
 
-// plan walks every function. It comes before wazero's validation, which is itself slow on deep nesting.
+// plan plans every function. It runs before wazero's validation, which is slow on deep nesting.
 func (m *module) plan(full uint32) ([]plan, *Refusal) {
 	plans := make([]plan, len(m.bodies))
 	squares := 0
@@ -427,7 +427,7 @@ func (m *module) plan(full uint32) ([]plan, *Refusal) {
 	return plans, nil
 }
 
-// frame is what one activation of function i takes of the call depth.
+// frame returns the call depth that one activation of function i uses.
 func (m *module) frame(i int, p *plan) int64 {
 	t := m.types[m.funcs[i]]
 	slots := m.bodies[i].localCount + uint64(len(t.params)+len(t.results)+len(p.narrowed))

@@ -15,7 +15,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 )
 
-// stock runs a module as it was uploaded, by wazero's compiler, without any of this package's metering: the obvious twin.
+// stock is the reference implementation: the original module in wazero's compiler, unmetered.
 type stock struct {
 	t     *testing.T
 	guest api.Module
@@ -45,7 +45,7 @@ func newStock(t *testing.T, b []byte) *stock {
 	return &stock{t: t, guest: guest}
 }
 
-// call hands a batch over as Call does; ok is false when the guest trapped.
+// call is like Call. ok is false if the guest trapped.
 func (s *stock) call(in []byte) (out []byte, ok bool) {
 	s.t.Helper()
 	ctx := context.Background()
@@ -72,8 +72,8 @@ func (s *stock) call(in []byte) (out []byte, ok bool) {
 	return out, ok
 }
 
-// newMetered runs a module as the engine does, but compiled in this process, and with pieces that are full at this cost.
-// With full 0 every instruction is charged by itself and nothing checks: Fuel is what was executed, exactly.
+// newMetered runs a module as the engine does, but compiles it in this process, with pieces of cost
+// full. With 0, each instruction is charged separately and nothing checks, so Fuel is exact.
 func newMetered(t *testing.T, b []byte, full uint32) *Instance {
 	t.Helper()
 	ctx := context.Background()
@@ -135,10 +135,10 @@ func TestAMeteredModuleAnswersAsTheOriginal(t *testing.T) {
 	}
 }
 
-// smallPiece is the cost of pieces that are cut often.
+// smallPiece is a piece cost that causes frequent splits.
 const smallPiece = 8
 
-// twins are the same module as uploaded, charged instruction by instruction, and metered in small and in usual pieces.
+// twins is one module four ways: original, charged exactly, and with small and normal pieces.
 type twins struct {
 	stock   *stock
 	exact   *Instance
@@ -150,8 +150,8 @@ func newTwins(t *testing.T, b []byte) *twins {
 	return &twins{newStock(t, b), newMetered(t, b, 0), []*Instance{newMetered(t, b, smallPiece), newMetered(t, b, pieceCost)}}
 }
 
-// compare holds that answers are equal, and that every instruction executed was paid for. The programs keep a trace from
-// call to call, so each runs every batch once.
+// compare checks that the results are equal, and that every executed instruction was charged. The
+// programs keep a trace across calls, so each runs every batch once.
 func (w *twins) compare(t *testing.T, in []byte) {
 	t.Helper()
 	want, ok := w.stock.call(in)
@@ -169,8 +169,8 @@ func (w *twins) compare(t *testing.T, in []byte) {
 	}
 }
 
-// TestRandomProgramsAnswerAsTheOriginal makes modules from seeds: nested blocks, loops, conditions, branches to every label
-// that is open, calls, returns, and the jumps and addresses of the Go toolchain.
+// The seeded modules have nested blocks, loops, conditions, branches to every open label, calls,
+// returns, and the jump and address patterns of the Go toolchain.
 func TestRandomProgramsAnswerAsTheOriginal(t *testing.T) {
 	for seed := range uint64(300) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -185,7 +185,7 @@ func TestRandomProgramsAnswerAsTheOriginal(t *testing.T) {
 	}
 }
 
-// TestNoArmIsPaidByTheOther has ways past a cut, at every distance from it: whichever runs, its own pieces are paid.
+// Paths skip a split at every distance from it. Whichever arm runs must pay for its own pieces.
 func TestNoArmIsPaidByTheOther(t *testing.T) {
 	for name, write := range map[string]func(p *programWriter, arm func()){
 		"if and else": func(p *programWriter, arm func()) {
@@ -235,7 +235,7 @@ func TestNoArmIsPaidByTheOther(t *testing.T) {
 	}
 }
 
-// TestAnotherRewriterHasAnotherVersion holds what the rewriter writes: the cache keeps it under the version.
+// The cache is keyed by rewriterVersion, so the output must not change without it.
 func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
 	defer func(before bool) { expandRemainders = before }(expandRemainders)
 	expandRemainders = false // for the same digest on arm64
@@ -286,7 +286,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzRewrite holds that wazero takes a metered module exactly when it takes the module as it was read.
+// FuzzRewrite checks that wazero accepts a metered module if and only if it accepts the original.
 func FuzzRewrite(f *testing.F) {
 	seeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -13,31 +13,31 @@ import (
 	"github.com/weir-run/weir/internal/base/uncached"
 )
 
-// Limits bound what the instances of a module may use. Zero values mean the defaults.
+// Limits bound the resources of a module's instances. Zero values select the defaults.
 type Limits struct {
-	Memory       int64 // linear memory of an instance in bytes, rounded down to pages of 64 KiB; 64 MiB
-	ModuleMemory int64 // linear memory of all instances within an Allowance; 16 times Memory
-	Fuel         int64 // of one Call, see FuelFor; FuelFor(1 s)
-	Depth        int   // call depth: small frames, larger ones count more; 16 384
-	LogBytes     int64 // log text per second and instance; 64 KiB
+	Memory       int64 // bytes of linear memory per instance, rounded down to 64 KiB pages; default 64 MiB
+	ModuleMemory int64 // total for the instances of an Allowance; default 16 times Memory
+	Fuel         int64 // per Call; default FuelFor(1 s)
+	Depth        int   // call depth in small frames, where larger ones count more; default 16,384
+	LogBytes     int64 // bytes of log text per second and instance; default 64 KiB
 
-	belt    time.Duration // of one Call, by the wall clock; from Fuel
+	belt    time.Duration // wall-clock limit per Call, derived from Fuel
 	draft   bool          // the code is interpreted
-	lowered bool          // Depth is the interpreter's, and was larger
+	lowered bool          // Depth was reduced to interpreterDepth
 
 	extraDepth int // what deepen may add to Depth
 }
 
 const (
 	defaultMemory   = 64 << 20
-	defaultInstance = 16 // instances of a module that reach their limit at the same time
+	defaultInstance = 16 // how many instances may be at their limit at once
 	defaultFuel     = unitsPerSecond
-	// defaultDepth keeps wazero's own stack, which is on the Go heap and in no limit of memory, at 42 MB even for the largest
-	// frames, where wazero itself would let it grow to 84 MB.
+	// defaultDepth limits wazero's stack to 42 MB even with the largest frames, instead of wazero's
+	// own 84 MB. That stack is on the Go heap, and no memory limit counts it.
 	defaultDepth    = 16 << 10
 	defaultLogBytes = 64 << 10
-	// maxMemory is all that a 32-bit memory can address but the last page: wazero 1.12.0 has lengths and ends of ranges in 32 bits,
-	// so that guests find no byte in a full memory, and reading its end here panics.
+	// maxMemory is 4 GiB less one page. wazero 1.12.0 keeps lengths and range ends in 32 bits, so
+	// with a full 4 GiB every guest access fails, and a host read of the end panics.
 	maxMemory = 4<<30 - wasmPage
 )
 
@@ -64,18 +64,18 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// interpreterDepth is the call depth of interpreted code. wazero's interpreter stops at 2000 frames with a trap that cannot
-// be told from others; a frame takes one unit or more, a small leaf and a host function behind the last one take none.
+// interpreterDepth is the call depth of interpreted code. It stays below the 2,000 frames at which
+// wazero raises a generic trap. Frames cost at least 1, except a final small leaf or host function.
 const interpreterDepth = 1900
 
-// interpreted are the same limits for code that is interpreted.
+// interpreted returns the limits adjusted for the interpreter.
 func (l Limits) interpreted() Limits {
 	l.draft, l.lowered = true, l.Depth > interpreterDepth
 	l.Depth = min(l.Depth, interpreterDepth)
 	return l
 }
 
-// tooDeep is how a call ends that exceeds its depth.
+// tooDeep returns the error for a call that exceeds its depth.
 func (l *Limits) tooDeep() error {
 	if l.lowered {
 		return fmt.Errorf("%w: a call depth of %d", ErrInterpreter, l.Depth)
@@ -83,7 +83,7 @@ func (l *Limits) tooDeep() error {
 	return ErrDepth
 }
 
-// tooLong is how a call ends that the wall clock stops.
+// tooLong returns the error for a call that exceeds its wall-clock limit.
 func (l *Limits) tooLong(belt time.Duration) error {
 	if l.draft {
 		return fmt.Errorf("%w: wall-clock limit of %v", ErrInterpreter, belt)
@@ -91,7 +91,7 @@ func (l *Limits) tooLong(belt time.Duration) error {
 	return fmt.Errorf("%w: wall-clock limit of %v exceeded", ErrFuel, belt)
 }
 
-// Module is code from which instances are made: compiled, or for weir dev interpreted. It is safe for concurrent use.
+// Module holds compiled or, for weir dev, interpreted code. It is safe for concurrent use.
 type Module struct {
 	instanceMeta
 	// CodeFile is the path of the machine code within the cache's folder of code, and CodeSum is
@@ -130,7 +130,7 @@ func (e *Engine) Load(ctx context.Context, digest string, module func() ([]byte,
 	return m, nil
 }
 
-// Close releases the code. Every instance must be closed before.
+// Close releases the code. Close every instance first.
 func (m *Module) Close() error {
 	release := m.release
 	if release == nil {
@@ -140,16 +140,16 @@ func (m *Module) Close() error {
 	return errors.Join(m.image.close(), release())
 }
 
-// Functions are the function types of the module, in the order of their indices in the ABI.
+// Functions returns the module's function types, in the order of their ABI indices.
 func (m *Module) Functions() []functions.FunctionSpec { return m.Description.Functions }
 
-// Supersede ends calls of interpreted code that are still running, and all later ones, with ErrInterpreter: there is compiled
-// code to run them again. A short call may yet come to its end.
+// Supersede fails running and future interpreted calls with ErrInterpreter, so that they can be
+// rerun with compiled code. A short call may still complete.
 func (m *Module) Supersede() { m.superseded.Store(true) }
 
-// NewInstance makes an instance, ready for its first Call. log takes what the guest writes, one line at a time; text holds
-// only until it returns, and level is one of log/slog's. The error is ErrMemory when the instances within the allowance have all
-// the memory they may have; nil is an allowance for this one alone.
+// NewInstance returns an instance that is ready for Call. log receives each line that the guest
+// writes, with a log/slog level; text is valid only during the call. The error is ErrMemory if the
+// allowance is exhausted. If within is nil, the instance gets an allowance of its own.
 func (m *Module) NewInstance(ctx context.Context, within *Allowance, log func(level int, text []byte)) (*Instance, error) {
 	if within == nil {
 		within = m.limits.Allowance()

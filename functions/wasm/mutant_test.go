@@ -22,13 +22,12 @@ var (
 	mutantSeed = flag.Uint64("mutant-seed", 1, "what they are made from")
 )
 
-// sectionOf is one section of a module.
 type sectionOf struct {
 	id      byte
 	content []byte
 }
 
-// split takes a module apart; what does not look like a section is lost.
+// split returns a module's sections, and drops malformed ones.
 func split(b []byte) (all []sectionOf) {
 	for b = b[8:]; len(b) > 1; {
 		n, w := binary.Uvarint(b[1:])
@@ -49,7 +48,7 @@ func join(all []sectionOf) []byte {
 	return out
 }
 
-// mutator makes modules that are nearly right.
+// mutator generates nearly valid modules.
 type mutator struct {
 	random *rand.Rand
 	seeds  [][]byte
@@ -74,7 +73,7 @@ func (m *mutator) next() []byte {
 	return join(all)
 }
 
-// scratch changes bytes without regard for what they mean.
+// scratch changes bytes at random.
 func (m *mutator) scratch(b []byte) []byte {
 	if len(b) == 0 {
 		return b
@@ -150,7 +149,7 @@ func (m *mutator) bodies(content []byte) []byte {
 		body = slices.Insert(body, m.pick(len(body)), m.fragment()...)
 	case body[0] == 0: // before the first instruction
 		body = slices.Insert(body, 1, m.fragment()...)
-	default: // behind the last
+	default: // after the last
 		body = slices.Insert(body, len(body)-1, m.fragment()...)
 	}
 	list[k] = body
@@ -198,8 +197,8 @@ func smallSeeds(t *testing.T) (all [][]byte) {
 	return all
 }
 
-// tries is how many mutated modules a test takes. They run on one goroutine, of which the race detector has little to say, and with it
-// each takes many times as long.
+// tries returns how many mutants a test runs. It is fewer under the race detector, which is much
+// slower and finds little on one goroutine.
 func tries() int {
 	if wasm.RaceEnabled {
 		return *mutants / 10
@@ -210,8 +209,8 @@ func tries() int {
 // maxMutantBytes is what preparing a small mutant may allocate in all.
 const maxMutantBytes = 512 << 20
 
-// TestMutantsAreRefusedOrStopped takes mutated modules through the pipeline of the compiler child, in this process, and calls
-// those that pass: whatever they are, there is no panic, and no limit is passed.
+// The test runs the compiler child's pipeline in-process on mutated modules, and calls those that
+// pass. None may cause a panic or exceed a limit.
 func TestMutantsAreRefusedOrStopped(t *testing.T) {
 	e := newEngine(t)
 	m := &mutator{random: rand.New(rand.NewPCG(*mutantSeed, 0)), seeds: smallSeeds(t)}
@@ -281,7 +280,7 @@ func callMutant(t *testing.T, e *wasm.Engine, b []byte) (string, error) {
 	defer m.Close()
 	i, err := m.NewInstance(t.Context(), nil, func(int, []byte) {})
 	if err != nil {
-		return "not instantiated", nil // it begins with more than the limit, or runs longer than in its trial
+		return "not instantiated", nil // its initial memory or start-up exceeds the limits
 	}
 	defer i.Close()
 	for range 2 {
@@ -306,7 +305,7 @@ func callMutant(t *testing.T, e *wasm.Engine, b []byte) (string, error) {
 	return "answered", nil
 }
 
-// TestMutatedGoGuestsAreReadWithoutPanic has no wazero in it: compiling one takes seconds.
+// This test skips wazero, because compiling a Go guest takes seconds.
 func TestMutatedGoGuestsAreReadWithoutPanic(t *testing.T) {
 	m := &mutator{random: rand.New(rand.NewPCG(*mutantSeed, 1)), seeds: [][]byte{build(t, "counter")}}
 	for n := range tries() / 20 {

@@ -2,20 +2,19 @@ package wasm
 
 import "slices"
 
-// The standard Go toolchain has addresses in locals of 64 bits, and narrows one for each access: local.get or tee, i32.wrap_i64. To wazero every
-// such result is another address, whose bounds it checks anew. So the first is kept in a local of its own, and taken from there wherever
-// it is still the same on every way (available expressions: Cocke, 1970). A batch of the SDK's counter pays for it, which takes a
-// tenth less: docs/decisions/057.
+// Standard Go keeps addresses in 64-bit locals, and narrows one with i32.wrap_i64 for each access.
+// wazero treats every result as a new address, and repeats its bounds check. So the first result is
+// cached in a local, and reused wherever it is valid on all paths (available expressions: Cocke,
+// 1970). This saves 10% on a batch of the SDK's counter; see docs/decisions/057.
 
-// maxNarrowed is how many locals of a function are kept so: Go has as many registers.
+// maxNarrowed limits the cached locals per function to the number of Go's registers.
 const maxNarrowed = 16
 
-// narrowedSet is a set of them, by their places in plan.narrowed.
+// narrowedSet is a bit set of indices in plan.narrowed.
 type narrowedSet uint16
 
 const allNarrowed = ^narrowedSet(0)
 
-// narrow plans an i32.wrap_i64.
 func (w *planner) narrow(at int) {
 	if !w.last[1].leavesLocal() {
 		return
@@ -24,7 +23,7 @@ func (w *planner) narrow(at int) {
 	switch {
 	case place < 0 && len(w.narrowed) == maxNarrowed:
 		return
-	case place < 0: // narrowed for real, so that a local of another type is refused as before
+	case place < 0: // keep the first wrap, so that validation still refuses a local of the wrong type
 		place, w.narrowed = len(w.narrowed), append(w.narrowed, w.last[1].arg)
 	case w.fresh&(1<<place) != 0:
 		kind = editNarrowed
@@ -33,7 +32,7 @@ func (w *planner) narrow(at int) {
 	w.edits = append(w.edits, edit{at: int32(at), drop: 1, kind: kind, arg: uint32(place)})
 }
 
-// overwrite notes that a local gets another value.
+// overwrite invalidates the cached value of a local that is assigned.
 func (w *planner) overwrite(local uint32) {
 	if place := slices.Index(w.narrowed, local); place >= 0 {
 		w.fresh &^= 1 << place

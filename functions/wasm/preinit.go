@@ -30,15 +30,15 @@ const (
 	trialMemory = 256 << 20
 	// trialGrowth is the least room for growth that is reserved for it.
 	trialGrowth = 8 << 20
-	// maxImage bounds it for a guest that is pre-initialised: all of its memory becomes a file of the cache, whatever the size of the
-	// module. The Go guests of this repository have 3 to 4.2 MB, and by default an instance may not have more than this.
+	// maxImage replaces trialMemory for a pre-initialised guest, whose whole memory is cached in a
+	// file. It is the default limit of an instance. This repository's Go guests have 3 to 4.2 MB.
 	maxImage = defaultMemory
-	// trialBelt bounds its time, on a machine that is busy with other things.
+	// trialBelt is the wall-clock limit of that run, allowing for a busy machine.
 	trialBelt = 50 * time.Second
 	// maxDescription bounds what weir_describe returns.
 	maxDescription = 1 << 20
-	// maxDescribed bounds its function types, and the states of each: more than any program has, and few enough to be
-	// compared with one another.
+	// maxDescribed limits its function types, and the states of each. That is ample, and keeps the
+	// pairwise comparisons cheap.
 	maxDescribed = 1024
 )
 
@@ -48,12 +48,11 @@ type trial struct {
 	image []byte // the content of Extents
 }
 
-// trialLimits are those of a first run.
 func trialLimits() Limits {
 	return Limits{Memory: trialMemory, ModuleMemory: trialMemory, Fuel: trialFuel, belt: trialBelt}.withDefaults()
 }
 
-// firstRun tries module m with its program. The error of a module that is not run is a *Refusal.
+// firstRun performs the trial run of m with program p. It returns a *Refusal for a bad module.
 func firstRun(ctx context.Context, p *program, m *module, bakeable bool, budget *membudget.Budget) (*trial, error) {
 	t, limits := &trial{}, trialLimits()
 	if bakeable && m.snapshot {
@@ -89,7 +88,7 @@ func firstRun(ctx context.Context, p *program, m *module, bakeable bool, budget 
 	return t, nil
 }
 
-// launchTrial instantiates a program with the memory that module m declares. Nothing of the guest runs.
+// launchTrial instantiates a program with the memory that m declares. It runs no guest code.
 func launchTrial(p *program, m *module, limits Limits) (*Instance, error) {
 	initial := int64(m.memory.min) * wasmPage
 	linear, err := reserve(initial, limits.Memory, limits.Allowance(), nil)

@@ -48,7 +48,7 @@ func (p *preparedMeta) imageBytes() (size int64) {
 	return size
 }
 
-// wazeroVersion is the version that is linked in; compiled code is of one version only.
+// wazeroVersion returns the linked version of wazero, to which compiled code is specific.
 func wazeroVersion() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, dep := range info.Deps {
@@ -80,7 +80,7 @@ func (e *Engine) preparedPath(digest string) string {
 	return e.path(preparedDir, e.codes.entryName(digest))
 }
 
-// checkDigest keeps a digest that came from elsewhere from naming another file.
+// checkDigest validates an external digest, so that it cannot name another file.
 func checkDigest(digest string) error {
 	hexDigits, ok := strings.CutPrefix(digest, "sha256:")
 	if !ok || len(hexDigits) != 2*sha256.Size || strings.Trim(hexDigits, "0123456789abcdef") != "" {

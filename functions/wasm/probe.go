@@ -2,37 +2,39 @@ package wasm
 
 import "slices"
 
-// wazero checks the bounds of an access unless it has checked the same address with as high an offset, and each check is a branch that
-// is taken, around 40 bytes that leave the guest. Fields are mostly touched in rising order, so that none is spared. Where several
-// accesses of one address follow each other with no branch or call between, the last byte of the highest is read ahead of the first:
-// that check covers them all, and wazero drops the load (a range check is hoisted: Markstein, Cocke and Markstein, 1982). A guest that
-// would trap in the run does so at its beginning, and so ahead of a division by zero or the end of its fuel there; what it has not stored
-// nobody misses, for its instance is not used again. BenchmarkRecordsOfTheGoSDK pays for it, which takes a fifth less: docs/decisions/057.
+// wazero checks the bounds of an access unless it has checked the same address with at least that
+// offset, and each check is a taken branch around 40 bytes of trap code. Fields are mostly accessed
+// in ascending order, so every access is checked. If a run of code without branches or calls
+// accesses one address several times, a probe first reads the last byte of the highest access. That
+// check covers them all, and wazero drops the load (range check hoisting: Markstein, Cocke and
+// Markstein, 1982). An out-of-bounds trap thus moves ahead of any division by zero or fuel
+// exhaustion in the run. The skipped stores do not matter, because the instance is discarded. This
+// saves 20% in BenchmarkRecordsOfTheGoSDK; see docs/decisions/057.
 
 const (
-	// maxOperands is how much of the top of the stack is known: compilers leave an address below a handful of values.
+	// maxOperands limits the tracked stack. Compilers push only a few values above an address.
 	maxOperands = 32
-	// maxProbes is how many addresses of a run are followed; as many as a processor has registers.
+	// maxProbes limits the tracked addresses per run to a processor's number of registers.
 	maxProbes = 16
 )
 
-// address is a value that a local still has. The zero value is any other.
+// address is an operand that still equals a local. The zero value is any other operand.
 type address struct {
 	local    uint32
 	known    bool
-	narrowed bool // it is the local's lower half
+	narrowed bool // it is the local's low 32 bits
 }
 
-// probe is a read ahead of the first access of an address in a run.
+// probe is a read before the first access to an address in a run.
 type probe struct {
 	address
-	first, end uint64 // offsets behind that access, and behind the highest
+	first, end uint64 // end offsets of the first access and of the highest
 }
 
-// run is what the planner knows of the instructions since the last that may have branched or called.
+// run is the planner's state since the last possible branch or call.
 type run struct {
 	operands []address // the top of the stack
-	open     []int     // places in plan.probes
+	open     []int     // indices in plan.probes
 }
 
 func (r *run) push(a address) {
@@ -42,7 +44,7 @@ func (r *run) push(a address) {
 	r.operands = append(r.operands, a)
 }
 
-// pop takes n operands, and returns the lowest.
+// pop removes n operands, and returns the deepest.
 func (r *run) pop(n int) (a address) {
 	left := len(r.operands) - n
 	if n > 0 && left >= 0 {
@@ -52,7 +54,7 @@ func (r *run) pop(n int) (a address) {
 	return a
 }
 
-// follow does to the run what the instruction at hand does to the stack.
+// follow applies the current instruction's stack effect to the run.
 func (w *planner) follow(at int) {
 	r := &w.run
 	switch op := w.now.op; {
@@ -79,7 +81,7 @@ func (w *planner) follow(at int) {
 	}
 }
 
-// forget ends what is known of a local that gets another value.
+// forget invalidates the addresses that come from a local that is assigned.
 func (w *planner) forget(local uint32) {
 	for i, a := range w.run.operands {
 		if a.local == local {
@@ -89,9 +91,9 @@ func (w *planner) forget(local uint32) {
 	w.run.open = slices.DeleteFunc(w.run.open, func(p int) bool { return w.probes[p].local == local })
 }
 
-// access notes a load or store that ends so far behind an address.
+// access records a load or store that ends at offset end from an address.
 func (w *planner) access(at int, a address, end uint64) {
-	if end > 1<<32 { // no offset reaches its last byte
+	if end > 1<<32 { // no 32-bit offset can reach its last byte
 		return
 	}
 	for _, p := range w.run.open {
@@ -107,7 +109,7 @@ func (w *planner) access(at int, a address, end uint64) {
 	}
 }
 
-// probe writes one, unless the first access is the highest.
+// probe emits a probe, unless the first access is already the highest.
 func (p *plan) probe(out []byte, place uint32, locals scratchLocals) []byte {
 	read := p.probes[place]
 	if read.end == read.first {
@@ -121,15 +123,15 @@ func (p *plan) probe(out []byte, place uint32, locals scratchLocals) []byte {
 	return append(appendUint(out, read.end-1), opDrop)
 }
 
-// effect is what an instruction that does not branch, call or change the size of the memory does to the stack.
+// effect is the stack effect of an instruction that does not branch, call or resize the memory.
 type effect struct {
 	known  bool
 	pops   uint8
 	pushes bool
-	bytes  uint8 // that it loads or stores, at its lowest operand
+	bytes  uint8 // size of its load or store, whose address is the lowest operand
 }
 
-// effects follow the order of opcodes in section 5.4 of the WebAssembly Core Specification. Those behind a prefix are not known.
+// effects is indexed by opcode (WebAssembly specification, 5.4), and omits prefixed instructions.
 var effects = func() (t [256]effect) {
 	set := func(from, to int, pops uint8, pushes bool) {
 		for op := from; op <= to; op++ {

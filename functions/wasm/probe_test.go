@@ -5,15 +5,15 @@ import (
 	"testing"
 )
 
-// nearEnd has local 2 point so many bytes ahead of the end of the memory.
+// nearEnd points local 2 that many bytes before the end of the memory.
 func nearEnd(bytes int64) []byte {
 	return append(appendSigned([]byte{opI32Const}, memoryEnd-bytes), opLocalSet, 2)
 }
 
 func loadAt(offset byte) []byte { return []byte{opLocalGet, 2, opI32Load, 0, offset, opDrop} }
 
-// TestAProbeReadsNoFurtherThanTheGuestWill has a low access and a high one, which lies outside of the memory where something between
-// them keeps it from running as it stands.
+// Each case has a low access and a high one. The high one would be out of bounds, except that
+// something in between skips or changes it.
 func TestAProbeReadsNoFurtherThanTheGuestWill(t *testing.T) {
 	for name, c := range map[string]struct {
 		between []byte
@@ -54,8 +54,8 @@ func TestAnAccessBehindAProbeStillTraps(t *testing.T) {
 	}
 }
 
-// TestEffectsAreThoseThatWazeroKnows finds operands with which each instruction leaves the stack as the table says, and has each load and store
-// touch the last byte of the memory, and the one behind.
+// The test finds operands for which each instruction has the table's stack effect. It also runs
+// each load and store on the last byte of memory, and on the byte after it.
 func TestEffectsAreThoseThatWazeroKnows(t *testing.T) {
 	constants := [][]byte{{opI32Const, 0}, {opI64Const, 0}, {opF32Const, 0, 0, 0, 0}, {opF64Const, 0, 0, 0, 0, 0, 0, 0, 0}}
 	follows := map[immediate][]byte{immIndex: {0}, immPair: {0, 0}, immTypes: {1, typeI32}, imm32: {0}, imm64: {0}, immF32: make([]byte, 4), immF64: make([]byte, 8)}

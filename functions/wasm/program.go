@@ -25,7 +25,7 @@ type program struct {
 	compiled wazero.CompiledModule
 }
 
-// runtimeConfig is what every runtime here has in common. Not WithCloseOnContextDone: it costs a goroutine per call.
+// runtimeConfig has the shared settings. WithCloseOnContextDone would cost a goroutine per call.
 func runtimeConfig(c wazero.RuntimeConfig) wazero.RuntimeConfig {
 	return c.WithCoreFeatures(api.CoreFeaturesV2).WithDebugInfoEnabled(false)
 }

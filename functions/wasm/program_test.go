@@ -8,14 +8,15 @@ const (
 	outAt = 2 << 16
 )
 
-// programWriter writes one random function of two i32 parameters and an i32 result. Locals: 0 and 1 parameters, 2 a value, 3 and 4 wide ones.
+// programWriter writes a random function (i32, i32) -> i32. Locals 0 and 1 are the parameters, 2 is
+// an i32, and 3 and 4 are i64.
 type programWriter struct {
 	random *rand.Rand
 	code   []byte
-	open   int      // labels of blocks that are open; the function's own is one more
+	open   int      // labels of open blocks, excluding the function's own
 	calls  []uint32 // functions that may be called
 	budget int
-	loops  []int // of dispatchers that are open: how many labels were before
+	loops  []int // for each open dispatcher, the number of labels outside it
 }
 
 // Indices of a random module's globals and function types.
@@ -32,7 +33,7 @@ func (p *programWriter) emit(b ...byte) { p.code = append(p.code, b...) }
 
 func (p *programWriter) number(v int64) { p.code = appendSigned(append(p.code, opI32Const), v) }
 
-// count adds one to the statements run, and ends the function when there were too many: every program ends.
+// count increments the statement counter, and returns at its limit, so every program terminates.
 func (p *programWriter) count() {
 	p.emit(opGlobalGet, globalSteps, opI32Const, 1, opI32Add, opGlobalSet, globalSteps)
 	p.emit(opGlobalGet, globalSteps)
@@ -119,7 +120,8 @@ func (p *programWriter) wide() byte { return byte(3 + p.random.IntN(2)) }
 // memoryEnd is the size of the memory of a random module.
 const memoryEnd = 3 << 16
 
-// accesses loads and stores words through locals 2 to 4, up to the last byte of the memory and never behind it: a probe that reaches further traps.
+// accesses loads and stores words through locals 2 to 4, up to the last byte of memory, so a probe
+// that reads further traps.
 func (p *programWriter) accesses() {
 	var room [5]int // by local: the highest offset of a word
 	point := func(local byte, op byte) {
@@ -152,10 +154,9 @@ func (p *programWriter) accesses() {
 	}
 }
 
-// maxParts is how many basic blocks a dispatcher has at most.
 const maxParts = 5
 
-// dispatcher has the shape of a function of the Go toolchain, with local 1 as its pc; or nearly that shape.
+// dispatcher emits the shape of a Go function, or a near miss, with local 1 as its pc.
 func (p *programWriter) dispatcher() {
 	if p.open > 12 {
 		return
@@ -167,7 +168,7 @@ func (p *programWriter) dispatcher() {
 	for range parts {
 		p.emit(opBlock, blockEmpty)
 		if p.random.IntN(8) == 0 {
-			p.count() // which a jump must not pass by
+			p.count() // a jump must not skip this
 		}
 	}
 	p.emit(opLocalGet, 1)
@@ -199,7 +200,7 @@ func (p *programWriter) jump() {
 	p.emit(opLocalSet, []byte{1, 1, 1, 2}[p.random.IntN(4)], opBr, byte(p.open-p.loops[p.random.IntN(len(p.loops))]), opEnd)
 }
 
-// bulk fills or copies a few bytes that nobody reads.
+// bulk fills or copies a few bytes that are never read.
 func (p *programWriter) bulk() {
 	p.number(64)
 	p.number(p.random.Int64N(64))
@@ -226,7 +227,7 @@ func (p *programWriter) inside(begin func(), otherwise bool) {
 	p.emit(opEnd)
 }
 
-// leave branches for sure, inside a condition: by br or br_table to any label, or out of the function.
+// leave emits a conditional exit: a br or br_table to any label, or a return.
 func (p *programWriter) leave() {
 	p.expression()
 	p.emit(opIf, 0x40)
@@ -264,7 +265,7 @@ func randomModule(seed uint64) []byte {
 	return programModule(programs)
 }
 
-// firstProgram is the index of the first program in a module, after the functions that every guest exports.
+// firstProgram is the index of the first program, after the functions that every guest exports.
 const firstProgram = 5
 
 // programModule is a guest whose weir_batch calls the last program with the two numbers of the batch.

@@ -72,8 +72,8 @@ func refused(t *testing.T, e *wasm.Engine, b []byte, code wasm.Code, where strin
 	}
 }
 
-// verdicts are what the compiler and the interpreter say of a module that neither should take. The race detector makes the
-// interpreter so slow that it stops by the clock what it should stop by fuel: with it, only the compiler is asked.
+// verdicts returns the compiler's and the interpreter's errors for an invalid module. It skips the
+// interpreter under the race detector, where that hits the wall-clock limit before the fuel limit.
 func verdicts(t *testing.T, e *wasm.Engine, b []byte) map[string]error {
 	_, compiled := e.Prepare(t.Context(), b)
 	said := map[string]error{"compiler": compiled}

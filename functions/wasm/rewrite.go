@@ -16,19 +16,19 @@ const (
 	exportFuel  = reservedPrefix + "_fuel"
 	exportDepth = reservedPrefix + "_depth"
 	exportStart = reservedPrefix + "_start"
-	// exportGlobal begins the names of the guest's own mutable globals, in a module that is pre-initialised.
+	// exportGlobal prefixes the exported names of a pre-initialised guest's mutable globals.
 	exportGlobal = reservedPrefix + "_global_"
 )
 
 // metered is a module after rewriting.
 //
-// Two globals are appended: the fuel left until the next yield (i64) and the call depth left (i32); both begin at zero,
-// so that nothing runs before the host has set them. The start function becomes an export, called by the host.
+// It has two more globals: the fuel left until the next yield (i64) and the call depth left (i32).
+// Both start at 0, so nothing runs until the host sets them. The start function becomes an export.
 type metered struct {
 	m        *module
 	types    []funcType
 	yield    uint32 // function index of weir.yield
-	added    bool   // the import was added: every function index from yield on moves up by one
+	added    bool   // the import was added, so function indices from yield on shift up by 1
 	bakeable bool   // see module.bakeable
 	fuel     uint32
 	depth    uint32
@@ -37,9 +37,9 @@ type metered struct {
 	signatures []x86opt.Signature
 }
 
-// rewrite meters a planned module. wazero validates only what comes out, which is valid exactly when the module was: what is
-// added leaves the stack as it was, and the plan has refused every index behind those of the module. FuzzRewrite holds both
-// ways.
+// rewrite meters a planned module. wazero validates only the output, which is valid if and only if
+// the input is: added code is stack-neutral, and the plan has refused every out-of-range index.
+// FuzzRewrite checks both directions.
 func rewrite(m *module, plans []plan) *metered {
 	w := &metered{m: m, types: slices.Clone(m.types), bakeable: m.bakeable()}
 	at := slices.IndexFunc(m.imports, func(f funcImport) bool { return f.module == hostModule && f.name == yieldName })
@@ -76,7 +76,7 @@ func (w *metered) index(f uint32) uint32 {
 	return f
 }
 
-// typeOf is the index of a function type, appended when the module has no such type.
+// typeOf returns the index of a function type, and appends the type if it is missing.
 func (w *metered) typeOf(params, results []byte) uint32 {
 	for i, t := range w.types {
 		if string(t.params) == string(params) && string(t.results) == string(results) {
@@ -87,8 +87,8 @@ func (w *metered) typeOf(params, results []byte) uint32 {
 	return uint32(len(w.types) - 1)
 }
 
-// scratchLocals are the locals that are added to a function: for metering one i64 and one i32, the target of a short copy, the first of those that are narrowed,
-// and the first of two i64 for the operands of a remainder.
+// scratchLocals are the locals added to a function: an i64 and an i32 for metering, the target of a
+// short copy, the first narrowed local, and the first of two i64 operands of a remainder.
 type scratchLocals struct{ fuel, short, target, narrowed, operands uint64 }
 
 // function appends the rewritten body of function i. If it calls, its code is wrapped in a block,
@@ -183,7 +183,7 @@ func (w *metered) call(out []byte, function, fuel uint64) []byte {
 	return w.loadFuel(appendIndexed(out, opCall, function), fuel)
 }
 
-// charge takes a piece's cost from the fuel, and yields below zero when the piece is checked.
+// charge deducts a piece's cost. For a checked piece, it also yields if the fuel is negative.
 func (w *metered) charge(out []byte, p piece, fuel uint64) []byte {
 	if p.cost == 0 && !p.checked {
 		return out

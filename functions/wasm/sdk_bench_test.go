@@ -10,7 +10,7 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// recordBatch is 64 records of 100 bytes, so many to a key, for bench/count of the guest that the benchmarks call.
+// recordBatch returns 64 records of 100 bytes, perKey per key, for the guest's bench/count.
 func recordBatch(perKey int) *abi.Batch {
 	const records = 64
 	var b abi.Batch
@@ -25,24 +25,25 @@ func recordBatch(perKey int) *abi.Batch {
 	return &b
 }
 
-// BenchmarkRecordsOfTheGoSDK is what a record costs in a metered module of the Go SDK that counts by key and emits each
-// record. Units are exact; processor time is for comparing runs of one machine. With one record per key, two fifths of
-// the units are what a key costs beside its records: reading its state, writing it, and closing the group.
+// BenchmarkRecordsOfTheGoSDK measures a record in a metered Go SDK module that counts by key and
+// emits each record. Fuel units are exact; CPU time is comparable only on one machine. With one
+// record per key, 40% of the units are per-key work: reading and writing state, and closing the
+// group.
 //
 //	                                                1 per key     8 per key
 //	slices on the heap, a call for each step        4664 units    2762 units
-//	places in the batch, calls merged               4070 units    2532 units
+//	offsets into the batch, calls merged            4070 units    2532 units
 //	fixed offsets, numbers in place                 1683 units    1035 units
 //	a group and a message in one step each          1483 units     898 units
 //	one step from message to message                1374 units     947 units
 //
-// In one run on a busy machine, each at its best of 12 turns, the second row took 1450 ns and 797 ns a record, the fourth 311
-// and 155. The same with the steps in Go (tag purego) took 5248 and 3701 units.
+// On a busy machine (best of 12), row 2 took 1450 and 797 ns per record, and row 4 took 311 and
+// 155. With the steps in Go (tag purego), the same took 5248 and 3701 units.
 func BenchmarkRecordsOfTheGoSDK(b *testing.B) {
 	benchmarkRecords(b, build(b, "../../../tools/internal/bench/guest"))
 }
 
-// BenchmarkRecordsOfAGuestInC is what a record costs the engine when the guest does little more than copy it.
+// BenchmarkRecordsOfAGuestInC measures the engine's cost per record with a minimal guest.
 func BenchmarkRecordsOfAGuestInC(b *testing.B) { benchmarkRecords(b, guestInC(b)) }
 
 func benchmarkRecords(b *testing.B, guest []byte) {

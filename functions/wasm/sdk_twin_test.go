@@ -12,8 +12,8 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// TestAModuleAnswersAsItsTwinInGo compares a module whose innermost steps are in assembly (sdk/abi/pass_wasm.s) with one
-// that has them in Go, on batches of any shape, whole and damaged.
+// The test compares the SDK's assembly (sdk/abi/pass_wasm.s) with its Go implementation, on valid
+// and corrupt batches of any shape.
 func TestAModuleAnswersAsItsTwinInGo(t *testing.T) {
 	e := newEngine(t)
 	ours := &fresh{t: t, m: load(t, e, build(t, "twin"), wasm.Limits{})}
@@ -53,7 +53,7 @@ func (r *fresh) call(in []byte) (out []byte, failure string) {
 		r.t.Fatal(err)
 	}
 	defer i.Close()
-	for range 2 { // the second finds what the first left behind
+	for range 2 { // the second call sees the first one's leftovers
 		if out, err = i.Call(in); err != nil {
 			return out, err.Error()
 		}
@@ -76,7 +76,7 @@ func anyBatch(random *rand.Rand) []byte {
 	b.Reset(1, random.Uint64())
 	f := 0
 	for range random.IntN(8) {
-		if random.IntN(3) == 0 { // steps are quick where one group follows another of its function
+		if random.IntN(3) == 0 { // consecutive groups of one function take the fast path
 			f = random.IntN(len(states))
 		}
 		b.Group(uint16(f), append(some(20), 'k'))

@@ -46,7 +46,7 @@ func (m *module) globalSection(c *cursor) {
 	}
 }
 
-// constExpr takes a constant expression, its end included: one constant. Other globals would have to be imported.
+// constExpr reads one constant and its end opcode. global.get is invalid without imported globals.
 func (c *cursor) constExpr() []byte {
 	from := c.at
 	switch op := c.u8(); op {
@@ -64,7 +64,7 @@ func (c *cursor) constExpr() []byte {
 	return c.b[from:c.at:c.at]
 }
 
-// offset takes the constant expression of a place in a table or a memory.
+// offset reads the constant offset of an element or data segment.
 func (c *cursor) offset() uint32 {
 	if c.u8() != opI32Const {
 		c.fail(Malformed, "a segment offset is not a constant")
@@ -105,7 +105,7 @@ func (m *module) elementSection(c *cursor) {
 		}
 		e := element{isExpr: flags&4 != 0}
 		if passive || indexed {
-			if kind := c.u8(); kind != 0 && kind != typeFunc && kind != typeExt { // wazero checks which of them
+			if kind := c.u8(); kind != 0 && kind != typeFunc && kind != typeExt { // wazero checks which one applies
 				c.fail(Malformed, "an element segment's type is unknown")
 			}
 		}

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Sweep removes from the cache what was made before the given time and is of no stored module, of another release or for another
-// processor. stored has digests. Modules that are loaded go on; one that is being loaded may have to be compiled again. What
-// cannot be removed is told in the log, and a later sweep tries again.
+// Sweep removes cache entries older than before whose digest is not in stored, or that are for
+// another release or processor. Loaded modules keep running, but one that is being loaded may be
+// compiled again. Failures are logged, and the next sweep retries.
 func (e *Engine) Sweep(stored map[string]bool, before time.Time) {
 	if err := e.sweep(stored, before); err != nil {
 		e.cfg.Log.Warn("cannot clean up the module cache", "err", err)
@@ -54,14 +54,14 @@ func removeOld(path string, before time.Time) (removed bool, err error) {
 		err = os.RemoveAll(path)
 		removed = err == nil
 	}
-	if errors.Is(err, fs.ErrNotExist) { // a module that does not load is removed at any time
+	if errors.Is(err, fs.ErrNotExist) { // an entry that fails to load can be removed concurrently
 		return true, nil
 	}
 	return removed, err
 }
 
-// codeOf is the key of the code that a prepared module names. One that cannot be read is made again when it is needed, and its code
-// with it.
+// codeOf returns the key of a prepared module's code, or "" if the entry is unreadable. Such an
+// entry is rebuilt on demand, along with its code.
 func codeOf(path string) string {
 	f, err := os.Open(path)
 	if err != nil {

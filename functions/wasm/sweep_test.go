@@ -36,7 +36,7 @@ func TestASweepLeavesWhatStoredModulesNeed(t *testing.T) {
 	if got := call(t, instance(t, m, nil), "mine"); !strings.HasPrefix(got, "kept") {
 		t.Errorf("the stored module answers %q", got)
 	}
-	call(t, instance(t, inUse, nil), "00000000") // a module that is swept goes on where it is loaded
+	call(t, instance(t, inUse, nil), "00000000") // a swept module keeps running where it is loaded
 }
 
 func TestASweepRemovesWhatAnotherReleaseMade(t *testing.T) {

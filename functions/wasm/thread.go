@@ -1,6 +1,6 @@
 package wasm
 
-// Jump threading (Mueller and Whalley, 1995), of the one shape that the standard Go toolchain gives every function:
+// Jump threading (Mueller and Whalley, 1995) for the shape that standard Go gives every function:
 //
 //	loop
 //	  block … block
@@ -8,29 +8,29 @@ package wasm
 //	  end   first basic block …   i32.const 7  local.set pc  br (loop)
 //	  end   second basic block …
 //
-// Every if and for of the source goes through the head of the loop, where fuel is checked, wazero brings all locals to their
-// places, and the processor guesses a target. A jump whose target lies ahead goes there at once instead, and a call, whose pc
-// is 0, passes the br_table by. Any module of this shape does the same as before. BenchmarkCall with JSON pays for it, which takes
-// a fourth less: docs/decisions/057.
+// Every if and for in the source passes through the loop header, which costs a fuel check, register
+// moves and an indirect branch. So a forward jump goes directly to its target, and a call, whose pc
+// is 0, skips the br_table. This preserves the behaviour of any module with this shape. It saves
+// 25% in BenchmarkCall with JSON; see docs/decisions/057.
 
-// step is an instruction, with the number of an i32.const, the index of a local, or the offset of a load or store.
+// step is an instruction with its constant, local index or memory offset.
 type step struct {
 	op  byte
 	arg uint32
 }
 
-// leavesLocal says that the top of the stack is the value of local arg behind the instruction.
+// leavesLocal reports whether the instruction leaves the value of local arg on top of the stack.
 func (s step) leavesLocal() bool { return s.op == opLocalGet || s.op == opLocalTee }
 
-// dispatch is a br_table of a local, at the very beginning of a loop but for blocks.
+// dispatch is a br_table on a local at the start of a loop, preceded only by blocks.
 type dispatch struct {
-	loop    int // its place in the control stack; 0: there is none
+	loop    int // its index in the control stack; 0 if none
 	local   uint32
-	targets []int // places in the control stack; the last is the default
-	open    int   // so many places of the control stack hold what they held at the br_table
+	targets []int // indices in the control stack; the last is the default
+	open    int   // how many entries of the control stack are unchanged since the br_table
 }
 
-// passed goes on behind the instruction at hand.
+// passed advances the planner past the current instruction.
 func (w *planner) passed() {
 	switch op := w.now.op; {
 	case op == opLoop && w.blocks[len(w.blocks)-1].plain:

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestShortCutsAreTakenWhereTheyChangeNothing has the shapes of thread.go and narrow.go, and others that differ from them in one thing.
+// The cases are the patterns of thread.go and narrow.go, and near misses that differ in one detail.
 func TestShortCutsAreTakenWhereTheyChangeNothing(t *testing.T) {
 	note := []byte{opLocalGet, 2, opI32Const, 3, 0x6C, opI32Const, 1, opI32Add, opLocalSet, 2} // i32.mul
 	loop, blocks := []byte{opI32Const, 0, opLocalSet, 1, opLoop, blockEmpty}, []byte{opBlock, blockEmpty, opBlock, blockEmpty, opBlock, blockEmpty}
@@ -20,11 +20,12 @@ func TestShortCutsAreTakenWhereTheyChangeNothing(t *testing.T) {
 		"a jump ahead":                 {slices.Concat(loop, blocks, pc, table, rest), []editKind{editEntry, editBranch}},
 		"work at the head of the loop": {slices.Concat(loop, note, blocks, pc, table, rest), nil},
 		"work among the blocks":        {slices.Concat(loop, blocks, note, pc, table, rest), nil},
-		"a table of something else":    {slices.Concat(loop, blocks, pc, []byte{opI32Const, 1, 0x76}, table[:3], []byte{2, 2, opEnd}, rest), nil}, // i32.shr_u
-		"an address that stays":        {slices.Concat(change, add, add), []editKind{editNarrow, editNarrowed}},
-		"one that changes":             {slices.Concat(add, change, add), []editKind{editNarrow, editNarrow}},
-		"one that is set on its way":   {slices.Concat([]byte{opI64Const, 5, opLocalTee, 3, opI32WrapI64, opDrop}, add), []editKind{editNarrow, editNarrowed}},
-		"one that changes in one arm":  {slices.Concat(add, []byte{opLocalGet, 0, opIf, blockEmpty}, change, []byte{opEnd}, add), []editKind{editNarrow, editNarrow}},
+		// 0x76 is i32.shr_u.
+		"a table of something else":   {slices.Concat(loop, blocks, pc, []byte{opI32Const, 1, 0x76}, table[:3], []byte{2, 2, opEnd}, rest), nil},
+		"an address that stays":       {slices.Concat(change, add, add), []editKind{editNarrow, editNarrowed}},
+		"one that changes":            {slices.Concat(add, change, add), []editKind{editNarrow, editNarrow}},
+		"one that is set on its way":  {slices.Concat([]byte{opI64Const, 5, opLocalTee, 3, opI32WrapI64, opDrop}, add), []editKind{editNarrow, editNarrowed}},
+		"one that changes in one arm": {slices.Concat(add, []byte{opLocalGet, 0, opIf, blockEmpty}, change, []byte{opEnd}, add), []editKind{editNarrow, editNarrow}},
 		"one that changes in another round": {
 			slices.Concat(add, []byte{opLoop, blockEmpty}, add, change, []byte{opLocalGet, 0, opI32Const, 0, opLocalSet, 0, opBrIf, 0, opEnd}),
 			[]editKind{editNarrow, editNarrow},

@@ -9,7 +9,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 )
 
-// hostModule is the module of the platform's own imports; yieldName is the one that the rewriter adds.
+// hostModule is the module of Weir's own imports. yieldName is the import that the rewriter adds.
 const (
 	hostModule = "weir"
 	yieldName  = "yield"
@@ -32,17 +32,17 @@ const (
 	errnoInval   = 28
 )
 
-// costHostCall is what crossing to the host takes (about 45 ns); what a host function does beyond is charged by it.
+// costHostCall is the fuel for entering the host (about 45 ns). Any work there is charged on top.
 const costHostCall = 128
 
-// hostFunc is one import that guests may have. The high half of a 32-bit parameter on the stack is garbage. A nil run answers EBADF: no guest has a file, a directory or a socket.
+// hostFunc is an import that guests may use. The high half of a 32-bit parameter on the stack is
+// garbage. A nil run returns EBADF, because guests have no files, directories or sockets.
 type hostFunc struct {
 	name string
 	typ  signature
 	run  func(i *Instance, stack []uint64)
 }
 
-// weirFuncs are the platform's own imports.
 var weirFuncs = []hostFunc{
 	{yieldName, signature{}, (*Instance).yield},
 	{"log", signature{i32 + i32 + i32, ""}, (*Instance).guestLog},
@@ -55,8 +55,8 @@ var weirFuncs = []hostFunc{
 	{"value_encode", signature{i32 + i32 + i32 + i32 + i32, i32}, (*Instance).valueEncode},
 }
 
-// wasiFuncs are the WASI functions that guests may import. Clock, random numbers and standard output do something; the
-// others are there because standard-Go guests import them, and answer at once, the same each time.
+// wasiFuncs are the WASI functions that guests may import. Clocks, random numbers and standard
+// output work. The others return a fixed result at once, and exist because Go guests import them.
 var wasiFuncs = []hostFunc{
 	{"args_get", signature{i32 + i32, i32}, succeed},
 	{"args_sizes_get", signature{i32 + i32, i32}, (*Instance).emptySizes},
@@ -125,7 +125,6 @@ func hostSignature(module, name string) (signature, bool) {
 	return signature{}, false
 }
 
-// instantiateHost gives a runtime both host modules.
 func instantiateHost(ctx context.Context, rt wazero.Runtime, untrusted bool) error {
 	for _, name := range []string{hostModule, wasiModule} {
 		b := rt.NewHostModuleBuilder(name)
@@ -150,13 +149,14 @@ func valueTypes(s string) []api.ValueType {
 	return t
 }
 
-// bind makes a host function of f. The context of every call into a guest is the instance's own.
+// bind adapts f to wazero. It finds the instance through the call's guestContext.
 func (f hostFunc) bind() api.GoModuleFunction {
 	if f.name == yieldName {
 		return api.GoModuleFunc(func(ctx context.Context, _ api.Module, stack []uint64) { ctx.(*guestContext).instance.yield(stack) })
 	}
 	run := f.run
-	if strings.HasPrefix(f.name, "map_") || strings.HasPrefix(f.name, "value_") || f.name == stdlibName { // see chargeMap
+	// These charge costHostCall themselves; see chargeMap.
+	if strings.HasPrefix(f.name, "map_") || strings.HasPrefix(f.name, "value_") || f.name == stdlibName {
 		return api.GoModuleFunc(func(ctx context.Context, _ api.Module, stack []uint64) { run(ctx.(*guestContext).instance, stack) })
 	}
 	if run == nil {
@@ -171,7 +171,7 @@ func (f hostFunc) bind() api.GoModuleFunction {
 
 func succeed(_ *Instance, stack []uint64) { stack[0] = errnoSuccess }
 
-// answer sets the result of a WASI call that had to write into guest memory.
+// answer sets the result of a WASI call that writes to guest memory.
 func answer(stack []uint64, written bool) {
 	stack[0] = errnoSuccess
 	if !written {
@@ -191,8 +191,8 @@ func (i *Instance) clockResolution(stack []uint64) {
 	answer(stack, i.memory.WriteUint64Le(uint32(stack[1]), 1000))
 }
 
-// clockTime answers the batch's time for the wall clock. The monotonic clock is the instance's own: it only counts how
-// often it was read and how long the guest slept, so that it moves on and tells nothing of the host.
+// clockTime returns the batch's time as the wall clock. The monotonic clock is virtual: it advances
+// only when the guest reads it or sleeps, and so reveals nothing about the host.
 func (i *Instance) clockTime(stack []uint64) {
 	t := i.clock.monotonic()
 	if uint32(stack[0]) == wallClock {
@@ -201,17 +201,17 @@ func (i *Instance) clockTime(stack []uint64) {
 	answer(stack, i.memory.WriteUint64Le(uint32(stack[2]), uint64(t)))
 }
 
-// wallClock is WASI's id of the clock that tells the date; all others are monotonic here.
+// wallClock is WASI's ID of the real-time clock. All other clocks are monotonic here.
 const wallClock = 0
 
-// clock is what a guest sees of time, in nanoseconds.
+// clock is the guest's view of time, in nanoseconds.
 type clock struct {
 	wall     int64
 	ticks    int64
 	wallRead bool // the guest has read the wall clock
 }
 
-// tick is what the monotonic clock gains with every read: Go's runtime divides by differences of it.
+// tick is added to the monotonic clock at each read, since Go's runtime divides by its differences.
 const tick = 1000
 
 func (c *clock) monotonic() int64 {
@@ -225,8 +225,7 @@ const (
 	eventBytes        = 32
 )
 
-// poll answers every subscription at once, as if all that was waited for had come: a sleep moves the guest's monotonic
-// clock and returns.
+// poll completes every subscription immediately. A sleep only advances the monotonic clock.
 func (i *Instance) poll(stack []uint64) {
 	in, out, n, count := uint32(stack[0]), uint32(stack[1]), uint32(stack[2]), uint32(stack[3])
 	if n == 0 || n > wasmPage/subscriptionBytes {
@@ -259,7 +258,7 @@ func (i *Instance) poll(stack []uint64) {
 	stack[0] = errnoSuccess
 }
 
-// maxSleep keeps the monotonic clock from overflowing, whatever a guest asks for: one hour per call, in nanoseconds.
+// maxSleep limits one sleep to an hour, in nanoseconds, so that the clock cannot overflow.
 const maxSleep = int64(3600e9)
 
 func (i *Instance) exit(stack []uint64) {

@@ -53,7 +53,7 @@ func load(t testing.TB, e *wasm.Engine, b []byte, limits wasm.Limits) *wasm.Modu
 	return closing(t, m)
 }
 
-// closing closes a module with its test.
+// closing closes a module when the test ends.
 func closing(t testing.TB, m *wasm.Module) *wasm.Module {
 	t.Cleanup(func() {
 		if err := m.Close(); err != nil {

@@ -22,8 +22,8 @@ func numbers(topic string, from, to int) [][]byte {
 	return [][]byte{outbox}
 }
 
-// The embedded broker's torn outboxes are told by where logs ended when their lane was recovered. One that was recovered for a version
-// without a topic knows no end of it.
+// Repairing a torn commit needs the end offsets from the lane's recovery. A lane that was recovered
+// for a version without a topic has none for it.
 func TestAnEmbeddedLaneIsNotAdoptedForATopicThatItWasNotRecoveredFor(t *testing.T) {
 	_, k := fake(t)
 	k.Create(t, "a", 4)
@@ -55,7 +55,8 @@ func TestAnEmbeddedLaneIsNotAdoptedForATopicThatItWasNotRecoveredFor(t *testing.
 	if !back.Adopt(lane) {
 		lane = recovered(back, 1, lane.Cookie())
 	}
-	recovered(open("a"), 2, lane.Cookie(), router.Pending{Number: 2, Outbox: numbers("a", 20, 40)}) // after a crash ahead of its publication
+	// Recover as after a crash before publication.
+	recovered(open("a"), 2, lane.Cookie(), router.Pending{Number: 2, Outbox: numbers("a", 20, 40)})
 	if got := k.Read(t, "a"); len(got) != 40 {
 		t.Errorf("the topic has %d records, want 40", len(got))
 	}

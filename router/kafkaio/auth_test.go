@@ -13,7 +13,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// checkCredentials wants an ingress with right credentials to find its start, and one with wrong ones to end with ErrAuth.
+// checkCredentials expects an ingress to start with right credentials, and ErrAuth with wrong ones.
 func checkCredentials(t *testing.T, which string, in *kafkaio.Ingress) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -34,7 +34,7 @@ func checkCredentials(t *testing.T, which string, in *kafkaio.Ingress) {
 	}
 }
 
-// checkLane wants the same of a lane.
+// checkLane checks the same for a lane.
 func checkLane(t *testing.T, which string, e *kafkaio.Egress) {
 	t.Helper()
 	within(t, "lane", func(ctx context.Context) error {
@@ -70,7 +70,8 @@ func TestCredentialsAreResolvedWhenConnecting(t *testing.T) {
 		return map[string]string{"${env:USER}": "weir", "${env:PASS}": "right"}[ref], nil
 	}
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
-		for pass, which := range map[string]string{"${env:PASS}": "right", "${env:ABSENT}": "wrong"} { // kfake does not answer a wrong password; the e2e test sees to that
+		// kfake does not respond to a wrong password, so the e2e test covers that.
+		for pass, which := range map[string]string{"${env:PASS}": "right", "${env:ABSENT}": "wrong"} {
 			t.Run(mechanism+which, func(t *testing.T) {
 				cluster := k.cluster()
 				cluster.SASL = &functions.SASL{Mechanism: mechanism, Username: "${env:USER}", Password: pass}

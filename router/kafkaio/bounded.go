@@ -10,18 +10,18 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
-// nothing is the Position.End of a partition that was empty when its end was found: 0 would say that it has none.
+// nothing is the Position.End of a partition that was empty at its bound. 0 would mean unbounded.
 const nothing = -1
 
-// bounds is what a bounded ingress knows of its end, guarded by Ingress.mu. Its partitions are those that its topics have
-// when they are first looked at; what appears later is not read.
+// bounds tracks the progress of a bounded ingress, guarded by Ingress.mu. The ingress reads only
+// the partitions that a topic had when it was first discovered.
 type bounds struct {
-	topics map[string]bool // whose partitions are known
-	all    bool            // every topic that is read by name is among them
-	open   int             // partitions of this task that are not handed out up to their end
+	topics map[string]bool // topics whose partitions are known
+	all    bool            // topics includes every named topic
+	open   int             // partitions of this task that Poll has not finished
 }
 
-// limit is the first offset of s that is not read.
+// limit returns the exclusive end offset of s.
 func (s *source) limit() int64 {
 	switch end := s.start.End; {
 	case end > 0:
@@ -42,7 +42,7 @@ func (i *Ingress) Done() bool {
 	return i.settled && i.bounds.all && i.bounds.open == 0 && len(i.finder.resume) == 0
 }
 
-// closed says whether a partition of a topic appeared too late to be read.
+// closed reports whether a new partition of a topic is too late for a bounded ingress.
 func (i *Ingress) closed(topic string) bool {
 	if i.cfg.Ingress.Bounded == nil || !i.finder.started {
 		return false
@@ -50,7 +50,7 @@ func (i *Ingress) closed(topic string) bool {
 	return i.bounds.topics[topic] || i.rules[i.rules.match(topic)].pattern != nil
 }
 
-// ends finds the end of the partitions that have none yet, into finder.ends. The error says why one of them is not in it.
+// ends resolves missing end offsets into finder.ends. It returns an error if any stays unknown.
 func (i *Ingress) ends(ctx context.Context, found []partitionKey) error {
 	i.finder.ends = nil
 	bound := i.cfg.Ingress.Bounded
@@ -73,7 +73,7 @@ func (i *Ingress) ends(ctx context.Context, found []partitionKey) error {
 	var err error
 	switch bound.Type {
 	case "latest":
-		// Not the last stable offset: records behind an open transaction are in the log too.
+		// Not the last stable offset, which would omit records after an open transaction.
 		i.finder.ends, err = listed(i.adm.ListEndOffsets(ctx, topics...))
 	case "timestamp":
 		i.finder.ends, err = listed(i.adm.ListOffsetsAfterMilli(ctx, bound.Time.UnixMilli(), topics...))
@@ -88,7 +88,7 @@ func (i *Ingress) ends(ctx context.Context, found []partitionKey) error {
 	return nil
 }
 
-// bind gives a partition its end, unless it has one. It is called with mu held, before the partition is fetched from.
+// bind sets a partition's end, if unset, before its first fetch. The caller holds mu.
 func (i *Ingress) bind(src *source) {
 	if i.cfg.Ingress.Bounded == nil {
 		return
@@ -103,7 +103,7 @@ func (i *Ingress) bind(src *source) {
 	}
 }
 
-// know takes note of the topics that a round has seen. It is called with mu held.
+// know records the topics that a discovery round has seen. The caller holds mu.
 func (i *Ingress) know(topics map[string]kconn.TopicMetadata) {
 	for name, t := range topics {
 		if i.rules.match(name) >= 0 && t.Err == nil && !t.Internal && len(t.Leaders) > 0 {
@@ -113,7 +113,6 @@ func (i *Ingress) know(topics map[string]kconn.TopicMetadata) {
 	i.bounds.all = !slices.ContainsFunc(i.rules, func(r rule) bool { return r.pattern == nil && !i.bounds.topics[r.topic] })
 }
 
-// finish counts a partition whose end has been handed out.
 func (i *Ingress) finish() {
 	i.mu.Lock()
 	i.bounds.open--

@@ -16,7 +16,7 @@ import (
 	"github.com/weir-run/weir/router/routertest"
 )
 
-// bounded is an ingress of topics that ends.
+// bounded returns a bounded ingress of topics.
 func bounded(t *testing.T, k *kafka, bound functions.Bound, positions []router.Position, topics ...functions.IngressTopic) *kafkaio.Ingress {
 	t.Helper()
 	in, err := kafkaio.OpenIngress(kafkaio.IngressConfig{
@@ -29,11 +29,11 @@ func bounded(t *testing.T, k *kafka, bound functions.Bound, positions []router.P
 	return in
 }
 
-// toTheEnd reads until the ingress is done, and returns how many records came and the positions after them.
+// toTheEnd reads until the ingress is done, and returns the record count and final positions.
 func toTheEnd(t *testing.T, in *kafkaio.Ingress, done chan error) (records int, positions []router.Position) {
 	t.Helper()
 	next := map[router.Partition]router.Position{}
-	tick := time.NewTicker(time.Millisecond) // being done is not said
+	tick := time.NewTicker(time.Millisecond) // Done has no signal, so poll it
 	defer tick.Stop()
 	for !in.Done() {
 		if f := in.Poll(7); f != nil {
@@ -106,7 +106,7 @@ func TestBoundedIngressEndsAtATime(t *testing.T) {
 	for n := range int64(50) {
 		all = append(all, routertest.Record{Value: []byte("v"), Time: start + n})
 	}
-	k.Write(t, "in", all...) // one batch, which the end cuts
+	k.Write(t, "in", all...) // one batch, with the bound inside it
 	in := bounded(t, k, functions.Bound{Type: "timestamp", Time: time.UnixMilli(start + 20)}, nil, functions.IngressTopic{Topic: "in"})
 	_, done := run(t, in)
 	records, positions := toTheEnd(t, in, done)
@@ -132,7 +132,7 @@ func TestBoundedIngressWaitsForItsTopicsAndForOpenTransactions(t *testing.T) {
 	}
 }
 
-// A broker that has just started may know one topic of two.
+// A starting broker may know only one of two topics.
 func TestBoundedIngressIsNotDoneBeforeItsPositionsAreTakenUp(t *testing.T) {
 	c, k := fake(t)
 	var from []router.Position
@@ -151,13 +151,13 @@ func TestBoundedIngressIsNotDoneBeforeItsPositionsAreTakenUp(t *testing.T) {
 	}
 }
 
-// A broker leaves out what it has in tiered storage while that is slow, and what was compacted away for ever. The first is to be
-// waited for, the second is not.
+// A broker returns no records while tiered storage is slow, or if they were compacted away. The
+// ingress must wait in the first case only.
 func TestBoundedIngressTellsRecordsThatAreSlowFromThoseThatAreGone(t *testing.T) {
 	const all = 10
 	for name, c := range map[string]struct {
-		local   int64 // where the leader's own part of the log begins
-		left    int   // fetches that bring nothing
+		local   int64 // start of the log on the leader's local disk
+		left    int   // number of empty fetches
 		records int
 	}{"InTieredStorage": {all, 3, all}, "CompactedAway": {0, math.MaxInt, 0}} {
 		t.Run(name, func(t *testing.T) {

@@ -110,7 +110,7 @@ func TestAProducerDoesNotOutliveItsContext(t *testing.T) {
 	broker.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
 		broker.KeepControl()
 		cancel()
-		return nil, errors.New("lost"), true // whether it was written, nobody knows
+		return nil, errors.New("lost"), true // the outcome is unknown
 	})
 	done := make(chan error, 1)
 	go func() {

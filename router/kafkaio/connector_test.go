@@ -58,7 +58,7 @@ func TestCredentialsOfTheServerAreForItsOwnBroker(t *testing.T) {
 	env := serverEnv(host, functions.Cluster{Address: "broker:9092", SASL: named("${env:WEIR_KAFKA_SASL_PASSWORD}")})
 	for _, c := range []struct {
 		cluster functions.Cluster
-		want    string // or what is wrong
+		want    string // or the error
 	}{
 		{functions.Cluster{Address: functions.EmbeddedCluster}, "hush"},
 		{functions.Cluster{Address: functions.EmbeddedCluster, SASL: named("${env:WEIR_SECRET_KAFKA}")}, "staple"},

@@ -33,8 +33,7 @@ func (e *Egress) Delay() string {
 	return cmp.Or(cause, e.watch.Throttling())
 }
 
-// retry is the function retry for a lane, and reports err through Delay until the lane's current
-// operation ends.
+// retry is kconn.Retry, and reports err through Delay until the lane's current operation ends.
 func (l *Lane) retry(ctx context.Context, n int, err error) error {
 	if n >= delayTries {
 		l.e.delays.set(l, err)

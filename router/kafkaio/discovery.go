@@ -18,19 +18,18 @@ import (
 )
 
 const (
-	// goneRounds is how often in a row a topic must be missing before it counts as deleted: a broker that has just started
-	// answers from metadata that it is still loading.
+	// goneRounds is how many consecutive rounds must miss a topic before it counts as deleted,
+	// because a starting broker responds from incomplete metadata.
 	goneRounds = 5
-	// goneInterval is the least time between those rounds, and the time between looks for a topic that does not exist yet.
+	// goneInterval is the least time between those rounds, and how often a new topic is sought.
 	goneInterval = time.Second
-	// failuresSaid is the failure in a row that is logged: one heals within a blink, and is said by the connection if
-	// it is one.
+	// failuresSaid is the consecutive failure that is logged. Earlier ones are usually transient,
+	// and kconn.Monitor logs connection failures itself.
 	failuresSaid = 5
-	// lookInterval is the least time between two looks that something asks for: partitions that fail and brokers that are
-	// down ask often.
+	// lookInterval rate-limits on-demand metadata refreshes, which every failed fetch requests.
 	lookInterval = 100 * time.Millisecond
-	// headlessSteps is how often the wait doubles while a partition has no leader, to 1.6 s: most elections take less than
-	// the first wait, and an outage of hours is no reason to ask ten times a second.
+	// headlessSteps is how often the wait doubles while a partition has no leader, up to 1.6 s.
+	// Most elections end within the first wait, and a long outage needs no 10 requests a second.
 	headlessSteps = 4
 )
 
@@ -65,7 +64,7 @@ func compileRules(topics []functions.IngressTopic, except []string) (rules, erro
 	return r, nil
 }
 
-// match is the index of the rule for a topic, or -1. A name is stronger than a pattern.
+// match returns the index of a topic's rule, or -1. A name takes precedence over a pattern.
 func (r rules) match(topic string) int {
 	found := -1
 	for n, one := range r {
@@ -79,7 +78,7 @@ func (r rules) match(topic string) int {
 	return found
 }
 
-// names are the topics to ask for; nil asks for all, which a pattern needs.
+// names returns the topics to request metadata for, or nil (all topics) if there is a pattern.
 func (r rules) names() []string {
 	var names []string
 	for _, one := range r {
@@ -91,21 +90,21 @@ func (r rules) names() []string {
 	return names
 }
 
-// finder is what discovery remembers between rounds.
+// finder is the state of discovery between rounds.
 type finder struct {
-	started  bool                   // partitions without a position appeared later, and start at the beginning
-	ids      map[string][16]byte    // of topics that are read, as the checkpoint or the first round said
-	resume   map[partitionKey]bool  // has a position from the checkpoint and is not yet fetched from
-	missing  map[string]int         // rounds in a row, goneInterval apart, in which a topic that is read was absent
+	started  bool                   // a partition without a position is new, and starts at the beginning
+	ids      map[string][16]byte    // topic IDs, from the checkpoint or the first round
+	resume   map[partitionKey]bool  // restored from the checkpoint, and not fetched yet
+	missing  map[string]int         // consecutive rounds, goneInterval apart, that missed a topic in use
 	counted  time.Time              // the last of those rounds
-	warned   map[string]bool        // topics that were said to be missing
+	warned   map[string]bool        // topics that were logged as missing
 	listed   int                    // partitions in the last metadata response
-	headless int                    // rounds in a row in which a partition had no leader
-	offsets  map[partitionKey]int64 // starts resolved in this round
-	ends     map[partitionKey]int64 // of a bounded ingress, found in this round
+	headless int                    // consecutive rounds with a leaderless partition
+	offsets  map[partitionKey]int64 // start offsets resolved in this round
+	ends     map[partitionKey]int64 // end offsets resolved in this round, if bounded
 }
 
-// adopt takes the positions of the checkpoint that belong to this task, so that they are known before Kafka answers.
+// adopt restores this task's checkpointed positions, so that they are known before Kafka responds.
 func (f *finder) adopt(i *Ingress, positions []router.Position) {
 	f.ids, f.resume = map[string][16]byte{}, map[partitionKey]bool{}
 	f.missing, f.warned = map[string]int{}, map[string]bool{}
@@ -116,7 +115,7 @@ func (f *finder) adopt(i *Ingress, positions []router.Position) {
 		}
 		f.ids[p.Topic], i.bounds.topics[p.Topic] = p.TopicID, true
 		if i.cfg.Ingress.Bounded == nil {
-			p.End = 0 // the ingress had one once
+			p.End = 0 // the ingress is no longer bounded
 		}
 		if key := (partitionKey{p.Topic, p.ID}); i.owns(key) {
 			i.sources[key] = &source{start: p, rule: rule, at: mark{p.Offset, p.LeaderEpoch}, leader: -1, epoch: -1}
@@ -125,7 +124,7 @@ func (f *finder) adopt(i *Ingress, positions []router.Position) {
 	}
 }
 
-// discover looks for topics and partitions until ctx is done.
+// discover runs rounds of topic and partition discovery until ctx is done.
 func (i *Ingress) discover(ctx context.Context) error {
 	for failures := 0; ; {
 		wait, err := i.survey(ctx)
@@ -140,7 +139,7 @@ func (i *Ingress) discover(ctx context.Context) error {
 			if failures++; failures == failuresSaid {
 				i.cfg.Log.Warn("partition discovery failed; retrying", "err", err)
 			}
-			wait = kconn.Backoff(failures + 5) // from 32 ms: nobody waits for a commit here
+			wait = kconn.Backoff(failures + 5) // from 32 ms: no commit waits for this
 		default:
 			failures = 0
 		}
@@ -154,7 +153,7 @@ func (i *Ingress) discover(ctx context.Context) error {
 	}
 }
 
-// awaitRound waits between two looks at the cluster: for as long as wait, or until something asks for a look.
+// awaitRound waits until the next round is due, which is earlier if a refresh is requested.
 func (i *Ingress) awaitRound(ctx context.Context, wait time.Duration, last time.Time) {
 	t := time.NewTimer(wait)
 	defer t.Stop()
@@ -173,7 +172,7 @@ func (i *Ingress) awaitRound(ctx context.Context, wait time.Duration, last time.
 	}
 }
 
-// round is one look at the cluster. It returns when to look next.
+// round runs one round of discovery, and returns the delay until the next.
 func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
@@ -222,7 +221,8 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 	return wait, missing
 }
 
-// unsure names a topic of which the answer leaves open whether it is there when the ingress begins: if so, what the job says of the start is meant for it.
+// unsure returns an error if the first metadata leaves a topic's existence in doubt. If the topic
+// exists, the configured start position must apply to it.
 func (i *Ingress) unsure(topics map[string]kconn.TopicMetadata) error {
 	for name, t := range topics {
 		if !i.finder.started && t.Unsure() && i.rules.match(name) >= 0 {
@@ -232,14 +232,15 @@ func (i *Ingress) unsure(topics map[string]kconn.TopicMetadata) error {
 	return nil
 }
 
-// together says that partitions without a position begin when all of them can: what the job says of the start, or of the end, is meant for
-// those that are there when the ingress begins. Others start at the beginning of their log, which they can do later as well.
+// together reports whether partitions without a position must all start at once. A configured start
+// or bound applies to the partitions that exist when the ingress starts. Otherwise each starts at
+// the beginning of its log, which it can do at any time.
 func (i *Ingress) together() bool {
 	start := i.cfg.Ingress.Start.Type
 	return i.cfg.Ingress.Bounded != nil || !i.finder.started && start != "" && start != "earliest"
 }
 
-// known says whether a partition can begin though the start or the end of some is not known.
+// known reports whether a partition can start while the offsets of others are unresolved.
 func (i *Ingress) known(key partitionKey) bool {
 	if src := i.sources[key]; src != nil {
 		_, ends := i.finder.ends[key]
@@ -249,10 +250,10 @@ func (i *Ingress) known(key partitionKey) bool {
 	return starts && !i.together()
 }
 
-// absent handles topics that are read, or wanted by name, and are not there. A short wait says that some are missing.
+// absent handles missing topics that are in use or named. It returns a short wait if there are any.
 func (i *Ingress) absent(ctx context.Context, topics map[string]kconn.TopicMetadata) (time.Duration, error) {
 	wait := router.DiscoveryInterval
-	counts := time.Since(i.finder.counted) >= goneInterval // else something has asked for this look
+	counts := time.Since(i.finder.counted) >= goneInterval // on-demand rounds in between do not count
 	if counts {
 		i.finder.counted = time.Now()
 	}
@@ -270,7 +271,7 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]kconn.TopicMetad
 		}
 		wait = goneInterval
 		if s, ok := topics[name]; ok && !errors.Is(s.Err, kerr.UnknownTopicOrPartition) {
-			continue // the answer heals by itself
+			continue // a transient error
 		}
 		if counts {
 			i.finder.missing[name]++
@@ -309,8 +310,8 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]kconn.TopicMetad
 	return wait, nil
 }
 
-// begin fetches from the partitions found, after Positions tells where from. whole says that no other waits to begin.
-// doubtful says that later rounds may replace a position or fail the job.
+// begin adds the found partitions, so that Positions reports their start before any fetch. whole
+// means that none is unresolved, and doubtful that later rounds may replace a position or fail.
 func (i *Ingress) begin(found []partitionKey, topics map[string]kconn.TopicMetadata, whole, doubtful bool) {
 	i.mu.Lock()
 	for _, key := range found {
@@ -328,9 +329,10 @@ func (i *Ingress) begin(found []partitionKey, topics map[string]kconn.TopicMetad
 		i.know(topics)
 		i.finder.started = true
 	}
-	// A topic that does not exist yet has no start to be resolved: it will begin at 0. So will one that only seems to be absent, as it can
-	// while a whole cluster with ZooKeeper starts. Waiting for more answers would do more harm: what is written meanwhile to a topic that
-	// is new would be skipped. Nor has a partition that appeared since, and has no leader yet.
+	// A topic that does not exist yet needs no start offset: it will start at 0. So will one that
+	// only seems absent, as when a whole ZooKeeper-based cluster starts. Waiting for more responses
+	// would be worse, because it would skip records written to a new topic meanwhile. A later
+	// partition that has no leader yet needs no start offset either.
 	was := i.settled
 	i.settled, i.finder.offsets = whole || i.finder.started && i.cfg.Ingress.Bounded == nil, nil
 	if doubtful && !was {
@@ -340,7 +342,7 @@ func (i *Ingress) begin(found []partitionKey, topics map[string]kconn.TopicMetad
 	}
 	i.mu.Unlock()
 	if len(found) > 0 || i.settled && !was {
-		token(i.ready) // the task takes the starts into a checkpoint
+		token(i.ready) // so that the task checkpoints the start offsets
 	}
 	if len(found) > 0 {
 		slices.SortFunc(found, comparePartitions)

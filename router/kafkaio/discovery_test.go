@@ -14,7 +14,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// starts are the positions at which an ingress begins, when all of them are known.
+// starts returns an ingress's start positions, once all are resolved.
 func starts(t *testing.T, k *kafka, of functions.Ingress, except ...string) []router.Position {
 	t.Helper()
 	of.ID, of.Cluster = "in", k.cluster()
@@ -35,7 +35,7 @@ func starts(t *testing.T, k *kafka, of functions.Ingress, except ...string) []ro
 	}
 }
 
-// What Weir writes for itself would come back for ever.
+// Reading Weir's own topics would loop forever.
 func TestAPatternMatchesNoTopicOfWeirsOwn(t *testing.T) {
 	_, k := fake(t)
 	for _, topic := range []string{"clicks", "weir-markers", "checkpoints", "letters"} {
@@ -51,7 +51,7 @@ func TestAPatternMatchesNoTopicOfWeirsOwn(t *testing.T) {
 	}
 }
 
-// Until such a broker hears of its cluster, it names no topics, and no brokers either.
+// Until such a broker has the cluster's metadata, it lists no topics and no brokers.
 func TestATopicThatABrokerWhichHasJustStartedDoesNotKnowIsNotAbsent(t *testing.T) {
 	c, k := fake(t)
 	k.Create(t, "clicks", 1)
@@ -90,7 +90,7 @@ func TestATopicOfWhichBrokersTellNothingAtFirstBeginsWhereTheJobSays(t *testing.
 	}
 }
 
-// headless takes the leader of a partition away.
+// headless makes a partition leaderless.
 func headless(c *kfake.Cluster, topic string, partition int32) *kfake.FaultHandle {
 	return c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: topic, Partitions: []int32{partition}, Err: kerr.LeaderNotAvailable, Count: -1})
 }
@@ -135,7 +135,7 @@ func TestPartitionsBeginTogetherWhereTheJobSaysWhere(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, done := run(t, in)
-			// Requests do not tell that a look is over: within one the client library asks for topics too.
+			// Requests cannot be counted, because franz-go also requests metadata within a round.
 			until(t, "hear that looks have failed", func(context.Context) bool { return log.count("partition discovery failed") > 0 })
 			want := 0
 			if name == "Earliest" {

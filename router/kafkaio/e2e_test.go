@@ -77,8 +77,8 @@ func TestContractsHoldOnApacheKafka(t *testing.T) {
 	}
 }
 
-// wrongTimes writes what a clock has dated that is three hours ahead or behind, or was set between the records of a batch. Brokers refuse
-// all of that.
+// wrongTimes writes records from a clock that is 3 hours fast or slow, or jumps within a batch.
+// Brokers reject all of those timestamps.
 func wrongTimes(t *testing.T, k *kafka) {
 	for name, hours := range map[string][]int{"ahead": {3}, "behind": {-3}, "apart": {-3, 0, 3, -1}} {
 		for _, codec := range []string{"none", "lz4"} {
@@ -148,7 +148,7 @@ func credentials(t *testing.T, b *kafkabroker.Broker, k *kafka) {
 	}
 }
 
-// partitionsAdded wants partitions that appear while an ingress reads to be found and read from their beginning.
+// partitionsAdded checks that a running ingress reads new partitions from their beginning.
 func partitionsAdded(t *testing.T, k *kafka) {
 	k.Create(t, "grows", 1)
 	k.Write(t, "grows", routertest.Record{Value: []byte("0")})

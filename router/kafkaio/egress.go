@@ -17,35 +17,36 @@ import (
 )
 
 const (
-	// defaultMaxBytes is Kafka's default of max.message.bytes, for when the topic's own may not be read.
+	// defaultMaxBytes is Kafka's default max.message.bytes, used if the topic's cannot be read.
 	defaultMaxBytes = 1048588
-	// defaultTxnTimeout ends a transaction that a dead worker left open, should nobody recover the lane: until then it
-	// holds back read_committed readers of its partitions.
+	// defaultTxnTimeout aborts a dead worker's transaction if its lane is never recovered. Until
+	// then, the transaction blocks read_committed consumers of its partitions.
 	defaultTxnTimeout = time.Minute
-	// limitInterval is the time between two looks at max.message.bytes, which hardly ever changes.
+	// limitInterval is how often max.message.bytes is refreshed. It rarely changes.
 	limitInterval = time.Minute
-	// doubtSteps is how often the wait for the next look doubles while brokers leave something open: up to the usual one, for a broker that always does.
+	// doubtSteps is how often the refresh interval doubles while metadata is inconclusive. That
+	// reaches the regular interval, for a broker that is always inconclusive.
 	doubtSteps = 8
 )
 
 // EgressTopic is one topic that the egresses of a job may write to.
 type EgressTopic struct {
 	Name        string
-	Create      int    // partitions, when it does not exist; 0 does not create
+	Create      int    // partitions to create it with if it is missing; 0 does not create it
 	Compression string // none, gzip, snappy, lz4, zstd; empty is none
 }
 
-// EgressConfig describes one Kafka cluster as the egresses of a job in a worker use it.
+// EgressConfig describes how a job's egresses in one worker use a Kafka cluster.
 type EgressConfig struct {
 	Cluster    functions.Cluster
 	Topics     []EgressTopic // every topic that effects may name, dead letters included
-	TxnTimeout time.Duration // 0 is a minute
-	// Embedded says that the cluster is the broker of weir dev: recovery then checks each partition of an outbox,
-	// because that broker can lose part of a commit when it is killed.
+	TxnTimeout time.Duration // 0 means 1 minute
+	// Embedded means that the cluster is the broker of weir dev, which can lose part of a commit if
+	// it is killed. Recovery then checks each partition of an outbox.
 	Embedded bool
-	Library  bool          // records are written by the client library's producer: slower, see docs/decisions/069
-	Shared   bool          // several tasks call Send: a request waits 0.2 ms for the records of the others, unless Library is set
-	Secrets  kconn.Secrets // nil: credentials stand for themselves
+	Library  bool          // use franz-go's producer, which is slower; see docs/decisions/069
+	Shared   bool          // several tasks call Send, so requests linger 0.2 ms, except with Library
+	Secrets  kconn.Secrets // if nil, credentials are used as written
 	Dial     kconn.Dial    // nil is TCP
 	Log      *slog.Logger
 
@@ -61,8 +62,8 @@ type EgressConfig struct {
 	DeadLettersOnly bool
 }
 
-// output is the at-least-once output of an egress. accept is Send, from any goroutine; run sends until ctx is done; close ends every Send
-// that is not over, and every later one.
+// output is the at-least-once output of an egress. accept implements Send and is safe for
+// concurrent use. run sends until ctx is done. close fails all pending and future Sends.
 type output interface {
 	accept(encoded []byte, done func(error))
 	run(ctx context.Context) error
@@ -80,9 +81,9 @@ type Egress struct {
 	opts        []kgo.Opt
 	watch       *kconn.Monitor
 
-	// topics is read by every task for every record, hence lock-free; look replaces it.
+	// topics is lock-free because every task reads it for every record. look replaces it.
 	topics     atomic.Pointer[topics]
-	looking    chan struct{} // capacity 1: held by who looks
+	looking    chan struct{} // capacity 1: the lock that look holds
 	described  time.Time     // when the settings of all topics were last requested; guarded by looking
 	probes     probes
 	markerEnds atomic.Pointer[markerEnds]
@@ -96,10 +97,10 @@ type Egress struct {
 
 	mu       sync.Mutex // guards the fields below
 	extra    map[string]bool
-	refusals map[string]error // topics that the last look was not allowed to see
+	refusals map[string]error // topics to which the last look was denied access
 }
 
-// OpenEgress checks cfg and makes an egress. It connects when it is first used.
+// OpenEgress validates cfg and returns an egress, which connects on first use.
 func OpenEgress(cfg EgressConfig) (*Egress, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -155,7 +156,7 @@ func (e *Egress) warnOnce(key, message string, args ...any) {
 	}
 }
 
-// Run implements router.Egress. What was sent at least once and is not acknowledged when it returns waits for Close.
+// Run implements router.Egress. Sends that are unacknowledged when it returns end at Close.
 func (e *Egress) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return e.refresh(ctx) })

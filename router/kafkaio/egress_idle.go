@@ -15,13 +15,13 @@ const resumeWait = time.Second
 // activity lets an egress stop refreshing its topics while nothing is written.
 type activity struct {
 	used         atomic.Bool                   // since refresh last cleared it
-	stale        atomic.Pointer[chan struct{}] // set while idle; closed after the next look
+	stale        atomic.Pointer[chan struct{}] // set while idle; closed after the next refresh
 	wanted       chan struct{}                 // capacity 1: ends the idleness
 	checkpointed chan struct{}                 // capacity 1: a lane's cookie was requested
 }
 
-// use must precede the handling of a record. If the egress is idle, it waits for a look, so that the
-// record meets the current partitions and limits.
+// use must precede the handling of a record. If the egress is idle, it waits for a metadata
+// refresh, so that the record gets the current partitions and limits.
 func (a *activity) use() {
 	if !a.used.Load() {
 		a.used.Store(true)
@@ -47,8 +47,8 @@ func (a *activity) refreshed() {
 	}
 }
 
-// awaitLook waits until the next regular look is due. If the egress is unused by then, it releases
-// the client, and waits until it is needed again.
+// awaitLook waits until the next regular refresh is due. If the egress is unused by then, it
+// releases the client, and waits until it is needed again.
 func (e *Egress) awaitLook(ctx context.Context) error {
 	a := &e.activity
 	if err := e.pause(ctx, router.DiscoveryInterval-idleAfter); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/election/electiontest"
 )
 
-// elector makes one of the election in a cluster, for the process that listens at an address while it leads.
+// elector returns a candidate for a process that listens at an address while it leads.
 func elector(t *testing.T, cluster, process, id string) *kafkaio.Elector {
 	return kafkaio.NewElector(kafkaio.ElectorConfig{
 		Cluster: functions.Cluster{Address: cluster}, Name: "weir-test-jobmanager", Process: process, ID: id, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),

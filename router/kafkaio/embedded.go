@@ -16,12 +16,13 @@ const embeddedStart = 30 * time.Second
 
 // EmbeddedConfig describes the broker of weir dev.
 type EmbeddedConfig struct {
-	Dir     string // its data; made when absent
-	Address string // loopback host:port that clients use; port 0 takes a free one
+	Dir     string // data directory; created if missing
+	Address string // loopback host:port; port 0 picks a free one
 	Log     *slog.Logger
 }
 
-// Embedded is an in-process Kafka broker for development. docs/reference/kafka.md#embedded-broker lists its limits.
+// Embedded is an in-process Kafka broker for development. For its limits, see
+// docs/reference/kafka.md#embedded-broker.
 type Embedded struct{ broker *devbroker.Broker }
 
 // StartEmbedded starts a broker and creates the marker topic. If the process dies before Close, no

@@ -34,7 +34,7 @@ func tallied(c *kfake.Cluster) *tally {
 	return t
 }
 
-// during are the requests made while f runs.
+// during returns the requests made while f runs.
 func (t *tally) during(f func() error) (map[string]int, error) {
 	t.mu.Lock()
 	t.counts = map[string]int{}
@@ -47,8 +47,8 @@ func (t *tally) during(f func() error) (map[string]int, error) {
 	return got, err
 }
 
-// TestAnEpochCostsTheFewestRequestsThatTheProtocolAllows counts, with the records and the marker of an epoch spread over
-// the leaders: one Produce for each leader, one EndTxn, and in the older generation one AddPartitionsToTxn.
+// With the records and marker spread over all leaders, an epoch needs one Produce per leader, one
+// EndTxn and, with transaction version 1, one AddPartitionsToTxn.
 func TestAnEpochCostsTheFewestRequestsThatTheProtocolAllows(t *testing.T) {
 	const epochs, leaders = 10, 2
 	for version, one := range map[string]struct {
@@ -96,7 +96,7 @@ func TestAnEpochCostsTheFewestRequestsThatTheProtocolAllows(t *testing.T) {
 					}
 					return nil
 				})
-				// A machine that stalls makes a lane wary, and a wary lane asks first: that is another test's.
+				// A stalled machine makes a lane poll for its commits, which another test covers.
 				delete(got, "DescribeTransactions")
 				if !maps.Equal(got, one.want) {
 					t.Errorf("%d epochs took requests %v, want %v", epochs, got, one.want)

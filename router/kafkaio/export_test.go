@@ -1,6 +1,6 @@
 package kafkaio
 
-// Clean applies retention at once, instead of when it is their time.
+// Clean applies retention immediately.
 func (e *Embedded) Clean() { e.broker.ApplyRetention() }
 
 // RefuseAtOnce makes refusals final without the grace period, for tests on the real clock.

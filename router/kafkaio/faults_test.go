@@ -19,8 +19,8 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// cutter is a listener that can cut a connection at the next request of one kind: before the broker has seen it, or after
-// it has been handled, so that only the answer is lost.
+// cutter is a listener that can drop a connection at the next request of one kind: before the
+// broker sees it, or after it is handled, so that only the response is lost.
 type cutter struct {
 	net.Listener
 	before, after atomic.Int32 // api key + 1; 0 is disarmed
@@ -40,7 +40,7 @@ func (c *cutter) Accept() (net.Conn, error) {
 	return &cutConn{Conn: conn, c: c}, nil
 }
 
-// cutConn relies on the broker reading the size of a frame and then the frame, and answering one at a time.
+// cutConn relies on the broker reading a frame's size, then the frame, and responding serially.
 type cutConn struct {
 	net.Conn
 	c    *cutter
@@ -84,7 +84,7 @@ func (c *cutConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// fault is one thing that goes wrong once, while outboxes are published.
+// fault is a failure that is injected once while outboxes are published.
 type fault struct {
 	name   string
 	keys   []kmsg.Key
@@ -94,7 +94,7 @@ type fault struct {
 	after  kmsg.Key // cut after
 }
 
-// healing are the faults that a lane survives without anybody noticing.
+// healing returns the faults that a lane survives transparently.
 func healing() []fault {
 	var all []fault
 	for _, key := range []kmsg.Key{kmsg.EndTxn, kmsg.Produce, kmsg.AddPartitionsToTxn, kmsg.InitProducerID, kmsg.Metadata, kmsg.FindCoordinator} {
@@ -111,7 +111,7 @@ func healing() []fault {
 	add(kmsg.Produce, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.RequestTimedOut, kerr.NotEnoughReplicas,
 		kerr.NotEnoughReplicasAfterAppend, kerr.KafkaStorageError, kerr.UnknownTopicOrPartition, kerr.ConcurrentTransactions, kerr.UnknownTopicID, kerr.InvalidTimestamp)
 	add(kmsg.ListOffsets, kerr.NotLeaderForPartition, kerr.OffsetNotAvailable)
-	// These end the transaction: the producer is initialised again, the marker read, the outbox sent again if it must be.
+	// These end the transaction. The lane reinitialises, reads the marker, and resends if needed.
 	for _, err := range []*kerr.Error{kerr.InvalidTxnState, kerr.UnknownProducerID, kerr.OutOfOrderSequenceNumber, kerr.TransactionAbortable, kerr.UnknownServerError} {
 		all = append(all, fault{name: "Produce" + err.Message, keys: []kmsg.Key{kmsg.Produce}, err: err, count: 1})
 		all = append(all, fault{name: "EndTxn" + err.Message, keys: []kmsg.Key{kmsg.EndTxn}, err: err, count: 1})
@@ -134,8 +134,8 @@ func TestLanePublishesOnceWhateverHealsInBetween(t *testing.T) {
 	}
 }
 
-// survive publishes ten outboxes, has the fault while the fifth goes out and again while a new holder recovers, and wants
-// every record once.
+// survive publishes 10 outboxes, injects the fault during the fifth and again during a recovery,
+// and expects every record exactly once.
 func survive(t *testing.T, c *kfake.Cluster, cut *cutter, k *kafka, f fault, prepared bool) {
 	topic := strings.ReplaceAll(t.Name(), "/", ".")
 	k.Create(t, topic, 3)

@@ -21,38 +21,38 @@ import (
 )
 
 const (
-	// fetchGap is the least time between two fetches of one broker, unless the last one was full: under a steady trickle
-	// a broker would otherwise answer each record on its own, which costs it more than to write them. A record that
-	// comes after a pause meets a fetch that waits for it.
+	// fetchGap is the minimum interval between fetches from a broker, unless the last was full. At
+	// a low, steady rate the broker would otherwise send one response per record, which costs it
+	// more than the write. It adds no latency after a pause, when a fetch is already pending.
 	fetchGap = 2 * time.Millisecond
-	// fullBytes is the size of a fetch after which the next follows at once: there is a backlog to be read.
+	// fullBytes is the response size that indicates a backlog, so the next fetch is immediate.
 	fullBytes = 256 << 10
-	// sourceRetry is the back-off step at which the retries of one partition begin, 16 ms: a new leader is elected, and
-	// known, in tens of milliseconds.
+	// sourceRetry is the first backoff step for a partition, 16 ms. Electing and announcing a new
+	// leader takes tens of milliseconds.
 	sourceRetry = 4
 )
 
 var errHalf = errors.New("the fetch response has no complete record batch")
 
-// mark is a place in the log of a partition.
+// mark is a position in a partition's log.
 type mark struct {
 	offset int64 // the next record to read
-	epoch  int32 // of the leader that appended the last record read; -1 unknown
+	epoch  int32 // leader epoch of the last record read; -1 if unknown
 }
 
-// source is one partition that the task owns. What changes is guarded by Ingress.mu; at is written by the fetcher that
-// holds the source busy, and read by that one without the lock.
+// source is a partition that the task owns. Ingress.mu guards its mutable fields. Only the fetcher
+// that has marked it busy writes at, and that fetcher may read it without the lock.
 type source struct {
 	start router.Position
 	rule  int // index into functions.Ingress.Topics
 
 	at         mark
-	leader     int32 // the broker that is fetched from; -1 is nobody
-	epoch      int32 // of that leader; -1 unknown
-	unproved   bool  // the leader has changed, and has not shown that its log goes up to at
-	busy       bool  // part of a request that is under way
+	leader     int32 // the broker to fetch from; -1 if none
+	epoch      int32 // its leader epoch; -1 if unknown
+	unproved   bool  // the leader has changed, and at is not validated yet; see prove
+	busy       bool  // part of a request in flight
 	paused     bool  // by watermark alignment
-	failures   int   // in a row
+	failures   int   // consecutive
 	until      time.Time
 	problem    error       // the last of those failures
 	leaderless bool        // according to the last metadata
@@ -70,44 +70,44 @@ type source struct {
 
 func (s *source) key() partitionKey { return partitionKey{s.start.Topic, s.start.ID} }
 
-// ask is a source as it is asked for in one request.
+// ask is one partition in a request.
 type ask struct {
 	src      *source
-	epoch    int32 // the leader's, as far as it is known
+	epoch    int32 // the last known leader epoch
 	answered bool
 	failed   bool
 }
 
-// round is one request and what it asks for.
+// round is the plan for one request.
 type round struct {
 	asked    []ask
-	unproved bool          // it only proves them
-	wait     time.Duration // how long the broker may hold it, or, with nothing asked for, until there may be something
+	unproved bool          // it validates leader epochs instead of fetching
+	wait     time.Duration // the fetch's maximum wait or, if asked is empty, the time until the next try
 }
 
-// fetcher reads from one broker the partitions of this task that it leads: one request at a time, and one delivery that
-// the task has not taken yet.
+// fetcher reads the task's partitions that one broker leads. It has at most one request in flight,
+// and one delivery waiting for the task.
 type fetcher struct {
 	in    *Ingress
 	node  int32
 	wake  chan struct{} // capacity 1: the sources have changed
 	taken chan struct{} // capacity 1: the task has taken the delivery
 
-	failures int       // in a row; owned by run, as the fields below
+	failures int       // consecutive; run owns this group of fields
 	sent     time.Time // when the last fetch was sent
 	full     bool      // the last fetch was full
-	turn     int       // which source is first in the next request, so that each gets its share
+	turn     int       // rotates the first partition of a request, for fairness
 
-	sources []*source          // led by node, by topic and partition; guarded by Ingress.mu, as the fields below
-	cancel  context.CancelFunc // of the request under way; nil when there is none
-	spare   *delivery          // one that the task has given back
+	sources []*source          // led by node, sorted; Ingress.mu guards this group of fields
+	cancel  context.CancelFunc // cancels the request in flight; nil if none
+	spare   *delivery          // returned by the task for reuse
 	problem error              // why requests keep failing; nil if they do not
 }
 
-// run fetches until ctx is done. What does not heal ends it with an error.
+// run fetches until ctx is done or a non-retriable error occurs.
 func (f *fetcher) run(ctx context.Context) error {
 	for f.pace(ctx) == nil {
-		asking, cancel := context.WithCancel(ctx) // ends when the sources change
+		asking, cancel := context.WithCancel(ctx) // canceled when the sources change
 		r := f.choose(cancel, time.Now())
 		var err error
 		switch {
@@ -129,8 +129,8 @@ func (f *fetcher) run(ctx context.Context) error {
 	return nil
 }
 
-// choose takes the sources of the next request, and makes them busy: those that must be proved first, by themselves.
-// Should they change, cancel is called.
+// choose selects the partitions of the next request and marks them busy. Those that need epoch
+// validation go first, in a request of their own. nudge calls cancel if the sources change.
 func (f *fetcher) choose(cancel context.CancelFunc, now time.Time) round {
 	r := round{wait: kconn.FetchWait}
 	f.in.mu.Lock()
@@ -162,7 +162,7 @@ func (f *fetcher) choose(cancel context.CancelFunc, now time.Time) round {
 	return r
 }
 
-// rest waits until sources have changed, or for as long as wait.
+// rest waits until the sources change, for at most wait.
 func (f *fetcher) rest(ctx context.Context, wait time.Duration) {
 	t := time.NewTimer(wait)
 	defer t.Stop()
@@ -173,7 +173,7 @@ func (f *fetcher) rest(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// nudge has a fetcher look at its sources again. It is called with Ingress.mu held.
+// nudge makes a fetcher choose its partitions again. The caller holds Ingress.mu.
 func (f *fetcher) nudge() {
 	token(f.wake)
 	if f.cancel != nil {
@@ -181,7 +181,6 @@ func (f *fetcher) nudge() {
 	}
 }
 
-// pace keeps the distance between fetches.
 func (f *fetcher) pace(ctx context.Context) error {
 	left := fetchGap - time.Since(f.sent)
 	if f.full || left <= 0 {
@@ -190,7 +189,7 @@ func (f *fetcher) pace(ctx context.Context) error {
 	return kconn.Sleep(ctx, left)
 }
 
-// fetch is one request and its delivery to the task, which it waits for.
+// fetch sends one request, and waits until the task has taken the result.
 func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 	f.sent, f.full = time.Now(), false
 	resp, err := send[*bypass.Response](asking, f, bypass.Request{Request: compose(r.asked, r.wait), Pool: &f.in.bypass})
@@ -209,7 +208,7 @@ func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 	} else {
 		d.room = resp.Buffer
 	}
-	if f.release(r, d); empty { // else d is the task's
+	if f.release(r, d); empty { // otherwise the task now owns d
 		return err
 	}
 	token(f.in.ready)
@@ -223,7 +222,7 @@ func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 	}
 }
 
-// send asks the broker of f. A change of sources cuts it short: then there is neither an answer nor an error.
+// send sends a request to f's broker. If nudge cancels it, both results are nil.
 func send[R kmsg.Response](asking context.Context, f *fetcher, req kmsg.Request) (R, error) {
 	resp, err := kconn.Request[R](asking, f.in.watch.Broker(f.in.cl, f.node), req)
 	if asking.Err() != nil {
@@ -232,7 +231,7 @@ func send[R kmsg.Response](asking context.Context, f *fetcher, req kmsg.Request)
 	return resp, err
 }
 
-// trouble waits after a request that had no answer, when err heals by itself. Nil is no trouble.
+// trouble backs off after a failed request, or returns err if it is not retriable. It ignores nil.
 func (f *fetcher) trouble(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
@@ -240,7 +239,7 @@ func (f *fetcher) trouble(ctx context.Context, err error) error {
 	if !kconn.Retriable(err) {
 		return fmt.Errorf("fetch from broker %d: %w", f.node, kconn.AuthError(err))
 	}
-	// The broker may be gone for good, and its partitions be elsewhere.
+	// The broker may be gone permanently, and its partitions may have moved.
 	token(f.in.look)
 	if f.failures++; f.failures == failuresSaid {
 		f.in.mu.Lock()
@@ -251,8 +250,8 @@ func (f *fetcher) trouble(ctx context.Context, err error) error {
 	return kconn.Pause(ctx, f.failures)
 }
 
-// release ends a request: what it brought is the task's and moves its sources on, and they may be asked for again, here or
-// elsewhere. All of that is one step, or another fetcher could hand out first what comes later.
+// release ends a request: it queues the delivery, advances the sources, and frees them for any
+// fetcher. This must be atomic, or another fetcher could deliver later records first.
 func (f *fetcher) release(r *round, d *delivery) {
 	f.in.mu.Lock()
 	defer f.in.mu.Unlock()
@@ -278,10 +277,11 @@ func (f *fetcher) release(r *round, d *delivery) {
 	}
 }
 
-// compose makes the request. Its partitions stand in the order in which the broker is to fill it.
+// compose builds a fetch request. The broker fills the partitions in the given order.
 func compose(asked []ask, wait time.Duration) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.SessionEpoch, req.IsolationLevel = -1, -1, topiclog.ReadCommitted // no session: see docs/decisions/009
+	// Fetch sessions are not used; see docs/decisions/009.
+	req.ReplicaID, req.SessionEpoch, req.IsolationLevel = -1, -1, topiclog.ReadCommitted
 	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, topiclog.FetchBytes, int32(max(wait.Milliseconds(), 1))
 	parts := make([]kmsg.FetchRequestTopicPartition, len(asked))
 	for n, a := range asked {
@@ -301,8 +301,7 @@ func compose(asked []ask, wait time.Duration) kmsg.Request {
 	return topiclog.Addressed(req)
 }
 
-// read takes what a fetch brought, and acts upon the errors of single partitions. The error of one that does not heal
-// comes back.
+// read turns a response into a delivery. It handles retriable partition errors and returns others.
 func (f *fetcher) read(ctx context.Context, resp *kmsg.FetchResponse, asked []ask) (*delivery, error) {
 	d := f.blank()
 	bytes, last := 0, 0
@@ -333,7 +332,7 @@ func (f *fetcher) read(ctx context.Context, resp *kmsg.FetchResponse, asked []as
 	if bytes == 0 {
 		f.skipCompacted(ctx, d, resp, asked)
 	}
-	for n := range asked { // a fetch that was full before it came to a partition leaves it out, or half of a batch in it
+	for n := range asked { // a full response may omit a partition or truncate its first batch
 		if a := &asked[n]; len(d.parts) == 0 && !a.failed && (bytes > 0 || !a.answered) {
 			f.stumble(a, errHalf)
 		}
@@ -342,8 +341,8 @@ func (f *fetcher) read(ctx context.Context, resp *kmsg.FetchResponse, asked []as
 	return d, nil
 }
 
-// find is the index of the ask that a partition of an answer belongs to. Answers keep the order of what was asked, so it
-// is looked for from the last one on.
+// find returns the index in asked of a response's partition, or -1. Responses keep the order of the
+// request, so the search starts at the previous match.
 func find(asked []ask, from int, topic *kmsg.FetchResponseTopic, partition int32) int {
 	from = max(from, 0)
 	for n := range asked {
@@ -356,7 +355,7 @@ func find(asked []ask, from int, topic *kmsg.FetchResponseTopic, partition int32
 	return -1
 }
 
-// judge decides whether the error of a partition ends the attempt (it comes back, named) or heals by itself (nil).
+// judge returns a partition's error if it must end the attempt, or else schedules a retry.
 func (f *fetcher) judge(ctx context.Context, a *ask, p *kmsg.FetchResponseTopicPartition, err error) error {
 	src := a.src
 	switch {
@@ -374,8 +373,8 @@ func (f *fetcher) judge(ctx context.Context, a *ask, p *kmsg.FetchResponseTopicP
 	return nil
 }
 
-// stumble puts a source off, and has the cluster looked at: discovery finds its leader, compares topic ids, and knows a
-// broker that has just started from a topic that is gone.
+// stumble backs off a partition and requests discovery, which finds its leader, compares topic IDs,
+// and tells a starting broker from a deleted topic.
 func (f *fetcher) stumble(a *ask, err error) {
 	a.failed = true
 	src := a.src
@@ -391,7 +390,7 @@ func (f *fetcher) stumble(a *ask, err error) {
 	}
 }
 
-// truncated names the position that is outside of its log, and the log's range.
+// truncated returns the error for an out-of-range offset, with the log's actual range.
 func (i *Ingress) truncated(ctx context.Context, src *source, cause error) error {
 	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
@@ -409,7 +408,7 @@ func (i *Ingress) truncated(ctx context.Context, src *source, cause error) error
 	return fmt.Errorf("%w: topic %s partition %d at offset %d, the log holds %s: fetch %s[%d]: %w", router.ErrTruncated, topic, id, src.at.offset, bounds, topic, id, cause)
 }
 
-// insert keeps the sources of a fetcher in order. It is called with Ingress.mu held.
+// insert adds a source in sorted order. The caller holds Ingress.mu.
 func (f *fetcher) insert(src *source) {
 	n, _ := slices.BinarySearchFunc(f.sources, src.key(), func(s *source, key partitionKey) int { return comparePartitions(s.key(), key) })
 	f.sources = slices.Insert(f.sources, n, src)

@@ -32,7 +32,7 @@ func open(t testing.TB, k *kafka, topic string, positions ...router.Position) *k
 	return in
 }
 
-// sequence checks that the values of each partition come as they were written: n*partitions + partition.
+// sequence checks that each partition's values arrive in order: n*partitions + partition.
 type sequence struct {
 	partitions int
 	next       map[int32]int
@@ -75,7 +75,7 @@ func values(from, to, partitions int) []routertest.Record {
 	return r
 }
 
-// readingFaults are those that an ingress survives without anybody noticing.
+// readingFaults returns the faults that an ingress survives transparently.
 func readingFaults() []fault {
 	var all []fault
 	for _, key := range []kmsg.Key{kmsg.Fetch, kmsg.Metadata, kmsg.OffsetForLeaderEpoch} {
@@ -109,7 +109,7 @@ func TestReadingSurvivesWhatHeals(t *testing.T) {
 			positions, _ := first.Positions()
 			cancel()
 			c.ShufflePartitionLeaders()
-			for n := range positions { // as a checkpoint would have them, with the epoch that is to be proved
+			for n := range positions { // as in a checkpoint, with an epoch to validate
 				positions[n].Offset, positions[n].LeaderEpoch = 100, 0
 			}
 			var h *kfake.FaultHandle
@@ -179,7 +179,7 @@ func TestReadingEndsWithWhatDoesNotHeal(t *testing.T) {
 	}
 }
 
-// position is one at which an ingress may resume: of partition 0, with the epoch of the leader at the time.
+// position returns a resume position in partition 0, with its leader epoch.
 func position(t *testing.T, k *kafka, topic string, offset int64) router.Position {
 	t.Helper()
 	var id [16]byte

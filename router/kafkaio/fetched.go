@@ -9,32 +9,31 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
-// delivery is what one fetch brought: for each partition the batches that are to be read, as views of the answer.
+// delivery is the result of one fetch: each partition's batches, as views into the response.
 type delivery struct {
 	from    *fetcher // nil if the batches were parked
 	parts   []portion
 	batches []held
-	room    *[]byte // of the answer
+	room    *[]byte // the response buffer
 }
 
-// portion is what a delivery has of one source.
+// portion is one partition's part of a delivery.
 type portion struct {
 	src       *source
 	batches   []held
-	first     int // index into delivery.batches, while those grow
+	first     int // index into delivery.batches, which may still be reallocated
 	end       mark
-	highWater int64 // the last stable offset: read_committed sees nothing behind it
+	highWater int64 // the last stable offset, where read_committed stops
 }
 
 // held is a batch to be read.
 type held struct {
 	recordbatch.View
-	from int64 // offsets before it have been read before
-	to   int64 // offsets from it on are not read
-	end  mark  // where the next batch begins: what is hidden in between is moved past
+	from int64 // earlier offsets have been read already
+	to   int64 // exclusive end of the offsets to read
+	end  mark  // start of the next batch, past any control or aborted batches
 }
 
-// blank is an empty delivery.
 func (f *fetcher) blank() *delivery {
 	f.in.mu.Lock()
 	defer f.in.mu.Unlock()
@@ -45,14 +44,14 @@ func (f *fetcher) blank() *delivery {
 	return d
 }
 
-// clear takes every view out of d, and keeps its lists.
+// clear drops d's references to the response, and keeps its slices for reuse.
 func (d *delivery) clear() {
 	clear(d.parts)
 	clear(d.batches)
 	d.parts, d.batches, d.room = d.parts[:0], d.batches[:0], nil
 }
 
-// add takes the batches of one partition, which may be none. Nothing of it changes the source.
+// add appends the batches of one partition, if any. It does not advance the source.
 func (d *delivery) add(src *source, p *kmsg.FetchResponseTopicPartition) error {
 	hidden := recordbatch.NewAborts(p.AbortedTransactions)
 	part := portion{src: src, first: len(d.batches), end: src.at, highWater: readableEnd(p)}
@@ -64,12 +63,12 @@ func (d *delivery) add(src *source, p *kmsg.FetchResponseTopicPartition) error {
 			return err
 		}
 		if n == 0 {
-			break // cut off: it comes whole when it is the first
+			break // truncated; it arrives whole as the first batch of the next fetch
 		}
 		b = b[n:]
 		hide := hidden.Hides(&v)
 		if v.Next <= part.end.offset {
-			continue // a broker may begin before the offset that was asked for
+			continue // a response may start before the requested offset
 		}
 		from := part.end.offset
 		part.end = mark{min(v.Next, limit), v.Epoch}
@@ -111,7 +110,7 @@ func (f *fetcher) skipCompacted(ctx context.Context, d *delivery, resp *kmsg.Fet
 	}
 }
 
-// seal is called when no partition follows.
+// seal sets each portion's batches. Call it after the last add.
 func (d *delivery) seal() {
 	for n := range d.parts {
 		p := &d.parts[n]

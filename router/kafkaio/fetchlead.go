@@ -13,8 +13,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
-// lead hands every source that has begun to the fetcher of its leader, as metadata names it. It says whether all of them
-// have one.
+// lead assigns each started partition to its leader's fetcher, and reports whether all have one.
 func (i *Ingress) lead(topics map[string]kconn.TopicMetadata) (all bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -25,7 +24,7 @@ func (i *Ingress) lead(topics map[string]kconn.TopicMetadata) (all bool) {
 			continue
 		}
 		src.leaderless = t.Leaders[key.id] < 0
-		if i.library != nil { // it finds leaders by itself
+		if i.library != nil { // franz-go finds leaders itself
 			i.library.add(src)
 			continue
 		}
@@ -35,7 +34,7 @@ func (i *Ingress) lead(topics map[string]kconn.TopicMetadata) (all bool) {
 	return all
 }
 
-// follow goes where a broker says that the leader of a source is, unless it is known to be elsewhere since.
+// follow applies a broker's leader hint if its epoch is newer, and reports whether it did.
 func (i *Ingress) follow(src *source, leader, epoch int32) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -46,8 +45,7 @@ func (i *Ingress) follow(src *source, leader, epoch int32) bool {
 	return true
 }
 
-// assign gives a source to the fetcher of its leader. What comes from an epoch before the one known is late, and left
-// out. It is called with mu held.
+// assign moves a source to its leader's fetcher, unless epoch is stale. The caller holds mu.
 func (i *Ingress) assign(src *source, leader, epoch int32) {
 	if epoch < src.epoch {
 		return
@@ -73,7 +71,7 @@ func (i *Ingress) assign(src *source, leader, epoch int32) {
 	}
 }
 
-// fetcher is that of a broker. It is called with mu held.
+// fetcher returns a broker's fetcher, starting it if needed. The caller holds mu.
 func (i *Ingress) fetcher(node int32) *fetcher {
 	f := i.fetchers[node]
 	if f == nil {
@@ -84,11 +82,12 @@ func (i *Ingress) fetcher(node int32) *fetcher {
 	return f
 }
 
-// prove asks the leader where its log ends in the epoch of the last record read (KIP-320): a leader that was elected
-// without all of the log has other records behind that offset, or none, and to go on there would skip some unseen.
+// prove detects log truncation (KIP-320) by asking the leader where the last record's epoch ends.
+// After an unclean election, continuing at the old offset could silently skip records.
 func (f *fetcher) prove(ctx, asking context.Context, r *round) error {
 	resp, err := send[*kmsg.OffsetForLeaderEpochResponse](asking, f, composeProof(r.asked))
-	if err != nil && strings.Contains(err.Error(), "broker is too old") { // it lacks the request; kgo does not export the error
+	// kgo does not export the error for a broker that lacks this request.
+	if err != nil && strings.Contains(err.Error(), "broker is too old") {
 		for _, a := range r.asked {
 			f.accept(a)
 		}
@@ -122,8 +121,8 @@ func composeProof(asked []ask) *kmsg.OffsetForLeaderEpochRequest {
 	return req
 }
 
-// proved acts upon the answer. A leader that knows nothing of the epoch (an end below 0) says nothing about the log: there
-// the fetch itself tells whether the offset lies in it. No leader of a log that held the epoch answers so.
+// proved handles the response. A negative end means that the leader does not know the epoch, which
+// never happens if its log held that epoch. The fetch then checks the offset's range instead.
 func (f *fetcher) proved(ctx context.Context, resp *kmsg.OffsetForLeaderEpochResponse, asked []ask) error {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {

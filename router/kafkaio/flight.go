@@ -17,17 +17,19 @@ import (
 )
 
 const (
-	// floodRecords in one request are a flood, which goes on while 50 000 records come in a second: so many come in floodLinger.
+	// floodRecords in one request indicate a high rate: 50,000 records a second, over floodLinger.
 	floodRecords = 256
-	// floodLinger is how long after such a request the next one to its leader leaves, unless a partition has a second batch: linger.ms of Kafka's own
-	// producer. It spares requests to a broker nearby; what scenario throughput gains by it was less than its noise.
+	// floodLinger delays the next request to a leader after such a request, unless a partition has
+	// a second batch. It equals the Java producer's linger.ms, and saves requests to a nearby
+	// broker. Its gain in the throughput scenario was below the noise.
 	floodLinger = 5 * time.Millisecond
-	// sharedLinger is how long a request that could leave waits for the records of other tasks, whose fetches come back at about the same time. At 10 000
-	// records a second that halves the requests of two tasks, and takes a millisecond off their latency: make bench-peers.
+	// sharedLinger is how long a request waits for records from other tasks, whose fetches return
+	// at about the same time. At 10,000 records a second, it halves the requests of two tasks and
+	// cuts their latency by 1 ms (make bench-peers).
 	sharedLinger = 200 * time.Microsecond
 )
 
-// flight is one produce request of the sender: the next batch of some partitions, to the leader of all of them.
+// flight is one produce request: the next batch of some partitions that share a leader.
 type flight struct {
 	leader  int32
 	bytes   int
@@ -35,7 +37,7 @@ type flight struct {
 	cargo   []cargo
 }
 
-// cargo is one batch of a flight. Nobody else touches the batch until the flight is settled.
+// cargo is one batch of a flight, which has exclusive use of it until settle.
 type cargo struct {
 	part     *sendPart
 	b        *parcel
@@ -44,15 +46,15 @@ type cargo struct {
 	sequence int32
 }
 
-// plan is what there is to do at one moment.
+// plan is the work that the sender can start now.
 type plan struct {
 	flights  []*flight
-	identify bool // a partition needs a producer id, and there is none
+	identify bool // a partition needs a producer ID, and there is none
 	look     bool
-	wait     time.Duration // until there may be more to do; 0 is until somebody says so
+	wait     time.Duration // until more work may be due; 0 waits for wake
 }
 
-// run sends until ctx is done, and joins what it started. It fails only when the cluster refuses this identity.
+// run sends until ctx is done, and joins its goroutines. It fails only if denied a producer ID.
 func (s *sender) run(ctx context.Context) error {
 	var group errgroup.Group // its members handle their errors themselves
 	defer group.Wait()
@@ -79,14 +81,14 @@ func (s *sender) run(ctx context.Context) error {
 	}
 }
 
-// rest waits until there is something to do; it returns false when ctx is done.
+// rest waits until there may be work. It returns false when ctx is done.
 func (s *sender) rest(ctx context.Context, p *plan) bool {
 	var later <-chan time.Time
 	if p.wait > 0 {
 		t := time.NewTimer(p.wait)
 		defer t.Stop()
 		later = t.C
-		if s.e.cfg.Shared && p.wait <= sharedLinger && len(p.flights) == 0 { // these would wait for its processor
+		if s.e.cfg.Shared && p.wait <= sharedLinger && len(p.flights) == 0 { // nap would delay new flights
 			nap(p.wait)
 		}
 	}
@@ -99,13 +101,13 @@ func (s *sender) rest(ctx context.Context, p *plan) bool {
 	return true
 }
 
-// nap holds its thread. The timers of a process that has nothing else to do take a millisecond at least, the unit of epoll_wait.
+// nap blocks its thread for d. Go timers in an idle process take at least 1 ms (epoll_wait's unit).
 func nap(d time.Duration) {
 	limit := unix.NsecToTimeval(int64(d))
-	_, _ = unix.Select(0, nil, nil, nil, &limit) // what a signal cuts off is left to the timer
+	_, _ = unix.Select(0, nil, nil, nil, &limit) // if a signal interrupts it, the timer covers the rest
 }
 
-// linger says until when the leaders of ready partitions gather.
+// linger sets the linger deadlines of the leaders of ready partitions.
 func (s *sender) linger(now time.Time) {
 	for _, part := range s.ready {
 		switch leader := part.leader(); {
@@ -117,7 +119,7 @@ func (s *sender) linger(now time.Time) {
 	}
 }
 
-// plan takes what can be sent. What it gives to a flight is ready no more, and the leader is busy, until settle.
+// plan builds the requests that can go now. Their partitions and leaders are busy until settle.
 func (s *sender) plan(now time.Time) plan {
 	var p plan
 	later := func(at time.Time) {
@@ -128,7 +130,7 @@ func (s *sender) plan(now time.Time) plan {
 	s.mu.Lock()
 	defer s.unlock()
 	for _, t := range s.topics {
-		s.refresh(t) // makes more partitions ready
+		s.refresh(t) // may make more partitions ready
 	}
 	s.linger(now)
 	left := s.ready[:0]
@@ -173,7 +175,7 @@ func (s *sender) plan(now time.Time) plan {
 	return p
 }
 
-// load puts the next batch of a partition into the flight to its leader. It returns false when that one is full.
+// load adds a partition's next batch to its leader's flight. It returns false if that is full.
 func (p *plan) load(part *sendPart, leader int32, who recordbatch.Producer, limit int) bool {
 	var f *flight
 	for _, one := range p.flights {
@@ -198,7 +200,6 @@ func (p *plan) load(part *sendPart, leader int32, who recordbatch.Producer, limi
 	return true
 }
 
-// fly makes one request.
 func (s *sender) fly(ctx context.Context, f *flight) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, topiclog.ProduceTimeoutMillis
@@ -215,7 +216,7 @@ func (s *sender) fly(ctx context.Context, f *flight) {
 	s.settle(f, req, resp, err)
 }
 
-// answered is the name of an answer's topic, which later protocol versions give by its id.
+// answered returns the name of a response's topic. Later protocol versions send only its ID.
 func answered(req *kmsg.ProduceRequest, rt *kmsg.ProduceResponseTopic) string {
 	for n := range req.Topics {
 		if t := &req.Topics[n]; rt.Topic != "" && t.Topic == rt.Topic || rt.Topic == "" && t.TopicID == rt.TopicID {
@@ -225,7 +226,7 @@ func answered(req *kmsg.ProduceRequest, rt *kmsg.ProduceResponseTopic) string {
 	return ""
 }
 
-// identify makes the sender a producer, however long that takes.
+// identify obtains a producer ID, and retries for as long as the error is retriable.
 func (s *sender) identify(ctx context.Context) error {
 	s.e.hold()
 	defer s.e.release()
@@ -243,9 +244,9 @@ func (s *sender) identify(ctx context.Context) error {
 	}
 }
 
-// look asks for leaders and topics. Partitions that wait for it go on in any case: they have their own pace.
+// look refreshes the metadata. Waiting partitions resume even if that fails; they back off anyway.
 func (s *sender) look(ctx context.Context) {
-	err := s.e.look(ctx) // the connections' watch tells of an outage, and Run of a refused identity
+	err := s.e.look(ctx) // the Monitor logs outages, and Run reports denied access
 	s.mu.Lock()
 	defer s.unlock()
 	s.looking = false
@@ -267,8 +268,8 @@ func (s *sender) look(ctx context.Context) {
 	token(s.wake)
 }
 
-// lost is a topic whose records wait for what is not found, or empty. It counts the answered looks that did not find it, and
-// gives the records up when there is no hope.
+// lost returns a topic whose records wait for a missing partition or leader, or "". It counts the
+// conclusive refreshes that missed it, and fails the records after unknownTries or a denial.
 func (s *sender) lost(looked bool) string {
 	found := ""
 	for _, t := range s.topics {
@@ -298,7 +299,7 @@ func (s *sender) lost(looked bool) string {
 	return found
 }
 
-// giveUp fails what waits for a topic, or for partitions that it does not have.
+// giveUp fails the records that wait for an unknown topic or a nonexistent partition.
 func (s *sender) giveUp(t *sendTopic, err error) {
 	for _, w := range t.parked {
 		s.refuse(w.out, w.index, 1, t.name, err)

@@ -16,8 +16,8 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// strict makes a cluster fence a producer that is initialised again while it has a transaction open, as Apache Kafka 3.9
-// does: it aborts under an epoch that it tells nobody.
+// strict makes a cluster fence a producer that reinitialises during an open transaction. Apache
+// Kafka 3.9 does so, by aborting under an epoch that it does not reveal.
 func strict(c *kfake.Cluster) {
 	var open atomic.Bool
 	c.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -38,7 +38,7 @@ func strict(c *kfake.Cluster) {
 	})
 }
 
-// laneTo opens an egress to a topic and a lane of it, which is not recovered.
+// laneTo opens an egress to a topic, and an unrecovered lane.
 func laneTo(t *testing.T, k *kafka, topic string) (*kafkaio.Egress, router.Lane) {
 	t.Helper()
 	e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Library: k.library, Topics: []kafkaio.EgressTopic{{Name: topic}}})
@@ -52,8 +52,8 @@ func laneTo(t *testing.T, k *kafka, topic string) (*kafkaio.Egress, router.Lane)
 	return e, l
 }
 
-// TestALaneGivesUpATransactionWithoutBeingFenced gives up what was prepared, by itself and for another outbox, and an outbox
-// whose batch the broker refuses at first.
+// The lane aborts a prepared transaction explicitly, then for another outbox, and then after the
+// broker refuses a batch.
 func TestALaneGivesUpATransactionWithoutBeingFenced(t *testing.T) {
 	c, k := fake(t, older())
 	strict(c)
@@ -91,7 +91,7 @@ func TestALaneGivesUpATransactionWithoutBeingFenced(t *testing.T) {
 	}
 }
 
-// prepareInterrupted prepares the first epoch of a lane, and cancels that between its records and their acknowledgement.
+// prepareInterrupted prepares a lane's first epoch, and cancels before it is acknowledged.
 func prepareInterrupted(ctx context.Context, c *kfake.Cluster, l router.Lane) {
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -102,8 +102,8 @@ func prepareInterrupted(ctx context.Context, c *kfake.Cluster, l router.Lane) {
 	l.Prepare(attempt, 1, faultBox("out", 0))
 }
 
-// TestACancelledPrepareIsGivenUp cancels a lane between its records and their acknowledgement; what it gives up then holds
-// back neither readers nor lanes that look for their markers.
+// A lane is canceled before its records are acknowledged. Its aborted transaction must block
+// neither consumers nor lanes that read their markers.
 func TestACancelledPrepareIsGivenUp(t *testing.T) {
 	for version, opts := range map[string][]kfake.Opt{"TransactionVersion1": {older()}, "TransactionVersion2": nil} {
 		t.Run(version, func(t *testing.T) {
@@ -138,8 +138,8 @@ func TestACancelledPrepareIsGivenUp(t *testing.T) {
 	}
 }
 
-// TestALateCopyOfACommitCommitsNothingElse has a broker stand still with a commit that another copy of the request does meanwhile, and go
-// on when the same producer has written what is not decided yet.
+// A broker stalls on an EndTxn, a retry commits instead, and the stalled request resumes after the
+// same producer has written a new, undecided transaction.
 func TestALateCopyOfACommitCommitsNothingElse(t *testing.T) {
 	for version, opts := range map[string][]kfake.Opt{"TransactionVersion1": {older()}, "TransactionVersion2": nil} {
 		t.Run(version, func(t *testing.T) {
@@ -160,7 +160,7 @@ func TestALateCopyOfACommitCommitsNothingElse(t *testing.T) {
 						return err
 					}
 				}
-				l.Prepare(ctx, 3, faultBox("out", 2)) // by the producer of the first
+				l.Prepare(ctx, 3, faultBox("out", 2)) // uses the same hand as the first
 				if _, err := k.cl.Request(ctx, &late); err != nil {
 					return err
 				}
@@ -177,8 +177,8 @@ func TestALateCopyOfACommitCommitsNothingElse(t *testing.T) {
 	}
 }
 
-// TestWhatFollowsATransactionThatIsGivenUpByHalfIsWritten gives up records that the broker has and the lane does not know of, and loses the
-// epoch that would tell the next ones from them.
+// The lane aborts records whose acknowledgement it never got, and then loses the new epoch that
+// would distinguish the next records from them.
 func TestWhatFollowsATransactionThatIsGivenUpByHalfIsWritten(t *testing.T) {
 	for version, opts := range map[string][]kfake.Opt{"TransactionVersion1": {older()}, "TransactionVersion2": nil} {
 		t.Run(version, func(t *testing.T) {

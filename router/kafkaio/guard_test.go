@@ -75,7 +75,7 @@ func TestEmbeddedBrokerComesBackWithItsData(t *testing.T) {
 	k.Create(t, "kept", 2)
 	k.Write(t, "kept", numberedValues(10, 2)...)
 	first.Close()
-	second := embedded(t, dir, first.Address()) // a fixed port is what other clients know
+	second := embedded(t, dir, first.Address()) // other clients rely on a fixed port
 	if got := newKafka(t, second.Address()).Read(t, "kept"); len(got) != 10 {
 		t.Errorf("%d records came back, want 10", len(got))
 	}
@@ -159,7 +159,7 @@ func TestEmbeddedBrokerDropsABatchThatItNeverAcknowledged(t *testing.T) {
 		k.Transact(t, "cut", true, routertest.Record{Value: fmt.Append(nil, n)})
 	}
 	first.Close()
-	// Killed between the last batch, which is the end of the third transaction, and its entry in the index.
+	// Simulate a kill between the third transaction's control batch and its index entry.
 	indexes, err := filepath.Glob(filepath.Join(dir, "partitions", "cut-0", "*.idx"))
 	if err != nil || len(indexes) != 1 {
 		t.Fatalf("indexes %v: %v", indexes, err)

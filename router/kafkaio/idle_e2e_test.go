@@ -12,8 +12,8 @@ import (
 	"github.com/weir-run/weir/router"
 )
 
-// TestALaneThatTheBrokerHasForgottenPublishes has brokers forget in seconds what they keep for a week. Lanes rest that long in any job whose
-// output is little, since another task's lane takes it.
+// The brokers expire transactional IDs in seconds instead of a week. In a job with little output, a
+// lane can be idle that long, because another task's lane takes the output.
 func TestALaneThatTheBrokerHasForgottenPublishes(t *testing.T) {
 	for _, g := range generations {
 		t.Run(g.version, func(t *testing.T) {
@@ -32,7 +32,7 @@ func publishBehindRests(t *testing.T, k *kafka) {
 	k.Create(t, topic, 1)
 	e, _ := laneTo(t, k, topic)
 	defer e.Close()
-	l, err := e.Lane(topic) // the marker of another one's name is there
+	l, err := e.Lane(topic) // a shared name would find another lane's marker
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func publishBehindRests(t *testing.T, k *kafka) {
 	within(t, "recover", func(ctx context.Context) error { return l.Recover(ctx, false, 0, nil, nil) })
 	var want, got []string
 	for number := uint64(1); number <= 4; number++ {
-		if number%2 == 1 { // the outbox behind it is of the other hand
+		if number%2 == 1 { // the next outbox uses the other hand
 			until(t, "the broker knows no transactional id", func(ctx context.Context) bool {
 				known, err := k.adm.ListTransactions(ctx, nil, nil)
 				return err == nil && len(known) == 0

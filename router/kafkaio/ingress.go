@@ -22,27 +22,26 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
-// IngressConfig describes the share that one task has of an ingress.
+// IngressConfig describes one task's share of an ingress.
 type IngressConfig struct {
 	Ingress functions.Ingress
 	Task    int
 	Tasks   int
-	// Positions are those of the checkpoint; those of other tasks and other ingresses are left out. They win over
-	// Ingress.Start.
+	// Positions come from the checkpoint and override Ingress.Start. Those of other tasks and
+	// ingresses are ignored.
 	Positions []router.Position
-	// Started says that the ingress has run before, so that a partition without a position is one that appeared since
-	// and is read from its beginning.
+	// Started means that the ingress has run before, so a partition without a position is new and
+	// is read from its beginning.
 	Started bool
-	Except  []string      // topics that patterns leave out, as they do that of markers and that of the ingress's dead letters
-	Secrets kconn.Secrets // nil: credentials stand for themselves
+	Except  []string      // topics that patterns exclude, besides the marker and dead-letter topics
+	Secrets kconn.Secrets // if nil, credentials are used as written
 	Dial    kconn.Dial    // nil is TCP
-	Library bool          // records are fetched by the client library's consumer: slower, see docs/decisions/069
+	Library bool          // use franz-go's consumer, which is slower; see docs/decisions/069
 	Log     *slog.Logger
 
 	ignoreEpochs bool // see connector.Kafka
 }
 
-// partitionKey names a partition within an ingress.
 type partitionKey struct {
 	topic string
 	id    int32
@@ -58,15 +57,15 @@ type Ingress struct {
 	bypass bypass.Pool
 	spawn  func(func(context.Context) error) // starts a goroutine of the current session
 
-	library *libraryConsumer // nil: there are fetchers, and the reader
+	library *libraryConsumer // if set, replaces the fetchers and the reader
 
 	acquireWatcher func() (_ *OffsetWatcher, release func(), _ error) // nil: the ingress never becomes idle
 	watcher        *OffsetWatcher                                     // set by Run
 	idleWatch      atomic.Pointer[offsetWatch]                        // nil during a session
-	used           chan struct{}                                      // capacity 1: a session was needed since the last check
+	used           chan struct{}                                      // capacity 1: a session was needed recently
 
 	ready  chan struct{} // capacity 1
-	look   chan struct{} // capacity 1: asks for a discovery at once
+	look   chan struct{} // capacity 1: requests a discovery round
 	dirty  chan struct{} // capacity 1: offsets wait to be committed to the group
 	failed chan error    // capacity 1: a batch that cannot be read
 	finder finder        // owned by Run's discovery
@@ -80,19 +79,19 @@ type Ingress struct {
 	mu         sync.Mutex // guards the fields below
 	sources    map[partitionKey]*source
 	fetchers   map[int32]*fetcher   // by broker
-	queue      []*delivery          // fetched and not yet taken: at most one of each fetcher
+	queue      []*delivery          // fetched, not yet taken; at most one per fetcher
 	deleted    map[string]time.Time // topics of a pattern, and when their deletion was noticed
 	problem    error                // why discovery keeps failing; nil if it does not
 	surveys    []chan struct{}      // requested and not completed, oldest first
 	settled    bool
 	discovered bool // the last round of discovery found all topics and leaders
 	bounds     bounds
-	offsets    map[partitionKey]router.Position // committed, not yet told to the group
+	offsets    map[partitionKey]router.Position // checkpointed, not yet committed to the group
 
 	initialEnds map[*source]int64 // see Load; nil until they are known
 }
 
-// OpenIngress checks cfg and makes an ingress. It does not connect: Run does.
+// OpenIngress validates cfg and returns an ingress. It does not connect until Run.
 func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 	if cfg.Tasks < 1 || cfg.Task < 0 || cfg.Task >= cfg.Tasks {
 		return nil, fmt.Errorf("open ingress %s: task %d of %d", cfg.Ingress.ID, cfg.Task, cfg.Tasks)
@@ -126,18 +125,20 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 		return nil, fmt.Errorf("open ingress %s: %w", cfg.Ingress.ID, err)
 	}
 	i.start(cl)
-	i.reader.codec = i.cl.OptValue(kgo.WithDecompressor).(kgo.Decompressor) // the library's, with the bound and the room above
+	// This is franz-go's decompressor, with the client's size limit and arena.
+	i.reader.codec = i.cl.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
 	return i, nil
 }
 
-// client makes one whose answers to fetches pass it by, above TLS, and that decompresses into the reader's room.
+// client returns a client that reads fetch responses through bypass, which wraps the TLS
+// connection, and decompresses into the reader's arena.
 func (i *Ingress) client() (*kgo.Client, error) {
 	cluster := i.cfg.Ingress.Cluster
 	dial, err := kconn.NewDialer(cluster, i.cfg.Secrets, i.cfg.Dial, i.cfg.Log)
 	if err != nil {
 		return nil, err
 	}
-	cluster.TLS = nil // dial has it
+	cluster.TLS = nil // dial handles TLS
 	opts, err := kconn.Options(cluster, i.cfg.Secrets, "weir-ingress", i.watch, i.bypass.Wrap(dial))
 	if err != nil {
 		return nil, err
@@ -241,14 +242,14 @@ func (i *Ingress) fetchProblem(src *source) error {
 	return nil
 }
 
-// owns says whether a partition belongs to this task: stable for a name, whatever else exists.
+// owns reports whether this task reads a partition. That does not depend on which others exist.
 func (i *Ingress) owns(k partitionKey) bool {
 	h := fnv.New32a()
 	h.Write([]byte(k.topic)) // a hash never fails
 	return (uint64(h.Sum32())+uint64(k.id))%uint64(i.cfg.Tasks) == uint64(i.cfg.Task)
 }
 
-// token puts a token into a channel of capacity 1, unless there is one.
+// token signals a channel of capacity 1 without blocking.
 func token(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -76,7 +76,7 @@ func TestIngressWaitsForABrokerThatIsDown(t *testing.T) {
 	first.Close()
 	j := &journal{}
 	in, err := kafkaio.OpenIngress(kafkaio.IngressConfig{
-		Tasks: 1, Log: slog.New(slog.NewTextHandler(j, nil)).With("task", 0), // as the TaskManager's says of which it is
+		Tasks: 1, Log: slog.New(slog.NewTextHandler(j, nil)).With("task", 0), // like the TaskManager's logger
 		Ingress: functions.Ingress{ID: "in", Cluster: functions.Cluster{Address: first.Address()}, Topics: []functions.IngressTopic{{Topic: "in"}}},
 	})
 	if err != nil {
@@ -107,7 +107,7 @@ func TestIngressThatIsNotPolledStopsFetching(t *testing.T) {
 	k.Create(t, "in", 2)
 	const records, size = 300, 200_000 // 60 MB, far above what may be buffered
 	var batch []routertest.Record
-	noise := rand.NewChaCha8([32]byte{1}) // what compresses would be fetched at once
+	noise := rand.NewChaCha8([32]byte{1}) // incompressible, or it would fit in one fetch
 	for n := range records {
 		value := make([]byte, size)
 		_, _ = noise.Read(value) // never fails
@@ -133,7 +133,7 @@ func TestIngressThatIsNotPolledStopsFetching(t *testing.T) {
 		}
 	}
 	until(t, "fetch ahead", func(context.Context) bool { return fetches.Load() >= 2 })
-	for range 200 { // chances to go on fetching
+	for range 200 { // opportunities to keep fetching
 		within(t, "ask for the topic", func(ctx context.Context) error {
 			_, err := k.metadata(ctx, "in")
 			return err
@@ -152,8 +152,8 @@ func TestIngressThatIsNotPolledStopsFetching(t *testing.T) {
 	}
 }
 
-// BenchmarkIngress reads 100-byte values from a broker in this process that has one ready batch: what is left is fetching,
-// decoding and handing over.
+// BenchmarkIngress measures fetching, decoding and delivering 100-byte values, from an in-process
+// broker that serves one prebuilt batch.
 func BenchmarkIngress(b *testing.B) {
 	_, k := fake(b, kfake.SeedTopics(1, "in"), kfake.SyntheticFetch(kfake.SyntheticBatch{}))
 	in, err := kafkaio.OpenIngress(kafkaio.IngressConfig{

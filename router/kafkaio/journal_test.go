@@ -33,7 +33,7 @@ func openJournal(t *testing.T, k *kafka, topic string, weak ...string) (*kafkaio
 	return j, err
 }
 
-// journaled are the records of a partition, from an offset on.
+// journaled returns a partition's records from an offset on.
 func journaled(t *testing.T, j *kafkaio.Journal, partition int, from int64) (records []string) {
 	t.Helper()
 	end, err := j.End(t.Context(), partition, 0)
@@ -74,8 +74,8 @@ func TestAJournalTakesEachRecordOnceThoughAnswersAreLost(t *testing.T) {
 	}
 }
 
-// A broker that is deposed while it waits for its replicas says so, though the record is in the log. What follows a record that was
-// given up then is not taken for that one.
+// A leader deposed during replication returns an error although the record is in the log. The next
+// record must not be discarded as its duplicate.
 func TestAJournalWritesWhatFollowsARecordThatWasGivenUp(t *testing.T) {
 	c, k := fake(t)
 	j, err := openJournal(t, k, "journal", kafkaio.SettingInSync)
@@ -106,7 +106,7 @@ func TestAJournalWritesWhatFollowsARecordThatWasGivenUp(t *testing.T) {
 	leaderless := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "journal", Partitions: []int32{1}, Err: kerr.LeaderNotAvailable, Count: -1})
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		_ = leaderless.Wait(ctx, 2) // the journal has learnt of it; the test ends otherwise
+		_ = leaderless.Wait(ctx, 2) // the journal has noticed; otherwise the test is over
 		cancel()
 	}()
 	if err := write(ctx, "given up"); err == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// A client that shares no code with us: kcat, on librdkafka, produces and consumes, also as a member of a consumer group.
+// kcat (librdkafka) is an independent client. It produces and consumes, also in a consumer group.
 func TestKcatSpeaksToTheEmbeddedBroker(t *testing.T) {
 	broker, err := kafkaio.StartEmbedded(t.Context(), kafkaio.EmbeddedConfig{Dir: t.TempDir(), Address: "127.0.0.1:0"})
 	if err != nil {

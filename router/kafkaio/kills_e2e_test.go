@@ -22,8 +22,8 @@ const (
 	killPatience = 5 * time.Minute
 )
 
-// TestOutboxesAreReadOnceThroughBrokerKills publishes without a break and reads the output, while the broker is killed
-// and comes back with its data, and once hangs. Neither lane nor ingress is restarted.
+// The test publishes and reads continuously while the broker is killed and restarted, and once
+// frozen. Neither the lane nor the ingress restarts.
 func TestOutboxesAreReadOnceThroughBrokerKills(t *testing.T) {
 	for _, g := range generations {
 		t.Run(g.version, func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestOutboxesAreReadOnceThroughBrokerKills(t *testing.T) {
 			defer cancel()
 			e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{
 				Cluster: k.cluster(), Topics: []kafkaio.EgressTopic{{Name: "through", Compression: "lz4"}},
-				TxnTimeout: killPatience, // a broker that comes back later than that would end the transaction, and so the attempt
+				TxnTimeout: killPatience, // a longer outage would abort the transaction, and so the attempt
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -61,7 +61,7 @@ func TestOutboxesAreReadOnceThroughBrokerKills(t *testing.T) {
 			stop, last := make(chan struct{}), make(chan uint64, 1)
 			go func() { last <- publishUntil(ctx, t, l, stop) }()
 			for n := range brokerKills {
-				time.Sleep(time.Second) // load before the next kill, not a wait for something
+				time.Sleep(time.Second) // build up load before the next kill
 				if err := strike(ctx, b, n); err != nil {
 					t.Fatal(err)
 				}
@@ -81,7 +81,7 @@ func TestOutboxesAreReadOnceThroughBrokerKills(t *testing.T) {
 	}
 }
 
-// readOnce wants the values 0 to want-1 once each.
+// readOnce expects each value from 0 to want-1 exactly once.
 func readOnce(t *testing.T, in *kafkaio.Ingress, ended chan error, want int) {
 	t.Helper()
 	seen := make([]int, want)
@@ -126,7 +126,7 @@ func publishUntil(ctx context.Context, t *testing.T, l router.Lane, stop chan st
 	}
 }
 
-// hang is as long as a broker that hangs must do so, for requests to be given up.
+// hang waits long enough for requests to a frozen broker to time out.
 func hang(ctx context.Context) error {
 	select {
 	case <-time.After(3 * time.Second):
@@ -136,7 +136,7 @@ func hang(ctx context.Context) error {
 	}
 }
 
-// strike kills the broker and starts it again; the last time it hangs instead.
+// strike kills and restarts the broker. The last time, it freezes it instead.
 func strike(ctx context.Context, b *kafkabroker.Broker, n int) error {
 	if n == brokerKills-1 {
 		return errors.Join(b.Pause(), hang(ctx), b.Resume())

@@ -18,32 +18,33 @@ import (
 )
 
 const (
-	// transactTries bounds how often one outbox is tried after the producer had to be initialised again: each try ends
-	// in a definite answer, and one that differs every time is no outage but a fault.
+	// transactTries limits the attempts at one outbox, with the producer reinitialised after each.
+	// Every attempt ends in a definite response, so repeated failure is a fault and not an outage.
 	transactTries = 8
-	// unknownTries is how often a topic may be unknown before its records count as refused: with pauses that grow to a
-	// second, half a minute, in which a restarted broker has long loaded its metadata.
+	// unknownTries is how often a topic may be unknown before its records count as refused. With
+	// backoff that is about 30 s, ample for a restarted broker to load its metadata.
 	unknownTries = 40
-	// slowestBytes a second is what a lane is at least expected to write while it recovers: all lanes of a job do so at once.
+	// slowestBytes is a recovering lane's assumed minimum bytes per second, as all recover at once.
 	slowestBytes = 64 << 10
 	// maxTxnTimeout is the broker's default of transaction.max.timeout.ms.
 	maxTxnTimeout = 15 * time.Minute
 )
 
-// hand is one of the transactional ids that a lane writes under. A broker tells the partitions of a commit after it has
-// answered, and takes nothing more of that id before: so a lane writes with one hand while the other's commit is told. Only
-// one of them has a transaction that is not decided, and the marker is read when neither has anything open.
+// hand is one of a lane's transactional producers. After a coordinator acknowledges a commit, it
+// blocks that transactional ID until it has written the control records to the partitions. So a
+// lane alternates between two hands. At most one has an undecided transaction, and the lane reads
+// its marker only when neither has one open.
 type hand struct {
 	number  int    // index in Lane.hands
-	id      string // the transactional id
+	id      string // the transactional ID
 	who     recordbatch.Producer
 	open    bool      // the broker may have an open transaction of this producer
-	echo    bool      // a copy of its last commit may be on its way, and would commit what is open by then (transaction version 1)
-	began   time.Time // of that transaction
-	telling chan bool // of the commit that is watched; nil: none
+	echo    bool      // a duplicate EndTxn may be in flight, and would commit the next transaction (version 1)
+	began   time.Time // start of the open transaction
+	telling chan bool // the result of watch; nil if none is running
 }
 
-// maxHands is how many hands a lane has: what one is not told in the time of a transaction is the broker's limit anyway.
+// maxHands is 2. If completing a commit outlasts a whole transaction, the broker is the bottleneck.
 const maxHands = 2
 
 // Lane implements router.Lane.
@@ -52,24 +53,24 @@ type Lane struct {
 
 	e        *Egress
 	id       string
-	implicit bool               // the broker adds partitions to a transaction by itself (transaction version 2)
-	endings  endings            // that were sent
-	hands    []*hand            // one with the embedded broker, whose torn outboxes are told by their producer
-	*hand                       // of hands: whose turn it is
+	implicit bool               // the broker adds partitions to transactions itself (transaction version 2)
+	endings  endings            // EndTxn requests sent
+	hands    []*hand            // only one on the embedded broker, where recovery counts records by producer ID
+	*hand                       // the current one
 	expired  bool               // an ID was taken without proof that the lane still held it, so the marker must be read
-	wary     int                // commits that are watched from here on
-	targets  map[string]*target // all that this producer has written to, by topic
-	pool     sync.Pool          // of *batch
-	staged   []*outPart         // those of the outbox in work, in the order of first use
-	head     uint64             // the outbox that the open transaction holds whole; 0: none
+	wary     int                // how many more commits to watch
+	targets  map[string]*target // every topic that the lane has written to
+	pool     sync.Pool          // of *recordbatch.Builder
+	staged   []*outPart         // partitions of the current outbox, in order of first use
+	head     uint64             // the outbox fully written to the open transaction; 0 if none
 	markers  *markerLog
-	patience time.Duration                    // while recovering: what its outboxes may take to be written
+	patience time.Duration                    // while recovering: the time allowed for writing an outbox
 	base     []byte                           // embedded, while recovering: the manifest's cookie
 	owed     []router.Pending                 // while recovering: the manifest's outboxes
 	done     uint64                           // the last outbox known to be published
-	there    map[uint64]map[partitionKey]bool // embedded: partitions of torn outboxes that need no sending
-	ends     map[partitionKey]int64           // embedded: offsets above all that is published
-	library  libraryWriter                    // of the first hand, with EgressConfig.Library
+	there    map[uint64]map[partitionKey]bool // embedded: the partitions of torn outboxes that are committed
+	ends     map[partitionKey]int64           // embedded: offsets after everything published
+	library  libraryWriter                    // with EgressConfig.Library: the first hand's producer
 
 	mu     sync.Mutex // guards cookie, which is read while an outbox is published
 	cookie []byte
@@ -86,7 +87,7 @@ func (e *Egress) Lane(id string) (router.Lane, error) {
 	return newLane(e, id), nil
 }
 
-// Adopt implements router.Egress. A producer keeps the time-out that it was initialised with.
+// Adopt implements router.Egress. A producer keeps the timeout that it was initialised with.
 func (e *Egress) Adopt(lane router.Lane) bool {
 	if f, ok := lane.(*fallbackLane); ok && f.plain == nil {
 		lane = f.Lane
@@ -95,7 +96,7 @@ func (e *Egress) Adopt(lane router.Lane) bool {
 	if !ours || l.e.cfg.TxnTimeout != e.cfg.TxnTimeout || l.e.cfg.Prefix != e.cfg.Prefix {
 		return false
 	}
-	if e.cfg.Embedded { // what is torn is told by where the log of each topic ended, which recovery has looked up for its topics alone
+	if e.cfg.Embedded { // repairing a torn commit needs each topic's end offsets from the lane's recovery
 		if e.cfg.AnyTopic {
 			return false
 		}
@@ -106,14 +107,14 @@ func (e *Egress) Adopt(lane router.Lane) bool {
 		}
 	}
 	e.want(e.markerTopic())
-	l.library.close() // it has the codec and the limits of the other egress
+	l.library.close() // it has the old egress's codec and limits
 	l.e, l.markers.e = e, e
 	return true
 }
 
 func newLane(e *Egress, id string) *Lane {
 	l := &Lane{e: e, id: id, markers: &markerLog{e: e, lane: id, partitions: markerPartitions}, targets: map[string]*target{}}
-	// The first has the lane's name, as a lane of one hand has.
+	// The first hand uses the lane's ID, as a lane with only one hand does.
 	for n, name := range []string{id, id + ".other"} {
 		if n == 0 || !e.cfg.Embedded {
 			l.hands = append(l.hands, &hand{number: n, id: name, who: recordbatch.NoProducer})
@@ -123,7 +124,6 @@ func newLane(e *Egress, id string) *Lane {
 	return l
 }
 
-// change gives the other hand its turn.
 func (l *Lane) change() { l.hand = l.hands[(l.hand.number+1)%len(l.hands)] }
 
 // Recover implements router.Lane.
@@ -168,7 +168,7 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 		return err
 	case found && marker > last:
 		return fmt.Errorf("%w: the marker is %d but the checkpoint is %d", router.ErrMarker, marker, last)
-	case !found && known && (!l.e.cfg.Embedded || len(cookie) == 0): // the cookie says as much as the marker
+	case !found && known && (!l.e.cfg.Embedded || len(cookie) == 0): // an embedded cookie can replace the marker
 		return fmt.Errorf("%w: checkpoint %d lists the lane but its marker is missing", router.ErrMarker, last)
 	}
 	l.done, l.base, l.owed, l.expired = marker, cookie, pending, false
@@ -201,8 +201,8 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 	return l.remember(ctx)
 }
 
-// patienceFor is how long a transaction needs for the largest of these outboxes at slowestBytes a second. One that the broker has ended because it
-// took too long would be ended again, by every attempt.
+// patienceFor returns the transaction timeout that the largest outbox needs at slowestBytes per
+// second. Without it, an outbox that timed out once would time out in every attempt.
 func patienceFor(pending []router.Pending) time.Duration {
 	largest := 0
 	for _, p := range pending {
@@ -225,8 +225,8 @@ func (l *Lane) Cookie() []byte {
 	return l.cookie
 }
 
-// Publish implements router.Lane. The commit stands when it returns; a broker of several processes or threads shows it to
-// readers as soon as it has told the partitions, a few milliseconds later.
+// Publish implements router.Lane. The commit is durable when it returns. Consumers may see it a few
+// milliseconds later, once the coordinator has written the control records.
 func (l *Lane) Publish(ctx context.Context, number uint64, outbox [][]byte) error {
 	defer l.use()()
 	if l.cl == nil {
@@ -235,7 +235,7 @@ func (l *Lane) Publish(ctx context.Context, number uint64, outbox [][]byte) erro
 	return sizeError(kconn.AuthError(l.publish(ctx, number, outbox)))
 }
 
-// sizeError says in the contract's word that a record is refused for its size.
+// sizeError adds router.ErrTooLarge to the error of a record that was refused for its size.
 func sizeError(err error) error {
 	if errors.Is(err, router.ErrRefused) && tooLarge(err) {
 		return fmt.Errorf("%w: %w", router.ErrTooLarge, err)
@@ -243,8 +243,8 @@ func sizeError(err error) error {
 	return err
 }
 
-// Prepare implements router.Lane. The embedded broker gets no head start: what of an open transaction its files hold after a
-// crash is for torn outboxes alone to tell. Nor does the library's producer: to give up what it has begun takes a recovery.
+// Prepare implements router.Lane. It does nothing on the embedded broker, where crash repair only
+// accounts for committed outboxes, or with Library, where an abort needs a recovery.
 func (l *Lane) Prepare(ctx context.Context, number uint64, outbox [][]byte) {
 	if l.e.cfg.Embedded || l.e.cfg.Library {
 		return
@@ -266,7 +266,7 @@ func (l *Lane) Discard(ctx context.Context) {
 	l.head = 0
 	if l.open {
 		defer l.use()()
-		// An error leaves it open, and Publish meets it.
+		// After an error the transaction stays open, and Publish handles it.
 		_ = l.giveUp(ctx)
 	}
 }
@@ -279,8 +279,8 @@ func (l *Lane) Close() error {
 	return nil
 }
 
-// connect opens the lane's own connections, so that lanes do not wait for one another, with the protocol versions that
-// fit the cluster's transaction version. known says that the lane has written a marker before.
+// connect gives the lane its own client, so that lanes do not block each other, and matches its
+// protocol versions to the transaction version. known means that the lane has written a marker.
 func (l *Lane) connect(ctx context.Context, known bool) error {
 	if err := l.e.ensureMarkers(ctx, known); err != nil {
 		return err
@@ -289,10 +289,10 @@ func (l *Lane) connect(ctx context.Context, known bool) error {
 	if l.implicit, err = l.e.implicit(ctx); err != nil {
 		return err
 	}
-	// Nothing else has this client ask where brokers are: one may come back at another address.
+	// Nothing else refreshes this client's metadata, and a broker may return at a new address.
 	opts := append(l.e.opts[:len(l.e.opts):len(l.e.opts)], kgo.MetadataMaxAge(router.DiscoveryInterval))
 	if !l.implicit {
-		// Later versions mean transaction version 2 to a broker, whatever the cluster has agreed on.
+		// Newer requests imply transaction version 2, whatever the cluster has finalized.
 		v := kversion.Stable()
 		v.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
 		v.SetMaxKeyVersion(kmsg.AddPartitionsToTxn.Int16(), 3)
@@ -310,7 +310,7 @@ func (l *Lane) connect(ctx context.Context, known bool) error {
 	return nil
 }
 
-// implicit says whether the cluster runs transaction version 2.
+// implicit reports whether the cluster uses transaction version 2.
 func (e *Egress) implicit(ctx context.Context) (bool, error) {
 	for n := 1; ; n++ {
 		resp, err := kconn.Request[*kmsg.ApiVersionsResponse](ctx, e.cl, kmsg.NewPtrApiVersionsRequest())
@@ -385,8 +385,8 @@ func publishError(lane string, number uint64, err error) error {
 	return fmt.Errorf("publish outbox %d of lane %s: %w", number, lane, err)
 }
 
-// again initialises both producers anew, which ends what they left open and waits until commits are told, and says whether the
-// outbox is out already.
+// again reinitialises both producers, which aborts open transactions and waits for commits to
+// complete. It then reports whether the outbox is already published.
 func (l *Lane) again(ctx context.Context, number uint64, outbox [][]byte) (bool, error) {
 	for range l.hands {
 		if err := l.renew(ctx); err != nil {
@@ -418,20 +418,20 @@ func (l *Lane) again(ctx context.Context, number uint64, outbox [][]byte) (bool,
 	return found && marker == number && !l.torn(number), nil
 }
 
-// renew gives the hand a new epoch. With its own id and epoch, a lane that somebody else has taken over is refused and does not take it back.
+// renew bumps the hand's epoch. It sends its current ID and epoch, so a lane that was taken over is
+// fenced instead of fencing its successor.
 func (l *Lane) renew(ctx context.Context) error {
 	err := l.giveUp(ctx)
-	if errors.Is(err, kerr.InvalidProducerIDMapping) { // the broker forgot an idle lane
+	if errors.Is(err, kerr.InvalidProducerIDMapping) { // the transactional ID has expired
 		return l.initialise(ctx, recordbatch.NoProducer)
 	}
 	return err
 }
 
-// settle notes that an outbox is published.
 func (l *Lane) settle(number uint64) {
 	l.done = number
 	l.markers.committed(number)
-	if l.owed == nil { // else nobody asks for the cookie before the end of recovery
+	if l.owed == nil { // during recovery, the cookie is needed only at the end
 		l.bake()
 	}
 	for _, p := range l.staged {
@@ -440,11 +440,11 @@ func (l *Lane) settle(number uint64) {
 	l.staged = l.staged[:0]
 }
 
-// fenced says that somebody else holds the lane's id, or that the broker ended its transaction for taking too long: either
-// way the attempt is over, and recovery tells them apart by the marker.
+// fenced reports whether another producer has the transactional ID, or the transaction timed out.
+// Either ends the attempt, and recovery reads the marker to find the outcome.
 func fenced(err error) bool {
 	return errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch)
 }
 
-// timeout is how long a transaction may be open.
+// timeout returns the transaction timeout.
 func (l *Lane) timeout() time.Duration { return max(l.e.cfg.TxnTimeout, l.patience) }

@@ -18,8 +18,8 @@ const spareEpochs = 8
 
 var errExpired = errors.New("the transactional ID has expired")
 
-// initialise takes the hand's transactional id, with an epoch above every earlier one: who held it is fenced, and what
-// was left open is ended before this returns. As somebody, it succeeds only for the present holder.
+// initialise acquires the hand's transactional ID with a new epoch, which fences the previous
+// holder and ends its open transaction. Unless as is NoProducer, only the current holder succeeds.
 func (l *Lane) initialise(ctx context.Context, as recordbatch.Producer) error {
 	l.library.close() // it is fenced too
 	req := kmsg.NewPtrInitProducerIDRequest()
@@ -38,7 +38,7 @@ func (l *Lane) initialise(ctx context.Context, as recordbatch.Producer) error {
 			return nil
 		}
 		if errors.Is(err, kerr.InvalidTransactionTimeout) && l.timeout() > l.e.cfg.TxnTimeout {
-			l.patience /= 2 // the broker has another maximum
+			l.patience /= 2 // the broker has a lower maximum
 			continue
 		}
 		if err := l.retry(ctx, n, fmt.Errorf("initialise transactional ID %s: %w", l.hand.id, err)); err != nil {
@@ -54,16 +54,16 @@ func succeeds(next, previous recordbatch.Producer) bool {
 	return exhausted || next.ID == previous.ID && next.Epoch > previous.Epoch
 }
 
-// giveUp ends what is open without its records, and gives the producer a new epoch, so that nothing late of it is taken. It
-// aborts first: a broker of transaction version 1 ends a transaction that initialise finds open by fencing its own producer.
+// giveUp aborts any open transaction and bumps the epoch, so that late requests are rejected. It
+// aborts first because, with transaction version 1, initialising during one fences the caller.
 func (l *Lane) giveUp(ctx context.Context) error {
 	if l.open {
-		// Another holder must not be asked to step back; whatever else went wrong, initialise meets too.
+		// If fenced, leave the new holder alone. initialise runs into any other error again.
 		if err := l.end(ctx, false); fenced(err) {
 			return err
 		}
 	}
-	l.echo = true // until there is a new epoch: the broker may have records of this one that the lane's sequences do not count
+	l.echo = true // until the new epoch: the broker's sequences may be ahead of the lane's
 	return l.initialise(ctx, l.who)
 }
 
@@ -79,7 +79,7 @@ func (l *Lane) skipLastEpochs(ctx context.Context) error {
 	return nil
 }
 
-// become takes an identity, of which no transaction is open; sequences start again.
+// become adopts a producer ID and epoch with no open transaction, and resets the sequences.
 func (l *Lane) become(who recordbatch.Producer) {
 	l.who, l.open, l.echo, l.head = who, false, false, 0
 	for _, to := range l.targets {

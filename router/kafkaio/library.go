@@ -20,30 +20,33 @@ import (
 )
 
 const (
-	// leastBatchLimit and mostBatchLimit are the sizes that the client library takes as the limit of a batch, in bytes: the largest has to
-	// fit into a request.
+	// leastBatchLimit and mostBatchLimit are the range of batch limits that franz-go accepts, in
+	// bytes. The largest must fit in a request.
 	leastBatchLimit, mostBatchLimit = 512, 64 << 20
-	// runPieces is how many runs a refused one is cut into: one record of millions is found within transactTries.
+	// runPieces is how many runs a refused run is split into. That isolates one record among
+	// millions within transactTries.
 	runPieces = 16
-	// cutTime is how long runs stay short after one was too large. They cost a round trip each, and by then the egress may know the topic's limit.
+	// cutTime is how long runs stay short after one was too large. Each costs a round trip, and by
+	// then the egress may know the topic's limit.
 	cutTime = time.Minute
-	// stuckTime is how long a run is waited for before that is said: as long as stuckTries take.
+	// stuckTime is how long a run may wait before that is logged. It matches stuckTries.
 	stuckTime = 4 * time.Second
 )
 
-// errRunRefused reports records that are refused as they were written, and are to be written otherwise.
+// errRunRefused reports a rejected run that may succeed if it is split or gets new timestamps.
 var errRunRefused = errors.New("the broker rejected a group of records")
 
-// libraryOptions are those of every client whose consumer or producer is used: it finds a new leader as soon as discovery does.
+// libraryOptions make franz-go's consumer and producer find new leaders as fast as discovery.
 func libraryOptions() []kgo.Opt {
 	return []kgo.Opt{kgo.MetadataMinAge(lookInterval), kgo.MetadataMaxAge(router.DiscoveryInterval)}
 }
 
-// newLibraryProducer makes a client that produces to the topics of e. It has one codec for all of them: the first that one names.
+// newLibraryProducer returns a producer for e's topics. All use the first configured codec.
 func (e *Egress) newLibraryProducer(more ...kgo.Opt) (*kgo.Client, error) {
 	codec := kgo.NoCompression()
 	for _, t := range slices.Backward(e.cfg.Topics) {
-		if named, _ := recordbatch.ParseCodec(t.Compression); named != kgo.NoCompression() { // OpenEgress has checked the name
+		// OpenEgress has validated the name.
+		if named, _ := recordbatch.ParseCodec(t.Compression); named != kgo.NoCompression() {
 			codec = named
 		}
 	}
@@ -60,8 +63,8 @@ func (e *Egress) newLibraryProducer(more ...kgo.Opt) (*kgo.Client, error) {
 	})...)
 }
 
-// libraryRecords are encoded records as the client library takes them, with views of their keys and values. place gives each its
-// partition. Topics that are unknown are waited for, and then refused.
+// libraryRecords converts encoded records for franz-go without copying keys or values. place picks
+// each partition. It waits for an unknown topic, and eventually refuses the record.
 func (e *Egress) libraryRecords(ctx context.Context, encoded [][]byte, place func(*topic, *router.EgressRecord) int32) ([]*kgo.Record, error) {
 	var records []*kgo.Record
 	for _, b := range encoded {
@@ -87,27 +90,27 @@ func libraryRecord(r *router.EgressRecord, partition int32) *kgo.Record {
 	return k
 }
 
-// libraryWriter is the client library's producer, for as long as nothing goes wrong: after an error there is a new one, which knows
-// nothing that may be out of date.
+// libraryWriter wraps a franz-go producer. After any error it is replaced, to drop stale state.
 type libraryWriter struct {
-	cl       *kgo.Client // nil: there is none
+	cl       *kgo.Client // nil if closed
 	log      *slog.Logger
 	delays   *delays
-	runBytes int       // of a run, for cutTime after one was too large
-	cut      time.Time // when that was
+	runBytes int       // limit of a run, for cutTime after one was too large
+	cut      time.Time // when one was last too large
 	caution
 }
 
-// caution is what earlier tries of the same records have taught. The library neither splits a batch that is refused, nor says for which
-// record it is: so they are written in runs, which get shorter from the refused one on, until they are taken or one record is left.
+// caution is what earlier attempts at the same records have shown. franz-go neither splits a
+// refused batch nor names the bad record. So records are written in runs, which shrink from the
+// refused one on, until they are accepted or one record is left.
 type caution struct {
-	runs  []int    // lengths of the first
-	step  int      // length of the others; 0: all that is left
-	dated []string // topics whose records get the present time: see recordbatch.Builder.HandleResponse
+	runs  []int    // lengths of the first runs
+	step  int      // length of later runs; 0 means all remaining records
+	dated []string // topics whose records get the current time; see recordbatch.Builder.HandleResponse
 }
 
-// write returns when all records are acknowledged, or with the first error. With an error comes the record, when that one is refused for
-// good. The client is closed then, and reads none of them any more.
+// write returns when all records are acknowledged, or with the first error, and the record if it is
+// permanently refused. After an error the client is closed and no longer reads the records.
 func (w *libraryWriter) write(ctx context.Context, records []*kgo.Record) (*kgo.Record, error) {
 	for n := 0; len(records) > 0; n++ {
 		if n == len(w.runs) {
@@ -123,15 +126,15 @@ func (w *libraryWriter) write(ctx context.Context, records []*kgo.Record) (*kgo.
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case refused(err) && len(run) == 1 && w.step > 0: // else it may have been the client's old limit
-			w.cut = time.Time{} // it was this record, and says nothing of batches
+		case refused(err) && len(run) == 1 && w.step > 0: // on the first try, the client's limit may be stale
+			w.cut = time.Time{} // the record was at fault, not the batch size
 			return run[0], err
 		case refused(err):
 			if tooLarge(err) && len(run) > 1 {
 				w.runBytes, w.cut = payloadBytes(run...)/runPieces, time.Now()
 			}
 			w.runs, w.step = w.runs[:n], (len(run)+runPieces-1)/runPieces
-			return nil, fmt.Errorf("%w: %v", errRunRefused, err) // not wrapped: no caller may take it for the last word
+			return nil, fmt.Errorf("%w: %v", errRunRefused, err) // not wrapped, so that it never counts as permanent
 		case errors.Is(err, kerr.InvalidTimestamp):
 			if !slices.Contains(w.dated, topic) {
 				w.dated = append(w.dated, topic)
@@ -143,7 +146,7 @@ func (w *libraryWriter) write(ctx context.Context, records []*kgo.Record) (*kgo.
 	return nil, nil
 }
 
-// nextRun is how many of the records are written together: one at least.
+// nextRun returns how many records to write together, at least 1.
 func (w *libraryWriter) nextRun(records []*kgo.Record) int {
 	most := min(cmp.Or(w.step, len(records)), len(records))
 	if time.Since(w.cut) > cutTime {
@@ -170,9 +173,9 @@ func payloadBytes(records ...*kgo.Record) int {
 	return size
 }
 
-// flush is one run, and nil when every record of it is acknowledged; else the first failure, and the topic if it is a record's. The library is
-// told to send when it has put all of them into batches: with a batch that fails it gives up those that it has behind it, but a record that
-// comes later would overtake them.
+// flush writes one run, and returns the first failure, with its record's topic if any. It flushes
+// only after franz-go has batched every record. A failed batch fails the batches queued after it,
+// but a record that was added later would overtake them.
 func (w *libraryWriter) flush(ctx context.Context, run []*kgo.Record) (string, error) {
 	type failure struct {
 		topic string
@@ -212,7 +215,7 @@ func (w *libraryWriter) flush(ctx context.Context, run []*kgo.Record) (string, e
 	return "", nil
 }
 
-// attend stays beside flush until that has returned, since the library tries again for ever, and tells neither that nor why.
+// attend logs a stalled flush and handles cancellation, because franz-go retries forever silently.
 func (w *libraryWriter) attend(ctx context.Context, run []*kgo.Record, answered []atomic.Bool, returned <-chan struct{}) {
 	stuck := time.After(stuckTime)
 	for {
@@ -228,7 +231,7 @@ func (w *libraryWriter) attend(ctx context.Context, run []*kgo.Record, answered 
 				}
 			}
 		case <-ctx.Done():
-			w.cl.Close() // nothing else ends the wait for a batch that may be in the log
+			w.cl.Close() // the only way to stop waiting for a batch that may be in the log
 			return
 		case <-returned:
 			return
@@ -236,10 +239,10 @@ func (w *libraryWriter) attend(ctx context.Context, run []*kgo.Record, answered 
 	}
 }
 
-// batching is the key, in the context of a record, of what is called when the record is in a batch.
+// batching is the key, in a record's context, of the callback for when the record is batched.
 type batching struct{}
 
-// OnProduceRecordPartitioned is the client's hook for that.
+// OnProduceRecordPartitioned is the client hook that calls it.
 func (batching) OnProduceRecordPartitioned(k *kgo.Record, _ int32) {
 	k.Context.Value(batching{}).(func())()
 }

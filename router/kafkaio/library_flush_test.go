@@ -23,7 +23,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
-// A producer that is still busy with the last run sends before it is told to, as this one always does.
+// A producer that is busy with the last run may send before Flush. This one always does.
 func TestARecordThatLeavesEarlyDoesNotSpeakForItsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "there"))
@@ -39,7 +39,7 @@ func TestARecordThatLeavesEarlyDoesNotSpeakForItsRun(t *testing.T) {
 	})
 }
 
-// libraryLane is recovered, and writes by the client library.
+// libraryLane returns a recovered lane that uses franz-go's producer.
 func libraryLane(t *testing.T, dial kconn.Dial, log *slog.Logger) *Lane {
 	l := virtualLane(t, dial, log)
 	l.e.cfg.Library = true
@@ -83,7 +83,7 @@ func TestARunThatWaitsSaysSo(t *testing.T) {
 	})
 }
 
-// The topic takes less than it is known to, as one does whose settings may not be read.
+// The topic's limit is lower than assumed, as when DescribeConfigs is denied.
 func TestRunsStayShortForAWhileAfterOneWasTooLarge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))

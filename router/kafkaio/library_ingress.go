@@ -21,28 +21,30 @@ import (
 )
 
 const (
-	// libraryFetchWait is Kafka's default, and far below FetchWait: the library cuts no fetch short for a partition that is read again after an error.
+	// libraryFetchWait is Kafka's default. It is far below FetchWait, because franz-go does not
+	// interrupt a fetch to retry a partition after an error.
 	libraryFetchWait = 500 * time.Millisecond
-	// libraryFetchBytes bounds one fetch, and libraryFetches those that are under way or not polled yet: the library decompresses a fetch whole, as
-	// soon as it comes. A task that reads from more brokers than that has them take turns, and an idle one keeps its turn for libraryFetchWait.
+	// libraryFetchBytes limits one fetch, and libraryFetches those in flight or unpolled, because
+	// franz-go decompresses a whole fetch on arrival. With more brokers than that, they take turns,
+	// and an idle one holds its turn for libraryFetchWait.
 	libraryFetchBytes, libraryFetches = topiclog.FetchPartitionBytes, 8
 )
 
-// libraryConsumer reads the sources of an ingress with the client library's consumer, in place of fetchers and the reader. It alone moves
-// them on.
+// libraryConsumer reads an ingress's partitions with franz-go's consumer, instead of the fetchers
+// and the reader. Only it advances the sources.
 type libraryConsumer struct {
 	in      *Ingress
-	handoff chan []stretch // capacity 1: a task that does not poll stops the fetching behind it
-	work    []stretch      // owned by the task: what poll has taken
+	handoff chan []stretch // capacity 1, so a task that stops polling stops the fetching
+	work    []stretch      // owned by the task: taken from handoff, not yet returned
 
-	sources map[partitionKey]*source // that the library was told of; guarded by Ingress.mu
+	sources map[partitionKey]*source // assigned to franz-go; guarded by Ingress.mu
 }
 
-// stretch is a run of records of one source, with the ends of transactions among them.
+// stretch is a run of one partition's records, including control records.
 type stretch struct {
 	src       *source
 	records   []*kgo.Record
-	end       mark // behind the last of them, or the source's limit
+	end       mark // after the last record, or the source's limit
 	highWater int64
 }
 
@@ -50,7 +52,7 @@ func newLibraryConsumer(in *Ingress) *libraryConsumer {
 	return &libraryConsumer{in: in, handoff: make(chan []stretch, 1), sources: map[partitionKey]*source{}}
 }
 
-// libraryClient makes one that consumes nothing yet.
+// libraryClient returns a consumer with no partitions assigned.
 func (i *Ingress) libraryClient() (*kgo.Client, error) {
 	opts, err := kconn.Options(i.cfg.Ingress.Cluster, i.cfg.Secrets, "weir-ingress", i.watch, i.cfg.Dial)
 	if err != nil {
@@ -58,12 +60,12 @@ func (i *Ingress) libraryClient() (*kgo.Client, error) {
 	}
 	return kgo.NewClient(slices.Concat(opts, libraryOptions(), recordbatch.ConsumerLimits(), []kgo.Opt{
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.KeepControlRecords(), // so that a position moves past them, and is not left behind when they expire
+		kgo.KeepControlRecords(), // so that positions pass them, and stay in range when they expire
 		kgo.FetchMaxWait(libraryFetchWait), kgo.FetchMaxBytes(libraryFetchBytes), kgo.MaxConcurrentFetches(libraryFetches),
 	})...)
 }
 
-// add has a source read, unless it is already. It is called with Ingress.mu held.
+// add starts consuming a source, unless it already does. The caller holds Ingress.mu.
 func (c *libraryConsumer) add(src *source) {
 	if key := src.key(); c.sources[key] == nil && src.at.offset < src.limit() {
 		c.sources[key] = src
@@ -83,7 +85,7 @@ func (c *libraryConsumer) purge(topic string) {
 	c.in.cl.PurgeTopicsFromClient(topic)
 }
 
-// run hands what the library has fetched to the task until ctx is done. What does not heal ends it with an error.
+// run passes fetched records to the task until ctx is done or a non-retriable error occurs.
 func (c *libraryConsumer) run(ctx context.Context) error {
 	for {
 		stretches, err := c.next(ctx)
@@ -93,7 +95,7 @@ func (c *libraryConsumer) run(ctx context.Context) error {
 		case err != nil:
 			return err
 		case len(stretches) == 0:
-			_ = kconn.Pause(ctx, sourceRetry) // next meets the end of ctx too
+			_ = kconn.Pause(ctx, sourceRetry) // next notices if ctx has ended
 			continue
 		}
 		select {
@@ -105,7 +107,7 @@ func (c *libraryConsumer) run(ctx context.Context) error {
 	}
 }
 
-// next waits for what comes next, which may be nothing but errors that heal.
+// next waits for a fetch. The result is empty if that had only retriable errors.
 func (c *libraryConsumer) next(ctx context.Context) ([]stretch, error) {
 	polled, cancel := ctx, context.CancelFunc(func() {})
 	if c.in.cfg.Ingress.Bounded != nil {
@@ -119,7 +121,7 @@ func (c *libraryConsumer) next(ctx context.Context) ([]stretch, error) {
 				c.in.mu.Lock()
 				src := c.sources[partitionKey{t.Topic, p.Partition}]
 				c.in.mu.Unlock()
-				if src == nil || src.at.offset >= src.limit() { // the library tells of the end of polled under no topic
+				if src == nil || src.at.offset >= src.limit() { // franz-go reports a poll timeout without a topic
 					continue
 				}
 				if err := c.judge(ctx, src, t.TopicID, &p); err != nil {
@@ -137,7 +139,7 @@ func (c *libraryConsumer) next(ctx context.Context) ([]stretch, error) {
 	return stretches, nil
 }
 
-// judge decides whether what a fetch says of a source ends the attempt (it comes back, named) or not (nil).
+// judge returns an error if a partition's fetch result must end the attempt.
 func (c *libraryConsumer) judge(ctx context.Context, src *source, id [16]byte, p *kgo.FetchPartition) error {
 	var (
 		lost    *kgo.ErrDataLoss
@@ -157,18 +159,18 @@ func (c *libraryConsumer) judge(ctx context.Context, src *source, id [16]byte, p
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return c.in.truncated(ctx, src, err)
 	case len(p.Records) > 0 && (p.LogStartOffset > src.at.offset || p.Records[0].Offset < src.at.offset):
-		// The library moves an offset into the log, without a word, when it is told of it before it knows the partition.
+		// franz-go silently clamps an offset that is assigned before it knows the partition.
 		return c.in.truncated(ctx, src, fmt.Errorf("the fetch started at offset %d", p.Records[0].Offset))
 	case err == nil:
 		return nil
 	case kerr.IsRetriable(err), errors.Is(err, kerr.InconsistentTopicID), kgo.IsRetryableBrokerErr(err), errors.As(err, &ended), errors.As(err, &network):
-		token(c.in.look) // discovery compares topic ids, and knows a broker that has just started from a topic that is gone
+		token(c.in.look) // discovery compares topic IDs, and tells a starting broker from a deleted topic
 		return nil
 	}
 	return fmt.Errorf("fetch %s[%d] at offset %d: %w", src.start.Topic, src.start.ID, src.at.offset, kconn.AuthError(p.Err))
 }
 
-// take moves a source past the records of a fetch, as far as its limit.
+// take advances a source past the fetched records, up to its limit.
 func (c *libraryConsumer) take(src *source, p *kgo.FetchPartition) stretch {
 	last := p.Records[len(p.Records)-1]
 	s := stretch{src: src, end: mark{last.Offset + 1, last.LeaderEpoch}, highWater: p.HighWatermark}
@@ -188,12 +190,12 @@ func (c *libraryConsumer) move(src *source, to mark) {
 	c.in.mu.Lock()
 	src.at = to
 	c.in.mu.Unlock()
-	if to.offset >= src.limit() { // what comes there would hide that nothing comes from the others
+	if to.offset >= src.limit() { // its new records would hide that the others are quiet
 		c.in.cl.PauseFetchPartitions(map[string][]int32{src.start.Topic: {src.start.ID}})
 	}
 }
 
-// emptied moves sources to their limit that have no record left up to there, of which the library never tells.
+// emptied advances sources to their limit if no record remains before it, which franz-go hides.
 func (c *libraryConsumer) emptied(ctx context.Context) ([]stretch, error) {
 	var open []*source
 	c.in.mu.Lock()

@@ -14,11 +14,11 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
-// errRenewed reports a transaction during which the library took a new epoch without a word: that aborts what was written before.
+// errRenewed reports that franz-go silently bumped the epoch, which aborts the earlier writes.
 var errRenewed = errors.New("the producer was reinitialised during a transaction")
 
-// handOver gives the first hand to a new producer of the client library, if that is what the lane writes with. The caller reads the marker
-// before anything is written.
+// handOver gives the first hand to a new franz-go producer, if Library is set. The caller must read
+// the marker before writing.
 func (l *Lane) handOver(ctx context.Context) error {
 	if !l.e.cfg.Library {
 		return nil
@@ -37,9 +37,9 @@ func (l *Lane) handOver(ctx context.Context) error {
 	return nil
 }
 
-// seize has a new producer take the first hand, which it does from whoever has it. The other hand tells whether the lane is still this one's:
-// before each try, so that one which was taken over in an outage leaves its successor alone, and afterwards, so that one which was taken over
-// during the try publishes nothing.
+// seize lets a new producer take the first hand's ID, which fences any holder. The other hand
+// verifies that the lane is still ours: before each try, so that a lane replaced during an outage
+// does not fence its successor, and afterwards, so that one replaced meanwhile publishes nothing.
 func (l *Lane) seize(ctx context.Context, cl *kgo.Client) error {
 	for n := 1; ; n++ {
 		if err := l.renewOther(ctx); err != nil {
@@ -58,7 +58,7 @@ func (l *Lane) seize(ctx context.Context, cl *kgo.Client) error {
 	}
 }
 
-// renewOther is renew for the hand whose turn it is not, if there is one.
+// renewOther is renew for the hand that is not current, if there is one.
 func (l *Lane) renewOther(ctx context.Context) error {
 	if len(l.hands) == 1 {
 		return nil
@@ -68,7 +68,7 @@ func (l *Lane) renewOther(ctx context.Context) error {
 	return l.renew(ctx)
 }
 
-// identity is that of the library's producer, which is initialised if it has to be.
+// identity returns the ID and epoch of a franz-go producer, initialising it if needed.
 func identity(ctx context.Context, cl *kgo.Client) (recordbatch.Producer, error) {
 	for n := 1; ; n++ {
 		id, epoch, err := cl.ProducerID(ctx)
@@ -81,14 +81,15 @@ func identity(ctx context.Context, cl *kgo.Client) (recordbatch.Producer, error)
 	}
 }
 
-// transactByLibrary is transact with the client library's producer, which has the first hand all the time.
+// transactByLibrary is transact with franz-go's producer, which always uses the first hand.
 func (l *Lane) transactByLibrary(ctx context.Context, number uint64, outbox [][]byte) error {
 	if err := l.skipLastEpochs(ctx); err != nil {
 		return err
 	}
 	if l.library.cl == nil {
 		l.began = time.Now()
-		if _, err := l.e.topic(ctx, []byte(l.e.markerTopic())); err != nil { // an egress that has adopted the lane may know no topic yet
+		// An egress that has adopted the lane may have no metadata yet.
+		if _, err := l.e.topic(ctx, []byte(l.e.markerTopic())); err != nil {
 			return fmt.Errorf("topic %s: %w", l.e.markerTopic(), err)
 		}
 		if published, err := l.again(ctx, number, outbox); published || err != nil {
@@ -110,19 +111,20 @@ func (l *Lane) transactByLibrary(ctx context.Context, number uint64, outbox [][]
 	}
 	l.library.close()
 	if culprit != nil || errors.Is(err, errRunRefused) {
-		// The library answers a refusal with a new epoch, which the lane does not know: it would take itself for fenced, in every attempt.
+		// franz-go bumps the epoch after a refusal. Unless the lane takes a new one, it would
+		// appear fenced in every attempt.
 		if err := l.handOver(ctx); err != nil {
 			return err
 		}
-		l.library.close() // no marker is read for it
+		l.library.close() // the marker was not read for this producer
 	}
-	if at := slices.Index(all, culprit); at >= 0 { // a marker is none of the outbox's records
+	if at := slices.Index(all, culprit); at >= 0 { // the marker is not a record of the outbox
 		return &router.Refused{Record: at, Topic: culprit.Topic, Err: err}
 	}
 	return err
 }
 
-// commitByLibrary is one transaction. Its results are those of libraryWriter.write.
+// commitByLibrary runs one transaction. Its results are those of libraryWriter.write.
 func (l *Lane) commitByLibrary(ctx context.Context, records []*kgo.Record) (*kgo.Record, error) {
 	cl := l.library.cl
 	if err := cl.BeginTransaction(); err != nil {
@@ -146,11 +148,12 @@ func (l *Lane) commitByLibrary(ctx context.Context, records []*kgo.Record) (*kgo
 	if err := cl.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return nil, fmt.Errorf("end the transaction: %w", err)
 	}
-	if who, err = identity(ctx, cl); err != nil { // with transaction version 2 it has the next epoch
+	if who, err = identity(ctx, cl); err != nil { // transaction version 2 has bumped the epoch
 		return nil, err
 	}
 	l.become(who)
-	if ctx.Err() != nil || !l.implicit && l.endings.Load() > before+1 { // write may have closed it; see hand.echo
+	// write may have closed the client on cancellation. For a repeated EndTxn, see hand.echo.
+	if ctx.Err() != nil || !l.implicit && l.endings.Load() > before+1 {
 		l.library.close()
 	}
 	return nil, nil

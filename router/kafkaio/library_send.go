@@ -13,20 +13,19 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
-// librarySender is the at-least-once output of an egress by the client library's producer. It works in rounds: all Sends that wait are
-// written, and acknowledged, before the next are looked at. So whatever is written again overtakes nothing that came later.
+// librarySender is the at-least-once output with franz-go's producer. It works in rounds: all
+// queued Sends are acknowledged before the next round starts, so a retry never reorders records.
 type librarySender struct {
 	e      *Egress
-	wake   chan struct{} // capacity 1: Sends wait
+	wake   chan struct{} // capacity 1: Sends are queued
 	writer libraryWriter // owned by run
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	waiting []librarySend
 	stop    context.CancelFunc // ends run
 	closed  bool
 }
 
-// librarySend is one Send.
 type librarySend struct {
 	encoded []byte
 	done    func(error)
@@ -43,7 +42,7 @@ func (s *librarySender) accept(encoded []byte, done func(error)) {
 	token(s.wake)
 }
 
-// close ends every Send that is not over. Should run still go on, it ends those of its round.
+// close fails all queued Sends. If run is still active, it fails those of its current round.
 func (s *librarySender) close() {
 	s.mu.Lock()
 	s.closed = true
@@ -51,7 +50,7 @@ func (s *librarySender) close() {
 	s.unlock()
 }
 
-// unlock releases the lock, and ends what waits when the sender is closed.
+// unlock releases the lock, and fails the queued Sends if the sender is closed.
 func (s *librarySender) unlock() {
 	var over []librarySend
 	if s.closed {
@@ -63,7 +62,7 @@ func (s *librarySender) unlock() {
 	}
 }
 
-// run sends until ctx is done. What is not acknowledged by then waits for close.
+// run sends until ctx is done. Sends that are unacknowledged by then end at close.
 func (s *librarySender) run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -86,7 +85,7 @@ func (s *librarySender) run(ctx context.Context) error {
 	return nil
 }
 
-// round writes Sends together, and if that fails one after the other. It returns those that are left when ctx ends.
+// round writes Sends together or, if that fails, one by one. It returns the rest if ctx ends.
 func (s *librarySender) round(ctx context.Context, sends []librarySend) []librarySend {
 	var encoded [][]byte
 	for _, one := range sends {
@@ -109,7 +108,7 @@ func (s *librarySender) round(ctx context.Context, sends []librarySend) []librar
 	return nil
 }
 
-// insist writes one Send until it is acknowledged, or there is no hope.
+// insist retries one Send until it is acknowledged or fails permanently.
 func (s *librarySender) insist(ctx context.Context, encoded ...[]byte) error {
 	defer s.e.delays.clear(s)
 	var refusal refusalClock

@@ -21,9 +21,9 @@ import (
 	"github.com/weir-run/weir/router/routertest"
 )
 
-// Its name has these tests open ingresses and egresses with Library.
+// The name of this test makes its subtests set Library.
 func TestTheSameHoldsByTheClientLibrary(t *testing.T) {
-	var all sync.WaitGroup // they wait most of the time: more run at once than there are cores
+	var all sync.WaitGroup // they mostly wait, so run more than there are cores
 	defer all.Wait()
 	for name, test := range map[string]func(*testing.T){
 		"Contracts":        TestContractsHoldOnKfake,
@@ -52,7 +52,7 @@ func TestTheSameHoldsByTheClientLibrary(t *testing.T) {
 	}
 }
 
-// Each life of a job that copies a topic has the other implementation, and ends in another phase of an epoch, without a word to anybody.
+// A job that copies a topic crashes in each phase of an epoch, and then switches implementation.
 func TestAJobSwitchesImplementationsAcrossCrashes(t *testing.T) {
 	for version, opts := range map[string][]kfake.Opt{"TransactionVersion1": {older()}, "TransactionVersion2": nil} {
 		t.Run(version, func(t *testing.T) {
@@ -77,7 +77,7 @@ func switchAcrossCrashes(t *testing.T, world *kafka) {
 	lives := 4 * len(phases) // every phase with both implementations, after an odd and an even number of epochs
 	world.Create(t, "original", 1)
 	world.Create(t, "copy", 3)
-	for n := range lives { // positions lie within batches, and behind ends of transactions
+	for n := range lives { // positions fall inside batches and after control records
 		world.Transact(t, "original", true, values(n*13, n*13+13, 1)...)
 		world.Transact(t, "original", false, values(0, 2, 1)...)
 	}
@@ -97,7 +97,7 @@ func switchAcrossCrashes(t *testing.T, world *kafka) {
 	}
 	var got []int
 	for _, r := range world.Read(t, "copy") {
-		n, _ := strconv.Atoi(string(r.Value)) // one that is no number shows below
+		n, _ := strconv.Atoi(string(r.Value)) // a non-number fails the check below
 		got = append(got, n)
 	}
 	slices.Sort(got)
@@ -162,9 +162,9 @@ func recovered(t *testing.T, k *kafka, last uint64) router.Lane {
 	return l
 }
 
-// fencing makes a cluster refuse to initialise a producer as one that was there before the last newcomer, as Apache Kafka does and kfake does not.
+// fencing makes kfake reject InitProducerId with a superseded epoch, as Kafka does.
 func fencing(c *kfake.Cluster) {
-	given, least := map[string]int16{}, map[string]int16{} // epochs; those that commits have used up are not counted
+	given, least := map[string]int16{}, map[string]int16{} // epochs, not counting bumps by commits
 	c.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		ask, ok := req.(*kmsg.InitProducerIDRequest)
@@ -184,7 +184,8 @@ func fencing(c *kfake.Cluster) {
 	})
 }
 
-// A lane that stood still in its recovery, just before the library takes the first hand, is overtaken by one that goes on with the other.
+// A lane stalls in recovery just before franz-go takes the first hand. A successor overtakes it,
+// and continues with the other hand.
 func TestALaneThatIsOvertakenPublishesNothingByTheClientLibrary(t *testing.T) {
 	c, k := fake(t)
 	fencing(c)
@@ -219,7 +220,7 @@ func TestALaneThatIsOvertakenPublishesNothingByTheClientLibrary(t *testing.T) {
 	}
 }
 
-// The library refuses a record for what the metadata says of its topic, and no broker gets to tell the lane that it is fenced.
+// franz-go refuses a record from metadata alone, so no broker tells the lane that it is fenced.
 func TestARefusalGivesNoLaneBackByTheClientLibrary(t *testing.T) {
 	c, k := fake(t)
 	fencing(c)
@@ -233,7 +234,7 @@ func TestARefusalGivesNoLaneBackByTheClientLibrary(t *testing.T) {
 	within(t, "publish", func(ctx context.Context) error { return successor.Publish(ctx, 1, faultBox("out", 0)) })
 }
 
-// More topics refuse a time than an outbox has tries.
+// More topics reject the timestamp than an outbox has tries.
 func TestOnlyTopicsThatRefuseATimeGetAnotherByTheClientLibrary(t *testing.T) {
 	c, k := fake(t, older()) // requests name their topics
 	then := time.Now().Add(-time.Hour).UnixMilli()
@@ -299,8 +300,8 @@ func TestAnAdoptedLaneHasTheCodecOfItsEgressByTheClientLibrary(t *testing.T) {
 	}
 }
 
-// The library takes a new epoch when a log has lost its beginning and the producer with it, and tells nobody that this has aborted what the
-// transaction held by then.
+// franz-go bumps the epoch if log truncation has removed the producer's state, and does not report
+// that this aborts the transaction's earlier records.
 func TestATransactionIsNotCommittedByHalfByTheClientLibrary(t *testing.T) {
 	c, k := fake(t)
 	k.Create(t, "out", 1)
@@ -332,7 +333,7 @@ func TestATransactionIsNotCommittedByHalfByTheClientLibrary(t *testing.T) {
 	}
 }
 
-// With transaction version 1 a copy of a commit that comes late would commit what the same producer has written by then.
+// With transaction version 1, a late duplicate EndTxn would commit the producer's next transaction.
 func TestALateCopyOfACommitIsFencedByTheClientLibrary(t *testing.T) {
 	c, k := fake(t, older())
 	k.Create(t, "out", 1)
@@ -354,7 +355,7 @@ func TestALateCopyOfACommitIsFencedByTheClientLibrary(t *testing.T) {
 	})
 }
 
-// The library is told of a partition while its broker names none, and would begin where the log does.
+// franz-go is assigned a partition that its broker does not list yet, and would reset to the start.
 func TestNoPositionIsMovedIntoTheLogByTheClientLibrary(t *testing.T) {
 	c, k := fake(t)
 	k.Create(t, "in", 1)

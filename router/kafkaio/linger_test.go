@@ -9,7 +9,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
-// flooded has had the answer to a request of so many records to leader 1, at the moment in which that left.
+// flooded returns a script in which leader 1 has instantly acknowledged that many records.
 func flooded(t *testing.T, records int) *script {
 	sc := scripted(t, 1, 2, 1)
 	sc.send("first", slices.Repeat([]string{sc.key(0)}, records)...)

@@ -97,7 +97,7 @@ func (m *markerLog) last(ctx context.Context, unused bool) (number uint64, found
 	}
 	hint := m.hint
 	m.mu.Unlock()
-	if m.searched > 0 { // no manifest vouches for the hint: another process may have had the lane since
+	if m.searched > 0 { // the hint is not from a manifest, and another process may have held the lane
 		hint.From = max(start, min(hint.From, m.searched))
 	}
 	hinted := hint.TopicID != [16]byte{}

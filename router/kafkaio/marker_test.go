@@ -19,7 +19,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// A broker that leads no more and does not know it names the end that the markers had when it was cut off.
+// A deposed leader that has not found out yet reports a stale end of the marker partition.
 func TestALaneIsNotRecoveredByWhatADeposedLeaderSays(t *testing.T) {
 	c, k := fake(t)
 	k.Create(t, "out", 1)
@@ -35,7 +35,7 @@ func TestALaneIsNotRecoveredByWhatADeposedLeaderSays(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		left := 2 // answers of the deposed leader
+		left := 2 // responses from the deposed leader
 		c.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
 			if left--; left < 0 {
 				return nil, nil, false
@@ -86,7 +86,7 @@ func TestALaneIsRecoveredBesideMarkersWithoutLeader(t *testing.T) {
 	}
 }
 
-// Somebody may make the topic with one partition, and give it more later.
+// An operator may create the topic with one partition, and add more later.
 func TestAMarkerIsFoundWhenItsTopicHasGrown(t *testing.T) {
 	_, k := fake(t)
 	k.Create(t, "out", 1)
@@ -96,7 +96,7 @@ func TestAMarkerIsFoundWhenItsTopicHasGrown(t *testing.T) {
 	cookies := make([][]byte, lanes)
 	within(t, "recover", func(ctx context.Context) error {
 		for last, partitions := range []int{1, 3, 16} {
-			var published []router.Pending // though no manifest says so
+			var published []router.Pending // although no manifest records it
 			if partitions > 1 {
 				published = []router.Pending{{Number: uint64(last), Outbox: faultBox("out", uint64(last-1))}}
 				if _, err := k.adm.UpdatePartitions(ctx, partitions, "weir-markers"); err != nil {
@@ -132,9 +132,9 @@ func TestMarkersOutliveABroker(t *testing.T) {
 	unsafe := map[string]*string{"min.insync.replicas": kadm.StringPtr("1"), "unclean.leader.election.enable": kadm.StringPtr("true")}
 	for name, one := range map[string]struct {
 		brokers  int
-		replicas int16              // of a topic that is there already
-		settings map[string]*string // of that
-		inSync   string             // that the topic has in the end
+		replicas int16              // of a pre-existing topic
+		settings map[string]*string // of that topic
+		inSync   string             // the topic's expected final value
 		warnings []string           // by setting
 	}{
 		"MadeByWeir":               {3, 0, nil, "2", nil},
@@ -148,7 +148,8 @@ func TestMarkersOutliveABroker(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, k := fake(t, kfake.NumBrokers(one.brokers))
-			c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeConfigs}, Resource: "weir-markers", Err: kerr.RequestTimedOut}) // it is asked again
+			// The first DescribeConfigs fails, and is retried.
+			c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeConfigs}, Resource: "weir-markers", Err: kerr.RequestTimedOut})
 			var log bytes.Buffer
 			e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Log: slog.New(slog.NewTextHandler(&log, nil))})
 			if err != nil {
@@ -160,7 +161,7 @@ func TestMarkersOutliveABroker(t *testing.T) {
 						return err
 					}
 				}
-				for n := range 15 { // each looks at the topic, and each sixth at its settings
+				for n := range 15 { // each refreshes the topic, and every sixth its settings
 					l, err := e.Lane(strconv.Itoa(n))
 					if err == nil {
 						err = errors.Join(l.Recover(ctx, false, 0, nil, nil), l.Close())

@@ -34,12 +34,13 @@ func (e *Egress) ensureMarkers(ctx context.Context, before bool) error {
 			return nil
 		}
 		if err == nil && e.unsure(name) == nil {
-			if err = e.createMarkers(ctx); before && kconn.IsAuth(err) && looks < unknownTries { // a broker that has just started does not name it yet
+			// A starting broker may not list the topic yet.
+			if err = e.createMarkers(ctx); before && kconn.IsAuth(err) && looks < unknownTries {
 				looks, err = looks+1, nil
 			}
 		}
 		if err == nil {
-			err = kerr.UnknownTopicOrPartition // its metadata spreads within milliseconds
+			err = kerr.UnknownTopicOrPartition // its metadata propagates within milliseconds
 		}
 		if err := kconn.Retry(ctx, n, err); err != nil {
 			return fmt.Errorf("prepare topic %s: %w", name, err)

@@ -36,7 +36,7 @@ func TestATopicIsGoneWhenItWasMissingForSeconds(t *testing.T) {
 			if errors.Is(err, router.ErrTopicGone) {
 				break
 			}
-			time.Sleep(lookInterval) // as partitions that fail ask for it
+			time.Sleep(lookInterval) // the rate at which failing partitions request refreshes
 		}
 		if took := time.Since(began); took != (goneRounds-1)*goneInterval {
 			t.Errorf("it was given up after %v, want %v", took, (goneRounds-1)*goneInterval)
@@ -55,7 +55,8 @@ func TestAnOutageIsNoAnswerThatATopicIsUnknown(t *testing.T) {
 		}
 		go func() {
 			time.Sleep(time.Hour)
-			e.topics.Store(newTopics(map[string]*topic{"out": {Topic: topiclog.Topic{Name: "out"}}})) // as another look would
+			// Simulate a concurrent refresh.
+			e.topics.Store(newTopics(map[string]*topic{"out": {Topic: topiclog.Topic{Name: "out"}}}))
 		}()
 		if got, err := e.topic(t.Context(), []byte("out")); err != nil || got.Name != "out" {
 			t.Errorf("after an hour: %+v, %v", got, err)
@@ -103,7 +104,7 @@ func TestAnOutageDoesNotMakeABrokerThatStartsRefuseRecords(t *testing.T) {
 	})
 }
 
-// published is a lane that has written an outbox to topic out, and can write it again.
+// published returns a lane that has written an outbox to the topic out, and that outbox.
 func published(t *testing.T) (*kfake.Cluster, *Lane, [][]byte) {
 	t.Helper()
 	c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
@@ -146,7 +147,8 @@ func TestALaneThatMayNotSeeATopicAnyMoreSaysSo(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, l, box := published(t)
 				c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: hidden, Err: kerr.TopicAuthorizationFailed, Count: -1})
-				c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: hidden, Err: kerr.NotLeaderForPartition}) // it has moved
+				// The partition has moved.
+				c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: hidden, Err: kerr.NotLeaderForPartition})
 				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 				defer cancel()
 				if err := l.Publish(ctx, 2, box); !errors.Is(err, router.ErrRefused) || !errors.Is(err, kerr.TopicAuthorizationFailed) {
@@ -244,7 +246,7 @@ func TestATopicThatIsMadeSoonAfterTheJobBeganIsReadFromItsStart(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- in.Run(ctx) }()
-		<-in.Ready() // it has looked once
+		<-in.Ready() // after the first discovery round
 		if _, settled := in.Positions(); !settled {
 			t.Error("it has no partition, and has not started")
 		}

@@ -6,11 +6,11 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
-// parcel is a batch of an at-least-once output, with the Sends that its records came from.
+// parcel is a batch of at-least-once output, with the Sends that its records came from.
 type parcel struct {
 	recordbatch.Builder
 	shares []share
-	tried  bool // was in a request: nothing is appended any more, as the broker may hold it
+	tried  bool // it was sent, so the broker may have it and nothing may be appended
 
 	unsure   bool      // an attempt failed in a way that may have written the batch
 	firstTry time.Time // of such attempts; kept only for SendOnce
@@ -22,7 +22,6 @@ type share struct {
 	from int32 // position of its first record in the batch
 }
 
-// parcel takes an empty one.
 func (s *sender) parcel() *parcel {
 	b, ok := s.pool.Get().(*parcel)
 	if !ok {
@@ -32,7 +31,7 @@ func (s *sender) parcel() *parcel {
 	return b
 }
 
-// give returns a parcel that no request needs.
+// give recycles a parcel, unless a connection may still read it.
 func (s *sender) give(b *parcel) {
 	if b.Shared {
 		return
@@ -42,7 +41,7 @@ func (s *sender) give(b *parcel) {
 	s.pool.Put(b)
 }
 
-// share notes whose record was added last.
+// share records which Send the last added record belongs to.
 func (b *parcel) share(out *outgoing) {
 	if n := len(b.shares); n == 0 || b.shares[n-1].out != out {
 		b.shares = append(b.shares, share{out, b.Count - 1})

@@ -5,13 +5,13 @@ import (
 	"hash/fnv"
 )
 
-// keyPartition is the partition of a key as Java clients choose it: murmur2, sign bit cleared, modulo partitions.
+// keyPartition returns a key's partition as the Java client does: positive murmur2 mod partitions.
 func keyPartition(key []byte, partitions int) int32 {
 	return int32((murmur2(key) & 0x7fffffff) % uint32(partitions))
 }
 
-// lanePartition is the partition of an outbox's records without key: one for all of them, so that batches are large,
-// another for the next outbox, so that partitions fill evenly. The same outbox always gets the same one.
+// lanePartition returns the partition for an outbox's keyless records. They share one, for large
+// batches, and it rotates with each outbox, for balance. A retry gets the same one.
 func lanePartition(lane string, number uint64, partitions int) int32 {
 	h := fnv.New32a()
 	h.Write([]byte(lane)) // a hash never fails

@@ -10,31 +10,30 @@ import (
 )
 
 const (
-	// maxNames bounds the header names that are kept, so that one name is one string however often it comes; topics use
-	// a handful.
+	// maxNames limits the interned header names. Topics typically use only a few.
 	maxNames = 256
-	// maxNameBytes is the longest that is kept.
+	// maxNameBytes is the longest name that is interned.
 	maxNameBytes = 128
 )
 
-// reader hands out deliveries record by record, in place. It belongs to the task.
+// reader decodes deliveries in place for Poll. The task owns it.
 type reader struct {
-	work     *delivery // nil: there is none
-	spent    *[]byte   // the answer that the last Poll has handed out the last of
-	part     int       // of work, the one at hand
-	batch    int       // of the part, the one at hand
-	open     bool      // walk is in that batch
-	broken   bool      // a batch could not be read: nothing is handed out any more
+	work     *delivery // the current delivery, or nil
+	spent    *[]byte   // the response buffer that the last Poll finished
+	part     int       // index in work.parts
+	batch    int       // index in that part's batches
+	open     bool      // walk has started that batch
+	broken   bool      // a batch was unreadable, so Poll returns nothing more
 	parked   []portion // fetched before their partitions were paused; one per partition
 	walk     recordbatch.Iterator
-	maxBytes int // of a record; 0 takes any
+	maxBytes int // of a record; 0 is unlimited
 	codec    kgo.Decompressor
 	plain    *recordbatch.Arena
 	names    map[string]string
-	fetch    router.Fetch // reused, as the fields below
+	fetch    router.Fetch // reused, like the fields below
 	records  []router.Record
 	headers  []router.Header
-	seen     int // the most records that there were since forget
+	seen     int // the most records in one Poll since forget
 }
 
 // Poll implements router.Ingress.
@@ -54,7 +53,7 @@ func (i *Ingress) Poll(limit int) *router.Fetch {
 	if err != nil {
 		r.broken = true
 		err = fmt.Errorf("read %s[%d]: %w", part.src.start.Topic, part.src.start.ID, err)
-		i.failed <- err // the only one; Run ends with it
+		i.failed <- err // sent at most once; Run returns it
 		return nil
 	}
 	r.seen = max(r.seen, len(r.records))
@@ -95,7 +94,7 @@ func (i *Ingress) endPart() {
 	}
 }
 
-// take takes the next delivery into work, and lets its fetcher go on.
+// take moves the next delivery to work, and lets its fetcher continue.
 func (i *Ingress) take() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -109,7 +108,7 @@ func (i *Ingress) take() bool {
 	return true
 }
 
-// giveBack lets the fetcher use the delivery again. The bytes of its records stay as they are until the next Poll.
+// giveBack returns the delivery to its fetcher. Its record bytes stay valid until the next Poll.
 func (i *Ingress) giveBack() {
 	d := i.reader.work
 	i.reader.spent = d.room
@@ -122,8 +121,8 @@ func (i *Ingress) giveBack() {
 	i.reader.work = nil
 }
 
-// read reads up to limit records of a part, and returns where the next begins. It ends earlier where the next batch would
-// need the room of one whose records have been handed out.
+// read reads up to limit records of a part, and returns the next position. It stops early if
+// decompressing the next batch would need the arena space that the returned records use.
 func (r *reader) read(part *portion, limit int) (end mark, err error) {
 	r.records, r.headers = r.records[:0], r.headers[:0]
 	if !r.open {
@@ -156,7 +155,7 @@ func (r *reader) read(part *portion, limit int) (end mark, err error) {
 	return end, nil
 }
 
-// begin goes to the records of b.
+// begin decompresses b and starts iterating over it.
 func (r *reader) begin(b *held) (err error) {
 	records := b.Records
 	if b.Codec() != kgo.CodecNone {
@@ -169,7 +168,7 @@ func (r *reader) begin(b *held) (err error) {
 	return nil
 }
 
-// fill reads records of b until there are limit, or none is left. It returns where the next begins.
+// fill reads from b until it ends or there are limit records, and returns the next position.
 func (r *reader) fill(b *held, limit int) (mark, error) {
 	for r.walk.Left > 0 && len(r.records) < limit {
 		n := len(r.records)
@@ -178,7 +177,7 @@ func (r *reader) fill(b *held, limit int) (mark, error) {
 		}
 		r.records = r.records[:n+1]
 		record := &r.records[n]
-		record.Headers = nil // the rest is written below
+		record.Headers = nil // the other fields are set below
 		headers, err := r.walk.Next(record)
 		if err != nil {
 			return mark{}, err
@@ -228,7 +227,7 @@ func (r *reader) head(record *router.Record, b []byte) (size int, err error) {
 	return size, nil
 }
 
-// name is b as a string, the same one each time.
+// name returns b as an interned string.
 func (r *reader) name(b []byte) string {
 	if s, ok := r.names[string(b)]; ok {
 		return s
@@ -240,12 +239,12 @@ func (r *reader) name(b []byte) string {
 	return s
 }
 
-// forget lets go of what was handed out, so that an idle ingress keeps no fetch in memory.
+// forget drops references to returned records, so that an idle ingress retains no fetch.
 func (r *reader) forget() {
 	if r.seen == 0 && r.walk.All == nil {
 		return
 	}
-	clear(r.records[:min(r.seen+1, cap(r.records))]) // one more may have been read and left out
+	clear(r.records[:min(r.seen+1, cap(r.records))]) // one more may have been read and skipped
 	clear(r.headers[:cap(r.headers)])
 	r.records, r.headers, r.fetch, r.walk, r.seen = r.records[:0], r.headers[:0], router.Fetch{}, recordbatch.Iterator{}, 0
 	r.plain.Release()

@@ -87,7 +87,7 @@ func single(t testing.TB) (*Ingress, *source) {
 	return in, &source{start: router.Position{Partition: router.Partition{Ingress: "in", Topic: "t"}}, at: mark{0, -1}}
 }
 
-// offer puts an answer where Poll finds it.
+// offer queues a fetch response for Poll.
 func offer(in *Ingress, src *source, p *kmsg.FetchResponseTopicPartition) error {
 	f := &fetcher{in: in, taken: make(chan struct{}, 1)}
 	d := f.blank()
@@ -99,7 +99,7 @@ func offer(in *Ingress, src *source, p *kmsg.FetchResponseTopicPartition) error 
 	return nil
 }
 
-// polled is what Poll gives of an answer, limit records at a time, and the error with which Run would end.
+// polled reads a response through Poll, limit records at a time. err is what Run would return.
 func polled(in *Ingress, src *source, p *kmsg.FetchResponseTopicPartition, limit int) (got []router.Record, next router.Position, err error) {
 	next = src.start
 	next.Offset, next.LeaderEpoch = src.at.offset, src.at.epoch
@@ -130,7 +130,7 @@ func polled(in *Ingress, src *source, p *kmsg.FetchResponseTopicPartition, limit
 	return got, next, err
 }
 
-// twin is what the client library makes of the same answer.
+// twin decodes the same response with franz-go.
 func twin(src *source, p *kmsg.FetchResponseTopicPartition, maxBytes int) (want []router.Record, next int64, err error) {
 	f, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: src.at.offset, IsolationLevel: kgo.ReadCommitted(), Topic: "t"}, p, kgo.DefaultDecompressor(), nil)
 	for _, k := range f.Records {
@@ -146,7 +146,7 @@ func twin(src *source, p *kmsg.FetchResponseTopicPartition, maxBytes int) (want 
 	return want, next, f.Err
 }
 
-// same compares records; slices that are empty and those that are absent differ only in keys and values.
+// same compares records. It distinguishes nil from empty only in keys and values.
 func same(got, want []router.Record) error {
 	if len(got) != len(want) {
 		return fmt.Errorf("%d records, want %d", len(got), len(want))
@@ -244,7 +244,7 @@ func TestPositionsCarryTheEpochOfWhatWasRead(t *testing.T) {
 	}
 }
 
-// A partition moves to another broker while an answer of the first is read: what that one brings comes later.
+// A partition moves while the old leader's response is read. The new leader's records come later.
 func TestWhatAFetchBroughtIsTheTasksBeforeAnybodyFetchesOn(t *testing.T) {
 	in, src := single(t)
 	f := &fetcher{in: in, taken: make(chan struct{}, 1), sources: []*source{src}}
@@ -329,7 +329,7 @@ func FuzzFetchedBatches(f *testing.F) {
 		}
 		var got []router.Record
 		var next router.Position
-		for _, at := range []int64{0, from} { // the library also reads the headers of records that are passed over
+		for _, at := range []int64{0, from} { // franz-go also parses the headers of skipped records
 			var err error
 			in.reader.work, in.reader.open, in.reader.broken, in.queue, src.at.offset = nil, false, false, nil, at
 			if got, next, err = polled(in, src, &p, int(limit)+1); err != nil {
@@ -339,7 +339,7 @@ func FuzzFetchedBatches(f *testing.F) {
 		want, end, err := twin(src, &p, 1000)
 		hidden := hiddenIn(&p)
 		if err != nil && hidden {
-			return // it looks into what is hidden
+			return // it also parses hidden batches
 		}
 		for i := range got { // the library counts in ns, which end in the year 2262
 			got[i].Time = time.Unix(0, got[i].Time*1e6).UnixMilli()
@@ -353,7 +353,7 @@ func FuzzFetchedBatches(f *testing.F) {
 	})
 }
 
-// hiddenIn says whether read_committed leaves out some batch of an answer.
+// hiddenIn reports whether read_committed hides any batch of a response.
 func hiddenIn(p *kmsg.FetchResponseTopicPartition) bool {
 	aborted := recordbatch.NewAborts(p.AbortedTransactions)
 	var v recordbatch.View
@@ -369,20 +369,20 @@ func hiddenIn(p *kmsg.FetchResponseTopicPartition) bool {
 	}
 }
 
-// mend gets batches past their checksums.
+// mend recomputes the checksums of batches.
 func mend(b []byte) {
 	for len(b) > recordbatch.HeaderSize {
 		n := int64(int32(binary.BigEndian.Uint32(b[8:]))) + 12
 		if n < recordbatch.HeaderSize || n > int64(len(b)) {
 			return
 		}
-		b[22] &^= 0x80 // which means nothing in Kafka, and to the library that records have no time
+		b[22] &^= 0x80 // unused by Kafka, but franz-go reads it as "no timestamp"
 		binary.BigEndian.PutUint32(b[17:], recordbatch.Checksum(b[21:n]))
 		b = b[n:]
 	}
 }
 
-// BenchmarkPoll is the way from the bytes of an answer to views of records, checksums included.
+// BenchmarkPoll measures decoding a response into records, including checksums.
 func BenchmarkPoll(b *testing.B) {
 	for _, codec := range []string{"", "lz4", "zstd"} {
 		for _, size := range []int{10, 1000} { // records in a batch

@@ -47,7 +47,7 @@ func (e *Egress) bound(ctx context.Context, key partitionKey, list func(context.
 		cancel()
 		o, ok := offsets.Lookup(key.topic, key.id)
 		switch {
-		case ok && o.Err == nil: // err is of other partitions, of which one may have no leader
+		case ok && o.Err == nil: // err may concern another partition, such as a leaderless one
 			return o.Offset, nil
 		case ok:
 			err = o.Err

@@ -42,8 +42,8 @@ func issue(t *testing.T, a *kafkabroker.Authority, dir string) *functions.TLS {
 	return &functions.TLS{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
 }
 
-// listening is the configuration of a broker that wants client certificates; its own and those it trusts are read for
-// each connection.
+// listening returns the TLS configuration of a broker that requires client certificates. It reloads
+// its certificates for each connection.
 func listening(t *testing.T, files *functions.TLS) *tls.Config {
 	t.Helper()
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
@@ -76,7 +76,7 @@ func reach(t *testing.T, cluster functions.Cluster) (reached error) {
 	return reached
 }
 
-// unfit tries a cluster that must not be usable, for a reason.
+// unfit checks that connecting to a cluster fails with the given mismatch.
 func unfit(t *testing.T, cluster functions.Cluster, want kafkaio.Misfit) {
 	t.Helper()
 	err := reach(t, cluster)
@@ -127,7 +127,7 @@ func TestRenewedCertificatesAreUsedByTheNextConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(cluster.Close)
-	// One client that lives through the renewal: consuming makes a connection of its own each time.
+	// This client outlives the renewal. Each Consume opens a new connection.
 	c, err := kafkaio.OpenClient(functions.Cluster{Address: cluster.ListenAddrs()[0], TLS: client}, nil, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -156,7 +156,7 @@ func TestRenewedCertificatesAreUsedByTheNextConnection(t *testing.T) {
 	if err := read(); err != nil {
 		t.Fatalf("after: %v", err)
 	}
-	// Half of a renewal: the key of another certificate.
+	// A partial renewal: the key does not match the certificate.
 	if err := os.WriteFile(client.Key, []byte("half"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -165,8 +165,8 @@ func TestRenewedCertificatesAreUsedByTheNextConnection(t *testing.T) {
 	}
 }
 
-// TestAKilledBrokerIsNoMisfit has connections that end at their first request: they are reset, as the system does for a
-// process that is killed, or end in order at a broker that was reached before.
+// Connections end at their first request: with a reset, as when a process is killed, or with a
+// normal close by a broker that was reached before.
 func TestAKilledBrokerIsNoMisfit(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -14,83 +14,83 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
-// Send implements router.Egress. It does not bound what is in flight: the records are those of the caller's snapshot,
-// and the caller stops its ingress when they are too many. Records leave while Run goes on; Close ends those that are
-// not acknowledged by then.
+// Send implements router.Egress. It does not limit the records in flight: they are in the caller's
+// snapshot, and the caller pauses its ingress if there are too many. Records are sent while Run is
+// active, and Close fails those that are still unacknowledged.
 func (e *Egress) Send(encoded []byte, done func(error)) {
 	e.activity.use()
 	e.sender.accept(encoded, done)
 }
 
-// sender is the at-least-once output of an egress. A record is appended to the batch of its partition when it is sent.
-// Each leader has one request under way at most, with the next batch of every partition that it leads; what comes
-// meanwhile makes the next request, which lingers behind a large one. So a lone record leaves at once, or within sharedLinger, a flood leaves in large batches, and no batch
-// overtakes another of its partition: producer id, epoch and sequence only keep a broker from taking one twice or late.
-// More requests under way would gain little: a broker handles those of a connection one by one.
+// sender is the at-least-once output of an egress. Send appends each record to its partition's
+// batch. Each leader has at most one request in flight, with the next batch of every partition that
+// it leads. Records that arrive meanwhile form the next request, which lingers if the last was
+// large. So a single record leaves within sharedLinger, a high rate yields large batches, and a
+// partition's batches stay in order. The producer ID, epoch and sequence only guard against
+// duplicate or late writes. Pipelining would gain little, since a broker serves a connection's
+// requests serially.
 type sender struct {
 	e    *Egress
-	wake chan struct{} // capacity 1: there may be something for run to do
+	wake chan struct{} // capacity 1: run may have work
 	pool sync.Pool     // *parcel
 	once bool          // it serves SendOnce
 
-	mu        sync.Mutex           // guards what follows, and all that topics and partitions hold
-	who       recordbatch.Producer // of partitions that begin; nobody has to be asked for
+	mu        sync.Mutex           // guards the fields below, and all topics and partitions
+	who       recordbatch.Producer // for partitions that start; NoProducer until one is obtained
 	topics    map[string]*sendTopic
-	ready     []*sendPart         // have a batch and no request under way
-	busy      map[int32]bool      // leaders with a request under way
-	lingers   map[int32]time.Time // until when the next request to a leader gathers
-	stale     bool                // leaders or topics have to be asked for
-	looking   bool                // they are being asked for
-	looks     int                 // in a row that left something unknown
+	ready     []*sendPart         // have a batch, and no request in flight
+	busy      map[int32]bool      // leaders with a request in flight
+	lingers   map[int32]time.Time // by leader, the earliest time for the next request
+	stale     bool                // the metadata needs a refresh
+	looking   bool                // a refresh is running
+	looks     int                 // consecutive refreshes that left something unknown
 	lookAfter time.Time
-	over      []*outgoing // to be told by unlock
+	over      []*outgoing // finished Sends, for unlock to notify
 	closed    bool
 }
 
-// sendTopic is the output to one topic.
 type sendTopic struct {
 	name     string
-	asOf     *topics // what seen was taken from
-	seen     *topic  // nil: unknown
+	asOf     *topics // the metadata that seen comes from
+	seen     *topic  // nil if unknown
 	parts    []*sendPart
-	sticky   int // partition of records without key, until its batch is full or leaves
+	sticky   int // partition for keyless records, until its batch is full or sent
 	maxBytes int // of seen
 	limit    int // of a batch, in bytes
 	parked   []parked
-	missing  int // looks in a row that did not find it though records wait
+	missing  int // consecutive refreshes that missed it while records waited
 }
 
-// parked is a record whose topic is unknown. Its bytes belong to the egress while its Send is not over.
+// parked is a record whose topic is unknown. Its bytes are valid until its Send finishes.
 type parked struct {
 	record []byte
 	index  int32
 	out    *outgoing
 }
 
-// sendPart is the output to one partition.
 type sendPart struct {
 	topic    *sendTopic
 	id       int32
-	who      recordbatch.Producer // nobody before the first batch
+	who      recordbatch.Producer // NoProducer before the first batch
 	sequence int32                // of the next batch
 	queue    []*parcel
-	flying   bool      // queue[0] is under way
+	flying   bool      // queue[0] is in flight
 	queued   bool      // in sender.ready
-	stale    bool      // waits for a look
-	failures int       // in a row
-	unknown  int       // of those, in a row, by a broker that does not know the partition
-	after    time.Time // the next try
+	stale    bool      // waits for a metadata refresh
+	failures int       // consecutive
+	unknown  int       // consecutive failures with an unknown topic or partition
+	after    time.Time // earliest time for the next try
 	refusal  refusalClock
 }
 
-// outgoing is one Send.
+// outgoing tracks one Send.
 type outgoing struct {
 	done func(error)
 	open int // records that are not acknowledged
 	over bool
 	err  error
 
-	dropped int   // records of a SendOnce that were given up
+	dropped int   // records of a SendOnce that were dropped
 	cause   error // of the last of them
 }
 
@@ -98,7 +98,7 @@ func newSender(e *Egress) *sender {
 	return &sender{e: e, wake: make(chan struct{}, 1), who: recordbatch.NoProducer, topics: map[string]*sendTopic{}, busy: map[int32]bool{}, lingers: map[int32]time.Time{}}
 }
 
-// unlock releases the lock and tells every Send that is over.
+// unlock releases the lock, and then calls the callbacks of finished Sends.
 func (s *sender) unlock() {
 	over := s.over
 	s.over = nil
@@ -108,7 +108,7 @@ func (s *sender) unlock() {
 	}
 }
 
-// end notes that a Send is over, once.
+// end finishes a Send, unless it has already finished.
 func (s *sender) end(out *outgoing, err error) {
 	if !out.over {
 		out.over, out.err = true, err
@@ -116,7 +116,7 @@ func (s *sender) end(out *outgoing, err error) {
 	}
 }
 
-// refuse gives up a number of records. That ends a Send, with an error that names the one at index.
+// refuse fails records. That ends a Send, with an error that names the record at index.
 func (s *sender) refuse(out *outgoing, index, records int32, topic string, err error) {
 	if out.over {
 		return
@@ -133,7 +133,7 @@ func (s *sender) refuse(out *outgoing, index, records int32, topic string, err e
 }
 
 func (s *sender) accept(encoded []byte, done func(error)) {
-	s.submit(encoded, &outgoing{done: done, open: 1}) // the one is for what is still to be read of encoded
+	s.submit(encoded, &outgoing{done: done, open: 1}) // the 1 keeps it open until submit has parsed everything
 }
 
 func (s *sender) submit(encoded []byte, out *outgoing) {
@@ -172,7 +172,7 @@ func (s *sender) submit(encoded []byte, out *outgoing) {
 	}
 }
 
-// topic is the output to a topic, with what is known of it.
+// topic returns the output to a topic, with the latest cached metadata.
 func (s *sender) topic(name []byte) *sendTopic {
 	t := s.topics[string(name)]
 	if t == nil {
@@ -186,7 +186,7 @@ func (s *sender) topic(name []byte) *sendTopic {
 	return t
 }
 
-// refresh takes over what was learnt of a topic, and sends what waited for it.
+// refresh applies new metadata to a topic, and batches the records that were parked for it.
 func (s *sender) refresh(t *sendTopic) {
 	all := s.e.topics.Load()
 	if all == t.asOf {
@@ -209,7 +209,7 @@ func (s *sender) refresh(t *sendTopic) {
 	t.parked = nil
 	var r router.EgressRecord
 	for _, w := range waited {
-		if w.out.over { // its bytes are the caller's again
+		if w.out.over { // the caller owns its bytes again
 			continue
 		}
 		if n, err := router.ParseEgress(w.record, &r); err != nil {
@@ -220,7 +220,7 @@ func (s *sender) refresh(t *sendTopic) {
 	}
 }
 
-// append puts a record into the batch of its partition. size is that of its encoding.
+// append adds a record to its partition's batch. size is its encoded size.
 func (s *sender) append(t *sendTopic, r *router.EgressRecord, size int, index int32, out *outgoing) {
 	if size > kconn.MaxRequestBytes && size > t.maxBytes {
 		s.refuse(out, index, 1, t.name, fmt.Errorf("%w: the limit is %d bytes and the record has %d", router.ErrTooLarge, t.maxBytes, size))
@@ -233,21 +233,20 @@ func (s *sender) append(t *sendTopic, r *router.EgressRecord, size int, index in
 		b.Add(r, index, t.limit)
 		p.queue = append(p.queue, b)
 		if len(p.queue) > 1 && !p.flying {
-			token(s.wake) // nothing lingers behind a full batch
+			token(s.wake) // a full batch does not linger
 		}
 	}
 	b.share(out)
 	s.enqueue(p)
 }
 
-// part is the partition of a record.
 func (t *sendTopic) part(r *router.EgressRecord, size int) *sendPart {
 	leaders := t.seen.Leaders
 	if r.Key != nil {
 		return t.parts[keyPartition(r.Key, len(leaders))]
 	}
 	if b := t.parts[t.sticky].open(); b == nil || b.Size()+size > t.limit {
-		for range leaders { // prefers one that can be sent to
+		for range leaders { // prefer a partition with a leader
 			t.sticky = (t.sticky + 1) % len(leaders)
 			if leaders[t.sticky] >= 0 {
 				break
@@ -257,7 +256,7 @@ func (t *sendTopic) part(r *router.EgressRecord, size int) *sendPart {
 	return t.parts[t.sticky]
 }
 
-// open is the batch that records are appended to, or nil.
+// open returns the batch that still accepts records, or nil.
 func (p *sendPart) open() *parcel {
 	if n := len(p.queue); n > 0 && !p.queue[n-1].tried {
 		return p.queue[n-1]
@@ -265,7 +264,7 @@ func (p *sendPart) open() *parcel {
 	return nil
 }
 
-// leader is the partition's, or -1.
+// leader returns the partition's leader, or -1.
 func (p *sendPart) leader() int32 {
 	if t := p.topic.seen; t != nil && int(p.id) < len(t.Leaders) {
 		return t.Leaders[p.id]
@@ -273,7 +272,7 @@ func (p *sendPart) leader() int32 {
 	return -1
 }
 
-// absent says that no look found the partition.
+// absent reports whether the partition is missing from the metadata.
 func (p *sendPart) absent() bool {
 	return p.topic.seen == nil || int(p.id) >= len(p.topic.seen.Leaders)
 }
@@ -285,7 +284,7 @@ func (s *sender) enqueue(p *sendPart) {
 	}
 }
 
-// drop fails every record that waits for a partition, the batch under way included.
+// drop fails all records queued for a partition, including those in flight.
 func (s *sender) drop(p *sendPart, err error) {
 	for _, b := range p.queue {
 		b.eachShare(func(out *outgoing, from, to int32) { s.refuse(out, b.Index[from], to-from, p.topic.name, err) })
@@ -294,7 +293,7 @@ func (s *sender) drop(p *sendPart, err error) {
 	s.forsake(p)
 }
 
-// close ends every Send that is not over.
+// close fails all unfinished Sends.
 func (s *sender) close() {
 	s.mu.Lock()
 	defer s.unlock()
@@ -307,7 +306,7 @@ func (s *sender) close() {
 	}
 }
 
-// refused says whether the broker will never take the record, however often it is asked.
+// refused reports whether err is a permanent rejection of a record.
 func refused(err error) bool {
 	for _, e := range []error{
 		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.TopicAuthorizationFailed,

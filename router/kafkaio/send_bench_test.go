@@ -12,8 +12,8 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// BenchmarkSend sends chunks of a thousand records to four partitions of a broker that takes everything unread, as much at a
-// time as a task has open: what is left is the client's side and the connection.
+// BenchmarkSend measures the client and the connection. It sends chunks of 1,000 records to 4
+// partitions, with as many in flight as a task has, and the broker does not parse them.
 func BenchmarkSend(b *testing.B) {
 	const records, open = 1000, 16
 	c, k := fake(b)
@@ -64,7 +64,7 @@ func BenchmarkSend(b *testing.B) {
 	}
 }
 
-// acceptUnread makes the broker acknowledge every batch without a look at it.
+// acceptUnread makes the broker acknowledge every batch without parsing it.
 func acceptUnread(c *kfake.Cluster) {
 	c.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()

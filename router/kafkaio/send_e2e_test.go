@@ -10,11 +10,11 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// openSends is how many Sends may wait for their acknowledgement, as a task's limit on what is in flight does.
+// openSends limits unacknowledged Sends, as a task does.
 const openSends = 500
 
-// TestSendsSurviveBrokerKills sends by both implementations without a break while the broker is killed and comes back with its data, and once
-// hangs: nothing is lost, and no key's records change their order.
+// Both implementations send continuously while the broker is killed and restarted, and once frozen.
+// No record may be lost, and each key's records must stay in order.
 func TestSendsSurviveBrokerKills(t *testing.T) {
 	for _, g := range generations {
 		t.Run(g.version, func(t *testing.T) {
@@ -56,8 +56,8 @@ type flow struct {
 	sent    chan int
 }
 
-// sendUntil sends ten records at a time until stop is closed, waits until all are acknowledged, and returns their number.
-// told counts the Sends that are over.
+// sendUntil sends 10 records at a time until stop is closed, waits for all acknowledgements, and
+// returns the number of records. told counts the finished Sends.
 func sendUntil(ctx context.Context, t *testing.T, e *kafkaio.Egress, topic string, stop chan struct{}, told *atomic.Int64) int {
 	done := make(chan error, openSends)
 	open, n := 0, 0

@@ -79,8 +79,8 @@ func acknowledged(t *testing.T, done chan error, sends int) {
 	})
 }
 
-// arrived wants all numbers below want, each key's in order by their first and by their last copies, and returns how many
-// copies there are too many.
+// arrived expects all numbers below want, with each key's first and last copies in order. It
+// returns the number of duplicates.
 func arrived(t *testing.T, got []routertest.Record, want int) int {
 	t.Helper()
 	copies := make([]int, want)
@@ -118,7 +118,7 @@ func arrived(t *testing.T, got []routertest.Record, want int) int {
 	return extra
 }
 
-// sendFaults are the faults that Sends survive without anybody noticing.
+// sendFaults returns the faults that Sends survive transparently.
 func sendFaults() []fault {
 	var all []fault
 	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.InitProducerID, kmsg.Metadata} {
@@ -149,7 +149,7 @@ func TestSendsArriveOnceInOrderWhateverHealsInBetween(t *testing.T) {
 	}
 }
 
-// sendThrough has the fault at the very beginning, or in the midst of Sends if it is one of producing.
+// sendThrough injects the fault at the start or, for a produce fault, between Sends.
 func sendThrough(t *testing.T, c *kfake.Cluster, cut *cutter, k *kafka, f fault) {
 	topic := strings.ReplaceAll(t.Name(), "/", ".")
 	k.Create(t, topic, 3)
@@ -181,7 +181,7 @@ func sendThrough(t *testing.T, c *kfake.Cluster, cut *cutter, k *kafka, f fault)
 	if h != nil && h.Hits() == 0 || armed > 0 && armed != int32(kmsg.Metadata)+1 {
 		t.Error("nothing went wrong")
 	}
-	if extra := arrived(t, k.Read(t, topic), sends*each); extra > 0 && !k.library { // that one writes a whole Send again
+	if extra := arrived(t, k.Read(t, topic), sends*each); extra > 0 && !k.library { // Library retries a whole Send
 		t.Errorf("%d records came twice", extra)
 	}
 }
@@ -247,7 +247,7 @@ func TestSendsWaitForATopicThatIsNotThereYet(t *testing.T) {
 	e.Send(both, func(err error) { done <- err })
 	e.Send(numbered("late", 5, 10), func(err error) { done <- err })
 	e.Send(numbered("there", 5, 10), func(err error) { done <- err })
-	acknowledged(t, done, 1) // what goes elsewhere does not wait
+	acknowledged(t, done, 1) // other topics are not blocked
 	k.Create(t, "late", 2)
 	acknowledged(t, done, 2)
 	arrived(t, k.Read(t, "late"), 10)
@@ -280,7 +280,7 @@ func TestBatchesAreSplitWhenATopicTakesLess(t *testing.T) {
 		t.Errorf("send of a record that is too large: %v, want %v", err, router.ErrRefused)
 	}
 	e.Send(numbered("less", 2010, 2020), func(err error) { done <- err })
-	acknowledged(t, done, 1) // a refusal is that record's affair
+	acknowledged(t, done, 1) // a refusal affects only its own Send
 }
 
 func TestSendNamesTheRecordThatIsRefused(t *testing.T) {

@@ -26,7 +26,7 @@ type script struct {
 	t    *testing.T
 	s    *sender
 	now  time.Time
-	told []string // of Sends that are over, in order
+	told []string // results of finished Sends, in order
 }
 
 // scripted has the topic "out" with these leaders.
@@ -38,7 +38,7 @@ func scripted(t *testing.T, leaders ...int32) *script {
 	return sc
 }
 
-// learn is a look that found these leaders; none is a topic that is not found.
+// learn simulates a refresh that finds these leaders. Without any, the topic is missing.
 func (sc *script) learn(leaders ...int32) {
 	topics := map[string]*topic{}
 	if len(leaders) > 0 {
@@ -47,7 +47,7 @@ func (sc *script) learn(leaders ...int32) {
 	sc.s.e.topics.Store(newTopics(topics))
 }
 
-// send sends one record for each key; an empty one is none.
+// send sends one record for each key. An empty key means none.
 func (sc *script) send(name string, keys ...string) {
 	var b []byte
 	for _, key := range keys {
@@ -75,12 +75,12 @@ func (sc *script) key(partition int32) string {
 	}
 }
 
-// flights are those that leave, long after what came before.
+// flights advances the clock by an hour, and returns the requests that are sent.
 func (sc *script) flights() []*flight {
 	sc.now = sc.now.Add(time.Hour)
 	for _, t := range sc.s.topics {
 		for _, p := range t.parts {
-			p.stale = false // a look has passed
+			p.stale = false // as after a refresh
 		}
 	}
 	flights := sc.s.plan(sc.now).flights
@@ -240,7 +240,7 @@ func TestRecordsAreGivenUpWhenThereIsNoHope(t *testing.T) {
 	for _, one := range []struct {
 		err     *kerr.Error
 		tries   int
-		refused error // that it wraps; nil: none
+		refused error // the expected cause, or nil
 	}{
 		{kerr.UnknownTopicOrPartition, unknownTries, router.ErrUnknownTopic},
 		{kerr.UnknownTopicID, unknownTries, router.ErrUnknownTopic},
@@ -266,7 +266,7 @@ func TestRecordsAreGivenUpWhenThereIsNoHope(t *testing.T) {
 				t.Errorf("told %v", told)
 			}
 			sc.send("next", "k")
-			// An earlier try may be in the log, and a batch with its sequence would be taken for it.
+			// An earlier try may be in the log, so the next batch must not reuse its sequence.
 			sc.wantFlights(sc.flights(), fmt.Sprintf("1:0=1@%d/0", min(one.tries-1, 1)))
 		})
 	}
@@ -281,7 +281,7 @@ func TestRecordsOfATopicThatIsGoneAreGivenUp(t *testing.T) {
 		sc.wantTold()
 		sc.s.mu.Lock()
 		sc.s.refresh(sc.s.topics["out"])
-		sc.s.lost(false) // a look without an answer says nothing
+		sc.s.lost(false) // a failed refresh does not count
 		sc.s.lost(true)
 		sc.s.unlock()
 	}
@@ -310,7 +310,7 @@ func TestRecordsOfAPartitionWithoutLeaderWait(t *testing.T) {
 	sc := scripted(t, 1, 1)
 	sc.send("stays", sc.key(0))
 	sc.send("goes", sc.key(1))
-	sc.learn(-1) // made again, with one partition
+	sc.learn(-1) // re-created with one partition
 	for range 2 * unknownTries {
 		sc.s.mu.Lock()
 		sc.s.refresh(sc.s.topics["out"])

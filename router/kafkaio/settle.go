@@ -14,14 +14,13 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
-// stuckTries is the failure in a row after which it is said that records wait for a partition: some four seconds in,
-// when a restart or an election of a leader should be over.
+// stuckTries is the consecutive failure at which a stalled partition is logged. That is after about
+// 4 s, when a restart or leader election should have finished.
 const stuckTries = 14
 
-// errSilent reports a batch that an answer does not mention.
 var errSilent = errors.New("the produce response omits the partition")
 
-// settle takes the answer to a flight: what is acknowledged leaves its queue, the rest stays at the head of it.
+// settle handles a flight's response. Acknowledged batches leave their queues; others stay first.
 func (s *sender) settle(f *flight, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse, err error) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -60,7 +59,7 @@ func (s *sender) settle(f *flight, req *kmsg.ProduceRequest, resp *kmsg.ProduceR
 	}
 }
 
-// find is the batch of a partition that is under way, or -1. Answers come in the order of the request, mostly.
+// find returns the index of a partition's batch in flight, or -1. Responses are usually in order.
 func (f *flight) find(at int, topic string, id int32) int {
 	for n := range f.cargo {
 		i := (at + n) % len(f.cargo)
@@ -71,7 +70,7 @@ func (f *flight) find(at int, topic string, id int32) int {
 	return -1
 }
 
-// judge handles the answer to one batch.
+// judge handles the response for one batch.
 func (s *sender) judge(c *cargo, rp *kmsg.ProduceResponseTopicPartition) {
 	p, err := c.part, c.b.HandleResponse(rp.ErrorCode)
 	p.flying = false
@@ -108,7 +107,7 @@ func (s *sender) judge(c *cargo, rp *kmsg.ProduceResponseTopicPartition) {
 		s.reject(c, rp, kconn.AuthError(err))
 	case kconn.Retriable(err) || p.failures < transactTries:
 		if s.e.cfg.Embedded && errors.Is(err, kerr.UnknownServerError) {
-			s.renounce(p) // it could not write the batch, as on a full disk, and would take the next try for a copy of it
+			s.renounce(p) // the write failed, as on a full disk, but a retry would count as a duplicate
 		}
 		s.delay(p, err)
 	default:
@@ -116,7 +115,7 @@ func (s *sender) judge(c *cargo, rp *kmsg.ProduceResponseTopicPartition) {
 	}
 }
 
-// passed takes an acknowledged batch out of the queue.
+// passed removes an acknowledged batch from its queue.
 func (s *sender) passed(c *cargo) {
 	p := c.part
 	if p.failures >= stuckTries {
@@ -140,14 +139,14 @@ func (s *sender) resetFailures(p *sendPart) {
 	p.failures, p.unknown, p.refusal = 0, 0, refusalClock{}
 }
 
-// pop takes the first batch out of the queue, whose array stays.
+// pop removes the first batch from the queue, and keeps the backing array.
 func (p *sendPart) pop() {
 	n := copy(p.queue, p.queue[1:])
 	p.queue[n] = nil
 	p.queue = p.queue[:n]
 }
 
-// delay leaves the batch where it is, for a later try. Leaders may have moved: they are asked for first.
+// delay schedules a retry of the batch, after a metadata refresh because leaders may have moved.
 func (s *sender) delay(p *sendPart, err error) {
 	p.flying = false
 	p.failures++
@@ -161,7 +160,7 @@ func (s *sender) delay(p *sendPart, err error) {
 	}
 }
 
-// reject gives up the batch that the broker refuses for good, and with it the Sends that have a record in it.
+// reject drops a permanently refused batch, and fails the Sends that have records in it.
 func (s *sender) reject(c *cargo, rp *kmsg.ProduceResponseTopicPartition, err error) {
 	p, named := c.part, int32(-1)
 	for _, e := range rp.ErrorRecords {
@@ -184,8 +183,8 @@ func (s *sender) reject(c *cargo, rp *kmsg.ProduceResponseTopicPartition, err er
 	s.give(c.b)
 }
 
-// forsake goes on behind a batch that is given up. An earlier try of it may be in the log, and then what follows must not have
-// its sequence, or the broker takes that for the same batch.
+// forsake prepares a partition to continue after a dropped batch. An earlier try may be in the log,
+// so the next batch must not reuse its sequence, or the broker would discard it as a duplicate.
 func (s *sender) forsake(p *sendPart) {
 	tried := p.failures > 0
 	if s.resetFailures(p); tried {
@@ -193,8 +192,8 @@ func (s *sender) forsake(p *sendPart) {
 	}
 }
 
-// renounce gives the partition an identity under which its sequence begins again: the same producer with a later epoch,
-// so that the broker refuses what of the earlier one is still on its way.
+// renounce restarts a partition's sequence under a later epoch of the same producer, so that the
+// broker rejects any requests of the old epoch that are still in flight.
 func (s *sender) renounce(p *sendPart) {
 	if p.who == s.who && s.who != recordbatch.NoProducer {
 		s.who.Epoch++
@@ -205,8 +204,8 @@ func (s *sender) renounce(p *sendPart) {
 	p.who, p.sequence = s.who, 0
 }
 
-// disowned says that the broker does not know the producer, or not where its sequence stands: it lost records, or
-// expired what it knew.
+// disowned reports whether the broker has lost the producer's ID or sequence, through log
+// truncation or expiry.
 func disowned(err error) bool {
 	for _, e := range []error{
 		kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch, kerr.ProducerFenced,

@@ -24,8 +24,8 @@ type target struct {
 type outPart struct {
 	partitionKey
 	sequences [maxHands]int32        // of the next batch of each hand
-	batches   []*recordbatch.Builder // of the outbox in work
-	sent      int                    // of those, acknowledged
+	batches   []*recordbatch.Builder // of the current outbox
+	sent      int                    // how many of them are acknowledged
 }
 
 // stage builds the batches of an outbox and its marker.
@@ -69,7 +69,7 @@ func (l *Lane) stage(ctx context.Context, number uint64, outbox [][]byte) error 
 	return nil
 }
 
-// destination is the topic of a record, which is the one of that index when it is refused.
+// destination returns a record's topic. index identifies the record if the topic is refused.
 func (e *Egress) destination(ctx context.Context, r *router.EgressRecord, index int) (*topic, error) {
 	t, err := e.topic(ctx, r.Topic)
 	switch {
@@ -78,10 +78,10 @@ func (e *Egress) destination(ctx context.Context, r *router.EgressRecord, index 
 	case errors.Is(err, router.ErrUnknownTopic), errors.Is(err, kerr.TopicAuthorizationFailed):
 		return nil, &router.Refused{Record: index, Topic: string(r.Topic), Err: err}
 	}
-	return nil, fmt.Errorf("look up topic %s: %w", r.Topic, err) // it says nothing of the record
+	return nil, fmt.Errorf("look up topic %s: %w", r.Topic, err) // not the record's fault
 }
 
-// topic is the topic of a record, waited for while it is unknown: a broker that has just started knows few.
+// topic returns a topic's metadata. It waits for an unknown one, since a starting broker knows few.
 func (e *Egress) topic(ctx context.Context, name []byte) (*topic, error) {
 	if m := e.topics.Load(); m != nil {
 		if t := m.of(name); t != nil {
@@ -97,7 +97,7 @@ func (e *Egress) topic(ctx context.Context, name []byte) (*topic, error) {
 		if t := e.known(string(name)); t != nil {
 			return t, nil
 		}
-		if err = errors.Join(err, e.unsure(string(name))); err == nil { // else nobody has answered
+		if err = errors.Join(err, e.unsure(string(name))); err == nil { // only conclusive responses count
 			missing++
 		} else if n == stuckTries {
 			e.cfg.Log.Warn("records are waiting for a topic or partition leader", "topic", string(name), "err", err)
@@ -119,7 +119,7 @@ func (l *Lane) partition(t *topic, r *router.EgressRecord, number uint64) int32 
 	return keyPartition(r.Key, len(t.Leaders))
 }
 
-// target is the lane's output to a topic as it is known at this moment.
+// target returns the lane's output to a topic, updated with t.
 func (l *Lane) target(t *topic) *target {
 	to := l.outputs(t.Name, len(t.Leaders))
 	to.t, to.limit = t, min(t.maxBytes, recordbatch.TargetSize)
@@ -129,7 +129,7 @@ func (l *Lane) target(t *topic) *target {
 	return to
 }
 
-// outputs is the lane's output to a topic, with this many partitions at least.
+// outputs returns the lane's output to a topic, with at least this many partitions.
 func (l *Lane) outputs(topic string, partitions int) *target {
 	to := l.targets[topic]
 	if to == nil {
@@ -142,7 +142,6 @@ func (l *Lane) outputs(topic string, partitions int) *target {
 	return to
 }
 
-// put stages a record.
 func (l *Lane) put(p *outPart, r *router.EgressRecord, index int32, limit int) {
 	if len(p.batches) > 0 && p.batches[len(p.batches)-1].Add(r, index, limit) {
 		return
@@ -159,7 +158,7 @@ func (l *Lane) put(p *outPart, r *router.EgressRecord, index int32, limit int) {
 	p.batches = append(p.batches, b)
 }
 
-// recycle gives up the batches of an outbox. Their memory serves the next one; a flood pins it until a collection or two.
+// recycle pools a partition's batches for the next outbox. One or two GC cycles free any excess.
 func (l *Lane) recycle(p *outPart) {
 	for i, b := range p.batches {
 		if p.batches[i] = nil; !b.Shared {

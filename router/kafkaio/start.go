@@ -16,11 +16,11 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
-// commitInterval is how often offsets are told to the consumer group at most: lag tools look every few seconds.
+// commitInterval is the minimum interval between group offset commits. Lag tools poll less often.
 const commitInterval = time.Second
 
-// resolve finds where the partitions without a position start, into finder.offsets. The error says why one of them is not in it: it has
-// no leader, say.
+// resolve stores the start offsets of partitions without a position in finder.offsets. It returns
+// an error if any stays unknown, for example for lack of a leader.
 func (i *Ingress) resolve(ctx context.Context, found []partitionKey) error {
 	i.finder.offsets = map[partitionKey]int64{}
 	var fresh []partitionKey
@@ -51,7 +51,7 @@ func (i *Ingress) resolve(ctx context.Context, found []partitionKey) error {
 	return missing
 }
 
-// unanswered says why an offset of a partition is not known: what went wrong for it, or for all.
+// unanswered returns the error for an offset that could not be listed.
 func unanswered(what string, key partitionKey, err error) error {
 	if err == nil {
 		err = kerr.UnknownTopicOrPartition
@@ -59,8 +59,8 @@ func unanswered(what string, key partitionKey, err error) error {
 	return fmt.Errorf("%s offset of %s[%d]: %w", what, key.topic, key.id, err)
 }
 
-// starts are the offsets at which partitions start: as the job says, or, when they appeared later, at the beginning of their log. When there
-// is an error, some may be missing.
+// starts returns the configured start offsets, or the log start for partitions that appeared later.
+// After an error, the result may be partial.
 func (i *Ingress) starts(ctx context.Context, topics []string, fresh []partitionKey) (map[partitionKey]int64, error) {
 	start := i.cfg.Ingress.Start
 	if i.finder.started {
@@ -87,7 +87,7 @@ func (i *Ingress) starts(ctx context.Context, topics []string, fresh []partition
 	return nil, fmt.Errorf("%w: type %q", router.ErrStart, start.Type)
 }
 
-// listed makes a map of a list of offsets. What has no answer, such as a partition without a leader, is not in it, and the error says why.
+// listed converts offsets to a map. It omits failed partitions, and returns the cause.
 func listed(l kadm.ListedOffsets, err error) (map[partitionKey]int64, error) {
 	if err == nil {
 		err = l.Error()
@@ -97,7 +97,7 @@ func listed(l kadm.ListedOffsets, err error) (map[partitionKey]int64, error) {
 	}
 	m := map[partitionKey]int64{}
 	l.Each(func(o kadm.ListedOffset) {
-		if o.Err == nil && o.Offset >= 0 { // -1: no record is as late as the time asked for, and the end was not told
+		if o.Err == nil && o.Offset >= 0 { // -1: no record at or after the timestamp, and no end offset
 			m[partitionKey{o.Topic, o.Partition}] = o.Offset
 		}
 	})
@@ -163,8 +163,8 @@ func (i *Ingress) Committed(positions []router.Position) {
 	token(i.used)
 }
 
-// commitOffsets tells the consumer group what is committed, for the eyes of lag tools: a failure is said once, and what the group did
-// not hear is told again. What came last before the end is told too.
+// commitOffsets commits checkpointed offsets to the consumer group, only for lag monitoring. It
+// logs a failure once, retries, and makes a final commit when ctx ends.
 func (i *Ingress) commitOffsets(ctx context.Context) error {
 	failing := false
 	for {
@@ -172,7 +172,7 @@ func (i *Ingress) commitOffsets(ctx context.Context) error {
 		case <-i.dirty:
 		case <-ctx.Done():
 		}
-		ending := ctx.Err() != nil // this is the last try, also when both are ready
+		ending := ctx.Err() != nil // this is the last try, whichever case was selected
 		err := i.tellGroup(ctx)
 		if (err != nil) != failing {
 			if failing = err != nil; failing {
@@ -191,7 +191,7 @@ func (i *Ingress) commitOffsets(ctx context.Context) error {
 	}
 }
 
-// tellGroup commits the offsets that wait, also after ctx has ended, within the grace of one short request.
+// tellGroup commits the pending offsets. It ignores cancellation, and has its own short timeout.
 func (i *Ingress) tellGroup(ctx context.Context) error {
 	i.mu.Lock()
 	waiting := maps.Clone(i.offsets)
@@ -215,7 +215,7 @@ func (i *Ingress) tellGroup(ctx context.Context) error {
 		i.mu.Unlock()
 		err = answer.Error()
 	}
-	if err != nil && kconn.Retriable(err) { // else it is told with what is committed next, or at the end
+	if err != nil && kconn.Retriable(err) { // otherwise they go with the next or the final commit
 		token(i.dirty)
 		token(i.used)
 	}

@@ -17,31 +17,31 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
-// topic is what is known of a topic: never changed, replaced by the next look.
+// topic is the immutable metadata of a topic. look replaces it.
 type topic struct {
 	topiclog.Topic
 	maxBytes  int  // of one batch
-	guessed   bool // maxBytes is the default: brokers have neither told it nor refused to
+	guessed   bool // maxBytes is the default because DescribeConfigs has not succeeded yet
 	assumed   bool // maxBytes is the default because DescribeConfigs is denied
 	compacted bool // records need a key
 	reserved  bool // see Egress.reserved
 	codec     string
-	missing   int       // looks in a row, goneInterval apart, that have not found it
-	missed    time.Time // when the last of those was
+	missing   int       // consecutive refreshes, goneInterval apart, that missed it
+	missed    time.Time // time of the last of those
 }
 
-// has says whether a partition was there when last seen, be it without a leader. nil is a topic that was not.
+// has reports whether a partition exists, even without a leader. t is nil for a missing topic.
 func (t *topic) has(partition int32) bool { return t != nil && int(partition) < len(t.Leaders) }
 
-// fewTopics are faster found one after the other than by a hash of the name.
+// fewTopics is the number up to which a linear search beats a map lookup.
 const fewTopics = 8
 
-// topics are all that were there when last seen.
+// topics is the cached metadata of an egress.
 type topics struct {
 	byName map[string]*topic
-	few    []*topic         // all, or none when they are more than fewTopics
-	unsure map[string]error // not among them, and what the last answer has said in the place of whether they are there
-	absent map[string]bool  // not among them by the last answer that was clear: not there, or not to be seen
+	few    []*topic         // the same topics, or none if there are more than fewTopics
+	unsure map[string]error // unknown topics whose last response was inconclusive
+	absent map[string]bool  // missing or denied, by the last conclusive response
 }
 
 func newTopics(byName map[string]*topic) *topics {
@@ -52,7 +52,6 @@ func newTopics(byName map[string]*topic) *topics {
 	return t
 }
 
-// of is the topic of that name, or nil.
 func (t *topics) of(name []byte) *topic {
 	for _, one := range t.few {
 		if one.Name == string(name) {
@@ -113,7 +112,7 @@ func (e *Egress) refresh(ctx context.Context) error {
 	}
 }
 
-// misses says whether a topic was there before the last look.
+// misses reports whether the last refresh missed a known topic.
 func (e *Egress) misses() bool {
 	known := e.topics.Load()
 	if known == nil {
@@ -127,7 +126,7 @@ func (e *Egress) misses() bool {
 	return false
 }
 
-// doubts says whether the last look has left open if a topic is there, or what it takes.
+// doubts reports whether the last refresh left a topic's existence or size limit unknown.
 func (e *Egress) doubts() bool {
 	known := e.topics.Load()
 	if known == nil {
@@ -141,7 +140,7 @@ func (e *Egress) doubts() bool {
 	return len(known.unsure) > 0
 }
 
-// unsure is what the last look was told of a topic that is not known, when that leaves open whether it is there.
+// unsure returns the inconclusive error that the last refresh got for an unknown topic, or nil.
 func (e *Egress) unsure(name string) error {
 	if known := e.topics.Load(); known != nil {
 		return known.unsure[name]
@@ -149,12 +148,12 @@ func (e *Egress) unsure(name string) error {
 	return nil
 }
 
-// lacks says that the last look has found that a partition is not there.
+// lacks reports whether the last refresh showed that a partition does not exist.
 func (e *Egress) lacks(key partitionKey) bool {
 	return !e.known(key.topic).has(key.id) && e.unsure(key.topic) == nil
 }
 
-// known is a topic as last seen, or nil.
+// known returns a topic's cached metadata, or nil.
 func (e *Egress) known(name string) *topic {
 	if m := e.topics.Load(); m != nil {
 		return m.byName[name]
@@ -162,14 +161,14 @@ func (e *Egress) known(name string) *topic {
 	return nil
 }
 
-// denied is why a topic is not known, when this identity may not see it.
+// denied returns the authorization error for a topic, or nil.
 func (e *Egress) denied(name string) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.refusals[name]
 }
 
-// unknown is why a partition of a topic is not known.
+// unknown returns the error for a missing partition of a topic.
 func (e *Egress) unknown(name string) error {
 	if err := e.denied(name); err != nil {
 		return err
@@ -177,14 +176,14 @@ func (e *Egress) unknown(name string) error {
 	return kerr.UnknownTopicOrPartition
 }
 
-// want makes look ask for a topic that is not declared: an older version of the job wrote to it.
+// want adds an undeclared topic to future refreshes, such as one that an older version wrote to.
 func (e *Egress) want(name string) {
 	e.mu.Lock()
 	e.extra[name] = true
 	e.mu.Unlock()
 }
 
-// look asks for the topics' ids, leaders and limits, and creates declared ones that do not exist. One caller at a time.
+// look refreshes topic IDs, leaders and limits, and creates missing topics. Calls are serialized.
 func (e *Egress) look(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
@@ -229,8 +228,8 @@ func (e *Egress) look(ctx context.Context) error {
 	}
 }
 
-// learn replaces what is known by what the metadata says. A topic whose answer is an error that heals keeps its entry, and one that seems
-// to be absent keeps it for as long as an ingress waits: a broker that has just started answers from metadata that it is still loading.
+// learn replaces the cached metadata. A topic keeps its entry after a transient error. One that
+// seems absent keeps it for goneRounds, because a starting broker has incomplete metadata.
 func (e *Egress) learn(ctx context.Context, topics map[string]kconn.TopicMetadata) {
 	before, after, refusals := e.topics.Load(), map[string]*topic{}, map[string]error{}
 	unsure, absent := map[string]error{}, map[string]bool{}

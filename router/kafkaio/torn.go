@@ -12,18 +12,19 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
-// cookie is what the embedded broker's recovery needs to tell which partitions of an outbox were committed: when it is
-// killed, it can lose part of a commit. All that the producer wrote above the ends belongs to outboxes above Published.
+// cookie lets recovery find which partitions of an outbox were committed, because a crash of the
+// embedded broker can tear a commit. The producer's records after Ends belong to outboxes with a
+// number above Published.
 type cookie struct {
 	Producer  int64              `json:"producer"`
 	Published uint64             `json:"published"`
 	Ends      map[string][]int64 `json:"ends"` // by topic, by partition
 }
 
-// errTorn reports that what the broker holds fits no way in which a commit can be torn. Nothing is guessed.
+// errTorn reports a log that no torn commit can explain. Recovery fails instead of guessing.
 var errTorn = errors.New("the committed records match no pending outbox")
 
-// bake makes the cookie of the next outbox.
+// bake encodes the cookie for the next outbox.
 func (l *Lane) bake() {
 	if !l.e.cfg.Embedded {
 		return
@@ -46,7 +47,7 @@ func (l *Lane) bake() {
 	l.mu.Unlock()
 }
 
-// remember notes where the logs end that the lane may write to. Nothing of the lane is under way.
+// remember records the end offsets of the lane's topics. The lane must have no write in flight.
 func (l *Lane) remember(ctx context.Context) error {
 	if !l.e.cfg.Embedded {
 		l.markers.committed(l.done)
@@ -69,16 +70,16 @@ func (l *Lane) remember(ctx context.Context) error {
 	return nil
 }
 
-// passed notes that a batch stands in the log.
+// passed advances a partition's end offset past an appended batch.
 func (l *Lane) passed(key partitionKey, base int64, count int32) {
 	if l.e.cfg.Embedded {
 		l.ends[key] = max(l.ends[key], base+int64(count))
 	}
 }
 
-// sweep writes the end of an aborted transaction into every partition that the lane may have written to. A broker that
-// was killed forgets open transactions without a word in the log: readers would take the next commit of this producer
-// for an abort too, and the next restart would take what it forgot for committed.
+// sweep writes an abort record to every partition that the lane may have written to. A killed
+// broker forgets open transactions without logging that. Consumers would then treat the producer's
+// next commit as an abort, and the next restart would treat the forgotten records as committed.
 func (l *Lane) sweep(ctx context.Context, pending []router.Pending) error {
 	if !l.e.cfg.Embedded {
 		return nil
@@ -87,7 +88,7 @@ func (l *Lane) sweep(ctx context.Context, pending []router.Pending) error {
 		return err
 	}
 	for _, p := range pending {
-		if _, err := l.count(ctx, p); err != nil { // learns of their topics
+		if _, err := l.count(ctx, p); err != nil { // loads the metadata of their topics
 			return err
 		}
 	}
@@ -103,7 +104,7 @@ func (l *Lane) sweep(ctx context.Context, pending []router.Pending) error {
 	return l.end(ctx, false)
 }
 
-// mend finds which partitions of the pending outboxes are committed. The producer is initialised: nothing is open.
+// mend finds which partitions of the pending outboxes are committed. No transaction may be open.
 func (l *Lane) mend(ctx context.Context, baked []byte, pending []router.Pending) error {
 	l.there = nil
 	if !l.e.cfg.Embedded {
@@ -164,13 +165,13 @@ func (l *Lane) mend(ctx context.Context, baked []byte, pending []router.Pending)
 	return nil
 }
 
-// torn says whether mend found that part of an outbox is not there.
+// torn reports whether mend found part of an outbox missing.
 func (l *Lane) torn(number uint64) bool {
 	_, part := l.there[number][partitionKey{}]
 	return part
 }
 
-// count is the number of records of an outbox by partition.
+// count returns the number of an outbox's records in each partition.
 func (l *Lane) count(ctx context.Context, p router.Pending) (map[partitionKey]int64, error) {
 	counts := map[partitionKey]int64{}
 	for _, b := range p.Outbox {
@@ -188,8 +189,8 @@ func (l *Lane) count(ctx context.Context, p router.Pending) (map[partitionKey]in
 	return counts, nil
 }
 
-// committed counts the records that the lane has committed to a partition since the cookie was baked. When its epochs
-// were used up since then, it goes on under a second producer id, which it holds now.
+// committed counts the records that the lane has committed to a partition since the cookie. It
+// includes the current producer ID, which differs if the epochs have run out since.
 func (l *Lane) committed(ctx context.Context, key partitionKey, c *cookie) (int64, error) {
 	end, err := l.e.bound(ctx, key, l.e.adm.ListCommittedOffsets)
 	if err != nil {

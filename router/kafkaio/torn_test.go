@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 
 const (
 	tornTopic      = "torn"
-	tornPartitions = 48 // a commit is torn between partitions, so many of them make many chances
+	tornPartitions = 48 // commits tear between partitions, so more make that likelier
 	tornRecords    = 100
 	tornKills      = 30
 )
@@ -56,8 +56,8 @@ func tornOutbox(n uint64) [][]byte {
 	return [][]byte{b}
 }
 
-// tornWorker is a job: embedded broker, one lane, an epoch after the other, each in the manifest before it is published,
-// and the next one cut while it is.
+// tornWorker simulates a job with one lane on the embedded broker. It writes each epoch to the
+// manifest before publishing it, and builds the next one meanwhile.
 func tornWorker(ctx context.Context, dir string) error {
 	broker, err := kafkaio.StartEmbedded(ctx, kafkaio.EmbeddedConfig{Dir: filepath.Join(dir, "kafka"), Address: "127.0.0.1:0"})
 	if err != nil {
@@ -150,7 +150,7 @@ func TestKilledEmbeddedBrokerLosesAndDoublesNothing(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
-	// Of an unlucky number of lives on a slow machine none gets far: then there are more of them.
+	// On a slow machine, every run may be killed early, so continue until there are enough epochs.
 	for kills := 0; kills < tornKills || tornEpochs(t, dir) < tornKills/2; kills++ {
 		cmd := exec.Command(self)
 		cmd.Env = append(os.Environ(), "WEIR_TORN_WORKER="+dir)
@@ -191,7 +191,7 @@ func TestKilledEmbeddedBrokerLosesAndDoublesNothing(t *testing.T) {
 	})
 }
 
-// tornCheck wants every record of outboxes 1 to last exactly once, and those of a key in order.
+// tornCheck expects each record of outboxes 1 to last exactly once, in order per key.
 func tornCheck(t *testing.T, k *kafka, last uint64) {
 	t.Helper()
 	seen := make([]int, last*tornRecords)
@@ -306,8 +306,9 @@ func TestEmbeddedRecoveryGuessesNothing(t *testing.T) {
 	})
 }
 
-// tornPart is the part of outbox 6 that belongs to the even partitions, as a torn commit could leave it. Where the keys
-// belong is read from what outboxes 1 to 5 left; records without key, which move on by one partition, stay out.
+// tornPart returns the records of outbox 6 for the even partitions, as a torn commit could leave
+// them. It learns the keys' partitions from outboxes 1 to 5, and omits keyless records, which
+// rotate.
 func tornPart(t *testing.T, k *kafka) []byte {
 	t.Helper()
 	home, keyless := map[string]int32{}, int32(0)

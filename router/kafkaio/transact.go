@@ -21,19 +21,19 @@ import (
 )
 
 const (
-	// brokerPause is the broker's add.partitions.to.txn.retry.backoff.ms: what a produce request waits that comes while the
-	// last commit is being told to its partitions.
+	// brokerPause is the broker's add.partitions.to.txn.retry.backoff.ms: the delay of a produce
+	// request that arrives while the previous commit is still completing.
 	brokerPause = 20 * time.Millisecond
-	// waryEpochs is for how many epochs after such a wait a lane asks whether its commit is complete before it writes again.
-	// Measured at epochs of 10 ms on a busy machine, alternating: p90 of a publication 6.6 ms instead of 45 ms. Where commits
-	// keep ahead of epochs nothing is asked.
+	// waryEpochs is for how many epochs after such a delay a lane polls for its commit to complete
+	// before it writes. With 10 ms epochs on a busy machine, alternating runs measured a publish
+	// p90 of 6.6 ms instead of 45 ms. A lane whose commits keep up never polls.
 	waryEpochs = 100
 )
 
-// splitError says that a batch is too large for its topic, though its records may not be.
+// splitError reports that a batch is too large for its topic, although each record may fit.
 type splitError struct {
 	topic string
-	limit int // to be tried
+	limit int // the batch size to try next
 }
 
 func (e *splitError) Error() string { return "batch is too large for topic " + e.topic }
@@ -41,8 +41,8 @@ func (e *splitError) Error() string { return "batch is too large for topic " + e
 // Unwrap marks the error as not retriable.
 func (e *splitError) Unwrap() error { return kerr.MessageTooLarge }
 
-// transact writes an outbox and its marker in one transaction, if Prepare has not done so, and ends it. It returns nil only
-// when the broker has said that all of it is committed; after any error, what happened is known only by the marker.
+// transact writes an outbox and its marker, unless Prepare has, and commits them. It returns nil
+// only if the broker confirms the commit. After any error, only the marker shows the outcome.
 func (l *Lane) transact(ctx context.Context, number uint64, outbox [][]byte) error {
 	if l.head == 0 || l.head != number || time.Since(l.began) > l.timeout() { // the broker may have aborted it
 		if err := l.write(ctx, number, outbox); err != nil {
@@ -57,9 +57,9 @@ func (l *Lane) transact(ctx context.Context, number uint64, outbox [][]byte) err
 	return nil
 }
 
-// write stages an outbox and its marker, and writes them into a transaction of their own, which stays open.
+// write stages an outbox and its marker, and writes them in a new transaction, which stays open.
 func (l *Lane) write(ctx context.Context, number uint64, outbox [][]byte) error {
-	if l.open || l.echo { // what is open is not wanted any more
+	if l.open || l.echo { // abort the stale transaction
 		if err := l.giveUp(ctx); err != nil {
 			return err
 		}
@@ -94,16 +94,16 @@ func (l *Lane) write(ctx context.Context, number uint64, outbox [][]byte) error 
 	return nil
 }
 
-// watch asks, beside what the lane does, until the broker has told the commit to the partitions, which goes on after the
-// commit is answered. A produce request that comes before is put aside for brokerPause, because it is the broker that adds
-// the partitions to the transaction, and may not yet. Nothing but time depends on the answer.
+// watch polls in the background until the coordinator has completed the acknowledged commit. Before
+// that, the broker cannot add partitions to the next transaction, and delays a produce request by
+// brokerPause. This affects only latency, not correctness.
 func (l *Lane) watch(ctx context.Context) {
 	telling := make(chan bool, 1)
 	l.telling = telling
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{l.hand.id}
 	cl := l.cl  // the goroutine may outlive the hold
-	go func() { // ends by itself, within brokerPause and a request; told and Close wait for it
+	go func() { // ends within brokerPause and one request; told and Close join it
 		slow := false
 		defer func() { telling <- slow }()
 		for range int(brokerPause / kconn.FirstBackoff) {
@@ -119,7 +119,7 @@ func (l *Lane) watch(ctx context.Context) {
 	}()
 }
 
-// told waits for watch, if it is under way.
+// told waits for the current hand's watch, if any.
 func (l *Lane) told() {
 	if l.telling != nil {
 		if <-l.telling {
@@ -129,7 +129,6 @@ func (l *Lane) told() {
 	}
 }
 
-// allTold waits for every watch.
 func (l *Lane) allTold() {
 	for range l.hands {
 		l.told()
@@ -137,7 +136,7 @@ func (l *Lane) allTold() {
 	}
 }
 
-// addPartitions names the partitions of the transaction to its coordinator.
+// addPartitions registers the transaction's partitions with its coordinator.
 func (l *Lane) addPartitions(ctx context.Context, keys []partitionKey) error {
 	byTopic := map[string][]int32{}
 	for _, key := range keys {
@@ -156,7 +155,7 @@ func (l *Lane) addPartitions(ctx context.Context, keys []partitionKey) error {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
-					// One that was not tried because of another is not what went wrong.
+					// OPERATION_NOT_ATTEMPTED is only a consequence of another partition's error.
 					if e := kerr.ErrorForCode(p.ErrorCode); e != nil && (err == nil || errors.Is(err, kerr.OperationNotAttempted)) {
 						err = fmt.Errorf("%s[%d]: %w", t.Topic, p.Partition, e)
 					}
@@ -178,18 +177,18 @@ func (l *Lane) addPartitions(ctx context.Context, keys []partitionKey) error {
 	}
 }
 
-// endings counts the requests to end a transaction that were sent, with those that the client library repeats by itself.
+// endings counts the EndTxn requests sent, including franz-go's own retries.
 type endings struct{ atomic.Int64 }
 
-// OnBrokerWrite is the client's hook after each request that is sent, and before its answer is read.
+// OnBrokerWrite is the client's hook after it writes a request, before it reads the response.
 func (e *endings) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, written int, _, _ time.Duration, _ error) {
 	if key == int16(kmsg.EndTxn) && written > 0 {
 		e.Add(1)
 	}
 }
 
-// end commits or aborts the transaction. The request is repeated until an answer comes: to a broker that has done it
-// already, it is the same request, as long as this producer has not begun another transaction.
+// end commits or aborts the transaction, and retries until it gets a response. EndTxn is idempotent
+// as long as the producer has not started another transaction.
 func (l *Lane) end(ctx context.Context, commit bool) error {
 	req := kmsg.NewPtrEndTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = l.hand.id, l.who.ID, l.who.Epoch, commit
@@ -201,7 +200,7 @@ func (l *Lane) end(ctx context.Context, commit bool) error {
 		}
 		if err == nil {
 			l.open, l.echo = false, !l.implicit && l.endings.Load() > before+1
-			if l.implicit && resp.ProducerID >= 0 { // the broker gives each transaction an epoch of its own
+			if l.implicit && resp.ProducerID >= 0 { // each transaction gets a new epoch
 				l.become(recordbatch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch})
 			}
 			if l.implicit && l.wary > 0 {
@@ -216,7 +215,7 @@ func (l *Lane) end(ctx context.Context, commit bool) error {
 	}
 }
 
-// send produces all staged batches: one batch per partition at a time, all partitions of all leaders together.
+// send produces all staged batches: one per partition at a time, and to all leaders in parallel.
 func (l *Lane) send(ctx context.Context) error {
 	failures, unknown, looked := 0, 0, false
 	var throttled refusalClock
@@ -280,7 +279,8 @@ func (l *Lane) send(ctx context.Context) error {
 	}
 }
 
-// missing says what something staged waits for that has no leader: a partition that is not there, if the last look was answered, or else any.
+// missing returns the error for unsent batches without a leader. It reports a nonexistent partition
+// only if the last refresh succeeded.
 func (l *Lane) missing(looked bool) error {
 	var headless error
 	for _, p := range l.staged {
@@ -308,8 +308,8 @@ type answer struct {
 	err  error
 }
 
-// requests are those for the next batch of every partition that has one; nil when all are sent, and empty when none has
-// a leader.
+// requests returns the requests for each partition's next batch. The result is nil if all are sent,
+// and empty if no remaining partition has a leader.
 func (l *Lane) requests() []*produceRequest {
 	var all []*produceRequest
 	left := false
@@ -351,8 +351,8 @@ func (r *produceRequest) add(t *topic, p *outPart, b *recordbatch.Builder) {
 	topiclog.AddBatch(r.req, &t.Topic, p.id, b.Bytes)
 }
 
-// acknowledge moves the partitions of a request past what the broker has taken, and returns the gravest of the rest's
-// errors: one that does not heal before one that does.
+// acknowledge advances a request's partitions past their accepted batches. Among the other batches'
+// errors, it returns a non-retriable one in preference to a retriable one.
 func (l *Lane) acknowledge(r *produceRequest, a answer) error {
 	if a.err != nil {
 		for _, p := range r.parts {
@@ -403,8 +403,8 @@ func (r *produceRequest) find(rt kmsg.ProduceResponseTopic, partition int32) *ou
 	return nil
 }
 
-// sort names what the broker refused: the record, where it says which or there is only one. A marker is none of the outbox's records, and
-// cannot be diverted.
+// sort identifies the refused record, if the broker names it or the batch has only one. A marker is
+// not a record of the outbox, so it cannot be dead-lettered.
 func (l *Lane) sort(p *outPart, rp kmsg.ProduceResponseTopicPartition, err error) error {
 	b := p.batches[p.sent]
 	if !refused(err) || p.topic == l.e.markerTopic() {

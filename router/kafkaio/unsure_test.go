@@ -17,7 +17,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
-// refusing answers each request of a kind with an error that says nothing about what was asked.
+// refusing fails each request of a kind with an inconclusive error.
 func refusing(c *kfake.Cluster, key kmsg.Key, topic string, err *kerr.Error) *kfake.FaultHandle {
 	return c.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Topic: topic, Err: err, Count: -1})
 }
@@ -39,7 +39,7 @@ func runningEgress(t *testing.T, dial kconn.Dial, topics ...EgressTopic) *Egress
 	return e
 }
 
-// The simulation over kfake has found this, as seed 291: messages became dead letters.
+// Regression test for seed 291 of the kfake simulation, in which messages became dead letters.
 func TestRecordsWaitForATopicOfWhichBrokersTellNothing(t *testing.T) {
 	for _, answer := range []*kerr.Error{kerr.LeaderNotAvailable, kerr.UnknownServerError} {
 		t.Run(answer.Message, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
-// TestAWaryLaneWatchesItsCommits has a broker that is slow to tell its partitions of a commit.
+// The broker is slow to complete commits.
 func TestAWaryLaneWatchesItsCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // else a slow machine makes a lane wary again
 		c, dial := kafkatest.Virtual(t)
@@ -31,7 +31,7 @@ func TestAWaryLaneWatchesItsCommits(t *testing.T) {
 			t.Fatal(err)
 		}
 		lane.wary = 1
-		for number := range uint64(3) { // its third is the same hand's as the first
+		for number := range uint64(3) { // the third uses the same hand as the first
 			if err := lane.Publish(t.Context(), number+1, nil); err != nil {
 				t.Fatal(err)
 			}

@@ -12,10 +12,10 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// nobody is an address that refuses connections: the port is not given to anybody.
+// nobody is an address that refuses connections, because its port is never assigned.
 const nobody = "127.0.0.1:1"
 
-// leader is a campaign that was won. Its session does not end while it lives, and so whoever takes its place removed it.
+// leader is a won campaign. Its session stays alive, so any successor must have evicted it.
 type leader struct {
 	lost   <-chan struct{}
 	resign func()
@@ -30,7 +30,7 @@ func wins(t *testing.T, e *kafkaio.Elector) (l leader) {
 	return l
 }
 
-// stands has another one wait for its choice.
+// stands starts another candidate's campaign.
 func stands(t *testing.T, e *kafkaio.Elector) <-chan error {
 	end := make(chan error, 1)
 	var campaign sync.WaitGroup
@@ -45,7 +45,7 @@ func stands(t *testing.T, e *kafkaio.Elector) <-chan error {
 	return end
 }
 
-// removed waits until the leader is told that it is not one, and the next is chosen.
+// removed waits until the leader loses its leadership and the next one is elected.
 func (l leader) removed(t *testing.T, next <-chan error) {
 	t.Helper()
 	within(t, "remove the leader", func(ctx context.Context) error {
@@ -74,15 +74,15 @@ func awaitProbes(l net.Listener, n int) {
 	}
 }
 
-// removals are those that an election does not wait for.
+// removals tests the evictions that do not wait for a session timeout.
 func removals(t *testing.T, cluster string) {
 	t.Run("ALeaderThatListensNoMore", func(t *testing.T) {
-		l, err := net.Listen("tcp", fixedAddress(t)) // nobody else may listen there after it
+		l, err := net.Listen("tcp", fixedAddress(t)) // no other test may reuse the port
 		if err != nil {
 			t.Fatal(err)
 		}
 		first := wins(t, elector(t, cluster, l.Addr().String(), "first"))
-		go func() { // it is removed as well when the machine stands still for as long as its session
+		go func() { // it is also evicted if the machine pauses for a whole session
 			<-first.lost
 			_ = l.Close()
 		}()

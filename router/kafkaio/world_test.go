@@ -25,7 +25,7 @@ import (
 // patience ends a test that hangs. No outcome depends on it.
 const patience = 10 * time.Minute
 
-// byLibrary in the name of a test has it run with the client library's consumer and producer: so one test serves both.
+// byLibrary in a test's name selects franz-go's consumer and producer, so one test covers both.
 const byLibrary = "ByTheClientLibrary"
 
 // kafka is the routertest.World of a Kafka cluster.
@@ -33,7 +33,7 @@ type kafka struct {
 	address string
 	cl      *kgo.Client
 	adm     *kadm.Client
-	library bool // what is opened on it has the client library's consumer and producer
+	library bool // ingresses and egresses are opened with Library
 }
 
 func newKafka(t testing.TB, address string) *kafka {
@@ -58,7 +58,7 @@ func fake(t testing.TB, opts ...kfake.Opt) (*kfake.Cluster, *kafka) {
 	return c, newKafka(t, c.ListenAddrs()[0])
 }
 
-// fixedAddress is one that a broker gets again after it was closed: the system gives its port to nobody else.
+// fixedAddress returns an address that a restarted broker can reuse: no other socket gets it.
 func fixedAddress(t testing.TB) string {
 	t.Helper()
 	free, err := loopback.Free(1)
@@ -68,7 +68,7 @@ func fixedAddress(t testing.TB) string {
 	return free[0]
 }
 
-// older makes a kfake cluster speak as the generation with transaction version 1.
+// older makes a kfake cluster use transaction version 1.
 func older() kfake.Opt { return kfake.MaxVersions(kversion.V3_9_0()) }
 
 func (k *kafka) cluster() functions.Cluster { return functions.Cluster{Address: k.address} }
@@ -106,7 +106,7 @@ func within(t testing.TB, what string, f func(context.Context) error) {
 	}
 }
 
-// until repeats f, as changes of a real cluster spread with a delay.
+// until retries f, because changes in a real cluster propagate with a delay.
 func until(t testing.TB, what string, f func(context.Context) bool) {
 	t.Helper()
 	within(t, what, func(ctx context.Context) error {
@@ -142,7 +142,7 @@ func (k *kafka) metadata(ctx context.Context, topic string) (partitions int, err
 
 func (k *kafka) Create(t testing.TB, topic string, partitions int) {
 	t.Helper()
-	// A topic of the same name may still be on its way out.
+	// A topic with the same name may still be being deleted.
 	until(t, "create topic", func(ctx context.Context) bool {
 		_, err := k.adm.CreateTopic(ctx, int32(partitions), -1, nil, topic)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
@@ -214,7 +214,7 @@ func records(topic string, rs []routertest.Record) []*kgo.Record {
 
 func (k *kafka) Write(t testing.TB, topic string, rs ...routertest.Record) {
 	t.Helper()
-	// A client of its own, because a partition that the client does not know yet is an error to it.
+	// Use a new client, because an old one fails on partitions that it does not know yet.
 	fresh := newKafka(t, k.address)
 	within(t, "write", func(ctx context.Context) error {
 		return fresh.cl.ProduceSync(ctx, records(topic, rs)...).FirstErr()
@@ -242,7 +242,7 @@ func (k *kafka) Transact(t testing.TB, topic string, commit bool, rs ...routerte
 func (k *kafka) Read(t testing.TB, topic string) []routertest.Record {
 	t.Helper()
 	var ends, starts kadm.ListedOffsets
-	// A commit that was answered becomes visible when the broker has told the partitions.
+	// An acknowledged commit becomes visible once its control records are written.
 	until(t, "see the ends of transactions", func(ctx context.Context) bool {
 		high, err := k.adm.ListEndOffsets(ctx, topic)
 		if err == nil {

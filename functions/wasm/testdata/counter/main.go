@@ -1,4 +1,4 @@
-// Command counter is a guest of the Go SDK: it adds what it is sent to the key's count, and answers with the count.
+// Command counter is a Go SDK guest that adds each message to the key's count, and returns the sum.
 package main
 
 import weir "github.com/weir-run/weir/sdk/go"

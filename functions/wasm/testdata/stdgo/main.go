@@ -1,10 +1,10 @@
-// Command stdgo is a guest for the tests of package wasm: it exports the ABI by hand, and does what its batch says.
+// Command stdgo is a test guest that exports the ABI by hand. A batch's first byte is a command:
 //
 //	e... echoes the rest        j... reads the rest as JSON and prints it with fmt
-//	c    clocks and a sleep     r    random bytes             l  loops for ever
-//	d    recurses for ever      m    allocates for ever       p  panics
-//	o... prints the rest        f... answers the rest 1000 times
-//	n    counts calls: an instance that is replaced begins anew
+//	c    clocks and a sleep     r    random bytes             l  loops forever
+//	d    recurses forever       m    allocates forever        p  panics
+//	o... prints the rest        f... returns the rest 1000 times
+//	n    counts calls, from 0 in each new instance
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command twin is a guest whose functions take every way through a batch: it is built with the SDK's steps in assembly and
-// with those in Go, which must answer alike.
+// Command twin is a guest that exercises every path through a batch. Its builds with the SDK's
+// assembly and pure Go implementations must return the same results.
 package main
 
 import (

@@ -20,20 +20,20 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
-// QuietEnd is how long a consumer hears nothing before it looks whether compaction has emptied the log up to its end.
+// QuietEnd is how long a consumer gets nothing before it checks for a compacted-away log tail.
 const QuietEnd = 3 * time.Second
 
-// Client is what the command line asks of a Kafka cluster.
+// Client provides the Kafka operations of the command line.
 type Client struct {
-	address string // as the cluster names it
-	known   bool   // it has credentials
+	address string // as configured
+	known   bool   // SASL is configured
 	opts    []kgo.Opt
 	cl      *kgo.Client
 	adm     *kadm.Client
 	watch   *kconn.Monitor
 }
 
-// TopicDescription is a topic as a person sees it.
+// TopicDescription describes a topic for display.
 type TopicDescription struct {
 	Name       string            `json:"name"`
 	ID         string            `json:"id"`
@@ -64,7 +64,7 @@ type ConsumedRecord struct {
 // ProducedRecord is a record to be written.
 type ProducedRecord struct {
 	Topic     string
-	Partition int32 // -1: chosen by the key, as every client does
+	Partition int32 // -1 partitions by key, like other clients
 	Key       []byte
 	Value     []byte
 	Headers   []router.Header
@@ -74,7 +74,7 @@ type ProducedRecord struct {
 type Consumption struct {
 	Topic       string
 	Partition   int32 // -1: all
-	Offset      int64 // FromStart, FromEnd, or an offset in every partition read
+	Offset      int64 // FromStart, FromEnd, or an offset that applies to each partition
 	Count       int   // records; 0 reads all
 	Uncommitted bool  // also records of open and aborted transactions
 	Follow      bool  // waits for more at the end
@@ -86,7 +86,7 @@ const (
 	FromEnd   int64 = math.MaxInt64
 )
 
-// OpenClient makes a client. It connects with the first request.
+// OpenClient returns a client, which connects on its first request.
 func OpenClient(cluster functions.Cluster, secrets kconn.Secrets, log *slog.Logger) (*Client, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -98,7 +98,7 @@ func OpenClient(cluster functions.Cluster, secrets kconn.Secrets, log *slog.Logg
 	}
 	c.cl, err = kgo.NewClient(append(c.opts[:len(c.opts):len(c.opts)],
 		kgo.RecordPartitioner(choice{kgo.StickyKeyPartitioner(nil)}), kgo.ProducerLinger(0),
-		kgo.AllowIdempotentProduceCancellation(), // else a command waits for a broker that is lost, whatever its context says
+		kgo.AllowIdempotentProduceCancellation(), // otherwise a produce to a lost broker ignores its context
 	)...)
 	if err != nil {
 		return nil, fmt.Errorf("open kafka client: %w", err)
@@ -107,11 +107,11 @@ func OpenClient(cluster functions.Cluster, secrets kconn.Secrets, log *slog.Logg
 	return c, nil
 }
 
-// Close gives the connections back.
+// Close closes the connections.
 func (c *Client) Close() { c.cl.Close() }
 
-// Reach connects to the cluster. A broker that is there but does not fit the settings is a ConnectionError at once; one
-// that is away is waited for, as for every request.
+// Reach connects to the cluster. It returns a ConnectionError at once if a broker does not match
+// the settings, and waits for an unavailable one like any other request.
 func (c *Client) Reach(ctx context.Context) error {
 	err := c.guarded(ctx, c.cl.Ping)
 	var ended *kgo.ErrFirstReadEOF
@@ -135,12 +135,12 @@ func (c *Client) ClusterID(ctx context.Context) (id string, err error) {
 	return id, err
 }
 
-// guarded runs do until it is done or a broker turns out not to fit the settings, which some requests would wait out.
+// guarded runs do, and cancels it on a TLS or SASL mismatch, which some requests would retry.
 func (c *Client) guarded(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	done := make(chan error, 1)
-	go func() { done <- do(ctx) }() // ends with ctx, and is waited for
+	go func() { done <- do(ctx) }() // ends with ctx, and is joined below
 	var err error
 	select {
 	case err = <-done:
@@ -153,19 +153,19 @@ func (c *Client) guarded(ctx context.Context, do func(context.Context) error) er
 		return m
 	}
 	select {
-	case m := <-c.watch.Misfits: // says more than the request's error
+	case m := <-c.watch.Misfits: // more specific than the request's error
 		return m
 	default:
 		return err
 	}
 }
 
-// Topics describes all topics but Kafka's own, by name.
+// Topics describes all topics except Kafka's internal ones, sorted by name.
 func (c *Client) Topics(ctx context.Context) ([]TopicDescription, error) {
 	return c.describe(ctx)
 }
 
-// Describe describes one topic; router.ErrUnknownTopic when it does not exist.
+// Describe describes one topic, or returns router.ErrUnknownTopic.
 func (c *Client) Describe(ctx context.Context, topic string) (TopicDescription, error) {
 	all, err := c.describe(ctx, topic)
 	if err != nil {
@@ -240,7 +240,7 @@ func (c *Client) Create(ctx context.Context, topic string, partitions int, confi
 	return nil
 }
 
-// Exists says whether a topic exists, and else which names are close to it, best first.
+// Exists reports whether a topic exists. If not, it returns similar names, closest first.
 func (c *Client) Exists(ctx context.Context, topic string) (there bool, close []string, err error) {
 	topics, err := kconn.Metadata(ctx, c.cl, nil)
 	if err != nil {
@@ -254,7 +254,7 @@ func (c *Client) Exists(ctx context.Context, topic string) (there bool, close []
 	return false, functions.Closest(topic, slices.Collect(maps.Keys(topics))), nil
 }
 
-// Produce writes one record, acknowledged by all replicas, and returns where it stands.
+// Produce writes one record with acks=all, and returns its partition and offset.
 func (c *Client) Produce(ctx context.Context, r *ProducedRecord) (partition int32, offset int64, err error) {
 	k := &kgo.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
@@ -267,7 +267,7 @@ func (c *Client) Produce(ctx context.Context, r *ProducedRecord) (partition int3
 	return k.Partition, k.Offset, nil
 }
 
-// choice lets a record name its partition; others go where the rest chooses.
+// choice uses a record's explicit partition, and leaves other records to rest.
 type choice struct{ rest kgo.Partitioner }
 
 func (c choice) ForTopic(topic string) kgo.TopicPartitioner { return chosen{c.rest.ForTopic(topic)} }
@@ -281,7 +281,7 @@ func (c chosen) Partition(r *kgo.Record, n int) int {
 	return c.TopicPartitioner.Partition(r, n)
 }
 
-// named gives a client library's error the name that callers branch on.
+// named wraps a franz-go error in the router error that callers test for.
 func named(err error) error {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):

@@ -16,11 +16,11 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
-// ErrNoPartition is of a Consumption that names a partition which its topic does not have.
+// ErrNoPartition reports that a Consumption names a partition that does not exist.
 var ErrNoPartition = errors.New("the topic has no partition")
 
-// Consume reads records and visits each, in order within a partition, until Count is reached, the end as of now is
-// reached (unless Follow), visit returns an error, or ctx ends. Records are views that end with the visit.
+// Consume visits records, in order within a partition, until Count, the current end (unless
+// Follow), an error from visit, or the end of ctx. A record is valid only during its visit.
 func (c *Client) Consume(ctx context.Context, what Consumption, visit func(*ConsumedRecord) error) error {
 	err := c.guarded(ctx, func(ctx context.Context) error { return c.consume(ctx, what, visit) })
 	if err != nil {
@@ -29,7 +29,6 @@ func (c *Client) Consume(ctx context.Context, what Consumption, visit func(*Cons
 	return nil
 }
 
-// pollRecords bounds what one poll of a consumer hands out.
 const pollRecords = 2048
 
 func (c *Client) consume(ctx context.Context, what Consumption, visit func(*ConsumedRecord) error) error {
@@ -43,11 +42,12 @@ func (c *Client) consume(ctx context.Context, what Consumption, visit func(*Cons
 	return c.read(ctx, &what, from, until, visit)
 }
 
-// latestSpan is how far from the end Latest begins: little to read in vain when records are large.
+// latestSpan limits the first window of Latest, so that it wastes little on large records.
 const latestSpan = 256
 
-// Latest visits the newest committed records of a topic, further and further back in each partition, until visit has taken count of its
-// records or maxBytes of their values, or all were visited. It visits older ones beside them, and records of a partition not in their order.
+// Latest visits a topic's newest committed records. It reads each partition backwards in growing
+// windows, until visit has taken count records or maxBytes of values from it, or it is exhausted.
+// So it may visit more records than needed, and out of order.
 func (c *Client) Latest(ctx context.Context, topic string, count, maxBytes int, visit func(*ConsumedRecord) (taken bool)) error {
 	err := c.guarded(ctx, func(ctx context.Context) error { return c.latest(ctx, topic, count, maxBytes, visit) })
 	if err != nil {
@@ -63,7 +63,7 @@ func (c *Client) latest(ctx context.Context, topic string, count, maxBytes int, 
 		return err
 	}
 	taken, bytes := map[int32]int{}, map[int32]int{}
-	// A record may have a transaction of its own, whose end takes an offset too.
+	// Each record may be a transaction, whose control record takes an offset too.
 	for span := min(2*int64(count), latestSpan); len(until) > 0; span *= 4 {
 		from := map[int32]kgo.Offset{}
 		for p, end := range until {
@@ -89,7 +89,7 @@ func (c *Client) latest(ctx context.Context, topic string, count, maxBytes int, 
 	return nil
 }
 
-// read visits the records of partitions between from and until, which it uses up.
+// read visits the records between from and until. It deletes finished partitions from until.
 func (c *Client) read(ctx context.Context, what *Consumption, from map[int32]kgo.Offset, until map[int32]int64, visit func(*ConsumedRecord) error) error {
 	opts := append(c.opts[:len(c.opts):len(c.opts)],
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{what.Topic: from}),
@@ -133,7 +133,7 @@ func (c *Client) read(ctx context.Context, what *Consumption, from map[int32]kgo
 			k := it.Next()
 			at[k.Partition] = k.Offset + 1
 			end, bounded := until[k.Partition]
-			if bounded && k.Offset+1 >= end { // the last one may be of an aborted transaction, and not come
+			if bounded && k.Offset+1 >= end { // the last offset may be aborted, and never arrive
 				delete(until, k.Partition)
 			}
 			if !what.Follow && (!bounded || k.Offset >= end) {
@@ -157,7 +157,7 @@ func (c *Client) read(ctx context.Context, what *Consumption, from map[int32]kgo
 	return nil
 }
 
-// rest ends the reading of partitions that are not in until: what comes there would hide that nothing comes from the others.
+// rest pauses the partitions not in until, whose new records would hide that the others are quiet.
 func rest(cl *kgo.Client, topic string, at, until map[int32]int64) {
 	for p := range at {
 		if _, open := until[p]; !open {
@@ -220,7 +220,7 @@ func skipEmptyBatches(ctx context.Context, cl *kgo.Client, t *topiclog.Topic, pa
 	return next, more, err
 }
 
-// extent is where each partition is read from, and up to where: partitions with nothing to read are not in until.
+// extent returns the offset range to read in each partition. until omits those with no records.
 func (c *Client) extent(ctx context.Context, what *Consumption) (from map[int32]kgo.Offset, until map[int32]int64, err error) {
 	all, err := c.describe(ctx, what.Topic)
 	if err != nil {

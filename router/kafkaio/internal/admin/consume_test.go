@@ -22,7 +22,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
-// virtualClient is a client of a cluster that virtual makes, whose topic clicks has a record in each partition.
+// virtualClient returns a client of a virtual cluster, with one record per partition of clicks.
 func virtualClient(t *testing.T, partitions int32) (*kfake.Cluster, *Client) {
 	t.Helper()
 	broker, dial := kafkatest.Virtual(t)
@@ -34,7 +34,8 @@ func virtualClient(t *testing.T, partitions int32) (*kfake.Cluster, *Client) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableFetchSessions()) // else hide is not asked each time
+	// With fetch sessions, hide would not see every fetch.
+	opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableFetchSessions())
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +53,7 @@ func virtualClient(t *testing.T, partitions int32) (*kfake.Cluster, *Client) {
 // earliestLocal is the ListOffsets timestamp for the first offset on the leader's own disks.
 const earliestLocal = -4
 
-// hide has a broker leave out the record of partition 0 for so long.
+// hide makes a broker omit the record of partition 0 for a time.
 func hide(broker *kfake.Cluster, within time.Duration) {
 	began := time.Now()
 	broker.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -101,7 +102,7 @@ func TestAConsumerThatHearsNothingFindsOutWhetherItIsAtTheEnd(t *testing.T) {
 		for isolation, uncommitted := range map[string]bool{"committed": false, "uncommitted": true} {
 			t.Run(name+"/"+isolation, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					defer time.Sleep(time.Minute) // until nothing sleeps in the broker
+					defer time.Sleep(time.Minute) // let the broker's sleeps finish
 					broker, c := virtualClient(t, 1)
 					one.prepare(broker)
 					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -152,7 +153,7 @@ func TestAConsumerEndsWhileRecordsComeToAPartitionThatItHasRead(t *testing.T) {
 	})
 }
 
-// Kafka on ZooKeeper has no topic ids while it speaks an old protocol between its brokers.
+// ZooKeeper-based Kafka has no topic IDs with an old inter-broker protocol.
 func TestATopicWithoutAnIDIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, c := virtualClient(t, 1)

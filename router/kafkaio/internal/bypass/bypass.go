@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// shownBytes is how much of an answer the client library gets to see: its header has 5 bytes, and room for tags that nobody has yet.
+	// shownBytes is how much of a response franz-go sees: the 5-byte header, and room for tags.
 	shownBytes = 64
-	// ticketBytes is the number that follows them.
+	// ticketBytes is the size of the ticket that follows them.
 	ticketBytes = 8
-	// maxAnswerBytes is the library's own limit: it refuses what claims to be larger, with a guess at what that is instead.
+	// maxAnswerBytes is franz-go's own limit. Larger responses pass through for it to diagnose.
 	maxAnswerBytes = 100 << 20
-	// keptAnswerBytes is from which size on the memory of answers is used again: those of a trickle would keep that of a flood from the collector.
+	// keptAnswerBytes is the smallest pooled size, so that small responses never pin large buffers.
 	keptAnswerBytes = 64 << 10
 )
 
@@ -35,8 +35,8 @@ var errTicket = errors.New("the connection closed before its fetch response was 
 type Pool struct {
 	free sync.Pool // of *[]byte
 
-	mu      sync.Mutex // guards what follows; a leaf
-	tickets uint64     // given out, one to each connection
+	mu      sync.Mutex // guards the fields below; a leaf lock
+	tickets uint64     // the last ticket issued; each connection has one
 	kept    map[uint64]*[]byte
 }
 
@@ -78,7 +78,7 @@ func (b *Pool) Put(room *[]byte) {
 	}
 }
 
-// swap keeps an answer under a ticket, or none, and returns what was there.
+// swap stores a response, or nil, under a ticket, and returns the previous one.
 func (b *Pool) swap(ticket uint64, room *[]byte) *[]byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -89,26 +89,26 @@ func (b *Pool) swap(ticket uint64, room *[]byte) *[]byte {
 	return before
 }
 
-// bypassedConn is a connection that knows the answers to fetches by their correlation ids. The library writes each request at once, and has an
-// answer decoded before it reads the next.
+// bypassedConn recognizes fetch responses by correlation ID. It relies on franz-go writing each
+// request in one call, and decoding each response before it reads the next.
 type bypassedConn struct {
 	net.Conn
 	bypass *Pool
 	ticket uint64
 
-	mu      sync.Mutex // guards fetches; a leaf
-	fetches []uint32   // correlation ids that have no answer yet
+	mu      sync.Mutex // guards fetches; a leaf lock
+	fetches []uint32   // correlation IDs of pending fetches
 
-	// Who reads owns what follows.
+	// The reader owns the fields below.
 	head   [4 + shownBytes + ticketBytes]byte
 	unread []byte // of head
-	left   int    // bytes of another answer, which come as they are
+	left   int    // remaining bytes of a response that passes through
 }
 
 // Unwrap returns the underlying connection, so that kconn can tell whether it uses TLS.
 func (c *bypassedConn) Unwrap() net.Conn { return c.Conn }
 
-// Write notes which request is a fetch: i32 length, i16 key, i16 version, i32 correlation id.
+// Write records the IDs of fetches. The header is i32 length, i16 key, i16 version, i32 ID.
 func (c *bypassedConn) Write(p []byte) (int, error) {
 	if kconn.IsFetchRequest(p) {
 		c.mu.Lock()
@@ -118,7 +118,7 @@ func (c *bypassedConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// Read hands out what the broker has sent, but of an answer to a fetch only what stands for it. After an error it is of no use.
+// Read replaces each fetch response with a prefix and a ticket. It is unusable after an error.
 func (c *bypassedConn) Read(p []byte) (int, error) {
 	if len(c.unread) == 0 && c.left == 0 {
 		if err := c.next(); err != nil {
@@ -135,7 +135,7 @@ func (c *bypassedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// next begins an answer: i32 length, i32 correlation id.
+// next starts reading a response: i32 length, i32 correlation ID.
 func (c *bypassedConn) next() error {
 	be := binary.BigEndian
 	if _, err := io.ReadFull(c.Conn, c.head[:4]); err != nil {
@@ -163,7 +163,7 @@ func (c *bypassedConn) next() error {
 	return nil
 }
 
-// awaited says, once, that a correlation id is that of a fetch.
+// awaited reports whether a correlation ID belongs to a pending fetch, and removes it.
 func (c *bypassedConn) awaited(id uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -174,7 +174,7 @@ func (c *bypassedConn) awaited(id uint32) bool {
 	return at >= 0
 }
 
-// Close forgets an answer that nobody has taken.
+// Close closes the connection and drops any unclaimed response.
 func (c *bypassedConn) Close() error {
 	c.bypass.swap(c.ticket, nil)
 	return c.Conn.Close()
@@ -191,7 +191,7 @@ func (r Request) ResponseKind() kmsg.Response {
 	return &Response{FetchResponse: r.Request.ResponseKind().(*kmsg.FetchResponse), bypass: r.Pool}
 }
 
-// Timeout implements kmsg.TimeoutRequest: the library gives a request whose type it does not know no time to wait at the broker.
+// Timeout implements kmsg.TimeoutRequest. franz-go allows unknown request types no broker wait.
 func (Request) Timeout() int32 { return int32(kconn.FetchWait.Milliseconds()) }
 
 // Response is a fetch response whose records refer to Buffer.
@@ -201,7 +201,7 @@ type Response struct {
 	Buffer *[]byte
 }
 
-// ReadFrom implements kmsg.Response: it gets what the library has left of what stood for the answer, behind the header.
+// ReadFrom implements kmsg.Response. b is the prefix and ticket, less the header franz-go has read.
 func (r *Response) ReadFrom(b []byte) error {
 	left := len(b) - ticketBytes
 	if left >= 0 {

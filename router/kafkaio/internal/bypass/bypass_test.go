@@ -16,7 +16,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
-// recordedConn is a broker that has said all of it already.
+// recordedConn replays a broker's responses.
 type recordedConn struct {
 	net.Conn
 	said io.Reader
@@ -46,7 +46,7 @@ func answerOf(id uint32, body []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, uint32(4+len(body))), id), body...)
 }
 
-// bodyOf reads an answer as the client library does.
+// bodyOf reads a response as franz-go does.
 func bodyOf(t *testing.T, conn net.Conn) []byte {
 	t.Helper()
 	var head [8]byte
@@ -99,10 +99,10 @@ func TestAnAnswerGoesWithItsConnectionAndIsAskedForAgain(t *testing.T) {
 	}
 }
 
-// The library would end a fetch 5 s sooner without.
+// Without this, franz-go would time a fetch out 5 s sooner.
 var _ kmsg.TimeoutRequest = Request{}
 
-// FuzzBypassedAnswers holds that whatever is no answer to a fetch comes as it was sent, but for a header that is cut off.
+// FuzzBypassedAnswers checks that other responses pass unchanged, except for a truncated header.
 func FuzzBypassedAnswers(f *testing.F) {
 	f.Add(slices.Concat(answerOf(1, []byte("one")), answerOf(7, []byte("a fetch")), []byte{0, 0, 0, 0, 0, 0, 0, 1, 9}))
 	f.Add([]byte("HTTP/1.1 400 Bad Request"))
@@ -112,6 +112,6 @@ func FuzzBypassedAnswers(f *testing.F) {
 			t.Errorf("%x comes as %x", said, got)
 		}
 		_, conn = bypassed(t, bytes.NewReader(said), 7)
-		_, _ = io.ReadAll(conn) // it ends, somehow
+		_, _ = io.ReadAll(conn) // it only has to terminate
 	})
 }

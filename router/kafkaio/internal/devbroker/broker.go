@@ -15,26 +15,27 @@ import (
 const (
 	// embeddedCleaner is how often the embedded broker applies retention.
 	embeddedCleaner = 30 * time.Second
-	// embeddedCompaction is when it would compact topics, in ms: a year. That moves the beginning of a log past positions of jobs, and writes the log anew in place, where a
-	// kill loses it.
+	// embeddedCompaction, a year in ms, disables compaction. It would move a log's start past the
+	// positions of jobs, and rewrites the log in place, so a crash could lose it.
 	embeddedCompaction = "31536000000"
 	// embeddedRetentionBytes bounds a partition of the embedded broker on disk; it is for development.
 	embeddedRetentionBytes = "1073741824"
-	// embeddedRetention is no limit of age. It could empty a log, and that would begin at offset 0 again after the next start, where no
-	// position of a job fits; and one record with an old time would take all before it along.
+	// embeddedRetention disables time-based retention. An emptied log would restart at offset 0 and
+	// invalidate the positions of jobs, and one old timestamp would delete all earlier records.
 	embeddedRetention = "-1"
-	// embeddedSegmentBytes lets retention free what is old: only whole segments go.
+	// embeddedSegmentBytes keeps segments small, because retention deletes only whole ones.
 	embeddedSegmentBytes = "67108864"
-	// embeddedPartitions is what a topic gets that a client creates by using it.
+	// embeddedPartitions is the partition count of auto-created topics.
 	embeddedPartitions = 4
 )
 
-// Broker is a Kafka broker within this process, for development: docs/reference/kafka.md#embedded-broker says what it does not promise.
+// Broker is an in-process Kafka broker for development. For its limits, see
+// docs/reference/kafka.md#embedded-broker.
 type Broker struct {
 	cluster *kfake.Cluster
 	guard   *guard
 	end     context.CancelFunc
-	cleaned chan struct{} // closed when nothing is cleaned any more
+	cleaned chan struct{} // closed when clean has returned
 }
 
 // Start opens or creates the data in dir and listens on a loopback address.
@@ -82,7 +83,8 @@ func Start(ctx context.Context, dir, address string, log *slog.Logger) (*Broker,
 	return b, nil
 }
 
-// clean applies retention until ctx is done. The broker's own way to do so begins only when a topic is made or altered, and compacts too.
+// clean applies retention until ctx is done. kfake's own cleaner starts only after a topic is
+// created or altered, and also compacts.
 func (b *Broker) clean(ctx context.Context) {
 	defer close(b.cleaned)
 	ticker := time.NewTicker(embeddedCleaner)
@@ -97,17 +99,17 @@ func (b *Broker) clean(ctx context.Context) {
 	}
 }
 
-// createUsed creates the topics that a client asks for and wants created, as Kafka does by default; Weir's own never want it. The
-// broker's own way to do this would not save them, and a kill would take them and their records away.
+// createUsed auto-creates topics for clients that ask for it, as Kafka does by default. Weir's own
+// never ask. kfake's auto-creation does not persist topics, so a crash would lose their records.
 func (b *Broker) createUsed(asked kmsg.Request) (kmsg.Response, error, bool) {
-	// One that stayed would keep something of every connection for ever.
+	// Re-register, because a kept control function leaks memory for every connection.
 	b.cluster.DropControl()
 	b.cluster.ControlKey(int16(kmsg.Metadata), b.createUsed)
 	req := asked.(*kmsg.MetadataRequest)
 	if req.AllowAutoTopicCreation {
 		for _, t := range req.Topics {
 			if t.Topic != nil && t.TopicID == [16]byte{} {
-				_ = b.cluster.CreateTopic(*t.Topic, 0, nil) // it exists, or the answer says that it does not
+				_ = b.cluster.CreateTopic(*t.Topic, 0, nil) // the metadata response reports any failure
 			}
 		}
 	}
@@ -117,10 +119,10 @@ func (b *Broker) createUsed(asked kmsg.Request) (kmsg.Response, error, bool) {
 // Address is what clients connect to.
 func (b *Broker) Address() string { return b.guard.Addr().String() }
 
-// Close ends the broker in order: what clients were told is on disk.
+// Close stops the broker gracefully. Everything that it acknowledged is on disk.
 func (b *Broker) Close() {
 	b.end()
-	<-b.cleaned // the broker takes no order once it is closed
+	<-b.cleaned // a closed cluster accepts no more calls
 	b.cluster.Close()
 	b.guard.closeAll()
 }

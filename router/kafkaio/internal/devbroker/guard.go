@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	// maxFrameBytes bounds one request to the embedded broker, which would allocate whatever a frame claims. A produce
-	// request of this process's own lanes is at most half of it.
+	// maxFrameBytes limits a request, because kfake allocates whatever size a frame claims. Weir's
+	// own produce requests are at most half of it.
 	maxFrameBytes = 2 * kconn.MaxRequestBytes
-	// maxGuarded bounds connections to the embedded broker: a laptop's clients are few.
+	// maxGuarded limits the connections, generously for a development machine.
 	maxGuarded = 1024
-	// frameHead is size, api key and api version.
+	// frameHead is the length of the size, API key and API version fields.
 	frameHead = 8
-	// smallestFrame is the size of api key, version and correlation id.
+	// smallestFrame is the length of the API key, version and correlation ID.
 	smallestFrame = 8
 )
 
-// errFrame ends a connection that sent something that the embedded broker would not survive.
+// errFrame ends a connection whose request would crash the embedded broker.
 var errFrame = errors.New("frame is not a kafka request")
 
-// guard is the listener of the embedded broker: a connection whose frame is too large, or for an api that does not exist,
-// is closed before the broker sees it. One such frame would end the whole process.
+// guard is the embedded broker's listener. It closes a connection before the broker sees an
+// oversized frame or an unknown API, either of which would crash the whole process.
 type guard struct {
 	net.Listener
 	log *slog.Logger
@@ -43,7 +43,6 @@ func newGuard(l net.Listener, log *slog.Logger) *guard {
 	return &guard{Listener: l, log: log, open: map[*guarded]struct{}{}}
 }
 
-// Accept returns the next connection, guarded.
 func (g *guard) Accept() (net.Conn, error) {
 	for {
 		c, err := g.Listener.Accept()
@@ -65,14 +64,13 @@ func (g *guard) Accept() (net.Conn, error) {
 	}
 }
 
-// closeAll closes what is open, and returns when the listener takes no more.
 func (g *guard) closeAll() {
 	g.mu.Lock()
 	open := g.open
 	g.open = map[*guarded]struct{}{}
 	g.mu.Unlock()
 	for c := range open {
-		_ = c.Conn.Close() // it is given up
+		_ = c.Conn.Close() // shutting down
 	}
 }
 
@@ -81,11 +79,11 @@ type guarded struct {
 	net.Conn
 	in   *bufio.Reader
 	g    *guard
-	head []byte // of the frame being read, not yet handed on
+	head []byte // of the current frame, not yet returned
 	left int    // bytes of the frame after head
 }
 
-// Read hands on bytes of frames whose head is good.
+// Read returns only bytes of frames with a valid head.
 func (c *guarded) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
@@ -105,7 +103,7 @@ func (c *guarded) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// next reads and judges the head of a frame.
+// next reads and validates the head of a frame.
 func (c *guarded) next() error {
 	head := make([]byte, frameHead)
 	if _, err := io.ReadFull(c.in, head); err != nil {
@@ -120,7 +118,7 @@ func (c *guarded) next() error {
 	return nil
 }
 
-// checkFrame returns the size that the head of a frame claims, if the broker can take the frame.
+// checkFrame returns a frame's declared size, or errFrame if the broker cannot handle it.
 func checkFrame(head []byte) (int, error) {
 	be := binary.BigEndian
 	size, key, version := be.Uint32(head), int16(be.Uint16(head[4:])), int16(be.Uint16(head[6:]))
@@ -128,14 +126,13 @@ func checkFrame(head []byte) (int, error) {
 		return 0, errFrame
 	}
 	req := kmsg.RequestForKey(key)
-	// A newer ApiVersions is how a newer client asks what it may speak: the broker answers that.
+	// A newer client negotiates with a newer ApiVersions request, which the broker handles.
 	if req == nil || version > req.MaxVersion() && key != kmsg.ApiVersions.Int16() {
 		return 0, errFrame
 	}
 	return int(size), nil
 }
 
-// Close closes the connection and forgets it.
 func (c *guarded) Close() error {
 	c.g.mu.Lock()
 	delete(c.g.open, c)

@@ -13,13 +13,13 @@ import (
 	"strings"
 )
 
-// indexEntryBytes is the size of an entry of the embedded broker's index, in the release that go.mod pins.
+// indexEntryBytes is the size of a kfake index entry, in the release that go.mod pins.
 const indexEntryBytes = 15
 
-// repair makes the logs of an embedded broker fit their indexes, before it opens them. It writes a batch and then an entry
-// of the index, and answers after both; killed in between, it would take the next entry for the batch that has none, and
-// be off by one for the rest of the log: what was aborted would be committed, and the other way round. The batch was
-// never acknowledged, so it goes. Only the last segment of a partition can be affected.
+// repair makes the logs match their indexes before the broker opens them. kfake writes a batch,
+// then its index entry, and then responds. After a crash in between, all later entries would be off
+// by one, confusing aborted and committed batches. The batch was never acknowledged, so repair
+// drops it. Only the last segment of a partition can be affected.
 func repair(dir string, log *slog.Logger) error {
 	logs, err := filepath.Glob(filepath.Join(dir, "partitions", "*", "*.dat"))
 	if err != nil {
@@ -44,7 +44,7 @@ func repair(dir string, log *slog.Logger) error {
 func segmentBase(path string) int64 {
 	n, err := strconv.ParseInt(strings.TrimSuffix(filepath.Base(path), ".dat"), 10, 64)
 	if err != nil {
-		return -1 // no segment: any other is later
+		return -1 // not a segment; sorts before any
 	}
 	return n
 }
@@ -81,7 +81,7 @@ func repairSegment(path string, log *slog.Logger) error {
 	return nil // entries without a batch are dropped by the broker
 }
 
-// countBatches counts the whole batches of a segment, and tells where the last one begins.
+// countBatches returns the number of complete batches in a segment, and the last one's position.
 func countBatches(path string) (count, lastAt int64, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -110,7 +110,6 @@ func countBatches(path string) (count, lastAt int64, err error) {
 	}
 }
 
-// ended makes the end of a file no error.
 func ended(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil

@@ -19,46 +19,45 @@ import (
 )
 
 const (
-	// electionSession is how long a member of the group may be silent: the least that brokers allow by default
-	// (group.min.session.timeout.ms).
-	electionSession = 6 * time.Second
-	// electionHeartbeat is how often it is heard of.
+	// electionSession is the session timeout: the default group.min.session.timeout.ms.
+	electionSession   = 6 * time.Second
 	electionHeartbeat = time.Second
-	// electionRebalance is how long members have to join anew when one comes or goes: they have nothing to end first.
+	// electionRebalance is the rebalance timeout. Members have no work to finish before rejoining.
 	electionRebalance = electionSession
-	// electionLeave bounds how long the end of a process waits for a coordinator to hear of it.
+	// electionLeave limits how long a stopping process waits for LeaveGroup.
 	electionLeave = time.Second
-	// refusalLimit is how long Kafka may refuse a candidate before that ends: a password that is changed in Kafka comes later to the
-	// files of the processes, in Kubernetes by more than a minute.
+	// refusalLimit is how long Kafka may deny a candidate access before the campaign fails. A
+	// rotated password can take over a minute to reach a process's files in Kubernetes.
 	refusalLimit = 2 * time.Minute
 )
 
-// ElectorConfig is what an Elector is made of.
+// ElectorConfig configures an Elector.
 type ElectorConfig struct {
 	Cluster functions.Cluster
-	Name    string // of the topic and the group: processes with one name choose one of them
-	Process string // host:port, at which this process listens while it leads, and only then
-	ID      string // of this process: the same after a restart, and of no other one that lives
+	Name    string // of the topic and the group; identifies the election
+	Process string // host:port at which this process listens only while it leads
+	ID      string // stable across restarts, and unique among live processes
 	Secrets kconn.Secrets
 	Log     *slog.Logger
 	Dial    kconn.Dial // of brokers; nil is TCP
 }
 
-// Elector chooses one process of several: that to which the coordinator of a consumer group gives the only partition of a topic.
-// The topic holds nothing. A process that resigns is replaced at once, one that dies when a witness has seen it, and one that is silent
-// after 6 s.
+// Elector elects the process to which a consumer group assigns the only partition of an empty
+// topic. A leader is replaced at once if it resigns, when a witness notices if it dies, and after 6
+// s if it is unresponsive.
 type Elector struct {
 	config ElectorConfig
 }
 
-// New makes an Elector; nothing connects before Campaign.
+// New returns an Elector, which connects when Campaign is called.
 func New(config ElectorConfig) *Elector {
 	return &Elector{config}
 }
 
-// Campaign waits until this process is chosen. lost is closed when another one may be; a process that is cut off from Kafka is not
-// told, and who is chosen then takes what it leads away from it. Nor is it told that all brokers are gone, since nobody is chosen
-// meanwhile: when they are back, the group says who leads. resign leaves the group, and is called once.
+// Campaign waits until this process is elected. lost is closed when another may have been. A leader
+// that is cut off from Kafka is not notified, so its successor must fence it. Nor is it notified if
+// all brokers are down, since no election can happen until they return and the group decides.
+// resign leaves the group, and must be called once.
 func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign func(), err error) {
 	c := &candidate{chosen: make(chan struct{}), lost: make(chan struct{}), log: e.config.Log}
 	// A new life per campaign lets the witness remove a member that an earlier one left behind.
@@ -69,14 +68,15 @@ func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign fu
 	}
 	client, err := kgo.NewClient(append(opts,
 		kgo.ConsumerGroup(e.config.Name), kgo.ConsumeTopics(e.config.Name), kgo.DisableAutoCommit(),
-		kgo.Balancers(kgo.CooperativeStickyBalancer()), // who comes does not take the place of who is there
+		kgo.Balancers(kgo.CooperativeStickyBalancer()), // a new member does not displace the leader
 		kgo.SessionTimeout(electionSession), kgo.HeartbeatInterval(electionHeartbeat), kgo.RebalanceTimeout(electionRebalance),
 		kgo.OnPartitionsAssigned(func(_ context.Context, client *kgo.Client, got map[string][]int32) {
 			member, _ := client.GroupMetadata()
 			c.assigned(member, len(got[e.config.Name]))
 		}),
 		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, left map[string][]int32) { c.revoked(len(left[e.config.Name])) }),
-		kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) {}), // else it counts as revoked
+		// Without this callback, lost partitions would count as revoked.
+		kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) {}),
 		kgo.WithHooks(c),
 	)...)
 	if err != nil {
@@ -89,7 +89,7 @@ func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign fu
 	resign = func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), electionLeave)
 		defer cancel()
-		_ = client.LeaveGroupContext(ctx) // a coordinator that does not hear of it waits for the session to end
+		_ = client.LeaveGroupContext(ctx) // if this fails, the session times out
 		client.Close()
 	}
 	w := &witness{group: e.config.Name, self: self, client: client, log: e.config.Log}
@@ -114,7 +114,7 @@ func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign fu
 	}
 }
 
-// prepare creates the topic, and waits for a broker as long as there is none.
+// prepare creates the topic, and waits while no broker is available.
 func (e *Elector) prepare(ctx context.Context, client *kgo.Client) error {
 	var refused refusal
 	for n := 1; ; n++ {
@@ -137,7 +137,7 @@ func (e *Elector) prepare(ctx context.Context, client *kgo.Client) error {
 	}
 }
 
-// create creates the topic, unless it is there: then the right to create one is not needed.
+// create creates the topic if it is missing, so an existing one needs no Create permission.
 func (e *Elector) create(ctx context.Context, client *kgo.Client) error {
 	topics, err := kconn.Metadata(ctx, client, []string{e.config.Name})
 	if err == nil {
@@ -149,26 +149,25 @@ func (e *Elector) create(ctx context.Context, client *kgo.Client) error {
 	return err
 }
 
-// candidate is one process in an election.
 type candidate struct {
 	chosen, lost chan struct{}
 	log          *slog.Logger
 
-	mu      sync.Mutex // guards what follows; a leaf
+	mu      sync.Mutex // guards the fields below; a leaf lock
 	leads   bool
-	member  string // of the group, as which it was chosen
-	doubt   bool   // the group was not reached, and has to say anew who leads
-	over    bool   // there is no second leadership
+	member  string // the member ID under which it was elected
+	doubt   bool   // the group was unreachable, and must confirm the leader
+	over    bool   // a candidate leads at most once
 	refusal refusal
 }
 
-// refusal is a time in which Kafka says nothing else than that this identity may not do what it asks for.
+// refusal tracks a period in which Kafka returns only authentication or authorization errors.
 type refusal struct {
 	since time.Time
-	err   error // what it says after refusalLimit
+	err   error // set once the period reaches refusalLimit
 }
 
-// take takes the outcome of a request, and says whether a refusal begins with it.
+// take records a request's outcome, and reports whether it starts such a period.
 func (r *refusal) take(err error) (begins bool) {
 	if !kconn.IsAuth(err) {
 		*r = refusal{}
@@ -183,8 +182,8 @@ func (r *refusal) take(err error) (begins bool) {
 	return begins
 }
 
-// assigned is told of the partitions that come with each joining of the group, be it none. A leader that is another member by then was
-// removed, and somebody else may have led meanwhile, also when it is chosen again.
+// assigned is called after each rebalance with the number of new partitions, which may be 0. If the
+// leader's member ID has changed, it was evicted, and another may have led even if it wins again.
 func (c *candidate) assigned(member string, partitions int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -198,7 +197,7 @@ func (c *candidate) assigned(member string, partitions int) {
 	c.doubt, c.refusal = false, refusal{}
 }
 
-// refused is why there is no hope to be chosen, or nil.
+// refused returns the error that ends the campaign, or nil.
 func (c *candidate) refused() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,15 +212,15 @@ func (c *candidate) revoked(partitions int) {
 	}
 }
 
-// OnGroupManageError is called by the client when it is not in the group any more, and before it joins anew. A group that does not
-// know it has given its place away.
+// OnGroupManageError is called by the client after it drops out of the group, before it rejoins. If
+// the group no longer knows the member, it has reassigned the partition.
 func (c *candidate) OnGroupManageError(err error) {
 	if c.doubts(err) {
 		c.log.Warn("kafka denied access to the election group; retrying", "err", err)
 	}
 }
 
-// doubts says whether a refusal begins.
+// doubts records a group error, and reports whether it starts a period of refusal.
 func (c *candidate) doubts(err error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

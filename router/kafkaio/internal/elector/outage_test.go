@@ -18,14 +18,14 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
-// virtualElector is one of the election in a cluster that virtual makes. Nobody listens at its address.
+// virtualElector returns a candidate in a virtual cluster. Nothing listens at its address.
 func virtualElector(dial kconn.Dial, id string) *Elector {
 	return New(ElectorConfig{
 		Cluster: functions.Cluster{Address: kafkatest.Address}, Name: "weir-test-jobmanager", Process: "127.0.0.1:1", ID: id, Log: slog.New(slog.DiscardHandler), Dial: dial,
 	})
 }
 
-// campaign has the only candidate of a cluster chosen.
+// campaign elects the only candidate of a cluster.
 func campaign(t *testing.T, dial kconn.Dial) (lost <-chan struct{}) {
 	t.Helper()
 	lost, resign, err := virtualElector(dial, "first").Campaign(t.Context())
@@ -88,7 +88,7 @@ func TestALeaderWhoseGroupHasForgottenItIsTold(t *testing.T) {
 	}
 }
 
-// A firewall refuses connections as a host does on which nobody listens.
+// A firewall's refusal looks the same as that of a closed port.
 func TestALeaderThatWasNeverReachedStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dial := kafkatest.Virtual(t)

@@ -22,7 +22,7 @@ func TestACandidateEndsWhenKafkaDoesNotCeaseToRefuseIt(t *testing.T) {
 		key     kmsg.Key
 		refusal *kerr.Error
 		lasts   time.Duration
-		there   bool // the topic of the election
+		there   bool // the election's topic exists
 		want    error
 	}{
 		"it may not create the topic":         {kmsg.CreateTopics, kerr.TopicAuthorizationFailed, always, false, router.ErrAuth},

@@ -17,40 +17,40 @@ import (
 )
 
 const (
-	// lookTimeout bounds one look at the other candidates, which takes milliseconds.
+	// lookTimeout bounds one check of the other candidates, which takes milliseconds.
 	lookTimeout = time.Second
-	// knockTimeout bounds one connection of it, so that a host that is silent does not hide the next.
+	// knockTimeout bounds one probe, so that an unresponsive host leaves time for the others.
 	knockTimeout = lookTimeout / 4
 )
 
-// witness removes members from the group whose processes are gone, because the coordinator would wait until their sessions end. Each process
-// is one while it waits to be chosen. It knows two kinds of the dead, and leaves all others to the coordinator:
+// witness removes dead members from the group before their sessions time out. Every candidate runs
+// one while it waits. It recognizes two cases, and leaves the rest to the coordinator:
 //
-//   - Who led. Somebody listened at its address, and now its host refuses connections. An address that was never reached does not
-//     count, since a firewall may refuse as well; nor does silence, which may be the network's.
-//   - What this process was before it was started again.
+//   - A leader whose address accepted connections and now refuses them. An address that was never
+//     reached may be firewalled, and a timeout may be a network fault, so neither counts.
+//   - This process's own member from before a restart.
 //
-// Who is removed by mistake is told so by its next heartbeat. It costs a change of leaders.
+// A member removed by mistake finds out at its next heartbeat, which costs one change of leader.
 type witness struct {
 	group  string
 	self   standing
 	client *kgo.Client
 	log    *slog.Logger
 
-	looked bool   // at the group, as a member of it
-	leader string // the member at whose address somebody listened last
+	looked bool   // it has completed a check as a member of the group
+	leader string // the last member whose address accepted a connection
 }
 
-// look is taken once a second, by one goroutine.
+// look checks the other candidates. One goroutine calls it once a second.
 func (w *witness) look(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	others, joined, err := w.others(ctx)
-	if err != nil || !joined { // a group that is left empty would wait for more members before it chose anybody
+	if err != nil || !joined { // an emptied group would delay its next rebalance
 		return err
 	}
 	for member, s := range others {
-		// Only at first: two that live with one id, by mistake, would remove each other for ever.
+		// First check only: two live processes with one ID would evict each other forever.
 		before := !w.looked && s.process == w.self.process && s.id == w.self.id
 		if !before && !w.gone(ctx, member, s) {
 			continue
@@ -64,7 +64,7 @@ func (w *witness) look(ctx context.Context) error {
 	return nil
 }
 
-// others are the candidates of other processes, by member. joined says that this one is a member.
+// others returns the other candidates by member ID, and whether this one has joined the group.
 func (w *witness) others(ctx context.Context) (others map[string]standing, joined bool, err error) {
 	groups, err := kadm.NewClient(w.client).DescribeGroups(ctx, w.group)
 	if err == nil {
@@ -87,19 +87,19 @@ func (w *witness) others(ctx context.Context) (others map[string]standing, joine
 	return others, joined, nil
 }
 
-// gone knocks at the address of a candidate.
+// gone probes a candidate's address, and reports whether it is a dead leader.
 func (w *witness) gone(ctx context.Context, member string, s standing) bool {
 	dialer := net.Dialer{Timeout: knockTimeout}
 	conn, err := dialer.DialContext(ctx, "tcp", s.process)
 	if err == nil {
-		_ = conn.Close() // nothing was said on it
+		_ = conn.Close() // only a probe
 		w.leader = member
 		return false
 	}
 	return member == w.leader && errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// remove has a member leave the group. That it is in there no more is no error.
+// remove evicts a member from the group. It succeeds if the member has already left.
 func (w *witness) remove(ctx context.Context, member string) error {
 	request := kmsg.NewPtrLeaveGroupRequest()
 	request.Group = w.group
@@ -120,21 +120,21 @@ func (w *witness) remove(ctx context.Context, member string) error {
 	return err
 }
 
-// standing is what a candidate tells the others of itself.
+// standing is the identity that a candidate advertises.
 type standing struct {
-	process string // host:port, at which it listens while it leads, and only then
+	process string // host:port at which it listens only while it leads
 	id      string // the same after a restart
 	life    string // unique to one campaign
 }
 
 const standingPrefix = "weir-election"
 
-// clientID is where a standing is written: of a group that is choosing, Kafka shows no more of its members.
+// clientID encodes a standing. During a rebalance, Kafka shows no other metadata of members.
 func (s standing) clientID() string {
 	return strings.Join([]string{standingPrefix, s.process, s.id, s.life}, "/")
 }
 
-// parseStanding reads a client id. That of a stranger is none.
+// parseStanding is the inverse of clientID. ok is false for any other client.
 func parseStanding(clientID string) (s standing, ok bool) {
 	parts := strings.Split(clientID, "/")
 	if len(parts) != 4 || parts[0] != standingPrefix {

@@ -17,41 +17,41 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
-// errUnclear says that records may be in the log, or may come to be.
+// errUnclear means that the records may be in the log, now or later.
 var errUnclear = errors.New("the write may or may not have succeeded")
 
-// appender appends to one partition of a journal: one batch at a time, with what came meanwhile in the next. So many callers
-// wait for two round trips at most, and a sequence number is enough for a broker to take a batch once.
+// appender writes to one partition, one batch at a time, and collects new records for the next. Any
+// number of callers wait at most two round trips, and one sequence number deduplicates retries.
 type appender struct {
 	journal *Journal
 	id      int32
 
 	mu      sync.Mutex // guards queue and busy
 	queue   []*entry
-	busy    bool // send runs, to which the rest belongs
+	busy    bool // send is running, and owns the fields below
 	who     recordbatch.Producer
 	counter int32 // sequence of the next record
 }
 
-// entry is what one Append brings.
+// entry holds the records of one Append.
 type entry struct {
 	records []router.EgressRecord
 	size    int
-	in      *inFlight     // the batch that took it; nil while it is in the queue
+	in      *inFlight     // its batch; nil while it is queued
 	done    chan struct{} // closed when offset and err are set
 	offset  int64
 	err     error
 }
 
-// inFlight is a batch under way with those who wait for it.
+// inFlight counts the callers that wait for a batch.
 type inFlight struct {
 	waiting int // guarded by appender.mu
 	cancel  context.CancelFunc
 }
 
-// Append appends records, each with a key and a value or without one (nil), in one piece: all of them have offsets that
-// follow one another, or none is there. They may have journalBatchBytes together. It returns the first offset when all replicas
-// that are in sync have them, of which there are as many as the topic asks for. After errUnclear they may be there, once.
+// Append atomically appends key-value pairs at consecutive offsets. A nil value is a tombstone. The
+// total is limited to journalBatchBytes. It returns the first offset once all in-sync replicas, at
+// least min.insync.replicas, have them. After errUnclear, they are written at most once.
 func (j *Journal) Append(ctx context.Context, partition int, records ...[2][]byte) (int64, error) {
 	e := &entry{done: make(chan struct{}), size: recordbatch.HeaderSize}
 	now := time.Now().UnixMilli()
@@ -82,8 +82,8 @@ func (j *Journal) Append(ctx context.Context, partition int, records ...[2][]byt
 	}
 }
 
-// leave takes an entry out of the queue. It is unclear what becomes of one that is in a batch, which is given up with the last of
-// those who wait for it.
+// leave withdraws an entry. If it is already in a batch, the outcome is unclear, and the batch is
+// canceled when its last waiter leaves.
 func (p *appender) leave(e *entry) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,7 +97,7 @@ func (p *appender) leave(e *entry) error {
 	return errUnclear
 }
 
-// send sends what is queued until there is nothing.
+// send writes batches until the queue is empty.
 func (p *appender) send(ctx context.Context) {
 	for {
 		ctx, cancel := context.WithCancel(ctx)
@@ -109,7 +109,7 @@ func (p *appender) send(ctx context.Context) {
 		offset, err := p.produce(ctx, b)
 		cancel()
 		if err != nil {
-			p.who = recordbatch.NoProducer // records may have its next sequence all the same
+			p.who = recordbatch.NoProducer // the failed batch may still have used up sequence numbers
 		}
 		p.mu.Lock()
 		for _, e := range taken {
@@ -121,7 +121,6 @@ func (p *appender) send(ctx context.Context) {
 	}
 }
 
-// take makes the next batch.
 func (p *appender) take(cancel context.CancelFunc) (*recordbatch.Builder, []*entry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -144,8 +143,8 @@ func (p *appender) take(cancel context.CancelFunc) (*recordbatch.Builder, []*ent
 	return b, taken
 }
 
-// produce sends a batch until it is known whether it is there. Its sequence number keeps a broker from taking it twice, as long as
-// it is the same producer's.
+// produce retries a batch until it succeeds or fails permanently. The broker deduplicates retries
+// by sequence number, as long as the producer ID is the same.
 func (p *appender) produce(ctx context.Context, b *recordbatch.Builder) (int64, error) {
 	b.Finish(nil, 0)
 	unclear := false
@@ -156,7 +155,8 @@ func (p *appender) produce(ctx context.Context, b *recordbatch.Builder) (int64, 
 			return offset, nil
 		}
 		unclear = unclear || p.who != recordbatch.NoProducer && doubtful(err)
-		if forgotten(err) && !unclear && p.who != recordbatch.NoProducer { // the broker has nothing of this producer, and took nothing
+		// The broker has lost the producer's state and wrote nothing, so a new ID is safe.
+		if forgotten(err) && !unclear && p.who != recordbatch.NoProducer {
 			p.who = recordbatch.NoProducer
 			err = errForgotten
 		}
@@ -174,22 +174,22 @@ func (p *appender) produce(ctx context.Context, b *recordbatch.Builder) (int64, 
 
 var errForgotten = errors.New("the broker no longer knows this producer ID")
 
-// doubtful says that a batch may be in the log in spite of err. There was no answer, or one that a broker also gives when it has
-// appended the batch, and is deposed or loses its disk while it waits for the other replicas.
+// doubtful reports whether a batch may be in the log despite err. Either there was no response, or
+// the broker may have appended it and then lost leadership or its disk while replicating.
 func doubtful(err error) bool {
 	var said *kerr.Error
 	if !errors.As(err, &said) || said == kerr.UnknownServerError {
 		return true
 	}
-	return said.Retriable && said != kerr.NotEnoughReplicas && said != kerr.LeaderNotAvailable // which come before anything is written
+	// These two errors occur before anything is written.
+	return said.Retriable && said != kerr.NotEnoughReplicas && said != kerr.LeaderNotAvailable
 }
 
-// forgotten says that a broker does not know a producer, or its last sequence.
+// forgotten reports whether a broker has lost a producer's ID or last sequence number.
 func forgotten(err error) bool {
 	return errors.Is(err, kerr.UnknownProducerID) || errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.InvalidProducerEpoch)
 }
 
-// try sends a batch once.
 func (p *appender) try(ctx context.Context, b *recordbatch.Builder) (int64, error) {
 	if p.who == recordbatch.NoProducer {
 		who, err := topiclog.NewProducer(ctx, p.journal.cl)

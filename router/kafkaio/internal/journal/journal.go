@@ -27,25 +27,25 @@ import (
 )
 
 const (
-	// journalLag is how long a record stays at least after a later one of its key was written: longer than anybody reads in one go.
+	// journalLag is the minimum time that a superseded record stays. It exceeds any single read.
 	journalLag = 5 * time.Minute
-	// journalRetention is how long a key's last record stays that has no value. Kafka's default.
+	// journalRetention is how long a tombstone stays. It is Kafka's default.
 	journalRetention = 24 * time.Hour
-	// journalBatchBytes fits into what Kafka takes in one batch by default, 1,048,588 bytes.
+	// journalBatchBytes fits Kafka's default batch limit of 1,048,588 bytes.
 	journalBatchBytes = 1 << 20
 )
 
-// requirement is a setting without which a journal loses records, or shows different ones to different readers.
+// requirement is a topic setting without which a journal could lose records or be inconsistent.
 type requirement struct {
 	setting string
-	text    string // it has to be this
-	least   int    // or, without text, this number or more
+	text    string // the required value
+	least   int    // the minimum, if text is empty
 }
 
 var requirements = []requirement{
 	{setting: "cleanup.policy", text: "compact"},
 	{setting: admin.SettingUnclean, text: "false"},
-	{setting: "message.timestamp.type", text: "LogAppendTime"}, // else min.compaction.lag.ms goes by the clocks of writers
+	{setting: "message.timestamp.type", text: "LogAppendTime"}, // otherwise the compaction lag uses producer clocks
 	{setting: admin.SettingInSync, least: admin.DurableInSync},
 	{setting: "min.compaction.lag.ms", least: int(journalLag.Milliseconds())},
 	{setting: "delete.retention.ms", least: int(journalRetention.Milliseconds())},
@@ -65,15 +65,15 @@ func (d *requirement) met(value string) bool {
 // JournalConfig says which topic a Journal is.
 type JournalConfig struct {
 	Cluster    functions.Cluster
-	Topic      string   // made when it does not exist
-	ReadOnly   bool     // the caller only reads: a topic that does not exist is refused
-	Partitions int      // of a topic that is made
-	Weak       []string // settings, by name, that are put up with as they are
+	Topic      string   // created if it is missing
+	ReadOnly   bool     // never create the topic
+	Partitions int      // used when creating the topic
+	Weak       []string // names of settings to accept even if unsafe
 	Secrets    kconn.Secrets
 	Log        *slog.Logger
 }
 
-// JournalError says by which setting a topic is not fit for a Journal.
+// JournalError names a setting that makes a topic unsafe for a Journal.
 type JournalError struct{ Topic, Setting, Value, Want string }
 
 func (e *JournalError) Error() string {
@@ -120,7 +120,7 @@ func Open(ctx context.Context, cfg JournalConfig) (*Journal, error) {
 
 var errNoTopic = errors.New("the topic does not exist")
 
-// prepare finds or makes the topic, and looks at its settings.
+// prepare finds or creates the topic, and checks its settings.
 func (j *Journal) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
@@ -138,7 +138,7 @@ func (j *Journal) prepare(ctx context.Context) error {
 		}
 	}
 	if seen.Err != nil {
-		return seen.Err // also after it was made: that spreads within milliseconds
+		return seen.Err // also just after creation; a retry finds it within milliseconds
 	}
 	if err := j.check(ctx, seen.Replicas); err != nil {
 		return err
@@ -173,7 +173,7 @@ func (j *Journal) create(ctx context.Context) error {
 	return err
 }
 
-// check refuses a topic that does not meet the demands, and warns if it has too few replicas.
+// check refuses a topic that fails a requirement, and warns if it has too few replicas.
 func (j *Journal) check(ctx context.Context, replicas int) error {
 	configs, err := admin.DescribeConfigs(ctx, j.cl, j.cfg.Topic)
 	if err = cmp.Or(err, configs[j.cfg.Topic].Err); err != nil {
@@ -197,7 +197,7 @@ func (j *Journal) check(ctx context.Context, replicas int) error {
 	return nil
 }
 
-// Partitions is how many the topic has.
+// Partitions returns the topic's number of partitions.
 func (j *Journal) Partitions() int { return len(j.parts) }
 
 // Lag returns how long a record stays readable after it has been superseded.
@@ -206,14 +206,14 @@ func (j *Journal) Lag() time.Duration { return journalLag }
 // Retention returns how long a tombstone stays readable.
 func (j *Journal) Retention() time.Duration { return journalRetention }
 
-// Close ends what is under way.
+// Close cancels requests in flight and waits for them.
 func (j *Journal) Close() error {
 	j.cl.Close()
 	j.sending.Wait()
 	return nil
 }
 
-// look asks for the leaders. It fails for good when the topic is another one than at the start.
+// look refreshes the leaders. It fails permanently if the topic has been re-created.
 func (j *Journal) look(ctx context.Context) error {
 	topics, err := kconn.Metadata(ctx, j.cl, []string{j.cfg.Topic})
 	if err != nil {
@@ -230,7 +230,7 @@ func (j *Journal) look(ctx context.Context) error {
 	return nil
 }
 
-// leader is the broker of a partition, or an error that heals.
+// leader returns a partition's leader, or a retriable error.
 func (j *Journal) leader(partition int32) (kconn.Requester, *topiclog.Topic, error) {
 	t := j.now.Load()
 	if id := t.Leaders[partition]; id >= 0 {
@@ -239,7 +239,7 @@ func (j *Journal) leader(partition int32) (kconn.Requester, *topiclog.Topic, err
 	return nil, nil, kerr.LeaderNotAvailable
 }
 
-// again does something until it is done, or fails for good.
+// again retries do until it succeeds or fails permanently.
 func (j *Journal) again(ctx context.Context, do func() error) error {
 	for n := 1; ; n++ {
 		err := do()
@@ -260,13 +260,13 @@ func (j *Journal) Start(ctx context.Context, partition int) (int64, error) {
 	return j.offset(ctx, partition, -2, 0)
 }
 
-// End is the offset after the last record that all replicas have. One below least is asked for again: a broker that does not know yet
-// that it leads no more may be behind.
+// End returns a partition's high watermark. It retries if that is below least, because a deposed
+// leader that has not found out yet may report an old one.
 func (j *Journal) End(ctx context.Context, partition int, least int64) (int64, error) {
 	return j.offset(ctx, partition, -1, least)
 }
 
-// offset asks for that of a time; -1 and -2 are the protocol's names of the end and the start.
+// offset lists the offset for a timestamp. In the protocol, -1 means the end and -2 the start.
 func (j *Journal) offset(ctx context.Context, partition int, at, least int64) (offset int64, err error) {
 	part := kmsg.NewListOffsetsRequestTopicPartition()
 	part.Partition, part.Timestamp = int32(partition), at

@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// FirstBackoff is short because CONCURRENT_TRANSACTIONS after a commit heals within a millisecond or two; the
-	// library's own 250 ms would become the latency of every busy lane.
+	// FirstBackoff is short because CONCURRENT_TRANSACTIONS after a commit clears in 1 or 2 ms.
+	// franz-go's default of 250 ms would become the latency of every busy lane.
 	FirstBackoff = time.Millisecond
-	// MaxBackoff keeps the wait after an outage short and an outage cheap.
+	// MaxBackoff balances quick recovery against load during an outage.
 	MaxBackoff = time.Second
-	// RequestTimeout bounds one request and its retries, so that a stalled broker is noticed and said.
+	// RequestTimeout bounds a request and its retries, so that a stalled broker is reported.
 	RequestTimeout = 15 * time.Second
 )
 
-// Dial opens a connection to a broker in place of TCP: to one in this process.
+// Dial replaces TCP for connections to a broker, such as an in-process one.
 type Dial = func(ctx context.Context, network, address string) (net.Conn, error)
 
 // Secrets resolves a credential reference such as ${env:NAME} when a connection is made.
@@ -68,7 +68,7 @@ func Seeds(c functions.Cluster) (seeds []string) {
 	return seeds
 }
 
-// NewDialer is how the brokers of a cluster are connected: over TLS when it says so, else by dial, and without that by TCP.
+// NewDialer returns a cluster's dialer: TLS if configured, or else dial, or else plain TCP.
 func NewDialer(c functions.Cluster, secrets Secrets, dial Dial, log *slog.Logger) (Dial, error) {
 	switch {
 	case c.TLS != nil:
@@ -80,13 +80,13 @@ func NewDialer(c functions.Cluster, secrets Secrets, dial Dial, log *slog.Logger
 	return (&net.Dialer{Timeout: dialTimeout}).DialContext, nil
 }
 
-// reach is what is known of a broker.
+// reach is the last known connection state of a broker.
 type reach uint8
 
 const (
 	reached reach = iota
-	away          // no connection comes about
-	unfit         // it does, but the broker and the settings do not fit
+	away          // connections fail
+	unfit         // reachable, but it does not match the TLS or SASL settings
 )
 
 // Monitor observes the connections of one or more clients. It logs each outage and recovery once,
@@ -99,9 +99,9 @@ type Monitor struct {
 	Refused chan error            // capacity 1: the first refusal
 	Misfits chan *ConnectionError // capacity 1: the first misfit
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	states map[string]reach
-	fitted map[string]bool // those that were reached once: settings do not change, so that what ends a connection is no misfit
+	fitted map[string]bool // connected before, so a dropped connection is not a TLS mismatch
 }
 
 // NewMonitor returns a Monitor to pass to Options.
@@ -109,7 +109,7 @@ func NewMonitor(log *slog.Logger) *Monitor {
 	return &Monitor{log: log, Refused: make(chan error, 1), Misfits: make(chan *ConnectionError, 1), states: map[string]reach{}, fitted: map[string]bool{}}
 }
 
-// OnBrokerConnect is the client's hook after each attempt to connect. conn is nil when no connection came about.
+// OnBrokerConnect is the client's hook after each attempt. conn is nil if the dial failed.
 func (w *Monitor) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
 	if errors.Is(err, context.Canceled) || errors.Is(err, errExpiredBeforeDial) {
 		return
@@ -127,7 +127,7 @@ func (w *Monitor) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn
 		}
 		if m != nil {
 			err = m
-			if m.Misfit != Silent { // it may hang
+			if m.Misfit != Silent { // a silent broker may just be frozen
 				state = unfit
 			}
 			select {

@@ -17,9 +17,9 @@ import (
 const (
 	// lookEvery is the interval of Watch, which sends one small request to each broker.
 	lookEvery = 2 * time.Second
-	// lookLimit is how long no broker may answer before that is told: as long as a TaskManager may be silent.
+	// lookLimit is how long a check waits for any broker. It matches the heartbeat timeout.
 	lookLimit = 5 * time.Second
-	// lastLimit is how long the broker that has answered last is asked alone.
+	// lastLimit is how long the last responsive broker is tried before all others are.
 	lastLimit = time.Second
 	// A check is padded to more than an Ethernet frame, so that it fails on a path that drops full packets.
 	// The padding is a tagged field, which brokers ignore if they do not know its number.
@@ -27,7 +27,7 @@ const (
 	paddingTag   = 20_000
 )
 
-// WatchConfig says which cluster Watch looks for.
+// WatchConfig names the cluster that Watch checks.
 type WatchConfig struct {
 	Cluster functions.Cluster
 	Secrets Secrets
@@ -59,11 +59,11 @@ func Watch(ctx context.Context, cfg WatchConfig, tell func(error)) error {
 			return nil
 		}
 		tell(err)
-		_ = Sleep(ctx, lookEvery-time.Since(began)) // the next look finds that ctx has ended
+		_ = Sleep(ctx, lookEvery-time.Since(began)) // the next check notices that ctx has ended
 	}
 }
 
-// Look is one look of Watch, which ends with ctx too.
+// Look performs one check of Watch, bounded by ctx.
 func Look(ctx context.Context, cfg WatchConfig) error {
 	l, err := newHealthCheck(cfg)
 	if err != nil {
@@ -81,23 +81,23 @@ func newHealthCheck(cfg WatchConfig) (*healthCheck, error) {
 	return &healthCheck{opts: opts, seeds: Seeds(cfg.Cluster)}, nil
 }
 
-// healthCheck knows whom to ask.
+// healthCheck tracks the brokers to probe.
 type healthCheck struct {
 	opts         []kgo.Opt
 	seeds, named []string // addresses
-	last         *asker   // who has had an answer; nil: nobody
+	last         *asker   // the last broker that responded, or nil
 }
 
-// asker is a client of one broker. The library's handshake does not end with the context of a request, but with its client.
+// asker is a client for one broker. Only closing it, not a context, cancels franz-go's handshake.
 type asker struct {
 	address string
 	cl      *kgo.Client
 	close   func()
-	named   []string // by its last answer
-	err     error    // of its last question that was not cut short
+	named   []string // the brokers in its last response
+	err     error    // of its last request that was not canceled
 }
 
-// ask says whether the broker answers before ctx ends. When that does end, the asker is of no use any more.
+// ask reports whether the broker responds before ctx ends. If ctx ends, the asker is closed.
 func (a *asker) ask(ctx context.Context) bool {
 	stop := context.AfterFunc(ctx, a.close)
 	named, err := brokerAddresses(ctx, a.cl.SeedBrokers()[0], paddingBytes)
@@ -105,7 +105,7 @@ func (a *asker) ask(ctx context.Context) bool {
 		return false
 	}
 	if a.err = err; err != nil {
-		return IsAuth(err) // that is an answer, which ends the tasks that get it
+		return IsAuth(err) // still a response; tasks that get it fail by themselves
 	}
 	a.named = named
 	return true
@@ -177,7 +177,7 @@ func (l *healthCheck) newAsker(address string) (*asker, error) {
 	return &asker{address: address, cl: cl, close: sync.OnceFunc(cl.Close)}, nil
 }
 
-// askAll asks every broker again and again, until one answers or ctx ends.
+// askAll retries every broker until one responds or ctx ends.
 func (l *healthCheck) askAll(ctx context.Context) (first *asker, why error) {
 	ctx, answered := context.WithCancel(ctx)
 	defer answered()

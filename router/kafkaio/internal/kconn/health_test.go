@@ -18,7 +18,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
-// hole swallows what is written to a connection, while it says so.
+// hole is a connection that can silently drop writes.
 type hole struct {
 	net.Conn
 	swallows func() bool

@@ -9,12 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TopicMetadata is a topic as one metadata answer describes it.
+// TopicMetadata is a topic as one Metadata response describes it.
 type TopicMetadata struct {
 	ID       [16]byte
-	Err      error // why it cannot be described: absent, not authorized, or something that heals
+	Err      error // missing, not authorized, or a transient error
 	Internal bool
-	Leaders  []int32 // by partition; -1 has none
+	Leaders  []int32 // by partition; -1 if none
 	Epochs   []int32 // of the leaders; -1 unknown
 	Replicas int     // of partition 0
 }
@@ -24,11 +24,11 @@ func (s TopicMetadata) Unsure() bool {
 	return s.Err != nil && !IsAuth(s.Err) && !errors.Is(s.Err, kerr.UnknownTopicOrPartition) && !errors.Is(s.Err, kerr.InvalidTopicException)
 }
 
-// errStarting reports a broker that has not heard of its cluster yet, and would call every topic unknown.
+// errStarting reports a broker that has no cluster metadata yet, and so knows no topics.
 var errStarting = errors.New("the broker has not loaded the cluster metadata yet")
 
-// Metadata asks a broker for topics, all of them when names is empty. It never answers from the client library's cache,
-// which would hide a topic that has just been created, deleted or re-created.
+// Metadata describes the named topics, or all if names is empty. It bypasses franz-go's cache,
+// which would hide that a topic has just been created, deleted or re-created.
 func Metadata(ctx context.Context, cl Requester, names []string) (map[string]TopicMetadata, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {

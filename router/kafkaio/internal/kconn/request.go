@@ -59,7 +59,8 @@ func Retriable(err error) bool {
 	}
 	var said *kerr.Error
 	if errors.As(err, &said) {
-		return said.Retriable || said == kerr.ConcurrentTransactions || said == kerr.InvalidTimestamp // see recordbatch.Builder.HandleResponse
+		// InvalidTimestamp is retriable because of recordbatch.Builder.HandleResponse.
+		return said.Retriable || said == kerr.ConcurrentTransactions || said == kerr.InvalidTimestamp
 	}
 	return true
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/auth"
 )
 
-// dialTimeout bounds connecting together with the handshake: both take milliseconds, unless a packet filter is silent.
+// dialTimeout bounds the dial and handshake, which take milliseconds unless packets are dropped.
 const dialTimeout = 10 * time.Second
 
 // Misfit classifies a mismatch between a broker and the settings used to connect to it.
@@ -68,19 +68,19 @@ func (m Misfit) String() string {
 	panic(fmt.Sprintf("kafkaio: unknown misfit %d", m))
 }
 
-// ConnectionError says why a broker that was reached cannot be used with the settings of its cluster. It heals when
-// either of them changes: certificates are read again for every connection.
+// ConnectionError reports that a reachable broker does not match the cluster's settings. It clears
+// when either side is fixed, because certificates are reloaded for every connection.
 type ConnectionError struct {
 	Broker string // host:port
 	Misfit Misfit
-	Err    error // what was met; it holds no credentials
+	Err    error // the cause; never contains credentials
 }
 
 func (e *ConnectionError) Error() string {
 	return fmt.Sprintf("broker %s %s: %v", e.Broker, e.Misfit, e.Err)
 }
 
-// Unwrap gives the cause to errors.Is: a refused identity is router.ErrAuth.
+// Unwrap returns the cause, which is router.ErrAuth for rejected credentials.
 func (e *ConnectionError) Unwrap() error { return e.Err }
 
 // Misconfigured reports whether err shows that a cluster refuses the settings or the request. A
@@ -92,16 +92,14 @@ func Misconfigured(err error) bool {
 	return !Retriable(err)
 }
 
-// keys are the certificates of one cluster.
 type keys struct{ *certs.Files }
 
-// openKeys reads certificates for the first time, and refuses those that cannot be used.
+// openKeys loads and validates the certificates.
 func openKeys(spec *functions.TLS, secrets Secrets, log *slog.Logger) (keys, error) {
 	files, err := certs.OpenWithSecrets(spec, secrets, log)
 	return keys{files}, err
 }
 
-// dial connects and shakes hands.
 func (k keys) dial(asked context.Context, network, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(asked, dialTimeout)
 	defer cancel()
@@ -148,20 +146,20 @@ func handshakeMisfit(err error) Misfit {
 	return NoTLS
 }
 
-// isAlert says whether the other side ended TLS with an alert.
+// isAlert reports whether the peer sent a TLS alert.
 func isAlert(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "remote error"
 }
 
-// timedOut says whether a broker did not answer in time, which says nothing of its settings.
+// timedOut reports whether err is a timeout, which implies nothing about the settings.
 func timedOut(err error) bool {
 	var slow net.Error
 	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &slow) && slow.Timeout()
 }
 
-// misfit is what a failure to connect means, or nil when the broker was not reached, or did not answer. conn is nil when
-// there was none to negotiate on.
+// misfit classifies a connection failure. It returns nil if the broker was unreachable or did not
+// respond. conn is nil if the dial failed.
 func misfit(address string, conn net.Conn, err error) *ConnectionError {
 	var known *ConnectionError
 	if errors.As(err, &known) {
@@ -181,7 +179,7 @@ func misfit(address string, conn net.Conn, err error) *ConnectionError {
 		return &ConnectionError{address, WrongPassword, AuthError(err)}
 	case conn == nil, IsAuth(err), timedOut(err):
 		return nil
-	case !encrypted && errors.Is(err, syscall.ECONNRESET): // the broker was killed: one that wants TLS reads, and then ends
+	case !encrypted && errors.Is(err, syscall.ECONNRESET): // killed; a TLS listener would read and then close
 		return nil
 	case isAlert(err):
 		return &ConnectionError{address, ClientRefused, err}

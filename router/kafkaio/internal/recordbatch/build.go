@@ -20,7 +20,7 @@ const (
 	// TargetSize is the size at which a batch is cut even if its topic allows more. It fits Kafka's
 	// default limits, and the 1,046,528 bytes that Azure Event Hubs allows in a request.
 	TargetSize = 1_000_000
-	// recordOverhead bounds what a record's own lengths add: seven varints of five bytes, attributes, a timestamp delta.
+	// recordOverhead bounds a record's framing: seven 5-byte varints, attributes and time delta.
 	recordOverhead = 7*5 + 1 + 10
 	// headerOverhead bounds the two lengths of a header.
 	headerOverhead = 2 * 5
@@ -37,11 +37,11 @@ const (
 type Builder struct {
 	plain  []byte       // header and records
 	packed bytes.Buffer // compressed records
-	Bytes  []byte       // plain, or header and packed: what goes to the broker
-	wire   []byte       // backs sent when packed
+	Bytes  []byte       // the batch to send: plain, or header and packed
+	wire   []byte       // backs Bytes if compressed
 	Index  []int32      // of each record in the outbox
 	Count  int32
-	Shared bool  // a connection may still read sent: no byte of it is written again, and the batch is not used again
+	Shared bool  // a connection may still read Bytes, so never modify or reuse them
 	first  int64 // timestamp of the first record, unix ms
 	latest int64 // largest timestamp
 }
@@ -52,7 +52,7 @@ func (b *Builder) Reset() {
 	b.Index, b.Count, b.Bytes = b.Index[:0], 0, nil
 }
 
-// RecordBound is at least the size of r within a batch, in bytes.
+// RecordBound returns an upper bound on the encoded size of r, in bytes.
 func RecordBound(r *router.EgressRecord) int {
 	n := recordOverhead + len(r.Key) + len(r.Value)
 	for k, v := range router.Headers(r.Ext) {
@@ -66,7 +66,8 @@ func RecordBound(r *router.EgressRecord) int {
 // inlined, which saves a third of the instructions in BenchmarkOutboxIntoBatches.
 func (b *Builder) Add(r *router.EgressRecord, index int32, limit int) bool {
 	time, count, key, value := uint(zigzag(r.Time-b.first)), 2*uint(b.Count), uint(len(r.Key)), uint(len(r.Value))
-	size := 2 + shortSize(time) + shortSize(count) + shortSize(2*key) + key + shortSize(2*value) + value // with attributes and the number of headers
+	// The 2 bytes are the attributes and the header count.
+	size := 2 + shortSize(time) + shortSize(count) + shortSize(2*key) + key + shortSize(2*value) + value
 	from := len(b.plain)
 	whole := from + int(shortSize(2*size)+size)
 	if time|count|2*size >= shortLimit || count == 0 || r.Key == nil || r.Value == nil || len(r.Ext) > 0 || whole > limit || whole+len(shortHead{}) > cap(b.plain) {
@@ -86,7 +87,7 @@ func (b *Builder) Add(r *router.EgressRecord, index int32, limit int) bool {
 	return true
 }
 
-// addAny is add for a record of any kind.
+// addAny is the general case of Add.
 func (b *Builder) addAny(r *router.EgressRecord, index int32, limit int) bool {
 	if b.Count == 0 {
 		b.first, b.latest = r.Time, r.Time
@@ -128,7 +129,7 @@ func (b *Builder) addAny(r *router.EgressRecord, index int32, limit int) bool {
 	return true
 }
 
-// addBody is add for a record whose key, value and headers are encoded already.
+// addBody is Add for a record whose key, value and headers are already encoded.
 func (b *Builder) addBody(at int64, body []byte, index int32, limit int) bool {
 	if b.Count == 0 {
 		b.first, b.latest = at, at
@@ -151,13 +152,13 @@ func (b *Builder) took(at int64, index int32) {
 	b.Count++
 }
 
-// zigzag is a varint's number without a sign.
+// zigzag maps a signed number to the unsigned one that a varint stores.
 func zigzag(v int64) uint64 { return uint64(v<<1) ^ uint64(v>>63) }
 
-// varintSize is the number of bytes of a varint: 9/64 stands for a seventh.
+// varintSize returns the encoded length of v. 9/64 approximates 1/7.
 func varintSize(v int64) int { return (9*bits.Len64(zigzag(v)) + 64) >> 6 }
 
-// putVarint writes a varint at a place, and returns where it ends.
+// putVarint writes v at b[at:], and returns the end index.
 func putVarint(b []byte, at int, v int64) int {
 	u := zigzag(v)
 	for ; u >= 0x80; u >>= 7 {
@@ -168,7 +169,7 @@ func putVarint(b []byte, at int, v int64) int {
 	return at + 1
 }
 
-// nullable is the length that stands ahead of a nullable run of bytes.
+// nullable returns the length prefix of a nullable byte string.
 func nullable(v []byte) int64 {
 	if v == nil {
 		return -1
@@ -176,7 +177,7 @@ func nullable(v []byte) int64 {
 	return int64(len(v))
 }
 
-// bytesSize is the number of bytes of a nullable run of bytes, with its length.
+// bytesSize returns the encoded size of a nullable byte string.
 func bytesSize(v []byte) int { return varintSize(nullable(v)) + len(v) }
 
 // Finish sets Bytes. It compresses the records if c is not nil and that saves space, and writes the
@@ -227,8 +228,8 @@ func (b *Builder) HandleResponse(code int16) error {
 	return err
 }
 
-// date gives all records one time: they may lie further apart than the topic takes. They are written into new memory, since a connection
-// may still read what an unanswered try has sent, and uncompressed: the limit of a batch holds for that too.
+// date gives all records one timestamp, since their spread may exceed what the topic accepts. It
+// uses new memory, which no connection can be reading, and no compression, which the limit allows.
 func (b *Builder) date(at int64) {
 	attributes := binary.BigEndian.Uint16(b.Bytes[21:]) &^ attrCodec
 	anew := Builder{plain: make([]byte, HeaderSize, len(b.plain))}
@@ -241,7 +242,7 @@ func (b *Builder) date(at int64) {
 	b.Finish(nil, attributes)
 }
 
-// takeOwn splits the first record off those of an own batch: the distance of its time to that of the batch, and what addBody takes.
+// takeOwn parses a Builder's first record into its timestamp delta and the body that addBody takes.
 func takeOwn(records []byte) (delta int64, body, rest []byte) {
 	size, n := binary.Varint(records)
 	body, rest = records[n+1:n+int(size)], records[n+int(size):] // without the attributes

@@ -7,27 +7,26 @@ import (
 )
 
 const (
-	// inflation is how much larger than its compressed form a batch is taken to be, before it is decompressed.
+	// inflation is the assumed compression ratio of a batch.
 	inflation = 4
-	// plainBytes is the room for decompressed batches that is kept: as much as some polls of small batches take, or one
-	// batch of the usual largest size.
+	// plainBytes is the retained arena size: several polls of small batches, or one large batch.
 	plainBytes = 1 << 20
-	// MaxPlainBytes is the most that a batch may decompress to. Producers make batches of at most some megabytes, and no
-	// real records shrink a hundredfold: what is larger is meant to fill the memory.
+	// MaxPlainBytes limits the decompressed size of a batch. Real batches have a few megabytes at
+	// most and shrink less than a hundredfold, so a larger one is a decompression bomb.
 	MaxPlainBytes = 256 << 20
-	// slack is what decompressors want to have behind their output, so as not to move it.
+	// slack is the spare capacity that decompressors need to avoid reallocating their output.
 	slack = 512
 )
 
 // Arena holds decompressed batches until Reset. It implements kgo.PoolDecompressBytes and is not
 // safe for concurrent use.
 type Arena struct {
-	b     []byte // its length is what is in use
-	lent  []byte // what the library was given last
-	ratio int    // by how much the last batch grew
+	b     []byte // its length is the part in use
+	lent  []byte // the last result of GetDecompressBytes
+	ratio int    // compression ratio of the last batch
 }
 
-// estimate is the room that a batch is taken to need: the next batch of a topic is much like the last.
+// estimate predicts the decompressed size of a batch, assuming that it resembles the last.
 func (p *Arena) estimate(packed []byte) int {
 	usual := inflation * len(packed)
 	return max(usual, min(p.ratio*len(packed), plainBytes)) + slack
@@ -46,7 +45,7 @@ func (p *Arena) Release() {
 	}
 }
 
-// Decompress returns the plain form of packed, which stays until reset.
+// Decompress returns the decompressed bytes, which are valid until Reset.
 func (p *Arena) Decompress(d kgo.Decompressor, packed []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	out, err := d.Decompress(packed, codec)
 	if err != nil {
@@ -59,7 +58,7 @@ func (p *Arena) Decompress(d kgo.Decompressor, packed []byte, codec kgo.Compress
 	if lent := p.lent[:1]; &out[:1][0] == &lent[0] {
 		p.b = p.b[:len(p.b)+len(out)]
 	} else {
-		p.b = out // it did not fit, and has been moved; views of the room before stay as they are
+		p.b = out // it was reallocated; views into the old buffer stay valid
 	}
 	return out[:len(out):len(out)], nil
 }
@@ -73,7 +72,7 @@ func (p *Arena) GetDecompressBytes(packed []byte, _ kgo.CompressionCodecType) []
 	return p.lent
 }
 
-// PutDecompressBytes implements kgo.PoolDecompressBytes: the library gives back what it could not decompress into.
+// PutDecompressBytes implements kgo.PoolDecompressBytes. It is called if decompression fails.
 func (p *Arena) PutDecompressBytes([]byte) {}
 
 // lz4Reference is lz4.CCompatFast, the algorithm of liblz4, which Kafka's other clients use. It is

@@ -20,7 +20,7 @@ const (
 	MagicAt = 16
 	// batchMagic is the only message format that brokers write since Kafka 0.11.
 	batchMagic = 2
-	// AttrAppendTime says that the broker's clock, and not the producer's, gave the records their time.
+	// AttrAppendTime marks a batch with LogAppendTime timestamps, which the broker sets.
 	AttrAppendTime = 0x08
 
 	attrCodec         = 0x07
@@ -61,8 +61,8 @@ func (v *View) Codec() kgo.CompressionCodecType {
 	return kgo.CompressionCodecType(v.Attributes & attrCodec)
 }
 
-// Parse reads the batch at the head of b into v, as views of b, checks its checksum, and returns its length; 0 for
-// one that is cut off, as the last of a fetch may be.
+// Parse reads the first batch of b into v, which aliases b, and verifies its checksum. It returns
+// the batch's length, or 0 if it is truncated, as the last one of a fetch may be.
 func Parse(b []byte, v *View) (int, error) {
 	be := binary.BigEndian
 	if len(b) <= MagicAt {
@@ -92,10 +92,10 @@ func Parse(b []byte, v *View) (int, error) {
 	return int(n), nil
 }
 
-// maxOffset leaves room for the largest delta of a batch below the largest integer.
+// maxOffset keeps a base offset plus any delta from overflowing.
 const maxOffset = 1<<63 - 1 - 1<<32
 
-// EachRecord walks the records of a batch in order. Keys and values are views that end with the call.
+// EachRecord visits a batch's records in order. Keys and values are valid only during the visit.
 func (v *View) EachRecord(d kgo.Decompressor, visit func(offset int64, key, value []byte)) error {
 	plain := v.Records
 	if v.Codec() != kgo.CodecNone {
@@ -116,19 +116,19 @@ func (v *View) EachRecord(d kgo.Decompressor, visit func(offset int64, key, valu
 	return nil
 }
 
-// Iterator goes through the records of one batch in place. It trusts no length.
+// Iterator reads the records of one batch in place, and validates every length.
 type Iterator struct {
 	All   []byte
-	at    int   // of all, where the next record begins
+	at    int   // index in All of the next record
 	Left  int32 // records not read yet
 	base  int64 // offset of delta 0
-	least int64 // the smallest delta that may come next: offsets rise
-	most  int64 // the largest
-	time  int64 // of delta 0, or of all records
-	fixed bool  // the broker's time stands for all records
+	least int64 // smallest valid next delta, because offsets increase
+	most  int64 // largest valid delta
+	time  int64 // base timestamp, or that of all records if fixed
+	fixed bool  // the batch uses LogAppendTime
 }
 
-// Start begins with the records of v, which are plain when uncompressed.
+// Start begins reading v. plain holds its decompressed records.
 func (w *Iterator) Start(v *View, plain []byte) {
 	*w = Iterator{All: plain, Left: v.Count, base: v.Base, most: v.Next - 1 - v.Base, time: v.first}
 	if v.Attributes&AttrAppendTime != 0 {
@@ -166,7 +166,7 @@ func (w *Iterator) Next(r *router.Record) (headers []byte, err error) {
 	return b[last:end], nil
 }
 
-// nextAny is next for a record of any kind.
+// nextAny is the general case of Next.
 func (w *Iterator) nextAny(r *router.Record) (headers []byte, err error) {
 	size, at := VarintAt(w.All, w.at, 32)
 	if at < 0 || size < 1 || size > int64(len(w.All)-at) {
@@ -174,7 +174,7 @@ func (w *Iterator) nextAny(r *router.Record) (headers []byte, err error) {
 	}
 	w.at = at + int(size)
 	b := w.All[:w.at]
-	r.Time, at = VarintAt(b, at+1, 64) // behind the attributes, of which no bit is used
+	r.Time, at = VarintAt(b, at+1, 64) // skip the attributes, which are unused
 	if r.Time += w.time; w.fixed {
 		r.Time = w.time
 	}
@@ -193,7 +193,7 @@ func (w *Iterator) nextAny(r *router.Record) (headers []byte, err error) {
 	return b[at:], nil
 }
 
-// TakeHeader splits a header off the bytes that follow the number of headers.
+// TakeHeader parses the first header in b, which starts after the header count.
 func TakeHeader(b []byte) (key, value, rest []byte, ok bool) {
 	size, at := VarintAt(b, 0, 32)
 	key, at = bytesAt(b, at, size)
@@ -218,7 +218,7 @@ func VarintAt(b []byte, at int, bits uint) (v int64, end int) {
 	return 0, -1
 }
 
-// bytesAt is VarintAt for a run of size bytes, which is nil when size is negative.
+// bytesAt is like VarintAt for a string of size bytes. A negative size yields nil.
 func bytesAt(b []byte, at int, size int64) (v []byte, end int) {
 	if size < 0 {
 		return nil, at
@@ -230,13 +230,13 @@ func bytesAt(b []byte, at int, size int64) (v []byte, end int) {
 	return b[at:end:end], end
 }
 
-// Aborts leaves out what read_committed does not show: the batches of transactions that were aborted.
+// Aborts filters out the batches of aborted transactions, as read_committed requires.
 type Aborts struct {
 	ahead []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
 	void  map[int64]bool                                       // producers inside of an aborted transaction
 }
 
-// NewAborts takes the list that a fetch brought, in any order.
+// NewAborts takes the aborted transactions of a fetch response, in any order.
 func NewAborts(list []kmsg.FetchResponseTopicPartitionAbortedTransaction) Aborts {
 	if len(list) == 0 {
 		return Aborts{}
@@ -274,7 +274,7 @@ type Producer struct {
 // NoProducer is the identity of a producer that has no ID yet.
 var NoProducer = Producer{-1, -1}
 
-// Walk visits the batches of a fetch that skip does not reject, and returns the offset after the last one.
+// Walk visits the batches that skip does not reject, and returns the offset after the last one.
 func Walk(b []byte, at, end int64, skip func(*View) bool, visit func(*View) error) (int64, error) {
 	var v View
 	for at < end {

@@ -1,16 +1,17 @@
 package recordbatch
 
-// shortLimit is the least number, in its zigzag form, that a varint of two bytes does not hold. Those of most records are below it: sizes up to 8 KiB,
-// the first 8192 records of a batch, and 8 s between their times.
+// shortLimit is the smallest zigzag value that needs more than 2 bytes. Most records stay below it:
+// sizes up to 8 KiB, the first 8,192 records of a batch, and timestamp deltas up to 8 s.
 const shortLimit = 1 << 14
 
-// shortHead has room for what a record with short numbers has ahead of its key, 9 bytes, and a length at which no index needs a check.
+// shortHead holds the up to 9 bytes before a short record's key. Its size avoids bounds checks.
 type shortHead [16]byte
 
-// take reads a varint at a place, and says where it ends; see takeShort.
+// take reads the varint at an index; see takeShort.
 func (h *shortHead) take(at uint) (u, end uint) { return takeShort(h[at%16], h[(at+1)%16], at) }
 
-// takeShort is the zigzag form of the varint that begins with these bytes, at a place: shortLimit or more, and of no use, when it has more.
+// takeShort returns the zigzag value and end index of the varint that starts with these bytes at
+// index at. If the varint is longer, the value is invalid and at least shortLimit.
 func takeShort(first, second byte, at uint) (u, end uint) {
 	if first < 0x80 {
 		return uint(first), at + 1
@@ -18,7 +19,7 @@ func takeShort(first, second byte, at uint) (u, end uint) {
 	return uint(first&0x7f) | uint(second)<<7, at + 2
 }
 
-// put writes a zigzag form below shortLimit at a place, and returns where it ends.
+// put writes a zigzag value below shortLimit at an index, and returns the end index.
 func (h *shortHead) put(at, u uint) uint {
 	if u < 0x80 {
 		h[at%16] = byte(u)

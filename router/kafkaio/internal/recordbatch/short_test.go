@@ -10,7 +10,7 @@ import (
 	"github.com/weir-run/weir/router"
 )
 
-// nearShort draws a record whose numbers are near where a varint gets another byte.
+// nearShort returns a random record whose numbers are near a varint length boundary.
 func nearShort(random *rand.Rand) *router.EgressRecord {
 	near := func() int { return max([]int{0, 20, 20, 50, 64, 64, 8100, 8192}[random.IntN(8)]+random.IntN(9)-4, -1) }
 	some := func(fill byte) []byte {
@@ -38,7 +38,7 @@ func TestShortNumbersAreWrittenAsAllOthers(t *testing.T) {
 			switch {
 			case n == 0:
 				r.Time = 1e6
-			case round%10 == 0 && n < 8185: // up to where the number of a record is long
+			case round%10 == 0 && n < 8185: // until the offset delta needs 3 bytes
 				r, limit = &router.EgressRecord{Key: []byte("k"), Value: []byte{}, Time: 1e6}, 400_000
 			}
 			if fits = want.addAny(r, n, limit); got.Add(r, n, limit) != fits {
@@ -51,7 +51,7 @@ func TestShortNumbersAreWrittenAsAllOthers(t *testing.T) {
 	}
 }
 
-// readAlike walks records in both ways, up to the first that is damaged.
+// readAlike compares the fast and general paths, up to the first corrupt record.
 func readAlike(t *testing.T, records []byte, count uint8, fixed bool) {
 	got := Iterator{All: records, Left: int32(count), base: 1000, most: int64(count) + 60, time: 77, fixed: fixed}
 	for want := got; want.Left > 0; {

@@ -17,10 +17,10 @@ import (
 // FetchBytes bounds one fetch response, and so the memory buffered per broker.
 const FetchBytes = 8 << 20
 
-// FetchPartitionBytes is the protocol's usual share of one partition; a larger batch still comes whole.
+// FetchPartitionBytes is Kafka's default limit per partition. A larger batch still arrives whole.
 const FetchPartitionBytes = 1 << 20
 
-// namedFetch is the last version of the protocol that names topics and does not need their ids.
+// namedFetch is the last Fetch version that identifies topics by name instead of ID.
 const namedFetch = 12
 
 // Topic identifies a topic and the leaders of its partitions.
@@ -72,13 +72,13 @@ func FetchOne(ctx context.Context, leader kconn.Requester, req *kmsg.FetchReques
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, kerr.UnknownTopicOrPartition // or the broker holds this client back
+		return nil, kerr.UnknownTopicOrPartition // or the broker is throttling this client
 	}
 	p := &resp.Topics[0].Partitions[0]
 	return p, kerr.ErrorForCode(p.ErrorCode)
 }
 
-// namedRequest is a fetch of topics whose ids are not known: an old broker has none.
+// namedRequest is a fetch by topic name, for old brokers without topic IDs.
 type namedRequest struct{ *kmsg.FetchRequest }
 
 func (namedRequest) MaxVersion() int16 { return namedFetch }

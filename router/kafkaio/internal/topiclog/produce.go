@@ -15,7 +15,7 @@ import (
 // ProduceTimeoutMillis is how long a leader waits for its replicas.
 const ProduceTimeoutMillis = 10_000
 
-// ProduceOne sends a batch to one partition, and returns the offset of its first record when all replicas in sync have it.
+// ProduceOne writes a batch to one partition with acks=all, and returns its base offset.
 func ProduceOne(ctx context.Context, leader kconn.Requester, t *Topic, partition int32, b *recordbatch.Builder) (int64, error) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, ProduceTimeoutMillis
@@ -32,7 +32,7 @@ func ProduceOne(ctx context.Context, leader kconn.Requester, t *Topic, partition
 	return answer.BaseOffset, b.HandleResponse(answer.ErrorCode)
 }
 
-// AddBatch puts the next batch of a partition into a request. Batches of one topic follow one another.
+// AddBatch adds a partition's batch to a request, grouped by topic.
 func AddBatch(req *kmsg.ProduceRequest, t *Topic, partition int32, records []byte) {
 	part := kmsg.NewProduceRequestTopicPartition()
 	part.Partition, part.Records = partition, records
