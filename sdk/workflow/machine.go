@@ -1,5 +1,3 @@
-// Package workflow is the journal of durable workflows, as a state machine without I/O. Tasks, the
-// Go test harness and the deployment check share it. Functions do not import it.
 package workflow
 
 import (
