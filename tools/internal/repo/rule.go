@@ -26,6 +26,7 @@ func Rules() []Rule {
 		{"homes", "a third-party library has one home, listed in tools/internal/repo/homes.go", homes},
 		{"comments", "every package has a comment that says what it hides, its invariant, and what it is not", packageComments},
 		{"sizes", fmt.Sprintf("a file has at most %d lines, a function %d", maxFileLines, maxFunctionLines), sizes},
+		{"width", fmt.Sprintf("in the packages listed in tools/internal/repo/width.go, a line with a comment has at most %d columns", maxCommentColumns), commentWidth},
 		{"names", "packages and files are named after what they hold", names},
 		{"habits", "no init but in guests, no skipped test or open TODO without an issue", habits},
 		{"format", "Go source is formatted by gofmt", format},
