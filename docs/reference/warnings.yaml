@@ -20,7 +20,7 @@
     | Waiting work | When no such work is left. |
     | About a version; `weir deploy` prints it too | When you deploy a version without the problem. |
     | Raised while the job runs; it has `lastSeen` | When you deploy other code or settings, or run `weir jobs JOB --dismiss`. It returns if it is raised again. |
-    | `source-not-released`, `source-retention` | Within 10 seconds after its cause. |
+    | `source-not-released`, `source-retention`, `spread-label-missing` | Within 10 seconds after its cause. |
     | `chained-windows`, `erasure-markers`, `rows-outdated` | Only with `--dismiss`, because a deployment does not repair the state. |
 
     For example, `dead-letters` goes away when you have redriven or deleted the last letter. `input-lost` reports a past
@@ -144,6 +144,10 @@
       advice: >-
         In [edition 1](../upgrading.md#workflows), a signal that lost a race does not run its `then`
         callback.
+    - code: spread-label-missing
+      advice: >-
+        No TaskManager of the cluster has the label in the job's
+        [`placement.spreadOver`](../scaling.md#task-placement).
     - code: start-ignored
       advice: A workflow key was started again with another input.
     - code: state-not-migrated

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/backoff"
+	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
 const (
@@ -52,6 +53,8 @@ type fleet struct {
 
 	inventory inventory // the latest; empty unless the driver is a Lister
 	unstable  time.Time // when a TaskManager was last starting, stopping or failing
+
+	prospects map[string]prospect // of departing TaskManagers; nil while a new leader waits for registrations
 }
 
 // hired is a TaskManager that the fleet started, or adopted because of its name.
@@ -66,9 +69,10 @@ type hired struct {
 type stage int
 
 const (
-	coming  stage = iota // start requested
-	there                // registered
-	leaving              // stop requested
+	coming    stage = iota // start requested
+	there                  // registered
+	leaving                // stop requested
+	departing              // is shutting down, although the fleet has not stopped it
 )
 
 type order struct {
@@ -94,7 +98,7 @@ func (f *fleet) begin() {
 func (f *fleet) step(now time.Time, s *slots) []order {
 	orders := f.decide(now, s)
 	s.outlook, s.recruit, s.coming = f.outlook(), *f.recruit(), f.count(coming) > 0
-	s.recruits = f.count(coming) + max(0, f.Max-len(f.hired))
+	s.recruits = f.count(coming) + f.vacancies()
 	return orders
 }
 
@@ -103,6 +107,7 @@ func (f *fleet) decide(now time.Time, s *slots) []order {
 		f.began, f.stepped = now, now
 	}
 	f.wake(now)
+	f.prospects = nil
 	orders := slices.Concat(f.review(now, s), f.adopt(now, s), f.dropOutdatedPending(now, s))
 	if now.Sub(f.began) < explainAfter { // existing TaskManagers are still registering
 		return orders
@@ -165,7 +170,11 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 			s.close(name, true) // it may still register
 			orders = append(orders, f.tell(now, name, f.trouble))
 			f.fail(now, name)
-		case h.stage == there && m == nil && !h.calling:
+		case h.stage == there && m != nil && m.departing:
+			h.stage = departing
+		case h.stage == departing && m != nil && !m.departing: // it has restarted
+			h.stage = there
+		case (h.stage == there || h.stage == departing) && m == nil && !h.calling:
 			f.part(now, name)
 			f.astray[name] = true
 			if age < steadyAfter {
@@ -206,7 +215,7 @@ type demand struct {
 // demand simulates placing the waiting jobs on running, starting and additional TaskManagers. It
 // skips jobs that would not fit even at Max, which would start and stop TaskManagers for nothing.
 func (f *fleet) demand(now time.Time, s *slots) (d demand) {
-	trial, vacant := s.managers.copied(), f.Max-len(f.hired)
+	trial, vacant := s.managers.copied(), f.vacancies()
 	for name, h := range f.hired {
 		if h.stage == coming {
 			trial[name] = f.recruit()
@@ -214,25 +223,11 @@ func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 	}
 	for i := range s.waiting {
 		r := &s.waiting[i]
-		if now.Sub(r.since) < demandAfter || r.outage != "" {
-			continue
+		if now.Sub(r.since) >= demandAfter && r.outage == "" {
+			f.fit(trial, &r.Request, &d, vacant)
 		}
-		n := 0
-		if short, next := r.Tasks-trial.roomFor(&r.Placement), f.recruit(); short > 0 {
-			if !next.suits(&r.Placement) {
-				continue
-			}
-			if n = filled(short, next.freeFor(&r.Placement)); d.jobs+n > vacant {
-				continue
-			}
-		}
-		for range n {
-			d.jobs++
-			trial[fmt.Sprint("missing ", d.jobs)] = f.recruit()
-		}
-		trial.take(trial.choose(r.Tasks, &r.Placement, r.Before), &r.Placement)
-		d.waits = true
 	}
+	f.prospects = f.forDeparting(s, trial, &d, vacant)
 	f.forStranded(s, &d, vacant)
 	d.standby = f.forStandbys(s, trial, vacant-d.jobs)
 	d.spare = filled(f.Spare-trial.room(), f.Slots)
@@ -240,6 +235,39 @@ func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 		d.relief = 1
 	}
 	return d
+}
+
+// fit places a request in trial, and adds the TaskManagers that it lacks to trial and d. It returns
+// false if they would exceed vacant or not suit the job.
+func (f *fleet) fit(trial table, r *wire.Request, d *demand, vacant int) bool {
+	if short, next := r.Tasks-trial.roomFor(&r.Placement), f.recruit(); short > 0 {
+		if !next.suits(&r.Placement) {
+			return false
+		}
+		n := filled(short, next.freeFor(&r.Placement))
+		if d.jobs+n > vacant {
+			return false
+		}
+		for range n {
+			d.jobs++
+			trial[fmt.Sprint("missing ", d.jobs)] = f.recruit()
+		}
+	}
+	trial.take(trial.choose(r.Tasks, &r.Placement, r.Before), &r.Placement)
+	d.waits = true
+	return true
+}
+
+// vacancies returns how many more TaskManagers Max allows. As in a Kubernetes Deployment, one that the
+// platform is terminating does not count, unless the fleet has stopped it.
+func (f *fleet) vacancies() int {
+	n := f.Max - len(f.hired)
+	for name, h := range f.hired {
+		if h.stage == departing && f.inventory.instances[name].Terminating {
+			n++
+		}
+	}
+	return max(0, n)
 }
 
 // welcome records the labels and resources of a new TaskManager, which may differ from the
@@ -287,6 +315,8 @@ func (f *fleet) hire(now time.Time, missing demand) []order {
 	n, why := missing.jobs+missing.standby+missing.spare+missing.relief, "jobs are waiting for slots"
 	if missing.relief > 0 {
 		why = "the others are busy or out of memory"
+	} else if missing.jobs > 0 && len(f.prospects) > 0 {
+		why = "replacing a TaskManager that is shutting down"
 	} else if missing.jobs == 0 && missing.standby > 0 {
 		why = "standbys are waiting for slots"
 	} else if missing.jobs == 0 {
@@ -296,7 +326,7 @@ func (f *fleet) hire(now time.Time, missing demand) []order {
 		n, why = always, fmt.Sprintf("keeping a minimum of %d", f.Min)
 	}
 	var orders []order
-	for range min(n, f.Max-len(f.hired)) {
+	for range min(n, f.vacancies()) {
 		name := f.vacant(now)
 		f.hired[name] = &hired{stage: coming, since: now, calling: true}
 		orders = append(orders, order{name: name, why: why})
@@ -326,10 +356,10 @@ func (f *fleet) vacant(now time.Time) string {
 	for n, last := 1, f.Max; n <= last; n++ {
 		name, is := fmt.Sprintf("%s-%d", f.Name, n), free
 		switch {
-		case f.hired[name] != nil:
-			is = taken
 		case f.inventory.instances[name].Terminating:
 			is, last = taken, last+1
+		case f.hired[name] != nil:
+			is = taken
 		case !f.spoilt[name].IsZero():
 			is = spoilt
 		case now.Sub(f.left[name]) < leaveLimit:

@@ -32,8 +32,10 @@ type Instance struct {
 	Exited   bool   // it will not run again, and Stop removes it
 	Outdated bool   // Start would now use another version or configuration
 	// Terminating means that it was stopped but still holds its name, as on an unreachable node.
-	// It does not count towards Fleet.Max once it has disconnected.
+	// It does not count towards Fleet.Max once it has disconnected, or if the fleet did not stop it.
 	Terminating bool
+	// Eviction is the platform's reason for stopping it, such as a node drain or an exceeded limit.
+	Eviction string
 }
 
 // inventory is a result of List.
@@ -42,20 +44,35 @@ type inventory struct {
 	instances map[string]Instance
 }
 
+func list(ctx context.Context, lister Lister) (inventory, error) {
+	latest := inventory{requested: time.Now(), instances: map[string]Instance{}}
+	ctx, cancel := context.WithTimeout(ctx, driveLimit)
+	defer cancel()
+	instances, err := lister.List(ctx)
+	for _, instance := range instances {
+		latest.instances[instance.Name] = instance
+	}
+	return latest, err
+}
+
+// listOnce sends one listing to out. Errors are left to pollInventory.
+func listOnce(ctx context.Context, lister Lister, out chan<- inventory) {
+	if latest, err := list(ctx, lister); err == nil {
+		select {
+		case out <- latest:
+		case <-ctx.Done():
+		}
+	}
+}
+
 // pollInventory sends the driver's listings to out until ctx is done.
 func (m *Manager) pollInventory(ctx context.Context, lister Lister, out chan<- inventory) {
 	for failing := false; ; {
-		latest := inventory{requested: time.Now(), instances: map[string]Instance{}}
-		call, cancel := context.WithTimeout(ctx, driveLimit)
-		instances, err := lister.List(call)
-		cancel()
+		latest, err := list(ctx, lister)
 		if err != nil && !failing && ctx.Err() == nil {
 			m.log.Warn("cannot list TaskManagers; retrying", "err", err)
 		}
 		failing = err != nil
-		for _, instance := range instances {
-			latest.instances[instance.Name] = instance
-		}
 		select {
 		case out <- latest:
 		case <-ctx.Done():

@@ -63,10 +63,12 @@ func (m *Manager) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	listings := make(chan inventory)
+	var lister Lister
 	if m.fleet != nil {
-		if lister, ok := m.fleet.Driver.(Lister); ok {
-			calls.Go(func() { m.pollInventory(ctx, lister, listings) })
-		}
+		lister, _ = m.fleet.Driver.(Lister)
+	}
+	if lister != nil {
+		calls.Go(func() { m.pollInventory(ctx, lister, listings) })
 	}
 	for {
 		select {
@@ -76,6 +78,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.step(now, "", nil)
 		case latest := <-listings:
 			m.fleet.inventory = latest
+			m.reportEvictions()
 		case d := <-m.driven:
 			m.fleet.done(time.Now(), d.order, d.err, m.slots)
 		case <-m.endpoint.Ready():
@@ -92,9 +95,16 @@ func (m *Manager) Run(ctx context.Context) error {
 		}
 		if m.fleet != nil && m.Ready() == nil { // only a JobManager knows the demand
 			for _, o := range m.fleet.step(time.Now(), m.slots) {
-				calls.Go(func() { m.drive(ctx, o) })
+				reused := lister != nil && m.slots.displaced[o.name] != nil
+				calls.Go(func() {
+					if reused { // the order removes the previous instance, and with it the reason for its eviction
+						listOnce(ctx, lister, listings)
+					}
+					m.drive(ctx, o)
+				})
 			}
 		}
+		m.answerDepartures()
 	}
 }
 

@@ -34,13 +34,14 @@ type slots struct {
 	grants    map[string]grant // by job uid
 	closed    map[string]bool  // names of TaskManagers that are being stopped
 	waiting   []request
-	fixed     bool        // see Config.Fixed
-	apart     bool        // the JobManager is in another process
-	jobs      string      // endpoint of the JobManager
-	outlook   string      // status or advice for jobs that wait for slots
-	recruit   taskManager // the expected entry of a new fleet TaskManager
-	coming    bool        // fleet TaskManagers are starting
-	recruits  int         // how many are starting or may still be started
+	displaced map[string]*wire.Evicted // by TaskManager; see noteDisplaced
+	fixed     bool                     // see Config.Fixed
+	apart     bool                     // the JobManager is in another process
+	jobs      string                   // endpoint of the JobManager
+	outlook   string                   // status or advice for jobs that wait for slots
+	recruit   taskManager              // the expected entry of a new fleet TaskManager
+	coming    bool                     // fleet TaskManagers are starting
+	recruits  int                      // how many are starting or may still be started
 	settle    time.Duration
 	changed   time.Time // last membership change, or last eviction by makeWay
 	stepped   time.Time // when the last event was applied
@@ -77,6 +78,7 @@ type taskManager struct {
 	way                 *way // the job for which it is set aside, or nil
 
 	health
+	departure
 	spare    wire.SpareOffer
 	standbys int // free slots that standbys use
 }
@@ -154,7 +156,7 @@ type action struct {
 func newSlots(fixed bool, jobs string) *slots {
 	return &slots{
 		fixed: fixed, jobs: jobs, outlook: byHand, settle: settleAfter, managers: table{}, closed: map[string]bool{}, grants: map[string]grant{},
-		spares: map[string]wire.Spares{}, standbyJobs: map[string]bool{}, yieldable: map[string]*yieldable{},
+		spares: map[string]wire.Spares{}, standbyJobs: map[string]bool{}, yieldable: map[string]*yieldable{}, displaced: map[string]*wire.Evicted{},
 	}
 }
 
@@ -172,10 +174,17 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 		}
 		known.away = m.Leader != "" && m.Leader != s.jobs
 		known.offered(m)
+		known.departure = departure{departing: m.Departing, asked: m.Departing}
+		if m.Departing {
+			s.noteDisplaced(from)
+		} else {
+			delete(s.displaced, from)
+		}
 		if s.fixed { // every job has its tasks here, whatever its slot group
 			known.groups = nil
 		}
 	case *wire.Gone:
+		s.noteDisplaced(from)
 		if m := s.managers[from]; s.apart && m != nil { // tasks may still run: the JobManager has its own connection
 			m.away = true
 			break
@@ -393,6 +402,7 @@ func (s *slots) gone(now time.Time, name string) []action {
 	if s.managers[name] == nil {
 		return nil
 	}
+	s.noteDisplaced(name)
 	delete(s.managers, name)
 	s.changed = now
 	s.vacate(name)

@@ -191,9 +191,12 @@ func (s *slots) assignSpares(tick bool, sent []action) (actions []action) {
 			affected[g.Job] = true
 		}
 	}
-	if tick && (len(s.managers) > 1 || len(s.spares) > 0) { // a sole TaskManager precompiles nothing
-		for uid := range s.grants {
-			affected[uid] = true
+	if tick {
+		others := len(s.managers) > 1 || len(s.spares) > 0 // a sole TaskManager compiles for no job
+		for uid, held := range s.grants {
+			if others || held.needs.SpreadOver != "" {
+				affected[uid] = true
+			}
 		}
 	}
 	for uid := range affected {
@@ -203,7 +206,7 @@ func (s *slots) assignSpares(tick bool, sent []action) (actions []action) {
 			continue
 		}
 		last, told := s.spares[uid]
-		next := wire.Spares{Attempt: wire.Attempt{Job: uid, Attempt: held.attempt}, Compilers: last.Compilers}
+		next := wire.Spares{Attempt: wire.Attempt{Job: uid, Attempt: held.attempt}, Compilers: last.Compilers, MissingLabel: s.missingLabel(held.needs.SpreadOver)}
 		if tick || told && last.Attempt != next.Attempt {
 			next.Compilers = s.compilers(&held)
 		}
@@ -213,7 +216,7 @@ func (s *slots) assignSpares(tick bool, sent []action) (actions []action) {
 			}
 			next.Standbys, next.Shortage = j.hosts, s.standbyShortage(j)
 		}
-		if (told || next.Standbys != nil || next.Compilers != nil) && !reflect.DeepEqual(last, next) {
+		if (told || next.Standbys != nil || next.Compilers != nil || next.MissingLabel != "") && !reflect.DeepEqual(last, next) {
 			s.spares[uid] = next
 			actions = append(actions, action{to: s.jobs, message: &next})
 		}
@@ -236,6 +239,14 @@ func (s *slots) compilers(held *grant) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// missingLabel returns label if no TaskManager of a cluster has it, and otherwise "".
+func (s *slots) missingLabel(label string) string {
+	if label == "" || s.fixed || len(s.managers.where(func(m *taskManager) bool { return m.labels[label] != "" })) > 0 {
+		return ""
+	}
+	return label
 }
 
 func (s *slots) standbyShortage(j *jobStandbys) string {

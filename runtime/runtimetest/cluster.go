@@ -47,10 +47,11 @@ type Cluster struct {
 	Piped bool
 	// Apart, when it is set before Start, has the ResourceManager in a process of its own, which StartResources and EndResources start and end.
 	Apart     bool
-	Inline    int           // jobmanager.Config's
-	Reconcile time.Duration // likewise
-	Settle    time.Duration // resourcemanager.Config's
-	Sample    bool          // jobmanager.Config's
+	Inline    int                   // jobmanager.Config's
+	Reconcile time.Duration         // likewise
+	Settle    time.Duration         // resourcemanager.Config's
+	Fleet     resourcemanager.Fleet // likewise, with several Processes
+	Sample    bool                  // jobmanager.Config's
 	// Check, when it is set before Start, is called where a deployment looks at what is outside of Weir.
 	Check func(*functions.Job)
 	// Admit and Forget are jobmanager.Config's. Reach is not used.

@@ -115,7 +115,7 @@ func (c *Cluster) startJobManager(ctx context.Context, jobs jobmanager.Config, l
 	c.jobsAt[at].Store(&address)
 	roles := []func(context.Context) error{front.Run}
 	if !c.Apart {
-		resources := resourcemanager.New(front.Join(runtime.LeaderName(runtime.ResourceManager, number)), resourcemanager.Config{Log: log, Settle: c.Settle})
+		resources := resourcemanager.New(front.Join(runtime.LeaderName(runtime.ResourceManager, number)), resourcemanager.Config{Log: log, Settle: c.Settle, Fleet: c.Fleet})
 		roles = append(roles, resources.Run)
 	}
 	c.Jobs = jobmanager.New(front.Join(runtime.LeaderName(runtime.JobManager, number)), jobs)
@@ -144,7 +144,7 @@ func (c *Cluster) seeds() []string {
 // startResources runs a ResourceManager in a process of its own.
 func (c *Cluster) startResources(ctx context.Context, log *slog.Logger) {
 	host, address := c.host(log, runtime.ResourceManager)
-	manager := resourcemanager.New(host.Join(runtime.ResourceManager), resourcemanager.Config{Log: log, Settle: c.Settle})
+	manager := resourcemanager.New(host.Join(runtime.ResourceManager), resourcemanager.Config{Log: log, Settle: c.Settle, Fleet: c.Fleet})
 	c.resourcesAt.Store(&address)
 	c.EndResources = c.process(ctx, host.Run, manager.Run)
 }
@@ -162,7 +162,9 @@ func (c *Cluster) Lead() {
 
 // Drain ends one TaskManager of several, numbered from 0, as SIGTERM does.
 func (c *Cluster) Drain(taskManager int) {
-	c.report(append([]*taskmanager.Manager{c.Tasks}, c.Others...)[taskManager].Drain(c.t.Context()))
+	m := append([]*taskmanager.Manager{c.Tasks}, c.Others...)[taskManager]
+	m.HandOver(c.t.Context())
+	c.report(m.Drain(c.t.Context()))
 	c.End(taskManager)
 }
 

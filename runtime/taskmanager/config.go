@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"go.opentelemetry.io/otel/metric"
 
@@ -87,6 +88,8 @@ type Config struct {
 	// Resources is the endpoint of a ResourceManager that runs in its own process. By default it
 	// runs with the JobManager.
 	Resources string
+	// DrainTimeout limits HandOver and Drain together. Zero means 25 s.
+	DrainTimeout time.Duration
 }
 
 const (

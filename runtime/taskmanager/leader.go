@@ -80,7 +80,7 @@ func (m *Manager) follow(number uint64) {
 		}
 	}
 	m.spare.leaderChanged()
-	m.leaderless, m.freed = time.Time{}, 0
+	m.leaderless, m.shutdown.freed = time.Time{}, 0
 	m.unshared.Store(nil) // its job may have been deleted meanwhile
 	m.offer()
 	for attempt, dep := range m.deployments {

@@ -60,10 +60,7 @@ type Manager struct {
 	lossOf     string                  // why
 	failures   map[string]*wire.Failed // by job: of attempts that no JobManager is known to have heard of, see follow
 
-	leave   chan struct{} // capacity 1: this process is about to end
-	leaving bool
-	freed   int           // how often the JobManager has said, since there was a task here, that none will come
-	left    chan struct{} // closed when it leaves and no task is left
+	shutdown *shutdown
 }
 
 // New makes a Manager on its endpoint; nothing runs before Run.
@@ -78,7 +75,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		config: config, endpoint: endpoint, front: newFront(endpoint), log: config.Log,
 		deployments: map[wire.Attempt]*deployment{}, kept: map[string]*restore.Retained{}, standbys: map[string]*restore.Standby{}, ended: wire.NewInbox[*deployment](nil), failures: map[string]*wire.Failed{},
 		tenants: map[string]*quota.Tenant{}, prefetchFailures: wire.NewInbox[prefetchFailure](nil),
-		byJob: map[string][]*deployment{}, leave: make(chan struct{}, 1), left: make(chan struct{}), watches: storageWatches{},
+		byJob: map[string][]*deployment{}, shutdown: newShutdown(config.DrainTimeout), watches: storageWatches{},
 	}
 	m.cpu = cpu.NewScheduler(runtime.GOMAXPROCS(0))
 	m.restores = newRestoreSlots(config.Memory)
@@ -141,10 +138,8 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.spare.handleEvents()
 		case <-m.ended.Ready():
 			m.reap()
-		case <-m.leave:
-			m.leaving = true
-			m.offer()
-			m.sayLeave()
+		case stage := <-m.shutdown.requests:
+			m.enterShutdown(stage)
 		case <-m.endpoint.Ready():
 			if err := m.receive(ctx); err != nil {
 				return fmt.Errorf("taskmanager: %w", err)
@@ -159,8 +154,8 @@ func (m *Manager) offer() {
 	if l == nil {
 		return
 	}
-	slots := m.config.Slots
-	if _, connected := m.Leader(); m.leaving || !connected || m.StorageError() != nil { // a ResourceManager in another process may hear of it all the same
+	slots, departing := m.config.Slots, m.shutdown.stage != stageServing
+	if _, connected := m.Leader(); departing || !connected || m.StorageError() != nil { // a ResourceManager in another process may hear of it all the same
 		slots = 0
 	}
 	running := 0
@@ -176,7 +171,7 @@ func (m *Manager) offer() {
 	}
 	offer := wire.Offer{Leader: l.jobManager, Slots: max(slots, 0), Running: running, Address: m.config.Address, Labels: m.config.Labels, Resources: m.config.Offers, Groups: groups}
 	offer.Spare, offer.Busy = m.spare.offer(), m.saturation.busy()
-	offer.Full = m.config.Memory.Full()
+	offer.Full, offer.Departing = m.config.Memory.Full(), departing
 	m.health.describe(&offer)
 	m.endpoint.Send(l.resourceManager, &offer)
 }
@@ -212,6 +207,10 @@ func (m *Manager) handle(ctx context.Context, from string, message wire.Message)
 		if l := m.leader.Load(); l != nil && from == l.resourceManager {
 			m.health.judged(ctx, c)
 		}
+	case *wire.Depart:
+		if l := m.leader.Load(); l != nil && from == l.resourceManager {
+			m.depart(c)
+		}
 	default:
 		l := m.leader.Load()
 		leads := l != nil && from == l.jobManager
@@ -232,7 +231,7 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 	case *wire.Pong:
 		m.health.ponged(c)
 	case *wire.Free:
-		m.freed++
+		m.shutdown.freed++
 		m.sayLeft()
 	case *wire.Share:
 		m.tenant(c.Namespace).SetQuota(time.Now().UnixMilli(), &c.Quota)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 	"go.opentelemetry.io/otel/attribute"
@@ -38,6 +39,7 @@ type Membership struct {
 	Labels          functions.Labels    // of a TaskManager; of a JobManager: those of each that it has started
 	Offers          functions.Resources // likewise; 0 where the settings say nothing
 	Fleet           Fleet               // of a JobManager
+	DrainTimeout    time.Duration       // of a TaskManager
 }
 
 // Roles, as commands, log lines and metrics name them.
@@ -63,6 +65,7 @@ const (
 	keyResourceManager = "resourcemanager"
 	KeyJoinToken       = "join-token"
 	keyLabels          = "labels"
+	keyDrainTimeout    = "drain-timeout"
 	keyClusterCA       = "cluster-ca"
 	keyClusterCert     = "cluster-cert"
 	keyManagerCertName = "jobmanager-cert-name"
@@ -113,6 +116,7 @@ func memberFlags(role string) *pflag.FlagSet {
 	flags.String(keyJobManager, defaultRPC, "comma-separated RPC addresses of all JobManagers")
 	flags.String(keyLabels, "", "labels for task placement, such as zone=a,disk=ssd")
 	flags.String(keyName, "", "unique name that stays the same across restarts (default: the host name)")
+	flags.Duration(keyDrainTimeout, 25*time.Second, "time to move tasks after SIGTERM; keep it below the platform's grace period")
 	return flags
 }
 
@@ -138,6 +142,9 @@ func memberOf(role string, value func(key string) string) (Membership, error) {
 				return m, usererr.New("configuration: cannot determine the host name", "name the TaskManager with --"+keyName)
 			}
 			m.Name = host
+		}
+		if m.DrainTimeout, err = time.ParseDuration(value(keyDrainTimeout)); err != nil || m.DrainTimeout <= 0 {
+			return m, usererr.New(fmt.Sprintf("configuration: %s is %q; want a positive duration, such as 40s", keyDrainTimeout, value(keyDrainTimeout)))
 		}
 		for address := range strings.SplitSeq(value(keyJobManager), ",") {
 			m.jobManager = append(m.jobManager, strings.TrimSpace(address))
@@ -289,6 +296,7 @@ func (m *Membership) addTo(values map[string]any) {
 	m.Fleet.addTo(values)
 	if m.Role == RoleTaskManager {
 		values[keyName], values[keyJobManager] = m.Name, strings.Join(m.jobManager, ",")
+		values[keyDrainTimeout] = m.DrainTimeout.String()
 	}
 }
 

@@ -234,9 +234,6 @@ type (
 		// TaskManager is the sender. The receiver fills it in.
 		TaskManager string `json:"-"`
 	}
-	// Leave announces that this TaskManager is shutting down, so its tasks must move after a final
-	// epoch. The response is Free, once they have.
-	Leave struct{}
 	// Waiting reports what blocks the tasks' start, such as a broker. For is empty once resolved.
 	Waiting struct {
 		Attempt
@@ -408,6 +405,7 @@ var messages = func() map[string]reflect.Type {
 		Offer{}, Request{}, Grant{}, Refuse{}, Reserve{}, Reserved{}, Hold{}, Release{}, Rebalance{}, Lost{}, Survey{}, Surveyed{},
 		Verdict{}, Unfit{}, Ping{}, Pong{},
 		Yieldable{}, Yield{},
+		Depart{}, Evicted{},
 		Align{}, Aligned{}, Dropped{},
 		DrainCalls{}, CallsDrained{},
 		Spares{}, Precompile{}, Follow{}, Followed{},

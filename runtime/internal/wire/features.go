@@ -100,6 +100,7 @@ var features = []feature{
 	{name: FeatureTrunks},
 	{name: FeatureHealth},
 	{name: FeatureYield},
+	{name: FeatureDeparture},
 	{name: featureSubscriptions},
 	{name: FeatureRegrouped, stored: deadletter.Displaced},
 	{name: FeaturePagedMaps, stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},

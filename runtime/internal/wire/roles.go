@@ -35,7 +35,7 @@ func (s *session) checkRole() error {
 // ResourceManager, which do not check its sender.
 func betweenManagers(message Message) bool {
 	switch message.(type) {
-	case *Request, *Reserve, *Hold, *Survey, *Release, *Grant, *Lost, *Rebalance, *Refuse, *Reserved, *Surveyed, *Spares, *Unfit, *Yieldable, *Yield:
+	case *Request, *Reserve, *Hold, *Survey, *Release, *Grant, *Lost, *Rebalance, *Refuse, *Reserved, *Surveyed, *Spares, *Unfit, *Yieldable, *Yield, *Evicted:
 		return true
 	}
 	return false

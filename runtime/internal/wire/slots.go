@@ -51,6 +51,8 @@ type (
 		// its cores, and is only reported with MaxSlots.
 		Full bool `json:"full,omitempty"`
 		Busy bool `json:"busy,omitempty"`
+		// Departing means that it is shutting down. The response is Depart.
+		Departing bool `json:"departing,omitempty"`
 
 		Spare SpareOffer `json:"spare,omitzero"`
 		// Health replaces Apart, Unreached and Shaky, which only older releases read.

@@ -19,6 +19,8 @@ type (
 		Standbys  map[string][]int `json:"standbys,omitempty"`  // ascending tasks, by TaskManager
 		Shortage  string           `json:"shortage,omitempty"`  // why some standbys have no slot
 		Compilers []string         `json:"compilers,omitempty"` // these should compile the modules
+		// MissingLabel is SpareNeeds.SpreadOver if no TaskManager has that label.
+		MissingLabel string `json:"missingLabel,omitempty"`
 	}
 	// Precompile asks a TaskManager to compile a job's modules in the background. It has no response.
 	Precompile struct {
@@ -54,6 +56,8 @@ func (m *Follow) files() *map[string][]byte { return filesOf(m.Manifest) }
 type SpareNeeds struct {
 	Standby    int  `json:"standby,omitempty"` // copies of each task
 	Precompile bool `json:"precompile,omitempty"`
+	// SpreadOver is a label that some TaskManager should have.
+	SpreadOver string `json:"spreadOver,omitempty"`
 }
 
 // SpareOffer is what a TaskManager can do for tasks that run elsewhere.

@@ -69,10 +69,11 @@ func (d Driver) List(ctx context.Context) ([]resourcemanager.Instance, error) {
 	var instances []resourcemanager.Instance
 	for _, p := range pods {
 		if p.terminating() {
-			instances = append(instances, resourcemanager.Instance{Name: p.Metadata.Name, Terminating: true})
+			instances = append(instances, resourcemanager.Instance{Name: p.Metadata.Name, Terminating: true, Eviction: p.eviction()})
 		} else {
 			instances = append(instances, resourcemanager.Instance{
 				Name: p.Metadata.Name, Problem: p.problem(), Exited: p.exited(), Outdated: p.Metadata.Labels[revisionLabel] != revision,
+				Eviction: p.eviction(),
 			})
 		}
 	}

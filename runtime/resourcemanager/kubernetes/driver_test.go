@@ -71,7 +71,11 @@ func TestProblemsAreReportedAndOnlyExitedPodsAreReplaced(t *testing.T) {
 		d, store := newDriver(t)
 		must(t, d.Start(t.Context(), "tm-1"))
 		edit(t, d, kubeapi.Pods, "tm-1", func(o *object) { o.Status = []byte(test.status) })
-		wantList(t, d, resourcemanager.Instance{Name: "tm-1", Problem: test.problem, Exited: test.exited})
+		want := resourcemanager.Instance{Name: "tm-1", Problem: test.problem, Exited: test.exited}
+		if test.problem == "Evicted" {
+			want.Eviction = test.problem
+		}
+		wantList(t, d, want)
 		must(t, d.Start(t.Context(), "tm-1"))
 		if replaced := store.Created("tm-1") == 2; replaced != test.exited {
 			t.Errorf("%s: replaced = %t", test.status, replaced)
@@ -103,4 +107,21 @@ func TestTerminatingPodIsListed(t *testing.T) {
 	must(t, d.Start(t.Context(), "tm-1"))
 	edit(t, d, kubeapi.Pods, "tm-1", func(o *object) { o.Metadata.DeletionTimestamp = "2026-01-01T00:00:00Z" })
 	wantList(t, d, resourcemanager.Instance{Name: "tm-1", Terminating: true})
+}
+
+func TestEvictionsAreListedWithTheirReason(t *testing.T) {
+	const drained = `{"conditions":[{"type":"DisruptionTarget","status":"True","reason":"EvictionByEvictionAPI","message":"Eviction API: evicting"}]}`
+	for _, test := range []struct{ status, deleted, want string }{
+		{drained, "2026-01-01T00:00:00Z", "EvictionByEvictionAPI: Eviction API: evicting"},
+		{drained, "", ""}, // the eviction was abandoned
+		{`{"phase":"Failed","reason":"Evicted","message":"Usage of EmptyDir volume \"data\" exceeds the limit \"200Mi\". "}`, "",
+			`Evicted: Usage of EmptyDir volume "data" exceeds the limit "200Mi".`},
+	} {
+		d, _ := newDriver(t)
+		must(t, d.Start(t.Context(), "tm-1"))
+		edit(t, d, kubeapi.Pods, "tm-1", func(o *object) { o.Status, o.Metadata.DeletionTimestamp = []byte(test.status), test.deleted })
+		if got, err := d.List(t.Context()); err != nil || len(got) != 1 || got[0].Eviction != test.want {
+			t.Errorf("List = %+v, %v; want the reason %q", got, err, test.want)
+		}
+	}
 }

@@ -76,6 +76,20 @@ func (p *pod) terminating() bool { return p.Metadata.DeletionTimestamp != "" }
 
 func (p *pod) exited() bool { return p.Status.Phase == "Failed" || p.Status.Phase == "Succeeded" }
 
+// eviction returns the reason why Kubernetes has stopped the pod, or "". The kubelet sets the pod's
+// own reason. The eviction API, preemption and taints set a condition, also if they then fail.
+func (p *pod) eviction() string {
+	if p.Status.Reason == "Evicted" {
+		return p.Status.describe()
+	}
+	for _, condition := range p.Status.Conditions {
+		if condition.Type == "DisruptionTarget" && condition.Status == "True" && (p.terminating() || p.exited()) {
+			return condition.describe()
+		}
+	}
+	return ""
+}
+
 // problem returns the reason why the pod is not running, if Kubernetes reports one.
 func (p *pod) problem() string {
 	if p.Status.Reason != "" {

@@ -108,7 +108,7 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 		State:   a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: calls.Call, Reach: a.Reach, Watch: a.Watch, Modules: m.cache.Load,
 		Precompile: m.cache.Precompile, LowMemory: w.Memory.Low, Memory: w.Memory,
 		Host: m.host, Address: m.address, Labels: w.Config.Member.Labels, Offers: w.Config.Member.Offered(1),
-		Resources: w.Config.Member.ResourceEndpoint(), Hung: func() { w.Exit(usererr.ExitFailed) },
+		Resources: w.Config.Member.ResourceEndpoint(), DrainTimeout: w.Config.Member.DrainTimeout, Hung: func() { w.Exit(usererr.ExitFailed) },
 		Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing, Rested: freeMemory,
 	})
 	calls.Dispatch = tasks.Dispatch
@@ -125,7 +125,7 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 			}
 			return errors.New("not connected to a leading JobManager")
 		},
-		Health:   taskManagerHealth(tasks),
+		Health: taskManagerHealth(tasks), handOver: tasks.HandOver,
 		Dispatch: tasks.Dispatch, Modules: m.cache.Store(), storage: m.storage, RPC: m.address, Close: m.close,
 	}, nil
 }

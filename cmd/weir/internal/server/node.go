@@ -51,6 +51,8 @@ func (w *Resources) adapters(space *disk.Space) *adapters.Set {
 type Node struct {
 	// Run runs the roles until ctx is done, and then drains them. An error ends the process.
 	Run func(ctx context.Context) error
+	// handOver, if set, begins a shutdown. The listeners stay open until it returns.
+	handOver func(ctx context.Context)
 	// Close releases their resources, after Run or instead of it.
 	Close func() error
 

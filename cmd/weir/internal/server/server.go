@@ -201,7 +201,8 @@ func (s *Server) openControl() error {
 }
 
 // Run serves until ctx is done. It drains the listeners first, while the roles can still finish
-// open requests, and then the roles, which take a final checkpoint.
+// open requests, and then the roles, which take a final checkpoint. Before that, a TaskManager may
+// keep serving until its replacement has taken over.
 func (s *Server) Run(ctx context.Context) error {
 	attributes := []any{"control", s.Addr()}
 	if s.dataPlane != nil {
@@ -229,8 +230,14 @@ func (s *Server) Run(ctx context.Context) error {
 	all.Go(func() error { s.telemetry.Run(roles); return nil })
 	all.Go(func() error {
 		defer endRoles()
-		front, stop := context.WithCancel(httptime.With(ctx, s.config.HTTPTimeouts))
+		front, stop := context.WithCancel(httptime.With(context.WithoutCancel(ctx), s.config.HTTPTimeouts))
 		defer stop()
+		defer context.AfterFunc(ctx, func() {
+			if s.node.handOver != nil {
+				s.node.handOver(failure)
+			}
+			stop()
+		})()
 		defer context.AfterFunc(failure, stop)() // roles that fail take the listeners with them
 		listeners, front := errgroup.WithContext(front)
 		listeners.Go(func() error { return s.control.Run(front) })

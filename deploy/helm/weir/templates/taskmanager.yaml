@@ -6,7 +6,7 @@
 {{- range until (int .Values.jobManager.replicas) }}
 {{- $seeds = append $seeds (print (include "weir.jobManagerPod" (list $ .)) ":6123") }}
 {{- end }}
-{{- $args := dict "name" "$(POD_NAME)" "rpc-address" "[$(POD_IP)]:6123" "jobmanager" (join "," $seeds) "data-plane" ":8089" "authenticate" true }}
+{{- $args := dict "name" "$(POD_NAME)" "rpc-address" "[$(POD_IP)]:6123" "jobmanager" (join "," $seeds) "data-plane" ":8089" "authenticate" true "drain-timeout" "40s" }}
 apiVersion: v1
 kind: PodTemplate
 metadata:

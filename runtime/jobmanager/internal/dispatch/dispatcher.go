@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -86,7 +87,14 @@ func (d *Dispatcher) Route(r wire.Received) {
 		}
 		return
 	case *wire.Leave:
-		d.leaves(r.From)
+		d.leaves(r.From, c.Within)
+		return
+	case *wire.Evicted:
+		for _, uid := range c.Jobs {
+			if h := d.Jobs.ByUID(uid); h != nil {
+				h.Evicted(c.TaskManager, c.Reason)
+			}
+		}
 		return
 	case *wire.Call:
 		d.submit(c.Call(), func(a router.Answer) {
@@ -122,7 +130,7 @@ func (d *Dispatcher) lost(taskManager string) {
 }
 
 // leaves moves all tasks off a TaskManager that is shutting down, or replies Free if it has none.
-func (d *Dispatcher) leaves(taskManager string) {
+func (d *Dispatcher) leaves(taskManager string, within time.Duration) {
 	all := d.Jobs.All()
 	var left atomic.Int64 // jobs that may use it, plus one for this function
 	left.Store(int64(len(all)) + 1)
@@ -132,7 +140,7 @@ func (d *Dispatcher) leaves(taskManager string) {
 		}
 	}
 	for _, h := range all {
-		h.Vacate(taskManager, free)
+		h.Vacate(taskManager, within, free)
 	}
 	free()
 }

@@ -41,6 +41,7 @@ const (
 	GaveUp           = "gave-up"
 	Overtaken        = "overtaken" // another JobManager has written, and the job is read again
 	Drained          = "drained"   // the JobManager is shutting down
+	Evicted          = "evicted"   // a TaskManager of the job, by its platform
 	Moving           = "moving"
 	Warming          = "warming" // TaskManagers are prefetching state
 	TakenOver        = "taken-over"

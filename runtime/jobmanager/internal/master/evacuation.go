@@ -127,6 +127,14 @@ func (j *master) retriesElsewhere(f *wire.Failed) bool {
 	return f.Local && j.rollout.change.begun(j.store.Record()) && j.evacuation.movesSince(j.epochs.committed) < 2
 }
 
+// Evicted records the reason for which the platform has stopped one of the job's TaskManagers.
+func (h *Handle) Evicted(taskManager, reason string) {
+	h.post(func(_ context.Context, j *master) error {
+		j.events.note(eventlog.Evicted, "taskmanager "+taskManager+" was evicted: "+reason)
+		return nil
+	})
+}
+
 // dependencyKeys returns the keys of the dependencies that a job has and others may not.
 func dependencyKeys(job *functions.Job) []string {
 	keys := slices.Sorted(maps.Keys(wire.Clusters(job)))

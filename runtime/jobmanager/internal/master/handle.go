@@ -274,11 +274,12 @@ func (h *Handle) TaskManagerLost(name string) {
 	h.post(func(ctx context.Context, j *master) error { return j.lost(ctx, name) })
 }
 
-// Vacate moves the job's tasks off a TaskManager, or calls unused if it has none there.
-func (h *Handle) Vacate(taskManager string, unused func()) {
+// Vacate moves the job's tasks off a TaskManager, or calls unused if it has none there. See
+// wire.Leave for within.
+func (h *Handle) Vacate(taskManager string, within time.Duration, unused func()) {
 	h.post(func(ctx context.Context, j *master) error {
 		if j.tasks.uses(taskManager) {
-			return j.advance(ctx, j.rollout.vacate(taskManager))
+			return j.advance(ctx, j.rollout.vacate(taskManager, within))
 		}
 		j.rollout.warmWithout(taskManager)
 		unused()

@@ -197,7 +197,7 @@ func (j *master) granted(ctx context.Context, places []wire.Place) {
 	j.tasks.place(places)
 	away, warm := j.tasks.disconnected(), j.rollout.endWarmUp(j.tasks.workers)
 	j.events.stopWaiting()
-	j.rollout.leftSince = time.Time{}
+	j.rollout.moveBy = time.Time{}
 	j.notify(ctx, lifecycle.SlotsGranted)
 	j.events.note(eventlog.Starting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.store.Manifest().Number, len(places)))
 	j.tasks.deploy(j.store.TakeOrphans(), warm, j.startsIdle())

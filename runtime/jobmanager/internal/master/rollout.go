@@ -36,7 +36,7 @@ type rollout struct {
 	change    *change   // the deployment in progress, or nil
 	warming   *warming  // the warm-up in progress, or nil
 	nextQuery uint64    // request ID; starts at random so that responses to another leader match nothing
-	leftSince time.Time // when a TaskManager of this attempt first announced its shutdown
+	moveBy    time.Time // ends a warm-up; zero unless a TaskManager of this attempt is shutting down
 }
 
 // rolloutStep is what a rollout needs the master to do next.
@@ -332,13 +332,11 @@ func (r *rollout) move(why string) rolloutStep {
 
 // vacate moves the tasks off a TaskManager that is shutting down. That cannot wait, so a deployment
 // that is still waiting for slots is refused.
-func (r *rollout) vacate(taskManager string) rolloutStep {
+func (r *rollout) vacate(taskManager string, within time.Duration) rolloutStep {
 	why := "taskmanager " + taskManager + " is shutting down"
 	if c := r.change; c != nil && c.waiting[r.env.Resources] {
 		r.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job had to move while the version was waiting for slots", why+"; "+r.unchanged()+"; deploy again"))
 	}
-	if r.leftSince.IsZero() {
-		r.leftSince = time.Now()
-	}
+	r.limitWarmUp(within)
 	return r.move(why)
 }

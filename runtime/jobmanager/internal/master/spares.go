@@ -1,6 +1,7 @@
 package master
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -10,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/standby"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // precompileEvery repeats the request to compile, which retries failures and keeps the modules from
@@ -38,6 +40,8 @@ type spares struct {
 	compilers []string
 	asked     map[string]int // the version that each was asked to compile
 	askAgain  time.Time
+
+	missingLabel string // see wire.Spares
 }
 
 func newSpares(env *Factory, store *jobstore.Store, pinned pins, life *lifecycle.Machine, alarm *alarm) *spares {
@@ -53,7 +57,10 @@ func newSpares(env *Factory, store *jobstore.Store, pinned pins, life *lifecycle
 }
 
 func spareNeeds(v *wire.Version) wire.SpareNeeds {
-	return wire.SpareNeeds{Standby: v.Job.Standby, Precompile: v.Shadow == nil && len(wasmModules(&v.Job)) > 0}
+	return wire.SpareNeeds{
+		Standby: v.Job.Standby, Precompile: v.Shadow == nil && len(wasmModules(&v.Job)) > 0,
+		SpreadOver: v.Job.Placement.SpreadOver,
+	}
 }
 
 func wasmModules(job *functions.Job) (modules []functions.Module) {
@@ -66,7 +73,7 @@ func wasmModules(job *functions.Job) (modules []functions.Module) {
 }
 
 func (s *spares) place(placed *wire.Spares) {
-	s.compilers = placed.Compilers
+	s.compilers, s.missingLabel = placed.Compilers, placed.MissingLabel
 	s.standbys.Place(placed)
 }
 
@@ -90,7 +97,7 @@ func (s *spares) skipsDelay() bool {
 func (s *spares) endTurn() {
 	switch m := s.store.Manifest(); {
 	case (s.life.Phase() == lifecycle.Idle || s.life.Done()) && !s.life.Draining(): // after a drain, the next leader can use them
-		s.compilers = nil
+		s.compilers, s.missingLabel = nil, ""
 		s.standbys.Place(nil)
 	case !s.life.Steady():
 		s.standbys.Flush()
@@ -132,6 +139,18 @@ func (s *spares) precompile(now time.Time, version *wire.Version) {
 			s.env.Endpoint.Send(name, &wire.Precompile{Job: s.store.Record().UID, Modules: wasmModules(&version.Job)})
 		}
 	}
+}
+
+// warnings reports a spreadOver label that no TaskManager has.
+func (s *spares) warnings() checkpoint.Warnings {
+	label := s.store.Version().Job.Placement.SpreadOver
+	if label == "" || label != s.missingLabel {
+		return nil
+	}
+	return checkpoint.Warnings{{Warning: functions.Warning{
+		Code: "spread-label-missing", Subject: "placement.spreadOver",
+		Text: fmt.Sprintf("no TaskManager has the label %q, so tasks and standbys are not spread over it; start TaskManagers with --labels %s=VALUE", label, label),
+	}}}
 }
 
 // view returns nil unless the job is running and wants standbys. since is when its tasks started.

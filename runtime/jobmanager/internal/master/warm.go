@@ -27,7 +27,7 @@ const (
 	// warmLimit keeps a deployment within the API's two-minute timeout. The remaining state is read
 	// during the restart.
 	warmLimit = 100 * time.Second
-	// leaveWarmLimit applies if a TaskManager is shutting down, because it waits only 25 s.
+	// leaveWarmLimit applies if a TaskManager of an older release is shutting down. It waits only 25 s.
 	leaveWarmLimit = 15 * time.Second
 )
 
@@ -141,9 +141,16 @@ func (r *rollout) advanceWarmUp() rolloutStep {
 	return stepNone
 }
 
+// limitWarmUp leaves a TaskManager that is shutting down time for the final checkpoint.
+func (r *rollout) limitWarmUp(within time.Duration) {
+	if by := time.Now().Add(cmp.Or(within, leaveWarmLimit)); r.moveBy.IsZero() || by.Before(r.moveBy) {
+		r.moveBy = by
+	}
+}
+
 func (r *rollout) warmUntil() time.Time {
-	if until := r.leftSince.Add(leaveWarmLimit); !r.leftSince.IsZero() && until.Before(r.warming.until) {
-		return until
+	if !r.moveBy.IsZero() && r.moveBy.Before(r.warming.until) {
+		return r.moveBy
 	}
 	return r.warming.until
 }
@@ -183,7 +190,7 @@ func (r *rollout) warmed(from string, answer *wire.Warmed) {
 	r.handle.log.Warn("state prefetch failed", "taskmanager", from, "err", answer.Error)
 	cause := fmt.Sprintf("taskmanager %s could not prepare for the tasks: %s", from, answer.Error)
 	switch c := w.change; {
-	case !answer.Local || w.done || !r.leftSince.IsZero(): // the tasks must leave, and their placement avoids that host
+	case !answer.Local || w.done || !r.moveBy.IsZero(): // the tasks must leave, and their placement avoids that host
 		w.without(from)
 	case c == nil:
 		r.events.note(eventlog.Moving, "abandoned, because "+cause)
