@@ -113,9 +113,10 @@ func New(cfg Config, controller Controller) (*API, error) {
 	a.registerRoutes(api, controller)
 	describeScoped(api.OpenAPI())
 	describeOthers(api, cfg.Metrics != nil)
-	// Every error of the API is a router.Problem, which has one field more than huma's own.
+	// Every error of the API is a router.Problem, which has more fields than huma's own.
 	if model := api.OpenAPI().Components.Schemas.Map()["ErrorModel"]; model != nil {
 		model.Properties["docs"] = &huma.Schema{Type: huma.TypeString, Description: "Documentation page for this error."}
+		model.Properties["subject"] = &huma.Schema{Type: huma.TypeString, Description: "What the error is about, if its documentation says so."}
 	}
 	document, err := json.Marshal(api.OpenAPI())
 	if err != nil {

@@ -226,6 +226,8 @@ type Problem struct {
 	Status int    `json:"status"`
 	Detail string `json:"detail,omitempty"`
 	Docs   string `json:"docs,omitempty"`
+	// Subject names what the problem is about, for the types whose documentation says so.
+	Subject string `json:"subject,omitempty"`
 }
 
 // Dispatch sends a call to the task that owns its key, and waits for the answer. It returns an error

@@ -263,16 +263,21 @@ func placed(job *functions.Job, err error) error {
 	if !errors.As(err, &p) || p.Type != "unknown-topic" {
 		return err
 	}
-	mentions := func(topic string) bool { return strings.HasPrefix(p.Detail, fmt.Sprintf("topic %q ", topic)) }
+	missing := p.Subject
+	if missing == "" { // servers up to 0.5.0 name the topic only in the detail
+		if n, _ := fmt.Sscanf(p.Detail, "topic %q", &missing); n == 0 {
+			return err
+		}
+	}
 	for i := range job.Ingresses {
 		for t := range job.Ingresses[i].Topics {
-			if topic := &job.Ingresses[i].Topics[t]; job.Ingresses[i].Kafka() && topic.Create == 0 && mentions(topic.Topic) {
+			if topic := &job.Ingresses[i].Topics[t]; job.Ingresses[i].Kafka() && topic.Create == 0 && topic.Topic == missing {
 				return at(job.Place(fmt.Sprintf("ingresses[%d].topics[%d].topic", i, t)), p)
 			}
 		}
 	}
 	for i := range job.Egresses {
-		if e := &job.Egresses[i]; e.Cluster.Kafka() && e.Create == 0 && !e.AnyTopic && slices.ContainsFunc(e.Topics, mentions) {
+		if e := &job.Egresses[i]; e.Cluster.Kafka() && e.Create == 0 && !e.AnyTopic && slices.Contains(e.Topics, missing) {
 			return at(job.Place(fmt.Sprintf("egresses[%d]", i)), p)
 		}
 	}

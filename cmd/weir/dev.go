@@ -213,7 +213,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 		return err
 	})
 	if problem, ok := errors.AsType[*router.Problem](err); ok && problem.Type == "workflow-incompatible" {
-		problem.Detail += " with weir deploy in another terminal" // continues the advice to use that flag
+		return usererr.WithHint(err, "to use --allow-incompatible-workflows, run weir deploy in another terminal")
 	}
 	if err != nil {
 		return d.renamed(p, err)
@@ -259,8 +259,7 @@ func (d *developer) tellRest(done *deployed) {
 // renamed tells who renames the job of the folder that the one in the way is the same under its former name.
 func (d *developer) renamed(p *project.Plan, err error) error {
 	var problem *router.Problem
-	if !errors.As(err, &problem) || problem.Type != "function-taken" || p.Job == nil || d.job == "" || p.Job.Name == d.job ||
-		!strings.Contains(problem.Detail, "job "+d.job+" ") {
+	if !errors.As(err, &problem) || problem.Type != "function-taken" || problem.Subject != d.job || p.Job == nil || p.Job.Name == d.job {
 		return err
 	}
 	return usererr.New(fmt.Sprintf("this folder was deployed as job %s, and job %s would have the same functions", d.job, p.Job.Name),

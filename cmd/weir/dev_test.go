@@ -172,7 +172,7 @@ func TestDevSaysThatARenamedJobIsAnotherOne(t *testing.T) {
 }
 
 func TestARenamedJobIsToldFromAnotherOne(t *testing.T) {
-	taken := &router.Problem{Status: http.StatusConflict, Type: "function-taken", Detail: "function example/counter belongs to job old of namespace default"}
+	taken := &router.Problem{Status: http.StatusConflict, Type: "function-taken", Subject: "old"}
 	p := &project.Plan{Job: &functions.Job{Name: "new"}}
 	if got := (&developer{job: "old"}).renamed(p, taken).Error(); !strings.Contains(got, "was deployed as job old") {
 		t.Errorf("got %q", got)

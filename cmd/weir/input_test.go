@@ -103,11 +103,15 @@ func TestErrorTextIsEscapedAndComplete(t *testing.T) {
 func TestAMissingTopicIsNotBlamedOnTheSuggestedOne(t *testing.T) {
 	s := newStage(t)
 	write(t, s.dir, "module.yaml", strings.NewReplacer(", create: true", "", `, build: "cp source.txt counter.wasm"`, "").Replace(devDocument))
-	s.controller.Refuse = &router.Problem{
-		Status: http.StatusUnprocessableEntity, Type: "unknown-topic", Title: "unknown topic",
-		Detail: `topic "counts" does not exist on broker:9092; did you mean "clicks"?`,
+	for subject, detail := range map[string]string{
+		"counts": `unlike "clicks", the topic does not exist`,
+		"":       `topic "counts" does not exist on broker:9092; did you mean "clicks"?`, // up to 0.5.0
+	} {
+		s.controller.Refuse = &router.Problem{
+			Status: http.StatusUnprocessableEntity, Type: "unknown-topic", Title: "unknown topic", Subject: subject, Detail: detail,
+		}
+		s.expect(t, "weir deploy", "error: module.yaml:11:")
 	}
-	s.expect(t, "weir deploy", "error: module.yaml:11:")
 }
 
 func TestProduceReadsLinesAndConsumeOutput(t *testing.T) {

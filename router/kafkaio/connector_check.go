@@ -143,7 +143,7 @@ func missingTopic(address, topic string, near []string) error {
 	if len(near) > 0 {
 		detail += fmt.Sprintf("; a similar topic is %q", near[0])
 	}
-	return &router.Problem{Type: "unknown-topic", Title: "a topic does not exist", Status: http.StatusUnprocessableEntity,
+	return &router.Problem{Type: "unknown-topic", Title: "a topic does not exist", Status: http.StatusUnprocessableEntity, Subject: topic,
 		Detail: detail + "; create the topic, or add create: 1 to its entry in module.yaml", Docs: "docs/reference/errors.md#unknown-topic"}
 }
 

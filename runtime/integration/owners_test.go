@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )
@@ -101,6 +102,9 @@ func TestAFunctionThatWasTakenWhileAJobWasCheckedIsRefused(t *testing.T) {
 	c.Ready()
 	_, err := c.Jobs.Deploy(t.Context(), c.Job("slow", "v1", 1), jobmanager.DeployOptions{})
 	refused(t, err, "function-taken", "t/counter", "job quick")
+	if p, _ := errors.AsType[*router.Problem](err); p.Subject != "quick" {
+		t.Errorf("the subject is %q, want the job that has the function", p.Subject)
+	}
 }
 
 func TestAJobWhoseFirstRecordIsInDoubtKeepsItsFunctionsUntilItIsMadeWithout(t *testing.T) {

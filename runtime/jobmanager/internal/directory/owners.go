@@ -113,17 +113,19 @@ func (d *Directory) CheckFunctions(ctx context.Context, job *functions.Job) erro
 }
 
 func (d *Directory) checkFunctionsLocked(job *functions.Job) error {
-	taken := func(format string, args ...any) error {
-		return status.Error(status.Conflict, "function-taken", "another job has this function", fmt.Sprintf(format, args...))
+	taken := func(owner, format string, args ...any) error {
+		p := status.Problem(status.Conflict, "function-taken", "another job has this function", fmt.Sprintf(format, args...))
+		p.Subject = owner
+		return p
 	}
 	belongs := func(f ownedFunction, h *master.Handle) error {
-		return taken("function %s belongs to job %s of namespace %s; deploy to another namespace, or give the function another name. "+
+		return taken(h.Name, "function %s belongs to job %s of namespace %s; deploy to another namespace, or give the function another name. "+
 			"Deleting that job also frees the name, but drops any replication slot that its savepoints need", f.function, h.Name, f.namespace)
 	}
 	mine := map[ownedFunction]bool{}
 	for _, f := range functionsOf(job) {
 		if r := d.inDoubt[f]; r != nil && r.Name != job.Name {
-			return taken("job %s of namespace %s may have been created with function %s, although its deployment failed; deploy that job again, then delete it if you do not need it",
+			return taken(r.Name, "job %s of namespace %s may have been created with function %s, although its deployment failed; deploy that job again, then delete it if you do not need it",
 				r.Name, f.namespace, f.function)
 		}
 		for _, h := range d.index.owners[f] {
@@ -143,7 +145,7 @@ func (d *Directory) checkFunctionsLocked(job *functions.Job) error {
 	for other, wanted := range d.deploying {
 		for _, f := range wanted {
 			if mine[f] && other != job.Name {
-				return taken("job %s of namespace %s is being deployed with function %s; give the function another name, or try again if that fails", other, f.namespace, f.function)
+				return taken(other, "job %s of namespace %s is being deployed with function %s; give the function another name, or try again if that fails", other, f.namespace, f.function)
 			}
 		}
 	}
