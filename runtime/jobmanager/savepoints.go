@@ -1,6 +1,7 @@
 package jobmanager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -30,10 +30,7 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 	if err != nil {
 		return SavepointView{}, err
 	}
-	if name == "" {
-		name = savepoints.DefaultName(job)
-	}
-	deadline := time.Now().Add(autoscaleWait)
+	name, deadline := cmp.Or(name, savepoints.DefaultName(job)), time.Now().Add(autoscaleWait)
 	for {
 		view, err := m.trySavepoint(ctx, h, name)
 		if !status.Is(err, "job-not-running") || h.Spec().Autoscale == nil || !time.Now().Before(deadline) {
@@ -49,10 +46,7 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 
 // trySavepoint fails with job-not-running, and writes nothing, if the job is changing state.
 func (m *Manager) trySavepoint(ctx context.Context, h *master.Handle, name string) (SavepointView, error) {
-	if err := errors.Join(savepoints.CheckName(name), m.Ready(ctx), m.leader.Check(ctx)); err != nil {
-		return SavepointView{}, err
-	}
-	release, err := m.savepoints.Lock(name, true)
+	release, err := m.lockSavepoint(ctx, name)
 	if err != nil {
 		return SavepointView{}, err
 	}
@@ -63,7 +57,16 @@ func (m *Manager) trySavepoint(ctx context.Context, h *master.Handle, name strin
 	return savepoints.NewSavepointView(s), nil
 }
 
-// StopWithSavepoint stops a job and makes a savepoint of its final checkpoint.
+// lockSavepoint takes the name of a new savepoint in this process.
+func (m *Manager) lockSavepoint(ctx context.Context, name string) (release func(), _ error) {
+	if err := errors.Join(savepoints.CheckName(name), m.Ready(ctx), m.leader.Check(ctx)); err != nil {
+		return nil, err
+	}
+	return m.savepoints.Lock(name, true)
+}
+
+// StopWithSavepoint stops a job and makes a savepoint of its final checkpoint. If the savepoint
+// fails after the stop, the job stays stopped.
 func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobView, error) {
 	return m.stopWithSavepoint(ctx, job, name, func(*master.Handle) {})
 }
@@ -76,12 +79,12 @@ func (m *Manager) StopForSuccessor(ctx context.Context, job, name string) (JobVi
 
 // stopWithSavepoint calls notify before the job stops, and again after the savepoint.
 func (m *Manager) stopWithSavepoint(ctx context.Context, job, name string, notify func(*master.Handle)) (JobView, error) {
-	if name == "" {
-		name = savepoints.DefaultName(job)
-	}
-	if err := savepoints.CheckName(name); err != nil {
+	name = cmp.Or(name, savepoints.DefaultName(job))
+	release, err := m.lockSavepoint(ctx, name)
+	if err != nil {
 		return JobView{}, err
 	}
+	release() // CreateSavepoint takes it again
 	if _, err := checkpoint.ReadSavepoint(ctx, m.config.Storage, name); err != nil && !errors.Is(err, checkpoint.ErrNotExist) {
 		return JobView{}, savepoints.ExplainDamage(name, err)
 	} else if err == nil {
@@ -92,7 +95,11 @@ func (m *Manager) stopWithSavepoint(ctx context.Context, job, name string, notif
 	view, err := m.halt(ctx, job, func(h *master.Handle) error {
 		stopped = h
 		notify(h)
-		return h.End(ctx, lifecycle.WantFinished)
+		err := h.StopToSave(ctx)
+		if err != nil {
+			m.dispatcher.Handovers.End(h)
+		}
+		return err
 	})
 	if err != nil {
 		return view, err
@@ -103,9 +110,14 @@ func (m *Manager) stopWithSavepoint(ctx context.Context, job, name string, notif
 			job, view.State, job, job))
 	}
 	s, err := m.CreateSavepoint(ctx, job, name)
+	if err != nil {
+		m.dispatcher.Handovers.End(stopped)
+		return view, status.Partial(err, fmt.Sprintf(
+			"job %s was stopped at checkpoint %d, and keeps its state; weir savepoints create %[1]s saves it, and weir restart %[1]s runs it again", job, view.Checkpoint))
+	}
 	notify(stopped) // the time for a successor starts now
 	view.Savepoint = s.Name
-	return view, err
+	return view, nil
 }
 
 // Savepoints lists all savepoints by name, of jobs that are there and of others.

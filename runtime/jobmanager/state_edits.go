@@ -230,9 +230,10 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 		return dropped, err
 	}
 	anybody := h.Spec().Modules[0].Description.Functions[0].Type // a query needs one, but erasing ignores it
+	const partly = "the state may be partly dropped; run the command again"
 	c, err := m.snapshots.Open(ctx, h, "")
 	if err != nil {
-		return dropped, err
+		return dropped, status.Partial(err, partly)
 	}
 	defer c.Release()
 	err = askOwners(ctx, h, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
@@ -255,9 +256,9 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 		})
 	})
 	if err == nil && dropped.Values == 0 {
-		err = freed.InUse
+		return dropped, freed.InUse
 	}
-	return dropped, err
+	return dropped, status.Partial(err, partly)
 }
 
 const (
@@ -302,12 +303,11 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 		})
 		return err
 	})
-	if err != nil {
-		return migrated, err
+	if err == nil {
+		migrated.Left, err = m.unmoved(ctx, h, function, moves, func([][]byte) {})
+		migrated.Keys = max(before-migrated.Left, 0)
 	}
-	migrated.Left, err = m.unmoved(ctx, h, function, moves, func([][]byte) {})
-	migrated.Keys = max(before-migrated.Left, 0)
-	return migrated, err
+	return migrated, status.Partial(err, "some keys may have been migrated; run the command again")
 }
 
 // unmoved counts the keys that have a value in one of the states that a function moves, as of the last checkpoint, and yields them, those of one key group at

@@ -71,7 +71,7 @@ func (h *Handle) Divert(ctx context.Context, lane string) error {
 		}
 		undo := j.store.DivertRefused()
 		err := j.resume(ctx)
-		if status.Is(err, "quota-exceeded") {
+		if err != nil && j.store.Record().Desired != lifecycle.WantRunning { // a later resume must not divert it
 			undo()
 		}
 		return err
@@ -87,8 +87,8 @@ func (h *Handle) CancelDiscarding(ctx context.Context) error {
 			return err
 		}
 		j.events.note(endings[lifecycle.WantCanceled], "requested by a user; unpublished output is discarded")
-		j.rollout.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
-		return j.fire(ctx, lifecycle.Discard)
+		j.rollout.stop()
+		return j.status.recorded(j.fire(ctx, lifecycle.Discard))
 	})
 }
 

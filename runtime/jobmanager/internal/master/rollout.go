@@ -272,8 +272,15 @@ func (r *rollout) finish(view api.DeployedView, err error) {
 	}
 	if !c.begun(r.store.Record()) {
 		r.endWarmUp(nil)
+	} else if c.previous != 0 && c.previous != c.version && ifOvertaken(err) == nil {
+		err = status.Partial(err, fmt.Sprintf("version %d has become the job's current version", c.version))
 	}
 	c.done <- changed{view: view, err: err, starts: *r.starts}
+}
+
+// stop ends the deployment in progress, if any, because the job is stopping.
+func (r *rollout) stop() {
+	r.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
 }
 
 // found completes a deployment whose first checkpoint was in doubt and turns out to be in the log.

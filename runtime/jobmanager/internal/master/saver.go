@@ -154,7 +154,7 @@ func (v *saver) finish(ctx context.Context, err error) {
 		return
 	}
 	failed := savingDone{err: status.Error(status.Unavailable, "savepoint-failed", "the savepoint was not completed",
-		fmt.Sprintf("savepoint %s of job %s: %v; the job is not affected\ndelete the savepoint and create another", s.savepoint.Name, v.handle.Name, err))}
+		fmt.Sprintf("savepoint %s of job %s: %v; the job is %s\ndelete the savepoint and create another", s.savepoint.Name, v.handle.Name, err, v.life.State()))}
 	if ctx.Err() != nil {
 		s.answer(failed)
 		return
@@ -230,4 +230,14 @@ func (h *Handle) Savepoint(ctx context.Context, name string, release func()) (*c
 		}
 	}
 	return a.savepoint, a.err
+}
+
+// StopToSave starts to stop the job, unless a savepoint of its final checkpoint would be refused.
+func (h *Handle) StopToSave(ctx context.Context) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error {
+		if err := j.savable(ctx, lifecycle.OpStopToSave); err != nil {
+			return err
+		}
+		return j.end(ctx, lifecycle.WantFinished, false)
+	})
 }

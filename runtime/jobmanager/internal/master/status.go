@@ -216,6 +216,11 @@ func (s *jobStatus) stoppedProblem() *router.Problem {
 	return p
 }
 
+// recorded is for the error of a command whose desired state is already durable.
+func (s *jobStatus) recorded(err error) error {
+	return status.Partial(err, fmt.Sprintf("job %s is %s, and its desired state is now %s; see weir jobs %[1]s", s.handle.Name, s.life.State(), s.store.Record().Desired))
+}
+
 // standing returns the values of the job's metrics.
 func (s *jobStatus) standing() metrics.Gauges {
 	e := s.epochs

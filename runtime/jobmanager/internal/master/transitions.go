@@ -105,7 +105,7 @@ func (j *master) resume(ctx context.Context) error {
 	if err = j.fire(ctx, lifecycle.Resume); err != nil && failed {
 		j.status.lastError = err.Error()
 	}
-	return err
+	return j.status.recorded(err)
 }
 
 // endings maps a desired state to the kind of the event that announces it.
@@ -122,10 +122,8 @@ func (j *master) end(ctx context.Context, to lifecycle.Desired, exhausted bool) 
 		return err
 	}
 	j.events.note(endings[to], why)
-	if j.rollout.change != nil {
-		j.rollout.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
-	}
-	return j.fire(ctx, lifecycle.Stop)
+	j.rollout.stop()
+	return j.status.recorded(j.fire(ctx, lifecycle.Stop))
 }
 
 // finishIdle stops a job whose bounded ingresses are exhausted. It works like a user's stop, so

@@ -87,6 +87,7 @@ func (s *Supervisor) StartShadow(ctx context.Context, next *functions.Job) (Shad
 	if err := cmp.Or(checkShadow(base, next), s.Policy.Admit(base, nil)); err != nil {
 		return ShadowView{}, err
 	}
+	replaces := s.Has(next.Name)
 	if err := s.DiscardShadow(ctx, next.Name); err != nil && !status.Is(err, "no-shadow") {
 		return ShadowView{}, err
 	}
@@ -102,6 +103,9 @@ func (s *Supervisor) StartShadow(ctx context.Context, next *functions.Job) (Shad
 	}
 	select {
 	case err := <-created:
+		if replaces {
+			err = status.Partial(err, "the job's previous shadow was discarded")
+		}
 		if err != nil {
 			return ShadowView{}, err
 		}
@@ -149,7 +153,7 @@ func (s *Supervisor) PromoteShadow(ctx context.Context, job string, options depl
 	if err != nil || options.DryRun {
 		return view, err
 	}
-	return view, r.discard(ctx)
+	return view, status.Partial(r.discard(ctx), fmt.Sprintf("version %d is deployed; only the removal of the shadow is incomplete", view.Version))
 }
 
 // DiscardShadow deletes a job's shadow.

@@ -57,6 +57,18 @@ func Is(err error, code string) bool {
 	return errors.As(err, &p) && p.Type == code
 }
 
+// Partial adds to the error of an operation that failed after its first change what state it has left.
+func Partial(err error, state string) error {
+	if p, ok := err.(*router.Problem); ok {
+		added := *p
+		added.Detail += "\n" + state
+		return &added
+	} else if err != nil {
+		return fmt.Errorf("%w\n%s", err, state)
+	}
+	return nil
+}
+
 // UnknownJob returns the error for a job that does not exist.
 func UnknownJob(name string) error {
 	return Error(NotFound, "unknown-job", "no such job", fmt.Sprintf("job %q does not exist; see weir jobs", name))
