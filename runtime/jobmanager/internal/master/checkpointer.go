@@ -23,11 +23,8 @@ const epochsMeasured = 64
 // checkpointer carries out the coordinator's decisions, apart from writing manifests, and keeps the
 // checkpoint statistics.
 type checkpointer struct {
-	env    *Factory
-	handle *Handle
-	store  *jobstore.Store
-	pinned pins
-	tasks  *taskSet
+	*core
+	tasks *taskSet
 
 	coordinator *coordinator.Coordinator // nil unless the phase is Active
 	compactor   manifests.Compactor

@@ -107,33 +107,19 @@ func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 		Storage: env.Storage, Registry: env.Registry, Leader: env.Leader,
 		RecordChanged: func() { h.master.publishRecord() },
 	}, r)
-	life, alarm, pinned := lifecycle.New(inherited), newAlarm(), pins{}
-	tasks := &taskSet{env: env, store: store, life: life, everUsed: map[string]bool{}}
-	events := &recorder{handle: h, store: store, life: life, tasks: tasks, deleted: map[string]uint64{}}
-	epochs := &checkpointer{
-		env: env, handle: h, store: store, pinned: pinned, tasks: tasks,
-	}
-	outages := outages{}
-	h.master = &master{
-		env: env, handle: h, name: h.Name, log: h.log, inbox: h.inbox, loadError: loadError, pinned: pinned,
-		life: life, alarm: alarm, store: store, tasks: tasks, events: events, epochs: epochs, outages: outages,
-		rollout: &rollout{
-			env: env, handle: h, store: store, pinned: pinned, life: life, tasks: tasks, events: events, alarm: alarm,
-			starts: &epochs.starts, nextQuery: rand.Uint64(),
-		},
-		saver:  &saver{env: env, handle: h, store: store, pinned: pinned, life: life, epochs: epochs, events: events},
-		status: &jobStatus{handle: h, store: store, life: life, tasks: tasks, epochs: epochs, events: events, outages: outages, unwatched: map[destinationPath]string{}},
-	}
-	j := h.master
-	j.gate = &gate{facts: j.facts, status: j.status, saver: j.saver}
-	j.rollout.gate = j.gate
-	j.paused = &pausedRuns{handle: h, store: store, pinned: pinned}
-	j.status.paused = j.paused
-	j.spares = newSpares(env, store, pinned, life, alarm)
-	j.rollout.spares, j.status.spares = j.spares, j.spares
-	j.sleeper = &sleeper{handle: h, store: store, life: life, events: events, status: j.status, gate: j.gate, driver: j}
-	j.yielder = &yielder{sleeper: j.sleeper, tasks: tasks}
-	j.upstream = &upstreamGate{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, driver: j}
+	c := &core{env: env, handle: h, store: store, life: lifecycle.New(inherited), alarm: newAlarm(), pinned: pins{}}
+	j := &master{core: c, name: h.Name, log: h.log, inbox: h.inbox, loadError: loadError, outages: outages{}}
+	j.tasks = &taskSet{core: c, everUsed: map[string]bool{}}
+	j.events = &recorder{core: c, tasks: j.tasks, deleted: map[string]uint64{}}
+	j.epochs = &checkpointer{core: c, tasks: j.tasks}
+	j.spares, j.paused = newSpares(c), &pausedRuns{core: c}
+	j.rollout = &rollout{core: c, tasks: j.tasks, events: j.events, starts: &j.epochs.starts, spares: j.spares, nextQuery: rand.Uint64()}
+	j.saver = &saver{core: c, epochs: j.epochs, events: j.events}
+	j.status = &jobStatus{core: c, tasks: j.tasks, epochs: j.epochs, events: j.events, outages: j.outages, spares: j.spares, paused: j.paused, unwatched: outages{}}
+	j.sleeper = &sleeper{core: c, events: j.events, status: j.status}
+	j.yielder = &yielder{sleeper: j.sleeper, tasks: j.tasks}
+	j.upstream = &upstreamGate{core: c, events: j.events, status: j.status, rollout: j.rollout}
+	h.master, c.driver, c.gate = j, j, &gate{facts: j.facts, status: j.status, saver: j.saver}
 	h.holds.Store(r.Sleep != nil) // until the log has been read
 	j.publishRecord()
 	return j

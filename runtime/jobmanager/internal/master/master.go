@@ -22,6 +22,25 @@ import (
 // retryDelay is the pause after a refusal of slots, or of a write.
 const retryDelay = 5 * time.Second
 
+// core is what the master shares with all its components.
+type core struct {
+	env    *Factory
+	handle *Handle
+	store  *jobstore.Store
+	life   *lifecycle.Machine
+	alarm  *alarm
+	pinned pins
+	gate   *gate
+	driver driver
+}
+
+// driver is the part of the master that components use to write, and to start and end attempts.
+type driver interface {
+	fire(context.Context, lifecycle.Event) error
+	step(context.Context, coordinator.Event) error
+	save(context.Context, *registry.Record) error
+}
+
 // master runs one job. It turns messages and commands into lifecycle and coordinator events,
 // performs the resulting actions through its components, and makes every write to the record and
 // the log.
@@ -29,22 +48,16 @@ const retryDelay = 5 * time.Second
 // One goroutine owns the master and its components. A component refers only to those listed before
 // it, and to the master only as a driver.
 type master struct {
-	env    *Factory
-	handle *Handle
-	name   string
-	log    *slog.Logger
-	inbox  *wire.Inbox[func(context.Context) error]
+	*core
+	name  string
+	log   *slog.Logger
+	inbox *wire.Inbox[func(context.Context) error]
 
 	loadError error // the record needed repair, so the job must not start by itself
 	continues bool  // the log that was read last has checkpoints of the current version
 
-	life     *lifecycle.Machine
-	gate     *gate
 	restarts lifecycle.RestartStrategy
 	excused  outageRestarts
-	alarm    *alarm
-	store    *jobstore.Store
-	pinned   pins
 	tasks    *taskSet
 	events   *recorder
 	epochs   *checkpointer

@@ -6,7 +6,6 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -18,9 +17,7 @@ const recountInterval = time.Minute
 // pausedRuns supplies Manifest.PausedRuns and the counts of Manifest.Code if a manifest lacks them. It
 // reads that checkpoint's runs in the background, and adds the changes since.
 type pausedRuns struct {
-	handle    *Handle
-	store     *jobstore.Store
-	pinned    pins
+	*core
 	recount   *recount // nil if none applies to the latest manifest
 	scanning  bool
 	notBefore time.Time

@@ -10,7 +10,6 @@ import (
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -18,10 +17,8 @@ import (
 // recorder collects the events and task state changes of one turn of the master, and adds them to
 // the event log at the end of the turn.
 type recorder struct {
-	handle *Handle
-	store  *jobstore.Store
-	life   *lifecycle.Machine
-	tasks  *taskSet
+	*core
+	tasks *taskSet
 
 	pending         []eventlog.Event
 	last            turn // as of the last flush

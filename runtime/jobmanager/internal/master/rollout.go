@@ -9,7 +9,6 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -21,17 +20,11 @@ import (
 // writes nothing to the storage, so a refusal changes nothing. When all is ready it returns a step
 // for the master to take.
 type rollout struct {
-	env    *Factory
-	handle *Handle
-	store  *jobstore.Store
-	pinned pins
-	life   *lifecycle.Machine
+	*core
 	tasks  *taskSet
 	events *recorder
-	alarm  *alarm
 	starts *startGate
 	spares *spares
-	gate   *gate
 
 	change    *change   // the deployment in progress, or nil
 	warming   *warming  // the warm-up in progress, or nil

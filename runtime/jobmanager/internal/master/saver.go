@@ -13,7 +13,6 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -37,11 +36,7 @@ type savingDone struct {
 
 // saver creates a job's savepoints, one at a time.
 type saver struct {
-	env    *Factory
-	handle *Handle
-	store  *jobstore.Store
-	pinned pins
-	life   *lifecycle.Machine
+	*core
 	epochs *checkpointer
 	events *recorder
 

@@ -11,7 +11,6 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -30,26 +29,15 @@ const (
 	inputLimit = 10 * time.Second
 )
 
-// driver is the part of the master that components use to start and end attempts.
-type driver interface {
-	fire(context.Context, lifecycle.Event) error
-	step(context.Context, coordinator.Event) error
-	save(context.Context, *registry.Record) error
-}
-
 // sleeper scales a job to zero and wakes it. It belongs to the master's goroutine.
 //
 // Sleeping is a restart with a pause between the final checkpoint and the next attempt, so it has
 // the same exactly-once guarantee. The desired state stays "running". The record notes the sleep
 // only after that checkpoint, so a crash at any earlier point leaves the job awake.
 type sleeper struct {
-	handle *Handle
-	store  *jobstore.Store
-	life   *lifecycle.Machine
+	*core
 	events *recorder
 	status *jobStatus
-	gate   *gate
-	driver driver
 
 	quiet     *wire.Quiet // of the last checkpoint; nil if that had pending work
 	preparing bool        // between prepare and confirm

@@ -8,7 +8,6 @@ import (
 	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/standby"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -25,10 +24,7 @@ const reloadMillis = 3000
 // spares prepares other TaskManagers for a failover: they compile the job's modules, and its
 // standbys follow its state.
 type spares struct {
-	env   *Factory
-	store *jobstore.Store
-	life  *lifecycle.Machine
-	alarm *alarm
+	*core
 
 	standbys *standby.Set
 	promote  wire.Attempt // the last attempt whose lost tasks all had standbys
@@ -44,15 +40,15 @@ type spares struct {
 	missingLabel string // see wire.Spares
 }
 
-func newSpares(env *Factory, store *jobstore.Store, pinned pins, life *lifecycle.Machine, alarm *alarm) *spares {
-	s := &spares{env: env, store: store, life: life, alarm: alarm, asked: map[string]int{}}
+func newSpares(c *core) *spares {
+	s := &spares{core: c, asked: map[string]int{}}
 	s.standbys = standby.NewSet(func(to string, order wire.Message) {
-		if !env.Endpoint.Reaches(to) { // no notice of the loss would follow
+		if !c.env.Endpoint.Reaches(to) { // no notice of the loss would follow
 			s.unsent = append(s.unsent, to)
 			return
 		}
-		env.Endpoint.Send(to, order)
-	}, pinned)
+		c.env.Endpoint.Send(to, order)
+	}, c.pinned)
 	return s
 }
 

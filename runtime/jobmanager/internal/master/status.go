@@ -25,9 +25,7 @@ import (
 
 // jobStatus describes a job for the API and the metrics. It only reads the other components.
 type jobStatus struct {
-	handle  *Handle
-	store   *jobstore.Store
-	life    *lifecycle.Machine
+	*core
 	tasks   *taskSet
 	epochs  *checkpointer
 	events  *recorder

@@ -8,7 +8,6 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -17,9 +16,7 @@ import (
 // taskSet tracks a job's slots, where its tasks run, and which TaskManagers have responded to the
 // last command.
 type taskSet struct {
-	env   *Factory
-	store *jobstore.Store
-	life  *lifecycle.Machine
+	*core
 
 	slotsOf  wire.Attempt     // the attempt that holds or has requested slots; zero if none
 	placeOf  []wire.Place     // by task

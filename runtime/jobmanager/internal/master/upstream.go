@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
@@ -17,13 +16,10 @@ type outcome struct {
 // upstreamGate delays a job's first attempt until the jobs in its After list are complete, and
 // publishes the job's own outcome. It belongs to the master's goroutine.
 type upstreamGate struct {
-	handle  *Handle
-	store   *jobstore.Store
-	life    *lifecycle.Machine
+	*core
 	events  *recorder
 	status  *jobStatus
 	rollout *rollout
-	driver  driver
 }
 
 // pending describes the upstream jobs that the job still waits for. stuck reports whether one of
