@@ -14,9 +14,12 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// keeper is the state of the work on a job's restore points. A point's file is written in the
-// background, and the record then lists it.
+// keeper creates and expires a job's restore points. A point's file is written in the background,
+// and the record then lists it.
 type keeper struct {
+	*core
+	epochs *checkpointer
+
 	writing   bool
 	unswept   bool      // a point has been removed since the last sweep
 	notBefore time.Time // after a failure
@@ -43,80 +46,71 @@ func replacedVersions(s *jobstore.Store, next *checkpoint.Manifest) []checkpoint
 }
 
 // advancePoints creates and expires restore points after each turn.
-func (j *master) advancePoints(ctx context.Context) error {
-	k, r, m := &j.keeper, j.store.Record(), j.store.Manifest()
-	if k.writing || !j.gate.allows(lifecycle.OpUpkeep) || j.store.Version().Shadow != nil || !j.reached(k.notBefore) {
+func (k *keeper) advancePoints(ctx context.Context) error {
+	r, m := k.store.Record(), k.store.Manifest()
+	if k.writing || !k.gate.allows(lifecycle.OpUpkeep) || k.store.Version().Shadow != nil || !k.alarm.reached(k.notBefore) {
 		return nil
 	}
 	if next := r.NextUnkept(m); next != nil {
-		return j.retryPoints(j.keepLater(ctx, *next))
+		return k.retryPoints(k.keepLater(ctx, *next))
 	}
-	policy, outdated := j.store.Version().Job.PointPolicy(), r.Restoring != nil
-	if at, due := points.Due(r.Points, policy, m); due && r.Point(m.Number) == nil && r.Version(m.Version) != nil && j.reached(at) {
-		return j.retryPoints(j.keepLater(ctx, registry.Unkept{Checkpoint: m.Number, Version: m.Version, Reason: registry.Scheduled}))
+	policy, outdated := k.store.Version().Job.PointPolicy(), r.Restoring != nil
+	if at, due := points.Due(r.Points, policy, m); due && r.Point(m.Number) == nil && r.Version(m.Version) != nil && k.alarm.reached(at) {
+		return k.retryPoints(k.keepLater(ctx, registry.Unkept{Checkpoint: m.Number, Version: m.Version, Reason: registry.Scheduled}))
 	}
 	for i := range r.Points {
 		at, expires := points.Expiry(r.Points, i, policy)
-		outdated = outdated || expires && j.reached(at)
+		outdated = outdated || expires && k.alarm.reached(at)
 	}
 	if outdated {
-		if err := j.savePoints(ctx, func(*registry.Record) {}); err != nil {
-			return j.retryPoints(err)
+		if err := k.savePoints(ctx, func(*registry.Record) {}); err != nil {
+			return k.retryPoints(err)
 		}
 	}
-	if _, claimed := j.store.Claimed(); k.unswept && claimed && !j.epochs.sweeper.Busy() {
+	if _, claimed := k.store.Claimed(); k.unswept && claimed && !k.epochs.sweeper.Busy() {
 		k.unswept = false
-		j.epochs.sweep(ctx)
+		k.epochs.sweep(ctx)
 	} else if k.unswept {
-		j.alarm.wakeBy(time.Now().Add(retryDelay))
+		k.alarm.wakeBy(time.Now().Add(retryDelay))
 	}
 	return nil
 }
 
-// reached reports whether a time has come, and otherwise sets the alarm.
-func (j *master) reached(at time.Time) bool {
-	if time.Now().Before(at) {
-		j.alarm.wakeBy(at)
-		return false
-	}
-	return true
-}
-
 // retryPoints keeps a failure from affecting the job.
-func (j *master) retryPoints(err error) error {
+func (k *keeper) retryPoints(err error) error {
 	if err != nil {
-		j.log.Warn("cannot update the restore points; retrying", "err", err)
-		j.keeper.notBefore = time.Now().Add(retryDelay)
-		j.alarm.wakeBy(j.keeper.notBefore)
+		k.handle.log.Warn("cannot update the restore points; retrying", "err", err)
+		k.notBefore = time.Now().Add(retryDelay)
+		k.alarm.wakeBy(k.notBefore)
 	}
 	return ifOvertaken(err)
 }
 
 // savePoints saves a change to the points. None expires while a restore may need it.
-func (j *master) savePoints(ctx context.Context, change func(*registry.Record)) error {
+func (k *keeper) savePoints(ctx context.Context, change func(*registry.Record)) error {
 	// A point must not outlive its manifest, whose number would be used again.
-	if err := j.store.Sync(ctx); err != nil {
+	if err := k.store.Sync(ctx); err != nil {
 		return err
 	}
-	r := *j.store.Record()
+	r := *k.store.Record()
 	change(&r)
-	if j.gate.allows(lifecycle.OpUpkeep) {
-		r.Points, r.Restoring = points.Prune(r.Points, j.store.Version().Job.PointPolicy(), time.Now()), nil
+	if k.gate.allows(lifecycle.OpUpkeep) {
+		r.Points, r.Restoring = points.Prune(r.Points, k.store.Version().Job.PointPolicy(), time.Now()), nil
 	}
 	removed := func(p registry.Point) bool { return r.Point(p.Checkpoint) == nil }
-	j.keeper.unswept = j.keeper.unswept || slices.ContainsFunc(j.store.Record().Points, removed)
-	return j.save(ctx, &r)
+	k.unswept = k.unswept || slices.ContainsFunc(k.store.Record().Points, removed)
+	return k.driver.save(ctx, &r)
 }
 
 // keepLater starts to write a point for the latest manifest, or for one that sweeps spare.
-func (j *master) keepLater(ctx context.Context, of registry.Unkept) error {
-	files, release, err := j.openWorkspace(ctx)
+func (k *keeper) keepLater(ctx context.Context, of registry.Unkept) error {
+	files, release, err := k.driver.openWorkspace(ctx)
 	if err != nil {
 		return err
 	}
-	log, pinned, version := j.store.Log(), new(*j.store.Manifest()), j.store.Record().Version(of.Version)
-	j.keeper.writing, j.pinned[pinned] = true, true
-	policy, committed := j.store.Version().Job.PointPolicy(), true
+	log, pinned, version := k.store.Log(), new(*k.store.Manifest()), k.store.Record().Version(of.Version)
+	k.writing, k.pinned[pinned] = true, true
+	policy, committed := k.store.Version().Job.PointPolicy(), true
 	write := func() (p registry.Point, err error) {
 		m := pinned
 		if version == nil {
@@ -135,19 +129,19 @@ func (j *master) keepLater(ctx context.Context, of registry.Unkept) error {
 		}
 		return points.Of(*m, version).Write(ctx, files.Storage, files.NextName(), of.Reason)
 	}
-	j.env.Background.Go(func() error {
+	k.env.Background.Go(func() error {
 		p, err := write()
-		j.handle.post(func(ctx context.Context, j *master) error {
+		k.handle.post(func(ctx context.Context, _ *master) error {
 			defer release()
-			defer delete(j.pinned, pinned)
-			j.keeper.writing = false
-			if j.store.Log() != log || j.store.Manifest() == nil || err != nil && !unreadable(err) {
-				return j.retryPoints(err)
+			defer delete(k.pinned, pinned)
+			k.writing = false
+			if k.store.Log() != log || k.store.Manifest() == nil || err != nil && !unreadable(err) {
+				return k.retryPoints(err)
 			}
-			return j.retryPoints(j.savePoints(ctx, func(r *registry.Record) {
+			return k.retryPoints(k.savePoints(ctx, func(r *registry.Record) {
 				r.MarkKept(of, committed)
 				if err != nil {
-					j.log.Error("cannot keep a restore point", "checkpoint", of.Checkpoint, "err", err)
+					k.handle.log.Error("cannot keep a restore point", "checkpoint", of.Checkpoint, "err", err)
 				} else if of.Reason == registry.BeforeDeployment || p.File != "" && r.Point(p.Checkpoint) == nil {
 					r.Points = points.Add(r.Points, p, policy)
 				}
@@ -159,16 +153,16 @@ func (j *master) keepLater(ctx context.Context, of registry.Unkept) error {
 }
 
 // keepNow makes a checkpoint a restore point, or renews the one that it has.
-func (j *master) keepNow(ctx context.Context, c *points.Content, reason string) error {
+func (k *keeper) keepNow(ctx context.Context, c *points.Content, reason string) error {
 	add := func(p registry.Point) error {
-		return j.savePoints(ctx, func(r *registry.Record) { r.Points = points.Add(r.Points, p, j.store.Version().Job.PointPolicy()) })
+		return k.savePoints(ctx, func(r *registry.Record) { r.Points = points.Add(r.Points, p, k.store.Version().Job.PointPolicy()) })
 	}
-	if old := j.store.Record().Point(c.Manifest.Number); old != nil && (old.Reason == registry.BeforeDeployment || old.Reason != registry.Scheduled && reason == registry.BeforeEdit) {
+	if old := k.store.Record().Point(c.Manifest.Number); old != nil && (old.Reason == registry.BeforeDeployment || old.Reason != registry.Scheduled && reason == registry.BeforeEdit) {
 		renewed := *old
 		renewed.KeptAt, renewed.Held = time.Now(), reason == registry.Requested
 		return add(renewed)
 	}
-	files, release, err := j.openWorkspace(ctx)
+	files, release, err := k.driver.openWorkspace(ctx)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -39,6 +40,7 @@ type driver interface {
 	fire(context.Context, lifecycle.Event) error
 	step(context.Context, coordinator.Event) error
 	save(context.Context, *registry.Record) error
+	openWorkspace(context.Context) (_ *rewrite.Files, release func(), _ error)
 }
 
 // master runs one job. It turns messages and commands into lifecycle and coordinator events,
@@ -74,7 +76,7 @@ type master struct {
 	finish   finishHold
 	takeover *takeover // nil unless one is in progress
 
-	keeper     keeper
+	keeper     *keeper
 	input      inputMerger
 	rewrites   []*rewriteRequest
 	rewritten  time.Time // when a rewrite last began to restart the job
@@ -135,7 +137,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 		err = j.advanceRewrites(ctx)
 	}
 	if err == nil {
-		err = j.advancePoints(ctx)
+		err = j.keeper.advancePoints(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
 		j.broken(ctx, err)
@@ -167,7 +169,7 @@ func (j *master) tick(ctx context.Context) error {
 		}
 	}
 	if j.life.Phase() == lifecycle.Waiting {
-		if !j.alarm.delayElapsed() {
+		if !j.alarm.reached(j.alarm.notBefore) {
 			return nil
 		}
 		return j.delayElapsed(ctx)
@@ -348,10 +350,10 @@ func (a *alarm) delay(d time.Duration) {
 	a.wakeBy(a.notBefore)
 }
 
-// delayElapsed reports whether the delay is over. If it is not, the timer is set again.
-func (a *alarm) delayElapsed() bool {
-	if time.Now().Before(a.notBefore) {
-		a.wakeBy(a.notBefore)
+// reached reports whether a time has come, and otherwise sets the timer.
+func (a *alarm) reached(at time.Time) bool {
+	if time.Now().Before(at) {
+		a.wakeBy(at)
 		return false
 	}
 	return true

@@ -47,7 +47,7 @@ func (h *Handle) InspectPoints(ctx context.Context) (*Info, error) {
 		case j.keeper.writing || !j.gate.allows(lifecycle.OpKeepPoint):
 			return false, nil
 		default:
-			return false, j.retryPoints(j.keepLater(ctx, *next))
+			return false, j.keeper.retryPoints(j.keeper.keepLater(ctx, *next))
 		}
 	})
 	if err != nil {
@@ -101,7 +101,7 @@ func (h *Handle) KeepPoint(ctx context.Context, c *points.Content) error {
 		if err := j.checkUpgraded(); err != nil {
 			return err
 		}
-		return j.keepNow(ctx, c, registry.Requested)
+		return j.keeper.keepNow(ctx, c, registry.Requested)
 	})
 }
 
@@ -117,7 +117,7 @@ func (h *Handle) DeletePoints(ctx context.Context, why string, selected func(reg
 		case !j.gate.allows(lifecycle.OpDeletePoint):
 			return true, j.gate.refusal(lifecycle.OpDeletePoint)
 		}
-		err := j.savePoints(ctx, func(r *registry.Record) { r.Points = slices.DeleteFunc(slices.Clone(r.Points), selected) })
+		err := j.keeper.savePoints(ctx, func(r *registry.Record) { r.Points = slices.DeleteFunc(slices.Clone(r.Points), selected) })
 		for _, p := range r.Points {
 			if err == nil && selected(p) {
 				j.events.note(eventlog.PointDeleted, fmt.Sprintf("%d: %s", p.Checkpoint, why))
@@ -139,8 +139,8 @@ func (h *Handle) Origin() string {
 }
 
 // recordReturn saves which checkpoints a restore abandons. Repeating it is harmless.
-func (j *master) recordReturn(ctx context.Context, back registry.Return) error {
-	return j.savePoints(ctx, func(r *registry.Record) {
+func (k *keeper) recordReturn(ctx context.Context, back registry.Return) error {
+	return k.savePoints(ctx, func(r *registry.Record) {
 		obsolete := func(old registry.Return) bool {
 			return old.From == back.From && old.To == back.To || old.From < r.Points[0].Checkpoint
 		}
@@ -149,8 +149,8 @@ func (j *master) recordReturn(ctx context.Context, back registry.Return) error {
 }
 
 // recordRewrite announces the manifest of a restore or an edit, and holds its source point, if any.
-func (j *master) recordRewrite(ctx context.Context, result *checkpoint.Manifest, source uint64) error {
-	return j.savePoints(ctx, func(r *registry.Record) {
+func (k *keeper) recordRewrite(ctx context.Context, result *checkpoint.Manifest, source uint64) error {
+	return k.savePoints(ctx, func(r *registry.Record) {
 		r.AddRewrite(registry.Rewrite{Checkpoint: result.Number, Time: result.Time, Version: r.Current, Pending: true})
 		r.Points = slices.Clone(r.Points)
 		if p := r.Point(source); p != nil {

@@ -33,7 +33,7 @@ func (h *Handle) ReplacePoint(ctx context.Context, file string, next registry.Po
 		default:
 			next.Expires, next.Held = old.Expires, old.Held
 		}
-		return j.savePoints(ctx, func(r *registry.Record) { r.Points = points.With(r.Points, next) })
+		return j.keeper.savePoints(ctx, func(r *registry.Record) { r.Points = points.With(r.Points, next) })
 	})
 }
 

@@ -63,7 +63,7 @@ func (j *master) applyRestore(ctx context.Context) error {
 	}
 	restore := r.Restoring
 	if restore.Replaces != nil {
-		if err := j.keepNow(ctx, points.Of(*m, restore.Replaces), registry.BeforeRestore); err != nil {
+		if err := j.keeper.keepNow(ctx, points.Of(*m, restore.Replaces), registry.BeforeRestore); err != nil {
 			return err
 		}
 		if c := j.rollout.change; c != nil {
@@ -78,7 +78,7 @@ func (j *master) applyRestore(ctx context.Context) error {
 	if restore.Input != nil {
 		back.Skips = slices.DeleteFunc(slices.Clone(restore.Input.Skips), func(s inputlog.Skip) bool { return s.Through != 0 })
 	}
-	if err := j.recordReturn(ctx, back); err != nil {
+	if err := j.keeper.recordReturn(ctx, back); err != nil {
 		return err
 	}
 	detail := fmt.Sprintf("returned to restore point %d", restore.Checkpoint)
@@ -87,7 +87,7 @@ func (j *master) applyRestore(ctx context.Context) error {
 		if err := e.ContinueLetters(ctx, m); err != nil {
 			return err
 		}
-		if err := j.recordRewrite(ctx, e.Manifest, restore.Checkpoint); err != nil {
+		if err := j.keeper.recordRewrite(ctx, e.Manifest, restore.Checkpoint); err != nil {
 			return err
 		}
 		e.Manifest.Version = r.Current

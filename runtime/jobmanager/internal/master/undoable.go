@@ -22,12 +22,12 @@ func (h *Handle) RewriteUndoably(ctx context.Context, source uint64, r Rewrite) 
 		if err := apply(ctx, e); err != nil {
 			return err
 		}
-		if err := j.recordRewrite(ctx, e.Manifest, source); err != nil || e.Job.RestorePoints.Disabled {
+		if err := j.keeper.recordRewrite(ctx, e.Manifest, source); err != nil || e.Job.RestorePoints.Disabled {
 			return err
 		}
 		m := j.store.Manifest()
 		kept = m.Number
-		return j.keepNow(ctx, points.Of(*m, j.store.Version()), registry.BeforeEdit)
+		return j.keeper.keepNow(ctx, points.Of(*m, j.store.Version()), registry.BeforeEdit)
 	}
 	if committed, err = h.Rewrite(ctx, r); err != nil {
 		return 0, 0, err
