@@ -119,7 +119,7 @@ func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 	j.sleeper = &sleeper{core: c, events: j.events, status: j.status}
 	j.yielder = &yielder{sleeper: j.sleeper, tasks: j.tasks}
 	j.upstream = &upstreamGate{core: c, events: j.events, status: j.status, rollout: j.rollout}
-	j.keeper = &keeper{core: c, epochs: j.epochs}
+	j.keeper, j.input = &keeper{core: c, epochs: j.epochs}, &inputMerger{core: c}
 	h.master, c.driver, c.gate = j, j, &gate{facts: j.facts, status: j.status, saver: j.saver}
 	h.holds.Store(r.Sleep != nil) // until the log has been read
 	j.publishRecord()

@@ -11,8 +11,9 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// inputMerger is the state of the background merge of the input log's files.
+// inputMerger expires the files of the input log, and merges them in the background.
 type inputMerger struct {
+	*core
 	merge     *manifests.InputMerge // nil if none is in progress or awaits a commit
 	written   bool
 	release   func()    // closes its workspace
@@ -28,9 +29,9 @@ func (g *inputMerger) forget() {
 }
 
 // settleInput applies the job's policy to the input log of next, which commits e.
-func (j *master) settleInput(ctx context.Context, next *checkpoint.Manifest, e *coordinator.Epoch) error {
-	m := j.store.Manifest()
-	job := &cmp.Or(j.store.Record().Version(m.Version), j.store.Version()).Job // whose tasks wrote e
+func (g *inputMerger) settleInput(ctx context.Context, next *checkpoint.Manifest, e *coordinator.Epoch) error {
+	m := g.store.Manifest()
+	job := &cmp.Or(g.store.Record().Version(m.Version), g.store.Version()).Job // whose tasks wrote e
 	if !job.RestorePoints.KeepInput {
 		next.Input.From = 0
 	} else if next.Input.From == 0 {
@@ -39,21 +40,21 @@ func (j *master) settleInput(ctx context.Context, next *checkpoint.Manifest, e *
 	if len(next.Input.Files) == 0 {
 		return nil
 	}
-	if j.input.written {
-		j.input.merge.Apply(next)
+	if g.written {
+		g.merge.Apply(next)
 	}
-	manifests.TrimInput(next, j.oldestRestorable(job), job.PointPolicy().MaxInput)
+	manifests.TrimInput(next, g.oldestRestorable(job), job.PointPolicy().MaxInput)
 	inline := []map[string][]byte{next.Inline}
 	for _, ack := range e.Acks {
 		inline = append(inline, ack.Inline)
 	}
 	next.KeepInline(inline...)
-	return manifests.JoinInlineInput(ctx, next, j.input.merge)
+	return manifests.JoinInlineInput(ctx, next, g.merge)
 }
 
 // oldestRestorable returns a checkpoint before which none is a restore point, or can become one.
-func (j *master) oldestRestorable(job *functions.Job) uint64 {
-	r, m, retained := j.store.Record(), j.store.Manifest(), uint64(job.Checkpoints.Retain)
+func (g *inputMerger) oldestRestorable(job *functions.Job) uint64 {
+	r, m, retained := g.store.Record(), g.store.Manifest(), uint64(job.Checkpoints.Retain)
 	if job.Checkpoints.RetainFor > 0 {
 		retained = functions.MaxRetain
 	}
@@ -64,40 +65,40 @@ func (j *master) oldestRestorable(job *functions.Job) uint64 {
 	if next := r.NextUnkept(m); next != nil {
 		oldest = min(oldest, next.Checkpoint)
 	}
-	for pinned := range j.pinned {
+	for pinned := range g.pinned {
 		oldest = min(oldest, pinned.Number)
 	}
 	return oldest
 }
 
 // mergeInput starts the merge that is due after a commit.
-func (j *master) mergeInput(ctx context.Context) error {
-	g, m := &j.input, j.store.Manifest()
+func (g *inputMerger) mergeInput(ctx context.Context) error {
+	m := g.store.Manifest()
 	if g.written {
 		g.forget()
 	}
 	if len(m.Input.Files) == 0 || g.merge != nil || time.Now().Before(g.notBefore) {
 		return nil
 	}
-	merge := manifests.NextInputMerge(m, j.store.Version().Job.PointPolicy().MaxInput)
+	merge := manifests.NextInputMerge(m, g.store.Version().Job.PointPolicy().MaxInput)
 	if merge == nil {
 		return nil
 	}
-	files, release, err := j.openWorkspace(ctx)
+	files, release, err := g.driver.openWorkspace(ctx)
 	if err != nil {
 		return err
 	}
 	g.merge, g.release = merge, release
-	j.env.Background.Go(func() error {
+	g.env.Background.Go(func() error {
 		result, err := files.Create(ctx, func(w *checkpoint.Writer) error { return merge.Write(ctx, m.Over(files.Storage), w) })
-		j.handle.post(func(context.Context, *master) error {
+		g.handle.post(func(context.Context, *master) error {
 			if g.merge != merge {
 				release()
 				return nil
 			}
 			merge.Result, g.written = result, true
 			if err != nil {
-				j.log.Warn("cannot merge the files of the kept input; retrying", "err", err)
+				g.handle.log.Warn("cannot merge the files of the kept input; retrying", "err", err)
 				g.notBefore = time.Now().Add(retryDelay)
 				g.forget()
 			}

@@ -77,7 +77,7 @@ type master struct {
 	takeover *takeover // nil unless one is in progress
 
 	keeper     *keeper
-	input      inputMerger
+	input      *inputMerger
 	rewrites   []*rewriteRequest
 	rewritten  time.Time // when a rewrite last began to restart the job
 	regrouper  regrouper

@@ -157,7 +157,7 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	next := j.epochs.compactor.Next(j.store.Manifest(), e, started)
 	counted := j.paused.before(e)
 	facts.Commit(counted, next, e, counted.PausedRuns)
-	if err := j.settleInput(ctx, next, e); err != nil {
+	if err := j.input.settleInput(ctx, next, e); err != nil {
 		return nil, err
 	}
 	if err := j.append(ctx, next, lifecycle.WriteFailed); err != nil {
@@ -179,7 +179,7 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 		j.inbox.Put(j.finishIdle) // after this commit's output is released
 	}
 	j.epochs.maintain(ctx, j.rollout.warming != nil)
-	return actions, j.mergeInput(ctx)
+	return actions, j.input.mergeInput(ctx)
 }
 
 // startsIdle reports whether the attempt only continues what ran before this JobManager started. Most
