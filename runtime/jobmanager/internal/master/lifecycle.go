@@ -165,7 +165,7 @@ func (j *master) recordAttempt(ctx context.Context) error {
 	if j.life.Phase() == lifecycle.Idle { // else tasks that have just ended would go from running to scheduled
 		j.events.updateTasks("the next attempt is starting")
 	}
-	if err := j.applyRewrites(ctx); err != nil {
+	if err := j.rewriter.applyRewrites(ctx); err != nil {
 		return err
 	}
 	previous := j.store.Manifest()

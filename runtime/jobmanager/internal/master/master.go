@@ -40,6 +40,8 @@ type driver interface {
 	fire(context.Context, lifecycle.Event) error
 	step(context.Context, coordinator.Event) error
 	save(context.Context, *registry.Record) error
+	append(context.Context, *checkpoint.Manifest, lifecycle.Event) error
+	reread(context.Context) error
 	openWorkspace(context.Context) (_ *rewrite.Files, release func(), _ error)
 }
 
@@ -78,8 +80,7 @@ type master struct {
 
 	keeper     *keeper
 	input      *inputMerger
-	rewrites   []*rewriteRequest
-	rewritten  time.Time // when a rewrite last began to restart the job
+	rewriter   *rewriter
 	regrouper  regrouper
 	evacuation evacuation
 }
@@ -134,7 +135,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 		err = j.advanceDrain(ctx)
 	}
 	if err == nil {
-		err = j.advanceRewrites(ctx)
+		err = j.rewriter.advanceRewrites(ctx)
 	}
 	if err == nil {
 		err = j.keeper.advancePoints(ctx)

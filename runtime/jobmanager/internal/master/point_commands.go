@@ -98,7 +98,7 @@ func (h *Handle) KeepPoint(ctx context.Context, c *points.Content) error {
 		if !hasRun(c.Manifest) || j.store.Manifest() == nil {
 			return j.noCheckpoint()
 		}
-		if err := j.checkUpgraded(); err != nil {
+		if err := j.env.checkUpgraded(); err != nil {
 			return err
 		}
 		return j.keeper.keepNow(ctx, c, registry.Requested)

@@ -38,7 +38,7 @@ func (h *Handle) Restore(ctx context.Context, restore *registry.Restore, request
 		r, target, current := j.store.Record(), point.Version, *j.store.Version()
 		// States have the names that they had then, even if they were dropped or migrated since.
 		target.Dictionary, current.Dictionary = r.Dictionary().Without(&target.Dictionary), *r.Dictionary()
-		err := cmp.Or(request.Check(r.ETag()), j.checkUpgraded(), check(r, j.store.Manifest(), &target))
+		err := cmp.Or(request.Check(r.ETag()), j.env.checkUpgraded(), check(r, j.store.Manifest(), &target))
 		if r.Point(checkpoint) == nil {
 			err = unknownPoint(h.Name, checkpoint)
 		}
@@ -56,21 +56,21 @@ func (h *Handle) Restore(ctx context.Context, restore *registry.Restore, request
 }
 
 // applyRestore carries out the restore in the record, unless a manifest has it already.
-func (j *master) applyRestore(ctx context.Context) error {
-	r, m := j.store.Record(), j.store.Manifest()
+func (w *rewriter) applyRestore(ctx context.Context) error {
+	r, m := w.store.Record(), w.store.Manifest()
 	if m == nil || !r.AwaitsRestore(m) {
 		return nil
 	}
 	restore := r.Restoring
 	if restore.Replaces != nil {
-		if err := j.keeper.keepNow(ctx, points.Of(*m, restore.Replaces), registry.BeforeRestore); err != nil {
+		if err := w.keeper.keepNow(ctx, points.Of(*m, restore.Replaces), registry.BeforeRestore); err != nil {
 			return err
 		}
-		if c := j.rollout.change; c != nil {
+		if c := w.rollout.change; c != nil {
 			c.undo = m.Number
 		}
 	}
-	point, err := points.Read(ctx, j.env.Storage, r.Point(restore.Checkpoint))
+	point, err := points.Read(ctx, w.env.Storage, r.Point(restore.Checkpoint))
 	if err != nil {
 		return err
 	}
@@ -78,20 +78,20 @@ func (j *master) applyRestore(ctx context.Context) error {
 	if restore.Input != nil {
 		back.Skips = slices.DeleteFunc(slices.Clone(restore.Input.Skips), func(s inputlog.Skip) bool { return s.Through != 0 })
 	}
-	if err := j.keeper.recordReturn(ctx, back); err != nil {
+	if err := w.keeper.recordReturn(ctx, back); err != nil {
 		return err
 	}
 	detail := fmt.Sprintf("returned to restore point %d", restore.Checkpoint)
-	return cmp.Or(j.commitRewrite(ctx, Rewrite{detail, func(ctx context.Context, e *rewrite.Edit) error {
+	return cmp.Or(w.commitRewrite(ctx, Rewrite{detail, func(ctx context.Context, e *rewrite.Edit) error {
 		e.ReturnTo(point.Manifest, restore.ID)
 		if err := e.ContinueLetters(ctx, m); err != nil {
 			return err
 		}
-		if err := j.keeper.recordRewrite(ctx, e.Manifest, restore.Checkpoint); err != nil {
+		if err := w.keeper.recordRewrite(ctx, e.Manifest, restore.Checkpoint); err != nil {
 			return err
 		}
 		e.Manifest.Version = r.Current
-		facts.NewCode(e.Manifest, &point.Version.Job, &j.store.Version().Job) // a deployment may have overtaken the restore
+		facts.NewCode(e.Manifest, &point.Version.Job, &w.store.Version().Job) // a deployment may have overtaken the restore
 		if err := erase.Repeat(ctx, e, m, restore); err != nil || restore.Input == nil {
 			return err
 		}

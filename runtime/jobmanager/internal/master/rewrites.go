@@ -24,6 +24,21 @@ type Rewrite struct {
 	Apply func(context.Context, *rewrite.Edit) error
 }
 
+// rewriter commits restores and other changes to the checkpoint between two attempts.
+type rewriter struct {
+	*core
+	tasks   *taskSet
+	events  *recorder
+	paused  *pausedRuns
+	rollout *rollout
+	status  *jobStatus
+	sleeper *sleeper
+	keeper  *keeper
+
+	pending   []*rewriteRequest
+	rewritten time.Time // when a rewrite last began to restart the job
+}
+
 type rewriteRequest struct {
 	Rewrite
 	caller    context.Context
@@ -36,10 +51,10 @@ type rewriteRequest struct {
 func (h *Handle) Rewrite(ctx context.Context, r Rewrite) (uint64, error) {
 	request := &rewriteRequest{Rewrite: r, caller: ctx, done: make(chan error, 1)}
 	err := h.change(ctx, func(_ context.Context, j *master) error {
-		if err := j.checkUpgraded(); err != nil {
+		if err := j.env.checkUpgraded(); err != nil {
 			return err
 		}
-		j.rewrites = append(j.rewrites, request)
+		j.rewriter.pending = append(j.rewriter.pending, request)
 		return nil
 	})
 	if err != nil {
@@ -59,8 +74,8 @@ func rewriteInDoubt(cause error) error {
 	return status.Error(status.TimedOut, "edit-in-doubt", "the outcome of the edit is unknown", cause.Error()+"; read the state before you try again")
 }
 
-func (j *master) checkUpgraded() error {
-	if j.env.Endpoint.AllSupport(wire.FeatureRestore) {
+func (e *Factory) checkUpgraded() error {
+	if e.Endpoint.AllSupport(wire.FeatureRestore) {
 		return nil
 	}
 	return status.Error(status.Conflict, "deploy-in-progress", "a process of the cluster runs an older release", "finish the rolling upgrade, then try again; nothing was changed")
@@ -93,30 +108,28 @@ func (j *master) openWorkspace(ctx context.Context) (_ *rewrite.Files, release f
 }
 
 // advanceRewrites applies the pending changes of a job without tasks, or ends its attempt for them.
-func (j *master) advanceRewrites(ctx context.Context) error {
-	j.rewrites = slices.DeleteFunc(j.rewrites, func(r *rewriteRequest) bool { return r.caller.Err() != nil })
-	phase, m := j.life.Phase(), j.store.Manifest()
-	restoring := m != nil && j.store.Record().AwaitsRestore(m) && phase == lifecycle.Idle && j.life.State() != lifecycle.Failed
+func (w *rewriter) advanceRewrites(ctx context.Context) error {
+	w.pending = slices.DeleteFunc(w.pending, func(r *rewriteRequest) bool { return r.caller.Err() != nil })
+	phase, m := w.life.Phase(), w.store.Manifest()
+	restoring := m != nil && w.store.Record().AwaitsRestore(m) && phase == lifecycle.Idle && w.life.State() != lifecycle.Failed
 	switch {
-	case len(j.rewrites) == 0 && !restoring || !j.gate.allows(lifecycle.OpEdit):
-	case j.life.Inactive():
-		err := j.reread(ctx)
+	case len(w.pending) == 0 && !restoring || !w.gate.allows(lifecycle.OpEdit):
+	case w.life.Inactive():
+		err := w.driver.reread(ctx)
 		if err == nil {
-			err = j.applyRewrites(ctx)
+			err = w.applyRewrites(ctx)
 		}
-		for _, r := range j.rewrites {
+		for _, r := range w.pending {
 			r.done <- err
 		}
-		j.rewrites = nil
-		if err == nil && j.life.State() == lifecycle.Sleeping { // its timers may have changed
-			return j.sleeper.wake(ctx, "its state was changed")
+		w.pending = nil
+		if err == nil && w.life.State() == lifecycle.Sleeping { // its timers may have changed
+			return w.sleeper.wake(ctx, "its state was changed")
 		}
 		return err
-	case j.life.Steady() && time.Now().Before(j.nextRewrite()):
-		j.alarm.wakeBy(j.nextRewrite())
-	default:
-		j.rewritten = time.Now()
-		return j.fire(ctx, lifecycle.Restart)
+	case !w.life.Steady() || w.alarm.reached(w.nextRewrite()):
+		w.rewritten = time.Now()
+		return w.driver.fire(ctx, lifecycle.Restart)
 	}
 	return nil
 }
@@ -126,22 +139,22 @@ const maxRewriteGap = time.Second
 
 // nextRewrite lets the job run for as long as the last rewrite paused it. Otherwise a series of
 // rewrites would leave held requests no time to get in.
-func (j *master) nextRewrite() time.Time {
-	if j.rewritten.IsZero() {
+func (w *rewriter) nextRewrite() time.Time {
+	if w.rewritten.IsZero() {
 		return time.Time{}
 	}
-	return j.tasks.since.Add(min(j.tasks.since.Sub(j.rewritten), maxRewriteGap))
+	return w.tasks.since.Add(min(w.tasks.since.Sub(w.rewritten), maxRewriteGap))
 }
 
 // applyRewrites commits the pending restore and changes. No task may be running.
-func (j *master) applyRewrites(ctx context.Context) error {
-	if err := j.applyRestore(ctx); err != nil {
+func (w *rewriter) applyRewrites(ctx context.Context) error {
+	if err := w.applyRestore(ctx); err != nil {
 		return err
 	}
-	for len(j.rewrites) > 0 {
-		r := j.rewrites[0]
-		j.rewrites = j.rewrites[1:]
-		refused, err := j.commitRewrite(ctx, Rewrite{r.Detail, func(ctx context.Context, e *rewrite.Edit) error {
+	for len(w.pending) > 0 {
+		r := w.pending[0]
+		w.pending = w.pending[1:]
+		refused, err := w.commitRewrite(ctx, Rewrite{r.Detail, func(ctx context.Context, e *rewrite.Edit) error {
 			if err := r.caller.Err(); err != nil { // its workspace may have been released
 				return err
 			}
@@ -158,34 +171,34 @@ func (j *master) applyRewrites(ctx context.Context) error {
 }
 
 // commitRewrite returns refused if nothing has changed, and err if the term must end.
-func (j *master) commitRewrite(ctx context.Context, r Rewrite) (refused, err error) {
-	if !hasRun(j.store.Manifest()) {
-		return j.noCheckpoint(), nil
+func (w *rewriter) commitRewrite(ctx context.Context, r Rewrite) (refused, err error) {
+	if !hasRun(w.store.Manifest()) {
+		return w.noCheckpoint(), nil
 	}
-	files, release, err := j.openWorkspace(ctx)
+	files, release, err := w.driver.openWorkspace(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	j.handle.summary.Store(new(j.status.summary()))
-	edit := rewrite.Begin(files, j.store.Repeated(), j.store.Record().Dictionary(), &j.store.Version().Job)
+	w.handle.summary.Store(new(w.status.summary()))
+	edit := rewrite.Begin(files, w.store.Repeated(), w.store.Record().Dictionary(), &w.store.Version().Job)
 	if err := r.Apply(ctx, edit); err != nil {
 		return err, nil
 	}
 	failpoint.Hit("rewrite-prepared")
-	j.rollout.endWarmUp(nil)
-	j.paused.forget()
-	j.store.SkipAttempt()
-	if err := j.append(ctx, edit.Finish(), lifecycle.WriteFailed); err != nil {
+	w.rollout.endWarmUp(nil)
+	w.paused.forget()
+	w.store.SkipAttempt()
+	if err := w.driver.append(ctx, edit.Finish(), lifecycle.WriteFailed); err != nil {
 		return nil, err
 	}
 	failpoint.Hit("rewrite-committed")
-	j.events.note(eventlog.Rewritten, fmt.Sprintf("checkpoint %d: %s", edit.Manifest.Number, r.Detail))
-	j.log.Info("checkpoint rewritten", "checkpoint", edit.Manifest.Number, "detail", r.Detail)
+	w.events.note(eventlog.Rewritten, fmt.Sprintf("checkpoint %d: %s", edit.Manifest.Number, r.Detail))
+	w.handle.log.Info("checkpoint rewritten", "checkpoint", edit.Manifest.Number, "detail", r.Detail)
 	return nil, nil
 }
 
-func (j *master) noCheckpoint() error {
+func (c *core) noCheckpoint() error {
 	return status.Error(status.Conflict, "no-checkpoint", "the job has no readable checkpoint",
-		fmt.Sprintf("job %s is %s; weir jobs %[1]s shows why", j.name, j.life.State()))
+		fmt.Sprintf("job %s is %s; weir jobs %[1]s shows why", c.handle.Name, c.life.State()))
 }

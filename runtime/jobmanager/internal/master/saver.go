@@ -47,8 +47,7 @@ type saver struct {
 func (v *saver) checkStopped(ctx context.Context) error {
 	name, state := v.handle.Name, v.life.State()
 	if v.store.Manifest() == nil || v.store.Manifest().Number == 0 {
-		return status.Error(status.Conflict, "no-checkpoint", "the job has no readable checkpoint",
-			fmt.Sprintf("job %s is %s; weir jobs %s shows why", name, state, name))
+		return v.noCheckpoint()
 	}
 	pending, err := v.store.PendingOutput(ctx)
 	if err != nil || len(pending) == 0 {
