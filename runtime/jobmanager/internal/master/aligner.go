@@ -20,42 +20,41 @@ type aligner struct {
 func skipsAlignment(r coordinator.Request) bool { return r.Final || r.Version != 0 }
 
 // beginCheckpoint sends a trigger, after the alignment that the job asks for.
-func (j *master) beginCheckpoint(ctx context.Context, t coordinator.Trigger) {
-	timeout := j.store.Version().Job.Checkpoints.AlignedTimeout
+func (c *checkpointer) beginCheckpoint(ctx context.Context, t coordinator.Trigger) {
+	timeout := c.store.Version().Job.Checkpoints.AlignedTimeout
 	paused := t.Request.Pause > 1 || t.Request.Quiesce
-	if skipsAlignment(t.Request) || j.life.Finishing() || paused {
+	if skipsAlignment(t.Request) || c.life.Finishing() || paused {
 		timeout = 0
 	}
-	j.epochs.aligner.held = t
-	j.align(ctx, j.epochs.aligner.Begin(time.Now(), t.ID, len(j.tasks.workers), timeout))
+	c.aligner.held = t
+	c.align(ctx, c.aligner.Begin(time.Now(), t.ID, len(c.tasks.workers), timeout))
 }
 
 // stepAlignment passes the coordinator's events that concern an alignment on to it.
-func (j *master) stepAlignment(ctx context.Context, event coordinator.Event) {
-	a := &j.epochs.aligner
+func (c *checkpointer) stepAlignment(ctx context.Context, event coordinator.Event) {
+	a := &c.aligner
 	switch e := event.(type) {
 	case coordinator.Ticked:
-		j.align(ctx, a.Tick(time.Now()))
+		c.align(ctx, a.Tick(time.Now()))
 	case coordinator.Cancelled:
-		j.align(ctx, a.Interrupt(time.Now()))
+		c.align(ctx, a.Interrupt(time.Now()))
 	case coordinator.Asked:
 		if skipsAlignment(e.Request) {
-			j.align(ctx, a.Interrupt(time.Now()))
+			c.align(ctx, a.Interrupt(time.Now()))
 		}
 	}
 }
 
-func (j *master) align(ctx context.Context, next alignment.Next) {
-	c := j.epochs
+func (c *checkpointer) align(ctx context.Context, next alignment.Next) {
 	switch {
 	case c.coordinator == nil: // the attempt is ending
 		return
 	case next.Trigger:
 		c.trigger(ctx, c.aligner.held)
 	case next.Round != 0:
-		j.tasks.broadcast(&wire.Align{Attempt: j.store.Attempt(), Trigger: c.aligner.held.ID, Round: next.Round})
+		c.tasks.broadcast(&wire.Align{Attempt: c.store.Attempt(), Trigger: c.aligner.held.ID, Round: next.Round})
 	}
 	if !next.Wake.IsZero() {
-		j.alarm.wakeBy(next.Wake)
+		c.alarm.wakeBy(next.Wake)
 	}
 }

@@ -35,7 +35,7 @@ func (j *master) drainCalls(ctx context.Context) error {
 			j.env.Endpoint.Send(worker, &wire.DrainCalls{Attempt: j.store.Attempt()})
 		}
 	}
-	j.align(ctx, j.epochs.aligner.Interrupt(time.Now()))
+	j.epochs.align(ctx, j.epochs.aligner.Interrupt(time.Now()))
 	return j.advanceDrain(ctx)
 }
 
@@ -49,5 +49,5 @@ func (j *master) advanceDrain(ctx context.Context) error {
 		return nil
 	}
 	d.waiting = nil
-	return j.step(ctx, coordinator.Asked{Request: j.finalRequest()})
+	return j.step(ctx, coordinator.Asked{Request: j.epochs.finalRequest()})
 }

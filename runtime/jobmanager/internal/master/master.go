@@ -40,6 +40,7 @@ type driver interface {
 	fire(context.Context, lifecycle.Event) error
 	step(context.Context, coordinator.Event) error
 	save(context.Context, *registry.Record) error
+	alive(context.Context) error
 	append(context.Context, *checkpoint.Manifest, lifecycle.Event) error
 	reread(context.Context) error
 	openWorkspace(context.Context) (_ *rewrite.Files, release func(), _ error)

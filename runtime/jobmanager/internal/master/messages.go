@@ -27,9 +27,9 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		j.events.topicsDeleted(m.DeletedTopics)
 		return j.step(ctx, coordinator.Acked{Worker: from, Ack: m})
 	case *wire.Aligned:
-		j.align(ctx, j.epochs.aligner.Report(time.Now(), from, m))
+		j.epochs.align(ctx, j.epochs.aligner.Report(time.Now(), from, m))
 	case *wire.Dropped:
-		j.dropped(m)
+		j.events.dropped(m)
 	case *wire.Published:
 		return j.published(ctx, m)
 	case *wire.Folded:
@@ -117,12 +117,12 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 	if c.coordinator == nil {
 		return nil
 	}
-	j.stepAlignment(ctx, e)
+	j.epochs.stepAlignment(ctx, e)
 	actions := c.coordinator.Step(time.Now(), e)
 	for i := 0; i < len(actions) && c.coordinator != nil; i++ {
 		switch a := actions[i].(type) {
 		case coordinator.Trigger:
-			j.beginCheckpoint(ctx, a)
+			j.epochs.beginCheckpoint(ctx, a)
 			j.alarm.wakeBy(time.Now().Add(coordinator.EpochTimeout))
 		case coordinator.Commit:
 			more, err := j.commit(ctx, a.Epoch)

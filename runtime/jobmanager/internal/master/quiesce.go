@@ -28,11 +28,11 @@ func mayRefuse(s *jobstore.Store) bool { return len(refusers(s, s.Manifest().Ver
 
 // finalRequest asks for the final checkpoint. A restart or a shutdown does not wait for refusals,
 // if the next attempt has the same destinations and so collects them.
-func (j *master) finalRequest() coordinator.Request {
-	resumes := j.store.Record().Desired == lifecycle.WantRunning && (j.life.State() == lifecycle.Restarting || j.life.Draining())
-	next := refusers(j.store, j.store.Record().Current)
+func (c *checkpointer) finalRequest() coordinator.Request {
+	resumes := c.store.Record().Desired == lifecycle.WantRunning && (c.life.State() == lifecycle.Restarting || c.life.Draining())
+	next := refusers(c.store, c.store.Record().Current)
 	leaves := func(key string) bool { return !resumes || !slices.Contains(next, key) }
-	return coordinator.Request{Final: true, Quiesce: slices.ContainsFunc(refusers(j.store, j.store.Manifest().Version), leaves)}
+	return coordinator.Request{Final: true, Quiesce: slices.ContainsFunc(refusers(c.store, c.store.Manifest().Version), leaves)}
 }
 
 // warnOfRefusals records that a job is stopping at a checkpoint that may lack dead letters.

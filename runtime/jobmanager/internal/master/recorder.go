@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
@@ -29,7 +30,8 @@ type recorder struct {
 	witnessed       bool                  // this JobManager has run an attempt, or recorded the failure of one
 	finishedCleanly bool                  // the tasks published a final checkpoint; Manifest.Final is also set by a cancel
 
-	waitingFor string // what keeps the attempt from starting
+	waitingFor string    // what keeps the attempt from starting
+	droppedAt  time.Time // of the last event about dropped at-most-once records
 }
 
 // turn holds the values whose change needs recording.
@@ -262,4 +264,16 @@ func ranges(numbers []int) string {
 		text += ","
 	}
 	return strings.TrimSuffix(text, ",")
+}
+
+// droppedEventGap keeps a steady loss from displacing the job's other events.
+const droppedEventGap = time.Minute
+
+// dropped counts at-most-once records that a TaskManager has given up.
+func (r *recorder) dropped(d *wire.Dropped) {
+	r.handle.Metrics.Drop(d.Records)
+	if time.Since(r.droppedAt) >= droppedEventGap {
+		r.droppedAt = time.Now()
+		r.note(eventlog.OutputDiscarded, fmt.Sprintf("%d at-most-once records were dropped without an acknowledgement: %s", d.Records, d.Cause))
+	}
 }

@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -200,7 +201,7 @@ func (h *Handle) Savepoint(ctx context.Context, name string, release func()) (*c
 			return nil
 		}
 		answer := func(a savingDone) { release(); done <- a }
-		live, err := j.life.Steady(), j.savable(ctx, lifecycle.OpSavepoint)
+		live, err := j.life.Steady(), j.saver.savable(ctx, lifecycle.OpSavepoint)
 		if err == nil && !live {
 			err = j.saver.checkStopped(ctx)
 		}
@@ -229,9 +230,22 @@ func (h *Handle) Savepoint(ctx context.Context, name string, release func()) (*c
 // StopToSave starts to stop the job, unless a savepoint of its final checkpoint would be refused.
 func (h *Handle) StopToSave(ctx context.Context) error {
 	return h.change(ctx, func(ctx context.Context, j *master) error {
-		if err := j.savable(ctx, lifecycle.OpStopToSave); err != nil {
+		if err := j.saver.savable(ctx, lifecycle.OpStopToSave); err != nil {
 			return err
 		}
 		return j.end(ctx, lifecycle.WantFinished, false)
 	})
+}
+
+// savable returns why an operation that takes a savepoint cannot start. A stopped job's log may have
+// to be read before that is known.
+func (v *saver) savable(ctx context.Context, op lifecycle.Operation) error {
+	err := v.gate.refusal(op)
+	if err == nil {
+		err = v.driver.alive(ctx)
+	}
+	if err == nil && v.life.Phase() == lifecycle.Idle {
+		err = cmp.Or(v.driver.reread(ctx), v.gate.refusal(op))
+	}
+	return err
 }

@@ -44,8 +44,6 @@ type jobStatus struct {
 	fatal     string // why the job will not be restarted
 	restarts  int
 
-	droppedAt time.Time // of the last event about dropped at-most-once records
-
 	upstreamStuck bool // a job that this one waits for will not finish by itself
 
 	stats   *wire.Stats // as of the previous view, for the rates

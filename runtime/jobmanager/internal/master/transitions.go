@@ -1,7 +1,6 @@
 package master
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -189,17 +188,4 @@ func (j *master) removeDeleted(ctx context.Context) {
 		j.env.Endpoint.Send(place, &wire.Forget{Job: j.store.Record().UID})
 	}
 	j.env.Reaper.Remove(ctx, j.store.Record())
-}
-
-// savable returns why an operation that takes a savepoint cannot start. A stopped job's log may have
-// to be read before that is known.
-func (j *master) savable(ctx context.Context, op lifecycle.Operation) error {
-	err := j.gate.refusal(op)
-	if err == nil {
-		err = j.alive(ctx)
-	}
-	if err == nil && j.life.Phase() == lifecycle.Idle {
-		err = cmp.Or(j.reread(ctx), j.gate.refusal(op))
-	}
-	return err
 }
