@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/sdk/workflow"
@@ -110,9 +111,9 @@ func isDamage(err error) bool {
 func (p *pass) warnOfLostMarkers(damaged uint64) {
 	text := fmt.Sprintf("checkpoint %d was damaged, so the restore may have lost markers of erased keys, and a retried request "+
 		"or workflow start can store their data again; erase those keys again after clients have stopped retrying", damaged)
-	p.Manifest.Warnings = p.Manifest.Warnings.With(checkpoint.Warning{
+	facts.Edit(p.Manifest, facts.Edited{Warning: &checkpoint.Warning{
 		Warning: functions.Warning{Code: erased.WarningMarkers, Text: text}, Checkpoint: p.Manifest.Number, Time: time.UnixMilli(p.now).UTC(),
-	})
+	}})
 }
 
 func isMarker(e *stored.Entry) bool {

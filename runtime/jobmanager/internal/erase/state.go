@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -131,7 +132,7 @@ func (p *pass) conclude(e *stored.Entry) (marker []byte, expires int64, err erro
 			p.failCaller(caller)
 		}
 		p.failRequest(run.Link)
-		p.Manifest.PausedRuns = nil
+		facts.Edit(p.Manifest, facts.Edited{EndedRuns: true})
 		return head.Encode(), head.Expires, nil
 	}
 	return nil, 0, nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
@@ -28,6 +29,7 @@ type change struct {
 	point   *checkpoint.Manifest     // restore: the restore point
 	restore uint64                   // restore: its ID
 	letters []checkpoint.LetterCount // regroup: the counts of the converted state
+	edited  Edited                   // edit; a replay uses its Warning
 }
 
 func keep(*change)     {}
@@ -92,3 +94,19 @@ func Regroup(m *checkpoint.Manifest, letters []checkpoint.LetterCount) {
 
 // Purge follows the removal of erased keys from m's files.
 func Purge(m *checkpoint.Manifest) { apply(purge, m, change{}) }
+
+// Edited is what one step of a rewrite has done to the files of a checkpoint.
+type Edited struct {
+	Begun     bool                     // the manifest has become a rewrite of its predecessor
+	PagedMaps bool                     // it wrote a paged map
+	EndedRuns bool                     // it ended workflow runs
+	Letters   []checkpoint.LetterCount // of the dead-letter ledgers that it wrote
+	Erasures  []checkpoint.FileRef     // the new ledger of erased keys
+	Warning   *checkpoint.Warning
+}
+
+// Edit follows a step of a rewrite of m.
+func Edit(m *checkpoint.Manifest, step Edited) { apply(edit, m, change{edited: step}) }
+
+// Inherit renumbers the restores of a savepoint's manifest and ledger for the job that starts from it.
+func Inherit(m *checkpoint.Manifest, ledger *erased.Ledger) { m.Restored = ledger.Inherit(m.Restored) }

@@ -119,3 +119,17 @@ func TestASavepointWithoutErasuresForgetsTheLastRestore(t *testing.T) {
 	Savepoint(m)
 	expect(t, "restore", m.Restored, 0)
 }
+
+func TestAnEditChangesOnlyWhatItsStepReports(t *testing.T) {
+	files, w := []checkpoint.FileRef{{Name: "f"}}, warning("lost", "")
+	before := checkpoint.Manifest{Time: commitTime, Snapshots: files, PausedRuns: new(int64(2)), Origins: []checkpoint.Origin{{ID: 1}}}
+	m := before
+	Edit(&m, Edited{})
+	expect(t, "empty step", m, before)
+	letters := []checkpoint.LetterCount{{Group: 1, Stored: 1}}
+	Edit(&m, Edited{Begun: true, PagedMaps: true, EndedRuns: true, Letters: letters, Erasures: files, Warning: &w})
+	expect(t, "full step", m, checkpoint.Manifest{
+		Time: commitTime, Snapshots: files, Patches: files, Origins: []checkpoint.Origin{{ID: commitTime.UnixNano()}},
+		PagedMaps: true, Letters: letters, Erasures: files, Warnings: checkpoint.Warnings{w},
+	})
+}

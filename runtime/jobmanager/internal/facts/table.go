@@ -25,6 +25,7 @@ const (
 	restore          // the job returns to a restore point: rewind takes its value, keep ignores it
 	regroup          // a job starts from a savepoint with another number of key groups
 	purge            // the bytes of erased keys leave a checkpoint or a restore point
+	edit             // a step of a rewrite, such as an erasure or an import; see Edited
 	operations
 )
 
@@ -32,39 +33,39 @@ const (
 // for every operation: keep, drop, rewind (only for a restore), or a function of its own. A fact
 // that a savepoint does not drop also needs the struct tag "savepoint" on its field.
 var table = map[string][operations]rule{
-	"Letters":   {commit: mergeLetters, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: movedLetters, purge: keep},
-	"EventTime": {commit: advanceTime, attempt: resumeTime, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep},
-	"Totals":    {commit: addTotals, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep},
-	"Loads":     {commit: sumLoads, attempt: resumeLoads, version: keep, savepoint: keep, point: keep, restore: replayLoads, regroup: keep, purge: keep},
-	"PagedMaps": {commit: notePaged, attempt: keep, version: keep, savepoint: keep, point: keep, restore: either, regroup: keep, purge: keep},
+	"Letters":   {commit: mergeLetters, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: movedLetters, purge: keep, edit: editLetters},
+	"EventTime": {commit: advanceTime, attempt: resumeTime, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep},
+	"Totals":    {commit: addTotals, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep},
+	"Loads":     {commit: sumLoads, attempt: resumeLoads, version: keep, savepoint: keep, point: keep, restore: replayLoads, regroup: keep, purge: keep, edit: keep},
+	"PagedMaps": {commit: notePaged, attempt: keep, version: keep, savepoint: keep, point: keep, restore: either, regroup: keep, purge: keep, edit: editPaged},
 
 	// If PausedRuns is missing, the master counts the paused runs and those on each Code again. It
 	// applies NewCode wherever state passes to other modules.
-	"PausedRuns": {commit: countPaused, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep},
-	"Code":       {commit: countCode, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep},
-	"Warnings":   {commit: addWarnings, attempt: keep, version: lastingWarnings, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: blankWarnings},
+	"PausedRuns": {commit: countPaused, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep, edit: uncountRuns},
+	"Code":       {commit: countCode, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep},
+	"Warnings":   {commit: addWarnings, attempt: keep, version: lastingWarnings, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: blankWarnings, edit: warn},
 
 	// Erasures outlast every restore, so a restore point needs none.
-	"Erasures":   {commit: keep, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep},
-	"Restored":   {commit: keep, attempt: keep, version: keep, savepoint: onlyWithErasures, point: keep, restore: noteRestore, regroup: keep, purge: keep},
-	"RestoredAt": {commit: keep, attempt: keep, version: keep, savepoint: drop, point: keep, restore: timeRestore, regroup: keep, purge: keep},
-	"Replaced":   {commit: keep, attempt: keep, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep},
+	"Erasures":   {commit: keep, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep, edit: newLedger},
+	"Restored":   {commit: keep, attempt: keep, version: keep, savepoint: onlyWithErasures, point: keep, restore: noteRestore, regroup: keep, purge: keep, edit: keep},
+	"RestoredAt": {commit: keep, attempt: keep, version: keep, savepoint: drop, point: keep, restore: timeRestore, regroup: keep, purge: keep, edit: keep},
+	"Replaced":   {commit: keep, attempt: keep, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep},
 
 	// A replay must derive its earlier idempotency keys, and a job from a savepoint must not.
-	"Secret":       {commit: keep, attempt: makeSecret, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep},
-	"TimeRestarts": {commit: keep, attempt: countTimeRestart, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep},
+	"Secret":       {commit: keep, attempt: makeSecret, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep},
+	"TimeRestarts": {commit: keep, attempt: countTimeRestart, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep},
 
 	// The master merges and expires the files of Input, and a restore that replays it sets Replay.
-	"Input":  {commit: addInput, attempt: keep, version: keep, savepoint: drop, point: onlyInputCount, restore: keep, regroup: keep, purge: filtered},
-	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: filtered},
+	"Input":  {commit: addInput, attempt: keep, version: keep, savepoint: drop, point: onlyInputCount, restore: keep, regroup: keep, purge: filtered, edit: keep},
+	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: filtered, edit: keep},
 
 	// A savepoint holds only the unsent output, and adds the job's own lanes to the saved ones.
-	"Sent":       {commit: drop, attempt: keep, version: keep, savepoint: drop, point: keep, restore: either, regroup: keep, purge: keep},
-	"SavedLanes": {commit: drop, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep},
+	"Sent":       {commit: drop, attempt: keep, version: keep, savepoint: drop, point: keep, restore: either, regroup: keep, purge: keep, edit: keep},
+	"SavedLanes": {commit: drop, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep},
 
 	// These let hosts reuse their copies of the state, which is safe only while deltas are added.
-	"Origins": {commit: keep, attempt: addOrigin, version: keep, savepoint: drop, point: drop, restore: drop, regroup: keep, purge: drop},
-	"Patches": {commit: drop, attempt: keep, version: keep, savepoint: drop, point: drop, restore: drop, regroup: keep, purge: drop},
+	"Origins": {commit: keep, attempt: addOrigin, version: keep, savepoint: drop, point: drop, restore: drop, regroup: keep, purge: drop, edit: forkOrigin},
+	"Patches": {commit: drop, attempt: keep, version: keep, savepoint: drop, point: drop, restore: drop, regroup: keep, purge: drop, edit: keepPatched},
 }
 
 func mergeLetters(c *change) {
@@ -211,5 +212,44 @@ func addOrigin(c *change) {
 	c.m.Begin()
 	if c.job.State.Kind() != functions.DiskState && c.job.Standby == 0 { // no other state outlives its attempt
 		drop(c)
+	}
+}
+
+func editLetters(c *change) {
+	if c.edited.Letters != nil {
+		c.m.Letters = deadletter.Merge(c.m.Letters, c.edited.Letters)
+	}
+}
+
+func editPaged(c *change) { c.m.PagedMaps = c.m.PagedMaps || c.edited.PagedMaps }
+
+func uncountRuns(c *change) {
+	if c.edited.EndedRuns {
+		drop(c)
+	}
+}
+
+func warn(c *change) {
+	if w := c.edited.Warning; w != nil {
+		c.m.Warnings = c.m.Warnings.With(*w)
+	}
+}
+
+func newLedger(c *change) {
+	if c.edited.Erasures != nil {
+		c.m.Erasures = c.edited.Erasures
+	}
+}
+
+// forkOrigin is needed because a failed epoch may have used the same number.
+func forkOrigin(c *change) {
+	if c.edited.Begun && len(c.m.Origins) > 0 {
+		c.m.Begin()
+	}
+}
+
+func keepPatched(c *change) {
+	if c.edited.Begun && len(c.m.Patches) == 0 {
+		c.m.Patches = c.m.Snapshots
 	}
 }

@@ -104,6 +104,11 @@ var operations = map[string]operation{
 		new(regroup.Result).Apply(m)
 		return m, nil
 	},
+	"edit": func(_ *testing.T, _ checkpoint.Storage, m, earlier *checkpoint.Manifest) (*checkpoint.Manifest, error) {
+		e := rewrite.Begin(nil, m, nil, &functions.Job{})
+		facts.Edit(m, facts.Edited{PagedMaps: true, EndedRuns: true, Letters: earlier.Letters, Erasures: earlier.Erasures, Warning: &earlier.Warnings[0]})
+		return e.Finish(), nil
+	},
 	"purge": func(t *testing.T, storage checkpoint.Storage, m, _ *checkpoint.Manifest) (*checkpoint.Manifest, error) {
 		e := rewrite.Begin(&rewrite.Files{Storage: storage, Prefix: "purged-"}, m, &functions.Dictionary{}, &functions.Job{})
 		_, err := erase.New(erase.Keys(functions.TypeName{}, []string{"ann"}), nil).Apply(t.Context(), e, true)

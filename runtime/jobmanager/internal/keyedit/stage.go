@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -188,7 +189,7 @@ func (s *Stage) Apply(ctx context.Context, e *rewrite.Edit) error {
 	if s.delta.Name != "" {
 		e.AddDelta(s.delta)
 	}
-	e.Manifest.PagedMaps = e.Manifest.PagedMaps || s.paged
+	facts.Edit(e.Manifest, facts.Edited{PagedMaps: s.paged})
 	return nil
 }
 

@@ -48,7 +48,7 @@ func Create(ctx context.Context, storage checkpoint.Storage, ref checkpoint.File
 // SetErasures stores a ledger as the erasures of m.
 func (f *Files) SetErasures(ctx context.Context, m *checkpoint.Manifest, ledger *erased.Ledger) error {
 	file, err := f.Create(ctx, ledger.Write)
-	m.Erasures = []checkpoint.FileRef{file}
+	facts.Edit(m, facts.Edited{Erasures: []checkpoint.FileRef{file}})
 	return err
 }
 
@@ -61,7 +61,7 @@ func (f *Files) Inherit(ctx context.Context, s *checkpoint.Savepoint) (*checkpoi
 	if err != nil {
 		return nil, err
 	}
-	m.Restored = ledger.Inherit(m.Restored)
+	facts.Inherit(m, ledger)
 	if len(ledger.Erasures) == 0 {
 		return m, nil
 	}
@@ -104,7 +104,7 @@ func (f *Files) Scan(ctx context.Context, m *checkpoint.Manifest, groups checkpo
 // Patches, as restores and purges do.
 type Edit struct {
 	*Files
-	// Manifest may be changed. Its lists of files are copies, and its other fields are shared.
+	// Manifest has its own lists of files, which may be changed. Its facts change with facts.Edit.
 	Manifest   *checkpoint.Manifest
 	Dictionary *functions.Dictionary
 	Job        *functions.Job
@@ -112,12 +112,7 @@ type Edit struct {
 
 // Begin starts an edit of next, which repeats the latest manifest.
 func Begin(files *Files, next *checkpoint.Manifest, names *functions.Dictionary, job *functions.Job) *Edit {
-	if len(next.Origins) > 0 {
-		next.Begin() // a failed epoch may have used the same number
-	}
-	if len(next.Patches) == 0 {
-		next.Patches = next.Snapshots
-	}
+	facts.Edit(next, facts.Edited{Begun: true})
 	e := &Edit{Files: files, Manifest: next, Dictionary: names, Job: job}
 	e.copyFiles(next)
 	return e

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -33,7 +34,7 @@ func (all ledgers) add(e *stored.Entry) error {
 
 // CountLetters must follow a change to a dead-letter ledger.
 func (e *Edit) CountLetters(l *deadletter.Ledger) {
-	e.Manifest.Letters = deadletter.Merge(e.Manifest.Letters, []checkpoint.LetterCount{l.LetterCount})
+	facts.Edit(e.Manifest, facts.Edited{Letters: []checkpoint.LetterCount{l.LetterCount}})
 }
 
 // ContinueLetters follows ReturnTo. Dead letters in Kafka outlive the state that is replaced, so the
