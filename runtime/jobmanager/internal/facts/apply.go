@@ -26,10 +26,11 @@ type change struct {
 	acks    []*wire.Acknowledge      // commit: in the order of the workers' names
 	paused  *int64                   // commit: the paused runs before the epoch, or nil if unknown
 	job     *functions.Job           // attempt and restore: the version that will run
-	point   *checkpoint.Manifest     // restore: the restore point
+	point   *checkpoint.Manifest     // restore and replay: the restore point
 	restore uint64                   // restore: its ID
 	letters []checkpoint.LetterCount // regroup: the counts of the converted state
 	edited  Edited                   // edit; a replay uses its Warning
+	files   []checkpoint.FileRef     // replay: its description and its entries
 }
 
 func keep(*change)     {}
@@ -85,6 +86,11 @@ func Point(m *checkpoint.Manifest) { apply(point, m, change{}) }
 // Restore returns m to a restore point, from which job will run.
 func Restore(m, point *checkpoint.Manifest, job *functions.Job, id uint64) {
 	apply(restore, m, change{point: point, job: job, restore: id})
+}
+
+// Replay starts the replay of files in m, which has returned to a restore point. gap may be nil.
+func Replay(m, point *checkpoint.Manifest, files []checkpoint.FileRef, gap *checkpoint.Warning) {
+	apply(replay, m, change{point: point, files: files, edited: Edited{Warning: gap}})
 }
 
 // Regroup follows the conversion of m's files to m.KeyGroups.

@@ -10,7 +10,7 @@ import (
 func Rules() map[string]map[string]string {
 	columns := [operations]string{
 		commit: "commit", attempt: "attempt", version: "version", savepoint: "savepoint",
-		point: "point", restore: "restore", regroup: "regroup", purge: "purge", edit: "edit",
+		point: "point", restore: "restore", regroup: "regroup", purge: "purge", edit: "edit", replay: "replay",
 	}
 	rules := map[string]map[string]string{}
 	for field, row := range table {

@@ -109,6 +109,10 @@ var operations = map[string]operation{
 		facts.Edit(m, facts.Edited{PagedMaps: true, EndedRuns: true, Letters: earlier.Letters, Erasures: earlier.Erasures, Warning: &earlier.Warnings[0]})
 		return e.Finish(), nil
 	},
+	"replay": func(_ *testing.T, _ checkpoint.Storage, m, earlier *checkpoint.Manifest) (*checkpoint.Manifest, error) {
+		facts.Replay(m, earlier, earlier.Replay.Files, &earlier.Warnings[0])
+		return m, nil
+	},
 	"purge": func(t *testing.T, storage checkpoint.Storage, m, _ *checkpoint.Manifest) (*checkpoint.Manifest, error) {
 		e := rewrite.Begin(&rewrite.Files{Storage: storage, Prefix: "purged-"}, m, &functions.Dictionary{}, &functions.Job{})
 		_, err := erase.New(erase.Keys(functions.TypeName{}, []string{"ann"}), nil).Apply(t.Context(), e, true)

@@ -12,8 +12,8 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
-	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -179,14 +179,13 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 		return err
 	}
 	description, err := e.Create(ctx, replay.Write)
-	m, load := e.Manifest, loading.Replay(loading.KeptInput, loading.Cutoff(s.Point, s.Point.Time.UnixMilli()))
-	m.Replay.Files, m.Replay.Cursors = []checkpoint.FileRef{description, entries}, nil
-	m.Loads = append(slices.DeleteFunc(slices.Clone(m.Loads), func(l checkpoint.Load) bool { return l.Ingress == load.Ingress }), load)
+	var gap *checkpoint.Warning
 	if counts.Gap && !s.Gap {
-		m.Warnings = m.Warnings.With(checkpoint.Warning{Checkpoint: m.Number, Time: m.Time, Warning: functions.Warning{
+		gap = &checkpoint.Warning{Checkpoint: e.Manifest.Number, Time: e.Manifest.Time, Warning: functions.Warning{
 			Code: "replay-gap", Text: fmt.Sprintf("%d requests or changes were dropped after the restore was planned, and are not replayed; "+
 				"to undo it, restore point %d", counts.Dropped, s.Latest.Number),
-		}})
+		}}
 	}
+	facts.Replay(e.Manifest, s.Point, []checkpoint.FileRef{description, entries}, gap)
 	return err
 }
