@@ -95,10 +95,3 @@ func Write(w *checkpoint.Writer, produce func(add func(*Entry) error) error) err
 	})
 	return cmp.Or(err, writeSection(w, section))
 }
-
-// Lose records that the log of m may lack input before a checkpoint.
-func Lose(m *checkpoint.Manifest, before uint64) {
-	if m.Input.From != 0 {
-		m.Input.From = max(m.Input.From, before)
-	}
-}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -28,7 +29,7 @@ func (p *pass) purgeInput(ctx context.Context) (err error) {
 		copied, known := p.purged[name]
 		if !known {
 			if copied, err = p.copyInput(ctx, ref); isDamage(err) {
-				inputlog.Lose(p.Manifest, ref.Number+1)
+				facts.LoseInput(p.Manifest, ref.Number+1)
 				continue
 			} else if err != nil {
 				return err

@@ -24,8 +24,7 @@ type change struct {
 
 	epoch   *coordinator.Epoch       // commit
 	acks    []*wire.Acknowledge      // commit: in the order of the workers' names
-	paused  *int64                   // commit: the paused runs before the epoch, or nil if unknown
-	job     *functions.Job           // attempt and restore: the version that will run
+	job     *functions.Job           // commit, attempt and restore: the version of the tasks
 	point   *checkpoint.Manifest     // restore and replay: the restore point
 	restore uint64                   // restore: its ID
 	letters []checkpoint.LetterCount // regroup: the counts of the converted state
@@ -52,10 +51,9 @@ func apply(operation int, m *checkpoint.Manifest, c change) {
 	}
 }
 
-// Commit adds an epoch to next, which has its files and the facts of previous. paused replaces
-// previous.PausedRuns, which the master may have had to count.
-func Commit(previous, next *checkpoint.Manifest, e *coordinator.Epoch, paused *int64) {
-	c := change{before: previous, epoch: e, paused: paused}
+// Commit adds an epoch of job's tasks to next, which has its files and the facts of previous.
+func Commit(previous, next *checkpoint.Manifest, e *coordinator.Epoch, job *functions.Job) {
+	c := change{before: previous, epoch: e, job: job}
 	for _, worker := range slices.Sorted(maps.Keys(e.Acks)) {
 		c.acks = append(c.acks, e.Acks[worker])
 	}
@@ -77,6 +75,26 @@ func NewCode(m *checkpoint.Manifest, previous, next *functions.Job) {
 	}
 }
 
+// Recounted returns m with the result of a scan of its workflow runs.
+func Recounted(m checkpoint.Manifest, paused int64, code runcode.Counts) *checkpoint.Manifest {
+	m.PausedRuns, m.Code = &paused, runcode.List(m.Code).Uncounted().Add(code)
+	return &m
+}
+
+// ListReplaced lists in next the checkpoints after kept that await a restore point, with the last of
+// previous's version if add is set. So a deployment needs no write of its own for its restore point,
+// and a crash cannot lose it.
+func ListReplaced(previous, next *checkpoint.Manifest, kept uint64, add bool) {
+	next.Replaced = slices.DeleteFunc(slices.Clone(previous.Replaced), func(p checkpoint.Replaced) bool { return p.Checkpoint <= kept })
+	last := previous.Number
+	if next.Epoch { // the modules were swapped at its barrier
+		last = next.Number
+	}
+	if add {
+		next.Replaced = append(next.Replaced, checkpoint.Replaced{Checkpoint: last, Version: previous.Version})
+	}
+}
+
 // Savepoint prepares a copy of a manifest for checkpoint.Savepoint.Write.
 func Savepoint(m *checkpoint.Manifest) { apply(savepoint, m, change{}) }
 
@@ -91,6 +109,13 @@ func Restore(m, point *checkpoint.Manifest, job *functions.Job, id uint64) {
 // Replay starts the replay of files in m, which has returned to a restore point. gap may be nil.
 func Replay(m, point *checkpoint.Manifest, files []checkpoint.FileRef, gap *checkpoint.Warning) {
 	apply(replay, m, change{point: point, files: files, edited: Edited{Warning: gap}})
+}
+
+// LoseInput records that the input log of m may lack input before a checkpoint.
+func LoseInput(m *checkpoint.Manifest, before uint64) {
+	if m.Input.From != 0 {
+		m.Input.From = max(m.Input.From, before)
+	}
 }
 
 // Regroup follows the conversion of m's files to m.KeyGroups.

@@ -19,7 +19,7 @@ var commitTime = time.Unix(100, 0)
 func committed(m checkpoint.Manifest, a, b wire.Acknowledge) *checkpoint.Manifest {
 	next := m
 	next.Number, next.Time = 8, commitTime
-	Commit(&m, &next, &coordinator.Epoch{Acks: map[string]*wire.Acknowledge{"a": &a, "b": &b}}, m.PausedRuns)
+	Commit(&m, &next, &coordinator.Epoch{Acks: map[string]*wire.Acknowledge{"a": &a, "b": &b}}, &functions.Job{})
 	return &next
 }
 

@@ -135,6 +135,11 @@ func resumeLoads(c *change) { c.m.Loads = loading.Resume(c.m.Loads, c.job) }
 func replayLoads(c *change) { c.m.Loads = loading.AfterRestore(c.job, c.point, c.before) }
 
 func addInput(c *change) {
+	if !c.job.RestorePoints.KeepInput {
+		c.m.Input.From = 0
+	} else if c.m.Input.From == 0 {
+		c.m.Input.From = c.before.LastEpoch() + 1
+	}
 	for _, ack := range c.acks {
 		if ack.Input.Name != "" {
 			c.m.Input.Files = append(slices.Clip(c.m.Input.Files), ack.Input)
@@ -172,11 +177,11 @@ func notePaged(c *change) {
 	}
 }
 
-func countPaused(c *change) { c.m.PausedRuns = c.epoch.PausedRuns(c.paused) }
+func countPaused(c *change) { c.m.PausedRuns = c.epoch.PausedRuns(c.before.PausedRuns) }
 
 // countCode releases the modules that no run is on any more.
 func countCode(c *change) {
-	if c.epoch.PausedRuns(c.paused) != nil {
+	if c.epoch.PausedRuns(c.before.PausedRuns) != nil {
 		c.m.Code = runcode.List(c.before.Code).Add(c.epoch.Code()).InUse(c.m.Time.UnixMilli())
 	}
 }

@@ -57,7 +57,7 @@ var operations = map[string]operation{
 	"commit": func(_ *testing.T, _ checkpoint.Storage, m, _ *checkpoint.Manifest) (*checkpoint.Manifest, error) {
 		e := &coordinator.Epoch{Acks: map[string]*wire.Acknowledge{"tm": {}}}
 		next := manifests.Next(m, e, nil, m.Time)
-		facts.Commit(m, next, e, m.PausedRuns)
+		facts.Commit(m, next, e, &functions.Job{})
 		return next, nil
 	},
 	"attempt": func(_ *testing.T, _ checkpoint.Storage, m, _ *checkpoint.Manifest) (*checkpoint.Manifest, error) {

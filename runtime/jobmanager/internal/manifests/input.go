@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -48,7 +49,7 @@ func (g *InputMerge) Apply(m *checkpoint.Manifest) {
 	}
 	g.Result.Number = g.Files[n-1].Number
 	m.Input.Files = slices.Replace(slices.Clone(m.Input.Files), at, at+n, g.Result)
-	inputlog.Lose(m, g.intactFrom)
+	facts.LoseInput(m, g.intactFrom)
 }
 
 // NextInputMerge returns the merge that is due, or nil. Its result belongs in a workspace.
@@ -99,7 +100,7 @@ func JoinInlineInput(ctx context.Context, m *checkpoint.Manifest, busy *InputMer
 func TrimInput(m *checkpoint.Manifest, oldest uint64, limit int64) {
 	log := &m.Input
 	for len(log.Files) > 0 && (log.Files[0].Number <= oldest || limit > 0 && inputBytes(log.Files) > limit) {
-		inputlog.Lose(m, log.Files[0].Number+1)
+		facts.LoseInput(m, log.Files[0].Number+1)
 		log.Files = log.Files[1:]
 	}
 }

@@ -1,7 +1,6 @@
 package master
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -29,14 +28,7 @@ func (g *inputMerger) forget() {
 }
 
 // settleInput applies the job's policy to the input log of next, which commits e.
-func (g *inputMerger) settleInput(ctx context.Context, next *checkpoint.Manifest, e *coordinator.Epoch) error {
-	m := g.store.Manifest()
-	job := &cmp.Or(g.store.Record().Version(m.Version), g.store.Version()).Job // whose tasks wrote e
-	if !job.RestorePoints.KeepInput {
-		next.Input.From = 0
-	} else if next.Input.From == 0 {
-		next.Input.From = m.LastEpoch() + 1
-	}
+func (g *inputMerger) settleInput(ctx context.Context, next *checkpoint.Manifest, e *coordinator.Epoch, job *functions.Job) error {
 	if len(next.Input.Files) == 0 {
 		return nil
 	}

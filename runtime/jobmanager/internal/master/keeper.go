@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/points"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -28,21 +27,12 @@ type keeper struct {
 // hasRun reports whether a manifest holds a checkpoint that tasks of the job have used.
 func hasRun(m *checkpoint.Manifest) bool { return m != nil && m.Attempt > 0 && len(m.Snapshots) > 0 }
 
-// replacedVersions returns Manifest.Replaced for the next manifest. So a deployment needs no write
-// of its own for its restore point, and a crash cannot lose it.
-func replacedVersions(s *jobstore.Store, next *checkpoint.Manifest) []checkpoint.Replaced {
-	r, m := s.Record(), s.Manifest()
-	pending := slices.DeleteFunc(slices.Clone(m.Replaced), func(p checkpoint.Replaced) bool { return p.Checkpoint <= r.PointsThrough })
+// needsPoint reports whether next replaces a version whose last state must become a restore point.
+func (k *keeper) needsPoint(next *checkpoint.Manifest) bool {
+	r, m := k.store.Record(), k.store.Manifest()
 	old := r.Version(m.Version)
-	switch {
-	case old == nil || sameProgram(old, r.Version(next.Version)) || m.Restored != next.Restored:
-	case !hasRun(m) || old.TakenBack || old.Shadow != nil || s.Version().Job.RestorePoints.Disabled:
-	case next.Epoch: // the modules were swapped at its barrier
-		pending = append(pending, checkpoint.Replaced{Checkpoint: next.Number, Version: m.Version})
-	default:
-		pending = append(pending, checkpoint.Replaced{Checkpoint: m.Number, Version: m.Version})
-	}
-	return pending
+	return old != nil && !sameProgram(old, r.Version(next.Version)) && m.Restored == next.Restored &&
+		hasRun(m) && !old.TakenBack && old.Shadow == nil && !k.store.Version().Job.RestorePoints.Disabled
 }
 
 // advancePoints creates and expires restore points after each turn.

@@ -270,7 +270,7 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailur
 		j.input.forget()
 	}
 	j.noteVersion(next)
-	next.Replaced = replacedVersions(j.store, next)
+	facts.ListReplaced(j.store.Manifest(), next, j.store.Record().PointsThrough, j.keeper.needsPoint(next))
 	if len(next.Snapshots) > 0 {
 		j.handle.offered.Store(next.Snapshots[0].Number)
 	}

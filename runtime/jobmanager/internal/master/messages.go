@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -156,8 +157,9 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	started, eventTime := time.Now(), j.store.Manifest().EventTime
 	next := j.epochs.compactor.Next(j.store.Manifest(), e, started)
 	counted := j.paused.before(e)
-	facts.Commit(counted, next, e, counted.PausedRuns)
-	if err := j.input.settleInput(ctx, next, e); err != nil {
+	job := &cmp.Or(j.store.Record().Version(counted.Version), j.store.Version()).Job // whose tasks wrote e
+	facts.Commit(counted, next, e, job)
+	if err := j.input.settleInput(ctx, next, e, job); err != nil {
 		return nil, err
 	}
 	if err := j.append(ctx, next, lifecycle.WriteFailed); err != nil {

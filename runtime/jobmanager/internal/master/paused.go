@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -42,9 +43,7 @@ func (p *pausedRuns) latest() *checkpoint.Manifest {
 	default:
 		return m
 	}
-	counted := *m
-	counted.PausedRuns, counted.Code = new(r.sum), runcode.List(m.Code).Uncounted().Add(r.code)
-	return &counted
+	return facts.Recounted(*m, r.sum, r.code)
 }
 
 func (p *pausedRuns) snapshot() *statequery.Snapshot {
