@@ -23,6 +23,7 @@ func (b Breach) String() string { return fmt.Sprintf("%s:%d: %s", b.File, b.Line
 func Rules() []Rule {
 	return []Rule{
 		{"imports", "imports point down only, as the table in tools/internal/repo/imports.go says", imports},
+		{"facts", "only package facts and the files listed in tools/internal/repo/facts.go assign a fact of a checkpoint", facts},
 		{"homes", "a third-party library has one home, listed in tools/internal/repo/homes.go", homes},
 		{"comments", "every package has a comment that says what it hides, its invariant, and what it is not", packageComments},
 		{"sizes", fmt.Sprintf("a file has at most %d lines, a function %d", maxFileLines, maxFunctionLines), sizes},

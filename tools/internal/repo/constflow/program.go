@@ -108,6 +108,16 @@ func (p *Program) object(e ast.Expr) types.Object {
 	return nil
 }
 
+// IsField reports whether s selects a field of the named struct type.
+func (p *Program) IsField(s *ast.SelectorExpr, importPath, typeName string) bool {
+	named := p.check(importPath).Scope().Lookup(typeName)
+	if named == nil {
+		return false
+	}
+	field, _, _ := types.LookupFieldOrMethod(named.Type(), true, named.Pkg(), s.Sel.Name)
+	return field != nil && field == p.object(s)
+}
+
 func (p *Program) variable(e ast.Expr) *types.Var {
 	if v, ok := p.object(e).(*types.Var); ok {
 		return v.Origin()

@@ -1,0 +1,7 @@
+package checkpoint
+
+type Manifest struct {
+	Number int
+	Sent   bool
+	Input  struct{ From int }
+}
