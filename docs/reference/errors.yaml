@@ -902,8 +902,9 @@
     - code: savepoint-failed
       status: [503]
       advice: >-
-        The storage failed, or the job's output could not be published. The job is unaffected.
-        Delete the savepoint and create another.
+        The storage failed, or the job's output could not be published: delete the savepoint and
+        create another. Or the job is replaying kept input: let the replay end. The error says
+        whether `weir stop --savepoint` has stopped the job.
     - code: savepoint-not-made
       status: [504]
       advice: >-
