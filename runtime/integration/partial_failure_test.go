@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/shared/replayplan"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -115,5 +116,26 @@ func TestPartialResumeSaysThatTheJobWillRun(t *testing.T) {
 		}
 		c.Fault(nil)
 		running(t, c, "job")
+	})
+}
+
+func TestPartialDivertIsUndone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := refusedJob(t, "ann", func(r *router.EgressRecord) error {
+			if string(r.Topic) == "out" {
+				return takesLittle(r)
+			}
+			return nil
+		})
+		c.Fault(fullAt("registry/"))
+		divert(t, c, jobmanager.Suspended)
+		c.Fault(nil)
+		if _, err := c.Jobs.Resume(t.Context(), "job"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if letters := c.Broker.Records("dead"); len(letters) != 0 {
+			t.Errorf("a resume has diverted %d records", len(letters))
+		}
 	})
 }
