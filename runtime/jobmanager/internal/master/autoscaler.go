@@ -113,10 +113,8 @@ func (a *autoscaler) rescale(ctx context.Context, from int, d autoscale.Decision
 // it also does so if the job cannot read its input.
 func (a *autoscaler) sleepEarly(ctx context.Context, needsInput bool) {
 	before := a.handle.Sample(ctx, "")
-	select {
-	case <-ctx.Done():
+	if !waitFor(ctx, idleProbe) {
 		return
-	case <-time.After(idleProbe):
 	}
 	unused := func(now *autoscale.Sample) bool { return now.UnusedSince(before) && (!needsInput || now.Stats.In > 0) }
 	if unused(a.handle.Sample(ctx, "")) { // otherwise its calls need not take a detour

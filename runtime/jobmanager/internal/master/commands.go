@@ -285,26 +285,14 @@ func (h *Handle) HoldOpen(ctx context.Context) (release func(), err error) {
 			return nil
 		})
 	}
-	for {
-		settled := false
-		err := h.change(ctx, func(ctx context.Context, j *master) error {
-			if j.store.Record().Exhausted && j.life.State() == lifecycle.Finished && j.life.Inactive() {
-				return j.resume(ctx)
-			}
-			settled = !j.store.Record().Exhausted && h.Tasks.Route() != nil || h.holds.Load() || j.status.stoppedProblem() != nil
-			return nil
-		})
-		if err != nil {
-			return release, err
+	err = h.changeWhen(ctx, func(ctx context.Context, j *master) (bool, error) {
+		if j.store.Record().Exhausted && j.life.State() == lifecycle.Finished && j.life.Inactive() {
+			return false, j.resume(ctx)
 		}
-		if settled {
-			h.Stats(ctx) // a TaskManager responds after it has started the tasks
-			return release, nil
-		}
-		select {
-		case <-ctx.Done():
-			return release, ctx.Err()
-		case <-time.After(SettlePoll):
-		}
+		return !j.store.Record().Exhausted && h.Tasks.Route() != nil || h.holds.Load() || j.status.stoppedProblem() != nil, nil
+	})
+	if err == nil {
+		h.Stats(ctx) // a TaskManager responds after it has started the tasks
 	}
+	return release, err
 }

@@ -305,3 +305,30 @@ func (h *Handle) ResourcesConnected() {
 		return nil
 	})
 }
+
+// changeWhen repeats a change until it reports that it is done.
+func (h *Handle) changeWhen(ctx context.Context, try func(context.Context, *master) (done bool, _ error)) error {
+	for {
+		done := false
+		err := h.change(ctx, func(ctx context.Context, j *master) (err error) {
+			done, err = try(ctx, j)
+			return err
+		})
+		if err != nil || done {
+			return err
+		}
+		if !waitFor(ctx, SettlePoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+// waitFor waits for d, and reports false if ctx ends first.
+func waitFor(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

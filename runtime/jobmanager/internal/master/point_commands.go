@@ -14,25 +14,6 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// changeWhen repeats a change until it reports that it is done.
-func (h *Handle) changeWhen(ctx context.Context, try func(context.Context, *master) (done bool, _ error)) error {
-	for {
-		done := false
-		err := h.change(ctx, func(ctx context.Context, j *master) (err error) {
-			done, err = try(ctx, j)
-			return err
-		})
-		if err != nil || done {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(SettlePoll):
-		}
-	}
-}
-
 // InspectPoints is Inspect after deployments and rewrites have their restore points, unless the storage
 // refuses them. It does not wait for the job to settle, because a bad version may keep restarting.
 func (h *Handle) InspectPoints(ctx context.Context) (*Info, error) {

@@ -168,9 +168,7 @@ func (h *Handle) AskOwner(ctx context.Context, q *wire.Query, limit time.Duratio
 		case err != nil && limited.Err() == nil:
 			return nil, err
 		}
-		select {
-		case <-time.After(SettlePoll):
-		case <-limited.Done():
+		if !waitFor(limited, SettlePoll) {
 			return nil, h.readTimeout(ctx)
 		}
 	}

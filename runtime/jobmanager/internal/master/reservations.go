@@ -91,10 +91,8 @@ func (v sourceVisitor) run(visiting context.Context) {
 			r.Releases = slices.DeleteFunc(slices.Clone(r.Releases), func(r registry.Release) bool { return slices.Contains(report.released, r) })
 			return ifOvertaken(j.save(ctx, &r)) // after another failure, the next visit repeats the releases
 		})
-		select {
-		case <-visiting.Done():
+		if !waitFor(visiting, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

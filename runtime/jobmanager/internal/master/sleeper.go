@@ -198,10 +198,7 @@ func (s *sleeper) awaitQuota(ctx context.Context, usage quotas.Usage, why string
 			if ctx.Err() == nil {
 				s.handle.Wake(why)
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(quotaRetry):
-			}
+			waitFor(ctx, quotaRetry)
 			release()
 		}
 	})

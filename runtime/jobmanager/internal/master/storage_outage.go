@@ -64,12 +64,7 @@ func (r *outageRestarts) next(h *Handle, committed time.Time) (time.Duration, bo
 func (h *Handle) untilStorageTrouble(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(troubleWait):
-			}
+		for waitFor(ctx, troubleWait) {
 			if h.Metrics.Storage.Condition().Problem != "" {
 				cancel()
 			}

@@ -41,10 +41,8 @@ func (h *Handle) watch(ctx context.Context, job *functions.Job, sleep *registry.
 		return
 	}
 	for at := time.UnixMilli(sleep.Due).Add(-wakeLead); time.Now().Before(at); {
-		select {
-		case <-ctx.Done():
+		if !waitFor(ctx, min(time.Until(at), clockCheck)) {
 			return
-		case <-time.After(min(time.Until(at), clockCheck)):
 		}
 	}
 	h.Wake("a timer or schedule is due")
