@@ -118,6 +118,9 @@ func LoseInput(m *checkpoint.Manifest, before uint64) {
 	}
 }
 
+// Follow copies the facts that a standby needs from m. A replay holds expiry in replicas too.
+func Follow(changes, m *checkpoint.Manifest) { changes.Loads, changes.Origins = m.Loads, m.Origins }
+
 // Regroup follows the conversion of m's files to m.KeyGroups.
 func Regroup(m *checkpoint.Manifest, letters []checkpoint.LetterCount) {
 	apply(regroup, m, change{letters: letters})

@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -67,8 +68,8 @@ func (f *feed) enqueue(now time.Time, m *checkpoint.Manifest, places []wire.Plac
 		f.set.pinned[changes] = true
 	}
 	o, changes := f.next, f.next.Manifest
-	changes.Loads = m.Loads // a replay holds expiry in replicas too
-	f.queued, changes.Number, changes.Origins = m.Number, m.Number, m.Origins
+	facts.Follow(changes, m)
+	f.queued, changes.Number = m.Number, m.Number
 	changes.Snapshots = m.Snapshots[:1] // for LastEpoch
 	seen := map[string]bool{}
 	for _, task := range f.tasks {
