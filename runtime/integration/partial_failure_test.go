@@ -33,7 +33,11 @@ func TestPartialStopWithSavepointSaysThatTheJobIsStopped(t *testing.T) {
 			refused(t, err, "savepoint-failed", "no space left", "the job is finished", "was stopped at checkpoint", "weir restart job")
 			inState(t, c, "job", jobmanager.Finished)
 			c.Fault(nil)
-			explained(t, c.Call("t/counter", "ann", "1").Problem, "job-at-rest") // no successor will come
+			a, err := c.Jobs.Call(t.Context(), &router.Call{Namespace: "default", Type: "t/counter", Key: []byte("ann"), Body: []byte("1")})
+			if err != nil || a.AwaitsSuccessor {
+				t.Errorf("a request waits for a successor: %+v %v", a, err)
+			}
+			explained(t, a.Problem, "job-at-rest")
 			if _, err := c.Jobs.Restart(t.Context(), "job"); err != nil {
 				t.Fatal(err)
 			}
