@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
@@ -26,7 +28,11 @@ func checkRewind(ctx context.Context, env connector.Env, in *functions.Ingress, 
 				return nil, fmt.Errorf("read the offsets of topic %s: %w", p.Topic, err)
 			}
 		}
-		for _, log := range topics[p.Topic].Partitions {
+		topic, noID := topics[p.Topic], kadm.TopicID{}
+		if id := kadm.TopicID(p.TopicID); id != noID && topic.ID != noID.String() && topic.ID != id.String() {
+			return nil, fmt.Errorf("%w: topic %s has another ID than the one that the job has read", router.ErrTopicGone, p.Topic)
+		}
+		for _, log := range topic.Partitions {
 			if log.ID == p.ID && (p.Offset < log.Start || p.Offset > log.End) {
 				return nil, fmt.Errorf("%w: topic %s partition %d was at offset %d, but its log now holds %d to %d", router.ErrTruncated, p.Topic, p.ID, p.Offset, log.Start, log.End)
 			}
