@@ -48,20 +48,25 @@ func (a Audit) Finish(ctx context.Context, entry *AuditEntry) error {
 	return writeJSON(ctx, a.Storage, auditDirectory+"/"+entry.ID+".1", entry)
 }
 
-// List returns up to limit entries of the namespaces that the principal administers, newest first.
-// If before is not empty, it returns only entries older than the one with that ID.
-func (a Audit) List(ctx context.Context, by Principal, before string, limit int) ([]AuditEntry, error) {
+// files returns a file for each entry before an ID, or for all entries, newest first.
+func (a Audit) files(ctx context.Context, before string) ([]string, error) {
 	names, err := listFresh(ctx, a.Storage, auditDirectory)
-	if err != nil {
-		return nil, err
-	}
 	if before != "" {
 		end, _ := slices.BinarySearch(names, auditDirectory+"/"+before)
 		names = names[:end]
 	}
 	// The two files of a change differ in their last byte. Keep the one with the outcome.
 	slices.Reverse(names)
-	names = slices.CompactFunc(names, func(a, b string) bool { return a[:len(a)-1] == b[:len(b)-1] })
+	return slices.CompactFunc(names, func(a, b string) bool { return a[:len(a)-1] == b[:len(b)-1] }), err
+}
+
+// List returns up to limit entries of the namespaces that the principal administers, newest first.
+// If before is not empty, it returns only entries older than the one with that ID.
+func (a Audit) List(ctx context.Context, by Principal, before string, limit int) ([]AuditEntry, error) {
+	names, err := a.files(ctx, before)
+	if err != nil {
+		return nil, err
+	}
 	entries := []AuditEntry{}
 	for _, name := range names {
 		if len(entries) >= limit {

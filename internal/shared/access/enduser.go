@@ -59,7 +59,7 @@ func (c EndUserConfig) Verifier(namespace, job string, auth functions.EndUserAut
 		if c.Admission == nil {
 			return nil
 		}
-		checker := jobChecker{policy: c.Admission.Effective(namespace)}
+		checker := jobChecker{allow: c.Admission.Effective(namespace).Check}
 		checker.url(u.String())
 		return errors.Join(checker.errs...)
 	}

@@ -23,7 +23,14 @@ const (
 // Checking the specification is sufficient because no adapter follows a redirect, and a function
 // cannot choose a host or topic that its job does not declare.
 func (p Policy) CheckJob(job *functions.Job, env Environment) error {
-	c := &jobChecker{policy: p, job: job, Environment: env}
+	c := &jobChecker{allow: p.Check, job: job, Environment: env}
+	c.walk()
+	return errors.Join(c.errs...)
+}
+
+// walk passes each resource of the job to c.allow.
+func (c *jobChecker) walk() {
+	job, env := c.job, c.Environment
 	if job.KafkaPrefix != "" && job.KafkaPrefix != env.KafkaPrefix {
 		c.check(WriteTopic, job.KafkaPrefix+"*")
 		c.check(Group, job.KafkaPrefix+"*")
@@ -68,14 +75,13 @@ func (p Policy) CheckJob(job *functions.Job, env Environment) error {
 			c.secrets(value)
 		}
 	}
-	return errors.Join(c.errs...)
 }
 
 type jobChecker struct {
 	Environment
-	policy Policy
-	job    *functions.Job
-	errs   []error
+	job   *functions.Job
+	allow func(Kind, string) error
+	errs  []error
 }
 
 // check skips empty names, which are unset fields.
@@ -86,7 +92,7 @@ func (c *jobChecker) check(kind Kind, names ...string) {
 		case (kind == ReadTopic || kind == WriteTopic || kind == Group) && (slices.Contains(c.OwnTopics, name) || strings.HasSuffix(name, markerTopic)):
 			c.report(fmt.Errorf("%w: %.256q is reserved for Weir; choose another name", ErrForbidden, name))
 		default:
-			c.report(c.policy.Check(kind, name))
+			c.report(c.allow(kind, name))
 		}
 	}
 }
