@@ -926,6 +926,39 @@
         - A state query named an unrelated job. Name the savepoint's own job, or use `weir sql --savepoint`.
 
 - text: |
+    ## Backups
+  codes:
+    - code: backup-storage
+      status: [422]
+      advice: >-
+        The [location](backups.md#storage-and-schedule) is missing or cannot be opened. A directory
+        must be on the leading JobManager's host.
+    - code: backup-name
+      status: [409, 422]
+      advice: The name is taken or invalid. Choose another, or omit it.
+    - code: unknown-backup
+      status: [404]
+      advice: Check the name and `--storage` with `weir backups list`.
+    - code: backup-failed
+      status: [503]
+      advice: >-
+        A backup or a restore was interrupted, and harmed nothing. Fix the cause in the detail, and
+        repeat the command.
+    - code: backup-damaged
+      status: [409]
+      advice: The backup is unfinished, or the file in the detail is missing or corrupt. Use another one.
+    - code: backup-not-restorable
+      status: [409]
+      advice: >-
+        The backup lacks what you selected, or another job has a name or function that it needs.
+        Nothing was changed.
+    - code: restore-unconfirmed
+      status: [409, 422]
+      advice: >-
+        A [restored job](backups.md#restored-jobs) starts only with `--original-gone`, and with
+        `--start-from` if Kafka has lost its positions. Other jobs take neither flag.
+
+- text: |
     ## Dead letters
   codes:
     - code: no-such-letter
@@ -1061,7 +1094,7 @@
     | `topic is gone or was re-created` | An input topic was deleted or replaced. | Restore the topic, deploy without it, or set new offsets. |
     | `position is outside of the log` | Retention or truncation removed unread records. | Set new offsets, and raise the retention. |
     | `credentials are refused` | Authentication failed, an [ACL](kafka.md#acls) is missing, or a secret is unreadable. | Fix the credentials or ACL. A job that has run before first follows its restart strategy. |
-    | `lane marker does not fit the manifest` | `weir-markers` was deleted or is not compacted, or the checkpoint storage is an older copy. | [Start a new job from its savepoint](restore.md#restoring-a-cluster). Later output is published again. |
+    | `lane marker does not fit the manifest` | `weir-markers` was deleted or is not compacted, or the checkpoint storage is an older copy. | [Start a new job from its savepoint](backups.md#restoring-the-copy). Later output is published again. |
     | `the database has lost commits` | PostgreSQL was restored or failed over. | [Recover it, or accept the loss](postgres-egress.md#lost-commits). |
     | `damaged`, `file does not exist` | A checkpoint file is corrupt or missing. | [Recover it](diagnostics.md#corrupt-checkpoint). |
     | `module file … is damaged`, `module is not stored` | A module file is corrupt or missing. | Deploy again. |

@@ -47,6 +47,10 @@
     - code: paused-runs
       advice: >-
         [Workflow runs](../workflows.md) are paused.
+    - code: restore-unconfirmed
+      advice: >-
+        The job was [restored from a backup](../backup.md#restoring-a-lost-cluster), and cannot start
+        until you confirm that the original is gone.
 
 - text: |
     | Warning | Meaning |

@@ -12,10 +12,12 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/membudget"
+	"github.com/weir-run/weir/internal/shared/backup"
 	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/backups"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/directory"
@@ -110,6 +112,13 @@ type Config struct {
 	Behind int64
 	// Reconcile is how long a new leader waits for a job's tasks to report. The default is 3 s.
 	Reconcile time.Duration
+	// Modules, if set, lets savepoints and backups carry modules.
+	Modules interface {
+		Get(digest string) ([]byte, error)
+		Store(ctx context.Context, module []byte) error
+	}
+	// Backups says where backups go, and when.
+	Backups backup.Config
 	// SQL, if set, enables Manager.SQL.
 	SQL *SQLLimits
 	// Sample turns on the periodic sampling of all jobs, for History and Overview.
@@ -143,6 +152,7 @@ type Manager struct {
 	deployer   *deployment.Deployer
 	restores   *restores.Service
 	erasures   *erasures.Service
+	backups    *backups.Service
 	letters    *deadletters.Service
 	shadows    *shadows.Supervisor
 	sql        *statesql.Service
@@ -178,7 +188,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.Watched,
 		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,
 		Inline: cmp.Or(config.Inline, checkpoint.InlineBytes), Reconcile: cmp.Or(config.Reconcile, defaultReconcile),
-		AwaitInput: config.AwaitInput, Reserver: config.Reserver, RequestBudget: config.RequestBudget, Warnings: config.Warnings,
+		AwaitInput: config.AwaitInput, Reserver: config.Reserver, RequestBudget: config.RequestBudget, Warnings: config.Warnings, Modules: config.Modules,
 	}
 	if config.Meter != nil {
 		m.masters.Instruments = metrics.New(config.Meter, m.jobs.Metrics)
@@ -187,7 +197,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Masters: m.masters, Quotas: m.quotas, Savepoints: m.savepoints, Registry: m.registry,
 		Storage: storage, Leader: lead, Policy: config.Admit, Log: log, Survey: m.dispatcher.Survey,
 		Check: config.Check, ClusterID: config.ClusterID, KafkaPrefix: config.KafkaPrefix, NoBroker: config.NoBroker,
-		Snapshots: m.snapshots, Sandbox: config.Sandbox,
+		Snapshots: m.snapshots, Sandbox: config.Sandbox, Rewind: config.Rewind,
 	}
 	m.masters.Scale = m.deployer.Autoscale
 	m.letters = &deadletters.Service{
@@ -205,7 +215,8 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m.restores = &restores.Service{Deployer: m.deployer, HasShadow: m.shadows.Has, Rewind: config.Rewind, Appends: config.Appends}
 	m.sql = newSQL(m)
 	m.workflows = workflows.NewService(m.jobs.Find, m.snapshots, m.dispatcher.CallJob, endpoint.AllSupport)
-	m.erasures = &erasures.Service{Storage: storage, Snapshots: m.snapshots, Letters: m.letters, Forget: config.Forget, OtherCopies: m.addCopies}
+	m.erasures = &erasures.Service{Storage: storage, Snapshots: m.snapshots, Letters: m.letters, Forget: m.forgetOwn, OtherCopies: m.addCopies}
+	m.backups = newBackups(m)
 	return m
 }
 
@@ -240,15 +251,16 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	m.jobs.MarkLoaded()
 	m.endpoint.Watch()
+	periodic, stop := context.WithCancel(inner)
+	defer stop()
 	if m.config.Sample {
-		sampling, stop := context.WithCancel(inner)
-		defer stop()
-		group.Go(func() error { m.observer.Sample(sampling); return nil })
+		group.Go(func() error { m.observer.Sample(periodic); return nil })
 	}
 	if m.config.Replaced != nil {
-		checking, stop := context.WithCancel(inner)
-		defer stop()
-		group.Go(func() error { m.fitness.Run(checking); return nil })
+		group.Go(func() error { m.fitness.Run(periodic); return nil })
+	}
+	if m.config.Backups.Open != nil {
+		group.Go(func() error { m.backups.Run(periodic); return nil })
 	}
 	m.reaper.Sweep(ctx)
 	tombstones := time.NewTicker(tombstoneSweep)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/telemetry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/backups"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 )
 
@@ -49,4 +50,4 @@ func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func
 }
 
 // Metrics returns the definitions of the JobManager's metrics.
-func Metrics() []telemetry.Metric { return metrics.Declared() }
+func Metrics() []telemetry.Metric { return append(metrics.Declared(), backups.Declared()...) }

@@ -51,7 +51,7 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 		return StateView{}, err
 	}
 	var view StateView
-	if read.Committed || read.At != "" {
+	if read.Committed || read.At != "" || h.Unconfirmed() { // a rehearsal has no tasks to ask
 		view, err = m.committedState(ctx, h, function, key, specs, read.At)
 	} else {
 		view, err = currentState(ctx, h, wire.Query{Function: function, Key: []byte(key)})

@@ -87,6 +87,8 @@ type Savepoint struct {
 	Offsets json.RawMessage `json:"offsets,omitempty"`
 	// Lanes become Manifest.SavedLanes. They have no outboxes.
 	Lanes []Lane `json:"lanes,omitempty"`
+	// Modules are the WASM modules of its workflow runs. A release that lacks the field ignores them.
+	Modules []FileRef `json:"modules,omitempty"`
 
 	Namespaced bool `json:"namespaced,omitempty"` // false if a release with cluster-wide names created it
 
@@ -274,7 +276,7 @@ func copySections(ctx context.Context, storage Storage, to *FileRef, from []File
 // refs returns pointers to the savepoint's file references.
 func (s *Savepoint) refs() []*FileRef {
 	refs := []*FileRef{&s.Base, &s.Tasks}
-	for _, list := range [][]FileRef{s.Segments, s.facts.Erasures} {
+	for _, list := range [][]FileRef{s.Segments, s.facts.Erasures, s.Modules} {
 		for i := range list {
 			refs = append(refs, &list[i])
 		}

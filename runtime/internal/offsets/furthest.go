@@ -10,6 +10,10 @@ import (
 // RetiredSection names the meta section of task 0 that holds Restored.Retired.
 const RetiredSection = "retired"
 
+// UnsettledSection, followed by an ID, names the meta section that marks an ingress with an unresolved
+// start offset. After a recovery, its start position applies to the partitions without a position.
+const UnsettledSection = "unsettled/"
+
 // Furthest returns the highest offset that any ingress has reached in the log of at, or 0.
 func Furthest(job *functions.Job, read []router.Position, at router.Position) (offset int64) {
 	for i := range read {

@@ -31,6 +31,9 @@ const FeatureWorkflowAllow = "workflow-allow"
 // FeatureRestore is also in the record of a job whose restore is not in a manifest yet.
 const FeatureRestore = "restore"
 
+// FeatureBackups is also in the record of a job that is restored from a backup, until it is confirmed.
+const FeatureBackups = "backups"
+
 // feature is something that an older release would ignore or misread, and so give wrong results.
 // Its name is sent in the handshake and stored in job records, so it never changes.
 type feature struct {
@@ -90,6 +93,7 @@ var features = []feature{
 		})
 	}},
 	{name: FeatureRestore},
+	{name: FeatureBackups},
 	{name: "input-replay", stored: func(m *checkpoint.Manifest) bool { return len(m.Replay.Files) > 0 }},
 	{name: "keep-input", used: func(v *Version) bool { return v.Job.RestorePoints.KeepInput }},
 	// Tasks read the erasures only after a restore, and would refuse those from a savepoint.

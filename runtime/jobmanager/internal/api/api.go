@@ -67,6 +67,8 @@ type JobView struct {
 
 	DeploymentPlan *deployplan.Plan `json:"deploymentPlan,omitempty" doc:"What a rollback has changed. Present only in its response."`
 
+	UnconfirmedBackup string `json:"unconfirmedBackup,omitempty" doc:"Backup from which the job was restored. Present until an operator confirms that the original is gone."`
+
 	EarlierCode []EarlierCode `json:"earlierCode,omitempty" doc:"Earlier modules that unfinished workflow runs are on, as of the last checkpoint. Absent while they are being counted after a deployment."`
 }
 

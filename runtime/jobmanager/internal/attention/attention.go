@@ -25,6 +25,10 @@ func List(job *api.JobView, warnings checkpoint.Warnings) (items []api.Attention
 	count(job.DeadLetters, "dead-letters", "open dead letter", "see weir dlq list")
 	count(job.LateRecords, "late-records", "late record", "window results are incomplete; see weir help windows and weir dlq list")
 	count(job.PausedRuns, "paused-runs", "paused workflow run", "see weir workflows list --status paused")
+	if job.UnconfirmedBackup != "" {
+		items = append(items, api.AttentionItem{Warning: functions.Warning{Code: "restore-unconfirmed", Text: fmt.Sprintf(
+			"restored from backup %s; if the original is gone, run weir backups resume %s --original-gone", job.UnconfirmedBackup, job.Name)}})
+	}
 	counts := len(items)
 	for _, w := range warnings {
 		items = append(items, api.AttentionItem{Warning: w.Warning, LastSeen: w.Time})

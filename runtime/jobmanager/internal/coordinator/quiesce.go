@@ -1,6 +1,9 @@
 package coordinator
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// promptPauses is the usual number of epochs before a job is quiescent: one each for the last
@@ -43,4 +46,9 @@ func (q *quiescence) due(last time.Time) time.Time {
 		return time.Time{}
 	}
 	return last.Add(min(time.Duration(q.pauses-promptPauses)*pauseBackoff, maxPauseBackoff))
+}
+
+// Quiescing reports whether an epoch with Quiesce is requested or in progress.
+func (c *Coordinator) Quiescing() bool {
+	return c.open != nil && c.open.Request.Quiesce || slices.ContainsFunc(c.asked, func(r Request) bool { return r.Quiesce })
 }

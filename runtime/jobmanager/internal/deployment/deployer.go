@@ -54,6 +54,7 @@ type Deployer struct {
 	Check       func(context.Context, *functions.Job) ([]string, error)
 	ClusterID   func(context.Context, functions.Cluster) (string, error)
 	Sandbox     preflight.Sandbox
+	Rewind      savepoints.Rewind
 	KafkaPrefix string
 	NoBroker    bool
 }

@@ -159,6 +159,12 @@ func (d *Deployer) planRestore(ctx context.Context, p *plan, options *DeployOpti
 		}
 	}
 	p.view.Checked = append(p.view.Checked, fmt.Sprintf("savepoint %s of checkpoint %d", s.Name, s.Checkpoint))
+	if err := savepoints.StoreModules(ctx, d.Storage, d.Masters.Modules, s); err != nil {
+		return savepoints.ExplainDamage(s.Name, err)
+	}
+	if err := d.checkPositions(ctx, job, s); err != nil {
+		return err
+	}
 	return d.planKeyGroups(ctx, p)
 }
 

@@ -3,11 +3,20 @@ package deployment
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/deployplan"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // PlanOn returns the job's current version as it takes over the state of
@@ -25,4 +34,22 @@ func (d *Deployer) PlanOn(ctx context.Context, job *registry.Record, point *snap
 	plan, err := inheritance{deployer: d, job: &then, point: point, restores: true}.plan(ctx, &next, false)
 	plan.Previous, plan.Changes, plan.Widens = job.Current, plan.Changes[:0], nil // only the state returns
 	return &next, plan, err
+}
+
+// checkPositions refuses a savepoint with which the job would fail at once, because a topic that it
+// names has lost the saved positions. A source that does not respond is waited for, as usual.
+func (d *Deployer) checkPositions(ctx context.Context, job *functions.Job, s *checkpoint.Savepoint) error {
+	saved, err := offsets.Positions(ctx, d.Storage, s.Manifest())
+	for i := 0; err == nil && i < len(job.Ingresses); i++ {
+		in := &job.Ingresses[i]
+		named := slices.DeleteFunc(slices.Clone(saved), func(p router.Position) bool {
+			return p.Ingress != in.ID || !slices.ContainsFunc(in.Topics, func(t functions.IngressTopic) bool { return t.Topic == p.Topic })
+		})
+		if _, lost, _ := d.Rewind.Find(ctx, in, named); len(lost.Positions) > 0 {
+			return status.Error(status.Conflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
+				"ingress %s cannot continue from savepoint %s: %s; nothing was changed\n"+
+					"use the original Kafka cluster, or give the ingress another id and add --allow-non-restored-state", in.ID, s.Name, strings.Join(lost.Reasons, "; ")))
+		}
+	}
+	return savepoints.ExplainDamage(s.Name, err)
 }

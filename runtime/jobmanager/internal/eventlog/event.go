@@ -48,6 +48,7 @@ const (
 	NotTakenOver     = "not-taken-over"
 	CheckpointFailed = "checkpoint-failed"
 	Rewritten        = "rewritten"
+	Confirmed        = "restore-confirmed"
 	Savepoint        = "savepoint"
 	PointDeleted     = "restore-point-deleted"
 	SavepointFailed  = "savepoint-failed"

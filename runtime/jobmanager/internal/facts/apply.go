@@ -4,6 +4,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/erased"
@@ -97,6 +98,25 @@ func ListReplaced(previous, next *checkpoint.Manifest, kept uint64, add bool) {
 
 // Savepoint prepares a copy of a manifest for checkpoint.Savepoint.Write.
 func Savepoint(m *checkpoint.Manifest) { apply(savepoint, m, change{}) }
+
+// Backup returns the manifest without files that a backup stores beside its savepoint.
+func Backup(m *checkpoint.Manifest) *checkpoint.Manifest {
+	kept := *m
+	apply(backup, &kept, change{})
+	kept.Bases, kept.Deltas, kept.Snapshots, kept.Segments, kept.Lanes, kept.Inline = nil, nil, nil, nil, nil, nil
+	kept.Format = 1 // Log.Append sets it again
+	return &kept
+}
+
+// FromBackup joins the result of Backup with the files of its savepoint. As after any restore, a
+// service may have seen the job's next calls before.
+func FromBackup(kept *checkpoint.Manifest, s *checkpoint.Savepoint) *checkpoint.Manifest {
+	m, saved := *kept, s.Manifest()
+	m.Bases, m.Snapshots, m.Segments, m.Erasures, m.SavedLanes = saved.Bases, saved.Snapshots, saved.Segments, saved.Erasures, saved.SavedLanes
+	m.Time, m.Claim = time.Now(), 0
+	timeRestore(&change{m: &m})
+	return &m
+}
 
 // Point prepares a copy of a manifest to be stored as a restore point.
 func Point(m *checkpoint.Manifest) { apply(point, m, change{}) }

@@ -9,7 +9,7 @@ import (
 // Rules returns the name of each rule in the table, by field and operation. A missing one is "".
 func Rules() map[string]map[string]string {
 	columns := [operations]string{
-		commit: "commit", attempt: "attempt", version: "version", savepoint: "savepoint",
+		commit: "commit", attempt: "attempt", version: "version", savepoint: "savepoint", backup: "backup",
 		point: "point", restore: "restore", regroup: "regroup", purge: "purge", edit: "edit", replay: "replay",
 	}
 	rules := map[string]map[string]string{}

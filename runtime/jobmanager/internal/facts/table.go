@@ -21,6 +21,7 @@ const (
 	attempt          // tasks start: after a failure, a deployment, a rewrite or a wake
 	version          // a new version has other code or settings; a rescale is not one
 	savepoint        // a savepoint is written; a job that starts from it gets what it holds
+	backup           // the job is backed up: it gets these facts back, and the files of its savepoint
 	point            // a checkpoint becomes a restore point
 	restore          // the job returns to a restore point: rewind takes its value, keep ignores it
 	regroup          // a job starts from a savepoint with another number of key groups
@@ -34,39 +35,39 @@ const (
 // for every operation: keep, drop, rewind (only for a restore), or a function of its own. A fact
 // that a savepoint does not drop also needs the struct tag "savepoint" on its field.
 var table = map[string][operations]rule{
-	"Letters":   {commit: mergeLetters, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: movedLetters, purge: keep, edit: editLetters, replay: keep},
-	"EventTime": {commit: advanceTime, attempt: resumeTime, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
-	"Totals":    {commit: addTotals, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
-	"Loads":     {commit: sumLoads, attempt: resumeLoads, version: keep, savepoint: keep, point: keep, restore: replayLoads, regroup: keep, purge: keep, edit: keep, replay: holdForReplay},
-	"PagedMaps": {commit: notePaged, attempt: keep, version: keep, savepoint: keep, point: keep, restore: either, regroup: keep, purge: keep, edit: editPaged, replay: keep},
+	"Letters":   {commit: mergeLetters, attempt: keep, version: keep, savepoint: keep, backup: keep, point: keep, restore: rewind, regroup: movedLetters, purge: keep, edit: editLetters, replay: keep},
+	"EventTime": {commit: advanceTime, attempt: resumeTime, version: keep, savepoint: keep, backup: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"Totals":    {commit: addTotals, attempt: keep, version: keep, savepoint: keep, backup: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"Loads":     {commit: sumLoads, attempt: resumeLoads, version: keep, savepoint: keep, backup: keep, point: keep, restore: replayLoads, regroup: keep, purge: keep, edit: keep, replay: holdForReplay},
+	"PagedMaps": {commit: notePaged, attempt: keep, version: keep, savepoint: keep, backup: keep, point: keep, restore: either, regroup: keep, purge: keep, edit: editPaged, replay: keep},
 
 	// If PausedRuns is missing, the master counts the paused runs and those on each Code again. It
 	// applies NewCode wherever state passes to other modules.
-	"PausedRuns": {commit: countPaused, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep, edit: uncountRuns, replay: keep},
-	"Code":       {commit: countCode, attempt: keep, version: keep, savepoint: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
-	"Warnings":   {commit: addWarnings, attempt: keep, version: lastingWarnings, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: blankWarnings, edit: warn, replay: warn},
+	"PausedRuns": {commit: countPaused, attempt: keep, version: keep, savepoint: drop, backup: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: uncountRuns, replay: keep},
+	"Code":       {commit: countCode, attempt: keep, version: keep, savepoint: keep, backup: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"Warnings":   {commit: addWarnings, attempt: keep, version: lastingWarnings, savepoint: drop, backup: keep, point: keep, restore: rewind, regroup: keep, purge: blankWarnings, edit: warn, replay: warn},
 
 	// Erasures outlast every restore, so a restore point needs none.
-	"Erasures":   {commit: keep, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep, edit: newLedger, replay: keep},
-	"Restored":   {commit: keep, attempt: keep, version: keep, savepoint: onlyWithErasures, point: keep, restore: noteRestore, regroup: keep, purge: keep, edit: keep, replay: keep},
-	"RestoredAt": {commit: keep, attempt: keep, version: keep, savepoint: drop, point: keep, restore: timeRestore, regroup: keep, purge: keep, edit: keep, replay: keep},
-	"Replaced":   {commit: keep, attempt: keep, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"Erasures":   {commit: keep, attempt: keep, version: keep, savepoint: keep, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: newLedger, replay: keep},
+	"Restored":   {commit: keep, attempt: keep, version: keep, savepoint: onlyWithErasures, backup: keep, point: keep, restore: noteRestore, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"RestoredAt": {commit: keep, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: timeRestore, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"Replaced":   {commit: keep, attempt: keep, version: keep, savepoint: drop, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: keep},
 
 	// A replay must derive its earlier idempotency keys, and a job from a savepoint must not.
-	"Secret":       {commit: keep, attempt: makeSecret, version: keep, savepoint: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: keep},
-	"TimeRestarts": {commit: keep, attempt: countTimeRestart, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"Secret":       {commit: keep, attempt: makeSecret, version: keep, savepoint: drop, backup: keep, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"TimeRestarts": {commit: keep, attempt: countTimeRestart, version: keep, savepoint: drop, backup: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
 
 	// The master merges and expires the files of Input.
-	"Input":  {commit: addInput, attempt: keep, version: keep, savepoint: drop, point: onlyInputCount, restore: keep, regroup: keep, purge: filtered, edit: keep, replay: keep},
-	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, point: keep, restore: rewind, regroup: keep, purge: filtered, edit: keep, replay: startReplay},
+	"Input":  {commit: addInput, attempt: keep, version: keep, savepoint: drop, backup: drop, point: onlyInputCount, restore: keep, regroup: keep, purge: filtered, edit: keep, replay: keep},
+	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: rewind, regroup: keep, purge: filtered, edit: keep, replay: startReplay},
 
 	// A savepoint holds only the unsent output, and adds the job's own lanes to the saved ones.
-	"Sent":       {commit: drop, attempt: keep, version: keep, savepoint: drop, point: keep, restore: either, regroup: keep, purge: keep, edit: keep, replay: keep},
-	"SavedLanes": {commit: drop, attempt: keep, version: keep, savepoint: keep, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"Sent":       {commit: drop, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: either, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"SavedLanes": {commit: drop, attempt: keep, version: keep, savepoint: keep, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: keep},
 
 	// These let hosts reuse their copies of the state, which is safe only while deltas are added.
-	"Origins": {commit: keep, attempt: addOrigin, version: keep, savepoint: drop, point: drop, restore: drop, regroup: keep, purge: drop, edit: forkOrigin, replay: keep},
-	"Patches": {commit: drop, attempt: keep, version: keep, savepoint: drop, point: drop, restore: drop, regroup: keep, purge: drop, edit: keepPatched, replay: keep},
+	"Origins": {commit: keep, attempt: addOrigin, version: keep, savepoint: drop, backup: drop, point: drop, restore: drop, regroup: keep, purge: drop, edit: forkOrigin, replay: keep},
+	"Patches": {commit: drop, attempt: keep, version: keep, savepoint: drop, backup: drop, point: drop, restore: drop, regroup: keep, purge: drop, edit: keepPatched, replay: keep},
 }
 
 func mergeLetters(c *change) {

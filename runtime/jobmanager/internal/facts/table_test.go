@@ -84,6 +84,13 @@ var operations = map[string]operation{
 		}
 		return saved, nil
 	},
+	"backup": func(_ *testing.T, _ checkpoint.Storage, m, _ *checkpoint.Manifest) (*checkpoint.Manifest, error) {
+		body, err := checkpoint.EncodeManifest(facts.Backup(m))
+		if err != nil {
+			return nil, err
+		}
+		return checkpoint.DecodeManifest(body)
+	},
 	"point": func(t *testing.T, storage checkpoint.Storage, m, _ *checkpoint.Manifest) (*checkpoint.Manifest, error) {
 		p, err := points.Of(*m, &registry.Version{}).Write(t.Context(), storage, "point", registry.Requested)
 		if err != nil {

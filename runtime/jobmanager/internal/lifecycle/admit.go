@@ -12,6 +12,7 @@ const (
 	OpRestart                      // start a new attempt
 	OpDelete                       // delete the job
 	OpSavepoint                    // copy a checkpoint
+	OpBackup                       // capture a checkpoint for a backup
 	OpEdit                         // rewrite the checkpoint: erase, import or restore keys
 	OpRetireState                  // migrate or drop a state
 	OpKeepPoint                    // create a restore point on request
@@ -29,16 +30,17 @@ const (
 	Run  Answer = "run"
 	Wait Answer = "wait" // ask again after a later turn
 
-	JobGone      Answer = "gone"
-	JobStopped   Answer = "stopped"
-	JobRunning   Answer = "running"
-	JobChanging  Answer = "changing"
-	JobDeploying Answer = "deploying"
-	JobStopping  Answer = "stopping"
-	JobCanceling Answer = "canceling"
-	JobSaving    Answer = "saving"
-	JobRestoring Answer = "restoring"
-	JobReplaying Answer = "replaying"
+	JobGone        Answer = "gone"
+	JobStopped     Answer = "stopped"
+	JobRunning     Answer = "running"
+	JobChanging    Answer = "changing"
+	JobDeploying   Answer = "deploying"
+	JobStopping    Answer = "stopping"
+	JobCanceling   Answer = "canceling"
+	JobSaving      Answer = "saving"
+	JobRestoring   Answer = "restoring"
+	JobReplaying   Answer = "replaying"
+	JobUnconfirmed Answer = "unconfirmed"
 )
 
 // Admit is the only place that decides which operations may overlap. The master asks it before an
@@ -53,14 +55,15 @@ func (m *Machine) Admit(op Operation, f Facts) Answer {
 		applies bool
 		answer  Answer
 	}{
-		OpDeploy:     {{f.Deployment, JobDeploying}, {canceling, JobCanceling}},
+		OpDeploy:     {{f.Unconfirmed, JobUnconfirmed}, {f.Deployment, JobDeploying}, {canceling, JobCanceling}},
 		OpMove:       {{!steady || f.Deployment || f.Warming, Wait}},
 		OpStop:       {}, // it ends a deployment, and is the way out of every other state
 		OpStopToSave: {{m.done, JobGone}, {f.Saving, JobSaving}, {f.Restoring, JobRestoring}, {f.Replaying, JobReplaying}},
-		OpResume:     {{attempt, JobRunning}},
-		OpRestart:    {{idle, Run}, {canceling, JobCanceling}, {stopping, JobStopping}},
+		OpResume:     {{f.Unconfirmed, JobUnconfirmed}, {attempt, JobRunning}},
+		OpRestart:    {{f.Unconfirmed, JobUnconfirmed}, {idle, Run}, {canceling, JobCanceling}, {stopping, JobStopping}},
 		OpDelete:     {{attempt || m.state == Running || m.state == Sleeping, JobRunning}, {f.Saving, JobSaving}},
 		OpSavepoint:  {{m.done, JobGone}, {f.Saving, JobSaving}, {!idle && (!steady || stopping || f.Deployment), JobChanging}, {f.Replaying, JobReplaying}},
+		OpBackup:     {{m.done, JobGone}, {f.Takeover || f.Deployment || !f.LogKnown && attempt, Wait}, {f.Restoring, JobRestoring}, {f.Replaying, JobReplaying}},
 		// An edit ends the attempt, which would fail a savepoint that has no checkpoint yet.
 		OpEdit:        {{f.Takeover || m.done, Wait}, {!attempt, Run}, {f.Deployment || f.SavepointDue || stopping || !steady && !stuck, Wait}},
 		OpRetireState: {{Stopped(m.state), JobStopped}, {f.Deployment || !f.LogKnown || f.OtherVersion, JobDeploying}},

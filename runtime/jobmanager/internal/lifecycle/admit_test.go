@@ -10,7 +10,7 @@ import (
 
 var operationNames = [operations]string{
 	OpDeploy: "deploy", OpMove: "move", OpStop: "stop", OpStopToSave: "stop-to-save", OpResume: "resume", OpRestart: "restart",
-	OpDelete: "delete", OpSavepoint: "savepoint", OpEdit: "edit", OpRetireState: "retire-state", OpKeepPoint: "keep-point",
+	OpDelete: "delete", OpSavepoint: "savepoint", OpBackup: "backup", OpEdit: "edit", OpRetireState: "retire-state", OpKeepPoint: "keep-point",
 	OpDeletePoint: "delete-point", OpUpkeep: "upkeep", OpSleep: "sleep", OpYield: "yield",
 }
 

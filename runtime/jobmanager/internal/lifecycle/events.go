@@ -15,6 +15,7 @@ type Facts struct {
 	Unpublished  bool // it lists outboxes
 	OtherVersion bool // its version is not the record's current one
 	HasRun       bool // tasks of the job have used its checkpoint
+	Unconfirmed  bool // the job was restored from a backup, and its original may be running
 	Replaying    bool // a restore has kept input left to replay
 
 	Asleep       bool // the job has scaled to zero, and nothing has woken it

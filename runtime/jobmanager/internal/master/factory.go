@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/reaper"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -56,6 +57,7 @@ type Factory struct {
 	Reconcile     time.Duration
 	Warnings      []func(*functions.Job) []functions.Warning
 	Reserver      router.Reserver
+	Modules       savepoints.Modules
 	AwaitInput    func(context.Context, *functions.Job, *functions.Ingress, []router.Position) error
 }
 
@@ -108,7 +110,7 @@ func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 		RecordChanged: func() { h.master.publishRecord() },
 	}, r)
 	c := &core{env: env, handle: h, store: store, life: lifecycle.New(inherited), alarm: newAlarm(), pinned: pins{}}
-	j := &master{core: c, name: h.Name, log: h.log, inbox: h.inbox, loadError: loadError, outages: outages{}}
+	j := &master{core: c, name: h.Name, log: h.log, inbox: h.inbox, loadError: loadError, outages: outages{}, captures: captures{}}
 	j.tasks = &taskSet{core: c, everUsed: map[string]bool{}}
 	j.events = &recorder{core: c, tasks: j.tasks, deleted: map[string]uint64{}}
 	j.epochs = &checkpointer{core: c, tasks: j.tasks}

@@ -39,7 +39,7 @@ func (j *master) facts() lifecycle.Facts {
 		Desired: r.Desired, Discard: r.Discard, Refused: r.Refused != nil, RecordInDoubt: j.store.RecordInDoubt(),
 		Publishing: j.epochs.coordinator != nil && j.epochs.coordinator.Publishing(),
 		Unresolved: !j.epochs.starts.open(), Takeover: j.takeover != nil, Deployment: c != nil,
-		Asleep: j.sleeper.asleep(), Blocked: needsRegroup(j.store) || j.upstream.blocked(),
+		Asleep: j.sleeper.asleep(), Blocked: needsRegroup(j.store) || j.upstream.blocked() || r.Unconfirmed != nil, Unconfirmed: r.Unconfirmed != nil,
 		Restoring: c != nil && c.restore != nil || r.Restoring != nil && (m == nil || r.AwaitsRestore(m)),
 		Warming:   j.rollout.warming != nil, Stalled: j.events.waitingFor != "", Saving: s != nil, SavepointDue: s != nil && s.manifest == nil,
 	}

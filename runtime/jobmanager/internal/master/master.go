@@ -70,6 +70,7 @@ type master struct {
 	paused   *pausedRuns
 	rollout  *rollout
 	saver    *saver
+	captures captures
 	outages  outages
 	status   *jobStatus
 	sleeper  *sleeper

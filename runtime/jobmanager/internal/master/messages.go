@@ -173,6 +173,9 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	stayAwakeForTimers(e, eventTime, j.store.Manifest().EventTime)
 	j.sleeper.committed(e)
 	j.epochs.unquiesced = !e.Request.Quiesce
+	if e.Request.Quiesce {
+		j.captures.quiesced(j)
+	}
 	if e.Request.Savepoint {
 		j.saver.useLatest()
 	}

@@ -66,7 +66,9 @@ func (r *recorder) attemptRecorded(previous *checkpoint.Manifest) {
 // created records the first event of a new job.
 func (r *recorder) created() {
 	detail := fmt.Sprintf("version %d", r.store.Record().Current)
-	if from := r.store.Record().From; from != nil {
+	if from := r.store.Record().Unconfirmed; from != nil {
+		detail += ", from backup " + from.Backup
+	} else if from := r.store.Record().From; from != nil {
 		detail += ", from savepoint " + from.Savepoint
 	}
 	r.note(eventlog.Deployed, detail)

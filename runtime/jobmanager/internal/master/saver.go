@@ -7,14 +7,12 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/weir-run/weir/internal/base/failpoint"
-	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -62,12 +60,7 @@ func (v *saver) checkStopped(ctx context.Context) error {
 // begin reserves the name in the storage, and reports whether a checkpoint must now be triggered.
 // answer is called exactly once.
 func (v *saver) begin(ctx context.Context, name string, live bool, answer func(savingDone)) bool {
-	r := v.store.Record()
-	savepoint := &checkpoint.Savepoint{
-		Name: name, Namespaced: true, Job: r.Name, UID: r.UID, Version: r.Current, Time: time.Now(), Versions: r.Lineage(), Dictionary: *r.Dictionary(),
-		Periods: append(r.Inherited(), checkpoint.Period{From: r.CreatedAt, To: time.Now()}),
-		Offsets: r.Version(r.Current).Offsets.ForSavepoint(),
-	}
+	savepoint := v.store.Record().Savepoint(name)
 	err := savepoint.Begin(ctx, v.env.Storage)
 	if errors.Is(err, checkpoint.ErrExists) {
 		answer(savingDone{err: status.Error(status.Conflict, "savepoint-exists", "the savepoint already exists",
@@ -118,13 +111,10 @@ func (v *saver) advance(ctx context.Context) {
 
 // write copies the files and completes the savepoint. It runs in the background.
 func (v *saver) write(ctx context.Context, s *saving) error {
-	// Include unacknowledged at-least-once output. A job that starts from the savepoint sends it.
-	unsent := func(section *checkpoint.Section) bool {
-		return !s.manifest.Sent && strings.HasPrefix(section.Name, wire.SendSection)
+	if err := savepoints.Write(ctx, v.env.Storage, s.savepoint, s.manifest); err != nil {
+		return err
 	}
-	m := *s.manifest
-	facts.Savepoint(&m)
-	if err := s.savepoint.Write(ctx, v.env.Storage, &m, unsent); err != nil {
+	if err := savepoints.AddModules(ctx, v.env.Storage, v.env.Modules, s.savepoint, s.manifest); err != nil {
 		return err
 	}
 	failpoint.Hit("savepoint-written")

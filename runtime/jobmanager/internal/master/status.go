@@ -67,6 +67,9 @@ func (s *jobStatus) summary() api.JobView {
 	if s.store.Record().From != nil {
 		view.From = s.store.Record().From.Savepoint
 	}
+	if from := s.store.Record().Unconfirmed; from != nil {
+		view.UnconfirmedBackup = from.Backup
+	}
 	if s.life.State() == lifecycle.Running {
 		view.Error = ""
 	}
@@ -208,6 +211,9 @@ func (s *jobStatus) stoppedProblem() *router.Problem {
 		p.Detail = fmt.Sprintf("job %s is %s: weir restart %s runs it again", s.handle.Name, s.life.State(), s.handle.Name)
 	default:
 		return nil
+	}
+	if from := s.store.Record().Unconfirmed; from != nil {
+		p.Detail = fmt.Sprintf("job %s was restored from backup %s, and is paused: weir resume %[1]s --original-gone", s.handle.Name, from.Backup)
 	}
 	return p
 }

@@ -85,6 +85,9 @@ func deployment(r *registry.Record, next *registry.Version) (kind, detail string
 
 // resume starts a stopped or failed job.
 func (j *master) resume(ctx context.Context) error {
+	if j.store.Record().Unconfirmed != nil { // a redrive reopens a finished job too
+		return j.gate.refusal(lifecycle.OpResume)
+	}
 	release, err := j.env.Quotas.Reserve(j.name, quotas.UsageOf(&j.store.Version().Job, true))
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,6 +23,8 @@ type Reaper struct {
 	Log        *slog.Logger
 	Registry   *registry.Registry
 	Background *errgroup.Group
+
+	sweeping sync.Mutex // held during a sweep
 
 	mu        sync.Mutex
 	removed   []removal
@@ -43,17 +46,16 @@ func (p *Reaper) add(r removal) {
 
 // Sweep makes one pass over the deleted jobs, in the background.
 func (p *Reaper) Sweep(ctx context.Context) {
-	p.mu.Lock()
-	removed := p.removed
-	p.removed = nil
-	p.mu.Unlock()
-	if len(removed) == 0 {
-		return
-	}
 	p.Background.Go(func() error {
+		p.sweeping.Lock()
+		defer p.sweeping.Unlock()
+		p.mu.Lock()
+		removed := p.removed
+		p.removed = nil
+		p.mu.Unlock()
 		for _, r := range removed {
 			var errState, errFiles error
-			if !r.state && p.Forget != nil {
+			if !r.state && p.Forget != nil && !r.record.Unconfirmed {
 				errState = p.Forget(ctx, r.record.UID)
 			}
 			r.state = errState == nil
@@ -71,6 +73,15 @@ func (p *Reaper) Sweep(ctx context.Context) {
 		}
 		return nil
 	})
+}
+
+// Spare ends the cleanup of a deleted job that a backup brings back with the same UID.
+func (p *Reaper) Spare(uid string) {
+	p.sweeping.Lock()
+	defer p.sweeping.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.removed = slices.DeleteFunc(p.removed, func(r removal) bool { return r.record.UID == uid })
 }
 
 // keepsTombstone reports whether a tombstone has expired, but still lists unreleased reservations.

@@ -36,7 +36,7 @@ func TestTheGoldenRecordOfFormat2IsRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r, err := decodeRecord(golden); err != nil || !reflect.DeepEqual(r, recordedV2()) {
+	if r, err := Decode(golden); err != nil || !reflect.DeepEqual(r, recordedV2()) {
 		t.Errorf("the golden file is %+v, error %v", r, err)
 	}
 }
@@ -49,15 +49,15 @@ func TestFormat3NamesTheFeaturesThatAReaderNeeds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r, err := decodeRecord(golden); err != nil || !reflect.DeepEqual(r, want) || r.Format != 3 {
+	if r, err := Decode(golden); err != nil || !reflect.DeepEqual(r, want) || r.Format != 3 {
 		t.Errorf("the golden file is %+v, error %v", r, err)
 	}
 	want.Features = append(want.Features, "of-a-later-release")
-	later, err := want.encode()
+	later, err := want.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := decodeRecord(later); !errors.Is(err, checkpoint.ErrNewer) {
+	if _, err := Decode(later); !errors.Is(err, checkpoint.ErrNewer) {
 		t.Errorf("an unknown feature: error %v", err)
 	}
 }
@@ -66,7 +66,7 @@ func TestAnOlderReleaseRefusesOnlyRecordsWithNewFeatures(t *testing.T) {
 	deleted, reverted := recordedV2(), recordedV2()
 	deleted.Deleted, reverted.Versions[0].TakenBack = true, true
 	for r, want := range map[*Record]error{recorded(): nil, recordedV2(): checkpoint.ErrNewer, deleted: nil, reverted: nil} {
-		b, err := r.encode()
+		b, err := r.Encode()
 		if err == nil {
 			_, _, err = checkpoint.OpenText(recordWord, 1, b)
 		}

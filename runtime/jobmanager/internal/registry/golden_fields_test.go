@@ -11,11 +11,11 @@ func TestARestoringRecordKeepsItsFields(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := decodeRecord(want)
+	v, err := Decode(want)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := v.encode(); err != nil || !bytes.Equal(got, want) {
+	if got, err := v.Encode(); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("got %s, %v; want %s", got, err, want)
 	}
 }

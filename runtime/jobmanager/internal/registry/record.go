@@ -55,6 +55,8 @@ type Record struct {
 
 	Receipts []Receipt `json:"receipts,omitempty"` // oldest first
 
+	Unconfirmed *Unconfirmed `json:"unconfirmed,omitempty"`
+
 	// Writer is random for each Registry, so that two leaders never write identical files.
 	Writer string `json:"writer,omitempty"`
 
@@ -128,6 +130,9 @@ func (r *Record) format() (format int, features []string) {
 	if r.Restoring != nil && !r.Deleted {
 		features = append(features, wire.FeatureRestore)
 	}
+	if r.Unconfirmed != nil { // also in a tombstone
+		features = append(features, wire.FeatureBackups)
+	}
 	if len(features) > 0 {
 		format = 3
 	}
@@ -135,8 +140,8 @@ func (r *Record) format() (format int, features []string) {
 	return format, slices.Compact(features)
 }
 
-// encode returns one line of JSON and a trailer with the format, length and CRC32C.
-func (r *Record) encode() ([]byte, error) {
+// Encode returns one line of JSON and a trailer with the format, length and CRC32C.
+func (r *Record) Encode() ([]byte, error) {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return nil, fmt.Errorf("encode record of job %s: %w", r.Name, err)
@@ -145,9 +150,9 @@ func (r *Record) encode() ([]byte, error) {
 	return checkpoint.SealText(recordWord, format, append(text, '\n')), nil
 }
 
-// decodeRecord reverses encode. It returns checkpoint.ErrNewer for a later format, and
+// Decode reverses Encode. It returns checkpoint.ErrNewer for a later format, and
 // checkpoint.ErrDamaged for other invalid input.
-func decodeRecord(b []byte) (*Record, error) {
+func Decode(b []byte) (*Record, error) {
 	text, _, err := checkpoint.OpenText(recordWord, recordFormat, b)
 	if err != nil {
 		return nil, err

@@ -24,41 +24,41 @@ func recorded() *Record {
 }
 
 func TestEveryFlippedBitOfAJobRecordIsDetected(t *testing.T) {
-	whole, err := recorded().encode()
+	whole, err := recorded().Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r, err := decodeRecord(whole); err != nil || !reflect.DeepEqual(r, recorded()) {
+	if r, err := Decode(whole); err != nil || !reflect.DeepEqual(r, recorded()) {
 		t.Fatalf("%+v, error %v", r, err)
 	}
 	for bit := range 8 * len(whole) {
 		b := append([]byte(nil), whole...)
 		b[bit/8] ^= 1 << (bit % 8)
-		if _, err := decodeRecord(b); !errors.Is(err, checkpoint.ErrDamaged) {
+		if _, err := Decode(b); !errors.Is(err, checkpoint.ErrDamaged) {
 			t.Fatalf("bit %d flipped: error %v", bit, err)
 		}
 	}
 	newer := checkpoint.SealText(recordWord, recordFormat+1, []byte("{}\n"))
-	if _, err := decodeRecord(newer); !errors.Is(err, checkpoint.ErrNewer) {
+	if _, err := Decode(newer); !errors.Is(err, checkpoint.ErrNewer) {
 		t.Errorf("a later format: error %v", err)
 	}
 	golden, err := os.ReadFile("testdata/record-v1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r, err := decodeRecord(golden); err != nil || !reflect.DeepEqual(r, recorded()) {
+	if r, err := Decode(golden); err != nil || !reflect.DeepEqual(r, recorded()) {
 		t.Errorf("the golden file is %+v, error %v", r, err)
 	}
 }
 
 func FuzzRecord(f *testing.F) {
-	b, err := recorded().encode()
+	b, err := recorded().Encode()
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, err := decodeRecord(b); err != nil && !errors.Is(err, checkpoint.ErrDamaged) && !errors.Is(err, checkpoint.ErrNewer) {
+		if _, err := Decode(b); err != nil && !errors.Is(err, checkpoint.ErrDamaged) && !errors.Is(err, checkpoint.ErrNewer) {
 			t.Fatal(err)
 		}
 	})

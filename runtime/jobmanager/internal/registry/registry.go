@@ -68,7 +68,7 @@ func (g *Registry) Save(ctx context.Context, r *Record) error {
 	for errors.Is(err, checkpoint.ErrExists) {
 		next.Sequence++
 		var body []byte
-		if body, err = next.encode(); err != nil {
+		if body, err = next.Encode(); err != nil {
 			return err
 		}
 		if len(body) > maxRecordBytes {
@@ -182,7 +182,7 @@ func (g *Registry) own(ctx context.Context, name string) (*Record, error) {
 	if !mine {
 		return nil, nil
 	}
-	return decodeRecord(body)
+	return Decode(body)
 }
 
 // Vacate prepares a name for a new job. It finishes removing a deleted job, and returns the
@@ -268,7 +268,7 @@ func (g *Registry) read(ctx context.Context, name string) (*Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := decodeRecord(body)
+	r, err := Decode(body)
 	if err != nil {
 		return nil, fmt.Errorf("job record %s: %w: restore it, or move it away to use the previous record (docs/reference/diagnostics.md#corrupt-checkpoint)", name, err)
 	}
@@ -280,12 +280,13 @@ func (g *Registry) read(ctx context.Context, name string) (*Record, error) {
 type Tombstone struct {
 	Name, UID        string
 	DeletedAt        time.Time
+	Unconfirmed      bool // the state in external backends is not this job's
 	file, kafkaOwner string
 }
 
 // Tombstone summarizes the record of a deleted job.
 func (r *Record) Tombstone() Tombstone {
-	return Tombstone{r.Name, r.UID, r.DeletedAt, recordName(r.Name, r.Sequence), r.kafkaOwner()}
+	return Tombstone{r.Name, r.UID, r.DeletedAt, r.Unconfirmed != nil, recordName(r.Name, r.Sequence), r.kafkaOwner()}
 }
 
 // Remove deletes the files of the job with tombstone r, and the tombstone once it has expired.

@@ -22,7 +22,7 @@ type Release struct {
 // Reservations returns those of the current version. reserver may be nil.
 func (r *Record) Reservations(reserver router.Reserver) (all []router.Reservation) {
 	v := r.Version(r.Current)
-	if reserver == nil || v == nil || v.Shadow != nil {
+	if reserver == nil || v == nil || v.Shadow != nil || r.Unconfirmed != nil {
 		return nil
 	}
 	for i := range v.Job.Ingresses {

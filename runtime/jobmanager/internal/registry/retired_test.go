@@ -44,7 +44,7 @@ func TestAQualifiedRecordNeedsItsFeature(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := decodeRecord(golden)
+	r, err := Decode(golden)
 	if err != nil {
 		t.Fatal(err)
 	}

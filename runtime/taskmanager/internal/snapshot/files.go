@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -102,7 +103,7 @@ type Positions struct {
 // Started reports whether all start offsets of an ingress were resolved, given its restored
 // positions.
 func (p *Positions) Started(ingress string, restored []router.Position) bool {
-	return (len(restored) > 0 || p.marks[settledSection+ingress]) && !p.marks[unsettledSection+ingress]
+	return (len(restored) > 0 || p.marks[settledSection+ingress]) && !p.marks[offsets.UnsettledSection+ingress]
 }
 
 // Positions reads the positions of all tasks.

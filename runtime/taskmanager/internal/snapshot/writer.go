@@ -25,9 +25,6 @@ import (
 )
 
 const (
-	// unsettledSection marks an ingress with an unresolved start offset. After a recovery, its
-	// partitions without a position use the job's start setting instead of offset 0.
-	unsettledSection = "unsettled/"
 	// settledSection marks a resolved ingress that has no position to show it.
 	settledSection = "settled/"
 	// retiredSection holds, for task 0, the positions of topics that only earlier versions read.
@@ -238,7 +235,7 @@ func (w *Writer) writeTask(file *checkpoint.Writer, s *Snapshot) error {
 		}
 	}
 	for _, ingress := range s.Unsettled {
-		if err := file.Section(checkpoint.KindMeta, s.Task, 0, unsettledSection+ingress, nil); err != nil {
+		if err := file.Section(checkpoint.KindMeta, s.Task, 0, offsets.UnsettledSection+ingress, nil); err != nil {
 			return err
 		}
 	}

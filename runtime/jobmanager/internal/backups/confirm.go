@@ -1,0 +1,195 @@
+package backups
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/access"
+	"github.com/weir-run/weir/internal/shared/backup"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// jobPlan is what a restored job needs before it runs.
+type jobPlan struct {
+	backup.JobPlan
+	job  functions.Job     // the current version, with the ingresses that need a new snapshot replaced
+	lost []router.Position // that the sources no longer have
+}
+
+// sources asks the sources of restored jobs for their positions. It only reads.
+type sources struct {
+	*Service
+	failed []string // addresses of brokers that are not asked again, because each try may time out
+}
+
+func (s *sources) plan(ctx context.Context, storage checkpoint.Storage, r *registry.Record, m *checkpoint.Manifest) (*jobPlan, error) {
+	v := r.Version(r.Current)
+	p := &jobPlan{job: v.Job, JobPlan: backup.JobPlan{
+		Name: r.Name, Namespace: v.Job.Namespace, Time: r.Unconfirmed.Time, Runs: r.Unconfirmed.Desired == lifecycle.WantRunning,
+		Needs: access.Needs(&v.Job), DerivesKeys: m.Secret != nil,
+	}}
+	for i := range v.Job.Egresses {
+		p.Egresses = append(p.Egresses, v.Job.Egresses[i].ID)
+	}
+	for i := range v.Job.Services {
+		p.Services = append(p.Services, v.Job.Services[i].ID)
+	}
+	live, err := offsets.Positions(ctx, storage, m)
+	if err != nil {
+		return nil, fmt.Errorf("job %s: %w", r.Name, err)
+	}
+	positions := v.Offsets.Restore(&v.Job, live, nil).Positions
+	p.job.Ingresses = slices.Clone(v.Job.Ingresses)
+	for i := range p.job.Ingresses {
+		s.planIngress(ctx, p, &p.job.Ingresses[i], positions[p.job.Ingresses[i].ID])
+	}
+	return p, ctx.Err()
+}
+
+func (s *sources) planIngress(ctx context.Context, p *jobPlan, in *functions.Ingress, positions []router.Position) {
+	if in.Kafka() && slices.Contains(s.failed, in.Cluster.Address) {
+		p.Unchecked = append(p.Unchecked, fmt.Sprintf("ingress %s: an earlier check of its Kafka cluster has failed", in.ID))
+		return
+	}
+	substitute, lost, err := s.Rewind.Find(ctx, in, positions)
+	switch {
+	case err != nil:
+		if in.Kafka() {
+			s.failed = append(s.failed, in.Cluster.Address)
+		}
+		p.Unchecked = append(p.Unchecked, fmt.Sprintf("ingress %s: %v", in.ID, err))
+	case substitute != nil:
+		*in, p.NewSnapshots = *substitute, append(p.NewSnapshots, in.ID)
+	case len(positions) == 0 || len(lost.Positions) < len(positions):
+		p.Rereads = append(p.Rereads, in.ID)
+	}
+	for _, reason := range lost.Reasons {
+		p.LostInput = append(p.LostInput, fmt.Sprintf("ingress %s: %s", in.ID, reason))
+	}
+	p.lost = append(p.lost, lost.Positions...)
+}
+
+// Confirm ends the isolation of a restored job, and returns it to the desired state in its backup.
+// Each step can be repeated, and the job stays isolated until the last.
+func (s *Service) Confirm(ctx context.Context, name string, c backup.Confirmation) (backup.JobPlan, error) {
+	start, err := parseStart(c.StartFrom)
+	if err != nil {
+		return backup.JobPlan{}, err
+	}
+	h, err := s.Jobs.Find(name)
+	if err != nil {
+		return backup.JobPlan{}, err
+	}
+	release, err := s.Jobs.ReserveDeployment(h.Spec())
+	if err != nil {
+		return backup.JobPlan{}, err
+	}
+	defer release()
+	p, err := s.planConfirmation(ctx, h)
+	if err != nil {
+		return backup.JobPlan{}, err
+	}
+	if err := s.admit(ctx, p, c); err != nil || c.DryRun {
+		return p.JobPlan, err
+	}
+	if err := prepare(ctx, h, p, start); err != nil {
+		return p.JobPlan, status.Partial(err, "the job is still paused, and its restore is not confirmed")
+	}
+	if err := h.ChangeRestored(ctx, (*registry.Record).Confirm); err != nil || !p.Runs {
+		return p.JobPlan, err
+	}
+	return p.JobPlan, status.Partial(h.Resume(ctx), "the restore is confirmed; if the job is not running, start it with weir resume "+name)
+}
+
+func parseStart(text string) (functions.Start, error) {
+	if text == "" || text == "earliest" || text == "latest" {
+		return functions.Start{Type: text}, nil
+	}
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		err = status.Error(status.Invalid, "restore-unconfirmed", "invalid start position",
+			fmt.Sprintf("--start-from is %q; want earliest, latest or a time such as 2027-01-03T08:00:00Z", text))
+	}
+	return functions.Start{Type: "timestamp", Time: t}, err
+}
+
+func (s *Service) planConfirmation(ctx context.Context, h *master.Handle) (*jobPlan, error) {
+	r, err := h.Record(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if r.Unconfirmed == nil {
+		return nil, master.NotRestored(h.Name)
+	}
+	if err := s.Masters.Policy.Admit(&r.Version(r.Current).Job, r); err != nil { // before anything connects
+		return nil, err
+	}
+	m, _, release, err := h.PinLatest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return (&sources{Service: s}).plan(ctx, s.Masters.Storage, r, m)
+}
+
+// admit returns an error that lists all that the confirmation lacks.
+func (s *Service) admit(ctx context.Context, p *jobPlan, c backup.Confirmation) error {
+	if c.DryRun {
+		return nil
+	}
+	var needed []string
+	if !c.OriginalGone {
+		needed = append(needed, "if the original can never run again, add --original-gone")
+	}
+	if len(p.Unchecked) > 0 {
+		needed = append(needed, strings.Join(p.Unchecked, "\n"), "try again when the source is available")
+	}
+	if len(p.lost) > 0 && c.StartFrom == "" {
+		needed = append(needed, strings.Join(p.LostInput, "\n"), "choose where to read these partitions with --start-from earliest, latest or a time")
+	}
+	if len(needed) > 0 {
+		return status.Error(status.Conflict, "restore-unconfirmed", "the restored job cannot start yet",
+			fmt.Sprintf("job %s stays paused\n%s", p.Name, strings.Join(needed, "\n")))
+	}
+	if !p.Runs {
+		return nil
+	}
+	_, err := s.Check(ctx, &p.job)
+	return err
+}
+
+// prepare stores the ingresses of the plan, and then removes the lost positions. In the other order,
+// an interruption would lose the operator's choice, and the question too.
+func prepare(ctx context.Context, h *master.Handle, p *jobPlan, start functions.Start) error {
+	for i := range p.job.Ingresses {
+		in := &p.job.Ingresses[i]
+		if slices.ContainsFunc(p.lost, func(lost router.Position) bool { return lost.Ingress == in.ID }) {
+			in.Start = start
+		}
+	}
+	if !reflect.DeepEqual(p.job.Ingresses, h.Spec().Ingresses) {
+		if err := h.ChangeRestored(ctx, func(r *registry.Record) { r.Amend(&p.job) }); err != nil {
+			return err
+		}
+	}
+	if len(p.lost) == 0 {
+		return nil
+	}
+	_, err := h.Rewrite(ctx, master.Rewrite{
+		Detail: fmt.Sprintf("%d partitions had lost their positions, and start from %s", len(p.lost), start.Type),
+		Apply:  func(ctx context.Context, e *rewrite.Edit) error { return e.DropPositions(ctx, p.lost) },
+	})
+	return err
+}
