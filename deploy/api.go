@@ -149,6 +149,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	registerWorkflows(api, extension[workflowOperator](c))
 	shadowRoutes{a, extension[shadower](c)}.register(api)
 	a.registerSavepoints(api, c)
+	backupRoutes{a, extension[backupKeeper](c)}.register(api)
 	registerCheckpoints(api, c)
 	restoreRoutes{a.cfg.Modules, extension[jobRestorer](c)}.register(api)
 	registerQuotas(api, c)

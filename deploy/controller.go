@@ -104,6 +104,7 @@ func extension[T any](c Controller) T {
 
 // The JobManager has every extension.
 var _ interface {
+	backupKeeper
 	checkedSwitcher
 	successorStopper
 	timeResolver

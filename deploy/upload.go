@@ -53,14 +53,34 @@ func (a *API) registerModules(api huma.API) {
 		Description: "Returns the functions and states of a stored module. A 404 response means that it must be uploaded.",
 		Tags:        []string{"modules"},
 		Errors:      []int{http.StatusNotFound},
-	}, func(ctx context.Context, in *struct {
-		Digest string `path:"digest" maxLength:"71" doc:"Module digest, as sha256:HEX."`
-	}) (*body[Uploaded], error) {
+	}, func(ctx context.Context, in *moduleInput) (*body[Uploaded], error) {
 		return bounded(ctx, func(ctx context.Context) (Uploaded, error) { return a.describe(ctx, in.Digest) })
+	})
+	huma.Register(api, huma.Operation{
+		OperationID: "download-module",
+		Extensions:  needs(access.Deployer, inAnyNamespace),
+		Method:      http.MethodGet,
+		Path:        "/v1/modules/{digest}/content",
+		Summary:     "Download a module",
+		Tags:        []string{"modules"},
+		Errors:      []int{http.StatusNotFound},
+	}, func(ctx context.Context, in *moduleInput) (*moduleContent, error) {
+		module, err := a.readModule(ctx, in.Digest)
+		return &moduleContent{ContentType: "application/wasm", Body: module}, answer(err)
 	})
 }
 
-func (a *API) describe(ctx context.Context, digest string) (Uploaded, error) {
+type moduleInput struct {
+	Digest string `path:"digest" maxLength:"71" doc:"Module digest, as sha256:HEX."`
+}
+
+type moduleContent struct {
+	ContentType string `header:"Content-Type"`
+	Body        []byte
+}
+
+// readModule returns a module that the caller may use.
+func (a *API) readModule(ctx context.Context, digest string) ([]byte, error) {
 	var module []byte
 	err := a.guard.checkModule(ctx, digest)
 	if err == nil {
@@ -68,12 +88,17 @@ func (a *API) describe(ctx context.Context, digest string) (Uploaded, error) {
 	}
 	switch {
 	case errors.Is(err, ErrNoModule):
-		return Uploaded{}, newProblem(http.StatusNotFound, "no-such-module", "no such module",
+		return nil, newProblem(http.StatusNotFound, "no-such-module", "no such module",
 			digest+" is not stored; upload it with POST /v1/modules")
 	case errors.Is(err, checkpoint.ErrDamaged): // 404 has clients upload it, which replaces the file
-		return Uploaded{}, newProblem(http.StatusNotFound, "no-such-module", "the stored module is corrupt",
+		return nil, newProblem(http.StatusNotFound, "no-such-module", "the stored module is corrupt",
 			digest+" is corrupt on the server's disk; upload it with POST /v1/modules")
 	}
+	return module, err
+}
+
+func (a *API) describe(ctx context.Context, digest string) (Uploaded, error) {
+	module, err := a.readModule(ctx, digest)
 	if err != nil {
 		return Uploaded{}, err
 	}

@@ -55,12 +55,6 @@ func pauseCommand(s *shell) *cobra.Command {
 		"paused")
 }
 
-func resumeCommand(s *shell) *cobra.Command {
-	return jobActionCommand(s, "resume", "Resume a paused or stopped job",
-		"",
-		"resumed")
-}
-
 func rollbackCommand(s *shell) *cobra.Command {
 	var to int
 	var allow, acceptLoss bool

@@ -26,6 +26,7 @@ import (
 	"github.com/weir-run/weir/internal/command/flagfile"
 	"github.com/weir-run/weir/internal/command/hostenv"
 	"github.com/weir-run/weir/internal/command/usererr"
+	"github.com/weir-run/weir/internal/shared/backup"
 	"github.com/weir-run/weir/internal/shared/sqlquery"
 )
 
@@ -58,6 +59,7 @@ type Config struct {
 	KafkaSecurity KafkaSecurity `koanf:"-"`
 	Checkpoints   Storage       `koanf:"-"`
 	Redis         Redis         `koanf:"-"`
+	Backups       backup.Config `koanf:"-"`
 	Member        Membership    `koanf:"-"`
 
 	HTTPTimeouts       httptime.Timeouts `koanf:"-"`
@@ -123,6 +125,7 @@ func Flags(role string) *pflag.FlagSet {
 	addSecurityFlags(flags, role)
 	if role == "" || role == RoleJobManager {
 		addSQLFlags(flags)
+		addBackupFlags(flags)
 	}
 	if role != "" {
 		flags.AddFlagSet(memberFlags(role))
@@ -189,7 +192,16 @@ func Load(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, er
 		reason := strings.Join(strings.Fields(err.Error()), " ")
 		return nil, usererr.New("configuration: "+reason, "see weir server --help for keys and their types")
 	}
-	var err error
+	return c.read(merged, role, known)
+}
+
+// read parses and checks the settings that have no field of their own.
+func (c *Config) read(merged *koanf.Koanf, role string, known func(key string) bool) (_ *Config, err error) {
+	if known(keyBackupStorage) {
+		if c.Backups, err = backupsOf(c.env, merged.String, merged.Int(keyBackupKeep)); err != nil {
+			return nil, err
+		}
+	}
 	if c.KafkaSecurity, err = accessOf(merged.String); err != nil {
 		return nil, err
 	}
@@ -216,7 +228,7 @@ func resolveEarly(env hostenv.Env, merged *koanf.Koanf) error {
 		"log-level", "log-format", "kafka-records", "kafka-prefix", "checkpoint-topic-allow", keyProtocol, keyMechanism,
 		keyStateMemory, keyMemoryLimit, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
 		keySQLTimeout, keySQLMemory, keySQLDisk, keyRequestHold, keyReadTimeout, keyIdleTimeout,
-		keyDriver, keyTaskManagers, keyIdle, keyPodTemplate, keyServiceAccount, "allowed-hosts", "audit-retention",
+		keyDriver, keyTaskManagers, keyIdle, keyPodTemplate, keyServiceAccount, "allowed-hosts", "audit-retention", keyBackupStorage, keyBackupInterval,
 	} {
 		if text := merged.String(key); strings.Contains(text, "${") {
 			value, err := env.Expand(text)
@@ -306,7 +318,7 @@ func (c *Config) check() error {
 	if c.LogFormat != "text" && c.LogFormat != "json" {
 		return usererr.New(fmt.Sprintf("configuration: log-format is %q; want text or json", c.LogFormat))
 	}
-	if err := c.Checkpoints.check(c.Kafka); err != nil {
+	if err := c.Checkpoints.check(c.Kafka, c.Backups.Storage); err != nil {
 		return err
 	}
 	if err := c.Redis.Check(); err != nil {
@@ -356,6 +368,7 @@ func (c *Config) Values() map[string]any {
 	c.Redis.addTo(values)
 	c.addTimeouts(values)
 	addSQLSettings(values, c.sql)
+	addBackupSettings(values, c.Backups)
 	return values
 }
 

@@ -166,7 +166,7 @@ func (f *Fleet) Environ() []string {
 
 // jobManagerOnlyKeys are the settings that a TaskManager does not have, or in another meaning.
 func jobManagerOnlyKeys() []string {
-	keys, known := []string{keyJobManager, keySQLTimeout, keySQLMemory, keySQLDisk, keySQLConcurrency}, memberFlags(RoleTaskManager)
+	keys, known := []string{keyJobManager, keySQLTimeout, keySQLMemory, keySQLDisk, keySQLConcurrency, keyBackupStorage, keyBackupInterval, keyBackupKeep}, memberFlags(RoleTaskManager)
 	memberFlags(RoleJobManager).VisitAll(func(flag *pflag.Flag) {
 		if known.Lookup(flag.Name) == nil {
 			keys = append(keys, flag.Name)

@@ -78,7 +78,7 @@ func (c *Storage) IsDirectory() bool {
 }
 
 // check finds what is wrong with settings before anything runs.
-func (c *Storage) check(broker string) error {
+func (c *Storage) check(broker, backups string) error {
 	if err := c.parseBudget(); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (c *Storage) check(broker string) error {
 		return usererr.New("configuration: "+KeyTopicAllow+" is set, but "+KeyCheckpoints+" is not a topic", "set "+KeyCheckpoints+" to kafka://topic, or remove it")
 	}
 	if c.Address == "" {
-		if c.Region+c.Endpoint != "" || c.PathStyle {
+		if (c.Region+c.Endpoint != "" || c.PathStyle) && backups == "" {
 			return usererr.New("configuration: s3-* is set, but "+KeyCheckpoints+" is not an S3 bucket", "set "+KeyCheckpoints+" to s3://bucket/prefix, or remove the s3-* settings")
 		}
 		return nil
@@ -161,5 +161,5 @@ func ForStorage(env hostenv.Env, flags *pflag.FlagSet, address string) (c *Confi
 	} else {
 		c.Checkpoints.weak = "" // the flag is meant for the other storage of a copy
 	}
-	return c, cmp.Or(c.Checkpoints.check(c.Kafka), err)
+	return c, cmp.Or(c.Checkpoints.check(c.Kafka, ""), err)
 }

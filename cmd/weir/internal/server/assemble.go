@@ -70,6 +70,8 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 		Appends:     a.Appends,
 		SQL:         w.Config.SQLLimits(),
 		Sandbox:     cache.Instance,
+		Modules:     moduleStore{cache.Store()},
+		Backups:     w.backups(),
 		Sample:      true,
 		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})

@@ -172,6 +172,8 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}, replaces uint6
 		Appends:     a.Appends,
 		SQL:         l.Config.SQLLimits(),
 		Sandbox:     l.member.cache.Instance,
+		Modules:     moduleStore{l.member.cache.Store()},
+		Backups:     l.backups(),
 		Sample:      true,
 		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
 		Replaced: func() { reign.end(errReplaced) },

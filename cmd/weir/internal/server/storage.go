@@ -36,18 +36,7 @@ func openStorage(ctx context.Context, w *Resources) (storage checkpoint.Storage,
 		return openTopic(ctx, w, topic)
 	}
 	if c.Checkpoints.Address != "" {
-		bucket, prefix, err := s3.Parse(c.Checkpoints.Address)
-		if err != nil {
-			return nil, nil, usererr.New(fmt.Sprintf("configuration: %s: %v", config.KeyCheckpoints, err))
-		}
-		objects, err := s3.Open(ctx, s3.Config{
-			Bucket: bucket, Prefix: prefix, Region: c.Checkpoints.Region, Endpoint: c.Checkpoints.Endpoint, PathStyle: c.Checkpoints.PathStyle,
-			ReadOnly: c.Checkpoints.ReadOnly,
-		})
-		if err != nil {
-			return nil, nil, err
-		}
-		return objects, objects.Close, nil
+		return openBucket(ctx, &c.Checkpoints)
 	}
 	directory, err := checkpoint.Directory(filepath.Join(c.Data, datadir.Checkpoints))
 	if err == nil {
@@ -57,6 +46,21 @@ func openStorage(ctx context.Context, w *Resources) (storage checkpoint.Storage,
 		return nil, nil, err
 	}
 	return directory, directory.Close, nil
+}
+
+func openBucket(ctx context.Context, c *config.Storage) (checkpoint.Storage, func() error, error) {
+	bucket, prefix, err := s3.Parse(c.Address)
+	if err != nil {
+		return nil, nil, usererr.New(fmt.Sprintf("configuration: %s: %v", config.KeyCheckpoints, err))
+	}
+	objects, err := s3.Open(ctx, s3.Config{
+		Bucket: bucket, Prefix: prefix, Region: c.Region, Endpoint: c.Endpoint, PathStyle: c.PathStyle,
+		ReadOnly: c.ReadOnly,
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return objects, objects.Close, nil
 }
 
 // openTopic opens a storage in a topic of the server's own broker.

@@ -18,7 +18,7 @@ import (
 	"github.com/weir-run/weir/internal/testenv/redisserver"
 )
 
-// The steps are those of docs/backup.md and docs/reference/restore.md.
+// The steps are those of docs/reference/backups.md, for a stopped cluster.
 func TestClusterIsRestoredFromBackup(t *testing.T) {
 	service := httptest.NewServer(http.HandlerFunc(bank))
 	t.Cleanup(service.Close)

@@ -1,0 +1,217 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weir-run/weir/internal/base/qualified"
+	"github.com/weir-run/weir/internal/command/apiclient"
+	"github.com/weir-run/weir/internal/command/usererr"
+	"github.com/weir-run/weir/internal/shared/backup"
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+func (b *backupCommands) restore() *cobra.Command {
+	var selection backup.Selection
+	cmd := &cobra.Command{
+		Use: "restore NAME", Short: "Restore a backup, with its jobs paused",
+		Long: `Adds the jobs, tokens, policies, quotas and audit entries that this installation lacks, and changes
+nothing that it has. With --namespace, it restores only that namespace.
+
+Restored jobs touch nothing outside Weir, so you can read their state and delete them while the
+original runs. weir backups resume starts them.`,
+		Example: "  weir backups restore 20270103T020000Z --storage s3://acme-backups/weir --dry-run",
+		Args:    arguments(1, 1),
+		RunE: b.run(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			var plan backup.RestorePlan
+			selection.Namespace = api.Namespace
+			if err := b.withProgress("restoring "+args[0], func() error { return api.Post(ctx, b.path(args[0], ":restore"), selection, &plan) }); err != nil {
+				return err
+			}
+			b.warn(plan.Warnings...)
+			for _, line := range unsavedJobs(plan.Failed) {
+				b.warn("the backup lacks job " + line + "; restore it from an earlier backup with --job")
+			}
+			return b.show(plan, func(t *table) { restorePlanRows(t, &plan) })
+		}),
+	}
+	cmd.Flags().StringVar(&selection.Job, "job", "", "restore only this job, with the policy and quota of its namespace")
+	cmd.Flags().BoolVar(&selection.DryRun, "dry-run", false, "print the plan, and change nothing")
+	return cmd
+}
+
+func restorePlanRows(t *table, p *backup.RestorePlan) {
+	for i := range p.Jobs {
+		restoredJobRows(t, &p.Jobs[i])
+	}
+	for _, name := range p.Exist {
+		t.row("exists", name+" is not changed; to replace it, stop and delete it first")
+	}
+	done := "restored"
+	if p.DryRun {
+		done = "would restore"
+	}
+	t.row(done, fmt.Sprintf("jobs: %d, tokens: %d, policies: %d, quotas: %d, audit entries: %d", len(p.Jobs), p.Tokens, p.Policies, p.Quotas, p.AuditEntries))
+	if p.Tokens > 0 {
+		t.row("check", "tokens that the original revoked after the backup are valid again: weir token list")
+	}
+	if len(p.Jobs) > 0 && !p.DryRun {
+		t.row("next", "the jobs are paused; if the original is gone, run weir backups resume --original-gone")
+	}
+}
+
+func restoredJobRows(t *table, p *backup.JobPlan) {
+	state := "running"
+	if !p.Runs {
+		state = "not running"
+	}
+	t.row("job", fmt.Sprintf("%s in namespace %s, %s at %s; requests that it answered later are lost", qualified.Name(p.Name), p.Namespace, state, backupTime(p.Time)))
+	list := func(label string, items []string, consequence string) {
+		if len(items) > 0 {
+			t.row("  "+label, strings.Join(items, ", ")+consequence)
+		}
+	}
+	list("needs", p.Needs, "")
+	list("reads again", p.Rereads, ": the records since then")
+	list("new snapshot", p.NewSnapshots, ": all of the source is read again")
+	for _, line := range p.LostInput {
+		t.row("  lost input", line+"; choose a start with --start-from")
+	}
+	for _, line := range p.Unchecked {
+		t.row("  not checked", line)
+	}
+	list("repeats output", p.Egresses, ": the output of records and timers since then is written again")
+	keys := ": calls that records and timers have caused since then get new idempotency keys, and can pay twice; only pending calls and saved workflow runs keep theirs"
+	if p.DerivesKeys {
+		keys = ": an identical call has its earlier idempotency key; any other, such as one with a timestamp, can pay twice"
+	}
+	list("repeats calls", p.Services, keys)
+}
+
+func confirmationFlags(cmd *cobra.Command, c *backup.Confirmation) {
+	cmd.Flags().BoolVar(&c.OriginalGone, "original-gone", false, "confirm that the job from which the backup was taken can never run again")
+	cmd.Flags().StringVar(&c.StartFrom, "start-from", "", "where a restored job reads the partitions that Kafka has lost: earliest, latest or a time in RFC 3339")
+}
+
+func (b *backupCommands) resume() *cobra.Command {
+	var confirmation backup.Confirmation
+	cmd := &cobra.Command{
+		Use: "resume [JOB...] --original-gone", Short: "Start the restored jobs",
+		Long: `Returns each restored job, or the named ones, to its desired state in the backup. A job that was paused
+or stopped then stays so, and can be resumed as usual. Without --original-gone, it prints the plan.
+
+Two copies of a job interrupt each other, and both call its services. Stop the original first.`,
+		Example: "  weir backups resume --original-gone\n  weir backups resume orders --original-gone --start-from earliest",
+		RunE: b.run(func(ctx context.Context, api *apiclient.Client, names []string) (err error) {
+			if len(names) == 0 {
+				if names, err = unconfirmedJobs(ctx, api); err != nil {
+					return err
+				}
+			}
+			confirmation.DryRun = !confirmation.OriginalGone
+			plans, errs := []backup.JobPlan{}, []error{}
+			for _, name := range names {
+				var plan backup.JobPlan
+				if err := api.Post(ctx, apiclient.JobAction(name, "confirm-restore"), confirmation, &plan); err != nil {
+					errs = append(errs, fmt.Errorf("%s: %w", name, err))
+					continue
+				}
+				plans = append(plans, plan)
+			}
+			for i := 0; i < len(plans) && !confirmation.DryRun; i++ {
+				if plans[i].Runs {
+					job, err := api.WaitForJob(ctx, settleTimeout, qualified.Join(qualified.Name(plans[i].Name), plans[i].Namespace), false)
+					if err == nil {
+						err = checkOutcome("resume", &job)
+					}
+					errs = append(errs, err)
+				}
+			}
+			if err := b.show(plans, func(t *table) { resumedRows(t, plans, confirmation.DryRun) }); err != nil {
+				return err
+			}
+			return resumeOutcome(slices.DeleteFunc(errs, func(err error) bool { return err == nil }), len(names), confirmation.DryRun)
+		}),
+	}
+	confirmationFlags(cmd, &confirmation)
+	return cmd
+}
+
+func unconfirmedJobs(ctx context.Context, api *apiclient.Client) (names []string, _ error) {
+	var jobs []jobmanager.JobView
+	if err := api.Get(ctx, &jobs, "v1", "jobs"); err != nil {
+		return nil, err
+	}
+	for i := range jobs {
+		if jobs[i].UnconfirmedBackup != "" {
+			names = append(names, jobs[i].Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil, usererr.New("no restored job awaits confirmation", "see weir jobs")
+	}
+	return names, nil
+}
+
+func resumedRows(t *table, plans []backup.JobPlan, dryRun bool) {
+	for i := range plans {
+		switch p := &plans[i]; {
+		case dryRun:
+			restoredJobRows(t, p)
+		case p.Runs:
+			t.row("resumed", p.Name)
+		default:
+			t.row("confirmed", p.Name+", which was not running in the backup")
+		}
+	}
+}
+
+func resumeOutcome(errs []error, jobs int, dryRun bool) error {
+	switch {
+	case len(errs) == 1:
+		return errs[0]
+	case len(errs) > 1:
+		return usererr.New(fmt.Sprintf("%d of %d jobs cannot be resumed", len(errs), jobs), strings.Split(errors.Join(errs...).Error(), "\n")...)
+	case dryRun:
+		return usererr.New("nothing was started", "if the original can never run again, add --original-gone")
+	}
+	return nil
+}
+
+func resumeCommand(s *shell) *cobra.Command {
+	var confirmation backup.Confirmation
+	cmd := jobActionCommand(s, "resume", "Resume a paused or stopped job", "A job that was restored from a backup needs --original-gone.", "resumed")
+	confirmationFlags(cmd, &confirmation)
+	confirm := s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		var plan backup.JobPlan
+		if err := api.Post(ctx, apiclient.JobAction(args[0], "confirm-restore"), confirmation, &plan); err != nil || plan.Runs {
+			return err
+		}
+		return api.Post(ctx, apiclient.JobAction(args[0], "resume"), nil, nil)
+	})
+	resume := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if confirmation == (backup.Confirmation{}) {
+			return resume(cmd, args)
+		}
+		if err := confirm(cmd, args); err != nil {
+			return err
+		}
+		return s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			job, err := api.WaitForJob(ctx, settleTimeout, args[0], false)
+			if err == nil {
+				err = checkOutcome("resume", &job)
+			}
+			if err != nil {
+				return err
+			}
+			return s.show(job, func(t *table) { t.row("resumed", fmt.Sprintf("%s version %d, %s", job.Name, job.Version, job.State)) })
+		})(cmd, args)
+	}
+	return cmd
+}
