@@ -6,6 +6,7 @@
 // message:
 //
 //	ingress   polls sources and turns records into messages
+//	kept      writes the input log, and replays it after a restore
 //	queue     holds waiting messages, parks failed ones and spills to disk
 //	exchange  carries messages and barriers between tasks
 //	timers    finds the delayed messages that are due

@@ -32,7 +32,7 @@ func (t *task) fireEventTimers() error {
 	for _, e := range t.timers.Events() {
 		earliest := e.Due()
 		if watermark := t.scope.Watermark(e.Function); earliest <= watermark && (t.takesMessages() || t.roomForLate()) {
-			t.ingress.KeepWatermark()
+			t.keeper.KeepWatermark()
 			var room [timers.Burst]timers.Alarm
 			if _, err := t.executor.Fire(e.Index, e.Next(watermark, room[:])); err != nil {
 				return err

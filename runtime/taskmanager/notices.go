@@ -16,11 +16,11 @@ func (t *task) takeNotice(m *functions.Message) (taken bool, err error) {
 		if r, ok := output.ReplyFor(m, router.Answer{Status: http.StatusNoContent}); ok {
 			t.output.ReplyNow(r)
 		}
-		t.ingress.KeepRequest(m)
+		t.keeper.KeepRequest(m)
 		return true, t.state.Pin(m, false)
 	}
 	if cause := functions.Ext(m.Ext, router.TagRefused); cause != nil {
-		t.ingress.KeepRequest(m)
+		t.keeper.KeepRequest(m)
 		return true, t.keepRefusedEvent(m, string(cause))
 	}
 	if uid := functions.Ext(m.Ext, tags.Callee); uid != nil && string(uid) != t.worker.attempt.Job {

@@ -237,7 +237,7 @@ func (s *startup) openIngresses(ctx context.Context, files snapshot.Files) error
 			return err
 		}
 		if m := s.deploy.Manifest; len(m.Replay.Files) > 0 {
-			w, read := s.worker, t.ingress.Replay(s.replay, t.admit, t.wake)
+			w, read := s.worker, t.replayer.Start(s.replay, t.ingress, t.admit, t.wake)
 			s.group.Go(func() error { return w.report(read(ctx, &w.storage, m)) })
 		}
 		t.ingress.StartLoads(s.deploy.Manifest.Loads)

@@ -126,7 +126,7 @@ func (t *task) admit(m *functions.Message) {
 			return
 		}
 	}
-	t.ingress.KeepRequest(m)
+	t.keeper.KeepRequest(m)
 	t.queue.AppendAwaited(m, int(share.Capacity(t.scope.Plan.Job, callLimit)))
 }
 

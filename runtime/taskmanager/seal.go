@@ -94,7 +94,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	if barrier.Final || t.paused {
 		t.output.Flush(t.transmit) // the worker must know of all unsent output
 	}
-	t.ingress.KeepProgress()
+	t.keeper.KeepProgress()
 	positions, unsettled, settled := t.ingress.Positions()
 	t.sealed = &snapshot.Snapshot{
 		Began: started, Task: t.scope.ID, Trigger: barrier.Trigger, Final: barrier.Final, Paused: t.paused,
@@ -104,7 +104,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Unresolved: t.ingress.Unresolved(),
 		Progress:   t.clock.Seal(positions, t.ingress.Done()),
 		Loads:      t.ingress.SealLoads(),
-		Cursors:    t.ingress.Cursors(),
+		Cursors:    t.replayer.Cursors(),
 		Totals:     t.scope.SealTotals(),
 		Warnings:   t.scope.Warnings.Seal(),
 		PausedRuns: t.scope.PausedRuns,

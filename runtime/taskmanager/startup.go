@@ -24,6 +24,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/heat"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/kept"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
@@ -270,8 +271,9 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 		Seed: s.seed, LocalTasks: len(s.deploy.Tasks), Log: t.scope.Warnings.JobLog(w.guestLog(id)),
 		Load: s.config.Modules, Go: s.group.Go, Attempt: ctx,
 	})
+	t.keeper, t.replayer = kept.New(kept.Task{Scope: t.scope, Queue: t.queue, Executor: t.executor, Output: t.output, Calls: t.calls, Clock: t.clock})
 	t.ingress = ingress.New(ingress.Config{
-		Clock: t.clock, Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor, Calls: t.calls,
+		Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor, Keeper: t.keeper, Replayer: t.replayer,
 		Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
 	})
 	t.serveSubscriptions(max(w.epochs.Last.Number, s.deploy.Manifest.Number))

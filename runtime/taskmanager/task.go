@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/kept"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/live"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -47,6 +48,8 @@ type task struct {
 	epochState
 
 	ingress    *ingress.Reader
+	keeper     *kept.Writer
+	replayer   *kept.Replayer
 	queue      *queue.Queue
 	spill      *queue.Store
 	exchange   *exchange.Exchange

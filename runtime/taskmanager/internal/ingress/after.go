@@ -33,10 +33,10 @@ func (rd *Reader) StartLoads(restored checkpoint.Loads) {
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
 		in.awaited = slices.Contains(awaited, in.spec.ID)
-		in.replaying = rd.scope.Plan.Shadow == nil // a shadow has its own clock
+		in.Replaying = rd.scope.Plan.Shadow == nil // a shadow has its own clock
 	}
 	rd.CommitLoads(restored)
-	rd.kept.round = rounds{} // a restore point may have the round of another replay
+	rd.kept.ResetRound()
 }
 
 // CommitLoads adopts the loads of a committed checkpoint, and releases the sources that they allow.
@@ -66,7 +66,7 @@ func (rd *Reader) CheckLoads() (delivered bool) {
 		rd.scope.Changed()
 	}
 	for i := 0; rd.scope.Loading && i < len(rd.Sources); i++ {
-		if in := &rd.Sources[i]; in.readsInitial() && !(rd.kept.holds && in.identity != nil) && in.loaded() {
+		if in := &rd.Sources[i]; in.readsInitial() && !(rd.kept.Holds && in.identity != nil) && in.loaded() {
 			in.stage, delivered = checkpoint.LoadProcessing, true
 			in.watermarks.SetOrder(false, false)
 			rd.scope.Changed()
@@ -79,7 +79,7 @@ func (rd *Reader) CheckLoads() (delivered bool) {
 func (rd *Reader) pollAwaited() error {
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; in.readsInitial() && !in.held() && in.identity == nil {
-			rd.kept.mark = ""
+			rd.kept.Mark = ""
 			if err := rd.poll(in, rd.fetchLimit(), nil); err != nil {
 				return err
 			}
@@ -89,8 +89,8 @@ func (rd *Reader) pollAwaited() error {
 }
 
 // loadsAfterReplay reports whether a load can end only after the replay, because its records are kept.
-func (rd *Reader) loadsAfterReplay() bool {
-	return slices.ContainsFunc(rd.Sources, func(in Source) bool { return in.identity != nil && in.readsInitial() })
+func (s Sources) loadsAfterReplay() bool {
+	return s.first(func(in *Source) bool { return in.identity != nil && in.readsInitial() }) != nil
 }
 
 // Wait shortens an idle task's sleep so that it wakes when CheckLoads has work.
@@ -103,16 +103,10 @@ func (rd *Reader) Wait(wait time.Duration) time.Duration {
 
 // SealLoads returns the task's loads for a snapshot, without regard to pending messages.
 func (rd *Reader) SealLoads() (loads checkpoint.Loads) {
-	if rd.kept.replaying {
-		loads = append(loads, rd.sealKept())
-	}
-	if rd.kept.holds && rd.scope.Tasks > 1 {
-		loads = append(loads, rd.roundState())
-	}
-	rd.kept.round.requested = false
+	loads = rd.kept.Seal()
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
-		if in.replaying {
+		if in.Replaying {
 			loads = append(loads, in.sealReplay(rd.scope.HeldAt))
 		}
 		if in.awaited {
@@ -136,9 +130,9 @@ func (in *Source) remaining() (records int64) {
 // HoldWatermark stops event time while a source is held, so that waiting makes no record late.
 // progress may be nil.
 func (rd *Reader) HoldWatermark(progress *wire.Progress) {
-	if rd.holdsWatermark() && progress != nil {
+	if replayed, holds := rd.kept.Watermark(); holds && progress != nil {
 		progress.Input, progress.Checked = functions.EndOfTime, nil
-		progress.Hold(rd.watermarks.replayed, loading.KeptInput, "a restore replays it", false)
+		progress.Hold(replayed, loading.KeptInput, "a restore replays it", false)
 	}
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; in.held() && progress != nil {

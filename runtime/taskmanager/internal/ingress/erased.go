@@ -1,16 +1,12 @@
 package ingress
 
 import (
-	"bytes"
 	"encoding/binary"
 	"slices"
-	"sort"
-	"strconv"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/erased"
-	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/steps"
@@ -30,10 +26,7 @@ type replayFilter struct {
 
 // SkipErased sets the erasures that a replay must respect. Call it before the first poll.
 func (rd *Reader) SkipErased(ledger *erased.Ledger) {
-	rd.kept.ledger = ledger
-	if rd.kept.replaying && len(ledger.Erasures) > 0 {
-		rd.executor.Erased = rd.erasedSince
-	}
+	rd.kept.SkipErased(ledger)
 	ledger = ledger.Only(func(e *erased.Erasure) bool { return e.Skip })
 	if len(ledger.Erasures) > 0 {
 		rd.replay = replayFilter{ledger: ledger, plan: rd.scope.Plan, ends: map[router.Position]int64{}}
@@ -100,24 +93,4 @@ func (f *replayFilter) skipsOutputs(route *plan.Route, outputs []steps.Element, 
 
 func offsetOf(m *functions.Message) int64 {
 	return int64(binary.LittleEndian.Uint64(abi.Coordinates(m.Ext)[4:]))
-}
-
-// markAt returns the checkpoint of the first erasure after kept input, or "". It follows
-// loading.ReplayMark, so the messages that the input causes inherit it.
-func (k *keptReplay) markAt(checkpoint uint64) string {
-	all := k.ledger.Erasures
-	if i := sort.Search(len(all), func(i int) bool { return all[i].Checkpoint > checkpoint }); i < len(all) {
-		return strconv.FormatUint(all[i].Checkpoint, 10)
-	}
-	return ""
-}
-
-// erasedSince reports whether the address of m was erased after the kept input that caused m.
-func (rd *Reader) erasedSince(m *functions.Message) bool {
-	mark, replayed := bytes.CutPrefix(functions.Ext(m.Ext, functions.TagLoading), []byte(loading.ReplayMark))
-	if !replayed || len(mark) == 0 {
-		return false
-	}
-	first, _ := strconv.ParseUint(string(mark), 10, 64)
-	return slices.ContainsFunc(rd.kept.ledger.Of(rd.scope.Plan.Functions[m.Target].Name, m.Key), func(e *erased.Erasure) bool { return e.Checkpoint >= first })
 }

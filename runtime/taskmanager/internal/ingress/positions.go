@@ -55,12 +55,8 @@ func (rd *Reader) CheckStarts() (awaited bool) {
 
 // Done reports whether there are sources and all have reached their end.
 func (rd *Reader) Done() bool {
-	for i := range rd.Sources {
-		if !rd.Sources[i].Ingress.Done() {
-			return false
-		}
-	}
-	return len(rd.Sources) > 0 && !rd.kept.holds
+	unfinished := rd.Sources.first(func(in *Source) bool { return !in.Ingress.Done() })
+	return unfinished == nil && len(rd.Sources) > 0 && !rd.kept.Holds
 }
 
 // CheckEnd marks the epoch as changed when the sources end, so that a checkpoint reports the end
@@ -106,4 +102,16 @@ func (rd *Reader) Committed(positions []router.Position) {
 			rd.Sources[i].Ingress.Committed(own)
 		}
 	}
+}
+
+// offset returns the next offset of a partition, or -1 if the task does not read it.
+func (in *Source) offset(of router.Partition) int64 {
+	if p, ok := in.consumed[of]; ok {
+		return p.Offset
+	}
+	started, _ := in.Ingress.Positions()
+	if i := slices.IndexFunc(started, func(p router.Position) bool { return p.Partition == of }); i >= 0 {
+		return started[i].Offset
+	}
+	return -1
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/kept"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/lag"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -40,8 +40,8 @@ type Config struct {
 	Exchange *exchange.Exchange
 	Executor *executor.Executor
 	Output   *output.Buffer
-	Calls    *outbound.Dispatcher
-	Clock    *eventtime.Clock
+	Keeper   *kept.Writer
+	Replayer *kept.Replayer
 	Account  *quota.Account
 	Meter    *monitor.Meter  // optional
 	Tracer   *monitor.Tracer // optional
@@ -49,7 +49,7 @@ type Config struct {
 
 // Reader polls the sources of one task. It belongs to the task's goroutine, except for Committed.
 type Reader struct {
-	Sources []Source // fixed once the task runs
+	Sources Sources // fixed once the task runs
 
 	scope    *scope.Scope
 	state    *keyed.Store
@@ -57,8 +57,8 @@ type Reader struct {
 	exchange *exchange.Exchange
 	executor *executor.Executor
 	output   *output.Buffer
-	calls    *outbound.Dispatcher
-	clock    *eventtime.Clock
+	keeper   *kept.Writer
+	kept     *kept.Replayer
 	account  *quota.Account
 	meter    *monitor.Meter
 	tracer   *monitor.Tracer
@@ -69,11 +69,8 @@ type Reader struct {
 	replay   replayFilter
 	done     bool // CheckEnd has seen the end of all sources
 
-	recheckAt  int64 // by Scope.Steady, or 0; see recheckMillis
-	progress   replayProgress
-	keeper     keeper
-	kept       keptReplay
-	watermarks keptWatermarks
+	recheckAt int64 // by Scope.Steady, or 0; see recheckMillis
+	progress  replayProgress
 
 	inputs     []functions.Message // scratch for runSteps
 	taskKeys   [][]byte            // see taskKey
@@ -82,15 +79,10 @@ type Reader struct {
 
 // New returns a Reader without sources.
 func New(c Config) *Reader {
-	rd := &Reader{
+	return &Reader{
 		scope: c.Scope, state: c.State, queue: c.Queue, exchange: c.Exchange, executor: c.Executor,
-		output: c.Output, calls: c.Calls, account: c.Account, meter: c.Meter, tracer: c.Tracer,
-		clock: c.Clock, watermarks: keptWatermarks{logged: functions.NoWatermark, replayed: functions.NoWatermark},
+		output: c.Output, keeper: c.Keeper, kept: c.Replayer, account: c.Account, meter: c.Meter, tracer: c.Tracer,
 	}
-	if rd.keeps() {
-		rd.executor.Fired, rd.calls.Ended = rd.keepTimer, rd.keepResult
-	}
-	return rd
 }
 
 // Source is one task's share of an ingress, or a schedule.
@@ -117,10 +109,29 @@ type Source struct {
 	missed      bool   // a snapshot was taken before its offsets were resolved
 
 	loadOrder
-	rewound
+	kept.ReplayState
 	gauge      *lag.Gauge
 	watermarks *eventtime.Source // nil if the source does not affect the watermark
 }
+
+// Sources lists the sources of a task.
+type Sources []Source
+
+// first returns the first source that matches, or nil.
+func (s Sources) first(matches func(*Source) bool) *Source {
+	for i := range s {
+		if matches(&s[i]) {
+			return &s[i]
+		}
+	}
+	return nil
+}
+
+func (s Sources) find(id string) *Source {
+	return s.first(func(in *Source) bool { return in.spec.ID == id })
+}
+
+func (s Sources) ahead() *Source { return s.first(func(in *Source) bool { return len(in.ahead) > 0 }) }
 
 func (rd *Reader) add(in Source) {
 	in.routes = rd.scope.Plan.Routes(in.spec)
@@ -128,8 +139,8 @@ func (rd *Reader) add(in Source) {
 	in.node = nodeOf(rd.scope.Plan.Job, in.spec.ID)
 	in.gauge = lag.New(in.spec.ID, in.Ingress)
 	if !in.scheduled && inputlog.Keeps(in.spec) {
-		in.identity = make([]byte, originBytes)
-		rd.keeper.identify(in.identity)
+		in.identity = make([]byte, kept.OriginBytes)
+		rd.keeper.Identify(in.identity)
 	}
 	rd.meter.WatchLag(in.gauge)
 	rd.Sources = append(rd.Sources, in)
@@ -145,8 +156,8 @@ func (rd *Reader) Add(spec *functions.Ingress, source router.Ingress, started bo
 // task cannot run queued messages at present, so waiting for them is pointless.
 func (rd *Reader) Poll(blocked bool) error {
 	rd.pace.observe(rd.scope.Stats.Fuel.Load(), rd.scope.Stats.Invocations.Load())
-	if rd.kept.holds {
-		return cmp.Or(rd.pollAwaited(), rd.replayKept())
+	if rd.kept.Holds {
+		return cmp.Or(rd.pollAwaited(), rd.kept.Poll(rd.fetchLimit()))
 	}
 	wait := rd.drainsFirst(blocked) || rd.executor.Crowded()
 	for i := range rd.Sources {
@@ -168,7 +179,11 @@ func (rd *Reader) poll(in *Source, limit int, ends map[router.Partition]int64) e
 		}
 		return nil
 	}
-	rd.keepFetch(in, fetch)
+	identity := in.identity
+	if in.scheduled && rd.keeper.Keeps() {
+		identity = in.topicIdentity(fetch)
+	}
+	rd.keeper.KeepFetch(in.spec.ID, &in.routes[fetch.Topic], fetch, identity)
 	rest := fetch
 	if rd.kept.Quiet && in.identity == nil {
 		var repeated *router.Fetch
@@ -195,7 +210,7 @@ func (rd *Reader) consume(in *Source, fetch *router.Fetch, identity []byte, quie
 	rd.setMarks(in, fetch, identity, quiet)
 	rd.scope.Worked = true
 	rd.scope.Changed()
-	if in.readsAgain() || in.readsInitial() {
+	if in.ReadsAgain() || in.readsInitial() {
 		rd.progress.at = rd.scope.Steady
 	}
 	rd.pace.read += len(fetch.Records)

@@ -4,8 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/kept"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -29,35 +32,26 @@ func (p *replayProgress) stage() checkpoint.LoadStage {
 	return stage
 }
 
-// rewound is a source's part in a replay.
-type rewound struct {
-	replaying   bool // until a commit ends the replay
-	replayStage checkpoint.LoadStage
-}
-
-func (r *rewound) readsAgain() bool { return r.replaying && r.replayStage == checkpoint.LoadReading }
-
 // commitReplay adopts the replays of a committed checkpoint. A finished replay never resumes.
 func (rd *Reader) commitReplay(committed checkpoint.Loads) {
 	rd.scope.HeldAt = 0
-	rd.kept.holds = rd.kept.replaying && loading.HoldsInput(committed)
-	rd.kept.round.committed = committed.Of(loading.Round)
-	if rd.kept.holds && rd.scope.Tasks > 1 {
+	rd.kept.Commit(committed)
+	if rd.kept.Holds && rd.scope.Tasks > 1 {
 		rd.recheckAt = rd.scope.Steady + recheckMillis
 	}
-	rd.commitStage(&rd.kept.rewound, loading.KeptInput, committed)
+	rd.commitStage(&rd.kept.ReplayState, loading.KeptInput, committed)
 	for i := range rd.Sources {
-		rd.commitStage(&rd.Sources[i].rewound, rd.Sources[i].spec.ID, committed)
+		rd.commitStage(&rd.Sources[i].ReplayState, rd.Sources[i].spec.ID, committed)
 	}
 	if !slices.Equal(committed, rd.progress.committed) {
 		rd.progress = replayProgress{committed, rd.scope.Steady}
 	}
 }
 
-func (rd *Reader) commitStage(r *rewound, id string, committed checkpoint.Loads) {
+func (rd *Reader) commitStage(r *kept.ReplayState, id string, committed checkpoint.Loads) {
 	stage := loading.ReplayStage(committed, id)
-	r.replaying, r.replayStage = r.replaying && stage != checkpoint.LoadDone, max(r.replayStage, stage)
-	if !r.replaying {
+	r.Replaying, r.ReplayStage = r.Replaying && stage != checkpoint.LoadDone, max(r.ReplayStage, stage)
+	if !r.Replaying {
 		return
 	}
 	rd.scope.HeldAt, rd.scope.Loading = loading.HeldAt(committed), true
@@ -71,16 +65,16 @@ func (rd *Reader) CheckReplay(paused bool) (advanced bool) {
 	if paused {
 		rd.progress.at = rd.scope.Steady
 	}
-	stuck := rd.scope.Steady-rd.progress.at >= replayPatience.Milliseconds()
-	advanced = rd.checkKept(stuck) || rd.endsRound()
+	stuck := rd.scope.Steady-max(rd.progress.at, rd.kept.PassedAt) >= replayPatience.Milliseconds()
+	advanced = rd.kept.Check(stuck && rd.kept.ReplayStage == rd.progress.stage()) || rd.kept.EndsRound()
 	for i := range rd.Sources {
 		switch in := &rd.Sources[i]; {
-		case in.readsAgain() && in.loaded():
-			in.replayStage = checkpoint.LoadProcessing
-		case stuck && in.replaying && in.replayStage == rd.progress.stage():
+		case in.ReadsAgain() && in.loaded():
+			in.ReplayStage = checkpoint.LoadProcessing
+		case stuck && in.Replaying && in.ReplayStage == rd.progress.stage():
 			rd.scope.Log.Warn("the replay after a restore is stuck, so timers fire and values expire ahead of its records; "+
 				"check the source and failing messages, then restore again", "warning", "replay-stuck", "subject", in.spec.ID)
-			in.replayStage++
+			in.ReplayStage++
 		default:
 			continue
 		}
@@ -92,9 +86,63 @@ func (rd *Reader) CheckReplay(paused bool) (advanced bool) {
 
 func (in *Source) sealReplay(heldAt int64) checkpoint.Load {
 	load := loading.Replay(in.spec.ID, heldAt)
-	load.Stage = in.replayStage
-	if in.readsAgain() && !in.held() {
+	load.Stage = in.ReplayStage
+	if in.ReadsAgain() && !in.held() {
 		load.Remaining = router.LoadOf(in.Ingress).Remaining
 	}
 	return load
+}
+
+// Replays implements kept.Sources. Task 0 takes the records of an ingress that no longer exists.
+func (rd *Reader) Replays(p router.Partition) bool {
+	if in := rd.Sources.find(p.Ingress); in != nil {
+		return in.offset(p) >= 0
+	}
+	return rd.scope.ID == 0 && !slices.ContainsFunc(rd.scope.Plan.Job.Schedules, func(s functions.Schedule) bool { return s.ID == p.Ingress })
+}
+
+// Behind implements kept.Sources.
+func (rd *Reader) Behind(e *inputlog.Entry, last bool) (source string, records int64, held bool) {
+	if in := rd.Sources.ahead(); in != nil && last {
+		return in.spec.ID, 1, in.held()
+	}
+	for partition, offset := range e.Offsets {
+		in := rd.Sources.find(partition.Ingress)
+		if in == nil || in.identity != nil || !in.ReadsAgain() || in.held() && rd.Sources.loadsAfterReplay() {
+			continue
+		}
+		if at := in.offset(partition); at < offset && (at >= 0 || !in.resolved) {
+			return in.spec.ID, offset - at, in.held()
+		}
+	}
+	return "", 0, false
+}
+
+// ReadAgain implements kept.Sources.
+func (rd *Reader) ReadAgain(source string, limit int, ends map[router.Partition]int64) error {
+	in := rd.Sources.find(source)
+	_, holds := rd.kept.Watermark()
+	in.watermarks.SetOrder(false, in.readsInitial() || holds)
+	return rd.poll(in, limit, ends)
+}
+
+// Consume implements kept.Sources.
+func (rd *Reader) Consume(source string, fetch *router.Fetch, identity []byte) error {
+	in := rd.Sources.find(source)
+	if in == nil { // a deployment has removed the ingress during the replay
+		return nil
+	}
+	fetch.Partition = router.Partition{Ingress: source, Topic: in.spec.Topics[0].Topic}
+	if at := slices.IndexFunc(rd.kept.Resume, func(p router.Position) bool { return p.Partition == fetch.Partition }); at >= 0 {
+		fetch.Next, fetch.HighWater = rd.kept.Resume[at], rd.kept.Resume[at].Offset
+	}
+	return rd.consume(in, fetch, identity, rd.kept.Quiet)
+}
+
+// Ahead implements kept.Sources.
+func (rd *Reader) Ahead() bool { return rd.Sources.ahead() != nil }
+
+// HeldUntilReplayEnds implements kept.Sources.
+func (rd *Reader) HeldUntilReplayEnds() bool {
+	return rd.Sources.loadsAfterReplay() && rd.Sources.first((*Source).held) != nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/kept"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -213,8 +214,8 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, qui
 	in.marks = in.marks[:0]
 	if in.readsInitial() {
 		in.marks = loading.Mark(in.marks, in.spec.ID)
-	} else if in.readsAgain() || rd.kept.holds {
-		in.marks = loading.Mark(in.marks, loading.ReplayMark+rd.kept.mark)
+	} else if in.ReadsAgain() || rd.kept.Holds {
+		in.marks = loading.Mark(in.marks, loading.ReplayMark+rd.kept.Mark)
 	}
 	if quiet {
 		in.marks = functions.AppendExt(in.marks, tags.Quiet, nil)
@@ -222,7 +223,7 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, qui
 	if rd.scope.Secret == nil {
 		return
 	}
-	in.unnamed = identity == nil && fetch.Next.TopicID == [originBytes]byte{}
+	in.unnamed = identity == nil && fetch.Next.TopicID == [kept.OriginBytes]byte{}
 	if identity == nil {
 		identity = in.topicIdentity(fetch)
 	}
@@ -232,7 +233,7 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, qui
 // topicIdentity includes the source's ID, because two ingresses can read one topic.
 func (in *Source) topicIdentity(fetch *router.Fetch) []byte {
 	sum := sha256.Sum256(append([]byte(in.spec.ID), fetch.Next.TopicID[:]...))
-	return sum[:originBytes]
+	return sum[:kept.OriginBytes]
 }
 
 // appendOrigin appends the extensions common to a partition's records: the value type, the marks,

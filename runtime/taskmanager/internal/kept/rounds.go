@@ -1,4 +1,4 @@
-package ingress
+package kept
 
 import (
 	"math"
@@ -11,7 +11,7 @@ const (
 	// roundMillis is the original time that one round covers. A shorter one keeps more of the order, and
 	// needs more checkpoints.
 	roundMillis = 200
-	// awaitMillis limits the wait for a call or a retry. It is well below replayPatience.
+	// awaitMillis limits the wait for a call or a retry. It is well below the patience with a stuck replay.
 	awaitMillis = 60_000
 )
 
@@ -33,13 +33,13 @@ type rounds struct {
 }
 
 // hasMessages reports whether the task has work that can run at once.
-func (rd *Reader) hasMessages() bool {
-	return rd.queue.Bytes() > 0 || rd.executor.Timers.Due() <= rd.scope.Cutoff() || rd.clock.Due() || rd.calls.Unsettled()
+func (k *Replayer) hasMessages() bool {
+	return k.Queue.Bytes() > 0 || k.Executor.Timers.Due() <= k.Scope.Cutoff() || k.Clock.Due() || k.Calls.Unsettled()
 }
 
 // roundState returns the task's part of loading.Round, without regard to messages between tasks.
-func (rd *Reader) roundState() checkpoint.Load {
-	k, state := &rd.kept, checkpoint.Load{Ingress: loading.Round, Stage: checkpoint.LoadDone}
+func (k *Replayer) roundState() checkpoint.Load {
+	state := checkpoint.Load{Ingress: loading.Round, Stage: checkpoint.LoadDone}
 	switch {
 	case k.passed > k.Entries:
 		state.HeldAt = math.MaxInt64
@@ -50,41 +50,41 @@ func (rd *Reader) roundState() checkpoint.Load {
 		state.HeldAt = min(state.HeldAt, k.round.end)
 	}
 	switch {
-	case rd.hasMessages() || state.HeldAt == 0 || rd.calls.Overdue() || rd.clock.Enabled() && rd.clock.Input() < rd.watermarks.replayed:
+	case k.hasMessages() || state.HeldAt == 0 || k.Calls.Overdue() || k.Clock.Enabled() && k.Clock.Input() < k.watermark:
 		state.Stage = checkpoint.LoadReading
-	case rd.queue.ParkedBytes() > 0 || rd.clock.Lags() || rd.calls.ExpectsResult(rd.scope.Steady-awaitMillis):
+	case k.Queue.ParkedBytes() > 0 || k.Clock.Lags() || k.Calls.ExpectsResult(k.Scope.Steady-awaitMillis):
 		state.Stage = checkpoint.LoadProcessing
 	}
 	return state
 }
 
 // nextRound begins the next round if the current one is complete, and reports whether it did.
-func (rd *Reader) nextRound() bool {
-	k, r := &rd.kept, &rd.kept.round
+func (k *Replayer) nextRound() bool {
+	r := &k.round
 	job := r.committed
-	if rd.scope.Tasks == 1 {
-		job = rd.roundState()
+	if k.Scope.Tasks == 1 {
+		job = k.roundState()
 	}
-	pause := min(job.HeldAt-max(r.end-roundMillis, rd.scope.HeldAt), awaitMillis)
-	if job.HeldAt < r.end || job.Stage == checkpoint.LoadReading || job.Stage == checkpoint.LoadProcessing && rd.scope.Steady-r.began < pause {
+	pause := min(job.HeldAt-max(r.end-roundMillis, k.Scope.HeldAt), awaitMillis)
+	if job.HeldAt < r.end || job.Stage == checkpoint.LoadReading || job.Stage == checkpoint.LoadProcessing && k.Scope.Steady-r.began < pause {
 		return false
 	}
-	rd.scope.Worked = true
-	rd.calls.EndRound()
+	k.Scope.Worked = true
+	k.Calls.EndRound()
 	if len(r.unset) > 0 {
 		k.pending, r.unset = append(r.unset, k.pending...), nil
 	}
-	r.end, r.began = (job.HeldAt/roundMillis+1)*roundMillis, rd.scope.Steady
+	r.end, r.began = (job.HeldAt/roundMillis+1)*roundMillis, k.Scope.Steady
 	return true
 }
 
-// endsRound reports whether the task has just finished its part of a round, which a checkpoint must tell
+// EndsRound reports whether the task has just finished its part of a round, which a checkpoint must tell
 // the other tasks. Calls and watermarks wait for one too.
-func (rd *Reader) endsRound() bool {
-	k, r := &rd.kept, &rd.kept.round
-	if r.requested || !rd.scope.Dirty || len(k.pending) == 0 || k.pending[0].Time() < r.end || rd.hasMessages() {
+func (k *Replayer) EndsRound() bool {
+	r := &k.round
+	if r.requested || !k.Scope.Dirty || len(k.pending) == 0 || k.pending[0].Time() < r.end || k.hasMessages() {
 		return false
 	}
-	r.requested = rd.scope.Tasks > 1 || rd.roundState().Stage != checkpoint.LoadDone
+	r.requested = k.Scope.Tasks > 1 || k.roundState().Stage != checkpoint.LoadDone
 	return r.requested
 }
