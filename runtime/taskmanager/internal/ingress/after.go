@@ -29,30 +29,30 @@ func (o *loadOrder) readsInitial() bool { return o.awaited && o.stage == checkpo
 
 // StartLoads holds the sources that wait for others. Call it after all sources are added.
 func (rd *Reader) StartLoads(restored checkpoint.Loads) {
-	awaited := rd.scope.Plan.Job.Awaited()
+	awaited := rd.Scope.Plan.Job.Awaited()
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
 		in.awaited = slices.Contains(awaited, in.spec.ID)
-		in.Replaying = rd.scope.Plan.Shadow == nil // a shadow has its own clock
+		in.Replaying = rd.Scope.Plan.Shadow == nil // a shadow has its own clock
 	}
 	rd.CommitLoads(restored)
-	rd.kept.ResetRound()
+	rd.Replayer.ResetRound()
 }
 
 // CommitLoads adopts the loads of a committed checkpoint, and releases the sources that they allow.
 func (rd *Reader) CommitLoads(committed checkpoint.Loads) {
-	rd.scope.Loading, rd.recheckAt = false, 0
+	rd.Scope.Loading, rd.recheckAt = false, 0
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
 		wasHeld, stage := in.held(), committed.Of(in.spec.ID).Stage
-		in.waitsFor, in.stage = committed.Pending(rd.scope.Plan.Job.InputsAfter[in.spec.ID]), max(in.stage, stage)
+		in.waitsFor, in.stage = committed.Pending(rd.Scope.Plan.Job.InputsAfter[in.spec.ID]), max(in.stage, stage)
 		in.watermarks.SetOrder(in.held(), in.readsInitial())
-		rd.scope.Loading = rd.scope.Loading || in.awaited && stage != checkpoint.LoadDone
+		rd.Scope.Loading = rd.Scope.Loading || in.awaited && stage != checkpoint.LoadDone
 		if stage == checkpoint.LoadProcessing {
-			rd.recheckAt = rd.scope.Steady + recheckMillis
+			rd.recheckAt = rd.Scope.Steady + recheckMillis
 		}
 		if wasHeld && !in.held() { // a checkpoint must free the watermark, even if no record follows
-			rd.scope.Changed()
+			rd.Scope.Changed()
 		}
 	}
 	rd.commitReplay(committed)
@@ -61,15 +61,15 @@ func (rd *Reader) CommitLoads(committed checkpoint.Loads) {
 // CheckLoads reports whether a source has just delivered the last of its initial data. A held source
 // never has, even if it is empty, so the inputs after it also wait for those before it.
 func (rd *Reader) CheckLoads() (delivered bool) {
-	if rd.recheckAt != 0 && rd.scope.Steady >= rd.recheckAt {
+	if rd.recheckAt != 0 && rd.Scope.Steady >= rd.recheckAt {
 		rd.recheckAt = 0
-		rd.scope.Changed()
+		rd.Scope.Changed()
 	}
-	for i := 0; rd.scope.Loading && i < len(rd.Sources); i++ {
-		if in := &rd.Sources[i]; in.readsInitial() && !(rd.kept.Holds && in.identity != nil) && in.loaded() {
+	for i := 0; rd.Scope.Loading && i < len(rd.Sources); i++ {
+		if in := &rd.Sources[i]; in.readsInitial() && !(rd.Replayer.Holds && in.identity != nil) && in.loaded() {
 			in.stage, delivered = checkpoint.LoadProcessing, true
 			in.watermarks.SetOrder(false, false)
-			rd.scope.Changed()
+			rd.Scope.Changed()
 		}
 	}
 	return delivered
@@ -79,7 +79,7 @@ func (rd *Reader) CheckLoads() (delivered bool) {
 func (rd *Reader) pollAwaited() error {
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; in.readsInitial() && !in.held() && in.identity == nil {
-			rd.kept.Mark = ""
+			rd.Replayer.Mark = ""
 			if err := rd.poll(in, rd.fetchLimit(), nil); err != nil {
 				return err
 			}
@@ -98,16 +98,16 @@ func (rd *Reader) Wait(wait time.Duration) time.Duration {
 	if rd.recheckAt == 0 {
 		return wait
 	}
-	return min(wait, time.Duration(rd.recheckAt-rd.scope.Steady)*time.Millisecond)
+	return min(wait, time.Duration(rd.recheckAt-rd.Scope.Steady)*time.Millisecond)
 }
 
 // SealLoads returns the task's loads for a snapshot, without regard to pending messages.
 func (rd *Reader) SealLoads() (loads checkpoint.Loads) {
-	loads = rd.kept.Seal()
+	loads = rd.Replayer.Seal()
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
 		if in.Replaying {
-			loads = append(loads, in.sealReplay(rd.scope.HeldAt))
+			loads = append(loads, in.sealReplay(rd.Scope.HeldAt))
 		}
 		if in.awaited {
 			loads = append(loads, checkpoint.Load{Ingress: in.spec.ID, Topics: loading.Topics(in.spec), Stage: in.stage, Remaining: in.remaining()})
@@ -130,7 +130,7 @@ func (in *Source) remaining() (records int64) {
 // HoldWatermark stops event time while a source is held, so that waiting makes no record late.
 // progress may be nil.
 func (rd *Reader) HoldWatermark(progress *wire.Progress) {
-	if replayed, holds := rd.kept.Watermark(); holds && progress != nil {
+	if replayed, holds := rd.Replayer.Watermark(); holds && progress != nil {
 		progress.Input, progress.Checked = functions.EndOfTime, nil
 		progress.Hold(replayed, loading.KeptInput, "a restore replays it", false)
 	}

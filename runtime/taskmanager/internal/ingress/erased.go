@@ -26,10 +26,10 @@ type replayFilter struct {
 
 // SkipErased sets the erasures that a replay must respect. Call it before the first poll.
 func (rd *Reader) SkipErased(ledger *erased.Ledger) {
-	rd.kept.SkipErased(ledger)
+	rd.Replayer.SkipErased(ledger)
 	ledger = ledger.Only(func(e *erased.Erasure) bool { return e.Skip })
 	if len(ledger.Erasures) > 0 {
-		rd.replay = replayFilter{ledger: ledger, plan: rd.scope.Plan, ends: map[router.Position]int64{}}
+		rd.replay = replayFilter{ledger: ledger, plan: rd.Scope.Plan, ends: map[router.Position]int64{}}
 	}
 }
 

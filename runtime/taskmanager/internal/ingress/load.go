@@ -13,7 +13,7 @@ import (
 // Quiet returns the time of the next scheduled run. It returns nil if the task must not sleep,
 // because start offsets are unresolved, an ingress is loading or a bounded source has not ended.
 func (rd *Reader) Quiet() *wire.Quiet {
-	if rd.scope.Loading {
+	if rd.Scope.Loading {
 		return nil
 	}
 	q := &wire.Quiet{}
@@ -45,6 +45,6 @@ func (rd *Reader) countFetch(in *Source, fetch *router.Fetch) {
 		targets = steps[:1]
 	}
 	for _, target := range targets {
-		rd.scope.Load.Sent(in.node, load.Function(target), len(fetch.Records))
+		rd.Scope.Load.Sent(in.node, load.Function(target), len(fetch.Records))
 	}
 }

@@ -46,7 +46,7 @@ func (rd *Reader) CheckStarts() (awaited bool) {
 			continue
 		}
 		if _, in.resolved = in.Ingress.Positions(); in.resolved { // even with no partition: later ones start at offset 0
-			rd.scope.Changed()
+			rd.Scope.Changed()
 			awaited = awaited || in.missed
 		}
 	}
@@ -56,7 +56,7 @@ func (rd *Reader) CheckStarts() (awaited bool) {
 // Done reports whether there are sources and all have reached their end.
 func (rd *Reader) Done() bool {
 	unfinished := rd.Sources.first(func(in *Source) bool { return !in.Ingress.Done() })
-	return unfinished == nil && len(rd.Sources) > 0 && !rd.kept.Holds
+	return unfinished == nil && len(rd.Sources) > 0 && !rd.Replayer.Holds
 }
 
 // CheckEnd marks the epoch as changed when the sources end, so that a checkpoint reports the end
@@ -64,7 +64,7 @@ func (rd *Reader) Done() bool {
 func (rd *Reader) CheckEnd() {
 	if !rd.done && rd.Done() {
 		rd.done = true
-		rd.scope.Changed()
+		rd.Scope.Changed()
 	}
 }
 

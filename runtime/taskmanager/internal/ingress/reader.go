@@ -49,19 +49,8 @@ type Config struct {
 
 // Reader polls the sources of one task. It belongs to the task's goroutine, except for Committed.
 type Reader struct {
+	Config
 	Sources Sources // fixed once the task runs
-
-	scope    *scope.Scope
-	state    *keyed.Store
-	queue    *queue.Queue
-	exchange *exchange.Exchange
-	executor *executor.Executor
-	output   *output.Buffer
-	keeper   *kept.Writer
-	kept     *kept.Replayer
-	account  *quota.Account
-	meter    *monitor.Meter
-	tracer   *monitor.Tracer
 
 	counts   checkpoint.IngressTotals // of the current fetch
 	turnover turnover
@@ -78,12 +67,7 @@ type Reader struct {
 }
 
 // New returns a Reader without sources.
-func New(c Config) *Reader {
-	return &Reader{
-		scope: c.Scope, state: c.State, queue: c.Queue, exchange: c.Exchange, executor: c.Executor,
-		output: c.Output, keeper: c.Keeper, kept: c.Replayer, account: c.Account, meter: c.Meter, tracer: c.Tracer,
-	}
-}
+func New(c Config) *Reader { return &Reader{Config: c} }
 
 // Source is one task's share of an ingress, or a schedule.
 type Source struct {
@@ -134,32 +118,32 @@ func (s Sources) find(id string) *Source {
 func (s Sources) ahead() *Source { return s.first(func(in *Source) bool { return len(in.ahead) > 0 }) }
 
 func (rd *Reader) add(in Source) {
-	in.routes = rd.scope.Plan.Routes(in.spec)
+	in.routes = rd.Scope.Plan.Routes(in.spec)
 	in.consumed, in.lag = map[router.Partition]router.Position{}, map[router.Partition]int64{}
-	in.node = nodeOf(rd.scope.Plan.Job, in.spec.ID)
+	in.node = nodeOf(rd.Scope.Plan.Job, in.spec.ID)
 	in.gauge = lag.New(in.spec.ID, in.Ingress)
 	if !in.scheduled && inputlog.Keeps(in.spec) {
 		in.identity = make([]byte, kept.OriginBytes)
-		rd.keeper.Identify(in.identity)
+		rd.Keeper.Identify(in.identity)
 	}
-	rd.meter.WatchLag(in.gauge)
+	rd.Meter.WatchLag(in.gauge)
 	rd.Sources = append(rd.Sources, in)
 }
 
 // Add adds an ingress. started says whether an earlier attempt resolved its start offsets.
 // watermarks may be nil.
 func (rd *Reader) Add(spec *functions.Ingress, source router.Ingress, started bool, watermarks *eventtime.Source) {
-	rd.add(Source{spec: spec, watermarks: watermarks, Ingress: source, started: started, cluster: rd.scope.Plan.ClusterIndex(spec.Cluster)})
+	rd.add(Source{spec: spec, watermarks: watermarks, Ingress: source, started: started, cluster: rd.Scope.Plan.ClusterIndex(spec.Cluster)})
 }
 
 // Poll takes one fetch from each source, unless the queue should drain first. blocked says that the
 // task cannot run queued messages at present, so waiting for them is pointless.
 func (rd *Reader) Poll(blocked bool) error {
-	rd.pace.observe(rd.scope.Stats.Fuel.Load(), rd.scope.Stats.Invocations.Load())
-	if rd.kept.Holds {
-		return cmp.Or(rd.pollAwaited(), rd.kept.Poll(rd.fetchLimit()))
+	rd.pace.observe(rd.Scope.Stats.Fuel.Load(), rd.Scope.Stats.Invocations.Load())
+	if rd.Replayer.Holds {
+		return cmp.Or(rd.pollAwaited(), rd.Replayer.Poll(rd.fetchLimit()))
 	}
-	wait := rd.drainsFirst(blocked) || rd.executor.Crowded()
+	wait := rd.drainsFirst(blocked) || rd.Executor.Crowded()
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; !in.held() && (in.scheduled || !wait && !in.watermarks.Paused()) {
 			if err := rd.poll(in, rd.fetchLimit(), nil); err != nil {
@@ -180,14 +164,14 @@ func (rd *Reader) poll(in *Source, limit int, ends map[router.Partition]int64) e
 		return nil
 	}
 	identity := in.identity
-	if in.scheduled && rd.keeper.Keeps() {
+	if in.scheduled && rd.Keeper.Keeps() {
 		identity = in.topicIdentity(fetch)
 	}
-	rd.keeper.KeepFetch(in.spec.ID, &in.routes[fetch.Topic], fetch, identity)
+	rd.Keeper.KeepFetch(in.spec.ID, &in.routes[fetch.Topic], fetch, identity)
 	rest := fetch
-	if rd.kept.Quiet && in.identity == nil {
+	if rd.Replayer.Quiet && in.identity == nil {
 		var repeated *router.Fetch
-		repeated, rest = splitFetch(fetch, offsets.Furthest(rd.scope.Plan.Job, rd.kept.Reached, fetch.Next))
+		repeated, rest = splitFetch(fetch, offsets.Furthest(rd.Scope.Plan.Job, rd.Replayer.Reached, fetch.Next))
 		if err := rd.consume(in, repeated, nil, true); err != nil {
 			return err
 		}
@@ -196,10 +180,10 @@ func (rd *Reader) poll(in *Source, limit int, ends map[router.Partition]int64) e
 		return err
 	}
 	if n := len(fetch.Records); n > 0 {
-		rd.output.Sample(cmp.Or(fetch.SourceTime, fetch.Records[n-1].Time))
+		rd.Output.Sample(cmp.Or(fetch.SourceTime, fetch.Records[n-1].Time))
 	}
 	in.consumed[fetch.Partition] = fetch.Next
-	rd.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
+	rd.Scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
 	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
 	in.gauge.Consumed(fetch)
 	return nil
@@ -208,10 +192,10 @@ func (rd *Reader) poll(in *Source, limit int, ends map[router.Partition]int64) e
 // consume processes and counts records. For identity and quiet, see setMarks.
 func (rd *Reader) consume(in *Source, fetch *router.Fetch, identity []byte, quiet bool) error {
 	rd.setMarks(in, fetch, identity, quiet)
-	rd.scope.Worked = true
-	rd.scope.Changed()
+	rd.Scope.Worked = true
+	rd.Scope.Changed()
 	if in.ReadsAgain() || in.readsInitial() {
-		rd.progress.at = rd.scope.Steady
+		rd.progress.at = rd.Scope.Steady
 	}
 	rd.pace.read += len(fetch.Records)
 	rd.counts = checkpoint.IngressTotals{Read: uint64(len(fetch.Records) + len(fetch.Rejected) + fetch.Filtered + fetch.Missing), Filtered: uint64(fetch.Filtered), Skipped: uint64(fetch.Missing)}
@@ -223,8 +207,8 @@ func (rd *Reader) consume(in *Source, fetch *router.Fetch, identity []byte, quie
 	if err := rd.take(in, fetch); err != nil {
 		return err
 	}
-	rd.scope.Totals.AddIngress(in.spec.ID, rd.counts)
-	rd.scope.Stats.In.Add(rd.counts.Read)
+	rd.Scope.Totals.AddIngress(in.spec.ID, rd.counts)
+	rd.Scope.Stats.In.Add(rd.counts.Read)
 	rd.countFetch(in, fetch)
 	return nil
 }
@@ -232,9 +216,9 @@ func (rd *Reader) consume(in *Source, fetch *router.Fetch, identity []byte, quie
 // take passes a fetch to its steps or targets, and to its partition's watermark.
 func (rd *Reader) take(in *Source, fetch *router.Fetch) error {
 	var generator *eventtime.Generator
-	if rd.scope.Watermarks != nil && in.watermarks != nil {
+	if rd.Scope.Watermarks != nil && in.watermarks != nil {
 		generator = in.watermarks.Generator(fetch.Partition)
-		defer in.watermarks.Fetched(fetch, rd.scope.Now)
+		defer in.watermarks.Fetched(fetch, rd.Scope.Now)
 	}
 	if len(in.routes[fetch.Topic].Steps) > 0 {
 		return rd.runSteps(in, fetch, generator)
@@ -242,7 +226,7 @@ func (rd *Reader) take(in *Source, fetch *router.Fetch) error {
 	for i := 0; generator != nil && i < len(fetch.Records); i++ {
 		// An eventTime expression cannot read these records, so they still have their Kafka timestamps.
 		if r := &fetch.Records[i]; r.Value != nil && !r.Oversized || !in.routes[fetch.Topic].AssignsTime {
-			generator.Observe(r.Time, rd.scope.Now)
+			generator.Observe(r.Time, rd.Scope.Now)
 		}
 	}
 	return rd.deliver(in, fetch)
@@ -251,9 +235,9 @@ func (rd *Reader) take(in *Source, fetch *router.Fetch) error {
 // deliver sends records to their targets. If the queue is empty, local messages bypass it: they
 // enter the batches without being copied and have all run when deliver returns.
 func (rd *Reader) deliver(in *Source, fetch *router.Fetch) error {
-	direct := rd.queue.Bytes() == 0
+	direct := rd.Queue.Bytes() == 0
 	if direct {
-		rd.executor.Reset()
+		rd.Executor.Reset()
 		if err := rd.Prefetch(in, fetch); err != nil {
 			return err
 		}
@@ -263,7 +247,7 @@ func (rd *Reader) deliver(in *Source, fetch *router.Fetch) error {
 		return err
 	}
 	if direct {
-		if err := rd.executor.Flush(); err != nil {
+		if err := rd.Executor.Flush(); err != nil {
 			return err
 		}
 	}
@@ -275,7 +259,7 @@ func (rd *Reader) deliver(in *Source, fetch *router.Fetch) error {
 // count the runs that queued records will start.
 func (rd *Reader) fetchLimit() int {
 	limit := rd.pace.limit()
-	if rd.account.Limited() || rd.scope.Plan.HasWorkflows && rd.queue.Ready() > 0 {
+	if rd.Account.Limited() || rd.Scope.Plan.HasWorkflows && rd.Queue.Ready() > 0 {
 		return min(limit, batch.MaxMessages)
 	}
 	return limit
@@ -284,14 +268,14 @@ func (rd *Reader) fetchLimit() int {
 // BatchLimit returns the number of queued messages to run at once. It is a quarter of a poll,
 // because a request needs up to 4 turns to overtake a backlog and reach its checkpoint.
 func (rd *Reader) BatchLimit() int {
-	rd.pace.observe(rd.scope.Stats.Fuel.Load(), rd.scope.Stats.Invocations.Load())
+	rd.pace.observe(rd.Scope.Stats.Fuel.Load(), rd.Scope.Stats.Invocations.Load())
 	return max(rd.pace.most()/4, 1)
 }
 
 // Prefetch loads the states for a fetch that bypasses the queue.
 func (rd *Reader) Prefetch(in *Source, fetch *router.Fetch) error {
 	route := &in.routes[fetch.Topic]
-	return rd.state.Prefetch(func(yield func(uint16, []byte) bool) {
+	return rd.State.Prefetch(func(yield func(uint16, []byte) bool) {
 		for i := range fetch.Records {
 			key, bad, _ := admit(in.spec, route, &fetch.Records[i])
 			for _, target := range route.Targets {
@@ -319,15 +303,15 @@ type turnover struct {
 // (benchmark scenario "reads"). With slow functions, a full queue would delay requests by seconds, so
 // there is only one poll for each pass through it.
 func (rd *Reader) drainsFirst(blocked bool) bool {
-	switch m := rd.queue; {
+	switch m := rd.Queue; {
 	case m.Ready() == 0 || blocked: // do not wait for spilled messages
 		rd.turnover = turnover{}
 		return false
 	case rd.turnover.filling && !rd.pace.slow() && m.Position() < rd.turnover.end+queue.IngressLimit:
 		return false
 	case rd.turnover.filling || !rd.turnover.begun:
-		rd.turnover = turnover{begun: true, end: m.End(), since: rd.scope.Steady}
+		rd.turnover = turnover{begun: true, end: m.End(), since: rd.Scope.Steady}
 	}
-	rd.turnover.filling = rd.queue.Position() >= rd.turnover.end || !rd.pace.slow() && rd.scope.Steady-rd.turnover.since > turnoverMillis
+	rd.turnover.filling = rd.Queue.Position() >= rd.turnover.end || !rd.pace.slow() && rd.Scope.Steady-rd.turnover.since > turnoverMillis
 	return !rd.turnover.filling
 }

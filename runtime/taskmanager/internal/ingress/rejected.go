@@ -16,13 +16,13 @@ func (rd *Reader) rejectAll(in *Source, fetch *router.Fetch) error {
 	if fetch.Filtered+len(fetch.Rejected) == 0 {
 		return nil
 	}
-	rd.account.Charge(quota.IngressBytes, int64(fetch.FilteredBytes))
+	rd.Account.Charge(quota.IngressBytes, int64(fetch.FilteredBytes))
 	for i := range fetch.Rejected {
 		r, policy := &fetch.Rejected[i], in.spec.Invalid.Malformed
 		if r.NoKey {
 			policy = in.spec.Invalid.NoKey
 		}
-		rd.account.Charge(quota.IngressBytes, int64(len(r.Key)+len(r.Value)))
+		rd.Account.Charge(quota.IngressBytes, int64(len(r.Key)+len(r.Value)))
 		record := &r.Record
 		if !r.Final {
 			record = redrivable(in.spec, record)
@@ -36,7 +36,7 @@ func (rd *Reader) rejectAll(in *Source, fetch *router.Fetch) error {
 
 func (rd *Reader) countSkipped() {
 	rd.counts.Skipped++
-	rd.scope.Stats.Skipped.Add(1)
+	rd.Scope.Stats.Skipped.Add(1)
 }
 
 // undecoded reports whether the ingress passed on a record without applying its format.

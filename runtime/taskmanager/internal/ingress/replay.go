@@ -34,17 +34,17 @@ func (p *replayProgress) stage() checkpoint.LoadStage {
 
 // commitReplay adopts the replays of a committed checkpoint. A finished replay never resumes.
 func (rd *Reader) commitReplay(committed checkpoint.Loads) {
-	rd.scope.HeldAt = 0
-	rd.kept.Commit(committed)
-	if rd.kept.Holds && rd.scope.Tasks > 1 {
-		rd.recheckAt = rd.scope.Steady + recheckMillis
+	rd.Scope.HeldAt = 0
+	rd.Replayer.Commit(committed)
+	if rd.Replayer.Holds && rd.Scope.Tasks > 1 {
+		rd.recheckAt = rd.Scope.Steady + recheckMillis
 	}
-	rd.commitStage(&rd.kept.ReplayState, loading.KeptInput, committed)
+	rd.commitStage(&rd.Replayer.ReplayState, loading.KeptInput, committed)
 	for i := range rd.Sources {
 		rd.commitStage(&rd.Sources[i].ReplayState, rd.Sources[i].spec.ID, committed)
 	}
 	if !slices.Equal(committed, rd.progress.committed) {
-		rd.progress = replayProgress{committed, rd.scope.Steady}
+		rd.progress = replayProgress{committed, rd.Scope.Steady}
 	}
 }
 
@@ -54,32 +54,32 @@ func (rd *Reader) commitStage(r *kept.ReplayState, id string, committed checkpoi
 	if !r.Replaying {
 		return
 	}
-	rd.scope.HeldAt, rd.scope.Loading = loading.HeldAt(committed), true
+	rd.Scope.HeldAt, rd.Scope.Loading = loading.HeldAt(committed), true
 	if stage == checkpoint.LoadProcessing {
-		rd.recheckAt = rd.scope.Steady + recheckMillis
+		rd.recheckAt = rd.Scope.Steady + recheckMillis
 	}
 }
 
 // CheckReplay reports whether the task has just finished or abandoned a stage or a round of a replay.
 func (rd *Reader) CheckReplay(paused bool) (advanced bool) {
 	if paused {
-		rd.progress.at = rd.scope.Steady
+		rd.progress.at = rd.Scope.Steady
 	}
-	stuck := rd.scope.Steady-max(rd.progress.at, rd.kept.PassedAt) >= replayPatience.Milliseconds()
-	advanced = rd.kept.Check(stuck && rd.kept.ReplayStage == rd.progress.stage()) || rd.kept.EndsRound()
+	stuck := rd.Scope.Steady-max(rd.progress.at, rd.Replayer.PassedAt) >= replayPatience.Milliseconds()
+	advanced = rd.Replayer.Check(stuck && rd.Replayer.ReplayStage == rd.progress.stage()) || rd.Replayer.EndsRound()
 	for i := range rd.Sources {
 		switch in := &rd.Sources[i]; {
 		case in.ReadsAgain() && in.loaded():
 			in.ReplayStage = checkpoint.LoadProcessing
 		case stuck && in.Replaying && in.ReplayStage == rd.progress.stage():
-			rd.scope.Log.Warn("the replay after a restore is stuck, so timers fire and values expire ahead of its records; "+
+			rd.Scope.Log.Warn("the replay after a restore is stuck, so timers fire and values expire ahead of its records; "+
 				"check the source and failing messages, then restore again", "warning", "replay-stuck", "subject", in.spec.ID)
 			in.ReplayStage++
 		default:
 			continue
 		}
 		advanced = true
-		rd.scope.Changed()
+		rd.Scope.Changed()
 	}
 	return advanced
 }
@@ -98,7 +98,7 @@ func (rd *Reader) Replays(p router.Partition) bool {
 	if in := rd.Sources.find(p.Ingress); in != nil {
 		return in.offset(p) >= 0
 	}
-	return rd.scope.ID == 0 && !slices.ContainsFunc(rd.scope.Plan.Job.Schedules, func(s functions.Schedule) bool { return s.ID == p.Ingress })
+	return rd.Scope.ID == 0 && !slices.ContainsFunc(rd.Scope.Plan.Job.Schedules, func(s functions.Schedule) bool { return s.ID == p.Ingress })
 }
 
 // Behind implements kept.Sources.
@@ -121,7 +121,7 @@ func (rd *Reader) Behind(e *inputlog.Entry, last bool) (source string, records i
 // ReadAgain implements kept.Sources.
 func (rd *Reader) ReadAgain(source string, limit int, ends map[router.Partition]int64) error {
 	in := rd.Sources.find(source)
-	_, holds := rd.kept.Watermark()
+	_, holds := rd.Replayer.Watermark()
 	in.watermarks.SetOrder(false, in.readsInitial() || holds)
 	return rd.poll(in, limit, ends)
 }
@@ -133,10 +133,10 @@ func (rd *Reader) Consume(source string, fetch *router.Fetch, identity []byte) e
 		return nil
 	}
 	fetch.Partition = router.Partition{Ingress: source, Topic: in.spec.Topics[0].Topic}
-	if at := slices.IndexFunc(rd.kept.Resume, func(p router.Position) bool { return p.Partition == fetch.Partition }); at >= 0 {
-		fetch.Next, fetch.HighWater = rd.kept.Resume[at], rd.kept.Resume[at].Offset
+	if at := slices.IndexFunc(rd.Replayer.Resume, func(p router.Position) bool { return p.Partition == fetch.Partition }); at >= 0 {
+		fetch.Next, fetch.HighWater = rd.Replayer.Resume[at], rd.Replayer.Resume[at].Offset
 	}
-	return rd.consume(in, fetch, identity, rd.kept.Quiet)
+	return rd.consume(in, fetch, identity, rd.Replayer.Quiet)
 }
 
 // Ahead implements kept.Sources.

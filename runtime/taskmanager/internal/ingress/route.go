@@ -26,19 +26,19 @@ func (rd *Reader) Route(in *Source, fetch *router.Fetch, direct bool) error {
 	in.origin = in.appendOrigin(in.origin[:0], route, &fetch.Partition)
 	module := -1 // the target's module, if the fast path applies
 	if direct && !rd.replay.active && !in.unnamed && !in.scheduled && route.KeyHeader == "" && len(route.Targets) == 1 && route.RemoteNames == nil && route.Handlers == nil {
-		module = rd.scope.Plan.Functions[route.Targets[0]].Module
+		module = rd.Scope.Plan.Functions[route.Targets[0]].Module
 		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batch.MaxMessages))
 	}
 	for records := fetch.Records; len(records) > 0; {
 		n := 0
-		if module >= 0 && rd.queue.ParkedBytes() == 0 && usual(&records[0]) {
-			n = rd.takeUsual(in, fetch, records[:rd.tracer.Unsampled(len(records))], rd.executor.Batch(module))
+		if module >= 0 && rd.Queue.ParkedBytes() == 0 && usual(&records[0]) {
+			n = rd.takeUsual(in, fetch, records[:rd.Tracer.Unsampled(len(records))], rd.Executor.Batch(module))
 		}
 		var err error
 		if n > 0 {
 			rd.counts.Delivered += uint64(n)
-			rd.tracer.Pass(n)
-			err = rd.executor.RunIfFull(module)
+			rd.Tracer.Pass(n)
+			err = rd.Executor.RunIfFull(module)
 		} else {
 			n, err = 1, rd.takeAny(in, fetch, &records[0], direct)
 		}
@@ -60,8 +60,8 @@ func usual(r *router.Record) bool {
 // saves 7% of BenchmarkEngine's instructions.
 func (rd *Reader) takeUsual(in *Source, fetch *router.Fetch, records []router.Record, b *batch.Batch) (n int) {
 	target, size, offset := in.routes[fetch.Topic].Targets[0], len(in.origin), offsetIn(in.origin, len(fetch.Partition.Topic))
-	first, last := rd.scope.Range()
-	spent, groups := 0, rd.scope.Groups
+	first, last := rd.Scope.Range()
+	spent, groups := 0, rd.Scope.Groups
 	for ; n < len(records) && usual(&records[n]) && !b.Full(); n++ {
 		r, m := &records[n], &b.Messages[b.Len]
 		ext := in.origins[b.Len*size:][:size:size]
@@ -71,12 +71,12 @@ func (rd *Reader) takeUsual(in *Source, fetch *router.Fetch, records []router.Re
 		spent += len(r.Key) + len(r.Value)
 		hash := functions.Hash(r.Key)
 		if group := functions.GroupOf(hash, groups); int(group) < first || int(group) >= last {
-			rd.exchange.Send(functions.Owner(group, groups, rd.scope.Tasks), m)
+			rd.Exchange.Send(functions.Owner(group, groups, rd.Scope.Tasks), m)
 			continue
 		}
 		b.Link(hash)
 	}
-	rd.account.Charge(quota.IngressBytes, int64(spent))
+	rd.Account.Charge(quota.IngressBytes, int64(spent))
 	return n
 }
 
@@ -86,10 +86,10 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 		rd.countSkipped()
 		return nil
 	}
-	rd.account.Charge(quota.IngressBytes, int64(len(record.Key)+len(record.Value)))
+	rd.Account.Charge(quota.IngressBytes, int64(len(record.Key)+len(record.Value)))
 	route := &in.routes[fetch.Topic]
 	if in.scheduled && !in.gated {
-		record.Key = firingKey(rd.scope.Plan, route, record)
+		record.Key = firingKey(rd.Scope.Plan, route, record)
 	}
 	if rd.replay.active && rd.replay.skips(route, record) {
 		rd.countSkipped()
@@ -103,12 +103,12 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 		return rd.reject(in, fetch, record, bad, policy)
 	}
 	from := len(in.ext) // earlier messages keep their slices if ext grows
-	if rd.tracer != nil {
-		in.ext = rd.tracer.Sample(in.ext, record)
+	if rd.Tracer != nil {
+		in.ext = rd.Tracer.Sample(in.ext, record)
 	}
 	in.ext = appendRecordExt(in.ext, in.origin, len(fetch.Partition.Topic), record)
 	if in.gated {
-		in.ext = functions.AppendExt(in.ext, tags.Schedule, firingKey(rd.scope.Plan, route, record))
+		in.ext = functions.AppendExt(in.ext, tags.Schedule, firingKey(rd.Scope.Plan, route, record))
 	}
 	var message functions.Message // filled field by field, as in Batch.Add
 	message.Sender, message.Kind, message.Time = functions.NoSender, functions.KindIngress, record.Time
@@ -132,7 +132,7 @@ const handlerOverhead = 12 + len(abi.HeaderHandler) + len(abi.HeaderSource)
 func (rd *Reader) send(route *plan.Route, message *functions.Message, direct bool) error {
 	key, ext := message.Key, message.Ext
 	hash := functions.Hash(key)
-	owner := functions.Owner(functions.GroupOf(hash, rd.scope.Groups), rd.scope.Groups, rd.scope.Tasks)
+	owner := functions.Owner(functions.GroupOf(hash, rd.Scope.Groups), rd.Scope.Groups, rd.Scope.Tasks)
 	for i, target := range route.Targets {
 		message.Target, message.Ext = target, ext
 		if route.Handlers != nil && route.Handlers[i] != "" {
@@ -141,16 +141,16 @@ func (rd *Reader) send(route *plan.Route, message *functions.Message, direct boo
 		if route.RemoteNames != nil {
 			message.Key = route.Key(i, key)
 			hash = functions.Hash(message.Key)
-			owner = functions.Owner(functions.GroupOf(hash, rd.scope.Groups), rd.scope.Groups, rd.scope.Tasks)
+			owner = functions.Owner(functions.GroupOf(hash, rd.Scope.Groups), rd.Scope.Groups, rd.Scope.Tasks)
 		}
 		switch {
-		case rd.replay.active && rd.replay.drops(rd.scope.Plan.Functions[target].Name, message.Key, offsetOf(message)):
-		case owner != rd.scope.ID:
-			rd.exchange.Send(owner, message)
+		case rd.replay.active && rd.replay.drops(rd.Scope.Plan.Functions[target].Name, message.Key, offsetOf(message)):
+		case owner != rd.Scope.ID:
+			rd.Exchange.Send(owner, message)
 		case !direct:
-			rd.queue.Append(message)
+			rd.Queue.Append(message)
 		default:
-			if err := rd.executor.Add(message, hash); err != nil {
+			if err := rd.Executor.Add(message, hash); err != nil {
 				return err
 			}
 		}
@@ -205,7 +205,7 @@ func (rd *Reader) reject(in *Source, fetch *router.Fetch, record *router.Record,
 	for _, h := range record.Headers {
 		letter.Ext = functions.AppendHeader(letter.Ext, []byte(h.Key), h.Value)
 	}
-	return rd.output.DeadLetter(&letter)
+	return rd.Output.DeadLetter(&letter)
 }
 
 // setMarks sets the extensions that name the cause of a fetch's records. If identity is nil, their
@@ -214,13 +214,13 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, qui
 	in.marks = in.marks[:0]
 	if in.readsInitial() {
 		in.marks = loading.Mark(in.marks, in.spec.ID)
-	} else if in.ReadsAgain() || rd.kept.Holds {
-		in.marks = loading.Mark(in.marks, loading.ReplayMark+rd.kept.Mark)
+	} else if in.ReadsAgain() || rd.Replayer.Holds {
+		in.marks = loading.Mark(in.marks, loading.ReplayMark+rd.Replayer.Mark)
 	}
 	if quiet {
 		in.marks = functions.AppendExt(in.marks, tags.Quiet, nil)
 	}
-	if rd.scope.Secret == nil {
+	if rd.Scope.Secret == nil {
 		return
 	}
 	in.unnamed = identity == nil && fetch.Next.TopicID == [kept.OriginBytes]byte{}

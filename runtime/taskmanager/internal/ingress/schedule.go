@@ -12,7 +12,7 @@ import (
 
 // AddSchedule adds a schedule, whose runs spec routes like the records of a topic.
 func (rd *Reader) AddSchedule(s *functions.Schedule, spec *functions.Ingress, source router.Ingress) {
-	gated := rd.scope.Plan.Job.SerializesRuns(s)
+	gated := rd.Scope.Plan.Job.SerializesRuns(s)
 	rd.add(Source{spec: spec, Ingress: source, scheduled: true, gated: gated, skipOverlap: !gated && s.Overlap == functions.OverlapSkip})
 }
 
@@ -20,10 +20,10 @@ func (rd *Reader) AddSchedule(s *functions.Schedule, spec *functions.Ingress, so
 // small whenever sources are polled.
 func (rd *Reader) overlaps(in *Source, record *router.Record) bool {
 	key := in.routes[0].Key(0, record.Key)
-	if containsRun(in, key, rd.queue.Chunks()) {
+	if containsRun(in, key, rd.Queue.Chunks()) {
 		return true
 	}
-	return containsRun(in, key, rd.queue.Parked(in.routes[0].Targets[0], key))
+	return containsRun(in, key, rd.Queue.Parked(in.routes[0].Targets[0], key))
 }
 
 func containsRun(in *Source, key []byte, queued [][]byte) bool {

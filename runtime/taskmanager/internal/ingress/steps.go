@@ -36,7 +36,7 @@ func (rd *Reader) runSteps(in *Source, fetch *router.Fetch, generator *eventtime
 				return err
 			}
 		}
-		rd.account.Charge(quota.IngressBytes, int64(spent))
+		rd.Account.Charge(quota.IngressBytes, int64(spent))
 		if err := rd.runInputs(in, route, rd.inputs, generator); err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func (rd *Reader) runInputs(in *Source, route *plan.Route, inputs []functions.Me
 	if generator != nil {
 		times = generator
 	}
-	chain := rd.executor.Chain()
+	chain := rd.Executor.Chain()
 	ran, err := chain.Run(route, inputs, times)
 	for i := 0; i < len(inputs) && err == nil; i++ {
 		if !ran {
@@ -96,7 +96,7 @@ func (rd *Reader) runInputs(in *Source, route *plan.Route, inputs []functions.Me
 	if err != nil || !ran {
 		return err
 	}
-	return rd.distribute(route, inputs, chain.Outputs, rd.queue.Bytes() == 0)
+	return rd.distribute(route, inputs, chain.Outputs, rd.Queue.Bytes() == 0)
 }
 
 // rejectInput applies the policy for malformed records to one that failed in a step. Its dead letter
@@ -110,10 +110,10 @@ func (rd *Reader) rejectInput(in *Source, route *plan.Route, m *functions.Messag
 		return plan.Fatal(fmt.Errorf("ingress %s, %s: %s; the ingress's policy for such records is fail", in.spec.ID, output.Origin(m.Ext), cause))
 	}
 	rd.counts.DeadLettered++
-	return rd.output.DeadLetter(&output.Letter{
+	return rd.Output.DeadLetter(&output.Letter{
 		Topic: in.spec.Invalid.DeadLetter, Cluster: in.cluster, Key: m.Key, Value: m.Value, Cause: cause, Where: output.Origin(m.Ext),
 		Ext: output.WithEventTime(output.Headers(m.Ext), m.Time), ValueType: string(functions.Ext(m.Ext, functions.TagType)), Attempts: 1,
-		Function: rd.scope.Plan.Functions[route.Steps[0]].Name.String(), Address: cmp.Or(string(m.Key), functions.KeylessAddress),
+		Function: rd.Scope.Plan.Functions[route.Steps[0]].Name.String(), Address: cmp.Or(string(m.Key), functions.KeylessAddress),
 	})
 }
 
@@ -123,7 +123,7 @@ func (rd *Reader) distribute(route *plan.Route, inputs []functions.Message, outp
 		return nil
 	}
 	if direct {
-		rd.executor.Reset()
+		rd.Executor.Reset()
 		if err := rd.prefetchOutputs(route, outputs); err != nil {
 			return err
 		}
@@ -137,7 +137,7 @@ func (rd *Reader) distribute(route *plan.Route, inputs []functions.Message, outp
 			if !byKey {
 				m.Key = rd.taskKey(task)
 			}
-			if rd.scope.Secret != nil {
+			if rd.Scope.Secret != nil {
 				key := e.Key // the task that gets an output can differ in a replay
 				if route.Distribution == functions.DistributeBroadcast {
 					key = m.Key
@@ -151,10 +151,10 @@ func (rd *Reader) distribute(route *plan.Route, inputs []functions.Message, outp
 		}
 	}
 	for _, target := range route.Targets {
-		rd.scope.Load.Sent(load.Function(route.Steps[len(route.Steps)-1]), load.Function(target), sent)
+		rd.Scope.Load.Sent(load.Function(route.Steps[len(route.Steps)-1]), load.Function(target), sent)
 	}
 	if direct {
-		return rd.executor.Flush()
+		return rd.Executor.Flush()
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (rd *Reader) prefetchOutputs(route *plan.Route, outputs []steps.Element) er
 	if !route.ByKey() || len(outputs) <= batch.MaxMessages {
 		return nil
 	}
-	return rd.state.Prefetch(func(yield func(uint16, []byte) bool) {
+	return rd.State.Prefetch(func(yield func(uint16, []byte) bool) {
 		for i := range outputs {
 			for _, target := range route.Targets {
 				if !yield(target, outputs[i].Key) {
@@ -178,12 +178,12 @@ func (rd *Reader) prefetchOutputs(route *plan.Route, outputs []steps.Element) er
 // receivers returns the half-open range of tasks for the next output. If the key selects the task,
 // only the range's length of 1 matters.
 func (rd *Reader) receivers(route *plan.Route) (from, to int) {
-	from = rd.scope.ID
+	from = rd.Scope.ID
 	switch route.Distribution {
 	case functions.DistributeBroadcast:
-		return 0, rd.scope.Tasks
+		return 0, rd.Scope.Tasks
 	case functions.DistributeRebalance:
-		from = (from + rd.rebalanced) % rd.scope.Tasks
+		from = (from + rd.rebalanced) % rd.Scope.Tasks
 		rd.rebalanced++
 	}
 	return from, from + 1
@@ -193,10 +193,10 @@ func (rd *Reader) receivers(route *plan.Route) (from, to int) {
 // ordinary key, its messages, state and timers survive rescaling like any others.
 func (rd *Reader) taskKey(task int) []byte {
 	if rd.taskKeys == nil {
-		rd.taskKeys = make([][]byte, rd.scope.Tasks)
-		for n, missing := 0, rd.scope.Tasks; missing > 0; n++ {
+		rd.taskKeys = make([][]byte, rd.Scope.Tasks)
+		for n, missing := 0, rd.Scope.Tasks; missing > 0; n++ {
 			key := []byte("task-" + strconv.Itoa(n))
-			if owner := functions.Owner(rd.scope.GroupOf(key), rd.scope.Groups, rd.scope.Tasks); rd.taskKeys[owner] == nil {
+			if owner := functions.Owner(rd.Scope.GroupOf(key), rd.Scope.Groups, rd.Scope.Tasks); rd.taskKeys[owner] == nil {
 				rd.taskKeys[owner] = key
 				missing--
 			}
@@ -208,7 +208,7 @@ func (rd *Reader) taskKey(task int) []byte {
 // Inject runs a request to a step, such as a redriven dead letter, like a record of the topic whose
 // chain starts with that step. It does not affect the watermark.
 func (rd *Reader) Inject(m *functions.Message) error {
-	chain := rd.executor.Chain()
+	chain := rd.Executor.Chain()
 	return chain.Serve(m, func() (string, error) {
 		routes := rd.routesFrom(m.Target, output.OriginTopic(m.Ext))
 		if len(routes) != 1 {
@@ -225,7 +225,7 @@ func (rd *Reader) Inject(m *functions.Message) error {
 				}
 			}
 		}
-		if rd.scope.Secret != nil {
+		if rd.Scope.Secret != nil {
 			inputs[0].Ext = identity.Of(m).Append(identity.InheritQuiet(inputs[0].Ext, m.Ext))
 		}
 		if _, err := chain.Run(routes[0], inputs, nil); err != nil {
