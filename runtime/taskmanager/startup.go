@@ -48,7 +48,6 @@ type startup struct {
 
 	// All tasks share these.
 	seed    uint64
-	spiller *queue.Spiller
 	limiter *output.LogLimiter
 }
 
@@ -63,7 +62,6 @@ func (s *startup) run(ctx context.Context) (*wire.Deployed, error) {
 	if err := s.link(ctx); err != nil {
 		return nil, err
 	}
-	s.startSpiller(ctx)
 	if err := s.openEgresses(ctx); err != nil {
 		return nil, err
 	}
@@ -117,14 +115,14 @@ func (s *startup) link(ctx context.Context) (err error) {
 	return nil
 }
 
-func (s *startup) startSpiller(ctx context.Context) {
-	w := s.worker
-	name := func(sequence int) string { return w.fileName("spill", strconv.Itoa(sequence)) }
-	s.spiller = queue.NewSpiller(&w.storage, name, func(err error) {
-		w.events.Put(func() { w.spilled(ctx, err) })
-	})
-	s.group.Go(func() error { return s.spiller.RunWrites(ctx) })
-	s.group.Go(func() error { return w.report(s.spiller.RunReads(ctx)) })
+// startSpiller starts the Spiller of one task. The tasks' file numbers interleave, so they are unique.
+func (s *startup) startSpiller(ctx context.Context, task int) *queue.Spiller {
+	w, tasks := s.worker, s.plan.Job.Parallelism
+	name := func(sequence int) string { return w.fileName("spill", strconv.Itoa((sequence-1)*tasks+task+1)) }
+	spiller := queue.NewSpiller(&w.storage, name, func(err error) { w.events.Put(func() { w.spilled(ctx, err) }) })
+	s.group.Go(func() error { return spiller.RunWrites(ctx) })
+	s.group.Go(func() error { return w.report(spiller.RunReads(ctx)) })
+	return spiller
 }
 
 func (s *startup) openEgresses(ctx context.Context) error {
@@ -237,7 +235,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 	t.meter = monitor.NewMeter(w.manager.instruments, w.attempt, t.scope)
 	t.tracer = monitor.NewTracer(s.config.Tracing, t.scope)
 	limits := queue.NewLimits(s.config.Spill.Memory, s.config.Spill.Disk)
-	t.spill = queue.NewStore(s.spiller, limits, id, job.Parallelism, job.KeyGroups, func(e *queue.Event) {
+	t.spill = queue.NewStore(s.startSpiller(ctx, id), limits, id, job.Parallelism, job.KeyGroups, func(e *queue.Event) {
 		t.commands.Put(command{spilled: e})
 	})
 	t.queue = queue.New(t.spill)

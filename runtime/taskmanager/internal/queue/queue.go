@@ -2,8 +2,8 @@
 //
 // A Queue keeps messages in arrival order for each key, and lets requests overtake a backlog. It
 // parks the addresses whose invocation failed, and spills to segment files when it outgrows its
-// memory. A Store tracks one task's segments, and a Spiller does the file I/O for all tasks of a
-// worker. Everything except the Spiller belongs to the task's goroutine.
+// memory. A Store tracks one task's segments, and its Spiller does the file I/O. Everything except
+// the Spiller belongs to the task's goroutine.
 package queue
 
 import (

@@ -13,7 +13,8 @@ import (
 // repeated failures end the attempt.
 const spillRetry = 100 * time.Millisecond
 
-// Spiller writes and reads segment files so that tasks never wait for storage.
+// Spiller writes and reads one task's segment files, so that the task never waits for storage. If
+// tasks shared one, the names and order of their files would depend on Go's scheduler.
 type Spiller struct {
 	storage checkpoint.Storage
 	name    func(sequence int) string
