@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -58,6 +59,7 @@ type ListenConfig struct {
 	// AllowedHosts, if set, lists the names that requests may use in addition to localhost and IP
 	// addresses, separated by commas. It applies on any address.
 	AllowedHosts string
+	IdleTimeout  time.Duration // for a connection between requests; the default is 2 minutes
 }
 
 // Listen is like the function Listen, with the protection that c describes.
@@ -87,6 +89,7 @@ func (c ListenConfig) Listen(address string, handler http.Handler, log *slog.Log
 		http: &http.Server{
 			Handler:           sameOrigin(handler),
 			ReadHeaderTimeout: headerTimeout,
+			IdleTimeout:       cmp.Or(c.IdleTimeout, httptime.DefaultIdle),
 			MaxHeaderBytes:    maxHeaderBytes,
 			ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		},
@@ -111,7 +114,6 @@ func (s *Server) Run(ctx context.Context) error {
 	s.http.BaseContext = func(net.Listener) context.Context { return base }
 	group, ctx := errgroup.WithContext(ctx)
 	s.http.Handler = closingAfter(ctx, s.http.Handler)
-	s.http.IdleTimeout = httptime.From(ctx).Idle
 	s.http.ConnState = s.countConns
 	group.Go(func() error {
 		if err := s.http.Serve(s.listener); ctx.Err() == nil {

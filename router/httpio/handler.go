@@ -11,15 +11,15 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/router"
 )
 
 // Handler is the same ingress on net/http, for a server that owns its listener and time-outs. Mount it in front of any
 // mux: a mux would clean the path, and so change keys.
 type Handler struct {
-	gate    *gate
-	maxBody int64
+	gate        *gate
+	maxBody     int64
+	readTimeout time.Duration
 }
 
 // NewHandler takes from cfg what concerns requests; the address is that of the server which it is for.
@@ -28,7 +28,7 @@ func NewHandler(cfg Config, dispatch router.Dispatch) (*Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Handler{gate: newGate(cfg, dispatch), maxBody: int64(cfg.MaxBody)}, nil
+	return &Handler{gate: newGate(cfg, dispatch), maxBody: int64(cfg.MaxBody), readTimeout: cfg.ReadTimeout}, nil
 }
 
 // Owns reports whether a request is the ingress's by its path: /in/…, /hooks/… or /n/….
@@ -40,8 +40,7 @@ func (h *Handler) Owns(r *http.Request) bool {
 func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 	// A connection that cannot have deadlines, such as a test's recorder, has none to stall either.
 	connection := http.NewResponseController(w)
-	readTimeout := httptime.From(incoming.Context()).Read
-	_ = connection.SetReadDeadline(time.Now().Add(readTimeout))
+	_ = connection.SetReadDeadline(time.Now().Add(h.readTimeout))
 	body, err := io.ReadAll(http.MaxBytesReader(w, incoming.Body, h.maxBody))
 	if err != nil {
 		problem := refuse(http.StatusBadRequest, "bad-request", "malformed request", "the body ended early")
@@ -50,7 +49,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 		case errors.As(err, &large):
 			problem = h.gate.refuseOversized(incoming.URL.EscapedPath(), h.maxBody)
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			problem = tooSlow(readTimeout)
+			problem = tooSlow(h.readTimeout)
 		}
 		writeTo(w, unreadable(problem))
 		return

@@ -2,6 +2,7 @@ package httpio
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -48,6 +49,8 @@ type Config struct {
 	MaxInFlight    int                // calls that wait for their commit; beyond it 503; 4096
 	Timeout        time.Duration      // longest wait for a commit; beyond it 504; 30s
 	Hold           time.Duration      // longest wait for a job that restarts, at most Timeout; 0 holds no request
+	ReadTimeout    time.Duration      // for a client to send a request; 10s
+	IdleTimeout    time.Duration      // for a connection between requests; 2m; not used by NewHandler
 	Log            *slog.Logger       // nil logs nothing
 	Meter          metric.Meter       // takes Metrics; nil measures nothing
 	Tracing        *telemetry.Tracing // nil traces nothing
@@ -62,15 +65,9 @@ type Config struct {
 }
 
 func (c Config) withDefaults() (Config, error) {
-	if c.MaxBody == 0 {
-		c.MaxBody = defaultMaxBody
-	}
-	if c.MaxInFlight == 0 {
-		c.MaxInFlight = defaultMaxInFlight
-	}
-	if c.Timeout == 0 {
-		c.Timeout = defaultTimeout
-	}
+	c.MaxBody, c.MaxInFlight = cmp.Or(c.MaxBody, defaultMaxBody), cmp.Or(c.MaxInFlight, defaultMaxInFlight)
+	c.Timeout = cmp.Or(c.Timeout, defaultTimeout)
+	c.ReadTimeout, c.IdleTimeout = cmp.Or(c.ReadTimeout, httptime.DefaultRead), cmp.Or(c.IdleTimeout, httptime.DefaultIdle)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
@@ -118,6 +115,8 @@ func New(cfg Config, dispatch router.Dispatch) (*Server, error) {
 		Concurrency:                  maxConns,
 		MaxRequestBodySize:           cfg.MaxBody,
 		ReadBufferSize:               maxHeaderBytes,
+		ReadTimeout:                  cfg.ReadTimeout,
+		IdleTimeout:                  cfg.IdleTimeout,
 		WriteTimeout:                 writeTimeout,
 		SecureErrorLogMessage:        true, // a malformed request may contain a token
 		KeepHijackedConns:            true,
@@ -160,8 +159,6 @@ func (s *Server) Run(ctx context.Context) error {
 	defer s.detached.Wait()
 	calls, abandon := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx, for the drain
 	defer abandon()
-	timeouts := httptime.From(ctx)
-	s.http.ReadTimeout, s.http.IdleTimeout = timeouts.Read, timeouts.Idle
 	s.http.Handler = func(request *fasthttp.RequestCtx) {
 		s.handle(calls, request)
 		if ctx.Err() != nil && !request.Hijacked() {

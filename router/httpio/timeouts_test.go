@@ -1,7 +1,6 @@
 package httpio_test
 
 import (
-	"context"
 	"io"
 	"net"
 	"net/http/httptest"
@@ -9,26 +8,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/router/httpio"
 )
 
 func TestTheReadTimeoutIsASetting(t *testing.T) {
-	ctx := httptime.With(t.Context(), httptime.Timeouts{Read: 500 * time.Millisecond})
-	server, err := httpio.New(httpio.Config{Address: "127.0.0.1:0"}, echo)
+	config := httpio.Config{Address: "127.0.0.1:0", ReadTimeout: 500 * time.Millisecond}
+	server, err := httpio.New(config, echo)
 	if err != nil {
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)
-	go func() { done <- server.Run(ctx) }()
+	go func() { done <- server.Run(t.Context()) }()
 	t.Cleanup(func() { <-done })
-	handler, err := httpio.NewHandler(httpio.Config{}, echo)
+	handler, err := httpio.NewHandler(config, echo)
 	if err != nil {
 		t.Fatal(err)
 	}
-	control := httptest.NewUnstartedServer(handler)
-	control.Config.BaseContext = func(net.Listener) context.Context { return ctx }
-	control.Start()
+	control := httptest.NewServer(handler)
 	defer control.Close()
 	for _, address := range []net.Addr{server.Addr(), control.Listener.Addr()} {
 		conn, err := net.Dial("tcp", address.String())

@@ -21,7 +21,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/internal/base/yamlfile"
 	"github.com/weir-run/weir/internal/command/flagfile"
 	"github.com/weir-run/weir/internal/command/hostenv"
@@ -62,9 +61,10 @@ type Config struct {
 	Backups       backup.Config `koanf:"-"`
 	Member        Membership    `koanf:"-"`
 
-	HTTPTimeouts       httptime.Timeouts `koanf:"-"`
-	IgnoreLeaderEpochs bool              `koanf:"kafka-ignore-leader-epochs"`
-	UntrustedTenants   bool              `koanf:"untrusted-tenants"`
+	HTTPReadTimeout    time.Duration `koanf:"-"`
+	HTTPIdleTimeout    time.Duration `koanf:"-"`
+	IgnoreLeaderEpochs bool          `koanf:"kafka-ignore-leader-epochs"`
+	UntrustedTenants   bool          `koanf:"untrusted-tenants"`
 
 	sql sqlquery.Limits
 	env hostenv.Env // for the OTEL_* variables

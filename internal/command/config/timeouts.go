@@ -29,10 +29,10 @@ func (c *Config) timeouts() []timeout {
 	return []timeout{
 		{keyRequestHold, &c.RequestHold, resend.Limit, 0, resend.Limit,
 			"longest time to hold an HTTP invocation while its job restarts or the leader changes; 0 turns holding off"},
-		{keyReadTimeout, &c.HTTPTimeouts.Read, httptime.DefaultRead, time.Second, time.Hour,
+		{keyReadTimeout, &c.HTTPReadTimeout, httptime.DefaultRead, time.Second, time.Hour,
 			"longest time for a client to send an HTTP invocation"},
 		// A shorter one would close the connections that standby JobManagers keep for forwarding.
-		{keyIdleTimeout, &c.HTTPTimeouts.Idle, httptime.DefaultIdle, httptime.DefaultIdle, 24 * time.Hour,
+		{keyIdleTimeout, &c.HTTPIdleTimeout, httptime.DefaultIdle, httptime.DefaultIdle, 24 * time.Hour,
 			"time after which an idle HTTP connection is closed; raise it above that of your load balancer"},
 	}
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/weir-run/weir/cmd/weir/internal/server/forward"
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/base/httptime"
 	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/hostenv"
@@ -145,6 +144,7 @@ func (s *Server) openControl() error {
 	front := httpio.Config{Address: c.DataPlane, InsecureListen: c.InsecureListen, Log: log, Meter: s.telemetry.Meter, Tracing: s.telemetry.Tracing}
 	listener := deploy.ListenConfig{Insecure: c.InsecureListen, Authenticated: s.security.access != nil, TLS: s.security.tls()}
 	front.AllowedHosts, listener.AllowedHosts = c.Security.AllowedHosts, c.Security.AllowedHosts
+	front.ReadTimeout, front.IdleTimeout, listener.IdleTimeout = c.HTTPReadTimeout, c.HTTPIdleTimeout, c.HTTPIdleTimeout
 	front.EndUsers, front.Hold = s.security.endUsers(log), c.RequestHold
 	if front.TLS = listener.TLS; listener.Authenticated {
 		front.Authenticator = s.security.access.Authenticator
@@ -179,7 +179,7 @@ func (s *Server) openControl() error {
 	case l != nil:
 		l.standby = l.newStandby(apiConfig)
 		l.serve = func(jobs *jobmanager.Manager) (*deploy.API, error) { return serve(jobs, jobs.Call) }
-		handler, endStreams = forward.NewHolder(l, front.MaxBody, front.Hold), l.endStreams
+		handler, endStreams = forward.NewHolder(l, front.MaxBody, front.ReadTimeout, front.Hold), l.endStreams
 	case s.node.Controller == nil:
 		handler = deploy.Status(apiConfig, s.node.Ready)
 	default:
@@ -230,7 +230,7 @@ func (s *Server) Run(ctx context.Context) error {
 	all.Go(func() error { s.telemetry.Run(roles); return nil })
 	all.Go(func() error {
 		defer endRoles()
-		front, stop := context.WithCancel(httptime.With(context.WithoutCancel(ctx), s.config.HTTPTimeouts))
+		front, stop := context.WithCancel(context.WithoutCancel(ctx))
 		defer stop()
 		defer context.AfterFunc(ctx, func() {
 			if s.node.handOver != nil {

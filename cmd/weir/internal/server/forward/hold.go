@@ -22,16 +22,16 @@ const defaultMaxBody = 1 << 20
 // Holder keeps invocations waiting while the leader changes. It wraps both roles of a JobManager,
 // because a standby may become the leader between two tries, and the reverse.
 type Holder struct {
-	next    http.Handler
-	maxBody int
-	hold    time.Duration
-	held    *share.Pool // by namespace only, because only the leader can identify end users
+	next       http.Handler
+	maxBody    int
+	read, hold time.Duration
+	held       *share.Pool // by namespace only, because only the leader can identify end users
 }
 
 // NewHolder returns a holder for bodies of up to maxBody bytes; 0 selects the ingress's default. It
-// holds a request for up to hold.
-func NewHolder(next http.Handler, maxBody int, hold time.Duration) *Holder {
-	return &Holder{next: next, maxBody: cmp.Or(maxBody, defaultMaxBody), hold: hold, held: share.NewPool(resend.MaxRequests, resend.MaxBytes)}
+// waits for a body for up to read (0 likewise), and holds a request for up to hold.
+func NewHolder(next http.Handler, maxBody int, read, hold time.Duration) *Holder {
+	return &Holder{next: next, maxBody: cmp.Or(maxBody, defaultMaxBody), read: cmp.Or(read, httptime.DefaultRead), hold: hold, held: share.NewPool(resend.MaxRequests, resend.MaxBytes)}
 }
 
 func (h *Holder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -42,7 +42,7 @@ func (h *Holder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	connection := http.NewResponseController(w)
-	_ = connection.SetReadDeadline(time.Now().Add(httptime.From(r.Context()).Read)) // fails only without a connection
+	_ = connection.SetReadDeadline(time.Now().Add(h.read)) // fails only without a connection
 	body, err := io.ReadAll(io.LimitReader(r.Body, int64(h.maxBody)+1))
 	switch {
 	case err != nil:
