@@ -32,6 +32,7 @@ E2EFLAGS    ?=
 BENCHFLAGS  ?=
 PEERFLAGS   ?=
 TESTTIMEOUT ?= 10m
+RACEFLAGS   ?=
 DURATION    ?= 90m
 SOAKFLAGS   ?=
 CHAOSFLAGS  ?=
@@ -89,8 +90,8 @@ rules:
 	go test -count=1 -vet=off ./tools/internal/repo
 
 .PHONY: race-short
-race-short: ## a sample of the runtime and router tests under the race detector
-	sh tools/race-short.sh -timeout $(TESTTIMEOUT)
+race-short: ## a sample of the tests under the race detector, as in CI; needs a C compiler
+	sh tools/race-short.sh -timeout $(TESTTIMEOUT) $(RACEFLAGS)
 
 # With instrumentation, wazero's compiler and interpreter are so slow that deployments time out.
 # Without intrinsics, the detector still sees the atomic operations in their copies of generic code.

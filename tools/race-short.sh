@@ -1,7 +1,16 @@
 #!/bin/sh
-# Runs the runtime and the routers under the race detector, without the simulation. The two largest
-# packages would take 12 minutes, so only every fourth of their tests runs. `make race` runs all.
+# Runs the packages with the most goroutines, and a sample of the whole-cluster tests, under the race
+# detector. Arguments go to go test. `make race` runs everything.
+#
+# The detector needs its own build of every dependency, which costs more than these tests do. So none
+# of the packages links wazero or SQLite. One that links wazero needs the -gcflags of `make race`.
 set -eu
 export CGO_ENABLED=1
-left_out=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(t .*/\1/p' runtime/integration/*_test.go router/kafkaio/*_test.go | awk 'NR % 4' | paste -s -d '|' -)
-go test -race -skip "^($left_out)\$" "$@" $(go list ./runtime/... ./router/... | grep -v -e /sim -e /etcd)
+race() { go test -race -vet=off -toolexec 'env GOGC=400 GOMEMLIMIT=1536MiB' "$@"; }
+slow="^($(grep '^Test' tools/slow-tests.txt | paste -s -d '|' -))\$"
+# About a tenth. A test's own name selects it, so adding a test does not change the others' selection.
+sample=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(t .*/\1/p' runtime/integration/*_test.go | awk 'length($0) % 10 == 0' | paste -s -d '|' -)
+
+race -skip "$slow" "$@" ./runtime/internal/wire ./runtime/resourcemanager ./router/httpio \
+	./runtime/taskmanager/internal/publisher ./runtime/taskmanager/internal/queue
+race -skip "$slow" -run "^($sample)\$" "$@" ./runtime/integration
