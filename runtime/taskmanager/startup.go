@@ -269,11 +269,8 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 		Seed: s.seed, LocalTasks: len(s.deploy.Tasks), Log: t.scope.Warnings.JobLog(w.guestLog(id)),
 		Load: s.config.Modules, Go: s.group.Go, Attempt: ctx,
 	})
-	t.keeper, t.replayer = kept.New(kept.Task{Scope: t.scope, Queue: t.queue, Executor: t.executor, Output: t.output, Calls: t.calls, Clock: t.clock})
-	t.ingress = ingress.New(ingress.Config{
-		Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor, Keeper: t.keeper, Replayer: t.replayer,
-		Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
-	})
+	t.keeper, t.replayer = kept.New(t.executor, t.clock)
+	t.ingress = &ingress.Reader{Task: t.executor.Task, Executor: t.executor, Keeper: t.keeper, Replayer: t.replayer}
 	t.serveSubscriptions(max(w.epochs.Last.Number, s.deploy.Manifest.Number))
 	return t
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
@@ -33,7 +34,7 @@ type resolving struct {
 func (r *resolving) Positions() ([]router.Position, bool) { return nil, r.resolved }
 
 func TestOffsetsThatMissedASnapshotRequestAnother(t *testing.T) {
-	rd, source, spec := New(Config{Scope: tasktest.NewScope(t, nil)}), &resolving{}, &functions.Ingress{ID: "in"}
+	rd, source, spec := &Reader{Task: effects.Task{Scope: tasktest.NewScope(t, nil)}}, &resolving{}, &functions.Ingress{ID: "in"}
 	spec.Start.Type = "latest"
 	rd.Add(spec, source, false, nil)
 	if rd.CheckStarts() || rd.Unresolved() != "in" {

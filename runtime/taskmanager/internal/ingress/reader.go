@@ -14,43 +14,27 @@ import (
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/kept"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/lag"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // PollRecords limits one poll, so that barriers and replies never wait for more records than this.
 const PollRecords = 512
 
-// Config connects a Reader to the other components of its task.
-type Config struct {
-	Scope    *scope.Scope
-	State    *keyed.Store
-	Queue    *queue.Queue
-	Exchange *exchange.Exchange
+// Reader polls the sources of one task, which Add and AddSchedule add. It belongs to the task's
+// goroutine, except for Committed and Lag.
+type Reader struct {
+	effects.Task
 	Executor *executor.Executor
-	Output   *output.Buffer
 	Keeper   *kept.Writer
 	Replayer *kept.Replayer
-	Account  *quota.Account
-	Meter    *monitor.Meter  // optional
-	Tracer   *monitor.Tracer // optional
-}
-
-// Reader polls the sources of one task. It belongs to the task's goroutine, except for Committed.
-type Reader struct {
-	Config
-	Sources Sources // fixed once the task runs
+	Sources  Sources // fixed once the task runs
 
 	counts   checkpoint.IngressTotals // of the current fetch
 	turnover turnover
@@ -65,9 +49,6 @@ type Reader struct {
 	taskKeys   [][]byte            // see taskKey
 	rebalanced int                 // outputs distributed in turn
 }
-
-// New returns a Reader without sources.
-func New(c Config) *Reader { return &Reader{Config: c} }
 
 // Source is one task's share of an ingress, or a schedule.
 type Source struct {
@@ -243,15 +224,10 @@ func (rd *Reader) deliver(in *Source, fetch *router.Fetch) error {
 		}
 	}
 	in.ext = in.ext[:0]
-	if err := rd.Route(in, fetch, direct); err != nil {
+	if err := rd.Route(in, fetch, direct); err != nil || !direct {
 		return err
 	}
-	if direct {
-		if err := rd.Executor.Flush(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return rd.Executor.Flush()
 }
 
 // fetchLimit is the number of records to poll at once. Under a quota it is one batch, which keeps

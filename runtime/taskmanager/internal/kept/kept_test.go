@@ -44,10 +44,7 @@ func newFixture(t *testing.T, keep bool) *fixture {
 	s := tasktest.NewScope(t, nil)
 	s.Plan.Job.RestorePoints.KeepInput, s.Now = keep, 1000
 	f := &fixture{Task: effectstest.New(t, s)}
-	f.writer, f.replayer = New(Task{
-		Scope: s, Queue: f.Queue, Output: f.Output, Calls: f.Calls,
-		Executor: executor.New(f.Applier.Task, guest.Config{}), Clock: eventtime.New(s, f.Timers, nil),
-	})
+	f.writer, f.replayer = New(executor.New(f.Applier.Task, guest.Config{}), eventtime.New(s, f.Timers, nil))
 	return f
 }
 

@@ -29,7 +29,7 @@ import (
 // Timers are held, except that each fires at the place at which it fired at first. For the work
 // of other keys and tasks, see rounds.
 type Replayer struct {
-	Task
+	components
 	inputlog.Replay
 	ReplayState
 	Holds    bool   // the replay replaces the polls of the sources; see loading.HoldsInput

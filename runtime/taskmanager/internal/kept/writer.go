@@ -14,13 +14,10 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -31,19 +28,16 @@ const (
 	progressMillis = roundMillis / 4
 )
 
-// Task has the components of a task that kept input involves.
-type Task struct {
-	Scope    *scope.Scope
-	Queue    *queue.Queue
+// components are the parts of a task that kept input involves.
+type components struct {
+	effects.Task
 	Executor *executor.Executor
-	Output   *output.Buffer
-	Calls    *outbound.Dispatcher
 	Clock    *eventtime.Clock
 }
 
 // Writer adds the task's input to the input log. It does nothing unless the job keeps its input.
 type Writer struct {
-	Task
+	components
 	replay *Replayer
 	random *rand.ChaCha8
 	entry  inputlog.Entry    // scratch
@@ -56,8 +50,9 @@ type Writer struct {
 }
 
 // New returns a task's Writer, and its Replayer, which is idle until Start.
-func New(t Task) (*Writer, *Replayer) {
-	w := &Writer{Task: t, watermark: functions.NoWatermark, replay: &Replayer{Task: t, watermark: functions.NoWatermark}}
+func New(x *executor.Executor, clock *eventtime.Clock) (*Writer, *Replayer) {
+	t := components{x.Task, x, clock}
+	w := &Writer{components: t, watermark: functions.NoWatermark, replay: &Replayer{components: t, watermark: functions.NoWatermark}}
 	if w.Keeps() {
 		t.Executor.Fired, t.Calls.Ended = w.keepTimer, w.keepResult
 	}
