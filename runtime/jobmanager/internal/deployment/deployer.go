@@ -17,7 +17,6 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/attention"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
@@ -185,11 +184,6 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		err = deleted
 	}
 	return deployed, err
-}
-
-// warnings returns the warnings that the job shows while this version is current.
-func (d *Deployer) warnings(version *functions.Job) []string {
-	return attention.Lines(attention.OfVersion(version, d.Masters.Warnings))
 }
 
 // reserve reserves a job's name and functions, and the quota of a new job. It returns the

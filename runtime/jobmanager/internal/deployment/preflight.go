@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/attention"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/preflight"
@@ -56,7 +57,8 @@ type inheritance struct {
 // it refuses the version.
 func (i inheritance) plan(ctx context.Context, next *registry.Version, override bool) (*deployplan.Plan, error) {
 	report, err := i.check(ctx, next, override)
-	report.Warnings = slices.Concat(report.Warnings, i.deployer.warnings(&next.Job), i.deployer.calleeWarnings(&next.Job))
+	shown := attention.Lines(attention.OfVersion(&next.Job, i.deployer.Masters.Warnings)) // while the version is current
+	report.Warnings = slices.Concat(report.Warnings, shown, i.deployer.calleeWarnings(&next.Job))
 	report.Version = next.Number
 	if i.job != nil {
 		report.Previous, report.Restarts = i.job.Current, i.restarts(ctx, &next.Job)
