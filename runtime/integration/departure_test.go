@@ -231,9 +231,9 @@ func TestAnEventGivesThePlatformsReasonForAnEviction(t *testing.T) {
 			<-e.terminate(1)
 		},
 		"killed, and replaced before the next listing": func(e *evictable) {
-			time.Sleep(100 * time.Millisecond)
-			e.End(1)
+			time.Sleep(time.Minute + 100*time.Millisecond) // a younger one is replaced only after a backoff
 			e.lists(resourcemanager.Instance{Name: "taskmanager-2", Exited: true, Eviction: reason})
+			e.End(1)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
