@@ -121,7 +121,7 @@ type Config struct {
 	Backups backup.Config
 	// SQL, if set, enables Manager.SQL.
 	SQL *SQLLimits
-	// Sample turns on the periodic sampling of all jobs, for History and Overview.
+	// Sample turns on the periodic sampling of all jobs, for History, Overview and the metric of stalls.
 	Sample bool
 	// Superseded, if set, reports whether another JobManager has become the leader.
 	Superseded func(ctx context.Context) (bool, error)
@@ -191,7 +191,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		AwaitInput: config.AwaitInput, Reserver: config.Reserver, RequestBudget: config.RequestBudget, Warnings: config.Warnings, Modules: config.Modules,
 	}
 	if config.Meter != nil {
-		m.masters.Instruments = metrics.New(config.Meter, m.jobs.Metrics)
+		m.masters.Instruments = metrics.New(config.Meter, m.jobs.Metrics, m.fitness.StorageDown)
 	}
 	m.deployer = &deployment.Deployer{
 		Jobs: m.jobs, Masters: m.masters, Quotas: m.quotas, Savepoints: m.savepoints, Registry: m.registry,

@@ -106,6 +106,7 @@ func Open(ctx context.Context, c *config.Config, o Options) (_ *Server, err erro
 	if err := s.openControl(); err != nil {
 		return nil, err
 	}
+	s.observe(&w)
 	if c.PProf != "" {
 		if s.profile, err = listenProfile(c.PProf, s.log); err != nil {
 			return nil, portFailure(err, c.PProf, "--pprof")

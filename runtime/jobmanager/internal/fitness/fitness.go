@@ -146,6 +146,9 @@ func (l *Leader) storageProblem() string {
 	return cmp.Or(l.monitor.Problem(wire.DependencyStorage), l.monitor.Problem(wire.DependencyStorageWrites))
 }
 
+// StorageDown reports whether this JobManager's checks of the storage are failing.
+func (l *Leader) StorageDown() bool { return l.storageProblem() != "" }
+
 // Respond returns the response to a TaskManager's check.
 func (l *Leader) Respond(from string, p *wire.Ping) *wire.Pong {
 	l.mu.Lock()

@@ -143,6 +143,15 @@ var advice = map[string]string{
 	"failures":        "Messages are retried and may become dead letters. To see the errors, run: weir logs JOB",
 }
 
+// StallCode returns the code of a problem that stalls its job, and otherwise "". Every error is a
+// stall, except the two that stop a job. p may be nil.
+func StallCode(p *api.JobProblem) string {
+	if p == nil || p.Severity != "error" || p.Code == "failed" || p.Code == "record-rejected" {
+		return ""
+	}
+	return p.Code
+}
+
 // NewProblem returns a problem with the advice for its code.
 func NewProblem(job *api.JobView, severity, code, reason string) *api.JobProblem {
 	text := strings.NewReplacer("JOB", job.Name, "NAMESPACE", job.Namespace).Replace(advice[code])

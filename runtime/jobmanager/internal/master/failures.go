@@ -127,6 +127,9 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 
 // restartLater applies the restart strategy, unless the storage is unavailable.
 func (j *master) restartLater(ctx context.Context) {
+	if j.tasks.lostHost == j.store.Attempt() {
+		j.handle.Metrics.LostTaskManager(j.store.Attempt().Attempt)
+	}
 	delay, ok := j.excused.next(j.handle, j.epochs.committed)
 	if !ok {
 		if j.tasks.lostHost == j.store.Attempt() {

@@ -104,6 +104,9 @@ func (j *master) run(ctx context.Context) error {
 	j.handle.History.Persist(ctx, j.env.Background)
 	j.endTurn(ctx, j.open(ctx))
 	for !j.life.Done() {
+		if j.env.Instruments != nil {
+			j.handle.Metrics.Update(j.status.standing())
+		}
 		select {
 		case <-ctx.Done():
 			return nil
@@ -120,9 +123,6 @@ func (j *master) run(ctx context.Context) error {
 			}
 		}
 		j.saver.advance(ctx)
-		if j.env.Instruments != nil {
-			j.handle.Metrics.Update(j.status.standing())
-		}
 	}
 	return nil
 }

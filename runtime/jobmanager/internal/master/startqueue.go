@@ -48,6 +48,9 @@ func (t *startTicket) endTurn(state lifecycle.JobState) {
 	}
 }
 
+// Queued reports whether a stored job is still waiting for its turn to start.
+func (h *Handle) Queued() bool { return h.queued.Load() }
+
 // Expedite starts a stored job now if it is still waiting for its turn.
 func (h *Handle) Expedite() {
 	if h.queued.Load() {

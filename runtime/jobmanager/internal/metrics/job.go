@@ -72,13 +72,35 @@ type Job struct {
 	size, fullSize int64           // bytes that the last epoch wrote, and that its manifest references
 	budget         int
 	limitedAt      time.Time // when the budget last delayed a checkpoint
+	stall          string    // code of the problem that stalls the job, or ""
+	losses         int       // attempts that lost a TaskManager
+	lastLoss       uint64    // the latest of those attempts
 
 	duration    metric.Float64Histogram // nil until it is needed, and while the job sleeps
 	endDuration func()
 }
 
 // ForJob returns empty measurements for a job.
-func (i *Instruments) ForJob(name string) *Job { return &Job{name: name, instruments: i} }
+func (i *Instruments) ForJob(name string) *Job {
+	return &Job{name: name, instruments: i, standing: Gauges{State: lifecycle.Created}}
+}
+
+// SetStall records the code of the problem that stalls the job, or "" if it is not stalled.
+func (c *Job) SetStall(code string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stall = code
+}
+
+// LostTaskManager records that an attempt failed because it lost a TaskManager. An attempt counts once.
+func (c *Job) LostTaskManager(attempt uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if attempt != c.lastLoss {
+		c.lastLoss = attempt
+		c.losses++
+	}
+}
 
 // Update replaces the values of the job's gauges.
 func (c *Job) Update(s Gauges) {

@@ -18,12 +18,17 @@ import (
 // ms).
 var phaseBounds = []float64{.0002, .0005, .001, .0025, .005, .01, .015, .02, .025, .035, .05, .075, .1, .25, 1, 10}
 
+const stallReason = attribute.Key("reason")
+
 // Declared returns the definitions of the JobManager's metrics.
 func Declared() []telemetry.Metric {
 	job := []string{string(telemetry.Job)}
 	return []telemetry.Metric{
 		{Name: "weir.job.state", Kind: telemetry.Gauge, Help: "1 for the job's current state: created, running, failing, restarting, reconciling, cancelling, canceled, failed, finished, suspended or sleeping.",
 			Attributes: append(job[:1:1], string(telemetry.State)), Known: "Flink's runningState and others"},
+		{Name: "weir.job.stalled", Kind: telemetry.Gauge, Attributes: append(job[:1:1], string(stallReason)),
+			Help: "1 while `weir jobs` shows the job as stalled, and absent otherwise. The reason is the code of its problem. Updated every 5 seconds."},
+		{Name: "weir.job.numTaskManagerLosses", Kind: telemetry.Counter, Attributes: job, Help: "Attempts that failed because a TaskManager was lost. A graceful shutdown does not count."},
 		{Name: "weir.job.attempt", Kind: telemetry.Gauge, Attributes: job, Help: "Number of the current attempt.", Known: "Flink's task_attempt_num"},
 		{Name: "weir.job.numRestarts", Kind: telemetry.Counter, Attributes: job, Help: "Restarts after a failure.", Known: "Flink's numRestarts"},
 		{Name: "weir.job.uptime", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since the current attempt started running, or 0 if it is not running.", Known: "Flink's uptime, in seconds"},
@@ -49,7 +54,7 @@ func Declared() []telemetry.Metric {
 		{Name: "weir.checkpoint.lastCheckpointSize", Kind: telemetry.Gauge, Unit: "By", Attributes: job, Help: "Bytes written by the last checkpoint.", Known: "Flink's lastCheckpointSize"},
 		{Name: "weir.checkpoint.lastCheckpointFullSize", Kind: telemetry.Gauge, Unit: "By", Attributes: job, Help: "Total size of the files that the latest manifest references.", Known: "Flink's lastCheckpointFullSize"},
 		{Name: "weir.checkpoint.lastCheckpointDuration", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time from the trigger of the last checkpoint to its commit.", Known: "Flink's lastCheckpointDuration, in seconds"},
-		{Name: "weir.checkpoint.age", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since this process last committed a checkpoint. An idle job commits none."},
+		{Name: "weir.checkpoint.age", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since this process last committed a checkpoint, and absent before the first. An idle job commits none."},
 		{Name: "weir.checkpoint.duration", Kind: telemetry.Histogram, Unit: "s", Attributes: append(job[:1:1], string(telemetry.Phase)),
 			Help:   "Checkpoint duration by phase: seal (longest task pause), write (snapshot files), manifest (the commit), total (trigger to commit), publish (commit to the end of a lane's transaction).",
 			Bounds: phaseBounds},
@@ -57,6 +62,7 @@ func Declared() []telemetry.Metric {
 		{Name: "weir.checkpoint.requestBudget", Kind: telemetry.Gauge, Attributes: job, Help: "Budget in S3 requests per second, or 0 if none applies."},
 		{Name: "weir.checkpoint.requestBudgetLimiting", Kind: telemetry.Gauge, Attributes: job, Help: "1 if that budget has delayed a checkpoint in the last 10 seconds."},
 		{Name: "weir.checkpoint.storageUnavailable", Kind: telemetry.Gauge, Attributes: job, Help: "1 if a process cannot complete its operations on an S3 or Kafka checkpoint storage."},
+		{Name: "weir.jobmanager.storageUnavailable", Kind: telemetry.Gauge, Help: "1 if the leader of a cluster fails its checks of the checkpoint storage. It always checks reads, and writes after a slow or failed commit."},
 		{Name: "weir.jobmanager.numStaleMessages", Kind: telemetry.Counter, Help: "Control messages dropped because they belong to another attempt."},
 	}
 }
@@ -71,8 +77,8 @@ type Instruments struct {
 	gauges   map[string]metric.Float64Observable
 }
 
-// New registers the metrics with a meter.
-func New(meter metric.Meter, jobs func() []*Job) *Instruments {
+// New registers the metrics with a meter. Neither function may block.
+func New(meter metric.Meter, jobs func() []*Job, storageDown func() bool) *Instruments {
 	declared := Declared()
 	set := telemetry.NewSet(meter, declared)
 	i := &Instruments{
@@ -89,6 +95,7 @@ func New(meter metric.Meter, jobs func() []*Job) *Instruments {
 	}
 	set.Observe(func(o metric.Observer) {
 		o.ObserveInt64(i.counts["weir.jobmanager.numStaleMessages"], int64(i.stale.Load()))
+		o.ObserveFloat64(i.gauges["weir.jobmanager.storageUnavailable"], asNumber(storageDown()))
 		for _, job := range jobs() {
 			i.observe(o, job)
 		}
@@ -99,6 +106,7 @@ func New(meter metric.Meter, jobs func() []*Job) *Instruments {
 func (i *Instruments) observe(o metric.Observer, c *Job) {
 	c.mu.Lock()
 	now, l, stats, size, fullSize := time.Now(), c.standing, c.stats, c.size, c.fullSize
+	stall, losses := c.stall, c.losses
 	c.mu.Unlock()
 	job := telemetry.Job.String(c.name)
 	since := func(t time.Time) float64 {
@@ -111,6 +119,9 @@ func (i *Instruments) observe(o metric.Observer, c *Job) {
 		o.ObserveFloat64(i.gauges[name], v, metric.WithAttributes(append(attributes, job)...))
 	}
 	gauge("weir.job.state", 1, telemetry.State.String(string(l.State)))
+	if stall != "" {
+		gauge("weir.job.stalled", 1, stallReason.String(stall))
+	}
 	gauge("weir.checkpoint.lastCompletedCheckpointId", float64(l.Checkpoint))
 	gauge("weir.checkpoint.lastCheckpointFullSize", float64(fullSize))
 	for _, r := range l.Retained {
@@ -131,14 +142,16 @@ func (i *Instruments) observe(o metric.Observer, c *Job) {
 	gauge("weir.checkpoint.numberOfInProgressCheckpoints", float64(l.InProgress))
 	gauge("weir.checkpoint.lastCheckpointSize", float64(size))
 	gauge("weir.checkpoint.lastCheckpointDuration", l.LastDuration.Seconds())
-	gauge("weir.checkpoint.age", since(l.CommittedAt))
+	if !l.CommittedAt.IsZero() {
+		gauge("weir.checkpoint.age", since(l.CommittedAt))
+	}
 	i.observeEventTime(o, job, l.EventTime)
 	i.observeTotals(o, job, l.Totals)
 	i.observeStorage(o, job, c)
 	i.observeModes(o, c)
 	for name, v := range map[string]int{
 		"weir.job.numRestarts": l.Restarts, "weir.checkpoint.numberOfCompletedCheckpoints": stats.Completed,
-		"weir.checkpoint.numberOfFailedCheckpoints": stats.Failed,
+		"weir.checkpoint.numberOfFailedCheckpoints": stats.Failed, "weir.job.numTaskManagerLosses": losses,
 	} {
 		o.ObserveInt64(i.counts[name], int64(v), metric.WithAttributes(job))
 	}

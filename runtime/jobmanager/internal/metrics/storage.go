@@ -43,15 +43,22 @@ func (c *Job) storageUsage() *StorageUsage {
 }
 
 func (i *Instruments) observeStorage(o metric.Observer, job attribute.KeyValue, c *Job) {
-	asNumber, of := map[bool]float64{true: 1}, metric.WithAttributes(job)
-	o.ObserveFloat64(i.gauges["weir.checkpoint.storageUnavailable"], asNumber[c.Storage.Condition().Outage], of)
+	of := metric.WithAttributes(job)
+	o.ObserveFloat64(i.gauges["weir.checkpoint.storageUnavailable"], asNumber(c.Storage.Condition().Outage), of)
 	u := c.storageUsage()
 	if u == nil {
 		return
 	}
 	o.ObserveFloat64(i.gauges["weir.checkpoint.requestBudget"], float64(u.Budget), of)
-	o.ObserveFloat64(i.gauges["weir.checkpoint.requestBudgetLimiting"], asNumber[u.Limiting], of)
+	o.ObserveFloat64(i.gauges["weir.checkpoint.requestBudgetLimiting"], asNumber(u.Limiting), of)
 	for kind, n := range map[string]int64{"write": u.Requests.Write, "read": u.Requests.Read, "list": u.Requests.List, "delete": u.Requests.Delete} {
 		o.ObserveInt64(i.counts["weir.checkpoint.numStorageRequests"], n, metric.WithAttributes(job, operation.String(kind)))
 	}
+}
+
+func asNumber(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
 }

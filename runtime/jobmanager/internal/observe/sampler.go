@@ -82,6 +82,28 @@ func (o *Observer) Sample(ctx context.Context) {
 			}
 		}
 		polls.Wait()
+		o.recordStalls(ctx, jobs)
+	}
+}
+
+// recordStalls copies each job's diagnosis to its metrics. A master cannot publish that itself,
+// because a stalled one may be blocked or have nothing to do. A collection of metrics cannot ask for
+// it either, because a master that creates an instrument waits for the collection.
+func (o *Observer) recordStalls(ctx context.Context, jobs []*master.Handle) {
+	// A request would let a queued job start out of turn.
+	jobs = slices.DeleteFunc(jobs, func(h *master.Handle) bool { return h.Queued() || shadow.IsFork(h.Name) })
+	summaries, err := master.Summarize(ctx, jobs, o.latestSample)
+	if err != nil { // the JobManager is stopping
+		return
+	}
+	codes := map[string]string{}
+	for i := range summaries {
+		if code := health.StallCode(summaries[i].Problem); code != "" {
+			codes[summaries[i].Name] = code
+		}
+	}
+	for _, h := range jobs {
+		h.Metrics.SetStall(codes[h.Name])
 	}
 }
 
@@ -195,10 +217,12 @@ func (last *reading) since(before *reading, period time.Duration) series.Gauges 
 // Overview summarizes all jobs by name, or only the named one.
 func (o *Observer) Overview(ctx context.Context, only string) ([]api.JobSummary, error) {
 	jobs := slices.DeleteFunc(o.jobs.All(), func(h *master.Handle) bool { return h.Name != only && (only != "" || shadow.IsFork(h.Name)) })
-	return master.Summarize(ctx, jobs, func(h *master.Handle) *health.Sample {
-		if r := o.of(h).sampler.latest(); r != nil {
-			return &r.Sample
-		}
-		return nil
-	})
+	return master.Summarize(ctx, jobs, o.latestSample)
+}
+
+func (o *Observer) latestSample(h *master.Handle) *health.Sample {
+	if r := o.of(h).sampler.latest(); r != nil {
+		return &r.Sample
+	}
+	return nil
 }
