@@ -7,7 +7,10 @@ kind: PrometheusRule
 metadata:
   name: {{ include "weir.name" . }}
   labels: {{ toJson .Values.monitoring.labels }}
-spec: {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
+{{- /* In the rules, an empty selector stands for the JobManagers of this release. */}}
+{{- $own := printf `{namespace="%s", pod=~"%s-jobmanager-[0-9]+"}` .Release.Namespace (include "weir.name" .) }}
+{{- $maxAge := toDate "2006-01-02Z07" "1970-01-01Z" | mustDateModify (dig "backup" "maxAge" "25h" .Values.AsMap) | unixEpoch }}
+spec: {{- .Files.Get "files/alerts.yaml" | replace "{}" $own | replace "> 90000" (print "> " $maxAge) | nindent 2 }}
 {{- end }}
 {{- if .Values.monitoring.dashboard }}
 ---

@@ -4,18 +4,16 @@ package chart
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/weir-run/weir/internal/testenv/binary"
-	"github.com/weir-run/weir/internal/testenv/child"
 	"github.com/weir-run/weir/internal/testenv/guest"
 	"github.com/weir-run/weir/internal/testenv/kubecluster"
 	"github.com/weir-run/weir/internal/testenv/loopback"
@@ -25,16 +23,28 @@ func TestAlertsFire(t *testing.T) {
 	run(t, exec.Command("promtool", "test", "rules", "testdata/alerts_test.yaml"))
 }
 
+func TestRulesFollowTheValues(t *testing.T) {
+	for value, want := range map[string]string{
+		"backup.maxAge=90m":     `weir_backup_last_complete_timestamp_seconds{namespace="ops", pod=~"weir-jobmanager-[0-9]+"}) > 5400`,
+		"jobManager.replicas=2": `weir_backup_last_complete_timestamp_seconds{namespace="ops", pod=~"weir-jobmanager-[0-9]+"}) > 90000`,
+	} {
+		if rules := renderRules(t, "--set="+value); !strings.Contains(rules, want) {
+			t.Errorf("with %s, the rules lack %s:\n%s", value, want, rules)
+		}
+	}
+}
+
 func TestQueriesReturnData(t *testing.T) {
 	t.Parallel()
 	server := startCounter(t)
-	prometheus := startPrometheus(t, strings.TrimPrefix(server.URL, "http://"))
-	for _, query := range queries(t) {
+	prometheus := startPrometheus(t, server)
+	inRules := regexp.MustCompile(`weir_\w+`).FindAllString(string(read(t, chart+"/files/alerts.yaml")), -1)
+	for _, query := range slices.DeleteFunc(append(panels(t), inRules...), conditional.MatchString) {
 		must(t, kubecluster.Eventually(t.Context(), func() error {
 			if _, err := server.Invoke(t.Context(), "example/counter", "ann", []byte("1")); err != nil {
 				return err
 			}
-			return hasData(prometheus, query)
+			return prometheus.has("(" + query + ") >= 0") // drops NaN
 		}))
 	}
 	metrics, err := http.Get(server.URL + "/metrics")
@@ -51,13 +61,17 @@ func read(t *testing.T, path string) []byte {
 	return data
 }
 
-// queries returns the dashboard's queries, and one for each metric in the alert rules.
-func queries(t *testing.T) (all []string) {
+// conditional matches the metrics that a healthy server without TLS or backups does not have.
+// TestAlertsUnderFaults checks their queries.
+var conditional = regexp.MustCompile(`weir_(job_stalled|certificate_|backup_)`)
+
+// panels returns the dashboard's queries for all jobs.
+func panels(t *testing.T) (all []string) {
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
 	}
 	must(t, json.Unmarshal(read(t, chart+"/files/dashboard.json"), &dashboard))
-	variables := strings.NewReplacer("$job_name", "counter", "$__rate_interval", "1m")
+	variables := strings.NewReplacer("$job_name", ".+", "$__rate_interval", "1m")
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
 			all = append(all, variables.Replace(target.Expr))
@@ -66,23 +80,7 @@ func queries(t *testing.T) (all []string) {
 	if len(all) == 0 {
 		t.Fatal("the dashboard has no queries")
 	}
-	return append(all, regexp.MustCompile(`weir_\w+`).FindAllString(string(read(t, chart+"/files/alerts.yaml")), -1)...)
-}
-
-func hasData(prometheus, query string) error {
-	response, err := http.PostForm("http://"+prometheus+"/api/v1/query", url.Values{"query": {"(" + query + ") >= 0"}}) // drops NaN
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	var body struct {
-		Error string
-		Data  struct{ Result []any }
-	}
-	if err := json.NewDecoder(response.Body).Decode(&body); err != nil || len(body.Data.Result) > 0 {
-		return err
-	}
-	return fmt.Errorf("no data for %s %s", query, body.Error)
+	return all
 }
 
 func startCounter(t *testing.T) *binary.Server {
@@ -99,17 +97,4 @@ func startCounter(t *testing.T) *binary.Server {
 	must(t, err)
 	t.Cleanup(func() { must(t, server.Kill()) })
 	return server
-}
-
-func startPrometheus(t *testing.T, target string) (address string) {
-	free, err := loopback.Free(1)
-	must(t, err)
-	cmd := exec.Command("prometheus", "--web.listen-address="+free[0])
-	cmd.Dir = t.TempDir()
-	config := fmt.Appendf(nil, "scrape_configs: [{job_name: weir, scrape_interval: 1s, static_configs: [{targets: [%q]}]}]", target)
-	must(t, os.WriteFile(filepath.Join(cmd.Dir, "prometheus.yml"), config, 0o600))
-	gone, err := child.Start(cmd)
-	must(t, err)
-	t.Cleanup(func() { must(t, child.Kill(cmd, gone)) })
-	return free[0]
 }

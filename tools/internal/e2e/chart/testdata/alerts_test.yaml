@@ -1,5 +1,5 @@
-# Input for `promtool test rules`. Every alert fires for "bad", and none for "good", which had one
-# brief incident.
+# Input for `promtool test rules`. It checks the thresholds of the alerts about jobs: each fires for
+# "bad", and none for "good", which had one brief incident. faults_test.go uses real series.
 rule_files: [../../../../../deploy/helm/weir/files/alerts.yaml]
 tests:
   - interval: 1m
@@ -21,6 +21,6 @@ tests:
       - {series: 'weir_task_dead_letters_total{job_name="bad"}', values: 0+1x20}
       - {series: 'weir_task_dead_letters_total{job_name="good"}', values: 0 1+0x19}
     promql_expr_test:
-      - expr: count by (job_name) (ALERTS{alertstate="firing"})
+      - expr: count by (job_name) (ALERTS{alertstate="firing", job_name!=""})
         eval_time: 20m
         exp_samples: [{labels: '{job_name="bad"}', value: 7}]
