@@ -169,6 +169,9 @@ func TestEveryMetricIsDeclaredWithItsAttributes(t *testing.T) {
 			if m.Name == "weir.job.sourceRetained" { // see TestExampleEnrichesEveryOrder
 				continue
 			}
+			if m.Name == "weir.job.stalled" { // see TestAlertsUnderFaults
+				continue
+			}
 			if m.Name == "weir.workflow.runs" { // see TestWorkflowRunsAreCounted
 				continue
 			}
