@@ -62,7 +62,7 @@ func read(t *testing.T, path string) []byte {
 }
 
 // conditional matches the metrics that a healthy server without TLS or backups does not have.
-// TestAlertsUnderFaults checks their queries.
+// TestAlertsUnderFaults and TestBackupAlerts check their queries.
 var conditional = regexp.MustCompile(`weir_(job_stalled|certificate_|backup_)`)
 
 // panels returns the dashboard's queries for all jobs.
