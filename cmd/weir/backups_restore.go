@@ -78,7 +78,7 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 	}
 	list("needs", p.Needs, "")
 	list("reads again", p.Rereads, ": the records since then")
-	list("new snapshot", p.NewSnapshots, ": all of the source is read again")
+	list("new snapshot", p.NewSnapshots, ": every row is sent again, and rows that were deleted since then get no message; needs --new-snapshot")
 	for _, line := range p.LostInput {
 		t.row("  lost input", line+"; choose a start with --start-from")
 	}
@@ -95,6 +95,7 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 
 func confirmationFlags(cmd *cobra.Command, c *backup.Confirmation) {
 	cmd.Flags().BoolVar(&c.OriginalGone, "original-gone", false, "confirm that the job from which the backup was taken can never run again")
+	cmd.Flags().BoolVar(&c.NewSnapshot, "new-snapshot", false, "accept that a restored PostgreSQL ingress reads all rows again, and misses those that were deleted")
 	cmd.Flags().StringVar(&c.StartFrom, "start-from", "", "where a restored job reads the partitions that Kafka has lost: earliest, latest or a time in RFC 3339")
 }
 

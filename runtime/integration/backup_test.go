@@ -54,6 +54,7 @@ type outside struct {
 	payments  map[string]int // requests by idempotency key
 	forgotten []string       // UIDs whose Redis keys were deleted
 	lostTopic bool
+	noRewind  bool        // as for PostgreSQL
 	slow      atomic.Bool // the service does not respond
 }
 
@@ -103,7 +104,12 @@ func (o *outside) install(interval time.Duration) *installation {
 		c.Backups = backup.Config{Storage: "memory", Interval: interval, Keep: 2, Open: func(context.Context, string, bool) (checkpoint.Storage, func() error, error) {
 			return o.backups, func() error { return nil }, nil
 		}}
-		c.Rewind = func(context.Context, *functions.Ingress, []router.Position) (*functions.Ingress, error) {
+		c.Rewind = func(_ context.Context, in *functions.Ingress, _ []router.Position) (*functions.Ingress, error) {
+			if o.noRewind {
+				next := *in
+				next.Group = "new snapshot"
+				return &next, nil
+			}
 			if o.lostTopic {
 				return nil, fmt.Errorf("%w: in", router.ErrUnknownTopic)
 			}
@@ -224,7 +230,7 @@ func TestARehearsedRestoreTouchesNothingOutside(t *testing.T) {
 		refused(t, err, "restore-unconfirmed", "--original-gone")
 		_, err = rehearsal.Jobs.Restart(ctx, "job")
 		refused(t, err, "restore-unconfirmed")
-		_, err = rehearsal.Jobs.Deploy(ctx, job, jobmanager.DeployOptions{})
+		_, err = rehearsal.Jobs.Deploy(ctx, job, jobmanager.DeployOptions{DryRun: true}) // a rebuild asks this before it deletes the job
 		refused(t, err, "restore-unconfirmed")
 		_, err = rehearsal.Jobs.Backups().Confirm(ctx, "job", backup.Confirmation{})
 		refused(t, err, "restore-unconfirmed", "--original-gone")
@@ -437,6 +443,45 @@ func TestTheGoldenBackupRestores(t *testing.T) {
 		synctest.Wait()
 		if n := o.broker.Count("out"); n != 2 {
 			t.Errorf("%d records; want those of the fourth input and of the call", n)
+		}
+	})
+}
+
+func TestTheOperatorAcceptsTheNewSnapshotOfARestoredJob(t *testing.T) {
+	backupTest(t, func(t *testing.T, o *outside) {
+		ctx, original, next := t.Context(), o.install(0), o.install(0)
+		original.Deploy(original.job("job", "counter", "t/counter"))
+		original.backUp("nightly", backup.Complete)
+		original.Crash()
+		o.noRewind = true
+		next.restore("nightly", backup.Selection{})
+		_, err := next.Jobs.Backups().Confirm(ctx, "job", backup.Confirmation{OriginalGone: true})
+		refused(t, err, "restore-unconfirmed", "--new-snapshot", "deleted")
+		next.must(next.Jobs.Backups().Confirm(ctx, "job", backup.Confirmation{OriginalGone: true, NewSnapshot: true}))
+		stateAfter(t, next.Cluster, time.Second, "job", jobmanager.Running)
+		if versions, _ := next.Jobs.Versions(ctx, "job"); len(versions) != 2 || versions[1].Spec.Ingresses[0].Group != "new snapshot" {
+			t.Errorf("versions: %+v", versions)
+		}
+	})
+}
+
+func TestAJobThatIsRestoredAloneKeepsTheDefaultPolicyOfItsBackup(t *testing.T) {
+	backupTest(t, func(t *testing.T, o *outside) {
+		ctx, original := t.Context(), o.install(0)
+		store, err := access.OpenStore(ctx, original.Storage)
+		original.must(store, err)
+		original.must(nil, store.SetPolicy(ctx, access.AllNamespaces, access.Policy{access.Host: {"pay.test:443"}, access.Broker: {"a:1"}}))
+		original.must(nil, store.SetPolicy(ctx, "default", access.Policy{access.Broker: {"b:1"}}))
+		original.Deploy(original.job("job", "counter"))
+		original.backUp("nightly", backup.Complete)
+		for _, s := range []backup.Selection{{Job: "job"}, {Namespace: "default"}, {}} {
+			next := o.install(0)
+			next.restore("nightly", s)
+			store, err = access.OpenStore(ctx, next.Storage)
+			next.must(store, err)
+			if p := (&access.Admission{Store: store}).Effective("default"); fmt.Sprint(p[access.Host], p[access.Broker]) != "[pay.test:443] [b:1]" {
+				t.Errorf("%+v: policy %v", s, p)
+			}
 		}
 	})
 }

@@ -52,6 +52,26 @@ func (s *Store) Save(ctx context.Context) (*Saved, error) {
 	return saved, err
 }
 
+// Inherit copies the default policy into those of some namespaces. If they are restored without it,
+// they would otherwise be unrestricted. It does nothing if the store has a default of its own.
+func (s *Store) Inherit(saved *Saved, namespaces []string) {
+	find := func(namespace string) int {
+		return slices.IndexFunc(saved.Changes, func(c change) bool { return c.Namespace == namespace })
+	}
+	if _, set := s.current.Load().policies[AllNamespaces]; set || find(AllNamespaces) < 0 {
+		return
+	}
+	for _, namespace := range namespaces {
+		if find(namespace) < 0 {
+			saved.Changes = append(saved.Changes, change{Namespace: namespace})
+		}
+		own, merged := &saved.Changes[find(namespace)], Policy{}
+		maps.Copy(merged, saved.Changes[find(AllNamespaces)].Policy)
+		maps.Copy(merged, own.Policy)
+		own.Policy = merged
+	}
+}
+
 // Missing returns the part of saved that a restore adds: the policies of the namespaces that
 // policies selects, and the tokens and audit entries of those that rest selects. What the store has
 // is newer than any backup, so it leaves out existing names and the tokens that were revoked here.
@@ -94,6 +114,11 @@ func (s *snapshot) has(c *change) bool {
 		}
 	}
 	return false
+}
+
+// Has reports whether a namespace has a token or a policy.
+func (s *Saved) Has(namespace string) bool {
+	return slices.ContainsFunc(s.Changes, func(c change) bool { return c.Namespace == namespace || c.Token.Namespace == namespace })
 }
 
 // Count returns the number of tokens and policies.

@@ -113,6 +113,7 @@ type JobPlan struct {
 // Confirmation lets a restored job touch the outside.
 type Confirmation struct {
 	OriginalGone bool   `json:"originalGone,omitempty" doc:"Confirms that no other copy of the job runs, or will run again."`
+	NewSnapshot  bool   `json:"newSnapshot,omitempty" doc:"Accepts that ingresses which cannot rewind read all of their source again, and miss the rows that were deleted since the backup."`
 	StartFrom    string `json:"startFrom,omitempty" maxLength:"64" doc:"Where to read the partitions whose positions are lost: earliest, latest or a time in RFC 3339."`
 	DryRun       bool   `json:"dryRun,omitempty" doc:"Return the plan, and change nothing."`
 }

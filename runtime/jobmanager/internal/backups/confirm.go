@@ -159,6 +159,10 @@ func (s *Service) admit(ctx context.Context, p *jobPlan, c backup.Confirmation) 
 	if len(p.lost) > 0 && c.StartFrom == "" {
 		needed = append(needed, strings.Join(p.LostInput, "\n"), "choose where to read these partitions with --start-from earliest, latest or a time")
 	}
+	if len(p.NewSnapshots) > 0 && !c.NewSnapshot {
+		needed = append(needed, fmt.Sprintf("ingress %s cannot rewind: it sends every row again, and no message for a row that was deleted since the backup, so the state keeps such rows", strings.Join(p.NewSnapshots, ", ")),
+			"accept that with --new-snapshot; to start over from the current rows instead, then run weir restart "+p.Name+" --rebuild")
+	}
 	if len(needed) > 0 {
 		return status.Error(status.Conflict, "restore-unconfirmed", "the restored job cannot start yet",
 			fmt.Sprintf("job %s stays paused\n%s", p.Name, strings.Join(needed, "\n")))

@@ -36,7 +36,10 @@ func (s *Service) Restore(ctx context.Context, location, name string, selection 
 		}
 		r := &restorer{Service: s, from: f, index: x, selection: selection, stored: map[string]bool{}}
 		r.plan = backup.RestorePlan{Backup: name, DryRun: selection.DryRun, Jobs: []backup.JobPlan{}}
-		if err := errors.Join(r.planJobs(ctx), r.planNamespaces(ctx)); err != nil || selection.DryRun {
+		if err = r.planJobs(ctx); err == nil {
+			err = r.planNamespaces(ctx)
+		}
+		if err != nil || selection.DryRun {
 			return r.plan, explainDamage(name, err)
 		}
 		if err := r.apply(ctx); err != nil {
@@ -166,15 +169,21 @@ func (r *restorer) planNamespaces(ctx context.Context) (err error) {
 	if r.store, err = access.OpenStore(ctx, r.Masters.Storage); err != nil {
 		return err
 	}
+	if r.selection.Job == "" && r.selection.Namespace != "" {
+		if _, quota := r.index.Quotas[r.selection.Namespace]; len(r.namespaces) == 0 && !quota && !saved.Has(r.selection.Namespace) {
+			return refuse("backup %s has no namespace %q; see weir backups describe %[1]s", r.from.name, r.selection.Namespace)
+		}
+		r.namespaces[r.selection.Namespace] = true
+	}
+	if !whole(access.AllNamespaces) {
+		r.store.Inherit(saved, slices.Collect(maps.Keys(r.namespaces)))
+	}
 	if r.access, err = r.store.Missing(ctx, saved, settings, whole); err != nil {
 		return err
 	}
 	p := &r.plan
 	p.Tokens, p.Policies = r.access.Count()
 	p.Quotas, p.AuditEntries = len(r.quotas), len(r.access.Audit)
-	if r.selection.Job == "" && r.selection.Namespace != "" && len(r.namespaces)+p.Tokens+p.Policies+p.Quotas == 0 {
-		return refuse("backup %s has nothing to restore in namespace %q; see weir backups describe %[1]s", r.from.name, r.selection.Namespace)
-	}
 	return nil
 }
 

@@ -127,6 +127,9 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 	if err := cmp.Or(err, options.Conditions.Check(current.ETag())); err != nil {
 		return api.DeployedView{}, err
 	}
+	if current != nil && current.Unconfirmed != nil { // also a dry run, which precedes a rebuild or a shadow
+		return api.DeployedView{}, master.Unconfirmed(job.Name)
+	}
 	if options.Savepoint != "" {
 		release, err := d.Savepoints.Lock(options.Savepoint, false)
 		if err != nil {

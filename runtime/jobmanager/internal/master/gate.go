@@ -53,9 +53,7 @@ func (g *gate) refusal(op lifecycle.Operation) error {
 		return status.Error(status.Conflict, "savepoint-in-progress", "a savepoint of the job is in progress",
 			fmt.Sprintf("savepoint %s of job %s is not complete yet; nothing was changed; try again after it completes", g.saver.saving.savepoint.Name, name))
 	case lifecycle.JobUnconfirmed:
-		return status.Error(status.Conflict, "restore-unconfirmed", "the restored job cannot start yet", fmt.Sprintf(
-			"job %s was restored from a backup, and its original may still be running; nothing was changed\n"+
-				"if the original can never run again, run weir resume %[1]s --original-gone", name))
+		return Unconfirmed(name)
 	case lifecycle.JobReplaying:
 		return status.Error(status.Unavailable, "savepoint-failed", "a savepoint cannot be taken during a replay", fmt.Sprintf(
 			"job %s is %s, and has not finished replaying its input after a restore; nothing was changed\nlet it run until weir jobs %[1]s shows no replay", name, state))

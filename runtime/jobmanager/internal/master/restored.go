@@ -31,6 +31,13 @@ func (h *Handle) ChangeRestored(ctx context.Context, change func(*registry.Recor
 // Unconfirmed reports whether the job awaits the confirmation of its restore.
 func (h *Handle) Unconfirmed() bool { return h.record.Load().Unconfirmed != nil }
 
+// Unconfirmed returns the error for an operation that could make a restored job touch the outside.
+func Unconfirmed(name string) error {
+	return status.Error(status.Conflict, "restore-unconfirmed", "the restored job cannot start yet", fmt.Sprintf(
+		"job %s was restored from a backup, and its original may still be running; nothing was changed\n"+
+			"if the original can never run again, run weir resume %[1]s --original-gone", name))
+}
+
 // NotRestored returns the error for a confirmation that a job does not need.
 func NotRestored(job string) error {
 	return status.Error(status.Conflict, "restore-unconfirmed", "the job awaits no confirmation",
