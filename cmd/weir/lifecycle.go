@@ -108,6 +108,14 @@ restart processes them, and weir delete discards them.`,
 			}
 			return path + "?" + query.Encode()
 		})
+	stop := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		err := stop(cmd, args)
+		if f, ok := errors.AsType[*usererr.Error](err); ok && f.Code == usererr.ExitTimeout && (savepoint || hold || name != "") {
+			f.Hints = append(f.Hints, "a stop that ends later takes no savepoint; check weir savepoints list, and then run weir savepoints create "+args[0])
+		}
+		return err
+	}
 	cmd.Flags().BoolVar(&savepoint, "savepoint", false, "create a savepoint from the final checkpoint")
 	cmd.Flags().BoolVar(&hold, "hold-requests", false, "create a savepoint, and hold HTTP invocations for up to 20s for the job that you restore from it")
 	cmd.Flags().StringVar(&name, "name", "", "savepoint name (default: the job name and the time)")
@@ -134,6 +142,9 @@ func jobActionAt(s *shell, verb, short, long, done string, path func(job string)
 					return err
 				}
 				savepoint = job.Savepoint
+				if wanted := wantedState(verb); wanted != jobmanager.Running && job.State == wanted {
+					return nil // another client may start it again at any time
+				}
 				warnings, plan := job.Warnings, job.DeploymentPlan
 				settled, err := api.WaitForJob(ctx, settleTimeout, args[0], false)
 				job, job.Savepoint, job.Warnings, job.DeploymentPlan = settled, savepoint, warnings, plan
@@ -163,17 +174,22 @@ func jobActionAt(s *shell, verb, short, long, done string, path func(job string)
 	}
 }
 
-// checkOutcome returns an error unless the job is in the state that verb should lead to.
-func checkOutcome(verb string, job *jobmanager.JobView) error {
-	wanted := jobmanager.Running
+// wantedState returns the state that verb should lead to.
+func wantedState(verb string) jobmanager.JobState {
 	switch verb {
 	case "pause":
-		wanted = jobmanager.Suspended
+		return jobmanager.Suspended
 	case "stop":
-		wanted = jobmanager.Finished
+		return jobmanager.Finished
 	case "cancel", "discard-output":
-		wanted = jobmanager.Canceled
+		return jobmanager.Canceled
 	}
+	return jobmanager.Running
+}
+
+// checkOutcome returns an error unless the job is in that state.
+func checkOutcome(verb string, job *jobmanager.JobView) error {
+	wanted := wantedState(verb)
 	switch job.State {
 	case wanted:
 		return nil

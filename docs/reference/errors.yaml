@@ -616,7 +616,9 @@
         - titles:
             - the job is stopping
             - the job is being canceled
-          advice: Retry after the job has stopped.
+          advice: >-
+            Retry after the job has stopped, unless the detail says that your version has become the
+            current one. A second rollback would then go back further.
         - titles:
             - the job changed during the request
             - the job changed during the restore
@@ -656,7 +658,7 @@
       advice: The job has no such function.
     - code: job-running
       status: [409]
-      advice: A running job cannot be deleted or resumed. To delete it, stop or cancel it first.
+      advice: A running job cannot be deleted or resumed. To delete it, stop or cancel it first. A stop also gets this error if another request starts the job again.
     - code: job-owes-output
       status: [409]
       advice: >-
@@ -902,8 +904,8 @@
     - code: savepoint-failed
       status: [503]
       advice: >-
-        The storage failed, or the job's output could not be published: delete the savepoint and
-        create another. Or the job is replaying kept input: let the replay end. The error says
+        The storage failed, or the job's output could not be published: create another
+        savepoint. Or the job is replaying kept input: let the replay end. The error says
         whether `weir stop --savepoint` has stopped the job.
     - code: savepoint-not-made
       status: [504]
@@ -956,7 +958,7 @@
       status: [409, 422]
       advice: >-
         A [restored job](backups.md#restored-jobs) starts only with `--original-gone`, and with
-        `--start-from` if Kafka has lost its positions. Other jobs take neither flag.
+        `--start-from` or `--new-snapshot` if a source cannot continue. Other jobs take none of these.
 
 - text: |
     ## Dead letters

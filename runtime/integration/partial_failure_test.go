@@ -143,3 +143,24 @@ func TestPartialDivertIsUndone(t *testing.T) {
 		}
 	})
 }
+
+func TestAStopEndsIfAnotherRequestStartsTheJobAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, counter)
+		c.Deploy(c.Job("job", "v1", 2))
+		paused := make(chan error)
+		go func() { _, err := c.Jobs.Pause(t.Context(), "job"); paused <- err }()
+		synctest.Wait() // the job has stopped, and Pause has yet to look again
+		if _, err := c.Jobs.Resume(t.Context(), "job"); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case err := <-paused:
+			if err != nil {
+				refused(t, err, "job-running", "another request")
+			}
+		case <-time.After(time.Minute):
+			t.Fatal("the pause still waits")
+		}
+	})
+}

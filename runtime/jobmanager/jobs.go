@@ -187,19 +187,27 @@ func (m *Manager) halt(ctx context.Context, name string, do func(*master.Handle)
 	if view, err := m.verb(ctx, name, do); err != nil {
 		return view, err
 	}
-	return m.rest(ctx, name)
+	view, err := m.rest(ctx, name, func(JobState) bool {
+		h := m.jobs.Get(name)
+		return h != nil && h.MeantToRun()
+	})
+	if err == nil && !lifecycle.Stopped(view.State) && ctx.Err() == nil {
+		err = status.Error(status.Conflict, "job-running", "the job is running",
+			fmt.Sprintf("another request has started job %s again, and it is %s; see weir events %[1]s", name, view.State))
+	}
+	return view, err
 }
 
-// rest waits until the job has stopped or is in one of the states. If ctx ends first, it returns
-// the latest view.
-func (m *Manager) rest(ctx context.Context, name string, states ...JobState) (JobView, error) {
+// rest waits until the job has stopped, or done reports true. If ctx ends first, it returns the latest
+// view.
+func (m *Manager) rest(ctx context.Context, name string, done func(JobState) bool) (JobView, error) {
 	var last JobView
 	for {
 		view, err := m.Job(ctx, name)
 		if err != nil && ctx.Err() != nil && last.Name != "" { // ctx ended during the query
 			return last, nil
 		}
-		if err != nil || lifecycle.Stopped(view.State) || slices.Contains(states, view.State) {
+		if err != nil || lifecycle.Stopped(view.State) || done(view.State) {
 			return view, err
 		}
 		last = view
@@ -253,7 +261,7 @@ func (m *Manager) Divert(ctx context.Context, name, lane string) (LaneView, erro
 	if err != nil {
 		return LaneView{}, err
 	}
-	if _, err := m.rest(ctx, name, Running); err != nil {
+	if _, err := m.rest(ctx, name, func(s JobState) bool { return s == Running }); err != nil {
 		return LaneView{}, err
 	}
 	lanes, err := m.Lanes(ctx, name)

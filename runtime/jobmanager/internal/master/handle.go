@@ -82,6 +82,9 @@ func newHandle(env *Factory, r *registry.Record) *Handle {
 // Spec returns the job's current version, which must not be changed.
 func (h *Handle) Spec() *functions.Job { return h.current.Load() }
 
+// MeantToRun reports whether the job's desired state is running.
+func (h *Handle) MeantToRun() bool { return h.record.Load().Desired == lifecycle.WantRunning }
+
 // Done returns a channel that is closed when the master has exited.
 func (h *Handle) Done() <-chan struct{} { return h.exited }
 

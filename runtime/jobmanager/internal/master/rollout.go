@@ -273,7 +273,11 @@ func (r *rollout) finish(view api.DeployedView, err error) {
 
 // stop ends the deployment in progress, if any, because the job is stopping.
 func (r *rollout) stop() {
-	r.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
+	advice := "deploy again after it has stopped"
+	if c := r.change; c != nil && c.begun(r.store.Record()) {
+		advice = "do not repeat the request; weir resume " + r.handle.Name + " runs the job after it has stopped"
+	}
+	r.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", advice))
 }
 
 // found completes a deployment whose first checkpoint was in doubt and turns out to be in the log.

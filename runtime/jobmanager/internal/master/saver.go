@@ -139,7 +139,7 @@ func (v *saver) finish(ctx context.Context, err error) {
 		return
 	}
 	failed := savingDone{err: status.Error(status.Unavailable, "savepoint-failed", "the savepoint was not completed",
-		fmt.Sprintf("savepoint %s of job %s: %v; the job is %s\ndelete the savepoint and create another", s.savepoint.Name, v.handle.Name, err, v.life.State()))}
+		fmt.Sprintf("savepoint %s of job %s: %v; the job is %s\ncreate another; to reuse the name, first delete the failed one if weir savepoints list shows it", s.savepoint.Name, v.handle.Name, err, v.life.State()))}
 	if ctx.Err() != nil {
 		s.answer(failed)
 		return

@@ -2,6 +2,7 @@
 package status
 
 import (
+	"strings"
 	"errors"
 	"fmt"
 	"net/http"
@@ -58,10 +59,11 @@ func Is(err error, code string) bool {
 }
 
 // Partial adds to the error of an operation that failed after its first change what state it has left.
+// The refusal of a later step no longer holds for the whole operation, so it drops that claim.
 func Partial(err error, state string) error {
 	if p, ok := err.(*router.Problem); ok {
 		added := *p
-		added.Detail += "\n" + state
+		added.Detail = strings.ReplaceAll(p.Detail, "; nothing was changed", "") + "\n" + state
 		return &added
 	} else if err != nil {
 		return fmt.Errorf("%w\n%s", err, state)
