@@ -485,3 +485,19 @@ func TestAJobThatIsRestoredAloneKeepsTheDefaultPolicyOfItsBackup(t *testing.T) {
 		}
 	})
 }
+
+func TestADamagedJobInABackupDoesNotKeepTheOthersFromBeingRestored(t *testing.T) {
+	for _, file := range []string{"jobs/a/record", "savepoints/a/tasks", "savepoints/a/state"} {
+		backupTest(t, func(t *testing.T, o *outside) {
+			ctx, original, next := t.Context(), o.install(0), o.install(0)
+			original.Deploy(original.job("a", "payer"))
+			original.Deploy(original.job("b", "counter"))
+			original.backUp("nightly", backup.Complete)
+			names, _ := o.backups.List(ctx, "backups/nightly/"+file)
+			original.must(nil, o.backups.Delete(ctx, names[0]))
+			_, err := next.Jobs.Backups().Restore(ctx, "", "nightly", backup.Selection{})
+			refused(t, err, "backup-damaged", "job a", "restored and paused: 1")
+			stateAfter(t, next.Cluster, 0, "b", jobmanager.Suspended)
+		})
+	}
+}

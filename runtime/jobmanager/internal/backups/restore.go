@@ -39,12 +39,19 @@ func (s *Service) Restore(ctx context.Context, location, name string, selection 
 		if err = r.planJobs(ctx); err == nil {
 			err = r.planNamespaces(ctx)
 		}
-		if err != nil || selection.DryRun {
+		if err != nil {
 			return r.plan, explainDamage(name, err)
 		}
-		if err := r.apply(ctx); err != nil {
-			return r.plan, status.Error(status.Unavailable, "backup-failed", "the restore is incomplete", fmt.Sprintf(
-				"%v\n%d of %d jobs are restored and paused; repeat the restore to add the rest", err, r.restored, len(r.jobs)))
+		if !selection.DryRun {
+			err = r.apply(ctx)
+		}
+		done := fmt.Sprintf("jobs that are restored and paused: %d", r.restored)
+		if err != nil {
+			return r.plan, status.Error(status.Unavailable, "backup-failed", "the restore is incomplete", fmt.Sprintf("%v\n%s; repeat the restore to add the rest", err, done))
+		}
+		if len(r.damaged) > 0 {
+			return r.plan, status.Error(status.Conflict, "backup-damaged", "some jobs in the backup are damaged", fmt.Sprintf(
+				"%v\n%s; restore the damaged ones from another backup", errors.Join(r.damaged...), done))
 		}
 		return r.plan, nil
 	})
@@ -66,6 +73,7 @@ type restorer struct {
 
 	stored   map[string]bool // modules, by digest
 	restored int
+	damaged  []error // of single jobs, which do not keep the others from being restored
 }
 
 func refuse(format string, args ...any) error {
@@ -118,6 +126,10 @@ func (r *restorer) planJobs(ctx context.Context) error {
 			continue
 		}
 		j, err := r.from.readJob(ctx, entry.Name)
+		if isDamage(err) {
+			r.damaged = append(r.damaged, err)
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -127,6 +139,10 @@ func (r *restorer) planJobs(ctx context.Context) error {
 			continue
 		}
 		p, err := sources.plan(ctx, r.from, record, facts.FromBackup(j.facts, j.savepoint))
+		if isDamage(err) {
+			r.damaged = append(r.damaged, err)
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -197,10 +213,14 @@ func (r *restorer) apply(ctx context.Context) error {
 		}
 	}
 	for i := range r.jobs {
-		if err := r.restoreJob(ctx, &r.jobs[i]); err != nil {
+		switch err := r.restoreJob(ctx, &r.jobs[i]); {
+		case isDamage(err):
+			r.damaged = append(r.damaged, fmt.Errorf("job %s: %w", r.jobs[i].Name, err))
+		case err != nil:
 			return fmt.Errorf("restore job %s: %w", r.jobs[i].Name, err)
+		default:
+			r.restored++
 		}
-		r.restored++
 	}
 	return r.Leader.Check(ctx)
 }
@@ -229,6 +249,7 @@ func (r *restorer) restoreJob(ctx context.Context, entry *backup.SavedJob) error
 		return err
 	}
 	if err := r.restoreState(ctx, j); err != nil {
+		_ = deleteAll(ctx, r.Masters.Storage, registry.FilesPrefix(record.UID)) // or else the next try does
 		return err
 	}
 	failpoint.Hit("backup-job-copied")
@@ -310,7 +331,7 @@ func copyFile(ctx context.Context, from checkpoint.Storage, name string, to chec
 		sum := sha256.New()
 		_, err := io.CopyBuffer(io.MultiWriter(w, sum), io.NewSectionReader(file, 0, file.Size()), make([]byte, 1<<20))
 		if err == nil && hex.EncodeToString(sum.Sum(nil)) != expected {
-			err = fmt.Errorf("%s: %w; use another backup for this job", name, checkpoint.ErrDamaged)
+			err = fmt.Errorf("%s: %w", name, checkpoint.ErrDamaged)
 		}
 		return err
 	})

@@ -124,9 +124,13 @@ func unusable(name string, cause error) error {
 	return status.Error(status.Conflict, "backup-damaged", "the backup cannot be used", fmt.Sprintf("backup %s: %v\nuse another one from weir backups list", name, cause))
 }
 
+func isDamage(err error) bool {
+	return errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) || errors.Is(err, checkpoint.ErrNotExist)
+}
+
 // explainDamage turns an error about a backup's files into an API error.
 func explainDamage(name string, err error) error {
-	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) || errors.Is(err, checkpoint.ErrNotExist) {
+	if isDamage(err) {
 		return unusable(name, err)
 	}
 	return err
