@@ -71,6 +71,11 @@ func (b *backupCommands) create() *cobra.Command {
 			err := b.withProgress("backing up", func() error {
 				return api.Post(ctx, b.path("", "", "name", strings.Join(args, "")), nil, &made)
 			})
+			for _, j := range made.Jobs {
+				if j.RandomKeys {
+					b.warn("after a restore, job " + j.Name + " would repeat service calls with new idempotency keys; set restorePoints: {keepInput: true}, and back up again")
+				}
+			}
 			if err == nil {
 				err = b.show(made, func(t *table) { t.row("saved", backupSummary(&made)) })
 			}

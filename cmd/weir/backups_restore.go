@@ -86,7 +86,7 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 		t.row("  not checked", line)
 	}
 	list("repeats output", p.Egresses, ": the output of records and timers since then is written again")
-	keys := ": calls that records and timers have caused since then get new idempotency keys, and can pay twice; only pending calls and saved workflow runs keep theirs"
+	keys := ": calls that records and timers have caused since then get new idempotency keys, and can pay twice; needs --accept-repeats"
 	if p.DerivesKeys {
 		keys = ": an identical call has its earlier idempotency key; any other, such as one with a timestamp, can pay twice"
 	}
@@ -96,6 +96,7 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 func confirmationFlags(cmd *cobra.Command, c *backup.Confirmation) {
 	cmd.Flags().BoolVar(&c.OriginalGone, "original-gone", false, "confirm that the job from which the backup was taken can never run again")
 	cmd.Flags().BoolVar(&c.NewSnapshot, "new-snapshot", false, "accept that a restored PostgreSQL ingress reads all rows again, and misses those that were deleted")
+	cmd.Flags().BoolVar(&c.AcceptRepeats, "accept-repeats", false, "accept that a restored job without keepInput repeats service calls with new idempotency keys")
 	cmd.Flags().StringVar(&c.StartFrom, "start-from", "", "where a restored job reads the partitions that Kafka has lost: earliest, latest or a time in RFC 3339")
 }
 

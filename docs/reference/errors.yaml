@@ -958,7 +958,8 @@
       status: [409, 422]
       advice: >-
         A [restored job](backups.md#restored-jobs) starts only with `--original-gone`, and with
-        `--start-from` or `--new-snapshot` if a source cannot continue. Other jobs take none of these.
+        the flags that the detail names for lost input, a new snapshot or repeated calls. Other jobs
+        take none of these.
 
 - text: |
     ## Dead letters

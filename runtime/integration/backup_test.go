@@ -501,3 +501,21 @@ func TestADamagedJobInABackupDoesNotKeepTheOthersFromBeingRestored(t *testing.T)
 		})
 	}
 }
+
+func TestTheOperatorAcceptsCallsThatRepeatWithNewKeys(t *testing.T) {
+	backupTest(t, func(t *testing.T, o *outside) {
+		ctx, original, next := t.Context(), o.install(0), o.install(0)
+		job := original.paying("job")
+		job.RestorePoints.KeepInput = false
+		original.Deploy(job)
+		if b := original.backUp("nightly", backup.Complete); !b.Jobs[0].RandomKeys {
+			t.Errorf("no warning in %+v", b)
+		}
+		original.Crash()
+		next.restore("nightly", backup.Selection{})
+		_, err := next.Jobs.Backups().Confirm(ctx, "job", backup.Confirmation{OriginalGone: true})
+		refused(t, err, "restore-unconfirmed", "--accept-repeats", "pay twice")
+		next.must(next.Jobs.Backups().Confirm(ctx, "job", backup.Confirmation{OriginalGone: true, AcceptRepeats: true}))
+		stateAfter(t, next.Cluster, time.Second, "job", jobmanager.Running)
+	})
+}

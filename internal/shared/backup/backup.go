@@ -68,6 +68,7 @@ type SavedJob struct {
 	Time       time.Time `json:"time,omitzero" doc:"When the job's state was captured."`
 	Modules    []string  `json:"modules,omitempty" doc:"Digests of the job's modules in the backup."`
 	Needs      []string  `json:"needs,omitempty" doc:"Secrets and files that the job needs, and that the backup lacks."`
+	RandomKeys bool      `json:"randomKeys,omitempty" doc:"True if the job calls services without keepInput, so that a restore repeats calls with new idempotency keys."`
 }
 
 // Selection says what to restore. The zero value selects everything.
@@ -112,8 +113,9 @@ type JobPlan struct {
 
 // Confirmation lets a restored job touch the outside.
 type Confirmation struct {
-	OriginalGone bool   `json:"originalGone,omitempty" doc:"Confirms that no other copy of the job runs, or will run again."`
-	NewSnapshot  bool   `json:"newSnapshot,omitempty" doc:"Accepts that ingresses which cannot rewind read all of their source again, and miss the rows that were deleted since the backup."`
-	StartFrom    string `json:"startFrom,omitempty" maxLength:"64" doc:"Where to read the partitions whose positions are lost: earliest, latest or a time in RFC 3339."`
-	DryRun       bool   `json:"dryRun,omitempty" doc:"Return the plan, and change nothing."`
+	OriginalGone  bool   `json:"originalGone,omitempty" doc:"Confirms that no other copy of the job runs, or will run again."`
+	NewSnapshot   bool   `json:"newSnapshot,omitempty" doc:"Accepts that ingresses which cannot rewind read all of their source again, and miss the rows that were deleted since the backup."`
+	AcceptRepeats bool   `json:"acceptRepeats,omitempty" doc:"Accepts that a job which does not derive its idempotency keys repeats calls with new ones."`
+	StartFrom     string `json:"startFrom,omitempty" maxLength:"64" doc:"Where to read the partitions whose positions are lost: earliest, latest or a time in RFC 3339."`
+	DryRun        bool   `json:"dryRun,omitempty" doc:"Return the plan, and change nothing."`
 }

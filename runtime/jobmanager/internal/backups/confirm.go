@@ -163,6 +163,10 @@ func (s *Service) admit(ctx context.Context, p *jobPlan, c backup.Confirmation) 
 		needed = append(needed, fmt.Sprintf("ingress %s cannot rewind: it sends every row again, and no message for a row that was deleted since the backup, so the state keeps such rows", strings.Join(p.NewSnapshots, ", ")),
 			"accept that with --new-snapshot; to start over from the current rows instead, then run weir restart "+p.Name+" --rebuild")
 	}
+	if len(p.Services) > 0 && !p.DerivesKeys && !c.AcceptRepeats {
+		needed = append(needed, fmt.Sprintf("it had no keepInput, so work that it repeats calls %s with new idempotency keys, and can pay twice", strings.Join(p.Services, ", ")),
+			"accept that with --accept-repeats")
+	}
 	if len(needed) > 0 {
 		return status.Error(status.Conflict, "restore-unconfirmed", "the restored job cannot start yet",
 			fmt.Sprintf("job %s stays paused\n%s", p.Name, strings.Join(needed, "\n")))

@@ -228,6 +228,7 @@ func (w *writer) copyJob(ctx context.Context, c *master.Capture, entry *backup.S
 	r, m := c.Record, c.Manifest
 	job := &r.Version(r.Current).Job
 	entry.Version, entry.Checkpoint, entry.Time, entry.Needs = r.Current, m.Number, c.Time, access.Needs(job)
+	entry.RandomKeys = len(job.Services) > 0 && m.Secret == nil
 	if r.Unconfirmed != nil { // its state is as old as the backup that it came from
 		entry.Time = r.Unconfirmed.Time
 	}
