@@ -78,6 +78,7 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 	}
 	list("needs", p.Needs, "")
 	list("reads again", p.Rereads, ": the records since then")
+	list("schedules", p.Schedules, ": the runs since then count as missed, and may run again")
 	list("new snapshot", p.NewSnapshots, ": every row is sent again, and rows that were deleted since then get no message; needs --new-snapshot")
 	for _, line := range p.LostInput {
 		t.row("  lost input", line+"; choose a start with --start-from")

@@ -103,6 +103,7 @@ type JobPlan struct {
 	Needs     []string  `json:"needs,omitempty" doc:"Secrets and files that the job needs."`
 
 	Rereads      []string `json:"rereads,omitempty" doc:"Ingresses that continue from the backup's positions."`
+	Schedules    []string `json:"schedules,omitempty" doc:"Schedules whose runs since the backup count as missed, and may run again."`
 	NewSnapshots []string `json:"newSnapshots,omitempty" doc:"Ingresses that cannot rewind, and read all of their source again."`
 	LostInput    []string `json:"lostInput,omitempty" doc:"Positions that the sources no longer have. A confirmation needs startFrom."`
 	Unchecked    []string `json:"unchecked,omitempty" doc:"Ingresses whose source could not be asked, and why."`

@@ -46,6 +46,9 @@ func (s *sources) plan(ctx context.Context, storage checkpoint.Storage, r *regis
 	for i := range v.Job.Services {
 		p.Services = append(p.Services, v.Job.Services[i].ID)
 	}
+	for i := range v.Job.Schedules {
+		p.Schedules = append(p.Schedules, v.Job.Schedules[i].ID)
+	}
 	live, err := offsets.Positions(ctx, storage, m)
 	if err != nil {
 		return nil, fmt.Errorf("job %s: %w", r.Name, err)
