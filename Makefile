@@ -218,7 +218,7 @@ e2e-hosts: build ## availability under partial faults, on hosts in network names
 	go run ./tools/internal/e2e/hosts $(HOSTSFLAGS)
 
 .PHONY: e2e-kubernetes e2e-upgrade
-e2e-kubernetes: build ## exactly-once on the Helm chart, with pods as local processes; needs Linux, micromamba, a JDK and Maven
+e2e-kubernetes: build ## the Helm chart on a real node: exactly-once, upgrades and a restore; needs a full clone, micromamba, a JDK, Maven and what tools/kubernetes-node.sh lists
 	sh tools/kubernetes.sh e2e
 e2e-upgrade: build ## exactly-once during a rolling upgrade from each release, and a restore from backup; needs a full clone, a JDK, Maven and postgresql
 	sh tools/e2e-upgrade.sh

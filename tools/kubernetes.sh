@@ -2,7 +2,8 @@
 # Tests bin/weir with a real Kubernetes control plane, Helm and Prometheus.
 #   fetch only installs the programs
 #   test  the chart, the conformance suites, the alerts and the dashboard; arguments go to go test
-#   e2e   the exactly-once workload on the chart; arguments go to tools/internal/e2e
+#   e2e   on a real node: the exactly-once workload, then upgrades, rotations and a restore; needs a
+#         full clone and what tools/kubernetes-node.sh lists; arguments go to tools/internal/e2e
 # If any of the programs is not in PATH, micromamba installs them into the user cache (900 MB).
 set -eu
 cd "$(dirname "$0")/.."
@@ -10,11 +11,11 @@ version=1.34.3
 prefix=${XDG_CACHE_HOME:-$HOME/.cache}/weir-kubernetes-$version
 export PATH="$prefix/bin:$PATH"
 
-for program in etcd kube-apiserver kube-controller-manager kube-scheduler kubectl helm prometheus; do
+for program in etcd kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy coredns kubectl helm prometheus; do
   command -v $program >/dev/null && continue
   command -v micromamba >/dev/null || { echo "$program is not in PATH; install it, or install micromamba" >&2; exit 1; }
   micromamba create -q -y -p "$prefix" -c conda-forge \
-    kubernetes-server=$version kubernetes-client=$version kubernetes-helm=4 etcd=3 prometheus=2
+    kubernetes-server=$version kubernetes-client=$version kubernetes-helm=4 etcd=3 coredns prometheus=2
 done
 
 # conda-forge has no promtool. Debian's package is only unpacked, as installing it starts a server.
@@ -29,9 +30,21 @@ fetch_promtool() (
 )
 [ "${1-}" != test ] || command -v promtool >/dev/null || fetch_promtool
 
+e2e() {
+  export CGO_ENABLED=0 # the image has no C library
+  release=edcab2af     # 0.5.0, the last chart whose TaskManagers dial pod addresses
+  old=$PWD/.cache/release-$release operations="go test -vet=off -tags kubernetes -count=1 -timeout 30m -v ./tools/internal/e2e/kubeops"
+  make ".cache/release-$release/weir"
+  git archive $release deploy/helm | tar -x -C "$old"
+  go mod download
+  $operations -run TestServersAreInstalled
+  bash tools/kubernetes-node.sh go run ./tools/internal/e2e -kubernetes -weir bin/weir -rate 100 "$@"
+  bash tools/kubernetes-node.sh $operations -run TestOperations -args -weir "$PWD/bin/weir" -release "$old"
+}
+
 case ${1-} in
 fetch) ;;
 test) shift && go test -vet=off -tags kubernetes -count=1 -timeout 9m ./tools/internal/e2e/chart "$@" ;;
-e2e) shift && go run ./tools/internal/e2e -kubernetes -weir bin/weir -rate 100 "$@" ;;
+e2e) shift && e2e "$@" ;;
 *) echo "usage: tools/kubernetes.sh fetch|test|e2e [ARGUMENT...]" >&2; exit 2 ;;
 esac

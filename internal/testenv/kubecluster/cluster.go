@@ -1,5 +1,6 @@
-// Package kubecluster runs a real Kubernetes control plane on loopback for tests, with a node agent
-// that runs pods as local processes. It takes the programs from PATH; see tools/kubernetes.sh.
+// Package kubecluster gives tests a real Kubernetes cluster. Start runs only an API server, on
+// loopback. Join uses the node of tools/kubernetes-node.sh, which runs pods too. The programs come
+// from PATH; see tools/kubernetes.sh.
 package kubecluster
 
 import (
@@ -96,17 +97,12 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("start kube-apiserver: %w", err)
 	}
-	metadata := object{"name": Namespace, "labels": object{"pod-security.kubernetes.io/enforce": "restricted"}}
-	return c.request(ctx, http.MethodPost, "/api/v1/namespaces", object{"metadata": metadata}, nil)
+	return c.createNamespace(ctx)
 }
 
-// StartControllers runs the controller manager and the scheduler.
-func (c *Cluster) StartControllers() error {
-	common := []string{"--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false"}
-	return errors.Join(
-		c.spawn("kube-scheduler", common...),
-		c.spawn("kube-controller-manager", append(common, "--controllers=statefulset,garbagecollector,disruption")...),
-	)
+func (c *Cluster) createNamespace(ctx context.Context) error {
+	metadata := object{"name": Namespace, "labels": object{"pod-security.kubernetes.io/enforce": "restricted"}}
+	return c.request(ctx, http.MethodPost, "/api/v1/namespaces", object{"metadata": metadata}, nil)
 }
 
 // Stop kills the control plane.
@@ -174,7 +170,7 @@ func (c *Cluster) Secret(ctx context.Context, name string) (map[string][]byte, e
 	return secret.Data, err
 }
 
-// request covers what kubeapi does not need: patches, subresources and cluster-scoped objects.
+// request covers what kubeapi does not need: subresources and cluster-scoped objects.
 func (c *Cluster) request(ctx context.Context, method, path string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -183,9 +179,6 @@ func (c *Cluster) request(ctx context.Context, method, path string, in, out any)
 	request, err := http.NewRequestWithContext(ctx, method, c.Admin.Server+path, bytes.NewReader(body))
 	if err != nil {
 		return err
-	}
-	if method == http.MethodPatch {
-		request.Header.Set("Content-Type", "application/strategic-merge-patch+json")
 	}
 	response, err := c.Admin.Transport.RoundTrip(request)
 	if err != nil {

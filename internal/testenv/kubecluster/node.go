@@ -7,128 +7,119 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"slices"
+	"os/exec"
+	"path/filepath"
 	"strconv"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
+	"strings"
+	"syscall"
 
 	"github.com/weir-run/weir/internal/base/kubeapi"
-	"github.com/weir-run/weir/internal/testenv/loopback"
 )
 
-// NodeName is the name of the only node.
-const NodeName = "local"
+const (
+	// NodeName is the name of the only node.
+	NodeName = "local"
+	// NodeAddress is where pods reach the servers of a test.
+	NodeAddress = "10.244.0.1"
 
-// Node stands in for the kubelet, the container runtime, cluster DNS and kube-proxy. It runs the
-// first container of each pod as a process with its own loopback address, which requires Linux.
-// It applies no security context, resource limit, liveness probe or network policy.
-type Node struct {
-	cluster *Cluster
-	images  map[string]string // executables by image name
-	ports   map[string]string // free local ports by container port
+	module = "github.com/weir-run/weir/"
+)
 
-	mu   sync.Mutex
-	ips  map[string]string // by pod name
-	pods map[string]*pod   // by UID
+// Node is the cluster of tools/kubernetes-node.sh, which starts and stops it.
+type Node struct{ *Cluster }
+
+// Pod has the fields of a Kubernetes Pod that tests read.
+type Pod struct {
+	Metadata kubeapi.Metadata
+	Spec     struct{ Containers []struct{ Image string } }
+	Status   struct {
+		ContainerStatuses []struct {
+			ContainerID string
+			Ready       bool
+		}
+	}
 }
 
-// AddNode registers a node that has the given images, and whose pods may listen on the given ports.
-func (c *Cluster) AddNode(ctx context.Context, images map[string]string, ports ...int) (*Node, error) {
-	n := &Node{cluster: c, images: images, ports: map[string]string{}, ips: map[string]string{}, pods: map[string]*pod{}}
-	free, err := loopback.Free(len(ports))
+// Ready reports whether the pod passes its readiness probe and is not being deleted.
+func (p *Pod) Ready() bool {
+	return p.Metadata.DeletionTimestamp == "" && len(p.Status.ContainerStatuses) > 0 && p.Status.ContainerStatuses[0].Ready
+}
+
+// Join connects to the node on whose network this process runs, and creates Namespace. It adds the
+// image localhost/weir:TAG for each entry of binaries, which maps tags to paths.
+func Join(ctx context.Context, binaries map[string]string) (*Node, error) {
+	dir := os.Getenv("WEIR_TEST_NODE")
+	if dir == "" {
+		return nil, errors.New("there is no Kubernetes node; run this program with tools/kubernetes-node.sh")
+	}
+	n := &Node{&Cluster{Address: net.JoinHostPort(NodeAddress, "6443"), dir: dir}}
+	token, err := os.ReadFile(filepath.Join(dir, "token"))
 	if err != nil {
 		return nil, err
 	}
-	for i, port := range ports {
-		_, n.ports[strconv.Itoa(port)], _ = net.SplitHostPort(free[i])
+	if n.Admin, err = n.login(filepath.Join(dir, "admin"), strings.TrimSpace(string(token))); err != nil {
+		return nil, err
 	}
-	node := object{"metadata": object{"name": NodeName}, "status": object{"capacity": object{"cpu": "64", "memory": "256Gi", "ephemeral-storage": "1Ti", "pods": "100"}}}
-	return n, errors.Join(
-		c.request(ctx, http.MethodPost, "/api/v1/nodes", node, nil),
-		c.request(ctx, http.MethodPatch, "/api/v1/nodes/"+NodeName, object{"spec": object{"taints": nil}}, nil),
-	)
+	pause := filepath.Join(dir, "pause")
+	if err := goCommand(ctx, "build", "-o", pause, module+"internal/testenv/kubecluster/testdata/pause"); err != nil {
+		return nil, err
+	}
+	err = n.addImage(ctx, "localhost/pause", "latest", pause)
+	for tag, binary := range binaries {
+		err = errors.Join(err, n.addImage(ctx, "localhost/weir", tag, binary))
+	}
+	return n, errors.Join(err, n.createNamespace(ctx))
 }
 
-// Run runs the scheduled pods until ctx is done, and then kills them.
-func (n *Node) Run(ctx context.Context) error {
-	group, ctx := errgroup.WithContext(ctx)
-	for nextPoll(ctx) {
-		if listed, err := n.cluster.Pods(ctx, ""); err == nil {
-			n.sync(ctx, group, listed)
-		}
+// addImage builds an image as `make image` does, and imports it.
+func (n *Node) addImage(ctx context.Context, repository, tag, binary string) error {
+	archive := filepath.Join(n.dir, "image.tar")
+	defer os.Remove(archive)
+	if err := goCommand(ctx, "run", module+"tools/internal/image", "-binary", binary, "-licenses", os.DevNull, "-tag", tag, "-o", archive); err != nil {
+		return err
 	}
-	return group.Wait()
+	return n.ctr(ctx, "images", "import", "--base-name", repository, archive)
 }
 
-func (n *Node) sync(ctx context.Context, group *errgroup.Group, listed []Pod) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for uid, p := range n.pods {
-		if !slices.ContainsFunc(listed, func(l Pod) bool { return l.Metadata.UID == uid }) {
-			p.kill()
-			delete(n.pods, uid)
-		}
+func goCommand(ctx context.Context, args ...string) error {
+	cmd := exec.CommandContext(ctx, "go", args...)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", cmd, err, out)
 	}
-	for _, l := range listed {
-		if l.Spec.NodeName != NodeName {
-			continue
-		}
-		if n.pods[l.Metadata.UID] == nil {
-			ctx, kill := context.WithCancel(ctx)
-			p := &pod{Pod: l, node: n, kill: kill}
-			n.pods[l.Metadata.UID] = p
-			group.Go(func() error { return p.run(ctx) })
-		}
-		n.pods[l.Metadata.UID].terminating.Store(l.Metadata.DeletionTimestamp != "")
-	}
+	return nil
 }
 
-// Signal sends a signal to a pod's process. If the process exits, the node restarts it.
-func (n *Node) Signal(name string, signal os.Signal) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, p := range n.pods {
-		if process := p.process.Load(); process != nil && p.Metadata.Name == name {
-			return process.Signal(signal)
-		}
-	}
-	return fmt.Errorf("pod %s is not running", name)
-}
-
-// ip returns a pod's address. It depends only on the name, so it can replace a DNS name.
-func (n *Node) ip(name string) string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.ips[name] == "" {
-		n.ips[name] = fmt.Sprintf("127.0.1.%d", len(n.ips)+2)
-	}
-	return n.ips[name]
-}
-
-// Address returns the local address of a pod's container port.
-func (n *Node) Address(name string, port int) string {
-	return net.JoinHostPort(n.ip(name), n.ports[strconv.Itoa(port)])
-}
-
-// Ready returns the names of the ready pods that have all the labels of selector.
-func (n *Node) Ready(selector map[string]string) (names []string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, p := range n.pods {
-		selected := p.ready.Load() && !p.terminating.Load()
-		for key, value := range selector {
-			selected = selected && p.Metadata.Labels[key] == value
-		}
-		if selected {
-			names = append(names, p.Metadata.Name)
-		}
-	}
-	return names
+func (n *Node) ctr(ctx context.Context, args ...string) error {
+	return n.Command(ctx, "ctr", append([]string{"--address", filepath.Join(n.dir, "containerd.sock"), "--namespace=k8s.io"}, args...)...)
 }
 
 // Pods lists the pods that match a label selector.
-func (c *Cluster) Pods(ctx context.Context, selector string) (pods []Pod, err error) {
-	err = c.Admin.List(ctx, kubeapi.Pods, selector, &pods)
+func (n *Node) Pods(ctx context.Context, selector string) (pods []Pod, err error) {
+	err = n.Admin.List(ctx, kubeapi.Pods, selector, &pods)
 	return pods, err
+}
+
+// Signal sends a signal to a pod's process. If the process exits, the kubelet restarts it.
+func (n *Node) Signal(ctx context.Context, name string, signal syscall.Signal) error {
+	var pod Pod
+	if err := n.Admin.Get(ctx, kubeapi.Pods, name, &pod); err != nil {
+		return err
+	}
+	if len(pod.Status.ContainerStatuses) == 0 {
+		return fmt.Errorf("pod %s has no container", name)
+	}
+	id := strings.TrimPrefix(pod.Status.ContainerStatuses[0].ContainerID, "containerd://")
+	return n.ctr(ctx, "tasks", "kill", "--signal", strconv.Itoa(int(signal)), id)
+}
+
+// Evict asks to evict a pod, as kubectl drain does. It fails if a disruption budget forbids that.
+func (n *Node) Evict(ctx context.Context, name string) error {
+	eviction := object{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": object{"name": name}}
+	return n.request(ctx, http.MethodPost, namespacePath+"/pods/"+name+"/eviction", eviction, nil)
+}
+
+// MountedSecret returns the file that a pod sees now in a Secret volume.
+func (n *Node) MountedSecret(pod *Pod, volume, key string) ([]byte, error) {
+	return os.ReadFile(filepath.Join(n.dir, "root/var/lib/kubelet/pods", pod.Metadata.UID, "volumes/kubernetes.io~secret", volume, key))
 }

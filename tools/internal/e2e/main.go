@@ -99,7 +99,7 @@ func parse() (*options, error) {
 	flag.BoolVar(&o.secure, "secure", false, "with -broker-faults: use SASL/SCRAM, and ACLs that allow only one prefix")
 	flag.DurationVar(&o.resumeLimit, "resume-limit", 0, "with -broker-faults: fail if output resumes later than this after a leader move; 0 only reports the times")
 	flag.DurationVar(&o.brokerTimeout, "broker-timeout", 0, "with -broker-faults: request and connection timeout between the brokers; 0 keeps Kafka's 30s")
-	flag.BoolVar(&o.kubernetes, "kubernetes", false, "install the Helm chart on a local control plane; see tools/kubernetes.sh")
+	flag.BoolVar(&o.kubernetes, "kubernetes", false, "install the Helm chart on a one-node cluster; see tools/kubernetes.sh")
 	flag.StringVar(&o.upgradeFrom, "upgrade-from", "", "start a cluster from the weir and "+guestFile+" in this directory, and upgrade it to -weir")
 	flag.BoolVar(&o.jobManagersFirst, "jobmanagers-first", false, "with -upgrade-from: upgrade the JobManagers before the TaskManagers")
 	flag.Parse()

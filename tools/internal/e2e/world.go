@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/internal/testenv/etcdserver"
 	"github.com/weir-run/weir/internal/testenv/guest"
 	"github.com/weir-run/weir/internal/testenv/kafkabroker"
+	"github.com/weir-run/weir/internal/testenv/kubecluster"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/testenv/redisserver"
 	"github.com/weir-run/weir/internal/testenv/s3server"
@@ -183,6 +184,10 @@ func (w *world) startBroker(ctx context.Context) error {
 		host := w.machines.broker
 		w.brokers = w.machines.reached(host)
 		config.Port, config.Address, config.Front, config.Begin = peerPort, host.Address.String(), w.brokers, host.Begin
+	}
+	if w.kubernetes {
+		config.Address = kubecluster.NodeAddress
+		w.brokers = net.JoinHostPort(config.Address, strconv.Itoa(port))
 	}
 	if w.embedded {
 		return nil
