@@ -17,7 +17,7 @@ backup:
   # A volume source that all JobManagers can write, such as {persistentVolumeClaim: {claimName: NAME}}.
   volume: {}
   interval: 24h # 0 turns the schedule off
-  keep: 7 # complete backups
+  keep: 7 # scheduled backups
   maxAge: 25h # an alert fires if the newest backup is older
 
 # An existing Secret with the first admin token, under the key "token". By default, the chart

@@ -73,7 +73,7 @@ func (l *ledger) backUpAndRestore(t *testing.T) {
 	l.run(t, "backups", "verify", "complete")
 	l.destroy(t)
 
-	l.install(t, chart, append(bucket.flags, "--set=image.tag=second,backup.interval=0,jobManager.minReadySeconds=5")...)
+	l.install(t, chart, append(bucket.flags, "--set=image.tag=second,backup.keep=1,jobManager.minReadySeconds=5")...)
 	if jobs := l.run(t, "jobs"); strings.Contains(jobs, "ledger") {
 		t.Fatalf("the job survived the loss of its storage:\n%s", jobs)
 	}
@@ -91,7 +91,7 @@ func (l *ledger) backUpAndRestore(t *testing.T) {
 	if maps.Equal(saved, model) {
 		t.Error("the backup has all records, so the test does not cover reading them again")
 	}
-	l.run(t, "resume", "ledger", "--original-gone")
+	l.run(t, "backups", "resume", "--original-gone")
 	l.finishRuns(t)
 	eventually(t, func() error {
 		got, err := l.totals(t)
