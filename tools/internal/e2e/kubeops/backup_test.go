@@ -73,7 +73,7 @@ func (l *ledger) backUpAndRestore(t *testing.T) {
 	l.run(t, "backups", "verify", "complete")
 	l.destroy(t)
 
-	l.install(t, chart, append(bucket.flags, "--set=image.tag=second,backup.keep=1,jobManager.minReadySeconds=5")...)
+	l.install(t, chart, append(bucket.flags, "--set=image.tag=second,jobManager.minReadySeconds=5")...)
 	if jobs := l.run(t, "jobs"); strings.Contains(jobs, "ledger") {
 		t.Fatalf("the job survived the loss of its storage:\n%s", jobs)
 	}
@@ -104,9 +104,9 @@ func (l *ledger) backUpAndRestore(t *testing.T) {
 
 func (l *ledger) awaitScheduledBackup(t *testing.T) {
 	eventually(t, func() error {
-		list, err := l.try(t.Context(), *weir, "backups", "list", "-o", "json")
-		if err == nil && !strings.Contains(list, "ledger") {
-			return fmt.Errorf("no backup has the job: %s", list)
+		list, err := l.try(t.Context(), *weir, "backups", "list")
+		if err == nil && !strings.Contains(list, "complete") {
+			return fmt.Errorf("no backup is complete: %s", list)
 		}
 		return err
 	})
