@@ -3,12 +3,14 @@
 package kubeops
 
 import (
+	"encoding/csv"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -21,12 +23,16 @@ import (
 	"github.com/weir-run/weir/internal/testenv/s3server"
 )
 
-const checkpointTopic = "weir.weir.checkpoints"
+const (
+	checkpointTopic = "weir.weir.checkpoints"
+	// stalledWrite follows the marker and the three modules of a backup, and precedes its index.
+	stalledWrite = 6
+)
 
-// bucket is an S3 server behind a proxy that can stall a backup halfway.
+// bucket is an S3 server behind a proxy that stalls the backup named "interrupted" halfway.
 type bucket struct {
 	flags   []string     // for helm
-	allowed atomic.Int64 // if positive, the write that brings it to 0 stalls until its client is gone
+	writes  atomic.Int64 // of that backup
 	stalled chan struct{}
 }
 
@@ -39,7 +45,7 @@ func (l *ledger) openBucket(t *testing.T) *bucket {
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	b := &bucket{stalled: make(chan struct{})}
 	endpoint := l.serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPut || b.allowed.Add(-1) != 0 {
+		if r.Method != http.MethodPut || !strings.Contains(r.URL.Path, "/interrupted/") || b.writes.Add(1) != stalledWrite {
 			proxy.ServeHTTP(w, r)
 			return
 		}
@@ -114,7 +120,6 @@ func (l *ledger) awaitScheduledBackup(t *testing.T) {
 
 // interruptBackup kills the leader after it has written part of a backup.
 func (l *ledger) interruptBackup(t *testing.T, bucket *bucket) {
-	bucket.allowed.Store(3)
 	done := make(chan error, 1)
 	go func() {
 		_, err := l.try(t.Context(), *weir, "backups", "create", "interrupted")
@@ -129,8 +134,8 @@ func (l *ledger) interruptBackup(t *testing.T, bucket *bucket) {
 	if <-done == nil {
 		t.Error("the interrupted backup reported success")
 	}
-	if out, err := l.try(t.Context(), *weir, "backups", "restore", "interrupted", "--dry-run"); err == nil {
-		t.Errorf("the interrupted backup can be restored:\n%s", out)
+	if list := l.run(t, "backups", "list"); !regexp.MustCompile(`interrupted +unfinished`).MatchString(list) {
+		t.Errorf("the interrupted backup is not listed as unfinished:\n%s", list)
 	}
 }
 
@@ -161,10 +166,13 @@ func (l *ledger) totals(t *testing.T) (map[string]int, error) {
 	if err != nil {
 		return nil, err
 	}
+	rows, err := csv.NewReader(strings.NewReader(out)).ReadAll()
+	if err != nil {
+		return nil, err
+	}
 	totals := map[string]int{}
-	for _, row := range strings.Fields(out)[1:] {
-		key, total, _ := strings.Cut(row, ",")
-		if totals[key], err = strconv.Atoi(total); err != nil {
+	for _, row := range rows[1:] {
+		if totals[row[0]], err = strconv.Atoi(row[1]); err != nil {
 			return nil, err
 		}
 	}

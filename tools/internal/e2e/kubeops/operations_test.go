@@ -68,7 +68,11 @@ func (l *ledger) taskManagers(t *testing.T) []kubecluster.Pod {
 func (l *ledger) compareEvictionWithUpgrade(t *testing.T) {
 	upgrade := l.load.pause(t, func() { l.upgrade(t, "second", "--set=jobManager.minReadySeconds=5") })
 	eviction := l.load.pause(t, func() {
-		evicted := l.taskManagers(t)[0].Metadata
+		pods := l.taskManagers(t)
+		if len(pods) != 1 {
+			t.Fatalf("there are %d TaskManagers; want 1, so that its job needs a replacement", len(pods))
+		}
+		evicted := pods[0].Metadata
 		must(t, l.Evict(t.Context(), evicted.Name))
 		l.awaitPods(t, func(pod *kubecluster.Pod) bool { return pod.Metadata.UID != evicted.UID })
 	})
