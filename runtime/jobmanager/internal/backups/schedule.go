@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,11 +14,16 @@ import (
 
 	"github.com/weir-run/weir/internal/shared/backup"
 	"github.com/weir-run/weir/internal/shared/telemetry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// retryDelay is the longest pause after a scheduled backup has failed.
-const retryDelay = time.Minute
+const (
+	// retryDelay is the longest pause after a scheduled backup has failed.
+	retryDelay = time.Minute
+	// jobsPoll is how often an installation without jobs looks for its first one.
+	jobsPoll = 5 * time.Second
+)
 
 // Run takes the scheduled backups until ctx ends. It needs the jobs to be loaded.
 func (s *Service) Run(ctx context.Context) {
@@ -47,6 +53,10 @@ func (s *Service) runDue(ctx context.Context) (time.Duration, error) {
 	if err != nil || s.Interval == 0 {
 		return 0, err
 	}
+	// An empty backup would be the newest one just when an operator looks for one to restore.
+	if !s.hasOwnJobs() {
+		return min(jobsPoll, s.Interval), nil
+	}
 	// The time is in the future if another leader's clock was ahead.
 	if wait := time.Until(own.Scheduled.Add(s.Interval)); wait > 0 && wait <= s.Interval {
 		return wait, nil
@@ -61,6 +71,11 @@ func (s *Service) runDue(ctx context.Context) (time.Duration, error) {
 	return time.Until(b.Time.Add(s.Interval)), nil
 }
 
+// hasOwnJobs is false for a new installation, and for one that only rehearses a restore.
+func (s *Service) hasOwnJobs() bool {
+	return slices.ContainsFunc(s.Jobs.All(), func(h *master.Handle) bool { return !h.Unconfirmed() })
+}
+
 const (
 	lastComplete = "weir.backup.last_complete_timestamp"
 	failedJobs   = "weir.backup.failed_jobs"
@@ -69,7 +84,7 @@ const (
 // Declared returns the definitions of the metrics.
 func Declared() []telemetry.Metric {
 	return []telemetry.Metric{
-		{Name: lastComplete, Kind: telemetry.Gauge, Unit: "s", Help: "Start of this installation's last backup that saved every job, as Unix time, or 0. Absent until a backup storage is set or used."},
+		{Name: lastComplete, Kind: telemetry.Gauge, Unit: "s", Help: "Start of this installation's last backup that saved every job, as Unix time, or 0. Absent without jobs, or until a backup storage is set or used."},
 		{Name: failedJobs, Kind: telemetry.Gauge, Help: "Jobs that the latest backup could not save."},
 	}
 }
@@ -79,7 +94,7 @@ func (s *Service) Measure(meter metric.Meter) {
 	set := telemetry.NewSet(meter, Declared())
 	last, failed := set.Gauge(lastComplete), set.Gauge(failedJobs)
 	set.Observe(func(o metric.Observer) {
-		if own := s.history.current.Load(); own != nil && (s.Storage != "" || own.Installation != "") {
+		if own := s.history.current.Load(); own != nil && (s.Storage != "" || own.Installation != "") && s.hasOwnJobs() {
 			o.ObserveFloat64(last, float64(max(own.Complete.Unix(), 0)))
 			o.ObserveFloat64(failed, float64(own.FailedJobs))
 		}

@@ -2,11 +2,11 @@
 package status
 
 import (
-	"strings"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/weir-run/weir/router"
 )
