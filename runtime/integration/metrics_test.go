@@ -172,6 +172,9 @@ func TestEveryMetricIsDeclaredWithItsAttributes(t *testing.T) {
 			if m.Name == "weir.job.stalled" { // see TestAlertsUnderFaults
 				continue
 			}
+			if strings.HasPrefix(m.Name, "weir.backup.") { // see TestBackupAlerts
+				continue
+			}
 			if m.Name == "weir.workflow.runs" { // see TestWorkflowRunsAreCounted
 				continue
 			}
