@@ -219,7 +219,7 @@ func TestDataWithoutARuleIsRefused(t *testing.T) {
 
 func TestEveryFieldOfASavepointHasARule(t *testing.T) {
 	const convertedFields = "KeyGroups Parallelism Base Tasks Segments Letters "
-	const independent = "Name State Format Failed Token Job UID Version Time Checkpoint Versions Dictionary SHA256 EventTime Totals PagedMaps Periods Offsets Namespaced Loads Lanes facts"
+	const independent = "Name State Format Failed Token Job UID Version Time Checkpoint Versions Dictionary SHA256 EventTime Totals PagedMaps Periods Offsets Namespaced Loads Lanes Modules facts"
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[checkpoint.Savepoint]()) {
 		if !slices.Contains(strings.Fields(convertedFields+independent), f.Name) {
 			t.Errorf("if Savepoint.%s depends on key groups, convert it in Result.Apply; then list it in this test", f.Name)
