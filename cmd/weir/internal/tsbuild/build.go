@@ -40,30 +40,21 @@ var optionalAPIs = []optional{
 // editionFunction finds the name that weir.edition has in a bundle.
 var editionFunction = regexp.MustCompile(`function (edition\d*)\(\w+\) \{\n.*weir\.edition\(`)
 
-// editionImports returns the imports that a bundle's edition needs. The build has to choose them,
-// because imported packages run before weir.edition does. Only running the program could evaluate
-// an argument that is not a number. Such a call gets the imports of edition 2, and weir.edition
-// refuses a value that needs other built-ins than the build chose.
-func editionImports(code []byte) (imports string) {
+// editionImport selects the built-ins of edition 3 before imported packages run. weir.edition
+// refuses a declaration that differs from this choice.
+func editionImport(code []byte) string {
 	name := editionFunction.FindSubmatch(code)
-	if name == nil {
+	if name == nil || !regexp.MustCompile(`(\n|  )`+string(name[1])+`\(3\);`).Match(code) {
 		return ""
 	}
-	call := `(\n|  )` + string(name[1])
-	if regexp.MustCompile(call + `\([^1)]`).Match(code) {
-		imports = webImports(code)
-	}
-	if regexp.MustCompile(call + `\(3\);`).Match(code) {
-		imports += `import "weir:runtime/edition3.ts"; `
-	}
-	return imports
+	return `import "weir:runtime/edition3.ts"; `
 }
 
 // Build returns the module for the project in folder. The same sources give the same bytes in any
 // folder. It does not check types. If the sources do not compile, the error has esbuild's report.
 func Build(ctx context.Context, folder string) ([]byte, error) {
 	code, sourceMap, err := bundle(ctx, folder, entryCode)
-	imports := editionImports(code)
+	imports := webImports(code) + editionImport(code)
 	for _, api := range optionalAPIs {
 		if api.mention.Match(code) {
 			imports += `import "weir:runtime/` + api.file + `"; `

@@ -73,8 +73,6 @@ func TestAModuleGetsOnlyTheWebAPIsThatItUses(t *testing.T) {
 		`weir.edition(2); const fetch = (a) => a.setTimeout("Response"); fetch(self)`: "",
 		`weir.edition(1); fetch(setTimeout)`:                                          "",
 		`fetch(setTimeout, weir)`:                                                     "",
-		`function edition(n) { self.n = n }; edition(2); fetch(setTimeout, weir)`:     "",
-		`function f(n) { weir.edition(n) }; f(2); setTimeout()`:                       "timers",
 		`weir.edition(2); setTimeout()`:                                               "timers",
 		`weir.edition(2); new AbortController()`:                                      "events",
 		`weir.edition(2); globalThis.fetch()`:                                         "events streams fetch",

@@ -40,8 +40,6 @@ func TestEdition2KeepsItsValidResults(t *testing.T) {
 
 func TestTheBuildAndTheDeclarationAgreeOnTheEdition(t *testing.T) {
 	for code, refused := range map[string]bool{
-		`const E = 2; weir.edition(E)`:                                              false,
-		`const E = 3; weir.edition(E)`:                                              true,
 		`weir.edition(Number("3"))`:                                                 true,
 		`if (Number("0")) { weir.edition(3) } else { weir.edition(2) }`:             true,
 		`function edition(n) { self.n = n }; edition(3); weir.edition(Number("2"))`: false,

@@ -2,6 +2,7 @@ package tsbuild
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
 
 	"github.com/evanw/esbuild/pkg/api"
@@ -16,9 +17,16 @@ var webAPIs = []struct{ file, globals string }{
 	{"fetch.ts", "fetch Headers Request Response Blob FormData"},
 }
 
+// laterEdition matches a call of weir.edition in a bundle, unless it declares edition 1. The build
+// has to decide, because imported packages use the globals before that call runs.
+var laterEdition = regexp.MustCompile(`\nedition\d*\([^1)]|  edition\d*\([2-9]\);`)
+
 // webImports returns the import statements for the web globals that a bundle uses. Their names are
 // common words, so it lets esbuild replace the references, and looks for the replacements.
 func webImports(code []byte) (imports string) {
+	if !laterEdition.Match(code) {
+		return ""
+	}
 	const marker = "__weir_uses."
 	markers := map[string]string{}
 	for _, web := range webAPIs {
