@@ -32,7 +32,6 @@ var (
 type receiptKeeper interface {
 	AwaitReceipt(context.Context, *conditional.Request) (etag string, earlier *jobmanager.DeployedView, _ error)
 	KeepReceipt(context.Context, *conditional.Request, jobmanager.DeployedView) error
-	DeleteIf(context.Context, *conditional.Request) error
 }
 
 // changeQueue runs the conditional changes of each job one at a time. So the loser of a race gets 412

@@ -110,9 +110,12 @@ func (a jobRoutes) register(api huma.API) {
 	}, func(ctx context.Context, in *JobPath) (*struct{}, error) {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		if c := &callerOf(ctx).conditions; c.IfMatch != nil || c.IfNoneMatch != nil {
-			return nil, answer(a.changes.controller.DeleteIf(ctx, c))
+		if m, ok := a.controller.(*jobmanager.Manager); ok {
+			c := callerOf(ctx).conditions
+			c.Job = in.Job
+			return nil, answer(m.DeleteIf(ctx, &c))
 		}
+		// Another controller may override Delete. readConditions has checked the preconditions.
 		return nil, answer(a.controller.Delete(ctx, in.Job))
 	})
 }
