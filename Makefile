@@ -309,12 +309,13 @@ bench-postgres-output: build ## rows per CPU-second of the PostgreSQL egress, ag
 		go build -C "$$source" -tags grpcnotrace -o "$(CURDIR)/$@" ./cmd/weir
 
 .PHONY: bench-publish
-bench-publish: build ## measure every figure of docs/benchmarks.md at this commit, and rewrite the page; about 3 hours
+bench-publish: build ## measure every figure of docs/benchmarks.md at this commit, and rewrite the page; 1.5 to 3 hours
 	@git diff --quiet HEAD || { echo 'commit your changes first: published figures name their commit' >&2; exit 1; }
 	rm -rf .cache/results
-	go run ./tools/internal/bench/peers -mix six,more,disk -records 28000000
-	go run ./tools/internal/bench/peers -mix state,zipf -records 28000000
-	go run ./tools/internal/bench/peers -mix cluster -records 48000000
+	go run ./tools/internal/bench/peers -mix six,more -records 84000000
+	go run ./tools/internal/bench/peers -mix state,zipf -records 84000000
+	go run ./tools/internal/bench/peers -mix disk -records 28000000
+	go run ./tools/internal/bench/peers -mix cluster -records 120000000
 	go run ./tools/internal/bench/peers -json all
 	go run ./tools/internal/bench/peers -workflows -seconds 4
 	go run ./tools/internal/bench/peers -temporal -seconds 2 -rounds 6
