@@ -93,7 +93,8 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 	}
 	list("repeats calls", p.Services, keys)
 	list("client retries", p.Services, ": a lost request that is sent again can pay twice, unless the job has compatibility 0.6.0, "+
-		"the request has its earlier Idempotency-Key on the same day (UTC), and the call is identical")
+		"the request has its earlier Idempotency-Key on the same day (UTC), the call is identical, "+
+		"and the job has had no undo or other restore since the backup")
 	list("before resuming", p.Services, ": get their records since the backup, and either stop clients from repeating those requests, or reverse the duplicates later")
 }
 

@@ -18,7 +18,8 @@ var rules = []struct{ release, change string }{
 		"or if it reads consumed input again without being told to"},
 	{functions.Release060, "an import or edit is refused if the code cannot decode a value, or would partly erase it"},
 	{functions.Release060, "the idempotency keys of new service calls derive from their cause, so they are the same for a record that is read again, " +
-		"and after a restored backup for a request that is repeated with its Idempotency-Key on the same day (UTC)"},
+		"and after a restored backup for a request that is repeated with its Idempotency-Key on the same day (UTC), " +
+		"if the job has had no undo since the backup"},
 	{functions.Release060, "a restore of a job with services and without kept input needs --accept-repeats"},
 	{functions.Release060, "a handler without a name also receives PUT, PATCH and DELETE, even without http.cors or http.rules"},
 }
