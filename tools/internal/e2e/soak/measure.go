@@ -23,6 +23,10 @@ var (
 
 	// A job merges 32 MiB of deltas before it writes a base without the deleted and expired values.
 	compactedBytes = growth.Figure{Name: "compacted files, MiB", Unit: 1 << 20, Floor: 32 << 20, Limit: 48 << 20}
+
+	// A process prepares a module once for each namespace, when one of its jobs first runs there. The small
+	// jobs take longer than the warm-up to reach every TaskManager. The limit allows two for each of them.
+	preparedModules = growth.Figure{Name: "prepared modules", Unit: 1, Floor: 100, Limit: 100}
 )
 
 // processFigures finds figures in a process's metrics and heap profile.
@@ -66,7 +70,9 @@ var cachedModule = regexp.MustCompile(`^/(cache|modules)/`)
 func measureDirectory(dir string) (measurement, error) {
 	m := measurement{}
 	return m, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
-		if err == nil {
+		if err == nil && filepath.Dir(path) == filepath.Join(dir, "cache", "prepared") {
+			m[preparedModules]++
+		} else if err == nil {
 			m[diskFiles]++
 			switch {
 			case filepath.Base(filepath.Dir(path)) == "base":
