@@ -26,7 +26,7 @@ var (
 
 	// A process prepares a module once for each namespace, when one of its jobs first runs there. The small
 	// jobs take longer than the warm-up to reach every TaskManager. The limit allows two for each of them.
-	preparedModules = growth.Figure{Name: "prepared modules", Unit: 1, Floor: 100, Limit: 100}
+	preparedModules = growth.Figure{Name: "prepared modules", Unit: 1, Floor: 100, Limit: 2 * fleetSize}
 )
 
 // processFigures finds figures in a process's metrics and heap profile.
