@@ -55,7 +55,7 @@ func (p *parsing) parseJobSpec(o *object) {
 		doc("The maximum parallelism: a power of two up to 32,768. It changes only [through a savepoint](savepoints.md#changing-key-groups).").integer(DefaultKeyGroups)
 	j.KafkaPrefix = o.field("kafkaPrefix").
 		doc("The [prefix](kafka.md#prefix) for Kafka names. It is fixed when the job is created. Default: `--kafka-prefix`.").text("")
-	j.Compatibility = o.field("compatibility").doc("The release whose [rules](../upgrading.md#a-job-keeps-its-rules) the job runs under. "+
+	j.Compatibility = o.field("compatibility").doc("The release whose [rules](compatibility.md#a-job-keeps-its-rules) the job runs under. "+
 		"Default: those that it has, and `0.4.0` for a new job.", jobReleases...).text("")
 	j.AcceptLoss = o.field("acceptLoss").
 		doc("[Losses of stored data](../state.md#accepting-a-loss) to accept, as a refusal names them. A line counts only in the deployment that adds it.").texts()

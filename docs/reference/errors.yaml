@@ -444,7 +444,7 @@
             - the state needs edition 2
           advice: >-
             Edition 1 would misread stored values. See [going back to edition
-            1](../upgrading.md#going-back-to-edition-1).
+            1](compatibility.md#going-back-to-edition-1).
         - titles:
             - cannot change only some values of an unmigrated key
           advice: >-

@@ -63,11 +63,11 @@
   codes:
     - code: ambiguous-division
       advice: >-
-        A division on whole doubles has [two meanings](../upgrading.md#expressions-and-formats).
+        A division on whole doubles has [two meanings](compatibility.md#expressions-and-formats).
     - code: avro-bytes-prefix
       advice: >-
         An Avro `"bytes"` record may have an [outdated length
-        prefix](../upgrading.md#expressions-and-formats).
+        prefix](compatibility.md#expressions-and-formats).
     - code: broadcast-full
       advice: Broadcast state dropped new keys.
     - code: chained-windows
@@ -92,7 +92,7 @@
         [services](service-calls.md#what-a-function-can-reach).
     - code: guessed-key
       advice: >-
-        In [edition 2](../upgrading.md#moving-a-job-to-edition-3), a fetch that equals a failed one
+        In [edition 2](compatibility.md#moving-a-job-to-edition-3), a fetch that equals a failed one
         got its `Idempotency-Key`, or a repair replaced a key that seemed to be generated.
     - code: ignored-result
       advice: A TypeScript handler returned a value instead of replying.
@@ -132,7 +132,7 @@
         A PostgreSQL table or a new partition needs [`REPLICA IDENTITY
         FULL`](postgres-ingress.md#old-rows-and-large-values).
     - code: rounded-number
-      advice: In [edition 1](../upgrading.md#json), a number in JSON lost digits.
+      advice: In [edition 1](compatibility.md#json), a number in JSON lost digits.
     - code: rows-above-header
       advice: A CSV file has full rows above its header, which were skipped as titles. Move data below the header.
     - code: rows-outdated
@@ -161,7 +161,7 @@
         1,000 scheduled runs wait for an unfinished one, so further runs are skipped.
     - code: skipped-callback
       advice: >-
-        In [edition 1](../upgrading.md#workflows), a signal that lost a race does not run its `then`
+        In [edition 1](compatibility.md#workflows), a signal that lost a race does not run its `then`
         callback.
     - code: spread-label-missing
       advice: >-
@@ -195,7 +195,7 @@
     - code: unchecked-tombstones
       advice: >-
         A PostgreSQL egress without `key` applies tombstones [without checking
-        them](../upgrading.md#a-job-keeps-its-rules).
+        them](compatibility.md#a-job-keeps-its-rules).
     - code: unconfined
       advice: >-
         The server or leading JobManager has [`--untrusted-tenants`](../security.md#untrusted-tenants),

@@ -8,7 +8,7 @@ import (
 // Edition selects the behavior that a module was written for. The zero value behaves as [Edition1].
 //
 // Each difference between editions is a method, and code calls that method instead of comparing
-// numbers. docs/upgrading.md describes the differences.
+// numbers. weir help editions describes the differences.
 type Edition int
 
 // The editions that this release supports.

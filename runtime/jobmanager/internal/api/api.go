@@ -27,7 +27,7 @@ type JobView struct {
 	Error       string             `json:"error,omitempty" doc:"Why the last attempt failed."`
 	Version     int                `json:"version"`
 	ETag        string             `json:"etag,omitempty" doc:"Identifies the job's current definition, for If-Match."`
-	Edition     int                `json:"edition,omitempty" doc:"Lowest edition that the job's modules declare. See docs/upgrading.md#editions."`
+	Edition     int                `json:"edition,omitempty" doc:"Lowest edition that the job's modules declare. See docs/reference/compatibility.md#editions."`
 	Parallelism int                `json:"parallelism"`
 	KeyGroups   int                `json:"keyGroups"`
 	Tasks       int                `json:"tasks" doc:"Number of running tasks."`
