@@ -89,7 +89,7 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 		if t.scope.Report.HoldsCalls {
 			t.scope.Era = identity.EraAfter(m.RestoredAt)
 		}
-		t.calls.CompareWith(sent)
+		t.calls.Holds.CompareWith(sent)
 		t.calls.KeepPlaces(endings)
 		t.scope.Unfinished, t.scope.Repeats = unfinished, s.replay.Quiet && len(m.Replay.Cursors) == 0
 	}

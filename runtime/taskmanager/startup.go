@@ -272,7 +272,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 		Account: t.account, Meter: t.meter, Tracer: t.tracer, Send: s.config.CallService, Wake: wake,
 		Attempt: w.attempt, Rates: &w.manager.rates, LocalTasks: s.deploy.Tasks, RestoredAt: s.deploy.Manifest.RestoredAt,
 	})
-	t.inspector.Decide = t.calls.Decide
+	t.inspector.Decide = t.calls.Holds.Decide
 	t.scope.FlatMaps.Store(!s.deploy.PagedMaps)
 	t.executor = executor.New(effects.Task{
 		Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,

@@ -33,7 +33,7 @@ const MaxBytes = 32 << 20
 type Server struct {
 	// Describe is remote.Dispatcher.Describe. It must be set if the job has endpoints.
 	Describe func(*functions.Message, func(statefun.Schema, error) error) error
-	// Decide is outbound.Dispatcher.Decide.
+	// Decide is outbound.Holds.Decide.
 	Decide func(name []byte, decision *replayplan.CallDecision) (found bool, _ error)
 
 	scope   *scope.Scope

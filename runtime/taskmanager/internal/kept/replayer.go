@@ -156,7 +156,7 @@ func (k *Replayer) Poll(room int) (err error) {
 		source, records, held := k.sources.Behind(&e.Entry, e.number > k.Entries)
 		switch {
 		case e.Kind == inputlog.Call: // it has no place in the order
-			err = k.Calls.PassCall(&e.Entry)
+			err = k.Calls.Holds.PassCall(&e.Entry)
 		case e.Kind == inputlog.Progress && source == "", e.Kind == inputlog.Watermark && !k.advancesWatermark(&e.Entry):
 		case e.Time() >= k.round.end && !k.unordered:
 			if !k.nextRound() {
@@ -199,7 +199,7 @@ func (k *Replayer) replayEntries(entries []numbered) (int, error) {
 		}
 		return 1, err
 	case e.Kind == inputlog.Result:
-		return 1, cmp.Or(k.Calls.PassCall(&e.Entry), k.Calls.PassPlace(string(e.Message.Value), e.Time()))
+		return 1, cmp.Or(k.Calls.Holds.PassCall(&e.Entry), k.Calls.PassPlace(string(e.Message.Value), e.Time()))
 	case e.Kind == inputlog.Watermark:
 		k.watermark = max(k.watermark, e.Message.Time)
 	case e.Kind == inputlog.Record:

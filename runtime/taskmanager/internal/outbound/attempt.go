@@ -68,7 +68,7 @@ func (d *Dispatcher) start(t *ticket, service *functions.Service) error {
 	if c == nil {
 		return err
 	}
-	switch isHeld, err := d.review(t, c); {
+	switch isHeld, err := d.Holds.review(t, c); {
 	case isHeld || err != nil:
 		return err
 	case service == nil:
@@ -129,9 +129,9 @@ func (d *Dispatcher) finish(r *attempt) error {
 	if t.first.Failed && c.LastError == "" && r.response.Status/100 == 2 { // the output of its success is not a repeat
 		c.link = identity.Without(c.link, tags.Quiet)
 	}
-	if d.repeatFailed(c, r.response.Status, retry) {
+	if d.Holds.repeatFailed(c, r.response.Status, retry) {
 		c.LastError = cmp.Or(c.LastError, "status "+strconv.Itoa(r.response.Status))
-		return d.hold(t, c, replayplan.Unavailable)
+		return d.Holds.hold(t, c, replayplan.Unavailable)
 	}
 	if c.LastError != "" {
 		d.reportFailure(c, retry)

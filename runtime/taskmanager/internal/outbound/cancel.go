@@ -66,7 +66,7 @@ func (d *Dispatcher) cancelTagged(m *functions.Message, op *abi.Op) {
 }
 
 // Unsettled reports whether Settle has results to queue.
-func (d *Dispatcher) Unsettled() bool { return len(d.endings)+len(d.unreviewed) > 0 }
+func (d *Dispatcher) Unsettled() bool { return len(d.endings)+len(d.Holds.unreviewed) > 0 }
 
 // Settle queues the results of the calls that this turn has ended, and holds those that must wait.
 // Call it after the turn's invocations, so that both are in one epoch.
@@ -87,5 +87,5 @@ func (d *Dispatcher) Settle() error {
 			return err
 		}
 	}
-	return cmp.Or(d.saveEarlier(), d.reviewNew())
+	return cmp.Or(d.Holds.Save(), d.Holds.reviewNew())
 }

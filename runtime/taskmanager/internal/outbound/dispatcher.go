@@ -5,7 +5,7 @@
 // the next attempt. Unlike a timer, the entry remains when its alarm fires. It is deleted in the
 // epoch that queues the result, so the function gets exactly one result however often the request
 // was sent. For a response that arrives in parts, see streams. For calls whose outcome is unknown,
-// see doubt. For those that wait for an operator after a restore, see holds.
+// see doubt. For those that wait for an operator after a restore, see Holds.
 package outbound
 
 import (
@@ -24,6 +24,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/callreview"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -68,6 +69,8 @@ type Config struct {
 // and Status.
 type Dispatcher struct {
 	Config
+	Holds Holds
+
 	tickets     map[string]*ticket // by entry key
 	uncommitted []*ticket          // in order of creation
 	callers     map[uint64]int     // the number of tickets of each
@@ -83,9 +86,6 @@ type Dispatcher struct {
 	users       share.Tally
 	health      health
 	places      places
-	holds       holds
-	unreviewed  []*ticket // wait for Settle
-	earlier     earlierCalls
 
 	// Ended, if set, gets the start and the end of each call, and whether the log needs it even in a replay.
 	Ended func(e *inputlog.Entry, needed bool)
@@ -99,10 +99,12 @@ type Dispatcher struct {
 
 // New returns a Dispatcher without calls. Restored calls arrive through Restore or Due.
 func New(c Config) *Dispatcher {
-	return &Dispatcher{
-		Config: c, tickets: map[string]*ticket{}, holds: holds{}, callers: map[uint64]int{}, steps: stepIndex{}, tags: tagIndex{}, streams: streams{unhandled: map[string]*ticket{}},
+	d := &Dispatcher{
+		Config: c, tickets: map[string]*ticket{}, callers: map[uint64]int{}, steps: stepIndex{}, tags: tagIndex{}, streams: streams{unhandled: map[string]*ticket{}},
 		pool: dispatch.NewPool(c.Wake, func(a *attempt) { a.run(c.Send) }),
 	}
+	d.Holds = Holds{Report: callreview.Report{Scope: c.Scope, State: c.State}, calls: d, tickets: map[string]*ticket{}}
+	return d
 }
 
 // Pending returns the number of calls without a result.
@@ -144,7 +146,7 @@ func (d *Dispatcher) Apply(writes []statestore.Entry, m *functions.Message, op *
 	group, key := d.Scope.GroupOf(m.Key), functions.Ext(link, functions.TagIdempotency)
 	// Concurrent fetches can repeat the same step, and an operator can rewind an ingress to the cause of
 	// a pending call. Each call needs an entry of its own.
-	if len(key) == 0 || (len(op.Target) == 0 || d.Scope.Secret != nil) && d.isPending(m, key) {
+	if len(key) == 0 || (len(op.Target) == 0 || d.Scope.Secret != nil) && d.ticketOf(d.Timers.Cancel(group, m.Target, m.Key, key).Key) != nil {
 		key = []byte(rand.Text())
 	}
 	c := newCall(m, op, string(key), d.Scope.Now)
@@ -163,8 +165,8 @@ func (d *Dispatcher) Apply(writes []statestore.Entry, m *functions.Message, op *
 		c.Made = d.Scope.Now
 	}
 	entry := d.Timers.Schedule(group, c.encode())
-	if t := d.track(&entry, c); d.needsReview(c) {
-		d.unreviewed = append(d.unreviewed, t)
+	if t := d.track(&entry, c); d.Holds.needsReview(c) {
+		d.Holds.unreviewed = append(d.Holds.unreviewed, t)
 	} else {
 		if t.first.Place != 0 && !c.onlyReads() {
 			t.send.By = replayplan.ByReplay
@@ -190,7 +192,7 @@ func (d *Dispatcher) sendAfterCommit(t *ticket) {
 
 // Due handles the alarm of a call's entry. An entry without a ticket was restored, so it is committed.
 func (d *Dispatcher) Due(e *statestore.Entry) error {
-	t := cmp.Or(d.tickets[string(e.Key)], d.holds[string(e.Key)])
+	t := d.ticketOf(e.Key)
 	if t == nil {
 		c, err := decodeCall(e)
 		if err != nil {
@@ -291,7 +293,7 @@ func (d *Dispatcher) Close() {
 		l.release()
 	}
 	d.pool.Close()
-	maps.Copy(d.tickets, d.holds)
+	maps.Copy(d.tickets, d.Holds.tickets)
 	for _, key := range slices.Sorted(maps.Keys(d.tickets)) { // sorted, so that simulated runs replay
 		t := d.tickets[key]
 		if t.stream != nil {

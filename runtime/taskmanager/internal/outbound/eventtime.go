@@ -50,8 +50,8 @@ func (d *Dispatcher) Restore() error {
 func (d *Dispatcher) adopt(e *statestore.Entry, c *call) *ticket {
 	t := d.track(e, c)
 	t.restored = true
-	if d.needsReview(c) {
-		d.unreviewed = append(d.unreviewed, t)
+	if d.Holds.needsReview(c) {
+		d.Holds.unreviewed = append(d.Holds.unreviewed, t)
 	}
 	if !t.first.Cancelled || !d.places.early(t) { // otherwise the input log knows whether it was sent
 		t.unrecorded = t.unrecorded || t.due <= time.Now().UnixMilli() && c.UnsentUntil != d.Attempt

@@ -4,70 +4,76 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/callreview"
 )
 
-// holds has the calls that wait for an operator, by the keys of their entries.
+// Holds reviews the calls after a restore, and has those that wait for an operator.
 //
 // A held call stays in the state, and its caller can cancel it. But its ticket is not among the
 // Dispatcher's, so it holds back no input, watermark or replay, and does not keep the job awake.
-type holds map[string]*ticket
+type Holds struct {
+	callreview.Report
+	calls      *Dispatcher
+	tickets    map[string]*ticket // by entry key
+	unreviewed []*ticket          // wait for Settle
+}
 
 // hold replaces the ticket of a call, which may still be in a line.
-func (d *Dispatcher) hold(t *ticket, c *call, reason replayplan.Reason) error {
+func (h *Holds) hold(t *ticket, c *call, reason replayplan.Reason) error {
 	t.release = nil
-	d.forget(t)
-	h := d.newTicket(new(t.entry()), c)
-	h.held = true
-	d.holds[h.key] = h
-	d.steps.add(h, c)
-	d.tags.add(h, c)
-	d.health.update(h, func(s *serviceHealth) { s.held++ })
-	d.Scope.Changed() // the round of a replay may be waiting for it
+	h.calls.forget(t)
+	t = h.calls.newTicket(new(t.entry()), c)
+	t.held = true
+	h.tickets[t.key] = t
+	h.calls.steps.add(t, c)
+	h.calls.tags.add(t, c)
+	h.calls.health.update(t, func(s *serviceHealth) { s.held++ })
+	h.Scope.Changed() // the round of a replay may be waiting for it
 	if c.Review.Held == "" {
-		c.Review.Held, c.Review.HeldAt, c.Review.Cause = reason, d.Scope.Now, c.cause()
+		c.Review.Held, c.Review.HeldAt, c.Review.Cause = reason, h.Scope.Now, c.cause()
 		c.Delivered = true // a release that drops the review reports an unknown outcome
 	}
 	m := &c.timer.Message
-	return cmp.Or(d.save(h, c), d.updateRun(m.Target, m.Key, c.cause(), func(r *sentcall.Run) { r.Held = true }))
+	return cmp.Or(h.calls.save(t, c), h.UpdateRun(m.Target, m.Key, c.cause(), func(r *sentcall.Run) { r.Held = true }))
 }
 
-func (d *Dispatcher) unhold(t *ticket) {
-	delete(d.holds, t.key)
-	d.health.update(t, func(s *serviceHealth) { s.held-- })
+func (h *Holds) unhold(t *ticket) {
+	delete(h.tickets, t.key)
+	h.calls.health.update(t, func(s *serviceHealth) { s.held-- })
 }
 
 // Decide carries out an operator's decision, and reports whether the call was held. name is its key in
 // the state.
-func (d *Dispatcher) Decide(name []byte, decision *replayplan.CallDecision) (found bool, _ error) {
-	t := d.holds[string(name)]
+func (h *Holds) Decide(name []byte, decision *replayplan.CallDecision) (found bool, _ error) {
+	t := h.tickets[string(name)]
 	if t == nil {
 		return false, nil
 	}
-	c, err := d.load(t)
+	c, err := h.calls.load(t)
 	if c == nil {
 		return false, err
 	}
-	record := sentcall.Decided{Action: decision.Action, To: sentcall.Destination(d.Scope.Plan.Job.Service(c.Service)), At: d.Scope.Now}
+	record := sentcall.Decided{Action: decision.Action, To: sentcall.Destination(h.Scope.Plan.Job.Service(c.Service)), At: h.Scope.Now}
 	if decision.Action == replayplan.Complete {
 		record.Status = decision.Status
 	}
 	if m := &c.timer.Message; identity.Dropped.In(c.link) {
 		c.link = identity.Without(c.link, tags.Era)
-		err = d.updateRun(m.Target, m.Key, c.cause(), func(r *sentcall.Run) { r.Dropped = decision.Action == replayplan.Drop })
+		err = h.UpdateRun(m.Target, m.Key, c.cause(), func(r *sentcall.Run) { r.Dropped = decision.Action == replayplan.Drop })
 	}
-	if err := cmp.Or(err, d.recordDecision(c, record)); err != nil {
+	if err := cmp.Or(err, h.recordDecision(c, record)); err != nil {
 		return false, err
 	}
 	var r result
 	switch decision.Action {
 	case replayplan.Send:
-		return true, d.allow(t, c)
+		return true, h.allow(t, c)
 	case replayplan.Complete:
 		r.ServiceResponse = router.ServiceResponse{Status: decision.Status, Body: decision.Body}
 		if decision.ContentType != "" {
@@ -78,28 +84,37 @@ func (d *Dispatcher) Decide(name []byte, decision *replayplan.CallDecision) (fou
 		r.unknown, c.link = true, identity.Dropped.Replace(c.link)
 	}
 	if r.Status/100 != 2 {
-		d.restoreEarlier(t)
+		h.Unmake(t.key, t.earlier)
 	}
-	d.forget(t)
-	d.count(c, true)
-	d.Queue.Append(c.message(r))
-	return true, d.write(t, t.entry())
+	h.calls.forget(t)
+	h.calls.count(c, true)
+	h.calls.Queue.Append(c.message(r))
+	return true, h.calls.write(t, t.entry())
 }
 
 // allow sends a held call with a full set of attempts.
-func (d *Dispatcher) allow(t *ticket, c *call) error {
+func (h *Holds) allow(t *ticket, c *call) error {
 	t.release = nil
-	d.forget(t)
-	c.Review = sentcall.Review{Restore: c.Review.Restore, Earlier: c.Review.Earlier, Allowed: d.Scope.Now}
+	h.calls.forget(t)
+	c.Review = sentcall.Review{Restore: c.Review.Restore, Earlier: c.Review.Earlier, Allowed: h.Scope.Now}
 	c.Attempts, c.LastError, c.Waiting, c.Earlier = 0, "", false, nil
-	t = d.track(new(t.entry()), c)
-	d.keepCall(t, c)
-	d.sendAfterCommit(t)
-	return d.save(t, c)
+	t = h.calls.track(new(t.entry()), c)
+	h.calls.keepCall(t, c)
+	h.calls.sendAfterCommit(t)
+	return h.calls.save(t, c)
 }
 
-// isPending reports whether an address has a call with an idempotency key.
-func (d *Dispatcher) isPending(m *functions.Message, key []byte) bool {
-	name := d.Timers.Cancel(d.Scope.GroupOf(m.Key), m.Target, m.Key, key).Key
-	return d.tickets[string(name)] != nil || d.holds[string(name)] != nil
+// recordDecision adds a decision about c to the report.
+func (h *Holds) recordDecision(c *call, decision sentcall.Decided) error {
+	decision.Call = *c.describeKept(h.Scope.Plan.Job)
+	decision.History = c.Review.Earlier
+	return h.AddDecision(c.timer.Message.Target, c.timer.Message.Key, c.timer.Token, decision)
+}
+
+// PassCall takes an inputlog.Call or an inputlog.Result of the replay.
+func (h *Holds) PassCall(e *inputlog.Entry) error {
+	if h.calls.ticketOf(e.Message.Value) != nil {
+		return nil
+	}
+	return h.Pass(e)
 }

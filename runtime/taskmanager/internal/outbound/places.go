@@ -111,7 +111,7 @@ const outageMillis = 2000
 // noteOutage ends the replay's wait for a service whose call has failed and is repeated after a delay,
 // because new input waits for the replay. Another order can change later calls, so those must be held.
 func (d *Dispatcher) noteOutage(t *ticket, delay time.Duration) {
-	if d.earlier.sent == nil || d.Scope.Steady+delay.Milliseconds()-t.tracked < outageMillis || t.down {
+	if !d.Holds.Compares() || d.Scope.Steady+delay.Milliseconds()-t.tracked < outageMillis || t.down {
 		return
 	}
 	if !t.line.down {
@@ -162,7 +162,8 @@ func (d *Dispatcher) NewestDue(key []byte) (began int64, found bool) {
 
 // EndReplay makes the next turn release all calls and results.
 func (d *Dispatcher) EndReplay() {
-	d.places.endings, d.earlier.sent, d.earlier.made = nil, nil, nil
+	d.places.endings = nil
+	d.Holds.CompareWith(nil)
 	for _, t := range slices.SortedFunc(maps.Values(d.tickets), byKey) {
 		d.reopen(t) // after a restart, the task no longer knows how it ended at first
 	}

@@ -1,10 +1,8 @@
 package outbound
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -17,9 +15,10 @@ import (
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/callreview"
 )
 
-// This file decides which calls are held after a restore. See holds for what then happens to them.
+// This file collects what package callreview needs to decide whether a call is held.
 
 // digestBytes is the part of a digest that covers the request. The UID of a called job follows it.
 const digestBytes = 16
@@ -30,89 +29,73 @@ var unsentDigest = []byte{0}
 func (c *call) onlyReads() bool { return c.Method == http.MethodGet || c.Method == http.MethodHead }
 
 // replayed reports whether a restore holds calls, and no new input has caused c.
-func (d *Dispatcher) replayed(c *call) bool { return d.Scope.Era != "" && !d.Scope.Era.In(c.link) }
+func (h *Holds) replayed(c *call) bool { return h.Scope.Era != "" && !h.Scope.Era.In(c.link) }
 
 // needsReview reports whether a call may have to be held.
-func (d *Dispatcher) needsReview(c *call) bool {
-	return !c.onlyReads() && c.Parts == 0 && (c.Review.Held != "" || d.replayed(c) || identity.Dropped.In(c.link))
+func (h *Holds) needsReview(c *call) bool {
+	return !c.onlyReads() && c.Parts == 0 && (c.Review.Held != "" || h.replayed(c) || identity.Dropped.In(c.link))
 }
 
 // review holds a call unless it may be sent now. It runs before every attempt, because a service can
 // forget a key between two of them.
-func (d *Dispatcher) review(t *ticket, c *call) (isHeld bool, _ error) {
-	if !d.needsReview(c) {
+func (h *Holds) review(t *ticket, c *call) (isHeld bool, _ error) {
+	if !h.needsReview(c) {
 		return false, nil
 	}
-	first := d.replayed(c) && c.Review.Restore != d.RestoredAt
+	first := h.replayed(c) && c.Review.Restore != h.calls.RestoredAt
 	if first {
-		if err := d.compare(t, c); err != nil {
+		if err := h.compare(t, c); err != nil {
 			return false, err
 		}
 	}
-	if reason := d.reasonToHold(c); reason != "" {
-		return true, d.hold(t, c, reason)
+	if reason := h.attempt(c).ReasonToHold(); reason != "" {
+		return true, h.hold(t, c, reason)
 	}
 	if !first {
 		return false, nil
 	}
 	for _, s := range c.Review.Earlier { // the call may have had an effect before this decision too
 		if s.By == replayplan.ByOperator {
-			if err := d.recordDecision(c, sentcall.Decided{Action: replayplan.Send, To: s.To, At: s.At}); err != nil {
+			if err := h.recordDecision(c, sentcall.Decided{Action: replayplan.Send, To: s.To, At: s.At}); err != nil {
 				return false, err
 			}
 		}
 	}
-	return false, d.save(t, c)
+	return false, h.calls.save(t, c)
 }
 
 // compare adds what is known about the identical call from before the restore. It discards decisions,
 // because the call may have been sent since the restore point.
-func (d *Dispatcher) compare(t *ticket, c *call) error {
+func (h *Holds) compare(t *ticket, c *call) error {
 	r := &c.Review
 	known := r.Earlier
 	if t.restored && r.Held == "" && !t.recognized { // it was pending at the restore point
 		known = known.With(sentcall.Send{At: t.send.At, By: t.send.By, Outcome: replayplan.CallUnknown})
 	}
-	known, err := d.takeEarlier(t, known)
+	known, err := h.Take([]byte(t.key), known)
 	if len(known) > len(r.Earlier) || known.Result().Outcome != r.Earlier.Result().Outcome {
 		r.Held = ""
 	}
-	r.Earlier, r.Restore, r.Allowed = known, d.RestoredAt, 0
+	r.Earlier, r.Restore, r.Allowed = known, h.calls.RestoredAt, 0
 	t.recall(c)
 	return err
 }
 
-// reasonToHold returns "" if a call may be sent.
-func (d *Dispatcher) reasonToHold(c *call) replayplan.Reason {
-	r, job := &c.Review, d.Scope.Plan.Job
-	switch result, service := r.Earlier.Result(), job.Service(c.Service); {
-	case r.Allowed != 0:
-		return ""
-	case r.Held != "":
-		return r.Held
-	case identity.Dropped.In(c.link):
-		return replayplan.AfterDrop
-	case len(r.Earlier) == 0:
-		return replayplan.Different
-	case result.Outcome == replayplan.CallFailed:
-		return replayplan.Failed
-	case result.Outcome != replayplan.CallSucceeded:
-		return replayplan.Unfinished
-	case service == nil || len(result.Digest) == 0:
-		return replayplan.Forgotten
-	case !bytes.HasPrefix(result.Digest, c.digest(job, service)): // a call without a Callee is reviewed again when it has one
-		return replayplan.Changed
-	case d.Scope.Now+service.Timeout.Milliseconds() >= r.Earlier[0].At+service.RemembersKeys.Milliseconds():
-		return replayplan.Forgotten
+// attempt describes the next request of a call.
+func (h *Holds) attempt(c *call) callreview.Attempt {
+	job := h.Scope.Plan.Job
+	a := callreview.Attempt{Review: c.Review, AfterDrop: identity.Dropped.In(c.link), Service: job.Service(c.Service), Now: h.Scope.Now}
+	if a.Service != nil {
+		a.Digest = c.digest(job, a.Service)
 	}
-	return ""
+	return a
 }
 
 // repeatFailed reports whether a call must be held because its repetition has not returned the earlier
 // success. It does not wait for the last retry if the pending calls have stopped the replay.
-func (d *Dispatcher) repeatFailed(c *call, status int, retry bool) bool {
-	return d.needsReview(c) && c.Review.Allowed == 0 && (c.LastError != "" || status >= http.StatusBadRequest) &&
-		(!retry || d.Bytes() >= PendingLimit)
+func (h *Holds) repeatFailed(c *call, status int, retry bool) bool {
+	return h.needsReview(c) && c.Review.Allowed == 0 && (c.LastError != "" || status >= http.StatusBadRequest) &&
+		(!retry || h.calls.Bytes() >= PendingLimit)
 }
 
 // digest identifies a request together with its destination. The idempotency key does not cover the
@@ -130,12 +113,10 @@ func (c *call) digest(job *functions.Job, service *functions.Service) []byte {
 // cause identifies the run that has made a call, or its place among the calls of an invocation.
 func (c *call) cause() []byte {
 	if step, ok := held.StepIn(c.link); ok {
-		return runCause(step.Run)
+		return callreview.RunCause(step.Run)
 	}
 	return functions.Ext(c.link, tags.Origin)
 }
-
-func runCause(run uint64) []byte { return binary.LittleEndian.AppendUint64(nil, run) }
 
 // describe returns a call as the input log and the report keep it.
 func (c *call) describe() *sentcall.Call {
@@ -147,24 +128,13 @@ func (c *call) describe() *sentcall.Call {
 }
 
 // describeKept is describe, less what the job must not keep.
-func (d *Dispatcher) describeKept(c *call) *sentcall.Call {
+func (c *call) describeKept(job *functions.Job) *sentcall.Call {
 	sent := c.describe()
-	if len(d.Scope.Plan.Job.OmitRequests) > 0 { // the call may pass on a password from such a request
+	if len(job.OmitRequests) > 0 { // the call may pass on a password from such a request
 		sent.Path, _, _ = strings.Cut(sent.Path, "?")
 		sent.Body = nil
 	}
 	return sent
-}
-
-// keepCall logs a call in the epoch that lets it be sent, so a later restore knows of every effect.
-func (d *Dispatcher) keepCall(t *ticket, c *call) {
-	if d.Ended != nil && !c.onlyReads() {
-		var e inputlog.Entry
-		t.send.To = sentcall.Destination(d.Scope.Plan.Job.Service(c.Service))
-		e.SetCall(t.function, c.timer.Message.Key, t.key, d.describeKept(c))
-		e.SetSend(&t.send)
-		d.Ended(&e, true)
-	}
 }
 
 // recall gives a ticket the earlier outcome in its call's review, which outlasts the replay.
@@ -191,15 +161,15 @@ func (t *ticket) recall(c *call) {
 
 // reviewNew reviews the calls that this turn has made or restored. Until the end of the turn, their
 // entries may be among an invocation's writes.
-func (d *Dispatcher) reviewNew() error {
-	for len(d.unreviewed) > 0 {
-		t := shift(&d.unreviewed)
-		c, err := d.load(t)
+func (h *Holds) reviewNew() error {
+	for len(h.unreviewed) > 0 {
+		t := shift(&h.unreviewed)
+		c, err := h.calls.load(t)
 		if c != nil {
 			var isHeld bool
-			isHeld, err = d.review(t, c)
+			isHeld, err = h.review(t, c)
 			if !isHeld && !t.restored {
-				d.sendAfterCommit(t)
+				h.calls.sendAfterCommit(t)
 			}
 		}
 		if err != nil {

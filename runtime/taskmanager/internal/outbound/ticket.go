@@ -1,6 +1,7 @@
 package outbound
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/weir-run/weir/functions"
@@ -47,7 +48,7 @@ type ticket struct {
 	earlier    *sentcall.Call // the identical call from before a restore, if that may have had an effect
 	recognized bool           // it is sent only while the service knows its earlier success
 	restored   bool           // an earlier attempt of the job has made it
-	held       bool           // see holds
+	held       bool           // see Holds
 	down       bool           // see Dispatcher.noteOutage
 }
 
@@ -83,16 +84,32 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	return t
 }
 
+// ticketOf returns the ticket of the pending or held call with an entry key, or nil.
+func (d *Dispatcher) ticketOf(name []byte) *ticket {
+	return cmp.Or(d.tickets[string(name)], d.Holds.tickets[string(name)])
+}
+
 // end forgets a call that is not sent again.
 func (d *Dispatcher) end(t *ticket, o inputlog.Outcome) {
 	o.Cancelled = o.Cancelled && t.stream == nil
 	if !o.Succeeded() {
-		d.restoreEarlier(t)
+		d.Holds.Unmake(t.key, t.earlier)
 	}
 	if !t.held {
 		d.keep(t, inputlog.Result, o)
 	}
 	d.forget(t)
+}
+
+// keepCall logs a call in the epoch that lets it be sent, so a later restore knows of every effect.
+func (d *Dispatcher) keepCall(t *ticket, c *call) {
+	if d.Ended != nil && !c.onlyReads() {
+		var e inputlog.Entry
+		t.send.To = sentcall.Destination(d.Scope.Plan.Job.Service(c.Service))
+		e.SetCall(t.function, c.timer.Message.Key, t.key, c.describeKept(d.Scope.Plan.Job))
+		e.SetSend(&t.send)
+		d.Ended(&e, true)
+	}
 }
 
 func (d *Dispatcher) keep(t *ticket, kind inputlog.Kind, o inputlog.Outcome) {
@@ -124,7 +141,7 @@ func (d *Dispatcher) forget(t *ticket) {
 	d.tags.remove(t)
 	d.steps.remove(t)
 	if t.held {
-		d.unhold(t)
+		d.Holds.unhold(t)
 		return
 	}
 	delete(d.tickets, t.key)

@@ -25,7 +25,7 @@ func (r *run) inheritEra(b *batch.Batch, g *batch.Group) error {
 		}
 		inputs++
 	}
-	era, err := r.driver.Calls.EraOfRun(r.message.Target, r.message.Key, r.machine.Run.ID, era)
+	era, err := r.driver.Calls.Holds.EraOfRun(r.message.Target, r.message.Key, r.machine.Run.ID, era)
 	if !era.In(r.message.Ext) {
 		r.message.Ext = era.Replace(r.message.Ext)
 	}

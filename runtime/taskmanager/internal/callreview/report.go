@@ -1,0 +1,192 @@
+package callreview
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/delayed"
+	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/statestore"
+)
+
+// Report tracks the calls from before a restore that the replay has not made, and the decisions
+// about held calls. A name is the key of a call in the state.
+//
+// When the replay passes such a call in the input log, it becomes an entry in the state of its caller.
+// The identical call removes the entry, even if a timer or a decision causes it long after the replay.
+// The remaining entries are part of the restore's report.
+type Report struct {
+	Scope *scope.Scope
+	State statestore.Backend
+
+	sent  map[uint64]inputlog.Sent // nil unless a replay holds calls; tasks share it
+	made  map[uint64]bool          // those of sent that this attempt has made
+	ended []unmade                 // wait for Save
+}
+
+type unmade struct {
+	name string
+	call *sentcall.Call
+}
+
+// CompareWith starts a replay that holds calls, before the task runs. With nil, it ends one.
+func (p *Report) CompareWith(sent map[uint64]inputlog.Sent) {
+	p.sent, p.made = sent, map[uint64]bool{}
+}
+
+// Compares reports whether a replay holds calls.
+func (p *Report) Compares() bool { return p.sent != nil }
+
+// open reports whether the job has a report that can list calls.
+func (p *Report) open() bool {
+	return p.Scope.Report.Open || p.Scope.Report.Expires > p.Scope.Now
+}
+
+// record is an entry of the report in the state of a caller.
+type record[T sentcall.Call | sentcall.Decided | sentcall.Run] struct {
+	entry statestore.Entry
+	value T // zero unless entry.Present
+}
+
+func readRecord[T sentcall.Call | sentcall.Decided | sentcall.Run](p *Report, state, function uint16, owner, item []byte) (r record[T], err error) {
+	key := stored.Key(function, owner, item)
+	entries := []statestore.Entry{{Group: p.Scope.GroupOf(owner), State: state, Hash: functions.Hash(key), Key: key}}
+	r.entry = entries[0]
+	if err := p.State.Read(p.Scope.Now, entries); err != nil || !entries[0].Present {
+		return r, err
+	}
+	r.entry.Present = true
+	if r.value, err = sentcall.Parse[T](entries[0].Value); err != nil {
+		err = fmt.Errorf("decode an entry of the restore report in key group %d: %w", r.entry.Group, err)
+	}
+	return r, err
+}
+
+// write stores a value, or deletes the entry if it is nil.
+func (r *record[T]) write(p *Report, value *T) error {
+	e := r.entry
+	e.Present = value != nil
+	if value != nil {
+		e.Value, e.Expires = sentcall.Encode(value), p.Scope.Report.Expires
+	}
+	return p.State.Write([]statestore.Entry{e})
+}
+
+// Pass takes an inputlog.Call or an inputlog.Result of the replay, whose call is not pending.
+func (p *Report) Pass(e *inputlog.Entry) error {
+	name := e.Message.Value
+	hash := functions.Hash(name)
+	sent := p.sent[hash]
+	if sent.Place != e.Time() || sent.Unsent || p.made[hash] {
+		return nil
+	}
+	c, err := e.SentCall()
+	if err != nil {
+		return fmt.Errorf("decode a call in the kept input: %w", err)
+	}
+	c.History, p.made[hash] = sent.History, true // its Result may have the same place
+	return p.addUnmade(name, c)
+}
+
+// addUnmade reports a call, in addition to what the restore point knows about it.
+func (p *Report) addUnmade(name []byte, c sentcall.Call) error {
+	function, owner, token, _ := delayed.SplitKey(name)
+	r, err := readRecord[sentcall.Call](p, sentcall.State, function, owner, token)
+	if err != nil {
+		return err
+	}
+	if r.entry.Present {
+		r.value.History = r.value.History.With(c.History...)
+		return r.write(p, &r.value)
+	}
+	return cmp.Or(r.write(p, &c), p.UpdateRun(function, owner, c.Cause, func(run *sentcall.Run) { run.Unmade++ }))
+}
+
+// Take adds to a history what the state and the input log know about a call, and marks it
+// as made.
+func (p *Report) Take(name []byte, history sentcall.History) (sentcall.History, error) {
+	function, owner, token, _ := delayed.SplitKey(name)
+	r, err := readRecord[sentcall.Call](p, sentcall.State, function, owner, token)
+	if err == nil && r.entry.Present {
+		err = cmp.Or(r.write(p, nil), p.UpdateRun(function, owner, r.value.Cause, func(run *sentcall.Run) { run.Unmade = max(run.Unmade-1, 0) }))
+	}
+	hash := functions.Hash(name)
+	sent, logged := p.sent[hash]
+	if logged {
+		p.made[hash] = true
+	}
+	return history.With(r.value.History...).With(sent.History...), err
+}
+
+// Unmake reports the earlier effect of a call that now ends without a success, because the state does
+// not show it. earlier is nil if it had none.
+func (p *Report) Unmake(name string, earlier *sentcall.Call) {
+	if earlier != nil && p.open() {
+		p.ended = append(p.ended, unmade{name, earlier})
+	}
+}
+
+// Save writes what Unmake has reported.
+func (p *Report) Save() error {
+	for _, u := range p.ended {
+		if err := p.addUnmade([]byte(u.name), *u.call); err != nil {
+			return err
+		}
+	}
+	p.ended = nil
+	return nil
+}
+
+// AddDecision reports a decision about the call of an address with an idempotency key.
+func (p *Report) AddDecision(function uint16, key, token []byte, decision sentcall.Decided) error {
+	if !p.open() {
+		return nil
+	}
+	r, err := readRecord[sentcall.Decided](p, sentcall.DecidedState, function, key, token)
+	if err != nil {
+		return err
+	}
+	return r.write(p, &decision)
+}
+
+// UpdateRun changes the sentcall.Run with a cause. It does nothing unless the function is a workflow.
+func (p *Report) UpdateRun(function uint16, key, cause []byte, change func(*sentcall.Run)) error {
+	if len(cause) == 0 || p.Scope.Plan.Functions[function].Workflow == nil || !p.open() {
+		return nil
+	}
+	r, err := readRecord[sentcall.Run](p, sentcall.RunState, function, key, cause)
+	before := r.value
+	change(&r.value)
+	switch {
+	case err != nil || r.value == before:
+		return err
+	case r.value == sentcall.Run{}:
+		return r.write(p, nil)
+	}
+	return r.write(p, &r.value)
+}
+
+// RunCause returns the sentcall.Call.Cause of the calls of a run.
+func RunCause(run uint64) []byte { return binary.LittleEndian.AppendUint64(nil, run) }
+
+// EraOfRun returns the Era of a run's effects, if its inputs have the given one. A run remembers a drop
+// or a held call whichever input wakes it, and may still be on its way to a call that it has made before.
+func (p *Report) EraOfRun(function uint16, key []byte, run uint64, era identity.Era) (identity.Era, error) {
+	if !p.Scope.Report.HoldsCalls && p.Scope.Report.Expires == 0 {
+		return era, nil
+	}
+	err := p.UpdateRun(function, key, RunCause(run), func(r *sentcall.Run) {
+		if r.Dropped || era == identity.Dropped {
+			r.Dropped, era = true, identity.Dropped
+		} else if r.Held || r.Unmade > 0 {
+			era = ""
+		}
+	})
+	return era, err
+}
