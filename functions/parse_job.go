@@ -84,7 +84,7 @@ func (p *parsing) checkpoints(o *object) Checkpoints {
 		Retain: o.field("retain").doc("Checkpoints to keep, 1 to 1,000. Up to 63 more may await cleanup.").integer(defaultRetain),
 		RetainFor: o.field("retainFor").
 			doc("Also keeps checkpoints younger than this, up to 1,000 in total. " +
-				"Scheduled [restore points](../backup.md) cover the rest of the period.").duration(0),
+				"Scheduled [restore points](../undo.md) cover the rest of the period.").duration(0),
 	}
 	interval := o.field("interval").doc("[`auto`](exactly-once.md#checkpoint-interval), or 10ms to 1h. HTTP responses and state reads wait " +
 		"for the next checkpoint; above 30s, HTTP calls can return 504. Default: `auto`.")

@@ -759,7 +759,7 @@
         - titles:
             - cannot restore the job
           advice: >-
-            The job has no such [restore point](../backup.md), its files or modules cannot be read,
+            The job has no such [restore point](../undo.md), its files or modules cannot be read,
             or an ingress cannot return to it.
         - titles:
             - the report cannot be acknowledged yet
@@ -875,7 +875,7 @@
     - code: key-erased
       status: [410]
       advice: >-
-        A key that the request reached was [erased](../backup.md#erasing-a-key). The request may
+        A key that the request reached was [erased](../editing-keys.md#erasing-a-key). The request may
         have run before that, and does not run again with the same `Idempotency-Key`.
     - code: purge-incomplete
       status: [409]

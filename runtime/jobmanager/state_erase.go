@@ -20,7 +20,7 @@ type (
 	RemainingCopy = erasures.RemainingCopy
 )
 
-// Erase removes everything that some keys own at one checkpoint. See docs/backup.md#erasing-a-key.
+// Erase removes everything that some keys own at one checkpoint. See docs/editing-keys.md#erasing-a-key.
 func (m Manager) Erase(ctx context.Context, job string, request Erasure) (ErasedKeys, error) {
 	h, info, err := m.letters.Inspect(ctx, job)
 	if err != nil {
