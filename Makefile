@@ -27,6 +27,8 @@ SCENARIOS   ?= 1000
 SEED        ?=
 ROUNDS      ?= 1
 SLOW        ?=
+PART        ?=
+SHARDS      ?=
 WORKLOAD    ?= 0
 E2EFLAGS    ?=
 BENCHFLAGS  ?=
@@ -42,6 +44,10 @@ KAFKA       ?= 127.0.0.1:9092
 
 # The compiler and the linker need a fifth less CPU time if they collect garbage less often.
 LESS_GC = GOGC=400 GOMEMLIMIT=1536MiB
+
+# PART=2/6 selects the tests whose names have 2, 8, 14, ... characters, so each test is in one part.
+part    = $(word $(1),$(subst /, ,$(PART)))
+IN_PART = $(if $(PART),-run '^(.{$(call part,2)})*.{$(call part,1)}$$')
 
 .DEFAULT_GOAL := help
 
@@ -70,7 +76,7 @@ clean: ## remove what make made
 # The tests themselves run with the default collector, and make check vets them.
 .PHONY: test
 test: ## the fast tests that need no server; SLOW=1 adds the slow ones, as ci-full does
-	SLOW=$(SLOW) sh tools/test.sh go test -toolexec 'env $(LESS_GC)' -vet=off -timeout $(TESTTIMEOUT)
+	SLOW=$(SLOW) sh tools/test.sh go test -toolexec 'env $(LESS_GC)' -vet=off -timeout $(TESTTIMEOUT) $(IN_PART)
 
 .PHONY: test-guarantees
 test-guarantees: ## the slow tests that CI runs: the simulation, and the modules and results of earlier releases
@@ -96,8 +102,8 @@ rules:
 # With instrumentation, wazero's compiler and interpreter are so slow that deployments time out.
 # Without intrinsics, the detector still sees the atomic operations in their copies of generic code.
 .PHONY: race
-race: ## the fast and slow tests under the race detector
-	CGO_ENABLED=1 go test -race -gcflags 'github.com/tetratelabs/wazero/internal/...=-race=false -d=ssa/intrinsics/off' -timeout $(TESTTIMEOUT) ./...
+race: ## the fast and slow tests under the race detector; PART=1/6 runs a sixth
+	CGO_ENABLED=1 go test -race -gcflags 'github.com/tetratelabs/wazero/internal/...=-race=false -d=ssa/intrinsics/off' -timeout $(TESTTIMEOUT) $(IN_PART) ./...
 
 .PHONY: test-go
 test-go: ## the tests that depend on the Go release, with the other tested one; GO=go1.N.0 reports what a new release breaks
@@ -107,13 +113,21 @@ test-go: ## the tests that depend on the Go release, with the other tested one; 
 docs: build ## run every command of the README and of docs, and compare what it prints
 	go test -vet=off -count=1 -tags docs -timeout 19m ./tools/internal/repo/transcript
 
+.PHONY: test-docs
+test-docs: rules ## the Go tests that read the documentation, or the copy of it in the binary; needs redis-server
+	go test -vet=off -tags grpcnotrace -skip "^($$(grep ^Test tools/slow-tests.txt | paste -s -d '|' -))$$" ./cmd/weir \
+		./cmd/weir/internal/server/exporter/promnames ./internal/shared/moduleyaml ./tools/internal/bench/page ./tools/internal/e2e/hosts
+	go test -vet=off -tags e2e,grpcnotrace -run Documented ./statestore/redis
+
 .PHONY: vuln
 vuln: ## known vulnerabilities; says so when the database cannot be reached
 	@TOOL="$(TOOL)" sh tools/vuln.sh
 
-.PHONY: ci-full
-ci-full: ## everything in .ci/run at full size, with mutants and fuzzing; for releases and for protocol or format changes
-	.ci/run full
+.PHONY: ci-full ci-status
+ci-full: ## the shards of the full check that have not passed for this code; SHARDS='race-* fuzz' selects some
+	set -f; .ci/full run $(SHARDS)
+ci-status: ## list those shards
+	@set -f; .ci/full status $(SHARDS)
 
 ##@ Test the SDKs and examples
 
@@ -186,7 +200,7 @@ test-kubernetes: build ## the chart, Lease, driver and custom resources on a rea
 	sh tools/kubernetes.sh test
 
 .PHONY: test-sandbox
-test-sandbox: build ## the WebAssembly suite and libraries on arm64, and released modules with --untrusted-tenants; PARTS='arm64 untrusted'; the script lists what each needs
+test-sandbox: build ## the WebAssembly suite and libraries on arm64, and released modules with --untrusted-tenants; PARTS='arm64 npm untrusted'; the script lists what each needs
 	bash tools/test-sandbox.sh $(PARTS)
 
 .PHONY: test-confinement

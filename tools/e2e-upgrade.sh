@@ -3,7 +3,8 @@
 # exactly-once workload, and then with open windows, pending calls, tokens, waiting workflows, paged maps,
 # subscriptions, sleeping jobs, restore points, and PostgreSQL input and output. Also restores a backup,
 # and upgrades a single server with kept input, runs on earlier code, erasures and a Python project.
-# Needs a full clone and Python 3. RELEASES selects commits, and arguments go to tools/internal/e2e.
+# Needs a full clone and Python 3. RELEASES selects commits, and PART=1/3 every third release. Arguments
+# go to tools/internal/e2e.
 set -eu
 cd "$(dirname "$0")/.."
 sources=$(mktemp -d)
@@ -18,8 +19,9 @@ upgrade() {
   go test -tags upgrade -count=1 -timeout 15m -v -run "^TestRollingUpgrade$2" ./$tests -args -release "$old"
 }
 
-go test -tags upgrade -count=1 -v -skip '^Test(Rolling|Server)Upgrade' ./$tests
-for release in ${RELEASES:-$(cat tools/releases.txt)}; do
+part=${PART:-1/1}
+[ "${part%/*}" != 1 ] || go test -tags upgrade -count=1 -v -skip '^Test(Rolling|Server)Upgrade' ./$tests
+for release in ${RELEASES:-$(awk "(NR - 1) % ${part#*/} + 1 == ${part%/*}" tools/releases.txt)}; do
   old=$PWD/.cache/release-$release
   source=$sources/$release guest=tools/internal/e2e/guest
   mkdir "$source"

@@ -4,8 +4,13 @@
 #   -short    one short run of most configurations, with fixed seeds
 #   -ci       one short run, and no test of .ci/long-tests.txt
 #   -brokers  the three-broker runs
+# PARTS=tests or PARTS=harness runs only that.
 # Other arguments go to the harness: see go run ./tools/internal/e2e -help.
 set -eu
+case ${PARTS-} in
+'' | tests | harness) ;;
+*) echo "e2e: unknown part $PARTS; choose tests or harness" >&2; exit 2 ;;
+esac
 files=$(grep -rl --exclude-dir='.?*' --include='*_test.go' '^//go:build .*e2e' .)
 names=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' $files | sort -u | paste -s -d '|' -)
 [ -n "$names" ] || { echo "e2e: no test found" >&2; exit 1; }
@@ -13,7 +18,8 @@ short=
 # Subtest patterns go last, because go test stops at the first pattern that matches a test's parent.
 [ "${1-}" != -ci ] || short=$(grep '^[^#]' .ci/long-tests.txt | LC_ALL=C sort -r | paste -s -d '|' -)
 # Two packages at a time, each with a broker on ports of its own: most of the time is waiting for one to start.
-go test -vet=off -skip "$short" -tags e2e,grpcnotrace -count=1 -p 2 -timeout 15m -run "^($names)\$" $(dirname $files | sort -u)
+[ "${PARTS-}" = harness ] || go test -vet=off -skip "$short" -tags e2e,grpcnotrace -count=1 -p 2 -timeout 15m -run "^($names)\$" $(dirname $files | sort -u)
+[ "${PARTS-}" != tests ] || exit 0
 # All runs share one weir with failpoints, which is built as `make build` does: so most of it is compiled already.
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT

@@ -5,6 +5,7 @@
 #         to go test
 #   e2e   on a real node: the exactly-once workload, upgrades, rotations, a restore, confinement and the custom
 #         resources; needs a full clone and what tools/kubernetes-node.sh lists; arguments go to tools/internal/e2e
+#         PARTS='workload operations confinement gitops' selects among them
 # Both tests need Debian's docker-registry.
 # If any of the programs is not in PATH, micromamba installs them into the user cache (900 MB).
 set -eu
@@ -40,10 +41,16 @@ e2e() {
   git archive $release deploy/helm | tar -x -C "$old"
   go mod download
   $operations -run TestServersAreInstalled
-  bash tools/kubernetes-node.sh go run ./tools/internal/e2e -kubernetes -weir bin/weir -rate 100 "$@"
-  bash tools/kubernetes-node.sh $operations -run TestOperations -args -weir "$PWD/bin/weir" -release "$old"
-  bash tools/kubernetes-node.sh $operations -run TestConfinement -args -weir "$PWD/bin/weir"
-  bash tools/kubernetes-node.sh go test -vet=off -tags kubernetes -count=1 -timeout 30m -v ./tools/internal/e2e/gitops -run TestOnANode
+  node="bash tools/kubernetes-node.sh"
+  for part in ${PARTS:-workload operations confinement gitops}; do
+    case $part in
+    workload) $node go run ./tools/internal/e2e -kubernetes -weir bin/weir -rate 100 "$@" ;;
+    operations) $node $operations -run TestOperations -args -weir "$PWD/bin/weir" -release "$old" ;;
+    confinement) $node $operations -run TestConfinement -args -weir "$PWD/bin/weir" ;;
+    gitops) $node go test -vet=off -tags kubernetes -count=1 -timeout 30m -v ./tools/internal/e2e/gitops -run TestOnANode ;;
+    *) echo "kubernetes: unknown part $part; choose workload, operations, confinement or gitops" >&2; exit 2 ;;
+    esac
+  done
 }
 
 case ${1-} in

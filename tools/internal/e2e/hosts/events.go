@@ -106,7 +106,11 @@ func (o *options) selected() (events []event) {
 			events = append(events, o.allEvents(election)...)
 		}
 	}
-	events = slices.DeleteFunc(events, func(e event) bool { return !o.run.MatchString(e.name) })
+	n := 0
+	events = slices.DeleteFunc(events, func(e event) bool {
+		n++
+		return !o.run.MatchString(e.name) || o.parts > 0 && e.name != baseline && n%o.parts != o.part-1
+	})
 	if o.sample <= 0 {
 		return events
 	}

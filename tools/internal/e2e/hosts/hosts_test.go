@@ -38,6 +38,24 @@ func TestASampleIsRepeatableAndStartsWithTheBaseline(t *testing.T) {
 	}
 }
 
+func TestEachEventIsInOnePart(t *testing.T) {
+	runs := map[string]int{}
+	for part := 1; part <= 8; part++ {
+		for _, e := range (&options{run: regexp.MustCompile(""), part: part, parts: 8}).selected() {
+			runs[e.election+" "+e.name]++
+		}
+	}
+	for _, e := range (&options{run: regexp.MustCompile("")}).selected() {
+		want := 1
+		if e.name == baseline {
+			want = 8
+		}
+		if got := runs[e.election+" "+e.name]; got != want {
+			t.Errorf("%s %s runs %d times, want %d", e.election, e.name, got, want)
+		}
+	}
+}
+
 func TestTheModelAcceptsOnlyExactResults(t *testing.T) {
 	for _, test := range []struct {
 		name, reply string

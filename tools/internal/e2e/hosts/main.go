@@ -21,7 +21,7 @@ import (
 type options struct {
 	weir, logs, election     string
 	run                      *regexp.Regexp
-	sample                   int
+	sample, part, parts      int
 	seed                     uint64
 	hold, limit, calm, delay time.Duration
 	list                     bool
@@ -36,6 +36,12 @@ func main() {
 	flag.Func("run", "run only the events whose names match this regular expression", func(s string) (err error) {
 		o.run, err = regexp.Compile(s)
 		return err
+	})
+	flag.Func("part", "with 2/8, run only "+baseline+" and the second of every 8 other events", func(s string) error {
+		if _, err := fmt.Sscanf(s, "%d/%d", &o.part, &o.parts); err != nil || o.part < 1 || o.part > o.parts {
+			return errors.New("want a part and the number of parts, such as 2/8")
+		}
+		return nil
 	})
 	flag.IntVar(&o.sample, "sample", 0, "run only "+baseline+" and this many random events")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix()), "seed of -sample")
