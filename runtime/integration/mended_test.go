@@ -19,7 +19,7 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// These are bugs that the simulation has found, as scripts: see runtime/internal/sim/testdata/mended.json.
+// These are bugs that the simulation has found, as scripts.
 
 func TestADeploymentThatIsToldToWaitWhileItFailsEndsNoProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -78,7 +78,7 @@ const (
 	RetryMissesReply
 	LetterNotStored
 	RegroupLeavesTimers
-	// Bugs that were there: seeds that found them are kept in runtime/internal/sim/testdata.
+	// Bugs that the product once had.
 	SweptNumberTaken
 	AnothersManifestTaken
 	BarrierAheadOfItsTrigger

@@ -25,8 +25,8 @@ type callRecord struct {
 }
 
 // request makes a client that asks until it is answered, and now and then once more.
-func (w *world) request(number int) {
-	c := &callRecord{Call: history.Call{Client: uint16(1000 + number), Seq: 1}}
+func (w *world) request() {
+	c := &callRecord{Call: history.Call{Client: uint16(1000 + len(w.calls)), Seq: 1}}
 	w.mu.Lock()
 	w.calls = append(w.calls, c)
 	w.mu.Unlock()
@@ -81,12 +81,12 @@ func (w *world) dispatch(try int, timeout time.Duration, call *router.Call) (rou
 	p := w.front.Load()
 	at := try % len(p.tasks)
 	ctx, send := p.hosts[at].ctx, p.tasks[at].Dispatch
-	if !w.plan.parcels.enabled {
+	if !w.plan.has("parcels") {
 		return send(ctx, call)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if leader := p.leader.Load(); w.plan.parcels.lulls > 0 {
+	if leader := p.leader.Load(); w.plan.has("lulls") {
 		defer context.AfterFunc(leader.ctx, cancel)()
 		send = leader.jobs.Dispatch(send)
 	}
@@ -137,6 +137,27 @@ func (w *world) deploy(parallelism, version int) {
 	})
 }
 
+// deployAnother deploys a random parallelism and version.
+func (w *world) deployAnother() bool {
+	if !w.idle() || w.moving {
+		return false
+	}
+	w.deploy(1+w.random.IntN(4), 1+w.random.IntN(2))
+	return true
+}
+
+// scale gives the job one task, and several in turn.
+func (w *world) scale() bool {
+	if !w.idle() || w.moving {
+		return false
+	}
+	w.deploy(1+(w.left["scales"]-1)%2*(1+w.random.IntN(3)), 1)
+	return true
+}
+
+// planCancel has the job canceled when the user is free, and perhaps only while it has unpublished output.
+func (w *world) planCancel() { w.cancels, w.owes = true, w.random.IntN(2) == 0 }
+
 // cancel cancels the job. It runs again when somebody looks after it.
 func (w *world) cancel() {
 	number := w.wishes + 1
@@ -153,7 +174,7 @@ func (w *world) cancel() {
 func (w *world) revive() {
 	p := w.front.Load()
 	parallelism, version, again := w.plan.parallelism, 1, false
-	if w.plan.cancels > 0 { // drawn ahead: who is asked answers in an order that is Go's
+	if w.plan.has("cancels") { // drawn ahead: who is asked answers in an order that is Go's
 		parallelism, version, again = 1+w.random.IntN(4), 1+w.random.IntN(2), w.random.IntN(2) == 0
 	}
 	w.wishFor("look after the job", func(ctx context.Context, jobs *jobmanager.Manager) error {

@@ -10,7 +10,7 @@ import (
 
 // copied says that of every effect that came there is a copy.
 func (w *world) copied() bool {
-	if !w.plan.copies || w.plan.modes.atMostOnce {
+	if !w.plan.has("copies") || w.plan.has("atMostOnce") {
 		return true
 	}
 	copies := map[Record]bool{}
@@ -31,11 +31,11 @@ func (w *world) copied() bool {
 
 // judgeCopies compares at-least-once output with the effects, which were found good.
 func (w *world) judgeCopies() {
-	if w.plan.modes.atMostOnce {
+	if w.plan.has("atMostOnce") {
 		w.judgeAtMostOnce()
 		return
 	}
-	if !w.plan.copies {
+	if !w.plan.has("copies") {
 		return
 	}
 	if err := CheckCopies(w.records(workload.Effects), w.records(Copies)); err != nil {

@@ -66,14 +66,13 @@ func (m *mount) hold(step, name string) verdict {
 	return m.process.world.scheduler.hold(m.process, storage, m.lane(step, name))
 }
 
-// told says that a file only tells what has happened. It comes and goes at once, and takes no turn of the scheduler: nothing waits for it,
-// and seeds that are kept stay what they were.
+// told says that a file only tells what has happened. It takes no turn of the scheduler, because nothing waits for it.
 func told(name string) bool { return strings.HasPrefix(name, "history/") }
 
 // Create implements checkpoint.Storage.
 func (m *mount) Create(ctx context.Context, name string, write func(io.Writer) error) (err error) {
 	defer func() { m.reportWrite(ctx, name, err) }()
-	if m.process.world.options.Generation == LateWriteGeneration && commitpath.Distinct.In(ctx) {
+	if m.process.world.plan.has("lateWrites") && commitpath.Distinct.In(ctx) {
 		return m.createBehindProxy(name, write)
 	}
 	content := &draft{}
@@ -234,7 +233,7 @@ func (m *mount) Delete(_ context.Context, name string) error {
 	return nil
 }
 
-// Sync implements checkpoint.Storage. It takes no turn of the scheduler, so that seeds that are kept stay what they were.
+// Sync implements checkpoint.Storage. It takes no turn of the scheduler.
 func (m *mount) Sync(_ context.Context, directory string) error {
 	if m.process.dead.Load() {
 		return errDied

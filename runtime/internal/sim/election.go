@@ -35,10 +35,10 @@ func (p *process) grant(leader *process) {
 }
 
 // elect follows time: leases are renewed, who is refused ends, and when the lease has run out one that stands by is chosen.
-func (w *world) elect(left *plan) {
+func (w *world) elect() {
 	p, now := w.front.Load(), time.Now()
-	if w.epochs == 0 && left.takeovers > 0 && w.random.IntN(earlyLapse) == 0 {
-		left.takeovers--
+	if w.epochs == 0 && w.left["takeovers"] > 0 && w.random.IntN(earlyLapse) == 0 {
+		w.left["takeovers"]--
 		w.lapse()
 	}
 	for _, leader := range slices.Clone(p.leaders) {
@@ -58,9 +58,9 @@ func (w *world) elect(left *plan) {
 	}
 	if now.After(p.lease.until) {
 		w.scheduler.note("the lease has run out, and %d believe that they lead", len(p.leaders))
-		w.elections++
+		w.reach("election")
 		if len(p.leaders) > 0 && w.epochs == 0 {
-			w.rivals++
+			w.reach("rival before the first epoch")
 		}
 		w.appoint(p)
 	}

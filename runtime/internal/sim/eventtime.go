@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -118,11 +119,13 @@ func (w *world) countSamples(c *runtimetest.Call, stage int) error {
 	return nil
 }
 
-// withEventTime adds the workload's ingress and egress to a job, if the run has samples.
-func (w *world) withEventTime(job *functions.Job) *functions.Job {
-	if w.plan.samples == 0 {
-		return job
-	}
+func (p *plan) prepareSamples(r *rand.Rand) {
+	p.maxDrift = time.Duration(r.IntN(2)*(1+r.IntN(20))) * time.Millisecond
+	p.atMost("inputs", maxInputs/6)
+}
+
+// addSamples adds the workload's ingress and egress to a job.
+func (w *world) addSamples(job *functions.Job) {
 	in, out := job.Ingresses[0], job.Egresses[0]
 	in.ID, in.Watermark = samplesTopic, functions.Watermark{OutOfOrderness: outOfOrderness * time.Millisecond, MaxDrift: w.plan.maxDrift}
 	in.Topics = []functions.IngressTopic{{Topic: samplesTopic, Targets: []functions.TypeName{typeName(relayType)}}}
@@ -130,7 +133,6 @@ func (w *world) withEventTime(job *functions.Job) *functions.Job {
 	job.Ingresses[0].Watermark.Strategy = functions.WatermarkNone
 	job.Ingresses, job.Egresses = append(job.Ingresses, in), append(job.Egresses, out)
 	job.Modules[0].Retry = functions.Retry{Attempts: 100, Backoff: backoff, MaxBackoff: backoff}
-	return job
 }
 
 // timeline is the model of the event-time workload.
@@ -161,7 +163,7 @@ func (w *world) produceSamples() {
 
 // closePeriods moves every partition's watermark past all periods.
 func (w *world) closePeriods() {
-	for partition := 0; w.plan.samples > 0 && partition < w.plan.partitions; partition++ {
+	for partition := range w.plan.partitions {
 		w.produceSample(partition, sample{time: slices.Max(w.timeline.clocks[:]) + 2*outOfOrderness + stages[1].period})
 	}
 }

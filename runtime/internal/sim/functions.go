@@ -36,23 +36,16 @@ func module(effects ...string) runtimetest.Module {
 // module is what the job of the run deploys.
 func (w *world) module() runtimetest.Module {
 	m := proof
-	if w.plan.copies {
+	if w.plan.has("copies") {
 		m = copying
 	}
-	if w.plan.subscribes {
+	if w.plan.has("subscriber") {
 		m = withCountHandler(m)
 	}
-	if w.plan.orders > 0 {
-		m = append(slices.Clip(m), runtimetest.Function{Type: clerkType, States: []string{"count"}, Run: w.clerk})
-	}
-	if w.plan.undo.enabled() {
-		m = append(slices.Clip(m), runtimetest.Function{Type: accountType, States: []string{"name", "mail"}, Run: openAccount})
-	}
-	if w.plan.undo.diaries > 0 {
-		m = append(m, runtimetest.Function{Type: diaryType, States: []string{"text"}, Run: writeDiary})
-	}
-	if w.plan.samples > 0 {
-		m = slices.Concat(m, w.eventTimeFunctions())
+	for _, op := range w.operations {
+		if op.functions != nil {
+			m = slices.Concat(m, op.functions(w))
+		}
 	}
 	return m
 }

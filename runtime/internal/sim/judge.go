@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"slices"
 
 	"github.com/weir-run/weir/internal/testenv/history"
@@ -17,7 +18,7 @@ func (w *world) judge() {
 		w.violate("history", "%v", err)
 		return
 	}
-	if w.plan.undo.enabled() {
+	if w.plan.has("restores") {
 		defer w.judgeRestores()
 	} else if verdict := history.Check(h); !verdict.Good() {
 		w.violate("history", "lost %d, doubled %d, out of order %d, %v: %v", verdict.Lost, verdict.Doubled, verdict.OutOfOrder, &verdict, verdict.Details)
@@ -26,11 +27,15 @@ func (w *world) judge() {
 		w.violate(a.Check, "%s", a.Violation)
 	}
 	w.judgeCopies()
-	w.judgeTotals()
 	w.ledger.judge()
 	w.judgeLetters()
 	w.judgeCheckpoints()
 	w.judgeEvents()
+	for _, op := range w.operations {
+		if op.judge != nil {
+			op.judge(w)
+		}
+	}
 }
 
 // history is the run as seen from outside, with the state of its last manifest.
@@ -87,15 +92,38 @@ func (w *world) finalState(h *history.History) error {
 	return nil
 }
 
+// Paths returns, for each operation, the keys of Result.Reached that many runs with it must have.
+func Paths() map[string][]string {
+	paths := map[string][]string{}
+	for _, op := range operations() {
+		with := choose(0, Options{Only: []string{op.name}})
+		if slices.ContainsFunc(knownFailures, func(f knownFailure) bool {
+			return !slices.ContainsFunc(f.operations, func(name string) bool { return !with[name] })
+		}) {
+			continue
+		}
+		paths[op.name] = op.paths
+		if op.do != nil {
+			paths[op.name] = append(op.paths, op.name)
+		}
+	}
+	return paths
+}
+
 // result sums a run up.
 func (w *world) result(seed uint64) *Result {
 	r := &Result{
 		Seed: seed, Options: w.options, Plan: w.plan.String(), Steps: w.scheduler.steps, Trace: w.scheduler.trace.Sum64(), Last: w.last,
-		Epochs: w.epochs, Folds: w.folds, Stale: w.lateFrames, Refilled: w.late.refilled,
-		Rings: w.audit().rings, Letters: w.count(Dead), Reads: w.reads, Torn: int(w.disk.torn.Load()), Back: w.disk.back,
-		Elections: w.elections, Rivals: w.rivals, Restores: w.undo.restores, Erasures: w.undo.erasures, Replays: w.undo.repairs, Coverage: w.ledger.coverage(),
+		Reached: w.ledger.coverage(),
 	}
+	for _, op := range w.operations {
+		r.Operations = append(r.Operations, op.name)
+	}
+	maps.Copy(r.Reached, map[string]int{
+		"epoch": w.epochs, "delayed message": w.audit().rings, "dead letter": w.count(Dead), "torn file": int(w.disk.torn.Load()), "deletion taken back": w.disk.back,
+	})
 	w.mu.Lock()
+	maps.Copy(r.Reached, w.reached)
 	r.Check, r.Violation = w.check, w.found
 	w.mu.Unlock()
 	if w.manifests.latest == nil {

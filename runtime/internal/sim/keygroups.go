@@ -2,36 +2,15 @@ package sim
 
 import (
 	"bytes"
-	"math/rand/v2"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// RegroupGeneration selects runs in which each move through a savepoint changes the number of key
-// groups. They use the timer, event-time or parcel workload, and need the run's own broker.
-const RegroupGeneration = 87
-
-func (p *plan) drawRegroups(r *rand.Rand) {
-	switch r.IntN(4) {
-	case 0:
-		p.addOrders(r)
-	case 1:
-		p.eventTime(r)
-	default:
-		p.drawParcels(r)
-	}
-	p.addRegroups(r)
-}
-
-func (p *plan) addRegroups(r *rand.Rand) {
-	p.regroups, p.moves = true, 2+r.IntN(4)
-}
-
 // changeKeyGroups chooses the key groups for the move that is starting.
 func (w *world) changeKeyGroups() {
-	for before := w.plan.keyGroups; w.plan.regroups && w.plan.keyGroups == before; {
+	for before := w.plan.keyGroups; w.plan.has("regroups") && w.plan.keyGroups == before; {
 		w.plan.keyGroups = pick(w.random, 4, 8, 16, 64)
 	}
 }
@@ -60,7 +39,7 @@ func (w *world) checkTimerGroups(m *checkpoint.Manifest, values map[stateKey][]b
 func (l *manifests) noteTombstone(content []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.world.plan.regroups && l.latest != nil && bytes.Contains(content, []byte(`"deleted":true`)) && bytes.Contains(content, []byte(l.latest.UID)) {
+	if l.world.plan.has("regroups") && l.latest != nil && bytes.Contains(content, []byte(`"deleted":true`)) && bytes.Contains(content, []byte(l.latest.UID)) {
 		l.buried = l.latest.UID
 	}
 }

@@ -9,14 +9,11 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// LateWriteGeneration selects runs in which a proxy fails manifest writes that are still in flight.
-const LateWriteGeneration = 14
-
-// lateWrites holds failed writes. One that finds its name taken waits for the sweep of that name,
+// lateWrites holds manifest writes that a proxy has failed while they were in flight.
+// One that finds its name taken waits for the sweep of that name,
 // which is the worst time to arrive.
 type lateWrites struct {
 	requests atomic.Int64
-	refilled int // names that were swept
 
 	mu      sync.Mutex
 	waiting map[string][]byte
@@ -72,6 +69,6 @@ func (w *world) releaseLate(name string) {
 	defer w.late.mu.Unlock()
 	if content, ok := w.late.waiting[name]; ok {
 		delete(w.late.waiting, name)
-		w.sendLate(name, content, func() { w.late.refilled++ })
+		w.sendLate(name, content, func() { w.reach("late write after a sweep") })
 	}
 }

@@ -92,7 +92,7 @@ func (l *manifests) written(name string, content []byte) {
 		w.violate("copies", "manifest %d says that brokers have all at-least-once output, and copies are missing", m.Number)
 	}
 	if last != nil && len(m.Bases) > 0 && (len(last.Bases) == 0 || last.Bases[0].Name != m.Bases[0].Name) {
-		w.folds++
+		w.reach("compaction")
 	}
 	for _, ref := range m.Files() {
 		if !w.disk.isDurable(ref.Name) {

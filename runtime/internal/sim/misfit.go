@@ -12,9 +12,9 @@ const misfit = "misfit"
 
 // deployMisfit deploys a version with another type of a state, or other key groups. It is refused. When that is at once, nothing is written or sent
 // for it; when the JobManager was busy, at least no file ever tells of it.
-func (w *world) deployMisfit() {
+func (w *world) deployMisfit() bool {
 	if !w.idle() || w.moving || w.epochs == 0 { // it would be the first version
-		return
+		return false
 	}
 	job := w.job(1+w.random.IntN(4), 1)
 	module := &job.Modules[0]
@@ -35,11 +35,12 @@ func (w *world) deployMisfit() {
 	if now := w.scheduler.held(); w.idle() && now != held {
 		w.violate("refusal", "a version is refused, and %d operations wait where %d did", now, held)
 	}
+	return true
 }
 
 // mentions checks a file that has become durable.
 func (w *world) mentions(name string, content []byte) {
-	if w.plan.misfits > 0 && bytes.Contains(content, []byte(misfit)) {
+	if w.plan.has("misfits") && bytes.Contains(content, []byte(misfit)) {
 		w.violate("refusal", "%s tells of a version that does not fit", name)
 	}
 }

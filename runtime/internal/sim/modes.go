@@ -3,41 +3,16 @@ package sim
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/workload"
 	"github.com/weir-run/weir/router"
 )
 
-// ModesGeneration runs each of the workloads with aligned checkpoints and at-most-once output.
-const ModesGeneration = 88
-
 var errUnacknowledged = errors.New("the broker did not acknowledge the records")
 
-type modesPlan struct {
-	alignedTimeout time.Duration
-	atMostOnce     bool // the guarantee of the topic Copies
-}
-
-func (p *plan) drawModes(r *rand.Rand) {
-	switch r.IntN(4) {
-	case 0:
-		p.eventTime(r)
-	case 1:
-		p.drawParcels(r)
-	}
-	p.addModes(r)
-}
-
-func (p *plan) addModes(r *rand.Rand) {
-	p.copies = true
-	p.modes = modesPlan{atMostOnce: true, alignedTimeout: []time.Duration{0, time.Millisecond, 50 * time.Millisecond, 5 * time.Second}[r.IntN(4)]}
-}
-
-func (m modesPlan) delivery() functions.Delivery {
-	if m.atMostOnce {
+func (p *plan) copyDelivery() functions.Delivery {
+	if p.has("atMostOnce") {
 		return functions.AtMostOnce
 	}
 	return functions.AtLeastOnce

@@ -45,33 +45,32 @@ func (i *ingress) Positions() ([]router.Position, bool) {
 	return slices.Clone(i.start), len(i.unresolved) == 0
 }
 
-// onceRunning defers a producer, in a run that starts at "latest", until the job has been reported
+// onceRunning postpones a producer, in a run that starts at "latest", until the job has been reported
 // as running. Every record written after that must be processed.
-func (w *world) onceRunning(left *int, produce func()) func() {
-	return func() {
-		if !w.plan.latest || w.seenRunning.Load() {
-			produce()
-			return
+func onceRunning(produce func(*world)) func(*world) bool {
+	return func(w *world) bool {
+		if !w.plan.has("latest") || w.seenRunning.Load() {
+			produce(w)
+			return true
 		}
-		*left++
 		if w.idle() && !w.moving {
 			w.revive()
 		}
+		return false
 	}
 }
 
 // redeploy rolls the job back, or deploys it with the ingress IDs of a module without module.yaml.
-func (w *world) redeploy(left *plan) {
+func (w *world) redeploy() bool {
 	if !w.idle() || w.moving {
-		left.redeploys++
-		return
+		return false
 	}
 	if w.random.IntN(2) == 0 {
 		w.wishFor("rollback", func(ctx context.Context, jobs *jobmanager.Manager) error {
 			_, err := jobs.Rollback(ctx, jobName)
 			return err
 		})
-		return
+		return true
 	}
 	job := w.job(1+w.random.IntN(4), 1+w.random.IntN(2))
 	named := job.Ingresses[0]
@@ -85,4 +84,5 @@ func (w *world) redeploy(left *plan) {
 		_, err := jobs.Deploy(ctx, job, jobmanager.DeployOptions{})
 		return err
 	})
+	return true
 }

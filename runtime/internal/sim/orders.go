@@ -93,7 +93,14 @@ func clerkKey(n int) string { return fmt.Sprint("k", n) }
 // isClerk tells the key of a clerk from those of sources and counters.
 func isClerk(key []byte) bool { return key[0] == 'k' }
 
-func (p *plan) addOrders(r *rand.Rand) { p.orders, p.attempts = 2+r.IntN(maxOrders-1), 2+r.IntN(2) }
+func (p *plan) prepareOrders(r *rand.Rand) {
+	p.attempts = 2 + r.IntN(2)
+	p.atMost("inputs", maxInputs/2)
+}
+
+func (w *world) clerkFunctions() runtimetest.Module {
+	return runtimetest.Module{{Type: clerkType, States: []string{"count"}, Run: w.clerk}}
+}
 
 // produceOrder writes the next order.
 func (w *world) produceOrder() {

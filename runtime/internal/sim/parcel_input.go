@@ -100,7 +100,7 @@ func (p *parcelPlan) firstStops() []byte {
 
 // produceParcels writes up to 3 records to one partition. The last round also closes the windows,
 // so that they fire during faults.
-func (w *world) produceParcels(last bool) {
+func (w *world) produceParcels() {
 	r, steps := w.random, w.plan.parcels.steps
 	partition := r.IntN(w.plan.partitions)
 	clock := &w.timeline.clocks[partition]
@@ -125,7 +125,7 @@ func (w *world) produceParcels(last bool) {
 		}
 		w.produceRecord(partition, record, parcels...)
 	}
-	if last {
+	if w.left["parcels"] == 1 {
 		w.closeWindows()
 	}
 }
@@ -150,7 +150,7 @@ func (p parcel) mayBeLate() bool {
 
 // closeWindows ends each partition with a parcel that moves its watermark past all windows.
 func (w *world) closeWindows() {
-	for partition := 0; w.plan.parcels.enabled && partition < w.plan.partitions; partition++ {
+	for partition := range w.plan.partitions {
 		w.ledger.lastID++
 		p := parcel{ID: w.ledger.lastID, Route: string(w.plan.parcels.firstStops()), Time: slices.Max(w.timeline.clocks[:]) + 1000}
 		w.produceRecord(partition, parcelRecord{time: p.Time}, p)

@@ -13,11 +13,8 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// ParcelGeneration selects runs with the parcel workload, which needs the run's own broker.
-//
 // A parcel is a message that follows a random route. Each stop on the route uses one feature, such
 // as a service call or a window, and writes a receipt. The routes determine the expected receipts.
-const ParcelGeneration = 12
 
 const (
 	parcelsTopic   = "sim-parcels"
@@ -48,39 +45,30 @@ const (
 // errTerminal makes a message a dead letter without retries.
 const errTerminal = runtimetest.FailureCode(abi.CodeTerminal + http.StatusConflict - 400)
 
-// parcelPlan is the part of a plan that ParcelGeneration adds.
+// parcelPlan has the settings of the parcel workload.
 type parcelPlan struct {
-	enabled bool
-	rounds  int // of input
-	holds   int // requests whose reply is held
-	lulls   int // pauses in which the job can go to sleep
+	services, remotes, steps, windows, workflows int // 1 if routes have such stops, or 0
 
-	services, remotes, steps, windows, redrives, workflows int // 0 or 1, so that Reduce can omit them
-
-	externalFaults int // per thousand requests to the service or the endpoint
-	connections    int // to each of them
-	evictEvery     int // see workflowguest.Guest
-	distribution   string
-	invalid        functions.InvalidPolicy
-	window         functions.Windows
-	merges         bool // the window function has the optional merge handler
-	coolDown       time.Duration
+	connections  int // to the service and to the endpoint
+	evictEvery   int // see workflowguest.Guest
+	distribution string
+	invalid      functions.InvalidPolicy
+	window       functions.Windows
+	merges       bool // the window function has the optional merge handler
+	coolDown     time.Duration
 }
 
-// drawParcels enables each feature independently, so that all combinations occur.
-func (p *plan) drawParcels(r *rand.Rand) {
-	often := func() int { return min(r.IntN(3), 1) }
+func (p *plan) prepareParcels(r *rand.Rand) {
 	p.parcels = parcelPlan{
-		enabled: true, rounds: 2 + r.IntN(5), holds: often() * (1 + r.IntN(3)), lulls: r.IntN(2) * (1 + r.IntN(3)),
-		services: often(), remotes: often(), steps: often(), windows: often(),
-		externalFaults: r.IntN(2) * r.IntN(400), connections: 1 + r.IntN(4), window: drawWindows(r),
+		services: p.times["services"], remotes: p.times["remotes"], steps: p.times["steps"], windows: p.times["windows"], workflows: p.times["workflows"],
+		connections: 1 + r.IntN(4), evictEvery: r.IntN(5), window: drawWindows(r), merges: r.IntN(2) == 0,
 		distribution: pick(r, functions.DistributeByKey, functions.DistributeForward, functions.DistributeRebalance),
 		invalid:      pick(r, functions.InvalidDeadLetter, functions.InvalidSkip),
 		coolDown:     pick(r, 2*time.Second, time.Hour, time.Hour),
 	}
-	p.parcels.redrives, p.parcels.merges = r.IntN(2), r.IntN(2) == 0
-	p.weights[external] = 1 << r.IntN(3)
-	p.inputs, p.calls, p.orders, p.latest = p.inputs/8, p.calls/3, p.orders/4, false
+	p.atMost("inputs", 2)
+	p.atMost("calls", 1)
+	p.atMost("orders", 3)
 }
 
 func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
@@ -143,7 +131,7 @@ func (w *world) newParcel(route ...byte) parcel {
 	}
 	w.ledger.lastID++
 	p := parcel{ID: w.ledger.lastID, Route: string(route), Delay: 1 + w.random.Int64N(500)}
-	if plan.lulls > 0 && w.random.IntN(2) == 0 {
+	if w.plan.has("lulls") && w.random.IntN(2) == 0 {
 		p.Delay += sleepyDelay.Milliseconds()
 	}
 	return p
@@ -205,12 +193,9 @@ func (w *world) parcelFunctions() runtimetest.Module {
 	return m
 }
 
-// withParcels adds the workload's settings to a job, if the run has parcels.
-func (w *world) withParcels(job *functions.Job) *functions.Job {
+// addParcels adds the workload's settings to a job.
+func (w *world) addParcels(job *functions.Job) {
 	plan := &w.plan.parcels
-	if !plan.enabled {
-		return job
-	}
 	out := job.Egresses[0]
 	out.ID, out.Topic, out.Topics = receiptsEgress, receiptsTopic, []string{receiptsTopic}
 	job.Ingresses[0].Watermark.Strategy = functions.WatermarkNone
@@ -232,8 +217,7 @@ func (w *world) withParcels(job *functions.Job) *functions.Job {
 	if plan.remotes > 0 {
 		job.Modules = append(job.Modules, plan.remoteModule())
 	}
-	if plan.lulls > 0 {
+	if w.plan.has("lulls") {
 		job.Autoscale = &functions.Autoscale{Max: 4, IdleAfter: idleAfter, CoolDown: plan.coolDown}
 	}
-	return job
 }

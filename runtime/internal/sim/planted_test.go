@@ -3,122 +3,136 @@
 package sim_test
 
 import (
-	"flag"
-	"os"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/weir-run/weir/internal/base/planted"
 	"github.com/weir-run/weir/runtime/internal/sim"
 )
 
-// plantedSeeds is within how many seeds, of those that CI runs, each planted bug is found; plantedFinds is how many finds
-// are looked at, since several checks may find one bug, and which is first depends on the seed.
-const (
-	plantedSeeds = 2000
-	plantedFinds = 5
-)
+// plantedSeeds is within how many seeds each planted bug must be found.
+const plantedSeeds = 2000
 
-// firstSeeds start the search for rare bugs at a seed that found them before. The search wraps
-// around, so an outdated entry only costs time.
-var firstSeeds = map[planted.Bug]uint64{
-	planted.MarkerReadBeforeFencing:  235,
-	planted.UnacknowledgedForgotten:  115,
-	planted.CancelAwaitsOneLane:      256,
-	planted.UnacknowledgedCalledSent: 796,
-	planted.TriggerUsedTwice:         44,
-	planted.OldLeaderObeyed:          705,
-	planted.SavepointBeforeItsOutput: 87,
-	planted.FailureHoldsOthers:       53,
-	planted.ReadBeforeCommit:         118,
-	planted.TornManifestTaken:        104,
-	planted.LaneChangedWhileOwing:    597,
+// hunt says how a planted bug is found.
+type hunt struct {
+	check      string // other checks may find it too
+	with, only string // as in sim.Options
+	// first is a seed that has found a rare bug. The search wraps around, so an outdated one only costs time.
+	first uint64
 }
 
-// TestEveryPlantedBugIsFoundByAGeneralCheck also compares what found it with the table of docs/internals/testing.md.
+var hunts = map[planted.Bug]hunt{
+	planted.FenceOff:                          {check: "fence"},
+	planted.AcknowledgeBeforeSync:             {check: "durable"},
+	planted.ManifestBeforeAllAcknowledgements: {check: "cut"},
+	planted.MarkerOutsideTheTransaction:       {check: "history"},
+	planted.MarkerReadBeforeFencing:           {check: "history"},
+	planted.VanishedLaneForgotten:             {check: "liveness"},
+	planted.EpochNumberReused:                 {check: "attempt"},
+	planted.BarrierBehindQueuedOutput:         {check: "cut"},
+	planted.ReplyBeforeCommit:                 {check: "commit"},
+	planted.DeltaDroppedAfterFailedCheckpoint: {check: "cut"},
+	planted.InFlightNotRecorded:               {check: "cut"},
+	planted.OlderOutboxSkipped:                {check: "liveness"},
+	planted.IdempotencyOutsideTheEpoch:        {check: "cut"},
+	planted.OldFrameAccepted:                  {check: "cut"},
+	planted.FoldRacesDelta:                    {check: "cut"},
+	planted.SharedFileDropped:                 {check: "cut"},
+	planted.PublishedBeforeCommit:             {check: "commit"},
+	planted.UnacknowledgedForgotten:           {check: "liveness", with: "copies"},
+	planted.CancelAwaitsOneLane:               {check: "rest", with: "cancels"},
+	planted.UnacknowledgedCalledSent:          {check: "copies", with: "copies"},
+	planted.RepeatTakenForEpoch:               {check: "commit", with: "takeovers"},
+	planted.TriggerUsedTwice:                  {check: "liveness", with: "takeovers"},
+	planted.OldLeaderObeyed:                   {check: "liveness", with: "takeovers"},
+	planted.BarrierAfterFirstSeal:             {check: "cut"},
+	planted.StampDoesNotSeal:                  {check: "cut"},
+	planted.NextEpochRecorded:                 {check: "cut"},
+	planted.LoanNotRepaid:                     {check: "liveness"},
+	planted.SavepointBeforeItsOutput:          {check: "savepoint", with: "saves"},
+	planted.SavepointWithoutMessages:          {check: "savepoint", with: "saves"},
+	planted.KeptStateOfAnotherEpoch:           {check: "restore"},
+	planted.ErasureForgotten:                  {check: "rewrite", with: "erasures"},
+	planted.PatchNotLoaded:                    {check: "restore", with: "erasures"},
+	planted.ChangesNotTakenBack:               {check: "restore"},
+	planted.SlotGivenTwice:                    {check: "slots"},
+	planted.SlotGroupIgnored:                  {check: "groups"},
+	planted.DelayFromEventTime:                {check: "timers", with: "orders"},
+	planted.AlarmsNotRestored:                 {check: "liveness", with: "orders"},
+	planted.SentTimerStays:                    {check: "timers", with: "orders"},
+	planted.ParkedNotInTheEpoch:               {check: "liveness", with: "orders"},
+	planted.FailureHoldsOthers:                {check: "poison", with: "orders"},
+	planted.FailureOvertaken:                  {check: "poison", with: "orders"},
+	planted.RangesOverlap:                     {check: "owners"},
+	planted.LastDeltaNotRestored:              {check: "restore"},
+	planted.StateTypesNotCompared:             {check: "refusal", with: "misfits"},
+	planted.ReadBeforeCommit:                  {check: "reads", with: "reads"},
+	planted.TornManifestTaken:                 {check: "log", with: "tears"},
+	planted.LaneChangedWhileOwing:             {check: "history", with: "slowLanes"},
+	planted.WarmUpSkipsAnEpoch:                {check: "restore", with: "scales"},
+	planted.AtMostOnceBeforeCommit:            {check: "at-most-once", with: "atMostOnce"},
+	planted.AlignmentOutlastsBarrier:          {check: "liveness", with: "aligned"},
+	planted.StandbyMissesADelta:               {check: "restore", with: "standbys"},
+	planted.StaleStandbyPromoted:              {check: "restore", with: "standbys"},
+	planted.WatermarkIgnoresChannels:          {check: "watermark", with: "samples"},
+	planted.WatermarkIgnoresTimers:            {check: "watermark", with: "samples"},
+	planted.CallBeforeCommit:                  {check: "services", with: "services"},
+	planted.FinishedCallKept:                  {check: "services", with: "services"},
+	planted.HeldRequestRunsAgain:              {check: "held", with: "holds"},
+	planted.PaneRemovedEarly:                  {check: "windows", with: "windows"},
+	planted.WatermarkIgnoresCalls:             {check: "windows", with: "windows,services"},
+	planted.FailedRecordHasEffects:            {check: "steps", with: "steps"},
+	planted.RemoteCallNotCaptured:             {check: "remote", with: "remotes"},
+	planted.SleepIgnoresTimers:                {check: "sleep", with: "lulls"},
+	planted.AbortedEpochNotCounted:            {check: "accounting", with: "storageFaults"},
+	planted.DroppedCountsAsDelivered:          {check: "accounting", with: "steps"},
+	planted.RetryMissesReply:                  {check: "held", with: "holds"},
+	planted.LetterNotStored:                   {check: "letters", with: "redrives"},
+	planted.RegroupLeavesTimers:               {check: "owners", with: "regroups,orders"},
+	planted.SweptNumberTaken:                  {check: "log", only: "inputs,calls,pauses"},
+	planted.AnothersManifestTaken:             {check: "log", only: "inputs,calls,pauses"},
+	planted.BarrierAheadOfItsTrigger:          {check: "cut", only: "inputs,calls,storageFaults,full,older,losses"},
+	planted.TermWithoutClaim:                  {check: "rest", only: "inputs,pauses,cancels,storageFaults"},
+	planted.NewJobsRecordDeleted:              {check: "history", only: "inputs,pauses,moves"},
+}
+
 func TestEveryPlantedBugIsFoundByAGeneralCheck(t *testing.T) {
-	told := toldChecks(t)
-	kept := map[string]bool{}
-	for _, f := range foundSeeds(t) {
-		kept[f.Bug] = true
-	}
 	for bug := planted.None + 1; int(bug) < len(planted.Names); bug++ {
-		if kept[bug.String()] {
-			continue // its own seed finds it
-		}
 		t.Run(bug.String(), func(t *testing.T) {
+			h, listed := hunts[bug]
+			if !listed {
+				t.Fatal("the bug has no row in hunts")
+			}
 			planted.Plant(bug)
 			defer planted.Plant(planted.None)
-			var finds []string
-			for n := uint64(0); n < plantedSeeds && len(finds) < plantedFinds && !slices.Contains(finds, told[bug.String()]); n++ {
-				seed := (max(firstSeeds[bug], 1)-1+n)%plantedSeeds + 1
-				if check, violation := hunt(t, bug, seed); check != "" {
-					finds = append(finds, check)
-					t.Logf("seed %d, check %q: %s", seed, check, violation)
+			others := map[string]int{}
+			for n := range uint64(plantedSeeds) {
+				seed := (max(h.first, 1)-1+n)%plantedSeeds + 1
+				check, violation := h.run(t, seed)
+				if check == h.check {
+					t.Logf("seed %d, check %q: %.200s", seed, check, violation)
+					planted.Plant(planted.None)
+					if check, violation := h.run(t, seed); check != "" {
+						t.Errorf("the seed also fails without the bug, by the check %q: %s", check, violation)
+					}
+					return
 				}
+				others[check]++
 			}
-			if !slices.Contains(finds, told[bug.String()]) {
-				t.Errorf("found by the checks %q; the table in docs/internals/testing.md says %q", finds, told[bug.String()])
-			}
+			t.Errorf("the check %q does not find it; runs by check: %v", h.check, others)
 		})
-	}
-	if len(told)+len(kept) != len(planted.Names)-1 {
-		t.Errorf("the table in docs/internals/testing.md has %d bugs, testdata/found.json %d, and %d can be planted", len(told), len(kept), len(planted.Names)-1)
 	}
 }
 
-// hunt makes the run of a seed that can meet a bug: those of the ResourceManager take one that places jobs, as far as CI makes these.
-func hunt(t *testing.T, bug planted.Bug, seed uint64) (check, violation string) {
+// run makes the run of a seed. Bugs of the ResourceManager need one that places jobs.
+func (h hunt) run(t *testing.T, seed uint64) (check, violation string) {
 	t.Helper()
-	if bug != planted.SlotGivenTwice && bug != planted.SlotGroupIgnored {
-		var options sim.Options
-		if bug == planted.WatermarkIgnoresChannels || bug == planted.WatermarkIgnoresTimers {
-			options.Generation = sim.EventTimeGeneration
-		}
-		if bug == planted.AtMostOnceBeforeCommit || bug == planted.AlignmentOutlastsBarrier {
-			options.Generation = sim.ModesGeneration
-		}
-		if bug == planted.StandbyMissesADelta || bug == planted.StaleStandbyPromoted {
-			options.Generation = sim.StandbyGeneration
-		}
-		if bug >= planted.CallBeforeCommit {
-			options.Generation = sim.ParcelGeneration
-		}
-		if bug == planted.RegroupLeavesTimers {
-			options.Generation = sim.RegroupGeneration
-		}
-		if bug == planted.ErasureForgotten || bug == planted.PatchNotLoaded {
-			options.Generation = sim.RestoreGeneration
-		}
-		r := simulate(t, seed, options)
+	if h.check == "slots" || h.check == "groups" {
+		r := place(t, seed)
 		return r.Check, r.Violation
 	}
-	if seed > plantedSeeds/placingShare {
-		return "", ""
-	}
-	r := place(t, seed)
+	r := simulate(t, seed, sim.Options{With: names(h.with), Only: names(h.only)})
 	return r.Check, r.Violation
-}
-
-// TestEverySeedThatFoundABugFindsItAgain puts each bug back for its seed. A change of what the platform does, and in which
-// steps, makes another run of a seed: one that does not find its bug any more proves nothing, and another has to be found.
-func TestEverySeedThatFoundABugFindsItAgain(t *testing.T) {
-	for _, f := range foundSeeds(t) {
-		t.Run(f.Bug, func(t *testing.T) {
-			planted.Plant(planted.Bug(slices.Index(planted.Names, f.Bug)))
-			defer planted.Plant(planted.None)
-			r := simulate(t, f.Seed, sim.Options{Generation: f.Generation})
-			switch {
-			case *searchFlag && r.Check == f.Check:
-				t.Logf("seed %d of generation %d still finds it", f.Seed, f.Generation)
-			case *searchFlag:
-				search(t, f)
-			case r.Check != f.Check:
-				t.Errorf("seed %d of generation %d: check %q %s; %q found it. For another: make sim SEARCH=1", f.Seed, f.Generation, r.Check, r.Violation, f.Check)
-			}
-		})
-	}
 }
 
 // TestARunOverKafkaThatFailsIsReducedToASeedThatReplays plants a bug that every call meets, so that it does not matter how kfake's goroutines go.
@@ -126,57 +140,16 @@ func TestARunOverKafkaThatFailsIsReducedToASeedThatReplays(t *testing.T) {
 	planted.Plant(planted.ReplyBeforeCommit)
 	defer planted.Plant(planted.None)
 	const seed = 1
-	failed := simulateOverKafka(t, seed, sim.Options{Generation: 7})
+	failed := simulateOverKafka(t, seed, sim.Options{Only: []string{"inputs", "calls", "kills"}})
 	if failed.Check != "commit" {
 		t.Fatalf("check %q: %s", failed.Check, failed.Violation)
 	}
 	least, words := reduce(t, failed, 2)
 	t.Log(words)
-	if least == nil || least.Options.Broker != nil || !slices.Contains(least.Options.Without, "inputs") || slices.Contains(least.Options.Without, "calls") {
-		t.Fatalf("reduced to %+v; want a seed with calls, and without inputs", least)
+	if least == nil || least.Options.Broker != nil || !slices.Equal(least.Operations, []string{"calls"}) {
+		t.Fatalf("reduced to %+v; want a seed with only calls", least)
 	}
 	if again := simulate(t, seed, least.Options); again.Trace != least.Trace || again.Check != failed.Check {
 		t.Errorf("trace %x, check %q; again: trace %x, check %q", least.Trace, least.Check, again.Trace, again.Check)
 	}
-}
-
-var searchFlag = flag.Bool("search", false, "look for a seed, among those that are asked for, for each bug of testdata/found.json that its own does not find any more")
-
-// search tells the first seed, of those that this process has a part in, that finds a bug by the check that is known to.
-func search(t *testing.T, f found) {
-	t.Helper()
-	for seed := range seeds {
-		if r := simulate(t, seed, sim.Options{Generation: f.Generation}); r.Check == f.Check {
-			t.Logf("seed %d of generation %d finds it: check %q: %.200s", seed, f.Generation, r.Check, r.Violation)
-			return
-		}
-	}
-	t.Logf("none of the seeds %d to %d of this process finds it: raise SEEDS, or go on with FROM", *fromFlag, *fromFlag+*seedsFlag-1)
-}
-
-// toldChecks reads the table of planted bugs: rows of bug, check, and what the check says.
-func toldChecks(t *testing.T) map[string]string {
-	t.Helper()
-	text, err := os.ReadFile("../../../docs/internals/testing.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, table, found := strings.Cut(string(text), "| planted bug | found by |")
-	if !found {
-		t.Fatal("docs/internals/testing.md has no table of planted bugs")
-	}
-	checks := map[string]string{}
-	for line := range strings.Lines(table) {
-		cells := strings.Split(strings.TrimSpace(line), "|")
-		if len(cells) < 4 {
-			if len(checks) > 0 {
-				break
-			}
-			continue
-		}
-		if bug := strings.TrimSpace(cells[1]); slices.Contains(planted.Names, bug) {
-			checks[bug] = strings.Trim(cells[2], " `")
-		}
-	}
-	return checks
 }

@@ -74,7 +74,7 @@ func (w *world) begin() *process {
 		run = append(run, w.newTaskManager(p))
 	}
 	own, number := p, uint64(0)
-	if w.plan.takeovers > 0 {
+	if w.plan.has("takeovers") {
 		own, number = w.newLeader(p)
 	}
 	start := own.lead(p, number)
@@ -90,7 +90,7 @@ func (w *world) begin() *process {
 // newTaskManager makes one more TaskManager in the network of p; what it returns starts it.
 func (w *world) newTaskManager(p *process) (start func()) {
 	host := p
-	if w.plan.losses > 0 {
+	if w.plan.has("losses") {
 		host = w.newProcess()
 	}
 	p.joined++
@@ -161,11 +161,11 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 		Letters: w.logs.letters,
 		Superseded: func(context.Context) (bool, error) {
 			over := in.leader.Load() != p || w.front.Load() != in
-			if over && w.plan.pondering {
+			if over { // a step of its own, or a replaced leader would look a thousand times in each second
 				p.outvoted.Store(true)
 				return true, p.comes("superseded")
 			}
-			return over, nil
+			return false, nil
 		},
 	})
 	in.leader.Store(p)
@@ -346,7 +346,7 @@ func (w *world) arrive(p *process, c *channel, b []byte) {
 	}
 	to.mu.Unlock()
 	if late {
-		w.lateFrames++
+		w.reach("late frame")
 		if w.scheduler.random.IntN(3) == 0 {
 			again := slices.Clone(b) // b is the task's
 			w.scheduler.add(&pending{
@@ -383,7 +383,7 @@ func (w *world) end(p *process, power bool) {
 	p.drain()
 	if power {
 		w.disk.crash()
-		if w.plan.tears > 0 {
+		if w.plan.has("tears") {
 			w.disk.undelete(w.random)
 		}
 	} else {

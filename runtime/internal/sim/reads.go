@@ -21,10 +21,6 @@ func (w *world) read() {
 	r := reading{source: uint16(w.random.IntN(w.plan.sources))}
 	r.committed = w.manifests.counted[r.source]
 	w.scheduler.note("read source %d", r.source)
-	if w.plan.subscribes {
-		w.clients.Go(func() { w.subscribe(r) })
-		return
-	}
 	leader := w.front.Load().leader.Load()
 	w.clients.Go(func() {
 		view, err := leader.jobs.State(leader.ctx, jobName, typeName(workload.Source), workload.SourceKey(r.source), jobmanager.StateRead{State: "count"})
@@ -47,7 +43,7 @@ func (w *world) judgeReadings() {
 	w.readings = nil
 	w.mu.Unlock()
 	for _, r := range readings {
-		w.reads++
+		w.reach("read")
 		if now := w.manifests.counted[r.source]; r.shown < r.committed || r.shown > now {
 			w.violate("reads", "source %d is said to have counted %d: %d were committed before the read, and %d behind it", r.source, r.shown, r.committed, now)
 		}

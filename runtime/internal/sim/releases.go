@@ -7,18 +7,15 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// drawReleases makes one TaskManager an older release in a quarter of the runs. Attempts then
+// prepareOlder makes one TaskManager an older release. Attempts then
 // change protocol as the job is rescaled, or that TaskManager is replaced.
-func (p *plan) drawReleases(r *rand.Rand) {
-	p.trunks = true
-	if r.IntN(4) == 0 {
-		p.older = fmt.Sprintf("taskmanager-%d", 1+r.IntN(p.taskManagers))
-	}
+func (p *plan) prepareOlder(r *rand.Rand) {
+	p.older = fmt.Sprintf("taskmanager-%d", 1+r.IntN(p.taskManagers))
 }
 
 // lacks implements wire.Network.Lacks.
-func (w *world) lacks(endpoint, feature string) bool {
-	return endpoint == w.plan.older || (feature == wire.FeatureTrunks || feature == wire.FeatureRangeCompaction || feature == wire.FeatureDrainCalls) && !w.plan.trunks
+func (w *world) lacks(endpoint, _ string) bool {
+	return endpoint == w.plan.older
 }
 
 // checkRelease checks that a TaskManager is not told to use a feature that it lacks.

@@ -17,10 +17,6 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// ReplayGeneration is RestoreGeneration for a job that keeps its input. Version 2 has a bug, and the run
-// ends with a restore that replays all requests on version 1.
-const ReplayGeneration = 112
-
 const (
 	// diaryType appends each request to its state. Every client writes a prefix of diaryText.
 	diaryType = "sim/diary"
@@ -33,10 +29,15 @@ type replayModel struct {
 	acknowledged map[string]int // by key
 }
 
-func (p *plan) drawReplays(r *rand.Rand) {
-	p.drawRestores(r)
-	p.undo.points.KeepInput, p.undo.points.KeepFor = true, 1000*time.Hour
-	p.undo.diaries, p.deploys = 2+r.IntN(3), p.deploys+2
+// prepareDiaries makes the job keep its input. Version 2 has a bug, and the run ends with a restore
+// that replays all requests on version 1.
+func (p *plan) prepareDiaries(*rand.Rand) {
+	p.points.KeepInput, p.points.KeepFor = true, 1000*time.Hour
+	p.atLeast("deploys", 3)
+}
+
+func diaryFunctions(*world) runtimetest.Module {
+	return runtimetest.Module{{Type: diaryType, States: []string{"text"}, Run: writeDiary}}
 }
 
 // withBug gives version 2 a diary that writes upper case.
@@ -57,12 +58,14 @@ func writeDiary(c *runtimetest.Call) error {
 }
 
 // startDiary starts a client, or first keeps the clean point.
-func (w *world) startDiary(left *int) {
+func (w *world) startDiary() bool {
+	if w.epochs == 0 || !w.idle() {
+		return false
+	}
 	w.mu.Lock()
-	clean, key := w.replays.clean, fmt.Sprint("diary-", *left)
+	clean, key := w.replays.clean, fmt.Sprint("diary-", w.left["diaries"])
 	w.mu.Unlock()
 	if clean == 0 {
-		*left++
 		w.wishFor("keep a point", func(ctx context.Context, jobs *jobmanager.Manager) error {
 			kept, err := jobs.CreateRestorePoint(ctx, jobName, "")
 			w.mu.Lock()
@@ -72,7 +75,7 @@ func (w *world) startDiary(left *int) {
 			}
 			return err
 		})
-		return
+		return false
 	}
 	w.clients.Go(func() {
 		for n, try := 0, 0; n < len(diaryText) && try < 4*len(diaryText) && w.scheduler.hold(nil, client, "client/"+key) != died; try++ {
@@ -85,6 +88,7 @@ func (w *world) startDiary(left *int) {
 			}
 		}
 	})
+	return true
 }
 
 // checkDiaries checks that a state has each acknowledged request once, and in order.
@@ -129,5 +133,5 @@ func (w *world) judgeReplay() {
 	if !w.until(func() bool { return w.idle() && !w.undo.replaying }) || w.undo.damaged {
 		w.violate("replay", "the state differs from that of the good version (replaying: %v, restore: %v)", w.undo.replaying, failure)
 	}
-	w.undo.repairs++
+	w.reach("replay of a bad version")
 }

@@ -17,33 +17,20 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// RestoreGeneration selects runs in which users restore the job, and erase and purge keys.
-const RestoreGeneration = 102
-
 const (
 	// accountType is the function whose keys are erased. Each key gets one request.
 	accountType    = "sim/account"
 	accountEntries = 3 // two values and a timer
+	maxAccounts    = 9
 )
 
-type restorePlan struct {
-	points                                functions.RestorePoints
-	restores, accounts, erasures, diaries int
+func (p *plan) prepareRestores(r *rand.Rand) {
+	p.points = functions.RestorePoints{Every: time.Second, KeepFor: pick(r, 2*time.Second, time.Hour)}
+	p.events = max(p.events, 25)
 }
 
-func (p *restorePlan) enabled() bool { return p.accounts > 0 }
-
-func (p *plan) drawRestores(r *rand.Rand) {
-	p.undo = restorePlan{
-		points:   functions.RestorePoints{Every: time.Second, KeepFor: pick(r, 2*time.Second, time.Hour)},
-		restores: 2 + r.IntN(4), accounts: 4 + r.IntN(6), erasures: 1 + r.IntN(4),
-	}
-	// The checks of these assume that nothing is ever repeated or forgotten.
-	p.calls, p.orders, p.reads, p.moves, p.copies, p.latest, p.older = 0, 0, 0, 0, false, false, ""
-	p.events, p.kills = max(p.events, 25), p.kills+1
-	if r.IntN(3) == 0 {
-		p.addStandbys(r)
-	}
+func accountFunctions(*world) runtimetest.Module {
+	return runtimetest.Module{{Type: accountType, States: []string{"name", "mail"}, Run: openAccount}}
 }
 
 // restoreModel is what the committed manifests imply.
@@ -54,9 +41,8 @@ type restoreModel struct {
 	states    []map[stateKey][]byte
 	undone    map[string]int // by topic, the published records whose cause a restore has undone
 
-	replaying, damaged          bool // of the last state; see checkDiaries
-	restores, erasures, repairs int
-	confirmed                   []string // erasures that the user has seen succeed; guarded by world.mu
+	replaying, damaged bool     // of the last state; see checkDiaries
+	confirmed          []string // erasures that the user has seen succeed; guarded by world.mu
 }
 
 func openAccount(c *runtimetest.Call) error {
@@ -68,23 +54,13 @@ func openAccount(c *runtimetest.Call) error {
 
 func accountKey(n int) string { return fmt.Sprintf("account-%d.", n) }
 
-func (w *world) requestAccount(n int) {
+func (w *world) requestAccount() {
+	n := w.left["accounts"] - 1
 	w.clients.Go(func() {
 		if w.scheduler.hold(nil, client, "client/"+accountKey(n)) != died {
 			_, _ = w.dispatch(n, requestTimeout, &router.Call{Namespace: "default", Type: accountType, Key: []byte(accountKey(n))}) // it may be lost
 		}
 	})
-}
-
-// whenIdle postpones an event until the job has run, and the user is free.
-func (w *world) whenIdle(left *int, do func()) func() {
-	return func() {
-		if w.epochs == 0 || !w.idle() {
-			*left++
-			return
-		}
-		do()
-	}
 }
 
 func (w *world) restore() {
@@ -127,7 +103,7 @@ func rewritten(m, last *checkpoint.Manifest) bool {
 // checkRewrite checks that a restore gives an earlier state, that an erasure removes whole accounts
 // and nothing else, and that no erased account returns.
 func (w *world) checkRewrite(m, last *checkpoint.Manifest) {
-	if !w.plan.undo.enabled() || last == nil || !m.Epoch && !rewritten(m, last) {
+	if !w.plan.has("restores") || last == nil || !m.Epoch && !rewritten(m, last) {
 		return
 	}
 	u := &w.undo
@@ -145,7 +121,7 @@ func (w *world) checkRewrite(m, last *checkpoint.Manifest) {
 	}
 	before := earlier[len(earlier)-1]
 	if m.Restored == last.Restored {
-		u.erasures++
+		w.reach("erasure")
 		earlier = earlier[len(earlier)-1:]
 		for _, key := range u.accounts {
 			if entriesOf(before, key) > entriesOf(values, key) {
@@ -153,7 +129,7 @@ func (w *world) checkRewrite(m, last *checkpoint.Manifest) {
 			}
 		}
 	} else {
-		u.restores++
+		w.reach("restore")
 		for topic, n := range w.outputOf(before) {
 			u.undone[topic] += n - w.outputOf(values)[topic]
 		}
@@ -178,7 +154,7 @@ func (w *world) checkAccounts(m *checkpoint.Manifest, values map[stateKey][]byte
 	w.mu.Lock()
 	confirmed := u.confirmed
 	w.mu.Unlock()
-	for n := range w.plan.undo.accounts {
+	for n := range maxAccounts {
 		key := accountKey(n)
 		switch entries := entriesOf(values, key); {
 		case entries == 0:

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"time"
 
@@ -15,12 +16,7 @@ import (
 
 // Run makes the run of a seed. It is called in a bubble of testing/synctest, whose clock it moves.
 func Run(seed uint64, options Options) *Result {
-	random := newRandom(seed)
-	drawn := draw(seed, options, random)
-	if options.Schedule != 0 {
-		random = rand.New(rand.NewPCG(seed, options.Schedule<<16))
-	}
-	w := newWorld(options, drawn, random)
+	w := newWorld(options, draw(seed, options), stream(seed, fmt.Sprint("schedule ", options.Schedule)))
 	w.begin()
 	w.trouble()
 	if !w.violated() {
@@ -38,19 +34,21 @@ func newWorld(options Options, drawn plan, random *rand.Rand) *world {
 	w := &world{
 		options: options, random: random, plan: drawn, scheduler: newScheduler(random), started: time.Now(),
 		seqs: map[uint16]uint32{}, deployed: map[wire.Attempt]string{}, firstRun: map[int]int64{},
+		operations: drawn.enabled(), reached: map[string]int{},
 	}
 	w.drawn, w.custody = random, newCustody(w)
 	w.ledger, w.service, w.sleep.checked = newLedger(w), newService(w), map[wire.Attempt]bool{}
 	w.undo.erasedAt, w.undo.undone = map[string]uint64{}, map[string]int{}
 	if options.Workload != 0 {
 		w.drawn = rand.New(rand.NewPCG(options.Workload, 0x494e))
-		w.plan.inputs, w.plan.sources, w.plan.calls = 1+w.drawn.IntN(maxInputs), 1+w.drawn.IntN(maxSources), 0
+		w.plan.times["inputs"], w.plan.sources = 1+w.drawn.IntN(maxInputs), 1+w.drawn.IntN(maxSources)
 	}
+	w.left = maps.Clone(w.plan.times)
 	if options.Broker != nil {
 		options.Broker.Break(w.plan.brokerFaults / readsPerRequest)
 	}
 	w.scheduler.weights, w.scheduler.behind, w.scheduler.say = w.plan.weights, w.plan.behind, w.say
-	if w.plan.elects {
+	if w.plan.has("elections") {
 		w.scheduler.stands = w.stands
 	}
 	w.states = new(functions.Dictionary).Extend(w.job(1, 1)).States
@@ -69,16 +67,15 @@ const readsPerRequest = 5
 
 // trouble is the part of a run with faults: it ends when everything planned has happened.
 func (w *world) trouble() {
-	left := w.plan
 	w.scheduler.settle()
-	w.deploy(left.parallelism, 1)
+	w.deploy(w.plan.parallelism, 1)
 	for range troubleSteps {
 		if w.violated() {
 			return
 		}
 		w.scheduler.settle()
-		if w.plan.elects {
-			w.elect(&left)
+		if w.plan.has("elections") {
+			w.elect()
 		}
 		w.look()
 		if w.cancels && !w.moving && (!w.owes || w.owing()) && w.idle() {
@@ -92,7 +89,7 @@ func (w *world) trouble() {
 				w.care()
 			}
 		case w.random.IntN(w.plan.events) == 0:
-			if !w.event(&left) {
+			if !w.operate() {
 				return
 			}
 		case w.random.IntN(w.plan.time) == 0 || !w.one():
@@ -157,7 +154,7 @@ func (w *world) fault(k kind) verdict {
 	case broker, output:
 		rate = w.plan.brokerFaults
 	case external:
-		rate = w.plan.parcels.externalFaults
+		rate = w.plan.externalFaults
 	}
 	if rate == 0 || w.random.IntN(1000) >= rate {
 		return proceed
@@ -175,130 +172,24 @@ func (w *world) advance() {
 	time.Sleep(d)
 }
 
-// faultSteps is how long the disk is full, or cannot be read.
-const faultSteps = 30
-
-// event makes one of the planned events happen; false when none is left.
-func (w *world) event(left *plan) bool {
-	choices := []choice{
-		{&left.inputs, w.onceRunning(&left.inputs, w.produceInput)},
-		{&left.inputs, w.onceRunning(&left.inputs, w.produceInput)}, // inputs come with the calls, not before or behind everything
-		{&left.calls, func() { w.request(left.calls) }},
-		{&left.kills, w.kill},
-		{&left.pauses, func() {
-			if w.epochs == 0 { // two that both make the job are what an election prevents
-				left.pauses++
-				return
+// operate tries one of the operations that are left, by weight. It returns false if none is.
+func (w *world) operate() bool {
+	var due []*operation
+	for i := range w.operations {
+		if op := &w.operations[i]; op.do != nil && w.left[op.name] > 0 {
+			for range max(op.weight, 1) {
+				due = append(due, op)
 			}
-			w.scheduler.note("pause")
-			w.front.Load().behind = true
-			w.wish = nil
-			w.begin()
-		}},
-		{&left.full, func() { w.scheduler.note("disk full"); w.faultsTill = w.scheduler.steps + faultSteps }},
-		{&left.blinks, func() {
-			w.scheduler.note("disk cannot be read")
-			w.blind, w.faultsTill = true, w.scheduler.steps+faultSteps
-			w.front.Load().blind.Store(true)
-		}},
-		{&left.deploys, func() {
-			if w.idle() && !w.moving {
-				w.deploy(1+w.random.IntN(4), 1+w.random.IntN(2))
-			}
-		}},
-		{&left.scales, func() { w.scale(left) }},
-		{&left.takeovers, func() { w.takeover(left) }},
-		{&left.losses, func() { w.lose(w.front.Load()) }},
-		{&left.saves, w.save},
-		{&left.moves, w.beginMove},
-		{&left.cancels, func() { w.cancels, w.owes = true, w.random.IntN(2) == 0 }},
-		{&left.orders, w.onceRunning(&left.orders, w.produceOrder)},
-		{&left.misfits, w.deployMisfit},
-		{&left.reads, w.read},
-		{&left.tears, w.tear},
-		{&left.redeploys, func() { w.redeploy(left) }},
-		{&left.samples, w.produceSamples},
-		{&left.parcels.rounds, func() { w.produceParcels(left.parcels.rounds == 0) }},
-		{&left.parcels.holds, w.requestHeld},
-		{&left.parcels.lulls, w.beginLull},
-		{&left.undo.accounts, w.whenIdle(&left.undo.accounts, func() { w.requestAccount(left.undo.accounts) })},
-		{&left.undo.restores, w.whenIdle(&left.undo.restores, w.restore)},
-		{&left.undo.erasures, w.whenIdle(&left.undo.erasures, w.erase)},
-		{&left.undo.diaries, w.whenIdle(&left.undo.diaries, func() { w.startDiary(&left.undo.diaries) })},
-	}
-	return w.doOne(choices)
-}
-
-// choice is a kind of event, and how many of it are left.
-type choice struct {
-	left *int
-	do   func()
-}
-
-func (w *world) doOne(choices []choice) bool {
-	total := 0
-	for _, c := range choices {
-		if *c.left > 0 {
-			total++
 		}
 	}
-	if total == 0 {
+	if len(due) == 0 {
 		return false
 	}
-	at := w.random.IntN(total)
-	for _, c := range choices {
-		if *c.left == 0 {
-			continue
-		}
-		if at == 0 {
-			*c.left--
-			c.do()
-			return true
-		}
-		at--
+	if op := pick(w.random, due...); op.do(w) {
+		w.left[op.name]--
+		w.reach(op.name)
 	}
 	return true
-}
-
-// kill ends the process, and another one begins.
-func (w *world) kill() {
-	power := w.random.IntN(100) < w.plan.powerOff && len(w.processes) == 1 // another one keeps the machine up
-	w.scheduler.note("kill, power off %v", power)
-	w.end(w.front.Load(), power)
-	w.wish = nil
-	w.begin()
-}
-
-// tear has the disk take only the beginning of every file, for a while.
-func (w *world) tear() {
-	room := 1 + w.random.Int64N(4<<10)>>w.random.IntN(6)
-	w.scheduler.note("disk takes %d bytes of a file", room)
-	w.disk.room.Store(room)
-	w.tearsTill = w.scheduler.steps + faultSteps
-}
-
-// scale gives the job one task, and several in turn.
-func (w *world) scale(left *plan) {
-	if !w.idle() || w.moving {
-		left.scales++
-		return
-	}
-	w.deploy(1+left.scales%2*(1+w.random.IntN(3)), 1)
-}
-
-// takeover has another JobManager lead, while tasks run.
-func (w *world) takeover(left *plan) {
-	if w.plan.elects {
-		w.lapse()
-		return
-	}
-	if w.epochs == 0 { // as with a pause
-		left.takeovers++
-		return
-	}
-	livesOn := w.random.IntN(3) == 0
-	w.scheduler.note("takeover, and the one before lives on: %v", livesOn)
-	w.succeed(w.front.Load(), livesOn)
 }
 
 // quiet is the part without faults: one process lives, and everything that is owed has to come.
@@ -319,23 +210,26 @@ func (w *world) quiet() {
 	if front := w.front.Load(); len(front.leaders) > 1 || front.leader.Load().dead.Load() {
 		w.succeed(front, false)
 	}
-	if w.plan.orders > 0 && w.options.Broker == nil && (!w.plan.latest || w.seenRunning.Load()) && w.until(func() bool { return len(w.audit().Owed) == 0 }) {
+	if w.plan.has("orders") && w.options.Broker == nil && (!w.plan.has("latest") || w.seenRunning.Load()) && w.until(func() bool { return len(w.audit().Owed) == 0 }) {
 		w.poisonOne()
 	}
-	w.closePeriods()
-	w.closeWindows()
+	for _, op := range w.operations {
+		if op.calm != nil {
+			op.calm(w)
+		}
+	}
 	if !w.until(w.complete) {
 		w.liveness("inputs and calls")
 		return
 	}
-	if w.plan.parcels.lulls > 0 && w.random.IntN(2) == 0 && !w.until(w.asleep) {
+	if w.plan.has("lulls") && w.random.IntN(2) == 0 && !w.until(w.asleep) {
 		w.violate("sleep", "the job has no work, but does not go to sleep")
 	}
 	w.settleDown()
 	if w.violated() {
 		return
 	}
-	for w.plan.undo.enabled() && w.one() { // the checks ask the master, which may be expiring a restore point
+	for !w.plan.points.Disabled && w.one() { // the checks ask the master, which may be expiring a restore point
 		w.scheduler.settle()
 	}
 	w.judge()

@@ -33,6 +33,7 @@ func (w *world) completed(name string) {
 		w.violate("savepoint", "%s: %v", savepoint, err)
 		return
 	}
+	w.reach("savepoint")
 	m := w.manifests.get(s.Checkpoint)
 	if m == nil || m.UID != s.UID || w.options.Broker != nil {
 		return // it was deleted, and its numbers are another's
@@ -47,15 +48,16 @@ func (w *world) completed(name string) {
 }
 
 // save makes a savepoint of the job as it is.
-func (w *world) save() {
+func (w *world) save() bool {
 	if !w.idle() || w.moving {
-		return
+		return false
 	}
 	name := fmt.Sprintf("save-%d", w.wishes)
 	w.wishFor("savepoint "+name, func(ctx context.Context, jobs *jobmanager.Manager) error {
 		_, err := jobs.CreateSavepoint(ctx, jobName, name)
 		return err
 	})
+	return true
 }
 
 // care does what a person does who looks after the job.
@@ -70,13 +72,14 @@ func (w *world) care() {
 }
 
 // beginMove has the job moved from here on.
-func (w *world) beginMove() {
+func (w *world) beginMove() bool {
 	if w.epochs > 0 && !w.moving {
 		w.scheduler.note("the job is to be moved")
 		w.moving = true
 		w.moves++
 		w.changeKeyGroups()
 	}
+	return w.epochs > 0
 }
 
 // move goes on with a move of the job: it is stopped with a savepoint, deleted, and made anew from that. A person who was cut off in
@@ -104,10 +107,8 @@ func (w *world) move() {
 		if err != nil {
 			return err
 		}
-		if made != "" || w.plan.hesitant {
-			if err := p.comes("move"); err != nil {
-				return err
-			}
+		if err := p.comes("move"); err != nil {
+			return err
 		}
 		if made == "" {
 			_, err := jobs.StopWithSavepoint(ctx, jobName, name)
@@ -119,7 +120,7 @@ func (w *world) move() {
 				return err
 			}
 		}
-		_, err = jobs.Deploy(ctx, w.job(parallelism, 1), jobmanager.DeployOptions{Savepoint: made, AllowNonRestoredState: w.plan.redeploys > 0})
+		_, err = jobs.Deploy(ctx, w.job(parallelism, 1), jobmanager.DeployOptions{Savepoint: made, AllowNonRestoredState: w.plan.has("redeploys")})
 		return err
 	})
 }

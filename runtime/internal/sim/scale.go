@@ -53,13 +53,13 @@ type cluster struct {
 func RunScale(seed uint64, s Scale) *ScaleResult {
 	p := plan{
 		taskManagers: s.TaskManagers, parallelism: s.Tasks, keyGroups: functions.DefaultKeyGroups, partitions: MaxPartitions,
-		sources: 4 * s.Tasks, interval: scaleInterval, poll: 8, attempts: 1, gated: true, trunks: true,
-		losses: 1, takeovers: 1, pondering: true, powerOff: 100,
+		sources: 4 * s.Tasks, interval: scaleInterval, poll: 8, attempts: 1, gated: true,
+		times: timesOf("losses", "takeovers"), powerOff: 100,
 	}
 	for p.keyGroups < 2*s.Tasks {
 		p.keyGroups *= 2
 	}
-	c := &cluster{world: newWorld(Options{Log: s.Log}, p, newRandom(seed)), feeding: true}
+	c := &cluster{world: newWorld(Options{Log: s.Log}, p, stream(seed, "schedule")), feeding: true}
 	c.logs.topics[workload.Inputs], c.byPart = make([][]Record, s.Tasks), make([][]history.Input, s.Tasks)
 	c.meter = &meter{traffic: Traffic{}}
 	c.begin()
@@ -92,7 +92,7 @@ func (c *cluster) measure(checkpoints int) *ScaleResult {
 // injectFaults causes each kind of fault while barriers are in flight and clients wait.
 func (c *cluster) injectFaults() {
 	c.plan.brokerFaults = 20
-	for i, fault := range []func(){
+	for _, fault := range []func(){
 		func() { c.succeed(c.front.Load(), false); c.commit("a new JobManager", 2) },
 		func() {
 			c.plan.storageFaults = 300
@@ -104,7 +104,7 @@ func (c *cluster) injectFaults() {
 		func() { c.restartBy("a rescale", func() { c.deploy(c.plan.parallelism*9/10, 1) }) },
 		func() { c.restartBy("a power failure", c.kill) },
 	} {
-		c.request(i)
+		c.request()
 		c.meter.take()
 		c.await("the next barrier", func() bool { return c.meter.take()["frame/barrier"].Count > 0 })
 		c.wait(time.Duration(c.random.IntN(8)) * roundTime)

@@ -3,6 +3,7 @@ package sim_test
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -16,17 +17,18 @@ import (
 )
 
 var (
-	seedFlag       = flag.Uint64("seed", 0, "replay this seed, with every step told")
-	generationFlag = flag.Int("generation", 0, "run only this generation")
-	workloadFlag   = flag.Uint64("workload", 0, "with seed: the inputs are those of this workload")
-	withoutFlag    = flag.String("without", "", "with seed: parts of its plan that are left out, with commas between them")
-	scheduleFlag   = flag.Uint64("schedule", 0, "with seed: other steps of its plan")
-	fromFlag       = flag.Uint64("from", 1, "first seed")
-	seedsFlag      = flag.Uint64("seeds", 200, "how many seeds")
-	inputsFlag     = flag.Uint64("inputs", 5, "how many inputs are each run in several ways")
-	replaysFlag    = flag.Uint64("replays", 20, "how many seeds are run twice")
-	shardFlag      = flag.Uint64("shard", 0, "which part of the seeds is run here")
-	shardsFlag     = flag.Uint64("shards", 1, "in how many parts the seeds are run")
+	seedFlag     = flag.Uint64("seed", 0, "replay this seed, with every step told")
+	withFlag     = flag.String("with", "", "operations that every run has, separated by commas")
+	onlyFlag     = flag.String("only", "", "the only operations of every run")
+	workloadFlag = flag.Uint64("workload", 0, "with seed: the inputs are those of this workload")
+	withoutFlag  = flag.String("without", "", "operations that no run has")
+	scheduleFlag = flag.Uint64("schedule", 0, "with seed: other steps of its plan")
+	fromFlag     = flag.Uint64("from", 1, "first seed")
+	seedsFlag    = flag.Uint64("seeds", 250, "how many seeds")
+	inputsFlag   = flag.Uint64("inputs", 5, "how many inputs are each run in several ways")
+	replaysFlag  = flag.Uint64("replays", 20, "how many seeds are run twice")
+	shardFlag    = flag.Uint64("shard", 0, "which part of the seeds is run here")
+	shardsFlag   = flag.Uint64("shards", 1, "in how many parts the seeds are run")
 )
 
 // variantsPerInput is in how many ways each input is run: parallelism, intervals, batches, faults.
@@ -47,23 +49,13 @@ func seeds(yield func(uint64) bool) {
 	}
 }
 
-// generationOf shares the seeds among the workloads. The modulus is prime, so shards get equal shares.
-func generationOf(seed uint64) int {
-	switch {
-	case *generationFlag != 0:
-		return *generationFlag
-	case seed%11 == 0:
-		return sim.EventTimeGeneration
-	case seed%11 == 7:
-		return sim.StandbyGeneration
-	case seed%11 <= 2:
-		return sim.ParcelGeneration
-	case seed%11 == 5:
-		return sim.CombinedGeneration
-	case seed%11 == 10:
-		return sim.RegroupGeneration
-	}
-	return 0
+// selected returns the options that the flags name.
+func selected() sim.Options {
+	return sim.Options{With: names(*withFlag), Without: names(*withoutFlag), Only: names(*onlyFlag)}
+}
+
+func names(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 }
 
 // simulate makes the run of a seed in a bubble of its own.
@@ -78,17 +70,17 @@ func simulate(t *testing.T, seed uint64, options sim.Options) (result *sim.Resul
 
 // replay is the command that makes the same run again, with the limits of this build.
 func replay(r *sim.Result) string {
-	o, without := r.Options, strings.Join(r.Options.Without, ",")
+	o, only := r.Options, strings.Join(r.Operations, ",")
 	if o.Broker != nil || !planted.Built {
 		tags := ""
 		if planted.Built {
 			tags = " -tags planted"
 		}
-		return fmt.Sprintf("go test -v%s ./runtime/internal/sim -run '^TestSeed$' -args -seed %d -workload %d -generation %d -schedule %d -without=%s -kafka=%v",
-			tags, r.Seed, o.Workload, o.Generation, o.Schedule, without, o.Broker != nil)
+		return fmt.Sprintf("go test -v%s ./runtime/internal/sim -run '^TestSeed$' -args -seed %d -workload %d -schedule %d -kafka=%v -only %s",
+			tags, r.Seed, o.Workload, o.Schedule, o.Broker != nil, only)
 	}
-	words := strings.Fields(fmt.Sprintf("make sim SEED=%d GENERATION=%d WORKLOAD=%d SCHEDULE=%d WITHOUT=%s", r.Seed, o.Generation, o.Workload, o.Schedule, without))
-	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return strings.HasSuffix(w, "=0") || strings.HasSuffix(w, "=") }), " ")
+	words := strings.Fields(fmt.Sprintf("make sim SEED=%d WORKLOAD=%d SCHEDULE=%d ONLY=%s", r.Seed, o.Workload, o.Schedule, only))
+	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return strings.HasSuffix(w, "=0") }), " ")
 }
 
 func report(t *testing.T, r *sim.Result) {
@@ -104,50 +96,71 @@ func TestSeed(t *testing.T) {
 	if *kafkaFlag {
 		run = simulateOverKafka
 	}
-	without := strings.FieldsFunc(*withoutFlag, func(r rune) bool { return r == ',' })
-	options := sim.Options{Log: t.Output(), Workload: *workloadFlag, Generation: *generationFlag, Without: without, Schedule: *scheduleFlag}
+	options := selected()
+	options.Log, options.Workload, options.Schedule = t.Output(), *workloadFlag, *scheduleFlag
 	if r := run(t, *seedFlag, options); !r.Good() {
 		report(t, r)
 	}
 }
 
-// In this run, a rollback changes the ingress IDs, and the job moves before its next checkpoint.
+// In some of these runs, a rollback changes the ingress IDs, and the job moves before its next checkpoint.
 func TestASavepointKeepsOffsetsUnderEarlierIngressIDs(t *testing.T) {
-	if r := simulate(t, 7752, sim.Options{}); !r.Good() {
-		report(t, r)
+	for seed := range uint64(10) {
+		if r := simulate(t, seed, sim.Options{Only: []string{"inputs", "redeploys", "moves"}}); !r.Good() {
+			report(t, r)
+		}
 	}
 }
+
+// pathSeeds is how many further seeds an operation gets to pass a path that the others have missed.
+const pathSeeds = 100
 
 func TestNothingIsLostOrDoubledWhateverHappens(t *testing.T) {
 	if *seedFlag != 0 {
 		return
 	}
-	var runs, steps, epochs, folds, stale, rings, letters, reads, torn, back, elections, rivals int
-	coverage := map[string]int{}
-	for seed := range seeds {
-		r := simulate(t, seed, sim.Options{Generation: generationOf(seed)})
-		for check, n := range r.Coverage {
-			coverage[check] += n
-		}
+	var runs, steps int
+	enabled, reached := map[string]int{}, map[string]int{}
+	run := func(seed uint64, options sim.Options) {
+		r := simulate(t, seed, options)
 		if !r.Good() {
 			report(t, r)
 		}
-		runs++
-		steps, epochs, folds, stale = steps+r.Steps, epochs+r.Epochs, folds+r.Folds, stale+r.Stale
-		rings, letters, reads, torn, back = rings+r.Rings, letters+r.Letters, reads+r.Reads, torn+r.Torn, back+r.Back
-		elections, rivals = elections+r.Elections, rivals+r.Rivals
+		runs, steps = runs+1, steps+r.Steps
+		for _, name := range r.Operations {
+			enabled[name]++
+		}
+		for path, n := range r.Reached {
+			reached[path] += n
+		}
 	}
-	t.Logf("%d seeds, %d steps, %d epochs, %d folds, %d late frames", runs, steps, epochs, folds, stale)
-	t.Logf("%d delayed messages, %d dead letters, %d reads, %d torn files, %d deleted files back", rings, letters, reads, torn, back)
-	t.Logf("%d elections, %d of a second leader ahead of the first epoch", elections, rivals)
-	t.Logf("parcel stops and sleeps: %v", coverage)
+	for seed := range seeds {
+		run(seed, selected())
+	}
+	paths := sim.Paths()
+	for _, name := range slices.Sorted(maps.Keys(paths)) {
+		if *withFlag+*withoutFlag+*onlyFlag != "" && !slices.Contains(names(*withFlag+","+*onlyFlag), name) {
+			continue
+		}
+		for _, path := range paths[name] {
+			options := selected()
+			options.With = append(options.With, name)
+			for seed := uint64(1); seed <= pathSeeds && reached[path] == 0; seed++ {
+				run(seed, options)
+			}
+			if reached[path] == 0 {
+				t.Errorf("none of %d runs with the operation %s has passed the path %q", enabled[name], name, path)
+			}
+		}
+	}
+	t.Logf("%d runs, %d steps\nruns by operation: %v\npaths: %v", runs, steps, enabled, reached)
 }
 
 func TestTheSameInputsGiveTheSameStateAndOutputHoweverTheyAreRun(t *testing.T) {
 	for input := uint64(1); input <= *inputsFlag; input++ {
 		var first *sim.Result
 		for seed := range uint64(variantsPerInput) {
-			r := simulate(t, input<<16+seed, sim.Options{Workload: input})
+			r := simulate(t, input<<16+seed, sim.Options{Workload: input, Without: []string{"calls", "latest", "restores"}})
 			if !r.Good() {
 				report(t, r)
 				continue
@@ -164,7 +177,7 @@ func TestTheSameInputsGiveTheSameStateAndOutputHoweverTheyAreRun(t *testing.T) {
 
 func TestARunReplaysExactlyFromItsSeed(t *testing.T) {
 	for seed := *fromFlag; seed < *fromFlag+*replaysFlag; seed++ {
-		options := sim.Options{Generation: generationOf(seed)}
+		options := selected()
 		a, b := simulate(t, seed, options), simulate(t, seed, options)
 		if a.Trace != b.Trace || a.Steps != b.Steps {
 			t.Errorf("seed %d: %d steps, trace %x; again: %d steps, trace %x", seed, a.Steps, a.Trace, b.Steps, b.Trace)

@@ -87,7 +87,7 @@ func (w *world) asleep() bool { return w.sleep.watchers.Load() > 0 }
 // the end of the run would miss most errors, because any later input wakes the job.
 func (w *world) checkSleep(name string, content []byte) {
 	m := w.manifests.latest
-	if w.plan.parcels.lulls == 0 || m == nil || !bytes.Contains(content, []byte(m.UID)) {
+	if !w.plan.has("lulls") || m == nil || !bytes.Contains(content, []byte(m.UID)) {
 		return
 	}
 	_, text, found := bytes.Cut(content, []byte(`"sleep":`))

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"time"
@@ -14,19 +13,15 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// SubscriptionGeneration replaces the state reads by a subscriber.
-const SubscriptionGeneration = 96
-
 const (
 	subscriberPolls = 100
 	countHandler    = "count"
 )
 
-// drawSubscriber plans one subscriber, because several would be answered in an order that no seed
-// determines. It plans no move to a savepoint, which may take a count back.
-func (p *plan) drawSubscriber(r *rand.Rand) {
-	p.subscribes, p.reads, p.moves = true, 1, 0
-	p.kills, p.inputs = p.kills+r.IntN(2), max(p.inputs, maxInputs/2)
+func (w *world) startSubscriber() {
+	r := reading{source: uint16(w.random.IntN(w.plan.sources))}
+	w.scheduler.note("subscribe to source %d", r.source)
+	w.clients.Go(func() { w.subscribe(r) })
 }
 
 // withCountHandler gives the source a read-only handler.
@@ -44,10 +39,9 @@ func withCountHandler(m runtimetest.Module) runtimetest.Module {
 }
 
 // subscribe follows the count of a source, through each TaskManager in turn. Each result is judged as
-// a read that began when the previous result was committed.
+// a read that began when the previous result was committed. The first may come from a replaced attempt.
 func (w *world) subscribe(r reading) {
 	var after router.Cursor
-	r.committed = 0 // the first result may come from an attempt that was replaced
 	for try := range subscriberPolls {
 		if w.scheduler.hold(nil, client, "client/subscriber") == died {
 			return
@@ -70,6 +64,9 @@ func (w *world) subscribe(r reading) {
 		w.mu.Lock()
 		w.readings = append(w.readings, r)
 		w.mu.Unlock()
+		if r.committed > 0 && r.shown > r.committed {
+			w.reach("subscription update")
+		}
 		after, r.committed = *answer.Cursor, r.shown
 	}
 }

@@ -121,7 +121,7 @@ func (w *world) fire(c *runtimetest.Call) error {
 	slices.Sort(f.IDs)
 	c.Put(receiptsEgress, windowType+c.Key, encode(receipt{Firing: &f.firing}))
 	switch period := c.Now / firingOutage.Milliseconds(); {
-	case w.plan.parcels.redrives > 0 && (period+f.End)%3 != 0 && !w.calm:
+	case w.plan.has("redrives") && (period+f.End)%3 != 0 && !w.calm:
 		return errTerminal
 	case period%5 == 0:
 		return errOrdered

@@ -3,16 +3,11 @@ package sim
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 
 	guests "github.com/weir-run/weir/internal/testenv/workflowguest"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/sdk/abi"
 )
-
-// WorkflowGeneration selects parcel runs in which about half of the stops are workflow runs. They
-// also have standbys, changes of the key groups or aligned checkpoints.
-const WorkflowGeneration = 91
 
 const (
 	stopWorkflow = 'f'
@@ -21,16 +16,6 @@ const (
 	lockerType   = "sim/locker"
 	forever      = 1000 * 3600 * 1000 // milliseconds
 )
-
-func (p *plan) drawWorkflows(r *rand.Rand) {
-	p.drawParcels(r)
-	p.parcels.workflows, p.parcels.evictEvery = 1, r.IntN(5)
-	for _, add := range []func(*rand.Rand){p.addStandbys, p.addRegroups, p.addModes} {
-		if r.IntN(3) == 0 {
-			add(r)
-		}
-	}
-}
 
 // workflowFunctions returns functions whose suspended runs outlive instances and rollbacks.
 func (w *world) workflowFunctions() runtimetest.Module {

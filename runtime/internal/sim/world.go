@@ -36,15 +36,16 @@ const (
 // Options of a run.
 type Options struct {
 	Log io.Writer // every step and the roles' own log; nil is silent
-	// Workload, when it is not 0, draws the inputs, so that runs of several seeds get the same ones; there are no calls then.
+	// Workload, when it is not 0, draws the inputs, so that runs of several seeds get the same ones; calls, restores and
+	// the start position "latest" then change the result.
 	Workload uint64
 	// Broker, when there is one, is where inputs come from and outputs go, instead of the run's own model.
 	Broker Broker
-	// Generation is which runs seeds make: 1 to 9 are those of before there was more to draw, 10 and 0 those of today. Seeds that
-	// are kept stay what they were. EventTimeGeneration and ParcelGeneration add their workloads to generation 10.
-	Generation int
-	// Without names parts of the seed's plan that are left out, and Schedule, when it is not 0, makes other steps of that plan: see Reduce.
-	Without  []string
+	// With names operations that the run has in addition to those that the seed draws, and Without
+	// those that it does not draw. If Only names any, the seed draws none. What a named operation
+	// needs is enabled too.
+	With, Without, Only []string
+	// Schedule selects other steps for the same plan.
 	Schedule uint64
 }
 
@@ -77,22 +78,9 @@ type Result struct {
 	History   *history.History
 	State     uint64 // hash of the state at the end
 	Output    uint64 // hash of the output per key at the end
-	Epochs    int
-	Folds     int
-	Stale     int // frames of ended attempts that came late
-	Rings     int // delayed messages that came
-	Letters   int // dead ones
-	Reads     int // that were answered
-	Torn      int // files that were written in part
-	Back      int // deleted files that a loss of power brought back
-	Refilled  int // swept manifests that a late write brought back
-	Elections int // behind a lease that ran out
-	Rivals    int // of those, ahead of the first epoch and beside one that believes that it leads
 
-	Restores, Erasures int // that were committed
-	Replays            int // that repaired the state of a bad version
-
-	Coverage map[string]int // parcel stops and sleeps, by the check that covers them
+	Operations []string       // that were enabled
+	Reached    map[string]int // how often each operation happened, and each of their paths was passed
 }
 
 // Good says that nothing was found.
@@ -102,18 +90,20 @@ func (r *Result) Good() bool { return r.Check == "" }
 type world struct {
 	seenRunning atomic.Bool // the job has been reported as running
 
-	options   Options
-	random    *rand.Rand
-	drawn     *rand.Rand // of the inputs
-	plan      plan
-	states    []functions.StateKey // of the job, by number
-	scheduler *scheduler
-	disk      *disk
-	late      lateWrites
-	logs      *logs
-	manifests manifests
-	custody   *custody
-	meter     *meter // optional
+	options    Options
+	random     *rand.Rand
+	drawn      *rand.Rand // of the inputs
+	plan       plan
+	operations []operation          // that are enabled
+	left       map[string]int       // how often each is still to happen
+	states     []functions.StateKey // of the job, by number
+	scheduler  *scheduler
+	disk       *disk
+	late       lateWrites
+	logs       *logs
+	manifests  manifests
+	custody    *custody
+	meter      *meter // optional
 
 	lives       int
 	leaderships uint64
@@ -124,12 +114,7 @@ type world struct {
 	faultsTill  int // step up to which the disk is full, or cannot be read
 	tearsTill   int // and up to which it tears files
 	blind       bool
-	lateFrames  int
 	epochs      int
-	folds       int
-	reads       int
-	elections   int
-	rivals      int
 
 	inputs    []history.Input
 	byPart    [][]history.Input // as produced, by partition
@@ -161,7 +146,8 @@ type world struct {
 	mu       sync.Mutex    // guards what follows; a leaf
 	firstRun map[int]int64 // by order ID, in Unix milliseconds
 	calls    []*callRecord
-	readings []reading // that are not judged yet
+	readings []reading      // that are not judged yet
+	reached  map[string]int // by path
 	check    string
 	found    string
 	last     []string
@@ -176,6 +162,13 @@ func (w *world) violate(check, format string, args ...any) {
 	if w.check == "" {
 		w.check, w.found = check, fmt.Sprintf(format, args...)
 	}
+}
+
+// reach notes that the run has passed one of operation.paths. Any goroutine may call it.
+func (w *world) reach(path string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reached[path]++
 }
 
 func (w *world) violated() bool {
@@ -218,27 +211,27 @@ func (w *world) job(parallelism, version int) *functions.Job {
 		return functions.Egress{ID: topic, Cluster: cluster, Delivery: functions.ExactlyOnce, Topic: topic, Topics: []string{topic}}
 	}
 	egresses := []functions.Egress{egress(workload.Effects), egress(workload.Acks)}
-	if w.plan.copies {
+	if w.plan.has("copies") {
 		egresses = append(egresses, egress(Copies))
-		egresses[2].Delivery = w.plan.modes.delivery()
+		egresses[2].Delivery = w.plan.copyDelivery()
 	}
 	topics := []functions.IngressTopic{{Topic: workload.Inputs, Targets: []functions.TypeName{typeName(workload.Source)}}}
 	retry := functions.Retry{Attempts: w.plan.attempts}
-	if w.plan.orders > 0 {
+	if w.plan.has("orders") {
 		egresses = append(egresses, egress(Journal))
 		topics = append(topics, functions.IngressTopic{Topic: Orders, Targets: []functions.TypeName{typeName(clerkType)}})
 		retry.Backoff, retry.MaxBackoff = backoff, backoff
 	}
 	var start functions.Start
-	if w.plan.latest {
+	if w.plan.has("latest") {
 		start.Type = "latest"
 	}
 	digest := fmt.Sprintf("proof-%d", version)
-	return w.withParcels(w.withEventTime(&functions.Job{
+	job := &functions.Job{
 		Name: jobName, Namespace: "default", Parallelism: parallelism, KeyGroups: w.plan.keyGroups, Delivery: functions.ExactlyOnce,
-		Checkpoints: functions.Checkpoints{Retain: retained, Interval: w.plan.interval, AlignedTimeout: w.plan.modes.alignedTimeout},
+		Checkpoints: functions.Checkpoints{Retain: retained, Interval: w.plan.interval, AlignedTimeout: w.plan.alignedTimeout},
 		Restart:     functions.Restart{Strategy: "fixed-delay", Delay: time.Millisecond},
-		Standby:     w.plan.standbys, RestorePoints: w.plan.undo.points,
+		Standby:     w.plan.standbys, RestorePoints: w.plan.points, Compatibility: w.plan.compatibility,
 		Modules: []functions.Module{{
 			File: digest, Digest: digest, Description: w.module().Description(), DeadLetter: Dead, Retry: retry,
 		}},
@@ -247,7 +240,13 @@ func (w *world) job(parallelism, version int) *functions.Job {
 			ID: "in", Cluster: cluster, Topics: topics, Start: start,
 			Invalid: functions.Invalid{NoKey: functions.InvalidDeadLetter, Tombstone: functions.InvalidDeadLetter, Oversize: functions.InvalidDeadLetter, DeadLetter: Dead},
 		}},
-	}))
+	}
+	for _, op := range w.operations {
+		if op.configure != nil {
+			op.configure(w, job)
+		}
+	}
+	return job
 }
 
 // noteDeploy checks that an attempt belongs to one process, and is in the log before anything of it runs.
@@ -331,7 +330,8 @@ func (w *world) complete() bool {
 	waiting, answered := w.callCounts()
 	effects, acks := w.owed()
 	return !w.moving && waiting == 0 && w.count(workload.Effects) >= effects+answered && w.count(workload.Acks) >= acks && w.copied() &&
-		len(w.audit().Owed) == 0 && len(w.totals()) >= len(w.timeline.totals) && w.ledger.complete() && w.consumed()
+		len(w.audit().Owed) == 0 && len(w.totals()) >= len(w.timeline.totals) && w.ledger.complete() &&
+		!slices.ContainsFunc(w.operations, func(op operation) bool { return op.complete != nil && !op.complete(w) }) && w.consumed()
 }
 
 // records are the outputs of a topic, by partition.

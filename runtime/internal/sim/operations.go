@@ -1,0 +1,154 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/runtimetest"
+)
+
+// operation is something that a run can do, or a setting that it can have. Only name and percent
+// are required.
+type operation struct {
+	name    string
+	percent int // of the runs that could have it; of two that exclude each other, the rarer one wins
+
+	needs    []string // it is drawn only if these are enabled
+	excludes []string // operations whose checks cannot describe a run that has both
+	ownModel bool     // it needs the simulated broker, and not a Broker
+
+	// do performs the operation once. If that is not possible yet it returns false, and is tried again.
+	do     func(*world) bool
+	times  [2]int // the least and the most calls of do in a run
+	weight int    // how likely it is to come next, relative to other operations; 0 means 1
+
+	prepare   func(*plan, *rand.Rand)         // draws settings, after those of the rows above
+	functions func(*world) runtimetest.Module // are added to the job's first module
+	configure func(*world, *functions.Job)    // changes every version of the job
+	calm      func(*world)                    // runs when the faults have ended
+	complete  func(*world) bool               // reports whether all expected results have come
+	judge     func(*world)                    // checks the run after the job has stopped
+
+	paths []string // arguments of world.reach that many runs with the operation must pass
+}
+
+// operations returns the table from which every run is drawn.
+func operations() []operation {
+	return slices.Concat(workloads(), userOperations(), faults(), settings())
+}
+
+func workloads() []operation {
+	return []operation{
+		{name: "inputs", percent: 100, times: [2]int{4, maxInputs}, weight: 2, do: onceRunning((*world).produceInput), paths: []string{"epoch", "compaction"}},
+		{name: "calls", percent: 85, times: [2]int{1, maxCalls}, do: always((*world).request)},
+		{name: "orders", percent: 25, times: [2]int{2, maxOrders}, do: onceRunning((*world).produceOrder), prepare: (*plan).prepareOrders,
+			functions: (*world).clerkFunctions, paths: []string{"delayed message", "dead letter"}},
+		{name: "samples", percent: 14, times: [2]int{3, 12}, do: always((*world).produceSamples), prepare: (*plan).prepareSamples,
+			excludes: []string{"orders", "latest", "parcels"}, ownModel: true,
+			functions: (*world).eventTimeFunctions, configure: (*world).addSamples, calm: (*world).closePeriods, judge: (*world).judgeTotals},
+
+		{name: "parcels", percent: 35, times: [2]int{2, 6}, do: always((*world).produceParcels), prepare: (*plan).prepareParcels,
+			excludes: []string{"latest"}, ownModel: true, configure: (*world).addParcels, calm: (*world).closeWindows, paths: []string{"timers"}},
+		{name: "holds", percent: 65, needs: parcelsOnly, times: [2]int{1, 3}, do: always((*world).requestHeld), paths: []string{"held"}},
+		{name: "lulls", percent: 50, needs: parcelsOnly, times: [2]int{1, 3}, do: always((*world).beginLull), paths: []string{"sleep"}},
+		{name: "services", percent: 65, needs: parcelsOnly, paths: []string{"services"}},
+		{name: "remotes", percent: 65, needs: parcelsOnly, paths: []string{"remote"}},
+		{name: "steps", percent: 65, needs: parcelsOnly, paths: []string{"steps"}},
+		{name: "windows", percent: 65, needs: parcelsOnly, paths: []string{"windows"}},
+		{name: "redrives", percent: 50, needs: []string{"windows"}, paths: []string{"letters"}},
+		{name: "workflows", percent: 25, needs: parcelsOnly, paths: []string{"workflows"}},
+
+		{name: "reads", percent: 12, times: [2]int{1, 6}, do: always((*world).read), paths: []string{"read"}},
+		// Several subscribers would be answered in an order that no seed determines. A move to a
+		// savepoint may take a count back, and a subscriber keeps the job awake.
+		{name: "subscriber", percent: 6, times: [2]int{1, 1}, do: always((*world).startSubscriber), excludes: []string{"moves", "lulls"},
+			paths: []string{"subscription update"}},
+	}
+}
+
+func userOperations() []operation {
+	return []operation{
+		{name: "deploys", percent: 75, times: [2]int{1, 3}, do: (*world).deployAnother},
+		{name: "scales", percent: 25, times: [2]int{2, 6}, do: (*world).scale},
+		{name: "redeploys", percent: 20, times: [2]int{2, 6}, do: (*world).redeploy},
+		{name: "misfits", percent: 12, times: [2]int{1, 2}, do: (*world).deployMisfit},
+		{name: "cancels", percent: 33, times: [2]int{1, 3}, do: always((*world).planCancel)},
+		{name: "saves", percent: 33, times: [2]int{1, 4}, do: (*world).save, paths: []string{"savepoint"}},
+		{name: "moves", percent: 33, times: [2]int{1, 4}, do: (*world).beginMove},
+		{name: "regroups", percent: 45, needs: []string{"moves"}, ownModel: true},
+
+		// The excluded checks assume that nothing is ever repeated or forgotten.
+		{name: "restores", percent: 11, times: [2]int{2, 5}, do: whenIdle((*world).restore), prepare: (*plan).prepareRestores, ownModel: true,
+			excludes:  []string{"calls", "orders", "samples", "parcels", "reads", "subscriber", "moves", "copies", "latest", "older"},
+			functions: accountFunctions, paths: []string{"restore"}},
+		{name: "accounts", percent: 100, needs: []string{"restores"}, times: [2]int{4, maxAccounts}, do: whenIdle((*world).requestAccount)},
+		{name: "erasures", percent: 90, needs: []string{"accounts"}, times: [2]int{1, 4}, do: whenIdle((*world).erase), paths: []string{"erasure"}},
+		{name: "diaries", percent: 50, needs: []string{"restores"}, times: [2]int{2, 4}, do: (*world).startDiary, prepare: (*plan).prepareDiaries,
+			functions: diaryFunctions, paths: []string{"replay of a bad version"}},
+	}
+}
+
+func faults() []operation {
+	return []operation{
+		{name: "kills", percent: 80, times: [2]int{1, 3}, do: always((*world).kill), paths: []string{"late frame"}},
+		{name: "pauses", percent: 65, times: [2]int{1, 2}, do: (*world).pause},
+		{name: "takeovers", percent: 33, times: [2]int{1, 6}, do: (*world).takeover},
+		{name: "elections", percent: 25, needs: []string{"takeovers"}, paths: []string{"election", "rival before the first epoch"}},
+		{name: "losses", percent: 35, times: [2]int{1, 4}, do: always((*world).loseOne),
+			prepare: func(p *plan, r *rand.Rand) { p.taskManagers = 2 + r.IntN(2) }},
+		{name: "full", percent: 33, times: [2]int{1, 2}, do: always((*world).fillDisk)},
+		{name: "blinks", percent: 25, times: [2]int{1, 1}, do: always((*world).blink)},
+		{name: "tears", percent: 15, needs: []string{"kills"}, times: [2]int{1, 3}, do: always((*world).tear),
+			prepare: func(p *plan, _ *rand.Rand) { p.powerOff = 100 }, paths: []string{"torn file", "deletion taken back"}},
+		{name: "storageFaults", percent: 50, prepare: func(p *plan, r *rand.Rand) { p.storageFaults = r.IntN(60) }},
+		{name: "brokerFaults", percent: 50, prepare: func(p *plan, r *rand.Rand) { p.brokerFaults = r.IntN(150) }},
+		{name: "externalFaults", percent: 50, needs: parcelsOnly, prepare: func(p *plan, r *rand.Rand) { p.externalFaults = r.IntN(400) }},
+		{name: "lateWrites", percent: 7, ownModel: true, paths: []string{"late write after a sweep"}},
+	}
+}
+
+func settings() []operation {
+	return []operation{
+		{name: "copies", percent: 55},
+		{name: "atMostOnce", percent: 25, needs: []string{"copies"}, ownModel: true},
+		{name: "aligned", percent: 12, prepare: func(p *plan, r *rand.Rand) {
+			p.alignedTimeout = pick(r, time.Millisecond, 50*time.Millisecond, 5*time.Second)
+		}},
+		{name: "latest", percent: 36, prepare: func(p *plan, r *rand.Rand) { p.resolveTime = time.Duration(r.IntN(4000)) * time.Millisecond }},
+		{name: "standbys", percent: 40, needs: []string{"losses"}, prepare: (*plan).prepareStandbys},
+		{name: "sharedLane", percent: 33, prepare: func(p *plan, _ *rand.Rand) { p.little = 0 }},
+		{name: "slowLanes", percent: 25, excludes: []string{"sharedLane"}, prepare: (*plan).prepareSlowLanes},
+		{name: "restorePoints", percent: 10, prepare: func(p *plan, _ *rand.Rand) { p.points.Disabled = false }},
+		{name: "remoteStorage", percent: 8},
+		{name: "older", percent: 25, prepare: (*plan).prepareOlder},
+	}
+}
+
+var parcelsOnly = []string{"parcels"}
+
+// knownFailure is a combination of operations under which the product still breaks a promise.
+type knownFailure struct {
+	behavior   string
+	operations []string
+}
+
+// knownFailures are never drawn. Delete a row when the product is fixed. To see one fail, name its
+// operations in Options.With.
+var knownFailures = []knownFailure{}
+
+// always adapts an operation that is possible at any time.
+func always(do func(*world)) func(*world) bool {
+	return func(w *world) bool {
+		do(w)
+		return true
+	}
+}
+
+// whenIdle postpones an operation until the job has run, and the user is free.
+func whenIdle(do func(*world)) func(*world) bool {
+	return func(w *world) bool {
+		return w.epochs > 0 && w.idle() && always(do)(w)
+	}
+}
