@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 )
 
 const (
@@ -88,7 +89,7 @@ func (c *PolicyCheck) Intercept(job *functions.Job, call *Call) *Answer {
 // PolicyOf returns the policy of a job. Its Private is a copy, and includes the steps that are private.
 func PolicyOf(job *functions.Job) Policy {
 	policy := Policy{HTTPPolicy: job.HTTP.HTTPPolicy, Job: job.Name, Namespace: job.Namespace}
-	policy.AllMethods = job.HasRules(functions.Release060)
+	policy.AllMethods = rules.AllMethods.In(job)
 	handlers := map[functions.TypeName][]functions.HandlerSpec{}
 	for i := range job.Modules {
 		if description := job.Modules[i].Description; description != nil {

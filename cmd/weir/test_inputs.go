@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/base/yamlfile"
 	"github.com/weir-run/weir/internal/command/hostenv"
 	"github.com/weir-run/weir/router"
@@ -65,7 +66,7 @@ func describeForTest(job *functions.Job) testJob {
 		Config:   job.Config,
 		Egresses: knownIDs(job.Egresses, func(e functions.Egress) string { return e.ID }),
 		Services: knownIDs(job.Services, func(s functions.Service) string { return s.ID }),
-		PostOnly: !job.HasRules(functions.Release060) && !job.HTTP.Restricted() && len(job.HTTP.CORS.Origins) == 0,
+		PostOnly: !rules.AllMethods.In(job) && !job.HTTP.Restricted() && len(job.HTTP.CORS.Origins) == 0,
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -35,7 +36,7 @@ func (l List) Deploy(previous, next *functions.Job, withdrawn ...string) List {
 	for i := range l {
 		l[i].Current, l[i].Keeps = false, false
 	}
-	keeps := next.HasRules(functions.Release060)
+	keeps := rules.RunsKeepCode.In(next)
 	before := workflowsOf(previous, keeps)
 	for _, code := range workflowsOf(next, keeps) {
 		at := slices.IndexFunc(before, func(c checkpoint.RunCode) bool { return c.Workflow == code.Workflow })

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/ociref"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/base/yamlfile"
 	"github.com/weir-run/weir/internal/command/hostenv"
 	"github.com/weir-run/weir/internal/command/usererr"
@@ -240,7 +241,7 @@ func (p *Plan) scopeOf(m *Module) scope {
 		}
 	}
 	// A project with earlier rules may build a subfolder's package by hand, with flags of its own.
-	if len(p.Modules) > 1 || !p.Job.HasRules(functions.Release060) {
+	if len(p.Modules) > 1 || !rules.BuildSubfolders.In(p.Job) {
 		return ownFolder
 	}
 	return onlyModule
@@ -259,7 +260,7 @@ func (p *Plan) BuildWarnings(env hostenv.Env) (warnings []string) {
 				"Weir looked there only for a %s that uses the SDK", env.Rel(m.File), markers()))
 		case p.scopeOf(m) == ownFolder && isFile(m.source.folder, golang.manifest):
 			warnings = append(warnings, fmt.Sprintf("%s is prebuilt, and was not compiled; Weir looked next to it for %s; "+
-				"subfolders count only in a job with one module and compatibility: %s", env.Rel(m.File), lookedFor(m.source.folder), functions.Release060))
+				"subfolders count only in a job with one module and compatibility: %s", env.Rel(m.File), lookedFor(m.source.folder), rules.BuildSubfolders.Release))
 		default:
 			warnings = append(warnings, fmt.Sprintf("%s is prebuilt, and was not compiled; Weir looked next to it for %s", env.Rel(m.File), lookedFor(m.source.folder)))
 		}

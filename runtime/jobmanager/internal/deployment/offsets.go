@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -83,7 +84,7 @@ func (i inheritance) checkRereads(next *functions.Job, report *deployplan.Plan) 
 	switch {
 	case len(lines) == 0:
 		return nil
-	case i.shadow || !next.HasRules(functions.Release060) && !(i.rollback && current.HasRules(functions.Release060)):
+	case i.shadow || !rules.RefuseRereads.In(next) && !(i.rollback && rules.RefuseRereads.In(current)):
 		report.Warnings = append(report.Warnings, lines...)
 		return nil
 	case i.rollback:

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
@@ -145,7 +145,7 @@ func withdrawnModules(r *registry.Record, target *registry.Version) (digests []s
 	for i := range r.Versions {
 		v := &r.Versions[i]
 		later := v.Deployed() > target.Deployed() || at >= 0 && slices.Contains(r.Trail[at+1:], v.Deployed())
-		if !later || v.TakenBack || !v.Job.HasRules(functions.Release060) && !target.Job.HasRules(functions.Release060) {
+		if !later || v.TakenBack || !rules.RunsKeepCode.In(&v.Job) && !rules.RunsKeepCode.In(&target.Job) {
 			continue
 		}
 		for m := range v.Job.Modules {

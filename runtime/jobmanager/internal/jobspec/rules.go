@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -27,7 +28,7 @@ func WithRules(job *functions.Job, release string) *functions.Job {
 // NeedsSecret reports whether a job derives keys or IDs from the identity of its messages. Other jobs
 // get no secret, because passing on that identity costs CPU.
 func NeedsSecret(job *functions.Job) bool {
-	return job.RestorePoints.KeepInput || job.HasRules(functions.Release060) && len(job.Services) > 0 ||
+	return job.RestorePoints.KeepInput || rules.DerivedCallKeys.In(job) && len(job.Services) > 0 ||
 		slices.ContainsFunc(job.Modules, func(m functions.Module) bool {
 			return m.Description != nil && slices.Contains(m.Description.Features, abi.FeatureIDs)
 		})

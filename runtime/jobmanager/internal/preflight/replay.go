@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/internal/base/turns"
 	"github.com/weir-run/weir/internal/base/uncached"
@@ -32,7 +33,7 @@ const maxReplayers = 8
 func checkRuns(ctx context.Context, c *Change, report *Report) error {
 	r := &replayer{current: functionsOf(c.Current), next: functionsOf(c.Next)}
 	movesEarlierCode := c.Saved != nil && slices.ContainsFunc(c.Saved.Code, runcode.Counted) ||
-		len(c.Withdraws) > 0 || c.Current.HasRules(functions.Release060) && !c.Next.HasRules(functions.Release060)
+		len(c.Withdraws) > 0 || rules.RunsKeepCode.In(c.Current) && !rules.RunsKeepCode.In(c.Next)
 	changed := slices.DeleteFunc(slices.Concat(jobspec.Workflows(c.Current), jobspec.Workflows(c.Next)), func(t functions.TypeName) bool {
 		return sameCode(r.current[t], r.next[t]) && !comparesMore(c.Current, c.Next) && !movesEarlierCode
 	})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/internal/shared/readback"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -74,7 +75,7 @@ type unreadable struct {
 // warns. It must be closed.
 func NewValues(sandbox Sandbox, job *functions.Job, name functions.TypeName, allow bool) *Values {
 	v := &Values{
-		function: functionsOf(job)[name], refuses: !allow && job.HasRules(functions.Release060), states: map[string]*functions.StateSpec{},
+		function: functionsOf(job)[name], refuses: !allow && rules.RefuseUnreadableEdits.In(job), states: map[string]*functions.StateSpec{},
 		idle: make(chan *guests, min(runtime.GOMAXPROCS(0), maxCheckers)), found: map[stateDifference]*unreadable{}, opaque: map[string]bool{},
 	}
 	for range cap(v.idle) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
@@ -22,7 +22,7 @@ const (
 
 // strict reports whether the change has the rules of 0.6.0. A rollback does not opt out of them.
 func (c *Change) strict() bool {
-	return c.Next.HasRules(functions.Release060) || c.Rollback && c.Current.HasRules(functions.Release060)
+	return rules.RefuseLosses.In(c.Next) || c.Rollback && rules.RefuseLosses.In(c.Current)
 }
 
 // verdict collects the losses of a change, and refuses it unless the user has accepted them.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 )
 
 // planCalls decides whether the replay holds service calls. It can do so only if it can tell repeated
@@ -31,7 +31,7 @@ func (p *planned) planCalls() error {
 	}
 	view.RepeatsCalls = true
 	// Without kept input, 0.5.0 needed no flag, so a job with its rules gets only the plan's warning.
-	needsFlag := p.input != nil || p.info.Version.Job.HasRules(functions.Release060)
+	needsFlag := p.input != nil || rules.RestoreNeedsConsent.In(&p.info.Version.Job)
 	if p.AcceptRepeats || p.DryRun || !needsFlag {
 		return nil
 	}

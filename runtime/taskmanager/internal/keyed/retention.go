@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/identity"
@@ -36,7 +37,7 @@ const (
 // an operator may reverse the calls that were no longer made.
 func (st *Store) SharedID(m *functions.Message) []byte {
 	s := st.scope
-	if s.Secret == nil || !s.Plan.Job.HasRules(functions.Release060) {
+	if s.Secret == nil || !rules.DerivedCallKeys.In(s.Plan.Job) {
 		return nil
 	}
 	key := functions.Ext(m.Ext, functions.TagIdempotency) // includes the method and the end user

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/sdk/abi"
@@ -124,7 +125,7 @@ func (p *Plan) linkRuns(dictionary *functions.Dictionary) {
 				f.Code = runcode.ID(f.Name, p.Job.Modules[f.Module].Digest)
 			}
 			if f.Edition.KeepsCode() {
-				f.Mark, f.Keeps = f.Code, p.Job.HasRules(functions.Release060)
+				f.Mark, f.Keeps = f.Code, rules.RunsKeepCode.In(p.Job)
 			}
 		}
 	}

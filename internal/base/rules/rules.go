@@ -1,0 +1,71 @@
+// Package rules lists the behaviors that depend on the compatibility setting of a job. The runtime,
+// the plan of a deployment and the manual's table all use this list.
+package rules
+
+// Rule is a behavior that a job has if its compatibility is Release or later. The texts are plain
+// sentences without a final period, for the plan and the manual.
+type Rule struct {
+	Release string
+	With    string // what a job with the rule does
+	Without string // what other jobs do
+}
+
+// In reports whether the rule applies to a job.
+func (r *Rule) In(job interface{ HasRules(release string) bool }) bool {
+	return job.HasRules(r.Release)
+}
+
+// All lists the rules in the order of their declaration, which is oldest first.
+var All []*Rule
+
+func since(release, with, without string) *Rule {
+	r := &Rule{Release: release, With: with, Without: without}
+	All = append(All, r)
+	return r
+}
+
+// These rules have no name, because inputs and egresses inherit the job's setting and apply it
+// themselves.
+var (
+	_ = since("0.3.0",
+		"in an input or egress without its own compatibility, / on numbers keeps the remainder, "+
+			"1.250 among decimal commas is 1250, string() keeps all digits, and the Avro schema \"bytes\" has no length prefix",
+		"expressions and formats have the results of 0.2.0")
+	_ = since("0.4.0",
+		"in an input without its own compatibility, a record that 0.3.0 refused and 0.2.0 accepted is accepted with a warning",
+		"the record has the result of the job's release")
+	_ = since("0.4.0",
+		"tombstones for PostgreSQL are checked against generated IDs",
+		"a tombstone can delete a row whose generated ID equals its key, and an egress without a key has the warning unchecked-tombstones")
+)
+
+// The rules of 0.6.0.
+var (
+	RunsKeepCode = since("0.6.0",
+		"workflow runs of edition 3 and their children keep their code until weir workflows move, "+
+			"and pause after a rollback of that code or before a message that the current code would not read whole",
+		"a run moves to new code that replays it, and continues after a rollback; the plan warns")
+	RefuseLosses = since("0.6.0",
+		"in every edition, a deployment is refused if it loses stored data, also in a rare field or a migration, or a service that has pending calls",
+		"the plan warns; edition 3 refuses the losses that a sample shows")
+	RefuseRereads = since("0.6.0",
+		"a deployment is refused if it reads consumed input again without being told to",
+		"the plan warns")
+	RefuseUnreadableEdits = since("0.6.0",
+		"an import or edit is refused if the code cannot decode a value, or would partly erase it",
+		"it succeeds with a warning")
+	DerivedCallKeys = since("0.6.0",
+		"the idempotency keys of new service calls derive from their cause, so they are the same for a record that is read again, "+
+			"and after a restored backup for a request that is repeated with its Idempotency-Key on the same day (UTC), "+
+			"if the job has had no undo since the backup",
+		"a record that is read again has the same keys only with keepInput, and a repeated request never has")
+	RestoreNeedsConsent = since("0.6.0",
+		"a restore of a job with services and without kept input needs --accept-repeats",
+		"the plan warns that the restore can pay twice")
+	AllMethods = since("0.6.0",
+		"a handler without a name also receives PUT, PATCH and DELETE, even without http.cors or http.rules",
+		"those methods get status 405, unless the job has http.cors, http.auth or http.rules")
+	BuildSubfolders = since("0.6.0",
+		"the only Go main package of a project is built, even if it is in a subfolder",
+		"the existing .wasm file is deployed, with a warning")
+)
