@@ -16,10 +16,11 @@ const (
 const (
 	Release040 = "0.4.0"
 	Release060 = "0.6.0"
+	Release070 = "0.7.0"
 )
 
 // jobReleases are the values of Job.Compatibility, oldest first.
-var jobReleases = []string{Release020, Release030, Release040, Release060}
+var jobReleases = []string{Release020, Release030, Release040, Release060, Release070}
 
 // HasRules reports whether the job runs under the rules of release or of a later one.
 func (j *Job) HasRules(release string) bool {

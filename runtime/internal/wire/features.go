@@ -73,6 +73,7 @@ var features = []feature{
 		return (v.Job.Compatibility == functions.Release020 || v.Job.Compatibility == functions.Release030) && v.InferredCompatibility == ""
 	}},
 	{name: "rules-0.6.0", used: func(v *Version) bool { return v.Job.HasRules(functions.Release060) }},
+	{name: "rules-0.7.0", used: func(v *Version) bool { return v.Job.HasRules(functions.Release070) }},
 	{name: "signatures", used: usesSignatureScheme},
 	{name: "service-options", used: func(v *Version) bool {
 		return slices.ContainsFunc(v.Job.Services, func(s functions.Service) bool { return s.ServiceOptions != functions.ServiceOptions{} })
@@ -143,7 +144,7 @@ var features = []feature{
 var numberedFeatures = []string{
 	FeatureBackups, FeatureDeparture, "rules-0.6.0", "kept-offsets", "omitted-requests", FeatureKeptRuns, FeatureRestoreReport,
 	abiFeature(abi.FeatureIDs).name, abiFeature(abi.FeatureCollectionMigrations).name, FeatureUsage,
-	"remote-handlers",
+	"remote-handlers", "rules-0.7.0",
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.
