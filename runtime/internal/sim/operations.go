@@ -20,9 +20,10 @@ type operation struct {
 	ownModel bool     // it needs the simulated broker, and not a Broker
 
 	// do performs the operation once. If that is not possible yet it returns false, and is tried again.
-	do     func(*world) bool
-	times  [2]int // the least and the most calls of do in a run
-	weight int    // how likely it is to come next, relative to other operations; 0 means 1
+	do      func(*world) bool
+	times   [2]int // the least and the most calls of do in a run
+	weight  int    // above 1, its calls tend to come before those of other operations
+	offline bool   // do needs no process, so it also happens during an outage
 
 	prepare   func(*plan, *rand.Rand)         // draws settings, after those of the rows above
 	functions func(*world) runtimetest.Module // are added to the job's first module
@@ -41,15 +42,15 @@ func operations() []operation {
 
 func workloads() []operation {
 	return []operation{
-		{name: "inputs", percent: 100, times: [2]int{4, maxInputs}, weight: 2, do: onceRunning((*world).produceInput), paths: []string{"epoch", "compaction"}},
+		{name: "inputs", percent: 100, times: [2]int{4, maxInputs}, do: onceRunning((*world).produceInput), offline: true, paths: []string{"epoch", "compaction"}},
 		{name: "calls", percent: 85, times: [2]int{1, maxCalls}, do: always((*world).request)},
-		{name: "orders", percent: 25, times: [2]int{2, maxOrders}, do: onceRunning((*world).produceOrder), prepare: (*plan).prepareOrders,
+		{name: "orders", percent: 25, times: [2]int{2, maxOrders}, do: onceRunning((*world).produceOrder), offline: true, prepare: (*plan).prepareOrders,
 			functions: (*world).clerkFunctions, paths: []string{"delayed message", "dead letter"}},
-		{name: "samples", percent: 14, times: [2]int{3, 12}, do: always((*world).produceSamples), prepare: (*plan).prepareSamples,
+		{name: "samples", percent: 14, times: [2]int{3, 12}, do: always((*world).produceSamples), offline: true, prepare: (*plan).prepareSamples,
 			excludes: []string{"orders", "latest", "parcels"}, ownModel: true,
 			functions: (*world).eventTimeFunctions, configure: (*world).addSamples, calm: (*world).closePeriods, judge: (*world).judgeTotals},
 
-		{name: "parcels", percent: 35, times: [2]int{2, 6}, do: always((*world).produceParcels), prepare: (*plan).prepareParcels,
+		{name: "parcels", percent: 35, times: [2]int{2, 6}, do: always((*world).produceParcels), offline: true, prepare: (*plan).prepareParcels,
 			excludes: []string{"latest"}, ownModel: true, configure: (*world).addParcels, calm: (*world).closeWindows, paths: []string{"timers"}},
 		{name: "holds", percent: 65, needs: parcelsOnly, times: [2]int{1, 3}, do: always((*world).requestHeld), paths: []string{"held"}},
 		{name: "lulls", percent: 50, needs: parcelsOnly, times: [2]int{1, 3}, do: always((*world).beginLull), paths: []string{"sleep"}},
@@ -83,9 +84,9 @@ func userOperations() []operation {
 		{name: "restores", percent: 11, times: [2]int{2, 5}, do: whenIdle((*world).restore), prepare: (*plan).prepareRestores, ownModel: true,
 			excludes:  []string{"calls", "orders", "samples", "parcels", "reads", "subscriber", "moves", "copies", "latest", "older"},
 			functions: accountFunctions, paths: []string{"restore"}},
-		{name: "accounts", percent: 100, needs: []string{"restores"}, times: [2]int{4, maxAccounts}, do: whenIdle((*world).requestAccount)},
+		{name: "accounts", percent: 100, needs: []string{"restores"}, times: [2]int{4, maxAccounts}, do: whenIdle((*world).requestAccount), weight: 3},
 		{name: "erasures", percent: 90, needs: []string{"accounts"}, times: [2]int{1, 4}, do: whenIdle((*world).erase), paths: []string{"erasure"}},
-		{name: "diaries", percent: 50, needs: []string{"restores"}, times: [2]int{2, 4}, do: (*world).startDiary, prepare: (*plan).prepareDiaries,
+		{name: "diaries", percent: 50, needs: []string{"restores"}, times: [2]int{2, 4}, do: (*world).startDiary, weight: 3, prepare: (*plan).prepareDiaries,
 			functions: diaryFunctions, paths: []string{"replay of a bad version"}},
 	}
 }
@@ -98,6 +99,7 @@ func faults() []operation {
 		{name: "elections", percent: 25, needs: []string{"takeovers"}, paths: []string{"election", "rival before the first epoch"}},
 		{name: "losses", percent: 35, times: [2]int{1, 4}, do: always((*world).loseOne),
 			prepare: func(p *plan, r *rand.Rand) { p.taskManagers = 2 + r.IntN(2) }},
+		{name: "outages", percent: 20, times: [2]int{1, 2}, do: (*world).outage, paths: []string{"input during an outage"}},
 		{name: "full", percent: 33, times: [2]int{1, 2}, do: always((*world).fillDisk)},
 		{name: "blinks", percent: 25, times: [2]int{1, 1}, do: always((*world).blink)},
 		{name: "tears", percent: 15, needs: []string{"kills"}, times: [2]int{1, 3}, do: always((*world).tear),

@@ -89,7 +89,7 @@ func (w *world) trouble() {
 				w.care()
 			}
 		case w.random.IntN(w.plan.events) == 0:
-			if !w.operate() {
+			if !w.operate(func(*operation) bool { return true }) {
 				return
 			}
 		case w.random.IntN(w.plan.time) == 0 || !w.one():
@@ -172,12 +172,13 @@ func (w *world) advance() {
 	time.Sleep(d)
 }
 
-// operate tries one of the operations that are left, by weight. It returns false if none is.
-func (w *world) operate() bool {
+// operate tries one of the eligible operations that are left, and returns false if there is none.
+// Each remaining call has a chance, so operations of equal weight are spread over the whole run.
+func (w *world) operate(eligible func(*operation) bool) bool {
 	var due []*operation
 	for i := range w.operations {
-		if op := &w.operations[i]; op.do != nil && w.left[op.name] > 0 {
-			for range max(op.weight, 1) {
+		if op := &w.operations[i]; op.do != nil && eligible(op) {
+			for range max(op.weight, 1) * w.left[op.name] {
 				due = append(due, op)
 			}
 		}
