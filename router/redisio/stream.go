@@ -40,12 +40,15 @@ type stream struct {
 	retry     feed.Retry
 
 	end, startTime atomic.Int64 // see router.Extent
+	paused         atomic.Bool
+	resumed        chan struct{} // capacity 1
 }
 
 func newStream(c *Config, topic int) *stream {
 	s := &stream{
 		spec: &c.Ingress, topic: topic, partition: router.Partition{Ingress: c.Ingress.ID, Topic: c.Ingress.Topics[topic].Topic},
 		latest: !c.Started && c.Ingress.Start.Type == "latest", count: 1, retry: feed.Retry{Ingress: c.Ingress.ID, Log: c.Log},
+		resumed: make(chan struct{}, 1),
 	}
 	for _, p := range c.Positions {
 		if last, counted, ok := strings.Cut(string(p.State), " "); ok && p.Partition == s.partition {

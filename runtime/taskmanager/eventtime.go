@@ -21,7 +21,7 @@ func (t *task) tickEventTime() {
 	if !t.clock.Enabled() {
 		return
 	}
-	t.clock.Tick(t.hasRoom())
+	t.clock.Tick(!t.paused)
 	if t.clock.Hurry() {
 		t.worker.want(wire.Want{Now: true})
 	}

@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"cmp"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -18,6 +20,7 @@ type Progress struct {
 
 	Reason  string `json:"reason,omitempty"`  // why Slowest does not advance
 	Backlog bool   `json:"backlog,omitempty"` // Slowest has many unread records
+	Quiet   int64  `json:"quiet,omitempty"`   // see checkpoint.EventTime
 	// Checked is the highest proposed watermark after which the tasks have looked for new partitions
 	// and for records in idle ones. It is nil if their ingresses need no such check.
 	Checked *int64 `json:"checked,omitempty"`
@@ -38,13 +41,25 @@ func NewProgress() *Progress {
 	return &Progress{Input: functions.EndOfTime, Newest: functions.NoWatermark, Ended: true, Limits: map[string]int64{}, Waiting: map[string]string{}}
 }
 
-// Hold lowers Input to the watermark of an active partition. Of equally slow partitions, one without
-// a backlog counts, because reading the others would not advance Input.
-func (p *Progress) Hold(watermark int64, partition, reason string, backlog bool) {
-	preferred := p.Backlog && !backlog || p.Backlog == backlog && partition < p.Slowest
+// Hold lowers Input to the watermark of an active partition. Of equally slow partitions, the one that
+// is least certain to advance counts, because Input needs all of them.
+func (p *Progress) Hold(watermark int64, partition, reason string, backlog bool, quiet int64) {
+	preferred := cmp.Or(cmp.Compare(certainty(backlog, quiet), certainty(p.Backlog, p.Quiet)), cmp.Compare(partition, p.Slowest)) < 0
 	if watermark < p.Input || watermark == p.Input && preferred {
-		p.Input, p.Slowest, p.Reason, p.Backlog = watermark, partition, reason, backlog
+		p.Input, p.Slowest, p.Reason, p.Backlog, p.Quiet = watermark, partition, reason, backlog, quiet
 	}
+}
+
+// certainty ranks a partition that may never advance below one that will time out, and that below
+// one that only has to be read.
+func certainty(backlog bool, quiet int64) int {
+	switch {
+	case backlog:
+		return 2
+	case quiet > 0:
+		return 1
+	}
+	return 0
 }
 
 // Limit lowers the limit of a function.
@@ -74,7 +89,7 @@ func Lower(a, b *int64) *int64 {
 
 // Add merges the progress of other tasks into p.
 func (p *Progress) Add(other *Progress) {
-	p.Hold(other.Input, other.Slowest, other.Reason, other.Backlog)
+	p.Hold(other.Input, other.Slowest, other.Reason, other.Backlog, other.Quiet)
 	p.Newest, p.Ended = max(p.Newest, other.Newest), p.Ended && other.Ended
 	p.Checked, p.Clock, p.Sent = Lower(p.Checked, other.Checked), Lower(p.Clock, other.Clock), append(p.Sent, other.Sent...)
 	for function, limit := range other.Limits {

@@ -25,8 +25,9 @@ const (
 
 // alignment pauses the partitions that are far ahead of the job, whose windows would stay open.
 //
-// Without maxDrift it is adaptive. Partitions then pause only while the slowest one has a backlog,
-// so the wait always ends. If the drift limits the throughput, it grows with each checkpoint.
+// Without maxDrift it is adaptive. Partitions then pause only while the slowest one has a backlog
+// or is about to time out, so the wait always ends. If the drift limits the throughput, it grows
+// with each checkpoint.
 type alignment struct {
 	pauser        router.Pauser // nil if only the whole ingress can pause
 	adaptive      bool
@@ -35,6 +36,7 @@ type alignment struct {
 	watermark   int64  // of the job, at the last checkpoint
 	advance     int64  // of that watermark, in that checkpoint
 	slowest     string // the partition that it waits for
+	quiet       int64  // that partition's timeout, if the others wait for nothing else
 	driftLimit  int64  // watermark above which a partition is too far ahead
 	paused      int    // number of paused partitions
 	newlyPaused bool   // in the open epoch
@@ -52,7 +54,7 @@ func (s *Source) SetOrder(held, loading bool) {
 // limitDrift counts the records of a fetch, and pauses their partition if it is too far ahead.
 func (s *Source) limitDrift(p *partition) {
 	// Before the first watermark, the slowest partition is just one that had not been read yet.
-	if s.loading || p.watermark <= s.driftLimit || s.adaptive && p.name == s.slowest && s.watermark != functions.NoWatermark {
+	if s.loading || !s.tooFarAhead(p) || s.adaptive && p.name == s.slowest && s.watermark != functions.NoWatermark {
 		return
 	}
 	allowance := driftRecords
@@ -63,6 +65,14 @@ func (s *Source) limitDrift(p *partition) {
 		s.pause(p, true)
 		s.paused, s.newlyPaused = s.paused+1, true
 	}
+}
+
+// tooFarAhead reports whether p should wait for the slowest partition. Only a backfill waits for a
+// timeout: a partition that keeps up, or is within the timeout of the present, adds no more state
+// than it does in any live job, and its records should not be delayed.
+func (s *Source) tooFarAhead(p *partition) bool {
+	live := s.quiet > 0 && (!s.hasBacklog(p) || p.newest() >= s.now-s.quiet)
+	return p.watermark > s.driftLimit && !live
 }
 
 func (s *Source) pause(p *partition, paused bool) {
@@ -96,25 +106,36 @@ func (s *Source) align(committed *checkpoint.EventTime) {
 	if s.watermark != functions.NoWatermark {
 		advance = max(watermark-s.watermark, 0)
 	}
+	s.quiet = 0
 	switch drift := s.spec.Watermark.MaxDrift; {
 	case drift > 0:
 		s.driftLimit = watermark + drift.Milliseconds()
-	case s.adaptive && committed.Backlog:
-		s.driftLimit = watermark + driftEpochs*max(advance, s.advance)
+	case s.adaptive && (committed.Backlog || committed.Quiet > 0):
+		s.driftLimit, s.quiet = watermark+driftEpochs*max(advance, s.advance), committed.Quiet
 	default:
 		s.driftLimit = never
 	}
 	s.watermark, s.advance, s.slowest = watermark, advance, committed.Slowest
 	for _, p := range s.partitions {
-		if p.watermark > s.driftLimit && !(s.adaptive && p.name == s.slowest) {
+		if s.tooFarAhead(p) && !(s.adaptive && p.name == s.slowest) {
 			continue
 		}
 		if p.ahead = 0; p.paused {
 			s.pause(p, false)
 			s.paused--
-			s.activate(p)
 		}
 	}
+}
+
+// quietTimeout returns the timeout of a partition without a backlog if others may wait for it to
+// expire, or else 0. They do not wait for a partition that keeps getting a few records, because it
+// might neither catch up with them nor become idle.
+func (s *Source) quietTimeout(p *partition) int64 {
+	timeout := s.timeout(p)
+	if s.hasBacklog(p) || p.activeAt > p.behindAt+timeout {
+		return 0
+	}
+	return timeout
 }
 
 // hasBacklog reports whether other partitions may wait for p.

@@ -122,12 +122,12 @@ func (c *Clock) hasTimer(until int64) bool {
 	return slices.ContainsFunc(c.timers.Events(), func(e timers.EventIndex) bool { return e.Due() <= until-lags[e.Function] })
 }
 
-// Tick handles timeouts and surveys. polling says whether the task accepts records until the next
-// call.
-func (c *Clock) Tick(polling bool) {
+// Tick handles timeouts and surveys. running says whether time counts toward the timeouts until
+// the next call.
+func (c *Clock) Tick(running bool) {
 	for _, s := range c.sources {
 		surveyed := s.survey.advance(c.committed)
-		if s.tick(c.scope.Steady, c.scope.Now, polling) || surveyed {
+		if s.tick(c.scope.Steady, c.scope.Now, running) || surveyed {
 			c.scope.Changed()
 		}
 	}
@@ -179,8 +179,8 @@ func (c *Clock) Wait(wait time.Duration) time.Duration {
 		return wait
 	}
 	for _, s := range c.sources {
-		if s.polling && s.deadline != never {
-			wait = min(wait, time.Duration(s.deadline-s.polled)*time.Millisecond)
+		if s.running && s.deadline != never {
+			wait = min(wait, time.Duration(s.deadline-s.elapsed)*time.Millisecond)
 		}
 	}
 	if interval := c.reportInterval(); interval != never && !c.scope.Dirty {

@@ -32,13 +32,15 @@ type Source struct {
 	survey     survey
 	alignment
 
-	// Timeouts are measured in time spent polling, so that backpressure makes no partition idle.
-	polled     int64 // milliseconds
-	polling    bool
+	// Timeouts run under backpressure too, because expire and seal look for unread records. They
+	// stand still while the job is paused, or the ingress is held or paused as a whole.
+	elapsed    int64 // milliseconds
+	running    bool
 	drained    bool  // a poll since the last tick returned nothing
 	wasDrained bool  // drained at the last tick
 	lastTick   int64 // by Scope.Steady
-	deadline   int64 // value of polled at which a partition's timeout may expire
+	now        int64 // wall clock at the last tick
+	deadline   int64 // value of elapsed at which a partition's timeout may expire
 }
 
 type partition struct {
@@ -46,7 +48,9 @@ type partition struct {
 	id       router.Partition
 	name     string
 	consumed router.Position
-	activeAt int64 // Source.polled at the last record
+	activeAt int64 // Source.elapsed when the newest record was found; its timeout starts then
+	found    int64 // the partition's end offset at activeAt
+	behindAt int64 // the last activeAt at which it was new or had a backlog
 	arrived  int64 // wall clock at the last record; 0 if there was none
 	gap      int64 // between the arrivals of the last two fetches with records
 	confirm  int64 // how long after activeAt the unconfirmed timestamp takes effect; 0 if never
@@ -91,14 +95,14 @@ func (s *Source) partition(id router.Partition) *partition {
 	return p
 }
 
-// activate restarts a partition's timeout. It starts at the next tick, because polled does not yet
+// activate restarts a partition's timeout. It starts at the next tick, because elapsed does not yet
 // include the time for which the task has slept.
 func (s *Source) activate(p *partition) {
 	if p.idle = false; !p.fresh {
 		p.fresh, s.fresh = true, append(s.fresh, p)
 	}
 	if timeout := s.timeout(p); timeout > 0 {
-		s.deadline = min(s.deadline, s.polled+timeout)
+		s.deadline = min(s.deadline, s.elapsed+timeout)
 	}
 }
 
@@ -123,13 +127,21 @@ func (s *Source) Fetched(fetch *router.Fetch, now int64) {
 	if fetch.FilteredTime > 0 {
 		p.Observe(fetch.FilteredTime, now)
 	}
+	// Records that were there when the timeout started do not restart it. Otherwise, a backfill
+	// would wait a whole timeout for each partition that ends before the others.
+	known := !p.idle && fetch.Next.Offset <= p.found && fetch.Next.TopicID == p.consumed.TopicID
 	p.consumed, p.unread, p.measured = fetch.Next, fetch.HighWater-fetch.Next.Offset, true
 	if p.ended = atEnd(&fetch.Next); p.ended {
 		p.caughtUp(now)
 	}
 	if p.seen > 0 {
 		p.arrive(now)
-		s.activate(p)
+		if !known {
+			p.found = fetch.HighWater
+			s.activate(p)
+		} else if s.timeout(p) > 0 {
+			s.deadline = min(s.deadline, s.elapsed+unreadRecheck)
+		}
 	}
 	s.limitDrift(p)
 	p.seen = 0
@@ -189,18 +201,21 @@ func (s *Source) measure() {
 func atEnd(p *router.Position) bool { return p.End != 0 && p.Offset >= p.End }
 
 // tick reports whether a partition has accepted a jump or become idle.
-func (s *Source) tick(steady, now int64, polling bool) (changed bool) {
-	if s.polling {
-		s.polled += steady - s.lastTick
+func (s *Source) tick(steady, now int64, running bool) (changed bool) {
+	if s.running {
+		s.elapsed += steady - s.lastTick
 	}
-	s.lastTick, s.polling = steady, polling && !s.held && !s.Paused()
+	s.lastTick, s.now, s.running = steady, now, running && !s.held && !s.Paused()
 	s.wasDrained, s.drained = s.drained, false
-	due := s.polled >= s.deadline
+	due := s.elapsed >= s.deadline
 	if due {
 		s.measure()
 	}
 	for _, p := range s.fresh {
-		p.activeAt, p.fresh = s.polled, false
+		p.activeAt, p.fresh = s.elapsed, false
+		if p.arrived == 0 || s.hasBacklog(p) {
+			p.behindAt = s.elapsed
+		}
 	}
 	s.fresh = s.fresh[:0]
 	return due && s.expire(now)
@@ -215,17 +230,17 @@ func (s *Source) expire(now int64) (changed bool) {
 		next := int64(never)
 		switch timeout := s.timeout(p); {
 		case timeout == 0:
-		case s.polled < p.activeAt+timeout:
+		case s.elapsed < p.activeAt+timeout:
 			next = p.activeAt + timeout
-		case delayed || p.paused:
-			p.activeAt, next = s.polled, s.polled+timeout
+		case delayed:
+			p.activeAt, next = s.elapsed, s.elapsed+timeout
 		case p.unread > 0 || p.uncommitted:
-			next = s.polled + unreadRecheck
+			next = s.elapsed + unreadRecheck
 		case s.mayHaveRecords(id):
-			next = s.polled + idleRecheck
+			next = s.elapsed + idleRecheck
 		case p.confirm > 0:
 			p.caughtUp(now)
-			p.confirm, changed, next = 0, true, s.polled // it may be idle too
+			p.confirm, changed, next = 0, true, s.elapsed // it may be idle too
 		default:
 			p.idle, changed = true, true
 		}
@@ -248,7 +263,7 @@ func (s *Source) seal(progress *wire.Progress, positions []router.Position) {
 		p := s.partition(position.Partition)
 		position.OnTimeFrom, position.Unconfirmed, p.ended = p.watermark+1, p.unconfirmed, done || atEnd(position)
 		if p.idle && (p.unread > 0 || p.uncommitted || delayed || s.mayHaveRecords(p.id)) {
-			p.idle, s.deadline = false, s.polled // tick decides again, without a new timeout
+			p.idle, s.deadline = false, s.elapsed // tick decides again, without a new timeout
 		}
 		if !p.idle && !p.ended {
 			s.hold(progress, p)
@@ -261,7 +276,7 @@ func (s *Source) seal(progress *wire.Progress, positions []router.Position) {
 	}
 	// The ingress may have found partitions since positions was taken.
 	if known, settled := s.ingress.Positions(); !settled || len(known) > sealed {
-		progress.Hold(functions.NoWatermark, "the partitions of ingress "+s.spec.ID, "", s.lastTick < startMillis)
+		progress.Hold(functions.NoWatermark, "the partitions of ingress "+s.spec.ID, "", s.lastTick < startMillis, 0)
 	}
 	if s.survey.surveyor != nil {
 		progress.Checked = wire.Lower(progress.Checked, new(s.survey.checked))
@@ -280,6 +295,8 @@ func (s *Source) hold(progress *wire.Progress, p *partition) {
 		reason = "it has an open transaction"
 	case p.unconfirmed != 0:
 		reason = "its last timestamp is a jump that the next record has yet to confirm"
+	case p.arrived == 0 && s.timeout(p) > 0:
+		reason = "it has no new records, and will be idle after its idleTimeout"
 	}
-	progress.Hold(watermark, p.name, reason, s.hasBacklog(p))
+	progress.Hold(watermark, p.name, reason, s.hasBacklog(p), s.quietTimeout(p))
 }

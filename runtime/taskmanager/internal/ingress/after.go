@@ -132,11 +132,11 @@ func (in *Source) remaining() (records int64) {
 func (rd *Reader) HoldWatermark(progress *wire.Progress) {
 	if replayed, holds := rd.Replayer.Watermark(); holds && progress != nil {
 		progress.Input, progress.Checked = functions.EndOfTime, nil
-		progress.Hold(replayed, loading.KeptInput, "a restore replays it", false)
+		progress.Hold(replayed, loading.KeptInput, "a restore replays it", false, 0)
 	}
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; in.held() && progress != nil {
-			progress.Hold(functions.NoWatermark, in.spec.ID, loading.Reason(in.waitsFor), false)
+			progress.Hold(functions.NoWatermark, in.spec.ID, loading.Reason(in.waitsFor), false, 0)
 		}
 	}
 }
