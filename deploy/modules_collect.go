@@ -9,6 +9,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/weir-run/weir/internal/base/backoff"
 )
 
 const (
@@ -43,17 +45,13 @@ func (c ModuleCollector) Run(ctx context.Context) error {
 	if c.Modules.shared == nil {
 		delay, pass = leftoverDelay, c.removeLeftovers
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(delay):
-		}
+	for backoff.Sleep(ctx, delay) {
 		if err := pass(ctx); err != nil && ctx.Err() == nil {
 			c.Log.Warn("cannot remove unused modules; retrying later", "err", err)
 		}
 		delay, pass = collectInterval, c.collect
 	}
+	return nil
 }
 
 // removeLeftovers deletes the unused modules that were last requested over an hour ago.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/cmd/weir/internal/project"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/usererr"
@@ -188,10 +189,8 @@ func (r *runner) follow(ctx context.Context, name string) (*jobmanager.JobView, 
 			shown, shownAt = line, time.Now()
 			fmt.Fprintln(r.err, line)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, runPoll) {
 			return nil, ctx.Err()
-		case <-time.After(runPoll):
 		}
 	}
 }

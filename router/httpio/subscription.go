@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
@@ -243,10 +244,7 @@ func (s *subscription) send(e event) { s.out.write(e.encode(s.index)) }
 
 // pause waits for at least half of the given time, so that subscriptions do not retry together.
 func pause(ctx context.Context, most time.Duration) {
-	select {
-	case <-time.After(most/2 + rand.N(most/2)):
-	case <-ctx.Done():
-	}
+	backoff.Sleep(ctx, most/2+rand.N(most/2))
 }
 
 // close releases the subscription here and at its task, even if ctx has ended.

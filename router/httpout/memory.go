@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 )
 
@@ -58,10 +59,8 @@ func (c *Client) reserve(ctx context.Context, namespace string, size int64) (all
 	context.AfterFunc(ctx, func() { room.Release(need) })
 	reserved, err := c.Memory.TryReserveFor(namespace, need)
 	for ; err != nil; reserved, err = c.Memory.TryReserveFor(namespace, need) {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, reserveRetry) {
 			return nil, ctx.Err()
-		case <-time.After(reserveRetry):
 		}
 	}
 	return func() {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
@@ -49,7 +50,7 @@ func (w endWatcher) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		for kconn.Sleep(ctx, endsInterval) == nil && w.behind() {
+		for backoff.Sleep(ctx, endsInterval) && w.behind() {
 			// After an error the last known ends remain. Fetching and discovery report the cause.
 			_ = w.listEnds(ctx, topiclog.ReadCommitted, func(src *source, end int64) { src.seenEnd.Store(max(end, src.at.offset) + 1) })
 		}

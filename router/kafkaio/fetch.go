@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/bypass"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
@@ -186,7 +187,8 @@ func (f *fetcher) pace(ctx context.Context) error {
 	if f.full || left <= 0 {
 		return ctx.Err()
 	}
-	return kconn.Sleep(ctx, left)
+	backoff.Sleep(ctx, left)
+	return ctx.Err()
 }
 
 // fetch sends one request, and waits until the task has taken the result.

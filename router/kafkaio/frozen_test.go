@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/elector"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
@@ -59,7 +60,8 @@ func noError(t *testing.T, err error) {
 func (f *freezer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	frozen := func() bool { return strings.HasSuffix(address, fmt.Sprint(9092+f.frozen.Load())) }
 	if frozen() && f.blockDials {
-		return nil, errors.Join(kconn.Sleep(ctx, 10*time.Second), context.DeadlineExceeded)
+		backoff.Sleep(ctx, 10*time.Second)
+		return nil, errors.Join(ctx.Err(), context.DeadlineExceeded)
 	}
 	client, proxy := net.Pipe()
 	if frozen() {
@@ -256,8 +258,8 @@ func TestSlowBootstrapAliasIsNotTreatedAsFrozen(t *testing.T) {
 		var slowDials atomic.Int32 // that were left to finish
 		cl := f.client(t, "127.0.0.1:9092", func(ctx context.Context, network, address string) (net.Conn, error) {
 			if strings.HasPrefix(address, "127.") {
-				if err := kconn.Sleep(ctx, 3*time.Second); err != nil {
-					return nil, err
+				if !backoff.Sleep(ctx, 3*time.Second) {
+					return nil, ctx.Err()
 				}
 				slowDials.Add(1)
 			}

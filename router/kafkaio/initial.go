@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/admin"
-	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // Load implements router.Loader. The initial data ends at the high watermarks that the partitions
@@ -43,7 +43,7 @@ func (w initialWatcher) run(ctx context.Context) error {
 		return nil
 	}
 	for w.in.initialEnds == nil && !w.findEnds(ctx) { // only this goroutine writes it
-		if kconn.Sleep(ctx, goneInterval) != nil {
+		if !backoff.Sleep(ctx, goneInterval) {
 			return nil
 		}
 	}
@@ -59,7 +59,7 @@ func (w initialWatcher) run(ctx context.Context) error {
 	for {
 		before := w.in.Load()
 		token(w.in.ready)
-		if before.Done || kconn.Sleep(ctx, emptyFor) != nil {
+		if before.Done || !backoff.Sleep(ctx, emptyFor) {
 			return nil
 		}
 		if w.in.Load() == before {

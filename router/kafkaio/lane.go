@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
@@ -366,8 +367,8 @@ func (l *Lane) publish(ctx context.Context, number uint64, outbox [][]byte) erro
 			return err
 		}
 		l.e.cfg.Log.Warn("cannot publish outbox; reading its marker and retrying", "lane", l.id, "number", number, "err", err)
-		if published, err = l.again(ctx, number, outbox); err == nil && wait > 0 {
-			err = kconn.Sleep(ctx, wait)
+		if published, err = l.again(ctx, number, outbox); err == nil && wait > 0 && !backoff.Sleep(ctx, wait) {
+			err = ctx.Err()
 		}
 		if err != nil {
 			return fmt.Errorf("publish outbox %d of lane %s again: %w", number, l.id, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
@@ -75,7 +76,7 @@ func (p *poller) poll(ctx context.Context, wait time.Duration, retry bool) bool 
 	defer cancel()
 	asked, wait := p.choose(cancel, wait, retry)
 	if len(asked) == 0 {
-		_ = kconn.Sleep(ctx, wait)
+		backoff.Sleep(ctx, wait)
 		return true
 	}
 	sent := time.Now()
@@ -88,7 +89,7 @@ func (p *poller) poll(ctx context.Context, wait time.Duration, retry bool) bool 
 	}
 	found, failed := p.o.settle(asked, resp, err)
 	if !found && !failed { // a broker may return an empty response early
-		_ = kconn.Sleep(ctx, min(wait, joinWait)-time.Since(sent))
+		backoff.Sleep(ctx, min(wait, joinWait)-time.Since(sent))
 	}
 	return !failed
 }

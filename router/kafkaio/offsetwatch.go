@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
@@ -160,7 +161,7 @@ func (o *OffsetWatcher) Run(ctx context.Context) {
 			return
 		case <-time.After(wait):
 		case <-o.look:
-			_ = kconn.Sleep(ctx, joinWait-time.Since(began)) // the next round finds that ctx has ended
+			backoff.Sleep(ctx, joinWait-time.Since(began)) // the next round finds that ctx has ended
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
@@ -65,7 +66,7 @@ func (p *renewalPace) get(ctx context.Context, adm *kadm.Client) time.Duration {
 
 // renewOffsets queues the checkpointed offsets for commitOffsets at each interval, until ctx ends.
 func (i *Ingress) renewOffsets(ctx context.Context, pace *renewalPace, adm *kadm.Client) {
-	for kconn.Sleep(ctx, minRenewal) == nil && kconn.Sleep(ctx, pace.get(ctx, adm)-minRenewal) == nil {
+	for backoff.Sleep(ctx, minRenewal) && backoff.Sleep(ctx, pace.get(ctx, adm)-minRenewal) {
 		if i.Delay() != "" && i.idleWatch.Load() != nil {
 			continue // only the watcher connects during an outage
 		}
@@ -85,7 +86,7 @@ func (i *Ingress) renewOffsets(ctx context.Context, pace *renewalPace, adm *kadm
 // commit comes early, because the job may have been asleep for long under another JobManager.
 func (o *OffsetWatcher) renewOffsets(ctx context.Context, group string, w *offsetWatch) {
 	adm, failing := kadm.NewClient(o.client), false
-	for wait := minRenewal; kconn.Sleep(ctx, wait) == nil; {
+	for wait := minRenewal; backoff.Sleep(ctx, wait); {
 		o.mu.Lock()
 		positions, outage := maps.Clone(w.positions), o.err != nil
 		maps.DeleteFunc(positions, func(key partitionKey, _ router.Position) bool { _, read := w.partitions[key]; return !read })

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
@@ -206,12 +207,7 @@ func (i *Ingress) commitOffsets(ctx context.Context) error {
 		if ending {
 			return nil
 		}
-		t := time.NewTimer(commitInterval)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-		}
-		t.Stop()
+		backoff.Sleep(ctx, commitInterval)
 	}
 }
 

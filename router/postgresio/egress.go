@@ -220,9 +220,7 @@ func (e *egress) retry(ctx context.Context, fatal func(error) bool, try func(ses
 		}
 		e.delays.Store(id, "egress "+e.settings.ID+": "+oneLine(err))
 		n++
-		select {
-		case <-time.After(backoff.Delay(firstRetry, maxRetry, n)):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Delay(firstRetry, maxRetry, n)) {
 			return ctx.Err()
 		}
 	}

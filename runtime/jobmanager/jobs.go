@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -211,10 +212,8 @@ func (m *Manager) rest(ctx context.Context, name string, done func(JobState) boo
 			return view, err
 		}
 		last = view
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, master.SettlePoll) {
 			return view, nil
-		case <-time.After(master.SettlePoll):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -42,10 +43,8 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 		if !status.Is(err, "job-not-running") || h.Spec().Autoscale == nil || !time.Now().Before(deadline) {
 			return view, err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, autoscalePoll) {
 			return view, err
-		case <-time.After(autoscalePoll):
 		}
 	}
 }
@@ -138,10 +137,7 @@ const recountSavepoints = 10 * time.Minute
 func (m *Manager) watchSavepoints(ctx context.Context) {
 	for ctx.Err() == nil {
 		m.savepoints.Count(ctx, m.quotas.StoreSavepoints)
-		select {
-		case <-ctx.Done():
-		case <-time.After(recountSavepoints):
-		}
+		backoff.Sleep(ctx, recountSavepoints)
 	}
 }
 

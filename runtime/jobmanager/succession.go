@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/internal/hosthealth"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -23,7 +24,7 @@ var ErrLeaderChanged = errors.New("another JobManager has become the leader")
 func AwaitFailedLeader(ctx context.Context, storage checkpoint.Storage, process string) (leadership uint64, cause string, err error) {
 	var seen hosthealth.Complaint
 	var due time.Time
-	for hosthealth.Sleep(ctx, hosthealth.Tick) {
+	for backoff.Sleep(ctx, hosthealth.Tick) {
 		complaint, latest, err := currentComplaint(ctx, storage)
 		expired := !time.Now().Before(due)
 		if err == nil && complaint.About(latest) {

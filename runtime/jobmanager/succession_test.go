@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/internal/hosthealth"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -19,7 +20,7 @@ type stalledWrites struct {
 }
 
 func (s stalledWrites) Create(ctx context.Context, name string, write func(io.Writer) error) error {
-	if !hosthealth.Sleep(ctx, time.Until(s.until)) {
+	if !backoff.Sleep(ctx, time.Until(s.until)) {
 		return ctx.Err()
 	}
 	return s.Storage.Create(ctx, name, write)

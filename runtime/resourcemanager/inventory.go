@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/weir-run/weir/internal/base/backoff"
 )
 
 const (
@@ -78,9 +80,7 @@ func (m *Manager) pollInventory(ctx context.Context, lister Lister, out chan<- i
 		case <-ctx.Done():
 			return
 		}
-		select {
-		case <-time.After(listInterval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, listInterval) {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -245,10 +246,8 @@ func (w *worker) awaitMemory(ctx context.Context, bytes int) error {
 		if w.outgrown.Load() || time.Since(began) > maxRestoreWait {
 			return fmt.Errorf("%w to load the state of job %s; stop a large job, or give the process more memory", membudget.ErrNoMemory, job.Name)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, restoreRetry) {
 			return ctx.Err()
-		case <-time.After(restoreRetry):
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -85,16 +86,12 @@ func (s *Store) marks(ctx context.Context, n int, key func(int) string) ([]strin
 // Watch returns an error if Redis goes back to an earlier write of this attempt, which an idle task
 // would not notice. It returns nil when ctx ends.
 func (b *Backend) Watch(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(watchInterval):
-		}
+	for backoff.Sleep(ctx, watchInterval) {
 		if err := b.checkWrites(ctx); err != nil {
 			return fmt.Errorf("redis %s: %w", b.store.name, err)
 		}
 	}
+	return nil
 }
 
 func (b *Backend) checkWrites(ctx context.Context) error {

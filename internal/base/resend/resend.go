@@ -6,6 +6,8 @@ import (
 	"context"
 	"net/http"
 	"time"
+
+	"github.com/weir-run/weir/internal/base/backoff"
 )
 
 // Outcome is what a response reveals about its request.
@@ -71,12 +73,7 @@ func Pause(ctx context.Context, began time.Time, hold time.Duration) bool {
 	if age+pause > min(hold, Limit-lastTry) {
 		return false
 	}
-	select {
-	case <-time.After(pause):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
+	return backoff.Sleep(ctx, pause)
 }
 
 // The limits on the requests that one port holds at once.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -92,10 +93,8 @@ func (a Audit) Expire(ctx context.Context, retention time.Duration, log *slog.Lo
 		if err := a.deleteBefore(ctx, time.Now().Add(-retention)); err != nil && ctx.Err() == nil {
 			log.Warn("cannot delete old audit entries; retrying later", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, min(max(retention/10, time.Second), expiryInterval)) {
 			return
-		case <-time.After(min(max(retention/10, time.Second), expiryInterval)):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -80,10 +81,8 @@ func (s *Store) Audit() Audit { return Audit{s.storage} }
 // Run follows the changes of other processes until ctx is done.
 func (s *Store) Run(ctx context.Context, log *slog.Logger) {
 	for fresh := time.Now(); ; {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, refreshInterval) {
 			return
-		case <-time.After(refreshInterval):
 		}
 		limited, cancel := context.WithTimeout(ctx, refreshInterval)
 		if err := s.Refresh(limited); err == nil {

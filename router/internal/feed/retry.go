@@ -39,10 +39,8 @@ func (r *Retry) Do(ctx context.Context, try func() error) bool {
 			r.Log.Warn("ingress paused; retrying", "ingress", r.Ingress, "err", err)
 		}
 		r.cause.Store(fmt.Sprintf("ingress %s is paused: %v", r.Ingress, err))
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Delay(minBackoff, maxBackoff, n)) {
 			return false
-		case <-time.After(backoff.Delay(minBackoff, maxBackoff, n)):
 		}
 	}
 }

@@ -119,10 +119,7 @@ func (in *ingress) Run(ctx context.Context) error {
 			in.log.Warn("ingress paused; retrying", "ingress", in.settings.ID, "err", err)
 		}
 		in.delay.Store(&delay{cause: "is paused: " + err.Error()})
-		select {
-		case <-ctx.Done():
-		case <-time.After(backoff.Delay(50*time.Millisecond, 5*time.Second, failures)):
-		}
+		backoff.Sleep(ctx, backoff.Delay(50*time.Millisecond, 5*time.Second, failures))
 	}
 	<-ctx.Done()
 	return nil

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 )
 
 const (
@@ -106,12 +107,7 @@ func reasonOf(err error) string {
 func (e *Elector) prefix() string { return url.PathEscape(e.config.Name) }
 
 func pause(ctx context.Context) {
-	t := time.NewTimer(retryPause)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
+	backoff.Sleep(ctx, retryPause)
 }
 
 // stand joins the election once, and returns when this process is chosen.

@@ -84,7 +84,7 @@ func DeleteComplaint(ctx context.Context, storage checkpoint.Storage) error {
 // follows, and why that does not work or "". Storage errors are ignored: the checks report them.
 func Complain(ctx context.Context, storage checkpoint.Storage, problem func() (leader uint64, cause string)) {
 	var current *incident
-	for Sleep(ctx, Tick) {
+	for backoff.Sleep(ctx, Tick) {
 		leader, cause := problem()
 		if cause == "" {
 			if current != nil {

@@ -67,7 +67,7 @@ func Poll(check func(context.Context) error) Watch {
 			if err != nil {
 				interval = Tick
 			}
-			if !Sleep(ctx, interval-time.Since(began)) {
+			if !backoff.Sleep(ctx, interval-time.Since(began)) {
 				return
 			}
 		}
@@ -86,15 +86,6 @@ func Try(ctx context.Context, check func(context.Context) error) error {
 		return errNoResponse
 	}
 	return err
-}
-
-// Sleep waits for d, and reports whether ctx is still active.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }
 
 // Target is a dependency to monitor.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/hosthealth"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -145,7 +146,7 @@ type flakyLane struct {
 }
 
 func (l flakyLane) await(ctx context.Context) error {
-	for l.down.Load() && hosthealth.Sleep(ctx, 5*crowdStep) {
+	for l.down.Load() && backoff.Sleep(ctx, 5*crowdStep) {
 	}
 	return ctx.Err()
 }
@@ -216,7 +217,7 @@ func (c *crowd) issue(ctx context.Context) {
 	default:
 		c.clients.Go(func() {
 			call := router.Call{Namespace: job.Namespace, Type: "t/" + job.Name, Key: []byte(key), Body: []byte(id), Idempotency: id}
-			for !c.call(ctx, call) && hosthealth.Sleep(ctx, time.Second) {
+			for !c.call(ctx, call) && backoff.Sleep(ctx, time.Second) {
 			}
 		})
 	}

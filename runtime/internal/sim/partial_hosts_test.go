@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/base/storagewatch"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/router"
@@ -107,7 +108,7 @@ func (h *hosts) leader() (*jobmanager.Manager, int) {
 // use performs a request, which may be nil, over a path.
 func (h *hosts) use(ctx context.Context, host, dependency string, request func() error) (err error) {
 	await := func(how failure) {
-		for h.failure(host, dependency) == how && hosthealth.Sleep(ctx, 100*time.Millisecond) {
+		for h.failure(host, dependency) == how && backoff.Sleep(ctx, 100*time.Millisecond) {
 		}
 	}
 	await(dropped)
@@ -115,7 +116,7 @@ func (h *hosts) use(ctx context.Context, host, dependency string, request func()
 	case refused:
 		return errRefused
 	case slow:
-		hosthealth.Sleep(ctx, slowDelay)
+		backoff.Sleep(ctx, slowDelay)
 	}
 	if request != nil && ctx.Err() == nil {
 		err = request()
@@ -130,7 +131,7 @@ func (h *hosts) use(ctx context.Context, host, dependency string, request func()
 // retry is use by a client that waits for its server.
 func (h *hosts) retry(ctx context.Context, host, dependency string, request func() error) error {
 	for {
-		if err := h.use(ctx, host, dependency, request); err != errRefused || !hosthealth.Sleep(ctx, time.Second) {
+		if err := h.use(ctx, host, dependency, request); err != errRefused || !backoff.Sleep(ctx, time.Second) {
 			return err
 		}
 	}
@@ -254,7 +255,7 @@ func (h *hosts) lead(ctx context.Context, host string, storage checkpoint.Storag
 	for _, run := range []func(context.Context) error{network.Run, resources.Run, jobs.Run} {
 		roles.Go(func() { defer end(); _ = run(ctx) })
 	}
-	for hosthealth.Sleep(ctx, 10*time.Second) {
+	for backoff.Sleep(ctx, 10*time.Second) {
 		_ = hosthealth.Try(ctx, func(ctx context.Context) error { _, err := superseded(ctx); return err })
 	}
 }

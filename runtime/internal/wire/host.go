@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/shared/certs"
 )
 
@@ -182,10 +183,7 @@ func (h *Host) accept(ctx context.Context, group *errgroup.Group) error {
 			return err
 		case err != nil:
 			h.log.Warn("cannot accept connection", "err", err)
-			select {
-			case <-ctx.Done():
-			case <-time.After(acceptPause):
-			}
+			backoff.Sleep(ctx, acceptPause)
 			continue
 		}
 		select {

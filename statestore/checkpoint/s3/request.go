@@ -132,14 +132,8 @@ func (s *Storage) retry(ctx context.Context, send func(context.Context) error) (
 // pause waits before retry n. Jitter keeps clients from retrying at the same time.
 func pause(ctx context.Context, n int) error {
 	wait := backoff.Delay(firstBackoff, maxBackoff, n)
-	timer := time.NewTimer(wait/2 + rand.N(wait))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	backoff.Sleep(ctx, wait/2+rand.N(wait))
+	return ctx.Err()
 }
 
 // lostError is a request without an answer, or one that needs new credentials.

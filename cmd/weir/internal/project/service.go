@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 )
 
 // supervisor runs the command in $1, and kills its own process group when standard input closes.
@@ -66,10 +67,8 @@ func AwaitService(ctx context.Context, e *functions.Endpoint) error {
 		if connection, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host); err == nil {
 			return connection.Close()
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 50*time.Millisecond) {
 			return ctx.Err()
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

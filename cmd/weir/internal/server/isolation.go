@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/base/confine"
 	"github.com/weir-run/weir/internal/command/flagfile"
 	"github.com/weir-run/weir/internal/command/usererr"
@@ -61,10 +62,8 @@ func (i isolation) warning() string {
 func (i isolation) keepWarning(ctx context.Context, log *slog.Logger) {
 	for i.fallback != nil {
 		log.Warn(i.warning())
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, unconfinedWarningInterval) {
 			return
-		case <-time.After(unconfinedWarningInterval):
 		}
 	}
 }

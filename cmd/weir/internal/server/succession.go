@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/runtime/election"
@@ -32,9 +33,7 @@ func standForElection(ctx context.Context, elector election.Elector, delay time.
 	c.resign = func() { leave(); <-c.ended }
 	go func() {
 		defer close(c.ended)
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delay) {
 			return
 		}
 		lost, resign, err := elector.Campaign(ctx)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 )
 
@@ -55,9 +56,7 @@ func (db *Database) Rows() (records []router.EgressRecord) {
 // transact waits until the database is available.
 func (db *Database) transact(ctx context.Context, do func() error) error {
 	for db.Down.Load() {
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

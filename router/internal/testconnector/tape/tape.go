@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
 	"github.com/weir-run/weir/router/internal/feed"
@@ -82,14 +83,10 @@ func open(_ connector.Env, r *router.IngressRequest) (router.Ingress, error) {
 }
 
 func (in *ingress) Run(ctx context.Context) error {
-	for {
-		select {
-		case <-time.After(in.interval):
-			feed.Signal(in.ready)
-		case <-ctx.Done():
-			return nil
-		}
+	for backoff.Sleep(ctx, in.interval) {
+		feed.Signal(in.ready)
 	}
+	return nil
 }
 
 func (in *ingress) Poll(limit int) *router.Fetch {

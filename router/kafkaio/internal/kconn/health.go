@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 )
 
@@ -59,7 +60,7 @@ func Watch(ctx context.Context, cfg WatchConfig, tell func(error)) error {
 			return nil
 		}
 		tell(err)
-		_ = Sleep(ctx, lookEvery-time.Since(began)) // the next check notices that ctx has ended
+		backoff.Sleep(ctx, lookEvery-time.Since(began)) // the next check notices that ctx has ended
 	}
 }
 
@@ -194,7 +195,7 @@ func (l *healthCheck) askAll(ctx context.Context) (first *asker, why error) {
 		askers = append(askers, a)
 		all.Go(func() {
 			for !a.ask(ctx) {
-				if Sleep(ctx, MaxBackoff) != nil {
+				if !backoff.Sleep(ctx, MaxBackoff) {
 					return
 				}
 			}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/internal/base/backoff"
 )
 
 const (
@@ -136,7 +138,7 @@ func (l *liveness) run(ctx context.Context) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	var inFlight sync.Map // by index into brokers
-	for turn, wait := 0, overdueAfter; Sleep(ctx, max(wait, membershipInterval)) == nil; {
+	for turn, wait := 0, overdueAfter; backoff.Sleep(ctx, max(wait, membershipInterval)); {
 		if wait = l.untilOverdue(); wait > 0 {
 			continue
 		}
@@ -281,7 +283,7 @@ func (l *liveness) finishPing(e *endpoint, silent bool) {
 // healthy leader holds a transactional write until the coordinator confirms it, and keeps waiting
 // for a frozen one. Only a new request goes to the new coordinator.
 func (l *liveness) retryOverdue(ctx context.Context) {
-	if Sleep(ctx, membershipInterval) != nil { // lets all brokers learn of the change
+	if !backoff.Sleep(ctx, membershipInterval) { // lets all brokers learn of the change
 		return
 	}
 	l.mu.Lock()

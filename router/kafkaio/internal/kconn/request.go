@@ -69,18 +69,9 @@ func Retriable(err error) bool {
 func Backoff(n int) time.Duration { return backoff.Delay(FirstBackoff, MaxBackoff, n) }
 
 // Pause waits before retry n, or ends with ctx.
-func Pause(ctx context.Context, n int) error { return Sleep(ctx, Backoff(n)) }
-
-// Sleep waits for d or until ctx ends.
-func Sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+func Pause(ctx context.Context, n int) error {
+	backoff.Sleep(ctx, Backoff(n))
+	return ctx.Err()
 }
 
 // IsAuth reports whether err is an authentication or authorization failure.

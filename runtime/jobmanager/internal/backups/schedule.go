@@ -12,6 +12,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/shared/backup"
 	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
@@ -38,10 +39,8 @@ func (s *Service) Run(ctx context.Context) {
 		} else if s.Interval == 0 {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

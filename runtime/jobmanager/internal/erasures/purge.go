@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/base/failpoint"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
@@ -227,9 +228,7 @@ func await(ctx context.Context, step func(context.Context) (obstacle string, err
 		if time.Now().After(deadline) {
 			return errors.New(obstacle)
 		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delay) {
 			return ctx.Err()
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -163,10 +164,7 @@ func (l *Log) run(ctx context.Context) {
 		}
 		l.change(func() { l.failing = err != nil })
 		if err != nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(retryDelay):
-			}
+			backoff.Sleep(ctx, retryDelay)
 		}
 		l.change(func() {
 			more = ctx.Err() == nil && l.due()

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/internal/hosthealth"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -98,7 +99,7 @@ func (l *Leader) tick() {
 
 // watchComplaints looks more often than other checks, to dismiss a complaint before a standby acts.
 func (l *Leader) watchComplaints(ctx context.Context, report func(error)) {
-	for ; ctx.Err() == nil; hosthealth.Sleep(ctx, hosthealth.Tick) {
+	for ; ctx.Err() == nil; backoff.Sleep(ctx, hosthealth.Tick) {
 		report(hosthealth.Try(ctx, func(ctx context.Context) error {
 			c, err := hosthealth.ReadComplaint(ctx, l.Storage)
 			if err == nil && l.dismisses(c) {

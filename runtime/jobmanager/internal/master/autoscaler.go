@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -113,7 +114,7 @@ func (a *autoscaler) rescale(ctx context.Context, from int, d autoscale.Decision
 // it also does so if the job cannot read its input.
 func (a *autoscaler) sleepEarly(ctx context.Context, needsInput bool) {
 	before := a.handle.Sample(ctx, "")
-	if !waitFor(ctx, idleProbe) {
+	if !backoff.Sleep(ctx, idleProbe) {
 		return
 	}
 	unused := func(now *autoscale.Sample) bool { return now.UnusedSince(before) && (!needsInput || now.Stats.In > 0) }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -78,10 +79,7 @@ func (h *Handle) Capture(ctx context.Context, limit time.Duration) (*Capture, er
 		if last = next; last.waitsFor == "" {
 			return c, nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(SettlePoll):
-		}
+		backoff.Sleep(ctx, SettlePoll)
 	}
 	c.Release()
 	return nil, fmt.Errorf("it has waited %v for %s; see weir jobs %s", limit, last.waitsFor, h.Name)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
@@ -320,18 +321,8 @@ func (h *Handle) changeWhen(ctx context.Context, try func(context.Context, *mast
 		if err != nil || done {
 			return err
 		}
-		if !waitFor(ctx, SettlePoll) {
+		if !backoff.Sleep(ctx, SettlePoll) {
 			return ctx.Err()
 		}
-	}
-}
-
-// waitFor waits for d, and reports false if ctx ends first.
-func waitFor(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

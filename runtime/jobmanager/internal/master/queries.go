@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
@@ -168,7 +169,7 @@ func (h *Handle) AskOwner(ctx context.Context, q *wire.Query, limit time.Duratio
 		case err != nil && limited.Err() == nil:
 			return nil, err
 		}
-		if !waitFor(limited, SettlePoll) {
+		if !backoff.Sleep(limited, SettlePoll) {
 			return nil, h.readTimeout(ctx)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -123,7 +124,7 @@ type redisVisitor struct {
 
 func (v *redisVisitor) run(visiting context.Context) {
 	env, m := v.handle.env, &v.manifest
-	for pause := minAuditInterval; waitFor(visiting, pause); pause = min(2*pause, maxAuditInterval) {
+	for pause := minAuditInterval; backoff.Sleep(visiting, pause); pause = min(2*pause, maxAuditInterval) {
 		outdated, foreign, err := env.Redis.Audit(visiting, m, v.ended)
 		described := true
 		switch {

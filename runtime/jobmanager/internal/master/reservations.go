@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
@@ -91,7 +92,7 @@ func (v sourceVisitor) run(visiting context.Context) {
 			r.Releases = slices.DeleteFunc(slices.Clone(r.Releases), func(r registry.Release) bool { return slices.Contains(report.released, r) })
 			return ifOvertaken(j.save(ctx, &r)) // after another failure, the next visit repeats the releases
 		})
-		if !waitFor(visiting, pause) {
+		if !backoff.Sleep(visiting, pause) {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
@@ -204,7 +205,7 @@ func (s *sleeper) awaitQuota(ctx context.Context, usage quotas.Usage, why string
 			if ctx.Err() == nil {
 				s.handle.Wake(why)
 			}
-			waitFor(ctx, quotaRetry)
+			backoff.Sleep(ctx, quotaRetry)
 			release()
 		}
 	})

@@ -64,7 +64,7 @@ func (r *outageRestarts) next(h *Handle, committed time.Time) (time.Duration, bo
 func (h *Handle) untilStorageTrouble(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
-		for waitFor(ctx, troubleWait) {
+		for backoff.Sleep(ctx, troubleWait) {
 			if h.Metrics.Storage.Condition().Problem != "" {
 				cancel()
 			}

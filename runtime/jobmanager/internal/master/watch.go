@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -41,7 +42,7 @@ func (h *Handle) watch(ctx context.Context, job *functions.Job, sleep *registry.
 		return
 	}
 	for at := time.UnixMilli(sleep.Due).Add(-wakeLead); time.Now().Before(at); {
-		if !waitFor(ctx, min(time.Until(at), clockCheck)) {
+		if !backoff.Sleep(ctx, min(time.Until(at), clockCheck)) {
 			return
 		}
 	}

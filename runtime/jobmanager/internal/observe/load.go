@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/graph"
@@ -59,10 +60,8 @@ func (o *Observer) measure(ctx context.Context, h *master.Handle) *graphSamples 
 		return nil
 	case last == nil || last.now.Attempt != r.Attempt || time.Since(last.now.At) > maxGraphWindow:
 		next.before = h.Sample(ctx, "")
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, firstGraphWindow) {
 			return nil
-		case <-time.After(firstGraphWindow):
 		}
 	case time.Since(last.now.At) < graphWindow:
 		return last
@@ -112,10 +111,7 @@ func (o *Observer) Heat(ctx context.Context, name string) (KeyHeat, error) {
 	}
 	tasks := pollHeat(ctx, h)
 	if len(tasks) > 0 && tasks[0].Seconds < minHeatWindow.Seconds() {
-		select {
-		case <-ctx.Done():
-		case <-time.After(minHeatWindow):
-		}
+		backoff.Sleep(ctx, minHeatWindow)
 		tasks = pollHeat(ctx, h)
 	}
 	info, err := h.Inspect(ctx)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
@@ -50,10 +51,8 @@ func (o *Observer) History(_ context.Context, name string, after time.Time) (Met
 func (o *Observer) Sample(ctx context.Context) {
 	for {
 		at := time.Now().Truncate(series.Step).Add(series.Step)
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Until(at)) {
 			return
-		case <-time.After(time.Until(at)):
 		}
 		o.watches.Expire()
 		jobs := o.jobs.All()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -36,10 +37,8 @@ func Run(ctx context.Context, job *functions.Job, d time.Duration, ask Ask) (Gue
 	id := rand.Uint64()
 	_, err := merge(ask(ctx, wire.Query{Profile: &wire.ProfileQuery{ID: id, Lease: d + grace}}))
 	if err == nil {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, d) {
 			err = ctx.Err()
-		case <-time.After(d):
 		}
 	}
 	// This also stops the TaskManagers that have started, if others refused or the client has left.

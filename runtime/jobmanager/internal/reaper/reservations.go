@@ -49,10 +49,8 @@ func (p *Reaper) retryRelease(ctx context.Context, r registry.Release) bool {
 		default:
 			p.Log.Warn("cannot release the source of a deleted job; retrying", "job", r.Job, "ingress", r.Ingress.ID, "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Delay(time.Second, 5*time.Minute, n)) {
 			return false
-		case <-time.After(backoff.Delay(time.Second, 5*time.Minute, n)):
 		}
 	}
 }

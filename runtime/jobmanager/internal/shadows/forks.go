@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/shadow"
@@ -127,10 +128,8 @@ func (f *shadowForks) run(ctx context.Context, name string, target *shadow.Targe
 			return err
 		}
 		started, yielded = !starved, starved
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, forkPoll) {
 			return ctx.Err()
-		case <-time.After(forkPoll):
 		}
 	}
 }
@@ -182,9 +181,7 @@ func (f *shadowForks) remove(ctx context.Context) bool {
 		if err == nil {
 			return true
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(removeRetry):
+		if backoff.Sleep(ctx, removeRetry) {
 			f.Log.Warn("cannot remove a shadow; retrying", "job", f.job, "err", err)
 		}
 	}

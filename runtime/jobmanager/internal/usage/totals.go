@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/weir-run/weir/runtime/internal/hosthealth"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -89,7 +89,7 @@ func (s *Store) Stored() Totals {
 
 // Run flushes regularly, and once more after ctx ends.
 func (s *Store) Run(ctx context.Context) {
-	for failing := false; hosthealth.Sleep(ctx, flushInterval); {
+	for failing := false; backoff.Sleep(ctx, flushInterval); {
 		err := s.Flush(ctx, nil)
 		if err != nil && !failing && ctx.Err() == nil {
 			s.log.Warn("cannot store the usage totals; retrying", "err", err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/base/turns"
 	"github.com/weir-run/weir/internal/base/uncached"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -168,10 +169,8 @@ func loadPatiently(ctx context.Context, load plan.Loader, spec *functions.Module
 		if errors.Is(err, checkpoint.ErrNotExist) || time.Since(began) > loadTimeout {
 			return loaded{err: err}
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, loadInterval) {
 			return loaded{err: err}
-		case <-time.After(loadInterval):
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/base/membudget"
 )
 
@@ -81,10 +82,6 @@ func (r *Runner) awaitMemory() error {
 	r.Scope.CPU.Release()
 	r.Scope.Load.Clock.Pause(false)
 	defer r.Scope.Load.Clock.Resume()
-	select {
-	case <-r.config.Attempt.Done():
-		return r.config.Attempt.Err()
-	case <-time.After(r.ShortageDelay()):
-		return nil
-	}
+	backoff.Sleep(r.config.Attempt, r.ShortageDelay())
+	return r.config.Attempt.Err()
 }

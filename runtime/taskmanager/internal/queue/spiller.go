@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -46,10 +47,8 @@ func (s *Spiller) RunWrites(ctx context.Context) error {
 		}
 		for _, next := range s.write.Take(nil) {
 			for !s.store(ctx, next) {
-				select {
-				case <-ctx.Done():
+				if !backoff.Sleep(ctx, spillRetry) {
 					return nil
-				case <-time.After(spillRetry):
 				}
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -38,10 +39,7 @@ func (d *Disk) Run(ctx context.Context, measure func() (int64, error)) {
 			d.free.Add(min(free, unlimited) - before)
 		}
 		took := time.Since(began)
-		select {
-		case <-ctx.Done():
-		case <-time.After(max(busyPause, busyFactor*took)):
-		}
+		backoff.Sleep(ctx, max(busyPause, busyFactor*took))
 		select {
 		case <-ctx.Done():
 		case <-d.wanted:
