@@ -61,7 +61,7 @@ func (q *changeQueue) enter(ctx context.Context, job string) (leave func(), _ er
 // earlier one, it returns that response instead.
 func (q *changeQueue) run(ctx context.Context, r *conditional.Request, change func() error) (earlier *jobmanager.DeployedView, _ error) {
 	if q.controller == nil {
-		return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not take conditional changes")
+		return nil, unsupported("does not take conditional changes")
 	}
 	waiting, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()

@@ -69,7 +69,7 @@ func registerErasures(api huma.API, c keyEraser, lister erasureLister) {
 		Extensions: needs(access.Deployer, inJob), // a hash confirms a guessed key
 	}, func(ctx context.Context, in *JobPath) (*body[jobmanager.ErasureList], error) {
 		if lister == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server cannot list erasures")
+			return nil, unsupported("cannot list erasures")
 		}
 		return unbounded(ctx, func(ctx context.Context) (jobmanager.ErasureList, error) { return lister.Erasures(ctx, in.Job) })
 	})
@@ -80,7 +80,7 @@ func registerErasures(api huma.API, c keyEraser, lister erasureLister) {
 			http.StatusUnprocessableEntity, http.StatusServiceUnavailable, http.StatusGatewayTimeout},
 	}, func(ctx context.Context, in *eraseInput) (*body[jobmanager.ErasedKeys], error) {
 		if c == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server cannot erase keys")
+			return nil, unsupported("cannot erase keys")
 		}
 		return unbounded(ctx, func(ctx context.Context) (jobmanager.ErasedKeys, error) {
 			request, err := in.erasure()

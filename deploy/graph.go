@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -19,6 +18,6 @@ func registerGraph(api huma.API, g grapher) {
 		if g != nil {
 			return g.Graph(ctx, job)
 		}
-		return jobmanager.GraphView{}, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not provide job graphs")
+		return jobmanager.GraphView{}, unsupported("does not provide job graphs")
 	})
 }

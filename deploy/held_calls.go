@@ -45,7 +45,7 @@ func heldCallRoute[In, Out any](api huma.API, c callDecider, id, method, path, s
 		Errors: []int{http.StatusNotFound, http.StatusConflict}, Extensions: needs(access.Deployer, inJob), MaxBodyBytes: maxDecisionBytes,
 	}, func(ctx context.Context, in *In) (*body[Out], error) {
 		if c == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server holds no calls")
+			return nil, unsupported("holds no calls")
 		}
 		return unbounded(ctx, func(ctx context.Context) (Out, error) { return call(ctx, in) })
 	})

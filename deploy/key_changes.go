@@ -78,7 +78,7 @@ func (u uploadStream) Read(b []byte) (int, error) {
 
 func (in *KeyChange) run(ctx context.Context, c keyReplacer, call func(jobmanager.KeyEdit) (jobmanager.KeyChanges, error)) (*body[jobmanager.KeyChanges], error) {
 	if c == nil {
-		return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server cannot import or restore keys")
+		return nil, unsupported("cannot import or restore keys")
 	}
 	function, err := in.function()
 	if err != nil {

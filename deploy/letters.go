@@ -30,7 +30,7 @@ func registerDeleteLetters(api huma.API, deleter letterDeleter) {
 			return nil, huma.Error422UnprocessableEntity("set either ids or all; nothing was deleted")
 		}
 		if deleter == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server cannot delete dead letters")
+			return nil, unsupported("cannot delete dead letters")
 		}
 		return bounded(ctx, func(ctx context.Context) (jobmanager.DeletedLetters, error) {
 			return deleter.DeleteDeadLetters(ctx, in.Job, in.Body.IDs)
@@ -57,7 +57,7 @@ func registerSearchLetters(api huma.API, searcher letterSearcher) {
 		Errors:  []int{http.StatusNotFound, http.StatusUnprocessableEntity},
 	}, func(ctx context.Context, in *searchLettersInput) (*body[jobmanager.FoundLetters], error) {
 		if searcher == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server cannot search dead letters")
+			return nil, unsupported("cannot search dead letters")
 		}
 		return bounded(ctx, func(ctx context.Context) (jobmanager.FoundLetters, error) {
 			return searcher.SearchDeadLetters(ctx, in.Job, in.LetterFilter, in.Limit)

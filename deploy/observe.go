@@ -31,7 +31,7 @@ type dashboardRoutes struct {
 	controller observer // may be nil
 }
 
-var errNoObserver = newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not provide the dashboard API")
+var errNoObserver = unsupported("does not provide the dashboard API")
 
 // observe registers a GET that the observer serves.
 func observe[I, V any](a dashboardRoutes, api huma.API, op huma.Operation, call func(context.Context, observer, *I) (V, error)) {

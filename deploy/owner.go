@@ -27,7 +27,7 @@ func registerOwner(api huma.API, keeper ownerKeeper) {
 	op.OperationID, op.Method, op.Path = "set-owner", http.MethodPut, "/v1/jobs/{job}/owner"
 	huma.Register(api, op, func(ctx context.Context, in *ownerInput) (*body[jobmanager.JobView], error) {
 		if keeper == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not record owners")
+			return nil, unsupported("does not record owners")
 		}
 		c := callerOf(ctx)
 		c.conditions.Owner, c.audit.Detail = in.Body.Name, auditDetail(in.Body)

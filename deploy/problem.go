@@ -94,3 +94,8 @@ func refuse(hc huma.Context, err error) {
 	hc.SetStatus(p.Status)
 	_ = json.NewEncoder(hc.BodyWriter()).Encode(p.Problem) // fails only if the client is gone
 }
+
+// unsupported is the problem of a route whose optional interface the Controller lacks.
+func unsupported(what string) problem {
+	return newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server "+what)
+}

@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -27,7 +26,7 @@ func registerProfile(api huma.API, p profiler) {
 	op := verbOperation("profile", "Sample the call stacks of a running job's functions")
 	huma.Register(api, op, func(ctx context.Context, in *profileInput) (*body[jobmanager.GuestProfile], error) {
 		if p == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not profile jobs")
+			return nil, unsupported("does not profile jobs")
 		}
 		return bounded(ctx, func(ctx context.Context) (jobmanager.GuestProfile, error) {
 			return p.Profile(ctx, in.Job, time.Duration(in.Seconds*float64(time.Second)))

@@ -37,7 +37,7 @@ type restoreRoutes struct {
 func registerRestoreRoute[In, Out any](api huma.API, c any, op huma.Operation, call func(context.Context, *In) (Out, error)) {
 	huma.Register(api, op, func(ctx context.Context, in *In) (*body[Out], error) {
 		if c == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server keeps no restore points")
+			return nil, unsupported("keeps no restore points")
 		}
 		return unbounded(ctx, func(ctx context.Context) (Out, error) { return call(ctx, in) })
 	})

@@ -99,7 +99,7 @@ func shadowHandler[V any](a shadowRoutes, call func(shadower, context.Context, s
 
 func withShadows[V any](ctx context.Context, a shadowRoutes, call func(context.Context, shadower) (V, error)) (*body[V], error) {
 	if a.controller == nil {
-		return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not run shadows")
+		return nil, unsupported("does not run shadows")
 	}
 	return bounded(ctx, func(ctx context.Context) (V, error) { return call(ctx, a.controller) })
 }

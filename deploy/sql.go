@@ -46,7 +46,7 @@ type savepointSQLInput struct {
 }
 
 func registerSQL(api huma.API, q querier) {
-	missing := newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not run SQL queries")
+	missing := unsupported("does not run SQL queries")
 	query := func(ctx context.Context, job, at string, r SQLRequest) (*body[jobmanager.SQLResult], error) {
 		if q == nil {
 			return nil, missing

@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -60,7 +59,7 @@ type planRollbackInput struct {
 func registerDryRuns(api huma.API, c checkedSwitcher) {
 	dryRun := func(ctx context.Context, in *SwitchQuery, plan func(context.Context, jobmanager.SwitchOptions) (jobmanager.DeployedView, error)) (*body[jobmanager.DeployedView], error) {
 		if c == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not plan changes")
+			return nil, unsupported("does not plan changes")
 		}
 		options := in.options(callerOf(ctx))
 		options.DryRun = true

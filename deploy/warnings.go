@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -18,7 +17,7 @@ func registerDismissWarnings(api huma.API, dismisser warningDismisser) {
 	op := verbOperation("dismiss-warnings", "Hide the warnings that a job has raised, until they occur again")
 	huma.Register(api, op, func(ctx context.Context, in *JobPath) (*body[jobmanager.JobView], error) {
 		if dismisser == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server cannot dismiss warnings")
+			return nil, unsupported("cannot dismiss warnings")
 		}
 		return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) { return dismisser.DismissWarnings(ctx, in.Job) })
 	})

@@ -143,7 +143,7 @@ func workflowRoute[I, V any](api huma.API, c workflowOperator, id, method, path,
 		Errors: []int{http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable, http.StatusGatewayTimeout},
 	}, func(ctx context.Context, in *I) (*body[V], error) {
 		if c == nil {
-			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not run workflows")
+			return nil, unsupported("does not run workflows")
 		}
 		return within(ctx, replayTimeout, func(ctx context.Context) (V, error) { return call(ctx, c.Workflows(), in) })
 	})
