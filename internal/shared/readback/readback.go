@@ -208,10 +208,7 @@ func withoutSingleTag(a, b any) (any, any) {
 // compareObjects takes a nil echo if the object has none.
 func (c *comparison) compareObjects(stored, echo map[string]any, path string) {
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
-		field := path + "." + name
-		if !plainName.MatchString(name) {
-			field = fmt.Sprintf("%s[%.100q]", path, name)
-		}
+		field := path + shape.Segment(name)
 		echoed, kept := echo[name]
 		switch {
 		case kept:
@@ -227,8 +224,6 @@ func (c *comparison) compareObjects(stored, echo map[string]any, path string) {
 		}
 	}
 }
-
-var plainName = regexp.MustCompile(`^[\w$-]{1,100}$`)
 
 // reads reports whether the module reads a member of an object within c.stored.
 func (c *comparison) reads(object map[string]any, name string) bool {

@@ -153,13 +153,13 @@ func (c *comparison) objects(old, next *form, path string) {
 		before, _ := old.member(name)
 		after, declared := next.member(name)
 		if !declared {
-			add(&c.Removed, path+segment(name))
+			add(&c.Removed, path+Segment(name))
 			continue
 		}
 		if old.fields[name] != nil && next.fields[name] == nil && !next.isMap() {
-			add(&c.Changed, path+segment(name)) // two stored members may now lead to one field
+			add(&c.Changed, path+Segment(name)) // two stored members may now lead to one field
 		}
-		c.unions(before, after, path+segment(name))
+		c.unions(before, after, path+Segment(name))
 	}
 	switch {
 	case old.rest == nil:
@@ -170,7 +170,7 @@ func (c *comparison) objects(old, next *form, path string) {
 		c.unions(*old.rest, *next.rest, path+anyKey)
 		for _, name := range sortedKeys(next.fields) {
 			if old.fields[name] == nil {
-				c.unions(*old.rest, *next.fields[name], path+segment(name))
+				c.unions(*old.rest, *next.fields[name], path+Segment(name))
 			}
 		}
 	}

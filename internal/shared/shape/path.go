@@ -16,8 +16,8 @@ var (
 	firstSegment = regexp.MustCompile(`^(\[\]|\.\*|\.[\w$-]+|\["(\\.|[^"\\])*"\])`)
 )
 
-// segment returns the part of a path that selects a member.
-func segment(name string) string {
+// Segment returns the part of a path that selects a member.
+func Segment(name string) string {
 	if plainName.MatchString(name) {
 		return "." + name
 	}
@@ -119,7 +119,7 @@ func visit(value any, path []string, found func(object map[string]any, name stri
 	object, _ := value.(map[string]any)
 	for _, name := range sortedKeys(object) {
 		switch {
-		case path[0] != anyKey && path[0] != segment(name):
+		case path[0] != anyKey && path[0] != Segment(name):
 		case len(path) == 1:
 			found(object, name)
 		default:

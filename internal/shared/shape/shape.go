@@ -171,7 +171,7 @@ func (u union) laidOut() (forms union, hint bool) {
 func (u union) step(name string) string {
 	for _, f := range u {
 		if _, ok := f.field(name); ok {
-			return segment(name)
+			return Segment(name)
 		}
 	}
 	return anyKey

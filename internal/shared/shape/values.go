@@ -41,7 +41,7 @@ func dropped(old, next union, value any, path string, hint bool, paths *[]string
 			case !wasDeclared || len(next) == 0:
 			case !isDeclared && hint && !slices.ContainsFunc(next, (*form).isLoose):
 			case !isDeclared:
-				add(paths, path+segment(name))
+				add(paths, path+Segment(name))
 			case !isScalar(value[name]):
 				dropped(before, after, value[name], path+old.step(name), hint, paths)
 			}
@@ -101,7 +101,7 @@ func walk(types union, value any, path string, yield func(path string, types uni
 				members, _ := types.known().member(name)
 				walk(members, value[name], path+types.step(name), yield)
 			} else if slices.ContainsFunc(types, (*form).isLoose) {
-				yield(path+segment(name), nil, value[name])
+				yield(path+Segment(name), nil, value[name])
 			}
 		}
 	}
@@ -148,9 +148,9 @@ func emptied(before, after column, path string, fields *[]Field) {
 		switch {
 		case len(was.types) == 0 || len(is.types) == 0 || len(*fields) == maxPaths:
 		case left < had && !(left == zero && parsesZeros(was.values, is.values)):
-			*fields = append(*fields, Field{path + segment(name), had == zero})
+			*fields = append(*fields, Field{path + Segment(name), had == zero})
 		default:
-			emptied(was, is, path+segment(name), fields)
+			emptied(was, is, path+Segment(name), fields)
 		}
 	}
 	emptied(before.items(), after.items(), path+"[]", fields)
