@@ -2,10 +2,8 @@ package jobmanager
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -49,14 +47,11 @@ func Lead(ctx context.Context, storage checkpoint.Storage, l Leadership) (Leader
 			return l, ErrLeaderChanged
 		}
 		l.Number, l.Since = last+1, time.Now().UTC()
-		text, err := json.Marshal(&l)
+		text, err := smallfile.Encode(leaderWord, leaderFormat, &l)
 		if err != nil {
-			return l, fmt.Errorf("encode leadership: %w", err)
+			return l, err
 		}
-		err = storage.Create(ctx, leaderName(l.Number), func(w io.Writer) error {
-			_, err := w.Write(checkpoint.SealText(leaderWord, leaderFormat, append(text, '\n')))
-			return err
-		})
+		err = smallfile.Write(ctx, storage, leaderName(l.Number), text)
 		if errors.Is(err, checkpoint.ErrExists) {
 			continue
 		}
@@ -94,12 +89,8 @@ func Leader(ctx context.Context, storage checkpoint.Storage) (*Leadership, error
 	if err != nil {
 		return nil, err
 	}
-	text, _, err := checkpoint.OpenText(leaderWord, leaderFormat, body)
 	l := &Leadership{}
-	if err == nil {
-		err = json.Unmarshal(text, l)
-	}
-	if err != nil {
+	if err := smallfile.Decode(leaderWord, leaderFormat, body, l); err != nil {
 		return nil, fmt.Errorf("read %s: %w", leaderName(last), err)
 	}
 	return l, nil

@@ -36,10 +36,7 @@ func CopySavepoint(ctx context.Context, from, to Storage, name string) (*Savepoi
 	if err := s.copyContent(ctx, from, to); err != nil {
 		return nil, err
 	}
-	err = to.Create(ctx, described, func(w io.Writer) error {
-		_, err := w.Write(description)
-		return err
-	})
+	err = to.Create(ctx, described, writeBytes(description))
 	if errors.Is(err, ErrExists) {
 		err = errors.Join(err, s.giveWay(ctx, to))
 	}
@@ -89,4 +86,11 @@ func copyWhole(ctx context.Context, from, to Storage, name string) error {
 		_, err := io.Copy(w, io.NewSectionReader(file, 0, file.Size()))
 		return err
 	})
+}
+
+func writeBytes(b []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(b)
+		return err
+	}
 }

@@ -127,10 +127,7 @@ func (s *Savepoint) create(ctx context.Context, storage Storage, file string) er
 	if err != nil {
 		return fmt.Errorf("encode savepoint %s: %w", s.Name, err)
 	}
-	err = storage.Create(ctx, s.Directory()+file, func(w io.Writer) error {
-		_, err := w.Write(SealText(savepointWord, max(s.Format, SavepointVersion), append(text, '\n')))
-		return err
-	})
+	err = storage.Create(ctx, s.Directory()+file, writeBytes(SealText(savepointWord, max(s.Format, SavepointVersion), append(text, '\n'))))
 	if err != nil {
 		return fmt.Errorf("savepoint %s: %w", s.Name, err)
 	}

@@ -3,17 +3,13 @@ package checkpoint
 import (
 	"context"
 	"fmt"
-	"io"
 	"path"
 )
 
 // AddModule stores a WASM module with the savepoint. Call it between Write and Complete.
 func (s *Savepoint) AddModule(ctx context.Context, storage Storage, module []byte) error {
 	name := s.file(fmt.Sprint("module-", len(s.Modules)))
-	err := (&summed{Storage: storage, sums: s.SHA256}).Create(ctx, name, func(w io.Writer) error {
-		_, err := w.Write(module)
-		return err
-	})
+	err := (&summed{Storage: storage, sums: s.SHA256}).Create(ctx, name, writeBytes(module))
 	if err != nil {
 		return fmt.Errorf("savepoint %s: %w", s.Name, err)
 	}

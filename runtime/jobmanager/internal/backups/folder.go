@@ -165,10 +165,7 @@ func (f folder) readModule(ctx context.Context, digest string) ([]byte, error) {
 }
 
 func writeFile(ctx context.Context, storage checkpoint.Storage, name string, body []byte) error {
-	err := storage.Create(ctx, name, func(w io.Writer) error {
-		_, err := w.Write(body)
-		return err
-	})
+	err := smallfile.Write(ctx, storage, name, body)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
@@ -191,11 +188,8 @@ func readSealed(ctx context.Context, storage checkpoint.Storage, name string, in
 	if err != nil {
 		return err
 	}
-	if body, _, err = checkpoint.OpenText(fileWord, fileFormat, body); err != nil {
+	if err := smallfile.Decode(fileWord, fileFormat, body, into); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
-	}
-	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("%s: %w: %w", name, checkpoint.ErrDamaged, err)
 	}
 	return nil
 }

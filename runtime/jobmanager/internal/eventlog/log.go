@@ -2,10 +2,8 @@ package eventlog
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"slices"
 	"sync"
@@ -194,10 +192,7 @@ func (l *Log) step(ctx context.Context) error {
 	}
 	l.writes++
 	name := fmt.Sprintf("%s%016d-%016d", l.prefix, claim, l.writes)
-	err := l.storage.Create(ctx, name, func(w io.Writer) error {
-		_, err := w.Write(encodeHistory(events))
-		return err
-	})
+	err := smallfile.Write(ctx, l.storage, name, encodeHistory(events))
 	if errors.Is(err, checkpoint.ErrExists) { // our own write in doubt; retry with the next number
 		return nil
 	}
@@ -278,22 +273,18 @@ func (l *Log) Close(ctx context.Context) {
 
 // encodeHistory returns one line of JSON and a trailer with the format, length and CRC32C.
 func encodeHistory(events []Event) []byte {
-	text, err := json.Marshal(events)
+	body, err := smallfile.Encode(historyWord, historyFormat, events)
 	if err != nil {
 		panic(fmt.Sprintf("jobmanager: encode events: %v", err))
 	}
-	return checkpoint.SealText(historyWord, historyFormat, append(text, '\n'))
+	return body
 }
 
 // decodeHistory reads what encodeHistory writes: checkpoint.ErrDamaged for anything else,
 // checkpoint.ErrNewer for a later format.
 func decodeHistory(b []byte) (events []Event, err error) {
-	text, _, err := checkpoint.OpenText(historyWord, historyFormat, b)
-	if err != nil {
+	if err := smallfile.Decode(historyWord, historyFormat, b, &events); err != nil {
 		return nil, err
-	}
-	if err := json.Unmarshal(text, &events); err != nil {
-		return nil, fmt.Errorf("%w: %w", checkpoint.ErrDamaged, err)
 	}
 	return events, nil
 }

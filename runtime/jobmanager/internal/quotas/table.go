@@ -2,7 +2,6 @@ package quotas
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 
@@ -26,23 +25,12 @@ type quotaTable struct {
 }
 
 func (t *quotaTable) encode() ([]byte, error) {
-	text, err := json.Marshal(t)
-	if err != nil {
-		return nil, fmt.Errorf("encode quotas: %w", err)
-	}
-	return checkpoint.SealText(quotaWord, quotaFormat, append(text, '\n')), nil
+	return smallfile.Encode(quotaWord, quotaFormat, t)
 }
 
 func decodeQuotas(b []byte) (*quotaTable, error) {
-	text, _, err := checkpoint.OpenText(quotaWord, quotaFormat, b)
-	if err != nil {
-		return nil, err
-	}
 	t := &quotaTable{}
-	if err := json.Unmarshal(text, t); err != nil {
-		return nil, fmt.Errorf("%w: %w", checkpoint.ErrDamaged, err)
-	}
-	return t, nil
+	return t, smallfile.Decode(quotaWord, quotaFormat, b, t)
 }
 
 // readQuotas returns the newest table, or an empty one, and the file names of all tables.

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -155,24 +155,16 @@ func (r *Record) format() (format int, features []string) {
 
 // Encode returns one line of JSON and a trailer with the format, length and CRC32C.
 func (r *Record) Encode() ([]byte, error) {
-	text, err := json.Marshal(r)
-	if err != nil {
-		return nil, fmt.Errorf("encode record of job %s: %w", r.Name, err)
-	}
 	format, _ := r.format()
-	return checkpoint.SealText(recordWord, format, append(text, '\n')), nil
+	return smallfile.Encode(recordWord, format, r)
 }
 
 // Decode reverses Encode. It returns checkpoint.ErrNewer for a later format, and
 // checkpoint.ErrDamaged for other invalid input.
 func Decode(b []byte) (*Record, error) {
-	text, _, err := checkpoint.OpenText(recordWord, recordFormat, b)
-	if err != nil {
-		return nil, err
-	}
 	r := &Record{}
-	if err := json.Unmarshal(text, r); err != nil {
-		return nil, fmt.Errorf("%w: %w", checkpoint.ErrDamaged, err)
+	if err := smallfile.Decode(recordWord, recordFormat, b, r); err != nil {
+		return nil, err
 	}
 	for _, name := range r.Features {
 		if !slices.Contains(wire.SupportedFeatures(), name) {

@@ -8,7 +8,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -107,10 +106,7 @@ func (g *Registry) Save(ctx context.Context, r *Record) error {
 
 // write creates the file of the record after r, and remembers it if the outcome is unknown.
 func (g *Registry) write(ctx context.Context, r *Record, name string, body []byte) error {
-	err := g.storage.Create(ctx, name, func(w io.Writer) error {
-		_, err := w.Write(body)
-		return err
-	})
+	err := smallfile.Write(ctx, g.storage, name, body)
 	if errors.Is(err, checkpoint.ErrExists) {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -68,10 +67,7 @@ func (g *Registry) retire(ctx context.Context, r Tombstone) error {
 	if namespace == "" {
 		return nil
 	}
-	err := g.storage.Create(ctx, retiredPrefix+qualified.Name(r.Name), func(w io.Writer) error {
-		_, err := w.Write(checkpoint.SealText(retiredWord, retiredFormat, []byte(namespace+"\n")))
-		return err
-	})
+	err := smallfile.Write(ctx, g.storage, retiredPrefix+qualified.Name(r.Name), checkpoint.SealText(retiredWord, retiredFormat, []byte(namespace+"\n")))
 	if err != nil && !errors.Is(err, checkpoint.ErrExists) {
 		return fmt.Errorf("record the namespace of deleted job %s: %w", r.Name, err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,10 +54,7 @@ func (s Series) Append(ctx context.Context, storage checkpoint.Storage, sequence
 	if int64(len(body)) > s.MaxBytes {
 		return fmt.Errorf("%s would have %d bytes; the limit is %d", name, len(body), s.MaxBytes)
 	}
-	err := storage.Create(ctx, name, func(w io.Writer) error {
-		_, err := w.Write(body)
-		return err
-	})
+	err := Write(ctx, storage, name, body)
 	if err != nil && !errors.Is(err, checkpoint.ErrExists) {
 		return fmt.Errorf("write %s: %w", name, err)
 	}

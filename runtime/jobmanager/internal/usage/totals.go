@@ -3,7 +3,6 @@ package usage
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -124,11 +123,11 @@ func (s *Store) Flush(ctx context.Context, backup Totals) error {
 			s.behind = false
 			break
 		}
-		text, err := json.Marshal(file{Sequence: newest.Sequence + 1, Totals: s.next})
-		if err != nil {
-			return fmt.Errorf("encode the usage totals: %w", err)
+		body, err := smallfile.Encode(fileWord, fileFormat, file{Sequence: newest.Sequence + 1, Totals: s.next})
+		if err == nil {
+			err = files.Append(ctx, s.storage, newest.Sequence+1, body, names)
 		}
-		if err := files.Append(ctx, s.storage, newest.Sequence+1, checkpoint.SealText(fileWord, fileFormat, append(text, '\n')), names); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -154,11 +153,7 @@ func (s *Store) read(ctx context.Context) (*file, []string, error) {
 	if err != nil || len(names) == 0 {
 		return f, nil, err
 	}
-	text, _, err := checkpoint.OpenText(fileWord, fileFormat, body)
-	if err == nil {
-		err = json.Unmarshal(text, f)
-	}
-	if err != nil {
+	if err := smallfile.Decode(fileWord, fileFormat, body, f); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w: restore it, or rename it to use the previous totals", names[len(names)-1], err)
 	}
 	return f, names, nil
