@@ -18,6 +18,8 @@ type EventTimeSpec struct {
 	// After lists functions whose timers cause messages to this one. It overrides the default
 	// order, which is the order of registration.
 	After []TypeName `json:"after,omitempty"`
+	// Ordered is nil unless the function receives its messages in event-time order.
+	Ordered *OrderSpec `json:"ordered,omitempty"`
 }
 
 // Watermark strategies.

@@ -48,6 +48,7 @@ func (j *Job) checkDescriptions(f *findings) {
 	j.checkSteps(f, specs)
 	j.checkScheduledRuns(f, specs)
 	j.checkEventTimeOrder(f, specs)
+	j.checkOrdered(f, specs)
 	j.checkShared(f)
 	for i := range j.Modules {
 		j.checkIngressNames(f, i)

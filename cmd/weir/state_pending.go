@@ -23,6 +23,9 @@ func pendingRows(t *table, pending *jobmanager.PendingView) {
 				failures = plural(call.Attempts, "failed attempt") + ": " + call.LastError
 			}
 		}
+		if item.Waiting {
+			kind = "message"
+		}
 		due := clock(item.Due)
 		if item.EventTime {
 			due = "watermark " + item.Due.Format(time.RFC3339Nano)

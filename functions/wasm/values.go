@@ -13,7 +13,7 @@ import (
 var features = []string{
 	abi.FeatureValues, abi.FeatureWebAPIs, abi.FeatureHTTP, abi.FeatureEventTime, abi.FeatureSteps, abi.FeatureWindows,
 	abi.FeatureCalendarWindows, abi.FeatureWindowFinal, abi.FeatureWorkflows, abi.FeatureOrderedWorkflows, abi.Edition2.Feature(),
-	abi.Edition3.Feature(), abi.FeatureIDs, abi.FeatureCollectionMigrations,
+	abi.Edition3.Feature(), abi.FeatureIDs, abi.FeatureCollectionMigrations, abi.FeatureOrderedMessages,
 }
 
 // checkFeatures refuses a module that requires a feature of a later release.

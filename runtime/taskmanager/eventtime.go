@@ -33,11 +33,10 @@ func (t *task) fireEventTimers() error {
 		earliest := e.Due()
 		if watermark := t.scope.Watermark(e.Function); earliest <= watermark && (t.takesMessages() || t.roomForLate()) {
 			t.keeper.KeepWatermark()
-			var room [timers.Burst]timers.Alarm
-			if _, err := t.executor.Fire(e.Index, e.Next(watermark, room[:])); err != nil {
+			if err := t.fire(e, watermark); err != nil {
 				return err
 			}
-			t.scope.Worked, t.lateAfter = true, t.queue.End()
+			t.lateAfter = t.queue.End()
 		}
 		if err := e.Prune(t.state, t.scope.Now); err != nil {
 			return err
@@ -47,4 +46,15 @@ func (t *task) fireEventTimers() error {
 		}
 	}
 	return nil
+}
+
+// fire delivers some of a function's due event-time timers, and its waiting messages if it is ordered.
+func (t *task) fire(e timers.EventIndex, watermark int64) error {
+	if t.scope.Plan.IsOrdered(e.Function) {
+		return t.executor.RunOrdered(e, 4*t.ingress.BatchLimit())
+	}
+	t.scope.Worked = true
+	var room [timers.Burst]timers.Alarm
+	_, err := t.executor.Fire(e.Index, e.Next(watermark, room[:]))
+	return err
 }

@@ -95,6 +95,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		t.output.Flush(t.transmit) // the worker must know of all unsent output
 	}
 	t.keeper.KeepProgress()
+	t.executor.Gate.Seal()
 	reported, err := t.state.SealReport()
 	if err != nil {
 		t.worker.fail(err)

@@ -136,7 +136,7 @@ func (t *task) run(ctx context.Context) error {
 	defer func() { t.account.Close(time.Now().UnixMilli()) }()
 	defer t.subscribers.Close()
 	defer t.calls.Close()
-	defer t.executor.Remote.Close()
+	defer t.executor.Close()
 	if err := t.output.Letters.Open(t.state.Backend); err != nil {
 		return err
 	}

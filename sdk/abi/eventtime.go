@@ -3,6 +3,8 @@ package abi
 const (
 	// FeatureEventTime covers [TagWatermark], [At], [Stamp] and "eventTime" in a description.
 	FeatureEventTime = "event-time"
+	// FeatureOrderedMessages covers [TagInOrder], and "ordered" in the "eventTime" of a description.
+	FeatureOrderedMessages = "ordered-messages"
 	// FeatureSteps covers [Punctuate] and "step" in a description. A step's output is a [Send] with
 	// an empty target.
 	FeatureSteps = "steps"

@@ -47,6 +47,7 @@ const (
 	TagTombstone   = 11 // on a message, empty: the input record has a null value
 	TagTimestamp   = 12 // on an egress op: the record's timestamp, i64 Unix milliseconds, at least 0
 	TagWatermark   = 16 // on every message to an event-time function: its watermark as an i64
+	TagInOrder     = 17 // on a message or timer that an ordered function receives in event-time order
 )
 
 // OpKind is the kind of an [Op].

@@ -31,7 +31,7 @@ func (f *function) describeRole(b []byte) []byte {
 		b = append(b, `,"step":true`...)
 	}
 	if f.eventTime {
-		b = append(b, `,"eventTime":{"after":[`+string(f.after)+`]}`...)
+		b = append(f.describeOrder(append(b, `,"eventTime":{"after":[`+string(f.after)+`]`...)), '}')
 	}
 	return b
 }
@@ -39,6 +39,9 @@ func (f *function) describeRole(b []byte) []byte {
 // Watermark returns the time up to which all on-time messages have been processed. It never
 // decreases, and is before 1970 until the first watermark. The invocation fails unless the function
 // was passed to [EventTime].
+//
+// If [Call.InOrder] is true, it follows the key's own messages: it is 1 ms before the time of a message,
+// or the time of a timer. It can then be lower than what an earlier request saw.
 func (c *Call) Watermark() time.Time { return time.UnixMilli(watermark(c)) }
 
 // Late reports whether the message's event time is at or before the watermark. That is always true

@@ -49,6 +49,9 @@ type function struct {
 
 	step, eventTime bool
 	after           []byte // JSON elements; see EventTime
+
+	ordered, acceptsLate bool
+	priority             []byte // JSON elements; see Ordered
 }
 
 type declared struct {

@@ -21,6 +21,14 @@ const (
 	Part        = 44 // a part of a streamed response: the token of its call
 )
 
+// Tags of messages for ordered functions.
+const (
+	InOrder = 17 // empty: its turn has come; such a message also has the Watermark that the function sees
+	Waiting = 18 // of its entry in the state: u8 kind, u16 sender, the sender's key
+	Delayed = 19 // empty: it was a delayed message, so it does not wait again
+	Cause   = 20 // a stateless function has sent it: the source of the message that it handled, which breaks ties
+)
+
 // Tags of requests and reads.
 const (
 	Correlation = 4  // opaque bytes that route the response to the waiting client

@@ -66,6 +66,16 @@ func decodeTimer(e *Entry, _ int64) ([]any, error) {
 	return []any{optional(string(d.Token)), time.UnixMilli(d.Due), d.Event, target.String(), string(key), handler, string(value)}, nil
 }
 
+var waiting = sqlquery.Table{Name: "waiting_messages", Description: "Messages that wait for the watermark of an ordered function, by receiver.", Columns: []sqlquery.Column{
+	{Name: "time", Type: text, Description: "event time"}, {Name: "handler", Type: text}, {Name: "value", Type: text, Description: "the message"},
+}}
+
+func decodeWaiting(e *Entry, _ int64) ([]any, error) {
+	m := &e.Delayed.Message
+	value := statefun.MessageText(functions.Ext(m.Ext, functions.TagType), m.Value)
+	return []any{time.UnixMilli(m.Time), optional(string(abi.PseudoHeader(m.Ext, abi.HeaderHandler))), string(value)}, nil
+}
+
 // Call decodes the request of a ServiceCall.
 func (d *Delayed) Call() (*functions.PendingCall, error) {
 	call := new(functions.PendingCall)

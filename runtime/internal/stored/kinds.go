@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/sqlquery"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/delayed"
@@ -28,7 +29,7 @@ import (
 //	0x7FFE         | name of a ledger or letter |   dead letter
 //	0x7FFF         | len | owner | n | page |       page of a map index
 //	0x8000 + n     | len | owner | item |           item of a collection, pane, journal
-//	0xFFFE         | function | len | owner | token timer, service call, window timer
+//	0xFFFE         | function | len | owner | token timer, service call, window timer, waiting message
 //	0xFFFF         | function | len | owner | name  response, held reply
 //
 // owner is the key of the address; function, len and n have 2 bytes each. A dictionary grows from
@@ -102,6 +103,7 @@ var (
 	Timer       = add(Kind{Name: "delayed messages", ID: functions.DelayedState, Owner: delayed.SplitKey, Hidden: true, Table: timers, Decode: decodeTimer})
 	ServiceCall = add(Kind{Name: "service calls", ID: functions.DelayedState, Owner: delayed.SplitKey, Hidden: true, Table: calls, Decode: decodeCall, tag: functions.TagCall})
 	WindowTimer = add(Kind{Name: "window timers", ID: functions.DelayedState, Owner: delayed.SplitKey, Hidden: true, tag: functions.TagWindowTimer})
+	Waiting     = add(Kind{Name: "waiting messages", ID: functions.DelayedState, Owner: delayed.SplitKey, Hidden: true, Table: waiting, Decode: decodeWaiting, tag: tags.Waiting})
 	Response    = add(Kind{Name: "answers", ID: functions.AnswersState, Owner: SplitKey, Hidden: true})
 	HeldReply   = add(Kind{Name: "held replies", ID: functions.AnswersState, Owner: SplitKey, Hidden: true, Table: holds, Decode: decodeHold, prefix: held.TokenName(nil)})
 

@@ -84,6 +84,7 @@ var features = []feature{
 	{name: "follow-clock", used: anyIngress(func(in functions.Ingress) bool { return in.Watermark.FollowClock })},
 	abiFeature(abi.FeatureCalendarWindows),
 	abiFeature(abi.FeatureWindowFinal),
+	abiFeature(abi.FeatureOrderedMessages),
 	abiFeature(abi.FeatureWebAPIs),
 	abiFeature(abi.FeatureIDs),
 	abiFeature(abi.FeatureOrderedWorkflows),
@@ -145,6 +146,8 @@ var numberedFeatures = []string{
 	FeatureBackups, FeatureDeparture, "rules-0.6.0", "kept-offsets", "omitted-requests", FeatureKeptRuns, FeatureRestoreReport,
 	abiFeature(abi.FeatureIDs).name, abiFeature(abi.FeatureCollectionMigrations).name, FeatureUsage,
 	"remote-handlers", "rules-0.7.0",
+	"remote-handlers",
+	abiFeature(abi.FeatureOrderedMessages).name,
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

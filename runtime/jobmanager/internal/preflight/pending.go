@@ -61,12 +61,14 @@ func (f *function) rejects(handler string, request bool) string {
 	return ""
 }
 
-// addDelayed offers a timer, a delayed message or a service call.
+// addDelayed offers a timer, a delayed or waiting message, or a service call.
 func (p *pending) addDelayed(e *stored.Entry) {
 	m := &e.Delayed.Message
 	switch e.Kind {
-	case stored.Timer:
-		p.addMessage(e.Delayed.Target, m)
+	case stored.Timer, stored.Waiting:
+		var sent functions.Message
+		e.Delayed.Unwrap(&sent)
+		p.addMessage(e.Delayed.Target, &sent)
 	case stored.ServiceCall:
 		if call, err := e.Delayed.Call(); err == nil {
 			p.add(e.Delayed.Target, call.Handler, m, false)

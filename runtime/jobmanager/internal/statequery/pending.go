@@ -28,7 +28,7 @@ type PendingView struct {
 	Holds      []stored.PendingHold `json:"holds,omitempty" doc:"The first 100 tokens of held replies."`
 }
 
-// PendingItem is a delayed message or a service call.
+// PendingItem is a delayed message, a waiting message or a service call.
 type PendingItem struct {
 	Token    string                 `json:"token,omitempty" doc:"Token of a delayed message, or Idempotency-Key of a call."`
 	Due      time.Time              `json:"due" doc:"When the message is delivered, or when the call's current attempt is due."`
@@ -36,16 +36,17 @@ type PendingItem struct {
 	Key      string                 `json:"key" doc:"Receiving key."`
 	Call     *functions.PendingCall `json:"call,omitempty" doc:"Present for a service call."`
 
-	ID       string `json:"id,omitempty" doc:"Identifies a delayed message for an edit. Absent for a service call or a window timer."`
+	ID       string `json:"id,omitempty" doc:"Identifies a delayed message for an edit. Absent for a service call, a window timer or a waiting message."`
 	KeyBytes []byte `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
 
 	EventTime bool `json:"eventTime,omitempty" doc:"True for an event-time timer, which fires when the watermark reaches due."`
+	Waiting   bool `json:"waiting,omitempty" doc:"True for a message that waits for the watermark of this ordered function. Due is its event time."`
 }
 
 // Pending returns the pending work of an address, or nil if it has none.
 func (c *Snapshot) Pending(ctx context.Context, function functions.TypeName, key string) (*PendingView, error) {
 	view := &PendingView{Checkpoint: c.Manifest.Number, Items: []PendingItem{}}
-	err := c.Owned(ctx, function, key, view.add, stored.Timer, stored.ServiceCall, stored.WindowTimer, stored.HeldReply)
+	err := c.Owned(ctx, function, key, view.add, stored.Timer, stored.ServiceCall, stored.WindowTimer, stored.Waiting, stored.HeldReply)
 	if err != nil || view.Total+view.TotalHolds == 0 {
 		return nil, err
 	}
@@ -72,6 +73,8 @@ func (v *PendingView) add(e *stored.Entry) (err error) {
 		item.Function = target.String() + "#" + item.Call.Handler
 	case stored.WindowTimer: // not editable, because only the timer removes its window
 		item.Token = "window-" + hex.EncodeToString(d.Token)
+	case stored.Waiting:
+		item.Waiting = true
 	default:
 		item.ID = timerID(&d.Entry)
 	}

@@ -124,6 +124,10 @@ func (a *Applier) send(m *functions.Message, op *Effect, eventTime int64) {
 		a.delay(&out, &op.Op)
 		return
 	}
+	if a.Scope.Plan.HasOrdered {
+		a.sendInOrder(m, &out)
+		return
+	}
 	a.Deliver(&out)
 }
 

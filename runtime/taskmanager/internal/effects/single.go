@@ -84,7 +84,7 @@ func (a *Applier) ValidUpTo(s abi.Single) int {
 	case a.Scope.Restored && a.Scope.Loading: // its message may have tags.Quiet
 	case kind == abi.Egress && n.egress != nil && n.egress.ID == string(s.Target()):
 		return n.fits
-	case kind == abi.Send && a.Scope.Secret == nil && n.function != nil && string(n.function.NameBytes) == string(s.Target()):
+	case kind == abi.Send && a.Scope.Secret == nil && !a.Scope.Plan.HasOrdered && n.function != nil && string(n.function.NameBytes) == string(s.Target()):
 		return keyed.MaxKeyBytes
 	}
 	return -1

@@ -95,7 +95,7 @@ func (c *Clock) Refresh() {
 // Due reports whether an event-time timer is due.
 func (c *Clock) Due() bool {
 	for _, e := range c.timers.Events() {
-		if e.Due() <= c.scope.Watermark(e.Function) {
+		if e.Fires(c.scope.Watermark(e.Function)) {
 			return true
 		}
 	}

@@ -9,10 +9,20 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
 )
 
-// callModule passes the messages of a module's batch to their drivers. The window driver also gets
-// those for plain functions, because they can carry the results of windows.
+// callModule runs the messages of a module's batch that need not wait for a watermark.
 func (x *Executor) callModule(i int) error {
 	x.Scope.Worked = true
+	if b := &x.batches[i]; x.Scope.Plan.HasOrdered {
+		if err := x.gate().Take(&b.Batch); err != nil || b.Len == 0 {
+			return err
+		}
+	}
+	return x.runBatch(i)
+}
+
+// runBatch passes the messages of a module's batch to their drivers. The window driver also gets
+// those for plain functions, because they can carry the results of windows.
+func (x *Executor) runBatch(i int) error {
 	b := &x.batches[i]
 	x.Gauge.Update()
 	if x.Gauge.Full() {

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ordered"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plain"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
@@ -39,6 +40,7 @@ type Executor struct {
 	// Erased, if set, reports whether a replay must drop a message.
 	Erased func(*functions.Message) bool
 	Remote *remote.Dispatcher // nil unless the job has endpoints
+	Gate   *ordered.Gate      // nil until an ordered function needs it
 
 	effects *effects.Applier
 	guest   *guest.Runner
@@ -75,6 +77,7 @@ func (x *Executor) Grown() int64 { return x.guest.Grown() }
 // Switch replaces the task's plan and takes ownership of next. No batch may be pending.
 func (x *Executor) Switch(next *guest.Instances) {
 	x.guest.Switch(next)
+	x.Gate.Close() // the new plan may have other priorities
 	x.Scope.Plan = next.Plan
 	x.batches = make([]plain.Invocation, len(next.Plan.Modules))
 	x.windows = nil // the new plan may drop states whose panes are cached
@@ -84,11 +87,18 @@ func (x *Executor) Switch(next *guest.Instances) {
 // Release closes the module instances and frees the buffers. The next batch recreates them.
 func (x *Executor) Release() {
 	x.guest.Release()
+	x.Gate.Close()
 	clear(x.batches)
 	x.Remote.Shrink()
 	x.timerBytes, x.fired, x.chain, x.windows, x.workflows = nil, nil, nil, nil, nil
 	x.effects.Shrink()
 	x.Scope.Stats.Warm.Store(false)
+}
+
+// Close ends the remote calls, and leaves the timer index complete for the next attempt.
+func (x *Executor) Close() {
+	x.Remote.Close()
+	x.Gate.Close()
 }
 
 // Reset empties the batches. Call it before adding the first message of a round.

@@ -2,8 +2,10 @@ package executor
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plain"
@@ -56,7 +58,7 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 			x.noteFired(e.Key, &d)
 		}
 		if b == nil {
-			x.effects.Deliver(&d.Message)
+			x.sendDelayed(&d)
 		} else {
 			x.addTimer(b, &d, hash)
 		}
@@ -70,6 +72,17 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 	x.Scope.Worked = true
 	x.Scope.Changed()
 	return batched, x.State.Write(sent)
+}
+
+// sendDelayed routes the message of a due entry. That is a waiting message only if its function is no
+// longer ordered.
+func (x *Executor) sendDelayed(d *timers.Delayed) {
+	var m functions.Message
+	d.Unwrap(&m)
+	if !d.Event && x.Scope.Plan.IsOrdered(m.Target) {
+		m.Ext = functions.AppendExt(slices.Clip(m.Ext), tags.Delayed, nil)
+	}
+	x.effects.Deliver(&m)
 }
 
 // timerBatch returns the batch for a timer, or nil for a message that must go through a queue.

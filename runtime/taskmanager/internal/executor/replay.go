@@ -43,7 +43,7 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 		return false, x.State.Trim()
 	}
 	d.Message.Ext = slices.Concat(d.Message.Ext, marks)
-	x.effects.Deliver(&d.Message)
+	x.sendDelayed(&d)
 	entries[0].Present, entries[0].Value = false, nil
 	return true, x.State.Write(entries)
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -112,10 +113,10 @@ func (r *Runner) convert(m *functions.Message, to *abi.Message) {
 	}
 }
 
-// addWatermark gives a message to an event-time function its watermark. The message must be encoded
-// before the next call.
+// addWatermark gives a message to an event-time function its watermark, unless it has its own. The
+// message must be encoded before the next call.
 func (r *Runner) addWatermark(m *functions.Message, to *abi.Message) {
-	if r.Scope.Plan.Functions[m.Target].EventTime != nil {
+	if f := &r.Scope.Plan.Functions[m.Target]; f.EventTime != nil && (f.Order == nil || functions.Ext(m.Ext, tags.Watermark) == nil) {
 		r.ext = append(abi.AppendWatermark(r.ext[:0], r.Scope.Watermark(m.Target)), to.Ext...)
 		to.Ext = r.ext
 	}

@@ -46,6 +46,7 @@ type Reader struct {
 	progress  replayProgress
 
 	inputs     []functions.Message // scratch for runSteps
+	addressed  []byte              // the unused rest of forHandler's buffer
 	taskKeys   [][]byte            // see taskKey
 	rebalanced int                 // outputs distributed in turn
 }

@@ -129,6 +129,19 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 // handlerOverhead is what abi.AppendForHandler adds, apart from the handler's name.
 const handlerOverhead = 12 + len(abi.HeaderHandler) + len(abi.HeaderSource)
 
+// handlerBufferBytes is the size of the buffers that the extensions of forHandler share.
+const handlerBufferBytes = 16 << 10
+
+// forHandler returns a record's extensions for a named handler. They are never overwritten.
+func (rd *Reader) forHandler(ext []byte, handler string) []byte {
+	if size := len(ext) + handlerOverhead + len(handler); size > cap(rd.addressed) {
+		rd.addressed = make([]byte, 0, max(size, handlerBufferBytes))
+	}
+	ext = abi.AppendForHandler(rd.addressed, ext, handler)
+	rd.addressed = ext[len(ext):]
+	return slices.Clip(ext)
+}
+
 // send sends a message to each target of a route. It overwrites the message's target and key.
 func (rd *Reader) send(route *plan.Route, message *functions.Message, direct bool) error {
 	key, ext := message.Key, message.Ext
@@ -137,7 +150,7 @@ func (rd *Reader) send(route *plan.Route, message *functions.Message, direct boo
 	for i, target := range route.Targets {
 		message.Target, message.Ext = target, ext
 		if route.Handlers != nil && route.Handlers[i] != "" {
-			message.Ext = abi.AppendForHandler(make([]byte, 0, len(ext)+handlerOverhead+len(route.Handlers[i])), ext, route.Handlers[i])
+			message.Ext = rd.forHandler(ext, route.Handlers[i])
 		}
 		if route.RemoteNames != nil {
 			message.Key = route.Key(i, key)

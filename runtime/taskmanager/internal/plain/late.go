@@ -2,6 +2,7 @@ package plain
 
 import (
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
@@ -24,9 +25,9 @@ func uncountLate(s *scope.Scope, m *functions.Message) {
 	}
 }
 
-// countsAsLate excludes retries, firings, final passes, and an address's messages to itself.
+// countsAsLate excludes ordered messages, retries, firings, final passes, and an address's messages to itself.
 func countsAsLate(s *scope.Scope, m *functions.Message) bool {
-	return m.Time <= s.Watermark(m.Target) && s.Plan.Functions[m.Target].EventTime != nil &&
+	return m.Time <= s.Watermark(m.Target) && s.Plan.Functions[m.Target].EventTime != nil && functions.Ext(m.Ext, tags.InOrder) == nil &&
 		m.Attempts == 0 && m.Kind != functions.KindMigrate && (m.Sender != m.Target || string(m.SenderKey) != string(m.Key)) &&
 		(s.Plan.Functions[m.Target].Windows == nil || !firings.IsFiring(m)) &&
 		firings.Chains{Scope: s}.MarkOf(m).Stage != window.Pass

@@ -14,6 +14,11 @@ func (p *Plan) InCycle(id uint16) bool {
 	return slices.ContainsFunc(p.EventTime, func(s Stage) bool { return s.Cyclic && slices.Contains(s.Functions, id) })
 }
 
+// IsOrdered reports whether a function receives its messages in event-time order.
+func (p *Plan) IsOrdered(id uint16) bool {
+	return int(id) < len(p.Functions) && p.Functions[id].Order != nil
+}
+
 // linkEventTime sorts the event-time functions by their After lists, and otherwise keeps them in
 // order of registration.
 func (p *Plan) linkEventTime() {

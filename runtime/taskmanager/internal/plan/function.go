@@ -44,6 +44,8 @@ type Function struct {
 	migrates   bool // accepts messages of KindMigrate
 
 	EventTime *functions.EventTimeSpec // nil unless the function has a watermark
+	Order     *functions.OrderSpec     // nil unless it receives its messages in event-time order
+	Forwards  bool                     // it is stateless and not ordered
 	Step      bool
 
 	Workflow *functions.WorkflowSpec // nil unless it is a workflow in this version
@@ -147,6 +149,8 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 		f.Module, f.Index, f.migrates, f.Retry, f.DeadLetter = i, uint16(index), len(spec.Moves) > 0, retryOf(module, spec.Type), module.DeadLetter
 		f.handlers, f.Edition = spec.Handlers, module.Edition()
 		f.EventTime, f.Step, f.Workflow = spec.EventTime, spec.Step, spec.Workflow
+		f.Order = spec.EventTime.Order()
+		f.Forwards, p.HasOrdered = len(spec.States) == 0 && spec.Workflow == nil && f.Order == nil, p.HasOrdered || f.Order != nil
 		f.Ordered = slices.Contains(module.Description.Features, abi.FeatureOrderedWorkflows)
 		var aggregates, maps []functions.StateSpec
 		var ids []uint16

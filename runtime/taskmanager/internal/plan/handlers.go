@@ -50,6 +50,10 @@ func (f *Function) CheckReceiver(handler []byte) error {
 	return nil
 }
 
+// RejectsWaiting is Rejects for a message that has waited for the watermark. Even a record may then be
+// for a handler of an earlier version.
+func (f *Function) RejectsWaiting(m *functions.Message) string { return f.rejectsHandler(m.Ext) }
+
 // rejectsHandler keeps a message for a handler of an earlier version away from the default handler.
 func (f *Function) rejectsHandler(ext []byte) string {
 	if handler := abi.PseudoHeader(ext, abi.HeaderHandler); handler != nil && f.Access(string(handler)) == "" && !f.Remote() {

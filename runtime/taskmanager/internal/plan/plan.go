@@ -54,6 +54,7 @@ type Plan struct {
 	HasWindows        bool
 	WindowFunctions   int
 	HasWorkflows      bool // in this version or an earlier one
+	HasOrdered        bool // some function has an Order
 	HasRemote         bool // the job has endpoints
 
 	Settings map[string]string // the job's config and its resolved secrets

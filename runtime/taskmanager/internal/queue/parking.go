@@ -239,7 +239,7 @@ func (q *Queue) Release(now int64) bool {
 		return true
 	})
 	r.next = now + int64(len(r.blocked)/scansPerMilli)
-	q.releasedEnd = q.position
+	q.releasedEnd, q.releases = q.position, q.releases+1
 	q.prepend(first)
 	q.expediter.end = q.position // the released messages may be a backlog
 	q.nextRelease = q.releasedEnd + min(q.Released(), IngressLimit)

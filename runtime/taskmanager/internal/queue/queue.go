@@ -34,6 +34,8 @@ type Queue struct {
 	awaitedEnd  int // position after the last message of AppendAwaited that must be in memory
 	mark        int // see Mark
 	migratedEnd int // position after the last message of AppendMigration
+	orderedEnd  int // see HoldOrdered
+	releases    int // see Releases
 	adopted     int // upper bound on the bytes left in segments of earlier attempts
 
 	heldPosition, heldEnd int // see HeldProgress
@@ -77,7 +79,7 @@ func (q *Queue) AppendReady(m *functions.Message) {
 		q.Append(m)
 		return
 	}
-	for _, end := range []*int{&q.awaitedEnd, &q.mark, &q.migratedEnd} {
+	for _, end := range []*int{&q.awaitedEnd, &q.mark, &q.migratedEnd, &q.orderedEnd} {
 		if *end > q.position+q.Ready() {
 			*end += m.Size()
 		}

@@ -56,7 +56,7 @@ func TestAReplicaDropsStaleAlarmsAndExpiredEntries(t *testing.T) {
 		if n := r.Backend.State(0).Keys; n > 3*keys {
 			t.Errorf("%d expired entries remain", n)
 		}
-		for _, index := range []*timers.Index{r.Timers, r.Timers.Event(0)} {
+		for _, index := range []*timers.Index{r.Timers, r.Timers.Event(0).Index} {
 			alarms := index.Next(rounds, make([]timers.Alarm, keys*rounds))
 			live, err := index.Find(r.Backend, 0, alarms)
 			if err != nil || len(live) != keys/2 || len(alarms) > timers.PruneThreshold {

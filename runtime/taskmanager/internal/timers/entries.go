@@ -22,7 +22,9 @@ func (a *Index) Schedule(group functions.KeyGroup, d *Delayed) statestore.Entry 
 	a.encoded = d.AppendValue(a.encoded)
 	entry.Value, entry.Present = a.encoded[start:], true
 	var tag [tagBytes]byte
-	a.IndexOf(d).add(group, d.Due, a.nameOf(entry.Key, &tag))
+	index := a.IndexOf(d)
+	index.add(group, d.Due, a.nameOf(entry.Key, &tag))
+	index.group(group).noteWaiting(d)
 	return entry
 }
 

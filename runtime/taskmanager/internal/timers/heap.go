@@ -41,6 +41,8 @@ type groupAlarms struct {
 	bytes  int                      // size of names and runs
 	number uint64                   // last number given to a message without a token
 	calls  []string                 // see Index.NoteCall
+
+	lastWaiting int64 // see EventIndex.LastWaiting
 }
 
 // alarmHeap is a binary min-heap. Slots are only swapped, so those past its length hold reusable
@@ -78,6 +80,12 @@ func (g *groupAlarms) first() int64 {
 		return Never
 	}
 	return g.heap[0].due
+}
+
+func (g *groupAlarms) noteWaiting(d *Delayed) {
+	if d.IsWaiting() {
+		g.lastWaiting = max(g.lastWaiting, d.Due)
+	}
 }
 
 func (g *groupAlarms) size() int { return cap(g.heap)*alarmBytes + g.bytes }

@@ -69,6 +69,9 @@ type Index struct {
 	encoded []byte // backs the entries returned by Schedule and Cancel
 	lookup  lookup
 
+	taken       int64 // see SetTaken
+	deliverable bool
+
 	events  []EventIndex // sorted by function
 	loading sync.Mutex   // guards events while key groups load concurrently
 }
@@ -234,6 +237,7 @@ func (a *Index) LoadEntry(group functions.KeyGroup, e *statestore.Entry) error {
 	g.number = max(g.number, d.Number)
 	if d.Event {
 		g = a.loadingIndex(d.Message.Sender).group(group)
+		g.noteWaiting(&d)
 	} else if functions.Ext(d.Message.Ext, functions.TagCall) != nil {
 		a.NoteCall(group, string(e.Key))
 	}

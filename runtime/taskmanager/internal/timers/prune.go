@@ -36,7 +36,7 @@ func (a *Index) Prune(state statestore.Backend, now int64) error {
 
 // pruned drains g and returns its live alarms, without duplicates.
 func (a *Index) pruned(state statestore.Backend, now int64, group functions.KeyGroup, g *groupAlarms) (kept groupAlarms, err error) {
-	kept.number = g.number
+	kept.number, kept.lastWaiting = g.number, g.lastWaiting
 	var room [2 * Burst]Alarm
 	var d Delayed
 	var names []byte

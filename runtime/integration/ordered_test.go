@@ -1,0 +1,218 @@
+package integration_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/runtime/runtimetest"
+)
+
+// orderedLog has an ordered function t/log that writes what it receives, and a stateless function that
+// sends it each record "HANDLER:KEY:COMMAND". Messages that were delivered at once end in "!".
+func orderedLog(order *functions.OrderSpec) runtimetest.Module {
+	var failed sync.Map
+	return runtimetest.Module{
+		{Type: "t/entry", Run: func(c *runtimetest.Call) error {
+			parts := strings.SplitN(string(c.Value), ":", 3)
+			c.Send(strings.TrimSuffix("t/log#"+parts[0], "#"), parts[1], []byte(parts[2]))
+			return nil
+		}},
+		{
+			Type: "t/log", EventTime: &functions.EventTimeSpec{Ordered: order}, Handlers: []functions.HandlerSpec{{Name: "price", Access: "write"}},
+			Run: func(c *runtimetest.Call) error {
+				command, argument, _ := strings.Cut(strings.TrimSpace(string(c.Value)), "=")
+				n, _ := strconv.ParseInt(argument, 10, 64)
+				line := fmt.Sprint(command, "@", c.Time)
+				switch command {
+				case "set":
+					c.SendAt("t/log", c.Key, []byte("timer"), n, "t")
+				case "cancel":
+					c.Cancel("t")
+				case "echo":
+					c.Send("t/log", c.Key, []byte("set="+argument))
+				case "delay":
+					c.SendLater("t/log", argument, []byte("delayed"), 1, "")
+				case "flaky":
+					if _, again := failed.LoadOrStore(c.Key+line, true); !again {
+						return errors.New("not yet")
+					}
+					c.SendAt("t/log", c.Key, []byte("timer"), n, "")
+				case "watermark":
+					line = fmt.Sprint(line, "/", c.Watermark())
+				}
+				if functions.Ext(c.Ext, tags.InOrder) == nil {
+					line += "!"
+				}
+				c.Put("out", c.Key, []byte(line))
+				return nil
+			},
+		},
+	}
+}
+
+// produceTimed produces records of the form "PARTITION TIME VALUE"; see allPartitions.
+func produceTimed(c *runtimetest.Cluster, records ...string) {
+	var all []runtimetest.Record
+	for _, r := range records {
+		fields := strings.SplitN(r, " ", 3)
+		at, _ := strconv.ParseInt(fields[1], 10, 64)
+		all = append(all, runtimetest.Record{Key: []byte(fields[0]), Value: []byte(fields[2]), Time: time.UnixMilli(at)})
+	}
+	c.Broker.ProduceRecord("in", all...)
+}
+
+// passTime moves the watermark of all partitions to just before a time.
+func passTime(c *runtimetest.Cluster, at int) {
+	for _, p := range allPartitions {
+		produceTimed(c, fmt.Sprintf("%c %d :clock:tick", p, at))
+	}
+	time.Sleep(10 * time.Second)
+}
+
+func wantLog(t *testing.T, c *runtimetest.Cluster, key, want string) {
+	t.Helper()
+	var got []string
+	for _, r := range c.Broker.Records("out") {
+		if string(r.Key) == key {
+			got = append(got, string(r.Value))
+		}
+	}
+	if strings.Join(got, " ") != want {
+		t.Fatalf("key %s received\n%s, want\n%s", key, strings.Join(got, " "), want)
+	}
+}
+
+func orderedJob(c *runtimetest.Cluster, parallelism int) *functions.Job {
+	job := c.Job("job", "v1", parallelism, "t/entry")
+	job.Modules[0].Retry = functions.Retry{Attempts: 2, Backoff: time.Second, MaxBackoff: time.Second}
+	return job
+}
+
+func TestOrderedMessagesMergeWithTimersAcrossInterruptions(t *testing.T) {
+	onEveryBackend(t, orderedLog(&functions.OrderSpec{Priority: []string{"price"}}), func(t *testing.T, b *backed) {
+		c := b.Cluster
+		c.Deploy(orderedJob(c, 2))
+		for i, interrupt := range []func(){
+			func() {},
+			func() { c.Crash(); c.Start(); running(t, c, "job") },
+			func() { scale(t, c, 5) },
+			func() { moved(t, c, orderedJob(c, 1), "moved") },
+		} {
+			expand := strings.NewReplacer("K", fmt.Sprint("k", i), "T", fmt.Sprint(i+1)).Replace
+			produceTimed(c, strings.Split(expand("c T10 :K:third,c T20 :K:set=T25,c T25 :K:watermark,c T40 :K:cancel,c T60 :K:last,"+
+				"b T10 :K:second,b T30 :K:set=T45,b T50 :K:flaky=T55,"+
+				"a T10 :K:first,a T57 :K:echo=T58"), ",")...)
+			time.Sleep(10 * time.Second)
+			wantLog(t, c, expand("K"), "")
+			interrupt()
+			produceTimed(c, expand("d T10 price:K:price"))
+			passTime(c, (i+1)*100+90)
+			wantLog(t, c, expand("K"), expand("price@T10 first@T10 second@T10 third@T10 set@T20 watermark@T25/T24 timer@T25 set@T30 cancel@T40 "+
+				"flaky@T50 timer@T55 echo@T57 set@T57! timer@T58 last@T60"))
+		}
+		if view, err := c.Jobs.Job(t.Context(), "job"); err != nil || view.EventTime.Late != 0 {
+			t.Errorf("%+v, %v", view.EventTime, err)
+		}
+	})
+}
+
+func TestARetryBlocksOnlyItsOrderedKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, orderedLog(&functions.OrderSpec{}))
+		job := orderedJob(c, 1)
+		job.Modules[0].Retry.Backoff, job.Modules[0].Retry.MaxBackoff = time.Minute, time.Minute
+		c.Deploy(job)
+		produceTimed(c, "a 10 :k:flaky=15", "a 20 :k:next", "a 20 :other:next")
+		passTime(c, 30)
+		produceTimed(c, "a 40 :other:more")
+		passTime(c, 50)
+		wantLog(t, c, "k", "")
+		wantLog(t, c, "other", "next@20 more@40")
+		scale(t, c, 2)
+		time.Sleep(time.Minute)
+		wantLog(t, c, "k", "flaky@10 timer@15 next@20")
+	})
+}
+
+func TestLateMessagesForAnOrderedFunction(t *testing.T) {
+	for accept, want := range map[bool]string{false: "delayed@10!", true: "delayed@10! late@20!"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := start(t, orderedLog(&functions.OrderSpec{AcceptLate: accept}))
+			c.Deploy(orderedJob(c, 2))
+			produceTimed(c, "a 10 :sender:delay=7")
+			passTime(c, 21)
+			produceTimed(c, "a 20 :7:late", "a 21 :7:waits")
+			time.Sleep(10 * time.Second)
+			wantLog(t, c, "7", want)
+			dead := c.Broker.Records("dead")
+			if len(dead) == 0 != accept || !accept && !strings.Contains(fmt.Sprint(dead[0].Headers), "late message") {
+				t.Errorf("accept %v: dead letters %v", accept, dead)
+			}
+			if view, err := c.Jobs.Job(t.Context(), "job"); err != nil || view.EventTime.Late == 0 {
+				t.Errorf("%+v, %v", view.EventTime, err)
+			}
+			c.Call("t/log", "asked", "request")
+			time.Sleep(time.Second)
+			if !slices.ContainsFunc(c.Broker.Records("out"), func(r runtimetest.Record) bool { return string(r.Key) == "asked" && r.Value[len(r.Value)-1] == '!' }) {
+				t.Error("the request was not delivered at once")
+			}
+		})
+	}
+}
+
+func TestWaitingMessagesAreErasedWithTheirKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, orderedLog(&functions.OrderSpec{}))
+		c.Deploy(orderedJob(c, 2))
+		produceTimed(c, "a 10 :ann:secret", "a 10 :bob:kept")
+		time.Sleep(10 * time.Second)
+		result, err := c.Jobs.Erase(t.Context(), "job", jobmanager.Erasure{Keys: []string{"ann"}})
+		if err != nil || !strings.Contains(fmt.Sprint(result), "waiting messages") {
+			t.Errorf("%+v, %v", result, err)
+		}
+		passTime(c, 20)
+		wantLog(t, c, "ann", "")
+		wantLog(t, c, "bob", "kept@10")
+	})
+}
+
+func TestWaitingMessagesOutliveTheOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, orderedLog(&functions.OrderSpec{}))
+		c.Modules["v2"] = orderedLog(nil)
+		c.Deploy(orderedJob(c, 2))
+		produceTimed(c, "a 12 :k:second", "b 10 :k:first")
+		time.Sleep(10 * time.Second)
+		c.Deploy(c.Job("job", "v2", 2, "t/entry"))
+		passTime(c, 20)
+		wantLog(t, c, "k", "first@10! second@12!")
+	})
+}
+
+func TestTheEndOfInputReachesATimerAfterTheLastMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, runtimetest.Module{{Type: "t/tick", EventTime: &functions.EventTimeSpec{Ordered: &functions.OrderSpec{}}, Run: func(c *runtimetest.Call) error {
+			c.Put("out", c.Key, fmt.Appendf(nil, "%s@%d", c.Value, c.Time))
+			if c.Watermark() != functions.EndOfTime && string(c.Value) != "last" {
+				c.SendAt("t/tick", c.Key, []byte("tick"), c.Time+10, "t")
+			}
+			return nil
+		}}})
+		produceTimed(c, "a 25 last", "a 0 first")
+		job := bounded(c, 2, "t/tick")
+		job.Ingresses[0].Watermark.OutOfOrderness = time.Minute
+		c.Deploy(job)
+		time.Sleep(10 * time.Second)
+		wantLog(t, c, "a", "first@0 tick@10 tick@20 last@25 tick@30")
+	})
+}
