@@ -112,6 +112,10 @@
       advice: >-
         A module was built with Go 1.27 or later and an [SDK that predates
         it](install.md#go-releases).
+    - code: ordered-quiet-input
+      advice: >-
+        A quiet topic would keep the messages of an [ordered function](event-time.md#ordered-functions) waiting. Set
+        `idleTimeout` and `followClock` under the ingress's `watermark`.
     - code: output-dropped
       advice: At-most-once records were dropped without an acknowledgement.
     - code: replay-gap

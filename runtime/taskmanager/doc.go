@@ -11,6 +11,7 @@
 //	exchange  carries messages and barriers between tasks
 //	timers    finds the delayed messages that are due
 //	executor  builds batches and passes them to drivers
+//	ordered   keeps the messages of ordered functions until their turn
 //	keyed     builds maps, broadcast state and stored responses on the state backend
 //	output    holds records and replies until they may be released
 //	inspect   serves state reads and edits

@@ -146,7 +146,6 @@ var numberedFeatures = []string{
 	FeatureBackups, FeatureDeparture, "rules-0.6.0", "kept-offsets", "omitted-requests", FeatureKeptRuns, FeatureRestoreReport,
 	abiFeature(abi.FeatureIDs).name, abiFeature(abi.FeatureCollectionMigrations).name, FeatureUsage,
 	"remote-handlers", "rules-0.7.0",
-	"remote-handlers",
 	abiFeature(abi.FeatureOrderedMessages).name,
 }
 

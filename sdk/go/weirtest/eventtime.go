@@ -12,7 +12,8 @@ import (
 type eventClock struct {
 	input      time.Time // of the following calls; zero means the harness's time
 	watermarks map[string]int64
-	timers     []delayed // by due time
+	timers     []delayed            // by due time
+	waiting    map[string][]message // by ordered function, in turn
 }
 
 func (c *eventClock) watermark(function string) int64 {
@@ -24,7 +25,7 @@ func (c *eventClock) watermark(function string) int64 {
 
 // annotate adds the watermark to a message for an event-time function.
 func (c *eventClock) annotate(m abi.Message, to *description) *abi.Message {
-	if to.EventTime != nil {
+	if _, inTurn := abi.Watermark(m.Ext); to.EventTime != nil && !inTurn {
 		m.Ext = append(abi.AppendWatermark(nil, c.watermark(to.Type)), m.Ext...)
 	}
 	return &m
@@ -42,7 +43,7 @@ func (h *Harness) eventTime() int64 {
 }
 
 // AdvanceWatermark moves the watermark forward to t and fires the event-time timers that become due.
-// As on a server, upstream functions go first.
+// Ordered functions get their waiting messages. As on a server, upstream functions go first.
 func (h *Harness) AdvanceWatermark(t time.Time) {
 	h.t.Helper()
 	if h.events.watermarks == nil {
@@ -55,6 +56,9 @@ func (h *Harness) AdvanceWatermark(t time.Time) {
 			timers := h.events.timers
 			if i := slices.IndexFunc(timers, func(d delayed) bool { return d.op.Delay > h.events.watermark(order[0]) }); i >= 0 && timers[i].Due.Before(t) {
 				next = timers[i].Due
+			}
+			if at := h.events.nextWaiting(h.events.watermark(order[0]), next.UnixMilli()); at < next.UnixMilli() {
+				next = time.UnixMilli(at)
 			}
 		}
 		limit := min(next.UnixMilli(), abi.EndOfTime)
@@ -70,7 +74,7 @@ func (h *Harness) AdvanceWatermark(t time.Time) {
 	}
 }
 
-// EndInput fires all event-time timers, as the end of bounded input does.
+// EndInput delivers all waiting messages and fires all event-time timers, as the end of bounded input does.
 func (h *Harness) EndInput() {
 	h.t.Helper()
 	h.AdvanceWatermark(time.UnixMilli(abi.EndOfTime))
@@ -114,6 +118,13 @@ func (h *Harness) refill() bool {
 		i := slices.IndexFunc(c.timers, func(d delayed) bool { return d.op.Delay <= c.watermark(d.From.Type) })
 		if i < 0 {
 			return false
+		}
+		if h.order(c.timers[i].From.Type) != nil {
+			h.fireInOrder(i)
+			if len(h.queue) == 0 {
+				h.releaseMessage()
+			}
+			continue
 		}
 		next := c.timers[i]
 		c.timers = slices.Delete(c.timers, i, i+1)

@@ -163,6 +163,7 @@ func (h *Harness) send(m *message, op *abi.Op) {
 		Kind: abi.KindSend, Time: m.abi.Time, Type: op.Type, SenderType: []byte(m.function), SenderKey: []byte(m.key),
 		Value: op.Value, Ext: ext,
 	}})
+	h.inheritOrder(m, &h.queue[len(h.queue)-1], op.Kind)
 }
 
 func sent(m *message, op *abi.Op) Sent {

@@ -74,8 +74,11 @@ type description struct {
 
 	Handlers []struct{ Name, Access string } `json:"handlers"`
 
-	Step      bool                      `json:"step"`
-	EventTime *struct{ After []string } `json:"eventTime"`
+	Step      bool `json:"step"`
+	EventTime *struct {
+		After   []string
+		Ordered *orderSpec
+	} `json:"eventTime"`
 
 	Workflow *struct{ Versions []uint32 } `json:"workflow"`
 }
@@ -109,6 +112,9 @@ type message struct {
 	event  func(*workflow.Machine) // replaces abi in a message from the harness to a run
 
 	mark window.Mark
+
+	delayed bool   // it has waited for the clock
+	cause   []byte // if its sender is stateless, the source of the message that caused it
 }
 
 // Record is a record written to an egress.
@@ -290,13 +296,18 @@ func (h *Harness) drain(function string) {
 // deliver runs what is queued, and what that sets off, up to the limit. It counts on from n.
 func (h *Harness) deliver(n int) int {
 	h.t.Helper()
-	for ; h.refill() && n < maxDeliveries; n++ {
+	for ; n < maxDeliveries; n++ {
+		if len(h.queue) == 0 && h.releaseMessage() {
+			n = 0 // any number of messages may have been waiting
+		} else if !h.refill() {
+			break
+		}
 		m := h.queue[0]
 		h.queue = h.queue[1:]
 		if h.isWorkflow(m.function) {
 			h.enterWorkflow(&m)
 			h.advanceRun(&m)
-		} else {
+		} else if h.runsNow(&m) {
 			h.dispatch(&m)
 		}
 		h.workflows.resolveCalls(&m)

@@ -12,7 +12,7 @@ import (
 type Check = func(*functions.Job) []functions.Warning
 
 // versionChecks are the checks that need no adapter.
-var versionChecks = []Check{oldGoSDK}
+var versionChecks = []Check{oldGoSDK, quietInput}
 
 // OfVersion returns the warnings about a version. extra is jobmanager.Config.Warnings.
 func OfVersion(job *functions.Job, extra []Check) (found checkpoint.Warnings) {

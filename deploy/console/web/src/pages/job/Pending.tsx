@@ -88,6 +88,18 @@ const lists: List[] = [
       },
     ],
   },
+  {
+    title: "Waiting messages",
+    table: "waiting_messages",
+    select: "handler, time",
+    order: "time",
+    hint: "earliest first",
+    empty: "No message is waiting for the watermark of an ordered function",
+    columns: [
+      { title: "Handler", kind: "wide", cell: (r) => text(r.handler) },
+      { title: "Event time", cell: (r) => time(text(r.time)) },
+    ],
+  },
 ];
 
 /** The unfinished work of all keys. Each list scans a checkpoint, so none is polled. */

@@ -74,7 +74,7 @@ export function Timers({ job, address }: KeyProps) {
         {() => (
           <Table
             rows={items}
-            rowKey={(t) => t.id ?? t.token ?? t.due}
+            rowKey={(t) => t.id ?? t.token ?? `${t.due} ${items?.indexOf(t)}`}
             pageSize={10}
             empty="Nothing is pending"
             columns={[
@@ -82,7 +82,7 @@ export function Timers({ job, address }: KeyProps) {
                 title: "Due",
                 cell: (t) => (
                   <>
-                    {time(t.due)} {t.eventTime && <Badge>event time</Badge>}
+                    {time(t.due)} {t.eventTime && <Badge>{t.waiting ? "waiting message" : "event time"}</Badge>}
                   </>
                 ),
               },
