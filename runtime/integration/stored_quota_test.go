@@ -191,7 +191,7 @@ func TestStoredBytesOutlastTasksAndJobs(t *testing.T) {
 }
 
 func TestKeptInputThatNoPointNeedsIsFreed(t *testing.T) {
-	for _, test := range []string{"no point", "running", "sleeping", "paused"} {
+	for _, test := range []string{"no point", "running", "sleeping", "paused", "written"} {
 		t.Run(test, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := start(t, runtimetest.Module{{Type: "t/size", States: []string{"n"}, Run: func(c *runtimetest.Call) error {
@@ -222,14 +222,26 @@ func TestKeptInputThatNoPointNeedsIsFreed(t *testing.T) {
 					if test == "paused" {
 						u.ok(c.Jobs.Pause(t.Context(), "job"))
 					}
+					if test == "written" { // so the job is not idle
+						c.Call("t/size", "ann", "x")
+					}
 					u.ok(nil, c.Jobs.DeleteRestorePoint(t.Context(), "job", point))
 					if test == "paused" {
 						u.ok(c.Jobs.Resume(t.Context(), "job"))
 					}
+					if test == "written" { // this checkpoint drops the input
+						c.Call("t/size", "ann", "xx")
+					}
 				}
 				used, files := defaultUsage(t, c).Used.Storage, erasing{flows{Cluster: c, t: t}}.holding("payload payload")
-				if used > 1<<20 || len(files) > 2 {
-					t.Fatalf("%d bytes are used, and the input is in %d files: %v", used, len(files), files)
+				var left int64
+				for _, name := range files {
+					file, err := c.Storage.Open(t.Context(), name)
+					u.ok(file, err)
+					left += file.Size()
+				}
+				if used > 1<<20 || left > 2<<20 {
+					t.Fatalf("%d bytes are used, and the input is in files of %d bytes: %v", used, left, files)
 				}
 				if test == "sleeping" {
 					stateAfter(t, c, time.Hour, "job", jobmanager.Sleeping)

@@ -97,12 +97,14 @@ func JoinInlineInput(ctx context.Context, m *checkpoint.Manifest, busy *InputMer
 }
 
 // TrimInput drops the files that no restore to oldest or later needs, and those over a limit other than 0.
-func TrimInput(m *checkpoint.Manifest, oldest uint64, limit int64) {
+// It returns their size.
+func TrimInput(m *checkpoint.Manifest, oldest uint64, limit int64) (dropped int64) {
 	log := &m.Input
 	for len(log.Files) > 0 && (log.Files[0].Number <= oldest || limit > 0 && inputBytes(log.Files) > limit) {
 		facts.LoseInput(m, log.Files[0].Number+1)
-		log.Files = log.Files[1:]
+		dropped, log.Files = dropped+log.Files[0].Rest, log.Files[1:]
 	}
+	return dropped
 }
 
 // InputThrough returns the size of the files that no restore to oldest or later needs.

@@ -20,6 +20,7 @@ type inputMerger struct {
 	written   bool
 	release   func()    // closes its workspace
 	notBefore time.Time // after a failure
+	dropped   int64     // bytes of expired files that may await a sweep; see master.tidy
 }
 
 // forget ends the merge, after its result is committed or can no longer be.
@@ -42,7 +43,7 @@ func (g *inputMerger) settleInput(ctx context.Context, next *checkpoint.Manifest
 	if manifests.InputThrough(next, oldest) <= spareInput {
 		oldest = g.oldestRestorable(retained(job) + manifests.Unswept)
 	}
-	manifests.TrimInput(next, oldest, job.PointPolicy().MaxInput)
+	g.dropped += manifests.TrimInput(next, oldest, job.PointPolicy().MaxInput)
 	inline := []map[string][]byte{next.Inline}
 	for _, ack := range e.Acks {
 		inline = append(inline, ack.Inline)

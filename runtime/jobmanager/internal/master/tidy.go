@@ -24,7 +24,10 @@ func (j *master) tidy(ctx context.Context) error {
 	if m == nil {
 		return nil
 	}
-	input, ballast := j.unneededInput() > spareInput, manifests.Ballast(m)
+	if m.Number+manifests.FlushEpochs <= c.tidying.until { // the remaining checkpoints delete those files
+		j.input.dropped = 0
+	}
+	input, ballast := j.unneededInput()+j.input.dropped > spareInput, manifests.Ballast(m)
 	due := input || ballast > 0 && ballast != c.tidying.ballast && c.coordinator != nil
 	if due && j.gate.allows(lifecycle.OpUpkeep) && j.alarm.reached(m.Time.Add(tidyAfter)) {
 		c.tidying = tidying{m.Number + 2*manifests.FlushEpochs, ballast}
