@@ -44,6 +44,8 @@ type outside struct {
 	broker  *runtimetest.Broker
 	backups checkpoint.Storage
 
+	configure func(*taskmanager.Config) // optional; applies to later installations
+
 	mu        sync.Mutex
 	payments  map[string]int // requests by idempotency key
 	forgotten []string       // UIDs whose Redis keys were deleted
@@ -91,6 +93,9 @@ func (o *outside) install(interval time.Duration) *installation {
 			defer o.mu.Unlock()
 			o.payments[r.IdempotencyKey]++
 			return router.ServiceResponse{Status: 200}, nil
+		}
+		if o.configure != nil {
+			o.configure(c)
 		}
 	}
 	i.ConfigureJobs = func(c *jobmanager.Config) {

@@ -248,6 +248,23 @@ func TestLaterRestoresKnowWhatAnOperatorHasSent(t *testing.T) {
 	})
 }
 
+func TestADecisionToSendDoesNotOutlastTheNextRestore(t *testing.T) {
+	heldTest(t, func(r *replayer) {
+		r.write("ann", "new")
+		r.undo()
+		r.holds("ann:different ann")
+		r.latency.Store(int64(3 * time.Second))
+		r.decide("ann", replayplan.Send)
+		r.point = r.keep() // has the decision, but not the result
+		r.has("ann", "a200r")
+		time.Sleep(2 * time.Hour) // the service forgets the key
+		sent := r.requests.Load()
+		r.undo()
+		r.holds("ann:" + string(replayplan.Forgotten) + " ann")
+		r.counts("requests", r.requests.Load(), sent)
+	})
+}
+
 func TestAReplayDoesNotWaitForAServiceThatIsDown(t *testing.T) {
 	heldTest(t, func(r *replayer) {
 		r.write("ann", "same same get")

@@ -96,6 +96,8 @@ type codeCluster struct {
 	slow   map[string]chan struct{} // a load waits until it is closed
 	most   int                      // the largest len(open)
 	rules  string                   // the compatibility of new versions
+
+	retention time.Duration // of finished runs in new versions
 }
 
 type closingModule struct {
@@ -138,7 +140,7 @@ func (c *codeCluster) locked(do func()) {
 
 func withCode(t *testing.T, test func(*testing.T, *codeCluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &codeCluster{open: map[string]int{}, absent: map[string]error{}, slow: map[string]chan struct{}{}}
+		c := &codeCluster{open: map[string]int{}, absent: map[string]error{}, slow: map[string]chan struct{}{}, retention: time.Hour}
 		c.flows = flows{runtimetest.New(t, runtimetest.NewBroker(1, "in", "out", "dead")), t}
 		c.Log, c.Configure = io.Discard, func(config *taskmanager.Config) { config.Modules = c.load }
 		c.ConfigureJobs = func(config *jobmanager.Config) {
@@ -164,7 +166,7 @@ func withCode(t *testing.T, test func(*testing.T, *codeCluster)) {
 func (c *codeCluster) version(digest string, targets ...string) *functions.Job {
 	c.Modules[digest] = codeModule(digest)
 	job := c.Job("job", digest, 2, targets...)
-	job.RestorePoints.Disabled, job.Workflows.Retention, job.Modules[0].Time = true, time.Hour, time.Second
+	job.RestorePoints.Disabled, job.Workflows.Retention, job.Modules[0].Time = true, c.retention, time.Second
 	job.Compatibility = c.rules
 	edition, _ := strconv.Atoi(strings.Split(digest, ".")[1])
 	job.Modules[0].Description.Features = []string{abi.FeatureOrderedWorkflows, abi.Edition(edition).Feature()}

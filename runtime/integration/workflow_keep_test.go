@@ -190,22 +190,40 @@ func TestRunsKeepTheirCodeFromTheLineOnAndAfterOptingOut(t *testing.T) {
 	})
 }
 
+func (c *codeCluster) deployWithChild(parent, child string) {
+	job := c.version(parent)
+	job.Modules = append(job.Modules, c.version(child).Modules[0])
+	job.Modules[1].File = "child.wasm"
+	c.Deploy(job)
+}
+
 func TestAChildInAnotherModuleStartsOnTheCodeOfItsParentsVersion(t *testing.T) {
 	withKeptCode(t, func(t *testing.T, c *codeCluster) {
-		deploy := func(parent, child string) {
-			job := c.version(parent)
-			job.Modules = append(job.Modules, c.version(child).Modules[0])
-			job.Modules[1].File = "child.wasm"
-			c.Deploy(job)
-		}
-		deploy("a.3", "child.3.old")
+		c.deployWithChild("a.3", "child.3.old")
 		c.post("k", "", "202")
-		deploy("a.3.new", "child.3.new")
+		c.deployWithChild("a.3.new", "child.3.new")
 		c.forget("a.3.parent")
 		c.crash()
 		c.keeps("child.3.old", true)
 		c.keeps("child.3.new", false)
 		c.callsChild("k", "child.3.old")
+	})
+}
+
+// A checkpoint can have a child's start among its messages, and no run on the code that the start names.
+func TestCodeThatHasStartedAChildStaysForAnHourWithoutRuns(t *testing.T) {
+	withKeptCode(t, func(t *testing.T, c *codeCluster) {
+		c.retention = time.Minute
+		c.deployWithChild("a.3", "child.3.old")
+		c.post("k", "", "202")
+		c.forget("a.3.parent")
+		c.callsChild("k", "child.3.old")
+		time.Sleep(55 * time.Minute)
+		c.post("tick", "", "202")
+		c.keeps("child.3.old", true)
+		time.Sleep(10 * time.Minute)
+		c.post("tock", "", "202")
+		c.keeps("child.3.old", false)
 	})
 }
 

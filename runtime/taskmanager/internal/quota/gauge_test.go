@@ -38,3 +38,42 @@ func TestALargeJobLeavesTheDiskToSmallOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestAClosedTaskGivesBackWhatItHasNotCommitted(t *testing.T) {
+	const mib = 1 << 20
+	for name, limit := range map[string]func(*Job){
+		"storage quota": func(j *Job) {
+			j.Tenant.storageLimit.Store(100 * mib)
+			j.Tenant.storageRoom.Store(100 * mib)
+		},
+		"state quota": func(j *Job) { j.Tenant.settledLimit.Store(100 * mib) },
+		"disk": func(j *Job) {
+			j.LocalCheckpoints = true
+			j.Disk.free.Store(1000 * mib)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			job := &Job{Tenant: &Tenant{}, Disk: NewDisk()}
+			limit(job)
+			other := NewGauge(&Job{Tenant: job.Tenant, Disk: job.Disk, LocalCheckpoints: job.LocalCheckpoints}, &sizes{})
+			other.Open()
+			room := func() int64 {
+				other.Update()
+				return other.room
+			}
+			data := &sizes{state: 5 * mib}
+			g := NewGauge(job, data)
+			g.Open()
+			before := room()
+			data.state += 10 * mib
+			g.Measure()
+			if room() >= before {
+				t.Fatalf("growth leaves another job's room at %d", room())
+			}
+			g.Close()
+			if room() != before {
+				t.Errorf("another job has room for %d bytes; want %d", room(), before)
+			}
+		})
+	}
+}
