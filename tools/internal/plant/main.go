@@ -5,11 +5,15 @@
 //
 // Each bug is guarded by planted.Is, so one binary contains all of them. A patch that no longer
 // matches exactly one place is an error.
+//
+// With -features, it plants the bugs of features.txt instead, and checks that the test named for each
+// one fails. Further arguments select bugs by name.
 package main
 
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -31,7 +35,15 @@ type hunk struct {
 }
 
 func main() {
-	if err := run(); err != nil {
+	features := flag.Bool("features", false, "check that the tests catch the bugs in "+featureFile)
+	flag.Parse()
+	var err error
+	if *features {
+		err = checkFeatures(flag.Args())
+	} else {
+		err = run()
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "plant:", err)
 		os.Exit(1)
 	}
@@ -42,31 +54,37 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	files, err := plant(string(patches), os.ReadFile)
+	files, err := plant(string(patches), plantedImport, os.ReadFile)
 	if err != nil {
-		return err
+		return fmt.Errorf("%s: %w", patchFile, err)
 	}
-	if err := os.MkdirAll(outputDir, 0o755); err != nil {
-		return err
+	path, err := writeOverlay(outputDir, files)
+	fmt.Println(path)
+	return err
+}
+
+// writeOverlay writes the patched files to dir, and returns the path of their overlay file.
+func writeOverlay(dir string, files map[string]string) (string, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
 	}
 	replace := map[string]string{}
 	for name, source := range files {
-		replace[name] = filepath.Join(outputDir, strings.ReplaceAll(name, "/", "-"))
+		replace[name] = filepath.Join(dir, strings.ReplaceAll(name, "/", "-"))
 		if err := os.WriteFile(replace[name], []byte(source), 0o644); err != nil {
-			return err
+			return "", err
 		}
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
-		return err
+		return "", err
 	}
-	path := filepath.Join(outputDir, "overlay.json")
-	fmt.Println(path)
-	return os.WriteFile(path, overlay, 0o644)
+	path := filepath.Join(dir, "overlay.json")
+	return path, os.WriteFile(path, overlay, 0o644)
 }
 
-// plant returns the patched source of every file that the patches name.
-func plant(patches string, read func(string) ([]byte, error)) (map[string]string, error) {
+// plant returns the patched source of every file that the patches name, with an added import.
+func plant(patches, imported string, read func(string) ([]byte, error)) (map[string]string, error) {
 	files := map[string]string{}
 	var errs []error
 	for _, h := range parse(patches) {
@@ -74,13 +92,13 @@ func plant(patches string, read func(string) ([]byte, error)) (map[string]string
 		if files[h.file] == "" {
 			var source []byte
 			source, err = read(h.file)
-			files[h.file] = withImport(string(source))
+			files[h.file] = withImport(string(source), imported)
 		}
 		if err == nil {
 			files[h.file], err = h.apply(files[h.file])
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s:%d: %w; update the patch to the current code", patchFile, h.line, err))
+			errs = append(errs, fmt.Errorf("line %d: %w; update the patch to the current code", h.line, err))
 		}
 	}
 	return files, errors.Join(errs...)
@@ -118,12 +136,12 @@ func (h hunk) apply(source string) (string, error) {
 	return strings.Join(slices.Replace(lines, places[0], places[0]+len(h.before), h.after...), "\n"), nil
 }
 
-// withImport imports package planted on the line of the package clause.
-func withImport(source string) string {
+// withImport adds an import on the line of the package clause.
+func withImport(source, imported string) string {
 	lines := strings.Split(source, "\n")
 	at := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "package ") })
-	if at >= 0 && !strings.Contains(source, plantedImport) {
-		lines[at] += "; import " + plantedImport
+	if at >= 0 && !strings.Contains(source, imported) {
+		lines[at] += "; import " + imported
 	}
 	return strings.Join(lines, "\n")
 }
