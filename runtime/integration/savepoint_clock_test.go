@@ -28,7 +28,8 @@ func TestASavepointMadeByAClockThatIsAheadLacksNoValue(t *testing.T) {
 		copySavepoints(t, kept, c.Storage)
 		c.Stop()
 	})
-	for later, want := range map[time.Duration]string{0: "7 in", time.Hour: " in"} {
+	// The extra second covers the start of the first cluster, whose duration depends on the schedule.
+	for later, want := range map[time.Duration]string{0: "7 in", time.Hour + time.Second: " in"} {
 		synctest.Test(t, func(t *testing.T) {
 			<-time.After(later) // of the bubble
 			c := runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
