@@ -268,7 +268,7 @@ soak: build ## one application on a cluster for DURATION=90m under faults; check
 .PHONY: reference
 reference: metrics ## regenerate the reference pages and the schema of module.yaml; `make test` compares them
 	go test -count=1 ./cmd/weir -run 'TestReferencePagesAreCurrent|TestSchemaReferencesAreCurrent' -rewrite
-	go test -count=1 ./tools/internal/repo -run TestCodePagesAreCurrent -rewrite
+	go test -count=1 ./tools/internal/repo -run 'TestCodePagesAreCurrent|TestTheTableOfRulesIsCurrent' -rewrite
 
 .PHONY: metrics
 metrics: ## write docs/reference/metrics.md from the declarations in the code; `make test` compares it

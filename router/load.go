@@ -31,3 +31,19 @@ func LoadOf(in Ingress) Load {
 	}
 	return Load{Done: in.Done()}
 }
+
+// Backlogger is a Loader whose initial data is not the same as its backlog. For example, the initial
+// data of a table is its snapshot, but after a restart its backlog is a part of the change log.
+type Backlogger interface {
+	// Backlog is like Load, for the records that the source has at about the time of the first call.
+	// After an outage, timers wait for those records.
+	Backlog() Load
+}
+
+// BacklogOf is like LoadOf. A wrapper that holds records back must implement Backlogger itself.
+func BacklogOf(in Ingress) Load {
+	if source := As[Backlogger](in); source != nil && !in.Done() {
+		return source.Backlog()
+	}
+	return LoadOf(in)
+}

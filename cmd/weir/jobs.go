@@ -61,7 +61,11 @@ func jobsTable(t *table, jobs []jobmanager.JobView) {
 			t.row(j.Name + ": " + printable(j.Problem.Reason))
 		}
 		for _, l := range jobs[i].Loading {
-			t.row(jobs[i].Name + " is loading " + describeLoading(&l))
+			activity, details := loadingRow(&l)
+			if l.HoldsTimers {
+				activity += ":"
+			}
+			t.row(jobs[i].Name + " is " + activity + " " + details)
 		}
 		items := jobs[i].Attention.Items()
 		for _, item := range items[:min(len(items), listedItems)] {

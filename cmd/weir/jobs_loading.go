@@ -31,6 +31,20 @@ func describeLoading(l *jobmanager.LoadingView) string {
 
 func loadingRows(t *table, loading []jobmanager.LoadingView) {
 	for i := range loading {
-		t.row("loading", describeLoading(&loading[i]))
+		t.row(loadingRow(&loading[i]))
 	}
+}
+
+// loadingRow returns what a job is doing, and the details.
+func loadingRow(l *jobmanager.LoadingView) (activity, details string) {
+	if !l.HoldsTimers {
+		return "loading", describeLoading(l)
+	}
+	awaited := "the backlog of " + l.Ingress
+	if l.Stage == "processing" {
+		awaited = count(l.Remaining) + " of its messages and service calls"
+	} else if l.Remaining > 0 {
+		awaited += ", about " + plural(l.Remaining, "record")
+	}
+	return "catching up", printable("timers wait for " + awaited)
 }

@@ -194,6 +194,10 @@
         The ingress cannot check whether a PostgreSQL table has [changed without
         messages](postgres-ingress.md#changes-that-postgresql-does-not-send). The warning gives the
         reason.
+    - code: timers-before-backlog
+      advice: >-
+        After a start, overdue timers fired before the job had [caught up](catching-up.md), so a timeout may
+        have overtaken the message that cancels it. Check the keys whose deadlines fell in the outage.
     - code: unawaited-failure
       advice: A branch of a workflow failed, and nothing awaited it.
     - code: unchecked-tombstones

@@ -197,8 +197,12 @@ func (in *ingress) decode() *router.Fetch {
 func (in *ingress) Done() bool { return in.held == nil && in.Ingress.Done() }
 
 // Load implements router.Loader.
-func (in *ingress) Load() router.Load {
-	load := router.LoadOf(in.Ingress)
+func (in *ingress) Load() router.Load { return in.withHeld(router.LoadOf(in.Ingress)) }
+
+// Backlog implements router.Backlogger.
+func (in *ingress) Backlog() router.Load { return in.withHeld(router.BacklogOf(in.Ingress)) }
+
+func (in *ingress) withHeld(load router.Load) router.Load {
 	load.Done = load.Done && in.held == nil
 	return load
 }

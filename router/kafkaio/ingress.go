@@ -91,6 +91,7 @@ type Ingress struct {
 
 	checkpointed map[partitionKey]router.Position // the latest, for renewOffsets
 	initialEnds  map[*source]int64                // see Load; nil until they are known
+	initialAll   bool                             // all named topics existed when initialEnds was set
 }
 
 // OpenIngress validates cfg and returns an ingress. It does not connect until Run.

@@ -15,6 +15,19 @@ import (
 // have just after the first call. The last stable offset would omit committed records that follow
 // an open transaction.
 func (i *Ingress) Load() router.Load {
+	load, complete := i.initial()
+	load.Done = load.Done && complete
+	return load
+}
+
+// Backlog implements router.Backlogger. Unlike Load, it does not wait for a topic to be created.
+func (i *Ingress) Backlog() router.Load {
+	load, _ := i.initial()
+	return load
+}
+
+// initial returns the progress toward initialEnds, and whether those cover all named topics.
+func (i *Ingress) initial() (load router.Load, complete bool) {
 	i.awaiting.Do(func() {
 		close(i.awaited)
 		token(i.used)
@@ -27,13 +40,13 @@ func (i *Ingress) Load() router.Load {
 			remaining += max(end-src.unpolled(), 0)
 		}
 	}
-	return router.Load{Done: i.initialEnds != nil && remaining == 0, Remaining: remaining}
+	return router.Load{Done: i.initialEnds != nil && remaining == 0, Remaining: remaining}, i.initialAll
 }
 
 // unpolled returns the first offset that Poll has not passed.
 func (s *source) unpolled() int64 { return max(s.polled.Load(), s.start.Offset) }
 
-// initialWatcher maintains Ingress.initialEnds. It sends no request unless Load is called.
+// initialWatcher maintains Ingress.initialEnds. It sends no request unless Load or Backlog is called.
 type initialWatcher struct{ in *Ingress }
 
 func (w initialWatcher) run(ctx context.Context) error {
@@ -42,12 +55,21 @@ func (w initialWatcher) run(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	for w.in.initialEnds == nil && !w.findEnds(ctx) { // only this goroutine writes it
+	for {
+		if w.findEnds(ctx) {
+			if err := w.awaitEnds(ctx); err != nil || w.in.initialAll { // only this goroutine writes it
+				return err
+			}
+		}
 		if !backoff.Sleep(ctx, goneInterval) {
 			return nil
 		}
 	}
-	if w.in.Load().Done {
+}
+
+// awaitEnds returns after Poll has reached initialEnds.
+func (w initialWatcher) awaitEnds(ctx context.Context) error {
+	if w.in.Backlog().Done {
 		token(w.in.ready)
 		return nil
 	}
@@ -57,19 +79,19 @@ func (w initialWatcher) run(ctx context.Context) error {
 	}
 	defer cl.Close()
 	for {
-		before := w.in.Load()
+		before := w.in.Backlog()
 		token(w.in.ready)
 		if before.Done || !backoff.Sleep(ctx, emptyFor) {
 			return nil
 		}
-		if w.in.Load() == before {
+		if w.in.Backlog() == before {
 			w.trimEmptyTails(ctx, cl)
 		}
 	}
 }
 
-// findEnds reports whether all named topics exist and the ends of the task's partitions are set.
-// Discovery and fetching report the cause of a failure.
+// findEnds reports whether it has set the ends of the task's partitions. If a named topic is missing,
+// it does that once more after all exist. Discovery and fetching report the cause of a failure.
 func (w initialWatcher) findEnds(ctx context.Context) bool {
 	select {
 	case <-w.in.Survey():
@@ -81,12 +103,12 @@ func (w initialWatcher) findEnds(ctx context.Context) bool {
 	w.in.mu.Unlock()
 	ends := map[*source]int64{}
 	found := func(src *source, end int64) { ends[src] = min(end, src.limit()) }
-	if !exist || endWatcher(w).listEnds(ctx, readUncommitted, found) != nil {
+	if !exist && w.in.initialEnds != nil || endWatcher(w).listEnds(ctx, readUncommitted, found) != nil {
 		return false
 	}
 	w.in.mu.Lock()
 	defer w.in.mu.Unlock()
-	w.in.initialEnds = ends
+	w.in.initialEnds, w.in.initialAll = ends, exist
 	return true
 }
 

@@ -90,3 +90,25 @@ func TestInitialDataSkipsAnEmptyTailOnlyIfItIsCompacted(t *testing.T) {
 		})
 	}
 }
+
+func TestABacklogDoesNotWaitForAMissingTopic(t *testing.T) {
+	withBothConsumers(t, "missing", func(t *testing.T, r *ingressRig) {
+		r.write("week-1", "a")
+		spec := functions.Ingress{ID: "in", AwaitTopics: true, Topics: []functions.IngressTopic{{Topic: "week-1"}, {Topic: "later"}}}
+		spec.Cluster.Address = kafkatest.Address
+		in, err := OpenIngress(IngressConfig{Ingress: spec, Tasks: 1, Dial: r.dial, Library: r.library})
+		noError(t, err)
+		runInBackground(t, in.Run)
+		for in.Backlog().Remaining != 1 {
+			<-in.Ready()
+		}
+		r.load(in, "a", false)
+		if !in.Backlog().Done {
+			t.Fatal("the backlog has not ended")
+		}
+		noError(t, r.CreateTopic("later", 1, nil))
+		r.write("later", "b")
+		r.expect(in, "b")
+		r.load(in, "", true)
+	})
+}

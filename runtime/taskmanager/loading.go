@@ -26,8 +26,11 @@ func (w *worker) commitLoads(committed checkpoint.Loads) {
 	}
 }
 
-// advanceReplay does a turn's extra work while a replay holds timers and expiry.
+// advanceReplay does a turn's extra work while a replay or a catch-up holds timers.
 func (t *task) advanceReplay() {
+	if t.timerWait.Check(t.paused) {
+		t.worker.want(wire.Want{Now: true})
+	}
 	if t.scope.HeldAt == 0 {
 		return
 	}

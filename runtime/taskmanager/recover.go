@@ -183,6 +183,7 @@ func (s *startup) restoreMessages(files snapshot.Files) (count int64, err error)
 		} else if replaying && functions.Ext(m.Ext, functions.TagLoading) == nil {
 			m.Ext = loading.Mark(slices.Clip(m.Ext), loading.ReplayMark)
 		}
+		m.Ext = t.scope.CatchUp.Mark(m.Ext)
 		if t.scope.Repeats && functions.Ext(m.Ext, tags.Origin) != nil {
 			m.Ext = functions.AppendExt(slices.Clip(m.Ext), tags.Quiet, nil)
 		}
@@ -253,6 +254,7 @@ func (s *startup) openIngresses(ctx context.Context, files snapshot.Files) error
 			w, read := s.worker, t.replayer.Start(s.replay, t.ingress, t.admit, t.wake)
 			s.group.Go(func() error { return w.report(read(ctx, &w.storage, m)) })
 		}
+		t.timerWait.AwaitSources()
 		t.ingress.StartLoads(s.deploy.Manifest.Loads)
 	}
 	s.worker.gateway.loads.Store(new(s.deploy.Manifest.Loads))

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored/report"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
@@ -284,6 +285,10 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 	})
 	t.keeper, t.replayer = kept.New(t.executor, t.clock)
 	t.ingress = &ingress.Reader{Task: t.executor.Task, Executor: t.executor, Keeper: t.keeper, Replayer: t.replayer}
+	t.timerWait = ingress.NewCatchUp(t.ingress, s.deploy.Manifest)
+	if t.scope.CatchUp.Active {
+		t.spill.Mark = loading.CatchUp
+	}
 	t.serveSubscriptions(max(w.epochs.Last.Number, s.deploy.Manifest.Number))
 	return t
 }

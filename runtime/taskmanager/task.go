@@ -48,6 +48,7 @@ type task struct {
 	epochState
 
 	ingress    *ingress.Reader
+	timerWait  *ingress.CatchUp
 	keeper     *kept.Writer
 	replayer   *kept.Replayer
 	queue      *queue.Queue
@@ -149,6 +150,8 @@ func (t *task) run(ctx context.Context) error {
 	defer t.scope.CPU.Leave()
 	t.scope.CPU.Resume()
 	began := time.Now()
+	t.timerWait.Begin(began.UnixMilli())
+	defer t.timers.Release()
 	for ctx.Err() == nil {
 		t.scope.Worked = false
 		now := time.Now()
@@ -184,7 +187,7 @@ func (t *task) wait() time.Duration {
 	if t.stopped || t.blocked() { // nothing that becomes due could run
 		return idleWait
 	}
-	wait := t.queue.Wait(t.scope.Steady, t.growth.wait(t.reclaiming.wait(t.scope.Steady)))
+	wait := t.timerWait.Wait(t.queue.Wait(t.scope.Steady, t.growth.wait(t.reclaiming.wait(t.scope.Steady))))
 	wait = t.views.Wait(t.clock.Wait(t.executor.Remote.Wait(t.ingress.Wait(t.calls.Wait(wait)))))
 	switch {
 	case t.scope.HeldAt != 0:
@@ -297,6 +300,7 @@ func (t *task) runCommands() {
 		case c.eventTime != nil:
 			t.clock.Commit(c.eventTime)
 		case c.loads != nil:
+			t.timerWait.Commit(*c.loads)
 			t.ingress.CommitLoads(*c.loads)
 		case c.reclaim:
 			t.reclaiming.asked = true

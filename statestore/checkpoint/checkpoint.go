@@ -169,6 +169,8 @@ type Manifest struct {
 	Stored storedBytes `json:"stored,omitzero"`
 	// Writers has the recent attempts that kept their state in Redis, oldest first.
 	Writers []Attempt `json:"writers,omitempty"`
+	// RanAt is the time of the last epoch, in Unix milliseconds. It is 0 if an earlier release wrote that.
+	RanAt int64 `json:"ranAt,omitempty"`
 }
 
 // Attempt has the random token with which an attempt marks its writes. The number is not enough,

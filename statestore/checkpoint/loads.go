@@ -11,6 +11,8 @@ type Load struct {
 	Remaining int64     `json:"remaining,omitempty"` // estimate of the unread initial records
 	// HeldAt is set for the replay after a restore. Timers and expiry see this time, in Unix ms.
 	HeldAt int64 `json:"heldAt,omitempty"`
+	// Until is set for the catch-up after a start. Timers stop waiting at this time, in Unix ms.
+	Until int64 `json:"until,omitempty"`
 }
 
 // LoadStage is a step of a Load. The stage of a job is the lowest of its tasks.
@@ -56,7 +58,7 @@ func (l *Loads) Add(other Loads) {
 		} else {
 			sum := &(*l)[i]
 			sum.Stage, sum.Remaining = min(sum.Stage, load.Stage), sum.Remaining+load.Remaining
-			sum.HeldAt = min(sum.HeldAt, load.HeldAt)
+			sum.HeldAt, sum.Until = min(sum.HeldAt, load.HeldAt), max(sum.Until, load.Until)
 		}
 	}
 }

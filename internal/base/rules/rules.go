@@ -69,3 +69,10 @@ var (
 		"the only Go main package of a project is built, even if it is in a subfolder",
 		"the existing .wasm file is deployed, with a warning")
 )
+
+// The rules of 0.7.0.
+var (
+	TimersWaitForBacklog = since("0.7.0",
+		"after a crash, a pause or any other start, delayed messages and workflow deadlines wait for the input that has arrived meanwhile",
+		"overdue timers fire first, with the warning timers-before-backlog if input was waiting")
+)

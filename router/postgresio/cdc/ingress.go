@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jackc/pglogrepl"
+
 	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
@@ -44,6 +46,9 @@ type ingress struct {
 	watching    bool // for a sleeping job, so it must not change the database
 
 	silences int // WAL senders that were replaced since the last progress
+
+	backlogAwaited atomic.Bool
+	backlogEnd     pglogrepl.LSN // the end of the log when the first stream started
 
 	start     []router.Position // empty in the other tasks
 	out       *output
@@ -168,6 +173,12 @@ func (in *ingress) Load() router.Load {
 		return router.Load{Done: true}
 	}
 	return in.out.load
+}
+
+// Backlog implements router.Backlogger. The log has no count of its unread changes.
+func (in *ingress) Backlog() router.Load {
+	in.backlogAwaited.Store(true)
+	return router.Load{Done: len(in.start) == 0 || in.out.backlogPolled, Remaining: in.out.load.Remaining}
 }
 
 func (in *ingress) Delay() string {

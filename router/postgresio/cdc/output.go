@@ -28,7 +28,11 @@ type output struct {
 	text     []byte
 	messages []message
 
-	load router.Load // belongs to the task's goroutine
+	backlogRead bool // the next batch has the last change before ingress.backlogEnd, or follows it
+
+	// These belong to the task's goroutine.
+	load          router.Load
+	backlogPolled bool
 }
 
 // span is a part of output.text.
@@ -99,11 +103,12 @@ func (o *output) send(ctx context.Context, end position, remaining int64, waitin
 		r.Oversized = len(r.Value) > o.maxBytes
 		batch.Add(r, m.invalid)
 	}
+	endsBacklog := o.backlogRead
 	batch.After = func(n int) router.Position {
 		at := start
 		switch {
 		case n == len(messages):
-			at = end
+			at, o.backlogPolled = end, endsBacklog
 		case messages[n-1].place == place{}:
 			at.Cursor = messages[n-1].cursor.in(text)
 		default:

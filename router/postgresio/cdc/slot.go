@@ -38,6 +38,7 @@ type slotStatus struct {
 	AwaitsStandby     bool
 	Exists, Lost      bool
 	Confirmed, LogEnd pglogrepl.LSN
+	Flushed           pglogrepl.LSN // the end of the log that a WAL sender can read
 	Retained          int64
 	Reader            uint32 // process ID
 }
@@ -45,7 +46,8 @@ type slotStatus struct {
 func inspectSlot(ctx context.Context, db conn, name string) (s slotStatus, err error) {
 	err = db.get(ctx, &s, `SELECT json_build_object('exists', true, 'lost', wal_status = 'lost', 'reader', active_pid,
 		'failover', to_jsonb(s) -> 'failover', 'awaitsStandby', (SELECT wait_event = 'WaitForStandbyConfirmation' FROM pg_stat_activity WHERE pid = active_pid),
-		'confirmed', confirmed_flush_lsn - '0/0', 'logEnd', pg_current_wal_insert_lsn() - '0/0', 'retained', pg_current_wal_insert_lsn() - restart_lsn)
+		'confirmed', confirmed_flush_lsn - '0/0', 'logEnd', pg_current_wal_insert_lsn() - '0/0', 'retained', pg_current_wal_insert_lsn() - restart_lsn,
+		'flushed', pg_current_wal_flush_lsn() - '0/0')
 		FROM pg_replication_slots s WHERE slot_name = $1 AND database = current_database()`, name)
 	return s, err
 }

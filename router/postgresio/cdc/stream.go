@@ -1,6 +1,7 @@
 package cdc
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -70,6 +71,7 @@ func (s *stream) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.backlogEnd = cmp.Or(s.backlogEnd, status.Flushed)
 	next, err := descend(ctx, s.sender, at, status)
 	if err != nil {
 		return err
@@ -114,6 +116,11 @@ func (s *stream) ended() bool {
 	return s.until != nil && !s.changes.unproved && s.changes.done.LSN >= s.until.lsn
 }
 
+// endsBacklog reports whether the task waits for the news that the stream has passed backlogEnd.
+func (s *stream) endsBacklog() bool {
+	return !s.out.backlogRead && s.until == nil && !s.changes.unproved && s.changes.done.LSN >= s.backlogEnd && s.backlogAwaited.Load()
+}
+
 func (s *stream) checkSlot(ctx context.Context, taken bool) (slotStatus, error) {
 	status, err := inspectSlot(ctx, s.db, s.slot)
 	if err == nil {
@@ -154,7 +161,7 @@ func (s *stream) checkSender(ctx context.Context) error {
 func (s *stream) receive(ctx context.Context) error {
 	s.silent += s.pacing.status
 	err := s.sender.Conn().SetReadDeadline(time.Now().Add(s.pacing.status))
-	for err == nil && !s.out.full() && !s.ended() {
+	for err == nil && !s.out.full() && !s.ended() && !s.endsBacklog() {
 		var received pgproto3.BackendMessage
 		if received, err = s.sender.ReceiveMessage(context.Background()); pgconn.Timeout(err) {
 			return nil
@@ -211,6 +218,9 @@ func (s *stream) deliver(ctx context.Context) error {
 			return err
 		}
 		s.verified = time.Now()
+	}
+	if s.endsBacklog() {
+		s.out.backlogRead, s.out.revised = true, true
 	}
 	// Without messages, the position advances rarely, because that costs a checkpoint.
 	advanced := uint64(max(s.changes.done.LSN, s.out.sent.LSN) - s.out.sent.LSN)

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/shadow"
@@ -315,6 +316,8 @@ type (
 		Code runcode.Counts `json:"code,omitempty"`
 		// Loads is the progress of the worker's tasks through the awaited ingresses.
 		Loads checkpoint.Loads `json:"loads,omitempty"`
+		// Overdue is about the whole attempt so far.
+		Overdue loading.Overdue `json:"overdue,omitzero"`
 		// PagedMaps says that a task has used FeaturePagedMaps, which older releases would misread.
 		PagedMaps bool `json:"pagedMaps,omitempty"`
 	}

@@ -18,6 +18,8 @@ type LoadingView struct {
 	Holds      []string `json:"holds,omitempty" doc:"IDs of the ingresses, schedules and webhooks that wait for it."`
 	HoldsHTTP  bool     `json:"holdsHttp,omitempty" doc:"True if HTTP requests are refused until it is loaded."`
 	HoldsClock bool     `json:"holdsClock,omitempty" doc:"True if a restore has rewound it, so that timers and expiry wait for it."`
+
+	HoldsTimers bool `json:"holdsTimers,omitempty" doc:"True if timers wait for it after a start. Without an ingress, they wait for the number of messages and service calls in remaining."`
 }
 
 // NewLoadingViews describes the awaited ingresses that are not loaded in a checkpoint.
@@ -31,6 +33,16 @@ func NewLoadingViews(job *functions.Job, m *checkpoint.Manifest) (views []Loadin
 			}
 			views = append(views, view)
 		}
+		if id, ok := loading.Backlogged(load); ok {
+			view := newLoadingView(job, m, id, load)
+			view.HoldsTimers = true
+			views = append(views, view)
+		}
+	}
+	if load, pending := loading.CatchingUp(m.Loads); pending && load.Stage == checkpoint.LoadProcessing {
+		view := newLoadingView(job, m, "", load)
+		view.HoldsTimers = true
+		views = append(views, view)
 	}
 	for _, id := range m.Loads.Pending(job.Awaited()) {
 		view := newLoadingView(job, m, id, m.Loads.Of(id))

@@ -100,6 +100,9 @@ func ListReplaced(previous, next *checkpoint.Manifest, kept uint64, add bool) {
 // Savepoint prepares a copy of a manifest for checkpoint.Savepoint.Write.
 func Savepoint(m *checkpoint.Manifest) { apply(savepoint, m, change{}) }
 
+// FromSavepoint prepares the manifest of a savepoint for a job that starts from it.
+func FromSavepoint(m *checkpoint.Manifest) { timeEpoch(&change{m: m}) }
+
 // Backup returns the manifest without files that a backup stores beside its savepoint.
 func Backup(m *checkpoint.Manifest) *checkpoint.Manifest {
 	kept := *m

@@ -52,6 +52,9 @@ var table = map[string][operations]rule{
 	// Without Stored, the sizes of the files count; see manifests.Live.
 	"Stored": {commit: sumStored, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: rewind, regroup: keep, purge: drop, edit: keep, replay: keep},
 
+	// A catch-up lasts at most as long as the job has not run. See FromSavepoint.
+	"RanAt": {commit: timeEpoch, attempt: keep, version: keep, savepoint: drop, backup: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
+
 	// Erasures outlast every restore, so a restore point needs none.
 	"Erasures":   {commit: keep, attempt: keep, version: keep, savepoint: keep, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: newLedger, replay: keep},
 	"Restored":   {commit: keep, attempt: keep, version: keep, savepoint: onlyWithErasures, backup: keep, point: keep, restore: noteRestore, regroup: keep, purge: keep, edit: keep, replay: keep},
@@ -156,8 +159,10 @@ func sumLoads(c *change) {
 	}
 }
 
-func resumeLoads(c *change) { c.m.Loads = loading.Resume(c.m.Loads, c.job) }
+func resumeLoads(c *change) { c.m.Loads = loading.ForAttempt(c.before, c.job) }
 func replayLoads(c *change) { c.m.Loads = loading.AfterRestore(c.job, c.point, c.before) }
+
+func timeEpoch(c *change) { c.m.RanAt = max(c.m.Time.UnixMilli(), 0) }
 
 func addInput(c *change) {
 	if !c.job.RestorePoints.KeepInput {

@@ -282,6 +282,7 @@ func (s *Store) initialManifest(ctx context.Context) (*checkpoint.Manifest, erro
 		if err != nil {
 			return nil, fmt.Errorf("start job %s: %w", s.record.Name, err)
 		}
+		facts.FromSavepoint(m)
 	}
 	m.UID, m.Job, m.Version = s.record.UID, s.record.Name, s.record.Current
 	facts.NewCode(m, previous, job)

@@ -73,6 +73,7 @@ type master struct {
 	saver    *saver
 	captures captures
 	outages  outages
+	overdue  overdueTimers
 	status   *jobStatus
 	sleeper  *sleeper
 	yielder  *yielder

@@ -170,6 +170,7 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	next := j.epochs.compactor.Next(j.store.Manifest(), e, started)
 	counted := j.paused.before(e)
 	job := &cmp.Or(j.store.Record().Version(counted.Version), j.store.Version()).Job // whose tasks wrote e
+	j.overdue.check(e, job)
 	facts.Commit(counted, next, e, job)
 	if err := j.input.settleInput(ctx, next, e, job); err != nil {
 		return nil, err

@@ -87,6 +87,7 @@ func (s *jobStatus) view(answers []*wire.Answer) api.JobView {
 	view.Waiting, view.EpochMillis = s.waitReason(), medianMillis(s.epochs.epochTook)
 	if m := s.store.Manifest(); m != nil && view.State != lifecycle.Finished {
 		view.Loading = api.NewLoadingViews(&s.store.Version().Job, m)
+		view.Loading = slices.DeleteFunc(view.Loading, func(l api.LoadingView) bool { return l.HoldsTimers && !s.life.HasTasks() })
 	}
 	total := &wire.Stats{}
 	for _, a := range answers {

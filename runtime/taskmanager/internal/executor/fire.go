@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plain"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -41,6 +42,10 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 			if err := x.Calls.Due(e); err != nil {
 				return false, err
 			}
+			continue
+		}
+		if c := &x.Scope.CatchUp; !d.Event && (c.Active || d.Due < c.Missed) && x.waitsForBacklog(&d) {
+			from.Hold(alarms[f.Alarm])
 			continue
 		}
 		if d.Due != last {
@@ -83,6 +88,23 @@ func (x *Executor) sendDelayed(d *timers.Delayed) {
 		m.Ext = functions.AppendExt(slices.Clip(m.Ext), tags.Delayed, nil)
 	}
 	x.effects.Deliver(&m)
+}
+
+// waitsForBacklog reports whether a due timer must wait until the job has caught up. Those that Weir
+// sets for its own work never wait; the catch-up waits for them instead.
+func (x *Executor) waitsForBacklog(d *timers.Delayed) bool {
+	c, m := &x.Scope.CatchUp, &d.Message
+	if x.Scope.HeldAt != 0 { // a replay decides when timers fire
+		return false
+	}
+	if functions.Ext(m.Ext, functions.TagWindowTimer) == nil && !workflows.Resumes(d) {
+		c.Overdue.Timers = true
+		return c.Active
+	}
+	if d.Due <= c.Alarms {
+		m.Ext = c.Mark(m.Ext)
+	}
+	return false
 }
 
 // timerBatch returns the batch for a timer, or nil for a message that must go through a queue.

@@ -41,7 +41,7 @@ func (rd *Reader) StartLoads(restored checkpoint.Loads) {
 
 // CommitLoads adopts the loads of a committed checkpoint, and releases the sources that they allow.
 func (rd *Reader) CommitLoads(committed checkpoint.Loads) {
-	rd.Scope.Loading, rd.recheckAt = false, 0
+	rd.Scope.Loading, rd.recheckAt = rd.Scope.CatchUp.Active, 0
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
 		wasHeld, stage := in.held(), committed.Of(in.spec.ID).Stage

@@ -73,6 +73,8 @@ type Source struct {
 	started     bool   // an earlier attempt resolved the start offsets
 	resolved    bool   // the start offsets are known and part of this or an earlier epoch
 	missed      bool   // a snapshot was taken before its offsets were resolved
+	backlogged  bool   // timers wait for its next records; see CatchUp
+	delivered   bool   // it has had records in this attempt
 
 	loadOrder
 	kept.ReplayState
@@ -162,6 +164,7 @@ func (rd *Reader) poll(in *Source, limit int, ends map[router.Partition]int64) e
 		return err
 	}
 	if n := len(fetch.Records); n > 0 {
+		rd.noteMissed(in, fetch)
 		rd.Output.Sample(cmp.Or(fetch.SourceTime, fetch.Records[n-1].Time))
 	}
 	in.consumed[fetch.Partition] = fetch.Next
@@ -176,7 +179,7 @@ func (rd *Reader) consume(in *Source, fetch *router.Fetch, identity []byte, repe
 	rd.setMarks(in, fetch, identity, repeated)
 	rd.Scope.Worked = true
 	rd.Scope.Changed()
-	if in.ReadsAgain() || in.readsInitial() {
+	if in.ReadsAgain() || in.readsInitial() || in.backlogged {
 		rd.progress.at = rd.Scope.Steady
 	}
 	rd.pace.read += len(fetch.Records)

@@ -12,7 +12,7 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// replayPatience is how long a replay without progress may hold timers and expiry.
+// replayPatience is how long a replay or a catch-up without progress may hold timers.
 const replayPatience = 5 * time.Minute
 
 // replayProgress tells a slow replay from one that is stuck; see loading.Replay.
@@ -60,12 +60,17 @@ func (rd *Reader) commitStage(r *kept.ReplayState, id string, committed checkpoi
 	}
 }
 
-// CheckReplay reports whether the task has just finished or abandoned a stage or a round of a replay.
-func (rd *Reader) CheckReplay(paused bool) (advanced bool) {
+// stuck reports whether a replay or a catch-up has gone without progress for too long.
+func (rd *Reader) stuck(paused bool) bool {
 	if paused {
 		rd.progress.at = rd.Scope.Steady
 	}
-	stuck := rd.Scope.Steady-max(rd.progress.at, rd.Replayer.PassedAt) >= replayPatience.Milliseconds()
+	return rd.Scope.Steady-max(rd.progress.at, rd.Replayer.PassedAt) >= replayPatience.Milliseconds()
+}
+
+// CheckReplay reports whether the task has just finished or abandoned a stage or a round of a replay.
+func (rd *Reader) CheckReplay(paused bool) (advanced bool) {
+	stuck := rd.stuck(paused)
 	advanced = rd.Replayer.Check(stuck && rd.Replayer.ReplayStage == rd.progress.stage()) || rd.Replayer.EndsRound()
 	for i := range rd.Sources {
 		switch in := &rd.Sources[i]; {

@@ -230,6 +230,8 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, rep
 		in.marks = loading.Mark(in.marks, in.spec.ID)
 	} else if in.ReadsAgain() || rd.Replayer.Holds {
 		in.marks = loading.Mark(in.marks, loading.ReplayMark+rd.Replayer.Mark)
+	} else if in.backlogged {
+		in.marks = loading.Mark(in.marks, loading.CatchUp)
 	}
 	if repeated && rd.Replayer.Quiet {
 		in.marks = functions.AppendExt(in.marks, tags.Quiet, nil)

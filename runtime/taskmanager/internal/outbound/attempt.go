@@ -159,7 +159,7 @@ func (d *Dispatcher) complete(t *ticket, c *call, r result) error {
 	outcome.Known = !r.unknown
 	d.end(t, outcome)
 	d.count(c, true)
-	d.Queue.Append(c.message(r))
+	d.deliver(t, c.message(r))
 	return d.write(t, t.entry())
 }
 

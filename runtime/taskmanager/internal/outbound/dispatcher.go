@@ -165,7 +165,9 @@ func (d *Dispatcher) Apply(writes []statestore.Entry, m *functions.Message, op *
 		c.Made = d.Scope.Now
 	}
 	entry := d.Timers.Schedule(group, c.encode())
-	if t := d.track(&entry, c); d.Holds.needsReview(c) {
+	t := d.track(&entry, c)
+	t.awaited = d.Scope.CatchUp.Awaits(m.Ext)
+	if d.Holds.needsReview(c) {
 		d.Holds.unreviewed = append(d.Holds.unreviewed, t)
 	} else {
 		if t.first.Place != 0 && !c.onlyReads() {

@@ -49,7 +49,7 @@ func (d *Dispatcher) Restore() error {
 // adopt tracks a restored call, which waits for its alarm unless its response had begun.
 func (d *Dispatcher) adopt(e *statestore.Entry, c *call) *ticket {
 	t := d.track(e, c)
-	t.restored = true
+	t.restored, t.awaited = true, true
 	if d.Holds.needsReview(c) {
 		d.Holds.unreviewed = append(d.Holds.unreviewed, t)
 	}

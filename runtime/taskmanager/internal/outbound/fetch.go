@@ -125,7 +125,7 @@ func (d *Dispatcher) follow(c *call, r *attempt, location string) error {
 	}
 	d.forget(t)
 	t = d.track(new(t.entry()), c)
-	t.unrecorded = r.resumed
+	t.unrecorded, t.awaited = r.resumed, r.ticket.awaited
 	t.line.push(t)
 	return d.save(t, c)
 }

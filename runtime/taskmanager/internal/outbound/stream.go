@@ -99,7 +99,7 @@ func (d *Dispatcher) deliverPart(t *ticket, c *call, response *router.ServiceRes
 	m := c.message(result{ServiceResponse: *response, more: true})
 	m.Ext = functions.AppendExt(m.Ext, tags.Part, c.timer.Token)
 	d.streams.unhandled[t.stream.token] = t
-	d.Queue.Append(m)
+	d.deliver(t, m)
 	c.Parts++
 	return d.save(t, c)
 }

@@ -47,6 +47,7 @@ type ticket struct {
 	send       sentcall.Send  // for Dispatcher.Ended; the digest is that of its last request, and empty for GET and HEAD
 	earlier    *sentcall.Call // the identical call from before a restore, if that may have had an effect
 	recognized bool           // it is sent only while the service knows its earlier success
+	awaited    bool           // see Dispatcher.Awaited
 	restored   bool           // an earlier attempt of the job has made it
 	held       bool           // see Holds
 	down       bool           // see Dispatcher.noteOutage

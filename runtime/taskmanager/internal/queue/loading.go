@@ -1,19 +1,30 @@
 package queue
 
 import (
-	"slices"
-
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/loading"
 )
 
-// LoadMarks returns the ingresses whose marks the messages in parts have; see package loading. The
-// result may have duplicates.
-func LoadMarks(parts []Part) (marks []string) {
+// Marks counts messages by their mark; see package loading.
+type Marks map[string]int64
+
+// Total returns the number of marked messages.
+func (marks Marks) Total() (total int64) {
+	for _, n := range marks {
+		total += n
+	}
+	return total
+}
+
+// LoadMarks counts the marked messages in parts.
+func LoadMarks(parts []Part) Marks {
 	var m functions.Message
+	marks := Marks{}
 	for _, part := range parts {
 		if part.Spilled() {
-			marks = append(marks, part.segment.loadMarks...)
+			for mark, n := range part.segment.loadMarks {
+				marks[mark] += n
+			}
 			continue
 		}
 		for run := part.Run; len(run) > 0; {
@@ -21,8 +32,8 @@ func LoadMarks(parts []Part) (marks []string) {
 			if err != nil {
 				return unknownMarks // the executor reports the error
 			}
-			if mark := functions.Ext(m.Ext, functions.TagLoading); mark != nil && !slices.Contains(marks, string(mark)) {
-				marks = append(marks, string(mark))
+			if mark := functions.Ext(m.Ext, functions.TagLoading); mark != nil {
+				marks[string(mark)]++
 			}
 			run = run[n:]
 		}
@@ -30,4 +41,20 @@ func LoadMarks(parts []Part) (marks []string) {
 	return marks
 }
 
-var unknownMarks = []string{loading.AnyIngress}
+// markAll returns a copy of a valid run in which each message has a mark.
+func markAll(run []byte, mark string) (marked []byte) {
+	var m functions.Message
+	var ext []byte
+	for len(run) > 0 {
+		n, _ := functions.ParseMessage(run, &m)
+		if functions.Ext(m.Ext, functions.TagLoading) == nil {
+			ext = loading.Mark(append(ext[:0], m.Ext...), mark)
+			m.Ext = ext
+		}
+		marked, run = functions.AppendMessage(marked, &m), run[n:]
+	}
+	return marked
+}
+
+// unknownMarks must not be modified.
+var unknownMarks = Marks{loading.AnyIngress: 1}

@@ -18,8 +18,8 @@ type segment struct {
 	runs   [][]byte // nil once the Spiller has released them
 	target uint16   // target of one message, for error messages
 
-	earliest  int64    // lowest event time; 0 if unknown, as in a restored segment
-	loadMarks []string // see LoadMarks
+	earliest  int64 // lowest event time; 0 if unknown, as in a restored segment
+	loadMarks Marks // see LoadMarks
 
 	place    checkpoint.Segment // belongs to the Spiller until durable is set
 	durable  atomic.Bool        // the file is synced and place is valid

@@ -53,6 +53,10 @@ func NewLimits(memory int, disk int64) Limits {
 
 // Store tracks the segments of one task, for both its Queue and its output to other tasks.
 type Store struct {
+	// Mark, if set, is the mark of package loading for the messages in restored segments. Set it before
+	// the first one is adopted.
+	Mark string
+
 	spiller           *Spiller
 	limits            Limits
 	id, tasks, groups int

@@ -59,6 +59,7 @@ type Scope struct {
 	HeldAt  int64  // see Cutoff; 0 unless the job replays input after a restore
 	Late    uint64 // late messages in the open epoch
 
+	CatchUp    CatchUp
 	Totals     checkpoint.Totals // of the open epoch
 	PausedRuns int64             // change of their number in the open epoch
 	Code       runcode.Counts    // likewise, of the runs on earlier code

@@ -23,12 +23,22 @@ func (s *Snapshot) FinishLoads() {
 		return
 	}
 	marks := queue.LoadMarks(queue.AppendRuns(slices.Concat(s.Mailbox, s.Queued), s.Recorded))
-	for i, load := range s.Loads {
-		if _, replay := loading.Replayed(load); replay && len(marks) > 0 {
-			continue // a message has only one mark, which may be that of initial data
-		}
-		if processing(load) && !slices.Contains(marks, load.Ingress) && !slices.Contains(marks, loading.AnyIngress) {
-			s.Loads[i].Stage = checkpoint.LoadDone
+	for i := range s.Loads {
+		if load := &s.Loads[i]; processing(*load) && pending(load, marks) == 0 {
+			load.Stage = checkpoint.LoadDone
 		}
 	}
+}
+
+// pending returns the amount of work that a load waits for, and adds it to that of a catch-up. A
+// message has only one mark, so a replay or a catch-up also waits for the marks that take precedence.
+func pending(load *checkpoint.Load, marks queue.Marks) int64 {
+	if load.Ingress == loading.CatchUp {
+		load.Remaining += marks.Total()
+		return load.Remaining
+	}
+	if _, replay := loading.Replayed(*load); replay {
+		return marks.Total() - marks[loading.CatchUp]
+	}
+	return marks[load.Ingress] + marks[loading.AnyIngress]
 }

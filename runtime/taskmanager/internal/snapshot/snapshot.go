@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/shared/share"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -44,6 +45,7 @@ type Snapshot struct {
 	Sealing    time.Duration     // duration of the seal
 	Progress   *wire.Progress    // nil in a job without event time
 	Loads      checkpoint.Loads  // of the awaited ingresses
+	Overdue    loading.Overdue
 	Cursors    inputlog.Cursors
 	Totals     checkpoint.Totals   // since the previous seal
 	Warnings   checkpoint.Warnings // since the previous seal

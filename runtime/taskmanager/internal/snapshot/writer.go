@@ -84,6 +84,7 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 	for _, s := range e.Snapshots {
 		ack.Cost += s.Sealing
 		ack.Loads.Add(s.Loads)
+		ack.Overdue.Add(s.Overdue)
 		ack.Cursors = s.Cursors.With(ack.Cursors)
 		ack.Unresolved = max(ack.Unresolved, s.Unresolved)
 		ack.Seal = max(ack.Seal, s.Sealing)

@@ -68,6 +68,7 @@ type Index struct {
 
 	encoded []byte // backs the entries returned by Schedule and Cancel
 	lookup  lookup
+	held    *Index // see Hold
 
 	taken       int64 // see SetTaken
 	deliverable bool
@@ -110,6 +111,9 @@ func (a *Index) Len() int { return a.count }
 // Bytes returns the memory that the alarms occupy.
 func (a *Index) Bytes() int {
 	bytes := a.bytes
+	if a.held != nil {
+		bytes += a.held.bytes
+	}
 	for _, e := range a.events {
 		bytes += e.bytes
 	}

@@ -107,6 +107,9 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 		if loud && identity.IsQuiet(r.message.Ext) {
 			r.message.Ext = identity.Without(r.message.Ext, tags.Quiet)
 		}
+		for at := b.Groups[i].First; at >= 0 && d.Scope.CatchUp.Active; at = b.Next[at] {
+			r.message.Ext = d.Scope.CatchUp.Inherit(r.message.Ext, b.Messages[at].Ext)
+		}
 		if d.Scope.Secret != nil {
 			if err := r.inheritEra(b, &b.Groups[i]); err != nil {
 				return err
@@ -170,6 +173,9 @@ func (d *Driver) load(b *batch.Batch) error {
 		r.machine.Key, r.turns, r.input = r.message.Key, 0, b.First(g)
 		r.machine.Host, r.machine.Now, r.machine.Config = r, d.Scope.Now, configOf(p, r.function)
 		r.machine.HeldAt, r.machine.Tallies = d.Scope.HeldAt, &d.tallies
+		if d.Scope.CatchUp.Active && d.Scope.HeldAt == 0 {
+			r.machine.HeldAt = 1 // inputs precede every deadline
+		}
 		if r.values == nil {
 			r.values = map[workflow.ID][]byte{}
 		}

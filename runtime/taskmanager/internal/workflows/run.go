@@ -194,6 +194,9 @@ func (r *run) Apply(id uint64, c *abi.Record) {
 func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	d, m := r.driver, &r.message
 	d.ext = stepresult.AppendStep(d.ext[:0], run, step, 0, 0)
+	if c := &d.Scope.CatchUp; step == 0 && c.Awaits(m.Ext) {
+		c.Alarms = max(c.Alarms, due)
+	}
 	switch {
 	case d.Scope.Secret == nil:
 	case step == 0 && (due <= d.Scope.Now || d.Scope.HeldAt != 0): // the run only yields or backs off, which a replay must not prolong
@@ -204,6 +207,16 @@ func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	d.effects.Writes = append(d.effects.Writes, d.Timers.Schedule(r.group, &timers.Delayed{Due: due, Token: timerToken(step), Message: functions.Message{
 		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: d.Tracer.Sent(m, d.ext),
 	}}))
+}
+
+// Resumes reports whether a timer only continues a run or a query that was postponed. Other timers of
+// a run are the ends of its sleeps and timeouts.
+func Resumes(d *timers.Delayed) bool {
+	if step := functions.Ext(d.Message.Ext, tags.Step); len(step) == stepresult.TagBytes {
+		_, result := stepresult.Parse(&d.Message, step)
+		return result.Step == 0
+	}
+	return d.IsTimer() && held.Caller(&d.Message) != nil
 }
 
 func (r *run) CancelTimer(step uint32) {
@@ -220,7 +233,7 @@ func (r *run) CancelChild(run uint64, p *workflow.Pending) {
 	name, _, _ := bytes.Cut(p.Name, []byte("#"))
 	d.effects.Deliver(&functions.Message{
 		Target: d.Scope.Plan.IDs[string(name)], Key: p.Key, Sender: m.Target, SenderKey: m.Key, Kind: functions.KindSend, Time: m.Time,
-		Ext: stepresult.AppendCaller(identity.Inherit(nil, m.Ext), tags.Cancel, m, run, p.Step),
+		Ext: stepresult.AppendCaller(d.Scope.CatchUp.Inherit(identity.Inherit(nil, m.Ext), m.Ext), tags.Cancel, m, run, p.Step),
 	})
 }
 
