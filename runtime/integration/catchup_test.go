@@ -41,10 +41,19 @@ func (s gatedSource) Poll(limit int) *router.Fetch {
 }
 
 func chargedOrder(c *runtimetest.Call) error {
-	if string(c.Value) != "charge" {
+	switch string(c.Value) {
+	case "charge":
+		c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("charged")})
+	case "flood":
+		for range 500 {
+			c.Send("t/order", c.Key, []byte("slow"))
+		}
+		c.Send("t/order", c.Key, []byte("charge"))
+	case "slow":
+		time.Sleep(10 * time.Millisecond)
+	default:
 		return timedOrder(c)
 	}
-	c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("charged")})
 	return nil
 }
 
@@ -243,6 +252,49 @@ func TestACatchUpDoesNotShortenTheWaitOfARestore(t *testing.T) {
 		s.expect("open 100", "open 100")
 		s.sourceDown.Store(false)
 		s.crashFor(time.Second)
+		s.expect("paid 0", "expired 0")
+		s.shows("", false)
+	})
+}
+
+func TestTimersWaitForOrderedMessages(t *testing.T) {
+	for _, readBefore := range []time.Duration{0, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &outageShop{}
+			s.undoer = undoer{start(t, runtimetest.Module{
+				{Type: "t/relay", Run: s.relay, EventTime: &functions.EventTimeSpec{Ordered: &functions.OrderSpec{AcceptLate: true}}},
+				{Type: "t/order", States: []string{"status", "n"}, Run: timedOrder},
+			}), t}
+			job := s.Job("job", "v1", 3, "t/relay")
+			job.Compatibility = functions.Release070
+			job.Ingresses[0].Watermark = functions.Watermark{IdleTimeout: 4 * time.Second, FollowClock: true}
+			s.Deploy(job)
+			s.Call("t/order", "ann", "open")
+			s.Call("t/order", "bob", "open")
+			if readBefore > 0 {
+				s.miss(readBefore, "paid")
+				s.crashFor(time.Minute)
+			} else {
+				s.crashFor(time.Minute, "paid")
+			}
+			time.Sleep(30 * time.Second)
+			s.expect("paid 100", "expired 100")
+			s.shows("", false)
+		})
+	}
+}
+
+func TestTimersWaitForSpilledMessages(t *testing.T) {
+	outageTest(t, functions.Release070, func(s *outageShop) {
+		configure := s.Configure
+		s.Configure = func(c *taskmanager.Config) {
+			configure(c)
+			c.Spill.Memory = 4096
+		}
+		s.restart()
+		s.Call("t/order", "ann", "flood")
+		s.crashFor(time.Minute)
+		time.Sleep(20 * time.Second)
 		s.expect("paid 0", "expired 0")
 		s.shows("", false)
 	})

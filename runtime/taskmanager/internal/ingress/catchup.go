@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -61,6 +62,12 @@ func (c *CatchUp) Begin(now int64) {
 	}
 	c.limit = max(now-c.ranAt, 0) + max(c.load.Until-c.ranAt, catchUpMillis)
 	c.load.Until, s.CatchUp.Alarms = now+c.limit, now
+	from, to := s.Range()
+	for _, e := range c.reader.Timers.Events() {
+		for group := from; group < to && s.Plan.IsOrdered(e.Function); group++ {
+			s.CatchUp.Ordered = max(s.CatchUp.Ordered, e.LastWaiting(functions.KeyGroup(group)))
+		}
+	}
 	c.recheckAt = recheckMillis // so that the job's status names a source that is unavailable
 }
 
@@ -114,7 +121,7 @@ func (c *CatchUp) Seal(loads checkpoint.Loads) checkpoint.Loads {
 		return loads
 	}
 	load.Remaining = int64(rd.Calls.Awaited())
-	if rd.Timers.Due() <= rd.Scope.CatchUp.Alarms {
+	if rd.Timers.Due() <= rd.Scope.CatchUp.Alarms || rd.Executor.EarliestWaiting() <= rd.Scope.CatchUp.Ordered {
 		load.Remaining++
 	}
 	for i := range rd.Sources {

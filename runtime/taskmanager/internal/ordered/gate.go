@@ -101,6 +101,9 @@ func (g *Gate) store(m *functions.Message, hash uint64) (refusal string) {
 	if g.Scope.Restored && identity.IsQuiet(m.Ext) { // it may not have been delivered before the restore
 		m.Ext = identity.Without(m.Ext, tags.Quiet)
 	}
+	if c := &g.Scope.CatchUp; c.Awaits(m.Ext) {
+		c.Ordered = max(c.Ordered, m.Time)
+	}
 	var d timers.Delayed
 	g.ext = d.SetWaiting(m, g.ext)
 	g.effects.Writes = append(g.effects.Writes, g.Timers.Schedule(functions.GroupOf(hash, g.Scope.Groups), &d))

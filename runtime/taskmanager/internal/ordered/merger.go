@@ -232,6 +232,9 @@ func (g *Merger) advanceLines() {
 func (g *Merger) deliver(b *batch.Batch, d *timers.Delayed, l *line) {
 	m := &b.Messages[b.Len]
 	d.Unwrap(m)
+	if c := &g.Scope.CatchUp; d.Due <= c.Ordered {
+		m.Ext = c.Mark(m.Ext)
+	}
 	if m.Target != g.index.Function || string(m.Key) != string(d.Message.SenderKey) {
 		g.effects.Deliver(m)
 		return

@@ -19,6 +19,8 @@ type CatchUp struct {
 	// Alarms is the time up to which the catch-up waits for alarms that are not deadlines, such as the
 	// one that resumes a workflow run after it has yielded.
 	Alarms int64
+	// Ordered is the event time up to which it waits for the messages of ordered functions.
+	Ordered int64
 }
 
 // Awaits reports whether timers wait for the message with these extensions. A message has only one
