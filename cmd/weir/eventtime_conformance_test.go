@@ -12,13 +12,19 @@ import (
 func TestGoEventTimeConformance(t *testing.T) { testEventTimeConformance(t, "go", "main.go") }
 
 func TestGoHarnessEventTimeConformance(t *testing.T) {
-	if out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "./testdata/eventtime").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "./testdata/eventtime", "./testdata/ordered").CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
 }
 
 func TestTypeScriptEventTimeConformance(t *testing.T) {
 	testEventTimeConformance(t, "typescript", "main.ts")
+}
+
+func TestGoOrderedConformance(t *testing.T) { testOrderedConformance(t, "go", "main.go") }
+
+func TestTypeScriptOrderedConformance(t *testing.T) {
+	testOrderedConformance(t, "typescript", "main.ts")
 }
 
 const eventTimeModuleYAML = `kind: weir.v1/job
@@ -34,19 +40,30 @@ spec:
   startupPosition: {type: earliest}
   watermark: {strategy: punctuated}
   topics:
-    - {topic: in, create: 1, steps: [test/lower, test/split, test/filter, test/parse], targets: [test/sum]}
+    - {topic: in, create: 1, ROUTE}
 ---
 kind: io.statefun.kafka.v1/egress
 spec: {id: out, address: embedded, topic: out, create: 1}
 `
 
-// testEventTimeConformance is like testConformance for the guests in testdata/eventtime. Each line
-// of their script is a record and the output that it causes. The SDKs' harnesses run it too.
 func testEventTimeConformance(t *testing.T, language, source string) {
-	file := func(name string) string { return string(readFile(t, filepath.Join("testdata", "eventtime", name))) }
+	a := playScript(t, "eventtime", language, source, "steps: [test/lower, test/split, test/filter, test/parse], targets: [test/sum]")
+	wantParts(t, a.weir(t, "jobs", "app"), "1970-01-01T00:00:00.099Z, waiting for in[0]", "1 late")
+	wantParts(t, a.weir(t, "dlq", "list", "app"), "step test/parse")
+}
+
+func testOrderedConformance(t *testing.T, language, source string) {
+	a := playScript(t, "ordered", language, source, "steps: [test/split, test/parse], targets: [test/item]")
+	wantParts(t, a.weir(t, "dlq", "list", "app"), "late message")
+}
+
+// playScript is like testConformance for the guests in a folder of testdata. Each line of their
+// script is a record and the output that it causes. The SDKs' harnesses run it too.
+func playScript(t *testing.T, folder, language, source, route string) *app {
+	file := func(name string) string { return string(readFile(t, filepath.Join("testdata", folder, name))) }
 	a := newApp(t, language)
 	write(t, a.dir, source, file(filepath.Base(source)))
-	write(t, a.dir, "module.yaml", eventTimeModuleYAML)
+	write(t, a.dir, "module.yaml", strings.Replace(eventTimeModuleYAML, "ROUTE", route, 1))
 	a.startDev(t)
 	created := func() (bool, error) { return strings.Contains(a.weir(t, "topics"), "\nin "), nil }
 	if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, created); err != nil {
@@ -59,6 +76,5 @@ func testEventTimeConformance(t *testing.T, language, source string) {
 			a.emitted(t, "k  "+want)
 		}
 	}
-	wantParts(t, a.weir(t, "jobs", "app"), "1970-01-01T00:00:00.099Z, waiting for in[0]", "1 late")
-	wantParts(t, a.weir(t, "dlq", "list", "app"), "step test/parse")
+	return a
 }

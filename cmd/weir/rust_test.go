@@ -16,6 +16,8 @@ func TestRustHTTPConformance(t *testing.T) { testHTTPConformance(t, "rust", "src
 
 func TestRustEventTimeConformance(t *testing.T) { testEventTimeConformance(t, "rust", "src/lib.rs") }
 
+func TestRustOrderedConformance(t *testing.T) { testOrderedConformance(t, "rust", "src/lib.rs") }
+
 func TestRustProject(t *testing.T) {
 	a := newApp(t, "rust")
 	cargoTest := func(want string) {

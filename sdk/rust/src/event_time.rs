@@ -13,6 +13,13 @@ pub fn event_millis(time: SystemTime) -> Result<i64> {
     }
 }
 
+/// How an ordered function receives its messages.
+#[derive(Default)]
+pub struct Ordered {
+    pub priority: Vec<String>,
+    pub accept_late: bool,
+}
+
 impl Function {
     /// Gives the function a watermark, and lets it set timers with [`Context::at`]. The watermark
     /// waits for the timers of the event-time functions that were registered earlier.
@@ -26,9 +33,34 @@ impl Function {
         self.upstream.get_or_insert_default().push(upstream.to_owned());
         self
     }
+
+    /// Delivers each key's messages in event-time order, merged with its event-time timers. It
+    /// applies to all handlers of the function, and implies [`event_time`](Self::event_time).
+    ///
+    /// Of messages with the same time, those for the handlers in `priority` come first, in that
+    /// order; `""` is the default handler. A late message becomes a dead letter.
+    pub fn ordered(&mut self, priority: &[&str]) -> &mut Self {
+        let names = priority.iter().map(|&name| name.to_owned());
+        self.ordered.get_or_insert_default().priority.extend(names);
+        self.event_time()
+    }
+
+    /// Like [`ordered`](Self::ordered), and delivers a late message at once instead of making it a
+    /// dead letter. [`Context::in_order`] is false for it.
+    pub fn accept_late(&mut self) -> &mut Self {
+        self.ordered.get_or_insert_default().accept_late = true;
+        self.event_time()
+    }
 }
 
 impl Context<'_> {
+    /// Reports whether an ordered function receives this message or timer in event-time order. It is
+    /// false for what is delivered at once: requests, service results, delayed messages, messages to
+    /// itself, redrives and accepted late messages.
+    pub fn in_order(&self) -> bool {
+        wire::extensions(self.payload().extensions, wire::TAG_IN_ORDER).next().is_some()
+    }
+
     /// Returns the time up to which all on-time messages have been processed, or `None` until the
     /// first watermark. It fails unless the function uses [`Function::event_time`].
     pub fn watermark(&self) -> Result<Option<SystemTime>> {

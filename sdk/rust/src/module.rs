@@ -36,6 +36,7 @@ pub struct Function {
     topics: BTreeSet<String>,
     /// The functions whose timers the watermark waits for, or `None` if there is no watermark.
     pub(crate) upstream: Option<Vec<String>>,
+    pub(crate) ordered: Option<crate::event_time::Ordered>,
     pub(crate) step: bool,
     pub(crate) windows: Option<Windows>,
     /// The `window::Combine` of an aggregating window function.
@@ -92,6 +93,7 @@ impl Module {
             migrations: Vec::new(),
             topics: BTreeSet::new(),
             upstream: None,
+            ordered: None,
             step: false,
             windows: None,
             combine: None,
@@ -177,6 +179,10 @@ impl Function {
         if let Some(upstream) = &self.upstream {
             description["eventTime"] = json!({"after": upstream});
         }
+        if let Some(ordered) = &self.ordered {
+            description["eventTime"]["ordered"] =
+                json!({"priority": ordered.priority, "acceptLate": ordered.accept_late});
+        }
         if let Some(workflow) = &self.workflow {
             description["workflow"] = json!({"versions": Vec::from_iter(workflow.programs.keys())});
         }
@@ -197,6 +203,7 @@ impl Function {
     fn features(&self) -> impl Iterator<Item = &'static str> {
         [
             self.upstream.as_ref().map(|_| "event-time"),
+            self.ordered.as_ref().map(|_| "ordered-messages"),
             self.workflow.as_ref().map(|_| "workflows"),
             self.workflow.as_ref().map(|_| "ordered-workflows"),
             self.step.then_some("steps"),

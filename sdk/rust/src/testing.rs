@@ -11,6 +11,7 @@ mod http;
 mod journal;
 mod machine;
 mod ops;
+mod ordered;
 mod project;
 mod steps;
 mod store;
@@ -25,6 +26,7 @@ use crate::context::{Message, system_time};
 use crate::{Context, Decode, Encode, Error, Function, Module, Result, Timing, wire};
 use event_time::{Clock, EventClock};
 use ops::Op;
+use ordered::{Order, Origin};
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, SystemTime};
 use store::{Store, Transaction};
@@ -65,6 +67,7 @@ struct Delivery {
     firing: Option<(i64, Option<Timing>)>,
     mark: Option<chain::Mark>,
     role: Role,
+    order: Order,
 }
 
 impl Delivery {
@@ -153,7 +156,8 @@ impl Harness {
         self.deliver(function, key, Input::new(value)?)
     }
 
-    /// Like [`invoke`](Self::invoke), for a tombstone or a record with headers.
+    /// Like [`invoke`](Self::invoke), for a tombstone or a record with headers. An input with a
+    /// [`source`](Input::source) is a record, so an ordered function waits for the watermark.
     pub fn deliver(
         &mut self,
         function: &str,
@@ -162,7 +166,8 @@ impl Harness {
     ) -> Result<Outcome> {
         let to = (function.to_owned(), key.as_ref().to_vec());
         let time = self.events.input.unwrap_or(self.now);
-        self.run([Delivery { to, time, input, ..Delivery::default() }].into(), self.now)
+        let order = Order::of(input.origin().unwrap_or(Origin::Request));
+        self.run([Delivery { to, time, input, order, ..Delivery::default() }].into(), self.now)
     }
 
     /// Advances the clock, which fires timers and [loaded](Self::load) schedules, and expires state.
@@ -237,11 +242,11 @@ impl Harness {
         let copy = delivery.mark.is_some().then(|| delivery.copy());
         let read_only = self.route(&mut delivery)?;
         let caller = delivery.caller();
-        let Delivery { from, to, time, mut input, mut mark, .. } = delivery;
+        let Delivery { from, to, time, mut input, mut mark, order, .. } = delivery;
         if self.find(&to.0).is_some_and(|function| function.step) {
             return Err(format!("{} is a step; use run_steps", to.0).into());
         }
-        if let Some(watermark) = self.events.watermark(&to.0) {
+        if let Some(watermark) = self.watermark_for(&to.0, &order) {
             input = input.extend(wire::TAG_WATERMARK, &[&watermark.to_le_bytes()]);
         }
         let is_request = from.0.is_empty();
@@ -296,7 +301,7 @@ impl Harness {
         }
         let role = caller.map_or(Role::Message, Role::Call);
         self.apply(
-            Delivery { from, to, time, mark, role, ..Delivery::default() },
+            Delivery { from, to, time, mark, role, order, ..Delivery::default() },
             ops,
             queue,
             outcome,
@@ -313,14 +318,17 @@ impl Harness {
         outcome: &mut Outcome,
     ) {
         let (mut caller, is_request) = (cause.caller(), cause.from.0.is_empty());
-        let Delivery { to, mut time, mark, .. } = cause;
+        let Delivery { to, mut time, mark, order, .. } = cause;
         for mut op in ops {
             let mark = match mark.as_ref().map(|mark| self.follow(mark, &mut op, &to.0)) {
                 Some(None) => continue,
                 next => next.flatten(),
             };
             let Op { kind, delay, output } = op;
-            let sent = |o, time| Delivery { mark: mark.clone(), ..Delivery::sent(&to, o, time) };
+            let sent = |o, time| Delivery {
+                mark: mark.clone(),
+                ..self.in_turn(Delivery::sent(&to, o, time), kind, &order)
+            };
             let timer = |due, time, o: Output| Timer {
                 due,
                 token: o.topic.clone(),

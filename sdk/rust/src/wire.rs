@@ -21,6 +21,7 @@ pub const TAG_COORDINATES: u8 = 3;
 pub const TAG_TOMBSTONE: u8 = 11;
 pub const TAG_TIMESTAMP: u8 = 12;
 pub const TAG_WATERMARK: u8 = 16;
+pub const TAG_IN_ORDER: u8 = 17;
 
 pub const OP_HEADER: usize = 40;
 

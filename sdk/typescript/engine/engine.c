@@ -153,6 +153,7 @@ static const JSCFunctionListEntry natives[] = {
     JS_CFUNC_DEF("now", 0, host_now),
     JS_CFUNC_DEF("eventTime", 0, host_event_time),
     JS_CFUNC_DEF("watermark", 0, host_watermark),
+    JS_CFUNC_DEF("inOrder", 0, host_in_order),
     JS_CFUNC_DEF("kind", 0, host_kind),
     JS_CFUNC_DEF("valueType", 0, host_value_type),
     JS_CFUNC_DEF("sender", 0, host_sender),

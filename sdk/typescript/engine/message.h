@@ -1,6 +1,6 @@
 // Access to the running message. Nothing is converted until the handler asks for it.
 
-enum { TAG_HEADER = 2, TAG_COORDINATES = 3, TAG_TOMBSTONE = 11, TAG_TIMESTAMP = 12, TAG_WATERMARK = 16 };
+enum { TAG_HEADER = 2, TAG_COORDINATES = 3, TAG_TOMBSTONE = 11, TAG_TIMESTAMP = 12, TAG_WATERMARK = 16, TAG_IN_ORDER = 17 };
 
 // next_extension advances *found, which starts out zero, to the next extension with the tag.
 static bool next_extension(u8 tag, Span *found) {
@@ -42,6 +42,11 @@ NATIVE(host_watermark) {
     REQUIRE_CALL();
     Span s = {0};
     return next_extension(TAG_WATERMARK, &s) && s.length == 8 ? js_int64(get_u64(s.data)) : JS_UNDEFINED;
+}
+
+NATIVE(host_in_order) {
+    REQUIRE_CALL();
+    return js_bool(next_extension(TAG_IN_ORDER, &(Span){0}));
 }
 
 NATIVE(host_kind) {

@@ -14,6 +14,7 @@ const named = ({ handlers }: Definition) => [...handlers].flatMap(([name, { acce
 if (all.flatMap(named).length + declaredServices.length + declaredSettings.length > 0) features.push("http");
 if (declaredIds.length > 0) features.push("ids");
 if (all.some(({ eventTime }) => eventTime)) features.push("event-time");
+if (all.some(({ ordered }) => ordered)) features.push("ordered-messages");
 if (all.some(({ workflow }) => workflow)) features.push("workflows", "ordered-workflows");
 if (all.some(({ step }) => step)) features.push("steps");
 if (all.some(({ window }) => window)) features.push("windows");
@@ -41,7 +42,7 @@ engine.description = JSON.stringify({
         return { name, type, expires, into: nextForm(state, collections)?.name, windows: state === definition.window ? definition.window.windows : undefined };
       }),
       moves: sourcesOf([...values, ...collections]).map(({ name }) => name),
-      eventTime: definition.eventTime,
+      eventTime: definition.eventTime && { ...definition.eventTime, ordered: definition.ordered },
       step: definition.step,
       workflow: definition.workflow && { versions: [...definition.workflow.keys()].sort((a, b) => a - b) },
       namedOnly: !definition.handlers.has("") || undefined,

@@ -73,6 +73,14 @@ export class Context {
     return this.watermark === endOfTime;
   }
 
+  /**
+   * Whether an ordered function receives this message or timer in event-time order. It is false for what is delivered at
+   * once: requests, service results, delayed messages, messages to itself, redrives and accepted late messages.
+   */
+  get inOrder(): boolean {
+    return this.host.inOrder();
+  }
+
   get origin(): "function" | "ingress" | "request" {
     return origins[this.host.kind() as 0 | 1 | 2];
   }

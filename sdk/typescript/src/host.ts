@@ -113,6 +113,7 @@ export interface Host {
   now(): number;
   eventTime(): number;
   watermark(): number | undefined;
+  inOrder(): boolean;
   kind(): (typeof Kind)[keyof typeof Kind];
   valueType(): string;
   sender(): Address | undefined;

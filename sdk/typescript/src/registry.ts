@@ -24,6 +24,12 @@ export interface FunctionOptions<T> {
    * event-time functions that were registered earlier, and of those in `after`.
    */
   eventTime?: boolean | { after: readonly string[] };
+  /**
+   * Delivers each key's messages in event-time order, merged with its event-time timers. It applies to all handlers of the
+   * function, and implies eventTime. Of messages with the same time, those for the handlers in `priority` come first, in
+   * that order; "" is the default handler. A late message becomes a dead letter, unless `acceptLate` is set.
+   */
+  ordered?: boolean | { priority?: readonly string[]; acceptLate?: boolean };
 }
 
 /** The options of a handler that takes no input. It ignores the value of its messages, which may be empty. */
@@ -61,7 +67,15 @@ export class Definition {
   ) {}
 
   get eventTime(): { after: readonly string[] } | undefined {
-    return this.options.eventTime === true ? { after: [] } : this.options.eventTime || undefined;
+    const eventTime = this.options.eventTime || Boolean(this.options.ordered);
+    return eventTime === true ? { after: [] } : eventTime || undefined;
+  }
+
+  get ordered(): { priority: readonly string[]; acceptLate: boolean } | undefined {
+    const { ordered } = this.options;
+    if (!ordered) return undefined;
+    const { priority = [], acceptLate = false } = ordered === true ? {} : ordered;
+    return { priority, acceptLate };
   }
 
   /** Adds the states, ingresses and egresses of another handler. */
@@ -71,6 +85,7 @@ export class Definition {
       ...more,
       ...this.options,
       eventTime: typeof more.eventTime === "object" ? more.eventTime : this.options.eventTime || more.eventTime,
+      ordered: mergeOrder(this.type, this.options.ordered, more.ordered),
       states: states && more.states && [...states, ...more.states],
       ingresses: [...ingresses, ...(more.ingresses ?? [])],
       egresses: [...egresses, ...(more.egresses ?? [])],
@@ -134,6 +149,19 @@ export class Definition {
       return warnIfDropped(name ? `${type}#${name}` : type, result);
     };
   }
+}
+
+type Order = FunctionOptions<unknown>["ordered"];
+
+/** Combines the option ordered of two handlers, which must not contradict each other. */
+function mergeOrder(type: string, a: Order, b: Order): Order {
+  if (typeof a !== "object" || typeof b !== "object") return typeof b === "object" ? b : a || b;
+  for (const name of ["priority", "acceptLate"] as const) {
+    if (a[name] !== undefined && b[name] !== undefined && JSON.stringify(a[name]) !== JSON.stringify(b[name])) {
+      throw new Error(`the handlers of ${type} have different values for ordered.${name}; set it on one of them`);
+    }
+  }
+  return { priority: a.priority ?? b.priority, acceptLate: a.acceptLate ?? b.acceptLate };
 }
 
 /** The type of the function that was invoked last, for log lines. */

@@ -92,7 +92,8 @@ impl Delivery {
     /// Returns the same message, for which no caller waits.
     pub(super) fn copy(&self) -> Self {
         let (from, to, input) = (self.from.clone(), self.to.clone(), self.input.clone());
-        Self { from, to, input, time: self.time, mark: self.mark.clone(), ..Self::default() }
+        let (mark, order) = (self.mark.clone(), self.order.clone());
+        Self { from, to, input, time: self.time, mark, order, ..Self::default() }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Watermarks and timers in the harness.
 
 use super::{Address, Delivery, Harness, Outcome, Timer};
+use super::{http::split_target, ordered::Turn};
 use crate::event_time::{END_OF_TIME, event_millis};
 use crate::{Function, Module, Result, context::system_time};
 use std::collections::{HashMap, VecDeque};
@@ -26,6 +27,7 @@ pub struct EventClock {
     /// The same for all later functions, by a window function that has a final callback.
     final_lags: HashMap<String, i64>,
     watermarks: HashMap<String, i64>,
+    /// Includes the messages that wait for an ordered function.
     timers: VecDeque<Timer>,
     /// The event-time functions, upstream first.
     order: Vec<String>,
@@ -59,11 +61,19 @@ impl EventClock {
         self.watermarks.get(function).copied()
     }
 
+    pub(super) fn has_waiting(&self, to: &Address) -> bool {
+        let mut deliveries = self.timers.iter().map(|timer| &timer.delivery);
+        deliveries.any(|d| matches!(d.order.turn, Turn::Waited(_)) && d.is_for(to))
+    }
+
     /// Advances the functions' watermarks, upstream first, until a timer is due.
     pub(super) fn next_timer(&mut self) -> Option<Delivery> {
         loop {
             let is_due = |timer: &Timer| {
-                timer.due <= self.watermark(&timer.delivery.from.0).unwrap_or(NO_WATERMARK)
+                let Delivery { from, to, order, .. } = &timer.delivery;
+                let waits = matches!(order.turn, Turn::Waited(_));
+                let function = if waits { split_target(&to.0).0 } else { &from.0 };
+                timer.due <= self.watermark(function).unwrap_or(NO_WATERMARK)
             };
             if let Some(index) = self.timers.iter().position(is_due) {
                 return self.timers.remove(index).map(|timer| timer.delivery);
@@ -111,7 +121,8 @@ impl Harness {
         Ok(())
     }
 
-    /// Moves the watermark forward, which fires event-time timers and windows.
+    /// Moves the watermark forward, which delivers waiting messages, and fires event-time timers
+    /// and windows.
     pub fn advance_watermark(&mut self, time: SystemTime) -> Result<Outcome> {
         self.events.target = self.events.target.max(Some(event_millis(time)?));
         self.run(VecDeque::new(), self.now)
@@ -126,8 +137,12 @@ impl Harness {
         if !timer.token.is_empty() {
             self.cancel(&timer.delivery.from, &timer.token);
         }
-        let timers = if clock == Clock::Event { &mut self.events.timers } else { &mut self.timers };
-        timers.insert(timers.partition_point(|other| other.due <= timer.due), timer);
+        if clock == Clock::Processing {
+            return self.timers.insert(self.timers.partition_point(|t| t.due <= timer.due), timer);
+        }
+        let place = |timer: &Timer| (timer.due, self.rank(timer));
+        let index = self.events.timers.partition_point(|other| place(other) <= place(&timer));
+        self.events.timers.insert(index, timer);
     }
 
     pub(super) fn cancel(&mut self, owner: &Address, token: &str) {

@@ -1,5 +1,6 @@
 //! The harness's inputs and outputs.
 
+use super::ordered::Origin;
 use crate::wire::{self, Reader};
 use crate::workflow::record::{self, Record};
 use crate::{Decode, Encode, Payload, Result};
@@ -37,7 +38,11 @@ impl Input {
         let record = wire::extensions(&self.extensions, wire::TAG_HEADER)
             .filter(|header| header.get(2) != Some(&b':'))
             .fold(bare, |record, header| record.extend(wire::TAG_HEADER, &[header]));
-        Some(record.copy(&self.extensions, &[wire::TAG_TOMBSTONE]).header(":source", position))
+        Some(
+            record
+                .copy(&self.extensions, &[wire::TAG_TOMBSTONE, wire::TAG_IN_ORDER])
+                .header(":source", position),
+        )
     }
 
     /// Sets the result of [`Context::source`](crate::Context::source).
@@ -46,6 +51,18 @@ impl Input {
             wire::TAG_COORDINATES,
             &[&partition.to_le_bytes(), &offset.to_le_bytes(), topic.as_bytes()],
         )
+    }
+
+    /// Returns the position of a record, or `None` for another message.
+    pub(super) fn origin(&self) -> Option<Origin> {
+        let position = wire::extensions(&self.extensions, wire::TAG_COORDINATES).next()?;
+        let (partition, rest) = position.split_first_chunk()?;
+        let (offset, topic) = rest.split_first_chunk()?;
+        Some(Origin::Record(
+            topic.into(),
+            i32::from_le_bytes(*partition),
+            i64::from_le_bytes(*offset),
+        ))
     }
 
     /// Gives a record the topic and value type of its route, unless it has its own.

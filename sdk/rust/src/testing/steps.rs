@@ -1,5 +1,6 @@
 //! Chains of steps in the harness.
 
+use super::ordered::{Order, Origin};
 use super::{Delivery, Harness, Input, Outcome, Output, ops};
 use crate::{Context, Result, context::Message, wire};
 use std::collections::VecDeque;
@@ -26,6 +27,7 @@ impl Harness {
         mut outcome: Outcome,
     ) -> Result<Outcome> {
         let (mut queue, mut watermark) = (VecDeque::new(), self.events.target);
+        let order = Order::of(record.origin().unwrap_or(Origin::Record(Vec::new(), 0, 0)));
         let mut elements = vec![(key.to_vec(), self.events.input.unwrap_or(self.now), record)];
         for &step in steps {
             if !self.find(step).is_some_and(|function| function.step) {
@@ -50,7 +52,10 @@ impl Harness {
                         wire::SEND if op.output.target.is_empty() => {
                             elements.push((op.output.key, time, op.output.content.inherit(&input)))
                         }
-                        wire::SEND => queue.push_back(Delivery::sent(&from, op.output, time)),
+                        wire::SEND => {
+                            let sent = Delivery::sent(&from, op.output, time);
+                            queue.push_back(self.in_turn(sent, op.kind, &order));
+                        }
                         wire::EGRESS => outcome.records.push(op.output),
                         wire::STAMP => time = op.delay,
                         wire::PUNCTUATE => watermark = watermark.max(Some(op.delay)),
@@ -64,6 +69,7 @@ impl Harness {
                 to: (target.to_owned(), key.clone()),
                 time,
                 input: content.clone(),
+                order: order.clone(),
                 ..Delivery::default()
             }));
             outcome.collected.push(Output {

@@ -119,7 +119,7 @@ impl Harness {
         outcome: &mut Outcome,
     ) -> Result<()> {
         let Some(spec) = self.find(&delivery.to.0).and_then(|function| function.windows) else {
-            return self.step(delivery, queue, outcome);
+            return self.admit(delivery)?.map_or(Ok(()), |now| self.step(now, queue, outcome));
         };
         let Some((end, timing)) = delivery.firing else {
             return self.add_to_windows(&spec, delivery, queue, outcome);

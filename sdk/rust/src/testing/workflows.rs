@@ -1,9 +1,10 @@
 //! Connects workflow runs to the rest of the harness: requests, functions, services and timers.
 
 use super::machine::{Action, Caller, Machine, failure, result_of};
+use super::ordered::Order;
 use super::{Address, Clock, Delivery, Harness, Input, Outcome, Output, Timer, http, journal};
 use crate::workflow::record::{self, Record};
-use crate::{Decode, Encode, Error, Result};
+use crate::{Decode, Encode, Error, Result, wire};
 use std::collections::VecDeque;
 
 type Queue = VecDeque<Delivery>;
@@ -366,7 +367,11 @@ impl Harness {
                 mark,
                 ..Delivery::sent(&caller.run, output, event_time)
             },
-            record::SEND => Delivery { mark, ..Delivery::sent(&caller.run, output, event_time) },
+            record::SEND => {
+                let sent = Delivery { mark, ..Delivery::sent(&caller.run, output, event_time) };
+                let op = if due == self.now { wire::SEND } else { wire::LATER };
+                self.in_turn(sent, op, &Order::default())
+            }
             record::SLEEP => answer(caller, Record::new(record::RESULT)),
             record::REQUEST => return outcome.calls.push(http::step_call(caller, output)),
             record::EMIT => return outcome.records.push(output),

@@ -8,9 +8,10 @@ import { type Definition, definitions } from "../registry.ts";
 import type { State } from "../state.ts";
 import { Chains } from "./chains.ts";
 import { startEdition } from "./edition.ts";
-import { Body, encodeKey, encodePayload, sortable, text } from "./formats.ts";
+import { Body, encodeKey, encodePayload, text } from "./formats.ts";
 import { checkMethod, Exchanges, type Reply, route, type ServiceCall } from "./http.ts";
 import { Invocation, type Message, type PendingEffect } from "./invocation.ts";
+import { addressOf, admit, orderOf, timerRank } from "./ordered.ts";
 import { Project } from "./project.ts";
 import { inSandbox } from "./sandbox.ts";
 import { type Route, runChain, type StepOutput } from "./steps.ts";
@@ -199,7 +200,7 @@ export class Harness {
     await this.invoke(`${type}#resume`, key, "");
   }
 
-  /** Moves the watermark forward, which fires event-time timers and windows. */
+  /** Moves the watermark forward, which delivers waiting messages, and fires event-time timers and windows. */
   async advanceWatermark(time: number | Date): Promise<void> {
     await this.settle(() => this.timers.advanceWatermark(eventMillis(time)));
   }
@@ -305,7 +306,10 @@ export class Harness {
     if (message.action) return void (await message.action());
     if (isWorkflow(message.type)) return this.workflows.receive(message);
     const spec = definitions.get(message.type)?.window?.windows;
-    if (!spec) return (await this.run(message)).reply;
+    if (!spec) {
+      const admitted = admit(message, this.timers);
+      return admitted && (await this.run(admitted)).reply;
+    }
     const owner = addressOf(message);
     if (!this.windows.has(owner)) this.windows.set(owner, new KeyWindows(spec, owner, this.timers, this.queue, this.late));
     let reply: Reply | undefined;
@@ -339,7 +343,7 @@ export class Harness {
   private begin(message: Message): Invocation {
     const { values, collections } = definition(message.type).layout();
     const { eventTime, window } = definition(message.type);
-    if (eventTime) message = { ...message, watermark: this.timers.watermark(message.type) };
+    if (eventTime) message = { ...message, watermark: message.turnWatermark ?? this.timers.watermark(message.type) };
     const stored = this.chains.blank(message) ? undefined : this.stored.get(addressOf(message));
     if (window) stored?.delete(window); // it belongs to a pane, not to the key
     const open = (state: State) =>
@@ -372,19 +376,15 @@ export class Harness {
       return;
     }
     const sender = { type: cause.type, key: text(cause.key) };
-    const message: Message = { type: target, key, value, valueType, sender, eventTime: effect.eventTime, mark: effect.mark };
+    const message: Message = { type: target, key, value, valueType, sender, eventTime: effect.eventTime, mark: effect.mark, ...orderOf(cause, effect) };
     const owner = addressOf(cause);
     const token = effect.topicOrToken;
     if (kind === Effect.Cancel) this.timers.cancel(owner, token);
     if (kind === Effect.Punctuate) this.timers.advanceWatermark(effect.delay);
-    if (kind === Effect.At) this.timers.set({ due: effect.delay, watermarkOf: cause.type, owner, token, message });
+    if (kind === Effect.At) this.timers.set({ due: effect.delay, rank: timerRank(cause.type, token), watermarkOf: cause.type, owner, token, message });
     if (kind === Effect.Later) this.timers.set({ due: this.time + effect.delay, owner, token, message });
     if (kind === Effect.Send) this.queue.push(message);
   }
-}
-
-function addressOf(message: Message): string {
-  return `${message.type} ${sortable(message.key)}`;
 }
 
 function definition(type: string): Definition {

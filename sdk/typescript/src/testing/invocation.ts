@@ -7,6 +7,7 @@ import type { Mark } from "./chains.ts";
 import { listReply } from "./follow.ts";
 import { decode, encode, encodeKey, encodePayload } from "./formats.ts";
 import { fill, Reply } from "./http.ts";
+import type { Rank } from "./ordered.ts";
 import { entryId, type Table } from "./table.ts";
 
 let idsMade = 0;
@@ -21,6 +22,13 @@ export interface Message {
   source?: Source;
   headers?: Header[];
   watermark?: number;
+  /** The record or sender. After a stateless sender comes the origin of its own message. */
+  origin?: Rank;
+  /** When an ordered function receives the message. By default, only a record waits. */
+  turn?: "at once" | "waits" | "waited" | "own timer";
+  /** Replaces the function's watermark for an item in order, and for its messages to itself. */
+  turnWatermark?: number;
+  inOrder?: true;
   migration?: true;
   readOnly?: boolean;
   /** Set on the timer of a window. */
@@ -74,6 +82,7 @@ export class Invocation implements Host {
   now = () => this.time;
   eventTime = () => this.message.eventTime;
   watermark = () => this.message.watermark;
+  inOrder = () => this.message.inOrder ?? false;
   kind: Host["kind"] = () => (this.message.migration ? Kind.migrate : this.message.sender ? 0 : sourceOf(this) ? 1 : 2);
   valueType = () => this.message.valueType ?? "";
   sender = () => this.message.sender;

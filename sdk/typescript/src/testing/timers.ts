@@ -3,9 +3,12 @@ import { endOfTime, noWatermark } from "../duration.ts";
 import { type Definition, definitions } from "../registry.ts";
 import { lagOf } from "./chains.ts";
 import type { Message } from "./invocation.ts";
+import { compareRanks, plainTimer, type Rank } from "./ordered.ts";
 
+/** A timer, or a message that waits for the watermark of an ordered function. */
 export interface Timer {
   due: number;
+  rank?: Rank;
   /** The function whose watermark fires the timer. Without it, the clock does. */
   watermarkOf?: string;
   owner: string;
@@ -14,7 +17,7 @@ export interface Timer {
 }
 
 export class Timers {
-  /** Ordered by due time, and then by creation. */
+  /** Ordered by due time and rank, and then by creation. */
   private pending: Timer[] = [];
   private readonly watermarks = new Map<string, number>();
   /** The watermark of the input, which those of the functions catch up with. */
@@ -25,7 +28,11 @@ export class Timers {
   set(timer: Timer): void {
     if (timer.token) this.cancel(timer.owner, timer.token);
     this.pending.push(timer);
-    this.pending.sort((a, b) => a.due - b.due);
+    this.pending.sort((a, b) => a.due - b.due || compareRanks(a.rank ?? plainTimer, b.rank ?? plainTimer));
+  }
+
+  hasWaitingMessage(owner: string): boolean {
+    return this.pending.some((timer) => timer.owner === owner && timer.message.turn === "waited");
   }
 
   cancel(owner: string, token: string): void {
