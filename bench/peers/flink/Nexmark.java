@@ -46,19 +46,28 @@ public final class Nexmark {
   static final Duration SIZE = Duration.ofSeconds(10), SLIDE = Duration.ofSeconds(2);
   static final Set<String> STATES = Set.of("or", "id", "ca");
 
+  interface Runner { void run(Map<String, String> given, String query, String out) throws Exception; }
+
   public static void main(String[] args) throws Exception {
+    runQueries(args, Nexmark::run);
+  }
+
+  static void run(Map<String, String> given, String name, String out) throws Exception {
+    var env = JsonJob.environment(given);
+    var source = JsonJob.source(given, new Read()).setBounded(OffsetsInitializer.latest()).build();
+    var events = env.fromSource(source, WatermarkStrategy.forBoundedOutOfOrderness(Duration.ofSeconds(4)), "in");
+    query(name, events).map(row -> JSON.writeValueAsBytes(row))
+        .sinkTo(JsonJob.<byte[]>sink(given, out, (row, context, time) -> new ProducerRecord<>(out, new byte[0], row)));
+    env.execute(name);
+  }
+
+  static void runQueries(String[] args, Runner runner) throws Exception {
     Map<String, String> given = KeyedCounter.arguments(args);
     KeyedCounter.endWithInput();
     List<Double> seconds = new ArrayList<>();
     for (String name : System.getProperty("queries").split(",")) {
       double before = cpuSeconds();
-      String out = given.get("out") + "-" + seconds.size();
-      var env = JsonJob.environment(given);
-      var source = JsonJob.source(given, new Read()).setBounded(OffsetsInitializer.latest()).build();
-      var events = env.fromSource(source, WatermarkStrategy.forBoundedOutOfOrderness(Duration.ofSeconds(4)), "in");
-      query(name, events).map(row -> JSON.writeValueAsBytes(row))
-          .sinkTo(JsonJob.<byte[]>sink(given, out, (row, context, time) -> new ProducerRecord<>(out, new byte[0], row)));
-      env.execute(name);
+      runner.run(given, name, given.get("out") + "-" + seconds.size());
       seconds.add(cpuSeconds() - before);
     }
     Path dir = Files.createDirectories(Path.of(given.get("dir")));

@@ -22,10 +22,11 @@ var nexmarkWork = map[string]string{
 	"q5": "Sliding windows", "q7": "Tumbling windows", "q8": "Window join", "q11": "Session windows",
 }
 
-// nexmarkBench runs jobs on one topic of Nexmark events.
+// nexmarkBench runs jobs on one topic of Nexmark events, or on the two topics of the joins.
 type nexmarkBench struct {
 	*contest
 	modes, queries string
+	joins          string
 	events         int64
 	store          bool
 
@@ -45,7 +46,8 @@ func (c *contest) nexmarkFlags() *nexmarkBench {
 	b := &nexmarkBench{contest: c}
 	flag.StringVar(&b.modes, "nexmark", "", "run only Nexmark, in any of these modes: measure (beside Flink), faults (kill -9 and rescale), sliding (beside tumbling), baseline (beside -baseline)")
 	flag.StringVar(&b.queries, "queries", strings.Join(nexmarkQueries, ","), "Nexmark queries")
-	flag.Int64Var(&b.events, "events", 2_000_000, "Nexmark events")
+	flag.Int64Var(&b.events, "events", 2_000_000, "events of Nexmark and of -joins")
+	flag.StringVar(&b.joins, "joins", "", "only compare these joins with those of Flink SQL: temporal, interval")
 	return b
 }
 
@@ -55,6 +57,9 @@ func (b *nexmarkBench) newID(system string) string {
 }
 
 func (b *nexmarkBench) run(ctx context.Context, work, weir, kafka string, store bool) error {
+	if b.joins != "" {
+		return b.runJoins(ctx, work, weir, kafka)
+	}
 	b.store = store
 	modes := map[string]func(context.Context) error{"measure": b.measure, "faults": b.checkFaults, "sliding": b.compareSliding}
 	if b.baseline != "" {
@@ -140,7 +145,7 @@ func (b *nexmarkBench) checkFaults(ctx context.Context) error {
 	}
 	for name := range strings.SplitSeq(b.queries, ",") {
 		for _, backend := range []string{functions.MemoryState, functions.DiskState} {
-			run, err := b.match(ctx, weirQuery{nexmarkRoutes[name], backend, true}, flink[slices.Index(nexmarkQueries, name)].Output)
+			run, err := b.match(ctx, weirQuery{route: nexmarkRoutes[name], backend: backend, faults: true}, flink[slices.Index(nexmarkQueries, name)].Output)
 			if err != nil {
 				return fmt.Errorf("%s, %s state: %w", name, backend, err)
 			}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ const throttledSeconds = 15
 // weirQuery is a job of the Nexmark guest.
 type weirQuery struct {
 	route, backend string
+	job            string // replaces nexmarkJob
 	faults         bool
 }
 
@@ -58,7 +60,7 @@ func (b *nexmarkBench) runBinary(ctx context.Context, weir, dir string, q weirQu
 	if q.faults {
 		interval = "200ms"
 	}
-	job := fmt.Sprintf(weirJob, id, 1, interval, q.backend) + fmt.Sprintf(nexmarkJob, id, b.in, q.route)
+	job := fmt.Sprintf(weirJob, id, 1, interval, q.backend) + fmt.Sprintf(cmp.Or(q.job, nexmarkJob), id, b.in, q.route)
 	if err := errors.Join(b.kafka.Create(ctx, id), os.WriteFile(filepath.Join(dir, "module.yaml"), []byte(job), 0o644)); err != nil {
 		return run, err
 	}
