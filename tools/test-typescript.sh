@@ -32,4 +32,4 @@ cp "$root/tools/internal/e2e/statefun/testdata/shop/main.ts" copies/risk-caller.
 npm run lint
 sh "$root/tools/test-api-clients.sh" lint
 npm test
-go -C "$root" test -vet=off -tags typescript -run 'Zod|YAMLFits|PLimit|AgreeWithNode' -timeout 5m ./cmd/weir/internal/tsbuild ./cmd/weir
+go -C "$root" test -vet=off -tags typescript,grpcnotrace -run 'Zod|YAMLFits|PLimit|AgreeWithNode' -timeout 5m ./cmd/weir/internal/tsbuild ./cmd/weir

@@ -46,7 +46,7 @@ func TestShardsAreShortAndCoverCI(t *testing.T) {
 		}
 	}
 	target := regexp.MustCompile(`(?m)^[^#\n"]*\bmake (?:-k )?([a-z][a-z0-9-]*)`)
-	covered := []string{"build", "test-guarantees", "race-core"} // parts of other targets
+	covered := []string{"build", "test-guarantees"} // parts of other targets
 	for _, match := range target.FindAllStringSubmatch(table, -1) {
 		covered = append(covered, match[1])
 		if !strings.Contains(makefile, "\n"+match[1]+":") {
