@@ -121,7 +121,8 @@ func (r *replayer) send(call router.Call) {
 	for range 10 {
 		answer, err := r.Tasks.Dispatch(r.t.Context(), new(call))
 		r.ok(answer, err)
-		if answer.Problem == nil || answer.Problem.Type != "job-not-running" {
+		// Just after a restart, the TaskManager may not know the job's functions yet.
+		if p := answer.Problem; p == nil || p.Type != "job-not-running" && p.Type != "function-not-running" {
 			return
 		}
 		r.t.Log("holding a request:", answer.Problem.Title)
