@@ -105,6 +105,10 @@ rules:
 race: ## the fast and slow tests under the race detector; PART=1/6 runs a sixth
 	CGO_ENABLED=1 go test -race -gcflags 'github.com/tetratelabs/wazero/internal/...=-race=false -d=ssa/intrinsics/off' -timeout $(TESTTIMEOUT) $(IN_PART) ./...
 
+.PHONY: race-core
+race-core: ## the concurrent core under the race detector, as in CI; needs a C compiler
+	sh tools/race-core.sh
+
 .PHONY: test-go
 test-go: ## the tests that depend on the Go release, with the other tested one; GO=go1.N.0 reports what a new release breaks
 	TESTTIMEOUT=$(TESTTIMEOUT) sh tools/test-go.sh $(GO)
