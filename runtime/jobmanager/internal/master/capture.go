@@ -87,12 +87,12 @@ func (h *Handle) Capture(ctx context.Context, limit time.Duration) (*Capture, er
 
 // advance returns what the capture still waits for, or "". err ends the master's term.
 func (c *Capture) advance(ctx context.Context, j *master) (waitsFor string, refused, err error) {
-	if c.Manifest == nil {
-		if j.life.Inactive() && j.takeover == nil {
-			if err := j.reread(ctx); err != nil {
-				return "", err, nil
-			}
+	if j.life.Inactive() && j.takeover == nil { // a failure makes the job forget its manifest
+		if err := j.reread(ctx); err != nil {
+			return "", err, nil
 		}
+	}
+	if c.Manifest == nil {
 		switch refused := j.gate.refusal(lifecycle.OpBackup); {
 		case refused != nil:
 			return "", refused, nil
@@ -112,6 +112,8 @@ func (c *Capture) advance(ctx context.Context, j *master) (waitsFor string, refu
 		return "", nil, nil
 	case j.life.Phase() != lifecycle.Idle:
 		return "its output to be published", nil, nil
+	case j.store.Manifest() == nil:
+		return "", j.noCheckpoint(), nil
 	}
 	pending, _ := j.store.PendingOutput(ctx)
 	return "", fmt.Errorf("it is %s, and has output that may be unpublished: %s; resume it, or cancel it with --discard-output", j.life.State(), strings.Join(pending, ", ")), nil
