@@ -78,6 +78,11 @@ const (
 	RetryMissesReply
 	LetterNotStored
 	RegroupLeavesTimers
+	// Bugs that need a side job.
+	KeyOutlivesTimeout
+	KeyAgeFromLastSend
+	CalleeSavedFirst
+	UncommittedBytesLeak
 	// Bugs that the product once had.
 	SweptNumberTaken
 	AnothersManifestTaken
@@ -126,6 +131,8 @@ var Names = []string{
 	"the retry of a held request misses its reply",
 	"a dead letter is counted but not stored",
 	"timers stay behind when a key group splits",
+	"a repeated call may arrive after its key is forgotten", "the age of a key counts from its last send",
+	"a backup saves a callee before its caller", "a closed task keeps its uncommitted bytes",
 	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
 }

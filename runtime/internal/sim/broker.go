@@ -161,6 +161,7 @@ func (i *ingress) Poll(limit int) *router.Fetch {
 
 // egress implements router.Egress.
 type egress struct {
+	job     string
 	process *process
 	closed  atomic.Bool
 
@@ -172,7 +173,7 @@ func (p *process) egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 	if p.world.options.Broker != nil {
 		return p.world.options.Broker.Egress(r)
 	}
-	return &egress{process: p, sends: map[string][]*sending{}}, nil
+	return &egress{job: r.Job, process: p, sends: map[string][]*sending{}}, nil
 }
 
 func (e *egress) Run(ctx context.Context) error { <-ctx.Done(); return nil }
@@ -188,12 +189,13 @@ func (e *egress) Check(r *router.EgressRecord) error {
 func (e *egress) Adopt(router.Lane) bool { return true }
 
 func (e *egress) Lane(id string) (router.Lane, error) {
-	return &lane{process: e.process, logs: e.process.world.logs, id: id}, nil
+	return &lane{job: e.job, process: e.process, logs: e.process.world.logs, id: id}, nil
 }
 
 // lane implements router.Lane as router/kafkaio does: take the id over, which fences who held it; read the marker; write
 // records and marker in one transaction; after any doubt take the id again, as oneself, and read the marker.
 type lane struct {
+	job     string
 	process *process
 	logs    *logs
 	id      string

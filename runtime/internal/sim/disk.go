@@ -59,6 +59,9 @@ type mount struct {
 }
 
 func (m *mount) lane(step, name string) string {
+	if at := strings.LastIndex(name, "-"); strings.Contains(name, "/backup-") {
+		name = name[:at] // a backup copies jobs concurrently, so the seed does not say which gets which random suffix
+	}
 	return fmt.Sprintf("%d/disk/%s/%s", m.process.number, name, step)
 }
 

@@ -14,7 +14,8 @@
 // by name; the bugs of internal/base/planted are found by the same checks as any other. Several processes may live at once: a
 // crash ends one at an instant, a pause leaves one behind whose operations still arrive after its successor has begun.
 //
-// The table in operations.go lists what a run can do, and each seed enables a subset of it.
+// The table in operations.go lists what a run can do, and each seed enables a subset of it. Most operations concern the job
+// "sim". Undos, backups, releases and quotas have jobs of their own in the same cluster: see sideJob.
 //
 // Reduce makes of a run that has failed, also over another broker, the least one that fails alike.
 //

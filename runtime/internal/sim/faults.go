@@ -14,7 +14,7 @@ func (w *world) kill() {
 
 // pause replaces the process while it lives on.
 func (w *world) pause() bool {
-	if w.epochs == 0 { // an election prevents that two processes both create the job
+	if !w.established() { // an election prevents that two processes both create the job
 		return false
 	}
 	w.scheduler.note("pause")
@@ -30,7 +30,7 @@ func (w *world) takeover() bool {
 		w.lapse()
 		return true
 	}
-	if w.epochs == 0 { // as with a pause
+	if !w.established() { // as with a pause
 		return false
 	}
 	livesOn := w.random.IntN(3) == 0

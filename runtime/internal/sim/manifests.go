@@ -66,6 +66,10 @@ func (l *manifests) written(name string, content []byte) {
 		w.violate("log", "%s: %v", name, err)
 		return
 	}
+	if m.Job != jobName {
+		w.sideWritten(m)
+		return
+	}
 	last, taken, counts := l.enter(m)
 	if !counts {
 		return
@@ -157,6 +161,9 @@ func (l *manifests) enter(m *checkpoint.Manifest) (last *checkpoint.Manifest, ta
 
 // completes checks that an epoch is completed for the attempt whose manifest has its number: the first that had it.
 func (l *manifests) completes(c *wire.Complete) {
+	if l.world.sides.hasUID(c.Job) {
+		return
+	}
 	if m := l.get(c.Number); m == nil || m.UID != c.Job || m.Attempt != c.Attempt.Attempt {
 		l.world.violate("log", "epoch %d is completed for attempt %d, and its manifest is %+v", c.Number, c.Attempt.Attempt, m)
 	}
@@ -181,7 +188,7 @@ func (w *world) leaves(l *lane, number uint64) {
 	if w.logs.newest[l.id] != l {
 		w.violate("fence", "epoch %d leaves through lane %s, which somebody else has taken over", number, l.id)
 	}
-	if number == 0 {
+	if number == 0 || l.job != jobName {
 		return
 	}
 	m := w.manifests.get(number)

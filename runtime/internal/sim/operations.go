@@ -25,6 +25,8 @@ type operation struct {
 	weight  int    // above 1, its calls tend to come before those of other operations
 	offline bool   // do needs no process, so it also happens during an outage
 
+	job *sideJob // runs beside the job "sim"
+
 	prepare   func(*plan, *rand.Rand)         // draws settings, after those of the rows above
 	functions func(*world) runtimetest.Module // are added to the job's first module
 	configure func(*world, *functions.Job)    // changes every version of the job
@@ -37,7 +39,7 @@ type operation struct {
 
 // operations returns the table from which every run is drawn.
 func operations() []operation {
-	return slices.Concat(workloads(), userOperations(), faults(), settings())
+	return slices.Concat(workloads(), userOperations(), sideOperations(), faults(), settings())
 }
 
 func workloads() []operation {
@@ -91,6 +93,36 @@ func userOperations() []operation {
 	}
 }
 
+// sideOperations concern side jobs. The loss of the cluster ends a run, so it is their last row.
+func sideOperations() []operation {
+	heavy := []string{"parcels", "samples", "restores"} // a run has too few steps for both
+	return []operation{
+		{name: "runs", percent: 6, job: flows(), times: [2]int{4, 8}, do: onceEstablished((*world).startRun), offline: true, weight: 2,
+			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).runsComplete},
+		{name: "releases", percent: 100, needs: []string{"runs"}, times: [2]int{2, 4}, do: whenIdle((*world).releaseFlows), paths: []string{"run kept its code", "run moved"}},
+		{name: "lateCompatibility", percent: 30, needs: []string{"releases"}},
+
+		{name: "blobs", percent: 6, job: cache(), times: [2]int{8, 20}, do: (*world).writeSomeBlob, excludes: heavy, ownModel: true,
+			prepare: (*plan).prepareSideJob, complete: (*world).cacheIdle, judge: (*world).judgeQuota, paths: []string{"write refused at the quota"}},
+		{name: "cacheRestarts", percent: 70, needs: []string{"blobs"}, times: [2]int{1, 4}, do: disturb(cacheJob)},
+		{name: "stateQuota", percent: 30, needs: []string{"blobs"}},
+
+		{name: "purchases", percent: 12, job: shop(), times: [2]int{4, 10}, do: onceEstablished((*world).producePurchase), offline: true, weight: 2,
+			excludes: heavy, ownModel: true, prepare: (*plan).preparePurchases, complete: (*world).shopComplete},
+		{name: "bookings", percent: 50, needs: shopOnly, job: books(), judge: (*world).judgeBooks, paths: []string{"booking"}},
+		{name: "shopRestarts", percent: 40, needs: shopOnly, times: [2]int{1, 3}, do: disturb(shopJob, booksJob)},
+		{name: "quotes", percent: 50, needs: shopOnly},
+		{name: "shortMemory", percent: 55, needs: shopOnly, prepare: func(p *plan, r *rand.Rand) { p.remembersKeys = pick(r, 2*time.Second, 4*time.Second) }},
+		{name: "paymentDeadlines", percent: 20, needs: shopOnly, excludes: []string{"noKeptInput"}, paths: []string{"purchase expired"}},
+		{name: "undos", percent: 65, needs: shopOnly, times: [2]int{2, 5}, do: whenIdle((*world).undoShop), paths: []string{"undo with services", "repeated key recognized"}},
+		{name: "noKeptInput", percent: 15, needs: []string{"undos"}, paths: []string{"payment repeated as planned"}},
+		{name: "decisions", percent: 85, needs: []string{"undos"}, times: [2]int{2, 6}, do: whenIdle((*world).decideSome), paths: []string{
+			"decided: send", "decided: complete", "decided: drop", "held as different", "held as unknown", "held as forgotten", "payment sent by an operator"}},
+		{name: "backups", percent: 45, needs: shopOnly, times: [2]int{1, 6}, do: (*world).backUp, paths: []string{"backup"}},
+		{name: "clusterLoss", percent: 50, needs: []string{"backups"}, judge: (*world).loseCluster, paths: []string{"restored backup"}},
+	}
+}
+
 func faults() []operation {
 	return []operation{
 		{name: "kills", percent: 80, times: [2]int{1, 3}, do: always((*world).kill), paths: []string{"late frame"}},
@@ -128,7 +160,7 @@ func settings() []operation {
 	}
 }
 
-var parcelsOnly = []string{"parcels"}
+var parcelsOnly, shopOnly = []string{"parcels"}, []string{"purchases"}
 
 // knownFailure is a combination of operations under which the product still breaks a promise.
 type knownFailure struct {
@@ -138,7 +170,14 @@ type knownFailure struct {
 
 // knownFailures are never drawn. Delete a row when the product is fixed. To see one fail, name its
 // operations in Options.With.
-var knownFailures = []knownFailure{}
+var knownFailures = []knownFailure{
+	{"after an undo, a deadline passes while its call is held", []string{"undos", "paymentDeadlines"}},
+	{"after a restored backup, overdue timers overtake the work that is repeated", []string{"clusterLoss", "paymentDeadlines"}},
+	{"a restored backup sends a call that differs from the original, and holds nothing", []string{"clusterLoss", "quotes"}},
+	{"a restored backup sends a call whose key the service has forgotten", []string{"clusterLoss", "shortMemory"}},
+	{"adding compatibility returns a waiting run to the code of its last event", []string{"lateCompatibility"}},
+	{"deleted state still counts toward the state quota", []string{"stateQuota"}},
+}
 
 // always adapts an operation that is possible at any time.
 func always(do func(*world)) func(*world) bool {
@@ -148,9 +187,14 @@ func always(do func(*world)) func(*world) bool {
 	}
 }
 
-// whenIdle postpones an operation until the job has run, and the user is free.
+// onceEstablished postpones an operation until the jobs have run.
+func onceEstablished(do func(*world)) func(*world) bool {
+	return func(w *world) bool { return w.established() && always(do)(w) }
+}
+
+// whenIdle postpones an operation until the jobs have run, and the user is free.
 func whenIdle(do func(*world)) func(*world) bool {
 	return func(w *world) bool {
-		return w.epochs > 0 && w.idle() && always(do)(w)
+		return w.established() && w.idle() && always(do)(w)
 	}
 }

@@ -36,6 +36,3 @@ func (w *world) stayDown(period time.Duration) {
 		w.scheduler.settle()
 	}
 }
-
-// established reports whether every job has committed an epoch.
-func (w *world) established() bool { return w.epochs > 0 }

@@ -35,6 +35,7 @@ type plan struct {
 
 	alignedTimeout time.Duration
 	resolveTime    time.Duration // how long an ingress takes to find the end of its partitions
+	remembersKeys  time.Duration // of the bank
 	maxDrift       time.Duration
 	older          string // a TaskManager without any named feature, or ""
 	standbys       int    // of each task

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/jobcall"
 	"github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -39,28 +40,30 @@ type process struct {
 	kill     context.CancelFunc
 	done     sync.WaitGroup
 	dead     atomic.Bool
-	blind    atomic.Bool // reads of the disk fail
-	behind   bool        // it has been replaced, and does not know
-	outvoted atomic.Bool // it has seen in the storage that another one leads
-	lease    lease       // of its network, in runs with an election
-	tenure   tenure      // of a JobManager's process
+	blind    atomic.Bool  // reads of the disk fail
+	behind   bool         // it has been replaced, and does not know
+	outvoted atomic.Bool  // it has seen in the storage that another one leads
+	jobCalls atomic.Int64 // that it has delivered
+	lease    lease        // of its network, in runs with an election
+	tenure   tenure       // of a JobManager's process
 
 	mu       sync.Mutex // guards what follows; a leaf
 	inboxes  map[place]*wire.Inbox[[]byte]
-	newest   uint64 // attempt that has an inbox
+	newest   map[string]uint64 // by UID, the last attempt that has an inbox
 	channels []*channel
 }
 
 // place is where a task of an attempt receives.
 type place struct {
-	attempt uint64
+	attempt wire.Attempt
 	task    int
 }
 
 // channel is the way of frames from one task to another.
 type channel struct {
-	attempt  uint64
+	attempt  wire.Attempt
 	from, to int
+	name     string
 	sent     *wire.Inbox[[]byte]
 }
 
@@ -95,24 +98,33 @@ func (w *world) newTaskManager(p *process) (start func()) {
 	}
 	p.joined++
 	end := p.network.Join(fmt.Sprintf("taskmanager-%d", p.joined))
+	calls := jobcall.New(host.callService)
+	calls.Dispatch = host.deliverJobCall(p)
 	t := taskmanager.New(end, taskmanager.Config{
 		Storage: w.mount(host), Log: p.log(), Ingress: host.ingress, Egress: host.egress,
-		CallService: host.callService, Endpoint: host.endpoint,
+		CallService: calls.Call, Endpoint: host.endpoint,
 		//lint:ignore SA1019 these fields exist for this package
 		Link: p.link, LittleBytes: w.plan.little,
 		State: func(_ context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
 			return w.custody.open(end.Name(), r), nil
 		},
 		Modules: func(_ context.Context, m *functions.Module) (taskmanager.Module, error) {
+			if side, ok := w.sides.moduleOf(m.Digest); ok {
+				return gated{side.job.module(w, side.release), host}, nil
+			}
 			if m.File == parcelModule {
 				return gated{w.parcelFunctions(), host}, nil
 			}
 			return gated{withBug(w.module(), m.Digest), host}, nil
 		},
 	})
+	host.network = p.network
 	host.ends = []*wire.Endpoint{end}
 	p.tasks, p.hosts = append(p.tasks, t), append(p.hosts, host)
-	return func() { host.done.Go(func() { host.ended("taskmanager", t.Run(host.ctx)) }) }
+	return func() {
+		host.done.Go(func() { host.ended("taskmanager", t.Run(host.ctx)) })
+		host.done.Go(func() { host.ended("job calls", calls.Run(host.ctx)) })
+	}
 }
 
 // lose ends one TaskManager of several, but for the first, and another one comes.
@@ -126,7 +138,7 @@ func (w *world) lose(p *process) {
 
 func (w *world) newProcess() *process {
 	w.lives++
-	p := &process{world: w, number: w.lives, inboxes: map[place]*wire.Inbox[[]byte]{}}
+	p := &process{world: w, number: w.lives, inboxes: map[place]*wire.Inbox[[]byte]{}, newest: map[string]uint64{}}
 	p.ctx, p.kill = context.WithCancel(context.Background())
 	return p
 }
@@ -154,7 +166,7 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 	p.ends = []*wire.Endpoint{p.network.Join(runtime.LeaderName(runtime.ResourceManager, number)), nil}
 	resources := resourcemanager.New(p.ends[0], resourcemanager.Config{Fixed: true, Log: log})
 	p.ends[1] = p.network.Join(runtime.LeaderName(runtime.JobManager, number))
-	p.jobs = jobmanager.New(p.ends[1], jobmanager.Config{
+	config := jobmanager.Config{
 		Storage: w.mount(p), Cores: 2, Dispatch: p.sendRedrive, Log: log, Inline: w.plan.inline, Behind: w.plan.lacking,
 		RequestBudget: requestBudget, AwaitInput: p.awaitInput,
 		Check:   func(context.Context, *functions.Job) ([]string, error) { return nil, p.comes("check") },
@@ -167,7 +179,9 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 			}
 			return false, nil
 		},
-	})
+	}
+	w.configureBackups(&config)
+	p.jobs = jobmanager.New(p.ends[1], config)
 	in.leader.Store(p)
 	return func() {
 		p.done.Go(func() { p.ended("resourcemanager", resources.Run(p.ctx)) })
@@ -223,6 +237,17 @@ func (p *process) comes(what string) error {
 	return nil
 }
 
+// after is comes, unless the operator's last request has failed with err.
+func (p *process) after(what string, err error) error {
+	if err != nil {
+		return err
+	}
+	return p.comes(what)
+}
+
+// replaced reports whether the process of a TaskManager has been left behind.
+func (p *process) replaced() bool { return p.network != p.world.front.Load().network }
+
 // carry holds control messages. Those to and from the ResourceManager go at once: who is late there is lost, and the seed says who is.
 func (p *process) carry(from, to string, message wire.Message, deliver func()) {
 	p.world.meter.control(message)
@@ -262,13 +287,21 @@ func (p *process) carry(from, to string, message wire.Message, deliver func()) {
 		}
 	}
 	p.world.scheduler.add(&pending{
-		lane: fmt.Sprintf("%d/control/%s>%s", p.number, from, to), what: reflect.TypeOf(message).Elem().Name(), kind: control, process: p, between: [2]string{from, to}, rank: rankOf(message),
+		lane: fmt.Sprintf("%d/control/%s>%s", p.number, from, to), what: reflect.TypeOf(message).Elem().Name(), kind: control, process: p, between: [2]string{from, to}, job: jobOf(message), rank: rankOf(message),
 		happen: func(v verdict) {
 			if v != died {
 				deliver()
 			}
 		},
 	})
+}
+
+// jobOf returns the UID of the job that a message concerns, or "".
+func jobOf(message wire.Message) string {
+	if field := reflect.ValueOf(message).Elem().FieldByName("Job"); field.Kind() == reflect.String {
+		return field.String()
+	}
+	return ""
 }
 
 // rankOf orders messages that several goroutines send on one way at the same time. What tasks want goes ahead of what their worker tells, and
@@ -294,17 +327,16 @@ func rankOf(message wire.Message) (rank int) {
 
 // link is where frames from a task to another go: they wait to be delivered.
 func (p *process) link(attempt wire.Attempt, from, to int, inbox *wire.Inbox[[]byte]) *wire.Inbox[[]byte] {
-	life := p.world.life(attempt)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if inbox != nil {
-		p.inboxes[place{life, to}] = inbox
-		p.newest = max(p.newest, life)
+		p.inboxes[place{attempt, to}] = inbox
+		p.newest[attempt.Job] = max(p.newest[attempt.Job], attempt.Attempt)
 	}
 	if from == to && !wire.IsTrunkEnd(to) {
 		return inbox
 	}
-	c := &channel{attempt: life, from: from, to: to, sent: wire.NewInbox[[]byte](nil)}
+	c := &channel{attempt: attempt, name: fmt.Sprintf("%d.%d/%d>%d", p.world.life(attempt.Job), attempt.Attempt, from, to), from: from, to: to, sent: wire.NewInbox[[]byte](nil)}
 	p.channels = append(p.channels, c)
 	return c.sent
 }
@@ -321,7 +353,7 @@ func (p *process) drain() {
 		for _, b := range frames {
 			p.world.meter.frame(c, b)
 			p.world.scheduler.add(&pending{
-				lane: fmt.Sprintf("%d/frame/%d/%d>%d", p.number, c.attempt, c.from, c.to), kind: frame, process: p,
+				lane: fmt.Sprintf("%d/frame/%s", p.number, c.name), kind: frame, process: p,
 				happen: func(verdict) { p.world.arrive(p, c, b) },
 			})
 		}
@@ -337,20 +369,15 @@ func (w *world) arrive(p *process, c *channel, b []byte) {
 		to = w.front.Load()
 	}
 	to.mu.Lock()
-	late := to != p || c.attempt < to.newest
-	inbox := to.inboxes[place{c.attempt, c.to}]
-	if c.attempt/lifetime != to.newest/lifetime {
-		inbox = nil
-	} else if late {
-		inbox = to.inboxes[place{to.newest, c.to}]
-	}
+	newest := wire.Attempt{Job: c.attempt.Job, Attempt: to.newest[c.attempt.Job]}
+	late, inbox := to != p || c.attempt != newest, to.inboxes[place{newest, c.to}]
 	to.mu.Unlock()
 	if late {
 		w.reach("late frame")
 		if w.scheduler.random.IntN(3) == 0 {
 			again := slices.Clone(b) // b is the task's
 			w.scheduler.add(&pending{
-				lane: fmt.Sprintf("late/%d/%d>%d", c.attempt, c.from, c.to), kind: frame,
+				lane: "late/" + c.name, kind: frame,
 				happen: func(verdict) { w.arrive(p, c, again) },
 			})
 		}

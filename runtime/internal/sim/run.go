@@ -18,6 +18,8 @@ import (
 func Run(seed uint64, options Options) *Result {
 	w := newWorld(options, draw(seed, options), stream(seed, fmt.Sprint("schedule ", options.Schedule)))
 	w.begin()
+	w.scheduler.settle()
+	w.deploy(w.plan.parallelism, 1)
 	w.trouble()
 	if !w.violated() {
 		w.quiet()
@@ -38,6 +40,7 @@ func newWorld(options Options, drawn plan, random *rand.Rand) *world {
 	}
 	w.drawn, w.custody = random, newCustody(w)
 	w.ledger, w.service, w.sleep.checked = newLedger(w), newService(w), map[wire.Attempt]bool{}
+	w.sides, w.bank, w.shop.wasPaid, w.sentBookings, w.code.started = newSideJobs(w.operations), newBank(), map[string]bool{}, map[string]int{}, map[string][]int{}
 	w.undo.erasedAt, w.undo.undone = map[string]uint64{}, map[string]int{}
 	if options.Workload != 0 {
 		w.drawn = rand.New(rand.NewPCG(options.Workload, 0x494e))
@@ -54,12 +57,15 @@ func newWorld(options Options, drawn plan, random *rand.Rand) *world {
 	w.states = new(functions.Dictionary).Extend(w.job(1, 1)).States
 	w.byPart = make([][]history.Input, MaxPartitions)
 	w.logs = newLogs(w.plan.partitions, workload.Inputs, workload.Effects, workload.Acks, Copies, Orders, Journal, Dead, samplesTopic, totalsTopic,
-		parcelsTopic, receiptsTopic, returnsTopic)
+		parcelsTopic, receiptsTopic, returnsTopic, sideTopic, purchasesTopic, startsTopic)
 	w.logs.published = w.leaves
-	w.disk = &disk{files: map[string]*file{}, unsynced: map[string][]deletion{}}
+	w.disk = w.newDisk()
 	w.manifests.world = w
-	w.disk.durable, w.disk.deleted = w.manifests.written, w.manifests.deleted
 	return w
+}
+
+func (w *world) newDisk() *disk {
+	return &disk{files: map[string]*file{}, unsynced: map[string][]deletion{}, durable: w.manifests.written, deleted: w.manifests.deleted}
 }
 
 // readsPerRequest is about how often a client reads or writes its connection for one request.
@@ -67,8 +73,6 @@ const readsPerRequest = 5
 
 // trouble is the part of a run with faults: it ends when everything planned has happened.
 func (w *world) trouble() {
-	w.scheduler.settle()
-	w.deploy(w.plan.parallelism, 1)
 	for range troubleSteps {
 		if w.violated() {
 			return
@@ -193,9 +197,9 @@ func (w *world) operate(eligible func(*operation) bool) bool {
 	return true
 }
 
-// quiet is the part without faults: one process lives, and everything that is owed has to come.
-func (w *world) quiet() {
-	w.calm = true
+// endFaults leaves one healthy process, with one JobManager.
+func (w *world) endFaults() {
+	w.calm, w.revived = true, time.Now()
 	if w.options.Broker != nil {
 		w.options.Broker.Break(0)
 	}
@@ -211,6 +215,11 @@ func (w *world) quiet() {
 	if front := w.front.Load(); len(front.leaders) > 1 || front.leader.Load().dead.Load() {
 		w.succeed(front, false)
 	}
+}
+
+// quiet is the part without faults, in which all expected results have to come.
+func (w *world) quiet() {
+	w.endFaults()
 	if w.plan.has("orders") && w.options.Broker == nil && (!w.plan.has("latest") || w.seenRunning.Load()) && w.until(func() bool { return len(w.audit().Owed) == 0 }) {
 		w.poisonOne()
 	}
@@ -254,7 +263,6 @@ func (w *world) restart() {
 // until lets things happen until done says so; false when it takes too long, or something is found.
 func (w *world) until(done func() bool) bool {
 	deadline := time.Now().Add(calmTime)
-	revived := time.Now()
 	for range calmSteps {
 		w.scheduler.settle()
 		w.look()
@@ -271,8 +279,8 @@ func (w *world) until(done func() bool) bool {
 		if w.one() {
 			continue
 		}
-		if time.Since(revived) > reviveAfter && w.idle() {
-			revived = time.Now()
+		if time.Since(w.revived) > reviveAfter && w.idle() {
+			w.revived = time.Now()
 			w.care()
 			continue
 		}
@@ -282,11 +290,22 @@ func (w *world) until(done func() bool) bool {
 	return false
 }
 
+// wait lets things happen for a period.
+func (w *world) wait(period time.Duration) {
+	end := time.Now().Add(period)
+	w.until(func() bool { return time.Now().After(end) })
+}
+
 func (w *world) liveness(what string) {
 	if w.violated() {
 		return
 	}
 	w.ledger.judge()
+	for _, op := range w.operations {
+		if op.complete != nil && !op.complete(w) {
+			w.violate("liveness", "the results of the operation %s do not come", op.name)
+		}
+	}
 	effects, acks := w.owed()
 	waiting, answered := w.callCounts()
 	w.violate("liveness", "%s do not come to an end: %d of %d effects, %d of %d acknowledgements, %d calls wait, copies complete: %v, owed to clerks: %v, %d of %d totals", what,

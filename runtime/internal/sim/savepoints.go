@@ -60,8 +60,16 @@ func (w *world) save() bool {
 	return true
 }
 
-// care does what a person does who looks after the job.
+// care does what a person does who looks after the jobs.
 func (w *world) care() {
+	switch {
+	case w.backups.lost && !w.isRestored():
+		w.restoreBackup()
+		return
+	case w.backups.lost || len(w.sides.all) > 0 && (w.epochs > 0 && !w.established() && w.random.IntN(4) > 0 || w.random.IntN(2) == 0):
+		w.careForSides()
+		return
+	}
 	if w.moving {
 		w.move()
 		return

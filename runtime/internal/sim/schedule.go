@@ -46,6 +46,7 @@ type pending struct {
 	kind    kind
 	process *process  // nil: of the world outside
 	between [2]string // the ends of a control message
+	job     string    // with rank, it orders control messages
 	rank    int       // among those that come at the same time
 	happen  func(verdict)
 	late    func() // what may still happen of it when its process is gone: a request that was on its way; nil is nothing
@@ -101,7 +102,7 @@ func (s *scheduler) settle() {
 	arrived := s.arrived
 	s.arrived = nil
 	s.mu.Unlock()
-	slices.SortStableFunc(arrived, func(a, b *pending) int { return cmp.Compare(a.rank, b.rank) })
+	slices.SortStableFunc(arrived, func(a, b *pending) int { return cmp.Or(cmp.Compare(a.job, b.job), cmp.Compare(a.rank, b.rank)) })
 	for _, p := range arrived {
 		if len(s.lanes[p.lane]) == 0 {
 			at := sort.SearchStrings(s.names, p.lane)

@@ -105,6 +105,9 @@ func (s *service) checkResult(p parcel, c *runtimetest.Call) {
 
 // callService implements router.CallService.
 func (p *process) callService(ctx context.Context, r *router.ServiceRequest) (router.ServiceResponse, error) {
+	if r.Service.ID == bankID {
+		return p.callBank(ctx, r)
+	}
 	var sent parcel
 	if err := json.Unmarshal(r.Body, &sent); err != nil {
 		return router.ServiceResponse{}, err

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// jobName is the one job of a run.
+	// jobName is the job that every run has. Most checks concern only it; see sideJob.
 	jobName = "sim"
 	// troubleSteps bounds the part of a run in which there are faults, and calmSteps the part after it, in which
 	// everything that is owed has to come: many times what runs take.
@@ -110,6 +110,7 @@ type world struct {
 	processes   []*process              // alive, the oldest first
 	front       atomic.Pointer[process] // the newest
 	started     time.Time
+	revived     time.Time // when somebody last looked after the jobs, without faults
 	calm        bool
 	faultsTill  int // step up to which the disk is full, or cannot be read
 	tearsTill   int // and up to which it tears files
@@ -125,6 +126,12 @@ type world struct {
 	held      []*heldRequest
 	sleep     sleepState
 	undo      restoreModel
+	sides     *sideJobs
+	shop      shopModel
+	bank      *bank
+	backups   backupModel
+	code      codeModel
+	quota     quotaModel
 	replays   replayModel
 	audited   *Audit // the last one,
 	auditedAt int    // and of how many records
@@ -134,7 +141,7 @@ type world struct {
 	wishes    int                     // how many there were
 	outrun    bool                    // it met a record of somebody else
 	deployed  map[wire.Attempt]string // by attempt, the JobManager
-	lifetimes []string                // UIDs of the job, in their order
+	lifetimes []string                // UIDs of the jobs, in their order
 
 	moving  bool                 // the job is to be moved by a savepoint
 	moves   int                  // how often it was to be
@@ -143,16 +150,17 @@ type world struct {
 	looked  *checkpoint.Manifest // the last of which it is known that it has not consumed all
 	resting bool                 // it is told to have come to rest, and nobody has wished otherwise
 
-	mu       sync.Mutex    // guards what follows; a leaf
-	firstRun map[int]int64 // by order ID, in Unix milliseconds
-	calls    []*callRecord
-	readings []reading      // that are not judged yet
-	reached  map[string]int // by path
-	check    string
-	found    string
-	last     []string
-	moved    int    // the last move that was seen to be over
-	told     ending // what the operator was told last
+	mu           sync.Mutex    // guards what follows; a leaf
+	firstRun     map[int]int64 // by order ID, in Unix milliseconds
+	calls        []*callRecord
+	readings     []reading      // that are not judged yet
+	reached      map[string]int // by path
+	sentBookings map[string]int // by order, the held calls to the books that an operator has sent
+	check        string
+	found        string
+	last         []string
+	moved        int    // the last move that was seen to be over
+	told         ending // what the operator was told last
 }
 
 // violate notes what contradicts the platform's promises; the first counts.
@@ -252,6 +260,10 @@ func (w *world) job(parallelism, version int) *functions.Job {
 // noteDeploy checks that an attempt belongs to one process, and is in the log before anything of it runs.
 func (w *world) noteDeploy(by string, d *wire.Deploy) {
 	w.custody.planned(d)
+	if d.Version.Job.Name != jobName {
+		w.sides.noteUID(d.Attempt.Job)
+		return
+	}
 	w.mu.Lock()
 	owner, taken := w.deployed[d.Attempt]
 	w.deployed[d.Attempt] = by
@@ -264,19 +276,14 @@ func (w *world) noteDeploy(by string, d *wire.Deploy) {
 	}
 }
 
-// lifetime is how many attempts a job may have in a run, before it is made anew.
-const lifetime = 1 << 20
-
-// life numbers the attempts of a run: those of the job as it was made anew behind those of the job before.
-func (w *world) life(attempt wire.Attempt) uint64 {
+// life numbers the UIDs of a run's jobs, in the order of their first attempts.
+func (w *world) life(uid string) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	at := slices.Index(w.lifetimes, attempt.Job)
-	if at < 0 {
-		at = len(w.lifetimes)
-		w.lifetimes = append(w.lifetimes, attempt.Job)
+	if !slices.Contains(w.lifetimes, uid) {
+		w.lifetimes = append(w.lifetimes, uid)
 	}
-	return uint64(at)*lifetime + attempt.Attempt
+	return slices.Index(w.lifetimes, uid)
 }
 
 // produceInput writes the next input.
