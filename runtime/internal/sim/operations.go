@@ -111,14 +111,14 @@ func sideOperations() []operation {
 			excludes: heavy, ownModel: true, prepare: (*plan).preparePurchases, complete: (*world).shopComplete},
 		{name: "bookings", percent: 50, needs: shopOnly, job: books(), judge: (*world).judgeBooks, paths: []string{"booking"}},
 		{name: "shopRestarts", percent: 40, needs: shopOnly, times: [2]int{1, 3}, do: disturb(shopJob, booksJob)},
-		{name: "quotes", percent: 50, needs: shopOnly},
-		{name: "shortMemory", percent: 55, needs: shopOnly, prepare: func(p *plan, r *rand.Rand) { p.remembersKeys = pick(r, 2*time.Second, 4*time.Second) }},
+		{name: "quotes", percent: 55, needs: shopOnly},
+		{name: "shortMemory", percent: 60, needs: shopOnly, prepare: func(p *plan, r *rand.Rand) { p.remembersKeys = pick(r, 2*time.Second, 4*time.Second) }},
 		{name: "paymentDeadlines", percent: 20, needs: shopOnly, excludes: []string{"noKeptInput"}, paths: []string{"purchase expired"}},
 		{name: "undos", percent: 65, needs: shopOnly, times: [2]int{2, 5}, do: whenIdle((*world).undoShop), paths: []string{"undo with services", "repeated key recognized"}},
 		{name: "noKeptInput", percent: 15, needs: []string{"undos"}, paths: []string{"payment repeated as planned"}},
 		{name: "decisions", percent: 85, needs: []string{"undos"}, times: [2]int{2, 6}, do: whenIdle((*world).decideSome), paths: []string{
 			"decided: send", "decided: complete", "decided: drop", "held as different", "held as unknown", "held as forgotten", "payment sent by an operator"}},
-		{name: "backups", percent: 45, needs: shopOnly, times: [2]int{1, 6}, do: (*world).backUp, paths: []string{"backup"}},
+		{name: "backups", percent: 50, needs: shopOnly, times: [2]int{1, 6}, do: (*world).backUp, paths: []string{"backup"}},
 		{name: "clusterLoss", percent: 50, needs: []string{"backups"}, judge: (*world).loseCluster, paths: []string{"restored backup"}},
 	}
 }
