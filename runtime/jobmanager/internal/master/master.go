@@ -110,20 +110,26 @@ func (j *master) run(ctx context.Context) error {
 		if j.env.Instruments != nil {
 			j.handle.Metrics.Update(j.status.standing())
 		}
+		fired := false
 		select {
 		case <-ctx.Done():
-			return nil
 		case <-j.alarm.timer.C:
-			j.endTurn(ctx, j.tick(ctx))
+			fired = true
 		case <-j.inbox.Ready():
-			if ctx.Err() != nil { // select picks at random, and a stopped JobManager must do nothing
-				return nil
+		}
+		// A select picks at random, so the order is fixed here: a stopped JobManager must do nothing,
+		// and a simulated run must replay.
+		if ctx.Err() != nil {
+			return nil
+		}
+		if fired || j.alarm.fired() {
+			j.endTurn(ctx, j.tick(ctx))
+		}
+		for _, do := range j.inbox.Take(nil) {
+			if j.life.Done() { // reply fails the remaining requests
+				break
 			}
-			for _, do := range j.inbox.Take(nil) {
-				if j.endTurn(ctx, do(ctx)); j.life.Done() { // reply fails the remaining requests
-					break
-				}
-			}
+			j.endTurn(ctx, do(ctx))
 		}
 		j.saver.advance(ctx)
 	}
@@ -350,6 +356,16 @@ func (a *alarm) wakeBy(at time.Time) {
 	if a.next.IsZero() || at.Before(a.next) {
 		a.next = at
 		a.timer.Reset(time.Until(at))
+	}
+}
+
+// fired takes the timer's event, if there is one.
+func (a *alarm) fired() bool {
+	select {
+	case <-a.timer.C:
+		return true
+	default:
+		return false
 	}
 }
 
