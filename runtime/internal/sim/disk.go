@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -58,9 +59,13 @@ type mount struct {
 	process *process
 }
 
+// randomText matches the random part of a file's name. Concurrent copies draw theirs in an order that
+// the seed does not determine, so it must not be in the trace.
+var randomText = regexp.MustCompile(`[A-Z2-7]{26}`)
+
 func (m *mount) lane(step, name string) string {
-	if at := strings.LastIndex(name, "-"); strings.Contains(name, "/backup-") {
-		name = name[:at] // a backup copies jobs concurrently, so the seed does not say which gets which random suffix
+	if strings.Contains(name, "/backup-") || strings.HasPrefix(name, "savepoints/") {
+		name = randomText.ReplaceAllString(name, "*")
 	}
 	return fmt.Sprintf("%d/disk/%s/%s", m.process.number, name, step)
 }

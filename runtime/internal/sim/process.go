@@ -110,7 +110,7 @@ func (w *world) newTaskManager(p *process) (start func()) {
 		},
 		Modules: func(_ context.Context, m *functions.Module) (taskmanager.Module, error) {
 			if side, ok := w.sides.moduleOf(m.Digest); ok {
-				return gated{side.job.module(w, side.release), host}, nil
+				return side.job.module(w, side.release), nil
 			}
 			if m.File == parcelModule {
 				return gated{w.parcelFunctions(), host}, nil
@@ -321,6 +321,7 @@ func rankOf(message wire.Message) (rank int) {
 		if m.Key != nil {
 			return 1 + int(uint16(functions.Hash(m.Key)))
 		}
+		return 1
 	}
 	return 0
 }
