@@ -44,5 +44,8 @@ func eventTimeRows(t *table, e *jobmanager.EventTimeView) {
 			t.row("watermark", text)
 		}
 	}
+	if e.OrderedBytes > 0 {
+		t.row("waiting", "about "+size(e.OrderedBytes)+" of messages and timers in ordered functions")
+	}
 	t.row("event times", fmt.Sprintf("%s late, %s too far ahead", count(e.Late), count(e.Outliers)))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )
@@ -214,5 +215,91 @@ func TestTheEndOfInputReachesATimerAfterTheLastMessage(t *testing.T) {
 		c.Deploy(job)
 		time.Sleep(10 * time.Second)
 		wantLog(t, c, "a", "first@0 tick@10 tick@20 last@25 tick@30")
+	})
+}
+
+func TestAtAQuotaOnlyThePartitionsThatHoldTheWatermarkAreRead(t *testing.T) {
+	const records = 16_000
+	for name, quota := range map[string]functions.Quota{"state": {State: 2 << 20}, "storage": {Storage: 4 << 20}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, orderedLog(&functions.OrderSpec{}))
+				c.Deploy(orderedJob(c, 4)) // this broker can pause only all partitions of a task
+				limitDefault(t, c, quota)
+				produce := func(partition rune, padding int) {
+					var all []string
+					for i := range records {
+						all = append(all, fmt.Sprintf("%c %d :k%d:x%*s", partition, i, i%7, padding, ""))
+					}
+					produceTimed(c, all...)
+				}
+				produce('a', 500)
+				time.Sleep(time.Minute)
+				view, err := c.Jobs.Job(t.Context(), "job")
+				if waiting := view.EventTime.OrderedBytes; err != nil || waiting < 1<<20 || waiting > records*500*3/4 {
+					t.Fatalf("%d bytes are waiting: %v; %+v", waiting, err, defaultUsage(t, c))
+				}
+				for _, partition := range "bcd" {
+					produce(partition, 0)
+				}
+				passTime(c, records)
+				time.Sleep(5 * time.Minute)
+				if got := c.Broker.Count("out"); got != 4*records {
+					view, err := c.Jobs.Job(t.Context(), "job")
+					t.Errorf("%d of %d messages were delivered at %+v: %v", got, 4*records, view.EventTime, err)
+				}
+			})
+		})
+	}
+}
+
+func TestAQuietReplayPublishesOnlyTheMessagesThatWereStillWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := undoer{start(t, orderedLog(&functions.OrderSpec{})), t}
+		job := orderedJob(u.Cluster, 2)
+		job.RestorePoints = functions.RestorePoints{KeepInput: true}
+		u.Deploy(job)
+		passTime(u.Cluster, 5)
+		point := u.keep()
+		produceTimed(u.Cluster, "a 10 :k:delivered")
+		passTime(u.Cluster, 20)
+		produceTimed(u.Cluster, "a 30 :k:waiting")
+		time.Sleep(10 * time.Second)
+		input := replayplan.Input{RepeatedOutput: "skip", AcceptRepeats: true}
+		u.ok(u.Jobs.Restore(t.Context(), "job", jobmanager.RestoreRequest{At: point, Options: replayplan.Options{Input: input}}))
+		time.Sleep(time.Minute)
+		scale(t, u.Cluster, 3)
+		passTime(u.Cluster, 40)
+		wantLog(t, u.Cluster, "k", "delivered@10 waiting@30")
+	})
+}
+
+func TestThePlanOfAJobWithAnOrderedFunction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, orderedLog(&functions.OrderSpec{}))
+		c.Modules["typo"] = orderedLog(&functions.OrderSpec{Priority: []string{"prize"}})
+		for want, change := range map[string]func(*functions.Job){
+			"no ingress has a watermark":  func(j *functions.Job) { j.Ingresses = nil },
+			"ingress in has no watermark": func(j *functions.Job) { j.Ingresses[0].Watermark.Strategy = functions.WatermarkNone },
+			"schedule s has no watermark": func(j *functions.Job) {
+				j.Schedules = []functions.Schedule{{ID: "s", Target: j.Ingresses[0].Topics[0].Targets[0]}}
+			},
+			`lists "prize"`: func(j *functions.Job) { j.Modules[0].Description = c.Modules["typo"].Description() },
+		} {
+			job := c.Job("job", "v1", 1, "t/log")
+			change(job)
+			if err := job.Validate(); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+		for w, want := range map[functions.Watermark]string{
+			{}: "set watermark.idleTimeout and followClock", {IdleTimeout: time.Second}: "set watermark.followClock", {IdleTimeout: time.Second, FollowClock: true}: "",
+		} {
+			job := orderedJob(c, 1)
+			job.Ingresses[0].Watermark = w
+			if got := strings.Join(c.Deploy(job).Warnings, ""); !strings.Contains(got, want) || want == "" && strings.Contains(got, "ordered") {
+				t.Errorf("%+v: warnings %q, want %q", w, got, want)
+			}
+		}
 	})
 }

@@ -28,8 +28,15 @@ const lateMillis = 1000
 // hasRoom reports whether the task may poll its ingresses. Every event that makes room also causes
 // a turn.
 func (t *task) hasRoom() bool {
-	return !t.paused && !t.lacksMemory() && t.takesMessages() && !t.account.IngressPaused() && !t.inputNeedsRoom() && !t.awaitsFold() &&
+	return !t.paused && !t.lacksMemory() && t.takesMessages() && t.quotasAllowInput() && !t.awaitsFold() &&
 		t.calls.Bytes() < outbound.PendingLimit && t.timers.Due() > t.scope.Cutoff()-lateMillis && !t.clock.Due()
+}
+
+func (t *task) quotasAllowInput() bool {
+	if t.clock.Rationed() { // only more input can free the room
+		return !t.account.RateLimited()
+	}
+	return !t.account.IngressPaused() && !t.inputNeedsRoom()
 }
 
 // takesMessages reports whether queued messages, parked messages and output are all below their

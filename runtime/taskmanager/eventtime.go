@@ -58,3 +58,15 @@ func (t *task) fire(e timers.EventIndex, watermark int64) error {
 	_, err := t.executor.Fire(e.Index, e.Next(watermark, room[:]))
 	return err
 }
+
+// reportWaiting adds the size of the waiting messages to p, which may be nil.
+func (t *task) reportWaiting(p *wire.Progress) {
+	if p == nil {
+		return
+	}
+	p.Ordered = t.timers.WaitingBytes(t.state, t.scope.Watermark)
+	if t.scope.Plan.HasOrdered && t.growth.gauge.Full() { // these may be waiting for room to wait in
+		_, pending := t.Activity()
+		p.Ordered += pending
+	}
+}

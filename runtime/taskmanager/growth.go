@@ -68,9 +68,10 @@ func (t *task) Entries() (state, timers int64) {
 // checkRoom resumes the task's postponed messages if there is room, and otherwise reports the cause.
 func (t *task) checkRoom() {
 	g := &t.growth
+	g.gauge.Waiting = t.clock.WaitingBytes()
 	g.gauge.Update()
-	full := g.gauge.Full()
-	if !full && t.queue.Postponing() {
+	full, draining := g.gauge.Full(), g.gauge.Draining()
+	if changed := t.clock.Ration(draining); (!full || draining && changed) && t.queue.Postponing() {
 		t.queue.Resume()
 	}
 	if g.gauge.Denied || full && (t.queue.Postponing() || len(t.ingress.Sources) > 0 && t.inputNeedsRoom()) {
@@ -147,7 +148,7 @@ func (t *task) inputNeedsRoom() bool {
 			return true
 		}
 	}
-	return p.HasWindows || p.HasWorkflows || p.HasRemote || gauge.Overdrawn() && (t.keeper.Keeps() || len(local) < t.scope.Tasks)
+	return p.HasWindows || p.HasOrdered || p.HasWorkflows || p.HasRemote || gauge.Overdrawn() && (t.keeper.Keeps() || len(local) < t.scope.Tasks)
 }
 
 // refusesInput refuses a request that would be stored before its effects are known, and reports

@@ -126,6 +126,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Links:      t.tracer.TakeLinks(),
 	}
 	t.ingress.HoldWatermark(t.sealed.Progress)
+	t.reportWaiting(t.sealed.Progress)
 	t.limitToRound(t.sealed)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Mailbox)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Queued)

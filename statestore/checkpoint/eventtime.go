@@ -18,6 +18,8 @@ type EventTime struct {
 	Idle     bool              `json:"idle,omitempty"`    // all partitions are idle
 	Reason   string            `json:"reason,omitempty"`  // further detail on why Input does not advance
 	Waiting  map[string]string `json:"waiting,omitempty"` // what keeps a function's watermark below Input
+	// Ordered is an estimate of the bytes that wait for the watermarks of ordered functions.
+	Ordered int64 `json:"ordered,omitempty"`
 	// Quiet is the timeout of Slowest in milliseconds, if a backfill should wait for it to expire.
 	Quiet int64 `json:"quiet,omitempty"`
 

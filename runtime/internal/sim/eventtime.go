@@ -52,11 +52,11 @@ func isSampleKey(key []byte) bool { return key[0] == 'e' }
 
 // recordTime returns the timestamp of an input record.
 func recordTime(topic string, r Record) int64 {
-	if topic != samplesTopic {
-		return 0
+	var at int64
+	if topic == samplesTopic || topic == postingsTopic {
+		_, _ = fmt.Sscan(r.Value, &at) // their values start with it
 	}
-	s, _ := parseSample(r.Value) // written by produceSamples
-	return s.time
+	return at
 }
 
 // period identifies one total.
@@ -124,12 +124,19 @@ func (p *plan) prepareSamples(r *rand.Rand) {
 	p.atMost("inputs", maxInputs/6)
 }
 
-// addSamples adds the workload's ingress and egress to a job.
 func (w *world) addSamples(job *functions.Job) {
+	w.addTimedInput(job, samplesTopic, totalsTopic, relayType)
+}
+
+// addTimedInput adds an ingress with a watermark, and an egress, to a job.
+func (w *world) addTimedInput(job *functions.Job, input, output string, targets ...string) {
 	in, out := job.Ingresses[0], job.Egresses[0]
-	in.ID, in.Watermark = samplesTopic, functions.Watermark{OutOfOrderness: outOfOrderness * time.Millisecond, MaxDrift: w.plan.maxDrift}
-	in.Topics = []functions.IngressTopic{{Topic: samplesTopic, Targets: []functions.TypeName{typeName(relayType)}}}
-	out.ID, out.Topic, out.Topics = totalsTopic, totalsTopic, []string{totalsTopic}
+	in.ID, in.Watermark = input, functions.Watermark{OutOfOrderness: outOfOrderness * time.Millisecond, MaxDrift: w.plan.maxDrift}
+	in.Topics = []functions.IngressTopic{{Topic: input}}
+	for _, target := range targets {
+		in.Topics[0].Targets = append(in.Topics[0].Targets, typeName(target))
+	}
+	out.ID, out.Topic, out.Topics = output, output, []string{output}
 	job.Ingresses[0].Watermark.Strategy = functions.WatermarkNone
 	job.Ingresses, job.Egresses = append(job.Ingresses, in), append(job.Egresses, out)
 	job.Modules[0].Retry = functions.Retry{Attempts: 100, Backoff: backoff, MaxBackoff: backoff}

@@ -51,6 +51,7 @@ func workloads() []operation {
 		{name: "samples", percent: 14, times: [2]int{3, 12}, do: always((*world).produceSamples), offline: true, prepare: (*plan).prepareSamples,
 			excludes: []string{"orders", "latest", "parcels"}, ownModel: true,
 			functions: (*world).eventTimeFunctions, configure: (*world).addSamples, calm: (*world).closePeriods, judge: (*world).judgeTotals},
+		orderedOperation(),
 
 		{name: "parcels", percent: 35, times: [2]int{2, 6}, do: always((*world).produceParcels), offline: true, prepare: (*plan).prepareParcels,
 			excludes: []string{"latest"}, ownModel: true, configure: (*world).addParcels, calm: (*world).closeWindows, paths: []string{"timers"}},

@@ -84,7 +84,10 @@ var features = []feature{
 	{name: "follow-clock", used: anyIngress(func(in functions.Ingress) bool { return in.Watermark.FollowClock })},
 	abiFeature(abi.FeatureCalendarWindows),
 	abiFeature(abi.FeatureWindowFinal),
-	abiFeature(abi.FeatureOrderedMessages),
+	{
+		name: abiFeature(abi.FeatureOrderedMessages).name, used: abiFeature(abi.FeatureOrderedMessages).used,
+		stored: func(m *checkpoint.Manifest) bool { return m.EventTime != nil && m.EventTime.Ordered > 0 },
+	},
 	abiFeature(abi.FeatureWebAPIs),
 	abiFeature(abi.FeatureIDs),
 	abiFeature(abi.FeatureOrderedWorkflows),

@@ -32,6 +32,8 @@ type Progress struct {
 	Chains checkpoint.Chains `json:"chains,omitempty"`
 	Lags   map[string]int64  `json:"lags,omitempty"`
 
+	Ordered int64 `json:"ordered,omitempty"` // see checkpoint.EventTime
+
 	Late     uint64 `json:"late,omitempty"` // since the last commit
 	Outliers uint64 `json:"outliers,omitempty"`
 }
@@ -99,6 +101,7 @@ func (p *Progress) Add(other *Progress) {
 		p.Lag(function, lag)
 	}
 	p.Chains = p.Chains.With(other.Chains...)
+	p.Ordered += other.Ordered
 	p.Late += other.Late
 	p.Outliers += other.Outliers
 }

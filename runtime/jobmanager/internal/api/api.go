@@ -180,6 +180,8 @@ type EventTimeView struct {
 	Waiting   map[string]string    `json:"waiting,omitempty" doc:"What each function that is behind that watermark is waiting for, such as calls to a service."`
 	Late      uint64               `json:"late" doc:"Messages that reached an event-time function at or behind its watermark, in all attempts."`
 	Outliers  uint64               `json:"outliers" doc:"Timestamps that the watermark ignored because they were too far ahead, in all attempts."`
+
+	OrderedBytes int64 `json:"orderedBytes,omitempty" doc:"Estimated size of the messages that wait for ordered functions, with the event-time timers of those functions."`
 }
 
 // NewEventTimeView describes the watermarks of a checkpoint, or returns nil if it has none.
@@ -188,7 +190,7 @@ func NewEventTimeView(e *checkpoint.EventTime) *EventTimeView {
 		return nil
 	}
 	view := &EventTimeView{Ended: e.Input == functions.EndOfTime, Slowest: e.Slowest, Functions: map[string]time.Time{}, Late: e.Late, Outliers: e.Outliers}
-	view.Reason, view.Waiting = e.Reason, maps.Clone(e.Waiting)
+	view.Reason, view.Waiting, view.OrderedBytes = e.Reason, maps.Clone(e.Waiting), e.Ordered
 	if e.Input != functions.NoWatermark {
 		view.Watermark = time.UnixMilli(e.Input).UTC()
 	}

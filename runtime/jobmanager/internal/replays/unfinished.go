@@ -26,7 +26,7 @@ func (s *Selection) unfinished(ctx context.Context, e *rewrite.Edit) (ids [][]by
 		return nil
 	})
 	if s.Quiet {
-		err = cmp.Or(err, s.addQueued(ctx, found))
+		err = cmp.Or(err, s.addQueued(ctx, found), s.addWaiting(ctx, e, found))
 	}
 	err = cmp.Or(err, s.addCalls(ctx, e, found))
 	for _, id := range slices.Sorted(maps.Keys(found)) {
@@ -46,6 +46,21 @@ func (s *Selection) addCalls(ctx context.Context, e *rewrite.Edit, found map[str
 		return nil
 	})
 	reader := stored.NewReader(s.Names, stored.Filter{Kinds: []*stored.Kind{stored.ServiceCall}})
+	return e.Scan(ctx, s.Latest, checkpoint.GroupRange(0, s.Latest.KeyGroups), reader, 0, func(_ functions.KeyGroup, g stored.Group) error { return add(g) })
+}
+
+// addWaiting adds the messages that wait for an ordered function.
+func (s *Selection) addWaiting(ctx context.Context, e *rewrite.Edit, found map[string]bool) error {
+	if s.Latest.EventTime == nil {
+		return nil
+	}
+	add := stored.Each(func(waiting *stored.Entry) error {
+		var m functions.Message
+		waiting.Delayed.Unwrap(&m)
+		addMessage(&m, found)
+		return nil
+	})
+	reader := stored.NewReader(s.Names, stored.Filter{Kinds: []*stored.Kind{stored.Waiting}})
 	return e.Scan(ctx, s.Latest, checkpoint.GroupRange(0, s.Latest.KeyGroups), reader, 0, func(_ functions.KeyGroup, g stored.Group) error { return add(g) })
 }
 
@@ -73,10 +88,14 @@ func (s *Selection) addQueued(ctx context.Context, found map[string]bool) error 
 func addMessages(body []byte, found map[string]bool) {
 	var m functions.Message
 	for n, err := functions.ParseMessage(body, &m); err == nil; n, err = functions.ParseMessage(body, &m) {
-		if functions.Ext(m.Ext, tags.Origin) != nil && !identity.IsQuiet(m.Ext) {
-			id := identity.Of(&m)
-			found[string(id[:])] = true
-		}
+		addMessage(&m, found)
 		body = body[n:]
+	}
+}
+
+func addMessage(m *functions.Message, found map[string]bool) {
+	if functions.Ext(m.Ext, tags.Origin) != nil && !identity.IsQuiet(m.Ext) {
+		id := identity.Of(m)
+		found[string(id[:])] = true
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
@@ -30,6 +31,10 @@ func (a *Applier) TakeRoom(b *batch.Batch, group, first int) (bool, error) {
 		return true, nil // a window must fire to free its state, so only its input is stopped
 	}
 	bytes := SizeOf(a.Writes[first:]) + a.sentBytes()
+	if a.Gauge.Draining() && !hasRequest(b, g) {
+		a.Gauge.Spend(bytes + a.inputGrowth(b, g))
+		return true, nil
+	}
 	if !a.Gauge.Fits(bytes) {
 		freed, err := a.replacedBytes(b.First(g), first)
 		if err != nil {
@@ -46,6 +51,15 @@ func (a *Applier) TakeRoom(b *batch.Batch, group, first int) (bool, error) {
 	}
 	a.Gauge.Spend(bytes)
 	return true, nil
+}
+
+func hasRequest(b *batch.Batch, g *batch.Group) bool {
+	for at := g.First; at >= 0; at = b.Next[at] {
+		if b.Messages[at].Kind == functions.KindRequest {
+			return true
+		}
+	}
+	return false
 }
 
 // Frees reports whether the staged effects of m, the only message of its batch, remove more than its size.
@@ -111,7 +125,9 @@ func (a *Applier) replacedBytes(m *functions.Message, first int) (int64, error) 
 // away, and a request can leave a stored response.
 func (a *Applier) inputGrowth(b *batch.Batch, g *batch.Group) (bytes int64) {
 	for at := g.First; at >= 0; at = b.Next[at] {
-		if m := &b.Messages[at]; !IsInput(m) {
+		if m := &b.Messages[at]; a.Scope.Plan.HasOrdered && functions.Ext(m.Ext, tags.InOrder) != nil {
+			bytes -= int64(len(m.Key) + len(m.Value) + len(m.Ext) + quota.EntryBytes)
+		} else if !IsInput(m) {
 			bytes -= int64(len(m.Key) + len(m.Value) + quota.EntryBytes)
 		} else if key := functions.Ext(m.Ext, functions.TagIdempotency); key != nil && a.Gauge.Overdrawn() {
 			bytes++ // so that any deletion outweighs it

@@ -31,6 +31,7 @@ const (
 type alignment struct {
 	pauser        router.Pauser // nil if only the whole ingress can pause
 	adaptive      bool
+	rationed      bool // see Clock.Ration
 	held, loading bool // see SetOrder
 
 	watermark   int64  // of the job, at the last checkpoint
@@ -54,18 +55,22 @@ func (s *Source) SetOrder(held, loading bool) {
 // limitDrift counts the records of a fetch, and pauses their partition if it is too far ahead.
 func (s *Source) limitDrift(p *partition) {
 	// Before the first watermark, the slowest partition is just one that had not been read yet.
-	if s.loading || !s.tooFarAhead(p) || s.adaptive && p.name == s.slowest && s.watermark != functions.NoWatermark {
+	if s.loading || !s.tooFarAhead(p) || s.awaited(p) && s.watermark != functions.NoWatermark {
 		return
 	}
 	allowance := driftRecords
 	if s.adaptive {
 		allowance = adaptiveRecords
 	}
-	if p.ahead += p.seen; p.ahead >= planted.Limit(allowance, 3) && !p.paused {
+	p.ahead += p.seen
+	if (s.rationed || p.ahead >= planted.Limit(allowance, 3)) && !p.paused {
 		s.pause(p, true)
 		s.paused, s.newlyPaused = s.paused+1, true
 	}
 }
+
+// awaited reports whether p is the partition that sets the pace, which adaptive alignment never pauses.
+func (s *Source) awaited(p *partition) bool { return s.adaptive && !s.rationed && p.name == s.slowest }
 
 // tooFarAhead reports whether p should wait for the slowest partition. Only a backfill waits for a
 // timeout: a partition that keeps up, or is within the timeout of the present, adds no more state
@@ -108,6 +113,8 @@ func (s *Source) align(committed *checkpoint.EventTime) {
 	}
 	s.quiet = 0
 	switch drift := s.spec.Watermark.MaxDrift; {
+	case s.rationed:
+		s.driftLimit = watermark
 	case drift > 0:
 		s.driftLimit = watermark + drift.Milliseconds()
 	case s.adaptive && (committed.Backlog || committed.Quiet > 0):
@@ -117,7 +124,10 @@ func (s *Source) align(committed *checkpoint.EventTime) {
 	}
 	s.watermark, s.advance, s.slowest = watermark, advance, committed.Slowest
 	for _, p := range s.partitions {
-		if s.tooFarAhead(p) && !(s.adaptive && p.name == s.slowest) {
+		if s.tooFarAhead(p) && !s.awaited(p) {
+			if s.rationed {
+				s.limitDrift(p)
+			}
 			continue
 		}
 		if p.ahead = 0; p.paused {

@@ -25,6 +25,7 @@ type Clock struct {
 	timers    *timers.Index
 	sources   []*Source
 	committed *checkpoint.EventTime
+	rationed  bool  // see Ration
 	hurried   bool  // Hurry has returned true in the open epoch
 	sealedAt  int64 // Scope.Steady at the last snapshot
 	outages   outages
@@ -68,6 +69,31 @@ func (c *Clock) Commit(committed *checkpoint.EventTime) {
 		s.align(committed)
 	}
 }
+
+// WaitingBytes returns the committed size of the job's waiting messages.
+func (c *Clock) WaitingBytes() int64 {
+	if !c.Enabled() {
+		return 0
+	}
+	return c.committed.Ordered
+}
+
+// Ration says whether to read only the partitions that hold the watermark, and reports whether that is
+// a change.
+func (c *Clock) Ration(on bool) (changed bool) {
+	if on == c.rationed {
+		return false
+	}
+	c.rationed = on
+	for _, s := range c.sources {
+		s.rationed = on && !s.spec.Unordered()
+		s.align(c.committed)
+	}
+	return true
+}
+
+// Rationed returns the last argument of Ration.
+func (c *Clock) Rationed() bool { return c.rationed }
 
 // Refresh updates Scope.Watermarks. Call it after the plan changes.
 func (c *Clock) Refresh() {

@@ -13,6 +13,7 @@ import (
 func (x *Executor) callModule(i int) error {
 	x.Scope.Worked = true
 	if b := &x.batches[i]; x.Scope.Plan.HasOrdered {
+		x.finish(b.Messages[:b.Len]) // a waiting message can outlast the replay
 		if err := x.gate().Take(&b.Batch); err != nil || b.Len == 0 {
 			return err
 		}
@@ -31,9 +32,7 @@ func (x *Executor) runBatch(i int) error {
 			return nil
 		}
 	}
-	if len(x.Scope.Unfinished) > 0 {
-		x.finish(b.Messages[:b.Len])
-	}
+	x.finish(b.Messages[:b.Len])
 	if x.Remote != nil && x.Scope.Plan.Job.Modules[i].Remote() {
 		return x.Remote.Run(&b.Batch)
 	}

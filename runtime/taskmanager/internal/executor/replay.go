@@ -89,6 +89,9 @@ func (x *Executor) EndReplay() { x.effects.Unnamed = nil }
 
 // finish lets the messages that had not succeeded before a restore publish their output.
 func (x *Executor) finish(messages []functions.Message) {
+	if len(x.Scope.Unfinished) == 0 {
+		return
+	}
 	for i := range messages {
 		m := &messages[i]
 		if id := identity.Of(m); x.Scope.Unfinished[string(id[:])] {

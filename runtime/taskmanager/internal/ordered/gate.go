@@ -3,6 +3,7 @@ package ordered
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -98,7 +99,7 @@ func (g *Gate) store(m *functions.Message, hash uint64) (refusal string) {
 	if size := len(m.Value) + len(m.Ext) + len(m.SenderKey); size > maxWaitingBytes {
 		return fmt.Sprintf("a message of %d bytes cannot wait for the watermark; the limit is %d", size, maxWaitingBytes)
 	}
-	if g.Scope.Restored && identity.IsQuiet(m.Ext) { // it may not have been delivered before the restore
+	if g.Scope.Restored && identity.IsQuiet(m.Ext) && functions.Ext(m.Ext, tags.Origin) == nil { // it may have been waiting at the restore
 		m.Ext = identity.Without(m.Ext, tags.Quiet)
 	}
 	if c := &g.Scope.CatchUp; c.Awaits(m.Ext) {
@@ -113,6 +114,9 @@ func (g *Gate) store(m *functions.Message, hash uint64) (refusal string) {
 func (g *Gate) lateCause(m *functions.Message) string {
 	p := g.Scope.Plan
 	advice := "raise watermark.outOfOrderness or idleTimeout of its ingress"
+	if slices.ContainsFunc(p.Job.Ingresses, func(in functions.Ingress) bool { return in.Watermark.FollowClock }) {
+		advice += " (with followClock, produce old records before the job starts)"
+	}
 	if int(m.Sender) < len(p.Functions) && p.Functions[m.Sender].EventTime != nil {
 		advice = fmt.Sprintf("name its sender %s as an upstream function", p.Functions[m.Sender].Name)
 		if m.Sender == m.Target {

@@ -44,6 +44,9 @@ func (a *Account) Limited() bool { return a.tenant.limited.Load() }
 // IngressPaused reports whether the task must stop polling its ingresses.
 func (a *Account) IngressPaused() bool { return a.ingress > 0 }
 
+// RateLimited reports whether a rate limit is a cause of IngressPaused.
+func (a *Account) RateLimited() bool { return a.byRate }
+
 // InvocationsPaused reports whether the task must stop invoking functions.
 func (a *Account) InvocationsPaused() bool { return a.messages > 0 }
 

@@ -20,6 +20,9 @@ const (
 	driftPart, maxDrift = 64, 4 << 20
 	// 1/marginPart of a quota is its margin; see Gauge.Overdrawn.
 	marginPart = 8
+	// A job that is Draining may exceed a quota by drainMargins margins, and by drainBytes for the
+	// messages that were in flight at the limit.
+	drainMargins, drainBytes = 4, 32 << 20
 	// foldBytes may always be written during a compaction.
 	foldBytes = 1 << 20
 	// ampleRoom is more than a batch adds in practice.
@@ -65,7 +68,8 @@ type Data interface {
 //
 // A Gauge belongs to the task's goroutine, except for Committed. A nil Gauge has no limits.
 type Gauge struct {
-	Denied bool // work has found no room; the task clears it
+	Denied  bool  // work has found no room; the task clears it
+	Waiting int64 // bytes that the whole job frees if its watermark advances; the task sets it
 
 	job  *Job
 	data Data
@@ -74,6 +78,7 @@ type Gauge struct {
 	sealed           int64 // size of the entries at the last seal
 	unsealed         int64 // its part of Tenant.unsealed
 	room, margin     int64 // until Full and until Overdrawn
+	drainRoom        int64 // until Draining ends
 	limit            Resource
 	fileRoom         int64 // room without the state quota
 	beforeFold       int64 // bytes written when no fold was last seen
@@ -187,7 +192,7 @@ func (g *Gauge) Stalled() bool { return g != nil && g.stalled }
 
 func (g *Gauge) findRoom() {
 	n := g.job.Tenant
-	g.room, g.margin = unlimited, unlimited
+	g.room, g.margin, g.drainRoom = unlimited, unlimited, unlimited
 	if limit := n.storageLimit.Load(); limit > 0 {
 		g.narrow(storedSize, n.storageRoom.Load()-n.uncommitted.Load(), limit/marginPart)
 	}
@@ -205,6 +210,10 @@ func (g *Gauge) narrow(limit Resource, room, margin int64) {
 		g.room, g.limit = room, limit
 	}
 	g.margin = min(g.margin, min(room, unlimited)+margin)
+	if limit != diskSize {
+		margin = drainMargins*margin + drainBytes
+	}
+	g.drainRoom = min(g.drainRoom, min(room, unlimited)+margin)
 }
 
 // Near reports whether a batch could use up the room.
@@ -216,6 +225,13 @@ func (g *Gauge) Full() bool { return g != nil && g.room < 0 }
 // Overdrawn reports whether the margin beyond a limit is used up too. The margin is for what Weir
 // stores about an invocation, such as its response, and for work whose growth is not known in advance.
 func (g *Gauge) Overdrawn() bool { return g != nil && g.margin < 0 }
+
+// Draining reports whether the task is Full only because of messages that wait for a watermark. The job
+// must then keep working, because they cannot leave before it has read more input. With their
+// copies and a backend's overhead, they take up to messageCopies times their size.
+func (g *Gauge) Draining() bool {
+	return g.Full() && g.room+messageCopies*g.Waiting >= 0 && g.drainRoom >= 0
+}
 
 // Fits reports whether there is room for so many more bytes.
 func (g *Gauge) Fits(bytes int64) bool { return bytes <= g.room }

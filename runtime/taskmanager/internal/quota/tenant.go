@@ -162,6 +162,7 @@ func (n *Tenant) StateFull() bool {
 type delays struct {
 	ingress  int64 // until it may poll ingresses
 	messages int64 // until it may invoke functions
+	byRate   bool  // a rate limit, and not only the size of the state, pauses its ingresses
 }
 
 // settle records a task's usage and state growth, and returns how long the task must wait.
@@ -177,7 +178,7 @@ func (n *Tenant) settle(now int64, spent *amounts, grown int64) (s delays) {
 		b.spend(amount)
 		if wait := b.wait(0); wait > 0 {
 			n.throttled[r] = now
-			s.ingress = max(s.ingress, wait)
+			s.ingress, s.byRate = max(s.ingress, wait), true
 		}
 		s.messages = max(s.messages, b.wait(requestDebt))
 	}

@@ -2,9 +2,11 @@ package timers
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore"
 )
 
 // EventIndex orders the event-time timers of one function, because each has its own watermark.
@@ -27,6 +29,24 @@ func (e EventIndex) Fires(watermark int64) bool { return e.deliverable || e.Inde
 
 // LastWaiting returns a time that no waiting message of a key group exceeds.
 func (e EventIndex) LastWaiting(group functions.KeyGroup) int64 { return e.group(group).lastWaiting }
+
+// WaitingBytes estimates the part of the delayed messages' size that belongs to functions with waiting
+// messages. Those of a function include its event-time timers.
+func (a *Index) WaitingBytes(state statestore.Backend, watermark func(function uint16) int64) int64 {
+	waiting, all := 0, a.count
+	for _, e := range a.events {
+		all += e.count
+		if slices.ContainsFunc(e.groups, func(g *groupAlarms) bool {
+			return g != nil && g.count > 0 && g.lastWaiting > max(watermark(e.Function), 0)
+		}) {
+			waiting += e.count
+		}
+	}
+	if waiting == 0 {
+		return 0
+	}
+	return int64(math.Ceil(float64(state.State(functions.DelayedState).Bytes) * float64(waiting) / float64(all)))
+}
 
 // Events returns the indexes of the functions that have set event-time timers.
 func (a *Index) Events() []EventIndex { return a.events }
