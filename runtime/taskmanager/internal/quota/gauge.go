@@ -227,10 +227,14 @@ func (g *Gauge) Full() bool { return g != nil && g.room < 0 }
 func (g *Gauge) Overdrawn() bool { return g != nil && g.margin < 0 }
 
 // Draining reports whether the task is Full only because of messages that wait for a watermark. The job
-// must then keep working, because they cannot leave before it has read more input. With their
-// copies and a backend's overhead, they take up to messageCopies times their size.
+// must then keep working, because they cannot leave before it has read more input.
 func (g *Gauge) Draining() bool {
-	return g.Full() && g.room+messageCopies*g.Waiting >= 0 && g.drainRoom >= 0
+	if !g.Full() || g.drainRoom < 0 {
+		return false
+	}
+	// A limit counts more than their size: their copies in checkpoints, and the backend's overhead.
+	overhead := max(messageCopies, g.job.Tenant.settledState.Load()/max(g.job.size.Load(), 1)+1)
+	return -g.room/overhead < g.Waiting
 }
 
 // Fits reports whether there is room for so many more bytes.

@@ -69,12 +69,12 @@ func TestATenantHoldsRecordsBackBeforeMessagesAndRequests(t *testing.T) {
 	const start = 5_000_000
 	for i, turn := range []turn{
 		{quota: &functions.Quota{Fuel: 1000, State: 50, Out: 10}, spent: amounts{Fuel: 1000}, grown: 50},
-		{now: 100, spent: amounts{Fuel: 600, IngressBytes: 1 << 40}, want: delays{ingress: 500}, held: limitNames[:1]},
-		{now: 200, spent: amounts{Fuel: 1000}, want: delays{ingress: 1400, messages: 400}, held: limitNames[:1], turnsAway: limitNames[Fuel]},
-		{now: 190, want: delays{ingress: 1400, messages: 400}, held: limitNames[:1], turnsAway: limitNames[Fuel]}, // a turn that began before
-		{now: 600, want: delays{ingress: 1000}, held: limitNames[:1]},
+		{now: 100, spent: amounts{Fuel: 600, IngressBytes: 1 << 40}, want: delays{byRate: true, ingress: 500}, held: limitNames[:1]},
+		{now: 200, spent: amounts{Fuel: 1000}, want: delays{byRate: true, ingress: 1400, messages: 400}, held: limitNames[:1], turnsAway: limitNames[Fuel]},
+		{now: 190, want: delays{byRate: true, ingress: 1400, messages: 400}, held: limitNames[:1], turnsAway: limitNames[Fuel]}, // a turn that began before
+		{now: 600, want: delays{byRate: true, ingress: 1000}, held: limitNames[:1]},
 		{now: 1600, held: limitNames[:1], usedFuel: 2600},
-		{now: 2600, spent: amounts{EgressBytes: 11}, grown: 1, want: delays{ingress: 1000}, held: []string{limitNames[EgressBytes], limitNames[stateSize]}},
+		{now: 2600, spent: amounts{EgressBytes: 11}, grown: 1, want: delays{byRate: true, ingress: 1000}, held: []string{limitNames[EgressBytes], limitNames[stateSize]}},
 		{now: 2700, grown: -1, held: []string{limitNames[EgressBytes], limitNames[stateSize]}},
 		{now: 4800, grown: 100, want: delays{ingress: 1000}, held: limitNames[stateSize:storedSize]},
 		{now: 4801, quota: &functions.Quota{State: 1000}, held: limitNames[stateSize:storedSize]},
