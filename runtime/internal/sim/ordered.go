@@ -140,8 +140,8 @@ func (w *world) addPostings(job *functions.Job) {
 	w.addTimedInput(job, postingsTopic, pagesTopic, runnerType, bookType)
 }
 
-// books is the model of the ordered workload.
-type books struct {
+// bookModel is the model of the ordered workload.
+type bookModel struct {
 	clocks   [MaxPartitions]int64
 	produced int
 	inputs   map[string][]delivery // by book
@@ -198,7 +198,7 @@ func (w *world) producePosting(partition int, key string, p posting) {
 }
 
 // pages returns the expected output. It runs one book after the other, and then the digest.
-func (b *books) pages() (pages []string) {
+func (b *bookModel) pages() (pages []string) {
 	var digest []delivery
 	for _, key := range slices.Sorted(maps.Keys(b.inputs)) {
 		pending, n := slices.Clone(b.inputs[key]), int64(0)

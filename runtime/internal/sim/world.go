@@ -121,7 +121,7 @@ type world struct {
 	byPart    [][]history.Input // as produced, by partition
 	orders    []Record
 	timeline  timeline
-	books     books
+	books     bookModel
 	ledger    *ledger
 	service   *service
 	held      []*heldRequest
