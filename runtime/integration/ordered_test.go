@@ -243,7 +243,7 @@ func TestAtAQuotaOnlyThePartitionsThatHoldTheWatermarkAreRead(t *testing.T) {
 					produce(partition, 0)
 				}
 				passTime(c, records)
-				time.Sleep(time.Hour) // the backend is slow to give up free memory
+				time.Sleep(time.Hour)
 				if got := c.Broker.Count("out"); got != 4*records {
 					view, err := c.Jobs.Job(t.Context(), "job")
 					t.Errorf("%d of %d messages were delivered at %+v, %+v: %v", got, 4*records, view.EventTime, defaultUsage(t, c).Used, err)

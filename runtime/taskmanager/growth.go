@@ -88,6 +88,9 @@ func (t *task) checkRoom() {
 		return
 	}
 	cause := g.gauge.Shortage(t.scope.Now)
+	if draining {
+		cause.Text += "; it reads only the partitions that hold its watermark, because messages for ordered functions take the room"
+	}
 	g.checked = t.scope.Steady
 	if g.shortage.Swap(&cause) == nil && time.Since(g.warned) > shortageWarningGap {
 		g.warned = time.Now()

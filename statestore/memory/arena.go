@@ -102,7 +102,7 @@ func (a *arena) fit(order int) []byte {
 	r, unit := a.regions[ref>>32], int(uint32(ref))
 	r.units[unit] = byte(order + 1)
 	at, n := unit*minBlockBytes, minBlockBytes<<order
-	a.slack = max(a.slack-n, 0)
+	a.slack, a.discarded = max(a.slack-n, 0), max(a.discarded-n, 0)
 	return r.mem[at : at+n : at+n]
 }
 
@@ -247,6 +247,7 @@ func (a *arena) unmap(id uint32) {
 	a.regions[id] = nil
 	a.spare = append(a.spare, id)
 	a.mapped -= int64(len(r.mem))
+	a.discarded = max(a.discarded-len(r.mem), 0)
 	if err := pages.Return(r.mem); err != nil && a.err == nil {
 		a.err = err
 	}

@@ -10,6 +10,8 @@ const (
 	reclaimSlots = 64
 	// maxReclaimSlots caps one run between epochs, which blocks messages, at 0.3 ms.
 	maxReclaimSlots = 16 << 10
+	// settleMillis without a change make a backend idle. A busy one would need the memory again.
+	settleMillis = 1000
 	// shrinkShare is the factor by which an index may be too large before it is rebuilt.
 	shrinkShare = 4
 )
@@ -88,6 +90,22 @@ func (t *table) shrink() error {
 	if len(t.slots) > minSlots && shrinkShare*(t.used+1)*loadDen < len(t.slots)*loadNum {
 		return t.index.resize(t.arena, 2*t.used)
 	}
+	return nil
+}
+
+// settle frees the memory of deleted entries, which otherwise waits for their key group's next write.
+// A full quota may never allow that write. No table has a delta.
+func (b *Backend) settle() error {
+	b.settled = true
+	for _, t := range b.tables {
+		if t == nil || len(t.deleted) == 0 || t.hand > 0 { // a pass ends with shrink
+			continue
+		}
+		if err := t.shrink(); err != nil {
+			return err
+		}
+	}
+	b.arena.trimIfSparse()
 	return nil
 }
 

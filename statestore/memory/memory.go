@@ -50,6 +50,8 @@ type Backend struct {
 	undo   undo
 
 	fired     bool  // timers were removed since the last shrinkTimers
+	settled   bool  // settle has run since the last change
+	written   int64 // when that change was made
 	reclaimed int64 // when reclaim last ran
 	trimmed   int64 // when the arena was last trimmed
 	next      int   // the table that reclaim checks next
@@ -159,6 +161,13 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 	if len(b.dirty)+len(entries) == 0 && b.fired {
 		if err := b.shrinkTimers(); err != nil {
 			return fmt.Errorf("release timer memory: %w", err)
+		}
+	}
+	if len(entries) > 0 {
+		b.written, b.settled = b.now, false
+	} else if len(b.dirty) == 0 && !b.settled && b.now-b.written >= settleMillis {
+		if err := b.settle(); err != nil {
+			return fmt.Errorf("release the memory of deleted entries: %w", err)
 		}
 	}
 	if len(b.dirty) == 0 && b.now != b.reclaimed {
@@ -335,7 +344,7 @@ func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestor
 
 // Stats includes expired entries until they are reclaimed.
 func (b *Backend) Stats() statestore.Stats {
-	s := statestore.Stats{Bytes: b.arena.bytes()}
+	s := statestore.Stats{Bytes: b.arena.used()}
 	for _, t := range b.tables {
 		if t != nil {
 			s.Keys += int64(t.live)

@@ -21,6 +21,8 @@ const (
 type sparseness struct {
 	dense bool // it has outgrown maxSparseBytes
 	slack int  // bytes that were freed since the last trim, and not allocated again
+
+	discarded int // at least so many mapped bytes are not resident after trimIfSparse
 }
 
 // takePages maps the memory of a new region.
@@ -50,6 +52,32 @@ func (a *arena) trim() {
 		}
 	}
 	a.slack = 0
+}
+
+// trimIfSparse trims even a dense arena if most of it is free, which takes a mass deletion.
+func (a *arena) trimIfSparse() {
+	a.mu.Lock()
+	free, page := 0, os.Getpagesize()
+	for order := orderOf(2 * page); order <= maxOrder; order++ {
+		for ref := a.free[order]; ref != noBlock; ref = binary.LittleEndian.Uint64(a.regions[ref>>32].links(ref)) {
+			free += minBlockBytes<<order - page
+		}
+	}
+	sparse := free > maxRegionBytes && int64(free) > a.mapped/2
+	if sparse {
+		a.discarded = free
+	}
+	a.mu.Unlock()
+	if sparse {
+		a.trim()
+	}
+}
+
+// used is bytes without the memory that trimIfSparse has returned.
+func (a *arena) used() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.mapped + a.borrowed - int64(a.discarded)
 }
 
 // Crowds reports whether the backend has free memory, mostly of released deltas, that an empty Write
