@@ -169,6 +169,9 @@ func (m *Machine) open(c *abi.Record, recorded *Command) {
 		r.position = recorded.position
 		m.Host.Apply(r.ID, c)
 		r.position = 0
+	case isMarker(c) && p.place == 0 && m.CatchingUp && r.clock < c.Time && c.Time < r.Updated*1000:
+		p.Due = r.Updated // a deadline that has passed during the outage waits like any other
+		m.Host.SetTimer(r.ID, c.Step, p.Due)
 	case isMarker(c) || p.place != 0:
 		p.resolved = true
 		m.enqueueAt(cmp.Or(p.place, c.Time), nil, abi.Record{Kind: abi.RecordResult, Step: c.Step})

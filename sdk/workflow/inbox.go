@@ -50,7 +50,9 @@ func badSignal(name string) error {
 // enqueue adds an event that arrives now.
 func (m *Machine) enqueue(signal []byte, event abi.Record) {
 	now := max(m.Run.Updated, m.Now)
-	if m.HeldAt != 0 {
+	if m.CatchingUp {
+		now = 0
+	} else if m.HeldAt != 0 {
 		now = min(now, m.HeldAt)
 	}
 	m.Run.clock = max(m.Run.clock, now*1000) + 1
@@ -87,6 +89,9 @@ func (m *Machine) endSleep(p *Pending) {
 // endDueSleeps keeps an input from overtaking a deadline whose timer has not fired, as after an outage.
 func (m *Machine) endDueSleeps() {
 	r := &m.Run
+	if m.CatchingUp {
+		return
+	}
 	for i := range r.Open {
 		if p := &r.Open[i]; r.Ordered && p.hasDeadline() && !p.resolved && p.Due <= m.Now && (m.HeldAt == 0 || p.Due <= m.HeldAt) {
 			m.stopTimer(p)

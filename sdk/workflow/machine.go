@@ -96,6 +96,10 @@ type Machine struct {
 	Host   Host
 	Now    int64 // Unix milliseconds
 	HeldAt int64 // if not 0, inputs are being replayed, and precede the deadlines after this time
+	// CatchingUp says that inputs are late because of an outage. They precede every deadline, even one
+	// that is in the past when the run sets it.
+	CatchingUp bool
+
 	Config Config
 	Run    Run
 	Key    []byte // starts the generated keys of children

@@ -38,3 +38,29 @@ func TestAReplayedSignalPrecedesAHeldTimer(t *testing.T) {
 		t.Errorf("step %d completed first, want the signal", got)
 	}
 }
+
+func TestInputOfAnOutagePrecedesADeadlineThatIsSetAfterIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		catchingUp, signalsBefore bool
+		want                      uint32
+	}{"catching up": {true, false, 2}, "keeping up": {false, false, 3}, "late before the outage": {true, true, 3}} {
+		var deadline int64
+		h := newHost(t, func(r *guests.Run) abi.Record {
+			r.Do(guests.Wait("a"))
+			r.Await(r.Step(guests.Wait("b")), r.Step(abi.Record{Kind: abi.RecordSleep, Flags: abi.FlagMarker, Time: deadline * 1000}))
+			return r.Do(guests.Wait("end"))
+		})
+		h.Config.Ordered, deadline = true, h.Now+10
+		h.start()
+		h.Now += 20
+		if c.signalsBefore {
+			h.signal("b", "late")
+		}
+		h.CatchingUp = c.catchingUp
+		h.signal("a", "in time")
+		h.signal("b", "in time")
+		if got := h.journal()[2].Event.Step; got != c.want {
+			t.Errorf("%s: step %d completed first, want %d", name, got, c.want)
+		}
+	}
+}

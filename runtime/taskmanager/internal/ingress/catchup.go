@@ -62,6 +62,7 @@ func (c *CatchUp) Begin(now int64) {
 	}
 	c.limit = max(now-c.ranAt, 0) + max(c.load.Until-c.ranAt, catchUpMillis)
 	c.load.Until, s.CatchUp.Alarms = now+c.limit, now
+	s.CatchUp.Lost = c.limit - catchUpMillis
 	from, to := s.Range()
 	for _, e := range c.reader.Timers.Events() {
 		for group := from; group < to && s.Plan.IsOrdered(e.Function); group++ {

@@ -48,6 +48,7 @@ type ticket struct {
 	earlier    *sentcall.Call // the identical call from before a restore, if that may have had an effect
 	recognized bool           // it is sent only while the service knows its earlier success
 	awaited    bool           // see Dispatcher.Awaited
+	accepted   bool           // another job is working on it
 	restored   bool           // an earlier attempt of the job has made it
 	held       bool           // see Holds
 	down       bool           // see Dispatcher.noteOutage

@@ -55,7 +55,7 @@ func (d *Dispatcher) keepWaiting(c *call, r *attempt) error {
 	t.line.waiting.add(t, d.Scope.Now)
 	if r.response.Status == http.StatusAccepted { // the callee is working on it
 		d.health.attempted(t, "")
-		t.awaited = false // that may take days
+		t.accepted = true
 	} else {
 		d.health.attempted(t, reason)
 		d.noteOutage(t, 0)

@@ -9,7 +9,8 @@ import (
 
 // CatchUp is what the components of a task share about the start of an attempt; see loading.CatchUp.
 type CatchUp struct {
-	Active bool // delayed messages and workflow deadlines wait
+	Active bool  // delayed messages and workflow deadlines wait
+	Lost   int64 // milliseconds of downtime that the job has yet to make up for at the start
 
 	// Missed is the time before which timers and records count as missed, in Unix milliseconds. It is
 	// set only in a job whose timers do not wait, for Overdue.

@@ -173,9 +173,7 @@ func (d *Driver) load(b *batch.Batch) error {
 		r.machine.Key, r.turns, r.input = r.message.Key, 0, b.First(g)
 		r.machine.Host, r.machine.Now, r.machine.Config = r, d.Scope.Now, configOf(p, r.function)
 		r.machine.HeldAt, r.machine.Tallies = d.Scope.HeldAt, &d.tallies
-		if d.Scope.CatchUp.Active && d.Scope.HeldAt == 0 {
-			r.machine.HeldAt = 1 // inputs precede every deadline
-		}
+		r.machine.CatchingUp = d.Scope.CatchUp.Active && d.Scope.HeldAt == 0
 		if r.values == nil {
 			r.values = map[workflow.ID][]byte{}
 		}
