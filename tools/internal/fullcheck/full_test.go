@@ -136,3 +136,12 @@ second 1 - - trap 'touch .git/ended; exit 0' TERM; test -e .git/ended || (echo w
 	c.want(".ci/full status", 1, "", "second not run 1 of 2")
 	c.want(".ci/full run", 0, "second")
 }
+
+func TestAShardPassesOnlyByRunningAllOfItsCommand(t *testing.T) {
+	c := newClone(t, "flags 1 - - [[ $GOFLAGS != *-run* ]] && echo ran flags\n")
+	c.want("GOFLAGS=-run=NONE .ci/full run", 0, "flags")
+	c.want("sed -i 'p; s/passed/failed/' .ci/results.txt && .ci/full status", 1, "", "flags several results")
+	c.want(".ci/full run", 0, "flags")
+	c.commit("echo 'empty 1 - -' >>.ci/shards.txt")
+	c.want(".ci/full run", 2, "", "empty of .ci/shards.txt has no command")
+}
