@@ -44,6 +44,11 @@ func chargedOrder(c *runtimetest.Call) error {
 	switch string(c.Value) {
 	case "charge":
 		c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("charged")})
+	case "nap":
+		c.SendLater("t/order", c.Key, []byte("paid"), 100, "")
+	case "hurry": // the call is too slow
+		c.SendLater("t/order", c.Key, []byte("refused"), 1500, "")
+		c.Send("t/order", c.Key, []byte("charge"))
 	case "flood":
 		for range 500 {
 			c.Send("t/order", c.Key, []byte("slow"))
@@ -139,7 +144,7 @@ func TestAnOutageDoesNotCauseTimeouts(t *testing.T) {
 			s.ok(s.Jobs.Deploy(s.t.Context(), s.job, jobmanager.DeployOptions{Savepoint: "saved"}))
 		},
 		"in progress at the crash": func(s *outageShop, event string) {
-			s.failing.Store(event == "paid")
+			s.failing.Store(event != "charge")
 			s.miss(1500*time.Millisecond, event)
 			s.Crash()
 			s.failing.Store(false)
@@ -147,7 +152,7 @@ func TestAnOutageDoesNotCauseTimeouts(t *testing.T) {
 		},
 	}
 	for name, outage := range outages {
-		for _, event := range []string{"paid", "charge"} {
+		for _, event := range []string{"paid", "charge", "nap"} {
 			t.Run(name+"/"+event, func(t *testing.T) {
 				outageTest(t, functions.Release070, func(s *outageShop) {
 					outage(s, event)
@@ -297,5 +302,37 @@ func TestTimersWaitForSpilledMessages(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		s.expect("paid 0", "expired 0")
 		s.shows("", false)
+	})
+}
+
+func TestATimeoutFromTheBacklogStillBeatsASlowCall(t *testing.T) {
+	outageTest(t, functions.Release070, func(s *outageShop) {
+		s.crashFor(time.Minute, "hurry")
+		s.expect("refused 0", "expired 0")
+		s.shows("", false)
+	})
+}
+
+func TestASleepIsNotAnOutage(t *testing.T) {
+	outageTest(t, functions.Release070, func(s *outageShop) {
+		arrived := make(chan struct{})
+		s.Sample, s.ConfigureJobs = true, func(c *jobmanager.Config) {
+			c.AwaitInput = func(ctx context.Context, _ *functions.Job, _ *functions.Ingress, _ []router.Position) error {
+				select {
+				case <-arrived:
+				case <-ctx.Done():
+				}
+				return nil
+			}
+		}
+		s.restart()
+		s.job.Autoscale = &functions.Autoscale{Max: 3, IdleAfter: time.Second}
+		s.Deploy(s.job)
+		s.Call("t/order", "ann", "open")
+		stateAfter(s.t, s.Cluster, 5500*time.Millisecond, "job", jobmanager.Sleeping)
+		s.miss(0, "flood") // its call ends after the deadline
+		close(arrived)
+		time.Sleep(10 * time.Second)
+		s.responds("t/order", "", "expired 0")
 	})
 }

@@ -79,7 +79,7 @@ func (m *Machine) insert(at int, signal []byte, event abi.Record, arrival int64)
 // endSleep queues the result of a sleep. It counts from its due time, however late the timer is.
 func (m *Machine) endSleep(p *Pending) {
 	p.resolved = true
-	if m.HeldAt != 0 && p.Due > m.HeldAt { // a replay fires it among the inputs, where it fired at first
+	if m.CatchingUp || m.HeldAt != 0 && p.Due > m.HeldAt { // a replay fires it among the inputs, where it fired at first
 		m.enqueue(nil, abi.Record{Kind: abi.RecordResult, Step: p.Step})
 		return
 	}

@@ -103,6 +103,9 @@ func Savepoint(m *checkpoint.Manifest) { apply(savepoint, m, change{}) }
 // FromSavepoint prepares the manifest of a savepoint for a job that starts from it.
 func FromSavepoint(m *checkpoint.Manifest) { timeEpoch(&change{m: m}) }
 
+// Woke records that a job could have run until a time, because it was asleep and its input was watched.
+func Woke(m *checkpoint.Manifest, at time.Time) { m.RanAt = max(m.RanAt, at.UnixMilli()) }
+
 // Backup returns the manifest without files that a backup stores beside its savepoint.
 func Backup(m *checkpoint.Manifest) *checkpoint.Manifest {
 	kept := *m

@@ -180,7 +180,9 @@ func (j *master) recordAttempt(ctx context.Context) error {
 		return err
 	}
 	previous := j.store.Manifest()
-	if err := j.append(ctx, j.store.NextAttempt(), lifecycle.WriteFailed); err != nil {
+	next := j.store.NextAttempt()
+	j.sleeper.excuse(previous, next)
+	if err := j.append(ctx, next, lifecycle.WriteFailed); err != nil {
 		return err
 	}
 	j.events.attemptRecorded(previous)

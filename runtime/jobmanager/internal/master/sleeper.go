@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -51,6 +52,7 @@ type sleeper struct {
 
 	early   wire.Attempt // another job needs the slots of this attempt
 	leaving wire.Attempt // this attempt ends in order to sleep
+	woke    time.Time    // the first request to wake from the sleep after leaving
 	hurried chan bool    // to the autoscaler; true if the job must first read a record
 
 	autoscaler, watcher, retrier routine
@@ -136,7 +138,7 @@ func (s *sleeper) confirm(ctx context.Context, idle bool) error {
 	if !idle || !s.undisturbed() || !s.nothingDue() {
 		return nil
 	}
-	s.leaving, s.forInput = s.store.Attempt(), false
+	s.leaving, s.forInput, s.woke = s.store.Attempt(), false, time.Time{}
 	return s.driver.fire(ctx, lifecycle.Sleep)
 }
 
@@ -168,6 +170,9 @@ func (s *sleeper) wake(ctx context.Context, why string) error {
 	if s.life.State() != lifecycle.Sleeping {
 		return nil
 	}
+	if s.woke.IsZero() {
+		s.woke = time.Now()
+	}
 	ledger, usage := s.handle.env.Quotas, quotas.UsageOf(&s.store.Version().Job, true)
 	if ledger.Queued(s.handle.Name, usage) {
 		s.awaitQuota(ctx, usage, why)
@@ -182,6 +187,14 @@ func (s *sleeper) wake(ctx context.Context, why string) error {
 	s.setSleeping(false)
 	s.events.note(eventlog.Waking, why)
 	return s.driver.fire(ctx, lifecycle.Resume)
+}
+
+// excuse keeps a sleep from counting as downtime in the manifest of the next attempt. If the sleep began
+// under another leader, the input may have been unwatched since.
+func (s *sleeper) excuse(previous, next *checkpoint.Manifest) {
+	if s.leaving.Job != "" && s.leaving.Attempt == previous.Attempt && !s.woke.IsZero() {
+		facts.Woke(next, s.woke)
+	}
 }
 
 // wakesForWrite reports whether a held call needs a checkpoint, which can then be the attempt's first.

@@ -121,7 +121,7 @@ func (a *Applier) send(m *functions.Message, op *Effect, eventTime int64) {
 		a.noteLateOutput(m, &out, op)
 	}
 	if op.Kind != abi.Send {
-		a.delay(&out, &op.Op)
+		a.delay(&out, &op.Op, a.Scope.CatchUp.Awaits(m.Ext))
 		return
 	}
 	if a.Scope.Plan.HasOrdered {
@@ -178,8 +178,9 @@ func (a *Applier) Deliver(m *functions.Message) {
 	}
 }
 
-// delay stores a message in its sender's key group until it is due.
-func (a *Applier) delay(m *functions.Message, op *abi.Op) {
+// delay stores a message in its sender's key group until it is due. awaited says that a catch-up
+// waits for its cause.
+func (a *Applier) delay(m *functions.Message, op *abi.Op, awaited bool) {
 	d := timers.Delayed{Message: *m, Due: a.Scope.Now + op.Delay, Token: op.Topic}
 	if op.Kind == abi.At {
 		d.Event, d.Due, d.Message.Time = true, op.Delay, op.Delay
@@ -188,6 +189,9 @@ func (a *Applier) delay(m *functions.Message, op *abi.Op) {
 	}
 	entry := a.Timers.Schedule(a.Scope.GroupOf(m.SenderKey), &d)
 	a.Writes = append(a.Writes, entry)
+	if a.Scope.CatchUp.Active && !d.Event {
+		a.Timers.Recent.Add(&entry, a.Scope.Now, d.Due, awaited)
+	}
 	if a.Unnamed != nil && len(d.Token) == 0 {
 		a.Unnamed[string(functions.Ext(m.Ext, tags.Origin))] = string(entry.Key)
 	}

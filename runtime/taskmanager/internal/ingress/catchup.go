@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -14,7 +15,7 @@ const (
 	// catchUpMillis is how much longer than the outage a catch-up may last. It covers connecting to the
 	// sources and loading the modules.
 	catchUpMillis = 10_000
-	// missedMillis is how long before a start a timer or record must be due to count as missed.
+	// missedMillis is the least delay that counts as an outage, rather than as ordinary lag.
 	missedMillis = 1000
 	// firstRecheckMillis is the first pause between the checkpoints that look for marked messages. It
 	// doubles up to recheckMillis.
@@ -63,6 +64,7 @@ func (c *CatchUp) Begin(now int64) {
 	c.limit = max(now-c.ranAt, 0) + max(c.load.Until-c.ranAt, catchUpMillis)
 	c.load.Until, s.CatchUp.Alarms = now+c.limit, now
 	s.CatchUp.Lost = c.limit - catchUpMillis
+	c.reader.Timers.Recent = &timers.Recent{Lost: s.CatchUp.Lost}
 	from, to := s.Range()
 	for _, e := range c.reader.Timers.Events() {
 		for group := from; group < to && s.Plan.IsOrdered(e.Function); group++ {
@@ -78,6 +80,7 @@ func (c *CatchUp) Check(paused bool) (needsCheckpoint bool) {
 	if !rd.Scope.CatchUp.Active || stage == checkpoint.LoadDone {
 		return false
 	}
+	rd.Scope.CatchUp.Alarms = max(rd.Scope.CatchUp.Alarms, rd.Timers.Recent.Advance(rd.Scope.Now, rd.Timers))
 	if stage == checkpoint.LoadReading && !c.checkSources() {
 		c.load.Stage = checkpoint.LoadProcessing
 	}
@@ -106,13 +109,14 @@ func (c *CatchUp) checkSources() (backlogged bool) {
 // Wait shortens an idle task's sleep, so that it notices a limit in time.
 func (c *CatchUp) Wait(wait time.Duration) time.Duration {
 	s := c.reader.Scope
-	if !s.CatchUp.Active {
+	if !s.CatchUp.Active || c.load.Stage == checkpoint.LoadDone {
 		return wait
 	}
+	wait = min(wait, time.Duration(min(c.reader.Timers.Recent.Due()-s.Now, recheckMillis))*time.Millisecond)
 	if c.recheckAt != 0 {
 		wait = min(wait, time.Duration(c.recheckAt-s.Steady)*time.Millisecond)
 	}
-	return min(wait, recheckMillis*time.Millisecond)
+	return wait
 }
 
 // Seal appends the task's loads for a snapshot, which adds the marked messages.
@@ -121,7 +125,10 @@ func (c *CatchUp) Seal(loads checkpoint.Loads) checkpoint.Loads {
 	if !rd.Scope.CatchUp.Active {
 		return loads
 	}
-	load.Remaining = int64(rd.Calls.Awaited())
+	load.Remaining = int64(rd.Timers.Recent.Naps())
+	if rd.Scope.CatchUp.Lost >= missedMillis { // otherwise calls are no later than after an ordinary delay
+		load.Remaining += int64(rd.Calls.Awaited())
+	}
 	if rd.Timers.Due() <= rd.Scope.CatchUp.Alarms || rd.Executor.EarliestWaiting() <= rd.Scope.CatchUp.Ordered {
 		load.Remaining++
 	}
@@ -145,6 +152,7 @@ func (c *CatchUp) Commit(committed checkpoint.Loads) {
 			rd.Sources[i].backlogged = false
 		}
 	} else if rd.Scope.CatchUp.Active && load.Stage == checkpoint.LoadProcessing && c.load.Stage != checkpoint.LoadDone {
+		rd.Timers.Recent.Start(rd.Scope.Now)
 		c.pause = min(max(2*c.pause, firstRecheckMillis), recheckMillis)
 		c.recheckAt = rd.Scope.Steady + c.pause
 	}

@@ -14,5 +14,5 @@ func (a *Index) Release() {
 	for a.held != nil && a.held.Len() > 0 {
 		a.Requeue(a.held.Next(Never-1, room[:]))
 	}
-	a.held = nil
+	a.held, a.Recent = nil, nil
 }

@@ -56,6 +56,8 @@ type Alarm struct {
 //
 // Alarms are kept per key group because key groups move between tasks.
 type Index struct {
+	Recent *Recent // nil unless the job is catching up
+
 	from   functions.KeyGroup
 	tags   tagger         // nil if the backend has no tags
 	groups []*groupAlarms // nil for a group that never had an alarm

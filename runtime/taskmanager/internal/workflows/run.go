@@ -204,9 +204,13 @@ func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	default:
 		d.ext = identity.InheritEra(inputlog.AppendDelay(d.ext, due-d.Scope.Now), m.Ext)
 	}
-	d.effects.Writes = append(d.effects.Writes, d.Timers.Schedule(r.group, &timers.Delayed{Due: due, Token: timerToken(step), Message: functions.Message{
+	entry := d.Timers.Schedule(r.group, &timers.Delayed{Due: due, Token: timerToken(step), Message: functions.Message{
 		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: d.Tracer.Sent(m, d.ext),
-	}}))
+	}})
+	d.effects.Writes = append(d.effects.Writes, entry)
+	if step != 0 {
+		d.Timers.Recent.Add(&entry, max(d.Scope.Now, r.machine.Run.Updated), due, d.Scope.CatchUp.Awaits(m.Ext))
+	}
 }
 
 // Resumes reports whether a timer only continues a run or a query that was postponed. Other timers of
