@@ -125,12 +125,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Output:     t.output.Seal(),
 		Links:      t.tracer.TakeLinks(),
 	}
-	t.ingress.HoldWatermark(t.sealed.Progress)
-	t.reportWaiting(t.sealed.Progress)
-	t.limitToRound(t.sealed)
-	t.clock.Hold(t.sealed.Progress, t.sealed.Mailbox)
-	t.clock.Hold(t.sealed.Progress, t.sealed.Queued)
-	t.clock.HoldForCalls(t.sealed.Progress, t.calls.All)
+	t.holdEventTime()
 	t.sealMemory(&t.sealed.Delta)
 	t.history.Add(barrier.Trigger, &t.sealed.Delta)
 	t.worker.gateway.usage.Seal(barrier.Trigger, t.takeWork())
@@ -150,6 +145,16 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.sealed.Sealing = time.Since(started)
 	failpoint.Hit("sealed")
 	t.submitWhenComplete()
+}
+
+// holdEventTime keeps the watermarks of the sealed epoch behind the work that is still pending.
+func (t *task) holdEventTime() {
+	t.ingress.HoldWatermark(t.sealed.Progress)
+	t.reportWaiting(t.sealed.Progress)
+	t.limitToRound(t.sealed)
+	t.clock.Hold(t.sealed.Progress, t.sealed.Mailbox)
+	t.clock.Hold(t.sealed.Progress, t.sealed.Queued)
+	t.clock.HoldForCalls(t.sealed.Progress, t.calls.All)
 }
 
 // sealIfBehind seals for a barrier that has overtaken its trigger.
