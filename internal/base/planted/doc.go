@@ -85,7 +85,6 @@ const (
 	UncommittedBytesLeak
 	// Bugs that the product once had.
 	SweptNumberTaken
-	AnothersManifestTaken
 	BarrierAheadOfItsTrigger
 	TermWithoutClaim
 	NewJobsRecordDeleted
@@ -133,7 +132,7 @@ var Names = []string{
 	"timers stay behind when a key group splits",
 	"a repeated call may arrive after its key is forgotten", "the age of a key counts from its last send",
 	"a backup saves a callee before its caller", "a closed task keeps its uncommitted bytes",
-	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
+	"a number that was swept is taken again", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
 }
 

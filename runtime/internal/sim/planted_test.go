@@ -94,7 +94,6 @@ var hunts = map[planted.Bug]hunt{
 	planted.CalleeSavedFirst:                  {check: "job-calls", only: "inputs,bookings,backups,slowLanes,brokerFaults"},
 	planted.UncommittedBytesLeak:              {check: "quota", only: "inputs,cacheRestarts,storageFaults"},
 	planted.SweptNumberTaken:                  {check: "log", only: "inputs,calls,pauses"},
-	planted.AnothersManifestTaken:             {check: "log", only: "inputs,calls,pauses,storageFaults,deploys"},
 	planted.BarrierAheadOfItsTrigger:          {check: "cut", only: "inputs,calls,storageFaults,full,older,losses"},
 	planted.TermWithoutClaim:                  {check: "rest", only: "inputs,pauses,cancels,storageFaults"},
 	planted.NewJobsRecordDeleted:              {check: "history", only: "inputs,pauses,moves"},

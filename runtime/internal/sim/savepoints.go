@@ -62,19 +62,15 @@ func (w *world) save() bool {
 
 // care does what a person does who looks after the jobs.
 func (w *world) care() {
+	w.sides.turn = !w.sides.turn
 	switch {
 	case w.backups.lost && !w.isRestored():
 		w.restoreBackup()
-		return
-	case w.backups.lost || len(w.sides.all) > 0 && (w.epochs > 0 && !w.established() && w.random.IntN(4) > 0 || w.random.IntN(2) == 0):
+	case w.backups.lost || len(w.sides.all) > 0 && w.sides.turn:
 		w.careForSides()
-		return
-	}
-	if w.moving {
+	case w.moving:
 		w.move()
-		return
-	}
-	if !w.redrive() {
+	case !w.redrive():
 		w.revive()
 	}
 }

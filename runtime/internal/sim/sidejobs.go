@@ -45,7 +45,8 @@ type sideCommit struct {
 
 // sideJobs has the side jobs of a run, and what they have committed.
 type sideJobs struct {
-	all []*sideJob
+	all  []*sideJob
+	turn bool // the user looks after them and the job "sim" in turn
 
 	mu      sync.Mutex // guards what follows; a leaf
 	commits map[string][]*sideCommit
