@@ -129,6 +129,25 @@ func TestABackfillWaitsForAnOpenTransactionInAnEmptyPartition(t *testing.T) {
 	})
 }
 
+func TestABackfillOfFewLargeRecordsWaitsToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const records = 1500
+		var meter leadMeter
+		k := newKafkaInput(t, 2, false)
+		for at := range int64(records) {
+			k.check(k.plain.ProduceSync(t.Context(), &kgo.Record{Key: []byte("k"), Value: make([]byte, 10<<10), Timestamp: time.UnixMilli(at + 1)}).FirstErr())
+		}
+		c := k.start(meter.module())
+		c.Deploy(rollupJob(c, 1, functions.Watermark{IdleTimeout: 15 * time.Second}))
+		if view := settlesOn(t, c); view.In > records/2 {
+			t.Errorf("read %d records before the empty partition was idle", view.In)
+		}
+		if view := settlesOn(t, c); view.In != records {
+			t.Errorf("read %d records; %+v", view.In, view.EventTime)
+		}
+	})
+}
+
 func TestABurstOfCurrentRecordsDoesNotWaitForAnEmptyPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var meter leadMeter

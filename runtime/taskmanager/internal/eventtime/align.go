@@ -19,6 +19,9 @@ const (
 	driftEpochs = 3
 	// backlogRecords is the lag from which other partitions wait for the slowest one.
 	backlogRecords = 2000
+	// recordBytes is the size of a usual record. For adaptiveRecords and backlogRecords, a larger one
+	// counts as several, because a job may have to keep it whole.
+	recordBytes = 512
 	// startMillis is how long a partition whose end is unknown is assumed to have a backlog.
 	startMillis = 1000
 )
@@ -52,17 +55,29 @@ func (s *Source) SetOrder(held, loading bool) {
 	}
 }
 
+// weigh notes the size of a fetch's records.
+func (p *partition) weigh(records []router.Record) {
+	if len(records) == 0 {
+		return
+	}
+	size := 0
+	for i := range records {
+		size += len(records[i].Key) + len(records[i].Value)
+	}
+	p.weight = max(size/len(records)/recordBytes, 1)
+}
+
 // limitDrift counts the records of a fetch, and pauses their partition if it is too far ahead.
 func (s *Source) limitDrift(p *partition) {
 	// Before the first watermark, the slowest partition is just one that had not been read yet.
 	if s.loading || !s.tooFarAhead(p) || s.awaited(p) && s.watermark != functions.NoWatermark {
 		return
 	}
-	allowance := driftRecords
+	allowance, weight := driftRecords, 1
 	if s.adaptive {
-		allowance = adaptiveRecords
+		allowance, weight = adaptiveRecords, p.weight
 	}
-	p.ahead += p.seen
+	p.ahead += p.seen * weight
 	if (s.rationed || p.ahead >= planted.Limit(allowance, 3)) && !p.paused {
 		s.pause(p, true)
 		s.paused, s.newlyPaused = s.paused+1, true
@@ -153,5 +168,5 @@ func (s *Source) hasBacklog(p *partition) bool {
 	if !p.measured {
 		return s.lastTick < startMillis
 	}
-	return p.unread >= int64(planted.Limit(backlogRecords, 1))
+	return p.unread*int64(p.weight) >= int64(planted.Limit(backlogRecords, 1))
 }

@@ -55,6 +55,7 @@ type partition struct {
 	gap      int64 // between the arrivals of the last two fetches with records
 	confirm  int64 // how long after activeAt the unconfirmed timestamp takes effect; 0 if never
 	ahead    int   // records delivered beyond driftLimit
+	weight   int   // how many usual records one of the last fetch counts as; see recordBytes
 
 	unread      int64 // records that can be read now
 	measured    bool  // unread is known
@@ -83,7 +84,7 @@ func (s *Source) partition(id router.Partition) *partition {
 	p := s.partitions[id]
 	if p == nil {
 		w := &s.spec.Watermark
-		p = &partition{id: id, name: fmt.Sprintf("%s[%d]", id.Topic, id.ID), Generator: Generator{
+		p = &partition{id: id, name: fmt.Sprintf("%s[%d]", id.Topic, id.ID), weight: 1, Generator: Generator{
 			watermark: max(s.restored[id].OnTimeFrom, 0) - 1, delay: w.OutOfOrderness.Milliseconds() + 1, punctuated: w.Strategy == functions.WatermarkPunctuated,
 		}}
 		if t := s.restored[id].Unconfirmed; t != 0 && !p.punctuated {
@@ -134,6 +135,7 @@ func (s *Source) Fetched(fetch *router.Fetch, now int64) {
 	if p.ended = atEnd(&fetch.Next); p.ended {
 		p.caughtUp(now)
 	}
+	p.weigh(fetch.Records)
 	if p.seen > 0 {
 		p.arrive(now)
 		if !known {
