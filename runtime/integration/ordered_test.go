@@ -1,6 +1,7 @@
 package integration_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,8 +15,11 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/replayplan"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/runtime/taskmanager"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // orderedLog has an ordered function t/log that writes what it receives, and a stateless function that
@@ -192,11 +196,14 @@ func TestWaitingMessagesOutliveTheOrder(t *testing.T) {
 		c := start(t, orderedLog(&functions.OrderSpec{}))
 		c.Modules["v2"] = orderedLog(nil)
 		c.Deploy(orderedJob(c, 2))
-		produceTimed(c, "a 12 :k:second", "b 10 :k:first")
+		produceTimed(c, "a 12 :k:watermark", "b 10 :k:set=11")
 		time.Sleep(10 * time.Second)
 		c.Deploy(c.Job("job", "v2", 2, "t/entry"))
 		passTime(c, 20)
-		wantLog(t, c, "k", "first@10! second@12!")
+		wantLog(t, c, "k", "set@10 timer@11 watermark@12/11")
+		produceTimed(c, "a 30 :k:set=31")
+		passTime(c, 40)
+		wantLog(t, c, "k", "set@10 timer@11 watermark@12/11 set@30! timer@31!")
 	})
 }
 
@@ -301,5 +308,55 @@ func TestThePlanOfAJobWithAnOrderedFunction(t *testing.T) {
 				t.Errorf("%+v: warnings %q, want %q", w, got, want)
 			}
 		}
+	})
+}
+
+func TestTiesKeepTheirOrderThroughTheServiceCallsOfAStatelessFunction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		module := orderedLog(&functions.OrderSpec{})
+		forward := module[0].Run
+		module[0].Handlers = []functions.HandlerSpec{{Name: "done", Access: "internal"}}
+		module[0].Run = func(c *runtimetest.Call) error {
+			if c.Kind != functions.KindIngress {
+				return forward(c)
+			}
+			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("echo"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("done"), Value: c.Value})
+			return nil
+		}
+		c := runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
+		c.Modules["v1"], c.Configure = module, func(c *taskmanager.Config) {
+			c.CallService = func(_ context.Context, r *router.ServiceRequest) (router.ServiceResponse, error) {
+				if strings.Contains(string(r.Body), "slow") {
+					time.Sleep(time.Second)
+				}
+				return router.ServiceResponse{Status: 200, Body: r.Body}, nil
+			}
+		}
+		c.Start()
+		c.Ready()
+		job := orderedJob(c, 2)
+		job.Services = []functions.Service{{ID: "echo", Concurrency: 8, Retry: functions.Retry{Attempts: 3}}}
+		c.Deploy(job)
+		produceTimed(c, "a 10 :k:slow", "a 10 :k:fast")
+		passTime(c, 20)
+		wantLog(t, c, "k", "slow@10 fast@10")
+	})
+}
+
+func TestAnOrderedFunctionThatNamesItselfCanSendToItsOtherKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		spec := &functions.EventTimeSpec{After: typeNames(t, "t/ring"), Ordered: &functions.OrderSpec{}}
+		c := start(t, runtimetest.Module{{Type: "t/ring", EventTime: spec, Run: func(c *runtimetest.Call) error {
+			c.Put("out", c.Key, fmt.Appendf(nil, "%s@%d", c.Value, c.Time))
+			if c.Key == "a" {
+				c.Effect(abi.Op{Kind: abi.Stamp, Delay: c.Time + 5})
+				c.Send("t/ring", "b", []byte("sent"))
+			}
+			return nil
+		}}})
+		produceTimed(c, "a 10 x", "a 20 x", "b 12 read", "b 30 read")
+		c.Deploy(bounded(c, 2, "t/ring"))
+		time.Sleep(10 * time.Second)
+		wantLog(t, c, "b", "read@12 sent@15 sent@25 read@30")
 	})
 }

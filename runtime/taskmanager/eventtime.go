@@ -50,7 +50,7 @@ func (t *task) fireEventTimers() error {
 
 // fire delivers some of a function's due event-time timers, and its waiting messages if it is ordered.
 func (t *task) fire(e timers.EventIndex, watermark int64) error {
-	if t.scope.Plan.IsOrdered(e.Function) {
+	if t.executor.Merges(e) {
 		return t.executor.RunOrdered(e, 4*t.ingress.BatchLimit())
 	}
 	t.scope.Worked = true

@@ -76,7 +76,7 @@ type Applier struct {
 
 	invocation   uint16          // see router.EgressRecord
 	links        []byte          // backs the links of effects
-	cause        []byte          // scratch for sendInOrder
+	cause        []byte          // scratch for appendCause
 	marked       []byte          // scratch for addMark
 	lastRequest  uint64          // the last held.Link.Request; starts at a random number
 	lateRedrives map[string]bool // see NoteLate

@@ -143,7 +143,11 @@ func (a *Applier) request(m *functions.Message, op *Effect) {
 		a.Output.DryRun.Call(m, &op.Op)
 		return
 	}
-	a.Writes = a.Calls.Apply(a.Writes, m, &op.Op, op.Link)
+	link := op.Link
+	if p := a.Scope.Plan; p.HasOrdered && p.Functions[m.Target].Forwards { // results come in any order
+		link = a.appendCause(slices.Clip(link), m)
+	}
+	a.Writes = a.Calls.Apply(a.Writes, m, &op.Op, link)
 }
 
 // emit writes an egress record that m caused.

@@ -47,14 +47,19 @@ func appendTerminated(b, text []byte) []byte {
 	return append(b, 0, 0)
 }
 
+// appendCause appends the tags.Cause for an effect of m.
+func (a *Applier) appendCause(ext []byte, m *functions.Message) []byte {
+	a.cause = a.AppendSource(a.cause[:0], m)
+	return functions.AppendExt(ext, tags.Cause, a.cause[:min(len(a.cause), maxCauseBytes)])
+}
+
 // sendInOrder is Deliver in a job with ordered functions, for a message that m has caused. The
 // extensions of out are empty or a.ext.
 func (a *Applier) sendInOrder(m, out *functions.Message) {
 	from, to := &a.Scope.Plan.Functions[m.Target], &a.Scope.Plan.Functions[out.Target]
 	if from.Forwards && (to.Forwards || to.Order != nil) {
 		// The order in which such a function sends depends on how its input was interleaved.
-		a.cause = a.AppendSource(a.cause[:0], m)
-		a.ext = functions.AppendExt(append(a.ext[:0], out.Ext...), tags.Cause, a.cause[:min(len(a.cause), maxCauseBytes)])
+		a.ext = a.appendCause(append(a.ext[:0], out.Ext...), m)
 		out.Ext = a.ext
 	}
 	if from.Order != nil && out.Target == m.Target && string(out.Key) == string(m.Key) {

@@ -78,12 +78,10 @@ func (c *Clock) mayChainPreviews() bool {
 // stageOf returns the index of a function's stage, or -1 if it has no watermark.
 func (c *Clock) stageOf(function string) int {
 	id, known := c.scope.Plan.IDs[function]
-	for i, stage := range c.scope.Plan.EventTime {
-		if known && slices.Contains(stage.Functions, id) {
-			return i
-		}
+	if !known {
+		return -1
 	}
-	return -1
+	return c.scope.Plan.StageOf(id)
 }
 
 // lags returns how far each function stays behind the input. A stage inherits the lag of the previous

@@ -79,8 +79,8 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 	return batched, x.State.Write(sent)
 }
 
-// sendDelayed routes the message of a due entry. That is a waiting message only if its function is no
-// longer ordered.
+// sendDelayed routes the message of a due entry. That is a waiting message only if its function was
+// removed, or has become one of another kind.
 func (x *Executor) sendDelayed(d *timers.Delayed) {
 	var m functions.Message
 	d.Unwrap(&m)

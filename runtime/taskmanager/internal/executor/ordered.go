@@ -13,6 +13,19 @@ func (x *Executor) gate() *ordered.Gate {
 	return x.Gate
 }
 
+// Merges reports whether RunOrdered delivers the alarms of e. Messages that are already waiting keep
+// their order if a new version of their function is not ordered.
+func (x *Executor) Merges(e timers.EventIndex) bool {
+	if x.Scope.Plan.IsOrdered(e.Function) {
+		return true
+	}
+	if !e.MayHaveWaiting() || int(e.Function) >= len(x.Scope.Plan.Functions) {
+		return false
+	}
+	f := &x.Scope.Plan.Functions[e.Function]
+	return f.Module >= 0 && !f.Step && f.Windows == nil && f.Workflow == nil && !f.Remote()
+}
+
 // RunOrdered runs up to limit due messages and timers of an ordered function, after the pending batches.
 func (x *Executor) RunOrdered(e timers.EventIndex, limit int) error {
 	merger, module := x.gate().Merger(e), x.Scope.Plan.Functions[e.Function].Module

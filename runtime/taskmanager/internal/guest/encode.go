@@ -116,7 +116,7 @@ func (r *Runner) convert(m *functions.Message, to *abi.Message) {
 // addWatermark gives a message to an event-time function its watermark, unless it has its own. The
 // message must be encoded before the next call.
 func (r *Runner) addWatermark(m *functions.Message, to *abi.Message) {
-	if f := &r.Scope.Plan.Functions[m.Target]; f.EventTime != nil && (f.Order == nil || functions.Ext(m.Ext, tags.Watermark) == nil) {
+	if f := &r.Scope.Plan.Functions[m.Target]; f.EventTime != nil && (f.Windows != nil || functions.Ext(m.Ext, tags.Watermark) == nil) {
 		r.ext = append(abi.AppendWatermark(r.ext[:0], r.Scope.Watermark(m.Target)), to.Ext...)
 		to.Ext = r.ext
 	}

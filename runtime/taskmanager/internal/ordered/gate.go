@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/window"
 	"github.com/weir-run/weir/statestore"
@@ -112,20 +113,26 @@ func (g *Gate) store(m *functions.Message, hash uint64) (refusal string) {
 }
 
 func (g *Gate) lateCause(m *functions.Message) string {
-	p := g.Scope.Plan
-	advice := "raise watermark.outOfOrderness or idleTimeout of its ingress"
-	if slices.ContainsFunc(p.Job.Ingresses, func(in functions.Ingress) bool { return in.Watermark.FollowClock }) {
-		advice += " (with followClock, produce old records before the job starts)"
-	}
-	if int(m.Sender) < len(p.Functions) && p.Functions[m.Sender].EventTime != nil {
-		advice = fmt.Sprintf("name its sender %s as an upstream function", p.Functions[m.Sender].Name)
-		if m.Sender == m.Target {
-			advice = "send messages for other keys to another function, which is registered later"
-		}
-	}
 	format := func(millis int64) string { return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05.000Z") }
 	return fmt.Sprintf("late message: its event time %s is not after the watermark %s of the ordered function %s; %s, or let the function accept late messages",
-		format(m.Time), format(g.Scope.Watermark(m.Target)), p.Functions[m.Target].Name, advice)
+		format(m.Time), format(g.Scope.Watermark(m.Target)), g.Scope.Plan.Functions[m.Target].Name, lateAdvice(g.Scope.Plan, m))
+}
+
+func lateAdvice(p *plan.Plan, m *functions.Message) string {
+	from, to := p.StageOf(m.Sender), p.StageOf(m.Target)
+	switch {
+	case from >= 0 && from < to:
+		return "its sender has handled a late or redriven message, or set an earlier time; redrive this one too"
+	case from == to && p.InCycle(m.Target):
+		return "give messages within a cycle of functions a later event time"
+	case from == to:
+		return "send messages for other keys to a function that is registered later, or name the function as its own upstream and give them a later event time"
+	case from > to:
+		return fmt.Sprintf("name its sender %s as an upstream function", p.Functions[m.Sender].Name)
+	case slices.ContainsFunc(p.Job.Ingresses, func(in functions.Ingress) bool { return in.Watermark.FollowClock }):
+		return "raise watermark.outOfOrderness or idleTimeout of its ingress (with followClock, produce old records before the job starts)"
+	}
+	return "raise watermark.outOfOrderness or idleTimeout of its ingress"
 }
 
 // Merger returns the Merger of an ordered function.

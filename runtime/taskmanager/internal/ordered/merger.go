@@ -157,7 +157,10 @@ func (g *Merger) appendRank(b []byte, d *timers.Delayed) []byte {
 	}
 	var m functions.Message
 	d.Unwrap(&m)
-	first := g.Scope.Plan.Functions[m.Target].Order.Priority
+	var first []string
+	if order := g.Scope.Plan.Functions[m.Target].Order; order != nil {
+		first = order.Priority
+	}
 	handler, priority := abi.PseudoHeader(m.Ext, abi.HeaderHandler), 0
 	for priority < len(first) && first[priority] != string(handler) {
 		priority++

@@ -14,6 +14,11 @@ func (p *Plan) InCycle(id uint16) bool {
 	return slices.ContainsFunc(p.EventTime, func(s Stage) bool { return s.Cyclic && slices.Contains(s.Functions, id) })
 }
 
+// StageOf returns the index of a function's stage, or -1 if it has no watermark.
+func (p *Plan) StageOf(id uint16) int {
+	return slices.IndexFunc(p.EventTime, func(s Stage) bool { return slices.Contains(s.Functions, id) })
+}
+
 // IsOrdered reports whether a function receives its messages in event-time order.
 func (p *Plan) IsOrdered(id uint16) bool {
 	return int(id) < len(p.Functions) && p.Functions[id].Order != nil

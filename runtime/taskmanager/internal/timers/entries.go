@@ -24,7 +24,10 @@ func (a *Index) Schedule(group functions.KeyGroup, d *Delayed) statestore.Entry 
 	var tag [tagBytes]byte
 	index := a.IndexOf(d)
 	index.add(group, d.Due, a.nameOf(entry.Key, &tag))
-	index.group(group).noteWaiting(d)
+	if d.IsWaiting() {
+		index.group(group).noteWaiting(d)
+		index.anyWaiting = max(index.anyWaiting, d.Due)
+	}
 	return entry
 }
 

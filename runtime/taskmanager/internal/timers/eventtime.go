@@ -27,6 +27,11 @@ func (e EventIndex) SetTaken(earliest int64, deliverable bool) {
 // Fires reports whether there is work at a watermark that does not wait for a retry.
 func (e EventIndex) Fires(watermark int64) bool { return e.deliverable || e.Index.Due() <= watermark }
 
+// MayHaveWaiting reports whether an alarm may be that of a waiting message, or is among those of SetTaken.
+func (e EventIndex) MayHaveWaiting() bool {
+	return e.taken != Never || e.anyWaiting > 0 && e.anyWaiting >= e.Due()
+}
+
 // LastWaiting returns a time that no waiting message of a key group exceeds.
 func (e EventIndex) LastWaiting(group functions.KeyGroup) int64 { return e.group(group).lastWaiting }
 

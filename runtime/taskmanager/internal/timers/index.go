@@ -74,6 +74,7 @@ type Index struct {
 
 	taken       int64 // see SetTaken
 	deliverable bool
+	anyWaiting  int64 // the highest lastWaiting of its groups
 
 	events  []EventIndex // sorted by function
 	loading sync.Mutex   // guards events while key groups load concurrently
@@ -270,6 +271,7 @@ func (a *Index) Start() {
 	}
 	for at, g := range a.groups {
 		if g != nil {
+			a.anyWaiting = max(a.anyWaiting, g.lastWaiting)
 			here := *g
 			*g = groupAlarms{}
 			a.change(at, g, func() { *g = here })
