@@ -41,7 +41,7 @@ var hunts = map[planted.Bug]hunt{
 	planted.PublishedBeforeCommit:             {check: "commit"},
 	planted.UnacknowledgedForgotten:           {check: "liveness", with: "copies"},
 	planted.CancelAwaitsOneLane:               {check: "rest", with: "cancels"},
-	planted.UnacknowledgedCalledSent:          {check: "copies", with: "copies"},
+	planted.UnacknowledgedCalledSent:          {check: "copies", only: "inputs,copies,cancels,kills,deploys,brokerFaults"},
 	planted.RepeatTakenForEpoch:               {check: "commit", with: "takeovers"},
 	planted.TriggerUsedTwice:                  {check: "liveness", with: "takeovers"},
 	planted.OldLeaderObeyed:                   {check: "liveness", only: "inputs,calls,takeovers,scales,cancels"},
@@ -102,12 +102,12 @@ var hunts = map[planted.Bug]hunt{
 func TestEveryPlantedBugIsFoundByAGeneralCheck(t *testing.T) {
 	for bug := planted.None + 1; int(bug) < len(planted.Names); bug++ {
 		t.Run(bug.String(), func(t *testing.T) {
+			planted.Plant(bug)
+			defer planted.Plant(planted.None)
 			h, listed := hunts[bug]
 			if !listed {
 				t.Fatal("the bug has no row in hunts")
 			}
-			planted.Plant(bug)
-			defer planted.Plant(planted.None)
 			others := map[string]int{}
 			for n := range uint64(plantedSeeds) {
 				seed := (max(h.first, 1)-1+n)%plantedSeeds + 1
