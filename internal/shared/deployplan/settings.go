@@ -19,7 +19,7 @@ var shownText = strings.Fields(`
 	deadLetter delivery digest distribution eventTime eventTimeUnit file filter format group
 	handler handlers ignoreOffsetsOf ingress inputsAfter into issuer job kafkaPrefix keepOffsetsOf
 	keyFormat keyHeader kind malformed missed module moves name namespace noKey origins overlap
-	oversize pattern private requestHeaders schedule signature strategy subject timeZone tombstone
+	oversize pattern priority private requestHeaders schedule signature strategy subject timeZone tombstone
 	topic topics type valueType`)
 
 // value is a setting as text.
@@ -42,9 +42,13 @@ func settingsOf(part any) settings {
 func (s settings) add(path string, v reflect.Value, shown bool) {
 	switch {
 	case v.Kind() == reflect.Pointer:
-		if !v.IsNil() {
-			s.add(path, v.Elem(), shown)
+		if v.IsNil() {
+			return
 		}
+		if v.Type() == reflect.TypeFor[*functions.OrderSpec]() { // it matters even if it is empty
+			s[path] = value{text: "true"}
+		}
+		s.add(path, v.Elem(), shown)
 	case isScalar(v.Type()):
 		s[path] = value{text: scalarText(v), hidden: isText(v.Type()) && !shown, zero: v.IsZero()}
 	case v.Kind() == reflect.Struct:
