@@ -99,6 +99,9 @@ type Checkpoints struct {
 	// AlignedTimeout is how long a checkpoint waits for messages in flight to be processed before it
 	// stores them instead. If it is 0, checkpoints are unaligned.
 	AlignedTimeout time.Duration `json:"alignedTimeout,omitempty"`
+	// LowLatency commits output and fetches input at once at any rate, which costs more CPU. Before
+	// compatibility 0.7.0, every job does.
+	LowLatency bool `json:"lowLatency,omitempty"`
 }
 
 // Restart is the restart strategy (Flink's names): "exponential-delay" (default), "fixed-delay", "failure-rate", "none".

@@ -97,6 +97,8 @@ func (p *parsing) checkpoints(o *object) Checkpoints {
 	if c.Interval > answerLimit {
 		p.warn(interval, "HTTP calls wait for a checkpoint for %v at most; with an interval of %v they may time out with 504", answerLimit, c.Interval)
 	}
+	c.LowLatency = o.field("lowLatency").
+		doc("Spends more CPU to [lower the delay](exactly-once.md#a-steady-stream) of a steady stream. It is always on before `compatibility: 0.7.0`.").flag(false)
 	c.AlignedTimeout = p.alignedTimeout(o)
 	o.done()
 	return c

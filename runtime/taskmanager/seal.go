@@ -20,7 +20,8 @@ type urgency uint8
 const (
 	unchanged urgency = iota
 	stateChanged
-	outputWaits
+	outputWaits // only records, so the epoch may wait for its budget
+	workWaits   // something cannot continue before the commit
 	callerWaits
 )
 
@@ -63,14 +64,24 @@ func (t *task) requestCheckpoint() {
 	case t.scope.Dirty || t.scope.Warnings.Pending():
 		level = stateChanged
 	}
+	if level == outputWaits && t.requested < workWaits && (awaited || !t.outputMayBeDeferred()) {
+		level = workWaits
+	}
 	if full := !t.reportedFull && t.fillingUp(); level > t.requested || full {
 		t.requested, t.reportedFull = max(level, t.requested), t.reportedFull || full
 		urgent := level >= outputWaits
-		want := wire.Want{Urgent: urgent, Lone: urgent && t.caughtUp(), Awaited: level == callerWaits, Full: full}
+		want := wire.Want{Urgent: urgent, Lone: urgent && t.caughtUp(), Deferrable: level == outputWaits && !full, Awaited: level == callerWaits, Full: full}
 		if t.wants == nil || t.wants.first(t.scope.Trigger, want) {
 			t.worker.want(want)
 		}
 	}
+}
+
+// outputMayBeDeferred reports whether the job batches its output, and no response, load, event-time
+// timer or paused partition waits for the next commit.
+func (t *task) outputMayBeDeferred() bool {
+	s := t.scope
+	return s.Plan.Batches && !t.output.ClientWaits() && !s.Loading && !s.CatchUp.Active && s.HeldAt == 0 && !t.clock.AwaitsCommit()
 }
 
 // caughtUp reports whether the queue is empty and the ingress lag is at most one poll.

@@ -20,6 +20,9 @@ type EventTime struct {
 	Waiting  map[string]string `json:"waiting,omitempty"` // what keeps a function's watermark below Input
 	// Ordered is an estimate of the bytes that wait for the watermarks of ordered functions.
 	Ordered int64 `json:"ordered,omitempty"`
+	// Awaited is the lowest Input that a timer or a paused partition waits for. It is nil if there is
+	// none, or if the job never defers a commit.
+	Awaited *int64 `json:"awaited,omitempty"`
 	// Quiet is the timeout of Slowest in milliseconds, if a backfill should wait for it to expire.
 	Quiet int64 `json:"quiet,omitempty"`
 

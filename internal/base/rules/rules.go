@@ -75,4 +75,7 @@ var (
 	TimersWaitForBacklog = since("0.7.0",
 		"after a crash, a pause or any other start, delayed messages and workflow deadlines wait for the input that has arrived meanwhile",
 		"overdue timers fire first, with the warning timers-before-backlog if input was waiting")
+	BatchesSteadyInput = since("0.7.0",
+		"the output of a steady stream is committed about 10 times a second, unless checkpoints.lowLatency is set",
+		"output is committed as often as possible, which takes several times the CPU")
 )

@@ -309,7 +309,7 @@ func jobOf(message wire.Message) string {
 func rankOf(message wire.Message) (rank int) {
 	switch m := message.(type) {
 	case *wire.Want:
-		for bit, set := range []bool{m.Lone, m.Urgent, m.Awaited} {
+		for bit, set := range []bool{m.Lone, !m.Deferrable, m.Urgent, m.Awaited} {
 			if !set {
 				rank -= 1 << bit
 			}

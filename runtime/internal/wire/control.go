@@ -249,6 +249,8 @@ type (
 		Attempt
 		Urgent bool `json:"urgent"`
 		Lone   bool `json:"lone"` // nothing else is queued, so the minimum auto interval does not apply
+		// Deferrable means that only output records are waiting, so the budget for such epochs applies.
+		Deferrable bool `json:"deferrable,omitempty"`
 		// Awaited means that a client is waiting for a call or read. It is sent if
 		// DrainUnlessAwaited may apply.
 		Awaited bool `json:"awaited,omitempty"`

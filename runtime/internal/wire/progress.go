@@ -32,7 +32,8 @@ type Progress struct {
 	Chains checkpoint.Chains `json:"chains,omitempty"`
 	Lags   map[string]int64  `json:"lags,omitempty"`
 
-	Ordered int64 `json:"ordered,omitempty"` // see checkpoint.EventTime
+	Ordered int64  `json:"ordered,omitempty"` // see checkpoint.EventTime
+	Awaited *int64 `json:"awaited,omitempty"` // see checkpoint.EventTime
 
 	Late     uint64 `json:"late,omitempty"` // since the last commit
 	Outliers uint64 `json:"outliers,omitempty"`
@@ -101,6 +102,7 @@ func (p *Progress) Add(other *Progress) {
 		p.Lag(function, lag)
 	}
 	p.Chains = p.Chains.With(other.Chains...)
+	p.Awaited = Lower(p.Awaited, other.Awaited)
 	p.Ordered += other.Ordered
 	p.Late += other.Late
 	p.Outliers += other.Outliers

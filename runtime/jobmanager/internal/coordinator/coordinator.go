@@ -49,6 +49,7 @@ type Coordinator struct {
 
 	wantSince   time.Time // zero: nothing changed
 	urgent      bool
+	prompt      bool // some urgent want was not deferrable
 	lone        bool
 	awaited     bool
 	early       bool // a task needs memory, so the interval does not apply
@@ -56,6 +57,7 @@ type Coordinator struct {
 	firstBy     time.Time // see FirstBy; zero after a trigger
 	last        time.Time // the last trigger
 	floor       time.Duration
+	output      outputBudget
 	pace        pacer
 	quiescence  quiescence
 	declines    int
@@ -100,6 +102,7 @@ func (c *Coordinator) Step(now time.Time, e Event) []Action {
 			c.wantSince = now
 		}
 		c.urgent, c.awaited = c.urgent || e.Urgent, c.awaited || e.Awaited
+		c.prompt = c.prompt || e.Urgent && !e.Deferrable || e.Full
 		c.lone, c.pace.full = e.Lone, c.pace.full || e.Full
 		if e.Now && e.Full {
 			c.early = true
@@ -175,7 +178,7 @@ func (c *Coordinator) decline(now time.Time, reason string) []Action {
 	if failed.Request.Version != 0 || failed.Request.Savepoint { // the request still needs a commit
 		c.asked = append([]Request{failed.Request}, c.asked...)
 	}
-	c.wantSince, c.urgent, c.lone, c.awaited = now, true, false, true // replies may be waiting
+	c.wantSince, c.urgent, c.prompt, c.lone, c.awaited = now, true, true, false, true // replies may be waiting
 	return []Action{Abort{ID: failed.ID, Reason: reason}}
 }
 
@@ -253,9 +256,12 @@ func (c *Coordinator) triggerIfDue(now time.Time) []Action {
 	}
 	c.open = &Epoch{ID: c.next, Acks: map[string]*wire.Acknowledge{}, Started: now}
 	c.next++
+	if c.onlyOutputWaits() {
+		c.output.spend(now)
+	}
 	c.open.Request = c.nextRequest()
 	c.last, c.early, c.firstBy = now, false, time.Time{}
-	c.wantSince, c.urgent, c.lone, c.awaited = time.Time{}, false, false, false
+	c.wantSince, c.urgent, c.prompt, c.lone, c.awaited = time.Time{}, false, false, false, false
 	return []Action{Trigger{ID: c.open.ID, Request: c.open.Request}}
 }
 
@@ -273,12 +279,17 @@ func (c *Coordinator) due() (time.Time, bool) {
 		return time.Time{}, true
 	case c.interval > 0:
 		return c.last.Add(c.interval), true
-	case c.urgent && c.lone:
-		return time.Time{}, true
-	case c.urgent:
-		return c.last.Add(c.floor), true
+	case !c.urgent:
+		return later(c.wantSince.Add(quietAfter), c.last.Add(c.floor)), true
 	}
-	return later(c.wantSince.Add(quietAfter), c.last.Add(c.floor)), true
+	var due time.Time
+	if !c.lone {
+		due = c.last.Add(c.floor)
+	}
+	if c.onlyOutputWaits() {
+		due = later(due, c.output.next())
+	}
+	return due, true
 }
 
 func later(a, b time.Time) time.Time {

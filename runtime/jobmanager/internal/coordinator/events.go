@@ -66,7 +66,7 @@ type Event any
 
 type (
 	// Wanted reports that tasks have changes to commit. The fields are those of wire.Want.
-	Wanted struct{ Urgent, Lone, Awaited, Now, Full bool }
+	Wanted struct{ Urgent, Lone, Deferrable, Awaited, Now, Full bool }
 	// Asked queues a Request.
 	Asked struct{ Request }
 	// FirstBy asks for the attempt's first epoch at a time, unless one is triggered earlier.

@@ -36,7 +36,7 @@ func (e *Epoch) EventTime(previous *checkpoint.EventTime) *checkpoint.EventTime 
 		Input: max(previous.Input, *wire.Lower(&all.Input, all.Checked)), Slowest: all.Slowest, Watermarks: map[string]int64{},
 		Late: previous.Late + all.Late, Outliers: previous.Outliers + all.Outliers,
 		Backlog: all.Backlog, Quiet: all.Quiet, Idle: idle, Reason: all.Reason, Senders: addSenders(previous.Senders, all.Sent),
-		Chains: previous.Chains.With(all.Chains...), Ordered: all.Ordered,
+		Chains: previous.Chains.With(all.Chains...), Ordered: all.Ordered, Awaited: all.Awaited,
 	}
 	if all.Input > next.Input {
 		next.Proposed = new(all.Input)

@@ -89,7 +89,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 
 func (j *master) wanted(ctx context.Context, m *wire.Want) error {
 	now := m.Now || m.Urgent && j.epochs.drain.waiting != nil // a drain does not wait for the interval
-	return j.step(ctx, coordinator.Wanted{Urgent: m.Urgent, Lone: m.Lone, Awaited: m.Awaited, Now: now, Full: m.Full})
+	return j.step(ctx, coordinator.Wanted{Urgent: m.Urgent, Lone: m.Lone, Deferrable: m.Deferrable, Awaited: m.Awaited, Now: now, Full: m.Full})
 }
 
 func (j *master) wantEpoch(ctx context.Context) error { return j.step(ctx, coordinator.Wanted{}) }

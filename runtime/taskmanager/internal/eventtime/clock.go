@@ -29,11 +29,12 @@ type Clock struct {
 	hurried   bool  // Hurry has returned true in the open epoch
 	sealedAt  int64 // Scope.Steady at the last snapshot
 	outages   outages
+	sealed    sealedMarks
 }
 
 // New returns a clock that resumes from committed, which may be nil.
 func New(s *scope.Scope, index *timers.Index, committed *checkpoint.EventTime) *Clock {
-	c := &Clock{scope: s, timers: index, committed: committed}
+	c := &Clock{scope: s, timers: index, committed: committed, sealed: sealedMarks{input: functions.NoWatermark, awaited: never}}
 	c.Refresh()
 	return c
 }
@@ -244,7 +245,7 @@ func (c *Clock) Seal(positions []router.Position, done bool) *wire.Progress {
 	for _, s := range c.sources {
 		s.seal(p, positions)
 	}
-	p.Chains = c.scope.Chains
+	p.Chains, p.Awaited = c.scope.Chains, c.sealAwaited()
 	for id, lag := range c.lags() {
 		p.Lag(c.name(id), lag)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/base/turns"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/shadow"
@@ -55,6 +56,7 @@ type Plan struct {
 	WindowFunctions   int
 	HasWorkflows      bool // in this version or an earlier one
 	HasOrdered        bool // some function has an Order
+	Batches           bool // see rules.BatchesSteadyInput
 	HasRemote         bool // the job has endpoints
 
 	Settings map[string]string // the job's config and its resolved secrets
@@ -80,6 +82,7 @@ type Loader = func(context.Context, *functions.Module) (Module, error)
 // caller must close the returned plan even if there is an error.
 func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan, error) {
 	p := &Plan{UID: uid, Version: v.Number, Job: &v.Job, Shadow: v.Shadow, withdraws: v.Withdraws, IDs: map[string]uint16{}, Egresses: map[string]*Egress{}, DeadLetterCluster: -1}
+	p.Batches = rules.BatchesSteadyInput.In(&v.Job) && !v.Job.Checkpoints.LowLatency && v.Shadow == nil
 	for id, name := range v.Dictionary.Functions {
 		p.Functions = append(p.Functions, Function{Name: name, NameBytes: []byte(name.String()), FullName: name.String(), Module: -1})
 		p.IDs[name.String()] = uint16(id)
