@@ -65,6 +65,7 @@ type ServiceCall struct {
 	parts   int              // delivered so far
 	mark    window.Mark      // of the firing that caused the call
 	time    int64            // event time of that cause
+	cause   []byte           // see message.cause
 	resolve func(abi.Record) // replaces handler in a workflow's call
 	step    uint32           // of a workflow
 }
@@ -142,6 +143,9 @@ func (c *ServiceCall) result(status int, body any, headers []Header) message {
 	m := h.input(c.From.Type+"#"+c.handler, c.From.Key, abi.KindSend, "", body, ext)
 	if c.mark.Stage > window.Repeated {
 		m.mark, m.abi.Time = c.mark, c.time
+	}
+	if slices.ContainsFunc(h.functions, func(f description) bool { return h.order(f.Type) != nil }) {
+		m.abi.Time, m.abi.SenderType, m.abi.SenderKey, m.cause = c.time, []byte(c.From.Type), []byte(c.From.Key), c.cause
 	}
 	return m
 }
@@ -238,11 +242,13 @@ func (h *Harness) applyHTTP(m *message, op *abi.Op) {
 		h.cancelCalls(from, string(op.Target), string(abi.PseudoHeader(op.Ext, abi.HeaderTag)))
 	case op.Kind == abi.Request:
 		h.route(m.function+"#"+string(op.Topic), abi.KindSend, nil)
+		var result message
+		h.inheritOrder(m, &result, abi.Send)
 		h.web.calls = append(h.web.calls, &ServiceCall{
 			From: from, Service: string(op.Target), Method: string(op.Type), Path: string(op.Key), Value: Value{op.Value},
 			whole: abi.PseudoHeader(op.Ext, abi.HeaderStream) == nil,
 			Tag:   string(abi.PseudoHeader(op.Ext, abi.HeaderTag)), Headers: httpHeaders(op), harness: h, handler: string(op.Topic),
-			mark: m.mark, time: m.abi.Time,
+			mark: m.mark, time: m.abi.Time, cause: result.cause,
 		})
 	case abi.PseudoHeader(op.Ext, abi.HeaderFollow) != nil:
 		h.t.Fatalf("weirtest: %s: only a read-only handler can follow a list", m.function)

@@ -345,7 +345,11 @@ impl Harness {
                 }
                 wire::COMPLETE => self.http.complete(&to, &output, queue, outcome),
                 wire::REQUEST => self.http.request(
-                    http::call(&to, output).caused_by(mark, time),
+                    http::call(&to, output).caused_by(
+                        mark,
+                        time,
+                        self.order_of_results(&to, &order),
+                    ),
                     self.now,
                     queue,
                     outcome,

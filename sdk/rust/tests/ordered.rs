@@ -57,6 +57,33 @@ fn ties_follow_the_position_except_behind_a_function_with_state() -> Result<()> 
 }
 
 #[test]
+fn ties_keep_the_order_of_their_records_through_service_calls() -> Result<()> {
+    let mut h = Harness::new(|module| {
+        register(module);
+        module.service("api");
+        module.function("own/lookup", |ctx, text: String| {
+            ctx.call("api", "GET", &format!("/{text}")).send((), "done")
+        });
+        module.result_handler("own/lookup#done", |ctx, result| {
+            ctx.send("test/item", "k", result.body)
+        });
+    });
+    h.set_event_time(time("5")?)?;
+    let mut calls = Vec::new();
+    for offset in [0, 1] {
+        calls.extend(
+            h.deliver("own/lookup", "k", Input::new(offset)?.source("in", 0, offset))?.calls,
+        );
+    }
+    for call in calls.into_iter().rev() {
+        let path = call.path.clone();
+        h.respond(call, 200, path)?;
+    }
+    assert_eq!(lines(h.advance_watermark(time("5")?)?), ["/0 5/4", "/1 5/4"]);
+    Ok(())
+}
+
+#[test]
 fn requests_and_delayed_messages_are_delivered_at_once() -> Result<()> {
     let mut h = harness();
     assert_eq!(lines(h.invoke("test/item", "k", "request")?), ["request at once"]);

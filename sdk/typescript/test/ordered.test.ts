@@ -47,6 +47,16 @@ await test("ties follow topic, partition and offset, except behind a function wi
   assert.deepEqual(await orderThrough("own/stateful"), ["0", "1", "2", "3"]);
 });
 
+await test("ties keep the order of their records through the service calls of a stateless function", async () => {
+  const api = weir.service("api");
+  weir.handle("own/lookup", { input: weir.string, states: [] }, (ctx, text) => api.call(ctx, { path: `/${text}`, handler: "done" }));
+  weir.handleResult("own/lookup#done", { states: [] }, (ctx, result) => ctx.send("test/item", "k", result.text()));
+  const h = new Harness();
+  for (const offset of [0, 1]) await h.produce("own/lookup", "k", offset, { eventTime: 5, offset });
+  for (const call of h.calls().reverse()) await call.respond(200, call.path);
+  assert.deepEqual(await outputOf(h, () => h.advanceWatermark(5)), ["/0 5/4", "/1 5/4"]);
+});
+
 await test("requests and delayed messages are delivered at once", async () => {
   weir.handle("own/delay", { input: weir.string }, (ctx, text) => ctx.sendAfter(1, "test/item", "k", text));
   const h = new Harness();

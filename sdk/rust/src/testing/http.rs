@@ -2,6 +2,7 @@
 
 use super::chain::Mark;
 use super::machine::{Caller, failure};
+use super::ordered::Order;
 use super::{Address, Delivery, Harness, Input, Outcome, Output, workflows};
 use crate::named::{INTERNAL, READ};
 use crate::workflow::record::Record;
@@ -33,15 +34,18 @@ pub struct ServiceCall {
     pub request: Output,
     from: Address,
     caller: Option<Caller>,
-    /// The firing that has caused the call, and its event time.
-    firing: Option<(Mark, i64)>,
+    /// The firing that has caused the call.
+    mark: Option<Mark>,
+    /// The order and event time of its results, if windows or ordered functions depend on them.
+    cause: Option<(Order, i64)>,
     /// The number of parts delivered. Clones share it, so it also identifies the call.
     parts: Arc<AtomicU32>,
 }
 
 impl ServiceCall {
-    pub(super) fn caused_by(self, mark: Option<Mark>, time: i64) -> Self {
-        Self { firing: mark.map(|mark| (mark, time)), ..self }
+    pub(super) fn caused_by(self, mark: Option<Mark>, time: i64, order: Option<Order>) -> Self {
+        let cause = (mark.is_some() || order.is_some()).then(|| (order.unwrap_or_default(), time));
+        Self { mark, cause, ..self }
     }
 
     fn is(&self, other: &Self) -> bool {
@@ -62,12 +66,12 @@ impl ServiceCall {
     }
 
     fn result(self, status: u16, body: Input, now: i64) -> Delivery {
-        let Self { from, request, firing, .. } = self;
+        let Self { from, request, mark, cause, .. } = self;
         let tag = request.header(":tag").unwrap_or_default();
         let input = body.header(":status", status.to_string()).header(":tag", tag);
         let to = (format!("{}#{}", from.0, request.topic), from.1.clone());
-        let (mark, time) = firing.map_or((None, now), |(mark, time)| (Some(mark), time));
-        Delivery { from, to, time, mark, input, ..Delivery::default() }
+        let (order, time) = cause.unwrap_or((Order::default(), now));
+        Delivery { from, to, time, mark, input, order, ..Delivery::default() }
     }
 }
 
@@ -246,7 +250,8 @@ pub fn call(from: &Address, request: Output) -> ServiceCall {
         path: String::from_utf8_lossy(&request.key).into_owned(),
         from: from.clone(),
         caller: None,
-        firing: None,
+        mark: None,
+        cause: None,
         parts: Arc::default(),
         request,
     }

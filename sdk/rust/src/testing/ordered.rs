@@ -7,7 +7,7 @@ use crate::event_time::END_OF_TIME;
 use crate::{Result, wire};
 
 /// Where a message comes from.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Origin {
     /// A topic, partition and offset.
     Record(Vec<u8>, i32, i64),
@@ -25,7 +25,7 @@ pub enum Rank {
 }
 
 /// When an ordered function receives a delivery.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 pub enum Turn {
     #[default]
     AtOnce,
@@ -37,7 +37,7 @@ pub enum Turn {
 }
 
 /// What an ordered function needs to know about a delivery.
-#[derive(Clone, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Order {
     pub turn: Turn,
     /// The record or sender. After a stateless sender come the origins of its own message.
@@ -91,6 +91,13 @@ impl Harness {
             sent.order.origins.extend_from_slice(&cause.origins);
         }
         sent
+    }
+
+    /// Returns the order of the results of a service call, if the module has an ordered function.
+    pub(super) fn order_of_results(&self, caller: &Address, cause: &Order) -> Option<Order> {
+        self.module.functions.iter().find(|function| function.ordered.is_some())?;
+        let result = Delivery { from: caller.clone(), to: caller.clone(), ..Delivery::default() };
+        Some(Order { watermark: None, ..self.in_turn(result, wire::SEND, cause).order })
     }
 
     /// Returns a delivery that runs now, or `None` if it now waits for the watermark. It fails if

@@ -105,7 +105,7 @@ export class Exchanges {
   ) {}
 
   /** Applies an HTTP effect, and reports whether it was one. */
-  apply(cause: Message, effect: PendingEffect, reply: Reply | undefined): boolean {
+  apply(cause: Message, effect: PendingEffect, reply: Reply | undefined, order: Pick<Message, "origin">): boolean {
     const token = JSON.stringify([cause.type, sortable(cause.key), effect.topicOrToken]);
     const waiting = this.held.get(token) ?? [];
     if (effect.kind === Effect.Hold) {
@@ -115,7 +115,7 @@ export class Exchanges {
       this.held.delete(token);
     } else if (effect.kind === Effect.Request) {
       const { type, key, eventTime } = cause;
-      const result = { type: `${type}#${effect.topicOrToken}`, key, eventTime, mark: effect.mark, sender: { type, key: text(key) } };
+      const result = { type: `${type}#${effect.topicOrToken}`, key, eventTime, mark: effect.mark, sender: { type, key: text(key) }, ...order };
       const address = JSON.stringify([type, sortable(key)]);
       const { ":cancel": cancels, ":tag": tag = "" } = headersOf(effect);
       if (cancels) this.cancel(address, effect.target, tag);

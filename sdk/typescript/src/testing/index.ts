@@ -363,7 +363,7 @@ export class Harness {
       this.stored.set(addressOf(message), new Map(tables.map((table) => [table.state, table.sorted()])));
     }
     for (const effect of effects) {
-      if (!this.exchanges.apply(message, effect, reply)) this.apply(message, effect);
+      if (!this.exchanges.apply(message, effect, reply, orderOf(message, effect))) this.apply(message, effect);
     }
   }
 

@@ -35,12 +35,12 @@ function originOf({ origin, source, sender }: Message): Rank {
   return sender ? [second, sender.type, sortable(encodeKey(sender.key))] : [third];
 }
 
-/** Returns what an ordered function needs to know about the message of an effect. */
+/** Returns what an ordered function needs to know about the message of an effect, or the result of a call. */
 export function orderOf(cause: Message, { kind, target, key }: PendingEffect): Pick<Message, "origin" | "turn" | "turnWatermark"> {
   const sender = definitions.get(cause.type)!;
   const stateless = !sender.ordered && !sender.workflow && Object.values(sender.layout()).flat().length === 0;
-  const origin = [second, cause.type, sortable(cause.key), ...(stateless && kind === Effect.Send ? originOf(cause) : [])];
-  if (kind === Effect.Later) return { origin, turn: "at once" };
+  const origin = [second, cause.type, sortable(cause.key), ...(stateless && (kind === Effect.Send || kind === Effect.Request) ? originOf(cause) : [])];
+  if (kind === Effect.Later || kind === Effect.Request) return { origin, turn: "at once" };
   if (addressOf({ type: target, key }) !== addressOf(cause)) return { origin, turn: "waits" };
   return kind === Effect.At ? { origin, turn: "own timer" } : { origin, turn: "at once", turnWatermark: cause.turnWatermark };
 }
