@@ -40,10 +40,13 @@ func (t *task) aligning() bool { return t.alignment.trigger > t.scope.Trigger }
 
 // beginRound notes the messages that the task must process. Call it after receiving frames, so that
 // those sent in the previous round count.
-func (t *task) beginRound() {
+func (t *task) beginRound() error {
 	round := t.nextRound
 	if round == nil {
-		return
+		return nil
+	}
+	if err := t.ingress.QueueRest(); err != nil {
+		return err
 	}
 	t.nextRound = nil
 	t.queue.Mark()
@@ -52,6 +55,7 @@ func (t *task) beginRound() {
 	if !t.drained() {
 		round.busy.Store(true)
 	}
+	return nil
 }
 
 // drained reports whether the task has done the work of its round. It does not wait for retries,

@@ -78,6 +78,10 @@ type Config struct {
 	//
 	// Deprecated: This field exists only for Weir's own simulation. Leave it unset.
 	LittleBytes int
+	// TurnRecords is the number of a large poll's records that run in one turn. Zero selects the default.
+	//
+	// Deprecated: This field exists only for Weir's own simulation. Leave it unset.
+	TurnRecords int
 	// Hung must end the process at once. It is called if an attempt cannot end because its storage
 	// does not respond. If Hung is nil, the problem is only logged.
 	Hung func()

@@ -93,6 +93,10 @@ func (t *task) caughtUp() bool {
 // barrier, as in Chandy and Lamport's algorithm.
 func (t *task) seal(barrier wire.Barrier) {
 	started := time.Now()
+	if err := t.ingress.EndEpoch(); err != nil {
+		t.worker.fail(err)
+		return
+	}
 	if t.sealed != nil {
 		t.submit() // its epoch was aborted before all barriers arrived
 	}

@@ -284,7 +284,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 		Load: s.config.Modules, Go: s.group.Go, Attempt: ctx, Memory: w.manager.config.Memory, Short: t.noteShortage,
 	})
 	t.keeper, t.replayer = kept.New(t.executor, t.clock)
-	t.ingress = &ingress.Reader{Task: t.executor.Task, Executor: t.executor, Keeper: t.keeper, Replayer: t.replayer}
+	t.ingress = &ingress.Reader{Task: t.executor.Task, Executor: t.executor, Keeper: t.keeper, Replayer: t.replayer, TurnRecords: w.manager.config.TurnRecords}
 	t.timerWait = ingress.NewCatchUp(t.ingress, s.deploy.Manifest)
 	if t.scope.CatchUp.Active {
 		t.spill.Mark = loading.CatchUp

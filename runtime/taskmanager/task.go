@@ -215,7 +215,9 @@ func (t *task) turn() error {
 	if t.stopped {
 		return nil
 	}
-	t.beginRound()
+	if err := t.beginRound(); err != nil {
+		return err
+	}
 	if started, loaded := t.ingress.CheckStarts(), t.ingress.CheckLoads(); started || loaded {
 		t.worker.want(wire.Want{Now: true})
 	}
@@ -464,6 +466,7 @@ func (t *task) rest() {
 		return // work has arrived since the Manager looked
 	}
 	t.executor.Release()
+	t.ingress.Shrink()
 	t.queue.Shrink()
 	t.timers.Shrink()
 	t.state.Shrink()

@@ -78,4 +78,7 @@ var (
 	BatchesSteadyInput = since("0.7.0",
 		"the output of a steady stream is committed about 10 times a second, unless checkpoints.lowLatency is set",
 		"output is committed as often as possible, which takes several times the CPU")
+	KeysRunTogether = since("0.7.0",
+		"in a backlog, the records of one key run together, so those of different keys, and their messages and output, can swap places within 8,192 records of a partition",
+		"the records of different keys swap places only within a batch of 64 messages")
 )

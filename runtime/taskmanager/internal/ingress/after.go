@@ -80,7 +80,7 @@ func (rd *Reader) pollAwaited() error {
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; in.readsInitial() && !in.held() && in.identity == nil {
 			rd.Replayer.Mark = ""
-			if err := rd.poll(in, rd.fetchLimit(), nil); err != nil {
+			if err := rd.poll(in, rd.fetchLimit(), false, nil); err != nil {
 				return err
 			}
 		}

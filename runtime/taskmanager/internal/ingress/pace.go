@@ -15,6 +15,7 @@ const pollFuel = 200_000_000
 type pace struct {
 	fuel, invocations uint64 // the task's totals at the last estimate
 	records           int    // that fit in pollFuel; 0 before the first estimate
+	large             int    // like records, but up to the size of a large poll
 	fitting           int    // records whose changes fit in memory; 0 if there is no such limit
 	read              int    // records that the task has polled
 }
@@ -37,7 +38,8 @@ func (rd *Reader) LimitPolls(records int64) { rd.pace.fitting = int(min(max(reco
 func (p *pace) observe(fuel, invocations uint64) {
 	if spent, calls := fuel-p.fuel, invocations-p.invocations; spent >= pollFuel || calls >= PollRecords {
 		p.fuel, p.invocations = fuel, invocations
-		p.records = int(max(1, min(calls*pollFuel/max(spent, 1), PollRecords)))
+		p.large = int(max(1, min(calls*pollFuel/max(spent, 1), largeTurns*PollRecords)))
+		p.records = min(p.large, PollRecords)
 	}
 }
 

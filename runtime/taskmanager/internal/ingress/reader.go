@@ -24,7 +24,8 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// PollRecords limits one poll, so that barriers and replies never wait for more records than this.
+// PollRecords limits the records of one source in a turn, so that barriers and replies never wait for
+// more than this. Only a largePoll fetches more.
 const PollRecords = 512
 
 // Reader polls the sources of one task, which Add and AddSchedule add. It belongs to the task's
@@ -35,8 +36,13 @@ type Reader struct {
 	Keeper   *kept.Writer
 	Replayer *kept.Replayer
 	Sources  Sources // fixed once the task runs
+	// TurnRecords, unless it is 0, replaces PollRecords for large polls, so that small tests have them.
+	TurnRecords int
 
-	counts   checkpoint.IngressTotals // of the current fetch
+	counts   checkpoint.IngressTotals // since addCounts
+	reads    epochReads
+	part     router.Fetch // scratch for deliverPart
+	broken   error        // see QueueRest
 	turnover turnover
 	pace     pace
 	replay   replayFilter
@@ -59,6 +65,7 @@ type Source struct {
 	routes      []plan.Route                         // by topic of spec
 	consumed    map[router.Partition]router.Position // position after the last record read
 	ahead       []*router.Fetch                      // polled, but not consumed; see next
+	large       largePoll
 	lag         map[router.Partition]int64
 	cluster     int // receives dead letters; index into Plan.Clusters
 	ext         []byte
@@ -129,17 +136,25 @@ func (rd *Reader) Poll(blocked bool) error {
 	}
 	wait := rd.drainsFirst(blocked) || rd.Executor.Crowded()
 	for i := range rd.Sources {
-		if in := &rd.Sources[i]; !in.held() && (in.scheduled || !wait && !in.watermarks.Paused()) {
-			if err := rd.poll(in, rd.fetchLimit(), nil); err != nil {
-				return err
-			}
+		var err error
+		switch in := &rd.Sources[i]; {
+		case in.held() || wait && !in.scheduled:
+		case in.large.fetch != nil:
+			err = rd.continueLarge(in)
+		case in.scheduled || !in.watermarks.Paused():
+			large := rd.largeLimit(in)
+			err = rd.poll(in, cmp.Or(large, rd.fetchLimit()), large > 0, nil)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// poll handles one fetch. For ends, see Source.next.
-func (rd *Reader) poll(in *Source, limit int, ends map[router.Partition]int64) error {
+// poll handles one fetch. If large is set, it may leave records for later turns. For ends, see
+// Source.next.
+func (rd *Reader) poll(in *Source, limit int, large bool, ends map[router.Partition]int64) error {
 	fetch := in.next(limit, ends)
 	if fetch == nil {
 		if len(in.ahead) == 0 {
@@ -153,12 +168,15 @@ func (rd *Reader) poll(in *Source, limit int, ends map[router.Partition]int64) e
 	}
 	rd.Keeper.KeepFetch(in.spec.ID, &in.routes[fetch.Topic], fetch, identity)
 	rest := fetch
-	if (rd.Replayer.Quiet || rd.Scope.Era != "" && len(rd.Replayer.Reached) > 0) && in.identity == nil {
+	if rd.mayRepeat() && in.identity == nil {
 		var repeated *router.Fetch
 		repeated, rest = splitFetch(fetch, offsets.Furthest(rd.Scope.Plan.Job, rd.Replayer.Reached, fetch.Next))
 		if err := rd.consume(in, repeated, nil, true); err != nil {
 			return err
 		}
+	}
+	if large && len(fetch.Records) > rd.turnRecords() {
+		in.large.begin(&in.routes[fetch.Topic], fetch)
 	}
 	if err := rd.consume(in, rest, in.identity, false); err != nil {
 		return err
@@ -167,11 +185,24 @@ func (rd *Reader) poll(in *Source, limit int, ends map[router.Partition]int64) e
 		rd.noteMissed(in, fetch)
 		rd.Output.Sample(cmp.Or(fetch.SourceTime, fetch.Records[n-1].Time))
 	}
+	if in.large.fetch != nil {
+		return rd.continueLarge(in)
+	}
+	rd.advance(in, fetch)
+	return nil
+}
+
+// mayRepeat reports whether the job may have read a source's next records before a restore.
+func (rd *Reader) mayRepeat() bool {
+	return rd.Replayer.Quiet || rd.Scope.Era != "" && len(rd.Replayer.Reached) > 0
+}
+
+// advance moves a partition's position past a fetch whose records are all delivered.
+func (rd *Reader) advance(in *Source, fetch *router.Fetch) {
 	in.consumed[fetch.Partition] = fetch.Next
 	rd.Scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
 	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
 	in.gauge.Consumed(fetch)
-	return nil
 }
 
 // consume processes and counts records. For identity and repeated, see setMarks.
@@ -183,6 +214,7 @@ func (rd *Reader) consume(in *Source, fetch *router.Fetch, identity []byte, repe
 		rd.progress.at = rd.Scope.Steady
 	}
 	rd.pace.read += len(fetch.Records)
+	rd.reads.open += len(fetch.Records)
 	rd.counts = checkpoint.IngressTotals{Read: uint64(len(fetch.Records) + len(fetch.Rejected) + fetch.Filtered + fetch.Missing), Filtered: uint64(fetch.Filtered), Skipped: uint64(fetch.Missing)}
 	rd.replay.begin(fetch)
 	defer rd.replay.end()
@@ -192,10 +224,15 @@ func (rd *Reader) consume(in *Source, fetch *router.Fetch, identity []byte, repe
 	if err := rd.take(in, fetch); err != nil {
 		return err
 	}
-	rd.Scope.Totals.AddIngress(in.spec.ID, rd.counts)
-	rd.Scope.Stats.In.Add(rd.counts.Read)
+	rd.addCounts(in)
 	rd.countFetch(in, fetch)
 	return nil
+}
+
+func (rd *Reader) addCounts(in *Source) {
+	rd.Scope.Totals.AddIngress(in.spec.ID, rd.counts)
+	rd.Scope.Stats.In.Add(rd.counts.Read)
+	rd.counts = checkpoint.IngressTotals{}
 }
 
 // take passes a fetch to its steps or targets, and to its partition's watermark.
@@ -213,6 +250,9 @@ func (rd *Reader) take(in *Source, fetch *router.Fetch) error {
 		if r := &fetch.Records[i]; r.Value != nil && !r.Oversized || !in.routes[fetch.Topic].AssignsTime {
 			generator.Observe(r.Time, rd.Scope.Now)
 		}
+	}
+	if in.large.fetch != nil { // its records follow in parts
+		return nil
 	}
 	return rd.deliver(in, fetch)
 }

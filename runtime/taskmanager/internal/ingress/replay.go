@@ -128,7 +128,7 @@ func (rd *Reader) ReadAgain(source string, limit int, ends map[router.Partition]
 	in := rd.Sources.find(source)
 	_, holds := rd.Replayer.Watermark()
 	in.watermarks.SetOrder(false, in.readsInitial() || holds)
-	return rd.poll(in, limit, ends)
+	return rd.poll(in, limit, false, ends)
 }
 
 // Consume implements kept.Sources.

@@ -128,6 +128,9 @@ func (p *Plan) Close() {
 // Shared reports whether keys share a state, which is true of broadcast state and operator lists.
 func (p *Plan) Shared(state uint16) bool { return slices.Contains(p.shared, state) }
 
+// HasShared reports whether the job has a broadcast state or an operator list.
+func (p *Plan) HasShared() bool { return len(p.shared) > 0 }
+
 // HandOver checks that a running attempt can switch from p to next at a barrier, and gives next the
 // open egresses and the code of runs.
 func (p *Plan) HandOver(next *Plan) error {
