@@ -103,6 +103,12 @@ func sideOperations() []operation {
 		{name: "releases", percent: 100, needs: []string{"runs"}, times: [2]int{2, 4}, do: whenIdle((*world).releaseFlows), paths: []string{"run kept its code", "run moved"}},
 		{name: "lateCompatibility", percent: 30, needs: []string{"releases"}},
 
+		{name: "invoices", percent: 6, job: invoices(), times: [2]int{4, 10}, do: onceEstablished((*world).issueInvoice), offline: true, weight: 3,
+			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).invoicesSettled},
+		{name: "missedDeadlines", percent: 100, needs: []string{"invoices"}, times: [2]int{1, 2}, do: (*world).missDeadlines,
+			paths: []string{"timer paid after an outage", "run paid after an outage", "timer expired after an outage", "run expired after an outage"}},
+		{name: "invoiceRestarts", percent: 60, needs: []string{"invoices"}, times: [2]int{1, 4}, do: disturb(invoicesJob)},
+
 		{name: "blobs", percent: 6, job: cache(), times: [2]int{8, 20}, do: (*world).writeSomeBlob, excludes: heavy, ownModel: true,
 			prepare: (*plan).prepareSideJob, complete: (*world).cacheIdle, judge: (*world).judgeQuota, paths: []string{"write refused at the quota"}},
 		{name: "cacheRestarts", percent: 70, needs: []string{"blobs"}, times: [2]int{1, 4}, do: disturb(cacheJob)},

@@ -129,6 +129,7 @@ type world struct {
 	undo      restoreModel
 	sides     *sideJobs
 	shop      shopModel
+	invoices  invoiceModel
 	bank      *bank
 	backups   backupModel
 	code      codeModel

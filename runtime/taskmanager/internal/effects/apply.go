@@ -121,7 +121,10 @@ func (a *Applier) send(m *functions.Message, op *Effect, eventTime int64) {
 		a.noteLateOutput(m, &out, op)
 	}
 	if op.Kind != abi.Send {
-		a.delay(&out, &op.Op, a.Scope.CatchUp.Awaits(m.Ext))
+		if op.Kind != abi.At && op.Delay > 0 && op.Delay <= timers.NapMillis {
+			out.Ext = a.Scope.CatchUp.Inherit(out.Ext, m.Ext)
+		}
+		a.delay(&out, &op.Op)
 		return
 	}
 	if a.Scope.Plan.HasOrdered {
@@ -182,9 +185,8 @@ func (a *Applier) Deliver(m *functions.Message) {
 	}
 }
 
-// delay stores a message in its sender's key group until it is due. awaited says that a catch-up
-// waits for its cause.
-func (a *Applier) delay(m *functions.Message, op *abi.Op, awaited bool) {
+// delay stores a message in its sender's key group until it is due.
+func (a *Applier) delay(m *functions.Message, op *abi.Op) {
 	d := timers.Delayed{Message: *m, Due: a.Scope.Now + op.Delay, Token: op.Topic}
 	if op.Kind == abi.At {
 		d.Event, d.Due, d.Message.Time = true, op.Delay, op.Delay
@@ -194,7 +196,7 @@ func (a *Applier) delay(m *functions.Message, op *abi.Op, awaited bool) {
 	entry := a.Timers.Schedule(a.Scope.GroupOf(m.SenderKey), &d)
 	a.Writes = append(a.Writes, entry)
 	if a.Scope.CatchUp.Active && !d.Event {
-		a.Timers.Recent.Add(&entry, a.Scope.Now, d.Due, awaited)
+		a.Timers.Recent.Add(&entry, a.Scope.Now, d.Due, a.Scope.CatchUp.Awaits(m.Ext))
 	}
 	if a.Unnamed != nil && len(d.Token) == 0 {
 		a.Unnamed[string(functions.Ext(m.Ext, tags.Origin))] = string(entry.Key)

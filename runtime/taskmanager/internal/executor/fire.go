@@ -44,7 +44,7 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 			}
 			continue
 		}
-		if c := &x.Scope.CatchUp; !d.Event && (c.Active || d.Due < c.Missed) && x.waitsForBacklog(e.Key, &d) {
+		if c := &x.Scope.CatchUp; !d.Event && (c.Active || d.Due < c.Missed) && x.waitsForBacklog(e, &d) {
 			from.Hold(alarms[f.Alarm])
 			continue
 		}
@@ -92,12 +92,12 @@ func (x *Executor) sendDelayed(d *timers.Delayed) {
 
 // waitsForBacklog reports whether a due timer must wait until the job has caught up. Those that Weir
 // sets for its own work never wait; the catch-up waits for them instead.
-func (x *Executor) waitsForBacklog(key []byte, d *timers.Delayed) bool {
+func (x *Executor) waitsForBacklog(e *statestore.Entry, d *timers.Delayed) bool {
 	c, m := &x.Scope.CatchUp, &d.Message
 	if x.Scope.HeldAt != 0 { // a replay decides when timers fire
 		return false
 	}
-	if functions.Ext(m.Ext, functions.TagWindowTimer) == nil && !workflows.Resumes(d) && !x.Timers.Recent.Allows(key, d.Due) {
+	if functions.Ext(m.Ext, functions.TagWindowTimer) == nil && !workflows.Resumes(d) && !x.Timers.Recent.Allows(e, d.Due, c.Awaits(m.Ext)) {
 		c.Overdue.Timers = true
 		return c.Active
 	}

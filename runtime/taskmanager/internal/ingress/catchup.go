@@ -62,9 +62,13 @@ func (c *CatchUp) Begin(now int64) {
 		return
 	}
 	c.limit = max(now-c.ranAt, 0) + max(c.load.Until-c.ranAt, catchUpMillis)
-	c.load.Until, s.CatchUp.Alarms = now+c.limit, now
+	s.CatchUp.Alarms = now
+	if c.load.Until != 0 { // an interrupted catch-up may have set timers
+		s.CatchUp.Alarms += timers.NapMillis
+	}
+	c.load.Until = now + c.limit
 	s.CatchUp.Lost = c.limit - catchUpMillis
-	c.reader.Timers.Recent = &timers.Recent{Lost: s.CatchUp.Lost}
+	c.reader.Timers.Recent = timers.NewRecent(s.CatchUp.Lost)
 	from, to := s.Range()
 	for _, e := range c.reader.Timers.Events() {
 		for group := from; group < to && s.Plan.IsOrdered(e.Function); group++ {

@@ -2,6 +2,7 @@ package timers
 
 import (
 	"bytes"
+	"cmp"
 	"container/heap"
 
 	"github.com/weir-run/weir/statestore"
@@ -10,10 +11,10 @@ import (
 const (
 	// maxRecent limits the memory of Recent. Further timers wait until the catch-up ends.
 	maxRecent = 1 << 17
-	// A catch-up waits for the timers that its input sets with a delay of up to napMillis, because they
-	// are a part of its processing. So that a periodic timer cannot prolong it, they must also be due
-	// within napsMillis after the backlog was read.
-	napMillis, napsMillis = 1000, 5000
+	// A catch-up waits for the timers that its input sets with a delay of up to NapMillis, because they
+	// are a part of its processing. They keep the mark of their cause. So that a periodic timer cannot
+	// prolong it, they must also be due within napsMillis after the backlog was read.
+	NapMillis, napsMillis = 1000, 5000
 )
 
 // Recent lets the timers that are set during a catch-up fire before it ends; see loading.CatchUp.
@@ -23,12 +24,17 @@ const (
 //
 // Its times are milliseconds since then. A nil Recent has no timers.
 type Recent struct {
-	Lost int64 // the job's downtime; no longer delay can have ended during it
+	lost int64 // the job's downtime; no longer delay can have ended during it
 
 	readAt  int64 // Unix ms, or 0 while the job reads
 	waiting recentHeap
-	naps    int              // the awaited ones of waiting
-	allowed map[string]int64 // due times by entry key
+	naps    int                    // the awaited ones of waiting
+	known   map[string]recentState // by entry key
+}
+
+type recentState struct {
+	due     int64
+	allowed bool
 }
 
 type recentTimer struct {
@@ -50,27 +56,34 @@ func (h *recentHeap) Pop() any {
 	return last
 }
 
-// Add notes the entry of a timer that is set at now. awaited says that the catch-up waits for its cause.
-// A timer without a delay may stand for a deadline during the outage, so it is not recent.
-func (r *Recent) Add(e *statestore.Entry, now, due int64, awaited bool) {
-	if r == nil || due <= now || len(r.waiting)+len(r.allowed) >= maxRecent {
+// NewRecent returns the Recent of a job that was down for lost milliseconds.
+func NewRecent(lost int64) *Recent { return &Recent{lost: lost, known: map[string]recentState{}} }
+
+// Add notes the entry of a timer that is set at now. A timer without a delay may stand for a deadline
+// during the outage, so it is not recent.
+func (r *Recent) Add(e *statestore.Entry, now, due int64, marked bool) {
+	if r == nil || due <= now {
 		return
 	}
-	t := recentTimer{Alarm: Alarm{e.Group, due, bytes.Clone(e.Key)}, at: due - now}
-	if r.readAt != 0 {
-		t.at = due - r.readAt
+	at := due - cmp.Or(r.readAt, now)
+	r.push(e, due, at, marked && at <= min(r.lost, napsMillis))
+}
+
+func (r *Recent) push(e *statestore.Entry, due, at int64, nap bool) {
+	if max(len(r.waiting), len(r.known)) >= maxRecent {
+		return
 	}
-	t.nap = awaited && due-now <= napMillis && t.at <= min(r.Lost, napsMillis)
-	if t.nap {
+	if nap {
 		r.naps++
 	}
-	heap.Push(&r.waiting, t)
+	r.known[string(e.Key)] = recentState{due: due}
+	heap.Push(&r.waiting, recentTimer{Alarm{e.Group, due, bytes.Clone(e.Key)}, at, nap})
 }
 
 // Start starts the delays, unless they have started.
 func (r *Recent) Start(now int64) {
 	if r != nil && r.readAt == 0 {
-		r.readAt, r.allowed = now, map[string]int64{}
+		r.readAt = now
 	}
 }
 
@@ -97,7 +110,9 @@ func (r *Recent) Advance(now int64, index *Index) (awaited int64) {
 		t := heap.Pop(&r.waiting).(recentTimer)
 		var tag [tagBytes]byte
 		index.add(t.Group, t.Due, index.nameOf(t.Name, &tag))
-		r.allowed[string(t.Name)] = t.Due
+		if r.known[string(t.Name)].due == t.Due {
+			r.known[string(t.Name)] = recentState{t.Due, true}
+		}
 		if t.nap {
 			r.naps, awaited = r.naps-1, max(awaited, t.Due)
 		}
@@ -105,5 +120,15 @@ func (r *Recent) Advance(now int64, index *Index) (awaited int64) {
 	return awaited
 }
 
-// Allows reports whether the timer with an entry key and a due time may fire.
-func (r *Recent) Allows(key []byte, due int64) bool { return r != nil && r.allowed[string(key)] == due }
+// Allows reports whether a due timer may fire. If it is marked and unknown, an interrupted catch-up has
+// set it, and its delay starts again.
+func (r *Recent) Allows(e *statestore.Entry, due int64, marked bool) bool {
+	if r == nil {
+		return false
+	}
+	state := r.known[string(e.Key)]
+	if state.due != due && marked {
+		r.push(e, due, NapMillis, true)
+	}
+	return state == recentState{due, true}
+}

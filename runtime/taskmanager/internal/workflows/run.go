@@ -204,12 +204,16 @@ func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	default:
 		d.ext = identity.InheritEra(inputlog.AppendDelay(d.ext, due-d.Scope.Now), m.Ext)
 	}
+	now := max(d.Scope.Now, r.machine.Run.Updated)
+	if step != 0 && due > now && due <= now+timers.NapMillis {
+		d.ext = d.Scope.CatchUp.Inherit(d.ext, m.Ext)
+	}
 	entry := d.Timers.Schedule(r.group, &timers.Delayed{Due: due, Token: timerToken(step), Message: functions.Message{
 		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time, Key: m.Key, SenderKey: m.Key, Ext: d.Tracer.Sent(m, d.ext),
 	}})
 	d.effects.Writes = append(d.effects.Writes, entry)
 	if step != 0 {
-		d.Timers.Recent.Add(&entry, max(d.Scope.Now, r.machine.Run.Updated), due, d.Scope.CatchUp.Awaits(m.Ext))
+		d.Timers.Recent.Add(&entry, now, due, d.Scope.CatchUp.Awaits(d.ext))
 	}
 }
 
