@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/erase"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
@@ -18,6 +19,9 @@ import (
 func TestAnErasureCoversEveryKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
+		var waiting delayed.Entry
+		waiting.SetWaiting(&functions.Message{Sender: functions.NoSender, Kind: functions.KindIngress, Time: 1000, Key: []byte("ann")}, nil)
+		f.add("ann", functions.DelayedState, waiting.AppendKey(nil), string(waiting.AppendValue(nil)))
 		saved, reader := f.save("all"), stored.NewReader(&f.dictionary, stored.Filter{})
 		// split returns the keys with data other than markers, and the shared state.
 		split := func(m *checkpoint.Manifest) (keys []string, shared int) {
