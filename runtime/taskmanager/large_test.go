@@ -2,7 +2,7 @@ package taskmanager
 
 import (
 	"bytes"
-	"errors"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -53,6 +53,7 @@ func (c *chaining) Call(in []byte, _ int64, _ uint64) ([]byte, error) {
 // backlog is a partition whose fetches are overwritten by the next poll, as Kafka's are.
 type backlog struct {
 	endless
+	most    int // records in a fetch, unless it is 0
 	largest int
 }
 
@@ -62,7 +63,7 @@ func (b *backlog) Positions() ([]router.Position, bool) {
 
 func (b *backlog) Poll(limit int) *router.Fetch {
 	clear(b.fetch.Records)
-	end := min(b.at+limit, len(b.records))
+	end := min(b.at+cmp.Or(b.most, limit), len(b.records))
 	if end == b.at {
 		return nil
 	}
@@ -73,10 +74,10 @@ func (b *backlog) Poll(limit int) *router.Fetch {
 
 const backlogRecords = 40_000
 
-func newBacklog(seed uint64, keys int) *backlog {
+func newBacklog(seed uint64, records, keys int) *backlog {
 	b, random := &backlog{}, rand.New(rand.NewPCG(seed, 1))
 	b.fetch.Partition = router.Partition{Ingress: "in", Topic: "in"}
-	for i := range backlogRecords {
+	for i := range records {
 		r := router.Record{Key: fmt.Append(nil, random.IntN(keys)), Value: fmt.Append(nil, i), Time: int64(i + 1), Offset: int64(i)}
 		switch random.IntN(200) {
 		case 0:
@@ -93,18 +94,20 @@ func newBacklog(seed uint64, keys int) *backlog {
 
 // drainedBacklog is what a task has made of a backlog.
 type drainedBacklog struct {
-	state  map[string]string
-	output map[string][]string // by key; dead letters are under ""
-	groups int
-	queued int // barriers that have interrupted a large poll
+	state    map[string]string
+	output   map[string][]string // by key; dead letters are under ""
+	failures uint64
+	queued   int // barriers that have interrupted a large poll
 }
 
 // drainBacklog runs a task until its source ends. At random turns it takes a barrier, after which
 // each record before the task's position must have run, be a dead letter or be queued.
-func drainBacklog(t *testing.T, source *backlog, compatibility string, states ...functions.StateSpec) drainedBacklog {
+func drainBacklog(t *testing.T, source *backlog, compatibility string, module Module, description *functions.Description) drainedBacklog {
 	d := drainedBacklog{state: map[string]string{}, output: map[string][]string{}}
-	task := benchTaskOf(t, functions.ExactlyOnce, source, chainModule{groups: &d.groups},
-		&functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{{Type: benchCounter, States: states}}})
+	task := benchTaskOf(t, functions.ExactlyOnce, source, module, description)
+	for i := range task.scope.Plan.Functions {
+		task.scope.Plan.Functions[i].Retry.Attempts = 1
+	}
 	task.scope.Plan.Job.Compatibility = compatibility
 	if err := task.output.Letters.Open(task.state.Backend); err != nil {
 		t.Fatal(err)
@@ -116,7 +119,7 @@ func drainBacklog(t *testing.T, source *backlog, compatibility string, states ..
 		if err := task.turn(); err != nil {
 			t.Fatal(err)
 		}
-		if ran := stats.Invocations.Load() - before; ran > ingress.PollRecords+64 {
+		if ran := stats.Invocations.Load() - before; ran > 2*ingress.PollRecords {
 			t.Fatalf("one turn ran %d messages", ran)
 		}
 		if random.IntN(30) > 0 {
@@ -130,14 +133,15 @@ func drainBacklog(t *testing.T, source *backlog, compatibility string, states ..
 			d.queued++
 		}
 		positions, _, _ := task.ingress.Positions()
-		if kept := int64(stats.Invocations.Load()+stats.DeadLetters.Load()) + countQueued(t, task); kept != positions[0].Offset {
+		_, counts := module.(chainModule) // others have failures and firings among their invocations
+		if kept := int64(stats.Invocations.Load()+stats.DeadLetters.Load()) + countQueued(t, task); counts && kept != positions[0].Offset {
 			t.Fatalf("a snapshot at offset %d has %d records", positions[0].Offset, kept)
 		}
 	}
 	for group := range functions.KeyGroup(task.scope.Groups) {
 		err := task.state.Each(group, task.scope.Now, func(e statestore.Entry) bool {
-			if e.State == 0 {
-				d.state[string(e.Key)] = string(e.Value)
+			if int(e.State) < task.scope.Plan.States { // not dead letters or panes, whose IDs depend on the batches
+				d.state[fmt.Sprint(e.State, " ", string(e.Key))] = string(e.Value)
 			}
 			return true
 		})
@@ -150,23 +154,35 @@ func drainBacklog(t *testing.T, source *backlog, compatibility string, states ..
 		if len(r.Ext) > 0 {
 			key = ""
 		}
-		d.output[key] = append(d.output[key], fmt.Sprint(r.Value, err))
+		text := fmt.Sprintf("%s %v", r.Value, err)
+		for name, value := range router.Headers(r.Ext) {
+			if string(name) != "weir-letter" { // numbered in the order of the failures
+				text += fmt.Sprintf(" %s=%s", name, value)
+			}
+		}
+		d.output[key] = append(d.output[key], text)
 	}
 	slices.Sort(d.output[""])
+	d.failures = stats.Failures.Load()
 	return d
 }
 
 func countQueued(t *testing.T, task *testTask) (n int64) {
 	var m functions.Message
-	var err error
-	for rest := bytes.Join(task.queue.Chunks(), nil); len(rest) > 0 && err == nil; rest = rest[m.Size():] {
-		_, parseErr := functions.ParseMessage(rest, &m)
-		n, err = n+1, errors.Join(err, parseErr)
-	}
-	if err != nil {
-		t.Fatal(err)
+	for rest := bytes.Join(task.queue.Chunks(), nil); len(rest) > 0; rest = rest[m.Size():] {
+		if _, err := functions.ParseMessage(rest, &m); err != nil {
+			t.Fatal(err)
+		}
+		n++
 	}
 	return n
+}
+
+// drainChains is drainBacklog for a chainModule. It also returns how often a state was loaded.
+func drainChains(t *testing.T, source *backlog, compatibility string, states ...functions.StateSpec) (d drainedBacklog, loads int) {
+	description := &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{{Type: benchCounter, States: states}}}
+	d = drainBacklog(t, source, compatibility, chainModule{groups: &loads}, description)
+	return d, loads
 }
 
 var jsonState = functions.StateSpec{Name: "chain", Type: "json"}
@@ -174,13 +190,14 @@ var jsonState = functions.StateSpec{Name: "chain", Type: "json"}
 func TestLargePollsGiveEachKeyTheResultsOfOrdinaryPolls(t *testing.T) {
 	interrupted := 0
 	for seed := range uint64(3) {
-		plain, large := newBacklog(seed, 300), newBacklog(seed, 300)
-		want, got := drainBacklog(t, plain, functions.Release060, jsonState), drainBacklog(t, large, functions.Release070, jsonState)
+		plain, large := newBacklog(seed, backlogRecords, 300), newBacklog(seed, backlogRecords, 300)
+		want, plainLoads := drainChains(t, plain, functions.Release060, jsonState)
+		got, loads := drainChains(t, large, functions.Release070, jsonState)
 		if !reflect.DeepEqual(got.state, want.state) || !reflect.DeepEqual(got.output, want.output) || len(want.state) != 300 {
 			t.Errorf("seed %d: the %d states or the output differ from those of ordinary polls", seed, len(got.state))
 		}
-		if plain.largest != ingress.PollRecords || got.groups > want.groups/2 {
-			t.Errorf("seed %d: polls of %d loaded %d states, and polls of %d loaded %d", seed, plain.largest, want.groups, large.largest, got.groups)
+		if plain.largest != ingress.PollRecords || loads > plainLoads/2 {
+			t.Errorf("seed %d: polls of %d loaded %d states, and polls of %d loaded %d", seed, plain.largest, plainLoads, large.largest, loads)
 		}
 		interrupted += got.queued
 	}
@@ -194,8 +211,8 @@ func TestPollsStayOrdinaryIfGroupingIsUselessOrChangesResults(t *testing.T) {
 		"a number":          {{Name: "n", Type: "int64"}},
 		"a broadcast state": {jsonState, {Name: "rules", Type: "broadcast[string]json"}},
 	} {
-		source := newBacklog(1, 300)
-		drainBacklog(t, source, functions.Release070, states...)
+		source := newBacklog(1, backlogRecords, 300)
+		drainChains(t, source, functions.Release070, states...)
 		if source.largest != ingress.PollRecords {
 			t.Errorf("with %s, a poll had %d records", name, source.largest)
 		}

@@ -1,6 +1,7 @@
 package taskmanager
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strconv"
@@ -19,9 +20,9 @@ import (
 // and the functions that send messages.
 //
 // The guests are built as by `weir build`. To measure a prebuilt module, set MIX_WASM to its
-// path and select its guest: -bench Mix/mix or -bench Mix/extras.
+// path and select its guest: -bench Mix/mix or -bench Mix/extras. MIX_COMPATIBILITY=0.6.0 turns large polls off.
 func BenchmarkMix(b *testing.B) {
-	for _, guest := range []string{"mix", "extras", "more", "state"} {
+	for _, guest := range []string{"mix", "extras", "more", "state", "accounts"} {
 		b.Run(guest, func(b *testing.B) {
 			module := loadGuest(b, mixGuest(b, guest))
 			for i, f := range module.Description.Functions {
@@ -49,7 +50,7 @@ func mixGuest(b *testing.B, name string) []byte {
 }
 
 // warmUpPerKey is the number of records per key that fill the state of a function.
-var warmUpPerKey = map[string]int{"history": 60, "entries": 64, "top": 50, "recent": 25, "median": 40, "leaders": 30, "counters": 160}
+var warmUpPerKey = map[string]int{"history": 60, "entries": 64, "top": 50, "recent": 25, "median": 40, "leaders": 30, "counters": 160, "peak": 30}
 
 func benchFunction(b *testing.B, module loaded, index int, skewed bool) {
 	description := module.Description
@@ -74,6 +75,7 @@ func benchFunction(b *testing.B, module loaded, index int, skewed bool) {
 		}
 	}
 	t := benchTaskOf(b, functions.AtLeastOnce, source, module, &description)
+	t.scope.Plan.Job.Compatibility = cmp.Or(os.Getenv("MIX_COMPATIBILITY"), functions.Release070)
 	records := 0
 	step := func() {
 		if records++; records%ingress.PollRecords != 0 {

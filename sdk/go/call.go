@@ -39,7 +39,8 @@ type Call struct {
 
 	runs interface{ close() } // a *runCache; the interface keeps it out of modules without workflows
 
-	serving bool // see checkOrServe
+	keeping []*slot // those with a decoded in this batch
+	serving bool    // see checkOrServe
 
 	edition abi.Edition // of the running workflow run, or else of the module
 }

@@ -84,6 +84,7 @@ func (g *Guest) Batch(size int) int {
 	for again {
 		code, again = c.run()
 	}
+	c.dropDecoded()
 	switch {
 	case code != 0:
 		return code
@@ -227,6 +228,9 @@ func (c *Call) store(from int) {
 		case s.Number && s.Present:
 			c.pass.StateInt(i, s.N)
 		default:
+			if s.stale {
+				s.keeper.encode(s)
+			}
 			c.pass.State(i, s.value, !s.Present)
 			s.release()
 		}

@@ -28,6 +28,12 @@ type slot struct {
 	buffers  [2][]byte
 	current  int    // index of the buffer that value is in, unless it still lies in the batch
 	spare    []byte // buffer for an invocation that sets the state again
+
+	form
+	formBefore form
+	keeper     keeper
+	keeping    bool   // the slot is in Call.keeping
+	refusedIn  uint64 // the last group in which a value could not stay decoded, as abi.Pass.First
 }
 
 // before is a Cell before an invocation.
@@ -60,7 +66,7 @@ func misuse(c *Call, s *slot) string {
 // load takes the next state of the batch.
 func (s *slot) load(p *abi.Pass) {
 	at, size, present := p.NextState()
-	s.N, s.Present, s.value = 0, present, nil
+	s.N, s.Present, s.value, s.form = 0, present, nil, form{}
 	switch {
 	case s.Number && size == 8:
 		s.N = p.Word(at)
@@ -77,7 +83,7 @@ func (s *slot) load(p *abi.Pass) {
 func (c *Call) touch(s *slot) {
 	if turn := c.pass.Turn(); s.Turn != turn {
 		s.before, s.kept, s.Turn = before{s.N, s.Turn, s.Present}, s.value, turn
-		s.current = 1 - s.current
+		s.current, s.formBefore = 1-s.current, s.form
 	}
 }
 
@@ -93,7 +99,7 @@ func (s *slot) swap(b []byte) {
 func (c *Call) remove(index int) {
 	s := c.slot(index)
 	c.touch(s)
-	s.N, s.Present = 0, false
+	s.N, s.Present, s.form = 0, false, form{}
 }
 
 // bytes is the value to be parsed, as the invocation's own copy unless its reader only views it: it may be kept, and changed, until the handler returns, whatever becomes of
@@ -117,7 +123,7 @@ func (c *Call) bytes(s *slot, views bool) []byte {
 func (s *slot) rollback() {
 	s.N, s.Turn, s.Present = s.before.n, s.before.turn, s.before.present
 	if !s.Number {
-		s.value = s.kept
+		s.value, s.form = s.kept, s.formBefore
 		s.current = 1 - s.current
 	}
 }

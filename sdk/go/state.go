@@ -14,8 +14,9 @@ type Value[T any] struct {
 	slot   int // index in Call.slots, from 1: that of a Value which was never declared is 0
 	name   string
 	codec  Codec[T]
-	direct hostjson.Direct // tried before codec
-	views  bool            // the codec parses values in place
+	direct hostjson.Direct  // tried before codec
+	copier *hostjson.Copier // nil unless the state can stay decoded
+	views  bool             // the codec parses values in place
 }
 
 // Number is an int64 state. It works like a Value[int64], but Get and Set can be inlined.
@@ -48,7 +49,7 @@ func Bytes(name string) *Value[[]byte] { return State[[]byte](name, bytesCodec{}
 func JSON[T any](name string) *Value[T] {
 	host := hostCodec[T]().ForState()
 	v := State[T](name, &jsonCodec[T]{host})
-	v.direct = host.Direct()
+	v.direct, v.copier = host.Direct(), hostjson.CopierFor[T]()
 	return v
 }
 
@@ -118,10 +119,19 @@ func (v Number) position() int { return v.slot - 1 }
 // Get returns the value, including this invocation's changes, or the zero value if it is absent.
 func (v *Value[T]) Get(c *Call) (x T) {
 	s := c.slot(v.slot)
-	if !s.Present || v.direct.Decode(s.value, unsafe.Pointer(&x)) && !hostjson.Marked() {
+	if s.copy != 0 {
+		return s.keeper.(*decoded[T]).get(s)
+	}
+	if !s.Present {
 		return x
 	}
-	return v.decode(c, s)
+	if !v.direct.Decode(s.value, unsafe.Pointer(&x)) || hostjson.Marked() {
+		x = v.decode(c, s)
+	}
+	if v.copier != nil && c.mayKeep(s) {
+		return v.decodedIn(c, s).load(c, s, x)
+	}
+	return x
 }
 
 func (v *Value[T]) decode(c *Call, s *slot) T {
@@ -135,6 +145,9 @@ func (v *Value[T]) decode(c *Call, s *slot) T {
 // Set stores x if the invocation succeeds.
 func (v *Value[T]) Set(c *Call, x T) {
 	s := c.slot(v.slot)
+	if v.copier != nil && c.mayKeep(s) && v.decodedIn(c, s).set(c, s, x) {
+		return
+	}
 	if s.Turn == c.pass.Turn() { // neither way over the value that is there: the codec may fail, and the handler go on
 		s.swap(v.encode(s.spare, x))
 	} else {
@@ -147,7 +160,7 @@ func (v *Value[T]) Set(c *Call, x T) {
 		c.touch(s)
 		s.buffers[s.current] = b
 	}
-	s.value, s.Present = s.buffers[s.current], true
+	s.value, s.Present, s.form = s.buffers[s.current], true, form{}
 }
 
 // encode writes x over a buffer.
