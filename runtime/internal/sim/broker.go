@@ -90,6 +90,9 @@ func (p *process) ingress(r *taskmanager.IngressRequest) (router.Ingress, error)
 	}
 	b := p.world.logs
 	in := &ingress{logs: b, topics: r.Spec.Topics, limit: p.world.plan.poll, ready: make(chan struct{}, 1)}
+	if r.Spec.ID == ticketsTopic {
+		in.limit = burstPoll
+	}
 	in.process, in.lane = p, fmt.Sprintf("%d/offsets/%s/%d", p.number, r.Spec.ID, r.Task)
 	b.mu.Lock()
 	defer b.mu.Unlock()

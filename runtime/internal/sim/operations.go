@@ -114,6 +114,10 @@ func sideOperations() []operation {
 		{name: "cacheRestarts", percent: 70, needs: []string{"blobs"}, times: [2]int{1, 4}, do: disturb(cacheJob)},
 		{name: "stateQuota", percent: 30, needs: []string{"blobs"}},
 
+		{name: "bursts", percent: 6, job: tickets(), times: [2]int{2, 4}, do: onceEstablished((*world).produceBurst), offline: true, weight: 2,
+			excludes: heavy, ownModel: true, prepare: (*plan).prepareBursts, complete: (*world).ticketsComplete, paths: []string{"barrier in a large poll"}},
+		{name: "ticketRestarts", percent: 50, needs: []string{"bursts"}, times: [2]int{1, 3}, do: disturb(ticketsJob)},
+
 		{name: "purchases", percent: 12, job: shop(), times: [2]int{4, 10}, do: onceEstablished((*world).producePurchase), offline: true, weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).preparePurchases, complete: (*world).shopComplete},
 		{name: "bookings", percent: 50, needs: shopOnly, job: books(), judge: (*world).judgeBooks, paths: []string{"booking"}},

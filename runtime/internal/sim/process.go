@@ -104,12 +104,14 @@ func (w *world) newTaskManager(p *process) (start func()) {
 		Storage: w.mount(host), Log: p.log(), Ingress: host.ingress, Egress: host.egress,
 		CallService: calls.Call, Endpoint: host.endpoint,
 		//lint:ignore SA1019 these fields exist for this package
-		Link: p.link, LittleBytes: w.plan.little,
+		Link: p.link, LittleBytes: w.plan.little, TurnRecords: turnRecords,
 		State: func(_ context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
 			return w.custody.open(end.Name(), r), nil
 		},
 		Modules: func(_ context.Context, m *functions.Module) (taskmanager.Module, error) {
-			if side, ok := w.sides.moduleOf(m.Digest); ok {
+			if side, ok := w.sides.moduleOf(m.Digest); ok && side.job.gated {
+				return gated{side.job.module(w, side.release), host}, nil
+			} else if ok {
 				return side.job.module(w, side.release), nil
 			}
 			if m.File == parcelModule {

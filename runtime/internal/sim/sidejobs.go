@@ -30,6 +30,7 @@ const (
 type sideJob struct {
 	name, namespace string
 	topic, target   string // of its ingress, if it has one
+	gated           bool   // its calls wait for the scheduler, as in the job "sim"
 
 	module    func(w *world, release int) runtimetest.Module
 	configure func(*world, *functions.Job)                             // optional

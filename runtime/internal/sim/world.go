@@ -133,6 +133,7 @@ type world struct {
 	bank      *bank
 	backups   backupModel
 	code      codeModel
+	tickets   ticketModel
 	quota     quotaModel
 	replays   replayModel
 	audited   *Audit // the last one,
