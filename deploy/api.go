@@ -161,6 +161,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	backupRoutes{a, extension[backupKeeper](c)}.register(api)
 	registerCheckpoints(api, c)
 	registerHeldCalls(api, extension[callDecider](c))
+	registerCallFiles(api, extension[callFiler](c), stateRoutes{a, c})
 	restoreRoutes{a.cfg.Modules, extension[jobRestorer](c)}.register(api)
 	registerRestoreReport(api, extension[restoreReporter](c))
 	registerQuotas(api, c)

@@ -59,18 +59,23 @@ type importInput struct {
 
 // Resolve takes the body as a stream.
 func (in *importInput) Resolve(ctx huma.Context) []error {
-	in.file = uploadStream{ctx}
+	in.file = uploadStream{ctx, func(title, detail string) error {
+		return newProblem(http.StatusBadRequest, "import-invalid", title, detail)
+	}}
 	return in.Asker.Resolve(ctx)
 }
 
 // uploadStream is a request body that has importStall for each read.
-type uploadStream struct{ request huma.Context }
+type uploadStream struct {
+	request huma.Context
+	invalid func(title, detail string) error
+}
 
 func (u uploadStream) Read(b []byte) (int, error) {
 	_ = u.request.SetReadDeadline(time.Now().Add(importStall)) // fails only without a connection
 	n, err := u.request.BodyReader().Read(b)
 	if err != nil && err != io.EOF {
-		return n, newProblem(http.StatusBadRequest, "import-invalid", "the upload is incomplete", err.Error()+"; nothing was changed; send the file again")
+		return n, u.invalid("the upload is incomplete", err.Error()+"; nothing was changed; send the file again")
 	}
 	_ = u.request.SetReadDeadline(time.Time{})
 	return n, err

@@ -37,12 +37,24 @@ original runs. weir backups resume starts them.`,
 			for _, line := range unsavedJobs(plan.Failed) {
 				b.warn("the backup lacks job " + line + "; restore it from an earlier backup with --job")
 			}
-			return b.show(plan, func(t *table) { restorePlanRows(t, &plan) })
+			return b.show(plan, func(t *table) {
+				restorePlanRows(t, &plan)
+				if plan.DryRun {
+					t.row("not verified", "a dry run does not verify the backup's files; run "+b.verifyCommand(args[0]))
+				}
+			})
 		}),
 	}
 	cmd.Flags().StringVar(&selection.Job, "job", "", "restore only this job, with the policy and quota of its namespace")
-	cmd.Flags().BoolVar(&selection.DryRun, "dry-run", false, "print the plan, and change nothing")
+	cmd.Flags().BoolVar(&selection.DryRun, "dry-run", false, "print the plan without verifying the files, and change nothing")
 	return cmd
+}
+
+func (b *backupCommands) verifyCommand(name string) string {
+	if b.storage == "" {
+		return "weir backups verify " + shellWord(name)
+	}
+	return "weir backups verify " + shellWord(name) + " --storage " + shellWord(b.storage)
 }
 
 func restorePlanRows(t *table, p *backup.RestorePlan) {

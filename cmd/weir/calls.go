@@ -23,8 +23,8 @@ const callsShown = 100
 func callsCommand(s *shell) *cobra.Command {
 	return parentCommand("calls", "Decide the service calls that a restore holds",
 		"After a restore, a call that could take effect twice waits until you send, complete or drop it.",
-		"  weir calls list shop",
-		callsListCommand(s),
+		"  weir calls list shop\n  weir calls export shop > held.jsonl\n  weir calls decide shop decisions.jsonl --yes",
+		callsListCommand(s), callsExportCommand(s), callsDecideCommand(s),
 		withDecision(s, &replayplan.CallDecision{Action: replayplan.Send}, "sent", &cobra.Command{
 			Short:   "Send held calls",
 			Long:    "A call with a new idempotency key takes effect in addition to any earlier one.",
@@ -80,7 +80,7 @@ func callsListCommand(s *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "list JOB [ID...]",
 		Short:             "Show held and decided calls next to the earlier ones, and the calls that were no longer made",
-		Long:              "Shows the first 1 KiB of each body, so it needs the role deployer.",
+		Long:              "Shows the first 1 KiB of each body, so it needs the role deployer. weir calls export prints all held calls as JSON Lines.",
 		Example:           "  weir calls list shop --reason different",
 		Args:              arguments(1, -1),
 		ValidArgsFunction: s.completeJobs,

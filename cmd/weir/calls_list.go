@@ -86,7 +86,7 @@ func unmadeCallRows(t *table, calls *replayplan.Calls) {
 
 func notShownRow(t *table, more int, noun string) {
 	if more > 0 {
-		t.row("not shown", plural(more, noun)+"; weir calls list has --limit")
+		t.row("not shown", plural(more, noun)+"; weir calls list has --limit, and weir calls export prints all held calls")
 	}
 }
 

@@ -24,6 +24,12 @@ func rootCommand(s *shell) *cobra.Command {
 	root := parentCommand("weir", "Run stateful functions with exactly-once results", `Weir runs stateful functions: WASM modules that receive messages from Kafka, HTTP and each other,
 and keep state per key. Their effects are applied exactly once.
 
+There are four ways to go back:
+  Code              weir rollback
+  Some keys         weir state restore
+  A job             weir restore
+  The installation  weir backups restore
+
 The manual is built in: start with weir help tutorial or weir help index.
 
 Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout, 5 leadership lost.`,
@@ -42,6 +48,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 	addGroup(root, "Access control", loginCommand(s), contextCommand(s), whoamiCommand(s), tokenCommand(s), policyCommand(s), auditCommand(s))
 	addGroup(root, "Other", versionCommand(s), completionCommand(s), schemaCommand())
 	root.AddCommand(testInputsCommand(s))
+	hideAnswerFlags(root)
 	linkGuides(root)
 	root.SetHelpCommand(helpCommand(s))
 	root.SetHelpCommandGroupID("Other")
@@ -66,6 +73,9 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 		f := &usererr.Error{Code: usererr.ExitUsage, Message: err.Error(), Hints: []string{cmd.CommandPath() + " --help lists the flags"}}
 		if strings.HasPrefix(f.Message, "unknown shorthand") {
 			f.Hints = append(f.Hints, "put -- before an argument that begins with -")
+		}
+		if strings.HasPrefix(f.Message, "unknown flag: --s3-") && strings.HasPrefix(cmd.CommandPath(), "weir backups") {
+			f.Hints = []string{"the server opens the backup, so pass the --s3-* flags to weir server or weir jobmanager"}
 		}
 		return f
 	})

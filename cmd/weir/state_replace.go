@@ -44,11 +44,8 @@ func (r *keyReplacement) command(cmd *cobra.Command, do func(context.Context, []
 		if r.job, err = api.JobOf(ctx, r.job, r.function); err != nil {
 			return err
 		}
-		if !cmd.Flags().Changed("timeout") {
-			ctx = cmd.Context()
-		}
 		r.client = api
-		changes, err := do(ctx, args[1:])
+		changes, err := do(withoutDefaultTimeout(ctx, cmd), args[1:])
 		if err != nil {
 			return err
 		}
@@ -63,10 +60,6 @@ func allowUnreadableFlag(cmd *cobra.Command, allow *bool) {
 }
 
 func (r *keyReplacement) send(ctx context.Context, query url.Values, contentType string, body io.Reader) (changes jobmanager.KeyChanges, err error) {
-	header := http.Header{"Content-Type": {contentType}}
-	if user, ok := r.env().Lookup("USER"); ok {
-		header.Set("From", user)
-	}
 	query.Set("dryRun", strconv.FormatBool(!r.yes))
 	if r.unreadable {
 		query.Set("allowUnreadable", "true")
@@ -76,7 +69,7 @@ func (r *keyReplacement) send(ctx context.Context, query url.Values, contentType
 		jobmanager.KeyChanges
 		Differences []receivedDiff `json:"differences"`
 	}
-	err = r.client.Do(ctx, http.MethodPost, path+"?"+query.Encode(), header, body, &received)
+	err = r.client.Do(ctx, http.MethodPost, path+"?"+query.Encode(), r.editHeader(contentType), body, &received)
 	changes = received.KeyChanges
 	changes.Differences = make([]jobmanager.ValueDiff, len(received.Differences))
 	for i, d := range received.Differences {
@@ -96,6 +89,9 @@ func (r *keyReplacement) rows(t *table, c *jobmanager.KeyChanges) {
 	}
 	if more := c.Added + c.Changed + c.Removed - int64(len(shown)); more > 0 {
 		t.row("", "and "+count(more)+" more")
+	}
+	if last := c.LastRow; last != nil && c.Checkpoint == 0 {
+		t.row("last row", fmt.Sprintf("line %d: %s", last.Line, printable(last.Text)))
 	}
 	for _, k := range c.Kept {
 		text := k.Kind + ": " + count(k.Now)

@@ -796,7 +796,7 @@
       advice: The call is not [held](service-calls.md#held-calls), or no longer. List the held calls again.
     - code: bad-decision
       status: [422]
-      advice: The decision selects no held calls, its result is invalid, or the job lacks the service. Correct it as the detail says.
+      advice: The decision selects no held calls, its result or [file](service-calls.md#files-of-decisions) is invalid, or the job lacks the service. Correct it as the detail says.
     - code: bad-cursor
       status: [400]
       advice: The cursor is not from a key search. Start again without one.

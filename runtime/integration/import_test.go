@@ -164,6 +164,7 @@ func TestImportReadsDialectsAlike(t *testing.T) {
 		for _, file := range []string{
 			"key,n,s,b\n7,-3,\" a,b\",\n",
 			"\uFEFFsep=;\r\nkey;n;s;b;\r\n;;;;\r\n7 ; -3; \" a,b\";;\r\n",
+			"KEY\nKey;N;S;b\n7;-3;\" a,b\";\n",
 			"key\tb\tn\ts\r7\t\t-3\t\" a,b\"",
 			"\uFEFF" + ` { "key" : 7, "n": "-3", "s": "\u0020a,b", "b": null }` + "\r\n\r\n",
 		} {
@@ -171,6 +172,24 @@ func TestImportReadsDialectsAlike(t *testing.T) {
 			_, err := importFrom(t, c, depot, iotest.OneByteReader(strings.NewReader(file)))
 			if got := exportOf(t, c, depot); err != nil || got != `{"key":"7","states":{"j":1,"n":-3,"s":" a,b"}}`+"\n" {
 				t.Errorf("%q: %s, %v", file, got, err)
+			}
+		}
+	})
+}
+
+func TestImportMatchesLetterCaseOnlyIfOneNameFits(t *testing.T) {
+	module := runtimetest.Module{{Type: "t/depot", States: []string{"id:int64", "ID:int64", "note:string"}, Run: func(*runtimetest.Call) error { return nil }}}
+	inBubble(t, module, func(t *testing.T, c *runtimetest.Cluster) {
+		for file, want := range map[string]string{
+			"Key,ID,NOTE,Secret\na,1,x,s\nTotal,2,y,s\n\n": "{3 key Total, ID 2, note y}",
+			"key,note\na," + strings.Repeat("x", 400):      "xxx...}",
+			"key,Id\na,1":          `line 2, column 2: "Id" could be "ID" or "id"`,
+			"Key,KEY,id\na,b,1":    `the row has "key" twice, once as "KEY"`,
+			"key,note,Note\na,b,c": `the row has "note" twice, once as "Note"`,
+		} {
+			changes, err := c.Jobs.ImportState(t.Context(), jobmanager.KeyEdit{Job: "job", Function: depot, DryRun: true}, strings.NewReader(file), jobmanager.FileOptions{Ignore: []string{"secret"}})
+			if got := fmt.Sprint(changes.LastRow, err); !strings.Contains(got, want) {
+				t.Errorf("%.60q: got %s, want %s", file, got, want)
 			}
 		}
 	})

@@ -1,18 +1,12 @@
 package jobmanager
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/replayplan"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -21,8 +15,11 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// deciding is the number of decisions that wait for their commits at once.
-const deciding = 128
+// A batch of decisions shares a commit. It ends at this number, or after this size of bodies.
+const (
+	batchDecisions = 2048
+	batchBodyBytes = 4 << 20
+)
 
 // HeldCalls lists the calls that wait for an operator after a restore, and those that its replay has
 // not made, with their bodies. limit applies to each list.
@@ -44,54 +41,73 @@ func (m *Manager) HeldCalls(ctx context.Context, job string, f replayplan.CallFi
 func (m *Manager) DecideCalls(ctx context.Context, job string, f replayplan.CallFilter, d replayplan.CallDecision, by string) (replayplan.DecidedCalls, error) {
 	var none replayplan.DecidedCalls
 	h, err := m.jobs.Find(job)
-	if err := cmp.Or(err, checkDecision(&d)); err != nil {
+	if err != nil {
 		return none, err
+	}
+	if err := d.Check(); err != nil {
+		return none, badDecision(err.Error())
 	}
 	queries, err := m.decisions(ctx, h, f, d)
-	if err != nil || len(queries) == 0 {
+	if err != nil {
 		return none, err
 	}
-	if err := h.RecordEdit(ctx, Event{Kind: eventlog.CallsDecided, Detail: fmt.Sprintf("%s %d held call(s), requested by %s", d.Action, len(queries), by)}); err != nil {
+	gone, err := decide(ctx, h, queries, fmt.Sprintf("%s %d held call(s), requested by %s", d.Action, len(queries), by), "list the held calls again", func(string) {})
+	if err != nil {
 		return none, err
 	}
-	var decided atomic.Int64
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(deciding)
-	for i := 0; i < len(queries) && ctx.Err() == nil; i++ {
-		group.Go(func() error {
-			a, err := h.AskOwner(ctx, &queries[i], ownersLimit)
-			if err == nil && len(a.State) == 1 && a.State[0].Present {
-				decided.Add(1)
-			}
-			return err
-		})
-	}
-	interrupted := ctx.Err()
-	if err := cmp.Or(group.Wait(), interrupted); err != nil {
-		return none, status.Partial(err, "some calls may have been decided; list the held calls again")
-	}
-	return replayplan.DecidedCalls{Decided: int(decided.Load()), Gone: len(queries) - int(decided.Load())}, nil
+	return replayplan.DecidedCalls{Decided: len(queries) - gone, Gone: gone}, nil
 }
 
-func checkDecision(d *replayplan.CallDecision) error {
-	var problem string
-	switch {
-	case d.Action == replayplan.Send, d.Action == replayplan.Drop:
-	case d.Action != replayplan.Complete:
-		problem = fmt.Sprintf("action %q is not send, complete or drop", d.Action)
-	case d.Status < 200 || d.Status > 599:
-		problem = fmt.Sprintf("status %d is not between 200 and 599", d.Status)
-	case len(d.Body) > router.MaxServiceBody:
-		problem = fmt.Sprintf("the body has %d bytes; the limit is %d", len(d.Body), router.MaxServiceBody)
-	default:
-		if err := functions.CheckHeader("content-type", d.ContentType); err != nil {
-			problem = err.Error()
+// decide records an event, and then commits decisions in their order. It passes the action of each
+// to decided, and counts those whose calls were no longer held. advice is for a partial failure.
+func decide(ctx context.Context, h *master.Handle, queries []wire.Query, event, advice string, decided func(action string)) (gone int, _ error) {
+	if len(queries) == 0 {
+		return 0, nil
+	}
+	if err := h.RecordEdit(ctx, Event{Kind: eventlog.CallsDecided, Detail: event}); err != nil {
+		return 0, err
+	}
+	for len(queries) > 0 {
+		n := 0
+		for size := 0; n < min(len(queries), batchDecisions) && size < batchBodyBytes; n++ {
+			size += len(queries[n].Edits[0].Call.Body)
 		}
+		answers, err := h.EditInOrder(ctx, queries[:n], ownersLimit)
+		if err != nil {
+			return gone, status.Partial(err, "some calls may have been decided; "+advice)
+		}
+		for i, a := range answers {
+			if len(a.State) == 1 && a.State[0].Present {
+				decided(queries[i].Edits[0].Call.Action)
+			} else {
+				gone++
+			}
+		}
+		queries = queries[len(answers):]
 	}
-	if problem == "" {
-		return nil
-	}
+	return gone, nil
+}
+
+func badDecision(problem string) error {
 	return status.Error(status.Invalid, "bad-decision", "invalid decision", problem+"; nothing was changed")
+}
+
+func unknownCall(detail string) error {
+	return status.Error(status.NotFound, "unknown-call", "no such held call", detail)
+}
+
+func undeclaredService(h *master.Handle, service string) string {
+	return fmt.Sprintf("job %s no longer declares the service %q; deploy it again, or complete or drop its calls", h.Name, service)
+}
+
+func decisionQuery(held *stored.Entry, d replayplan.CallDecision) wire.Query {
+	edit := &wire.CallEdit{Name: slices.Clone(held.Key), CallDecision: d}
+	return wire.Query{Function: held.Function, Key: slices.Clone(held.Owner), Edits: []wire.Value{{Call: edit}}}
+}
+
+func serviceOf(held *stored.Entry) string {
+	call, _ := held.Delayed.Call() // EachHeldCall has decoded it
+	return call.Service
 }
 
 // decisions returns a query for each selected call. Every ID in the filter must select one.
@@ -103,20 +119,18 @@ func (m *Manager) decisions(ctx context.Context, h *master.Handle, f replayplan.
 	defer c.Release()
 	missing, removed := slices.Clone(f.IDs), ""
 	err = c.EachHeldCall(ctx, f, func(e *stored.Entry) {
-		if call, err := e.Delayed.Call(); err == nil && c.Job.Service(call.Service) == nil {
-			removed = call.Service
+		if service := serviceOf(e); c.Job.Service(service) == nil {
+			removed = service
 		}
 		missing = slices.DeleteFunc(missing, func(id string) bool { return id == string(e.Delayed.Token) })
-		edit := &wire.CallEdit{Name: slices.Clone(e.Key), CallDecision: d}
-		queries = append(queries, wire.Query{Function: e.Function, Key: slices.Clone(e.Owner), Edits: []wire.Value{{Call: edit}}})
+		queries = append(queries, decisionQuery(e, d))
 	})
 	if err == nil && len(missing) > 0 {
-		err = status.Error(status.NotFound, "unknown-call", "no such held call", fmt.Sprintf(
+		err = unknownCall(fmt.Sprintf(
 			"no held call of job %s that meets the other conditions has the ID %.200q; nothing was changed; see weir calls list %[1]s", h.Name, strings.Join(missing, ", ")))
 	}
 	if err == nil && removed != "" && d.Action == replayplan.Send {
-		err = status.Error(status.Invalid, "bad-decision", "invalid decision", fmt.Sprintf(
-			"job %s no longer declares the service %q; nothing was changed; deploy it again, or complete or drop its calls", h.Name, removed))
+		err = badDecision(undeclaredService(h, removed))
 	}
 	return queries, err
 }

@@ -3,13 +3,17 @@ package recordtext
 import (
 	"bytes"
 	"slices"
+	"strings"
 )
 
-// importHeader reads up to the first row that has the column key, and returns its names. It returns
-// none if no row follows the first.
+// importHeader reads up to the first row that has the column key in any letter case, and returns
+// its names. It returns none if no row follows the first.
 func importHeader(c *Cells, key string) (names []string, _ error) {
 	hasKey := func() bool {
-		return slices.ContainsFunc(c.Row, func(f Field) bool { return string(bytes.TrimSpace(f.Value)) == key })
+		return slices.ContainsFunc(c.Row, func(f Field) bool {
+			name := string(bytes.TrimSpace(f.Value))
+			return name == key || strings.EqualFold(name, key) && len(c.Filled()) > 1 // a single cell may be a title
+		})
 	}
 	var above []Field // the first cell of each earlier row, with the row's width as its Column
 	found, err := c.FindHeader(Header{Candidates: ",;\t|", Splits: hasKey, Is: func() bool {

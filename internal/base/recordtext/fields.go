@@ -36,9 +36,14 @@ func (f Field) Errorf(format string, args ...any) error {
 	return &FieldError{f.Line, f.Column, fmt.Sprintf(format, args...)}
 }
 
+// NoKeyError is a *FieldError for input without the key's field.
+type NoKeyError struct{ error }
+
+func (e *NoKeyError) Unwrap() error { return e.error }
+
 // Lacks returns the error for a row that starts with f, and has no field for the key.
 func (f Field) Lacks(key string) error {
-	return f.Errorf("there is no field %q, and the first is %.80q; name the key's field with --key-field, and start a CSV file with its header", key, f.Name)
+	return &NoKeyError{f.Errorf("there is no field %q, and the first is %.80q; name the key's field with --key-field, and start a CSV file with its header", key, f.Name)}
 }
 
 // JSON parses a cell as JSON. Other fields are valid JSON already.

@@ -331,7 +331,7 @@ func (c *Config) check() error {
 	if c.LogFormat != "text" && c.LogFormat != "json" {
 		return usererr.New(fmt.Sprintf("configuration: log-format is %q; want text or json", c.LogFormat))
 	}
-	if err := c.Checkpoints.check(c.Kafka, c.Backups.Storage); err != nil {
+	if err := c.Checkpoints.check(c.Kafka); err != nil {
 		return err
 	}
 	if err := c.Redis.Check(); err != nil {

@@ -41,7 +41,7 @@ func StorageFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("checkpoints", pflag.ContinueOnError)
 	flags.String(KeyTopicAllow, "", "unsafe settings of the checkpoint topic to accept: "+strings.Join(UnsafeTopicSettings, ", "))
 	flags.String(keyS3Region, "", "bucket region (default: from the AWS configuration)")
-	flags.String(keyS3Endpoint, "", "URL of an S3-compatible service")
+	flags.String(keyS3Endpoint, "", "URL of an S3-compatible service, for every s3:// location")
 	flags.Bool(keyS3PathStyle, false, "use path-style bucket addressing")
 	return flags
 }
@@ -78,9 +78,13 @@ func (c *Storage) IsDirectory() bool {
 }
 
 // check finds what is wrong with settings before anything runs.
-func (c *Storage) check(broker, backups string) error {
+func (c *Storage) check(broker string) error {
 	if err := c.parseBudget(); err != nil {
 		return err
+	}
+	// The s3-* settings need no bucket here, because a command on backups can name one later.
+	if err := s3.CheckEndpoint(c.Endpoint); err != nil && !isReference(c.Endpoint) {
+		return usererr.New(fmt.Sprintf("configuration: %s: %v", keyS3Endpoint, err))
 	}
 	if topic, ok := c.Topic(); ok {
 		return c.checkTopic(topic, broker)
@@ -88,20 +92,11 @@ func (c *Storage) check(broker, backups string) error {
 	if c.weak != "" && !isReference(c.Address) {
 		return usererr.New("configuration: "+KeyTopicAllow+" is set, but "+KeyCheckpoints+" is not a topic", "set "+KeyCheckpoints+" to kafka://topic, or remove it")
 	}
-	if c.Address == "" {
-		if (c.Region+c.Endpoint != "" || c.PathStyle) && backups == "" {
-			return usererr.New("configuration: s3-* is set, but "+KeyCheckpoints+" is not an S3 bucket", "set "+KeyCheckpoints+" to s3://bucket/prefix, or remove the s3-* settings")
-		}
-		return nil
-	}
-	if c.IsDirectory() {
+	if c.Address == "" || c.IsDirectory() {
 		return nil
 	}
 	if _, _, err := s3.Parse(c.Address); err != nil && !isReference(c.Address) {
 		return usererr.New(fmt.Sprintf("configuration: %s: %v", KeyCheckpoints, err))
-	}
-	if err := s3.CheckEndpoint(c.Endpoint); err != nil && !isReference(c.Endpoint) {
-		return usererr.New(fmt.Sprintf("configuration: %s: %v", keyS3Endpoint, err))
 	}
 	return nil
 }
@@ -161,5 +156,5 @@ func ForStorage(env hostenv.Env, flags *pflag.FlagSet, address string) (c *Confi
 	} else {
 		c.Checkpoints.weak = "" // the flag is meant for the other storage of a copy
 	}
-	return c, cmp.Or(c.Checkpoints.check(c.Kafka, ""), err)
+	return c, cmp.Or(c.Checkpoints.check(c.Kafka), err)
 }

@@ -83,6 +83,9 @@ func Open(ctx context.Context, c *config.Config, o Options) (_ *Server, err erro
 	for _, name := range c.Ignored {
 		s.log.Warn("ignoring unknown environment variable", "name", name)
 	}
+	if store := &c.Checkpoints; store.Address+c.Backups.Storage == "" && (store.Region+store.Endpoint != "" || store.PathStyle) {
+		s.log.Warn("checkpoints stay in the data directory, because checkpoint-storage is not set; the s3-* settings apply only to backups")
+	}
 	broker, err := s.openKafka(ctx, &o)
 	if err != nil {
 		return nil, err

@@ -31,6 +31,7 @@ type KeyChanges struct {
 	Same        int64                  `json:"same"`
 	Bytes       int64                  `json:"bytes" doc:"Change in the size of the state, in bytes."`
 	Differences []statequery.ValueDiff `json:"differences" doc:"Up to 100 of the values that differ."`
+	LastRow     *FileRow               `json:"lastRow,omitempty" doc:"The last row of an imported file, where a spreadsheet may have its totals."`
 	Kept        []KeptData             `json:"kept,omitempty" doc:"Other data of the keys, which stays as it is."`
 	Notes       []string               `json:"notes,omitempty"`
 	Warnings    []string               `json:"warnings,omitempty" doc:"Values that the running version cannot decode, or would partly erase."`
@@ -40,6 +41,12 @@ type KeyChanges struct {
 	Undo        uint64                 `json:"undo,omitempty" doc:"Restore point with the state before the change."`
 
 	shownBytes int
+}
+
+// FileRow is a row of an imported file.
+type FileRow struct {
+	Line int    `json:"line"`
+	Text string `json:"text" doc:"The key and the start of the values."`
 }
 
 // KeptData counts the entries of one kind that are not replaced.

@@ -50,11 +50,14 @@ type importer struct {
 	row
 	history map[string][]string // the types that each state has had
 	now     int64               // the start of each time to live
+	known   []string            // the names of the key, the states and the ignored fields
+	shown   []byte              // the last row, for FileRow.Text
 }
 
 // Import stages the rows of a file in JSON Lines or CSV.
 func (s *Stage) Import(ctx context.Context, file io.Reader, options FileOptions) error {
 	im := &importer{Stage: s, FileOptions: options, history: statequery.TypeHistory(s.names, s.function)}
+	im.known = im.knownNames()
 	add := im.addRow
 	if s.prefix != nil {
 		add = im.addRemoteRow
@@ -76,6 +79,7 @@ func (s *Stage) Import(ctx context.Context, file io.Reader, options FileOptions)
 			err = cmp.Or(ctx.Err(), im.readRow(fields))
 		}
 		if err == nil {
+			im.showRow()
 			err = add(ctx)
 		}
 		if errors.Is(err, membudget.ErrNoMemory) {
@@ -88,6 +92,8 @@ func (s *Stage) Import(ctx context.Context, file io.Reader, options FileOptions)
 	}
 	if s.plan.Keys == 0 {
 		s.plan.note("the file has no rows; the first line of a CSV file is its header")
+	} else {
+		s.plan.LastRow = &FileRow{Line: im.key.Line, Text: strings.ToValidUTF8(string(im.shown), "\uFFFD")}
 	}
 	return err
 }
@@ -97,13 +103,18 @@ func invalidFile(cause error) error {
 }
 
 func (im *importer) readRow(fields []recordtext.Field) error {
+	im.exported = im.KeyField == "" && slices.ContainsFunc(fields, func(f recordtext.Field) bool { return f.Name == "states" && f.Is('{') })
+	if !im.exported {
+		if err := im.matchCase(fields); err != nil {
+			return err
+		}
+	}
 	name := cmp.Or(im.KeyField, "key")
 	at := slices.IndexFunc(fields, func(f recordtext.Field) bool { return f.Name == name })
 	if at < 0 {
 		return fields[0].Lacks(name)
 	}
 	im.key = fields[at]
-	im.exported = im.KeyField == "" && slices.ContainsFunc(fields, func(f recordtext.Field) bool { return f.Name == "states" && f.Is('{') })
 	add := im.addValue
 	if im.exported {
 		add = im.addExported

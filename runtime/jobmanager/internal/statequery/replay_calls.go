@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,11 @@ type CallQuery struct {
 	Job    *functions.Job // has the destinations of held calls
 	Limit  int            // of each list
 	Bodies bool           // they may hold credentials
+
+	onlyHeld bool
 }
+
+var replayedCalls = stored.Filter{Kinds: []*stored.Kind{stored.ServiceCall, stored.UnmadeCall, stored.DecidedCall}}
 
 // ReplayCalls compares the calls of a replay with those from before its restore.
 func (c *Snapshot) ReplayCalls(ctx context.Context, q CallQuery) (replayplan.Calls, error) {
@@ -32,19 +37,53 @@ func (c *Snapshot) ReplayCalls(ctx context.Context, q CallQuery) (replayplan.Cal
 		Held: []replayplan.HeldCall{}, Unmade: []replayplan.EarlierCall{}, Decided: []replayplan.DecidedCall{},
 		Gap: c.Manifest.Report.Counts[string(report.Gap)] > 0,
 	}
-	filter := stored.Filter{Kinds: []*stored.Kind{stored.ServiceCall, stored.UnmadeCall, stored.DecidedCall}}
-	err := c.Scan(ctx, filter, func(group stored.Group) error {
-		g := callGroup{CallQuery: q, expires: c.Manifest.Report.Expires, all: &all, callers: map[[2]string]*caller{}}
-		err := stored.Each(g.add)(group)
-		for _, pair := range g.pairings {
-			pair()
-		}
-		return err
-	})
+	err := c.Scan(ctx, replayedCalls, func(group stored.Group) error { return c.addCalls(&all, q, group) })
 	slices.SortFunc(all.Held, func(a, b replayplan.HeldCall) int { return compareCalls(&a.Call, &b.Call) })
 	slices.SortFunc(all.Decided, func(a, b replayplan.DecidedCall) int { return compareCalls(&a.Call, &b.Call) })
 	slices.SortStableFunc(all.Unmade, func(a, b replayplan.EarlierCall) int { return compareCalls(&a.Call, &b.Call) })
 	return all, err
+}
+
+func (c *Snapshot) addCalls(all *replayplan.Calls, q CallQuery, group stored.Group) error {
+	g := callGroup{CallQuery: q, expires: c.Manifest.Report.Expires, all: all, callers: map[[2]string]*caller{}}
+	err := stored.Each(g.add)(group)
+	for _, pair := range g.pairings {
+		pair()
+	}
+	return err
+}
+
+// ExportCalls yields all held calls of ReplayCalls, one key group at a time. Those of a key are in the
+// order in which they were held.
+func (c *Snapshot) ExportCalls(ctx context.Context, q CallQuery, yield func(replayplan.HeldCall) bool) error {
+	q.Limit, q.onlyHeld = math.MaxInt, true
+	return c.Scan(ctx, replayedCalls, func(group stored.Group) error {
+		var calls replayplan.Calls
+		if err := c.addCalls(&calls, q, group); err != nil {
+			return err
+		}
+		slices.SortFunc(calls.Held, func(a, b replayplan.HeldCall) int {
+			return cmp.Or(a.HeldAt.Compare(b.HeldAt), compareCalls(&a.Call, &b.Call))
+		})
+		for _, call := range calls.Held {
+			if !yield(call) {
+				return errStop
+			}
+		}
+		return nil
+	})
+}
+
+// EachDecision visits the recorded decisions on held calls. status is 0 unless the call was completed.
+func (c *Snapshot) EachDecision(ctx context.Context, visit func(id []byte, action string, status int)) error {
+	return c.Scan(ctx, stored.Filter{Kinds: []*stored.Kind{stored.DecidedCall}}, stored.Each(func(e *stored.Entry) error {
+		d, err := sentcall.Parse[sentcall.Decided](e.Value)
+		if err != nil {
+			return e.Damaged()
+		}
+		visit(e.Item, d.Action, d.Status)
+		return nil
+	}))
 }
 
 // EachHeldCall visits the entries of the held calls that a filter selects.
@@ -115,26 +154,62 @@ func earlierCalls(c replayplan.Call, history sentcall.History) (calls []replaypl
 type caller struct {
 	unmade map[string][]replayplan.EarlierCall
 	made   map[string][]replayplan.Replacement // held or decided; none has an empty cause
+
+	// The unmade calls by their cause, or by "" if no made call has it. A key can have 100,000 calls, so
+	// they are sorted only once.
+	candidates map[string]*candidates
+}
+
+// candidates are earlier calls, oldest first.
+type candidates struct {
+	all    []replayplan.EarlierCall
+	byPath map[[2]string][]replayplan.EarlierCall // by method and path
+}
+
+func (k *caller) sortCandidates() {
+	k.candidates = map[string]*candidates{}
+	for cause, calls := range k.unmade {
+		if k.made[cause] == nil {
+			cause = ""
+		}
+		if k.candidates[cause] == nil {
+			k.candidates[cause] = &candidates{byPath: map[[2]string][]replayplan.EarlierCall{}}
+		}
+		k.candidates[cause].all = append(k.candidates[cause].all, calls...)
+	}
+	for _, s := range k.candidates {
+		slices.SortStableFunc(s.all, func(a, b replayplan.EarlierCall) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID)) })
+		for _, e := range s.all {
+			path := [2]string{e.Method, e.Path}
+			s.byPath[path] = append(s.byPath[path], e)
+		}
+	}
+}
+
+// nearest returns the first candidates other than c, starting with those to its path. s may be nil.
+func (s *candidates) nearest(c *replayplan.Call) (calls []replayplan.EarlierCall) {
+	if s == nil {
+		return nil
+	}
+	for wanted, list := range [][]replayplan.EarlierCall{s.byPath[[2]string{c.Method, c.Path}], s.all} {
+		for i := 0; i < len(list) && len(calls) < maxRelated; i++ {
+			if list[i].ID != c.ID && distance(c, &list[i].Call) == wanted {
+				calls = append(calls, list[i])
+			}
+		}
+	}
+	return calls
 }
 
 // compare returns the calls that c may replace.
 func (k *caller) compare(c *replayplan.Call, cause string, identical []replayplan.EarlierCall) replayplan.Comparison {
-	var paired, unpaired []replayplan.EarlierCall
-	for other, calls := range k.unmade {
-		if k.made[other] == nil {
-			unpaired = append(unpaired, calls...)
-		} else if other == cause {
-			paired = slices.Clone(calls)
-		}
+	if k.candidates == nil {
+		k.sortCandidates()
 	}
-	nearest := func(calls []replayplan.EarlierCall) []replayplan.EarlierCall {
-		calls = slices.DeleteFunc(calls, func(e replayplan.EarlierCall) bool { return e.ID == c.ID })
-		slices.SortFunc(calls, func(a, b replayplan.EarlierCall) int {
-			return cmp.Or(distance(c, &a.Call)-distance(c, &b.Call), a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID))
-		})
-		return slices.Clone(calls[:min(len(calls), maxRelated)])
+	if cause != "" {
+		identical = append(identical, k.candidates[cause].nearest(c)...)
 	}
-	return replayplan.Comparison{Earlier: append(identical, nearest(paired)...), Unpaired: nearest(unpaired)}
+	return replayplan.Comparison{Earlier: identical, Unpaired: k.candidates[""].nearest(c)}
 }
 
 // instead returns the calls that may replace c.
@@ -166,7 +241,7 @@ type callGroup struct {
 func (g *callGroup) callerOf(c *replayplan.Call) *caller {
 	address := [2]string{c.Function, c.Key}
 	if g.callers[address] == nil {
-		g.callers[address] = &caller{map[string][]replayplan.EarlierCall{}, map[string][]replayplan.Replacement{}}
+		g.callers[address] = &caller{unmade: map[string][]replayplan.EarlierCall{}, made: map[string][]replayplan.Replacement{}}
 	}
 	return g.callers[address]
 }
@@ -192,7 +267,7 @@ func (g *callGroup) add(e *stored.Entry) error {
 
 // lists reports whether an entry with the call c is selected. Those of an earlier report are not.
 func (g *callGroup) lists(e *stored.Entry, c *replayplan.Call) bool {
-	return e.Expires == g.expires && g.selects(c) && g.Reason == ""
+	return !g.onlyHeld && e.Expires == g.expires && g.selects(c) && g.Reason == ""
 }
 
 func (g *callGroup) addHeld(e *stored.Entry) error {

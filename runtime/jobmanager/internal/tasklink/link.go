@@ -80,18 +80,27 @@ func (l *Link) EndAttempt() {
 
 // Ask sends a query to the task that owns q.Key. It returns nil if ctx ends first.
 func (l *Link) Ask(ctx context.Context, r *Route, q wire.Query) *wire.Answer {
-	answers := make(chan *wire.Answer, 1)
-	id := l.Send(r.TaskManagerOf(q.Key), r.Attempt, q, answers)
-	if l.route.Load() != r { // the attempt may have ended before the query was registered
-		l.Deliver(&wire.Answer{ID: id, Problem: attemptOver})
+	return l.AskAll(ctx, r, []wire.Query{q})[0]
+}
+
+// AskAll is Ask for several queries. It sends them in order, before it waits for any response.
+func (l *Link) AskAll(ctx context.Context, r *Route, queries []wire.Query) []*wire.Answer {
+	all, ids, pending := make([]*wire.Answer, len(queries)), make([]uint64, len(queries)), make([]chan *wire.Answer, len(queries))
+	for i := range queries {
+		pending[i] = make(chan *wire.Answer, 1)
+		ids[i] = l.Send(r.TaskManagerOf(queries[i].Key), r.Attempt, queries[i], pending[i])
+		if l.route.Load() != r { // the attempt may have ended before the query was registered
+			l.Deliver(&wire.Answer{ID: ids[i], Problem: attemptOver})
+		}
 	}
-	select {
-	case a := <-answers:
-		return a
-	case <-ctx.Done():
-		l.forget(id)
-		return nil
+	for i := range queries {
+		select {
+		case all[i] = <-pending[i]:
+		case <-ctx.Done():
+			l.forget(ids[i])
+		}
 	}
+	return all
 }
 
 // Poll sends a query to all TaskManagers of an attempt, and returns nil unless all respond.
