@@ -69,16 +69,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 		panic(fmt.Sprintf("weir: completion of --output: %v", err))
 	}
 	flags.DurationVar(&s.timeout, "timeout", defaultTimeout, "time limit for the command")
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		f := &usererr.Error{Code: usererr.ExitUsage, Message: err.Error(), Hints: []string{cmd.CommandPath() + " --help lists the flags"}}
-		if strings.HasPrefix(f.Message, "unknown shorthand") {
-			f.Hints = append(f.Hints, "put -- before an argument that begins with -")
-		}
-		if strings.HasPrefix(f.Message, "unknown flag: --s3-") && strings.HasPrefix(cmd.CommandPath(), "weir backups") {
-			f.Hints = []string{"the server opens the backup, so pass the --s3-* flags to weir server or weir jobmanager"}
-		}
-		return f
-	})
+	root.SetFlagErrorFunc(flagError)
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		for i := range args {
 			args[i] = strings.TrimPrefix(args[i], numberMark)
@@ -89,6 +80,17 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 		return s.checkNamespace(cmd, args)
 	}
 	return root
+}
+
+func flagError(cmd *cobra.Command, err error) error {
+	f := &usererr.Error{Code: usererr.ExitUsage, Message: err.Error(), Hints: []string{cmd.CommandPath() + " --help lists the flags"}}
+	if strings.HasPrefix(f.Message, "unknown shorthand") {
+		f.Hints = append(f.Hints, "put -- before an argument that begins with -")
+	}
+	if strings.HasPrefix(f.Message, "unknown flag: --s3-") && strings.HasPrefix(cmd.CommandPath(), "weir backups") {
+		f.Hints = []string{"the server opens the backup, so pass the --s3-* flags to weir server or weir jobmanager"}
+	}
+	return f
 }
 
 // addGroup adds commands under one heading of weir --help.
