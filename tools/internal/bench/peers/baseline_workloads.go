@@ -82,7 +82,7 @@ func (b *nexmarkBench) compareBaseline(ctx context.Context) error {
 		return err
 	}
 	run := func(i int, route string) (queryRun, error) {
-		return b.runBinary(ctx, weirs[i].binary, filepath.Dir(weirs[i].module), weirQuery{route: route, backend: functions.MemoryState})
+		return b.runBinary(ctx, weirs[i], filepath.Dir(weirs[i].module), weirQuery{route: route, backend: functions.MemoryState})
 	}
 	for i := range weirs {
 		if _, err := run(i, `filter: "false", targets: [nexmark/q3]`); err != nil { // compiles the module

@@ -146,6 +146,9 @@ func (b *mixBench) useWeir(r *runner, w *weirSystem, f mixFunction, s setup, var
 		registry, format = fmt.Sprintf("schemaRegistry: {url: %q},", b.registry), "format: avro,"
 	}
 	job := func(settings string) string {
+		if rules := w.compatibility(); rules != "" {
+			settings = rules + ", " + settings
+		}
 		return fmt.Sprintf(mixJob, r.id, settings, registry, r.in, format, f.name, r.out)
 	}
 	if s != onDisk { // there, the file first has to collect enough garbage to need cleaning

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/weir-run/weir/internal/testenv/binary"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -51,20 +52,21 @@ type weirQuery struct {
 
 // runWeir runs a query on a new server. All runs share a data directory, and so the compiled module.
 func (b *nexmarkBench) runWeir(ctx context.Context, q weirQuery) (queryRun, error) {
-	return b.runBinary(ctx, b.weir, b.dir, q)
+	return b.runBinary(ctx, &weirSystem{binary: b.weir}, b.dir, q)
 }
 
 // runBinary is runWeir for any binary. dir holds its guest and data.
-func (b *nexmarkBench) runBinary(ctx context.Context, weir, dir string, q weirQuery) (run queryRun, err error) {
+func (b *nexmarkBench) runBinary(ctx context.Context, w *weirSystem, dir string, q weirQuery) (run queryRun, err error) {
 	id, interval := b.newID("weir"), "1s"
 	if q.faults {
 		interval = "200ms"
 	}
 	job := fmt.Sprintf(weirJob, id, 1, interval, q.backend) + fmt.Sprintf(cmp.Or(q.job, nexmarkJob), id, b.in, q.route)
+	job = strings.Replace(job, "spec:\n", "spec:\n  "+w.compatibility()+"\n", 1)
 	if err := errors.Join(b.kafka.Create(ctx, id), os.WriteFile(filepath.Join(dir, "module.yaml"), []byte(job), 0o644)); err != nil {
 		return run, err
 	}
-	p, err := startWeir(ctx, dir, binary.Config{Path: weir, Kafka: b.brokers}, func(s *binary.Server) (err error) {
+	p, err := startWeir(ctx, dir, binary.Config{Path: w.binary, Kafka: b.brokers}, func(s *binary.Server) (err error) {
 		if q.faults {
 			err = b.disrupt(ctx, s, id)
 		} else {

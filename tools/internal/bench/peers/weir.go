@@ -29,6 +29,14 @@ type weirSystem struct {
 	baseline bool   // the binary may be an older release
 }
 
+// compatibility returns the job's setting for the newest rules. A baseline may not know it.
+func (w *weirSystem) compatibility() string {
+	if w.baseline {
+		return ""
+	}
+	return "compatibility: " + functions.Release070
+}
+
 func (w *weirSystem) guest() string {
 	if w.module != "" {
 		return w.module
