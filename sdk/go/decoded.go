@@ -40,7 +40,7 @@ func (c *Call) mayKeep(s *slot) bool {
 // decodedIn returns the state's decoded, which belongs to the slot because tests run Guests in parallel.
 func (v *Value[T]) decodedIn(c *Call, s *slot) *decoded[T] {
 	if s.keeper == nil {
-		s.keeper = &decoded[T]{state: v, copier: *v.copier}
+		s.keeper = &decoded[T]{state: v, copier: v.copier.Clone()}
 	}
 	if !s.keeping {
 		s.keeping, c.keeping = true, append(c.keeping, s)
@@ -89,7 +89,10 @@ func (d *decoded[T]) encode(s *slot) {
 }
 
 // drop releases the copies, which keep the decoder's blocks of memory alive.
-func (d *decoded[T]) drop() { *d = decoded[T]{state: d.state, copier: d.copier} }
+func (d *decoded[T]) drop() {
+	d.copier.Release()
+	*d = decoded[T]{state: d.state, copier: d.copier}
+}
 
 // dropDecoded ends a batch.
 func (c *Call) dropDecoded() {

@@ -5,6 +5,7 @@ package hostjson
 import (
 	"math"
 	"reflect"
+	"slices"
 	"time"
 	"unicode/utf8"
 	"unsafe"
@@ -19,12 +20,14 @@ const (
 	maxTypeBytes = 8 << 10
 	// textChunk is the size of the blocks that copied strings share. One string keeps its block alive.
 	textChunk = 512
+	// sliceChunk is the same for small slices, whose allocation would cost more than their copy.
+	sliceChunk = 4 << 10
 )
 
 // Copier replaces encoding a value and decoding it again with a copy. It exists only for types that
 // JSON can keep exactly: booleans, integers, float64, strings, times, arrays and structs of those, and
 // slices whose elements have no slices. It refuses the values that JSON would refuse or change. Each
-// goroutine needs its own copy of a Copier.
+// goroutine needs its own Clone.
 type Copier struct {
 	leaves
 	slices []sliceLeaf
@@ -39,6 +42,7 @@ type sliceLeaf struct {
 	at, size       uintptr
 	element        unsafe.Pointer // its type descriptor
 	omittedIfEmpty bool           // so it would decode as nil
+	free           sliceWords     // the rest of the current block for small slices
 }
 
 type sliceWords struct {
@@ -61,6 +65,16 @@ func newCopier(t reflect.Type) *Copier {
 		return nil
 	}
 	return c
+}
+
+// Clone returns a Copier with its own memory. c must not have been used.
+func (c *Copier) Clone() Copier { return Copier{leaves: c.leaves, slices: slices.Clone(c.slices)} }
+
+// Release drops the blocks for slices, whose dead elements keep their strings alive.
+func (c *Copier) Release() {
+	for i := range c.slices {
+		c.slices[i].free = sliceWords{}
+	}
 }
 
 // add lists the leaves of a field at an offset, and reports whether its type can be copied.
@@ -117,11 +131,14 @@ func (c *Copier) Exact(p unsafe.Pointer) bool {
 	for i := range c.slices {
 		leaf := &c.slices[i]
 		s := (*sliceWords)(unsafe.Add(p, leaf.at))
-		if uintptr(s.len)*leaf.size > MaxCopyBytes || leaf.omittedIfEmpty && s.len == 0 && s.data != nil || !leaf.exact(s.data, s.len, leaf.size) {
+		if uintptr(s.len)*leaf.size > MaxCopyBytes || leaf.omittedIfEmpty && s.len == 0 && s.data != nil {
+			return false
+		}
+		if len(leaf.floats)+len(leaf.times) > 0 && !leaf.exact(s.data, s.len, leaf.size) {
 			return false
 		}
 	}
-	return c.exact(p, 1, 0)
+	return len(c.floats)+len(c.times) == 0 || c.exact(p, 1, 0)
 }
 
 // exact checks the floats and times of n values.
@@ -245,11 +262,26 @@ func (l *sliceLeaf) move(s *sliceWords, room sliceWords) {
 	}
 	if room.data == nil || room.cap < s.len {
 		room.cap = s.len + min(s.len, 1) + s.len/32
-		room.data = newArray(l.element, room.cap)
+		room.data = l.allocate(room.cap)
 	}
 	room.len = s.len
 	copyElements(l.element, room, *s)
 	*s = room
+}
+
+// allocate returns n zeroed elements.
+func (l *sliceLeaf) allocate(n int) unsafe.Pointer {
+	size := uintptr(n) * l.size
+	if n == 0 || size > sliceChunk/4 {
+		return newArray(l.element, n)
+	}
+	if n >= l.free.len { // one element stays unused, so that free.data never points past the block
+		l.free.len = int(sliceChunk / l.size)
+		l.free.data = newArray(l.element, l.free.len)
+	}
+	p := l.free.data
+	l.free.data, l.free.len = unsafe.Add(p, size), l.free.len-n
+	return p
 }
 
 // The methods of reflect that wrap these cost more than a small copy (BenchmarkMix).

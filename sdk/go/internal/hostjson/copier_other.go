@@ -13,6 +13,8 @@ type Copier struct{}
 // CopierFor returns nil.
 func CopierFor[T any]() *Copier { return nil }
 
+func (*Copier) Clone() Copier                    { return Copier{} }
+func (*Copier) Release()                         {}
 func (*Copier) Exact(unsafe.Pointer) bool        { return false }
 func (*Copier) Take(_, _, _ unsafe.Pointer) bool { return false }
 func (*Copier) HasSlices() bool                  { return false }
