@@ -46,7 +46,7 @@ func (rd *Reader) turnRecords() int { return cmp.Or(rd.TurnRecords, PollRecords)
 func (rd *Reader) largeLimit(in *Source) int {
 	turn := rd.turnRecords()
 	limit := min(largeTurns*turn, max(rd.reads.open, rd.reads.last)/epochPolls, largeBytes/max(in.large.recordBytes, 1))
-	limit = min(limit, cmp.Or(rd.pace.large, limit))
+	limit = min(limit, cmp.Or(rd.pace.large, limit)) / turn * turn
 	if limit <= turn || rd.fetchLimit() < turn || !rd.mayReorder(in) {
 		return 0
 	}
