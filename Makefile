@@ -334,6 +334,7 @@ bench-publish: build ## measure every figure of docs/benchmarks.md at this commi
 	go run ./tools/internal/bench/peers -mix state,zipf -records 84000000
 	go run ./tools/internal/bench/peers -mix disk -records 28000000
 	go run ./tools/internal/bench/peers -mix cluster -records 120000000
+	go run ./tools/internal/bench/peers -steady 10s
 	go run ./tools/internal/bench/peers -json all
 	go run ./tools/internal/bench/peers -workflows -seconds 4
 	go run ./tools/internal/bench/peers -temporal -seconds 2 -rounds 6

@@ -45,6 +45,7 @@ type results struct {
 	Temporal                         *TemporalRun // nil if it was not measured
 	Density                          *DensityRun  // likewise
 	Latency                          *LatencyRun  // likewise
+	Steady                           *SteadyRun   // likewise
 	Peers                            peerRuns
 	Scenarios                        scenarios
 
@@ -73,6 +74,7 @@ func load(dir string) (*results, error) {
 		"peers-disk.json":      {into: &r.Disk, ownOrigin: true, optional: true},
 		"peers-density.json":   {into: &r.Density, ownOrigin: true, optional: true},
 		"peers-latency.json":   {into: &r.Latency, ownOrigin: true, optional: true},
+		"peers-steady.json":    {into: &r.Steady, ownOrigin: true, optional: true},
 		"peers-temporal.json":  {into: &r.Temporal, ownOrigin: true, optional: true},
 	} {
 		path, origin := filepath.Join(dir, name), r

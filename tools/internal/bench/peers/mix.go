@@ -120,6 +120,7 @@ type mixBench struct {
 	*contest
 	selection, profiles string
 	warmUp, turn        time.Duration
+	steady              time.Duration // the window of -steady
 	untrusted           bool
 
 	prefix   string // of topics and jobs, because a broker given with -kafka remembers them
@@ -133,7 +134,8 @@ func (c *contest) mixFlags() *mixBench {
 	flag.DurationVar(&b.warmUp, "warm-up", mixWarmUp, "Flink's minimum warm-up with -mix; Weir gets a tenth")
 	flag.BoolVar(&b.untrusted, "untrusted", false, "with -mix, also measure a server that has --untrusted-tenants")
 	flag.DurationVar(&b.turn, "turn", mixTurn, "the least time for which a system runs in a round of -mix")
-	flag.StringVar(&b.profiles, "profiles", "", "a directory for CPU profiles of Weir with -mix")
+	flag.DurationVar(&b.steady, "steady", 0, "only measure the cost of keeping up with fixed rates, for this long at each; published runs use 10s")
+	flag.StringVar(&b.profiles, "profiles", "", "a directory for CPU profiles of Weir with -mix or -steady")
 	flag.IntVar(&b.rounds, "rounds", mixRounds, "turns of each system with -mix, -temporal or -baseline")
 	return b
 }
@@ -159,10 +161,7 @@ func (b *mixBench) run(ctx context.Context, kafka, only string, publish bool) er
 	b.registry = registry.URL
 	var flink *javaSystem
 	if only == "" {
-		// The timeouts outlast the other systems' turns, during which Flink is suspended.
-		flink = b.flink("Mix", "-Dschema="+payments.Schema, "-Dflink.heartbeat.timeout=10min", "-Dflink.pekko.ask.timeout=10min",
-			"-XX:-UseDynamicNumberOfCompilerThreads") // the warm-up cannot read the time of threads that have ended
-		if b.versions[page.Flink], err = flink.prepare(ctx); err != nil {
+		if flink, err = b.prepareFlink(ctx); err != nil {
 			return err
 		}
 	}
@@ -174,6 +173,14 @@ func (b *mixBench) run(ctx context.Context, kafka, only string, publish bool) er
 		defer cancel()
 		return errors.Join(err, b.kafka.remove(cleanup, of(b.prefix)))
 	})
+}
+
+func (b *mixBench) prepareFlink(ctx context.Context) (flink *javaSystem, err error) {
+	// The timeouts outlast the other systems' turns, during which Flink is suspended.
+	flink = b.flink("Mix", "-Dschema="+payments.Schema, "-Dflink.heartbeat.timeout=10min", "-Dflink.pekko.ask.timeout=10min",
+		"-XX:-UseDynamicNumberOfCompilerThreads") // the warm-up cannot read the time of threads that have ended
+	b.versions[page.Flink], err = flink.prepare(ctx)
+	return flink, err
 }
 
 // runSet measures and prints a set. A failed function does not stop the others, but prevents publishing.
