@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/bypass"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
@@ -22,12 +21,6 @@ import (
 )
 
 const (
-	// fetchGap is the minimum interval between fetches from a broker, unless the last was full. At
-	// a low, steady rate the broker would otherwise send one response per record, which costs it
-	// more than the write. It adds no latency after a pause, when a fetch is already pending.
-	fetchGap = 2 * time.Millisecond
-	// fullBytes is the response size that indicates a backlog, so the next fetch is immediate.
-	fullBytes = 256 << 10
 	// sourceRetry is the first backoff step for a partition, 16 ms. Electing and announcing a new
 	// leader takes tens of milliseconds.
 	sourceRetry = 4
@@ -97,6 +90,7 @@ type fetcher struct {
 	failures int       // consecutive; run owns this group of fields
 	sent     time.Time // when the last fetch was sent
 	full     bool      // the last fetch was full
+	behind   bool      // it left records in some partition
 	turn     int       // rotates the first partition of a request, for fairness
 
 	sources []*source          // led by node, sorted; Ingress.mu guards this group of fields
@@ -182,18 +176,9 @@ func (f *fetcher) nudge() {
 	}
 }
 
-func (f *fetcher) pace(ctx context.Context) error {
-	left := fetchGap - time.Since(f.sent)
-	if f.full || left <= 0 {
-		return ctx.Err()
-	}
-	backoff.Sleep(ctx, left)
-	return ctx.Err()
-}
-
 // fetch sends one request, and waits until the task has taken the result.
 func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
-	f.sent, f.full = time.Now(), false
+	f.sent, f.full, f.behind = time.Now(), false, false
 	resp, err := send[*bypass.Response](asking, f, bypass.Request{Request: compose(r.asked, r.wait), Pool: &f.in.bypass})
 	if err == nil && resp != nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -328,6 +313,7 @@ func (f *fetcher) read(ctx context.Context, resp *kmsg.FetchResponse, asked []as
 			if err != nil {
 				return nil, fmt.Errorf("fetch %s[%d] at offset %d: %w", src.start.Topic, src.start.ID, src.at.offset, err)
 			}
+			f.behind = f.behind || d.reaches(src) < readableEnd(p)
 		}
 	}
 	f.full = bytes >= fullBytes

@@ -88,6 +88,14 @@ func (d *delivery) add(src *source, p *kmsg.FetchResponseTopicPartition) error {
 	return nil
 }
 
+// reaches returns the offset of a source after the last add, which must have been for that source.
+func (d *delivery) reaches(src *source) int64 {
+	if n := len(d.parts); n > 0 && d.parts[n-1].src == src {
+		return d.parts[n-1].end.offset
+	}
+	return src.at.offset
+}
+
 // skipCompacted handles a response without any batch. Bounded partitions that should have had
 // records are retried, and moved to their end only if compaction has removed those records.
 func (f *fetcher) skipCompacted(ctx context.Context, d *delivery, resp *kmsg.FetchResponse, asked []ask) {

@@ -87,6 +87,7 @@ type Ingress struct {
 	settled    bool
 	discovered bool // the last round of discovery found all topics and leaders
 	bounds     bounds
+	delay      fetchDelay
 	offsets    map[partitionKey]router.Position // checkpointed, not yet committed to the group
 
 	checkpointed map[partitionKey]router.Position // the latest, for renewOffsets

@@ -60,6 +60,7 @@ type Lane struct {
 	*hand                       // the current one
 	expired  bool               // an ID was taken without proof that the lane still held it, so the marker must be read
 	wary     int                // how many more commits to watch
+	ended    time.Time          // when the last transaction ended
 	targets  map[string]*target // every topic that the lane has written to
 	pool     sync.Pool          // of *recordbatch.Builder
 	staged   []*outPart         // partitions of the current outbox, in order of first use

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
@@ -28,6 +28,9 @@ const (
 	// before it writes. With 10 ms epochs on a busy machine, alternating runs measured a publish
 	// p90 of 6.6 ms instead of 45 ms. A lane whose commits keep up never polls.
 	waryEpochs = 100
+	// waryGap is the time between commits from which a lane never polls. The previous commit is then
+	// complete, and a slow write has some other cause.
+	waryGap = 75 * time.Millisecond
 )
 
 // splitError reports that a batch is too large for its topic, although each record may fit.
@@ -203,7 +206,9 @@ func (l *Lane) end(ctx context.Context, commit bool) error {
 			if l.implicit && resp.ProducerID >= 0 { // each transaction gets a new epoch
 				l.become(recordbatch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch})
 			}
-			if l.implicit && l.wary > 0 {
+			frequent := time.Since(l.ended) < waryGap
+			l.ended = time.Now()
+			if l.implicit && l.wary > 0 && frequent {
 				l.wary--
 				l.watch(ctx)
 			}
@@ -224,15 +229,7 @@ func (l *Lane) send(ctx context.Context) error {
 		if requests == nil {
 			return nil
 		}
-		answers := make([]answer, len(requests))
-		var group errgroup.Group
-		for n, r := range requests {
-			group.Go(func() error {
-				answers[n].resp, answers[n].err = kconn.Request[*kmsg.ProduceResponse](ctx, l.e.watch.Broker(l.cl, r.leader), r.req)
-				return nil
-			})
-		}
-		_ = group.Wait() // errors are in the answers
+		answers := l.produce(ctx, requests)
 		var soft error
 		for n, r := range requests {
 			err := l.acknowledge(r, answers[n])
@@ -277,6 +274,25 @@ func (l *Lane) send(ctx context.Context) error {
 			looked = err == nil
 		}
 	}
+}
+
+// produce sends requests in parallel. The last needs no goroutine, which saves a small commit two
+// wakeups.
+func (l *Lane) produce(ctx context.Context, requests []*produceRequest) []answer {
+	answers := make([]answer, len(requests))
+	var group sync.WaitGroup
+	for n, r := range requests {
+		send := func() {
+			answers[n].resp, answers[n].err = kconn.Request[*kmsg.ProduceResponse](ctx, l.e.watch.Broker(l.cl, r.leader), r.req)
+		}
+		if n < len(requests)-1 {
+			group.Go(send)
+		} else {
+			send()
+		}
+	}
+	group.Wait()
+	return answers
 }
 
 // missing returns the error for unsent batches without a leader. It reports a nonexistent partition

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,6 +40,14 @@ func TestAWaryLaneWatchesItsCommits(t *testing.T) {
 		lane.allTold()
 		if len(asked) != len(states)+1 || lane.wary < waryEpochs-2 {
 			t.Errorf("asked %d times, want %d; wary for %d more epochs", len(asked), len(states)+1, lane.wary)
+		}
+		before := len(asked)
+		time.Sleep(waryGap)
+		if err := lane.Publish(t.Context(), 4, nil); err != nil {
+			t.Fatal(err)
+		}
+		if lane.allTold(); len(asked) != before {
+			t.Error("the lane watched a commit that came after a pause")
 		}
 	})
 }

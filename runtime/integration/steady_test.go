@@ -3,12 +3,15 @@ package integration_test
 import (
 	"context"
 	"fmt"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/testenv/delayedfetch"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -21,11 +24,15 @@ const streamStep = 10 * time.Millisecond
 // steadyJob has a function that writes one record for each message, and obeys a few commands.
 type steadyJob struct {
 	*runtimetest.Cluster
-	t     *testing.T
-	job   *functions.Job
-	calls atomic.Int64
-	fired atomic.Int64
-	ahead time.Duration // of the timestamps of partition "a"
+	t        *testing.T
+	job      *functions.Job
+	calls    atomic.Int64
+	fired    atomic.Int64
+	delays   atomic.Int64  // polls that were delayed
+	due      atomic.Int64  // of the last timeout, in Unix milliseconds
+	expiry   atomic.Int64  // how late the last timeout was, in milliseconds
+	delaying bool          // the ingress can delay fetches
+	ahead    time.Duration // of the timestamps of partition "a"
 }
 
 func (s *steadyJob) run(c *runtimetest.Call) error {
@@ -34,8 +41,18 @@ func (s *steadyJob) run(c *runtimetest.Call) error {
 		c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("paid")})
 	case "alarm":
 		c.SendAt("t/echo", c.Key, []byte("ring"), c.Time+235, "")
+	case "paid":
+		c.SetInt(0, 1)
+	case "due":
+		s.expiry.Store(time.Now().UnixMilli() - s.due.Load())
+		s.fired.Add(c.Int(0)) // counts only if the payment came first
 	case "ring":
 		s.fired.Add(1)
+	}
+	if wait, ok := strings.CutPrefix(string(c.Value), "timeout "); ok {
+		millis, _ := strconv.ParseInt(wait, 10, 64)
+		s.due.Store(time.Now().UnixMilli() + millis)
+		c.SendLater("t/echo", c.Key, []byte("due"), millis, "")
 	}
 	c.Put("out", c.Key, c.Value)
 	return nil
@@ -53,6 +70,13 @@ func steadyTest(t *testing.T, eventTime *functions.EventTimeSpec, configure func
 			c.CallService = func(context.Context, *router.ServiceRequest) (router.ServiceResponse, error) {
 				s.calls.Add(1)
 				return router.ServiceResponse{Status: 200}, nil
+			}
+			c.Ingress = func(r *taskmanager.IngressRequest) (router.Ingress, error) {
+				in, err := s.Broker.Ingress(r)
+				if err == nil && s.delaying {
+					in = delayedfetch.Wrap(in, func() { s.delays.Add(1) })
+				}
+				return in, err
 			}
 		}
 		s.Start()

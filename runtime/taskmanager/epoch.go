@@ -24,7 +24,10 @@ func (w *worker) persist(ctx context.Context, e *snapshot.Epoch) {
 		return
 	}
 	ack := &wire.Acknowledge{Attempt: w.attempt, DeletedTopics: w.deletedTopics(), Letters: e.Letters(), Quiescent: w.quiescent(e), Stored: &wire.Stored{}}
-	for _, s := range e.Snapshots {
+	for i, s := range e.Snapshots {
+		if i == 0 || s.DelayFetches < ack.DelayFetches {
+			ack.DelayFetches = s.DelayFetches
+		}
 		ack.OverShare.Add(s.OverShare)
 		ack.Stored.Add(s.Stored)
 	}
@@ -72,6 +75,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 		}
 	}
 	w.limitAborted(nil)
+	w.delayFetches(c.DelayFetches)
 	w.advanceWatermarks(c.EventTime)
 	w.commitLoads(c.Loads)
 	w.gateway.setLettersFull(c.LettersFull)

@@ -26,6 +26,11 @@ func (w *worker) commitLoads(committed checkpoint.Loads) {
 	}
 }
 
+// loading reports whether a load, a replay or the catch-up after a start is in progress.
+func (t *task) loading() bool {
+	return t.scope.Loading || t.scope.CatchUp.Active || t.scope.HeldAt != 0
+}
+
 // advanceReplay does a turn's extra work while a replay or a catch-up holds timers.
 func (t *task) advanceReplay() {
 	if t.timerWait.Check(t.paused) {

@@ -80,8 +80,7 @@ func (t *task) requestCheckpoint() {
 // outputMayBeDeferred reports whether the job batches its output, and no response, load, event-time
 // timer or paused partition waits for the next commit.
 func (t *task) outputMayBeDeferred() bool {
-	s := t.scope
-	return s.Plan.Batches && !t.output.ClientWaits() && !s.Loading && !s.CatchUp.Active && s.HeldAt == 0 && !t.clock.AwaitsCommit()
+	return t.scope.Plan.Batches && !t.output.ClientWaits() && !t.loading() && !t.clock.AwaitsCommit()
 }
 
 // caughtUp reports whether the queue is empty and the ingress lag is at most one poll.
@@ -117,7 +116,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	}
 	positions, unsettled, settled := t.ingress.Positions()
 	t.sealed = &snapshot.Snapshot{
-		Began: started, Task: t.scope.ID, Trigger: barrier.Trigger, Final: barrier.Final, Paused: t.paused,
+		Began: started, Task: t.scope.ID, Trigger: barrier.Trigger, Final: barrier.Final, Paused: t.paused, DelayFetches: t.acceptedFetchDelay(),
 		Done:      t.ingress.Done() && len(t.scope.Plan.Job.Webhooks) == 0,
 		Delayed:   t.state.State(functions.DelayedState).Keys > 0,
 		Positions: positions, Unsettled: unsettled, Settled: settled, Overdue: t.scope.CatchUp.Overdue,

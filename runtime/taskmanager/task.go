@@ -70,6 +70,7 @@ type task struct {
 	warmth     warmth
 	memory     taskMemory
 	growth     growth
+	timerHold  timerHold
 
 	views       *live.Evaluator
 	subscribers *live.Board
@@ -192,7 +193,7 @@ func (t *task) wait() time.Duration {
 	case t.scope.HeldAt != 0:
 		wait = min(wait, outbound.RetryScan)
 	case t.takesMessages():
-		wait = t.timers.Wait(t.scope.Now, wait)
+		wait = t.timerSleep(wait)
 	case t.roomForLate():
 		wait = t.timers.Wait(t.scope.Now-lateMillis, wait)
 	}
@@ -375,12 +376,13 @@ func (t *task) sendDue() error {
 	if t.queue.Released() > 0 {
 		return nil
 	}
+	cutoff := t.timerCutoff()
 	for range ingress.PollRecords / timers.Burst {
-		if t.timers.Due() > t.scope.Cutoff() || !t.takesMessages() && !t.takesLate() {
+		if t.timers.Due() > cutoff || !t.takesMessages() && !t.takesLate() {
 			break
 		}
 		var room [timers.Burst]timers.Alarm
-		batched, err := t.executor.Fire(t.timers, t.timers.Next(t.scope.Cutoff(), room[:]))
+		batched, err := t.executor.Fire(t.timers, t.timers.Next(cutoff, room[:]))
 		if err != nil {
 			return err
 		}

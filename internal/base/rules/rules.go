@@ -76,8 +76,8 @@ var (
 		"after a crash, a pause or any other start, delayed messages and workflow deadlines wait for the input that has arrived meanwhile",
 		"overdue timers fire first, with the warning timers-before-backlog if input was waiting")
 	BatchesSteadyInput = since("0.7.0",
-		"the output of a steady stream is committed about 10 times a second, unless checkpoints.lowLatency is set",
-		"output is committed as often as possible, which takes several times the CPU")
+		"the output of a steady stream is committed about 10 times a second, and its input is fetched every 50 ms, unless checkpoints.lowLatency is set",
+		"the job commits and fetches as often as possible, which takes several times the CPU")
 	KeysRunTogether = since("0.7.0",
 		"in a backlog, the records of one key run together, so those of different keys, and their messages and output, can swap places within 8,192 records of a partition",
 		"the records of different keys swap places only within a batch of 64 messages")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/planted"
+	"github.com/weir-run/weir/internal/testenv/delayedfetch"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -112,6 +113,9 @@ func (p *process) ingress(r *taskmanager.IngressRequest) (router.Ingress, error)
 	in.start = append(in.start, in.next...)
 	b.readers = append(b.readers, in)
 	in.signal()
+	if r.Spec.ID == readingsTopic {
+		return delayedfetch.Wrap(in, func() { p.world.reach("delayed fetch") }), nil
+	}
 	return in, nil
 }
 

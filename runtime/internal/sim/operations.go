@@ -118,6 +118,9 @@ func sideOperations() []operation {
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareBursts, complete: (*world).ticketsComplete, paths: []string{"barrier in a large poll"}},
 		{name: "ticketRestarts", percent: 50, needs: []string{"bursts"}, times: [2]int{1, 3}, do: disturb(ticketsJob)},
 
+		{name: "readings", percent: 6, job: meterCounter(), times: [2]int{3, 8}, do: onceEstablished((*world).produceReadings), offline: true, weight: 2,
+			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).meterComplete, paths: []string{"delayed fetch"}},
+
 		{name: "purchases", percent: 12, job: shop(), times: [2]int{4, 10}, do: onceEstablished((*world).producePurchase), offline: true, weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).preparePurchases, complete: (*world).shopComplete},
 		{name: "bookings", percent: 50, needs: shopOnly, job: books(), judge: (*world).judgeBooks, paths: []string{"booking"}},

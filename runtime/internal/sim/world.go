@@ -117,34 +117,35 @@ type world struct {
 	blind       bool
 	epochs      int
 
-	inputs    []history.Input
-	byPart    [][]history.Input // as produced, by partition
-	orders    []Record
-	timeline  timeline
-	books     bookModel
-	ledger    *ledger
-	service   *service
-	held      []*heldRequest
-	sleep     sleepState
-	undo      restoreModel
-	sides     *sideJobs
-	shop      shopModel
-	invoices  invoiceModel
-	bank      *bank
-	backups   backupModel
-	code      codeModel
-	tickets   ticketModel
-	quota     quotaModel
-	replays   replayModel
-	audited   *Audit // the last one,
-	auditedAt int    // and of how many records
-	seqs      map[uint16]uint32
-	clients   sync.WaitGroup
-	wish      chan error              // of the operator: what has come of the last one
-	wishes    int                     // how many there were
-	outrun    bool                    // it met a record of somebody else
-	deployed  map[wire.Attempt]string // by attempt, the JobManager
-	lifetimes []string                // UIDs of the jobs, in their order
+	inputs      []history.Input
+	byPart      [][]history.Input // as produced, by partition
+	orders      []Record
+	timeline    timeline
+	books       bookModel
+	ledger      *ledger
+	service     *service
+	held        []*heldRequest
+	sleep       sleepState
+	undo        restoreModel
+	sides       *sideJobs
+	shop        shopModel
+	invoices    invoiceModel
+	bank        *bank
+	backups     backupModel
+	code        codeModel
+	tickets     ticketModel
+	meterBursts int // bursts for the job "meter"
+	quota       quotaModel
+	replays     replayModel
+	audited     *Audit // the last one,
+	auditedAt   int    // and of how many records
+	seqs        map[uint16]uint32
+	clients     sync.WaitGroup
+	wish        chan error              // of the operator: what has come of the last one
+	wishes      int                     // how many there were
+	outrun      bool                    // it met a record of somebody else
+	deployed    map[wire.Attempt]string // by attempt, the JobManager
+	lifetimes   []string                // UIDs of the jobs, in their order
 
 	moving  bool                 // the job is to be moved by a savepoint
 	moves   int                  // how often it was to be

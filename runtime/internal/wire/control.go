@@ -110,6 +110,8 @@ type (
 		History int64 `json:"history,omitempty"`
 		// OverShare has the end users whose requests all tasks refuse.
 		OverShare share.Excess `json:"overShare,omitempty"`
+		// DelayFetches is the time for which ingresses may delay their fetches. It replaces the last.
+		DelayFetches time.Duration `json:"delayFetches,omitempty"`
 	}
 	// Abort reports that a trigger's epoch failed. Its sealed changes join the next epoch.
 	Abort struct {
@@ -280,6 +282,8 @@ type (
 		InFlight int64 `json:"inFlight,omitempty"`
 		// Quiescent means that the tasks are paused, and that all their output is written or has a letter.
 		Quiescent bool `json:"quiescent,omitempty"`
+		// DelayFetches is the time from the trigger for which these tasks accept delayed fetches.
+		DelayFetches time.Duration `json:"delayFetches,omitempty"`
 		// Quiet is set only for a job that scales to zero.
 		Quiet *Quiet `json:"quiet,omitempty"`
 		// DeletedTopics is as in Stats.
@@ -452,3 +456,6 @@ const (
 	DrainUnlessAwaited       // its output would only queue up in these lanes
 	DrainFirst               // its output will use different lanes
 )
+
+// FetchGap is the time between the fetches of a steady stream, during Complete.DelayFetches.
+const FetchGap = 50 * time.Millisecond

@@ -118,7 +118,7 @@ func (c *Coordinator) Step(now time.Time, e Event) []Action {
 	case Acked:
 		actions = c.acknowledge(now, e)
 	case Committed:
-		actions = append(actions, Complete{ID: c.open.ID})
+		actions = append(actions, Complete{ID: c.open.ID, DelayFetches: c.open.fetchDelay(now)})
 		c.commit(now, e.Number)
 	case Published:
 		c.publish(e)
@@ -254,7 +254,7 @@ func (c *Coordinator) triggerIfDue(now time.Time) []Action {
 	if due = c.paced(now, due); now.Before(due) {
 		return []Action{Wake{At: due}}
 	}
-	c.open = &Epoch{ID: c.next, Acks: map[string]*wire.Acknowledge{}, Started: now}
+	c.open = &Epoch{ID: c.next, Acks: map[string]*wire.Acknowledge{}, Started: now, unhurried: c.unhurried(now)}
 	c.next++
 	if c.onlyOutputWaits() {
 		c.output.spend(now)

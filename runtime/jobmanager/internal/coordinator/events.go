@@ -29,6 +29,8 @@ type Epoch struct {
 	Request Request
 	Acks    map[string]*wire.Acknowledge // by worker
 	Started time.Time
+
+	unhurried time.Duration // its length if it was not wanted promptly, or else 0
 }
 
 // Idle reports whether every ingress had reached its end, and no message was pending, at the
@@ -102,8 +104,11 @@ type (
 	}
 	// Commit writes the epoch's manifest. The caller then reports Committed.
 	Commit struct{ Epoch *Epoch }
-	// Complete notifies the workers of a commit.
-	Complete struct{ ID uint64 }
+	// Complete notifies the workers of a commit. For DelayFetches, see wire.Complete.
+	Complete struct {
+		ID           uint64
+		DelayFetches time.Duration
+	}
 	// Abort notifies the workers that an epoch failed.
 	Abort struct {
 		ID     uint64

@@ -164,10 +164,10 @@ func (c *checkpointer) sweep(ctx context.Context) {
 	})
 }
 
-func (c *checkpointer) complete(trigger uint64) {
+func (c *checkpointer) complete(a coordinator.Complete) {
 	for worker := range c.tasks.workers {
-		c.env.Endpoint.Send(worker, &wire.Complete{Attempt: c.store.Attempt(), Trigger: trigger, Number: c.store.Manifest().Number, Folded: c.compactor.Folded(c.store.Head(), worker), EventTime: c.store.Manifest().EventTime,
-			LettersFull: lettersFull(c.store) != "", OverShare: c.overShare, History: c.stored.history, Loads: c.store.Manifest().Loads})
+		c.env.Endpoint.Send(worker, &wire.Complete{Attempt: c.store.Attempt(), Trigger: a.ID, Number: c.store.Manifest().Number, Folded: c.compactor.Folded(c.store.Head(), worker), EventTime: c.store.Manifest().EventTime,
+			LettersFull: lettersFull(c.store) != "", OverShare: c.overShare, History: c.stored.history, Loads: c.store.Manifest().Loads, DelayFetches: a.DelayFetches})
 	}
 }
 

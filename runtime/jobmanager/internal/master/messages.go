@@ -144,7 +144,7 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 			}
 			actions = append(actions, more...)
 		case coordinator.Complete:
-			c.complete(a.ID)
+			c.complete(a)
 		case coordinator.Abort:
 			j.events.note(eventlog.CheckpointFailed, a.Reason)
 			c.abort(a)

@@ -22,37 +22,38 @@ import (
 
 // Snapshot is one task's part of an epoch. It is immutable once the task hands it to the worker.
 type Snapshot struct {
-	Task       int
-	Trigger    uint64
-	Final      bool
-	Paused     bool // the task runs no message before the next barrier
-	Done       bool // all ingresses have reached their end
-	Delayed    bool // the state holds delayed messages
-	Positions  []router.Position
-	Unsettled  []string // ingresses with an unresolved start offset
-	Settled    []string // resolved ingresses that have no partition in this task
-	Unresolved string   // a time-dependent ingress whose offsets are unresolved, or ""
-	Delta      statestore.Sealed
-	Mailbox    []queue.Part
-	Recorded   [][]byte     // messages in flight to this task
-	Queued     []queue.Part // messages that wait for credit
-	OverShare  share.Excess
-	Stored     wire.Stored
-	Quiet      *wire.Quiet // nil if the task must not sleep
-	Output     output.Sealed
-	Links      []functions.Trace // sampled invocations that wrote to the outboxes
-	Began      time.Time         // start of the seal
-	Sealing    time.Duration     // duration of the seal
-	Progress   *wire.Progress    // nil in a job without event time
-	Loads      checkpoint.Loads  // of the awaited ingresses
-	Overdue    loading.Overdue
-	Cursors    inputlog.Cursors
-	Totals     checkpoint.Totals   // since the previous seal
-	Warnings   checkpoint.Warnings // since the previous seal
-	PausedRuns int64               // change since the previous seal
-	Code       runcode.Counts      // likewise
-	PagedMaps  bool                // see wire.Acknowledge
-	Reported   map[string]int64    // wire.Acknowledge.Differences
+	Task         int
+	Trigger      uint64
+	Final        bool
+	Paused       bool // the task runs no message before the next barrier
+	Done         bool // all ingresses have reached their end
+	Delayed      bool // the state holds delayed messages
+	Positions    []router.Position
+	Unsettled    []string // ingresses with an unresolved start offset
+	Settled      []string // resolved ingresses that have no partition in this task
+	Unresolved   string   // a time-dependent ingress whose offsets are unresolved, or ""
+	Delta        statestore.Sealed
+	Mailbox      []queue.Part
+	Recorded     [][]byte     // messages in flight to this task
+	Queued       []queue.Part // messages that wait for credit
+	OverShare    share.Excess
+	Stored       wire.Stored
+	Quiet        *wire.Quiet // nil if the task must not sleep
+	Output       output.Sealed
+	DelayFetches time.Duration     // see wire.Acknowledge
+	Links        []functions.Trace // sampled invocations that wrote to the outboxes
+	Began        time.Time         // start of the seal
+	Sealing      time.Duration     // duration of the seal
+	Progress     *wire.Progress    // nil in a job without event time
+	Loads        checkpoint.Loads  // of the awaited ingresses
+	Overdue      loading.Overdue
+	Cursors      inputlog.Cursors
+	Totals       checkpoint.Totals   // since the previous seal
+	Warnings     checkpoint.Warnings // since the previous seal
+	PausedRuns   int64               // change since the previous seal
+	Code         runcode.Counts      // likewise
+	PagedMaps    bool                // see wire.Acknowledge
+	Reported     map[string]int64    // wire.Acknowledge.Differences
 }
 
 // idle reports whether the task has no input left and no pending message.

@@ -141,6 +141,9 @@ func (c *contest) mixFlags() *mixBench {
 }
 
 func (b *mixBench) run(ctx context.Context, kafka, only string, publish bool) error {
+	if b.steady != 0 {
+		return b.runSteady(ctx, kafka, only, publish)
+	}
 	sets, err := chooseMix(b.selection, publish)
 	switch {
 	case err != nil:

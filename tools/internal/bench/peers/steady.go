@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/weir-run/weir/internal/testenv/payments"
 	"github.com/weir-run/weir/tools/internal/bench/page"
 	"github.com/weir-run/weir/tools/internal/bench/peers/workload"
@@ -95,7 +97,7 @@ func (s *steadyBench) compareRates(ctx context.Context, weir *weirSystem, flink 
 	keepers := []*keeper{own}
 	if flink != nil {
 		other := &keeper{suspend: true}
-		if err := s.addJob(ctx, other, "flink"); err != nil {
+		if err := s.addJobs(ctx, other, "flink", 1); err != nil {
 			return nil, err
 		}
 		if other.process, err = flink.with("-Dfunction=sum").start(ctx, other.jobs[0].assignment); err != nil {
@@ -134,12 +136,18 @@ func (s *steadyBench) measureMany(ctx context.Context, weir *weirSystem) (cost p
 	return cost, s.check(ctx, k)
 }
 
-// addJob creates the topics and the directory of a job.
-func (s *steadyBench) addJob(ctx context.Context, k *keeper, system string) error {
-	id := fmt.Sprint(s.prefix, "-", system, len(k.jobs))
-	j := &steadyJob{assignment: s.assign(entry{System: system, Delivery: exactlyOnce, Interval: "1000"}, id, id+"-in")}
-	j.tasks, k.jobs = 1, append(k.jobs, j)
-	return errors.Join(os.Mkdir(j.dir, 0o755), s.kafka.Create(ctx, j.in), s.kafka.Create(ctx, j.out))
+// addJobs creates the topics and the directories of n jobs.
+func (s *steadyBench) addJobs(ctx context.Context, k *keeper, system string, n int) error {
+	var group errgroup.Group
+	for i := range n {
+		id := fmt.Sprint(s.prefix, "-", system, i)
+		j := &steadyJob{assignment: s.assign(entry{System: system, Delivery: exactlyOnce, Interval: "1000"}, id, id+"-in")}
+		j.tasks, k.jobs = 1, append(k.jobs, j)
+		group.Go(func() error {
+			return errors.Join(os.Mkdir(j.dir, 0o755), s.kafka.Create(ctx, j.in), s.kafka.Create(ctx, j.out))
+		})
+	}
+	return group.Wait()
 }
 
 // startWeir starts a server with jobs that have the settings of a new project.
@@ -149,14 +157,11 @@ func (s *steadyBench) startWeir(ctx context.Context, w *weirSystem, name string,
 		k.profiler = &profiler{addresses: map[string]string{}, prefix: filepath.Join(s.profiles, name)}
 	}
 	env, err := k.profiler.enable("server")
-	for i := 0; i < jobs && err == nil; i++ {
-		err = s.addJob(ctx, k, name)
-	}
-	if err != nil {
+	if err := errors.Join(err, s.addJobs(ctx, k, name, jobs)); err != nil {
 		return nil, err
 	}
 	module := func(j *steadyJob) string {
-		return fmt.Sprintf(mixJob, j.id, "compatibility: 0.7.0", "", j.in, "", "sum", j.out)
+		return fmt.Sprintf(mixJob, j.id, "compatibility: 0.7.0, namespace: "+j.id, "", j.in, "", "sum", j.out)
 	}
 	first := k.jobs[0]
 	p, err := w.run(ctx, first.dir, first.id, module(first), first.brokers, env...)
