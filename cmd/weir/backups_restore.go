@@ -89,7 +89,7 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 		}
 	}
 	list("needs", p.Needs, "")
-	list("reads again", p.Rereads, ": the records since then")
+	list("reads again", p.Rereads, ": the records since then; timers, expiry and requests wait for them")
 	list("schedules", p.Schedules, ": the runs since then count as missed, and may run again")
 	list("new snapshot", p.NewSnapshots, ": every row is sent again, and rows that were deleted since then get no message; needs --new-snapshot")
 	for _, line := range p.LostInput {
@@ -99,11 +99,15 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 		t.row("  not checked", line)
 	}
 	list("repeats output", p.Egresses, ": the output of records and timers since then is written again")
-	keys := ": calls that records and timers have caused since then get new idempotency keys, and can pay twice; needs --accept-repeats"
+	keys := ": calls that records and timers have caused since then get new idempotency keys, and can pay twice; needs --hold-calls or --accept-repeats"
 	if p.DerivesKeys {
-		keys = ": an identical call of a record or timer has its earlier idempotency key; any other, such as one with a timestamp, can pay twice"
+		keys = ": an identical call of a record or timer has its earlier idempotency key; any other, such as one with a timestamp, can pay twice; to decide each, add --hold-calls"
 	}
-	list("repeats calls", p.Services, keys)
+	if p.HoldsCalls {
+		list("holds calls", p.Services, ": the original may have made any call that new input has not caused, so you decide each with weir calls")
+	} else {
+		list("repeats calls", p.Services, keys)
+	}
 	list("client retries", p.Services, ": a lost request that is sent again can pay twice, unless the job has compatibility 0.6.0, "+
 		"the request has its earlier Idempotency-Key on the same day (UTC), the call is identical, "+
 		"and the job has had no undo or other restore since the backup")
@@ -113,7 +117,8 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 func confirmationFlags(cmd *cobra.Command, c *backup.Confirmation) {
 	cmd.Flags().BoolVar(&c.OriginalGone, "original-gone", false, "confirm that the job from which the backup was taken can never run again")
 	cmd.Flags().BoolVar(&c.NewSnapshot, "new-snapshot", false, "accept that a restored PostgreSQL ingress reads all rows again, and misses those that were deleted")
-	cmd.Flags().BoolVar(&c.AcceptRepeats, "accept-repeats", false, "accept that a restored job with neither compatibility 0.6.0 nor keepInput repeats service calls with new idempotency keys")
+	cmd.Flags().BoolVar(&c.AcceptRepeats, "accept-repeats", false, "send the service calls that a restored job repeats, although it can pay twice; ends holding only for jobs that you name")
+	cmd.Flags().BoolVar(&c.HoldCalls, "hold-calls", false, "hold the service calls that a restored job may repeat, as with compatibility 0.7.0")
 	cmd.Flags().StringVar(&c.StartFrom, "start-from", "", "where a restored job reads the partitions that Kafka has lost: earliest, latest or a time in RFC 3339")
 }
 
@@ -124,10 +129,14 @@ func (b *backupCommands) resume() *cobra.Command {
 		Long: `Returns each restored job, or the named ones, to its desired state in the backup. A job that was paused
 or stopped then stays so, and can be resumed as usual. Without --original-gone, it prints the plan.
 
+A job with compatibility 0.7.0 or --hold-calls holds each service call that the original may have made.
+--accept-repeats sends those calls instead, but only for the jobs that you name.
+
 Two copies of a job interrupt each other, and both call its services. Stop the original first.`,
 		Example: "  weir backups resume --original-gone\n  weir backups resume orders --original-gone --start-from earliest",
 		RunE: b.run(func(ctx context.Context, api *apiclient.Client, names []string) (err error) {
-			if len(names) == 0 {
+			named := len(names) > 0
+			if !named {
 				if names, err = unconfirmedJobs(ctx, api); err != nil {
 					return err
 				}
@@ -135,8 +144,8 @@ Two copies of a job interrupt each other, and both call its services. Stop the o
 			confirmation.DryRun = !confirmation.OriginalGone
 			plans, errs := []backup.JobPlan{}, []error{}
 			for _, name := range names {
-				var plan backup.JobPlan
-				if err := api.Post(ctx, apiclient.JobAction(name, "confirm-restore"), confirmation, &plan); err != nil {
+				plan, err := confirmRestore(ctx, api, name, confirmation, named)
+				if err != nil {
 					errs = append(errs, fmt.Errorf("%s: %w", name, err))
 					continue
 				}
@@ -159,6 +168,21 @@ Two copies of a job interrupt each other, and both call its services. Stop the o
 	}
 	confirmationFlags(cmd, &confirmation)
 	return cmd
+}
+
+// confirmRestore confirms one job. Unless the user has named it, --accept-repeats does not apply to a
+// job that would hold its calls.
+func confirmRestore(ctx context.Context, api *apiclient.Client, job string, c backup.Confirmation, named bool) (plan backup.JobPlan, _ error) {
+	route := apiclient.JobAction(job, "confirm-restore")
+	if c.AcceptRepeats && !named {
+		var without backup.JobPlan
+		if err := api.Post(ctx, route, backup.Confirmation{HoldCalls: c.HoldCalls, DryRun: true}, &without); err != nil {
+			return plan, err
+		}
+		c.AcceptRepeats = !without.HoldsCalls
+	}
+	err := api.Post(ctx, route, c, &plan)
+	return plan, err
 }
 
 func unconfirmedJobs(ctx context.Context, api *apiclient.Client) (names []string, _ error) {
@@ -187,7 +211,14 @@ func resumedRows(t *table, plans []backup.JobPlan, dryRun bool) {
 		default:
 			t.row("confirmed", p.Name+", which was not running in the backup")
 		}
+		if p := &plans[i]; p.HoldsCalls && !dryRun {
+			heldAfterBackupRow(t, p.Name)
+		}
 	}
+}
+
+func heldAfterBackupRow(t *table, job string) {
+	t.row("  holds calls", fmt.Sprintf("that the original may have made; see weir calls list %s and weir restore-report %[1]s", job))
 }
 
 func resumeOutcome(errs []error, jobs int, dryRun bool) error {
@@ -206,9 +237,10 @@ func resumeCommand(s *shell) *cobra.Command {
 	var confirmation backup.Confirmation
 	cmd := jobActionCommand(s, "resume", "Resume a paused or stopped job", "A job that was restored from a backup needs --original-gone.", "resumed")
 	confirmationFlags(cmd, &confirmation)
-	confirm := s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
-		var plan backup.JobPlan
-		if err := api.Post(ctx, apiclient.JobAction(args[0], "confirm-restore"), confirmation, &plan); err != nil || plan.Runs {
+	var plan backup.JobPlan
+	confirm := s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) (err error) {
+		plan, err = confirmRestore(ctx, api, args[0], confirmation, true)
+		if err != nil || plan.Runs {
 			return err
 		}
 		return api.Post(ctx, apiclient.JobAction(args[0], "resume"), nil, nil)
@@ -229,7 +261,12 @@ func resumeCommand(s *shell) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return s.show(job, func(t *table) { t.row("resumed", fmt.Sprintf("%s version %d, %s", job.Name, job.Version, job.State)) })
+			return s.show(job, func(t *table) {
+				t.row("resumed", fmt.Sprintf("%s version %d, %s", job.Name, job.Version, job.State))
+				if plan.HoldsCalls {
+					heldAfterBackupRow(t, job.Name)
+				}
+			})
 		})(cmd, args)
 	}
 	return cmd

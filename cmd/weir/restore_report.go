@@ -63,6 +63,9 @@ func restoreReportRows(t *table, job string, r *replayplan.RestoreReport) {
 	if r.Point != 0 {
 		restored += fmt.Sprintf(", to restore point %d", r.Point)
 	}
+	if !r.Backup.IsZero() {
+		restored += ", from a backup of " + r.Backup.Format(reportTime)
+	}
 	t.row("restored", restored)
 	differenceRows(t, job, r)
 	if r.Undo != 0 {
@@ -107,7 +110,9 @@ func differenceRows(t *table, job string, r *replayplan.RestoreReport) {
 	if r.Unchecked > 0 {
 		t.row("unchecked", plural(r.Unchecked, "request")+" from Weir 0.5.0, which kept no answers; one that was refused may have succeeded")
 	}
-	if len(r.Answers) == 0 && !r.Replaying {
+	if !r.Backup.IsZero() {
+		t.row("not compared", "calls, answers and state, because nothing records what the original did after the backup")
+	} else if len(r.Answers) == 0 && !r.Replaying {
 		t.row("answers", "no difference found"+ifIncomplete(r))
 	}
 }
@@ -157,7 +162,11 @@ func reportedCallRows(t *table, job string, r *replayplan.RestoreReport) {
 	if r.RepeatedCalls {
 		t.row("unchecked", "service calls, because --accept-repeats has sent them all")
 	} else if calls.TotalHeld+calls.TotalUnmade == 0 && !r.Replaying {
-		t.row("calls", "none is held or no longer made"+ifIncomplete(r))
+		text := "none is held or no longer made" + ifIncomplete(r)
+		if !r.Backup.IsZero() {
+			text = "none is held"
+		}
+		t.row("calls", text)
 	}
 }
 
@@ -184,5 +193,8 @@ func acknowledgementRows(t *table, job string, r *replayplan.RestoreReport) {
 		t.row("to accept", command+"; until then, calls that replayed input causes later are held too")
 	case len(r.Answers) > 0 || r.Unchecked+r.Missing > 0 || r.Gap:
 		t.row("to accept", command)
+	}
+	if !r.HoldsUntil.IsZero() {
+		t.row("holds calls", "of replayed input at least until "+r.HoldsUntil.Format(reportTime)+", even after the acknowledgement, because its timers may have fired in the original")
 	}
 }

@@ -77,6 +77,7 @@ func backupTest(t *testing.T, test func(*testing.T, *outside)) {
 func (o *outside) install(interval time.Duration) *installation {
 	i := &installation{runtimetest.New(o.t, o.broker), o.t, &moduleBytes{}}
 	i.Modules[digestOf("counter")], i.Modules[digestOf("payer")], i.Log = counter, payer, io.Discard
+	i.Modules[digestOf("planner")], i.Modules[digestOf("orders")] = planner, timedOrders
 	i.Forget = func(_ context.Context, uid string) error {
 		o.mu.Lock()
 		defer o.mu.Unlock()

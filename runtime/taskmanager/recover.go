@@ -86,7 +86,7 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 	answers := s.replay.Answers()
 	for _, t := range s.worker.tasks {
 		t.scope.Answers = answers
-		if t.scope.Report.HoldsCalls {
+		if t.scope.Report.MayHold() {
 			t.scope.Era = identity.EraAfter(m.RestoredAt)
 		}
 		t.calls.Holds.CompareWith(sent)

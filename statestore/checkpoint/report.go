@@ -11,6 +11,12 @@ type restoreReport struct {
 	Undo  uint64 `json:"undo,omitempty"`
 	// HoldsCalls is true if the calls of replayed input need a decision while the report is open.
 	HoldsCalls bool `json:"holdsCalls,omitempty"`
+	// Backup is when the state was captured, if the job was restored from a backup.
+	Backup int64 `json:"backup,omitempty"`
+	// HoldsFor is how many milliseconds after Manifest.RanAt such calls need a decision even if the report
+	// is acknowledged. It starts at the age of a restored backup, and falls while timers can fire. Then it
+	// becomes negative. Without a backup, it is 0.
+	HoldsFor int64 `json:"holdsFor,omitempty"`
 	// Stuck is true if the replay ended before it had read all records again. Later attempts cannot tell
 	// those records from new ones.
 	Stuck bool `json:"stuck,omitempty"`
@@ -25,4 +31,7 @@ type restoreReport struct {
 func (r *restoreReport) Open() bool { return r.Time != 0 && r.Acknowledged == 0 }
 
 // Matters reports whether the report has differences or holds calls.
-func (r *restoreReport) Matters() bool { return len(r.Counts) > 0 || r.Open() && r.HoldsCalls }
+func (r *restoreReport) Matters() bool { return len(r.Counts) > 0 || r.Holding() }
+
+// Holding reports whether the calls of replayed input still need a decision.
+func (r *restoreReport) Holding() bool { return r.Open() && r.HoldsCalls || r.HoldsFor > 0 }

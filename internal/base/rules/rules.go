@@ -78,6 +78,9 @@ var (
 	BatchesSteadyInput = since("0.7.0",
 		"the output of a steady stream is committed about 10 times a second, and its input is fetched every 50 ms, unless checkpoints.lowLatency is set",
 		"the job commits and fetches as often as possible, which takes several times the CPU")
+	BackupHoldsCalls = since("0.7.0",
+		"after a restored backup, a service call that new input has not caused is held until an operator decides it",
+		"such a call is sent, and can pay twice, unless the job is resumed with --hold-calls")
 	KeysRunTogether = since("0.7.0",
 		"in a backlog, the records of one key run together, so those of different keys, and their messages and output, can swap places within 8,192 records of a partition",
 		"the records of different keys swap places only within a batch of 64 messages")

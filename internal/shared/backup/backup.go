@@ -109,6 +109,7 @@ type JobPlan struct {
 	Unchecked    []string `json:"unchecked,omitempty" doc:"Ingresses whose source could not be asked, and why."`
 	Egresses     []string `json:"egresses,omitempty" doc:"Egresses that get the output of repeated work again."`
 	Services     []string `json:"services,omitempty" doc:"Services that repeated work calls again."`
+	HoldsCalls   bool     `json:"holdsCalls,omitempty" doc:"True if the calls that new input has not caused wait for a decision."`
 	DerivesKeys  bool     `json:"derivesKeys,omitempty" doc:"True if an identical repeated call has its earlier idempotency key. Otherwise only pending calls and the steps of saved workflow runs do."`
 }
 
@@ -116,7 +117,8 @@ type JobPlan struct {
 type Confirmation struct {
 	OriginalGone  bool   `json:"originalGone,omitempty" doc:"Confirms that no other copy of the job runs, or will run again."`
 	NewSnapshot   bool   `json:"newSnapshot,omitempty" doc:"Accepts that ingresses which cannot rewind read all of their source again, and miss the rows that were deleted since the backup."`
-	AcceptRepeats bool   `json:"acceptRepeats,omitempty" doc:"Accepts that a job which does not derive its idempotency keys repeats calls with new ones."`
+	AcceptRepeats bool   `json:"acceptRepeats,omitempty" doc:"Holds no service call, so one can take effect twice. A job that does not derive its idempotency keys needs this or holdCalls."`
+	HoldCalls     bool   `json:"holdCalls,omitempty" doc:"Holds the calls that new input has not caused. That is the default with compatibility 0.7.0."`
 	StartFrom     string `json:"startFrom,omitempty" maxLength:"64" doc:"Where to read the partitions whose positions are lost: earliest, latest or a time in RFC 3339."`
 	DryRun        bool   `json:"dryRun,omitempty" doc:"Return the plan, and change nothing."`
 }

@@ -9,6 +9,8 @@ type RestoreReport struct {
 	Undo         uint64    `json:"undo,omitempty" doc:"Restore point that undoes the restore. Absent if it is no longer kept."`
 	Replaying    bool      `json:"replaying,omitempty" doc:"True if the replay has not finished, so the report is incomplete."`
 	HoldsCalls   bool      `json:"holdsCalls,omitempty" doc:"True if calls that replayed input causes, as through timers, are held until the acknowledgement."`
+	Backup       time.Time `json:"backup,omitzero" doc:"Time of the state, if the job was restored from a backup. Nothing later was recorded, so nothing is compared."`
+	HoldsUntil   time.Time `json:"holdsUntil,omitzero" doc:"After a backup, such calls are held at least until this time, even after the acknowledgement."`
 	Acknowledged time.Time `json:"acknowledged,omitzero"`
 
 	Calls         *Calls `json:"calls,omitempty" doc:"Calls that are held, decided or no longer made, without bodies. Absent if the job has no services."`

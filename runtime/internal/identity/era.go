@@ -22,6 +22,28 @@ func EraAfter(restoredAt int64) Era {
 	return Era(binary.LittleEndian.AppendUint64(nil, uint64(restoredAt)))
 }
 
+const waitPrefix = "waited "
+
+// EraOfWait returns the Era of replayed work that has waited for an operator's decisions for some
+// milliseconds. The original did not wait, so after a backup its calls are held for that much longer.
+func EraOfWait(millis int64) Era {
+	if millis <= 0 {
+		return ""
+	}
+	return Era(binary.LittleEndian.AppendUint64([]byte(waitPrefix), uint64(millis)))
+}
+
+// Waited returns the argument of EraOfWait, or 0 for any other Era.
+func (e Era) Waited() int64 {
+	if len(e) != len(waitPrefix)+8 {
+		return 0
+	}
+	return int64(binary.LittleEndian.Uint64([]byte(e[len(waitPrefix):])))
+}
+
+// Waited is Era.Waited for the message with these extensions.
+func Waited(ext []byte) int64 { return Era(functions.Ext(ext, tags.Era)).Waited() }
+
 // In reports whether a message with these extensions has the Era.
 func (e Era) In(ext []byte) bool { return string(functions.Ext(ext, tags.Era)) == string(e) }
 

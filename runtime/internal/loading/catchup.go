@@ -37,11 +37,12 @@ func CatchingUp(loads checkpoint.Loads) (load checkpoint.Load, pending bool) {
 // ForAttempt returns the loads with which the tasks of a job start from m.
 func ForAttempt(m *checkpoint.Manifest, job *functions.Job) checkpoint.Loads {
 	loads := Resume(m.Loads, job)
-	if !rules.TimersWaitForBacklog.In(job) || len(m.Snapshots) == 0 { // a new job has missed nothing
+	interrupted, pending := CatchingUp(m.Loads)                                   // in any job after a restored backup
+	if !rules.TimersWaitForBacklog.In(job) && !pending || len(m.Snapshots) == 0 { // a new job has missed nothing
 		return loads
 	}
 	next := checkpoint.Load{Ingress: CatchUp}
-	if interrupted, pending := CatchingUp(m.Loads); pending {
+	if pending {
 		next.Until = interrupted.Until
 	}
 	return append(loads, next)

@@ -60,6 +60,9 @@ func Topics(in *functions.Ingress) (sum uint64) {
 // Resume returns the loads that still apply to a version of the job.
 func Resume(loads checkpoint.Loads, job *functions.Job) checkpoint.Loads {
 	return slices.DeleteFunc(slices.Clone(loads), func(load checkpoint.Load) bool {
+		if load.Ingress == Backup {
+			return load.Stage == checkpoint.LoadDone
+		}
 		replayed, pending := Replayed(load)
 		return (!pending || replayed != KeptInput) && !slices.ContainsFunc(job.Ingresses, func(in functions.Ingress) bool {
 			return pending && in.ID == replayed || in.ID == load.Ingress && Topics(&in) == load.Topics

@@ -66,11 +66,9 @@ func AfterRestore(job *functions.Job, point, replaced *checkpoint.Manifest) chec
 	loads := slices.DeleteFunc(slices.Clone(point.Loads), func(l checkpoint.Load) bool {
 		return strings.HasPrefix(l.Ingress, ReplayMark) && l.Ingress != ReplayMark+KeptInput
 	})
-	for _, c := range job.Connectors() {
-		kind, err := c.Declaration()
-		hasEnd := err == nil && (kind.Loads || kind.Bounded)
-		if c.Role == functions.IngressRole && hasEnd && rewinds(job, c.ID, point, replaced) {
-			loads = append(loads, Replay(c.ID, Cutoff(point, point.Time.UnixMilli())))
+	for i := range job.Ingresses {
+		if in := &job.Ingresses[i]; HasEnd(in) && rewinds(job, in.ID, point, replaced) {
+			loads = append(loads, Replay(in.ID, Cutoff(point, point.Time.UnixMilli())))
 		}
 	}
 	return loads

@@ -14,7 +14,8 @@ import (
 type backupModel struct {
 	storage checkpoint.MemoryStorage
 	taken   int
-	lost    bool // the cluster, with its disk
+	choice  backup.Confirmation // the operator's, for repeated calls
+	lost    bool                // the cluster, with its disk
 
 	// Guarded by world.mu.
 	usable   string // the last backup that has all jobs of the shop
@@ -93,6 +94,7 @@ func (w *world) loseCluster() {
 	w.endAll()
 	w.scheduler.note("the cluster is lost")
 	w.backups.lost, w.calm, w.plan.older = true, false, ""
+	w.backups.choice = pick(w.random, backup.Confirmation{}, backup.Confirmation{HoldCalls: true}, backup.Confirmation{HoldCalls: true}, backup.Confirmation{AcceptRepeats: true})
 	w.disk = w.newDisk()
 	w.sides.lose(shopNamespace)
 	clear(w.left)
@@ -121,12 +123,14 @@ func (w *world) isRestored() bool {
 }
 
 // restoreBackup restores the jobs and confirms them, or continues with that after an interruption.
-// The operator accepts repeats if the plan says that keys are new.
+// The operator may ask for holding, or accept repeats. If calls are not held, the plan warns of those
+// with new or forgotten keys.
 func (w *world) restoreBackup() {
 	p := w.front.Load()
 	w.mu.Lock()
 	name := w.backups.usable
 	w.mu.Unlock()
+	choice := w.backups.choice
 	w.wishFor("restore "+name, func(ctx context.Context, jobs *jobmanager.Manager) error {
 		_, err := jobs.Backups().Restore(ctx, "", name, backup.Selection{Namespace: shopNamespace})
 		for _, j := range w.sides.all {
@@ -134,7 +138,7 @@ func (w *world) restoreBackup() {
 				return err
 			}
 			var plan backup.JobPlan
-			if plan, err = jobs.Backups().Confirm(ctx, j.name, backup.Confirmation{DryRun: true}); isKind(err, "restore-unconfirmed") {
+			if plan, err = jobs.Backups().Confirm(ctx, j.name, backup.Confirmation{DryRun: true, HoldCalls: choice.HoldCalls, AcceptRepeats: choice.AcceptRepeats}); isKind(err, "restore-unconfirmed") {
 				err = nil // it is confirmed
 				continue
 			}
@@ -142,12 +146,17 @@ func (w *world) restoreBackup() {
 				return err
 			}
 			if j.name == shopJob {
-				if !plan.DerivesKeys {
+				if !plan.HoldsCalls && (!plan.DerivesKeys || w.plan.has("quotes") || w.plan.has("shortMemory")) {
 					w.bank.noteWarning()
 				}
 				w.bank.noteRewind(w.shop.orders)
 			}
-			_, err = jobs.Backups().Confirm(ctx, j.name, backup.Confirmation{OriginalGone: true, AcceptRepeats: !plan.DerivesKeys})
+			if plan.HoldsCalls {
+				w.reach("backup holds calls")
+			}
+			_, err = jobs.Backups().Confirm(ctx, j.name, backup.Confirmation{
+				OriginalGone: true, HoldCalls: choice.HoldCalls, AcceptRepeats: choice.AcceptRepeats || !plan.DerivesKeys && !choice.HoldCalls,
+			})
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()

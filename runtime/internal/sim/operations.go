@@ -133,7 +133,7 @@ func sideOperations() []operation {
 		{name: "decisions", percent: 85, needs: []string{"undos"}, times: [2]int{2, 6}, do: whenIdle((*world).decideSome), paths: []string{
 			"decided: send", "decided: complete", "decided: drop", "held as different", "held as unknown", "held as forgotten", "payment sent by an operator"}},
 		{name: "backups", percent: 50, needs: shopOnly, times: [2]int{1, 6}, do: (*world).backUp, paths: []string{"backup"}},
-		{name: "clusterLoss", percent: 50, needs: []string{"backups"}, judge: (*world).loseCluster, paths: []string{"restored backup"}},
+		{name: "clusterLoss", percent: 50, needs: []string{"backups"}, judge: (*world).loseCluster, paths: []string{"restored backup", "backup holds calls"}},
 	}
 }
 
@@ -187,8 +187,6 @@ type knownFailure struct {
 var knownFailures = []knownFailure{
 	{"after an undo, a deadline passes while its call is held", []string{"undos", "paymentDeadlines"}},
 	{"after a restored backup, overdue timers overtake the work that is repeated", []string{"clusterLoss", "paymentDeadlines"}},
-	{"a restored backup sends a call that differs from the original, and holds nothing", []string{"clusterLoss", "quotes"}},
-	{"a restored backup sends a call whose key the service has forgotten", []string{"clusterLoss", "shortMemory"}},
 	{"adding compatibility returns a waiting run to the code of its last event", []string{"lateCompatibility"}},
 	{"deleted state still counts toward the state quota", []string{"stateQuota"}},
 }

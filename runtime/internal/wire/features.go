@@ -37,6 +37,9 @@ const FeatureRestore = "restore"
 // FeatureBackups is also in the record of a job that is restored from a backup, until it is confirmed.
 const FeatureBackups = "backups"
 
+// FeatureBackupReplay means that a process holds requests and calls after a restored backup.
+const FeatureBackupReplay = "backup-replay"
+
 // FeatureRestoreReport means that a process keeps refused requests refused in a replay, and reports
 // its differences.
 const FeatureRestoreReport = "restore-report"
@@ -117,6 +120,7 @@ var features = []feature{
 	{name: FeatureRestoreReport, stored: func(m *checkpoint.Manifest) bool {
 		return m.Report.Matters() || m.Report.Open() && len(m.Replay.Files) > 0
 	}},
+	{name: FeatureBackupReplay, stored: func(m *checkpoint.Manifest) bool { return m.Report.HoldsFor > 0 }},
 	{name: "keep-input", used: func(v *Version) bool { return v.Job.RestorePoints.KeepInput }},
 	{name: "omitted-requests", used: func(v *Version) bool { return len(v.Job.OmitRequests) > 0 }},
 	// Tasks read the erasures only after a restore, and would refuse those from a savepoint.
@@ -150,6 +154,7 @@ var numberedFeatures = []string{
 	abiFeature(abi.FeatureIDs).name, abiFeature(abi.FeatureCollectionMigrations).name, FeatureUsage,
 	"remote-handlers", "rules-0.7.0",
 	abiFeature(abi.FeatureOrderedMessages).name,
+	FeatureBackupReplay,
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

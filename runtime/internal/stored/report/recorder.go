@@ -3,6 +3,7 @@ package report
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -18,6 +19,12 @@ type Recorder struct {
 	Stuck bool
 	// Expires is the expiry of the entries if it is acknowledged and has held calls, and otherwise 0.
 	Expires int64
+	// OriginalGone is when an operator resumed the job from a backup, in Unix milliseconds, or 0. Nothing
+	// records which calls the original made until then.
+	OriginalGone int64
+
+	holdsFor   int64 // see checkpoint.Manifest.Report
+	holdsUntil int64 // Unix ms
 
 	room    map[Kind]int64 // the task's share of what remains of each limit
 	changes []Change
@@ -34,18 +41,35 @@ type Change struct {
 
 // NewRecorder returns the Recorder for one of the tasks that start from m.
 func NewRecorder(m *checkpoint.Manifest, tasks int) Recorder {
+	r := Recorder{holdsFor: m.Report.HoldsFor}
+	r.StartTimers(time.Now().UnixMilli())
+	if m.Report.Backup != 0 {
+		r.OriginalGone = m.Report.Time
+	}
 	if !m.Report.Open() {
 		if m.Report.HoldsCalls {
-			return Recorder{Expires: m.Report.Expires}
+			r.Expires = m.Report.Expires
 		}
-		return Recorder{}
+		return r
 	}
-	r := Recorder{Open: true, HoldsCalls: m.Report.HoldsCalls, Stuck: m.Report.Stuck, room: map[Kind]int64{}, counts: map[string]int64{}}
+	r.Open, r.HoldsCalls, r.Stuck, r.room, r.counts = true, m.Report.HoldsCalls, m.Report.Stuck, map[Kind]int64{}, map[string]int64{}
 	for _, kind := range Kinds {
 		r.room[kind] = (kind.Limit() - m.Report.Counts[string(kind)]) / int64(tasks)
 	}
 	return r
 }
+
+// MayHold reports whether Holds can be true in this attempt.
+func (r *Recorder) MayHold() bool { return r.HoldsCalls || r.holdsFor != 0 }
+
+// Holds reports whether a call that replayed input causes at a time needs a decision. After a backup,
+// that outlasts the acknowledgement: a timer that re-read input sets may have fired in the original,
+// unless its delay exceeds the age of the backup.
+func (r *Recorder) Holds(at int64) bool { return r.HoldsCalls || r.holdsFor != 0 && at < r.holdsUntil }
+
+// StartTimers notes that timers can fire from now on. The time for which they have waited does not count
+// for Holds.
+func (r *Recorder) StartTimers(now int64) { r.holdsUntil = now + r.holdsFor }
 
 // Add counts an entry, and lists it if there is room. id distinguishes the entries of one kind at an
 // address. The caller must mark the epoch as changed.

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/internal/shared/backup"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -24,8 +26,9 @@ import (
 // jobPlan is what a restored job needs before it runs.
 type jobPlan struct {
 	backup.JobPlan
-	job  functions.Job     // the current version, with the ingresses that need a new snapshot replaced
-	lost []router.Position // that the sources no longer have
+	job   functions.Job     // the current version, with the ingresses that need a new snapshot replaced
+	lost  []router.Position // that the sources no longer have
+	edits bool              // facts.ResumeBackup changes the checkpoint
 }
 
 // sources asks the sources of restored jobs for their positions. It only reads.
@@ -34,7 +37,7 @@ type sources struct {
 	failed []string // addresses of brokers that are not asked again, because each try may time out
 }
 
-func (s *sources) plan(ctx context.Context, storage checkpoint.Storage, r *registry.Record, m *checkpoint.Manifest) (*jobPlan, error) {
+func (s *sources) plan(ctx context.Context, storage checkpoint.Storage, r *registry.Record, m *checkpoint.Manifest, c backup.Confirmation) (*jobPlan, error) {
 	v := r.Version(r.Current)
 	p := &jobPlan{job: v.Job, JobPlan: backup.JobPlan{
 		Name: r.Name, Namespace: v.Job.Namespace, Time: r.Unconfirmed.Time, Runs: r.Unconfirmed.Desired == lifecycle.WantRunning,
@@ -46,6 +49,8 @@ func (s *sources) plan(ctx context.Context, storage checkpoint.Storage, r *regis
 	for i := range v.Job.Services {
 		p.Services = append(p.Services, v.Job.Services[i].ID)
 	}
+	p.HoldsCalls = len(p.Services) > 0 && !c.AcceptRepeats && (c.HoldCalls || rules.BackupHoldsCalls.In(&v.Job) || m.Report.Holding())
+	p.edits = p.HoldsCalls || m.Report.Holding() || len(m.Snapshots) > 0 && !facts.AwaitsReplay(m)
 	for i := range v.Job.Schedules {
 		p.Schedules = append(p.Schedules, v.Job.Schedules[i].ID)
 	}
@@ -91,6 +96,10 @@ func (s *Service) Confirm(ctx context.Context, name string, c backup.Confirmatio
 	if err != nil {
 		return backup.JobPlan{}, err
 	}
+	if c.HoldCalls && c.AcceptRepeats {
+		return backup.JobPlan{}, status.Error(status.Invalid, "restore-unconfirmed", "conflicting choices",
+			"--hold-calls holds the calls that may repeat, and --accept-repeats sends them; choose one for job "+name)
+	}
 	h, err := s.Jobs.Find(name)
 	if err != nil {
 		return backup.JobPlan{}, err
@@ -100,7 +109,7 @@ func (s *Service) Confirm(ctx context.Context, name string, c backup.Confirmatio
 		return backup.JobPlan{}, err
 	}
 	defer release()
-	p, err := s.planConfirmation(ctx, h)
+	p, err := s.planConfirmation(ctx, h, c)
 	if err != nil {
 		return backup.JobPlan{}, err
 	}
@@ -128,7 +137,7 @@ func parseStart(text string) (functions.Start, error) {
 	return functions.Start{Type: "timestamp", Time: t}, err
 }
 
-func (s *Service) planConfirmation(ctx context.Context, h *master.Handle) (*jobPlan, error) {
+func (s *Service) planConfirmation(ctx context.Context, h *master.Handle, c backup.Confirmation) (*jobPlan, error) {
 	r, err := h.Record(ctx)
 	if err != nil {
 		return nil, err
@@ -144,7 +153,7 @@ func (s *Service) planConfirmation(ctx context.Context, h *master.Handle) (*jobP
 		return nil, err
 	}
 	defer release()
-	return (&sources{Service: s}).plan(ctx, s.Masters.Storage, r, m)
+	return (&sources{Service: s}).plan(ctx, s.Masters.Storage, r, m, c)
 }
 
 // admit returns an error that lists all that the confirmation lacks.
@@ -166,9 +175,9 @@ func (s *Service) admit(ctx context.Context, p *jobPlan, c backup.Confirmation) 
 		needed = append(needed, fmt.Sprintf("ingress %s cannot rewind: it sends every row again, and no message for a row that was deleted since the backup, so the state keeps such rows", strings.Join(p.NewSnapshots, ", ")),
 			"accept that with --new-snapshot; to start over from the current rows instead, then run weir restart "+p.Name+" --rebuild")
 	}
-	if len(p.Services) > 0 && !p.DerivesKeys && !c.AcceptRepeats {
+	if len(p.Services) > 0 && !p.DerivesKeys && !p.HoldsCalls && !c.AcceptRepeats {
 		needed = append(needed, fmt.Sprintf("it had neither compatibility 0.6.0 nor keepInput, so work that it repeats calls %s with new idempotency keys, and can pay twice", strings.Join(p.Services, ", ")),
-			"accept that with --accept-repeats")
+			"decide each such call with --hold-calls, or accept that with --accept-repeats")
 	}
 	if len(needed) > 0 {
 		return status.Error(status.Conflict, "restore-unconfirmed", "the restored job cannot start yet",
@@ -181,7 +190,7 @@ func (s *Service) admit(ctx context.Context, p *jobPlan, c backup.Confirmation) 
 	return err
 }
 
-// prepare stores the ingresses of the plan, and then removes the lost positions. In the other order,
+// prepare stores the ingresses of the plan and its choice for calls, and then removes the lost positions. In the other order,
 // an interruption would lose the operator's choice, and the question too.
 func prepare(ctx context.Context, h *master.Handle, p *jobPlan, start functions.Start) error {
 	for i := range p.job.Ingresses {
@@ -192,6 +201,19 @@ func prepare(ctx context.Context, h *master.Handle, p *jobPlan, start functions.
 	}
 	if !reflect.DeepEqual(p.job.Ingresses, h.Spec().Ingresses) {
 		if err := h.ChangeRestored(ctx, func(r *registry.Record) { r.Amend(&p.job) }); err != nil {
+			return err
+		}
+	}
+	if p.edits {
+		detail := "the replay after the backup sends its service calls"
+		if p.HoldsCalls {
+			detail = "the replay after the backup holds its service calls"
+		}
+		_, err := h.Rewrite(ctx, master.Rewrite{Detail: detail, Apply: func(_ context.Context, e *rewrite.Edit) error {
+			facts.ResumeBackup(e.Manifest, &p.job, p.Time, p.HoldsCalls)
+			return nil
+		}})
+		if err != nil {
 			return err
 		}
 	}

@@ -105,7 +105,7 @@ func (r *restorer) selectJobs() ([]backup.SavedJob, error) {
 }
 
 func (r *restorer) planJobs(ctx context.Context) error {
-	if !r.Masters.Endpoint.AllSupport(wire.FeatureBackups) {
+	if !r.Masters.Endpoint.AllSupport(wire.FeatureBackupReplay) {
 		return refuse("a process of the cluster runs an older release; finish the rolling upgrade first")
 	}
 	selected, err := r.selectJobs()
@@ -138,7 +138,7 @@ func (r *restorer) planJobs(ctx context.Context) error {
 			conflicts = append(conflicts, fmt.Sprintf("job %s: %v", entry.Name, err))
 			continue
 		}
-		p, err := sources.plan(ctx, r.from, record, facts.FromBackup(j.facts, j.savepoint))
+		p, err := sources.plan(ctx, r.from, record, j.manifest(), backup.Confirmation{})
 		if isDamage(err) {
 			r.damaged = append(r.damaged, err)
 			continue
@@ -300,12 +300,17 @@ func firstNumber(saved *checkpoint.Manifest, now time.Time) uint64 {
 	return max(saved.Number+1, saved.Attempt+1, uint64(max(now.UnixNano(), 0)/int64(tick)))
 }
 
+// manifest returns the job's checkpoint, with the names that its files have in the backup.
+func (j savedJob) manifest() *checkpoint.Manifest {
+	return facts.FromBackup(j.facts, j.savepoint, &j.record.Version(j.record.Current).Job)
+}
+
 func (r *restorer) restoreState(ctx context.Context, j savedJob) error {
 	storage, prefix := r.Masters.Storage, registry.FilesPrefix(j.record.UID)
 	if err := deleteAll(ctx, storage, prefix); err != nil { // left by an interrupted restore
 		return err
 	}
-	m, directory := facts.FromBackup(j.facts, j.savepoint), prefix+"backup-"+rand.Text()+"/"
+	m, directory := j.manifest(), prefix+"backup-"+rand.Text()+"/"
 	m.Number = firstNumber(m, time.Now())
 	m.Attempt, m.Term, m.Epoch, m.Final = m.Number, 1, true, true
 	for _, files := range [][]checkpoint.FileRef{m.Bases, m.Snapshots, m.Segments, m.Erasures} {

@@ -104,25 +104,9 @@ func Savepoint(m *checkpoint.Manifest) { apply(savepoint, m, change{}) }
 func FromSavepoint(m *checkpoint.Manifest) { timeEpoch(&change{m: m}) }
 
 // Woke records that a job could have run until a time, because it was asleep and its input was watched.
-func Woke(m *checkpoint.Manifest, at time.Time) { m.RanAt = max(m.RanAt, at.UnixMilli()) }
-
-// Backup returns the manifest without files that a backup stores beside its savepoint.
-func Backup(m *checkpoint.Manifest) *checkpoint.Manifest {
-	kept := *m
-	apply(backup, &kept, change{})
-	kept.Bases, kept.Deltas, kept.Snapshots, kept.Segments, kept.Lanes, kept.Inline = nil, nil, nil, nil, nil, nil
-	kept.Format = 1 // Log.Append sets it again
-	return &kept
-}
-
-// FromBackup joins the result of Backup with the files of its savepoint. As after any restore, a
-// service may have seen the job's next calls before.
-func FromBackup(kept *checkpoint.Manifest, s *checkpoint.Savepoint) *checkpoint.Manifest {
-	m, saved := *kept, s.Manifest()
-	m.Bases, m.Snapshots, m.Segments, m.Erasures, m.SavedLanes = saved.Bases, saved.Snapshots, saved.Segments, saved.Erasures, saved.SavedLanes
-	m.Time, m.Claim = time.Now(), 0
-	timeRestore(&change{m: &m})
-	return &m
+func Woke(m *checkpoint.Manifest, at time.Time) {
+	passHolding(m, at.UnixMilli()-m.RanAt)
+	m.RanAt = max(m.RanAt, at.UnixMilli())
 }
 
 // Point prepares a copy of a manifest to be stored as a restore point.

@@ -20,6 +20,10 @@ func OpenReport(m *checkpoint.Manifest, point, undo uint64, holdsCalls bool) {
 		r.Counts, r.Acknowledged, r.Expires = nil, 0, 0
 	}
 	r.Time, r.Point, r.Undo, r.HoldsCalls = max(m.Time.UnixMilli(), 1), point, undo, holdsCalls
+	r.Backup = 0
+	if !holdsCalls {
+		r.HoldsFor = 0
+	}
 }
 
 // ReportMissingInput adds to the open report of m what its replay lacks.
@@ -39,12 +43,13 @@ func ReportMissingInput(m *checkpoint.Manifest, gap bool, missing int64) {
 
 // AcknowledgeReport closes the report of m. The caller must give its entries the report's expiry.
 func AcknowledgeReport(m *checkpoint.Manifest, now time.Time) {
-	m.Report.Acknowledged, m.Report.Expires = now.UnixMilli(), now.Add(reportLifetime).UnixMilli()
+	m.Report.Acknowledged, m.Report.Expires = now.UnixMilli(), now.Add(reportLifetime).UnixMilli()+max(m.Report.HoldsFor, 0)
 }
 
 func countDifferences(c *change) {
 	r := &c.m.Report
-	if r.Expires != 0 && r.Expires <= c.m.Time.UnixMilli() {
+	countHolding(c)
+	if r.Expires != 0 && r.Expires <= c.m.Time.UnixMilli() && r.HoldsFor <= 0 {
 		drop(c)
 	}
 	for _, ack := range c.acks {

@@ -23,7 +23,7 @@ const (
 	attempt          // tasks start: after a failure, a deployment, a rewrite or a wake
 	version          // a new version has other code or settings; a rescale is not one
 	savepoint        // a savepoint is written; a job that starts from it gets what it holds
-	backup           // the job is backed up: it gets these facts back, and the files of its savepoint
+	backup           // the job is backed up: it gets these facts back, and the files of its savepoint; see FromBackup
 	point            // a checkpoint becomes a restore point
 	restore          // the job returns to a restore point: rewind takes its value, keep ignores it
 	regroup          // a job starts from a savepoint with another number of key groups
@@ -69,7 +69,7 @@ var table = map[string][operations]rule{
 	"Input":  {commit: addInput, attempt: keep, version: keep, savepoint: drop, backup: drop, point: onlyInputCount, restore: keep, regroup: keep, purge: filtered, edit: keep, replay: keep},
 	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: rewind, regroup: keep, purge: filtered, edit: keep, replay: startReplay},
 
-	// The entries of Report are in the state. See OpenReport and AcknowledgeReport.
+	// The entries of Report are in the state. See OpenReport, ResumeBackup and AcknowledgeReport.
 	"Report": {commit: countDifferences, attempt: keep, version: keep, savepoint: savedReport, backup: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
 
 	// A savepoint holds only the unsent output, and adds the job's own lanes to the saved ones.
@@ -118,9 +118,14 @@ func countTimeRestart(c *change) {
 
 func makeSecret(c *change) {
 	if c.m.Secret == nil && jobspec.NeedsSecret(c.job) {
-		c.m.Secret = make([]byte, 32)
-		_, _ = rand.Read(c.m.Secret) // never fails
+		c.m.Secret = newSecret()
 	}
+}
+
+func newSecret() []byte {
+	secret := make([]byte, 32)
+	_, _ = rand.Read(secret) // never fails
+	return secret
 }
 
 func addTotals(c *change) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/replayplan"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/internal/stored/report"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
@@ -53,9 +54,15 @@ func (s *Service) Report(ctx context.Context, job string, limit int) (view repla
 		return view, nil
 	}
 	view = replayplan.RestoreReport{
-		Restored: time.UnixMilli(r.Time).UTC(), Point: r.Point, Replaying: len(c.Manifest.Replay.Files) > 0,
+		Restored: time.UnixMilli(r.Time).UTC(), Point: r.Point, Replaying: replaying(c.Manifest),
 		HoldsCalls: r.Open() && r.HoldsCalls, Unchecked: r.Counts[string(report.Unchecked)],
 		Gap: r.Counts[string(report.Gap)] > 0, Missing: r.Counts[string(report.Missing)],
+	}
+	if r.Backup != 0 {
+		view.Backup = time.UnixMilli(r.Backup).UTC()
+	}
+	if until := time.UnixMilli(c.Manifest.RanAt + r.HoldsFor).UTC(); r.HoldsFor > 0 && !view.Replaying && until.After(time.Now()) {
+		view.HoldsUntil = until
 	}
 	if !r.Open() {
 		view.Acknowledged = time.UnixMilli(r.Acknowledged).UTC()
@@ -72,6 +79,10 @@ func (s *Service) Report(ctx context.Context, job string, limit int) (view repla
 	}
 	view.Answers, err = changedAnswers(ctx, c, limit)
 	return view, err
+}
+
+func replaying(m *checkpoint.Manifest) bool {
+	return len(m.Replay.Files) > 0 || loading.ReplaysBackup(m.Loads)
 }
 
 func mayHaveCalls(c *snapshots.Snapshot) bool {
@@ -130,7 +141,7 @@ func (s *Service) Acknowledge(ctx context.Context, job string) (view replayplan.
 // acknowledge closes the report of c. It reads the state while the job runs, so the pause is short.
 func acknowledge(ctx context.Context, h *master.Handle, c *snapshots.Snapshot) error {
 	seen, closed := c.Manifest, *c.Manifest
-	if len(seen.Replay.Files) > 0 {
+	if replaying(seen) {
 		return notAcknowledged("job %s has not finished its replay, so the report is incomplete; nothing was changed\n"+
 			"let the job run until weir jobs %[1]s shows no replay", h.Name)
 	}

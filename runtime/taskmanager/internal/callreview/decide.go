@@ -13,10 +13,11 @@ import (
 // Attempt is a call that may repeat one from before a restore, at the time of its next request.
 type Attempt struct {
 	sentcall.Review
-	AfterDrop bool               // the result of a dropped call has caused it
-	Service   *functions.Service // nil if the job no longer declares it
-	Digest    []byte             // of the request; it ends with the UID of a called job, once that is known
-	Now       int64              // Unix ms
+	AfterDrop  bool               // the result of a dropped call has caused it
+	Unrecorded bool               // the restore is that of a backup, so Earlier lacks the calls since then
+	Service    *functions.Service // nil if the job no longer declares it
+	Digest     []byte             // of the request; it ends with the UID of a called job, once that is known
+	Now        int64              // Unix ms
 }
 
 // ReasonToHold returns "" if the request may be sent. Without an operator's decision, it must be
@@ -29,6 +30,8 @@ func (a Attempt) ReasonToHold() replayplan.Reason {
 		return a.Held
 	case a.AfterDrop:
 		return replayplan.AfterDrop
+	case len(a.Earlier) == 0 && a.Unrecorded:
+		return replayplan.Unfinished
 	case len(a.Earlier) == 0:
 		return replayplan.Different
 	case result.Outcome == replayplan.CallFailed:

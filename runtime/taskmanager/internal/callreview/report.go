@@ -184,7 +184,7 @@ func (p *Report) EraOfRun(function uint16, key []byte, run uint64, era identity.
 	err := p.UpdateRun(function, key, RunCause(run), func(r *sentcall.Run) {
 		if r.Dropped || era == identity.Dropped {
 			r.Dropped, era = true, identity.Dropped
-		} else if r.Held || r.Unmade > 0 {
+		} else if (r.Held || r.Unmade > 0) && era.Waited() == 0 {
 			era = ""
 		}
 	})

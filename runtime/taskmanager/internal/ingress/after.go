@@ -103,7 +103,7 @@ func (rd *Reader) Wait(wait time.Duration) time.Duration {
 
 // SealLoads returns the task's loads for a snapshot, without regard to pending messages.
 func (rd *Reader) SealLoads() (loads checkpoint.Loads) {
-	loads = rd.Replayer.Seal()
+	loads = rd.sealBackup(rd.Replayer.Seal())
 	for i := range rd.Sources {
 		in := &rd.Sources[i]
 		if in.Replaying {

@@ -45,8 +45,7 @@ func (c *CatchUp) AwaitSources() {
 	rd := c.reader
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; rd.Scope.CatchUp.Active && !in.scheduled {
-			kind, err := in.spec.Connector().Declaration()
-			in.backlogged = err == nil && (kind.Loads || kind.Bounded)
+			in.backlogged = loading.HasEnd(in.spec)
 		}
 	}
 }
@@ -55,6 +54,7 @@ func (c *CatchUp) AwaitSources() {
 // waiting for slots and on loading its state counts as downtime.
 func (c *CatchUp) Begin(now int64) {
 	s := c.reader.Scope
+	s.Report.StartTimers(now)
 	if !s.CatchUp.Active {
 		if s.Plan.Shadow == nil && s.HeldAt == 0 {
 			s.CatchUp.Missed = now - missedMillis
@@ -150,6 +150,9 @@ func (c *CatchUp) Commit(committed checkpoint.Loads) {
 	load, pending := loading.CatchingUp(committed)
 	c.jobStage, c.recheckAt = load.Stage, 0
 	if !pending {
+		if rd.Scope.CatchUp.Active {
+			rd.Scope.Report.StartTimers(rd.Scope.Now)
+		}
 		rd.Scope.CatchUp.Active = false
 		rd.Timers.Release()
 		for i := range rd.Sources {

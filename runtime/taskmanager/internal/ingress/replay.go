@@ -43,6 +43,9 @@ func (rd *Reader) commitReplay(committed checkpoint.Loads) {
 	for i := range rd.Sources {
 		rd.commitStage(&rd.Sources[i].ReplayState, rd.Sources[i].spec.ID, committed)
 	}
+	if rd.Scope.HeldAt == 0 && loading.ReplaysBackup(committed) { // requests wait for the next checkpoint
+		rd.Scope.Changed()
+	}
 	if !slices.Equal(committed, rd.progress.committed) {
 		rd.progress = replayProgress{committed, rd.Scope.Steady}
 	}
@@ -79,6 +82,7 @@ func (rd *Reader) CheckReplay(paused bool) (advanced bool) {
 		case stuck && in.Replaying && in.ReplayStage == rd.progress.stage():
 			rd.Scope.Log.Warn("the replay after a restore is stuck, so timers fire and values expire ahead of its records; "+
 				"check the source and failing messages, then restore again", "warning", "replay-stuck", "subject", in.spec.ID)
+			rd.Scope.Report.Stuck = rd.Scope.Report.Stuck || rd.Scope.Report.Open && in.ReadsAgain()
 			in.ReplayStage++
 		default:
 			continue
@@ -87,6 +91,18 @@ func (rd *Reader) CheckReplay(paused bool) (advanced bool) {
 		rd.Scope.Changed()
 	}
 	return advanced
+}
+
+// sealBackup appends the load that makes requests wait after a restored backup, until a commit ends it.
+func (rd *Reader) sealBackup(loads checkpoint.Loads) checkpoint.Loads {
+	if !loading.ReplaysBackup(rd.progress.committed) {
+		return loads
+	}
+	load := checkpoint.Load{Ingress: loading.Backup}
+	if rd.Scope.HeldAt == 0 {
+		load.Stage = checkpoint.LoadDone
+	}
+	return append(loads, load)
 }
 
 func (in *Source) sealReplay(heldAt int64) checkpoint.Load {

@@ -236,8 +236,10 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, rep
 	if repeated && rd.Replayer.Quiet {
 		in.marks = functions.AppendExt(in.marks, tags.Quiet, nil)
 	}
-	// The positions before the restore are unknown if they were damaged, or after the replay has ended.
-	unknown := len(rd.Replayer.Reached) == 0 && (in.ReadsAgain() || rd.Scope.Report.Stuck)
+	// The positions before the restore are unknown after a backup, if they were damaged, or after the
+	// replay has ended. A schedule's runs are in order, and have their planned times.
+	unknown := len(rd.Replayer.Reached) == 0 && (in.ReadsAgain() || rd.Scope.Report.Stuck) ||
+		in.scheduled && len(fetch.Records) > 0 && fetch.Records[0].Time <= rd.Scope.Report.OriginalGone
 	if !repeated && !unknown {
 		in.marks = rd.Scope.Era.Append(in.marks)
 	}

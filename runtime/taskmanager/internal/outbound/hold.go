@@ -70,6 +70,9 @@ func (h *Holds) Decide(name []byte, decision *replayplan.CallDecision) (found bo
 	if err := cmp.Or(err, h.recordDecision(c, record)); err != nil {
 		return false, err
 	}
+	if h.Scope.Report.OriginalGone != 0 {
+		c.link = identity.EraOfWait(identity.Waited(c.link) + h.Scope.Now - c.Review.HeldAt).Replace(c.link)
+	}
 	var r result
 	switch decision.Action {
 	case replayplan.Send:

@@ -29,7 +29,10 @@ var unsentDigest = []byte{0}
 func (c *call) onlyReads() bool { return c.Method == http.MethodGet || c.Method == http.MethodHead }
 
 // replayed reports whether a restore holds calls, and no new input has caused c.
-func (h *Holds) replayed(c *call) bool { return h.Scope.Era != "" && !h.Scope.Era.In(c.link) }
+func (h *Holds) replayed(c *call) bool {
+	s := h.Scope
+	return s.Era != "" && !s.Era.In(c.link) && s.Report.Holds(s.Now-identity.Waited(c.link))
+}
 
 // needsReview reports whether a call may have to be held.
 func (h *Holds) needsReview(c *call) bool {
@@ -85,6 +88,7 @@ func (h *Holds) compare(t *ticket, c *call) error {
 func (h *Holds) attempt(c *call) callreview.Attempt {
 	job := h.Scope.Plan.Job
 	a := callreview.Attempt{Review: c.Review, AfterDrop: identity.Dropped.In(c.link), Service: job.Service(c.Service), Now: h.Scope.Now}
+	a.Unrecorded = h.Scope.Report.OriginalGone != 0
 	if a.Service != nil {
 		a.Digest = c.digest(job, a.Service)
 	}

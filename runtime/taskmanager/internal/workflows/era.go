@@ -21,7 +21,7 @@ func (r *run) inheritEra(b *batch.Batch, g *batch.Group) error {
 		if inputs == 0 || identity.Dropped.In(ext) {
 			era = identity.Era(functions.Ext(ext, tags.Era))
 		} else if !era.In(ext) {
-			era = ""
+			era = identity.EraOfWait(max(era.Waited(), identity.Waited(ext)))
 		}
 		inputs++
 	}

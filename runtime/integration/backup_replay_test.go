@@ -1,0 +1,255 @@
+package integration_test
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/backup"
+	"github.com/weir-run/weir/internal/shared/replayplan"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/runtime/taskmanager"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// planner follows the words of its message: it pays for "pay", and waits for a duration.
+var planner = runtimetest.Module{{
+	Type: "t/planner", States: []string{"rest"}, Handlers: []functions.HandlerSpec{{Name: "done", Access: "internal"}},
+	Run: func(c *runtimetest.Call) error {
+		words := string(c.Value)
+		if abi.PseudoHeader(c.Ext, abi.HeaderHandler) != nil {
+			words = string(c.States[0])
+		}
+		word, rest, _ := strings.Cut(words, " ")
+		if delay, err := time.ParseDuration(word); err == nil {
+			c.SendLater("t/planner", c.Key, []byte(rest), delay.Milliseconds(), "")
+		} else if word == "pay" {
+			c.Set(0, []byte(rest+" "))
+			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("done")})
+		}
+		return nil
+	},
+}}
+
+var timedOrders = runtimetest.Module{{
+	Type: "t/order", States: []string{"status", "n"}, Run: timedOrder,
+	Expires: map[string]*functions.Expiry{"n": {After: functions.AfterWrite, Millis: 6000}},
+}}
+
+func (i *installation) planning(compatibility string) *functions.Job {
+	job := i.job("job", "planner", "t/planner")
+	job.Compatibility = compatibility
+	job.Services = []functions.Service{{ID: "pay", Concurrency: 8, Timeout: time.Minute, Retry: functions.Retry{Attempts: 5}}}
+	return job
+}
+
+// recoverFrom loses an installation, and resumes its backup in another after an hour.
+func (o *outside) recoverFrom(original *installation, c backup.Confirmation) *installation {
+	original.Crash()
+	time.Sleep(time.Hour)
+	o.slow.Store(false)
+	o.takePayments()
+	next := o.install(0)
+	next.restore("nightly", backup.Selection{})
+	c.OriginalGone = true
+	next.must(next.Jobs.Backups().Confirm(o.t.Context(), "job", c))
+	time.Sleep(5 * time.Second)
+	return next
+}
+
+func (o *outside) send(key, words string) {
+	o.broker.Produce("in", key, []byte(words))
+	time.Sleep(2 * time.Second)
+}
+
+// takePayments returns the number of keys that the service has seen since the last call.
+func (o *outside) takePayments() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	defer clear(o.payments)
+	return len(o.payments)
+}
+
+// settles checks the keys of a job's held calls, and completes them.
+func (i *installation) settles(job, want string) {
+	i.t.Helper()
+	calls, err := i.Jobs.HeldCalls(i.t.Context(), job, replayplan.CallFilter{}, 100)
+	i.must(calls, err)
+	var keys []string
+	for _, c := range calls.Held {
+		keys = append(keys, c.Key)
+		if c.Reason != replayplan.Unfinished {
+			i.t.Errorf("the call of %s is held as %s", c.Key, c.Reason)
+		}
+	}
+	slices.Sort(keys)
+	if got := strings.Join(keys, " "); got != want {
+		i.t.Fatalf("held: %q; want %q", got, want)
+	}
+	if len(keys) > 0 {
+		decision := replayplan.CallDecision{Action: replayplan.Complete, CallResponse: replayplan.CallResponse{Status: 200}}
+		i.must(i.Jobs.DecideCalls(i.t.Context(), job, replayplan.CallFilter{Service: "pay"}, decision, "test"))
+	}
+	time.Sleep(2 * time.Second)
+}
+
+func (i *installation) acknowledge() {
+	i.t.Helper()
+	i.must(i.Jobs.AcknowledgeRestoreReport(i.t.Context(), "job"))
+	time.Sleep(2 * time.Second)
+}
+
+func TestTimersExpiryAndRequestsWaitForTheReplayOfABackup(t *testing.T) {
+	backupTest(t, func(t *testing.T, o *outside) {
+		var sourceDown atomic.Bool
+		o.configure = func(c *taskmanager.Config) {
+			c.Ingress = func(r *taskmanager.IngressRequest) (router.Ingress, error) {
+				in, err := o.broker.Ingress(r)
+				if sourceDown.Load() {
+					in = silentSource{in}
+				}
+				return in, err
+			}
+		}
+		original := o.install(0)
+		original.Deploy(original.job("job", "orders", "t/order"))
+		original.Call("t/order", "ann", "open")
+		original.Call("t/order", "bob", "open")
+		original.backUp("nightly", backup.Complete)
+		o.send("ann", "add")
+		o.send("ann", "paid")
+
+		sourceDown.Store(true)
+		next := o.recoverFrom(original, backup.Confirmation{})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if got, err := next.Tasks.Dispatch(ctx, &router.Call{Namespace: "default", Type: "t/order", Key: []byte("bob")}); err == nil && got.Status != http.StatusServiceUnavailable {
+			t.Fatalf("a request got %d %s while expiry was held", got.Status, got.Body)
+		}
+		sourceDown.Store(false)
+		next.Crash()
+		next.Start()
+		next.Ready()
+		time.Sleep(3 * time.Second)
+		for key, want := range map[string]string{"ann": "paid 101", "bob": "expired 0"} {
+			if got := next.Call("t/order", key, ""); string(got.Body) != want {
+				t.Errorf("%s: %s, %v; want %s", key, got.Body, got.Problem, want)
+			}
+		}
+	})
+}
+
+func TestARestoredBackupHoldsTheCallsThatNewInputHasNotCaused(t *testing.T) {
+	for name, c := range map[string]struct {
+		compatibility string
+		choice        backup.Confirmation
+		holds         bool
+	}{
+		"by default":           {functions.Release070, backup.Confirmation{}, true},
+		"unless accepted":      {functions.Release070, backup.Confirmation{AcceptRepeats: true}, false},
+		"not in an older job":  {"0.6.0", backup.Confirmation{}, false},
+		"on request":           {"0.6.0", backup.Confirmation{HoldCalls: true}, true},
+		"without derived keys": {"", backup.Confirmation{HoldCalls: true}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			backupTest(t, func(t *testing.T, o *outside) {
+				original := o.install(0)
+				original.Deploy(original.planning(c.compatibility))
+				o.slow.Store(true)
+				o.send("pending", "pay")
+				o.send("timer", "1m pay")
+				original.backUp("nightly", backup.Complete)
+				o.send("reread", "pay")
+
+				next := o.recoverFrom(original, c.choice)
+				o.send("record", "1s pay")
+				next.Call("t/planner", "request", "pay")
+				time.Sleep(time.Minute)
+				held, sent := "", 5
+				if c.holds {
+					held, sent = "pending reread timer", 2
+				}
+				next.settles("job", held)
+				if got := o.takePayments(); got != sent {
+					t.Errorf("%d payments; want %d", got, sent)
+				}
+			})
+		})
+	}
+}
+
+func TestCallsAreHeldForAsLongAsTheBackupWasOld(t *testing.T) {
+	backupTest(t, func(t *testing.T, o *outside) {
+		original := o.install(0)
+		original.Deploy(original.planning(functions.Release070))
+		time.Sleep(time.Second)
+		original.backUp("nightly", backup.Complete)
+		o.send("chain", "20m pay 30m pay 30m pay")
+		o.send("early", "55m pay")
+		o.send("late", "65m pay")
+
+		next := o.recoverFrom(original, backup.Confirmation{})
+		next.acknowledge()
+		o.send("new", "10m pay")
+		time.Sleep(70 * time.Minute)
+		if got := o.takePayments(); got != 2 {
+			t.Fatalf("%d payments; want those of new and late", got)
+		}
+		next.settles("job", "chain early")
+		time.Sleep(31 * time.Minute)
+		next.settles("job", "chain") // the original made it after 50 minutes
+		time.Sleep(31 * time.Minute)
+		next.settles("job", "")
+		if got := o.takePayments(); got != 1 {
+			t.Errorf("%d payments; want the last of chain", got)
+		}
+	})
+}
+
+func TestAPauseDoesNotShortenTheHoldingAfterABackup(t *testing.T) {
+	backupTest(t, func(t *testing.T, o *outside) {
+		original := o.install(0)
+		original.Deploy(original.planning("0.6.0"))
+		time.Sleep(time.Second)
+		original.backUp("nightly", backup.Complete)
+		o.send("early", "55m pay")
+		o.send("late", "5h pay")
+
+		next := o.recoverFrom(original, backup.Confirmation{HoldCalls: true})
+		next.acknowledge()
+		next.must(next.Jobs.Pause(t.Context(), "job"))
+		time.Sleep(3 * time.Hour)
+		next.must(next.Jobs.Resume(t.Context(), "job"))
+		time.Sleep(3 * time.Hour)
+		next.settles("job", "early")
+		if got := o.takePayments(); got != 1 {
+			t.Errorf("%d payments; want that of late", got)
+		}
+	})
+}
+
+func TestARestoredBackupHoldsTheCallsOfMissedRuns(t *testing.T) {
+	backupTest(t, func(t *testing.T, o *outside) {
+		o.configure = withSchedules
+		original := o.install(0)
+		job := original.planning(functions.Release070)
+		job.Schedules = []functions.Schedule{schedule("payroll", "30 * * * *", "t/planner")}
+		job.Schedules[0].Value = "pay"
+		original.Deploy(job)
+		time.Sleep(time.Minute)
+		original.backUp("nightly", backup.Complete)
+
+		next := o.recoverFrom(original, backup.Confirmation{})
+		time.Sleep(time.Hour)
+		next.settles("job", "payroll")
+		if got := o.takePayments(); got != 1 {
+			t.Errorf("%d payments; want that of the run after the resume", got)
+		}
+	})
+}

@@ -1,0 +1,76 @@
+package facts
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Backup returns the manifest without files that a backup stores beside its savepoint.
+func Backup(m *checkpoint.Manifest) *checkpoint.Manifest {
+	kept := *m
+	apply(backup, &kept, change{})
+	kept.Bases, kept.Deltas, kept.Snapshots, kept.Segments, kept.Lanes, kept.Inline = nil, nil, nil, nil, nil, nil
+	kept.Format = 1 // Log.Append sets it again
+	return &kept
+}
+
+// FromBackup joins the result of Backup with the files of its savepoint, and starts the replay of job's
+// sources. As after any restore, a service may have seen the job's next calls before.
+func FromBackup(kept *checkpoint.Manifest, s *checkpoint.Savepoint, job *functions.Job) *checkpoint.Manifest {
+	m, saved := *kept, s.Manifest()
+	m.Bases, m.Snapshots, m.Segments, m.Erasures, m.SavedLanes = saved.Bases, saved.Snapshots, saved.Segments, saved.Erasures, saved.SavedLanes
+	m.Time, m.Claim, m.Loads = time.Now(), 0, loading.AfterBackup(job, kept)
+	timeRestore(&change{m: &m})
+	return &m
+}
+
+// AwaitsReplay reports whether m is from FromBackup. Release 0.6.0 restored jobs without a replay.
+func AwaitsReplay(m *checkpoint.Manifest) bool {
+	_, pending := loading.CatchingUp(m.Loads)
+	return pending
+}
+
+// ResumeBackup prepares the first run of a job from a backup whose state was captured at a time. If
+// holdsCalls is set, it opens a report, and otherwise ends the holding of any earlier restore.
+func ResumeBackup(m *checkpoint.Manifest, job *functions.Job, captured time.Time, holdsCalls bool) {
+	if !AwaitsReplay(m) {
+		point := *m
+		point.Time = captured
+		m.Loads = loading.AfterBackup(job, &point)
+	}
+	r := &m.Report
+	if !holdsCalls {
+		r.HoldsCalls, r.HoldsFor = false, 0
+		return
+	}
+	// The backup may be of a job that still held calls after an earlier one.
+	holdsFor := max(m.Time.Sub(captured).Milliseconds(), 1)
+	if r.Backup != captured.UnixMilli() {
+		holdsFor += max(r.HoldsFor, 0)
+	}
+	OpenReport(m, 0, 0, true)
+	r.Backup, r.HoldsFor = captured.UnixMilli(), max(holdsFor, r.HoldsFor)
+	r.Stuck = slices.ContainsFunc(job.Ingresses, func(in functions.Ingress) bool { return !loading.HasEnd(&in) })
+	if m.Secret == nil { // without one, messages do not pass on their era
+		m.Secret = newSecret()
+	}
+}
+
+// countHolding takes the time of an epoch from Report.HoldsFor, if timers could fire in it.
+func countHolding(c *change) {
+	_, catchingUp := loading.CatchingUp(c.before.Loads)
+	if c.before.Epoch && !catchingUp && !loading.ReplaysBackup(c.before.Loads) {
+		passHolding(c.m, c.m.Time.UnixMilli()-c.before.RanAt)
+	}
+}
+
+func passHolding(m *checkpoint.Manifest, millis int64) {
+	if r := &m.Report; r.HoldsFor != 0 {
+		r.HoldsFor = cmp.Or(r.HoldsFor-max(millis, 0), -1)
+	}
+}
