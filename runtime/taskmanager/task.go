@@ -219,11 +219,7 @@ func (t *task) turn() error {
 	if err := t.beginRound(); err != nil {
 		return err
 	}
-	if started, loaded := t.ingress.CheckStarts(), t.ingress.CheckLoads(); started || loaded {
-		t.worker.want(wire.Want{Now: true})
-	}
-	t.advanceReplay()
-	t.ingress.CheckEnd()
+	t.checkSources()
 	if err := t.updateLetters(); err != nil {
 		return err
 	}
@@ -272,6 +268,15 @@ func (t *task) turn() error {
 		t.requestCheckpoint()
 	}
 	return nil
+}
+
+// checkSources notes the sources that have found their start, finished a load or a replay, or ended.
+func (t *task) checkSources() {
+	if started, loaded := t.ingress.CheckStarts(), t.ingress.CheckLoads(); started || loaded {
+		t.worker.want(wire.Want{Now: true})
+	}
+	t.advanceReplay()
+	t.ingress.CheckEnd()
 }
 
 // runCommands carries out the pending commands.
