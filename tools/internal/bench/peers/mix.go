@@ -54,7 +54,15 @@ var mixSets = []mixSet{
 	{"zipf", "state", skewed, stateFunctions},
 	{"cluster", "more", clustered, []mixFunction{{"rekey", "json", "A message to a second function"}}},
 	{"disk", "archive", onDisk, []mixFunction{{"archive", "json", "Updating a 640-byte value"}}},
-	{weirOnlySet, "apps", oneTask, []mixFunction{
+	{"accounts", "accounts", oneTask, []mixFunction{
+		{"balance", "json", "A struct of numbers and strings"},
+		{"travel", "json", "A struct of floats and a time"},
+		{"bill", "json", "A struct with a slice of structs"},
+		{"peak", "json", "A slice of numbers"},
+		{"weekly", "json", "A map of numbers"},
+		{"rising", "json", "A struct with a pointer"},
+	}},
+	{"apps", "apps", oneTask, []mixFunction{
 		{"profile", "json", "A struct with times, a map and a slice"},
 		{"throttle", "json", "A slice of times"},
 		{"daily", "json", "A map of structs"},
@@ -64,8 +72,8 @@ var mixSets = []mixSet{
 	}},
 }
 
-// weirOnlySet has no program for Flink.
-const weirOnlySet = "apps"
+// weirOnly reports whether a set has no program for Flink.
+func (s mixSet) weirOnly() bool { return s.name == "accounts" || s.name == "apps" }
 
 var stateFunctions = []mixFunction{
 	{"stats", "json", "Running statistics in floats"},
@@ -129,7 +137,7 @@ type mixBench struct {
 
 func (c *contest) mixFlags() *mixBench {
 	b := &mixBench{contest: c, prefix: fmt.Sprint("mix", time.Now().Unix())}
-	flag.StringVar(&b.selection, "mix", "", "run only the everyday functions, where -records is the topic's size: six, extras, more, state, zipf, cluster, disk, apps or function names, comma separated")
+	flag.StringVar(&b.selection, "mix", "", "run only the everyday functions, where -records is the topic's size: six, extras, more, state, zipf, cluster, disk, accounts, apps or function names, comma separated")
 	flag.StringVar(&b.baseline, "baseline", "", "another weir binary to compare with: with -mix, -json, -nexmark baseline, -workflows or -temporal, or else on the counter")
 	flag.DurationVar(&b.warmUp, "warm-up", mixWarmUp, "Flink's minimum warm-up with -mix; Weir gets a tenth")
 	flag.BoolVar(&b.untrusted, "untrusted", false, "with -mix, also measure a server that has --untrusted-tenants")
@@ -150,8 +158,8 @@ func (b *mixBench) run(ctx context.Context, kafka, only string, publish bool) er
 		return err
 	case b.warmUp < time.Second || b.turn < time.Second || b.records < payments.Block || b.keys < 1 || b.keys > tally.MaxKeys:
 		return fmt.Errorf("-mix needs at least -warm-up 1s, -turn 1s and -records %d, and 1 to %d -keys", payments.Block, tally.MaxKeys)
-	case only == "" && slices.ContainsFunc(sets, func(s mixSet) bool { return s.name == weirOnlySet }):
-		return fmt.Errorf("the set %s has no program for Flink; add -only weir -write=false", weirOnlySet)
+	case only == "" && slices.ContainsFunc(sets, mixSet.weirOnly):
+		return errors.New("the sets accounts and apps have no program for Flink; add -only weir -write=false")
 	case only != "" && (only != weirName || publish):
 		return errors.New("to run -mix without Flink, use -only weir -write=false")
 	case publish && (b.warmUp < mixWarmUp || b.turn < mixTurn || b.rounds < mixRounds || b.keys < defaultKeys):
