@@ -57,14 +57,22 @@ If any row is invalid, nothing is decided. After an interruption, run the same c
 			err = api.Do(ctx, http.MethodPost, path, s.editHeader("application/octet-stream"), file, &r)
 			return r, err
 		})
-		if *yes && ctx.Err() != nil && err != nil {
-			return &usererr.Error{Code: usererr.ExitTimeout, Message: "stopped waiting; some calls may have been decided", Hints: []string{"run the same command again to decide the rest"}}
+		if err != nil && *yes {
+			return withRepeatHint(ctx, err)
 		} else if err != nil {
 			return err
 		}
 		return s.show(result, func(t *table) { fileResultRows(t, qualifiedJob(args[0], api), &result) })
 	})
 	return cmd
+}
+
+// withRepeatHint says how to continue if the server's response did not arrive.
+func withRepeatHint(ctx context.Context, err error) error {
+	if f := failures(err)[0]; ctx.Err() != nil || f.Code == usererr.ExitUnreachable {
+		return usererr.WithHint(f, "some calls may have been decided; run the same command again to decide the rest")
+	}
+	return err
 }
 
 func fileResultRows(t *table, job string, r *replayplan.FileResult) {

@@ -149,7 +149,7 @@ func TestFormsOfAFileDecideAlike(t *testing.T) {
 	const plain = `{"id":"<1>","action":"complete","status":201,"body":{"é":1}}` + "\n" + `{"id":"<0>","action":"complete","status":402,"body":"no"}` + "\n"
 	forms := []string{
 		plain, plain + plain, "\uFEFF\r\n" + strings.ReplaceAll(plain, "\n", "\r\n\r\n"), "UTF-16" + plain,
-		"ID;Action;Status;Body\r\n<1>;Complete;201;\"{\"\"é\"\":1}\"\r\n<0>;complete;402;no",
+		"ID;Action;Status;Body\r\n<1>;Complete;201.0;\"{\"\"é\"\":1}\"\r\n<0>;complete;402;no",
 		`{"id":"<1>","key":"k","requestBody":"r","action":"complete","status":"201","body":"{\"é\":1}"}` + "\n" + `{"id":"<0>","action":"complete","status":402,"body":null,"bodyBase64":"bm8="}`,
 	}
 	h := newHeldShop(t, len(forms), 2)

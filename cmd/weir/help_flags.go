@@ -15,7 +15,7 @@ const (
 // answerFlags lists, by command, the flags that answer a plan or a refusal, which names them. A user
 // does not choose them in advance, so only the CLI reference has them.
 var answerFlags = map[string]string{
-	"rollback":       replayAnswers,
+	"rollback":       replayAnswers + " accept-loss allow-incompatible-workflows allow-non-restored-state",
 	"restore":        replayAnswers + " dry-run", // its default
 	"state restore":  "allow-unreadable",
 	"backups resume": resumeAnswers,

@@ -136,7 +136,7 @@ func ReadDecisions(file io.Reader, room func(bytes int64) error) (all []FileDeci
 	})
 	_, headless := errors.AsType[*recordtext.NoKeyError](err)
 	if headless || err == nil && len(all) == 0 {
-		err = &recordtext.FieldError{Line: 1, Column: 1, Reason: `the file has no decisions; write one such as {"id":"…","action":"send"} in each line, ` +
+		err = &recordtext.FieldError{Line: 1, Column: 1, Reason: `the file has no decisions; write one such as {"id":"…","action":"send"} in every line, without a title or comment, ` +
 			"or CSV rows below the header id,action,status,body"}
 	}
 	return all, err
@@ -190,7 +190,7 @@ func (d *FileDecision) set(f recordtext.Field) (err error) {
 	case "action":
 		d.Action = strings.ToLower(word)
 	case "status":
-		if d.Status, err = strconv.Atoi(word); err != nil {
+		if d.Status, err = strconv.Atoi(strings.TrimSuffix(word, ".0")); err != nil { // pandas writes 200.0 if other rows have none
 			return fmt.Errorf("status %.40q is not an integer; write an HTTP status, such as 200", word)
 		}
 	case "contenttype":
