@@ -26,6 +26,7 @@ type ServiceRequest struct {
 	Fetch          bool   // a workflow made the request by URL
 	Stream         string // "", abi.StreamAlways or abi.StreamAuto
 	Callee         string // if the service is a job, the UID that it must have; see WrongCallee
+	Era            string // opaque; a job that is the service gets it if the call may repeat one from after a restored backup
 }
 
 // Timeout limits the attempt. For a streamed response, it limits each wait for data.

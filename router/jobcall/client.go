@@ -112,6 +112,9 @@ func (c *Client) Call(ctx context.Context, r *router.ServiceRequest) (router.Ser
 		call.Ext = append(trace.Append(nil, time.Now().UnixMicro()), call.Ext...)
 	}
 	call.Ext = functions.AppendExt(call.Ext, tags.Callee, []byte(r.Callee))
+	if r.Era != "" {
+		call.Ext = functions.AppendExt(call.Ext, tags.Era, []byte(r.Era))
+	}
 	answer, err := c.dispatch(ctx, call, r.Timeout())
 	if err != nil {
 		return none, fmt.Errorf("job %s has not responded within %v (%w)", r.Service.Job, r.Timeout(), router.ErrWaiting)

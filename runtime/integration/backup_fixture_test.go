@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/backup"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/jobcall"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -77,7 +78,7 @@ func backupTest(t *testing.T, test func(*testing.T, *outside)) {
 func (o *outside) install(interval time.Duration) *installation {
 	i := &installation{runtimetest.New(o.t, o.broker), o.t, &moduleBytes{}}
 	i.Modules[digestOf("counter")], i.Modules[digestOf("payer")], i.Log = counter, payer, io.Discard
-	i.Modules[digestOf("planner")], i.Modules[digestOf("orders")] = planner, timedOrders
+	i.Modules[digestOf("planner")], i.Modules[digestOf("forwarder")], i.Modules[digestOf("orders")] = planner, forwarder, timedOrders
 	i.Forget = func(_ context.Context, uid string) error {
 		o.mu.Lock()
 		defer o.mu.Unlock()
@@ -95,6 +96,11 @@ func (o *outside) install(interval time.Duration) *installation {
 			o.payments[r.IdempotencyKey]++
 			return router.ServiceResponse{Status: 200}, nil
 		}
+		client := jobcall.New(c.CallService)
+		client.Dispatch = func(ctx context.Context, call *router.Call) (router.Answer, error) {
+			return i.Tasks.Dispatch(ctx, call)
+		}
+		c.CallService = client.Call
 		if o.configure != nil {
 			o.configure(c)
 		}

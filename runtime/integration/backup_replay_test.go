@@ -37,6 +37,14 @@ var planner = runtimetest.Module{{
 	},
 }}
 
+// forwarder passes its message to the planner of the job payments.
+var forwarder = runtimetest.Module{{Type: "t/forwarder", Handlers: []functions.HandlerSpec{{Name: "done", Access: "internal"}}, Run: func(c *runtimetest.Call) error {
+	if abi.PseudoHeader(c.Ext, abi.HeaderHandler) == nil {
+		c.Effect(abi.Op{Kind: abi.Request, Target: []byte("payments"), Type: []byte("POST"), Key: []byte("/t/planner/" + c.Key), Topic: []byte("done"), Value: c.Value})
+	}
+	return nil
+}}}
+
 var timedOrders = runtimetest.Module{{
 	Type: "t/order", States: []string{"status", "n"}, Run: timedOrder,
 	Expires: map[string]*functions.Expiry{"n": {After: functions.AfterWrite, Millis: 6000}},
@@ -252,4 +260,34 @@ func TestARestoredBackupHoldsTheCallsOfMissedRuns(t *testing.T) {
 			t.Errorf("%d payments; want that of the run after the resume", got)
 		}
 	})
+}
+
+func TestARestoredJobHoldsTheCallsThatARestoredCallerRepeats(t *testing.T) {
+	for name, accept := range map[string]bool{"sent by an operator": false, "accepted": true} {
+		t.Run(name, func(t *testing.T) {
+			backupTest(t, func(t *testing.T, o *outside) {
+				original := o.install(0)
+				caller, callee := original.job("job", "forwarder", "t/forwarder"), original.job("payments", "planner")
+				caller.Compatibility, caller.Services = functions.Release070, []functions.Service{{ID: "payments", Job: "payments", Concurrency: 8, Timeout: time.Minute}}
+				callee.Compatibility, callee.Services = functions.Release070, original.planning("").Services
+				original.Deploy(callee)
+				original.Deploy(caller)
+				time.Sleep(time.Second)
+				original.backUp("nightly", backup.Complete)
+				o.send("reread", "pay")
+
+				next := o.recoverFrom(original, backup.Confirmation{AcceptRepeats: accept})
+				next.confirm("payments")
+				if !accept {
+					next.must(next.Jobs.DecideCalls(t.Context(), "job", replayplan.CallFilter{Key: "reread"}, replayplan.CallDecision{Action: replayplan.Send}, "test"))
+				}
+				o.send("new", "pay")
+				time.Sleep(time.Minute)
+				next.settles("payments", "reread")
+				if got := o.takePayments(); got != 1 {
+					t.Errorf("%d payments; want that of new", got)
+				}
+			})
+		})
+	}
 }

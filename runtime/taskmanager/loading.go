@@ -33,6 +33,7 @@ func (t *task) loading() bool {
 
 // advanceReplay does a turn's extra work while a replay or a catch-up holds timers.
 func (t *task) advanceReplay() {
+	t.scope.Report.NoteTimers(t.scope.CatchUp.Active || t.scope.HeldAt != 0, t.scope.Now)
 	if t.timerWait.Check(t.paused) {
 		t.worker.want(wire.Want{Now: true})
 	}

@@ -86,7 +86,7 @@ func (s *startup) readReplay(ctx context.Context) (err error) {
 	answers := s.replay.Answers()
 	for _, t := range s.worker.tasks {
 		t.scope.Answers = answers
-		if t.scope.Report.MayHold() {
+		if t.scope.Report.NeedsEra() {
 			t.scope.Era = identity.EraAfter(m.RestoredAt)
 		}
 		t.calls.Holds.CompareWith(sent)

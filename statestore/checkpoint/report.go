@@ -11,10 +11,13 @@ type restoreReport struct {
 	Undo  uint64 `json:"undo,omitempty"`
 	// HoldsCalls is true if the calls of replayed input need a decision while the report is open.
 	HoldsCalls bool `json:"holdsCalls,omitempty"`
-	// Backup is when the state was captured, if the job was restored from a backup.
-	Backup int64 `json:"backup,omitempty"`
-	// HoldsFor is how many milliseconds after Manifest.RanAt such calls need a decision even if the report
-	// is acknowledged. It starts at the age of a restored backup, and falls while timers can fire. Then it
+	// Backup is when the state was captured, and Resumed when an operator confirmed the restore, if the
+	// job is from a backup. They and HoldsFor are set without a report if the job only calls other jobs
+	// that may hold calls.
+	Backup  int64 `json:"backup,omitempty"`
+	Resumed int64 `json:"resumed,omitempty"`
+	// HoldsFor is for how many milliseconds after Manifest.RanAt the calls of replayed input may repeat
+	// those of the original. It starts at the age of the backup, falls while timers can fire, and then
 	// becomes negative. Without a backup, it is 0.
 	HoldsFor int64 `json:"holdsFor,omitempty"`
 	// Stuck is true if the replay ended before it had read all records again. Later attempts cannot tell
@@ -34,4 +37,4 @@ func (r *restoreReport) Open() bool { return r.Time != 0 && r.Acknowledged == 0 
 func (r *restoreReport) Matters() bool { return len(r.Counts) > 0 || r.Holding() }
 
 // Holding reports whether the calls of replayed input still need a decision.
-func (r *restoreReport) Holding() bool { return r.Open() && r.HoldsCalls || r.HoldsFor > 0 }
+func (r *restoreReport) Holding() bool { return r.HoldsCalls && (r.Open() || r.HoldsFor > 0) }

@@ -120,7 +120,7 @@ var features = []feature{
 	{name: FeatureRestoreReport, stored: func(m *checkpoint.Manifest) bool {
 		return m.Report.Matters() || m.Report.Open() && len(m.Replay.Files) > 0
 	}},
-	{name: FeatureBackupReplay, stored: func(m *checkpoint.Manifest) bool { return m.Report.HoldsFor > 0 }},
+	{name: FeatureBackupReplay, stored: func(m *checkpoint.Manifest) bool { return m.Report.HoldsCalls && m.Report.HoldsFor > 0 }},
 	{name: "keep-input", used: func(v *Version) bool { return v.Job.RestorePoints.KeepInput }},
 	{name: "omitted-requests", used: func(v *Version) bool { return len(v.Job.OmitRequests) > 0 }},
 	// Tasks read the erasures only after a restore, and would refuse those from a savepoint.

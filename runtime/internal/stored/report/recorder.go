@@ -3,7 +3,6 @@ package report
 import (
 	"bytes"
 	"slices"
-	"time"
 
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -23,8 +22,9 @@ type Recorder struct {
 	// records which calls the original made until then.
 	OriginalGone int64
 
-	holdsFor   int64 // see checkpoint.Manifest.Report
-	holdsUntil int64 // Unix ms
+	holdsFor     int64 // see checkpoint.Manifest.Report
+	holdsUntil   int64 // Unix ms; 0 while timers wait after the start
+	holdsRepeats bool  // calls that MayRepeat need a decision
 
 	room    map[Kind]int64 // the task's share of what remains of each limit
 	changes []Change
@@ -41,11 +41,7 @@ type Change struct {
 
 // NewRecorder returns the Recorder for one of the tasks that start from m.
 func NewRecorder(m *checkpoint.Manifest, tasks int) Recorder {
-	r := Recorder{holdsFor: m.Report.HoldsFor}
-	r.StartTimers(time.Now().UnixMilli())
-	if m.Report.Backup != 0 {
-		r.OriginalGone = m.Report.Time
-	}
+	r := Recorder{OriginalGone: m.Report.Resumed, holdsFor: m.Report.HoldsFor, holdsRepeats: m.Report.HoldsCalls}
 	if !m.Report.Open() {
 		if m.Report.HoldsCalls {
 			r.Expires = m.Report.Expires
@@ -59,17 +55,25 @@ func NewRecorder(m *checkpoint.Manifest, tasks int) Recorder {
 	return r
 }
 
-// MayHold reports whether Holds can be true in this attempt.
-func (r *Recorder) MayHold() bool { return r.HoldsCalls || r.holdsFor != 0 }
+// NeedsEra reports whether Holds or MayRepeat can be true in this attempt.
+func (r *Recorder) NeedsEra() bool { return r.HoldsCalls || r.holdsFor != 0 }
 
-// Holds reports whether a call that replayed input causes at a time needs a decision. After a backup,
-// that outlasts the acknowledgement: a timer that re-read input sets may have fired in the original,
-// unless its delay exceeds the age of the backup.
-func (r *Recorder) Holds(at int64) bool { return r.HoldsCalls || r.holdsFor != 0 && at < r.holdsUntil }
+// Holds reports whether a call that replayed input causes at a time needs a decision.
+func (r *Recorder) Holds(at int64) bool { return r.HoldsCalls || r.holdsRepeats && r.MayRepeat(at) }
 
-// StartTimers notes that timers can fire from now on. The time for which they have waited does not count
-// for Holds.
-func (r *Recorder) StartTimers(now int64) { r.holdsUntil = now + r.holdsFor }
+// MayRepeat reports whether the original of a restored backup may have made such a call. That outlasts
+// the acknowledgement: a timer that re-read input sets may have fired in the original, unless its delay
+// exceeds the age of the backup.
+func (r *Recorder) MayRepeat(at int64) bool {
+	return at < r.holdsUntil || r.holdsUntil == 0 && r.holdsFor > 0
+}
+
+// NoteTimers starts the time of MayRepeat, unless timers still wait for a replay or a catch-up.
+func (r *Recorder) NoteTimers(waiting bool, now int64) {
+	if r.holdsFor != 0 && r.holdsUntil == 0 && (!waiting || r.holdsFor < 0) {
+		r.holdsUntil = now + r.holdsFor
+	}
+}
 
 // Add counts an entry, and lists it if there is room. id distinguishes the entries of one kind at an
 // address. The caller must mark the epoch as changed.

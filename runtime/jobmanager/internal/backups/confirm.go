@@ -50,7 +50,7 @@ func (s *sources) plan(ctx context.Context, storage checkpoint.Storage, r *regis
 		p.Services = append(p.Services, v.Job.Services[i].ID)
 	}
 	p.HoldsCalls = len(p.Services) > 0 && !c.AcceptRepeats && (c.HoldCalls || rules.BackupHoldsCalls.In(&v.Job) || m.Report.Holding())
-	p.edits = p.HoldsCalls || m.Report.Holding() || len(m.Snapshots) > 0 && !facts.AwaitsReplay(m)
+	p.edits = p.HoldsCalls || m.Report.Holding() || len(m.Snapshots) > 0 && (facts.CallsJobs(&v.Job) || !facts.AwaitsReplay(m))
 	for i := range v.Job.Schedules {
 		p.Schedules = append(p.Schedules, v.Job.Schedules[i].ID)
 	}

@@ -44,21 +44,29 @@ func ResumeBackup(m *checkpoint.Manifest, job *functions.Job, captured time.Time
 		m.Loads = loading.AfterBackup(job, &point)
 	}
 	r := &m.Report
-	if !holdsCalls {
+	if !holdsCalls && !CallsJobs(job) {
 		r.HoldsCalls, r.HoldsFor = false, 0
 		return
 	}
-	// The backup may be of a job that still held calls after an earlier one.
 	holdsFor := max(m.Time.Sub(captured).Milliseconds(), 1)
-	if r.Backup != captured.UnixMilli() {
+	if r.Backup != captured.UnixMilli() { // the original may itself have been repeating the work after a backup
 		holdsFor += max(r.HoldsFor, 0)
 	}
-	OpenReport(m, 0, 0, true)
-	r.Backup, r.HoldsFor = captured.UnixMilli(), max(holdsFor, r.HoldsFor)
-	r.Stuck = slices.ContainsFunc(job.Ingresses, func(in functions.Ingress) bool { return !loading.HasEnd(&in) })
-	if m.Secret == nil { // without one, messages do not pass on their era
+	holdsFor = max(holdsFor, r.HoldsFor) // a confirmation can be repeated
+	if holdsCalls {
+		OpenReport(m, 0, 0, true)
+		r.Stuck = slices.ContainsFunc(job.Ingresses, func(in functions.Ingress) bool { return !loading.HasEnd(&in) })
+	}
+	if holdsCalls && m.Secret == nil { // without one, messages do not pass on their era
 		m.Secret = newSecret()
 	}
+	r.HoldsCalls, r.Backup, r.Resumed, r.HoldsFor = holdsCalls, captured.UnixMilli(), m.Time.UnixMilli(), holdsFor
+}
+
+// CallsJobs reports whether a service of a job is another job. After a backup, it tells that job which
+// calls are not new input, even if it holds none itself.
+func CallsJobs(job *functions.Job) bool {
+	return slices.ContainsFunc(job.Services, func(s functions.Service) bool { return s.Job != "" })
 }
 
 // countHolding takes the time of an epoch from Report.HoldsFor, if timers could fire in it.

@@ -19,11 +19,11 @@ func OpenReport(m *checkpoint.Manifest, point, undo uint64, holdsCalls bool) {
 	if !r.Open() {
 		r.Counts, r.Acknowledged, r.Expires = nil, 0, 0
 	}
-	r.Time, r.Point, r.Undo, r.HoldsCalls = max(m.Time.UnixMilli(), 1), point, undo, holdsCalls
-	r.Backup = 0
-	if !holdsCalls {
+	if !r.HoldsCalls || !holdsCalls {
 		r.HoldsFor = 0
 	}
+	r.Backup, r.Resumed = 0, 0
+	r.Time, r.Point, r.Undo, r.HoldsCalls = max(m.Time.UnixMilli(), 1), point, undo, holdsCalls
 }
 
 // ReportMissingInput adds to the open report of m what its replay lacks.
@@ -49,7 +49,7 @@ func AcknowledgeReport(m *checkpoint.Manifest, now time.Time) {
 func countDifferences(c *change) {
 	r := &c.m.Report
 	countHolding(c)
-	if r.Expires != 0 && r.Expires <= c.m.Time.UnixMilli() && r.HoldsFor <= 0 {
+	if r.HoldsFor <= 0 && (r.Time == 0 || r.Expires != 0 && r.Expires <= c.m.Time.UnixMilli()) {
 		drop(c)
 	}
 	for _, ack := range c.acks {

@@ -61,7 +61,7 @@ func (s *Service) Report(ctx context.Context, job string, limit int) (view repla
 	if r.Backup != 0 {
 		view.Backup = time.UnixMilli(r.Backup).UTC()
 	}
-	if until := time.UnixMilli(c.Manifest.RanAt + r.HoldsFor).UTC(); r.HoldsFor > 0 && !view.Replaying && until.After(time.Now()) {
+	if until := time.UnixMilli(c.Manifest.RanAt + r.HoldsFor).UTC(); r.HoldsCalls && r.HoldsFor > 0 && !view.Replaying && until.After(time.Now()) {
 		view.HoldsUntil = until
 	}
 	if !r.Open() {

@@ -54,7 +54,7 @@ func (c *CatchUp) AwaitSources() {
 // waiting for slots and on loading its state counts as downtime.
 func (c *CatchUp) Begin(now int64) {
 	s := c.reader.Scope
-	s.Report.StartTimers(now)
+	s.Report.NoteTimers(s.CatchUp.Active || s.HeldAt != 0, now)
 	if !s.CatchUp.Active {
 		if s.Plan.Shadow == nil && s.HeldAt == 0 {
 			s.CatchUp.Missed = now - missedMillis
@@ -150,9 +150,6 @@ func (c *CatchUp) Commit(committed checkpoint.Loads) {
 	load, pending := loading.CatchingUp(committed)
 	c.jobStage, c.recheckAt = load.Stage, 0
 	if !pending {
-		if rd.Scope.CatchUp.Active {
-			rd.Scope.Report.StartTimers(rd.Scope.Now)
-		}
 		rd.Scope.CatchUp.Active = false
 		rd.Timers.Release()
 		for i := range rd.Sources {

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/delayed"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
@@ -112,6 +113,12 @@ func (w *Writer) KeepRequest(m *functions.Message) {
 		w.keepRequest(m)
 	} else if w.Scope.Secret != nil && w.kindOf(m) == inputlog.Request {
 		w.identifyUnkept(m)
+	}
+	if identity.Waited(m.Ext) > 0 { // the calling job repeats its work after a backup
+		if w.Scope.Report.OriginalGone != 0 {
+			return
+		}
+		m.Ext = identity.Without(m.Ext, tags.Era)
 	}
 	if w.Scope.Era != "" && w.kindOf(m) == inputlog.Request {
 		m.Ext = w.Scope.Era.Append(m.Ext)

@@ -84,6 +84,7 @@ func (d *Dispatcher) start(t *ticket, service *functions.Service) error {
 	d.reopen(t)
 	t.line.sent()
 	a := &attempt{ticket: t, request: c.request(job, service), resumed: t.unrecorded, polls: c.Delivered}
+	a.request.Era = string(d.Holds.eraForCallee(c))
 	a.span = d.Tracer.Call(c.trace, a.request, c.headers, c.Attempts+c.Redirects) // the digest omits these headers
 	t.unrecorded = true
 	a.ctx, t.cancel = context.WithCancel(context.Background())

@@ -34,6 +34,17 @@ func (h *Holds) replayed(c *call) bool {
 	return s.Era != "" && !s.Era.In(c.link) && s.Report.Holds(s.Now-identity.Waited(c.link))
 }
 
+// eraForCallee returns the Era of the request in a called job, or "" if it is new input there. That job
+// may be from the same backup, and must then hold the calls that its original has made for this one.
+func (h *Holds) eraForCallee(c *call) identity.Era {
+	s, waited := h.Scope, identity.Waited(c.link)
+	repeats := h.replayed(c) || s.Report.MayRepeat(s.Now-waited)
+	if s.Report.OriginalGone == 0 || s.Era.In(c.link) || !repeats {
+		return ""
+	}
+	return identity.EraOfWait(max(waited, 1))
+}
+
 // needsReview reports whether a call may have to be held.
 func (h *Holds) needsReview(c *call) bool {
 	return !c.onlyReads() && c.Parts == 0 && (c.Review.Held != "" || h.replayed(c) || identity.Dropped.In(c.link))
