@@ -31,6 +31,15 @@ func (t *task) loading() bool {
 	return t.scope.Loading || t.scope.CatchUp.Active || t.scope.HeldAt != 0
 }
 
+func (t *task) commitLoads(committed checkpoint.Loads) {
+	t.timerWait.Commit(committed)
+	t.ingress.CommitLoads(committed)
+	if t.scope.HeldAt == 0 && loading.ReplaysBackup(committed) { // requests wait for one more checkpoint
+		t.scope.Changed()
+		t.worker.want(wire.Want{Now: true})
+	}
+}
+
 // advanceReplay does a turn's extra work while a replay or a catch-up holds timers.
 func (t *task) advanceReplay() {
 	t.scope.Report.NoteTimers(t.scope.CatchUp.Active || t.scope.HeldAt != 0, t.scope.Now)

@@ -307,8 +307,7 @@ func (t *task) runCommands() {
 		case c.eventTime != nil:
 			t.clock.Commit(c.eventTime)
 		case c.loads != nil:
-			t.timerWait.Commit(*c.loads)
-			t.ingress.CommitLoads(*c.loads)
+			t.commitLoads(*c.loads)
 		case c.reclaim:
 			t.reclaiming.asked = true
 		case c.closeLetters != nil:

@@ -43,9 +43,6 @@ func (rd *Reader) commitReplay(committed checkpoint.Loads) {
 	for i := range rd.Sources {
 		rd.commitStage(&rd.Sources[i].ReplayState, rd.Sources[i].spec.ID, committed)
 	}
-	if rd.Scope.HeldAt == 0 && loading.ReplaysBackup(committed) { // requests wait for the next checkpoint
-		rd.Scope.Changed()
-	}
 	if !slices.Equal(committed, rd.progress.committed) {
 		rd.progress = replayProgress{committed, rd.Scope.Steady}
 	}
