@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	replayAnswers = "accept-gap accept-repeats accept-stale-rows erased-records failed-requests ignore-versions new-snapshot repeated-output skipped-before"
+	replayAnswers = "accept-gap accept-repeats accept-stale-rows erased-records failed-requests ignore-versions new-snapshot order repeated-output skipped-before"
 	resumeAnswers = "accept-repeats new-snapshot start-from"
 )
 

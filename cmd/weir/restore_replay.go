@@ -33,6 +33,7 @@ func (f *replayFlags) register(cmd *cobra.Command) {
 	f.set.StringVar(&f.RepeatedOutput, "repeated-output", "", "publish or skip what the replay appends to topics and tables")
 	f.set.StringVar(&f.FailedRequests, "failed-requests", "", "replay or skip (the default) the requests that failed, were rejected or got a 5xx reply")
 	f.set.StringVar(&f.SkippedBefore, "skipped-before", "", "replay or skip the input that an earlier restore has left out")
+	f.set.StringVar(&f.Order, "order", "", "requests (the default), or time, which is faster but can swap requests that are less than half a second apart")
 	f.set.StringVar(&f.SkipFrom, "skip-from", "", "leave out kept input from this time on; it must meet all --skip conditions")
 	f.set.StringVar(&f.SkipUntil, "skip-until", "", "leave out kept input before this time")
 	f.set.StringArrayVar(&f.SkipHandlers, "skip-handler", nil, "leave out kept input for FUNCTION or FUNCTION#HANDLER (repeatable)")
@@ -117,6 +118,7 @@ func (f *replayFlags) inputRows(t *table, plan *replayplan.ReplayPlan) {
 	for _, id := range slices.Sorted(maps.Keys(plan.Changes)) {
 		counted("replays", plan.Changes[id], "record", " from "+id)
 	}
+	f.roundsRow(t, plan)
 	verbs := map[string]string{"": "undecided", replayplan.Skip: "leaves out", replayplan.Replay: "including"}
 	counted("keeps refused", plan.Refused, "request", " that got a function's own 4xx; one that would now succeed becomes a dead letter")
 	counted("cannot check", plan.WithoutStatus, "request", " that Weir 0.5.0 kept without a status; one that was refused can now succeed, and is not reported")
@@ -135,6 +137,17 @@ func (f *replayFlags) inputRows(t *table, plan *replayplan.ReplayPlan) {
 	counted("loses", plan.Dropped, "input", " that the job no longer has")
 	if plan.Gap && plan.Dropped == 0 {
 		t.row("loses", "any input and timer firings that were not kept; calls from before keepInput was set get new idempotency keys")
+	}
+}
+
+func (f *replayFlags) roundsRow(t *table, plan *replayplan.ReplayPlan) {
+	const swaps = "requests that are less than half a second apart can swap"
+	switch {
+	case plan.Rounds == plan.RoundsByTime:
+	case f.Order == replayplan.ByTime:
+		t.row("takes", fmt.Sprintf("%s instead of %d, because of --order time; %s", plural(plan.RoundsByTime, "round"), plan.Rounds, swaps))
+	default:
+		t.row("takes", fmt.Sprintf("%s, each with a checkpoint, to keep requests in order; --order time takes %d, but %s", plural(plan.Rounds, "round"), plan.RoundsByTime, swaps))
 	}
 }
 

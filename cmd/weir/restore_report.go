@@ -22,8 +22,9 @@ func restoreReportCommand(s *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore-report JOB",
 		Short: "Show or acknowledge what the replay of the last restore did differently",
-		Long: `Lists held calls, calls that were no longer made, and requests that got another answer. The job has a
-warning until you acknowledge the report. Decide the held calls first. The job then restarts briefly.`,
+		Long: `Lists held calls, calls that were no longer made, requests that got another answer, and input that overtook
+the result of a held call. It does not compare state; weir state diff does.
+The job has a warning until you acknowledge the report. Decide the held calls first. The job then restarts briefly.`,
 		Example: `  weir restore-report shop
   weir restore-report shop --acknowledge`,
 		Args:              arguments(1, 1),
@@ -93,27 +94,41 @@ func differenceRows(t *table, job string, r *replayplan.RestoreReport) {
 		reportedCallRows(t, job, r)
 	}
 	for _, a := range r.Answers {
-		t.row(strings.ReplaceAll(a.Kind, "-", " "), plural(a.Total, "request")+" "+a.Meaning)
-		for _, q := range a.Requests {
-			t.row("", replayedRequestText(&q))
-		}
-		if more := a.Stored - int64(len(a.Requests)); more > 0 {
-			t.row("", fmt.Sprintf("and %d more; list them with weir restore-report %s --limit %d", more, job, a.Stored))
-		}
-		if a.Total > a.Stored {
-			t.row("", fmt.Sprintf("%d are not listed, because of the report's limit or an erasure", a.Total-a.Stored))
-		}
-		if a.Kind == "kept-refused" {
-			t.row("", "see weir dlq list "+job)
-		}
+		listedRows(t, job, "request", &a)
+	}
+	if r.Overtook != nil {
+		listedRows(t, job, "input", r.Overtook)
 	}
 	if r.Unchecked > 0 {
 		t.row("unchecked", plural(r.Unchecked, "request")+" from Weir 0.5.0, which kept no answers; one that was refused may have succeeded")
 	}
 	if !r.Backup.IsZero() {
 		t.row("not compared", "calls, answers and state, because nothing records what the original did after the backup")
-	} else if len(r.Answers) == 0 && !r.Replaying {
-		t.row("answers", "no difference found"+ifIncomplete(r))
+		return
+	}
+	if len(r.Answers) == 0 && !r.Replaying {
+		t.row("answers", "no replayed request got another status or reply"+ifIncomplete(r))
+	}
+	state := "not compared"
+	if r.Undo != 0 {
+		state += fmt.Sprintf("; weir state diff %s %d shows the keys that differ from before the restore", job, r.Undo)
+	}
+	t.row("state", state)
+}
+
+func listedRows(t *table, job, noun string, a *replayplan.ChangedAnswers) {
+	t.row(strings.ReplaceAll(a.Kind, "-", " "), plural(a.Total, noun)+" "+a.Meaning)
+	for _, q := range a.Requests {
+		t.row("", replayedRequestText(&q))
+	}
+	if more := a.Stored - int64(len(a.Requests)); more > 0 {
+		t.row("", fmt.Sprintf("and %d more; list them with weir restore-report %s --limit %d", more, job, a.Stored))
+	}
+	if a.Total > a.Stored {
+		t.row("", fmt.Sprintf("%d are not listed, because of the report's limit or an erasure", a.Total-a.Stored))
+	}
+	if a.Kind == "kept-refused" {
+		t.row("", "see weir dlq list "+job)
 	}
 }
 
@@ -171,14 +186,17 @@ func reportedCallRows(t *table, job string, r *replayplan.RestoreReport) {
 }
 
 func replayedRequestText(q *replayplan.ReplayedRequest) string {
-	target, status := q.Function, strconv.Itoa(q.Before)
+	target, status := q.Function, ""
+	if q.Before != 0 {
+		status = "  " + strconv.Itoa(q.Before)
+	}
 	if q.Handler != "" {
 		target += "#" + q.Handler
 	}
 	if q.After != 0 && q.After != q.Before {
 		status += " -> " + strconv.Itoa(q.After)
 	}
-	return fmt.Sprintf("%s  %s  %s  %s", q.Time.Format(reportTime), target, printable(q.Key), status)
+	return fmt.Sprintf("%s  %s  %s%s", q.Time.Format(reportTime), target, printable(q.Key), status)
 }
 
 func acknowledgementRows(t *table, job string, r *replayplan.RestoreReport) {
@@ -191,7 +209,7 @@ func acknowledgementRows(t *table, job string, r *replayplan.RestoreReport) {
 		t.row("to accept", "decide the held calls first, and then run "+command)
 	case r.HoldsCalls:
 		t.row("to accept", command+"; until then, calls that replayed input causes later are held too")
-	case len(r.Answers) > 0 || r.Unchecked+r.Missing > 0 || r.Gap:
+	case len(r.Answers) > 0 || r.Overtook != nil || r.Unchecked+r.Missing > 0 || r.Gap:
 		t.row("to accept", command)
 	}
 	if !r.HoldsUntil.IsZero() {

@@ -96,8 +96,8 @@ type Machine struct {
 	Host   Host
 	Now    int64 // Unix milliseconds
 	HeldAt int64 // if not 0, inputs are being replayed, and precede the deadlines after this time
-	// CatchingUp says that inputs are late because of an outage. They precede every deadline, even one
-	// that is in the past when the run sets it.
+	// CatchingUp says that inputs are late because of an outage or a held call. They precede every
+	// deadline, even one that is in the past when the run sets it.
 	CatchingUp bool
 
 	Config Config
@@ -229,6 +229,9 @@ func (m *Machine) Attach(caller []byte) error {
 	}
 	return nil
 }
+
+// Callers returns the return addresses that wait for the result. The caller must not modify them.
+func (r *Run) Callers() [][]byte { return r.callers }
 
 // Await sets Run.Awaited, by which a host remembers that it holds requests for the result.
 func (m *Machine) Await() { m.Run.Awaited, m.changed = true, true }

@@ -9,6 +9,7 @@ const (
 	Skip    = "skip"
 	Replay  = "replay"
 	Publish = "publish"
+	ByTime  = "time"
 )
 
 // Options are an operator's choices.
@@ -26,6 +27,7 @@ type Input struct {
 	RepeatedOutput  string `query:"repeatedOutput" enum:"publish,skip" doc:"Whether the replay appends to topics and tables again. Required if the plan has appends."`
 	FailedRequests  string `query:"failedRequests" enum:"replay,skip" doc:"Whether to replay the requests that failed, were rejected or got a 5xx reply. The default is skip."`
 	SkippedBefore   string `query:"skippedBefore" enum:"replay,skip" doc:"Whether to replay the input that an earlier restore has left out. Required if the plan has any."`
+	Order           string `query:"order" enum:"requests,time" doc:"With requests, the default, input that arrived after a request was answered is replayed after it. With time, input less than half a second apart can swap, and the replay needs fewer rounds."`
 
 	SkipFrom     string   `query:"skipFrom" maxLength:"250" doc:"Leave out the kept input that meets all skip conditions: accepted at or after this time."`
 	SkipUntil    string   `query:"skipUntil" maxLength:"250" doc:"Accepted before this time."`
@@ -55,6 +57,9 @@ type ReplayPlan struct {
 	Commands      int64     `json:"commands,omitempty" doc:"State edits, redrives and workflow repairs, which are lost."`
 	Gap           bool      `json:"gap,omitempty" doc:"True if input is missing: it was dropped, damaged or not kept."`
 	Dropped       int64     `json:"dropped,omitempty" doc:"The part of the missing input that was dropped or damaged."`
+
+	Rounds       int64 `json:"rounds,omitempty" doc:"Rounds of the replay with the order requests. Each needs a checkpoint. Absent if the job has one task."`
+	RoundsByTime int64 `json:"roundsByTime,omitempty" doc:"Rounds with the order time."`
 
 	Appends []string       `json:"appends,omitempty" doc:"Egresses that append, so that repeated output is a duplicate."`
 	Upserts []string       `json:"upserts,omitempty" doc:"Egresses whose rows get the replay's values. Rows that it does not write stay as they are."`

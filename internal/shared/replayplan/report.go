@@ -2,7 +2,7 @@ package replayplan
 
 import "time"
 
-// RestoreReport says what the replay of a job's last restore has done differently.
+// RestoreReport says what the replay of a job's last restore has done differently. It compares calls and answers, and not state.
 type RestoreReport struct {
 	Restored     time.Time `json:"restored,omitzero" doc:"Time of the restore. Absent if the job has no report."`
 	Point        uint64    `json:"point,omitempty" doc:"Restore point to which the job returned."`
@@ -17,6 +17,7 @@ type RestoreReport struct {
 	RepeatedCalls bool   `json:"repeatedCalls,omitempty" doc:"True if the restore had acceptRepeats, so its calls were neither held nor compared."`
 
 	Answers   []ChangedAnswers `json:"answers,omitempty" doc:"Requests that got another answer than their clients did, by kind."`
+	Overtook  *ChangedAnswers  `json:"overtook,omitempty" doc:"Input that ran while its key waited for a held call, so the state may differ. It has no statuses."`
 	Unchecked int64            `json:"unchecked,omitempty" doc:"Replayed requests whose answers were not kept, because Weir 0.5.0 accepted them."`
 	Gap       bool             `json:"gap,omitempty" doc:"True if the kept input has a gap. The state and this report lack its requests and calls."`
 	Missing   int64            `json:"missing,omitempty" doc:"Input that was not replayed, because it was omitted or erased."`
@@ -24,7 +25,7 @@ type RestoreReport struct {
 
 // ChangedAnswers are the requests whose answers differ in one way.
 type ChangedAnswers struct {
-	Kind     string            `json:"kind" enum:"kept-refused,other-status,other-reply,no-reply"`
+	Kind     string            `json:"kind" enum:"kept-refused,other-status,other-reply,no-reply,overtook"`
 	Meaning  string            `json:"meaning" doc:"The kind in words, to follow a number of requests."`
 	Total    int64             `json:"total" doc:"Includes requests that are not stored, because of the job's limit or an erasure."`
 	Stored   int64             `json:"stored" doc:"The number that a higher limit would list."`

@@ -13,6 +13,7 @@ type Choice struct {
 	Skips  []Skip `json:"skips,omitempty"`
 	Failed bool   `json:"failed,omitempty"` // replays the requests that failed
 	Quiet  bool   `json:"quiet,omitempty"`  // see Replay
+	ByTime bool   `json:"byTime,omitempty"` // see Rounds
 	Gap    bool   `json:"gap,omitempty"`    // accepts that input is missing
 	// HoldsCalls makes the service calls of replayed input wait for a decision; see Manifest.Report.
 	HoldsCalls bool `json:"holdsCalls,omitempty"`

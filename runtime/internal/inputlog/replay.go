@@ -26,6 +26,8 @@ type Replay struct {
 	Resume []router.Position `json:"resume,omitempty"`
 	// Quiet applies tags.Quiet to the entries, and to the records before Reached.
 	Quiet bool `json:"quiet,omitempty"`
+	// ByTime is Rounds.ByTime.
+	ByTime bool `json:"byTime,omitempty"`
 	// Unfinished has the identities of the messages, and the keys of the calls, that the replaced state had
 	// not completed. Their output is new, so Quiet ends at them.
 	Unfinished [][]byte `json:"unfinished,omitempty"`

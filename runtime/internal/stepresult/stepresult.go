@@ -56,6 +56,16 @@ func Message(m *functions.Message, caller []byte, result *abi.Record, ext []byte
 	}, true
 }
 
+// Notice returns a message from the address of m to the run of a return address. It has a step number that
+// no run reaches, and its value is the u32 step of the return address. ok is false if that is corrupt.
+func Notice(m *functions.Message, caller []byte, step uint32, status uint16, ext []byte) (_ functions.Message, ok bool) {
+	if len(caller) <= callerHeader {
+		return functions.Message{}, false
+	}
+	to := append(le.AppendUint32(caller[:8:8], step), caller[stepBytes:]...)
+	return Message(m, to, &abi.Record{Status: status, Value: caller[8:stepBytes]}, ext)
+}
+
 // appendHeaders appends the headers and pseudo-headers that a step gets.
 func appendHeaders(to, ext []byte) []byte {
 	for name, value := range functions.HTTPHeaders(ext) {

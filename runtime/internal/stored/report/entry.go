@@ -1,4 +1,4 @@
-// Package report stores the requests that got another answer in a replay.
+// Package report stores the requests that got another answer in a replay, and the input that overtook a result.
 //
 // Each difference is an [Entry] in the state of the key that it concerns, so it commits with its cause,
 // moves with its key, and is erased with it. The totals are a fact of the checkpoint, Manifest.Report.
@@ -23,6 +23,7 @@ const (
 	OtherStatus Kind = "other-status"
 	OtherReply  Kind = "other-reply" // the status is the same
 	NoReply     Kind = "no-reply"    // the reply is still held
+	Overtook    Kind = "overtook"    // it ran while its key waited for a held call
 	Unchecked   Kind = "unchecked"   // the input log lacks the first answer
 )
 
@@ -33,7 +34,7 @@ const (
 )
 
 // Kinds lists the kinds that tasks record.
-var Kinds = []Kind{KeptRefused, OtherStatus, OtherReply, NoReply, Unchecked}
+var Kinds = []Kind{KeptRefused, OtherStatus, OtherReply, NoReply, Overtook, Unchecked}
 
 // Limit returns how many entries of the kind a job stores. The totals count the others too.
 func (k Kind) Limit() int64 {

@@ -53,6 +53,18 @@ type Run struct {
 	Dropped bool `json:"dropped,omitempty"` // it has learned of a drop, and no later call was approved
 }
 
+// Pause is stored under RunState too, with the item PauseItem, for a run whose timers have waited for a held call.
+type Pause struct {
+	Children []uint32 `json:"children,omitempty"` // the sorted steps whose children are paused
+	Parents  [][]byte `json:"parents,omitempty"`  // the return addresses that this run has paused
+}
+
+// PauseItem is not the cause of any run.
+const PauseItem = "pause"
+
+// Record is a value that this package stores.
+type Record interface{ Call | Decided | Run | Pause }
+
 // Review is the part of a pending call that decides whether it is held.
 type Review struct {
 	Restore int64             `json:"restore,omitempty"` // the Manifest.RestoredAt for which Earlier was looked up
@@ -74,7 +86,7 @@ func OwnKey(ext []byte) (key string) {
 }
 
 // Encode returns the value of an entry.
-func Encode[T Call | Decided | Run](value *T) []byte {
+func Encode[T Record](value *T) []byte {
 	text, err := json.Marshal(value)
 	if err != nil {
 		panic("sentcall: encode: " + err.Error()) // only strings and numbers
@@ -83,7 +95,7 @@ func Encode[T Call | Decided | Run](value *T) []byte {
 }
 
 // Parse reverses Encode.
-func Parse[T Call | Decided | Run](text []byte) (value T, err error) {
+func Parse[T Record](text []byte) (value T, err error) {
 	err = json.Unmarshal(text, &value)
 	return value, err
 }

@@ -42,13 +42,34 @@ type Counts struct {
 	Commands int64
 	Answers  inputlog.Answers // to the requests that the point has accepted
 
+	Rounds, RoundsByTime int64 // see inputlog.Rounds; only Count sets them
+
 	Gap     bool
 	Dropped int64 // the part of the gap that the job had kept
 }
 
 // Count returns what Apply would do.
 func (s *Selection) Count(ctx context.Context) (*Counts, error) {
-	return s.scan(ctx, func(*inputlog.Entry) error { return nil })
+	byRequests, byTime := inputlog.Rounds{}, inputlog.Rounds{ByTime: true}
+	counts, err := s.scanInOrder(ctx, func(e *inputlog.Entry) error {
+		byRequests.Next(e)
+		byTime.Next(e)
+		return nil
+	})
+	if err == nil {
+		counts.Rounds, counts.RoundsByTime = byRequests.Count, byTime.Count
+	}
+	return counts, err
+}
+
+// scanInOrder visits the entries as the tasks get them.
+func (s *Selection) scanInOrder(ctx context.Context, visit func(*inputlog.Entry) error) (counts *Counts, _ error) {
+	compactor := inputlog.Compactor{Next: visit} // Replay.Reached stands for what its Flush would add
+	err := inputlog.InOrder(func(visit func(*inputlog.Entry) error) (err error) {
+		counts, err = s.scan(ctx, visit)
+		return err
+	}, compactor.Add)
+	return counts, err
 }
 
 // scanLog visits the entries after the point, and reports whether some may be missing.
@@ -163,7 +184,7 @@ func (s *Selection) selects(e *inputlog.Entry, outcome inputlog.Kind, ledger *er
 
 // Positions returns a replay with the positions of the latest checkpoint.
 func (s *Selection) Positions(ctx context.Context) (*inputlog.Replay, error) {
-	r := &inputlog.Replay{Quiet: s.Quiet}
+	r := &inputlog.Replay{Quiet: s.Quiet, ByTime: s.ByTime}
 	interrupted, unread := inputlog.ReadReplay(ctx, s.Storage, s.Latest)
 	stored, err := offsets.AllPositions(ctx, s.Storage, s.Latest)
 	if err := cmp.Or(unread, err); err != nil {
@@ -191,11 +212,8 @@ func (s *Selection) Apply(ctx context.Context, e *rewrite.Edit) error {
 	entries, err := e.Create(ctx, func(w *checkpoint.Writer) error {
 		return inputlog.Write(w, func(add func(*inputlog.Entry) error) (err error) {
 			replay.Entries = 0
-			compactor := inputlog.Compactor{Next: func(e *inputlog.Entry) error { replay.Entries++; return add(e) }}
-			return inputlog.InOrder(func(visit func(*inputlog.Entry) error) (err error) {
-				counts, err = s.scan(ctx, visit)
-				return err
-			}, compactor.Add) // Reached stands for what its Flush would add
+			counts, err = s.scanInOrder(ctx, func(e *inputlog.Entry) error { replay.Entries++; return add(e) })
+			return err
 		})
 	})
 	if err != nil {

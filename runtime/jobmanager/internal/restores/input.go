@@ -36,7 +36,7 @@ func keepsInput(info *master.Info, then *snapshots.Snapshot) bool {
 // planInput counts the kept input, and lists the choices that its replay needs.
 func (s *Service) planInput(ctx context.Context, h *master.Handle, p *planned) error {
 	if !keepsInput(p.info, p.then) {
-		if p.Skips() || p.RepeatedOutput == replayplan.Skip || p.FailedRequests == replayplan.Replay {
+		if p.Skips() || p.RepeatedOutput == replayplan.Skip || p.FailedRequests == replayplan.Replay || p.Order != "" {
 			return refuse("job %s keeps no input, so the options for its replay do not apply; nothing was changed\n"+
 				"for later restores, set restorePoints.keepInput: true", h.Name)
 		}
@@ -57,6 +57,7 @@ func (s *Service) planInput(ctx context.Context, h *master.Handle, p *planned) e
 	defer release()
 	selection := replays.Selection{Storage: s.Storage, Point: p.then.Manifest, Latest: latest, Names: p.info.Record.Dictionary(), Choice: inputlog.Choice{
 		Skips: skips, Failed: p.FailedRequests == replayplan.Replay, Quiet: p.RepeatedOutput == replayplan.Skip, Gap: p.AcceptGap, Ingresses: p.continuous(),
+		ByTime: p.Order == replayplan.ByTime,
 	}}
 	_, unknown := selection.Positions(ctx)
 	if unknown != nil && (selection.Quiet || !errors.Is(unknown, checkpoint.ErrDamaged)) {
@@ -147,6 +148,9 @@ func (p *planned) describeInput(c *replays.Counts) error {
 	plan.Requests, plan.Changes, plan.Failed, plan.Erased, plan.Commands = c.Requests, c.Records, c.Failed, c.Erased, c.Commands
 	plan.Gap, plan.Dropped, plan.Omitted = c.Gap, max(c.Dropped, 0), c.Omitted
 	plan.Refused, plan.WithoutStatus = c.Refused, c.Unknown
+	if p.target.Job.Parallelism > 1 {
+		plan.Rounds, plan.RoundsByTime = c.Rounds, c.RoundsByTime
+	}
 	if p.Skips() {
 		plan.Skipped, earlier = c.Skipped[0], c.Skipped[1:]
 		if plan.Skipped == 0 {

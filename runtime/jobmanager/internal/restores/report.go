@@ -3,12 +3,14 @@ package restores
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
@@ -27,6 +29,9 @@ import (
 // summaryLimit is the number of calls or requests of each kind in the response to a restore or an acknowledgement.
 const summaryLimit = 20
 
+// An acknowledgement waits for the timers that follow the last decision, which usually take at most 10 seconds.
+const timerWait, timerPoll = 12 * time.Second, 500 * time.Millisecond
+
 // meanings has the kinds of changed answers, most serious first.
 var meanings = []struct {
 	kind report.Kind
@@ -36,6 +41,7 @@ var meanings = []struct {
 	{report.OtherStatus, "with another status than the client got; the state follows the new one"},
 	{report.OtherReply, "with another reply than the client got, such as another ID or amount"},
 	{report.NoReply, "answered at first, but still waiting for a held reply in the replay"},
+	{report.Overtook, "ran out of order with the result of a held call, so the state of these keys may differ"},
 }
 
 // Report returns the report of a job's last replay, with at most limit calls or requests of each kind.
@@ -78,6 +84,9 @@ func (s *Service) Report(ctx context.Context, job string, limit int) (view repla
 		view.Calls, view.RepeatedCalls = &calls, !r.HoldsCalls
 	}
 	view.Answers, err = changedAnswers(ctx, c, limit)
+	if last := len(view.Answers) - 1; last >= 0 && view.Answers[last].Kind == string(report.Overtook) {
+		view.Answers, view.Overtook = view.Answers[:last], &view.Answers[last]
+	}
 	return view, err
 }
 
@@ -125,17 +134,46 @@ func (s *Service) Acknowledge(ctx context.Context, job string) (view replayplan.
 	if err != nil {
 		return view, err
 	}
-	c, err := s.Snapshots.Open(ctx, h, "")
+	err = s.tryAcknowledge(ctx, h)
+	for began := time.Now(); errors.Is(err, errTimersWait) && time.Since(began) < timerWait && ctx.Err() == nil; {
+		time.Sleep(timerPoll)
+		err = s.tryAcknowledge(ctx, h)
+	}
+	if errors.Is(err, errTimersWait) {
+		err = notAcknowledged("job %s has timers that wait for the results of decided calls, and their own calls must still be checked; nothing was changed\n"+
+			"let the job run until weir jobs %[1]s shows no pending calls, and try again", h.Name)
+	}
 	if err != nil {
 		return view, err
 	}
-	defer c.Release()
-	if c.Manifest.Report.Open() {
-		if err := acknowledge(ctx, h, c); err != nil {
-			return view, err
-		}
-	}
 	return s.Report(ctx, job, summaryLimit)
+}
+
+func (s *Service) tryAcknowledge(ctx context.Context, h *master.Handle) error {
+	c, err := s.Snapshots.Open(ctx, h, "")
+	if err != nil {
+		return err
+	}
+	defer c.Release()
+	if !c.Manifest.Report.Open() {
+		return nil
+	}
+	return acknowledge(ctx, h, c)
+}
+
+var errTimersWait = errors.New("timers that were paused have not fired")
+
+// checkTimers returns errTimersWait if a timer has waited for a held call. It may have fired before the restore.
+func checkTimers(ctx context.Context, c *snapshots.Snapshot) error {
+	waits := false
+	err := c.Scan(ctx, stored.Filter{Kinds: []*stored.Kind{stored.Timer}}, stored.Each(func(e *stored.Entry) error {
+		waits = waits || functions.Ext(e.Delayed.Message.Ext, tags.Paused) != nil
+		return nil
+	}))
+	if err == nil && waits {
+		return errTimersWait
+	}
+	return err
 }
 
 // acknowledge closes the report of c. It reads the state while the job runs, so the pause is short.
@@ -153,6 +191,9 @@ func acknowledge(ctx context.Context, h *master.Handle, c *snapshots.Snapshot) e
 		if held > 0 {
 			return notAcknowledged("job %s has %d held call(s); nothing was changed\n"+
 				"send, complete or drop them first; see weir calls list %[1]s", h.Name, held)
+		}
+		if err := checkTimers(ctx, c); err != nil {
+			return err
 		}
 	}
 	now := time.Now()

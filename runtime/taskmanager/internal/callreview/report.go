@@ -49,12 +49,12 @@ func (p *Report) open() bool {
 }
 
 // record is an entry of the report in the state of a caller.
-type record[T sentcall.Call | sentcall.Decided | sentcall.Run] struct {
+type record[T sentcall.Record] struct {
 	entry statestore.Entry
 	value T // zero unless entry.Present
 }
 
-func readRecord[T sentcall.Call | sentcall.Decided | sentcall.Run](p *Report, state, function uint16, owner, item []byte) (r record[T], err error) {
+func readRecord[T sentcall.Record](p *Report, state, function uint16, owner, item []byte) (r record[T], err error) {
 	key := stored.Key(function, owner, item)
 	entries := []statestore.Entry{{Group: p.Scope.GroupOf(owner), State: state, Hash: functions.Hash(key), Key: key}}
 	r.entry = entries[0]
@@ -170,6 +170,25 @@ func (p *Report) UpdateRun(function uint16, key, cause []byte, change func(*sent
 		return r.write(p, nil)
 	}
 	return r.write(p, &r.value)
+}
+
+// ReadPause returns the sentcall.Pause of a key. Only a workflow can have one.
+func (p *Report) ReadPause(function uint16, key []byte) (_ sentcall.Pause, found bool, _ error) {
+	all := p.Scope.Plan.Functions
+	if !p.open() || int(function) >= len(all) || all[function].Workflow == nil {
+		return sentcall.Pause{}, false, nil
+	}
+	r, err := readRecord[sentcall.Pause](p, sentcall.RunState, function, key, []byte(sentcall.PauseItem))
+	return r.value, r.entry.Present, err
+}
+
+// WritePause stores the sentcall.Pause of a key, or deletes it if that is nil.
+func (p *Report) WritePause(function uint16, key []byte, value *sentcall.Pause) error {
+	r, err := readRecord[sentcall.Pause](p, sentcall.RunState, function, key, []byte(sentcall.PauseItem))
+	if err != nil || !r.entry.Present && (value == nil || !p.open()) {
+		return err
+	}
+	return r.write(p, value)
 }
 
 // RunCause returns the sentcall.Call.Cause of the calls of a run.

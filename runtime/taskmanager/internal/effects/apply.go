@@ -198,6 +198,7 @@ func (a *Applier) delay(m *functions.Message, op *abi.Op) {
 	if a.Scope.CatchUp.Active && !d.Event {
 		a.Timers.Recent.Add(&entry, a.Scope.Now, d.Due, a.Scope.CatchUp.Awaits(m.Ext))
 	}
+	a.Timers.Paused().Exempt(m.SenderKey, &entry, d.Due)
 	if a.Unnamed != nil && len(d.Token) == 0 {
 		a.Unnamed[string(functions.Ext(m.Ext, tags.Origin))] = string(entry.Key)
 	}

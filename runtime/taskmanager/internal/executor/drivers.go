@@ -33,6 +33,9 @@ func (x *Executor) runBatch(i int) error {
 		}
 	}
 	x.finish(b.Messages[:b.Len])
+	if err := x.reportOvertaking(b.Messages[:b.Len]); err != nil {
+		return err
+	}
 	if x.Remote != nil && x.Scope.Plan.Job.Modules[i].Remote() {
 		return x.Remote.Run(&b.Batch)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plain"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -23,6 +22,9 @@ const dueBytes = batch.MaxBytes / 2
 //
 // A timer never joins a batch after another message for its address, which might cancel it.
 func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool, err error) {
+	if err := x.Calls.Holds.ReviewNew(); err != nil { // a restored call may pause these timers
+		return false, err
+	}
 	found, err := x.Timers.Find(x.State, x.Scope.Now, alarms)
 	if err != nil {
 		return false, err
@@ -52,6 +54,16 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 			last, earlier = d.Due, len(sent)
 		}
 		if contains(sent[earlier:], e) {
+			continue
+		}
+		waits, changed, err := x.waitsForHeldCall(alarms[f.Alarm], e, &d)
+		if err != nil {
+			return false, err
+		}
+		if changed {
+			sent = append(sent, *e)
+		}
+		if waits {
 			continue
 		}
 		b, hash := x.timerBatch(&d), functions.Hash(d.Message.Key)
@@ -97,7 +109,7 @@ func (x *Executor) waitsForBacklog(e *statestore.Entry, d *timers.Delayed) bool 
 	if x.Scope.HeldAt != 0 { // a replay decides when timers fire
 		return false
 	}
-	if functions.Ext(m.Ext, functions.TagWindowTimer) == nil && !workflows.Resumes(d) && !x.Timers.Recent.Allows(e, d.Due, c.Awaits(m.Ext)) {
+	if isDeadline(d) && !x.Timers.Recent.Allows(e, d.Due, c.Awaits(m.Ext)) {
 		c.Overdue.Timers = true
 		return c.Active
 	}

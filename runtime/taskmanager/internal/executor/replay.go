@@ -19,7 +19,7 @@ import (
 const maxMissed = 1 << 18
 
 // FireAgain fires the timer of an entry of the input log, if the replay has set it too. Its message
-// gets the extensions marks.
+// gets the extensions marks. If it must wait for a held call, it only becomes due.
 func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ error) {
 	name := e.Message.Value
 	if origin := functions.Ext(e.Message.Ext, tags.Origin); origin != nil && delayed.NumberIn(name) != 0 { // its number can differ
@@ -41,6 +41,17 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 			x.missed[string(e.Message.Ext)] = true
 		}
 		return false, x.State.Trim()
+	}
+	waits, err := x.followedHeldCall(e, &d)
+	if err != nil {
+		return false, err
+	}
+	if waits {
+		if identity.IsQuiet(marks) {
+			d.Message.Ext = functions.AppendExt(slices.Clip(d.Message.Ext), tags.Quiet, nil)
+		}
+		x.Timers.Paused().MakeDue(&entries[0], &d, e.Time())
+		return true, x.State.Write(entries)
 	}
 	d.Message.Ext = slices.Concat(d.Message.Ext, marks)
 	x.sendDelayed(&d)

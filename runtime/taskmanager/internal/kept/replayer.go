@@ -85,6 +85,7 @@ func (r *ReplayState) ReadsAgain() bool {
 type numbered struct {
 	inputlog.Entry
 	number int64 // 0 for the second try of a timer
+	round  int64 // see inputlog.Rounds
 }
 
 // Start prepares the replay of a checkpoint. Call it after all sources are added and before Commit,
@@ -101,7 +102,8 @@ func (k *Replayer) Start(r *inputlog.Replay, sources Sources, admit func(*functi
 	return func(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) error {
 		var batch []numbered
 		var latest int64
-		size := 0 // includes the entries of other tasks, which share the memory
+		rounds := inputlog.Rounds{ByTime: r.ByTime || k.Scope.Tasks == 1} // one task keeps that order anyway
+		size := 0                                                         // includes the entries of other tasks, which share the memory
 		send := func() {
 			select {
 			case batches <- batch:
@@ -115,9 +117,10 @@ func (k *Replayer) Start(r *inputlog.Replay, sources Sources, admit func(*functi
 		}
 		err := inputlog.ScanPending(ctx, storage, m, func(number int64, e *inputlog.Entry) error {
 			group := int(k.Scope.GroupOf(e.Message.Key))
-			latest = max(latest, e.Time())
+			round := rounds.Next(e)
+			latest = max(latest, round, e.Time())
 			if e.Shared() || e.Kind != inputlog.Record && from <= group && group < to || slices.Contains(names, string(e.Source)) {
-				batch = append(batch, numbered{*e, number})
+				batch = append(batch, numbered{*e, number, round})
 			}
 			size += e.Message.Size() + len(e.After)
 			if size >= queue.IngressLimit {
@@ -137,7 +140,8 @@ func (k *Replayer) Start(r *inputlog.Replay, sources Sources, admit func(*functi
 
 // lastEntry follows the stored ones, and makes new input wait for the records that are read again.
 func lastEntry(r *inputlog.Replay, latest int64) numbered {
-	last := numbered{inputlog.Entry{Accepted: latest + roundMillis, Flags: inputlog.Removed}, r.Entries + 1}
+	at := latest + inputlog.RoundMillis
+	last := numbered{inputlog.Entry{Accepted: at, Flags: inputlog.Removed}, r.Entries + 1, at}
 	for _, p := range r.Reached {
 		last.After = inputlog.AppendOffset(last.After, p.Partition, p.Offset)
 	}
@@ -158,7 +162,7 @@ func (k *Replayer) Poll(room int) (err error) {
 		case e.Kind == inputlog.Call: // it has no place in the order
 			err = k.Calls.Holds.PassCall(&e.Entry)
 		case e.Kind == inputlog.Progress && source == "", e.Kind == inputlog.Watermark && !k.advancesWatermark(&e.Entry):
-		case e.Time() >= k.round.end && !k.unordered:
+		case e.round >= k.round.end && !k.unordered:
 			if !k.nextRound() {
 				return nil
 			}
@@ -195,7 +199,7 @@ func (k *Replayer) replayEntries(entries []numbered) (int, error) {
 	case e.Kind == inputlog.Timer:
 		fired, err := k.Executor.FireAgain(&e.Entry, k.marks())
 		if !fired && e.number != 0 {
-			k.round.unset = append(k.round.unset, numbered{Entry: e.Entry})
+			k.round.unset = append(k.round.unset, numbered{Entry: e.Entry, round: e.round})
 		}
 		return 1, err
 	case e.Kind == inputlog.Result:
@@ -249,7 +253,7 @@ func (k *Replayer) replayRecords(entries []numbered) (n int, _ error) {
 	fetch, identity := &router.Fetch{}, functions.Ext(first.Message.Ext, tags.Origin)
 	for ; n < len(entries); n++ {
 		e := &entries[n]
-		if n > 0 && (e.Checkpoint != first.Checkpoint || e.Kind != inputlog.Record || e.Time() >= k.round.end || k.waits(&e.Entry) || !bytes.Equal(identity, functions.Ext(e.Message.Ext, tags.Origin))) {
+		if n > 0 && (e.Checkpoint != first.Checkpoint || e.Kind != inputlog.Record || e.round >= k.round.end || k.waits(&e.Entry) || !bytes.Equal(identity, functions.Ext(e.Message.Ext, tags.Origin))) {
 			break
 		}
 		if r := e.Record(); r.Cause != "" {
@@ -354,6 +358,6 @@ func (k *Replayer) advancesWatermark(e *inputlog.Entry) bool {
 
 // Watermark returns the replay's watermark, and whether that applies instead of the sources'.
 func (k *Replayer) Watermark() (at int64, holds bool) {
-	lastRound := k.passed >= k.Entries && (len(k.pending) == 0 || k.pending[0].Time() < k.round.end)
+	lastRound := k.passed >= k.Entries && (len(k.pending) == 0 || k.pending[0].round < k.round.end)
 	return k.watermark, k.Holds && (k.Entries > 0 && !lastRound || k.sources.Ahead())
 }

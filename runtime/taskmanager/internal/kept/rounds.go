@@ -7,25 +7,20 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-const (
-	// roundMillis is the original time that one round covers. A shorter one keeps more of the order, and
-	// needs more checkpoints.
-	roundMillis = 200
-	// awaitMillis limits the wait for a call or a retry. It is well below the patience with a stuck replay.
-	awaitMillis = 60_000
-)
+// awaitMillis limits the wait for a call or a retry. It is well below the patience with a stuck replay.
+const awaitMillis = 60_000
 
 // rounds keeps the tasks of a replay together. Otherwise one task could fire a timeout before another
 // has read the payment that prevents it.
 //
-// A round has the entries of roundMillis of the original time. The next one begins when all tasks have
+// inputlog.Rounds gives each entry its round. The next one begins when all tasks have
 // passed them, no message is queued or in flight, and the calls that had ended by then have ended again.
 // Other calls and retries get as much real time as they had at first.
 //
 // Tasks report their state as the load loading.Round. A checkpoint
 // is a consistent cut, so its sum is the state of the job. A single task needs no checkpoint.
 type rounds struct {
-	end       int64           // of the current round, by inputlog.Entry.Time
+	end       int64           // the current round plus 1
 	began     int64           // by Scope.Steady
 	committed checkpoint.Load // of this attempt
 	requested bool            // a checkpoint, in the open epoch
@@ -44,7 +39,7 @@ func (k *Replayer) roundState() checkpoint.Load {
 	case k.passed > k.Entries:
 		state.HeldAt = math.MaxInt64
 	case len(k.pending) > 0:
-		state.HeldAt = k.pending[0].Time()
+		state.HeldAt = k.pending[0].round
 	}
 	if len(k.round.unset) > 0 {
 		state.HeldAt = min(state.HeldAt, k.round.end)
@@ -65,7 +60,7 @@ func (k *Replayer) nextRound() bool {
 	if k.Scope.Tasks == 1 {
 		job = k.roundState()
 	}
-	pause := min(job.HeldAt-max(r.end-roundMillis, k.Scope.HeldAt), awaitMillis)
+	pause := min(job.HeldAt-max(r.end-1, k.Scope.HeldAt), awaitMillis)
 	if job.HeldAt < r.end || job.Stage == checkpoint.LoadReading || job.Stage == checkpoint.LoadProcessing && k.Scope.Steady-r.began < pause {
 		return false
 	}
@@ -74,7 +69,7 @@ func (k *Replayer) nextRound() bool {
 	if len(r.unset) > 0 {
 		k.pending, r.unset = append(r.unset, k.pending...), nil
 	}
-	r.end, r.began = (job.HeldAt/roundMillis+1)*roundMillis, k.Scope.Steady
+	r.end, r.began = min(job.HeldAt, math.MaxInt64-1)+1, k.Scope.Steady
 	return true
 }
 
@@ -82,7 +77,7 @@ func (k *Replayer) nextRound() bool {
 // the other tasks. Calls and watermarks wait for one too.
 func (k *Replayer) EndsRound() bool {
 	r := &k.round
-	if r.requested || !k.Scope.Dirty || len(k.pending) == 0 || k.pending[0].Time() < r.end || k.hasMessages() {
+	if r.requested || !k.Scope.Dirty || len(k.pending) == 0 || k.pending[0].round < r.end || k.hasMessages() {
 		return false
 	}
 	r.requested = k.Scope.Tasks > 1 || k.roundState().Stage != checkpoint.LoadDone

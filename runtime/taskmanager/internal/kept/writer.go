@@ -26,7 +26,7 @@ const (
 	// OriginBytes is the size of the identity in tags.Origin.
 	OriginBytes = 16
 	// progressMillis is the longest period of a task's inputlog.Progress.
-	progressMillis = roundMillis / 4
+	progressMillis = inputlog.RoundMillis / 4
 )
 
 // components are the parts of a task that kept input involves.

@@ -87,5 +87,6 @@ func (d *Dispatcher) Settle() error {
 			return err
 		}
 	}
-	return cmp.Or(d.Holds.Save(), d.Holds.reviewNew())
+	d.Timers.Paused().Expire(d.Scope.Now)
+	return cmp.Or(d.Holds.Save(), d.Holds.ReviewNew())
 }

@@ -53,6 +53,9 @@ func (d *Dispatcher) adopt(e *statestore.Entry, c *call) *ticket {
 	if d.Holds.needsReview(c) {
 		d.Holds.unreviewed = append(d.Holds.unreviewed, t)
 	}
+	if c.Review.Allowed != 0 {
+		d.Holds.pause(t)
+	}
 	if !t.first.Cancelled || !d.places.early(t) { // otherwise the input log knows whether it was sent
 		t.unrecorded = t.unrecorded || t.due <= time.Now().UnixMilli() && c.UnsentUntil != d.Attempt
 	}

@@ -17,6 +17,7 @@ import (
 //
 // A held call stays in the state, and its caller can cancel it. But its ticket is not among the
 // Dispatcher's, so it holds back no input, watermark or replay, and does not keep the job awake.
+// It only pauses timers; see Holds.pause.
 type Holds struct {
 	callreview.Report
 	calls      *Dispatcher
@@ -33,6 +34,7 @@ func (h *Holds) hold(t *ticket, c *call, reason replayplan.Reason) error {
 	h.tickets[t.key] = t
 	h.calls.steps.add(t, c)
 	h.calls.tags.add(t, c)
+	h.pause(t)
 	h.calls.health.update(t, func(s *serviceHealth) { s.held++ })
 	h.Scope.Changed() // the round of a replay may be waiting for it
 	if c.Review.Held == "" {
@@ -91,7 +93,11 @@ func (h *Holds) Decide(name []byte, decision *replayplan.CallDecision) (found bo
 	}
 	h.calls.forget(t)
 	h.calls.count(c, true)
-	h.calls.Queue.Append(c.message(r))
+	m := c.message(r)
+	if h.calls.places.early(t) {
+		h.ReportOvertaking(m, h.Scope.Now)
+	}
+	h.calls.Queue.Append(m)
 	return true, h.calls.write(t, t.entry())
 }
 
@@ -102,6 +108,7 @@ func (h *Holds) allow(t *ticket, c *call) error {
 	c.Review = sentcall.Review{Restore: c.Review.Restore, Earlier: c.Review.Earlier, Allowed: h.Scope.Now}
 	c.Attempts, c.LastError, c.Waiting, c.Earlier = 0, "", false, nil
 	t = h.calls.track(new(t.entry()), c)
+	h.pause(t)
 	h.calls.keepCall(t, c)
 	h.calls.sendAfterCommit(t)
 	return h.calls.save(t, c)

@@ -79,6 +79,9 @@ func (d *Dispatcher) completeInPlace(t *ticket, c *call, r result) error {
 // PassPlace delivers the result of a call, now or when it arrives. name is its key in the state.
 func (d *Dispatcher) PassPlace(name string, place int64) error {
 	d.places.reached = max(d.places.reached, place)
+	if t := d.Holds.tickets[name]; t != nil {
+		d.Holds.pause(t)
+	}
 	h, ok := d.places.held[name]
 	if !ok {
 		return nil
@@ -164,6 +167,7 @@ func (d *Dispatcher) NewestDue(key []byte) (began int64, found bool) {
 func (d *Dispatcher) EndReplay() {
 	d.places.endings = nil
 	d.Holds.CompareWith(nil)
+	d.Holds.pauseAll()
 	for _, t := range slices.SortedFunc(maps.Values(d.tickets), byKey) {
 		d.reopen(t) // after a restart, the task no longer knows how it ended at first
 	}

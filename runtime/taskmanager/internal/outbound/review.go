@@ -174,9 +174,9 @@ func (t *ticket) recall(c *call) {
 	}
 }
 
-// reviewNew reviews the calls that this turn has made or restored. Until the end of the turn, their
+// ReviewNew reviews the calls that this turn has made or restored. Until the end of the turn, their
 // entries may be among an invocation's writes.
-func (h *Holds) reviewNew() error {
+func (h *Holds) ReviewNew() error {
 	for len(h.unreviewed) > 0 {
 		t := shift(&h.unreviewed)
 		c, err := h.calls.load(t)

@@ -40,7 +40,7 @@ type ticket struct {
 	replayed  bool            // it was pending during a replay
 	reopened  bool            // see Dispatcher.reopen
 	caller    uint64          // the hash of the key that made it
-	callerKey string          // only for Dispatcher.Ended
+	callerKey string          // only for Dispatcher.Ended and Holds.pause
 	eventTime int64           // of its result
 	function  uint16          // receives its result
 
@@ -51,6 +51,7 @@ type ticket struct {
 	accepted   bool           // another job is working on it
 	restored   bool           // an earlier attempt of the job has made it
 	held       bool           // see Holds
+	pauses     bool           // see Holds.pause
 	down       bool           // see Dispatcher.noteOutage
 }
 
@@ -60,7 +61,7 @@ func (d *Dispatcher) newTicket(e *statestore.Entry, c *call) *ticket {
 	t.caller, t.tracked = functions.Hash(c.timer.Message.Key), d.Scope.Steady
 	t.first, t.replayed = d.firstEnding(e.Key, c), d.places.endings != nil
 	t.unrecorded = t.first.Cancelled && !t.first.Known
-	if d.Ended != nil {
+	if d.Ended != nil || d.Holds.needsReview(c) || c.Review.Allowed != 0 {
 		t.callerKey = string(c.timer.Message.Key)
 	}
 	if !c.onlyReads() {
@@ -132,6 +133,7 @@ func (d *Dispatcher) keep(t *ticket, kind inputlog.Kind, o inputlog.Outcome) {
 func (d *Dispatcher) forget(t *ticket) {
 	t.forgotten = true
 	d.places.remove(t)
+	d.Holds.resume(t)
 	if t.cancel != nil {
 		t.cancel()
 	}

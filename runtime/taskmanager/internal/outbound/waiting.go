@@ -56,6 +56,10 @@ func (d *Dispatcher) keepWaiting(c *call, r *attempt) error {
 	if r.response.Status == http.StatusAccepted { // the callee is working on it
 		d.health.attempted(t, "")
 		t.accepted = true
+		if t.pauses { // it can take days, and the operator has no part in that
+			d.Holds.resume(t)
+			d.Holds.wakeRun(t)
+		}
 	} else {
 		d.health.attempted(t, reason)
 		d.noteOutage(t, 0)

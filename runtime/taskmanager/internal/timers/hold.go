@@ -8,11 +8,12 @@ func (a *Index) Hold(alarm Alarm) {
 	a.held.add(alarm.Group, alarm.Due, alarm.Name)
 }
 
-// Release returns the alarms that Hold has set aside. Call it before another attempt adopts the index.
+// Release returns the alarms that Hold and Pauses have set aside. Call it before another attempt adopts the index.
 func (a *Index) Release() {
 	var room [Burst]Alarm
 	for a.held != nil && a.held.Len() > 0 {
 		a.Requeue(a.held.Next(Never-1, room[:]))
 	}
+	a.Paused().release()
 	a.held, a.Recent = nil, nil
 }

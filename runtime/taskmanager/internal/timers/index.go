@@ -71,6 +71,7 @@ type Index struct {
 	encoded []byte // backs the entries returned by Schedule and Cancel
 	lookup  lookup
 	held    *Index // see Hold
+	paused  Pauses
 
 	taken       int64 // see SetTaken
 	deliverable bool

@@ -128,6 +128,7 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 		r := &d.runs[i]
 		r.conclude()
 		r.machine.Save()
+		d.err = errors.Join(d.err, r.sharePause())
 		d.admission.note(r, d.Scope.Steady)
 		d.replays.note(&r.machine.Run)
 		r.release()
@@ -173,7 +174,6 @@ func (d *Driver) load(b *batch.Batch) error {
 		r.machine.Key, r.turns, r.input = r.message.Key, 0, b.First(g)
 		r.machine.Host, r.machine.Now, r.machine.Config = r, d.Scope.Now, configOf(p, r.function)
 		r.machine.HeldAt, r.machine.Tallies = d.Scope.HeldAt, &d.tallies
-		r.machine.CatchingUp = d.Scope.CatchUp.Active && d.Scope.HeldAt == 0
 		if r.values == nil {
 			r.values = map[workflow.ID][]byte{}
 		}
@@ -197,6 +197,9 @@ func (d *Driver) load(b *batch.Batch) error {
 			d.Scope.PausedRuns-- // release counts it again if it stays paused
 		}
 		d.Scope.Code.Note(r.listed(), &r.machine.Run, -1)
+		if err := r.loadPause(); err != nil {
+			return err
+		}
 	}
 	return nil
 }

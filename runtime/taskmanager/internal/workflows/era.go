@@ -15,7 +15,7 @@ func (r *run) inheritEra(b *batch.Batch, g *batch.Group) error {
 	inputs := 0
 	for at := g.First; at >= 0 && era != identity.Dropped; at = b.Next[at] {
 		ext := b.Messages[at].Ext
-		if onlyReads(string(abi.PseudoHeader(ext, abi.HeaderHandler))) {
+		if onlyReads(string(abi.PseudoHeader(ext, abi.HeaderHandler))) || isNotice(&b.Messages[at]) {
 			continue
 		}
 		if inputs == 0 || identity.Dropped.In(ext) {

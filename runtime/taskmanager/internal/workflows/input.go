@@ -25,6 +25,10 @@ var (
 
 // receive passes one message to the machine.
 func (r *run) receive(m *functions.Message) (err error) {
+	if isNotice(m) {
+		r.receiveNotice(m)
+		return nil
+	}
 	d, machine := r.driver, &r.machine
 	r.message, r.input = *m, m
 	r.message.Kind = functions.KindSend

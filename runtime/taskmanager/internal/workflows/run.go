@@ -36,6 +36,7 @@ type run struct {
 	input    *functions.Message // the last one, unchanged
 	hash     uint64
 	group    functions.KeyGroup
+	pause    runPause
 
 	values    map[workflow.ID][]byte // read or written during this batch
 	waiting   []*functions.Message   // requests for the result
@@ -214,6 +215,9 @@ func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	d.effects.Writes = append(d.effects.Writes, entry)
 	if step != 0 {
 		d.Timers.Recent.Add(&entry, now, due, d.Scope.CatchUp.Awaits(d.ext))
+	}
+	if due > now { // otherwise it may stand for a deadline that passed during a pause
+		d.Timers.Paused().Exempt(m.Key, &entry, due)
 	}
 }
 

@@ -1,0 +1,65 @@
+package executor
+
+import (
+	"cmp"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+// youngMillis is how long an attempt gives its restored queues before a timer that was paused fires.
+const youngMillis = 1000
+
+// isDeadline reports whether a function has set a timer on the clock. Weir sets others for its own work.
+func isDeadline(d *timers.Delayed) bool {
+	return !d.Event && functions.Ext(d.Message.Ext, tags.WindowTimer) == nil && !workflows.Resumes(d)
+}
+
+// waitsForHeldCall reports whether a due timer must not fire yet, and whether the caller must write e.
+func (x *Executor) waitsForHeldCall(alarm timers.Alarm, e *statestore.Entry, d *timers.Delayed) (waits, changed bool, err error) {
+	m, paused := &d.Message, x.Timers.Paused()
+	_, _, err = x.Calls.Holds.LoadPause(m.Sender, m.SenderKey)
+	if err != nil || !paused.Affects(m.SenderKey) && functions.Ext(m.Ext, tags.Paused) == nil || !isDeadline(d) {
+		return false, false, err
+	}
+	waits, changed = paused.Postpone(alarm, e, d, timers.Circumstances{
+		Now: x.Scope.Now, Young: x.Scope.Steady < youngMillis, Calling: x.Calls.Awaits(m.SenderKey),
+	})
+	return waits, changed, nil
+}
+
+// followedHeldCall reports whether the timer of an entry of the input log first fired after the result
+// of a call that is now held. A call that differs from the first has no place. It stands for the calls
+// that its key had at first, so the timer followed it if none of those was pending.
+func (x *Executor) followedHeldCall(e *inputlog.Entry, d *timers.Delayed) (bool, error) {
+	_, _, err := x.Calls.Holds.LoadPause(d.Message.Sender, d.Message.SenderKey)
+	paused, placed := x.Timers.Paused().Stops(d.Message.SenderKey)
+	return paused && (placed || e.Flags&inputlog.Idle != 0) && isDeadline(d), err
+}
+
+// reportOvertaking reports the messages whose keys wait for the result of a held call. After the replay,
+// results of other calls have no order to keep.
+func (x *Executor) reportOvertaking(messages []functions.Message) error {
+	if !x.Scope.Report.HoldsCalls {
+		return nil
+	}
+	for i := range messages {
+		m := &messages[i]
+		if _, _, err := x.Calls.Holds.LoadPause(m.Target, m.Key); err != nil {
+			return err
+		}
+		if paused, _ := x.Timers.Paused().Stops(m.Key); !paused || functions.Ext(m.Ext, tags.WindowTimer) != nil {
+			continue
+		}
+		isResult := abi.PseudoHeader(m.Ext, abi.HeaderStatus) != nil || functions.Ext(m.Ext, tags.Step) != nil
+		if (!isResult || x.Scope.HeldAt != 0) && (!x.Scope.Plan.Functions[m.Target].HasRuns || workflows.IsInput(m)) {
+			x.Calls.Holds.ReportOvertaking(m, cmp.Or(inputlog.AcceptedAt(m), m.Time))
+		}
+	}
+	return nil
+}

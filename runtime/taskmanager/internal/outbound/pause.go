@@ -1,0 +1,110 @@
+package outbound
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/internal/identity"
+	"github.com/weir-run/weir/runtime/internal/loading"
+	"github.com/weir-run/weir/runtime/internal/stepresult"
+	"github.com/weir-run/weir/runtime/internal/stored/report"
+	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// A held call pauses the timers of its key until its result is queued; see timers.Pauses. In a replay,
+// the pause begins at the place of the first result, so a timer that beat that result beats it again.
+//
+// A run's parents can be in other tasks, so the run tells them in notices; see workflows.run.sharePause.
+
+// NoticeStep is the step number of such a notice. No run has this many steps, so a release that lacks
+// notices ignores them.
+const NoticeStep = 1<<31 + 2
+
+// NoticeExt returns the extensions that a notice needs besides its step. The end of a replay or of a
+// catch-up waits for it, and it does not make the run's other inputs publish their output again.
+func (h *Holds) NoticeExt() []byte {
+	ext := functions.AppendExt(nil, tags.Quiet, nil)
+	if h.Scope.HeldAt != 0 {
+		return loading.Mark(ext, loading.ReplayMark)
+	}
+	return h.Scope.CatchUp.Mark(ext)
+}
+
+// pause stops the timers of a call's key, unless the replay has yet to reach the call's place.
+func (h *Holds) pause(t *ticket) {
+	if t.pauses || h.calls.places.early(t) {
+		return
+	}
+	t.pauses = true
+	h.calls.Timers.Paused().Begin(t.callerKey, t.key, t.first.Place != 0)
+	h.wakeRun(t)
+}
+
+func (h *Holds) resume(t *ticket) {
+	if t.pauses {
+		t.pauses = false
+		h.calls.Timers.Paused().End(t.callerKey, t.key, h.Scope.Now)
+	}
+}
+
+// wakeRun lets the run of a call, if it has one, update its parents.
+func (h *Holds) wakeRun(t *ticket) {
+	if t.step.Number != 0 {
+		h.calls.Queue.Append(&functions.Message{
+			Target: t.function, Key: []byte(t.owner.key), Sender: functions.NoSender, Kind: functions.KindSend, Time: t.eventTime,
+			Ext: stepresult.AppendStep(h.NoticeExt(), t.step.Run, NoticeStep, 0, 0),
+		})
+		h.Scope.Changed()
+	}
+}
+
+// pauseAll pauses for the calls whose places the replay has not reached.
+func (h *Holds) pauseAll() {
+	for _, t := range slices.SortedFunc(maps.Values(h.tickets), byKey) {
+		h.pause(t)
+	}
+}
+
+// RunWaits reports whether a request of a workflow's key pauses it, and whether another is being sent.
+// The latter omits calls to other jobs, which can take days.
+func (h *Holds) RunWaits(function uint16, key []byte) (paused, calling bool) {
+	for _, t := range h.calls.steps[address{function, string(key)}] {
+		paused, calling = paused || t.pauses, calling || !t.held && t.release == nil
+	}
+	return paused, calling
+}
+
+// LoadPause returns what is stored about the pause of a workflow's key, and pauses the key if a child
+// is paused. After a restart, only the state knows that.
+func (h *Holds) LoadPause(function uint16, key []byte) (p sentcall.Pause, found bool, err error) {
+	p, found, err = h.ReadPause(function, key)
+	if len(p.Children) > 0 {
+		h.calls.Timers.Paused().Begin(string(key), childrenOf(function), true)
+	}
+	return p, found, err
+}
+
+// StorePause replaces what LoadPause returns. With nil, it deletes that.
+func (h *Holds) StorePause(function uint16, key []byte, p *sentcall.Pause) error {
+	if paused := h.calls.Timers.Paused(); p != nil && len(p.Children) > 0 {
+		paused.Begin(string(key), childrenOf(function), true)
+	} else {
+		paused.End(string(key), childrenOf(function), h.Scope.Now)
+	}
+	return h.WritePause(function, key, p)
+}
+
+// childrenOf names the cause of a pause. The name of a call is longer.
+func childrenOf(function uint16) string { return strconv.FormatUint(uint64(function), 36) }
+
+// ReportOvertaking adds a message to the report, because it runs on the other side of a held call's
+// result than it did at first, or than it would have without the restore.
+func (h *Holds) ReportOvertaking(m *functions.Message, at int64) {
+	id := identity.Of(m)
+	h.Scope.Report.Add(m.Target, m.Key, id[:], report.Entry{Kind: report.Overtook, Time: at, Handler: string(abi.PseudoHeader(m.Ext, abi.HeaderHandler))})
+	h.Scope.Changed()
+}
