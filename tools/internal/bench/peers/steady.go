@@ -54,8 +54,8 @@ func (b *mixBench) runSteady(ctx context.Context, kafka, only string, publish bo
 	switch {
 	case kafka != "":
 		return errors.New("-steady measures the broker's CPU, so it starts its own; remove -kafka")
-	case window < time.Second || only != "" && only != weirName:
-		return errors.New("-steady needs at least 1s, and -only can only be weir")
+	case window < 2*time.Second || only != "" && only != weirName:
+		return errors.New("-steady needs at least 2s, and -only can only be weir")
 	case publish && (window < steadyWindow || only != "" || b.profiles != ""):
 		return fmt.Errorf("a run with -only, -profiles or less than -steady %v cannot be published; add -write=false", steadyWindow)
 	}
