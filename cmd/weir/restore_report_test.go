@@ -53,7 +53,7 @@ func TestRestoreReportTranscript(t *testing.T) {
 	}
 	server := httptest.NewServer(api)
 	defer server.Close()
-	s, varying := newStage(t), regexp.MustCompile(`(point|--at) \d+|\d{4}-\d\d-\d\d [\d:.]+|(/v2) +(status|outcome).*`)
+	s, varying := newStage(t), regexp.MustCompile(`(point|--at|diff shop) \d+|\d{4}-\d\d-\d\d [\d:.]+|(/v2) +(status|outcome).*`)
 	replayScript(t, "testdata/restore_report.txt", func(args []string) string {
 		text := varying.ReplaceAllString(s.transcript(t, append(args, "--server", server.URL)), "$1$2 # ")
 		return strings.ReplaceAll(regexp.MustCompile(` +`).ReplaceAllString(text, " "), " \n", "\n")
