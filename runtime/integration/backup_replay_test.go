@@ -201,6 +201,8 @@ func TestCallsAreHeldForAsLongAsTheBackupWasOld(t *testing.T) {
 		o.send("chain", "20m pay 30m pay 30m pay")
 		o.send("early", "55m pay")
 		o.send("late", "65m pay")
+		o.send("paused", "20m pay")
+		o.send("paused", "40m pay") // the first call pauses this timer
 
 		next := o.recoverFrom(original, backup.Confirmation{})
 		next.acknowledge()
@@ -209,9 +211,9 @@ func TestCallsAreHeldForAsLongAsTheBackupWasOld(t *testing.T) {
 		if got := o.takePayments(); got != 2 {
 			t.Fatalf("%d payments; want those of new and late", got)
 		}
-		next.settles("job", "chain early")
+		next.settles("job", "chain early paused")
 		time.Sleep(31 * time.Minute)
-		next.settles("job", "chain") // the original made it after 50 minutes
+		next.settles("job", "chain paused") // the original made them after 50 and 40 minutes
 		time.Sleep(31 * time.Minute)
 		next.settles("job", "")
 		if got := o.takePayments(); got != 1 {

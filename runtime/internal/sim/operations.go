@@ -186,7 +186,6 @@ type knownFailure struct {
 // operations in Options.With.
 var knownFailures = []knownFailure{
 	{"after an undo, a deadline passes while its call is held", []string{"undos", "paymentDeadlines"}},
-	{"after a restored backup, overdue timers overtake the work that is repeated", []string{"clusterLoss", "paymentDeadlines"}},
 	{"adding compatibility returns a waiting run to the code of its last event", []string{"lateCompatibility"}},
 	{"deleted state still counts toward the state quota", []string{"stateQuota"}},
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/workflows"
@@ -27,10 +28,25 @@ func (x *Executor) waitsForHeldCall(alarm timers.Alarm, e *statestore.Entry, d *
 	if err != nil || !paused.Affects(m.SenderKey) && functions.Ext(m.Ext, tags.Paused) == nil || !isDeadline(d) {
 		return false, false, err
 	}
+	due := d.Due
 	waits, changed = paused.Postpone(alarm, e, d, timers.Circumstances{
 		Now: x.Scope.Now, Young: x.Scope.Steady < youngMillis, Calling: x.Calls.Awaits(m.SenderKey),
 	})
+	if d.Due > due {
+		x.noteWait(e, d, due)
+	}
 	return waits, changed, nil
+}
+
+// noteWait adds the time by which a pause has postponed a timer to its era, if the original of a
+// restored backup may have fired it when it was due.
+func (x *Executor) noteWait(e *statestore.Entry, d *timers.Delayed, due int64) {
+	s, m := x.Scope, &d.Message
+	if s.Report.OriginalGone == 0 || s.Era.In(m.Ext) || identity.Dropped.In(m.Ext) {
+		return
+	}
+	m.Ext = identity.EraOfWait(identity.Waited(m.Ext) + d.Due - max(due, s.Report.OriginalGone)).Replace(m.Ext)
+	e.Value = d.AppendValue(nil)
 }
 
 // followedHeldCall reports whether the timer of an entry of the input log first fired after the result
