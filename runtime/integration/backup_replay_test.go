@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/backup"
 	"github.com/weir-run/weir/internal/shared/replayplan"
+	guests "github.com/weir-run/weir/internal/testenv/workflowguest"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -44,6 +45,16 @@ var forwarder = runtimetest.Module{{Type: "t/forwarder", Handlers: []functions.H
 	}
 	return nil
 }}}
+
+// waiter returns a workflow that pays a second after a signal.
+func waiter() runtimetest.Module {
+	return runtimetest.Module{runtimetest.Workflow("t/waiter", (&guests.Guest{Body: func(r *guests.Run) abi.Record {
+		r.Do(guests.Wait("ping"))
+		r.Do(guests.Sleep(1000))
+		r.Do(guests.Command(abi.RecordRequest, "pay", "/", ""))
+		return guests.Return("")
+	}}).Activate)}
+}
 
 var timedOrders = runtimetest.Module{{
 	Type: "t/order", States: []string{"status", "n"}, Run: timedOrder,
@@ -292,4 +303,27 @@ func TestARestoredJobHoldsTheCallsThatARestoredCallerRepeats(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestANewSignalDoesNotReleaseARunThatABackupRepeats(t *testing.T) {
+	backupTest(t, func(t *testing.T, o *outside) {
+		original := o.install(0)
+		job := original.job("job", "waiter", "t/waiter")
+		job.Compatibility, job.Services = functions.Release070, original.planning("").Services
+		original.Deploy(job)
+		o.send("saved", "")
+		original.backUp("nightly", backup.Complete)
+		o.send("reread", "")
+
+		next := o.recoverFrom(original, backup.Confirmation{})
+		o.send("new", "")
+		for _, key := range []string{"saved", "reread", "new"} {
+			next.must(next.Tasks.Dispatch(t.Context(), &router.Call{Namespace: "default", Type: "t/waiter", Key: []byte(key), Handler: functions.WorkflowSignal + "ping"}))
+		}
+		time.Sleep(time.Minute)
+		next.settles("job", "reread saved")
+		if got := o.takePayments(); got != 1 {
+			t.Errorf("%d payments; want that of new", got)
+		}
+	})
 }

@@ -2,7 +2,9 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/weir-run/weir/internal/shared/backup"
@@ -133,6 +135,9 @@ func (w *world) restoreBackup() {
 	choice := w.backups.choice
 	w.wishFor("restore "+name, func(ctx context.Context, jobs *jobmanager.Manager) error {
 		_, err := jobs.Backups().Restore(ctx, "", name, backup.Selection{Namespace: shopNamespace})
+		if err != nil && strings.Contains(err.Error(), checkpoint.ErrExists.Error()) { // see world.restart
+			err = errors.Join(err, checkpoint.ErrExists)
+		}
 		for _, j := range w.sides.all {
 			if err := p.after("confirm", err); err != nil {
 				return err

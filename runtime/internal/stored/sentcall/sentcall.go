@@ -51,6 +51,8 @@ type Run struct {
 	Unmade  int  `json:"unmade,omitempty"`  // its entries under State
 	Held    bool `json:"held,omitempty"`    // a call of it is or was held
 	Dropped bool `json:"dropped,omitempty"` // it has learned of a drop, and no later call was approved
+	// Replayed is set under the run ID 0 if the key's run may repeat one of a restored backup's original.
+	Replayed bool `json:"replayed,omitempty"`
 }
 
 // Pause is stored under RunState too, with the item PauseItem, for a run whose timers have waited for a held call.

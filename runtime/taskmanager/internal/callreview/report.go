@@ -209,3 +209,22 @@ func (p *Report) EraOfRun(function uint16, key []byte, run uint64, era identity.
 	})
 	return era, err
 }
+
+// EraAfterBackup returns the Era of the effects of a key's run, if its inputs have the given one. New
+// input can wake a run from the backup, or one that has had replayed input, on its way to a call that
+// the original has made. So only a run that new input has started passes its Era on. The mark belongs
+// to the key, because a run that continues as new changes its ID.
+func (p *Report) EraAfterBackup(function uint16, key []byte, started int64, starts bool, era identity.Era) (identity.Era, error) {
+	s := p.Scope
+	if s.Report.OriginalGone == 0 || !s.Report.Holds(s.Now) {
+		return era, nil
+	}
+	isNew := era == s.Era
+	err := p.UpdateRun(function, key, RunCause(0), func(r *sentcall.Run) {
+		r.Replayed = !isNew || !starts && (r.Replayed || started < s.Report.OriginalGone)
+		if isNew && r.Replayed {
+			era = ""
+		}
+	})
+	return era, err
+}

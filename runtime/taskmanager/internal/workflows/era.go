@@ -25,7 +25,14 @@ func (r *run) inheritEra(b *batch.Batch, g *batch.Group) error {
 		}
 		inputs++
 	}
-	era, err := r.driver.Calls.Holds.EraOfRun(r.message.Target, r.message.Key, r.machine.Run.ID, era)
+	holds, head := &r.driver.Calls.Holds, &r.machine.Run
+	var err error
+	if inputs > 0 {
+		era, err = holds.EraAfterBackup(r.message.Target, r.message.Key, head.Started, head.Entries == 0 && head.Generation == 0, era)
+	}
+	if err == nil {
+		era, err = holds.EraOfRun(r.message.Target, r.message.Key, head.ID, era)
+	}
 	if !era.In(r.message.Ext) {
 		r.message.Ext = era.Replace(r.message.Ext)
 	}
