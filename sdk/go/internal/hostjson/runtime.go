@@ -124,7 +124,7 @@ var mapsChecked, mapsAgree bool
 
 // hostBuildsMaps reports whether the runtime finds the keys in maps that the host has built.
 func hostBuildsMaps() bool {
-	if !mapsChecked && runtimeAddress() != 0 {
+	if !mapsChecked && Available() && runtimeAddress() != 0 {
 		mapsChecked, mapsAgree = true, true // for the types of checkMaps
 		mapsAgree = (!inModule || findHashKey()) && checkMaps()
 	}
