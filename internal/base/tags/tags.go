@@ -18,7 +18,7 @@ const (
 	Delay       = 74 // of a timer in a job that keeps its input: the i64 milliseconds for which it was set
 	Digest      = 76 // in the input log, of the end of a call: a hash of its request, or empty for GET and HEAD
 	Token       = 78 // of a due timer that has had to wait: a u64 serial number, then its token
-	Paused      = 84 // of a timer that has waited for a held call: i64 0, or the Unix milliseconds until which further calls postpone it
+	Paused      = 84 // of a timer that has waited for a held call: i64 0, or the Unix milliseconds until which further calls postpone it; then u8 1 if it fired before the restore
 	Part        = 44 // a part of a streamed response: the token of its call
 )
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 )
 
 // Entry is a delayed message. Its state entry has this little-endian layout:
@@ -42,6 +43,9 @@ func (d *Entry) IsTimer() bool {
 	m := &d.Message
 	return len(d.Token) > 0 && m.Target == m.Sender && string(m.Key) == string(m.SenderKey)
 }
+
+// FiredBefore reports whether the timer fired before a restore, and waits for a held call to fire again.
+func (d *Entry) FiredBefore() bool { return len(functions.Ext(d.Message.Ext, tags.Paused)) > 8 }
 
 // AppendKey appends the key of the entry.
 func (d *Entry) AppendKey(b []byte) []byte {

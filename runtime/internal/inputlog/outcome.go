@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -22,6 +23,7 @@ type Ending struct {
 	Outcome       // not Known if a replay has ended the call differently, or left it Reopened
 	Place   int64 // its Entry.Time, or Passed
 	Failed  bool  // it has not succeeded, at first or in a replay
+	WasHeld bool  // its key was paused for it before this restore, so no timer could beat it
 }
 
 // Passed is the place of a Result that a replay has passed before the current attempt.
@@ -40,12 +42,16 @@ func (e *Entry) Outcome() Outcome {
 	return Outcome{le.Uint16(status[:]), e.Flags&Known != 0, e.Flags&Cancelled != 0}
 }
 
-// Endings returns the calls in a checkpoint's replay, by the hash of their keys in the state.
+// Endings returns the calls in a checkpoint's replay, by the hash of their keys in the state. Under
+// the hash of a caller's key, it has only the Place of that key's first Result.
 func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (map[uint64]Ending, error) {
 	endings, open := map[uint64]Ending{}, map[uint64]bool{}
 	err := scanReplay(ctx, storage, m, func(_ int64, e *Entry, passed bool) error {
 		if e.Kind != Result && e.Kind != Reopened {
 			return nil
+		}
+		if caller := functions.Hash(e.Message.Key); e.Kind == Result && endings[caller].Place == 0 {
+			endings[caller] = Ending{Place: e.Time()}
 		}
 		call := functions.Hash(e.Message.Value)
 		first, repeated := endings[call]
@@ -58,9 +64,10 @@ func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Mani
 			first.Failed = first.Failed && !e.Outcome().Succeeded()
 			open[call] = false
 		case passed:
-			first = Ending{e.Outcome(), Passed, !e.Outcome().Succeeded()}
+			first = Ending{e.Outcome(), Passed, !e.Outcome().Succeeded(), false}
 		default:
-			first = Ending{e.Outcome(), e.Time(), !e.Outcome().Succeeded()}
+			sent, _ := e.send()
+			first = Ending{e.Outcome(), e.Time(), !e.Outcome().Succeeded(), sent.By == replayplan.ByOperator}
 		}
 		endings[call] = first
 		return nil

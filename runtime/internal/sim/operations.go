@@ -121,6 +121,12 @@ func sideOperations() []operation {
 		{name: "readings", percent: 6, job: meterCounter(), times: [2]int{3, 8}, do: onceEstablished((*world).produceReadings), offline: true, weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).meterComplete, paths: []string{"delayed fetch"}},
 
+		{name: "entries", percent: 8, job: registry(), times: [2]int{4, 8}, do: onceEstablished((*world).enter), weight: 2,
+			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).registryComplete, judge: (*world).judgeRegistry},
+		{name: "registryUndos", percent: 100, needs: []string{"entries"}, times: [2]int{1, 3}, do: (*world).undoRegistry,
+			paths: []string{"requests kept their order", "timer waited for a held call", "timer kept its place", "report named a key"}},
+		{name: "registryRestarts", percent: 50, needs: []string{"entries"}, times: [2]int{1, 3}, do: disturb(registryJob)},
+
 		{name: "purchases", percent: 12, job: shop(), times: [2]int{4, 10}, do: onceEstablished((*world).producePurchase), offline: true, weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).preparePurchases, complete: (*world).shopComplete},
 		{name: "bookings", percent: 50, needs: shopOnly, job: books(), judge: (*world).judgeBooks, paths: []string{"booking"}},
@@ -185,7 +191,6 @@ type knownFailure struct {
 // knownFailures are never drawn. Delete a row when the product is fixed. To see one fail, name its
 // operations in Options.With.
 var knownFailures = []knownFailure{
-	{"after an undo, a deadline passes while its call is held", []string{"undos", "paymentDeadlines"}},
 	{"adding compatibility returns a waiting run to the code of its last event", []string{"lateCompatibility"}},
 	{"deleted state still counts toward the state quota", []string{"stateQuota"}},
 }

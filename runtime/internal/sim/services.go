@@ -108,6 +108,9 @@ func (p *process) callService(ctx context.Context, r *router.ServiceRequest) (ro
 	if r.Service.ID == bankID {
 		return p.callBank(ctx, r)
 	}
+	if r.Service.ID == notaryID {
+		return p.callNotary(ctx, r)
+	}
 	var sent parcel
 	if err := json.Unmarshal(r.Body, &sent); err != nil {
 		return router.ServiceResponse{}, err

@@ -49,7 +49,7 @@ func (o purchase) key() string { return fmt.Sprint("order-", o.ID) }
 // shopModel belongs to the scheduler's goroutine.
 type shopModel struct {
 	orders  int
-	wasPaid map[string]bool
+	wasPaid map[string]bool // by key; false if it expired before any payment
 }
 
 func shop() *sideJob {
@@ -158,11 +158,14 @@ func (w *world) checkShop(c, last *sideCommit) {
 			w.violate("payments", "%s was paid in time, and has expired in manifest %d", key, c.Number)
 		case state == purchaseExpired:
 			w.reach("purchase expired")
+			w.shop.wasPaid[key] = false
 		case !strings.HasPrefix(state, purchasePaid):
 		case !w.bank.hasCharged(key):
 			w.violate("payments", "%s is paid in manifest %d, but not at the bank", key, c.Number)
 		default:
-			w.shop.wasPaid[key] = true
+			if _, settled := w.shop.wasPaid[key]; !settled {
+				w.shop.wasPaid[key] = true
+			}
 		}
 	}
 }

@@ -130,6 +130,7 @@ type world struct {
 	sides       *sideJobs
 	shop        shopModel
 	invoices    invoiceModel
+	registry    registryModel
 	bank        *bank
 	backups     backupModel
 	code        codeModel

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
@@ -163,11 +162,11 @@ func (s *Service) tryAcknowledge(ctx context.Context, h *master.Handle) error {
 
 var errTimersWait = errors.New("timers that were paused have not fired")
 
-// checkTimers returns errTimersWait if a timer has waited for a held call. It may have fired before the restore.
+// checkTimers returns errTimersWait if a timer that fired before the restore has yet to fire again.
 func checkTimers(ctx context.Context, c *snapshots.Snapshot) error {
 	waits := false
 	err := c.Scan(ctx, stored.Filter{Kinds: []*stored.Kind{stored.Timer}}, stored.Each(func(e *stored.Entry) error {
-		waits = waits || functions.Ext(e.Delayed.Message.Ext, tags.Paused) != nil
+		waits = waits || e.Delayed.FiredBefore()
 		return nil
 	}))
 	if err == nil && waits {

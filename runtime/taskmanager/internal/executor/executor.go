@@ -56,6 +56,8 @@ type Executor struct {
 	missed     map[string]bool     // the causes of the timers that FireAgain did not find
 	fired      []statestore.Entry  // scratch for Fire
 	timerBytes scratch.Arena       // backs the timers in the batches
+	followsLog bool                // see FollowLog
+	overdue    []timers.Alarm      // wait until it ends
 	prefetched int                 // queue position up to which states were prefetched
 }
 
@@ -97,6 +99,7 @@ func (x *Executor) Release() {
 
 // Close ends the remote calls, and leaves the timer index complete for the next attempt.
 func (x *Executor) Close() {
+	x.FollowLog(false)
 	x.Remote.Close()
 	x.Gate.Close()
 }

@@ -56,7 +56,7 @@ func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool
 		if contains(sent[earlier:], e) {
 			continue
 		}
-		waits, changed, err := x.waitsForHeldCall(alarms[f.Alarm], e, &d)
+		waits, changed, err := x.waitsForRestore(alarms[f.Alarm], e, &d)
 		if err != nil {
 			return false, err
 		}

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"bytes"
 	"cmp"
 
 	"github.com/weir-run/weir/functions"
@@ -21,8 +22,14 @@ func isDeadline(d *timers.Delayed) bool {
 	return !d.Event && functions.Ext(d.Message.Ext, tags.WindowTimer) == nil && !workflows.Resumes(d)
 }
 
-// waitsForHeldCall reports whether a due timer must not fire yet, and whether the caller must write e.
-func (x *Executor) waitsForHeldCall(alarm timers.Alarm, e *statestore.Entry, d *timers.Delayed) (waits, changed bool, err error) {
+// waitsForRestore reports whether a due timer must wait for the input log or a held call, and whether
+// the caller must write e.
+func (x *Executor) waitsForRestore(alarm timers.Alarm, e *statestore.Entry, d *timers.Delayed) (waits, changed bool, err error) {
+	if x.followsLog && isDeadline(d) {
+		alarm.Name = bytes.Clone(alarm.Name)
+		x.overdue = append(x.overdue, alarm)
+		return true, false, nil
+	}
 	m, paused := &d.Message, x.Timers.Paused()
 	_, _, err = x.Calls.Holds.LoadPause(m.Sender, m.SenderKey)
 	if err != nil || !paused.Affects(m.SenderKey) && functions.Ext(m.Ext, tags.Paused) == nil || !isDeadline(d) {
@@ -51,11 +58,21 @@ func (x *Executor) noteWait(e *statestore.Entry, d *timers.Delayed, due int64) {
 
 // followedHeldCall reports whether the timer of an entry of the input log first fired after the result
 // of a call that is now held. A call that differs from the first has no place. It stands for the calls
-// that its key had at first, so the timer followed it if none of those was pending.
+// that its key had at first, so the timer followed it if one of those had ended, or none was pending.
 func (x *Executor) followedHeldCall(e *inputlog.Entry, d *timers.Delayed) (bool, error) {
 	_, _, err := x.Calls.Holds.LoadPause(d.Message.Sender, d.Message.SenderKey)
 	paused, placed := x.Timers.Paused().Stops(d.Message.SenderKey)
-	return paused && (placed || e.Flags&inputlog.Idle != 0) && isDeadline(d), err
+	return paused && (placed || e.Flags&inputlog.Idle != 0 || x.Calls.EndedBefore(d.Message.SenderKey, e.Time())) && isDeadline(d), err
+}
+
+// FollowLog says whether the input log decides when timers fire. That includes those which were overdue
+// at the restore point, as during a catch-up.
+func (x *Executor) FollowLog(follow bool) {
+	x.followsLog = follow
+	if !follow {
+		x.Timers.Requeue(x.overdue)
+		x.overdue = nil
+	}
 }
 
 // reportOvertaking reports the messages whose keys wait for the result of a held call. After the replay,

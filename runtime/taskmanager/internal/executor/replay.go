@@ -47,6 +47,9 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 		return false, err
 	}
 	if waits {
+		if e.Flags&inputlog.Idle == 0 { // it preceded the result of a later call, which it now follows
+			x.Calls.Holds.ReportOvertaking(&d.Message, e.Time())
+		}
 		if identity.IsQuiet(marks) {
 			d.Message.Ext = functions.AppendExt(slices.Clip(d.Message.Ext), tags.Quiet, nil)
 		}

@@ -287,6 +287,7 @@ func (k *Replayer) Check(stuck bool) (advanced bool) {
 // Commit adopts the loads of a committed checkpoint, before the caller advances the ReplayState.
 func (k *Replayer) Commit(committed checkpoint.Loads) {
 	k.Holds, k.round.committed = k.Replaying && loading.HoldsInput(committed), committed.Of(loading.Round)
+	k.Executor.FollowLog(k.Holds)
 }
 
 // ResetRound forgets the round of a restored checkpoint, which may be that of another replay.

@@ -36,12 +36,20 @@ func (h *Holds) NoticeExt() []byte {
 
 // pause stops the timers of a call's key, unless the replay has yet to reach the call's place.
 func (h *Holds) pause(t *ticket) {
-	if t.pauses || h.calls.places.early(t) {
+	if t.pauses || h.calls.places.early(t) && !t.first.WasHeld {
 		return
 	}
 	t.pauses = true
-	h.calls.Timers.Paused().Begin(t.callerKey, t.key, t.first.Place != 0)
+	h.calls.Timers.Paused().Begin(t.callerKey, t.key, t.first.Place != 0 || t.first.WasHeld)
 	h.wakeRun(t)
+}
+
+// pauseRepeat pauses for the repetition of a call that had succeeded, if no replay waits for its result.
+// It is held if it keeps failing, and must not have lost to a deadline by then.
+func (h *Holds) pauseRepeat(t *ticket) {
+	if t != nil && t.recognized && !t.accepted && (h.calls.places.endings == nil || t.stalled()) {
+		h.pause(t)
+	}
 }
 
 func (h *Holds) resume(t *ticket) {
@@ -62,10 +70,13 @@ func (h *Holds) wakeRun(t *ticket) {
 	}
 }
 
-// pauseAll pauses for the calls whose places the replay has not reached.
-func (h *Holds) pauseAll() {
-	for _, t := range slices.SortedFunc(maps.Values(h.tickets), byKey) {
-		h.pause(t)
+// pauseAll pauses for the calls that the replay has stopped waiting for.
+func (d *Dispatcher) pauseAll() {
+	for _, t := range slices.SortedFunc(maps.Values(d.Holds.tickets), byKey) {
+		d.Holds.pause(t)
+	}
+	for _, t := range slices.SortedFunc(maps.Values(d.tickets), byKey) {
+		d.Holds.pauseRepeat(t)
 	}
 }
 

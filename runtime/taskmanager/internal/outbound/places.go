@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
 )
 
 // places makes each call of a replay end where it ended at first, however fast its service is now.
@@ -46,8 +48,18 @@ func (d *Dispatcher) firstEnding(key []byte, c *call) inputlog.Ending {
 	first := d.places.endings[functions.Hash(key)]
 	if first.Place == 0 && d.Scope.Unfinished[string(c.timer.Token)] {
 		first.Place = math.MaxInt64
+		first.WasHeld = slices.ContainsFunc(c.Review.Earlier, func(s sentcall.Send) bool { return s.Outcome != replayplan.CallUnknown })
+	}
+	if first.Place == 0 || first.Place == math.MaxInt64 { // the point can be in a replay that had passed its key's results
+		first.WasHeld = first.WasHeld || c.Review.HeldAt != 0 && c.Review.HeldAt < d.RestoredAt
 	}
 	return first
+}
+
+// EndedBefore reports whether the replay has a result for a key before a place.
+func (d *Dispatcher) EndedBefore(key []byte, place int64) bool {
+	first := d.places.endings[functions.Hash(key)].Place
+	return first != 0 && first < place
 }
 
 // withholds reports whether a call must not be sent yet.
@@ -84,6 +96,7 @@ func (d *Dispatcher) PassPlace(name string, place int64) error {
 	}
 	h, ok := d.places.held[name]
 	if !ok {
+		d.Holds.pauseRepeat(d.tickets[name])
 		return nil
 	}
 	t := d.tickets[name]
@@ -121,7 +134,12 @@ func (d *Dispatcher) noteOutage(t *ticket, delay time.Duration) {
 		d.Scope.Log.Warn("a service is failing, so the replay no longer waits for its results, and later input may overtake them; "+
 			"compare the state with the point that undoes the restore", "warning", "replay-reordered", "subject", t.line.service)
 	}
+	first := !t.line.down
 	t.down, t.line.down = true, true
+	if first {
+		d.pauseAll()
+	}
+	d.Holds.pauseRepeat(t)
 	d.Scope.Changed()
 }
 
@@ -167,7 +185,7 @@ func (d *Dispatcher) NewestDue(key []byte) (began int64, found bool) {
 func (d *Dispatcher) EndReplay() {
 	d.places.endings = nil
 	d.Holds.CompareWith(nil)
-	d.Holds.pauseAll()
+	d.pauseAll()
 	for _, t := range slices.SortedFunc(maps.Values(d.tickets), byKey) {
 		d.reopen(t) // after a restart, the task no longer knows how it ended at first
 	}

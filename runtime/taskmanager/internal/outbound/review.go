@@ -65,6 +65,7 @@ func (h *Holds) review(t *ticket, c *call) (isHeld bool, _ error) {
 	if reason := h.attempt(c).ReasonToHold(); reason != "" {
 		return true, h.hold(t, c, reason)
 	}
+	h.pauseRepeat(t)
 	if !first {
 		return false, nil
 	}

@@ -15,9 +15,10 @@ import (
 
 const (
 	// After a pause, a timer gets its delay again, within these limits in milliseconds.
-	minGrace, maxGrace = 1000, 10_000
-	// maxCallGrace replaces maxGrace while the timer's key has a pending call.
-	maxCallGrace = 300_000
+	minGrace, maxGrace = 1000, 300_000
+	// shortGrace replaces maxGrace if the timer fired before the restore, so that nothing had cancelled
+	// it, or if its delay is unknown. Only a pending call of its key then postpones it further.
+	shortGrace = 10_000
 )
 
 // Pauses stops the timers of the keys that wait for an operator; see outbound.Holds.
@@ -30,6 +31,7 @@ type Pauses struct {
 	index *Index
 	byKey map[string]*pause
 	ended []endedPause // oldest first
+	now   int64        // of the last Expire, or 0
 }
 
 type pause struct {
@@ -37,6 +39,7 @@ type pause struct {
 	placed int             // the causes that are true
 	alarms []Alarm         // set aside
 
+	since int64            // when it began, or earlier
 	until int64            // when the last cause ended
 	last  int64            // the latest new due time, which keeps the timers in order
 	fresh map[string]int64 // the due times of the timers that were set since, by entry key
@@ -58,7 +61,7 @@ func (p *Pauses) of(key string) *pause {
 		p.byKey = map[string]*pause{}
 	}
 	if p.byKey[key] == nil {
-		p.byKey[key] = &pause{causes: map[string]bool{}}
+		p.byKey[key] = &pause{causes: map[string]bool{}, since: p.now}
 	}
 	return p.byKey[key]
 }
@@ -97,6 +100,7 @@ func (p *Pauses) resume(key string, s *pause, now int64) {
 
 // Expire forgets the pauses that can no longer postpone a timer.
 func (p *Pauses) Expire(now int64) {
+	p.now = now
 	for ; len(p.ended) > 0 && p.ended[0].until+maxGrace < now; p.ended = p.ended[1:] {
 		if s := p.byKey[p.ended[0].key]; s != nil && len(s.causes) == 0 && s.until == p.ended[0].until {
 			delete(p.byKey, p.ended[0].key)
@@ -130,21 +134,21 @@ type Circumstances struct {
 // Postpone reports whether a due timer must not fire yet. If it has changed e, the caller must write that.
 func (p *Pauses) Postpone(alarm Alarm, e *statestore.Entry, d *Delayed, h Circumstances) (waits, changed bool) {
 	key, tag := d.Message.SenderKey, functions.Ext(d.Message.Ext, tags.Paused)
-	s, limit := p.byKey[string(key)], millisIn(tag)
+	s, limit, fired := p.byKey[string(key)], millisIn(tag), d.FiredBefore()
 	setAside := tag != nil && limit == 0
 	switch {
 	case s != nil && len(s.causes) > 0:
 		alarm.Name = bytes.Clone(alarm.Name)
 		s.alarms = append(s.alarms, alarm)
 		if !setAside {
-			encodePaused(e, d, d.Due, 0)
+			encodePaused(e, d, d.Due, 0, fired)
 		}
 		return true, !setAside
 	case limit != 0:
 		if !h.Young && (!h.Calling || h.Now >= limit) {
 			return false, false
 		}
-		p.move(e, d, h.Now+minGrace, limit)
+		p.move(e, d, h.Now+minGrace, limit, fired)
 		return true, true
 	case s == nil && setAside: // the pause ended in an earlier attempt
 		s = p.of(string(key))
@@ -152,30 +156,44 @@ func (p *Pauses) Postpone(alarm Alarm, e *statestore.Entry, d *Delayed, h Circum
 	case s == nil || !setAside && s.fresh[string(e.Key)] == d.Due:
 		return false, false
 	}
-	delay := cmp.Or(max(millisIn(functions.Ext(d.Message.Ext, tags.Delay)), 0), maxCallGrace)
-	s.last = max(s.last+1, h.Now+1, s.until+min(max(delay, minGrace), maxGrace))
-	p.move(e, d, s.last, s.until+min(delay, maxCallGrace))
+	delay := max(millisIn(functions.Ext(d.Message.Ext, tags.Delay)), 0)
+	limit = s.until + min(max(cmp.Or(delay, maxGrace), minGrace), maxGrace)
+	if !setAside { // it has lost no more than the pause
+		limit = min(limit, d.Due+s.until-s.since)
+	}
+	due := limit
+	if fired || delay == 0 {
+		due = min(due, s.until+shortGrace)
+	}
+	s.last = max(s.last+1, h.Now+1, due)
+	p.move(e, d, s.last, limit, fired)
 	return true, true
 }
 
 // MakeDue changes the entry of a timer whose place a replay has reached during a pause. at is when it
 // fired at first. The caller must write e.
-func (p *Pauses) MakeDue(e *statestore.Entry, d *Delayed, at int64) { p.move(e, d, min(at, d.Due), 0) }
+func (p *Pauses) MakeDue(e *statestore.Entry, d *Delayed, at int64) {
+	p.move(e, d, min(at, d.Due), 0, true)
+}
 
-func (p *Pauses) move(e *statestore.Entry, d *Delayed, due, limit int64) {
-	encodePaused(e, d, due, limit)
+func (p *Pauses) move(e *statestore.Entry, d *Delayed, due, limit int64, fired bool) {
+	encodePaused(e, d, due, limit, fired)
 	var tag [tagBytes]byte
 	p.index.add(e.Group, due, p.index.nameOf(e.Key, &tag))
 }
 
-func encodePaused(e *statestore.Entry, d *Delayed, due, limit int64) {
+func encodePaused(e *statestore.Entry, d *Delayed, due, limit int64, fired bool) {
+	tag := binary.LittleEndian.AppendUint64(nil, uint64(limit))
+	if fired {
+		tag = append(tag, 1)
+	}
 	d.Due = due
-	d.Message.Ext = functions.AppendExt(identity.Without(d.Message.Ext, tags.Paused), tags.Paused, binary.LittleEndian.AppendUint64(nil, uint64(limit)))
+	d.Message.Ext = functions.AppendExt(identity.Without(d.Message.Ext, tags.Paused), tags.Paused, tag)
 	e.Key, e.Value = bytes.Clone(e.Key), d.AppendValue(nil)
 }
 
 func millisIn(tag []byte) int64 {
-	if len(tag) != 8 {
+	if len(tag) < 8 {
 		return 0
 	}
 	return int64(binary.LittleEndian.Uint64(tag))
