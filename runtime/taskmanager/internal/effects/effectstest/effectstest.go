@@ -34,11 +34,13 @@ type Task struct {
 func New(t testing.TB, s *scope.Scope) *Task {
 	backend, account, q := memory.New(memory.Config{To: functions.KeyGroup(s.Groups)}), quota.NewAccount(&quota.Tenant{}), queue.New(nil)
 	t.Cleanup(func() { _ = backend.Close() })
+	index := timers.New(0, s.Groups, backend)
 	return &Task{t: t, Applier: effects.New(effects.Task{
-		Scope: s, State: keyed.New(s, backend), Queue: q, Timers: timers.New(0, s.Groups, backend),
+		Scope: s, State: keyed.New(s, backend), Queue: q, Timers: index,
 		Exchange: exchange.New(exchange.Config{Tasks: 1, Groups: s.Groups, Queue: q}),
 		Output:   output.New(s, account, &output.LogLimiter{}, nil), Account: account,
-		Capture: new(capture.Recorder), Heat: new(heat.Sampler), Calls: new(outbound.Dispatcher),
+		Capture: new(capture.Recorder), Heat: new(heat.Sampler),
+		Calls: outbound.New(outbound.Config{Scope: s, State: backend, Timers: index, Queue: q, Account: account}),
 	}, 0)}
 }
 
