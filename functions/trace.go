@@ -11,6 +11,8 @@ type Trace struct {
 	ID    [16]byte
 	Span  [8]byte
 	State string // the tracestate header, not looked into
+	// Random is the random-trace-id flag of W3C Trace Context level 2. AppendTrace does not store it.
+	Random bool
 }
 
 // Headers that carry a trace context outside of Weir (W3C Trace Context, level 1).
@@ -25,8 +27,11 @@ const traceparentBytes = 55
 // maxTracestateBytes is what the standard asks to be propagated; a longer one is dropped.
 const maxTracestateBytes = 512
 
-// sampledFlag is the bit of a traceparent's flags that says that its caller records.
-const sampledFlag = 1
+// The bits of a traceparent's flags.
+const (
+	sampledFlag = 1 // the caller records
+	randomFlag  = 2
+)
 
 // ParseTraceparent reads a traceparent header. ok is false when it is not one, and nothing of it counts then. Versions
 // above 00 are read as far as they are like it, as the standard says.
@@ -51,6 +56,7 @@ func ParseTraceparent(header []byte) (t Trace, sampled, ok bool) {
 	if version[0] == 0xff || version[0] == 0 && longer || longer && header[traceparentBytes] != '-' || t.ID == [16]byte{} || t.Span == [8]byte{} {
 		return Trace{}, false, false
 	}
+	t.Random = flags[0]&randomFlag != 0
 	return t, flags[0]&sampledFlag != 0, true
 }
 
@@ -58,7 +64,11 @@ func ParseTraceparent(header []byte) (t Trace, sampled, ok bool) {
 func (t *Trace) Traceparent() []byte {
 	b := append(make([]byte, 0, traceparentBytes), "00-"...)
 	b = append(hex.AppendEncode(b, t.ID[:]), '-')
-	return append(hex.AppendEncode(b, t.Span[:]), "-01"...)
+	b = hex.AppendEncode(b, t.Span[:])
+	if t.Random {
+		return append(b, "-03"...)
+	}
+	return append(b, "-01"...)
 }
 
 // WithState adds a tracestate header to a context.

@@ -17,7 +17,8 @@ func TestATraceparentIsReadAsTheStandardSays(t *testing.T) {
 	}{
 		{"sampled", traceparent, true, true},
 		{"not sampled", traceparent[:53] + "00", false, true},
-		{"other flags", traceparent[:53] + "03", true, true},
+		{"random", traceparent[:53] + "03", true, true},
+		{"other flags", traceparent[:53] + "fd", true, true},
 		{"a later version", "cc" + traceparent[2:], true, true},
 		{"a later version with more", "cc" + traceparent[2:] + "-what-comes", true, true},
 		{"a later version with more but no dash", "cc" + traceparent[2:] + ".what", false, false},
@@ -36,7 +37,11 @@ func TestATraceparentIsReadAsTheStandardSays(t *testing.T) {
 			if sampled != c.sampled || ok != c.ok {
 				t.Fatalf("sampled %v, ok %v; want %v, %v", sampled, ok, c.sampled, c.ok)
 			}
-			if want := "00" + traceparent[2:53] + "01"; ok && string(trace.Traceparent()) != want {
+			want := traceparent
+			if c.name == "random" {
+				want = c.header
+			}
+			if ok && string(trace.Traceparent()) != want {
 				t.Errorf("written as %s, want %s", trace.Traceparent(), want)
 			}
 		})

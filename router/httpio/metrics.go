@@ -73,7 +73,7 @@ func (o *observer) begin(ctx context.Context, r *request) (call observed, ext []
 	for name, value := range functions.HTTPHeaders(r.header) {
 		carrier.Add(string(name), value)
 	}
-	c, known := carrier.Context(o.tracing.Baggage)
+	c, known := o.tracing.Incoming(&carrier)
 	if !known && !o.tracing.Begins() {
 		return call, nil
 	}

@@ -3,9 +3,11 @@ package integration_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
@@ -225,5 +227,27 @@ func TestAGuestCannotMakeATraceUp(t *testing.T) {
 	}
 	if names := spanNames(recorder); len(names) != 0 {
 		t.Errorf("a message that is not sampled has spans %v", names)
+	}
+}
+
+func TestSpansAndFlagsFollowTheRulesOfTheJob(t *testing.T) {
+	for release, want := range map[string]string{
+		"0.6.0": "INT64 count=1 size= flags=01",
+		"0.7.0": "STRING count= size=1 flags=03",
+	} {
+		c, recorder := traced(t, 0)
+		job := c.Job("job", "v1", 1, "t/relay")
+		job.Compatibility = release
+		c.Deploy(job)
+		c.Broker.ProduceRecord("in", record("ann", "1", sampled[:53]+"03"))
+		process := named(t, recorder, "process in", 1)[0]
+		named(t, recorder, "publish", 1)
+		attributes := attribute.NewSet(process.Attributes()...)
+		partition, _ := attributes.Value("messaging.destination.partition.id")
+		got := fmt.Sprintf("%v count=%s size=%s flags=%s", partition.Type(), attributeOf(process, "messaging.batch.message_count"),
+			attributeOf(process, "weir.message.batch_size"), c.Broker.Records("out")[0].Headers["traceparent"][53:])
+		if got != want {
+			t.Errorf("compatibility %s: got %s, want %s", release, got, want)
+		}
 	}
 }

@@ -56,6 +56,7 @@ type Config struct {
 	OTLPLogs            bool    `koanf:"otlp-logs"`
 	TraceBaggage        bool    `koanf:"trace-baggage"`
 	TraceRatio          float64 `koanf:"trace-ratio"`
+	TraceSampledRatio   float64 `koanf:"trace-sampled-ratio"`
 	PProf               string  `koanf:"pprof"`
 
 	Security      Security      `koanf:",squash"`
@@ -118,6 +119,7 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags.Bool("otlp-logs", false, "also send the logs of functions to the OTLP endpoint")
 	flags.Bool("trace-baggage", false, "pass the baggage header of traced input on to services and egresses")
 	flags.Float64("trace-ratio", 0, "sampling ratio, 0 to 1, for records, requests and checkpoints without a trace context")
+	flags.Float64("trace-sampled-ratio", 1, "share, 0 to 1, of the records and requests with a sampled trace context that are traced")
 	flags.String("pprof", "", "loopback address for Go's pprof profiles")
 	addTimeoutFlags(flags)
 	addRedisFlags(flags)
@@ -355,6 +357,9 @@ func (c *Config) Values() map[string]any {
 	}
 	if c.OTLPLogs {
 		values["otlp-logs"] = true
+	}
+	if c.TraceSampledRatio != 1 {
+		values["trace-sampled-ratio"] = c.TraceSampledRatio
 	}
 	if c.TraceBaggage {
 		values["trace-baggage"] = true

@@ -99,6 +99,9 @@ func (c *Config) checkTelemetry() error {
 	if err := telemetry.CheckRatio(c.TraceRatio); err != nil {
 		return usererr.New("configuration: trace-ratio: " + err.Error())
 	}
+	if err := telemetry.CheckRatio(c.TraceSampledRatio); err != nil {
+		return usererr.New("configuration: trace-sampled-ratio: " + err.Error())
+	}
 	for _, s := range []struct {
 		set          bool
 		name, signal string

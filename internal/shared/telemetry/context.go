@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/weir-run/weir/functions"
@@ -18,9 +19,10 @@ const (
 // Context is the trace context of a message, a pending call or a workflow run. If its ID is zero, the
 // next span starts a trace.
 //
-// It is stored as up to three leading extensions with functions.TagTrace: an empty one if it is
-// unsampled, that of functions.AppendTrace, and the baggage. Releases before 0.6.0 read only the
-// first, and ignore an empty one, so they never take an unsampled context for a sampled one.
+// It is stored as up to four leading extensions with functions.TagTrace: an empty one if it is
+// unsampled, that of functions.AppendTrace, the baggage, and an empty one if it has the random flag.
+// Releases before 0.6.0 read only the first, and ignore an empty one, so they never take an unsampled
+// context for a sampled one. Release 0.6.0 ignores what follows the baggage.
 type Context struct {
 	functions.Trace
 	Unsampled bool
@@ -77,7 +79,7 @@ func (c *Context) Headers(ext []byte) (added [][2]string) {
 	if lacks(functions.HeaderTraceparent) {
 		parent := c.Traceparent()
 		if c.Unsampled {
-			parent[len(parent)-1] = '0'
+			parent[len(parent)-1]-- // 1 becomes 0, and 3 becomes 2
 		}
 		added = append(added, [2]string{functions.HeaderTraceparent, string(parent)})
 		if c.State != "" && lacks(functions.HeaderTracestate) {
@@ -96,8 +98,11 @@ func (c *Context) Append(b []byte, since int64) []byte {
 		b = functions.AppendExt(b, functions.TagTrace, nil)
 	}
 	b = functions.AppendTrace(b, &c.Trace, since)
-	if c.Baggage != "" {
+	if c.Baggage != "" || c.Random {
 		b = functions.AppendExt(b, functions.TagTrace, []byte(c.Baggage))
+	}
+	if c.Random {
+		b = functions.AppendExt(b, functions.TagTrace, nil)
 	}
 	return b
 }
@@ -111,12 +116,26 @@ func ContextIn(ext []byte) (c Context, since int64, ok bool) {
 	}
 	if ok && functions.Traced(ext) {
 		c.Baggage = string(functions.Ext(ext, functions.TagTrace))
+		_, _, ext, _ = functions.TraceOf(ext) // skips the baggage
+		c.Random = functions.Traced(ext)
 	}
 	return c, since, ok
 }
 
 // Valid reports whether c belongs to a trace.
 func (c *Context) Valid() bool { return c.ID != [16]byte{} }
+
+// Incoming returns the context of a request or a record, as Carrier.Context does. It marks the
+// share Skip of sampled contexts as unsampled.
+func (t *Tracing) Incoming(h *Carrier) (c Context, ok bool) {
+	c, ok = h.Context(t.Baggage)
+	// Every job and process decides alike for one trace. The ID is hashed, because the caller's
+	// sampler may have selected it by the same bits.
+	if ok && float64(xxhash.Sum64(c.ID[:])>>11) < t.Skip*(1<<53) {
+		c.Unsampled = true
+	}
+	return c, ok
+}
 
 // Child starts a span under a sampled context, and changes c to the context of that span.
 func (t *Tracing) Child(ctx context.Context, c *Context, name string, options ...trace.SpanStartOption) trace.Span {

@@ -17,6 +17,7 @@ import (
 type Tracing struct {
 	Tracer trace.Tracer
 	Ratio  float64 // of records, requests and epochs that come without a trace context and begin a trace; 0 to 1
+	Skip   float64 // share of records and requests with a sampled context that are not traced; 0 to 1
 
 	Baggage bool       // pass on the baggage header
 	Logs    log.Logger // receives the logs of functions, unless it is nil
@@ -53,14 +54,14 @@ func ContextOf(t *functions.Trace) trace.SpanContext {
 		state = trace.TraceState{} // the standard drops one that is malformed, and keeps the traceparent
 	}
 	return trace.NewSpanContext(trace.SpanContextConfig{
-		TraceID: t.ID, SpanID: t.Span, TraceFlags: trace.FlagsSampled, TraceState: state, Remote: true,
+		TraceID: t.ID, SpanID: t.Span, TraceFlags: trace.FlagsSampled.WithRandom(t.Random), TraceState: state, Remote: true,
 	})
 }
 
 // TraceOf is the context of a span as messages carry it.
 func TraceOf(span trace.Span) functions.Trace {
 	c := span.SpanContext()
-	return functions.Trace{ID: c.TraceID(), Span: c.SpanID()}.WithState(c.TraceState().String())
+	return functions.Trace{ID: c.TraceID(), Span: c.SpanID(), Random: c.TraceFlags().IsRandom()}.WithState(c.TraceState().String())
 }
 
 // CheckRatio says what is wrong with a sampling ratio.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/identity"
@@ -47,6 +49,7 @@ const (
 	functionKey  = attribute.Key("weir.function")
 	attemptKey   = attribute.Key("weir.message.attempt")
 	fuelKey      = attribute.Key("weir.message.fuel") // the batch's mean per message
+	batchSizeKey = attribute.Key("weir.message.batch_size")
 	waitKey      = attribute.Key("weir.message.wait") // seconds until the batch was invoked
 	EpochKey     = attribute.Key("weir.checkpoint")
 	LaneKey      = attribute.Key("weir.lane")
@@ -63,6 +66,8 @@ type Tracer struct {
 	inBatch bool              // between Begin and End
 	links   []functions.Trace // invocations of this epoch with exactly-once output
 	sending []functions.Trace // invocations with unsent at-least-once output
+
+	conventional bool // the job has rules.ConventionalTraces
 
 	logs         log.Logger   // nil if they are not exported
 	silentSplits atomic.Int32 // see maxSilentSplits
@@ -87,7 +92,7 @@ func NewTracer(tracing *telemetry.Tracing, s *scope.Scope) *Tracer {
 	if tracing == nil {
 		return nil
 	}
-	t := &Tracer{scope: s, tracing: tracing, gap: tracing.Gap()}
+	t := &Tracer{scope: s, tracing: tracing, gap: tracing.Gap(), conventional: rules.ConventionalTraces.In(s.Plan.Job)}
 	if s.Plan.Shadow == nil {
 		t.logs = tracing.Logs
 	}
@@ -113,7 +118,7 @@ func (s *Tracer) Sample(ext []byte, record *router.Record) []byte {
 	for _, h := range record.Headers {
 		carrier.Add(h.Key, h.Value)
 	}
-	c, known := carrier.Context(s.tracing.Baggage)
+	c, known := s.tracing.Incoming(&carrier)
 	if !known {
 		if s.gap >= 0 {
 			return ext
@@ -170,8 +175,10 @@ func (s *Tracer) add(m *functions.Message, open invocationSpan) {
 	s.open = append(s.open, open)
 }
 
-// filter drops baggage that was stored before it was turned off.
+// filter drops baggage that was stored before it was turned off, and the random flag in a job that
+// does not pass it on.
 func (s *Tracer) filter(c *telemetry.Context) {
+	c.Random = c.Random && s.conventional
 	if !s.tracing.Baggage {
 		c.Baggage = ""
 	}
@@ -206,15 +213,23 @@ func (s *Tracer) invocation(m *functions.Message, batchSize int, parent telemetr
 		return invocationSpan{trace: parent}
 	}
 	function := s.scope.Plan.Functions[m.Target].Name.String()
+	size := batchKey
+	if s.conventional { // the conventions reserve batchKey for spans that cover a batch
+		size = batchSizeKey
+	}
 	attributes := make([]attribute.KeyValue, 0, 12)
 	attributes = append(attributes, JobKey.String(s.scope.Job), TaskKey.Int(s.scope.ID), functionKey.String(function),
-		attemptKey.Int(int(m.Attempts)+1), waitKey.Float64(time.Since(since).Seconds()), batchKey.Int(batchSize))
+		attemptKey.Int(int(m.Attempts)+1), waitKey.Float64(time.Since(since).Seconds()), size.Int(batchSize))
 	name, kind := "invoke "+function, trace.SpanKindInternal
 	if v := abi.Coordinates(m.Ext); m.Kind == functions.KindIngress && len(v) >= 12 {
 		le, topic := binary.LittleEndian, string(v[12:])
+		partition := partitionKey.Int(int(int32(le.Uint32(v))))
+		if s.conventional {
+			partition = partitionKey.String(strconv.FormatInt(partition.Value.AsInt64(), 10))
+		}
 		name, kind = "process "+topic, trace.SpanKindConsumer
 		attributes = append(attributes, systemKey.String("kafka"), operationKey.String("process"), nameKey.String("process"), topicKey.String(topic),
-			partitionKey.Int(int(int32(le.Uint32(v)))), offsetKey.Int64(int64(le.Uint64(v[4:]))))
+			partition, offsetKey.Int64(int64(le.Uint64(v[4:]))))
 	}
 	c := parent // a copy, so that an unsampled context does not escape
 	span := s.start(&c, name, trace.WithTimestamp(since), trace.WithSpanKind(kind), trace.WithAttributes(attributes...))

@@ -26,7 +26,7 @@ func stored(id byte, sampled bool) []byte {
 func beginBatch(t *testing.T, exts ...[]byte) (*Tracer, *batch.Batch, *tracetest.SpanRecorder) {
 	spans, b := tracetest.NewSpanRecorder(), new(batch.Batch)
 	tracing := &telemetry.Tracing{Tracer: sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")}
-	s := NewTracer(tracing, &scope.Scope{Plan: &plan.Plan{Functions: []plan.Function{{NameBytes: []byte("t/f")}}}})
+	s := NewTracer(tracing, &scope.Scope{Plan: &plan.Plan{Job: new(functions.Job), Functions: []plan.Function{{NameBytes: []byte("t/f")}}}})
 	for _, ext := range exts {
 		b.Add(&functions.Message{Key: []byte("k"), Ext: ext}, 1)
 	}

@@ -82,7 +82,7 @@ func Open(ctx context.Context, c *config.Config, version string, log *slog.Logge
 		return nil, err
 	}
 	if out.otlp.Traces+out.otlp.Logs != "" { // logs have the caller's trace IDs even without spans
-		out.Tracing = &telemetry.Tracing{Tracer: noop.Tracer{}, Baggage: c.TraceBaggage}
+		out.Tracing = &telemetry.Tracing{Tracer: noop.Tracer{}, Baggage: c.TraceBaggage, Skip: 1 - c.TraceSampledRatio}
 	}
 	return out, errors.Join(out.openTraces(ctx, about), out.openLogs(ctx, about))
 }
