@@ -42,7 +42,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 	addGroup(root, "Troubleshoot", logsCommand(s), tailCommand(s), profileCommand(s), eventsCommand(s), dlqCommand(s), callsCommand(s), outboxCommand(s))
 	addGroup(root, "State and backups", stateCommand(s), sqlCommand(s), checkpointsCommand(s), savepointsCommand(s), restoreCommand(s), restorePointsCommand(s), restoreReportCommand(s),
 		backupsCommand(s), modulesCommand(s))
-	addGroup(root, "Kafka", topicsCommand(s), produceCommand(s), consumeCommand(s))
+	addGroup(root, "Kafka", topicsCommand(s), offsetsCommand(s), produceCommand(s), consumeCommand(s))
 	addGroup(root, "Servers and clusters", serverCommand(s), jobManagerCommand(s), taskManagerCommand(s),
 		resourceManagerCommand(s), taskManagersCommand(s), quotaCommand(s))
 	addGroup(root, "Access control", loginCommand(s), contextCommand(s), whoamiCommand(s), tokenCommand(s), policyCommand(s), auditCommand(s))

@@ -767,6 +767,9 @@
         - titles:
             - too many restore points
           advice: Delete some with `weir restore-points delete`, or use `restorePoints.every`.
+    - code: cannot-set-offsets
+      status: [409, 422]
+      advice: Nothing was changed. The detail names the cause, and `weir offsets JOB` shows the partitions and their ranges.
     - code: no-older-version
       status: [409, 404]
       advice: >-

@@ -90,6 +90,9 @@ type Config struct {
 	Reserver router.Reserver
 	// Appends reports whether repeated output to an egress is a duplicate. If it is nil, all output is.
 	Appends func(context.Context, *functions.Egress) bool
+	// Logs lists the partitions that a Kafka ingress reads, with their offsets at a time unless that is
+	// zero. If it is nil, offsets cannot be set.
+	Logs func(ctx context.Context, in *functions.Ingress, at time.Time) ([]router.Log, error)
 	// Rewind, if set, returns an error if a restore cannot return an ingress to earlier positions. It
 	// may instead return a copy of the ingress that reads all of its source again.
 	Rewind func(context.Context, *functions.Ingress, []router.Position) (*functions.Ingress, error)
@@ -216,7 +219,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Masters: m.masters, Quotas: m.quotas, Savepoints: m.savepoints, Registry: m.registry,
 		Storage: storage, Leader: lead, Policy: config.Admit, Log: log, Survey: m.dispatcher.Survey,
 		Check: config.Check, ClusterID: config.ClusterID, KafkaPrefix: config.KafkaPrefix, NoBroker: config.NoBroker,
-		Snapshots: m.snapshots, Sandbox: config.Sandbox, Rewind: config.Rewind,
+		Snapshots: m.snapshots, Sandbox: config.Sandbox, Rewind: config.Rewind, Logs: config.Logs,
 	}
 	m.masters.Scale = m.deployer.Autoscale
 	m.letters = &deadletters.Service{

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/membudget"
@@ -78,6 +79,16 @@ func (a *Set) ClusterID(ctx context.Context, c functions.Cluster) (string, error
 	}
 	defer client.Close()
 	return client.ClusterID(ctx)
+}
+
+// logsTimeout covers several requests, and a search by time in every partition.
+const logsTimeout = 10 * time.Second
+
+// Logs lists the partitions of a Kafka ingress. See kafkaio.ListLogs.
+func (a *Set) Logs(ctx context.Context, in *functions.Ingress, at time.Time) ([]router.Log, error) {
+	ctx, cancel := context.WithTimeout(ctx, logsTimeout)
+	defer cancel()
+	return kafkaio.ListLogs(ctx, a.env(), in, at)
 }
 
 // Appends calls connector.Env.Appends.

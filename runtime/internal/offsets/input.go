@@ -101,6 +101,11 @@ func filter(all []input, keep func(input) bool) []input {
 	return slices.DeleteFunc(slices.Clone(all), func(in input) bool { return !keep(in) })
 }
 
+// Reads reports whether an ingress names a topic, or has a pattern that matches it.
+func Reads(in *functions.Ingress, topic string) bool {
+	return slices.ContainsFunc(in.Topics, func(t functions.IngressTopic) bool { return Source{Topic: t.Topic, Pattern: t.Pattern}.matches(topic) })
+}
+
 func (s Source) matches(topic string) bool {
 	if s.Pattern == "" {
 		return s.Topic == topic

@@ -68,6 +68,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 		Reserver:    a.Reserver(),
 		Redis:       a.RedisCopy(),
 		Rewind:      a.Rewind,
+		Logs:        a.Logs,
 		Appends:     a.Appends,
 		SQL:         w.Config.SQLLimits(),
 		Sandbox:     cache.Instance,

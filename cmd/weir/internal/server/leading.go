@@ -175,6 +175,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}, replaces uint6
 		Reserver:    a.Reserver(),
 		Redis:       a.RedisCopy(),
 		Rewind:      a.Rewind,
+		Logs:        a.Logs,
 		Appends:     a.Appends,
 		SQL:         l.Config.SQLLimits(),
 		Sandbox:     l.member.cache.Instance,

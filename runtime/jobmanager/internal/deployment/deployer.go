@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/conditional"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
@@ -52,6 +53,7 @@ type Deployer struct {
 	// These fields are described in jobmanager.Config.
 	Check       func(context.Context, *functions.Job) ([]string, error)
 	ClusterID   func(context.Context, functions.Cluster) (string, error)
+	Logs        func(context.Context, *functions.Ingress, time.Time) ([]router.Log, error)
 	Sandbox     preflight.Sandbox
 	Rewind      savepoints.Rewind
 	KafkaPrefix string

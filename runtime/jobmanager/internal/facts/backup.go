@@ -63,6 +63,24 @@ func ResumeBackup(m *checkpoint.Manifest, job *functions.Job, captured time.Time
 	r.HoldsCalls, r.Backup, r.Resumed, r.HoldsFor = holdsCalls, captured.UnixMilli(), m.Time.UnixMilli(), holdsFor
 }
 
+// HoldRepeats holds the calls of a job that keeps its state, but whose ingresses may read records again.
+// Nothing records the calls that those have caused, so it continues like a backup of this moment.
+func HoldRepeats(m *checkpoint.Manifest, job *functions.Job, ingresses []string) {
+	if len(job.Services) == 0 || len(ingresses) == 0 {
+		return
+	}
+	// An unfinished replay continues. Its records may lack the era, so they stay held too.
+	repeating := *job
+	repeating.Ingresses = slices.DeleteFunc(slices.Clone(job.Ingresses), func(in functions.Ingress) bool {
+		return !slices.Contains(ingresses, in.ID) && loading.ReplayStage(m.Loads, in.ID) == checkpoint.LoadDone
+	})
+	stuck := m.Report.Stuck && m.Report.Open()
+	m.Loads = loading.AfterBackup(&repeating, m)
+	timeRestore(&change{m: m})
+	ResumeBackup(m, &repeating, m.Time, true)
+	m.Report.Stuck = stuck
+}
+
 // CallsJobs reports whether a service of a job is another job. After a backup, it tells that job which
 // calls are not new input, even if it holds none itself.
 func CallsJobs(job *functions.Job) bool {
