@@ -60,4 +60,10 @@ type EgressRequest struct {
 	AnyTopic        bool              // the job may also write to topics that are not in Topics
 	AnyCompression  string            // compression for those topics
 	DeadLettersOnly bool              // the job has no exactly-once egress to this cluster
+
+	// ClusterID is that of the job's lanes, or empty. Any other cluster causes ErrOtherCluster.
+	ClusterID string
+	// Moved identifies the job's last move to this cluster, or is 0. Markers that were written with
+	// another value do not count, because a mirror can have a marker without its output.
+	Moved uint64
 }

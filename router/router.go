@@ -28,6 +28,8 @@ type Position struct {
 	LeaderEpoch int32    `json:"leaderEpoch"`     // of the last record read; -1 unknown
 	End         int64    `json:"end,omitempty"`   // exclusive end offset; 0 if unbounded, -1 if nothing is to be read
 	State       State    `json:"state,omitempty"` // what else the ingress needs to resume there
+	// Cluster is the ID of the Kafka cluster to which the offset belongs, or empty if that is unknown.
+	Cluster string `json:"cluster,omitempty"`
 	// OnTimeFrom is the partition's watermark plus 1. The task sets it, and ingresses ignore it.
 	OnTimeFrom int64 `json:"onTimeFrom,omitempty"`
 	// Unconfirmed is a timestamp that is far ahead of that watermark and awaits the next record.
@@ -75,7 +77,7 @@ type Fetch struct {
 type Ingress interface {
 	// Run fetches until ctx is done, and joins the goroutines that it started. It is called once.
 	// If the source is unavailable, Run logs a warning and waits. An error restarts the job, except
-	// that ErrTopicGone, ErrTruncated, ErrUnreadable, ErrStart and ErrAuth fail it.
+	// that ErrTopicGone, ErrOtherCluster, ErrTruncated, ErrUnreadable, ErrStart and ErrAuth fail it.
 	Run(ctx context.Context) error
 	// Ready receives a value when Poll, having returned nil, may have a fetch again. There is no
 	// signal per fetch, so the caller must poll until it gets nil.
@@ -154,6 +156,12 @@ type Egress interface {
 	Send(batch []byte, done func(error))
 	// Close releases the connections, except those of lanes.
 	Close() error
+}
+
+// Clustered is an Egress whose destination has an ID, which checkpoints store with its lanes.
+type Clustered interface {
+	// ClusterID returns the ID, or "" if it is unknown. It does not block.
+	ClusterID() string
 }
 
 // Delayer is an Ingress or Egress that can explain a stall.
@@ -237,6 +245,9 @@ type Dispatch func(ctx context.Context, call *Call) (Answer, error)
 var (
 	// ErrTopicGone means that a topic with a checkpointed position was deleted or re-created.
 	ErrTopicGone = errors.New("topic is gone or was re-created")
+	// ErrOtherCluster means that an address leads to another Kafka cluster than the one to which the
+	// job's positions or lanes belong.
+	ErrOtherCluster = errors.New("the address leads to another Kafka cluster")
 	// ErrTruncated means that the source no longer has the records at a position.
 	ErrTruncated = errors.New("position is outside of the log")
 	// ErrAuth means that the server has rejected the credentials.

@@ -91,6 +91,7 @@ func openJobEgress(env connector.Env, r *router.EgressRequest) (router.Egress, e
 		Cluster: cluster, TxnTimeout: r.TxnTimeout, Embedded: embedded, Secrets: clusterSecrets(env, cluster), Log: r.Log,
 		Library: env.Kafka.Library, Shared: r.Tasks > 1,
 		Prefix: r.Prefix, AnyTopic: r.AnyTopic, AnyCompression: r.AnyCompression, DeadLettersOnly: r.DeadLettersOnly, Except: env.Kafka.OwnTopics,
+		clusterID: r.ClusterID, moved: r.Moved,
 	}
 	for topic, create := range r.Topics {
 		options.Topics = append(options.Topics, EgressTopic{Name: topic, Create: create, Compression: r.Compression[topic]})

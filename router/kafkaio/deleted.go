@@ -122,7 +122,7 @@ func (i *Ingress) forgetDeleted(ctx context.Context) error {
 	if len(expired) == 0 {
 		return nil
 	}
-	topics, err := kconn.Metadata(ctx, i.cl, slices.Collect(maps.Keys(expired)))
+	topics, err := i.cluster.Metadata(ctx, i.cl, slices.Collect(maps.Keys(expired)))
 	if err != nil {
 		return err
 	}

@@ -94,7 +94,7 @@ func (r rules) names() []string {
 type finder struct {
 	started  bool                   // a partition without a position is new, and starts at the beginning
 	ids      map[string][16]byte    // topic IDs, from the checkpoint or the first round
-	resume   map[partitionKey]bool  // restored from the checkpoint, and not fetched yet
+	resume   map[partitionKey]bool  // restored from the checkpoint, and not verified yet; changes under mu
 	missing  map[string]int         // consecutive rounds, goneInterval apart, that missed a topic in use
 	counted  time.Time              // the last of those rounds
 	warned   map[string]bool        // topics that were logged as missing
@@ -124,6 +124,20 @@ func (f *finder) adopt(i *Ingress, positions []router.Position) {
 	}
 }
 
+// matchPositions matches the clusters of an ingress's positions. That includes topics which it no
+// longer reads, because a mirror may have their records under another name.
+func matchPositions(cluster *kconn.ClusterID, ingress string, positions []router.Position) error {
+	for _, p := range positions {
+		if p.Ingress != ingress {
+			continue
+		}
+		if err := cluster.Match(p.Cluster); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // discover runs rounds of topic and partition discovery until ctx is done.
 func (i *Ingress) discover(ctx context.Context) error {
 	for failures := 0; ; {
@@ -131,7 +145,7 @@ func (i *Ingress) discover(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, router.ErrTopicGone), errors.Is(err, router.ErrStart):
+		case errors.Is(err, router.ErrTopicGone), errors.Is(err, router.ErrOtherCluster), errors.Is(err, router.ErrStart):
 			return err
 		case kconn.IsAuth(err):
 			return kconn.AuthError(err)
@@ -176,7 +190,7 @@ func (i *Ingress) awaitRound(ctx context.Context, wait time.Duration, last time.
 func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
-	topics, err := kconn.Metadata(ctx, i.cl, i.rules.names())
+	topics, err := i.cluster.Metadata(ctx, i.cl, i.rules.names())
 	if err != nil {
 		return 0, err
 	}
@@ -322,6 +336,7 @@ func (i *Ingress) begin(found []partitionKey, topics map[string]kconn.TopicMetad
 			}
 			i.sources[key] = &source{start: start, rule: i.rules.match(key.topic), at: mark{start.Offset, -1}, leader: -1, epoch: -1}
 		}
+		i.sources[key].start.Cluster = i.cluster.String() // earlier releases stored none
 		delete(i.finder.resume, key)
 		i.bind(i.sources[key])
 	}
@@ -340,6 +355,9 @@ func (i *Ingress) begin(found []partitionKey, topics map[string]kconn.TopicMetad
 		// A job cannot sleep before its ingresses have settled. Otherwise a short idleAfter would end
 		// every attempt before the decision, which takes deletedAfter.
 		i.settled = false
+	}
+	if len(found) > 0 && len(i.offsets) > 0 {
+		token(i.dirty) // they may have waited for this round
 	}
 	i.mu.Unlock()
 	if len(found) > 0 || i.settled && !was {

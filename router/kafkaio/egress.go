@@ -60,6 +60,9 @@ type EgressConfig struct {
 	// DeadLettersOnly means that lanes carry nothing but dead letters. If the cluster does not permit
 	// a new lane to use transactions or the marker topic, the lane writes at least once.
 	DeadLettersOnly bool
+
+	clusterID string // see router.EgressRequest
+	moved     uint64 // likewise
 }
 
 // output is the at-least-once output of an egress. accept implements Send and is safe for
@@ -80,6 +83,7 @@ type Egress struct {
 	compressors map[string]kgo.Compressor
 	opts        []kgo.Opt
 	watch       *kconn.Monitor
+	cluster     kconn.ClusterID
 
 	// topics is lock-free because every task reads it for every record. look replaces it.
 	topics     atomic.Pointer[topics]
@@ -113,6 +117,7 @@ func OpenEgress(cfg EgressConfig) (*Egress, error) {
 		looking: make(chan struct{}, 1), extra: map[string]bool{}, refusalGrace: defaultRefusalGrace,
 		activity: activity{wanted: make(chan struct{}, 1), checkpointed: make(chan struct{}, 1)},
 	}
+	_ = e.cluster.Match(cfg.clusterID) // the first ID always matches
 	e.once = newSender(e)
 	e.once.once = true
 	if e.sender = newSender(e); cfg.Library {
@@ -148,6 +153,9 @@ func (e *Egress) addCompressor(name string) error {
 	}
 	return err
 }
+
+// ClusterID implements router.Clustered.
+func (e *Egress) ClusterID() string { return e.cluster.String() }
 
 // warnOnce logs a warning unless one with the same key has been logged.
 func (e *Egress) warnOnce(key, message string, args ...any) {

@@ -52,11 +52,12 @@ type partitionKey struct {
 type Ingress struct {
 	idleClient // held during a session
 
-	cfg    IngressConfig
-	rules  rules
-	watch  *kconn.Monitor
-	bypass bypass.Pool
-	spawn  func(func(context.Context) error) // starts a goroutine of the current session
+	cfg     IngressConfig
+	rules   rules
+	watch   *kconn.Monitor
+	cluster kconn.ClusterID // of the positions
+	bypass  bypass.Pool
+	spawn   func(func(context.Context) error) // starts a goroutine of the current session
 
 	library *libraryConsumer // if set, replaces the fetchers and the reader
 
@@ -119,6 +120,9 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 	}
 	i.finder.started = cfg.Started
 	i.finder.adopt(i, cfg.Positions)
+	if err := matchPositions(&i.cluster, cfg.Ingress.ID, cfg.Positions); err != nil {
+		return nil, fmt.Errorf("open ingress %s: %w", cfg.Ingress.ID, err)
+	}
 	for key, src := range i.sources {
 		i.checkpointed[key] = src.start
 	}

@@ -83,6 +83,9 @@ func (e *Egress) Lane(id string) (router.Lane, error) {
 	if id == "" {
 		return nil, errors.New("open lane: the ID is empty")
 	}
+	if e.cfg.moved != 0 {
+		id += fmt.Sprintf("-m%d", e.cfg.moved)
+	}
 	if e.cfg.DeadLettersOnly {
 		return &fallbackLane{Lane: newLane(e, id)}, nil
 	}
@@ -95,7 +98,7 @@ func (e *Egress) Adopt(lane router.Lane) bool {
 		lane = f.Lane
 	}
 	l, ours := lane.(*Lane)
-	if !ours || l.e.cfg.TxnTimeout != e.cfg.TxnTimeout || l.e.cfg.Prefix != e.cfg.Prefix {
+	if !ours || l.e.cfg.TxnTimeout != e.cfg.TxnTimeout || l.e.cfg.Prefix != e.cfg.Prefix || l.e.cfg.moved != e.cfg.moved || e.cluster.Match(l.e.ClusterID()) != nil {
 		return false
 	}
 	if e.cfg.Embedded { // repairing a torn commit needs each topic's end offsets from the lane's recovery

@@ -82,6 +82,9 @@ func (m *markerLog) record(number uint64) router.EgressRecord {
 // last returns the lane's last committed marker. If the lane is known to be unused, it reads only
 // the tail of the partition, which still verifies the Read permission.
 func (m *markerLog) last(ctx context.Context, unused bool) (number uint64, found bool, err error) {
+	if err := m.verifyCluster(ctx); err != nil {
+		return 0, false, err
+	}
 	key := m.partition()
 	end, err := m.fence(ctx, key)
 	if err != nil {
@@ -115,6 +118,19 @@ func (m *markerLog) last(ctx context.Context, unused bool) (number uint64, found
 		return hint.Number, true, nil
 	}
 	return uint64(max(marker, 0)), marker != noMarker, nil
+}
+
+// verifyCluster keeps a lane from reading the markers of a mirror, if its address has moved there.
+func (m *markerLog) verifyCluster(ctx context.Context) error {
+	for n := 1; ; n++ {
+		err := m.e.cluster.Verify(ctx, m.client.cl)
+		if err == nil {
+			return nil
+		}
+		if err := kconn.Retry(ctx, n, err); err != nil {
+			return err
+		}
+	}
 }
 
 // former extends the result of last to the partitions that the lane used while the topic was

@@ -52,6 +52,7 @@ type OffsetWatcher struct {
 type offsetWatch struct {
 	rules     rules
 	positions map[partitionKey]router.Position
+	cluster   kconn.ClusterID // of the positions
 	// owns selects the partitions of a running ingress, and is nil for a sleeping job. A running
 	// ingress must also learn of empty new partitions, and decides itself what an error means.
 	owns   func(partitionKey) bool
@@ -78,6 +79,7 @@ func newOffsetWatch(r rules, positions []router.Position, owns func(partitionKey
 	}
 	for _, p := range positions {
 		w.positions[partitionKey{p.Topic, p.ID}] = p
+		_ = w.cluster.Match(p.Cluster) // the ingress reports a mixture
 	}
 	return w
 }
@@ -174,7 +176,8 @@ func (o *OffsetWatcher) discover(ctx context.Context) time.Duration {
 	if len(watches) == 0 {
 		return watchedMetadataAge
 	}
-	topics, err := o.metadata(ctx, watches)
+	var cluster kconn.ClusterID
+	topics, err := o.metadata(ctx, &cluster, watches)
 	if ctx.Err() != nil {
 		return 0
 	}
@@ -187,7 +190,7 @@ func (o *OffsetWatcher) discover(ctx context.Context) time.Duration {
 	wait := watchedMetadataAge
 	for _, w := range watches {
 		if err == nil && o.watches[w] {
-			o.update(ctx, w, topics)
+			o.update(ctx, w, cluster.String(), topics)
 		}
 		if o.watches[w] && !o.checkHealth(w) {
 			wait = goneInterval
@@ -200,7 +203,7 @@ func (o *OffsetWatcher) discover(ctx context.Context) time.Duration {
 }
 
 // metadata describes the topics that the watches may read.
-func (o *OffsetWatcher) metadata(ctx context.Context, watches []*offsetWatch) (map[string]kconn.TopicMetadata, error) {
+func (o *OffsetWatcher) metadata(ctx context.Context, cluster *kconn.ClusterID, watches []*offsetWatch) (map[string]kconn.TopicMetadata, error) {
 	ctx, cancel := context.WithTimeout(ctx, watchedMetadataAge)
 	defer cancel()
 	var names []string
@@ -212,16 +215,17 @@ func (o *OffsetWatcher) metadata(ctx context.Context, watches []*offsetWatch) (m
 		names = append(names, w.rules.names()...)
 	}
 	slices.Sort(names)
-	topics, err := kconn.Metadata(ctx, o.client, slices.Compact(names))
+	topics, err := cluster.Metadata(ctx, o.client, slices.Compact(names))
 	return topics, o.monitor.Explain(err)
 }
 
 // update hands the partitions of a watch to the pollers of their leaders, or ends the watch if the
 // metadata alone shows that its ingress must run. The caller holds mu.
-func (o *OffsetWatcher) update(ctx context.Context, w *offsetWatch, topics map[string]kconn.TopicMetadata) {
+func (o *OffsetWatcher) update(ctx context.Context, w *offsetWatch, cluster string, topics map[string]kconn.TopicMetadata) {
 	before := w.partitions
 	w.locate(topics)
-	if w.changed(topics) {
+	if w.cluster.Match(cluster) != nil || w.changed(topics) {
+		w.partitions = nil // so that no offset is renewed
 		o.finish(w, nil)
 		return
 	}

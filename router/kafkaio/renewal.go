@@ -95,7 +95,10 @@ func (o *OffsetWatcher) renewOffsets(ctx context.Context, group string, w *offse
 		if outage || len(positions) == 0 {
 			continue
 		}
-		err := adm.CommitAllOffsets(ctx, group, offsetsOf(positions))
+		err := w.cluster.Verify(ctx, o.client)
+		if err == nil {
+			err = adm.CommitAllOffsets(ctx, group, offsetsOf(positions))
+		}
 		if err != nil && !failing && ctx.Err() == nil {
 			o.log.Warn("cannot renew the consumer group's offsets for a sleeping job; they may expire", "group", group, "err", err)
 		}

@@ -1,6 +1,7 @@
 package kafkaio
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // checkRewind returns an error unless the topics still have all records after the positions.
@@ -18,6 +20,16 @@ func checkRewind(ctx context.Context, env connector.Env, in *functions.Ingress, 
 		return nil, err
 	}
 	defer client.Close()
+	var cluster kconn.ClusterID
+	if err := matchPositions(&cluster, in.ID, to); err != nil {
+		return nil, err
+	}
+	if cluster.String() != "" {
+		found, err := client.ClusterID(ctx)
+		if err := cmp.Or(err, cluster.Match(found)); err != nil {
+			return nil, err
+		}
+	}
 	topics := map[string]TopicDescription{}
 	for _, p := range to {
 		if p.Offset < 0 || p.End != 0 && p.Offset >= p.End {

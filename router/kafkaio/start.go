@@ -211,17 +211,24 @@ func (i *Ingress) commitOffsets(ctx context.Context) error {
 	}
 }
 
-// tellGroup commits the pending offsets. It ignores cancellation, and has its own short timeout.
+// tellGroup commits the pending offsets of the partitions whose topic ID discovery has verified. On
+// a mirror, they would replace the translated ones. It ignores cancellation, and has its own short
+// timeout.
 func (i *Ingress) tellGroup(ctx context.Context) error {
 	i.mu.Lock()
 	waiting := maps.Clone(i.offsets)
+	maps.DeleteFunc(waiting, func(key partitionKey, _ router.Position) bool { return i.finder.resume[key] })
 	i.mu.Unlock()
 	if len(waiting) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*commitInterval)
 	defer cancel()
-	answer, err := i.adm.CommitOffsets(ctx, i.cfg.Ingress.Group, offsetsOf(waiting))
+	var answer kadm.OffsetResponses
+	err := i.cluster.Verify(ctx, i.cl)
+	if err == nil {
+		answer, err = i.adm.CommitOffsets(ctx, i.cfg.Ingress.Group, offsetsOf(waiting))
+	}
 	if err == nil {
 		i.mu.Lock()
 		maps.DeleteFunc(i.offsets, func(key partitionKey, p router.Position) bool {

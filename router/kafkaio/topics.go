@@ -78,7 +78,7 @@ func (e *Egress) refresh(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return nil
 			}
-			if kconn.IsAuth(err) {
+			if kconn.IsAuth(err) || errors.Is(err, router.ErrOtherCluster) {
 				return kconn.AuthError(err)
 			}
 			failures++
@@ -205,7 +205,7 @@ func (e *Egress) look(ctx context.Context) error {
 		return nil
 	}
 	for try := 1; ; try++ {
-		topics, err := kconn.Metadata(ctx, e.cl, names)
+		topics, err := e.cluster.Metadata(ctx, e.cl, names)
 		if err != nil {
 			return err
 		}

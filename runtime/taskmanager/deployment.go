@@ -88,7 +88,7 @@ func (d *deployment) avoided() bool { return d.failedToStart || d.worker.storage
 func failure(attempt wire.Attempt, err error) *wire.Failed {
 	failed := &wire.Failed{Attempt: attempt, Error: err.Error(), Denied: errors.Is(err, router.ErrAuth)}
 	for _, lasting := range []error{plan.ErrFatal, router.ErrTopicGone, router.ErrTruncated, router.ErrUnreadable, router.ErrMarker, router.ErrAuth, router.ErrStart,
-		statestore.ErrFull, checkpoint.ErrDamaged, checkpoint.ErrNewer, checkpoint.ErrNotExist} {
+		router.ErrOtherCluster, statestore.ErrFull, checkpoint.ErrDamaged, checkpoint.ErrNewer, checkpoint.ErrNotExist} {
 		failed.Fatal = failed.Fatal || errors.Is(err, lasting)
 	}
 	failed.Outgrown = errors.Is(err, plan.ErrFatal) && errors.Is(err, membudget.ErrNoMemory)

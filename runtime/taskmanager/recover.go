@@ -20,6 +20,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -208,7 +209,7 @@ func (s *startup) restoreUnsent(files snapshot.Files) error {
 		if t == nil || len(records) == 0 {
 			return nil
 		}
-		cluster := s.plan.Carrier(key)
+		cluster := s.plan.Carrier(publisher.Destination(s.plan, s.deploy.Manifest, key))
 		if cluster < 0 {
 			return plan.Fatal(fmt.Errorf("task %d has unsent at-least-once output for a destination that version %d no longer names; roll back, wait until it is sent, and deploy again",
 				t.scope.ID, s.plan.Version))

@@ -32,6 +32,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
@@ -135,6 +136,7 @@ func (s *startup) openEgresses(ctx context.Context) error {
 		request.Tasks, request.Log = len(s.deploy.Tasks), s.worker.log
 		request.Restored = s.deploy.Manifest.Number
 		request.Savepoint, request.SavepointCookies = formerCookies(s.plan, s.deploy.Manifest, c.Key)
+		request.ClusterID, request.Moved = publisher.ClusterID(s.plan, s.deploy.Manifest, c.Key), s.deploy.Manifest.Moved[c.Key]
 		request.Refuse = func(refusals []router.Refusal) { w.refuse(i, refusals) }
 		egress, err := s.config.Egress(request)
 		if err != nil {

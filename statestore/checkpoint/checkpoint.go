@@ -171,6 +171,8 @@ type Manifest struct {
 	Writers []Attempt `json:"writers,omitempty"`
 	// RanAt is the time of the last epoch, in Unix milliseconds. It is 0 if an earlier release wrote that.
 	RanAt int64 `json:"ranAt,omitempty"`
+	// Moved has, by Lane.Cluster, the checkpoint that last moved the job to that Kafka cluster.
+	Moved map[string]uint64 `json:"moved,omitempty"`
 }
 
 // Attempt has the random token with which an attempt marks its writes. The number is not enough,
@@ -203,6 +205,11 @@ type Lane struct {
 	Outboxes  []Outbox `json:"outboxes,omitempty"`
 	// Carries lists the keys of the destinations whose records the lane writes in one transaction.
 	Carries []string `json:"carries,omitempty"`
+	// ClusterID is the ID of the lane's Kafka cluster, or empty if that is unknown.
+	ClusterID string `json:"clusterId,omitempty"`
+	// MovedTo is set from a move until the next epoch. It is the key of the cluster that gets the lane's
+	// pending output, and in which the lane has no marker yet.
+	MovedTo string `json:"movedTo,omitempty"`
 }
 
 // Outbox is the output of one epoch in one lane, committed but not yet known to be published.

@@ -394,7 +394,8 @@ type LaneOutput struct {
 	Output  bool   `json:"output"`
 	// Published is the last epoch that the lane had fully published when Cookie was taken.
 	Published uint64   `json:"published"`
-	Carries   []string `json:"carries,omitempty"` // as in checkpoint.Lane
+	Carries   []string `json:"carries,omitempty"`   // as in checkpoint.Lane
+	ClusterID string   `json:"clusterId,omitempty"` // likewise
 }
 
 // Line is one line that a guest wrote.

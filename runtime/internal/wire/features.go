@@ -44,6 +44,9 @@ const FeatureBackupReplay = "backup-replay"
 // its differences.
 const FeatureRestoreReport = "restore-report"
 
+// FeatureMove means that a process keeps the lanes of a job that has moved to another Kafka cluster.
+const FeatureMove = "cluster-move"
+
 // feature is something that an older release would ignore or misread, and so give wrong results.
 // Its name is sent in the handshake and stored in job records, so it never changes.
 type feature struct {
@@ -145,6 +148,7 @@ var features = []feature{
 		return m.EventTime != nil && slices.ContainsFunc(m.EventTime.Chains, checkpoint.Chain.Waits)
 	}},
 	{name: "late-records", stored: func(m *checkpoint.Manifest) bool { return deadletter.Sum(m.Letters).Late > 0 }},
+	{name: FeatureMove, stored: func(m *checkpoint.Manifest) bool { return len(m.Moved) > 0 }},
 }
 
 // numberedFeatures are announced as bits, because released peers refuse a hello with more names. Add
@@ -155,6 +159,7 @@ var numberedFeatures = []string{
 	"remote-handlers", "rules-0.7.0",
 	abiFeature(abi.FeatureOrderedMessages).name,
 	FeatureBackupReplay,
+	FeatureMove,
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

@@ -2,6 +2,7 @@ package devbroker
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 	"net"
@@ -55,7 +56,8 @@ func Start(ctx context.Context, dir, address string, log *slog.Logger) (*Broker,
 	}
 	b := &Broker{}
 	b.cluster, err = kfake.NewCluster(
-		kfake.NumBrokers(1), kfake.DataDir(dir), kfake.ClusterID("weir-dev"),
+		kfake.NumBrokers(1), kfake.DataDir(dir),
+		kfake.ClusterID("weir-dev-"+rand.Text()[:12]), // existing data keeps its ID
 		kfake.DefaultNumPartitions(embeddedPartitions),
 		kfake.BrokerConfigs(map[string]string{
 			"log.cleaner.backoff.ms": embeddedCompaction, "log.retention.bytes": embeddedRetentionBytes,

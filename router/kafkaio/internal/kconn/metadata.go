@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/router"
 )
 
 // TopicMetadata is a topic as one Metadata response describes it.
@@ -30,18 +33,62 @@ var errStarting = errors.New("the broker has not loaded the cluster metadata yet
 // Metadata describes the named topics, or all if names is empty. It bypasses franz-go's cache,
 // which would hide that a topic has just been created, deleted or re-created.
 func Metadata(ctx context.Context, cl Requester, names []string) (map[string]TopicMetadata, error) {
+	return new(ClusterID).Metadata(ctx, cl, names)
+}
+
+// ClusterID is the ID of the one cluster that its owner may use. If it is not set, the first response
+// sets it. A broker that reports no ID always passes. It is safe for concurrent use.
+type ClusterID struct{ id atomic.Pointer[string] }
+
+// String returns the ID, or "" if it is unknown.
+func (c *ClusterID) String() string {
+	if id := c.id.Load(); id != nil {
+		return *id
+	}
+	return ""
+}
+
+// Match sets an unknown ID, and returns router.ErrOtherCluster if a known one differs from found.
+func (c *ClusterID) Match(found string) error {
+	if found == "" || c.id.CompareAndSwap(nil, &found) || c.String() == found {
+		return nil
+	}
+	return fmt.Errorf("%w: the job was on cluster %s, and now reaches cluster %s", router.ErrOtherCluster, c, found)
+}
+
+// Verify matches the cluster that a client reaches now. An address can change its meaning at any time.
+func (c *ClusterID) Verify(ctx context.Context, cl Requester) error {
+	_, err := c.request(ctx, cl, []kmsg.MetadataRequestTopic{})
+	return err
+}
+
+// request asks for all topics if topics is nil, and for none if it is empty.
+func (c *ClusterID) request(ctx context.Context, cl Requester, topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = topics
+	resp, err := Request[*kmsg.MetadataResponse](ctx, cl, req)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("fetch topic metadata: %w", err)
+	case len(resp.Brokers) == 0: // not even itself
+		return nil, fmt.Errorf("fetch topic metadata: %w", errStarting)
+	case resp.ClusterID == nil:
+		return resp, nil
+	}
+	return resp, c.Match(*resp.ClusterID)
+}
+
+// Metadata is like the function, and also matches the cluster that responds.
+func (c *ClusterID) Metadata(ctx context.Context, cl Requester, names []string) (map[string]TopicMetadata, error) {
+	var wanted []kmsg.MetadataRequestTopic
 	for _, name := range names {
 		t := kmsg.NewMetadataRequestTopic()
 		t.Topic = &name
-		req.Topics = append(req.Topics, t)
+		wanted = append(wanted, t)
 	}
-	resp, err := Request[*kmsg.MetadataResponse](ctx, cl, req)
+	resp, err := c.request(ctx, cl, wanted)
 	if err != nil {
-		return nil, fmt.Errorf("fetch topic metadata: %w", err)
-	}
-	if len(resp.Brokers) == 0 { // not even itself
-		return nil, fmt.Errorf("fetch topic metadata: %w", errStarting)
+		return nil, err
 	}
 	topics := make(map[string]TopicMetadata, len(resp.Topics))
 	for _, t := range resp.Topics {

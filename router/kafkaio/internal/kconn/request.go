@@ -54,7 +54,7 @@ func Retry(ctx context.Context, n int, err error) error {
 // Retriable reports whether the same request may succeed later: the error code is retriable, or
 // there was no response.
 func Retriable(err error) bool {
-	if IsAuth(err) || errors.Is(err, kgo.ErrClientClosed) {
+	if IsAuth(err) || errors.Is(err, kgo.ErrClientClosed) || errors.Is(err, router.ErrOtherCluster) {
 		return false
 	}
 	var said *kerr.Error

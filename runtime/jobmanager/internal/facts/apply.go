@@ -148,6 +148,7 @@ type Edited struct {
 	Letters   []checkpoint.LetterCount // of the dead-letter ledgers that it wrote
 	Erasures  []checkpoint.FileRef     // the new ledger of erased keys
 	Warning   *checkpoint.Warning
+	MovedTo   []string // the keys of the Kafka clusters to which it has moved the job
 }
 
 // Edit follows a step of a rewrite of m.

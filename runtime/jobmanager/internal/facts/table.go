@@ -4,6 +4,7 @@ package facts
 
 import (
 	"crypto/rand"
+	"maps"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -82,6 +83,18 @@ var table = map[string][operations]rule{
 
 	// Writers tells the job's own data in Redis from that of a copy.
 	"Writers": {commit: keep, attempt: addWriter, version: keep, savepoint: drop, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: keep},
+
+	// Moved belongs to the lanes, which outlast a restore.
+	"Moved": {commit: keep, attempt: keep, version: keep, savepoint: drop, backup: keep, point: drop, restore: keep, regroup: keep, purge: keep, edit: noteMove, replay: keep},
+}
+
+func noteMove(c *change) {
+	for _, key := range c.edited.MovedTo {
+		moved := map[string]uint64{}
+		maps.Copy(moved, c.m.Moved)
+		moved[key] = c.m.Number
+		c.m.Moved = moved
+	}
 }
 
 func mergeLetters(c *change) {

@@ -60,6 +60,7 @@ func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction,
 
 func laneOf(output *wire.LaneOutput, file checkpoint.FileRef, owed []checkpoint.Outbox) checkpoint.Lane {
 	lane := checkpoint.Lane{ID: output.ID, Cluster: output.Cluster, Task: output.Task, Cookie: output.Cookie, Published: output.Published, Carries: output.Carries}
+	lane.ClusterID = output.ClusterID
 	for _, outbox := range owed {
 		if outbox.Number > output.Published {
 			lane.Outboxes = append(lane.Outboxes, outbox)

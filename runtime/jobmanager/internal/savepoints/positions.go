@@ -28,7 +28,7 @@ func (r Rewind) Find(ctx context.Context, in *functions.Ingress, positions []rou
 		return nil, lost, nil
 	}
 	substitute, err := r(ctx, in, positions)
-	topicLost := errors.Is(err, router.ErrUnknownTopic) || errors.Is(err, router.ErrTopicGone)
+	topicLost := errors.Is(err, router.ErrUnknownTopic) || errors.Is(err, router.ErrTopicGone) || errors.Is(err, router.ErrOtherCluster)
 	if len(positions) == 0 || !topicLost && !errors.Is(err, router.ErrTruncated) {
 		return substitute, lost, err
 	}

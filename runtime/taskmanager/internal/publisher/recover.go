@@ -106,9 +106,9 @@ func (s *Set) toRecover(p *plan.Plan, d *wire.Deploy) ([]laneRecovery, error) {
 	}
 	for i := range d.Orphans {
 		orphan := &d.Orphans[i]
-		found := false
+		found, key := false, Destination(p, d.Manifest, orphan.Cluster)
 		for _, c := range p.Clusters {
-			if c.Key == orphan.Cluster {
+			if c.Key == key {
 				lanes = append(lanes, laneRecovery{id: orphan.ID, task: orphan.Task, cluster: c, known: orphan})
 				found = true
 			}
@@ -171,11 +171,12 @@ func (r *laneRecovery) divert(p *plan.Plan, records []wire.Refused) (err error) 
 
 func recoverLane(ctx context.Context, d *wire.Deploy, r *laneRecovery, lane router.Lane, outboxes []router.Pending) error {
 	var cookie []byte
-	if r.known != nil {
+	marked := r.known != nil && r.known.MovedTo == ""
+	if marked {
 		cookie = r.known.Cookie
 	}
 	// The manifest's own number rises with every attempt, and would soon pass a marker that is too new.
-	err := lane.Recover(ctx, r.known != nil, d.Manifest.LastEpoch(), cookie, outboxes)
+	err := lane.Recover(ctx, marked, d.Manifest.LastEpoch(), cookie, outboxes)
 	if err != nil {
 		err = fmt.Errorf("recover: %w", &LaneError{r.id, err})
 	}

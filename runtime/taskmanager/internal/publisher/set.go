@@ -46,7 +46,7 @@ func (s *Set) Prepare(e *snapshot.Epoch, job *functions.Job) ([]wire.LaneOutput,
 		published, cookie := p.progress(e)
 		lanes = append(lanes, wire.LaneOutput{
 			ID: p.ID, Cluster: p.cluster.Key, Task: p.task, Cookie: cookie, Output: len(p.outbox(e)) > 0, Published: published,
-			Carries: p.cluster.Carries,
+			Carries: p.cluster.Carries, ClusterID: p.clusterID(),
 		})
 	}
 	for _, p := range s.publishers {
