@@ -99,7 +99,7 @@ func callsListCommand(s *shell) *cobra.Command {
 			heldCallRows(t, &calls)
 			decidedCallRows(t, &calls)
 			unmadeCallRows(t, &calls)
-			t.row(fmt.Sprintf("%s held, %s decided, %s no longer made", plural(calls.TotalHeld, "call"), count(calls.TotalDecided), count(calls.TotalUnmade)))
+			t.row(fmt.Sprintf("%s held, %s decided, %s %s", plural(calls.TotalHeld, "call"), count(calls.TotalDecided), count(calls.TotalUnmade), unmadeLabel(&calls)))
 		})
 	})
 	return cmd

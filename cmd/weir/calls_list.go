@@ -69,9 +69,16 @@ func relatedCallRows(t *table, c *replayplan.Call, related *replayplan.Compariso
 	t.row()
 }
 
+func unmadeLabel(calls *replayplan.Calls) string {
+	if calls.Unsettled {
+		return "not made yet"
+	}
+	return "no longer made"
+}
+
 func unmadeCallRows(t *table, calls *replayplan.Calls) {
 	for _, e := range calls.Unmade {
-		t.row("no longer made", callName(&e.Call))
+		t.row(unmadeLabel(calls), callName(&e.Call))
 		t.row("  before", requestText(&e.Call)+" "+sendText(&e, &e.Call))
 		for _, r := range e.Instead {
 			t.row("  instead", requestLine(&r.Call)+" ("+actionTexts[r.Action]+", "+r.ID+")")

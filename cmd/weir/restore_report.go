@@ -164,7 +164,11 @@ func reportedCallRows(t *table, job string, r *replayplan.RestoreReport) {
 	}
 	more(calls.TotalDecided - len(calls.Decided))
 	if calls.TotalUnmade > 0 {
-		t.row("no longer made", plural(calls.TotalUnmade, "call")+" from before the restore, whose effects remain; see weir calls list "+job)
+		meaning := "whose effects remain"
+		if calls.Unsettled {
+			meaning = "which may still follow a held call, so reverse none yet"
+		}
+		t.row(unmadeLabel(calls), plural(calls.TotalUnmade, "call")+" from before the restore, "+meaning+"; see weir calls list "+job)
 	}
 	for _, c := range calls.Unmade {
 		detail := outcomeText(&c)

@@ -107,7 +107,8 @@ func (r *replayer) decide(key, action string) {
 
 func TestAReplayRepeatsOnlyIdenticalCallsThatSucceeded(t *testing.T) {
 	heldTest(t, func(r *replayer) {
-		r.write("ann", "same +same get soon tell")
+		r.write("ann", "same +same get soon")
+		r.write("eve", "tell")
 		r.write("cat", "new +new")
 		r.status.Store(402)
 		r.write("dan", "same")

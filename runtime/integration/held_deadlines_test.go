@@ -20,6 +20,10 @@ import (
 //	pay    calls, and does t after 3 seconds; "renew" does so after an hour, and t then calls too
 //	run    starts a run, whose grandchild calls twice; it sends "won", or "lost" after 3 seconds
 //	@KEY   sends x to KEY
+//	order  asks a gateway with another key, which calls twice and answers g; it does t after 3 seconds
+//	await  starts a run that calls the gateway, and "signal" one that it signals; they end like "run"
+//	both   makes two calls at once
+//	tell   calls, and then sends x to the key "ledger"
 func deadlineDiary() runtimetest.Module {
 	diary := func(c *runtimetest.Call) error {
 		word := string(c.Value)
@@ -27,6 +31,22 @@ func deadlineDiary() runtimetest.Module {
 		switch {
 		case abi.PseudoHeader(c.Ext, abi.HeaderStatus) != nil:
 			word = "r"
+			if string(c.States[0]) == "tell" {
+				c.Send("t/diary", "ledger", []byte("x"))
+			}
+		case word == "order":
+			c.Send("t/gateway", "for "+c.Key, []byte(word))
+			c.SendLater("t/diary", c.Key, []byte("t"), 3000, "deadline")
+			return nil
+		case word == "await", word == "signal":
+			c.Send("t/flow", word+":"+c.Key, nil)
+			return nil
+		case word == "both":
+			c.Effect(call)
+			c.Effect(call)
+			return nil
+		case word == "tell":
+			c.Effect(call)
 		case word == "pay":
 			c.Effect(call)
 			c.SendLater("t/diary", c.Key, []byte("t"), 3000, "deadline")
@@ -48,6 +68,9 @@ func deadlineDiary() runtimetest.Module {
 		return nil
 	}
 	flow := func(r *guests.Run) abi.Record {
+		if how, key, asks := strings.Cut(r.Key, ":"); asks {
+			return askGateway(r, how, key)
+		}
 		switch strings.Count(r.Key, ">") {
 		case 0:
 			deadline, outcome := r.Step(guests.Sleep(3000)), "won"
@@ -65,8 +88,60 @@ func deadlineDiary() runtimetest.Module {
 	}
 	return runtimetest.Module{
 		{Type: "t/diary", States: []string{"text"}, Handlers: []functions.HandlerSpec{{Name: "done", Access: "internal"}}, Run: diary},
+		{Type: "t/gateway", States: []string{"how"}, Handlers: []functions.HandlerSpec{{Name: "first", Access: "internal"}, {Name: "second", Access: "internal"}}, Run: payingGateway},
 		runtimetest.Workflow("t/flow", (&guests.Guest{Body: flow}).Activate),
 	}
+}
+
+func askGateway(r *guests.Run, how, key string) abi.Record {
+	deadline, outcome, ask := r.Step(guests.Sleep(3000)), "won", guests.Call("t/gateway", "for "+key, how)
+	if how == "signal" {
+		r.Step(guests.Command(abi.RecordSend, "t/gateway", "for "+key, how))
+		ask = guests.Wait("paid")
+	}
+	if r.Await(r.Step(ask), deadline).Step == deadline {
+		outcome = "lost"
+	}
+	r.Step(guests.Command(abi.RecordSend, "t/diary", key, outcome))
+	return guests.Return("")
+}
+
+func payingGateway(c *runtimetest.Call) error {
+	call := func(handler string) {
+		c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/" + handler), Topic: []byte(handler)})
+	}
+	key, how := strings.TrimPrefix(c.Key, "for "), string(c.States[0])
+	switch handler := string(abi.PseudoHeader(c.Ext, abi.HeaderHandler)); {
+	case handler == "":
+		c.Set(0, c.Value)
+		call("first")
+		if string(c.Value) == "await" {
+			c.Effect(abi.Op{Kind: abi.Hold, Topic: []byte("paid")})
+		}
+	case handler == "first":
+		call("second")
+	case how == "await":
+		c.Effect(abi.Op{Kind: abi.Complete, Topic: []byte("paid")})
+	case how == "signal":
+		c.Effect(abi.Op{Kind: abi.Send, Target: []byte("t/flow#signal.paid"), Key: []byte("signal:" + key)})
+	default:
+		c.Send("t/diary", key, []byte("g"))
+	}
+	return nil
+}
+
+// overtook checks the keys that the report lists.
+func (r *replayer) overtook(want string) {
+	r.t.Helper()
+	report, err := r.Jobs.RestoreReport(r.t.Context(), "job", 100)
+	r.ok(report, err)
+	var keys []string
+	if report.Overtook != nil {
+		for _, input := range report.Overtook.Requests {
+			keys = append(keys, input.Key)
+		}
+	}
+	r.counts("keys under overtook", strings.Join(slices.Compact(slices.Sorted(slices.Values(keys))), " "), want)
 }
 
 // deadlineTest has 3 tasks, and a service that remembers no keys, so an undo holds every call.
@@ -169,13 +244,88 @@ func TestTheReportListsInputThatOvertookAHeldResult(t *testing.T) {
 		r.has("fay", "frt")
 		r.undo()
 		r.has("bob", "b")
-		report, err := r.Jobs.RestoreReport(r.t.Context(), "job", 10)
-		r.ok(report, err)
-		var keys []string
-		for _, input := range report.Overtook.Requests {
-			keys = append(keys, input.Key)
+		r.overtook("bob cat")
+	})
+}
+
+func TestADeadlineWaitsForTheHeldCallOfAKeyThatItAsked(t *testing.T) {
+	for how, want := range map[string][2]string{"order": {"gt", "tg"}, "await": {"won", "lost"}, "signal": {"won", "lost"}} {
+		t.Run(how, func(t *testing.T) {
+			deadlineTest(t, func(r *replayer) {
+				keys := []string{"bob", "cat", "dan"}
+				for _, key := range keys {
+					r.write(key, how)
+					r.has(key, want[0])
+				}
+				r.latency.Store(int64(5 * time.Second))
+				r.write("eve", how)
+				time.Sleep(10 * time.Second)
+				r.has("eve", want[1])
+				r.latency.Store(0)
+				r.undo()
+				r.has("eve", strings.TrimSuffix(want[1], "g")) // its deadline keeps its place
+				for _, action := range []string{replayplan.Complete, replayplan.Send} {
+					time.Sleep(10 * time.Minute)
+					r.crash()
+					time.Sleep(10 * time.Minute)
+					for _, key := range keys {
+						r.decide("for "+key, action)
+					}
+					r.crash()
+				}
+				time.Sleep(10 * time.Second)
+				for _, key := range keys {
+					r.has(key, want[0])
+				}
+				if how == "order" {
+					r.overtook("")
+				}
+			})
+		})
+	}
+}
+
+func TestADeadlineWaitsForAnotherKeysCallFromBeforeTheRestorePoint(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		r.latency.Store(int64(1200 * time.Millisecond))
+		r.write("bob", "order")
+		r.point = r.keep()
+		r.has("bob", "gt")
+		r.undo()
+		for range 2 {
+			time.Sleep(time.Minute)
+			r.has("bob", "")
+			r.decide("for bob", replayplan.Complete)
 		}
-		r.counts("keys", strings.Join(slices.Sorted(slices.Values(keys)), " "), "bob cat")
+		r.has("bob", "gt")
+	})
+}
+
+func TestTheReportListsKeysWhoseResultsTheOperatorHasOrdered(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		r.write("bob", "both")
+		r.write("cat", "tell")
+		r.write("dan", "pay")
+		r.has("dan", "rt")
+		r.undo()
+		time.Sleep(time.Minute)
+		r.overtook("")
+		done, err := r.Jobs.DecideCalls(r.t.Context(), "job", replayplan.CallFilter{}, replayplan.CallDecision{Action: replayplan.Send}, "test")
+		r.ok(done, err)
+		r.has("dan", "rt")
+		r.overtook("bob ledger")
+	})
+}
+
+func TestALaterCallOfAChainIsNotMadeYet(t *testing.T) {
+	deadlineTest(t, func(r *replayer) {
+		r.write("bob", "order")
+		r.undo()
+		r.counts("unsettled", r.holds("for bob:forgotten for bob").Unsettled, true)
+		r.decide("for bob", replayplan.Complete)
+		r.holds("for bob:forgotten")
+		r.decide("for bob", replayplan.Drop)
+		r.counts("unsettled", r.holds("for bob").Unsettled, false)
 	})
 }
 

@@ -271,7 +271,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 	t.broadcast = keyed.NewBroadcaster(t.state, t.exchange)
 	t.inspector = inspect.New(t.scope, t.state, t.timers, t.output, t.history, ingress.PollRecords)
 	t.calls = outbound.New(outbound.Config{
-		Scope: t.scope, State: t.state, Timers: t.timers, Queue: t.queue, Output: t.output,
+		Scope: t.scope, State: t.state, Timers: t.timers, Queue: t.queue, Route: t.exchange.Route, Output: t.output,
 		Account: t.account, Meter: t.meter, Tracer: t.tracer, Send: s.config.CallService, Wake: wake,
 		Attempt: w.attempt, Rates: &w.manager.rates, LocalTasks: s.deploy.Tasks, RestoredAt: s.deploy.Manifest.RestoredAt,
 	})

@@ -19,6 +19,7 @@ const (
 	Digest      = 76 // in the input log, of the end of a call: a hash of its request, or empty for GET and HEAD
 	Token       = 78 // of a due timer that has had to wait: a u64 serial number, then its token
 	Paused      = 84 // of a timer that has waited for a held call: i64 0, or the Unix milliseconds until which further calls postpone it; then u8 1 if it fired before the restore
+	Pause       = 86 // a notice that a call pauses the receiving key: u64 attempt plus 1, or 0 for the end; then the name of the call
 	Part        = 44 // a part of a streamed response: the token of its call
 )
 
@@ -55,6 +56,7 @@ const (
 	Loading = 70 // the ID of an awaited ingress, for its initial data
 	Origin  = 71 // 16 bytes that identify the message in every replay, together with the Coordinates of a record; 20 bytes if a task has derived it
 	Era     = 75 // an identity.Era: input after a restore, or a dropped call, causes the message
+	Trail   = 79 // an identity.Trail: the keys through which the cause has passed
 	Quiet   = 72 // empty: a replay causes the message, and appends no output; on an egress record, only an upsert or a delete is written
 )
 

@@ -17,7 +17,7 @@ type RestoreReport struct {
 	RepeatedCalls bool   `json:"repeatedCalls,omitempty" doc:"True if the restore had acceptRepeats, so its calls were neither held nor compared."`
 
 	Answers   []ChangedAnswers `json:"answers,omitempty" doc:"Requests that got another answer than their clients did, by kind."`
-	Overtook  *ChangedAnswers  `json:"overtook,omitempty" doc:"Input that ran while its key waited for a held call, so the state may differ. It has no statuses."`
+	Overtook  *ChangedAnswers  `json:"overtook,omitempty" doc:"Input that may have run out of order with the result of a held call, so the state may differ. It has no statuses."`
 	Unchecked int64            `json:"unchecked,omitempty" doc:"Replayed requests whose answers were not kept, because Weir 0.5.0 accepted them."`
 	Gap       bool             `json:"gap,omitempty" doc:"True if the kept input has a gap. The state and this report lack its requests and calls."`
 	Missing   int64            `json:"missing,omitempty" doc:"Input that was not replayed, because it was omitted or erased."`

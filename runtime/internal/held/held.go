@@ -106,6 +106,7 @@ func LinkOf(ext []byte) (Link, bool) {
 
 // IsReport reports whether m returns credit to a request. Its value is a router.Problem as JSON, or
 // empty. A report is a state read without a caller, so that earlier releases ignore it.
+// The notice of a held call, with tags.Pause, travels in the same way.
 func IsReport(m *functions.Message) bool {
-	return m.Kind == functions.KindRead && functions.Ext(m.Ext, tags.Link) != nil
+	return m.Kind == functions.KindRead && (functions.Ext(m.Ext, tags.Link) != nil || functions.Ext(m.Ext, tags.Pause) != nil)
 }

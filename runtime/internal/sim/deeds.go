@@ -27,15 +27,17 @@ const (
 	registryTopic    = "sim-registry"
 	registryType     = "registry/page"
 	notaryID         = "notary"
+	agentPrefix      = "agent-"
 	registryDeadline = 3 * time.Second
 )
 
-// The events of a key. A deed gets the first five, and a wallet the last two.
+// The events of a key. A wallet gets the last two, and a deed the others.
 const (
 	deedOpened   = "o" // calls the notary, and sets a timer
 	deedSigned   = "r" // the result, which calls again
 	deedFiled    = "s" // the second result
 	deedDue      = "t"
+	deedHanded   = "a" // like deedOpened, but an agent with another key calls, and forwards the results
 	deedNoted    = "n" // a later record
 	walletFilled = "d" // a request
 	walletDrawn  = "x" // a message from another key's request, which its client sends after the first is answered
@@ -77,6 +79,19 @@ func registryPage(c *runtimetest.Call) error {
 	case strings.HasPrefix(event, "wallet-"):
 		c.Send(registryType, event, []byte(walletDrawn))
 		return nil
+	case strings.HasPrefix(c.Key, agentPrefix):
+		if event == deedHanded {
+			call(deedSigned)
+			return nil
+		}
+		c.Send(registryType, strings.TrimPrefix(c.Key, agentPrefix), []byte(strings.ToUpper(event)))
+		if event == deedSigned {
+			call(deedFiled)
+		}
+		return nil
+	case event == deedHanded:
+		c.Send(registryType, agentPrefix+c.Key, c.Value)
+		c.SendLater(registryType, c.Key, []byte(deedDue), registryDeadline.Milliseconds(), "deadline")
 	case event == deedOpened:
 		call(deedSigned)
 		c.SendLater(registryType, c.Key, []byte(deedDue), registryDeadline.Milliseconds(), "deadline")
@@ -89,7 +104,7 @@ func registryPage(c *runtimetest.Call) error {
 
 // callNotary misses the deadline of a slow deed's first call.
 func (p *process) callNotary(ctx context.Context, r *router.ServiceRequest) (router.ServiceResponse, error) {
-	if strings.HasPrefix(r.Path, "/slow-") && strings.HasSuffix(r.Path, deedSigned) {
+	if strings.Contains(r.Path, "slow-") && strings.HasSuffix(r.Path, deedSigned) {
 		select {
 		case <-time.After(registryDeadline + time.Second):
 		case <-ctx.Done():
@@ -119,7 +134,7 @@ func (w *world) enter() {
 	w.scheduler.note("enter %s", key)
 	if kind != "wallet" {
 		m.events[key] = 4
-		w.logs.produce(registryTopic, key, deedOpened)
+		w.logs.produce(registryTopic, key, pick(w.random, deedOpened, deedHanded))
 		return
 	}
 	m.events[key] = 2
@@ -244,6 +259,8 @@ func (w *world) judgeRegistry() {
 				w.reach("requests kept their order")
 			case strings.HasPrefix(before, deedOpened+deedDue):
 				w.reach("timer kept its place")
+			case strings.HasPrefix(before, deedHanded+strings.ToUpper(deedSigned)):
+				w.reach("timer waited for another key's call")
 			case strings.Contains(before, deedSigned):
 				w.reach("timer waited for a held call")
 			}

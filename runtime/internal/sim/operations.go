@@ -124,7 +124,7 @@ func sideOperations() []operation {
 		{name: "entries", percent: 8, job: registry(), times: [2]int{4, 8}, do: onceEstablished((*world).enter), weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).registryComplete, judge: (*world).judgeRegistry},
 		{name: "registryUndos", percent: 100, needs: []string{"entries"}, times: [2]int{1, 3}, do: (*world).undoRegistry,
-			paths: []string{"requests kept their order", "timer waited for a held call", "timer kept its place", "report named a key"}},
+			paths: []string{"requests kept their order", "timer waited for a held call", "timer waited for another key's call", "timer kept its place", "report named a key"}},
 		{name: "registryRestarts", percent: 50, needs: []string{"entries"}, times: [2]int{1, 3}, do: disturb(registryJob)},
 
 		{name: "purchases", percent: 12, job: shop(), times: [2]int{4, 10}, do: onceEstablished((*world).producePurchase), offline: true, weight: 2,

@@ -23,7 +23,7 @@ const (
 	OtherStatus Kind = "other-status"
 	OtherReply  Kind = "other-reply" // the status is the same
 	NoReply     Kind = "no-reply"    // the reply is still held
-	Overtook    Kind = "overtook"    // it ran while its key waited for a held call
+	Overtook    Kind = "overtook"    // it may have run out of order with a held call's result
 	Unchecked   Kind = "unchecked"   // the input log lacks the first answer
 )
 

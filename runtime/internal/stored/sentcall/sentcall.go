@@ -61,8 +61,9 @@ type Pause struct {
 	Parents  [][]byte `json:"parents,omitempty"`  // the return addresses that this run has paused
 }
 
-// PauseItem is not the cause of any run.
-const PauseItem = "pause"
+// These items are not the cause of any run. MarkItem has an empty Pause, at any address that the call
+// of another key has paused.
+const PauseItem, MarkItem = "pause", "asked"
 
 // Record is a value that this package stores.
 type Record interface{ Call | Decided | Run | Pause }

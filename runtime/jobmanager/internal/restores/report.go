@@ -40,7 +40,7 @@ var meanings = []struct {
 	{report.OtherStatus, "with another status than the client got; the state follows the new one"},
 	{report.OtherReply, "with another reply than the client got, such as another ID or amount"},
 	{report.NoReply, "answered at first, but still waiting for a held reply in the replay"},
-	{report.Overtook, "ran out of order with the result of a held call, so the state of these keys may differ"},
+	{report.Overtook, "may have run out of order with the result of a held call, so the state of these keys may differ"},
 }
 
 // Report returns the report of a job's last replay, with at most limit calls or requests of each kind.

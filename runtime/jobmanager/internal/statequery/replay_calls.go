@@ -272,6 +272,7 @@ func (g *callGroup) lists(e *stored.Entry, c *replayplan.Call) bool {
 
 func (g *callGroup) addHeld(e *stored.Entry) error {
 	call, review, err := g.held(e)
+	g.all.Unsettled = g.all.Unsettled || call != nil || review.Allowed != 0
 	if call == nil {
 		return err
 	}

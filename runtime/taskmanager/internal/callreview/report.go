@@ -191,6 +191,27 @@ func (p *Report) WritePause(function uint16, key []byte, value *sentcall.Pause) 
 	return r.write(p, value)
 }
 
+// ReadMark reports whether WriteMark has marked an address as paused by the call of another key.
+func (p *Report) ReadMark(function uint16, key []byte) (bool, error) {
+	if !p.open() {
+		return false, nil
+	}
+	r, err := readRecord[sentcall.Pause](p, sentcall.RunState, function, key, []byte(sentcall.MarkItem))
+	return r.entry.Present, err
+}
+
+// WriteMark sets or deletes that mark.
+func (p *Report) WriteMark(function uint16, key []byte, marked bool) error {
+	r, err := readRecord[sentcall.Pause](p, sentcall.RunState, function, key, []byte(sentcall.MarkItem))
+	switch {
+	case err != nil || r.entry.Present == marked || !p.open():
+		return err
+	case marked:
+		return r.write(p, &sentcall.Pause{})
+	}
+	return r.write(p, nil)
+}
+
 // RunCause returns the sentcall.Call.Cause of the calls of a run.
 func RunCause(run uint64) []byte { return binary.LittleEndian.AppendUint64(nil, run) }
 

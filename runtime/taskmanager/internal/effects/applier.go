@@ -83,6 +83,7 @@ type Applier struct {
 
 	ordinals   identity.Ordinals // of the effects since Begin
 	identified []byte            // scratch for identify
+	trail      []byte            // scratch for AppendTrail
 }
 
 // Effect is a validated op with its resolved target.

@@ -24,6 +24,11 @@ func (a *Applier) identify(m *functions.Message, op *Effect) {
 	} else {
 		link = identity.Inherit(link, m.Ext)
 	}
+	to := op.Key
+	if calls {
+		to = m.Key
+	}
+	link = a.AppendTrail(link, m, to, delayed)
 	switch {
 	case a.Scope.Plan.Functions[m.Target].Workflow != nil: // a step's identity comes from its run
 	case calls:
@@ -36,6 +41,22 @@ func (a *Applier) identify(m *functions.Message, op *Effect) {
 		link = a.ordinals.Next(a.Scope.Invocation(m).With("send", []byte{byte(op.Kind)}, to, op.handler, op.Key)).Append(link)
 	}
 	a.identified, op.Link = link, link
+}
+
+// AppendTrail appends the identity.Trail of an effect of m that goes to a key. A job that keeps its input
+// always has trails, because any pending call can be in a restore point. But they pass through timers
+// only while calls are held, so that a chain of timers does not store other keys forever.
+func (a *Applier) AppendTrail(ext []byte, m *functions.Message, to []byte, delayed bool) []byte {
+	s, job := a.Scope, a.Scope.Plan.Job
+	if len(job.Services) == 0 || !s.Report.Holds(s.Now-identity.Waited(m.Ext)) && (delayed || !job.RestorePoints.KeepInput) {
+		return ext
+	}
+	trail := identity.TrailIn(m.Ext)
+	if !bytes.Equal(to, m.Key) {
+		trail = trail.Through(a.trail, m.Target, m.Key)
+		a.trail = trail
+	}
+	return trail.Append(ext)
 }
 
 // requestParts returns what a service receives. The order of the headers means nothing.

@@ -152,6 +152,9 @@ func (a *Applier) reportDeadLetter(m *functions.Message, cause string) {
 
 // Settle handles a message that is held.IsReport.
 func (a *Applier) Settle(m *functions.Message) error {
+	if outbound.IsTrailNotice(m) {
+		return a.Calls.Holds.TakeNotice(m)
+	}
 	var failure *router.Problem
 	if len(m.Value) > 0 {
 		if err := json.Unmarshal(m.Value, &failure); err != nil {

@@ -152,6 +152,7 @@ func (a *Applier) Resolve(m *functions.Message, caller []byte, result *abi.Recor
 		return
 	}
 	out.Ext = a.Scope.CatchUp.Inherit(identity.Inherit(out.Ext, m.Ext), m.Ext)
+	out.Ext = a.AppendTrail(out.Ext, m, out.Key, false)
 	if a.ext = out.Ext; a.Tracer != nil {
 		out.Ext = a.Tracer.Sent(m, out.Ext)
 	}

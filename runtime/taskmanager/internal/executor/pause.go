@@ -76,13 +76,18 @@ func (x *Executor) FollowLog(follow bool) {
 }
 
 // reportOvertaking reports the messages whose keys wait for the result of a held call. After the replay,
-// results of other calls have no order to keep.
+// results of other calls have no order to keep. It also reports a message that a delayed result or timer
+// has caused, if its key has not waited for it. Nothing records what such a key has run meanwhile.
 func (x *Executor) reportOvertaking(messages []functions.Message) error {
 	if !x.Scope.Report.HoldsCalls {
 		return nil
 	}
 	for i := range messages {
 		m := &messages[i]
+		if trail := identity.TrailIn(m.Ext); trail.Late() && !trail.Has(m.Key) {
+			x.Calls.Holds.ReportOvertaking(m, x.Scope.Now)
+			continue
+		}
 		if _, _, err := x.Calls.Holds.LoadPause(m.Target, m.Key); err != nil {
 			return err
 		}

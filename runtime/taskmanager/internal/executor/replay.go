@@ -40,6 +40,9 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 		if identity.IsQuiet(marks) && functions.Ext(e.Message.Ext, tags.Delay) != nil && len(x.missed) < maxMissed {
 			x.missed[string(e.Message.Ext)] = true
 		}
+		if x.Timers.Paused().Behind(e.Message.Key) && e.Flags&inputlog.Idle != 0 {
+			x.Calls.Holds.ReportOvertaking(&e.Message, e.Time())
+		}
 		return false, x.State.Trim()
 	}
 	waits, err := x.followedHeldCall(e, &d)
@@ -53,6 +56,7 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 		if identity.IsQuiet(marks) {
 			d.Message.Ext = functions.AppendExt(slices.Clip(d.Message.Ext), tags.Quiet, nil)
 		}
+		d.Message.Ext = identity.Trail(nil).Through(nil, d.Message.Sender, d.Message.SenderKey).AsLate().Replace(d.Message.Ext)
 		x.Timers.Paused().MakeDue(&entries[0], &d, e.Time())
 		return true, x.State.Write(entries)
 	}

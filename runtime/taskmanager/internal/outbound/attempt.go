@@ -158,6 +158,7 @@ func (d *Dispatcher) complete(t *ticket, c *call, r result) error {
 	}
 	r.unknown = r.failure != "" && c.Parts == 0 && (c.mayHaveActed(t) || d.mayRepeatUndone(t, c, r.Status))
 	outcome.Known = !r.unknown
+	d.Holds.noteLate(t, c)
 	d.end(t, outcome)
 	d.count(c, true)
 	d.deliver(t, c.message(r))

@@ -87,6 +87,6 @@ func (d *Dispatcher) Settle() error {
 			return err
 		}
 	}
-	d.Timers.Paused().Expire(d.Scope.Now)
+	d.Holds.expirePauses()
 	return cmp.Or(d.Holds.Save(), d.Holds.ReviewNew())
 }

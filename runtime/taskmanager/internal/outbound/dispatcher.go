@@ -51,6 +51,7 @@ type Config struct {
 	State   statestore.Backend
 	Timers  *timers.Index
 	Queue   *queue.Queue
+	Route   func(*functions.Message) (remote bool)
 	Output  *output.Buffer
 	Account *quota.Account
 	Meter   *monitor.Meter
@@ -269,6 +270,9 @@ func (d *Dispatcher) Turn() error {
 
 // Wait shortens an idle task's sleep, so that it wakes when a call may be sent.
 func (d *Dispatcher) Wait(wait time.Duration) time.Duration {
+	if len(d.Holds.restarted) > 0 {
+		wait = min(wait, time.Duration(restartMillis-d.Scope.Steady)*time.Millisecond)
+	}
 	for _, l := range d.lines {
 		if len(d.tickets) > 0 && !l.wakeAt.IsZero() {
 			wait = min(wait, time.Until(l.wakeAt))

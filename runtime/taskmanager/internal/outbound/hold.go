@@ -23,14 +23,14 @@ type Holds struct {
 	calls      *Dispatcher
 	tickets    map[string]*ticket // by entry key
 	unreviewed []*ticket          // wait for Settle
+	restarted  []string           // the keys with a restartCause
 }
 
 // hold replaces the ticket of a call, which may still be in a line.
 func (h *Holds) hold(t *ticket, c *call, reason replayplan.Reason) error {
-	t.release = nil
-	h.calls.forget(t)
+	paused := h.detach(t)
 	t = h.calls.newTicket(new(t.entry()), c)
-	t.held = true
+	t.held, t.pauses = true, paused
 	h.tickets[t.key] = t
 	h.calls.steps.add(t, c)
 	h.calls.tags.add(t, c)
@@ -43,6 +43,13 @@ func (h *Holds) hold(t *ticket, c *call, reason replayplan.Reason) error {
 	}
 	m := &c.timer.Message
 	return cmp.Or(h.calls.save(t, c), h.UpdateRun(m.Target, m.Key, c.cause(), func(r *sentcall.Run) { r.Held = true }))
+}
+
+// detach forgets a ticket without ending its call or its pause, which the next ticket takes over.
+func (h *Holds) detach(t *ticket) (paused bool) {
+	paused, t.pauses, t.release = t.pauses, false, nil
+	h.calls.forget(t)
+	return paused
 }
 
 func (h *Holds) unhold(t *ticket) {
@@ -91,6 +98,7 @@ func (h *Holds) Decide(name []byte, decision *replayplan.CallDecision) (found bo
 	if r.Status/100 != 2 {
 		h.Unmake(t.key, t.earlier)
 	}
+	h.noteLate(t, c)
 	h.calls.forget(t)
 	h.calls.count(c, true)
 	m := c.message(r)
@@ -103,11 +111,11 @@ func (h *Holds) Decide(name []byte, decision *replayplan.CallDecision) (found bo
 
 // allow sends a held call with a full set of attempts.
 func (h *Holds) allow(t *ticket, c *call) error {
-	t.release = nil
-	h.calls.forget(t)
+	paused := h.detach(t)
 	c.Review = sentcall.Review{Restore: c.Review.Restore, Earlier: c.Review.Earlier, Allowed: h.Scope.Now}
 	c.Attempts, c.LastError, c.Waiting, c.Earlier = 0, "", false, nil
 	t = h.calls.track(new(t.entry()), c)
+	t.pauses = paused
 	h.pause(t)
 	h.calls.keepCall(t, c)
 	h.calls.sendAfterCommit(t)

@@ -41,6 +41,7 @@ func (h *Holds) pause(t *ticket) {
 	}
 	t.pauses = true
 	h.calls.Timers.Paused().Begin(t.callerKey, t.key, t.first.Place != 0 || t.first.WasHeld)
+	h.notifyTrail(t, true)
 	h.wakeRun(t)
 }
 
@@ -55,7 +56,8 @@ func (h *Holds) pauseRepeat(t *ticket) {
 func (h *Holds) resume(t *ticket) {
 	if t.pauses {
 		t.pauses = false
-		h.calls.Timers.Paused().End(t.callerKey, t.key, h.Scope.Now)
+		h.endPause(t.function, t.callerKey, t.key)
+		h.notifyTrail(t, false)
 	}
 }
 
@@ -90,8 +92,11 @@ func (h *Holds) RunWaits(function uint16, key []byte) (paused, calling bool) {
 }
 
 // LoadPause returns what is stored about the pause of a workflow's key, and pauses the key if a child
-// is paused. After a restart, only the state knows that.
+// or another key's call has paused it. After a restart, only the state knows that.
 func (h *Holds) LoadPause(function uint16, key []byte) (p sentcall.Pause, found bool, err error) {
+	if err := h.loadMark(function, key); err != nil {
+		return p, false, err
+	}
 	p, found, err = h.ReadPause(function, key)
 	if len(p.Children) > 0 {
 		h.calls.Timers.Paused().Begin(string(key), childrenOf(function), true)

@@ -91,7 +91,7 @@ func appendLink(to, ext []byte, credit bool) []byte {
 		to = functions.AppendExt(to, tags.Step, step)
 	}
 	for tag, value := range functions.Exts(ext) {
-		if tag == tags.Firing || tag == tags.Origin || tag == tags.Quiet || tag == tags.Era || tag == tags.Cause {
+		if tag == tags.Firing || tag == tags.Origin || tag == tags.Quiet || tag == tags.Era || tag == tags.Trail || tag == tags.Cause {
 			to = functions.AppendExt(to, tag, value)
 		}
 	}

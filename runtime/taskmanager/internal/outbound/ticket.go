@@ -1,12 +1,14 @@
 package outbound
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
 	"github.com/weir-run/weir/statestore"
@@ -41,6 +43,7 @@ type ticket struct {
 	reopened  bool            // see Dispatcher.reopen
 	caller    uint64          // the hash of the key that made it
 	callerKey string          // only for Dispatcher.Ended and Holds.pause
+	trail     identity.Trail  // likewise
 	eventTime int64           // of its result
 	function  uint16          // receives its result
 
@@ -62,7 +65,7 @@ func (d *Dispatcher) newTicket(e *statestore.Entry, c *call) *ticket {
 	t.first, t.replayed = d.firstEnding(e.Key, c), d.places.endings != nil
 	t.unrecorded = t.first.Cancelled && !t.first.Known
 	if d.Ended != nil || d.Holds.needsReview(c) || c.Review.Allowed != 0 {
-		t.callerKey = string(c.timer.Message.Key)
+		t.callerKey, t.trail = string(c.timer.Message.Key), bytes.Clone(identity.TrailIn(c.link))
 	}
 	if !c.onlyReads() {
 		t.send.Digest = unsentDigest

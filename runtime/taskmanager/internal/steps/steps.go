@@ -234,6 +234,7 @@ func (c *Chain) apply(times Timestamps) error {
 		}
 		if c.scope.Secret != nil {
 			m.Ext = identity.Of(&c.inputs[input]).Append(identity.Inherit(m.Ext, c.inputs[input].Ext))
+			m.Ext = identity.TrailIn(c.inputs[input].Ext).Append(m.Ext)
 		}
 		if err := c.effects.Apply(m, &c.effects.Staged()[op.id], m.Time); err != nil {
 			return err

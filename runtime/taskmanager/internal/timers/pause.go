@@ -38,6 +38,7 @@ type pause struct {
 	causes map[string]bool // by name; true if the replay has passed the place of its result
 	placed int             // the causes that are true
 	alarms []Alarm         // set aside
+	behind bool            // see Behind
 
 	since int64            // when it began, or earlier
 	until int64            // when the last cause ended
@@ -76,11 +77,11 @@ func (p *Pauses) Begin(key, cause string, placed bool) {
 	s.causes[cause], s.fresh = placed || s.causes[cause], nil
 }
 
-// End removes a cause, if the key has it.
-func (p *Pauses) End(key, cause string, now int64) {
+// End removes a cause, and reports whether the key had it.
+func (p *Pauses) End(key, cause string, now int64) bool {
 	s := p.byKey[key]
 	if s == nil {
-		return
+		return false
 	}
 	placed, found := s.causes[cause]
 	if placed {
@@ -90,6 +91,17 @@ func (p *Pauses) End(key, cause string, now int64) {
 	if found && len(s.causes) == 0 {
 		p.resume(key, s, now)
 	}
+	return found
+}
+
+// AwaitsCall reports whether any cause of a key's pause is a call. Other causes have at most 4 bytes.
+func (p *Pauses) AwaitsCall(key string) bool {
+	for cause := range p.of(key).causes {
+		if len(cause) > 4 {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *Pauses) resume(key string, s *pause, now int64) {
@@ -173,8 +185,12 @@ func (p *Pauses) Postpone(alarm Alarm, e *statestore.Entry, d *Delayed, h Circum
 // MakeDue changes the entry of a timer whose place a replay has reached during a pause. at is when it
 // fired at first. The caller must write e.
 func (p *Pauses) MakeDue(e *statestore.Entry, d *Delayed, at int64) {
+	p.of(string(d.Message.SenderKey)).behind = true
 	p.move(e, d, min(at, d.Due), 0, true)
 }
+
+// Behind reports whether MakeDue has delayed a timer of a key, which has thus not set its later timers.
+func (p *Pauses) Behind(key []byte) bool { return p.Affects(key) && p.byKey[string(key)].behind }
 
 func (p *Pauses) move(e *statestore.Entry, d *Delayed, due, limit int64, fired bool) {
 	encodePaused(e, d, due, limit, fired)

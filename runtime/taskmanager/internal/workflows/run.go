@@ -205,6 +205,7 @@ func (r *run) SetTimer(run uint64, step uint32, due int64) {
 	default:
 		d.ext = identity.InheritEra(inputlog.AppendDelay(d.ext, due-d.Scope.Now), m.Ext)
 	}
+	d.ext = d.effects.AppendTrail(d.ext, m, m.Key, true)
 	now := max(d.Scope.Now, r.machine.Run.Updated)
 	if step != 0 && due > now && due <= now+timers.NapMillis {
 		d.ext = d.Scope.CatchUp.Inherit(d.ext, m.Ext)

@@ -85,8 +85,13 @@ export function RestoreReport({ job }: JobProps) {
       )}
       {!!calls?.totalUnmade && (
         <>
-          <Notice tone="warning" title={`${plural(calls.totalUnmade, "call")} no longer made`}>
-            Their effects remain. The state shows one only if you have completed another call with its result.
+          <Notice
+            tone="warning"
+            title={`${plural(calls.totalUnmade, "call")} ${calls.unsettled ? "not made yet" : "no longer made"}`}
+          >
+            {calls.unsettled
+              ? "They may still follow a held call, so reverse none yet."
+              : "Their effects remain. The state shows one only if you have completed another call with its result."}
             {listed(calls.unmade, calls.totalUnmade)}
           </Notice>
           <Table<Schemas["EarlierCall"]>
