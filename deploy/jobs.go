@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/base/turns"
 	"github.com/weir-run/weir/internal/shared/access"
+	"github.com/weir-run/weir/internal/shared/offsetplan"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -61,6 +62,7 @@ type DeployQuery struct {
 // deployInput is PUT /v1/jobs/{job}: a job as JSON, or the text of a module.yaml.
 type deployInput struct {
 	DeployQuery
+	offsetplan.Move
 	ContentType string `header:"Content-Type"`
 	Savepoint   string `query:"savepoint" maxLength:"250" doc:"Name of the savepoint from which to start a new job. It is looked up in the job's namespace first."`
 	Owner       string `query:"owner" maxLength:"512" doc:"Becomes the job's owner, atomically with the deployment. It requires an Idempotency-Key."`
@@ -186,7 +188,7 @@ func (a jobRoutes) deploy(request context.Context, job *functions.Job, in *deplo
 	conditions.Commit, conditions.Dirty = in.Commit, in.Dirty && in.Commit != ""
 	view, err := a.controller.Deploy(ctx, job, jobmanager.DeployOptions{
 		DryRun: in.DryRun, Savepoint: in.Savepoint, AllowNonRestoredState: in.AllowNonRestoredState, AcceptLoss: in.AcceptLoss,
-		AllowIncompatibleWorkflows: in.AllowIncompatibleWorkflows, CheckAll: in.CheckAll, Conditions: conditions,
+		AllowIncompatibleWorkflows: in.AllowIncompatibleWorkflows, CheckAll: in.CheckAll, Conditions: conditions, Move: in.Move,
 	})
 	if view.Version == 1 {
 		view.Checked, view.Warnings = slices.Concat(view.Checked, notes), slices.Concat(view.Warnings, warnings)

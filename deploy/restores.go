@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/weir-run/weir/internal/shared/offsetplan"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -27,6 +28,10 @@ type RestoreQuery struct {
 	NewSnapshot bool `query:"newSnapshot" doc:"Let an ingress that cannot rewind read all of its source again."`
 
 	ErasedRecords string `query:"erasedRecords" enum:"skip,read" doc:"Whether to skip or read the records of erased keys. Required if the plan has rereadsErased."`
+
+	MoveTo       string `query:"moveTo" maxLength:"1024" doc:"ID of the Kafka cluster on which the job continues. Required for a point from before a move."`
+	StartFrom    string `query:"startFrom" doc:"As in a deployment. Required if that is not the point's cluster."`
+	RenameTopics string `query:"renameTopics" doc:"As in a deployment."`
 }
 
 type restoreRoutes struct {
@@ -89,6 +94,7 @@ func (a restoreRoutes) register(api huma.API) {
 
 func (a restoreRoutes) restore(ctx context.Context, in *RestoreQuery, r jobmanager.RestoreRequest) (jobmanager.RestoreView, error) {
 	r.DryRun, r.NewSnapshot, r.ErasedRecords, r.Conditions = in.DryRun, in.NewSnapshot, in.ErasedRecords, &callerOf(ctx).conditions
+	r.Move = offsetplan.Move{To: in.MoveTo, StartFrom: in.StartFrom, RenameTopics: in.RenameTopics}
 	if a.modules != nil {
 		r.CheckModule = func(digest string) error {
 			_, err := a.modules.Get(digest)

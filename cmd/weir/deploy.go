@@ -23,6 +23,7 @@ import (
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/usererr"
 	"github.com/weir-run/weir/internal/shared/deployplan"
+	"github.com/weir-run/weir/internal/shared/offsetplan"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -58,6 +59,9 @@ func (o *deployOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.ifMatch, "if-match", "", "deploy only if the job has this ETag, from the JSON of weir jobs JOB or of a dry run")
 	cmd.Flags().StringVar(&o.Savepoint, "savepoint", "", "savepoint to start a new job from")
 	cmd.Flags().BoolVar(&o.CheckAll, "check-all", false, "check every value of a large job for losses, not a sample; it may need a longer --timeout")
+	moveFlags(cmd, &o.Move)
+	cmd.Flags().BoolVar(&o.Move.OldClusterGone, "old-cluster-gone", false, "with --move-to, publish pending output on the new cluster, where it can appear twice")
+	cmd.Flags().BoolVar(&o.Move.AcceptRepeats, "accept-repeats", false, "with --move-to, send the service calls of records that may be read again, instead of holding them")
 	lossFlag(cmd, &o.AllowNonRestoredState)
 	incompatibleWorkflowsFlag(cmd, &o.AllowIncompatibleWorkflows)
 }
@@ -66,6 +70,8 @@ func (o *deployOptions) check(cmd *cobra.Command, noConfig, shadow bool) error {
 	switch given := cmd.Flags().Changed; {
 	case given("module") && o.module == "" || given("if-match") && o.ifMatch == "": // such as an unset variable
 		return usererr.Usagef("--module and --if-match need a value")
+	case o.Move != offsetplan.Move{} && (shadow || o.module != ""):
+		return usererr.Usagef("a move cannot be combined with --shadow or --module")
 	case shadow && *o != deployOptions{}:
 		return usererr.Usagef("--shadow cannot be combined with --dry-run, --check-all, --module, --if-match, --savepoint or an --allow flag")
 	case o.module != "" && (noConfig || o.Savepoint != ""):
@@ -101,7 +107,8 @@ checkpoint and keeps its state.`,
 		Example: `  weir deploy
   weir deploy counter.wasm --dry-run
   weir deploy --module billing
-  weir deploy --savepoint before-the-sale`,
+  weir deploy --savepoint before-the-sale
+  weir deploy --move-to MkU3OEVBNTcwNTJENDM2Qg --start-from group --dry-run`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path, err := deployPath(s, args, file, noConfig)
@@ -197,6 +204,7 @@ func uploadPlan(ctx context.Context, api *apiclient.Client, p *project.Plan) (de
 // start.
 func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, options *deployOptions, stopOnError bool) (deployed, error) {
 	query := url.Values{}
+	options.Move.AddTo(query)
 	if options.Savepoint != "" {
 		query.Set("savepoint", options.Savepoint)
 	}

@@ -3,9 +3,12 @@ package main
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/weir-run/weir/internal/shared/deployplan"
+	"github.com/weir-run/weir/internal/shared/offsetplan"
 )
 
 // changeRows returns a label and a text for each change. Added or removed parts of one kind share a row.
@@ -66,6 +69,9 @@ func planRows(t *table, p *deployplan.Plan) {
 	for _, note := range p.Notes {
 		t.row("note", note)
 	}
+	for _, r := range p.Offsets {
+		t.row("offset", fmt.Sprintf("%s %s: %s", r.Ingress, r.Name(), movedOffset(&r)))
+	}
 	for _, value := range p.Conversions {
 		t.row("migrates", value)
 	}
@@ -92,4 +98,18 @@ func (s *shell) showRefusedPlan(err error) {
 		// The refusal is the error to report, even if the output fails too.
 		_ = s.show(map[string]any{"deploymentPlan": refusal.Plan}, func(t *table) { planRows(t, refusal.Plan) })
 	}
+}
+
+// moveFlags adds the flags with which a command moves a job to another Kafka cluster.
+func moveFlags(cmd *cobra.Command, m *offsetplan.Move) {
+	cmd.Flags().StringVar(&m.To, "move-to", "", "continue on the Kafka cluster with this ID, and keep the state")
+	cmd.Flags().StringVar(&m.StartFrom, "start-from", "", "with --move-to: group (the consumer group's offsets), latest, earliest, a time, or TOPIC/PARTITION=OFFSET,...")
+	cmd.Flags().StringVar(&m.RenameTopics, "rename-topics", "", "with --move-to, the topics that have other names there: OLD=NEW,...")
+}
+
+func movedOffset(r *offsetplan.Row) string {
+	if r.New == nil {
+		return fmt.Sprintf("was %s, and is not read in the new cluster", offsetText(r.Position))
+	}
+	return fmt.Sprintf("was %s, continues at %d; the new log has %d to %d", offsetText(r.Position), *r.New, *r.Start, *r.End)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/command/apiclient"
 	"github.com/weir-run/weir/internal/command/usererr"
+	"github.com/weir-run/weir/internal/shared/offsetplan"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -21,6 +22,7 @@ import (
 type restoreFlags struct {
 	yes, dryRun, newSnapshot bool
 	erasedRecords            string
+	move                     offsetplan.Move
 	replay                   replayFlags
 }
 
@@ -29,6 +31,7 @@ func (f *restoreFlags) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "restore the state instead of printing the plan")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the plan without changing the job")
 	cmd.Flags().BoolVar(&f.newSnapshot, "new-snapshot", false, "let a PostgreSQL ingress, which cannot rewind, read its tables again")
+	moveFlags(cmd, &f.move)
 	cmd.Flags().StringVar(&f.erasedRecords, "erased-records", "", "skip or read the records of erased keys, if input from before an erasure is read again")
 }
 
@@ -85,7 +88,8 @@ func (f *restoreFlags) run(s *shell, verb, parameter, value string) func(*cobra.
 			return usererr.Usagef("pass either --yes or --dry-run, not both")
 		}
 		var view jobmanager.RestoreView
-		job, query := args[0], apiclient.Query(parameter, value, "dryRun", ifSet(!f.yes), "newSnapshot", ifSet(f.newSnapshot), "erasedRecords", f.erasedRecords)
+		job, query := args[0], apiclient.Query(parameter, value, "dryRun", ifSet(!f.yes), "newSnapshot", ifSet(f.newSnapshot), "erasedRecords", f.erasedRecords,
+			"moveTo", f.move.To, "startFrom", f.move.StartFrom, "renameTopics", f.move.RenameTopics)
 		query, err := f.replay.extend(query)
 		if err != nil {
 			return err

@@ -463,6 +463,16 @@
       advice: >-
         A job with state would [read input again](module-yaml.md#offsets). Add `keepOffsetsOf` or
         `ignoreOffsetsOf` to the ingress, as the detail shows.
+    - code: other-cluster
+      status: [409]
+      advice: >-
+        The job's offsets or output belong to another Kafka cluster than the one that it would reach.
+        Correct the address, or [move the job](kafka.md#another-cluster) as the detail shows.
+    - code: cannot-move
+      status: [409]
+      advice: >-
+        The choice does not cover the [move](kafka.md#another-cluster), for example because a partition has no valid offset,
+        or the old cluster does not take the pending output. The detail says what to change.
     - code: state-loss
       status: [409]
       advice: >-

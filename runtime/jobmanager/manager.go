@@ -234,7 +234,8 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Control: m, Deployer: m.deployer, Savepoints: m.savepoints, Snapshots: m.snapshots,
 		Storage: storage, Leader: lead, Policy: config.Admit, Log: log,
 	})
-	m.restores = &restores.Service{Deployer: m.deployer, HasShadow: m.shadows.Has, Rewind: config.Rewind, Appends: config.Appends}
+	m.deployer.HasShadow = m.shadows.Has
+	m.restores = &restores.Service{Deployer: m.deployer, Rewind: config.Rewind, Appends: config.Appends}
 	m.sql = newSQL(m)
 	m.workflows = workflows.NewService(m.jobs.Find, m.snapshots, m.dispatcher.CallJob, endpoint.AllSupport)
 	m.erasures = &erasures.Service{Storage: storage, Snapshots: m.snapshots, Letters: m.letters, Forget: m.reaper.Forget, OtherCopies: m.addCopies}

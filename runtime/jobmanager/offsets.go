@@ -177,6 +177,8 @@ func (in *jobInput) plan(m *checkpoint.Manifest, stored map[string][]router.Posi
 	})
 	view := offsetplan.JobOffsets{State: string(in.info.State), Partitions: table.Changed().Rows()}
 	switch {
+	case slices.ContainsFunc(table.Rows(), func(r offsetplan.Row) bool { return r.Problem == positions.OtherCluster }):
+		return nil, view, refuseOffsets("%s; restore the address, or move the job: weir deploy --dry-run shows how", positions.OtherCluster)
 	case err != nil:
 		return nil, view, refuseOffsets("%v", err)
 	case len(view.Partitions) == 0:

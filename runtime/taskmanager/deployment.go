@@ -91,6 +91,9 @@ func failure(attempt wire.Attempt, err error) *wire.Failed {
 		router.ErrOtherCluster, statestore.ErrFull, checkpoint.ErrDamaged, checkpoint.ErrNewer, checkpoint.ErrNotExist} {
 		failed.Fatal = failed.Fatal || errors.Is(err, lasting)
 	}
+	if errors.Is(err, router.ErrOtherCluster) {
+		failed.Error += "; restore the address, or move the job: weir deploy --dry-run shows how"
+	}
 	failed.Outgrown = errors.Is(err, plan.ErrFatal) && errors.Is(err, membudget.ErrNoMemory)
 	var refused *router.Refused
 	var lane *publisher.LaneError

@@ -2,5 +2,5 @@
 // "failpoint". In every other build a place costs nothing: Hit is empty and inlined.
 //
 // Places: sealed, file-written, manifest-written, published, acknowledged, rewrite-prepared,
-// rewrite-committed, purge-committed.
+// rewrite-committed, purge-committed, move-stopped, move-committed.
 package failpoint

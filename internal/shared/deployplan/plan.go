@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/ociref"
+	"github.com/weir-run/weir/internal/shared/offsetplan"
 )
 
 // DeploymentPlan is a switch from one version of a job to another. Its name is that of its schema in
@@ -23,6 +24,8 @@ type DeploymentPlan struct {
 	Warnings []string `json:"warnings,omitempty" doc:"Warnings about correctness and stored data. They can quote keys and values, so they are not kept with the version."`
 	Losses   []Loss   `json:"losses,omitempty" doc:"Stored values and pending messages that the new version would lose. Like warnings, they are not kept with the version."`
 	Omitted  int      `json:"omitted,omitempty" doc:"In the plan that is kept with a version, the number of warnings and other entries that were left out."`
+
+	Offsets []offsetplan.Row `json:"offsets,omitempty" doc:"In a move to another Kafka cluster, the old and the new position of each partition."`
 
 	Artifacts []PlannedArtifact `json:"artifacts,omitempty" doc:"The new version's modules from OCI registries. They are not kept with the plan, because the version names them."`
 
@@ -98,7 +101,8 @@ func (p *Plan) Stored() *Plan {
 		c.Name, c.Setting = shorten(c.Name, maxNameBytes), shorten(c.Setting, maxNameBytes)
 	}
 	s.Warnings, s.Omitted = nil, len(p.Warnings)+len(p.Changes)-len(s.Changes)
-	s.StayingExamples = nil
+	s.StayingExamples, s.Offsets = nil, slices.Clone(p.Offsets[:min(len(p.Offsets), maxStoredLines)])
+	s.Omitted += len(p.Offsets) - len(s.Offsets)
 	for _, list := range []*[]string{&s.Widens, &s.Checked, &s.Notes} {
 		var kept []string
 		for _, line := range (*list)[:min(len(*list), maxStoredLines)] {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/conditional"
+	"github.com/weir-run/weir/internal/shared/offsetplan"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -48,6 +49,7 @@ type Deployer struct {
 	Leader     admission.Leader
 	Policy     admission.Policy
 	Log        *slog.Logger
+	HasShadow  func(job string) bool
 	Survey     func(context.Context, *wire.Survey) (*wire.Surveyed, error) // asks the ResourceManager
 
 	// These fields are described in jobmanager.Config.
@@ -99,6 +101,8 @@ type DeployOptions struct {
 	AllowIncompatibleWorkflows bool
 	// CheckAll checks every value of a large job for losses, instead of a sample.
 	CheckAll bool
+	// Move continues the job on another Kafka cluster.
+	Move offsetplan.Move
 	// Conditions, if set, must hold when the job accepts the change.
 	Conditions *conditional.Request
 	// shadow is set if the version only runs as a shadow, so it cannot harm the job's state.
@@ -142,7 +146,7 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		}
 		defer release()
 	}
-	if err := cmp.Or(options.outdated(current), d.Jobs.CheckUpstream(job, current)); err != nil {
+	if err := cmp.Or(options.outdated(current), checkMove(options.Move, current), d.Jobs.CheckUpstream(job, current)); err != nil {
 		return api.DeployedView{}, err
 	}
 	if job, err = d.admitted(job, current, options.scales != 0); err != nil {
@@ -161,12 +165,8 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 	if options.DryRun {
 		return plan.view, nil
 	}
-	if plan.view.Unchanged {
-		h, err := d.Jobs.Find(job.Name)
-		if err != nil {
-			return api.DeployedView{}, err
-		}
-		return h.Revive(ctx, plan.view)
+	if plan.view.Unchanged && plan.move == nil {
+		return d.switchTo(ctx, plan, &options)
 	}
 	plan.next.Provenance = options.provenance(current)
 	release, err := d.reserve(job, current != nil)
@@ -174,13 +174,27 @@ func (d *Deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		return api.DeployedView{}, err
 	}
 	defer release()
-	if current == nil {
+	switch {
+	case current == nil:
 		return d.create(ctx, plan, options.Conditions)
+	case plan.move != nil:
+		return d.switchMoved(ctx, plan, &options)
 	}
+	return d.switchTo(ctx, plan, &options)
+}
+
+// switchTo runs the planned version of an existing job.
+func (d *Deployer) switchTo(ctx context.Context, plan *plan, options *DeployOptions) (api.DeployedView, error) {
 	deleted := status.Error(status.Conflict, "deploy-in-progress", "the job was deleted during the deployment", "deploy again to create it")
-	h, err := d.Jobs.Find(job.Name)
-	if err != nil {
+	h, err := d.Jobs.Find(plan.next.Job.Name)
+	switch {
+	case err != nil:
 		return api.DeployedView{}, deleted
+	case plan.view.Unchanged && plan.move != nil:
+		plan.view.Unchanged, plan.view.Restarted = false, true
+		return plan.view, h.Restart(ctx)
+	case plan.view.Unchanged:
+		return h.Revive(ctx, plan.view)
 	}
 	deployed, err := h.Deploy(ctx, plan.view, options.Conditions, func(r *registry.Record) (*registry.Version, error) {
 		err := options.outdated(r)

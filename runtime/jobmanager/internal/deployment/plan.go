@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/moves"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
@@ -35,6 +36,7 @@ type plan struct {
 	refusals []error
 	retyped  []functions.Change // the state types that are refused
 	restarts []offsets.Restart
+	move     *moves.Survey // nil unless the job moves to another Kafka cluster
 }
 
 // current reports whether the state IDs are the same as when the plan was made.

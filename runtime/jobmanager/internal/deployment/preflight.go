@@ -31,6 +31,16 @@ func checkPlan(ctx context.Context, d *Deployer, p *plan, current *registry.Reco
 		from.recheck = options.DryRun && options.scales == 0
 		from.unchanged = true
 	}
+	if current != nil && options.scales == 0 {
+		carry := p.next.Offsets
+		if p.view.Unchanged {
+			carry = current.Version(current.Current).Offsets
+		}
+		from.clusters = func(report *deployplan.Plan) (err error) {
+			p.move, err = d.checkClusters(ctx, current, d.SurveyClusters(current, &p.next.Job, carry, options.Move), deployCommand, report)
+			return err
+		}
+	}
 	report, err := from.plan(ctx, p.next, options.AllowIncompatibleWorkflows || options.shadow)
 	report.Checked, report.Warnings = slices.Concat(p.view.Checked, report.Checked), slices.Concat(p.view.Warnings, report.Warnings)
 	p.view.Checked, p.view.Warnings = append([]string{}, report.Checked...), report.AllWarnings()
@@ -56,6 +66,7 @@ type inheritance struct {
 
 	refusals []error // of earlier checks
 	rereads  []offsets.Restart
+	clusters func(*deployplan.Plan) error // see checkClusters; may be nil
 
 	acceptLoss, checkAll bool   // see preflight.Change
 	rollback, promotion  bool   // likewise
@@ -72,6 +83,9 @@ func (i inheritance) plan(ctx context.Context, next *registry.Version, override 
 	report.Version = next.Number
 	if i.job != nil {
 		report.Previous, report.Restarts = i.job.Current, i.restarts(ctx, &next.Job)
+	}
+	if i.clusters != nil {
+		err = status.Join(i.clusters(&report), err)
 	}
 	if i.job != nil && i.job.Desired != lifecycle.WantRunning && !i.restores {
 		report.Notes = append(report.Notes, "the job is paused or stopped, and this change starts it")

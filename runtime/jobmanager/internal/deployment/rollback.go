@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/deployplan"
+	"github.com/weir-run/weir/internal/shared/offsetplan"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -47,6 +48,10 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, 
 	carry, rereads := d.planOffsets(ctx, planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
 	from := inheritance{deployer: d, job: planned, rollback: true, acceptLoss: options.AllowNonRestoredState, accepted: options.AcceptLoss}
 	from.refusals, from.rereads = []error{refusal}, rereads
+	from.clusters = func(report *deployplan.Plan) error {
+		_, err := d.checkClusters(ctx, planned, d.SurveyClusters(planned, &older.Job, carry, offsetplan.Move{}), deployCommand, report)
+		return status.Partial(err, "a rollback cannot move a job, so run that with the module.yaml of that version")
+	}
 	plan, err := from.plan(ctx, older, options.AllowIncompatibleWorkflows)
 	if err != nil {
 		return none, err

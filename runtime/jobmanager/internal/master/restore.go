@@ -43,6 +43,9 @@ func (h *Handle) Restore(ctx context.Context, restore *registry.Restore, request
 		if restore.Input != nil {
 			feature = wire.FeatureRestoreReport
 		}
+		if restore.Moved != nil { // the newest of the three
+			feature = wire.FeatureMove
+		}
 		err := cmp.Or(request.Check(r.ETag()), j.env.checkUpgraded(feature), check(r, j.store.Manifest(), &target))
 		if r.Point(checkpoint) == nil {
 			err = unknownPoint(h.Name, checkpoint)
@@ -89,6 +92,11 @@ func (w *rewriter) applyRestore(ctx context.Context) error {
 	detail := fmt.Sprintf("returned to restore point %d", restore.Checkpoint)
 	return cmp.Or(w.commitRewrite(ctx, Rewrite{detail, func(ctx context.Context, e *rewrite.Edit) error {
 		e.ReturnTo(point.Manifest, restore.ID)
+		if moved := restore.Moved; moved != nil {
+			if err := e.MovePositions(ctx, moved.Ingresses, moved.Positions); err != nil {
+				return err
+			}
+		}
 		if err := e.ContinueLetters(ctx, m); err != nil {
 			return err
 		}

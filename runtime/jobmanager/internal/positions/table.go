@@ -18,6 +18,9 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
+// OtherCluster is the problem of a position that only a move can replace.
+const OtherCluster = "the address leads to another Kafka cluster"
+
 // maxProblems limits the partitions that an error lists.
 const maxProblems = 20
 
@@ -53,12 +56,15 @@ func (e *entry) stream() stream { return stream{e.Ingress, e.Topic} }
 
 // sameLog reports whether a position can be an offset in a log of the same name.
 func sameLog(p *router.Position, log *router.Log) bool {
+	if p.Cluster != log.Cluster && p.Cluster != "" && log.Cluster != "" {
+		return false
+	}
 	return p.TopicID == log.TopicID || p.TopicID == [16]byte{} || log.TopicID == [16]byte{}
 }
 
 // positionIn returns the position at an offset of a log.
 func positionIn(log *router.Log, offset int64) router.Position {
-	return router.Position{Partition: log.Partition, TopicID: log.TopicID, Offset: offset, LeaderEpoch: -1}
+	return router.Position{Partition: log.Partition, Cluster: log.Cluster, TopicID: log.TopicID, Offset: offset, LeaderEpoch: -1}
 }
 
 // Compare pairs positions and logs by ingress, topic and partition.
@@ -101,6 +107,8 @@ func (e *entry) describe() {
 	}
 	e.Start, e.End = &e.log.Start, &e.log.End
 	switch {
+	case e.old != nil && e.old.Cluster != e.log.Cluster && e.old.Cluster != "" && e.log.Cluster != "":
+		e.Problem = OtherCluster
 	case e.Replaced:
 		e.Problem = "the topic was re-created"
 	case e.old == nil:
@@ -111,6 +119,15 @@ func (e *entry) describe() {
 	default:
 		e.Lag = new(e.log.End - e.old.Offset)
 	}
+}
+
+// AcrossClusters declares that no position belongs to a log, whatever their names. The positions
+// without a log are dropped.
+func (t Table) AcrossClusters() Table {
+	for _, e := range t {
+		e.Replaced, e.dropped, e.Problem, e.Lag = true, e.log == nil, "", nil
+	}
+	return t
 }
 
 // Choose gives the selected partitions their new offsets. Its error lists those without a valid one.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -48,6 +49,13 @@ type Restore struct {
 
 	ErasedRecords erased.Records   `json:"erasedRecords,omitempty"`
 	Input         *inputlog.Choice `json:"input,omitempty"` // nil if it replays no kept input
+	Moved         *MovedInput      `json:"moved,omitempty"`
+}
+
+// MovedInput replaces the positions of a restore point that belong to another Kafka cluster.
+type MovedInput struct {
+	Ingresses []string          `json:"ingresses"`
+	Positions []router.Position `json:"positions"`
 }
 
 // Return says that the job went back from one checkpoint to another. A rollback with state skips the

@@ -143,6 +143,9 @@ func (r *Record) format() (format int, features []string) {
 	if r.Restoring != nil && !r.Deleted {
 		features = append(features, wire.FeatureRestore)
 	}
+	if r.Restoring != nil && r.Restoring.Moved != nil && !r.Deleted {
+		features = append(features, wire.FeatureMove)
+	}
 	if r.Unconfirmed != nil { // also in a tombstone
 		features = append(features, wire.FeatureBackups)
 	}

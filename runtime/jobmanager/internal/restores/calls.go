@@ -20,7 +20,7 @@ func (p *planned) planCalls() error {
 		return nil
 	}
 	view := p.view
-	if p.input != nil && len(view.NewSnapshots) == 0 && !p.AcceptRepeats {
+	if p.input != nil && len(view.NewSnapshots) == 0 && len(p.crossing) == 0 && !p.AcceptRepeats {
 		p.input.HoldsCalls, view.HoldsCalls = true, true
 		for _, s := range p.target.Job.Services {
 			if s.RemembersKeys > 0 {
@@ -31,12 +31,14 @@ func (p *planned) planCalls() error {
 	}
 	view.RepeatsCalls = true
 	// Without kept input, 0.5.0 needed no flag, so a job with its rules gets only the plan's warning.
-	needsFlag := p.input != nil || rules.RestoreNeedsConsent.In(&p.info.Version.Job)
+	needsFlag := p.input != nil || len(p.crossing) > 0 || rules.RestoreNeedsConsent.In(&p.info.Version.Job)
 	if p.AcceptRepeats || p.DryRun || !needsFlag {
 		return nil
 	}
 	cause := "the job keeps no input"
-	if p.input != nil {
+	if len(p.crossing) > 0 {
+		cause = "the job has moved to another Kafka cluster since then"
+	} else if p.input != nil {
 		cause = "a new snapshot repeats input that the job has not kept"
 	}
 	slices.Sort(services)

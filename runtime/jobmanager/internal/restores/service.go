@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/conditional"
+	"github.com/weir-run/weir/internal/shared/offsetplan"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
@@ -32,7 +33,6 @@ import (
 // master then commits the change between two attempts.
 type Service struct {
 	*deployment.Deployer
-	HasShadow func(job string) bool
 	// These fields are described in jobmanager.Config.
 	Rewind  func(context.Context, *functions.Ingress, []router.Position) (*functions.Ingress, error)
 	Appends func(context.Context, *functions.Egress) bool
@@ -46,6 +46,8 @@ type Request struct {
 	Version int
 
 	replayplan.Options
+	// Move is required for a point from before a move to another Kafka cluster.
+	Move        offsetplan.Move
 	DryRun      bool
 	NewSnapshot bool // allows an ingress that cannot rewind to read all of its source again
 	// ErasedRecords is "skip" or "read". It is required if input from before an erasure is read again.
@@ -120,6 +122,9 @@ type planned struct {
 	target *registry.Version // a copy of the version that will run
 	edited bool              // the restore changes its connectors
 	input  *inputlog.Choice  // nil if the job keeps none
+
+	crossing []string             // the ingresses that have moved since the point
+	moved    *registry.MovedInput // nil if they return to its cluster
 }
 
 // plan runs the checks that a dry run shares, and completes p.
@@ -147,6 +152,9 @@ func (s *Service) plan(ctx context.Context, h *master.Handle, p *planned) (err e
 		return err
 	}
 	if err := s.describeReplay(ctx, h, p.info, &p.target.Job, then.Manifest, p.view); err != nil {
+		return err
+	}
+	if err := s.planMove(ctx, h, p); err != nil {
 		return err
 	}
 	if err := s.planInput(ctx, h, p); err != nil {
@@ -234,6 +242,9 @@ func (s *Service) rewind(ctx context.Context, p *planned) error {
 			delete(view.Reread, id)
 			continue
 		}
+		if p.moved != nil && slices.Contains(p.moved.Ingresses, id) {
+			continue
+		}
 		substitute, err := s.Rewind(ctx, &job.Ingresses[i], positions[id])
 		if err != nil {
 			return refuse("cannot return ingress %s to %s: %v\n"+
@@ -259,7 +270,7 @@ func (s *Service) commit(ctx context.Context, h *master.Handle, p *planned) (api
 			return api.DeployedView{}, err
 		}
 	}
-	restore := &registry.Restore{Checkpoint: then.Manifest.Number, ErasedRecords: p.view.ErasedRecords, Input: p.input}
+	restore := &registry.Restore{Checkpoint: then.Manifest.Number, ErasedRecords: p.view.ErasedRecords, Input: p.input, Moved: p.moved}
 	return h.Restore(ctx, restore, p.Conditions, func(r *registry.Record, m *checkpoint.Manifest, v *registry.Version) error {
 		erasedSince := m != nil && before.Manifest != nil && !slices.Equal(m.Erasures, before.Manifest.Erasures)
 		if erasedSince || r.Version(r.Current).Deployed() != before.Record.Version(before.Record.Current).Deployed() {

@@ -46,6 +46,12 @@ func (e *Edit) SetPositions(ctx context.Context, ingresses []string, positions [
 	})
 }
 
+// MovePositions is SetPositions for ingresses that change their cluster. It also drops their positions
+// in the topics that they no longer read.
+func (e *Edit) MovePositions(ctx context.Context, ingresses []string, positions []router.Position) error {
+	return e.replacePositions(ctx, positions, nil, func(p router.Position) bool { return slices.Contains(ingresses, p.Ingress) })
+}
+
 // replacePositions merges the snapshots into one file. unsettled names the ingresses whose start
 // position applies to partitions without a position.
 func (e *Edit) replacePositions(ctx context.Context, added []router.Position, unsettled []string, drop func(router.Position) bool) error {
