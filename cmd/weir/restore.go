@@ -75,6 +75,9 @@ func addWithState(s *shell, cmd *cobra.Command, to *int, dryRun func(*cobra.Comm
 		if flags.yes || flags.newSnapshot || flags.erasedRecords != "" {
 			return usererr.Usagef("--yes, --erased-records and --new-snapshot need --with-state")
 		}
+		if flags.move != (offsetplan.Move{}) {
+			return usererr.Usagef("--move-to needs --with-state; to move the current state, pass it to weir deploy")
+		}
 		if flags.dryRun {
 			return dryRun(cmd, args)
 		}
@@ -107,7 +110,7 @@ func (f *restoreFlags) run(s *shell, verb, parameter, value string) func(*cobra.
 		if view.DeploymentPlan != nil {
 			s.warn(view.DeploymentPlan.AllWarnings()...)
 		}
-		return s.show(view, func(t *table) { jobRestoreRows(t, job, &view, &f.replay) })
+		return s.show(view, func(t *table) { jobRestoreRows(t, job, &view, &f.replay, &f.move) })
 	})
 }
 
@@ -119,16 +122,21 @@ func qualifiedJob(job string, api *apiclient.Client) string {
 	return qualified.Join(job, api.Namespace)
 }
 
-func jobRestoreRows(t *table, job string, v *jobmanager.RestoreView, replay *replayFlags) {
+func jobRestoreRows(t *table, job string, v *jobmanager.RestoreView, replay *replayFlags, move *offsetplan.Move) {
 	command := func(point uint64) string {
 		text := fmt.Sprintf("weir restore %s --at %d --yes", job, point)
+		for _, flag := range [][2]string{{"move-to", move.To}, {"start-from", move.StartFrom}, {"rename-topics", move.RenameTopics}} {
+			if v.DryRun && flag[1] != "" {
+				text += fmt.Sprintf(" --%s '%s'", flag[0], flag[1])
+			}
+		}
 		if len(v.NewSnapshots) > 0 {
 			text += " --new-snapshot"
 		}
 		if v.DryRun && v.RereadsErased {
 			text += " --erased-records " + cmp.Or(string(v.ErasedRecords), "CHOICE")
 		}
-		if v.RepeatsCalls && (v.Replay == nil || len(v.NewSnapshots) > 0) && !(v.DryRun && replay.AcceptRepeats) {
+		if v.RepeatsCalls && (v.Replay == nil || len(v.NewSnapshots) > 0 || move.To != "") && !(v.DryRun && replay.AcceptRepeats) {
 			text += " --accept-repeats"
 		}
 		return text + replay.confirmation(v)

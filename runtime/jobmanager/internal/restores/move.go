@@ -70,7 +70,7 @@ func (s *Service) planReturn(ctx context.Context, h *master.Handle, p *planned) 
 		change := fmt.Sprintf("ingress %s returns from Kafka cluster %s to %s", at.Ingress, now[current].Cluster, at.Cluster)
 		if !slices.Contains(strings.Split(p.Move.To, ","), at.Cluster) {
 			return status.Error(status.Conflict, "other-cluster", "the job would reach another Kafka cluster", fmt.Sprintf(
-				"nothing was changed\n%s\nto return there, add --move-to %s; to stay, restore with --keep-code", change, at.Cluster))
+				"nothing was changed\n%s\nto return there, add --move-to %s\nto stay, restore with --keep-code", change, at.Cluster))
 		}
 		p.crossing = append(p.crossing, at.Ingress)
 		p.view.DeploymentPlan.Warnings = append(p.view.DeploymentPlan.Warnings, change+", and does not read records that only the former has")
