@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/shared/backup"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
@@ -28,6 +29,7 @@ type jobPlan struct {
 	backup.JobPlan
 	job   functions.Job     // the current version, with the ingresses that need a new snapshot replaced
 	lost  []router.Position // that the sources no longer have
+	moved []string          // the keys of the Kafka clusters that have been replaced
 	edits bool              // facts.ResumeBackup changes the checkpoint
 }
 
@@ -87,6 +89,9 @@ func (s *sources) planIngress(ctx context.Context, p *jobPlan, in *functions.Ing
 		p.LostInput = append(p.LostInput, fmt.Sprintf("ingress %s: %s", in.ID, reason))
 	}
 	p.lost = append(p.lost, lost.Positions...)
+	if lost.OtherCluster {
+		p.moved = append(p.moved, wire.ClusterKey(in.Cluster))
+	}
 }
 
 // Confirm ends the isolation of a restored job, and returns it to the desired state in its backup.
@@ -222,7 +227,10 @@ func prepare(ctx context.Context, h *master.Handle, p *jobPlan, start functions.
 	}
 	_, err := h.Rewrite(ctx, master.Rewrite{
 		Detail: fmt.Sprintf("%d partitions had lost their positions, and start from %s", len(p.lost), start.Type),
-		Apply:  func(ctx context.Context, e *rewrite.Edit) error { return e.DropPositions(ctx, p.lost) },
+		Apply: func(ctx context.Context, e *rewrite.Edit) error {
+			facts.Edit(e.Manifest, facts.Edited{MovedTo: p.moved})
+			return e.DropPositions(ctx, p.lost)
+		},
 	})
 	return err
 }

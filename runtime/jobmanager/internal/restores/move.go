@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // planMove asks for a choice if the job has moved to another Kafka cluster since the point. The target
@@ -25,8 +26,8 @@ func (s *Service) planMove(ctx context.Context, h *master.Handle, p *planned) er
 	if survey == nil {
 		return nil
 	}
-	point := *p.then.Manifest
-	point.Lanes, point.Loads = nil, nil // a restore keeps the job's lanes, and starts its own replay
+	then := p.then.Manifest // only its positions count, because the job's lanes stay
+	point := checkpoint.Manifest{Number: then.Number, Snapshots: then.Snapshots, Inline: then.Inline}
 	move, err := survey.Plan(ctx, &point, "the command again with")
 	if err != nil {
 		return err

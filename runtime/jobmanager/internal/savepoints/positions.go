@@ -19,6 +19,8 @@ const maxReasons = 10
 type Lost struct {
 	Positions []router.Position
 	Reasons   []string // of the first few
+	// OtherCluster means that the address now leads to another Kafka cluster.
+	OtherCluster bool
 }
 
 // Find asks a source whether an ingress can continue from saved positions. substitute is set if it
@@ -28,13 +30,16 @@ func (r Rewind) Find(ctx context.Context, in *functions.Ingress, positions []rou
 		return nil, lost, nil
 	}
 	substitute, err := r(ctx, in, positions)
-	topicLost := errors.Is(err, router.ErrUnknownTopic) || errors.Is(err, router.ErrTopicGone) || errors.Is(err, router.ErrOtherCluster)
+	if errors.Is(err, router.ErrOtherCluster) {
+		return nil, Lost{positions, []string{err.Error()}, true}, nil
+	}
+	topicLost := errors.Is(err, router.ErrUnknownTopic) || errors.Is(err, router.ErrTopicGone)
 	if len(positions) == 0 || !topicLost && !errors.Is(err, router.ErrTruncated) {
 		return substitute, lost, err
 	}
 	oneTopic := !slices.ContainsFunc(positions, func(p router.Position) bool { return p.Topic != positions[0].Topic })
 	if len(positions) == 1 || topicLost && oneTopic {
-		return nil, Lost{positions, []string{err.Error()}}, nil
+		return nil, Lost{Positions: positions, Reasons: []string{err.Error()}}, nil
 	}
 	for half := range slices.Chunk(positions, (len(positions)+1)/2) { // the error names only the first
 		_, part, err := r.Find(ctx, in, half)
