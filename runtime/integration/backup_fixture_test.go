@@ -79,7 +79,7 @@ func (o *outside) install(interval time.Duration) *installation {
 	i := &installation{runtimetest.New(o.t, o.broker), o.t, &moduleBytes{}}
 	i.Modules[digestOf("counter")], i.Modules[digestOf("payer")], i.Log = counter, payer, io.Discard
 	i.Modules[digestOf("planner")], i.Modules[digestOf("forwarder")], i.Modules[digestOf("orders")] = planner, forwarder, timedOrders
-	i.Modules[digestOf("waiter")] = waiter()
+	i.Modules[digestOf("waiter")], i.Modules[digestOf("logins")] = waiter(), logins
 	i.Forget = func(_ context.Context, uid string) error {
 		o.mu.Lock()
 		defer o.mu.Unlock()

@@ -59,7 +59,7 @@ func (t *task) advanceReplay() {
 // setting applies neither to webhooks, which have their own, nor to operators.
 func (g *gateway) checkLoaded(job *functions.Job, call *router.Call) *router.Answer {
 	loads := g.loads.Load()
-	if loads != nil && loading.HoldsRequests(*loads) {
+	if loads != nil && loading.HoldsRequests(*loads, job) {
 		return new(refusal(http.StatusServiceUnavailable, "job-not-running", "the job is replaying its input",
 			"the job was restored, and takes requests after its replay (see weir jobs); the request had no effect; retry"))
 	}

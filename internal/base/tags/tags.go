@@ -57,6 +57,7 @@ const (
 	Origin  = 71 // 16 bytes that identify the message in every replay, together with the Coordinates of a record; 20 bytes if a task has derived it
 	Era     = 75 // an identity.Era: input after a restore, or a dropped call, causes the message
 	Trail   = 79 // an identity.Trail: the keys through which the cause has passed
+	Span    = 88 // a loading.Span: when the job first processed a message of a replay
 	Quiet   = 72 // empty: a replay causes the message, and appends no output; on an egress record, only an upsert or a delete is written
 )
 

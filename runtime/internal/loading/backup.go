@@ -8,8 +8,9 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// Backup stands for an ingress in the load that makes requests wait after a restored backup. Its replay
-// holds expiry, so a request could use a value that expired hours ago.
+// Backup stands for an ingress in the load that outlasts the replay of a restored backup, and any replay
+// of a job with a TTL. Requests to such a job wait for it: a replay holds expiry, so they could use a
+// value that expired hours ago.
 //
 // A task reports LoadDone once it no longer holds expiry. So the load ends one checkpoint after the
 // replay, and no request can cause a message to a task that has yet to learn of that end.
@@ -36,8 +37,10 @@ func ReplaysBackup(loads checkpoint.Loads) bool {
 	return load.Ingress != "" && load.Stage != checkpoint.LoadDone
 }
 
-// HoldsRequests reports whether requests must wait for the replay of kept input or of a backup.
-func HoldsRequests(loads checkpoint.Loads) bool { return HoldsInput(loads) || ReplaysBackup(loads) }
+// HoldsRequests reports whether requests must wait for the replay of kept input, or for expiry.
+func HoldsRequests(loads checkpoint.Loads, job *functions.Job) bool {
+	return HoldsInput(loads) || ReplaysBackup(loads) && HasTTL(job)
+}
 
 // HasEnd reports whether a source can tell when it has delivered the records that it had at its start.
 func HasEnd(in *functions.Ingress) bool {

@@ -37,6 +37,9 @@ func CatchingUp(loads checkpoint.Loads) (load checkpoint.Load, pending bool) {
 // ForAttempt returns the loads with which the tasks of a job start from m.
 func ForAttempt(m *checkpoint.Manifest, job *functions.Job) checkpoint.Loads {
 	loads := Resume(m.Loads, job)
+	if HeldAt(loads) != 0 && !ReplaysBackup(loads) && HasTTL(job) {
+		loads = append(loads, checkpoint.Load{Ingress: Backup})
+	}
 	interrupted, pending := CatchingUp(m.Loads)                                   // in any job after a restored backup
 	if !rules.TimersWaitForBacklog.In(job) && !pending || len(m.Snapshots) == 0 { // a new job has missed nothing
 		return loads

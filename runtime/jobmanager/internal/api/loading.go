@@ -27,7 +27,7 @@ func NewLoadingViews(job *functions.Job, m *checkpoint.Manifest) (views []Loadin
 	for _, load := range m.Loads {
 		if id, pending := loading.Replayed(load); pending {
 			view := newLoadingView(job, m, id, load)
-			view.HoldsClock, view.HoldsHTTP = true, id == loading.KeptInput && loading.HoldsInput(m.Loads) || loading.ReplaysBackup(m.Loads)
+			view.HoldsClock, view.HoldsHTTP = true, id == loading.KeptInput && loading.HoldsInput(m.Loads) || loading.HasTTL(job)
 			if id == loading.KeptInput && len(m.Replay.Cursors) > 0 {
 				view.Read = uint64(slices.Min(slices.Collect(maps.Values(m.Replay.Cursors))))
 			}

@@ -393,7 +393,7 @@ func (m *Maps) write(group, message, index int, key, value []byte, present bool)
 	if m.scope.Plan.Shared(s.State) {
 		return m.writeBroadcast(group, message, s.State, key, value, present)
 	}
-	return m.writeMap(group, message, s.State, key, value, present, s.Expiry(m.scope.Now))
+	return m.writeMap(group, message, s.State, key, value, present, s.Expiry(m.writeTime(group)))
 }
 
 func (m *Maps) writeMap(group, message int, state uint16, key, value []byte, present bool, expires int64) int {
@@ -423,7 +423,7 @@ func (m *Maps) writeAggregate(group, message int, s *plan.Collection, value []by
 		n := int64(binary.LittleEndian.Uint64(value))
 		old, _ := m.look(group, s.State, w.hash, w.name)
 		function := m.function(group)
-		w.value, w.expires = m.number(abi.Aggregate(s.Aggregate, old, n)), function.Lifetimes.Expiry(function.Inline+s.At, m.scope.Now)
+		w.value, w.expires = m.number(abi.Aggregate(s.Aggregate, old, n)), function.Lifetimes.Expiry(function.Inline+s.At, m.writeTime(group))
 	}
 	return m.put(&w)
 }
@@ -487,7 +487,7 @@ func (m *Maps) overflow() int {
 // identify their message, so the write is attributed to the group's first.
 func (m *Maps) use(group, index int, s *plan.Collection, key []byte) int {
 	e := &m.reads[group]
-	if m.written(s.State|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.Covers(e.Expires, m.scope.Now) {
+	if m.written(s.State|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.Covers(e.Expires, m.writeTime(group), m.scope.Now) {
 		return 0
 	}
 	m.used |= 1 << group

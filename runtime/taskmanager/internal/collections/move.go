@@ -77,6 +77,11 @@ func (m *Maps) move(group, message, from, to int, key, value []byte) (result int
 	return result
 }
 
+// writeTime returns the time from which the TTLs of a group's writes count.
+func (m *Maps) writeTime(group int) int64 {
+	return m.scope.WriteTime(m.batch.First(&m.batch.Groups[group]))
+}
+
 // expiryIn returns when a stored entry expires after a move to target. ok is false if it is absent.
 // Only an entry that had no TTL starts one.
 func (m *Maps) expiryIn(target *plan.Collection, group int, state uint16, key []byte) (expires int64, ok bool) {
@@ -88,7 +93,7 @@ func (m *Maps) expiryIn(target *plan.Collection, group int, state uint16, key []
 		expires = w.expires
 	}
 	if expires == 0 || target.Millis == 0 {
-		expires = target.Expiry(m.scope.Now)
+		expires = target.Expiry(m.writeTime(group))
 	}
 	return expires, true
 }
@@ -142,7 +147,7 @@ func (m *Maps) moveListed(group, message int, source, target *plan.Collection, v
 // appendExpiry returns when an entry expires that is appended now. It must outlive the unconverted
 // entries, which precede it.
 func (m *Maps) appendExpiry(group int, s *plan.Collection) int64 {
-	expires := s.Expiry(m.scope.Now)
+	expires := s.Expiry(m.writeTime(group))
 	if s.Source == 0 || expires == 0 {
 		return expires
 	}

@@ -137,6 +137,9 @@ func (a *Applier) send(m *functions.Message, op *Effect, eventTime int64) {
 // inheritLoad passes the mark of initial data from m to out, whose extensions are empty or a.ext.
 func (a *Applier) inheritLoad(m, out *functions.Message) {
 	a.ext = loading.Inherit(a.ext[:len(out.Ext)], m.Ext)
+	if a.Scope.Backdates() {
+		a.ext = loading.At(a.Scope.WriteTime(m)).Append(a.ext)
+	}
 	out.Ext = a.ext
 }
 

@@ -194,7 +194,7 @@ func (rd *Reader) poll(in *Source, limit int, large bool, ends map[router.Partit
 
 // mayRepeat reports whether the job may have read a source's next records before a restore.
 func (rd *Reader) mayRepeat() bool {
-	return rd.Replayer.Quiet || rd.Scope.Era != "" && len(rd.Replayer.Reached) > 0
+	return rd.Replayer.Quiet || (rd.Scope.Era != "" || rd.Scope.Backdates()) && len(rd.Replayer.Reached) > 0
 }
 
 // advance moves a partition's position past a fetch whose records are all delivered.

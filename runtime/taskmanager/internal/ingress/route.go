@@ -243,6 +243,9 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, rep
 	if !repeated && !unknown {
 		in.marks = rd.Scope.Era.Append(in.marks)
 	}
+	if rd.Scope.Backdates() {
+		in.marks = rd.firstRead(in, repeated || unknown).Append(in.marks)
+	}
 	if rd.Scope.Secret == nil {
 		return
 	}
@@ -251,6 +254,17 @@ func (rd *Reader) setMarks(in *Source, fetch *router.Fetch, identity []byte, rep
 		identity = in.topicIdentity(fetch)
 	}
 	in.marks = functions.AppendExt(in.marks, tags.Origin, identity)
+}
+
+// firstRead returns when the job first read the records that a source delivers during a replay.
+func (rd *Reader) firstRead(in *Source, repeated bool) loading.Span {
+	switch {
+	case !repeated:
+		return loading.At(rd.Scope.Now)
+	case in.spec.File != nil: // its timestamps are the time of reading
+		return loading.At(max(rd.Scope.Replayed.From, rd.Scope.HeldAt))
+	}
+	return rd.Scope.Replayed
 }
 
 // topicIdentity includes the source's ID, because two ingresses can read one topic.

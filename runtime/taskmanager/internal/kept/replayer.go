@@ -185,7 +185,12 @@ func (k *Replayer) Poll(room int) (err error) {
 func (k *Replayer) readAgain(source string, e *numbered, limit int) error {
 	k.checkpoint, k.Mark = math.MaxUint64, "" // the operator chooses for these records
 	if e.number > k.Entries {
+		k.Scope.Replayed.Until = 0
 		return k.sources.ReadAgain(source, limit, nil)
+	}
+	k.Scope.Replayed.Until = e.Accepted
+	if e.Kind == inputlog.Progress {
+		k.Scope.Replayed = loading.Span{From: e.Accepted, Until: e.Message.Time}
 	}
 	return k.sources.ReadAgain(source, limit, maps.Collect(e.Offsets))
 }
@@ -194,6 +199,9 @@ func (k *Replayer) readAgain(source string, e *numbered, limit int) error {
 func (k *Replayer) replayEntries(entries []numbered) (int, error) {
 	e := &entries[0]
 	k.checkpoint, k.Mark = e.Checkpoint, k.markAt(e.Checkpoint)
+	if e.number <= k.Entries && e.Kind != inputlog.Progress {
+		k.Scope.Replayed = loading.At(e.Accepted)
+	}
 	switch {
 	case e.Flags&inputlog.Removed != 0, e.Kind == inputlog.Reopened:
 	case e.Kind == inputlog.Timer:
@@ -224,6 +232,9 @@ func (k *Replayer) marks() []byte {
 	k.ext = loading.Mark(k.ext[:0], loading.ReplayMark+k.Mark)
 	if k.Quiet {
 		k.ext = functions.AppendExt(k.ext, tags.Quiet, nil)
+	}
+	if k.Scope.Backdates() {
+		k.ext = k.Scope.Replayed.Append(k.ext)
 	}
 	return k.ext
 }
@@ -276,7 +287,7 @@ func (k *Replayer) Check(stuck bool) (advanced bool) {
 	if k.ReadsAgain() && k.passed <= k.Entries || !k.ReadsAgain() && !stuck {
 		return false
 	}
-	k.pending, k.round.unset, k.Mark = nil, nil, ""
+	k.pending, k.round.unset, k.Mark, k.Scope.Replayed.Until = nil, nil, "", 0
 	k.Executor.EndReplay()
 	k.Calls.EndReplay()
 	k.ReplayStage++

@@ -2,9 +2,11 @@ package plain
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -38,7 +40,7 @@ func (d *Driver) apply(b *Invocation) error {
 
 // applyAll applies the effects of all groups, in order.
 func (d *Driver) applyAll(b *Invocation) error {
-	quick := !d.effects.Maps.NeedsCommit() && len(b.renewals.list) == 0 && !d.Tracer.Active() && b.StateBytes <= partBytes && d.Output.DryRun == nil && d.adapter == nil
+	quick := !d.effects.Maps.NeedsCommit() && len(b.renewals.list) == 0 && !d.Tracer.Active() && b.StateBytes <= partBytes && d.Output.DryRun == nil && d.adapter == nil && !d.Scope.Backdates()
 	end := 0 // end of the current range of groups that may take the fast path
 	for i := 0; i < b.NumGroups; {
 		if i >= end && quick && d.Capture.Current == nil {
@@ -73,7 +75,7 @@ func (d *Driver) applyGroup(b *Invocation, i int) error {
 	}
 	before := len(d.effects.Writes)
 	bad, err := d.stage(b, g)
-	if err == nil && d.Queue.HasTimers() && d.effects.CancelsWithin(&b.Batch, g) {
+	if err == nil && (d.Queue.HasTimers() && d.effects.CancelsWithin(&b.Batch, g) || d.Scope.Backdates() && d.mixesWriteTimes(b, g)) {
 		d.effects.Writes = d.effects.Writes[:before]
 		d.putOff(b, g)
 		return nil
@@ -129,6 +131,20 @@ func (d *Driver) applyGroup(b *Invocation, i int) error {
 		}
 	}
 	return d.Fail(m, errors.New(string(text)), terminal)
+}
+
+// mixesWriteTimes reports whether the messages of a group may set TTLs that count from different times.
+func (d *Driver) mixesWriteTimes(b *Invocation, g *batch.Group) bool {
+	function := &d.Scope.Plan.Functions[g.Target]
+	if function.Lifetimes == nil && !slices.ContainsFunc(function.Maps, func(c plan.Collection) bool { return c.Millis != 0 }) {
+		return false
+	}
+	for at := b.Next[g.First]; at >= 0; at = b.Next[at] {
+		if !d.Scope.SharesWriteTime(b.First(g), &b.Messages[at]) {
+			return true
+		}
+	}
+	return false
 }
 
 // putOff handles a group whose effects were discarded although it did not fail. Its messages run again

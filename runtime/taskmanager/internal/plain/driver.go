@@ -93,7 +93,7 @@ func (d *Driver) call(module int, b *Invocation) error {
 	}
 	b.renewals.list = b.renewals.list[:0]
 	if d.Scope.Plan.Renews {
-		b.findRenewals(d.Scope.Plan, d.Scope.Now)
+		b.findRenewals(d.Scope)
 	}
 	if refused := d.guest.Encode(&b.Call); refused != nil {
 		d.effects.Fuel = 0

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -20,25 +20,25 @@ type renewal struct {
 }
 
 // findRenewals copies the values that need renewing, because they cannot be read after the call.
-func (b *Invocation) findRenewals(p *plan.Plan, now int64) {
+func (b *Invocation) findRenewals(s *scope.Scope) {
 	b.renewals.values = b.renewals.values[:0]
 	entries := b.States
 	for i := range b.NumGroups {
 		g := &b.Groups[i]
-		function := &p.Functions[g.Target]
+		function, at := &s.Plan.Functions[g.Target], s.WriteTime(b.First(g))
 		used := g.Count > 1 || b.Messages[g.First].Kind != functions.KindMigrate
 		for state, l := range function.Lifetimes {
 			if !l.AfterUse || !used {
 				continue
 			}
 			e := &entries[state]
-			if !e.Present || l.Covers(e.Expires, now) {
+			if !e.Present || l.Covers(e.Expires, at, s.Now) {
 				continue
 			}
 			from := len(b.renewals.values)
 			b.renewals.values = append(b.renewals.values, e.Value...)
 			again := *e
-			again.Value, again.Expires = b.renewals.values[from:], l.Expiry(now)
+			again.Value, again.Expires = b.renewals.values[from:], l.Expiry(at)
 			b.renewals.list = append(b.renewals.list, renewal{group: i, entry: again})
 		}
 		entries = entries[len(function.Reads):]

@@ -56,7 +56,7 @@ func (d *Driver) stage(b *Invocation, g *batch.Group) (bad int16, err error) {
 		written += len(write.Value)
 		e := scratch.Extend(&d.effects.Writes)
 		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.Hash, d.Scope.Groups), function.States[write.Index], g.Hash, b.Messages[g.First].Key
-		e.Value, e.Present, e.Expires = write.Value, !write.Delete, function.Lifetimes.Expiry(write.Index, d.Scope.Now)
+		e.Value, e.Present, e.Expires = write.Value, !write.Delete, function.Lifetimes.Expiry(write.Index, d.Scope.WriteTime(b.First(g)))
 	}
 	if b.StateBytes+written > maxStateBytes {
 		if err := d.checkStates(b, g); err != nil {

@@ -160,7 +160,7 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 				return fmt.Errorf("state %q of %s is not in the job's dictionary", state.Name, spec.Type)
 			}
 			if state.Expires != nil {
-				p.Expiring = append(p.Expiring, stateID, stateID|functions.MapEntries)
+				p.Expiring, p.HasTTL = append(p.Expiring, stateID, stateID|functions.MapEntries), true
 			}
 			if state.Shared() {
 				p.shared = append(p.shared, stateID)

@@ -54,9 +54,10 @@ func (l Lifetime) Expiry(now int64) int64 {
 	return now + l.Millis
 }
 
-// Covers reports whether a value that is used now can keep its current expiry time.
-func (l Lifetime) Covers(expires, now int64) bool {
-	return expires >= now+l.Millis && expires <= l.Expiry(now)
+// Covers reports whether a value that is used at a time can keep its current expiry time. That time is
+// before now in a replay.
+func (l Lifetime) Covers(expires, used, now int64) bool {
+	return expires >= used+l.Millis && expires <= l.Expiry(now)
 }
 
 // renewed reports whether any of the states expires after use.

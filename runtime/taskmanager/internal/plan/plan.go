@@ -48,6 +48,7 @@ type Plan struct {
 	Clusters          []*Cluster
 	DeadLetterCluster int
 	Expiring          []uint16 // states with a TTL, and the entries of such maps and lists
+	HasTTL            bool     // see loading.HasTTL
 	Renews            bool     // some state's TTL restarts when it is used
 	HasCollections    bool     // some function has a Collection
 	shared            []uint16 // broadcast states and operator lists

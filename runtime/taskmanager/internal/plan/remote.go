@@ -25,7 +25,7 @@ func (p *Plan) MayHaveHandler(f *Function, key []byte, handler string) bool {
 // linkRemote links a module of endpoints, which has nothing to load.
 func (p *Plan) linkRemote(i int, dictionary *functions.Dictionary) error {
 	module := &p.Job.Modules[i]
-	p.Modules, p.HasRemote = append(p.Modules, remoteModule{}), true
+	p.Modules, p.HasRemote, p.HasTTL = append(p.Modules, remoteModule{}), true, true
 	if err := p.linkModule(i, module, dictionary); err != nil {
 		return err
 	}

@@ -128,7 +128,7 @@ func (d *Dispatcher) selectBatch(a *address) error {
 		keyed := m.Kind == functions.KindRequest && functions.Ext(m.Ext, functions.TagIdempotency) != nil && !mustRead(m)
 		linked := functions.Ext(m.Ext, tags.Link) != nil || functions.Ext(d.messages[0].Ext, tags.Link) != nil
 		otherFiring := string(functions.Ext(m.Ext, functions.TagFiring)) != string(functions.Ext(d.messages[0].Ext, functions.TagFiring))
-		otherLoad := d.Scope.Loading && !loading.SameMark(m.Ext, d.messages[0].Ext)
+		otherLoad := d.Scope.Loading && (!loading.SameMark(m.Ext, d.messages[0].Ext) || !d.Scope.SharesWriteTime(&d.messages[0], m))
 		otherCause := d.Scope.Secret != nil && (alone || identity.IsQuiet(m.Ext) != identity.IsQuiet(d.messages[0].Ext))
 		replied = replied || a.function.endpoint.repliesTo(m) || d.effects.WasRefused(m)
 		if room -= m.Size(); n > 0 && (keyed || replied || otherCause || linked || otherFiring || otherLoad || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
@@ -327,10 +327,14 @@ func (d *Dispatcher) validate(c *call) (err error) {
 	if err := d.values.Decode(c.state, c.sent); err != nil {
 		return err
 	}
+	at := d.Scope.Now
+	if pending := c.address.pending; d.Scope.Backdates() && len(pending) > 0 {
+		at = d.Scope.WriteTime(new(nextMessage(&pending)))
+	}
 	if e.extended() {
-		err = d.values.ApplyExtended(d.response.Mutations, d.Scope.Now)
+		err = d.values.ApplyExtended(d.response.Mutations, at)
 	} else {
-		err = d.values.Apply(c.schema, d.response.Mutations, d.Scope.Now)
+		err = d.values.Apply(c.schema, d.response.Mutations, at)
 	}
 	if err != nil {
 		return err

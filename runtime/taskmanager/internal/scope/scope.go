@@ -4,12 +4,14 @@
 package scope
 
 import (
+	"cmp"
 	"log/slog"
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/stored/report"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/cpu"
@@ -59,6 +61,7 @@ type Scope struct {
 	HeldAt  int64  // see Cutoff; 0 unless the job replays input after a restore
 	Late    uint64 // late messages in the open epoch
 
+	Replayed   loading.Span // of the kept input that the task has replayed last
 	CatchUp    CatchUp
 	Totals     checkpoint.Totals // of the open epoch
 	PausedRuns int64             // change of their number in the open epoch
@@ -93,6 +96,33 @@ func (s *Scope) Held(now int64) int64 {
 		return min(now, s.HeldAt)
 	}
 	return now
+}
+
+// Backdates reports whether TTLs count from the time at which a replayed message was first processed.
+// Expiry is held meanwhile, so the replay can still read what it writes.
+func (s *Scope) Backdates() bool { return s.HeldAt != 0 && s.Plan.HasTTL }
+
+// WriteTime returns the time from which the TTLs count that m sets or renews.
+func (s *Scope) WriteTime(m *functions.Message) int64 {
+	if !s.Backdates() {
+		return s.Now
+	}
+	span, ok := loading.SpanIn(m.Ext)
+	if !ok { // such as the result of a call or of a window
+		span = s.Replayed
+	}
+	span.From, span.Until = max(span.From, s.HeldAt), cmp.Or(span.Until, s.Now)
+	return min(span.Earliest(m.Time), s.Now)
+}
+
+// writeSlackMillis is how much earlier a value may expire because its message shares a call with others.
+const writeSlackMillis = 200
+
+// SharesWriteTime reports whether m can use the WriteTime of the first message of its key in a call. A
+// response does not say which message wrote a value.
+func (s *Scope) SharesWriteTime(first, m *functions.Message) bool {
+	later := s.WriteTime(m) - s.WriteTime(first)
+	return 0 <= later && later <= writeSlackMillis
 }
 
 // KeepsOrder reports whether a workflow run must not let later input go first. Both forks of a shadow must

@@ -232,6 +232,9 @@ func (c *Chain) apply(times Timestamps) error {
 		if c.scope.Loading {
 			m.Ext = loading.Inherit(nil, c.inputs[input].Ext)
 		}
+		if c.scope.Backdates() {
+			m.Ext = loading.At(c.scope.WriteTime(&c.inputs[input])).Append(m.Ext)
+		}
 		if c.scope.Secret != nil {
 			m.Ext = identity.Of(&c.inputs[input]).Append(identity.Inherit(m.Ext, c.inputs[input].Ext))
 			m.Ext = identity.TrailIn(c.inputs[input].Ext).Append(m.Ext)
