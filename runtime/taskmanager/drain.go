@@ -16,16 +16,19 @@ type callDrain struct {
 	done    atomic.Pointer[func()] // called once when no call is pending; must not block
 }
 
-// count returns the drain that now waits for a call, or nil.
-func (d *callDrain) count(call *router.Call) *callDrain {
+// admit returns the drain that now waits for a call, or nil. A call that it refuses must not get a
+// waiter: the attempt may end at any moment, and would tell it that the call may have taken effect.
+func (d *callDrain) admit(call *router.Call) (_ *callDrain, ok bool) {
 	if wire.Repeatable(call) {
-		return nil
+		return nil, true
 	}
 	d.pending.Add(1)
-	return d
+	if d.closed.Load() {
+		d.release()
+		return nil, false
+	}
+	return d, true
 }
-
-func (d *callDrain) refuses() bool { return d != nil && d.closed.Load() }
 
 func (d *callDrain) release() {
 	if d == nil {

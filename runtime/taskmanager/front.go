@@ -247,12 +247,13 @@ func (f *front) pass(call *router.Call, tell func(router.Answer)) uint64 {
 // correlation that it returns is forgotten before.
 func (f *front) take(g *gateway, call *router.Call, tell func(router.Answer)) (correlation uint64) {
 	_, key := g.storedAddress(call.Type, call.Key)
-	elsewhere, drain := g.remoteOwner(key), g.drain.count(call)
-	correlation = f.wait(waiter{gateway: g, peer: elsewhere, tell: tell, user: functions.UserOf(call.Ext), size: len(call.Body), drain: drain})
-	if drain.refuses() {
-		f.answer(correlation, notDelivered())
-		return correlation
+	drain, ok := g.drain.admit(call)
+	if !ok {
+		tell(notDelivered())
+		return 0
 	}
+	elsewhere := g.remoteOwner(key)
+	correlation = f.wait(waiter{gateway: g, peer: elsewhere, tell: tell, user: functions.UserOf(call.Ext), size: len(call.Body), drain: drain})
 	if elsewhere != "" {
 		c := wire.NewCall(call, correlation, f.endpoint.Name())
 		c.Attempt = g.attempt
@@ -335,11 +336,13 @@ func (f *front) serve(g *gateway, c *wire.Call, reply func(*wire.Reply) bool) {
 		return
 	}
 	call := c.Call()
-	drain := g.drain.count(call)
+	drain, ok := g.drain.admit(call)
+	if !ok {
+		tell(notDelivered())
+		return
+	}
 	correlation := f.wait(waiter{gateway: g, tell: tell, expires: time.Now().Add(keyed.ConnectionTTL), user: functions.UserOf(call.Ext), size: len(call.Body), drain: drain})
-	if drain.refuses() {
-		f.answer(correlation, notDelivered())
-	} else if refused := f.enter(g, call, correlation); refused != nil {
+	if refused := f.enter(g, call, correlation); refused != nil {
 		f.answer(correlation, *refused)
 	}
 }

@@ -47,7 +47,8 @@ type callTable struct {
 
 type waitingCall struct {
 	attempt wire.Attempt
-	held    *heldCall // nil once the call has been sent
+	held    *heldCall       // nil once the call has been sent
+	counted *tasklink.Route // optional; its Pending includes the call
 	holder  share.Holder
 	bytes   int
 	poll    bool
@@ -58,6 +59,27 @@ type waitingCall struct {
 func newWaitingCall(call *router.Call, respond func(router.Answer)) *waitingCall {
 	holder := share.Holder{Namespace: call.Namespace, User: functions.UserOf(call.Ext)}
 	return &waitingCall{holder: holder, bytes: len(call.Body) + len(call.Ext), poll: call.Watch != nil, respond: respond}
+}
+
+// assign directs a call to the attempt of r, unless a drain refuses it. No call that the attempt has yet
+// to receive or to answer may outlast the drain, because its outcome would be unknown.
+func (w *waitingCall) assign(r *tasklink.Route, call *router.Call) bool {
+	if !wire.Repeatable(call) {
+		r.Pending.Add(1)
+		if r.Draining.Load() {
+			r.Pending.Add(-1)
+			return false
+		}
+		w.counted = r
+	}
+	w.attempt = r.Attempt
+	return true
+}
+
+func (w *waitingCall) uncount() {
+	if w.counted != nil {
+		w.counted.Pending.Add(-1)
+	}
 }
 
 // newCallTable starts the IDs at random, so that a response to another leader matches nothing.
@@ -101,6 +123,7 @@ func (c *callTable) remove(id uint64) *waitingCall {
 	w := c.waiting[id]
 	if w != nil {
 		c.poolOf(w).Release(w.holder, w.bytes)
+		w.uncount()
 		delete(c.waiting, id)
 	}
 	return w
@@ -309,14 +332,14 @@ func (d *Dispatcher) submitTo(h *master.Handle, call *router.Call, respond func(
 	if holding {
 		return d.hold(h, call, respond)
 	}
-	if r == nil {
+	w := newWaitingCall(call, respond)
+	if r == nil || !w.assign(r, call) {
 		respond(d.notRunning(h, call))
 		return 0
 	}
-	w := newWaitingCall(call, respond)
-	w.attempt = r.Attempt
 	id, ok := d.calls.add(w)
 	if !ok {
+		w.uncount()
 		respond(status.Rejection(status.Unavailable, "overloaded", "the JobManager has too many calls to forward",
 			shareUsed(call)+": try again, preferably on a TaskManager's data plane"))
 		return 0
@@ -361,7 +384,7 @@ func (d *Dispatcher) ReleaseCalls(h *master.Handle) {
 	r, calls := h.Tasks.Route(), d.calls
 	held := calls.release(h, r)
 	for _, id := range slices.Sorted(maps.Keys(held)) {
-		if w := held[id]; r == nil || time.Since(w.since) >= expireAfter {
+		if w := held[id]; r == nil || w.attempt != r.Attempt || time.Since(w.since) >= expireAfter {
 			calls.answer(id, d.notRunning(h, &w.held.call))
 		} else {
 			d.forward(h, r, id, &w.held.call)
@@ -376,10 +399,11 @@ func (c *callTable) release(h *master.Handle, r *tasklink.Route) map[uint64]wait
 	held := map[uint64]waitingCall{}
 	for id, w := range c.waiting {
 		if w.held != nil && w.held.job == h {
-			held[id] = *w
-			if w.held = nil; r != nil {
-				w.attempt = r.Attempt
+			if r != nil {
+				w.assign(r, &w.held.call)
 			}
+			held[id] = *w
+			w.held = nil
 		}
 	}
 	return held
@@ -387,10 +411,6 @@ func (c *callTable) release(h *master.Handle, r *tasklink.Route) map[uint64]wait
 
 // forward sends a registered call to its task.
 func (d *Dispatcher) forward(h *master.Handle, r *tasklink.Route, id uint64, call *router.Call) {
-	if r.Draining.Load() && !wire.Repeatable(call) {
-		d.calls.answer(id, d.notRunning(h, call))
-		return
-	}
 	c := wire.NewCall(call, id, d.Endpoint.Name())
 	c.Attempt = r.Attempt
 	_, key := h.Spec().StoredAddress(call.Type, call.Key)

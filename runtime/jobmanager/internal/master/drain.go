@@ -12,6 +12,9 @@ import (
 // meanwhile, and the restart needs the rest of their hold time.
 const drainTimeout = 5 * time.Second
 
+// drainRecheck is the interval at which a drain looks for calls on their way to or from a TaskManager.
+const drainRecheck = 5 * time.Millisecond
+
 // callDrain delays the final checkpoint until the requests that cannot be sent again have their
 // responses. Ordinary checkpoints continue, because replies and service calls wait for them.
 type callDrain struct {
@@ -46,6 +49,10 @@ func (j *master) advanceDrain(ctx context.Context) error {
 	}
 	if len(d.waiting) > 0 && time.Now().Before(d.deadline) {
 		j.alarm.wakeBy(d.deadline)
+		return nil
+	}
+	if route := j.handle.Tasks.Route(); route != nil && route.Pending.Load() > 0 && time.Now().Before(d.deadline) {
+		j.alarm.wakeBy(time.Now().Add(drainRecheck))
 		return nil
 	}
 	d.waiting = nil

@@ -145,7 +145,8 @@ type Route struct {
 	Groups  int          // key groups of the job
 	Log     *checkpoint.Log
 
-	Draining atomic.Bool // see wire.DrainCalls
+	Draining atomic.Bool  // see wire.DrainCalls
+	Pending  atomic.Int64 // forwarded calls that a drain waits for; a call counts before it checks Draining
 }
 
 // TaskManagerOf returns the endpoint of the TaskManager that owns a key.
