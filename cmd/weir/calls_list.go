@@ -14,7 +14,7 @@ var holdReasons = map[replayplan.Reason]string{
 	replayplan.Different:   "the kept input has no identical call",
 	replayplan.Failed:      "the identical call did not succeed, and may have been replaced by another",
 	replayplan.Unfinished:  "the identical call may have taken effect",
-	replayplan.Forgotten:   "the identical call succeeded, but the service may not remember its key; see remembersKeys",
+	replayplan.Forgotten:   "the identical call has or may have succeeded, but the service may not remember its key; see remembersKeys",
 	replayplan.Changed:     "a call with this ID succeeded, but with another URL, job, headers or body, so this one may take effect too",
 	replayplan.Unavailable: "the identical call succeeded, but its repetition failed",
 	replayplan.AfterDrop:   "it follows a dropped call",

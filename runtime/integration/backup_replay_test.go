@@ -327,3 +327,42 @@ func TestANewSignalDoesNotReleaseARunThatABackupRepeats(t *testing.T) {
 		}
 	})
 }
+
+func TestACallIsHeldIfItsKeyIsForgottenDuringAnOutage(t *testing.T) {
+	for name, c := range map[string]struct {
+		compatibility string
+		outage        time.Duration
+		held          int
+	}{
+		"long": {functions.Release070, time.Hour, 1}, "short": {functions.Release070, 50 * time.Minute, 0}, "older job": {"0.6.0", time.Hour, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			backupTest(t, func(t *testing.T, o *outside) {
+				i := o.install(0)
+				job := i.planning(c.compatibility)
+				job.Services[0].RemembersKeys = time.Hour
+				i.Deploy(job)
+				o.slow.Store(true)
+				o.send("ann", "pay")
+				restart := func(outage time.Duration) {
+					i.Crash()
+					time.Sleep(outage)
+					o.slow.Store(false)
+					i.Start()
+					i.Ready()
+					time.Sleep(time.Minute)
+				}
+				restart(c.outage)
+				restart(0)
+				if got := o.takePayments(); got != 1-c.held {
+					t.Fatalf("%d payments; want %d", got, 1-c.held)
+				}
+				i.must(i.Jobs.DecideCalls(t.Context(), "job", replayplan.CallFilter{Reason: string(replayplan.Forgotten)}, replayplan.CallDecision{Action: replayplan.Send}, "test"))
+				time.Sleep(time.Minute)
+				if got := o.takePayments(); got != c.held {
+					t.Errorf("%d payments after the decision; want %d", got, c.held)
+				}
+			})
+		})
+	}
+}

@@ -81,6 +81,9 @@ var (
 	BackupHoldsCalls = since("0.7.0",
 		"after a restored backup, a service call that new input has not caused is held until an operator decides it",
 		"such a call is sent, and can pay twice, unless the job is resumed with --hold-calls")
+	RetriesRespectKeyMemory = since("0.7.0",
+		"a service call that may have taken effect is held instead of being sent again after the service's remembersKeys",
+		"such a call is sent again, and can pay twice")
 	KeysRunTogether = since("0.7.0",
 		"in a backlog, the records of one key run together, so those of different keys, and their messages and output, can swap places within 8,192 records of a partition",
 		"the records of different keys swap places only within a batch of 64 messages")

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/router"
 )
 
@@ -75,14 +77,16 @@ func (b *bank) usedBeforeRewind(key string) bool {
 
 // charge takes the money for an order, unless the bank remembers the key.
 //
-// Weir consults remembersKeys only for calls that a rewind repeats, and cannot stop a replaced process.
-// So the bank forgets a key only after a rewind, and never for such a process.
+// Weir cannot stop a replaced process, so the bank forgets no key for one. An older job consults
+// remembersKeys only for calls that a rewind repeats, until its report is acknowledged. So for such a
+// job, the bank forgets a key only after a rewind, and only without long outages.
 func (w *world) charge(o purchase, key string, replaced bool) {
 	b := w.bank
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	use, known := b.firstUse[key]
-	if known && (replaced || use.rewinds == b.rewinds || time.Since(use.at) < w.plan.remembersKeys) {
+	older := !rules.RetriesRespectKeyMemory.In(&functions.Job{Compatibility: w.plan.compatibility})
+	if known && (replaced || older && (use.rewinds == b.rewinds || w.plan.has("outages")) || time.Since(use.at) < w.plan.remembersKeys) {
 		if use.rewinds < b.rewinds {
 			w.reach("repeated key recognized")
 		}

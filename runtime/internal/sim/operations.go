@@ -191,7 +191,6 @@ type knownFailure struct {
 // knownFailures are never drawn. Delete a row when the product is fixed. To see one fail, name its
 // operations in Options.With.
 var knownFailures = []knownFailure{
-	{"a pending call is sent again after an outage, although the service has forgotten its key", []string{"shortMemory", "outages"}},
 	{"adding compatibility returns a waiting run to the code of its last event", []string{"lateCompatibility"}},
 	{"deleted state still counts toward the state quota", []string{"stateQuota"}},
 }

@@ -277,7 +277,7 @@ func (s *jobStatus) problem(view *api.JobView, r *health.Sample) *api.JobProblem
 	case p.Services != "":
 		return health.NewProblem(view, "warning", "service", p.Services)
 	case health.HeldCalls(&r.Stats) > 0:
-		return health.NewProblem(view, "warning", "held-calls", fmt.Sprintf("%d service call(s) are held after a restore", health.HeldCalls(&r.Stats)))
+		return health.NewProblem(view, "warning", "held-calls", fmt.Sprintf("%d service call(s) are held, because they could take effect twice", health.HeldCalls(&r.Stats)))
 	case s.epochs.backlog().Gap > 0:
 		return health.NewProblem(view, "warning", "compaction", s.epochs.backlog().Reason)
 	case len(r.Held) > 0:

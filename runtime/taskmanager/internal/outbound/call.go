@@ -31,7 +31,7 @@ type description struct {
 	Earlier *earlierResponse `json:"earlier,omitempty"`
 	doubt
 
-	Made   int64           `json:"made,omitempty"` // Unix ms; only in a job that keeps its input
+	Made   int64           `json:"made,omitempty"` // Unix ms; only in a job that keeps its input, or with Holds.keyMemory
 	Review sentcall.Review `json:"review,omitzero"`
 
 	Fetch     bool   `json:"fetch,omitempty"`

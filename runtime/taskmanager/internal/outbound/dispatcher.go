@@ -162,7 +162,7 @@ func (d *Dispatcher) Apply(writes []statestore.Entry, m *functions.Message, op *
 		}
 	}
 	c.Callee = cmp.Or(string(abi.PseudoHeader(c.headers, headerCallee)), d.lineOf(c.Service).callee)
-	if d.Ended != nil {
+	if d.Ended != nil || d.Holds.keyMemory(c) != 0 {
 		c.Made = d.Scope.Now
 	}
 	entry := d.Timers.Schedule(group, c.encode())

@@ -7,8 +7,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/runtime/internal/held"
@@ -50,9 +52,38 @@ func (h *Holds) needsReview(c *call) bool {
 	return !c.onlyReads() && c.Parts == 0 && (c.Review.Held != "" || h.replayed(c) || identity.Dropped.In(c.link))
 }
 
+// keyMemory returns how long a call may be retried after an attempt with an unknown outcome, or 0 if
+// that is not limited. Another job keeps a key until its caller releases it.
+func (h *Holds) keyMemory(c *call) time.Duration {
+	job := h.Scope.Plan.Job
+	if s := job.Service(c.Service); s != nil && s.Job == "" && s.RemembersKeys > 0 && !c.onlyReads() && rules.RetriesRespectKeyMemory.In(job) {
+		return max(s.RemembersKeys-s.Timeout, 1)
+	}
+	return 0
+}
+
 // review holds a call unless it may be sent now. It runs before every attempt, because a service can
 // forget a key between two of them.
 func (h *Holds) review(t *ticket, c *call) (isHeld bool, _ error) {
+	if isHeld, err := h.reviewRepeat(t, c); isHeld || err != nil {
+		return isHeld, err
+	}
+	firstUse, mayHaveActed := cmp.Or(c.Review.Allowed, c.Made), t.unrecorded || c.Attempts > 0 && !c.Refused
+	if c.Review.Allowed == 0 && len(c.Review.Earlier) > 0 { // the acknowledgement of a report ends only reviewRepeat
+		firstUse, mayHaveActed = c.Review.Earlier[0].At, true
+	}
+	if !mayHaveActed || firstUse == 0 || c.Parts > 0 {
+		return false, nil
+	}
+	if memory := h.keyMemory(c); memory == 0 || h.Scope.Now < firstUse+memory.Milliseconds() {
+		return false, nil
+	}
+	c.Review.Allowed = 0
+	return true, h.hold(t, c, replayplan.Forgotten)
+}
+
+// reviewRepeat holds a call that may repeat one from before a restore.
+func (h *Holds) reviewRepeat(t *ticket, c *call) (isHeld bool, _ error) {
 	if !h.needsReview(c) {
 		return false, nil
 	}
