@@ -60,6 +60,7 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 		x.Timers.Paused().MakeDue(&entries[0], &d, e.Time())
 		return true, x.State.Write(entries)
 	}
+	x.Calls.Holds.NoteFired(d.Message.SenderKey, e.Time())
 	d.Message.Ext = slices.Concat(d.Message.Ext, marks)
 	x.sendDelayed(&d)
 	entries[0].Present, entries[0].Value = false, nil

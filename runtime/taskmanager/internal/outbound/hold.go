@@ -24,6 +24,7 @@ type Holds struct {
 	tickets    map[string]*ticket // by entry key
 	unreviewed []*ticket          // wait for Settle
 	restarted  []string           // the keys with a restartCause
+	fired      map[string]int64   // see NoteFired
 }
 
 // hold replaces the ticket of a call, which may still be in a line.

@@ -107,7 +107,7 @@ func (d *Dispatcher) PassPlace(name string, place int64) error {
 // EndRound sends the calls that the replay has not cancelled at their places.
 func (d *Dispatcher) EndRound() {
 	p := &d.places
-	p.closed = p.reached
+	p.closed, d.Holds.fired = p.reached, nil
 	var due []*ticket
 	for _, t := range p.unsent {
 		if !p.withholds(t) {

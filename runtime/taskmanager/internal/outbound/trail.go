@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
+	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/stored/report"
 )
 
@@ -22,7 +23,7 @@ const (
 )
 
 // IsTrailNotice reports whether a held.IsReport is such a notice.
-func IsTrailNotice(m *functions.Message) bool { return len(functions.Ext(m.Ext, tags.Pause)) > 8 }
+func IsTrailNotice(m *functions.Message) bool { return len(functions.Ext(m.Ext, tags.Pause)) > 16 }
 
 func (h *Holds) notifyTrail(t *ticket, begins bool) {
 	for function, key := range t.trail.All() {
@@ -33,9 +34,10 @@ func (h *Holds) notifyTrail(t *ticket, begins bool) {
 		if begins {
 			attempt = h.calls.Attempt.Attempt + 1
 		}
+		notice := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, attempt), uint64(t.first.Place))
 		h.calls.Route(&functions.Message{
 			Target: function, Key: key, Sender: functions.NoSender, Kind: functions.KindRead, Time: t.eventTime,
-			Ext: functions.AppendExt(h.NoticeExt(), tags.Pause, append(binary.LittleEndian.AppendUint64(nil, attempt), t.key...)),
+			Ext: functions.AppendExt(h.NoticeExt(), tags.Pause, append(notice, t.key...)),
 		})
 		h.Scope.Changed()
 	}
@@ -47,11 +49,14 @@ func (h *Holds) TakeNotice(m *functions.Message) error {
 		return err
 	}
 	paused, key, notice := h.calls.Timers.Paused(), string(m.Key), functions.Ext(m.Ext, tags.Pause)
-	switch attempt, call := binary.LittleEndian.Uint64(notice), string(notice[8:]); attempt {
+	switch attempt, call := binary.LittleEndian.Uint64(notice), string(notice[16:]); attempt {
 	case 0:
 		paused.End(key, restartCause, h.Scope.Now)
 		h.endPause(m.Target, key, call)
 	case h.calls.Attempt.Attempt + 1:
+		if place := int64(binary.LittleEndian.Uint64(notice[8:])); place > inputlog.Passed && h.fired[key] >= place {
+			h.ReportOvertaking(m, h.fired[key])
+		}
 		paused.Begin(key, call, true)
 		paused.End(key, restartCause, h.Scope.Now)
 	default:
@@ -61,6 +66,15 @@ func (h *Holds) TakeNotice(m *functions.Message) error {
 	h.Scope.Changed()
 	stops, _ := paused.Stops(m.Key)
 	return h.WriteMark(m.Target, m.Key, stops)
+}
+
+// NoteFired remembers the place of a timer that the replay fires, until the round ends. A notice for a
+// result in the same round can arrive after it.
+func (h *Holds) NoteFired(key []byte, place int64) {
+	if h.fired == nil {
+		h.fired = map[string]int64{}
+	}
+	h.fired[string(key)] = place
 }
 
 // loadMark pauses a key that a notice has paused in an earlier attempt.
