@@ -49,6 +49,7 @@ type registryModel struct {
 	undone  map[string][]string // by key, its states before each undo
 	named   map[string]bool     // by a report
 	clients atomic.Int64        // that are not done
+	undoAt  time.Time           // of the last request, which the next JobManager may still carry out
 }
 
 func registry() *sideJob {
@@ -167,6 +168,7 @@ func (w *world) undoRegistry() bool {
 		return false
 	}
 	p, choice := w.front.Load(), w.random.IntN(3)
+	w.registry.undoAt = time.Now()
 	w.wishFor("undo the registry", func(ctx context.Context, jobs *jobmanager.Manager) error {
 		list, err := jobs.RestorePoints(ctx, registryJob)
 		if err := p.after("undo", err); err != nil || len(list.Points) == 0 {
@@ -231,7 +233,7 @@ func (w *world) noteRegistry(c, last *sideCommit) {
 
 func (w *world) registryComplete() bool {
 	c := w.sides.latest(registryJob)
-	if c == nil || !w.idle() || w.registry.clients.Load() > 0 {
+	if c == nil || !w.idle() || w.registry.clients.Load() > 0 || time.Since(w.registry.undoAt) < reviveAfter {
 		return false
 	}
 	for key, events := range w.registry.events {
