@@ -38,6 +38,9 @@ func offsetsCommand(s *shell) *cobra.Command {
 				if len(view.Partitions) == 0 {
 					t.row("job " + args[0] + " reads no Kafka partitions")
 				}
+				if slices.ContainsFunc(view.Partitions, func(p offsetplan.Row) bool { return p.Problem != "" }) {
+					t.row("to choose where these partitions continue, see weir offsets set --help")
+				}
 			})
 		}),
 	}
@@ -115,8 +118,15 @@ func offsetOutcome(t *table, job string, view *offsetplan.JobOffsets) {
 		return
 	}
 	t.row(fmt.Sprintf("set the offsets of %s in checkpoint %d", plural(len(view.Partitions), "partition"), view.Checkpoint))
-	if view.Undo != 0 {
+	switch {
+	case view.Undo == 0:
+	case slices.ContainsFunc(view.Partitions, func(p offsetplan.Row) bool { return p.Problem != "" }): // a restore would refuse
+		t.row(fmt.Sprintf("restore point %d has the previous offsets and state", view.Undo))
+	default:
 		t.row(fmt.Sprintf("to undo: weir restore %s --at %d", job, view.Undo))
+	}
+	if view.HoldsCalls {
+		t.row("to end the holding of calls, decide them, and then run weir restore-report " + job + " --acknowledge")
 	}
 	if slices.Contains([]string{"failed", "suspended", "canceled", "finished"}, view.State) {
 		t.row("the job is not running; start it with weir restart " + job)

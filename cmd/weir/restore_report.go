@@ -67,6 +67,12 @@ func restoreReportRows(t *table, job string, r *replayplan.RestoreReport) {
 	if !r.Backup.IsZero() {
 		restored += ", from a backup of " + r.Backup.Format(reportTime)
 	}
+	if r.NewOffsets {
+		t.row("new offsets", restored)
+		differenceRows(t, job, r)
+		acknowledgementRows(t, job, r)
+		return
+	}
 	t.row("restored", restored)
 	differenceRows(t, job, r)
 	if r.Undo != 0 {
@@ -101,6 +107,10 @@ func differenceRows(t *table, job string, r *replayplan.RestoreReport) {
 	}
 	if r.Unchecked > 0 {
 		t.row("unchecked", plural(r.Unchecked, "request")+" from Weir 0.5.0, which kept no answers; one that was refused may have succeeded")
+	}
+	if r.NewOffsets {
+		t.row("not compared", "calls, answers and state, because nothing records what the repeated records did at first")
+		return
 	}
 	if !r.Backup.IsZero() {
 		t.row("not compared", "calls, answers and state, because nothing records what the original did after the backup")

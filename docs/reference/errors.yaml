@@ -1147,8 +1147,8 @@
 
     | Last error | Cause | Fix |
     |---|---|---|
-    | `topic is gone or was re-created` | An input topic was deleted or replaced. | Restore the topic, deploy without it, or set new offsets. |
-    | `position is outside of the log` | Retention or truncation removed unread records. | Set new offsets, and raise the retention. |
+    | `topic is gone or was re-created` | An input topic was deleted or replaced. | Deploy without it, or create it and run the `weir offsets set` command in the error. |
+    | `position is outside of the log` | Retention or truncation removed unread records. | Run the `weir offsets set` command in the error, and raise the retention. |
     | `credentials are refused` | Authentication failed, an [ACL](kafka.md#acls) is missing, or a secret is unreadable. | Fix the credentials or ACL. A job that has run before first follows its restart strategy. |
     | `lane marker does not fit the manifest` | `weir-markers` was deleted or is not compacted, or the checkpoint storage is an older copy. | [Start a new job from its savepoint](backups.md#restoring-the-copy). Later output is published again. |
     | `the database has lost commits` | PostgreSQL was restored or failed over. | [Recover it, or accept the loss](postgres-egress.md#lost-commits). |
@@ -1164,6 +1164,6 @@
     | `has spilled more than … bytes of messages to disk` | Functions send more messages than they consume. | Fix the cycle. |
     | `dead letter … topic …` | The dead-letter topic is missing, or rejects even a letter without its value. | Create it, or raise its `max.message.bytes`. |
 
-    To set new offsets and keep the state, give the ingress a new `id`, `ignoreOffsetsOf` and [`specific-offsets`](module-yaml.md#start-positions). `weir checkpoints describe JOB NUMBER` shows the old ones.
+    [Setting offsets](offsets.md) keeps the state. For a source other than Kafka, give the ingress a new `id` and [`ignoreOffsetsOf`](module-yaml.md#offsets).
 
     A [rejected record](diagnostics.md#rejected-output-record) suspends the job. Other errors trigger its restart strategy.

@@ -69,7 +69,7 @@ func openJobIngress(env connector.Env, r *router.IngressRequest) (router.Ingress
 	in, err := OpenIngress(IngressConfig{
 		Ingress: spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started,
 		Except: env.Kafka.OwnTopics, Secrets: clusterSecrets(env, spec.Cluster), Log: r.Log,
-		Library: env.Kafka.Library, ignoreEpochs: env.Kafka.IgnoreLeaderEpochs,
+		Library: env.Kafka.Library, ignoreEpochs: env.Kafka.IgnoreLeaderEpochs, job: r.Job,
 	})
 	if err != nil {
 		return nil, err

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/weir-run/weir/functions"
@@ -212,7 +211,7 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 		}
 		id := t.ID
 		if was, ok := i.finder.ids[name]; ok && was != id && was != [16]byte{} && id != [16]byte{} {
-			return 0, fmt.Errorf("%w: topic %s has ID %s, but the checkpointed offset belongs to ID %s", router.ErrTopicGone, name, kadm.TopicID(id), kadm.TopicID(was))
+			return 0, i.recreated(name, id, was)
 		}
 		i.finder.ids[name] = id
 		for p := range t.Leaders {
@@ -291,7 +290,7 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]kconn.TopicMetad
 			i.finder.missing[name]++
 		}
 		if i.finder.missing[name] >= goneRounds {
-			return 0, fmt.Errorf("%w: topic %s does not exist", router.ErrTopicGone, name)
+			return 0, fmt.Errorf("%w: topic %s does not exist; deploy without it, or create it and run %s", router.ErrTopicGone, name, i.setOffsets(name, "--to earliest"))
 		}
 	}
 	for _, r := range i.rules {

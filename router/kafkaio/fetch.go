@@ -383,7 +383,7 @@ func (i *Ingress) truncated(ctx context.Context, src *source, cause error) error
 	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
 	topic, id := src.start.Topic, src.start.ID
-	bounds := "unknown"
+	bounds, advice, to := "unknown", "to choose where to continue", "POSITION"
 	starts, err := i.adm.ListStartOffsets(ctx, topic)
 	if err == nil {
 		var ends kadm.ListedOffsets
@@ -391,9 +391,13 @@ func (i *Ingress) truncated(ctx context.Context, src *source, cause error) error
 			start, _ := starts.Lookup(topic, id)
 			end, _ := ends.Lookup(topic, id)
 			bounds = fmt.Sprintf("%d to %d", start.Offset, end.Offset)
+			if src.at.offset < start.Offset {
+				advice, to = "to skip the deleted records", "earliest"
+			}
 		}
 	}
-	return fmt.Errorf("%w: topic %s partition %d at offset %d, the log holds %s: fetch %s[%d]: %w", router.ErrTruncated, topic, id, src.at.offset, bounds, topic, id, cause)
+	return fmt.Errorf("%w: topic %s partition %d at offset %d, the log holds %s: fetch %s[%d]: %w; %s, run %s",
+		router.ErrTruncated, topic, id, src.at.offset, bounds, topic, id, cause, advice, i.setOffsets(topic, fmt.Sprintf("--partition %d --to %s", id, to)))
 }
 
 // insert adds a source in sorted order. The caller holds Ingress.mu.

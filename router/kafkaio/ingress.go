@@ -40,7 +40,8 @@ type IngressConfig struct {
 	Library bool          // use franz-go's consumer, which is slower; see docs/decisions/069
 	Log     *slog.Logger
 
-	ignoreEpochs bool // see connector.Kafka
+	ignoreEpochs bool   // see connector.Kafka
+	job          string // for the commands that errors print
 }
 
 type partitionKey struct {

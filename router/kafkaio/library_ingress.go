@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -153,7 +152,7 @@ func (c *libraryConsumer) judge(ctx context.Context, src *source, id [16]byte, p
 			token(c.in.look)
 			return nil
 		}
-		return fmt.Errorf("%w: topic %s has ID %s, but the checkpointed offset belongs to ID %s", router.ErrTopicGone, src.start.Topic, kadm.TopicID(id), kadm.TopicID(was))
+		return c.in.recreated(src.start.Topic, id, was)
 	case errors.As(err, &lost):
 		return c.in.truncated(ctx, src, divergedAt(lost.ResetTo, src.at.epoch))
 	case errors.Is(err, kerr.OffsetOutOfRange):

@@ -1,10 +1,15 @@
 package kafkaio
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -31,3 +36,21 @@ func ListLogs(ctx context.Context, env connector.Env, in *functions.Ingress, at 
 	}
 	return logs, nil
 }
+
+// recreated returns the error for a topic whose ID has changed.
+func (i *Ingress) recreated(topic string, id, was [16]byte) error {
+	return fmt.Errorf("%w: topic %s has ID %s, but the checkpointed offset belongs to ID %s; to read the new topic, run %s",
+		router.ErrTopicGone, topic, kadm.TopicID(id), kadm.TopicID(was), i.setOffsets(topic, "--to earliest"))
+}
+
+// setOffsets returns the command that shows the plan for new offsets in a topic.
+func (i *Ingress) setOffsets(topic, flags string) string {
+	id := i.cfg.Ingress.ID
+	if !plainWord.MatchString(id) {
+		id = "'" + strings.ReplaceAll(id, "'", `'\''`) + "'"
+	}
+	return fmt.Sprintf("weir offsets set %s --ingress %s --topic %s %s", cmp.Or(i.cfg.job, "JOB"), id, topic, flags)
+}
+
+// plainWord needs no quotes in a shell.
+var plainWord = regexp.MustCompile(`^[\w./-]+$`)

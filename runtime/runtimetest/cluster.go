@@ -128,7 +128,7 @@ func (c *Cluster) Start() {
 	}
 	jobs := jobmanager.Config{
 		Storage: c.Storage, Cores: 2, Log: log, Inline: c.Inline, Forget: c.Forget, Reconcile: c.Reconcile, Meter: c.Meter, Tracing: c.Tracing,
-		Sample: c.Sample, Admit: c.Admit, Redis: c.Redis,
+		Sample: c.Sample, Admit: c.Admit, Redis: c.Redis, Logs: c.Broker.logs,
 		AwaitInput: func(ctx context.Context, _ *functions.Job, in *functions.Ingress, positions []router.Position) error {
 			source, err := c.Broker.Ingress(&taskmanager.IngressRequest{Spec: in, Tasks: 1, Positions: positions})
 			if err != nil {

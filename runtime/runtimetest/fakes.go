@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager"
 )
@@ -135,6 +136,18 @@ func (b *Broker) Ingress(r *taskmanager.IngressRequest) (router.Ingress, error) 
 	b.waiters = append(b.waiters, in.ready)
 	in.ready <- struct{}{}
 	return in, nil
+}
+
+// logs fits jobmanager.Config.
+func (b *Broker) logs(_ context.Context, in *functions.Ingress, _ time.Time) (all []router.Log, _ error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	topic := in.Topics[0].Topic
+	for p, records := range b.topics[topic] {
+		partition := router.Partition{Ingress: in.ID, Topic: topic, ID: int32(p)}
+		all = append(all, router.Log{Partition: partition, End: int64(len(records)), Group: -1, AtTime: -1})
+	}
+	return all, nil
 }
 
 type ingress struct {

@@ -20,6 +20,9 @@ type restoreReport struct {
 	// those of the original. It starts at the age of the backup, falls while timers can fire, and then
 	// becomes negative. Without a backup, it is 0.
 	HoldsFor int64 `json:"holdsFor,omitempty"`
+	// Rereads is true if an operator has set offsets back, and the job has kept its state. Until their
+	// replay has ended, any record of those ingresses may have been processed before.
+	Rereads bool `json:"rereads,omitempty"`
 	// Stuck is true if the replay ended before it had read all records again. Later attempts cannot tell
 	// those records from new ones.
 	Stuck bool `json:"stuck,omitempty"`

@@ -10,6 +10,7 @@ type RestoreReport struct {
 	Replaying    bool      `json:"replaying,omitempty" doc:"True if the replay has not finished, so the report is incomplete."`
 	HoldsCalls   bool      `json:"holdsCalls,omitempty" doc:"True if calls that replayed input causes, as through timers, are held until the acknowledgement."`
 	Backup       time.Time `json:"backup,omitzero" doc:"Time of the state, if the job was restored from a backup. Nothing later was recorded, so nothing is compared."`
+	NewOffsets   bool      `json:"newOffsets,omitempty" doc:"The job was not restored, but got offsets from which records can repeat. Nothing is compared."`
 	HoldsUntil   time.Time `json:"holdsUntil,omitzero" doc:"After a backup, such calls are held at least until this time, even after the acknowledgement."`
 	Acknowledged time.Time `json:"acknowledged,omitzero"`
 

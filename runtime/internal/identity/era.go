@@ -2,6 +2,7 @@ package identity
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/tags"
@@ -32,6 +33,11 @@ func EraOfWait(millis int64) Era {
 	}
 	return Era(binary.LittleEndian.AppendUint64([]byte(waitPrefix), uint64(millis)))
 }
+
+// Reread is the Era of a record that a job reads again although its state may have the effects. A timer
+// that it sets can repeat one that the job has, whatever the delay. So its calls are held for as long
+// as an acknowledged report is kept.
+var Reread = EraOfWait((7 * 24 * time.Hour).Milliseconds())
 
 // Waited returns the argument of EraOfWait, or 0 for any other Era.
 func (e Era) Waited() int64 {

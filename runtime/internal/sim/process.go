@@ -172,7 +172,7 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 		Storage: w.mount(p), Cores: 2, Dispatch: p.sendRedrive, Log: log, Inline: w.plan.inline, Behind: w.plan.lacking,
 		RequestBudget: requestBudget, AwaitInput: p.awaitInput,
 		Check:   func(context.Context, *functions.Job) ([]string, error) { return nil, p.comes("check") },
-		Letters: w.logs.letters,
+		Letters: w.logs.letters, Logs: p.listLogs,
 		Superseded: func(context.Context) (bool, error) {
 			over := in.leader.Load() != p || w.front.Load() != in
 			if over { // a step of its own, or a replaced leader would look a thousand times in each second

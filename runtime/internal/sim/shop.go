@@ -42,6 +42,7 @@ type purchase struct {
 	Slow   bool  `json:",omitempty"` // see callBank
 	Quoted bool  `json:",omitempty"` // its payment has a Quote, which differs in a replay
 	Quote  int64 `json:",omitempty"`
+	Waited bool  `json:",omitempty"` // see payAgain
 }
 
 func (o purchase) key() string { return fmt.Sprint("order-", o.ID) }
@@ -130,6 +131,8 @@ func (w *world) purchase(c *runtimetest.Call) error {
 		if w.plan.has("paymentDeadlines") {
 			c.SendLater(purchaseType, c.Key, nil, paymentDeadline.Milliseconds(), "")
 		}
+	case handler == "" && len(c.Value) > 0:
+		return w.payAgain(c, call)
 	case state != purchaseOpen:
 	case handler != bankID:
 		state = purchaseExpired

@@ -16,6 +16,8 @@ type Recorder struct {
 	HoldsCalls bool
 	// Stuck is true if it is Open, and any record may still be replayed input.
 	Stuck bool
+	// Rereads is true if the records of a replay may already be part of the state.
+	Rereads bool
 	// Expires is the expiry of the entries if it is acknowledged and has held calls, and otherwise 0.
 	Expires int64
 	// OriginalGone is when an operator resumed the job from a backup, in Unix milliseconds, or 0. Nothing
@@ -41,7 +43,7 @@ type Change struct {
 
 // NewRecorder returns the Recorder for one of the tasks that start from m.
 func NewRecorder(m *checkpoint.Manifest, tasks int) Recorder {
-	r := Recorder{OriginalGone: m.Report.Resumed, holdsFor: m.Report.HoldsFor, holdsRepeats: m.Report.HoldsCalls}
+	r := Recorder{OriginalGone: m.Report.Resumed, Rereads: m.Report.Rereads, holdsFor: m.Report.HoldsFor, holdsRepeats: m.Report.HoldsCalls}
 	if !m.Report.Open() {
 		if m.Report.HoldsCalls {
 			r.Expires = m.Report.Expires

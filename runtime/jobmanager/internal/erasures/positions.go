@@ -11,10 +11,11 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// addEarlierPositions adds the input that the job had read before a restore or deployment rewound it.
+// addEarlierPositions adds the input that the job had read before a restore, a deployment or new
+// offsets rewound it.
 func (x *erasure) addEarlierPositions(ctx context.Context, all []registry.Point) error {
 	for _, p := range all {
-		if p.Reason != registry.BeforeRestore && p.Reason != registry.BeforeDeployment {
+		if p.Reason != registry.BeforeRestore && p.Reason != registry.BeforeDeployment && p.Reason != registry.BeforeEdit {
 			continue
 		}
 		point, release, err := x.job.OpenPoint(ctx, p.Checkpoint)

@@ -78,7 +78,7 @@ func HoldRepeats(m *checkpoint.Manifest, job *functions.Job, ingresses []string)
 	m.Loads = loading.AfterBackup(&repeating, m)
 	timeRestore(&change{m: m})
 	ResumeBackup(m, &repeating, m.Time, true)
-	m.Report.Stuck = stuck
+	m.Report.Stuck, m.Report.Backup, m.Report.Rereads = stuck, 0, true
 }
 
 // CallsJobs reports whether a service of a job is another job. After a backup, it tells that job which

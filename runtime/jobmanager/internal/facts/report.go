@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored/report"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -44,6 +45,14 @@ func ReportMissingInput(m *checkpoint.Manifest, gap bool, missing int64) {
 // AcknowledgeReport closes the report of m. The caller must give its entries the report's expiry.
 func AcknowledgeReport(m *checkpoint.Manifest, now time.Time) {
 	m.Report.Acknowledged, m.Report.Expires = now.UnixMilli(), now.Add(reportLifetime).UnixMilli()+max(m.Report.HoldsFor, 0)
+}
+
+// rewindReport keeps Rereads while such a replay is unfinished. The positions that the restore replaces
+// are then not the furthest that the job has read.
+func rewindReport(c *change) {
+	rereads := func(m *checkpoint.Manifest) bool { return m.Report.Rereads && loading.HeldAt(m.Loads) != 0 }
+	rewind(c)
+	c.m.Report.Rereads = rereads(c.point) || rereads(c.before)
 }
 
 func countDifferences(c *change) {

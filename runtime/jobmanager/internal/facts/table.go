@@ -71,7 +71,7 @@ var table = map[string][operations]rule{
 	"Replay": {commit: advanceReplay, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: rewind, regroup: keep, purge: filtered, edit: keep, replay: startReplay},
 
 	// The entries of Report are in the state. See OpenReport, ResumeBackup and AcknowledgeReport.
-	"Report": {commit: countDifferences, attempt: keep, version: keep, savepoint: savedReport, backup: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
+	"Report": {commit: countDifferences, attempt: keep, version: keep, savepoint: savedReport, backup: keep, point: keep, restore: rewindReport, regroup: keep, purge: keep, edit: keep, replay: keep},
 
 	// A savepoint holds only the unsent output, and adds the job's own lanes to the saved ones.
 	"Sent":       {commit: drop, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: either, regroup: keep, purge: keep, edit: keep, replay: keep},

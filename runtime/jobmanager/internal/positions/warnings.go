@@ -23,9 +23,10 @@ func Warnings(job *functions.Job, rows []offsetplan.Row, acceptRepeats bool) (wa
 		return warnings
 	}
 	if acceptRepeats {
-		add("their service calls are sent again, and can take effect twice", repeats)
+		add("the service calls of those records are sent again, and can take effect twice", repeats)
 	} else {
-		add("their service calls are held until you decide with weir calls "+job.Name+"; to send them instead, add --accept-repeats", repeats)
+		add("service calls are held until you decide them with weir calls: those of the records up to the current end, and also those of pending work; "+
+			"requests and timers wait until the records are processed; to avoid both, add --accept-repeats", repeats)
 	}
 	add("the log has lost records that the job had read, so new records reuse their offsets and idempotency keys, and a service may ignore their calls",
 		func(r offsetplan.Row) bool { return !r.Replaced && r.Position != nil && *r.Position > *r.End })

@@ -63,6 +63,7 @@ func (s *Service) Report(ctx context.Context, job string, limit int) (view repla
 		HoldsCalls: r.Open() && r.HoldsCalls, Unchecked: r.Counts[string(report.Unchecked)],
 		Gap: r.Counts[string(report.Gap)] > 0, Missing: r.Counts[string(report.Missing)],
 	}
+	view.NewOffsets = r.Resumed != 0 && r.Backup == 0
 	if r.Backup != 0 {
 		view.Backup = time.UnixMilli(r.Backup).UTC()
 	}

@@ -208,6 +208,7 @@ func (rd *Reader) advance(in *Source, fetch *router.Fetch) {
 // consume processes and counts records. For identity and repeated, see setMarks.
 func (rd *Reader) consume(in *Source, fetch *router.Fetch, identity []byte, repeated bool) error {
 	rd.setMarks(in, fetch, identity, repeated)
+	rd.markReread(in)
 	rd.Scope.Worked = true
 	rd.Scope.Changed()
 	if in.ReadsAgain() || in.readsInitial() || in.backlogged {
