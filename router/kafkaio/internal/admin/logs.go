@@ -58,7 +58,8 @@ func (c *Client) addOffsets(ctx context.Context, q LogQuery, topics []string, lo
 	var group kadm.OffsetResponses
 	if q.Group != "" {
 		group, err = c.adm.FetchOffsets(ctx, q.Group)
-		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) && !kconn.IsAuth(err) { // a job runs without access to its group
+		// A job runs without access to its group, so that is no error here.
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) && !kconn.IsAuth(err) {
 			return fmt.Errorf("group %s: %w", q.Group, named(err))
 		}
 	}
