@@ -2,9 +2,10 @@ package telemetry
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"strings"
 
-	"github.com/cespare/xxhash/v2"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/weir-run/weir/functions"
@@ -131,8 +132,9 @@ func (t *Tracing) Incoming(h *Carrier) (c Context, ok bool) {
 	c, ok = h.Context(t.Baggage)
 	// Every job and process decides alike for one trace. The ID is hashed, because the caller's
 	// sampler may have selected it by the same bits.
-	if ok && float64(xxhash.Sum64(c.ID[:])>>11) < t.Skip*(1<<53) {
-		c.Unsampled = true
+	if ok && !c.Unsampled && t.Skip > 0 {
+		sum := sha256.Sum256(c.ID[:])
+		c.Unsampled = float64(binary.BigEndian.Uint32(sum[:])) < t.Skip*(1<<32)
 	}
 	return c, ok
 }
