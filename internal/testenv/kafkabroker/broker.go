@@ -151,12 +151,24 @@ func (b *Broker) Resume() error { return b.cmd.Process.Signal(syscall.SIGCONT) }
 func (b *Broker) Restart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	out, err := os.OpenFile(filepath.Join(b.cfg.Dir, "broker.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log := filepath.Join(b.cfg.Dir, "broker.log")
+	if err := b.launch(log, "kafka.Kafka", filepath.Join(b.cfg.Dir, "server.properties")); err != nil {
+		return err
+	}
+	if err := b.await(ctx); err != nil {
+		return errors.Join(fmt.Errorf("start kafka, see %s: %w", log, err), b.Kill())
+	}
+	return nil
+}
+
+// launch starts a JVM that appends its output to the file log.
+func (b *Broker) launch(log, main string, args ...string) error {
+	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("start kafka: %w", err)
 	}
 	defer out.Close()
-	b.cmd = exec.Command("java", b.java("kafka.Kafka", filepath.Join(b.cfg.Dir, "server.properties"))...)
+	b.cmd = exec.Command("java", b.java(main, args...)...)
 	b.cmd.Env = append(os.Environ(), "CLASSPATH="+filepath.Join(b.jars, "*"))
 	b.cmd.Stdout, b.cmd.Stderr, b.cmd.SysProcAttr = out, out, bound()
 	b.exited = make(chan struct{})
@@ -177,9 +189,6 @@ func (b *Broker) Restart(ctx context.Context) error {
 	}(b.cmd, b.exited)
 	if err := <-started; err != nil {
 		return fmt.Errorf("start kafka: %w", err)
-	}
-	if err := b.await(ctx); err != nil {
-		return errors.Join(fmt.Errorf("start kafka, see %s: %w", out.Name(), err), b.Kill())
 	}
 	return nil
 }

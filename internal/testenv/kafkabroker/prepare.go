@@ -12,18 +12,14 @@ import (
 	"syscall"
 )
 
-// pom names what Maven fetches: Kafka with all it needs, and a logger for it.
+// pom names what Maven fetches: artifacts of Kafka with all they need, and a logger.
 const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>run.weir</groupId>
   <artifactId>kafka-for-tests</artifactId>
   <version>1</version>
   <dependencies>
-    <dependency>
-      <groupId>org.apache.kafka</groupId>
-      <artifactId>kafka_2.13</artifactId>
-      <version>%s</version>
-    </dependency>
+    %s
     <dependency>
       <groupId>org.apache.logging.log4j</groupId>
       <artifactId>log4j-slf4j-impl</artifactId>
@@ -32,6 +28,8 @@ const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0">
   </dependencies>
 </project>
 `
+
+const dependency = `<dependency><groupId>org.apache.kafka</groupId><artifactId>%s</artifactId><version>%s</version></dependency>`
 
 const logging = `rootLogger.level=warn
 rootLogger.appenderRef.stderr.ref=stderr
@@ -99,10 +97,14 @@ func (b *Broker) staticVoters() string {
 	return strings.Join(b.member.voters, ",")
 }
 
-// fetch brings the jars into the cache, whole or not at all. One process at a time does: Maven's own repository does not bear two that
-// fill it.
 func (b *Broker) fetch(ctx context.Context) error {
-	b.jars = filepath.Join(b.cfg.Cache, "kafka-"+b.cfg.Version)
+	return b.fetchArtifacts(ctx, "kafka", "kafka_2.13")
+}
+
+// fetchArtifacts brings the jars into the cache, whole or not at all. One process at a time does: Maven's own repository does not bear two that
+// fill it.
+func (b *Broker) fetchArtifacts(ctx context.Context, name string, artifacts ...string) error {
+	b.jars = filepath.Join(b.cfg.Cache, name+"-"+b.cfg.Version)
 	if _, err := os.Stat(b.jars); err == nil {
 		return nil
 	}
@@ -123,7 +125,11 @@ func (b *Broker) fetch(ctx context.Context) error {
 	}
 	defer os.RemoveAll(tmp)
 	file := filepath.Join(tmp, "pom.xml")
-	if err := os.WriteFile(file, fmt.Appendf(nil, pom, b.cfg.Version), 0o600); err != nil {
+	var dependencies []byte
+	for _, artifact := range artifacts {
+		dependencies = fmt.Appendf(dependencies, dependency, artifact, b.cfg.Version)
+	}
+	if err := os.WriteFile(file, fmt.Appendf(nil, pom, dependencies), 0o600); err != nil {
 		return err
 	}
 	jars := filepath.Join(tmp, "jars")
