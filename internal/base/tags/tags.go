@@ -19,7 +19,7 @@ const (
 	Digest      = 76 // in the input log, of the end of a call: a hash of its request, or empty for GET and HEAD
 	Token       = 78 // of a due timer that has had to wait: a u64 serial number, then its token
 	Paused      = 84 // of a timer that has waited for a held call: i64 0, or the Unix milliseconds until which further calls postpone it; then u8 1 if it fired before the restore
-	Pause       = 86 // a notice that a call pauses the receiving key: u64 attempt plus 1, or 0 for the end; i64 place of its first result; its name
+	Pause       = 86 // a notice that a call pauses the receiving key: u64 attempt plus 1, or 0 for the end; i64 places of its first result and of its key's last; its name
 	Part        = 44 // a part of a streamed response: the token of its call
 )
 

@@ -43,7 +43,8 @@ func (e *Entry) Outcome() Outcome {
 }
 
 // Endings returns the calls in a checkpoint's replay, by the hash of their keys in the state. Under
-// the hash of a caller's key, it has only the Place of that key's first Result.
+// the hash of a caller's key, it has only the Place of that key's first Result, and under the
+// complement of that hash, the Place of its last.
 func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (map[uint64]Ending, error) {
 	endings, open := map[uint64]Ending{}, map[uint64]bool{}
 	err := scanReplay(ctx, storage, m, func(_ int64, e *Entry, passed bool) error {
@@ -53,6 +54,7 @@ func Endings(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Mani
 		if caller := functions.Hash(e.Message.Key); e.Kind == Result && endings[caller].Place == 0 {
 			endings[caller] = Ending{Place: e.Time()}
 		}
+		endings[^functions.Hash(e.Message.Key)] = Ending{Place: e.Time()}
 		call := functions.Hash(e.Message.Value)
 		first, repeated := endings[call]
 		switch {

@@ -50,7 +50,8 @@ func (x *Executor) FireAgain(e *inputlog.Entry, marks []byte) (fired bool, _ err
 		return false, err
 	}
 	if waits {
-		if e.Flags&inputlog.Idle == 0 { // it preceded the result of a later call, which it now follows
+		// It may have preceded the result of a later call, which it now follows.
+		if e.Flags&inputlog.Idle == 0 || x.Calls.Holds.ResultFollows(d.Message.SenderKey, e.Time()) {
 			x.Calls.Holds.ReportOvertaking(&d.Message, e.Time())
 		}
 		if identity.IsQuiet(marks) {

@@ -104,7 +104,7 @@ func New(c Config) *Dispatcher {
 		Config: c, tickets: map[string]*ticket{}, callers: map[uint64]int{}, steps: stepIndex{}, tags: tagIndex{}, streams: streams{unhandled: map[string]*ticket{}},
 		pool: dispatch.NewPool(c.Wake, func(a *attempt) { a.run(c.Send) }),
 	}
-	d.Holds = Holds{Report: callreview.Report{Scope: c.Scope, State: c.State}, calls: d, tickets: map[string]*ticket{}}
+	d.Holds = Holds{Report: callreview.Report{Scope: c.Scope, State: c.State}, calls: d, tickets: map[string]*ticket{}, lastResult: map[string]int64{}}
 	return d
 }
 

@@ -25,6 +25,7 @@ type Holds struct {
 	unreviewed []*ticket          // wait for Settle
 	restarted  []string           // the keys with a restartCause
 	fired      map[string]int64   // see NoteFired
+	lastResult map[string]int64   // see ResultFollows
 }
 
 // hold replaces the ticket of a call, which may still be in a line.

@@ -185,6 +185,7 @@ func (d *Dispatcher) NewestDue(key []byte) (began int64, found bool) {
 func (d *Dispatcher) EndReplay() {
 	d.places.endings = nil
 	d.Holds.CompareWith(nil)
+	clear(d.Holds.lastResult)
 	d.pauseAll()
 	for _, t := range slices.SortedFunc(maps.Values(d.tickets), byKey) {
 		d.reopen(t) // after a restart, the task no longer knows how it ended at first

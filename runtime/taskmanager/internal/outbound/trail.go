@@ -20,10 +20,12 @@ const (
 	// removes a call without a notice.
 	restartCause  = "-"
 	restartMillis = 60_000
+	// transitMillis is the distance below which a replay promises no order across keys.
+	transitMillis = 500
 )
 
 // IsTrailNotice reports whether a held.IsReport is such a notice.
-func IsTrailNotice(m *functions.Message) bool { return len(functions.Ext(m.Ext, tags.Pause)) > 16 }
+func IsTrailNotice(m *functions.Message) bool { return len(functions.Ext(m.Ext, tags.Pause)) > 24 }
 
 func (h *Holds) notifyTrail(t *ticket, begins bool) {
 	for function, key := range t.trail.All() {
@@ -35,6 +37,7 @@ func (h *Holds) notifyTrail(t *ticket, begins bool) {
 			attempt = h.calls.Attempt.Attempt + 1
 		}
 		notice := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, attempt), uint64(t.first.Place))
+		notice = binary.LittleEndian.AppendUint64(notice, uint64(h.calls.places.endings[^t.caller].Place))
 		h.calls.Route(&functions.Message{
 			Target: function, Key: key, Sender: functions.NoSender, Kind: functions.KindRead, Time: t.eventTime,
 			Ext: functions.AppendExt(h.NoticeExt(), tags.Pause, append(notice, t.key...)),
@@ -49,13 +52,16 @@ func (h *Holds) TakeNotice(m *functions.Message) error {
 		return err
 	}
 	paused, key, notice := h.calls.Timers.Paused(), string(m.Key), functions.Ext(m.Ext, tags.Pause)
-	switch attempt, call := binary.LittleEndian.Uint64(notice), string(notice[16:]); attempt {
+	switch attempt, call := binary.LittleEndian.Uint64(notice), string(notice[24:]); attempt {
 	case 0:
 		paused.End(key, restartCause, h.Scope.Now)
 		h.endPause(m.Target, key, call)
 	case h.calls.Attempt.Attempt + 1:
 		if place := int64(binary.LittleEndian.Uint64(notice[8:])); place > inputlog.Passed && h.fired[key] >= place {
 			h.ReportOvertaking(m, h.fired[key])
+		}
+		if last := int64(binary.LittleEndian.Uint64(notice[16:])); last > h.lastResult[key] {
+			h.lastResult[key] = last
 		}
 		paused.Begin(key, call, true)
 		paused.End(key, restartCause, h.Scope.Now)
@@ -75,6 +81,12 @@ func (h *Holds) NoteFired(key []byte, place int64) {
 		h.fired = map[string]int64{}
 	}
 	h.fired[string(key)] = place
+}
+
+// ResultFollows reports whether a key waits for another that first had a result after a place.
+// That includes one shortly before it, because the log lacks the time at which its messages arrived.
+func (h *Holds) ResultFollows(key []byte, place int64) bool {
+	return h.lastResult[string(key)]+transitMillis >= place
 }
 
 // loadMark pauses a key that a notice has paused in an earlier attempt.
