@@ -137,6 +137,7 @@ func newMover(t *testing.T, embedded *site) *mover {
 func (m *mover) at(address, topic string) *functions.Job {
 	job := m.Job("job", "v1", 1, "t/number")
 	in := &job.Ingresses[0]
+	job.Compatibility, in.ExplicitID = functions.Release060, true
 	in.Cluster.Address, job.Egresses[0].Cluster.Address, in.Group, in.Topics[0].Topic = address, address, "shop", topic
 	if strings.Contains(topic, "*") {
 		in.Topics[0].Topic, in.Topics[0].Pattern = "", topic
@@ -263,11 +264,63 @@ func TestAMoveCoversRenamedTopicsOfAPattern(t *testing.T) {
 	m.refused(err, "other-cluster", "ingress in has offsets of cluster east")
 	_, err = m.move(moved, choice)
 	m.refused(err, "cannot-move", "finds no partition in/0")
-	choice.RenameTopics = "in=east.in"
-	_, err = m.move(moved, choice)
+	_, err = m.move(m.at(west.address, "east.*"), choice)
+	m.refused(err, "cannot-move", "finds no partition in/0")
+	choice.RenameTopics = "*=east.*"
+	_, err = m.move(m.at(west.address, "east.in"), choice)
 	west.check(err)
 	west.write("east.in", "c")
 	west.expect("c3")
+
+	east.write("in", "c")
+	_, err = m.move(m.at(east.address, "in"), offsetplan.Move{To: "east", StartFrom: "latest", RenameTopics: "east.in=in"})
+	east.check(err)
+	east.write("in", "d")
+	east.expect("a1 b2 d4")
+
+	// The offsets that this returns to are those from before the move back.
+	_, err = m.Jobs.Restore(t.Context(), "job", jobmanager.RestoreRequest{Move: offsetplan.Move{To: "west"}})
+	west.check(err)
+	west.write("east.in", "e")
+	west.expect("c3 e4")
+}
+
+func TestOffsetsThatAVersionInheritsNeedAMoveToo(t *testing.T) {
+	t.Parallel()
+	east, west := newSite(t, "east", "in", "old"), newSite(t, "west", "in", "old")
+	m := newMover(t, east)
+	both := func(address string) *functions.Job {
+		job := m.at(address, "in")
+		in := &job.Ingresses[0]
+		in.Topics = append(in.Topics, functions.IngressTopic{Topic: "old", Targets: in.Topics[0].Targets})
+		return job
+	}
+	m.Deploy(both(east.address))
+	east.write("old", "a")
+	east.expect("a1")
+	m.Deploy(m.at(east.address, "in"))
+	east.write("in", "b")
+	east.expect("a1 b2")
+	west.write("old", "a")
+	west.write("in", "b")
+	choice := offsetplan.Move{To: "west", StartFrom: "latest"}
+	_, err := m.move(m.at(west.address, "in"), choice)
+	west.check(err)
+	_, err = m.move(both(west.address), offsetplan.Move{})
+	m.refused(err, "offsets-undecided", "topic old")
+
+	renamed, choice := m.at(east.address, "in"), offsetplan.Move{To: "east", StartFrom: "latest"}
+	renamed.Ingresses[0].ID = "in2"
+	_, err = m.move(renamed, choice)
+	m.refused(err, "cannot-move", "ingress in2 is new")
+	renamed.Ingresses[0].KeepOffsetsOf = []string{"in"}
+	_, err = m.move(renamed, offsetplan.Move{})
+	m.refused(err, "other-cluster", "ingress in2 has offsets of cluster west")
+	east.write("in", "x")
+	_, err = m.move(renamed, choice)
+	east.check(err)
+	east.write("in", "c")
+	east.expect("a1 b2 c3")
 }
 
 // The mirror has the marker of the pending outbox, but not its output.

@@ -128,6 +128,8 @@ func (p *planner) readers(in input) []input {
 			return a.ID == b.ID || !has(p.next, old.Source) || maps.Equal(a.Settings.Values, b.Settings.Values)
 		case a.Redis != nil:
 			return a.Redis.Database == b.Redis.Database
+		case a.Kafka() && (a.ID == b.ID || slices.Contains(b.KeepOffsetsOf, a.ID)): // another cluster may be a mirror
+			return true
 		default:
 			return a.File != nil || a.Cluster.Address == b.Cluster.Address || p.SameCluster(a.Cluster, b.Cluster)
 		}

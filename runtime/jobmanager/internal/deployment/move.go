@@ -72,7 +72,7 @@ func (d *Deployer) checkClusters(ctx context.Context, r *registry.Record, s *mov
 		return nil, cannotMove("job %s has a shadow; run weir shadow discard %[1]s first", r.Name)
 	}
 	move.Describe(ctx, m, report)
-	return s, move.CheckOutput(ctx, m, lifecycle.Stopped(info.State))
+	return s, move.CheckOutput(ctx, m, lifecycle.Stopped(info.State) || info.State == lifecycle.Sleeping)
 }
 
 func cannotMove(format string, args ...any) error {
@@ -133,7 +133,8 @@ func (d *Deployer) move(ctx context.Context, p *plan, by string) error {
 	return nil
 }
 
-const deployCommand = "weir deploy"
+// deployCommand is the advice for a version that needs a move.
+const deployCommand = "weir deploy --dry-run"
 
 func awaitStop(ctx context.Context, h *master.Handle) error {
 	waiting, cancel := context.WithTimeout(ctx, publishLimit)
@@ -157,7 +158,7 @@ func (d *Deployer) switchMoved(ctx context.Context, p *plan, options *DeployOpti
 	}
 	view, err := d.switchTo(ctx, p, options)
 	if err != nil {
-		err = status.Partial(err, "the job's checkpoint has moved to the new cluster; to start the job there, deploy again")
+		err = status.Partial(err, "the job's checkpoint has moved to the new cluster; to start the job there, repeat the command")
 	}
 	return view, err
 }

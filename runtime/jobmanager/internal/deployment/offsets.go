@@ -77,7 +77,7 @@ func (i inheritance) checkRereads(next *functions.Job, report *deployplan.Plan) 
 	current, states := i.previous()
 	var lines []string
 	for _, r := range i.rereads {
-		if len(r.Undecided) > 0 && len(states) > 0 {
+		if len(r.Undecided) > 0 && len(states) > 0 && !i.survey.Places(r.Ingress) {
 			lines = append(lines, describeReread(next, r))
 		}
 	}

@@ -10,9 +10,11 @@ import (
 	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/attention"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/moves"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/preflight"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
@@ -36,12 +38,14 @@ func checkPlan(ctx context.Context, d *Deployer, p *plan, current *registry.Reco
 		if p.view.Unchanged {
 			carry = current.Version(current.Current).Offsets
 		}
+		from.survey = d.SurveyClusters(current, &p.next.Job, carry, options.Move)
 		from.clusters = func(report *deployplan.Plan) (err error) {
-			p.move, err = d.checkClusters(ctx, current, d.SurveyClusters(current, &p.next.Job, carry, options.Move), deployCommand, report)
+			p.move, err = d.checkClusters(ctx, current, from.survey, deployCommand, report)
 			return err
 		}
 	}
 	report, err := from.plan(ctx, p.next, options.AllowIncompatibleWorkflows || options.shadow)
+	p.view.Reread = slices.DeleteFunc(p.view.Reread, func(r api.RereadView) bool { return from.survey.Places(r.Ingress) })
 	report.Checked, report.Warnings = slices.Concat(p.view.Checked, report.Checked), slices.Concat(p.view.Warnings, report.Warnings)
 	p.view.Checked, p.view.Warnings = append([]string{}, report.Checked...), report.AllWarnings()
 	p.view.DeploymentPlan, p.next.Plan = report, report.Stored()
@@ -67,6 +71,7 @@ type inheritance struct {
 	refusals []error // of earlier checks
 	rereads  []offsets.Restart
 	clusters func(*deployplan.Plan) error // see checkClusters; may be nil
+	survey   *moves.Survey                // that clusters uses, or nil
 
 	acceptLoss, checkAll bool   // see preflight.Change
 	rollback, promotion  bool   // likewise
@@ -77,15 +82,15 @@ type inheritance struct {
 // it refuses the version.
 func (i inheritance) plan(ctx context.Context, next *registry.Version, override bool) (*deployplan.Plan, error) {
 	report, err := i.check(ctx, next, override)
+	if i.clusters != nil {
+		i.refusals = append([]error{i.clusters(&report)}, i.refusals...)
+	}
 	err = status.Join(append(i.refusals, err, i.checkRereads(&next.Job, &report))...)
 	shown := attention.Lines(attention.OfVersion(&next.Job, i.deployer.Masters.Warnings)) // while the version is current
 	report.Warnings = slices.Concat(report.Warnings, shown, i.deployer.calleeWarnings(&next.Job))
 	report.Version = next.Number
 	if i.job != nil {
-		report.Previous, report.Restarts = i.job.Current, i.restarts(ctx, &next.Job)
-	}
-	if i.clusters != nil {
-		err = status.Join(i.clusters(&report), err)
+		report.Previous, report.Restarts = i.job.Current, report.Restarts || i.restarts(ctx, &next.Job)
 	}
 	if i.job != nil && i.job.Desired != lifecycle.WantRunning && !i.restores {
 		report.Notes = append(report.Notes, "the job is paused or stopped, and this change starts it")

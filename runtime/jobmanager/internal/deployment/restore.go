@@ -54,7 +54,7 @@ func (d *Deployer) checkPositions(ctx context.Context, job *functions.Job, s *ch
 		if _, lost, _ := d.Rewind.Find(ctx, in, named); len(lost.Positions) > 0 {
 			return status.Error(status.Conflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
 				"ingress %s cannot continue from savepoint %s: %s; nothing was changed\n"+
-					"use the original Kafka cluster, or give the ingress another id, and name the old one in ignoreOffsetsOf", in.ID, s.Name, strings.Join(lost.Reasons, "; ")))
+					"use the original Kafka cluster (weir deploy --move-to can then move the job), or give the ingress another id, and name the old one in ignoreOffsetsOf", in.ID, s.Name, strings.Join(lost.Reasons, "; ")))
 		}
 	}
 	return savepoints.ExplainDamage(s.Name, err)

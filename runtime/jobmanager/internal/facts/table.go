@@ -85,7 +85,7 @@ var table = map[string][operations]rule{
 	"Writers": {commit: keep, attempt: addWriter, version: keep, savepoint: drop, backup: drop, point: drop, restore: keep, regroup: keep, purge: keep, edit: keep, replay: keep},
 
 	// Moved belongs to the lanes, which outlast a restore.
-	"Moved": {commit: keep, attempt: keep, version: keep, savepoint: drop, backup: keep, point: drop, restore: keep, regroup: keep, purge: keep, edit: noteMove, replay: keep},
+	"Moved": {commit: keep, attempt: keep, version: keep, savepoint: drop, backup: keep, point: keep, restore: keep, regroup: keep, purge: keep, edit: noteMove, replay: keep},
 }
 
 func noteMove(c *change) {

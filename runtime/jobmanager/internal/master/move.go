@@ -16,7 +16,7 @@ func (h *Handle) StopForMove(ctx context.Context, oldClusterGone bool) error {
 			return err
 		}
 		switch {
-		case !oldClusterGone:
+		case !oldClusterGone, j.life.State() == lifecycle.Sleeping:
 			return j.end(ctx, lifecycle.WantSuspended, false)
 		case lifecycle.Stopped(j.life.State()):
 			return nil

@@ -51,14 +51,14 @@ func (p *Plan) Describe(ctx context.Context, m *checkpoint.Manifest, plan *deplo
 		warn("the job has not read %d record(s) in the old cluster; it skips those whose copies precede the new offsets", unread)
 	}
 	switch {
-	case len(p.lanes) == 0:
+	case len(m.Lanes) == 0:
 	case s.Choice.OldClusterGone:
 		warn("output and dead letters that the old cluster has not confirmed are written to the new one, and appear twice if a mirror has copied them (outboxes in checkpoint %d: %d)", m.Number, p.pending)
 		warn("output and dead letters that the old cluster has confirmed are not written again, and are missing unless a mirror has copied them")
 	default:
 		plan.Notes = append(plan.Notes, "the job pauses first, and publishes its pending output and dead letters on the old cluster")
 	}
-	if open := deadletter.Sum(m.Letters).Topic; open > 0 && len(p.lanes) > 0 {
+	if open := deadletter.Sum(m.Letters).Topic; open > 0 {
 		warn("the job has %d open dead letter(s) in Kafka; redrive them before the move, or mirror their topic under the same name, or weir dlq will not find them", open)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/weir-run/weir/internal/shared/offsetplan"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/loading"
-	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/positions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
@@ -52,6 +51,10 @@ func (s *Survey) Plan(ctx context.Context, m *checkpoint.Manifest, command strin
 	if undecided || len(f.positions) > 0 && s.Choice.StartFrom == "" {
 		return nil, f.undecided(command)
 	}
+	if len(f.started) > 0 {
+		return nil, refuse("ingress %s is new, so it would start at its startupPosition and ignore --start-from\n"+
+			"give it the id of the ingress that it continues, or add it in another deployment", f.started[0])
+	}
 	if len(f.targets) == 0 {
 		return nil, nil
 	}
@@ -73,7 +76,7 @@ func (s *Survey) Plan(ctx context.Context, m *checkpoint.Manifest, command strin
 func (f *foreign) undecided(command string) error {
 	advice := fmt.Sprintf("to continue there with the job's state, run %s --move-to %s", command, strings.Join(f.targets, ","))
 	if len(f.positions) > 0 {
-		advice += " --start-from POSITION --dry-run\nPOSITION is group (the consumer group's offsets there), latest, earliest, a time, or offsets such as orders/0=17,orders/1=20"
+		advice += " --start-from POSITION\nPOSITION is group (the consumer group's offsets there), latest, earliest, a time, or offsets such as orders/0=17,orders/1=20"
 	}
 	return status.Error(status.Conflict, "other-cluster", "the job would reach another Kafka cluster", "nothing was changed\n"+strings.Join(f.reasons, "\n")+"\n"+advice)
 }
@@ -114,7 +117,7 @@ func (p *Plan) choose(ctx context.Context, start positions.Choice) error {
 	s := p.survey
 	var old []router.Position
 	var logs []router.Log
-	renames, err := p.renames()
+	renames, err := parseRenames(s.Choice.RenameTopics, slices.Concat(slices.Collect(maps.Values(p.positions))...))
 	if err != nil {
 		return err
 	}
@@ -131,15 +134,12 @@ func (p *Plan) choose(ctx context.Context, start positions.Choice) error {
 			return refuse("ingress %s finds no topic on %s; wait for the mirror, or put the topics' new names in module.yaml", in.ID, in.Cluster.Address)
 		}
 		for _, at := range p.positions[in.ID] {
-			renamed, listed := renames[at.Topic]
-			if listed {
-				at.Topic = renamed
-			}
-			exists := slices.ContainsFunc(found, func(l router.Log) bool { return l.Partition == at.Partition })
-			switch {
-			case at.Topic == "":
+			at.Topic = renames.of(at.Topic)
+			if at.Topic == "" {
 				continue
-			case !exists && (listed || offsets.Reads(in, at.Topic)): // if it appeared later, it would be read from its start
+			}
+			// If the partition appeared later, or under another name, it would be read from its start.
+			if !slices.ContainsFunc(found, func(l router.Log) bool { return l.Partition == at.Partition }) {
 				return refuse("ingress %s finds no partition %s/%d on %s\nwait for the mirror, or name the topic with --rename-topics OLD=NEW; OLD= leaves a topic's offsets behind",
 					in.ID, at.Topic, at.ID, in.Cluster.Address)
 			}
@@ -154,26 +154,6 @@ func (p *Plan) choose(ctx context.Context, start positions.Choice) error {
 		return refuse("%v", err)
 	}
 	return nil
-}
-
-// renames returns the new name of each renamed topic.
-func (p *Plan) renames() (map[string]string, error) {
-	names, text := map[string]string{}, p.survey.Choice.RenameTopics
-	stored := slices.Concat(slices.Collect(maps.Values(p.positions))...)
-	for item := range strings.SplitSeq(text, ",") {
-		old, renamed, ok := strings.Cut(strings.TrimSpace(item), "=")
-		_, twice := names[old]
-		switch {
-		case text == "":
-		case !ok || twice:
-			return nil, refuse("--rename-topics must list each topic once as OLD=NEW, such as orders=east.orders, not %q", item)
-		case !slices.ContainsFunc(stored, func(at router.Position) bool { return at.Topic == old }):
-			return nil, refuse("--rename-topics: the job has no offsets to move in topic %q", old)
-		default:
-			names[old] = renamed
-		}
-	}
-	return names, nil
 }
 
 // Rows returns the old and the new position of each partition.

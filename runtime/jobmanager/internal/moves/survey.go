@@ -36,8 +36,9 @@ type Survey struct {
 	ClusterID func(context.Context, functions.Cluster) (string, error)
 	Logs      func(context.Context, *functions.Ingress, time.Time) ([]router.Log, error)
 
-	ids  map[string]string       // by cluster key; empty if the cluster does not respond
-	logs map[string][]router.Log // by ingress of Next
+	ids    map[string]string       // by cluster key; empty if the cluster does not respond
+	logs   map[string][]router.Log // by ingress of Next
+	placed map[string]bool         // see Places
 }
 
 // foreign lists what would reach another cluster.
@@ -46,6 +47,7 @@ type foreign struct {
 	kept      []router.Position            // the other positions of those ingresses
 	lanes     map[string]string            // the keys of clusters in Next, by Lane.Cluster
 	reasons   []string
+	started   []string // new ingresses without offsets, on a cluster that the choice names
 	targets   []string // the IDs of the clusters that are reached instead
 }
 
@@ -125,21 +127,35 @@ func (s *Survey) findPositions(ctx context.Context, f *foreign, in *functions.In
 		f.add(id, "ingress %s has offsets of %s, but %s is cluster %s", in.ID, name(p.Cluster), in.Cluster.Address, id)
 	}
 	if len(f.positions[in.ID]) > 0 {
-		f.kept = append(f.kept, kept...)
+		key := wire.ClusterKey(in.Cluster)
+		f.kept, f.lanes[key], s.placed[in.ID] = append(f.kept, kept...), key, true
 	}
+	if old := ingressOf(s.Current, in.ID); old != nil && s.chosen(id) { // an interrupted move has renamed its topics
+		s.placed[in.ID] = s.placed[in.ID] || slices.ContainsFunc(kept, func(p router.Position) bool { return !offsets.Reads(old, p.Topic) })
+	}
+}
+
+// Places reports whether a move gives every partition of an ingress its offset. It is valid after Plan.
+func (s *Survey) Places(ingress string) bool { return s != nil && s.placed[ingress] }
+
+func ingressOf(job *functions.Job, id string) *functions.Ingress {
+	if at := slices.IndexFunc(job.Ingresses, func(in functions.Ingress) bool { return in.ID == id }); at >= 0 {
+		return &job.Ingresses[at]
+	}
+	return nil
 }
 
 // leavesUnlabeled decides for the positions of earlier releases, which name no cluster. If the address
 // changes or a move is requested, they belong to another cluster unless it has one of their topic IDs.
 func (s *Survey) leavesUnlabeled(ctx context.Context, in *functions.Ingress, stored []router.Position, at time.Time) bool {
 	requested := s.chosen(s.reached(ctx, in.Cluster))
-	at0 := slices.IndexFunc(s.Current.Ingresses, func(old functions.Ingress) bool { return old.ID == in.ID })
-	readdressed := at0 >= 0 && s.Current.Ingresses[at0].Cluster.Address != in.Cluster.Address
+	before := ingressOf(s.Current, in.ID)
+	readdressed := before == nil || before.Cluster.Address != in.Cluster.Address
 	if !requested && !readdressed || !slices.ContainsFunc(stored, func(p router.Position) bool { return p.Cluster == "" }) {
 		return false
 	}
-	if readdressed {
-		if old := s.reached(ctx, s.Current.Ingresses[at0].Cluster); old != "" {
+	if readdressed && before != nil {
+		if old := s.reached(ctx, before.Cluster); old != "" {
 			return old != s.reached(ctx, in.Cluster)
 		}
 	}
@@ -191,7 +207,7 @@ func (s *Survey) findLane(ctx context.Context, f *foreign, lane *checkpoint.Lane
 
 func (s *Survey) find(ctx context.Context, m *checkpoint.Manifest, at time.Time) (*foreign, error) {
 	if s.ids == nil {
-		s.ids, s.logs = map[string]string{}, map[string][]router.Log{}
+		s.ids, s.logs, s.placed = map[string]string{}, map[string][]router.Log{}, map[string]bool{}
 	}
 	f := &foreign{positions: map[string][]router.Position{}, lanes: map[string]string{}}
 	stored, err := offsets.ReadStored(ctx, s.Storage, m)
@@ -200,8 +216,12 @@ func (s *Survey) find(ctx context.Context, m *checkpoint.Manifest, at time.Time)
 	}
 	byIngress := s.Carry.Restore(s.Next, stored.Live, stored.Retired).Positions
 	for i := range s.Next.Ingresses {
-		if in := &s.Next.Ingresses[i]; in.Kafka() && len(byIngress[in.ID]) > 0 {
+		switch in := &s.Next.Ingresses[i]; {
+		case !in.Kafka():
+		case len(byIngress[in.ID]) > 0:
 			s.findPositions(ctx, f, in, byIngress[in.ID], at)
+		case s.Choice.StartFrom != "" && ingressOf(s.Current, in.ID) == nil && s.chosen(s.reached(ctx, in.Cluster)):
+			f.started = append(f.started, in.ID)
 		}
 	}
 	for i := range m.Lanes {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/weir-run/weir/router"
@@ -77,4 +78,24 @@ func (s *Service) planReturn(ctx context.Context, h *master.Handle, p *planned) 
 		p.view.DeploymentPlan.Warnings = append(p.view.DeploymentPlan.Warnings, change+", and does not read records that only the former has")
 	}
 	return nil
+}
+
+// beforeMove returns the point from before a move, if the deployment's own point already has the new
+// offsets. Both have the same state. Otherwise it returns at.
+func (s *Service) beforeMove(ctx context.Context, h *master.Handle, r *registry.Record, at string) string {
+	number, err := strconv.ParseUint(at, 10, 64)
+	if err != nil {
+		return at
+	}
+	point, release, err := h.OpenPoint(ctx, number)
+	if err != nil { // the restore reports it
+		return at
+	}
+	defer release()
+	for _, moved := range point.Manifest.Moved {
+		if moved == point.Manifest.LastEpoch() && r.Point(moved-1) != nil {
+			return strconv.FormatUint(moved-1, 10)
+		}
+	}
+	return at
 }

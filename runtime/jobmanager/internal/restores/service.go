@@ -66,6 +66,7 @@ func (s *Service) Restore(ctx context.Context, job string, r Request) (view Rest
 	h, info, err := s.inspect(ctx, job)
 	if err == nil && r.At == "" {
 		r.At, err = rollbackPoint(info.Record, r.Version)
+		r.At = s.beforeMove(ctx, h, info.Record, r.At)
 	}
 	if err != nil {
 		return view, err
