@@ -89,7 +89,7 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 		}
 	}
 	list("needs", p.Needs, "")
-	list("reads again", p.Rereads, ": the records since then; timers and expiry wait for them, and requests too if the job has a TTL; a TTL that a record sets counts from its timestamp")
+	list("reads again", p.Rereads, ": the records since then; timers and expiry wait for them, and requests too if the job has a TTL")
 	list("schedules", p.Schedules, ": the runs since then count as missed, and may run again")
 	list("new snapshot", p.NewSnapshots, ": every row is sent again, and rows that were deleted since then get no message; needs --new-snapshot")
 	for _, line := range p.LostInput {

@@ -259,7 +259,7 @@ func clockRows(t *table, held bool, timers, values int64) {
 	when := "at once"
 	if held {
 		when = "after the replay, unless a record prevents it"
-		t.row("may differ", "timers and expiry wait for the replay, so a record that originally missed a deadline now meets it; new deadlines count from the current time, and TTLs from the record's timestamp")
+		t.row("may differ", "timers and expiry wait for the replay, so a record that originally missed a deadline now meets it; new deadlines count from the current time")
 	}
 	if timers > 0 {
 		t.row("fires again", plural(timers, "timer")+" that became due since then: "+when)

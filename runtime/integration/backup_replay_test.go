@@ -156,7 +156,7 @@ func TestTimersExpiryAndRequestsWaitForTheReplayOfABackup(t *testing.T) {
 		next.Start()
 		next.Ready()
 		time.Sleep(3 * time.Second)
-		for key, want := range map[string]string{"ann": "paid 0", "bob": "expired 0"} {
+		for key, want := range map[string]string{"ann": "paid 101", "bob": "expired 0"} {
 			if got := next.Call("t/order", key, ""); string(got.Body) != want {
 				t.Errorf("%s: %s, %v; want %s", key, got.Body, got.Problem, want)
 			}

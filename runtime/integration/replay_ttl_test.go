@@ -82,7 +82,9 @@ func (i *installation) hasIssuedCodes() {
 func TestTheReplayOfABackupRevivesNoCode(t *testing.T) {
 	backupTest(t, func(t *testing.T, o *outside) {
 		original := o.install(0)
-		original.Deploy(original.job("job", "logins", "t/login"))
+		job := original.job("job", "logins", "t/login")
+		job.Compatibility = functions.Release070
+		original.Deploy(job)
 		time.Sleep(time.Second)
 		original.backUp("nightly", backup.Complete)
 		o.issueCodes()
@@ -94,13 +96,26 @@ func TestTheReplayOfABackupRevivesNoCode(t *testing.T) {
 	})
 }
 
+// An older program may rely on a TTL that outlasts a timer, which also starts again.
+func TestWithoutCompatibilityAReplayStartsATTLAgain(t *testing.T) {
+	backupTest(t, func(t *testing.T, o *outside) {
+		original := o.install(0)
+		original.Deploy(original.job("job", "logins", "t/login"))
+		time.Sleep(time.Second)
+		original.backUp("nightly", backup.Complete)
+		o.issueCodes()
+
+		o.recoverFrom(original, backup.Confirmation{}).hasCodes(map[string]string{"ann": validCode})
+	})
+}
+
 func TestAnUndoRevivesNoCode(t *testing.T) {
 	for _, keepInput := range []bool{false, true} {
 		t.Run(fmt.Sprint("keepInput ", keepInput), func(t *testing.T) {
 			backupTest(t, func(t *testing.T, o *outside) {
 				i := o.install(0)
 				job := i.job("job", "logins", "t/login")
-				job.RestorePoints.KeepInput = keepInput
+				job.Compatibility, job.RestorePoints.KeepInput = functions.Release070, keepInput
 				i.Deploy(job)
 				u := undoer{i.Cluster, t}
 				point := u.keep()

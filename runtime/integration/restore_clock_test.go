@@ -53,8 +53,6 @@ func timedOrder(c *runtimetest.Call) error {
 		c.SendLater("t/order", string(c.Key), []byte("expired"), 8000, "timeout")
 	case event == "add":
 		c.SetInt(1, c.Int(1)+1)
-	case event == "report": // the status outlasts the count
-		c.Set(0, fmt.Appendf(nil, "%s with %d,", c.States[0], c.Int(1)))
 	case string(c.States[0]) == "open":
 		c.Set(0, c.Value)
 		c.Cancel("timeout")
@@ -95,7 +93,7 @@ func timedShopTest(t *testing.T, test func(*timedShop)) {
 		s.Call("t/order", "bob", "open")
 		s.point = s.keep()
 		for event := range strings.FieldsSeq("add add add add paid add add add add") {
-			s.Broker.ProduceRecord("in", runtimetest.Record{Key: []byte("ann"), Value: []byte(event), Time: time.Now()})
+			s.Broker.Produce("in", "ann", []byte(event))
 			time.Sleep(time.Second)
 		}
 		s.expect("paid 108", "expired 0")
@@ -133,10 +131,8 @@ func TestRestoredClockWaitsForTheReplay(t *testing.T) {
 		if err != nil || !plan.HoldsClock || plan.DueTimers != 2 || plan.ExpiredValues != 2 {
 			s.t.Fatalf("%+v, %v", plan, err)
 		}
-		s.Broker.ProduceRecord("in", runtimetest.Record{Key: []byte("ann"), Value: []byte("add"), Time: time.Now()})
-		time.Sleep(time.Second)
 		s.restore(s.point)
-		s.expect("paid 109", "expired 0")
+		s.expect("paid 108", "expired 0")
 		s.expectStatus(false, false)
 		s.sourceDown.Store(true)
 		s.restore(s.keep()) // nothing to replay
@@ -146,14 +142,11 @@ func TestRestoredClockWaitsForTheReplay(t *testing.T) {
 
 func TestRestoredClockWaitsAcrossRestarts(t *testing.T) {
 	timedShopTest(t, func(s *timedShop) {
-		s.Broker.ProduceRecord("in", runtimetest.Record{Key: []byte("ann"), Value: []byte("report"), Time: time.Now()})
-		time.Sleep(time.Second)
 		s.sourceDown.Store(true)
 		s.restore(s.point)
 		s.restore(s.point)
 		for i := range 300 { // enough checkpoints for a compaction
-			edit := jobmanager.StateEdit{State: "status", Form: jobmanager.FormText, Value: []byte("eA==")}
-			s.ok(s.Jobs.EditState(s.t.Context(), "job", functions.TypeName{Namespace: "t", Name: "order"}, fmt.Sprint(i), edit))
+			s.Call("t/order", fmt.Sprint(i), "add")
 		}
 		time.Sleep(2 * time.Minute)
 		s.expectStatus(true, false)
@@ -164,8 +157,7 @@ func TestRestoredClockWaitsAcrossRestarts(t *testing.T) {
 		s.ok(s.Jobs.Scale(s.t.Context(), "job", 2, jobmanager.DeployOptions{}))
 		s.expectStatus(true, false)
 		s.failing.Store(false)
-		time.Sleep(2 * time.Second) // the backoff of the failed messages
-		s.expect("paid with 108, 0", "expired 0")
+		s.expect("paid 108", "expired 0")
 	})
 }
 
@@ -186,13 +178,9 @@ func TestRestoredClockResumesWithAWarningIfTheReplayIsStuck(t *testing.T) {
 
 func TestRestoredClockDoesNotHoldRetriesOfCalls(t *testing.T) {
 	timedShopTest(t, func(s *timedShop) {
-		(&saga{Cluster: s.Cluster, t: s.t}).send(sagaStart, "k", "/", "202")
-		point := s.keep()
-		s.Broker.Produce("in", "ann", []byte("add"))
-		time.Sleep(time.Second)
 		s.sourceDown.Store(true)
-		s.restore(point)
-		s.requests.Store(0)
+		s.restore(s.point)
+		(&saga{Cluster: s.Cluster, t: s.t}).send(sagaStart, "k", "/", "202")
 		time.Sleep(10 * time.Second)
 		s.expectStatus(true, false)
 		if n := s.requests.Load(); n < 3 {

@@ -81,6 +81,9 @@ var (
 	BackupHoldsCalls = since("0.7.0",
 		"after a restored backup, a service call that new input has not caused is held until an operator decides it",
 		"such a call is sent, and can pay twice, unless the job is resumed with --hold-calls")
+	ReplaysKeepExpiry = since("0.7.0",
+		"a TTL that replayed input sets counts from when the job first processed that input, and a job with a TTL holds requests during every replay",
+		"such a TTL starts again, so an expired login code can be valid again after a restore")
 	RetriesRespectKeyMemory = since("0.7.0",
 		"a service call that may have taken effect is held instead of being sent again after the service's remembersKeys",
 		"such a call is sent again, and can pay twice")

@@ -37,7 +37,7 @@ func CatchingUp(loads checkpoint.Loads) (load checkpoint.Load, pending bool) {
 // ForAttempt returns the loads with which the tasks of a job start from m.
 func ForAttempt(m *checkpoint.Manifest, job *functions.Job) checkpoint.Loads {
 	loads := Resume(m.Loads, job)
-	if HeldAt(loads) != 0 && !ReplaysBackup(loads) && HasTTL(job) {
+	if HeldAt(loads) != 0 && !ReplaysBackup(loads) && HasTTL(job) && rules.ReplaysKeepExpiry.In(job) {
 		loads = append(loads, checkpoint.Load{Ingress: Backup})
 	}
 	interrupted, pending := CatchingUp(m.Loads)                                   // in any job after a restored backup

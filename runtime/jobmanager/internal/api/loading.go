@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -27,7 +28,7 @@ func NewLoadingViews(job *functions.Job, m *checkpoint.Manifest) (views []Loadin
 	for _, load := range m.Loads {
 		if id, pending := loading.Replayed(load); pending {
 			view := newLoadingView(job, m, id, load)
-			view.HoldsClock, view.HoldsHTTP = true, id == loading.KeptInput && loading.HoldsInput(m.Loads) || loading.HasTTL(job)
+			view.HoldsClock, view.HoldsHTTP = true, id == loading.KeptInput && loading.HoldsInput(m.Loads) || loading.HasTTL(job) && (loading.ReplaysBackup(m.Loads) || rules.ReplaysKeepExpiry.In(job))
 			if id == loading.KeptInput && len(m.Replay.Cursors) > 0 {
 				view.Read = uint64(slices.Min(slices.Collect(maps.Values(m.Replay.Cursors))))
 			}

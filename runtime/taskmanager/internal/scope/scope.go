@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/loading"
@@ -100,7 +101,9 @@ func (s *Scope) Held(now int64) int64 {
 
 // Backdates reports whether TTLs count from the time at which a replayed message was first processed.
 // Expiry is held meanwhile, so the replay can still read what it writes.
-func (s *Scope) Backdates() bool { return s.HeldAt != 0 && s.Plan.HasTTL }
+func (s *Scope) Backdates() bool {
+	return s.HeldAt != 0 && s.Plan.HasTTL && rules.ReplaysKeepExpiry.In(s.Plan.Job)
+}
 
 // WriteTime returns the time from which the TTLs count that m sets or renews.
 func (s *Scope) WriteTime(m *functions.Message) int64 {
