@@ -34,6 +34,9 @@ type Position struct {
 	OnTimeFrom int64 `json:"onTimeFrom,omitempty"`
 	// Unconfirmed is a timestamp that is far ahead of that watermark and awaits the next record.
 	Unconfirmed int64 `json:"unconfirmed,omitempty"`
+	// RepeatsBefore is set while the job may have processed the records before that offset, and must hold
+	// their calls. The task sets it, and ingresses ignore it.
+	RepeatsBefore int64 `json:"repeatsBefore,omitempty"`
 }
 
 // Record is an input record. Its bytes are valid until the next Poll.

@@ -100,3 +100,42 @@ func TestSkippedRecordsAreReadAfterAnUndo(t *testing.T) {
 		}
 	})
 }
+
+func TestTheHoldingFollowsTheOffsets(t *testing.T) {
+	for name, away := range map[string]time.Duration{"renamed": 0, "removed": time.Hour, "removed for 8 days": 8 * 24 * time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			backupTest(t, func(t *testing.T, o *outside) {
+				i := o.install(0)
+				i.Deploy(i.planning(functions.Release070))
+				o.send("a", "pay")
+				o.wantPayments(1)
+				i.must(i.Jobs.Cancel(t.Context(), "job"))
+				i.setOffsets(offsetplan.OffsetChange{To: "earliest"})
+
+				next := i.planning(functions.Release070)
+				if in := &next.Ingresses[0]; away == 0 {
+					in.ID, in.KeepOffsetsOf = "renamed", []string{in.ID}
+					i.Deploy(next)
+				} else {
+					next.Ingresses = nil
+					i.Deploy(next)
+					time.Sleep(2 * time.Second)
+					i.acknowledge()
+					i.must(i.Jobs.Cancel(t.Context(), "job"))
+					time.Sleep(away)
+					i.must(i.Jobs.Resume(t.Context(), "job"))
+					i.Call("t/planner", "c", "") // a checkpoint drops an expired report
+					i.must(i.Jobs.Rollback(t.Context(), "job"))
+				}
+				time.Sleep(5 * time.Second)
+				o.wantPayments(0)
+				calls, err := i.Jobs.HeldCalls(t.Context(), "job", replayplan.CallFilter{}, 10)
+				if err != nil || len(calls.Held) != 1 {
+					t.Fatalf("got %+v, %v; want 1 held call", calls, err)
+				}
+				o.send("b", "pay")
+				o.wantPayments(1)
+			})
+		})
+	}
+}

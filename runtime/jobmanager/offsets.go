@@ -151,6 +151,7 @@ func (m *Manager) SetOffsets(ctx context.Context, job string, change offsetplan.
 			return err
 		}
 		if view.HoldsCalls {
+			table.MarkRepeats()
 			facts.HoldRepeats(e.Manifest, e.Job, table.Repeating())
 		}
 		var ingresses []string

@@ -246,6 +246,7 @@ func (s *startup) openIngresses(ctx context.Context, files snapshot.Files) error
 				return fmt.Errorf("open ingress %s: %w", spec.ID, err)
 			}
 			t.ingress.Add(spec, source, started, t.clock.Track(spec, source, byIngress[spec.ID]))
+			t.ingress.NoteRepeats(spec.ID, byIngress[spec.ID])
 		}
 		s.worker.epochs.Unresolved = t.ingress.TimeDependent()
 		if err := s.openSchedules(t, byIngress); err != nil {

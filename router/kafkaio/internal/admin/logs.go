@@ -14,6 +14,9 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
+// groupTimeout leaves time for the other requests if the group's coordinator is unavailable.
+const groupTimeout = 4 * time.Second
+
 // LogQuery selects the partitions of an ingress, and the optional offsets of a router.Log.
 type LogQuery struct {
 	Ingress string
@@ -57,11 +60,10 @@ func ListLogs(ctx context.Context, c *Client, q LogQuery) (logs []router.Log, _ 
 func (c *Client) addOffsets(ctx context.Context, q LogQuery, topics []string, logs []router.Log) (err error) {
 	var group kadm.OffsetResponses
 	if q.Group != "" {
-		group, err = c.adm.FetchOffsets(ctx, q.Group)
-		// A job runs without access to its group, so that is no error here.
-		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) && !kconn.IsAuth(err) {
-			return fmt.Errorf("group %s: %w", q.Group, named(err))
-		}
+		// A job runs without its group, so a failure only leaves the group's offsets unknown.
+		limited, cancel := context.WithTimeout(ctx, groupTimeout)
+		group, _ = c.adm.FetchOffsets(limited, q.Group)
+		cancel()
 	}
 	var timed kadm.ListedOffsets
 	if !q.At.IsZero() {

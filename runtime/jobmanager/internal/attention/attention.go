@@ -53,7 +53,9 @@ func OfReport(job string, m *checkpoint.Manifest) checkpoint.Warnings {
 		}
 	}
 	text := "the report of a restore is not acknowledged"
-	if changed > 0 {
+	if r.Resumed != 0 && r.Backup == 0 {
+		text = "the report of new offsets is not acknowledged"
+	} else if changed > 0 {
 		text += fmt.Sprintf(", and %d request(s) got another answer in its replay", changed)
 	}
 	if r.HoldsCalls {

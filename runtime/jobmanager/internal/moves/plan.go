@@ -161,6 +161,9 @@ func (p *Plan) Rows() []offsetplan.Row { return p.table.Rows() }
 
 // Positions returns the ingresses that move, all their positions, and those that must hold their calls.
 func (p *Plan) Positions() (ingresses []string, all []router.Position, holding []string) {
+	if !p.survey.Choice.AcceptRepeats && len(p.survey.Next.Services) > 0 {
+		p.table.MarkRepeats()
+	}
 	all = append(p.table.Positions(), p.kept...)
 	for i := range all {
 		if old := p.positions[all[i].Ingress]; all[i].OnTimeFrom == 0 { // a partition without a predecessor must not hold back the watermark

@@ -72,7 +72,7 @@ func (c Choice) in(log *router.Log, name string) (int64, error) {
 		offset = log.End
 	case c.Named == group:
 		if offset = log.Group; offset < 0 {
-			return 0, errors.New("the consumer group has no offset for it; check consumerGroupId and the group's ACLs")
+			return 0, errors.New("the consumer group has no offset for it, or its coordinator is unavailable; check consumerGroupId and the group's ACLs")
 		}
 	case !c.Time.IsZero():
 		if offset = log.AtTime; offset < 0 {

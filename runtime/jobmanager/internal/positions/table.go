@@ -48,6 +48,8 @@ type entry struct {
 	old     *router.Position
 	log     *router.Log
 	dropped bool // the topic that replaces the old one lacks the partition
+
+	repeatsBefore int64 // see MarkRepeats
 }
 
 type stream struct{ ingress, topic string }
@@ -209,14 +211,27 @@ func (t Table) Positions() (all []router.Position) {
 				p.OnTimeFrom = e.old.OnTimeFrom
 			}
 			if e.old != nil && !e.Replaced {
-				p.End = e.old.End
+				p.End, p.RepeatsBefore = e.old.End, min(e.old.RepeatsBefore, e.log.End)
 			}
+			p.RepeatsBefore = max(p.RepeatsBefore, e.repeatsBefore)
 			all = append(all, p)
 		case e.old != nil && !e.dropped:
 			all = append(all, *e.old)
 		}
 	}
 	return all
+}
+
+// MarkRepeats makes Positions record which records may repeat. That follows a position through
+// deployments, so their calls are held even if another ingress reads them, or reads them much later.
+func (t Table) MarkRepeats() {
+	for _, e := range t {
+		if e.Replaced && e.MayRepeat() {
+			e.repeatsBefore = e.log.End
+		} else if e.MayRepeat() {
+			e.repeatsBefore = *e.New + e.Repeated
+		}
+	}
 }
 
 // Repeating returns the ingresses that may read records which the job has processed.

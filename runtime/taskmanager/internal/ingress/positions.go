@@ -82,6 +82,7 @@ func (rd *Reader) Positions() (all []router.Position, unsettled, settled []strin
 			if consumed, ok := rd.Sources[i].consumed[p.Partition]; ok {
 				p = consumed
 			}
+			p.RepeatsBefore = rd.Sources[i].repeatsBefore(&p, p.Offset)
 			all = append(all, p)
 		}
 	}

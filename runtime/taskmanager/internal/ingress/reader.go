@@ -64,6 +64,7 @@ type Source struct {
 	Ingress     router.Ingress
 	routes      []plan.Route                         // by topic of spec
 	consumed    map[router.Partition]router.Position // position after the last record read
+	repeats     map[router.Partition]router.Position // the restored positions that have RepeatsBefore
 	ahead       []*router.Fetch                      // polled, but not consumed; see next
 	large       largePoll
 	lag         map[router.Partition]int64
@@ -208,7 +209,7 @@ func (rd *Reader) advance(in *Source, fetch *router.Fetch) {
 // consume processes and counts records. For identity and repeated, see setMarks.
 func (rd *Reader) consume(in *Source, fetch *router.Fetch, identity []byte, repeated bool) error {
 	rd.setMarks(in, fetch, identity, repeated)
-	rd.markReread(in)
+	rd.markReread(in, fetch)
 	rd.Scope.Worked = true
 	rd.Scope.Changed()
 	if in.ReadsAgain() || in.readsInitial() || in.backlogged {

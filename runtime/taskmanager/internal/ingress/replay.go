@@ -6,7 +6,6 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/kept"
@@ -89,13 +88,6 @@ func (rd *Reader) CheckReplay(paused bool) (advanced bool) {
 		rd.Scope.Changed()
 	}
 	return advanced
-}
-
-// markReread gives the current fetch of a source identity.Reread, if an operator has set its offsets back.
-func (rd *Reader) markReread(in *Source) {
-	if s := rd.Scope; s.Report.Rereads && s.Era != "" && in.spec.Kafka() && (in.ReadsAgain() || s.Report.Stuck) {
-		in.marks = identity.Reread.Replace(in.marks)
-	}
 }
 
 // sealBackup appends the load that makes requests wait after a restored backup, until a commit ends it.
