@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -50,14 +51,38 @@ type registryModel struct {
 	named   map[string]bool     // by a report
 	clients atomic.Int64        // that are not done
 	undoAt  time.Time           // of the last request, which the next JobManager may still carry out
+	races   races
+}
+
+// races notes the keys whose timer ran at about the same time as a message from another key. The input
+// log has no such messages, so a replay does not promise their order. Tasks call it concurrently.
+type races struct {
+	timer, message, raced sync.Map // by key; the first two have the time of the last one
+}
+
+func (r *races) note(key, event string) {
+	own, other := &r.message, &r.timer
+	if event == deedDue {
+		own, other = other, own
+	} else if event != strings.ToUpper(deedSigned) && event != strings.ToUpper(deedFiled) {
+		return
+	}
+	own.Store(key, time.Now())
+	if last, ok := other.Load(key); ok && time.Since(last.(time.Time)) < 500*time.Millisecond {
+		r.raced.Store(key, true)
+	}
 }
 
 func registry() *sideJob {
 	return &sideJob{
 		name: registryJob, namespace: "default", topic: registryTopic, target: registryType,
-		module: func(*world, int) runtimetest.Module {
+		module: func(w *world, _ int) runtimetest.Module {
+			run := func(c *runtimetest.Call) error {
+				w.registry.races.note(c.Key, string(c.Value))
+				return registryPage(c)
+			}
 			handlers := []functions.HandlerSpec{{Name: deedSigned, Access: abi.AccessInternal}, {Name: deedFiled, Access: abi.AccessInternal}}
-			return runtimetest.Module{{Type: registryType, States: []string{sideState}, Handlers: handlers, Run: registryPage}}
+			return runtimetest.Module{{Type: registryType, States: []string{sideState}, Handlers: handlers, Run: run}}
 		},
 		configure: func(_ *world, job *functions.Job) {
 			job.Parallelism = 2
@@ -251,7 +276,11 @@ func (w *world) judgeRegistry() {
 		if len(now) != m.events[key] {
 			w.violate("undo", "%s has the events %q, want %d", key, now, m.events[key])
 		}
+		_, raced := m.races.raced.Load(key)
 		for _, before := range m.undone[key] {
+			if raced {
+				before, now = strings.ReplaceAll(before, deedDue, ""), strings.ReplaceAll(now, deedDue, "")
+			}
 			switch {
 			case m.named[key]:
 				w.reach("report named a key")
