@@ -89,6 +89,9 @@ func (p *process) ingress(r *taskmanager.IngressRequest) (router.Ingress, error)
 	if p.world.options.Broker != nil {
 		return p.world.options.Broker.Ingress(r)
 	}
+	if err := checkSite(r.Spec.Cluster, r.Positions); err != nil {
+		return nil, err
+	}
 	b := p.world.logs
 	in := &ingress{logs: b, topics: r.Spec.Topics, limit: p.world.plan.poll, ready: make(chan struct{}, 1)}
 	if r.Spec.ID == ticketsTopic {
@@ -99,7 +102,7 @@ func (p *process) ingress(r *taskmanager.IngressRequest) (router.Ingress, error)
 	defer b.mu.Unlock()
 	for _, t := range r.Spec.Topics {
 		for id := r.Task; id < len(b.topics[t.Topic]); id += r.Tasks {
-			position := router.Position{Partition: router.Partition{Ingress: r.Spec.ID, Topic: t.Topic, ID: int32(id)}}
+			position := router.Position{Partition: router.Partition{Ingress: r.Spec.ID, Topic: t.Topic, ID: int32(id)}, Cluster: siteID(r.Spec.Cluster)}
 			at := slices.IndexFunc(r.Positions, func(known router.Position) bool { return known.Partition == position.Partition })
 			if at >= 0 {
 				position = r.Positions[at]
@@ -171,6 +174,8 @@ type egress struct {
 	job     string
 	process *process
 	closed  atomic.Bool
+	cluster string // see siteID
+	moved   uint64 // see router.EgressRequest
 
 	mu    sync.Mutex            // guards what follows; a leaf
 	sends map[string][]*sending // by key, in order
@@ -180,10 +185,11 @@ func (p *process) egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 	if p.world.options.Broker != nil {
 		return p.world.options.Broker.Egress(r)
 	}
-	return &egress{job: r.Job, process: p, sends: map[string][]*sending{}}, nil
+	return &egress{job: r.Job, process: p, cluster: siteID(r.Cluster), moved: r.Moved, sends: map[string][]*sending{}}, nil
 }
 
 func (e *egress) Run(ctx context.Context) error { <-ctx.Done(); return nil }
+func (e *egress) ClusterID() string             { return e.cluster }
 func (e *egress) Close() error                  { e.closed.Store(true); return nil }
 
 func (e *egress) Check(r *router.EgressRecord) error {
@@ -196,6 +202,9 @@ func (e *egress) Check(r *router.EgressRecord) error {
 func (e *egress) Adopt(router.Lane) bool { return true }
 
 func (e *egress) Lane(id string) (router.Lane, error) {
+	if e.moved != 0 {
+		id += fmt.Sprint("-m", e.moved)
+	}
 	return &lane{job: e.job, process: e.process, logs: e.process.world.logs, id: id}, nil
 }
 

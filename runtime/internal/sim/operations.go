@@ -121,6 +121,11 @@ func sideOperations() []operation {
 		{name: "readings", percent: 6, job: meterCounter(), times: [2]int{3, 8}, do: onceEstablished((*world).produceReadings), offline: true, weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).meterComplete, paths: []string{"delayed fetch"}},
 
+		{name: "visits", percent: 6, job: nomad(), times: [2]int{4, 10}, do: (*world).visit, offline: true, weight: 2,
+			excludes: append(slices.Clip(heavy), "older", "clusterLoss"), ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).nomadComplete},
+		{name: "relocations", percent: 100, needs: []string{"visits"}, times: [2]int{1, 3}, do: (*world).relocate, paths: []string{"job on another cluster"}},
+		{name: "nomadRestarts", percent: 50, needs: []string{"visits"}, times: [2]int{1, 3}, do: disturb(nomadJob)},
+
 		{name: "entries", percent: 8, job: registry(), times: [2]int{4, 8}, do: onceEstablished((*world).enter), weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).registryComplete, judge: (*world).judgeRegistry},
 		{name: "registryUndos", percent: 100, needs: []string{"entries"}, times: [2]int{1, 3}, do: (*world).undoRegistry,

@@ -22,7 +22,7 @@ func (p *process) listLogs(_ context.Context, in *functions.Ingress, _ time.Time
 	for _, t := range in.Topics {
 		for id, records := range b.topics[t.Topic] {
 			partition := router.Partition{Ingress: in.ID, Topic: t.Topic, ID: int32(id)}
-			all = append(all, router.Log{Partition: partition, End: int64(len(records)), Group: -1, AtTime: -1})
+			all = append(all, router.Log{Partition: partition, Cluster: siteID(in.Cluster), End: int64(len(records)), Group: -1, AtTime: -1})
 		}
 	}
 	b.mu.Unlock()

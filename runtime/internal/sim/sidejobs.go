@@ -36,6 +36,7 @@ type sideJob struct {
 	configure func(*world, *functions.Job)                             // optional
 	committed func(w *world, c, last *sideCommit)                      // optional; last is nil for the first
 	tend      func(*world, context.Context, *jobmanager.Manager) error // optional; what an operator does regularly
+	busy      func(*world) bool                                        // optional; tend then also gets the job if it is at rest
 }
 
 // sideCommit is a durable manifest of a side job.
@@ -198,6 +199,8 @@ func (w *world) careForSides() {
 			case isKind(err, "unknown-job"):
 				_, err = jobs.Deploy(ctx, w.sideSpec(j, 1), jobmanager.DeployOptions{})
 			case err != nil:
+			case j.busy != nil && j.busy(w):
+				err = j.tend(w, ctx, jobs)
 			case view.State == jobmanager.Failed || view.State == jobmanager.Suspended || view.State == jobmanager.Canceled:
 				_, err = jobs.Resume(ctx, j.name)
 			case j.tend != nil:

@@ -135,6 +135,7 @@ type world struct {
 	backups     backupModel
 	code        codeModel
 	tickets     ticketModel
+	relocations relocations
 	meterBursts int // bursts for the job "meter"
 	quota       quotaModel
 	replays     replayModel
