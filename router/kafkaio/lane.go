@@ -149,6 +149,9 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 		return err
 	}
 	grown := l.markers.open(&l.idleClient, cookie)
+	if err := l.markers.checkTopic(cookie); err != nil {
+		return err
+	}
 	unused := !known && !l.e.cfg.Embedded
 	l.patience = patienceFor(pending)
 	for range l.hands {
@@ -174,7 +177,7 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 	case found && marker > last:
 		return fmt.Errorf("%w: the marker is %d but the checkpoint is %d", router.ErrMarker, marker, last)
 	case !found && known && (!l.e.cfg.Embedded || len(cookie) == 0): // an embedded cookie can replace the marker
-		return fmt.Errorf("%w: checkpoint %d lists the lane but its marker is missing; if this is another cluster, see weir deploy --move-to", router.ErrMarker, last)
+		return fmt.Errorf("%w: checkpoint %d lists the lane but its marker is missing", router.ErrMarker, last)
 	}
 	l.done, l.base, l.owed, l.expired = marker, cookie, pending, false
 	if err := l.mend(ctx, cookie, pending); err != nil {

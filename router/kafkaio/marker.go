@@ -66,6 +66,16 @@ func (m *markerLog) open(client *idleClient, cookie []byte) (grown bool) {
 	return grown
 }
 
+// checkTopic recognizes a mirror by its marker topic, for a checkpoint of a release without cluster IDs.
+func (m *markerLog) checkTopic(cookie []byte) error {
+	was, none := parseMarkerHint(cookie).TopicID, [16]byte{}
+	if m.e.cfg.clusterID != "" || was == none || m.topicID == none || was == m.topicID {
+		return nil
+	}
+	return fmt.Errorf("%w: topic %s was re-created, or the address leads to another cluster; to continue there, run weir deploy --move-to %s",
+		router.ErrMarker, m.e.markerTopic(), m.e.ClusterID())
+}
+
 // partition returns the partition to which the lane writes its markers.
 func (m *markerLog) partition() partitionKey { return m.partitionAmong(m.partitions) }
 

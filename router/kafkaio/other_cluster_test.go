@@ -110,3 +110,24 @@ func TestARunningLaneDoesNotPublishOnAMirror(t *testing.T) {
 		}
 	})
 }
+
+func TestALaneWithoutAClusterIDRefusesAMirroredMarker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailover(t)
+		open := func(r *ingressRig) router.Lane {
+			e, err := OpenEgress(EgressConfig{Cluster: functions.Cluster{Address: kafkatest.Address}, Dial: r.dial})
+			noError(t, err)
+			lane, err := e.Lane("lane")
+			noError(t, err)
+			t.Cleanup(func() { noError(t, errors.Join(lane.Close(), e.Close())) })
+			return lane
+		}
+		original := open(f.old)
+		noError(t, original.Recover(t.Context(), false, 0, nil, nil))
+		noError(t, open(f.mirror).Recover(t.Context(), false, 0, nil, nil)) // writes the same marker
+		if err := open(f.mirror).Recover(t.Context(), true, 1, original.Cookie(), nil); !errors.Is(err, router.ErrMarker) {
+			t.Errorf("got %v, want %v", err, router.ErrMarker)
+		}
+		noError(t, open(f.old).Recover(t.Context(), true, 1, original.Cookie(), nil))
+	})
+}

@@ -21,12 +21,14 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/offsetplan"
+	"github.com/weir-run/weir/internal/shared/replayplan"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/runtime/taskmanager"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // site is a kfake cluster with an ID. It keeps the values that are committed to its topic "out".
@@ -94,12 +96,16 @@ type mover struct {
 	*runtimetest.Cluster
 	t        *testing.T
 	embedded atomic.Pointer[site] // what --kafka names
+	payments atomic.Int64         // for the records "$"
 }
 
 func newMover(t *testing.T, embedded *site) *mover {
 	m := &mover{Cluster: runtimetest.New(t, runtimetest.NewBroker(1)), t: t}
 	m.embedded.Store(embedded)
-	m.Modules["v1"] = runtimetest.Module{{Type: "t/number", States: []string{"n"}, Run: func(c *runtimetest.Call) error {
+	m.Modules["v1"] = runtimetest.Module{{Type: "t/number", States: []string{"n"}, Handlers: []functions.HandlerSpec{{Name: "done", Access: "internal"}}, Run: func(c *runtimetest.Call) error {
+		if string(c.Value) == "$" {
+			c.Effect(abi.Op{Kind: abi.Request, Target: []byte("pay"), Type: []byte("POST"), Key: []byte("/"), Topic: []byte("done")})
+		}
 		c.SetInt(0, c.Int(0)+1)
 		c.Put("out", c.Key, fmt.Appendf(nil, "%s%d", c.Value, c.Int(0)))
 		return nil
@@ -110,6 +116,10 @@ func newMover(t *testing.T, embedded *site) *mover {
 	m.Configure = func(c *taskmanager.Config) {
 		c.Ingress = func(r *taskmanager.IngressRequest) (router.Ingress, error) {
 			return kafkaio.Connector.OpenIngress(env(), (*router.IngressRequest)(r))
+		}
+		c.CallService = func(context.Context, *router.ServiceRequest) (router.ServiceResponse, error) {
+			m.payments.Add(1)
+			return router.ServiceResponse{Status: 200}, nil
 		}
 		c.Egress = func(r *taskmanager.EgressRequest) (router.Egress, error) {
 			return kafkaio.Connector.OpenEgress(env(), (*router.EgressRequest)(r))
@@ -375,4 +385,28 @@ func TestAFailoverPublishesPendingOutputDespiteAMirroredMarker(t *testing.T) {
 	m.Ready()
 	west.write("in", "d")
 	west.expect("b2 c3 d4")
+}
+
+func TestAMoveHoldsTheCallsOfRecordsThatMayRepeat(t *testing.T) {
+	t.Parallel()
+	east, west := newSite(t, "east", "in"), newSite(t, "west", "in")
+	m := newMover(t, east)
+	paying := func(address string) *functions.Job {
+		job := m.at(address, "in")
+		job.Services = []functions.Service{{ID: "pay", Concurrency: 8, Timeout: time.Minute, Retry: functions.Retry{Attempts: 1}}}
+		return job
+	}
+	m.Deploy(paying(east.address))
+	east.write("in", "$")
+	m.await("the payment", func(jobmanager.JobView) bool { return m.payments.Load() == 1 })
+	west.write("in", "$")
+	_, err := m.move(paying(west.address), offsetplan.Move{To: "west", StartFrom: "earliest"})
+	west.check(err)
+	m.await("a held call", func(jobmanager.JobView) bool {
+		calls, err := m.Jobs.HeldCalls(t.Context(), "job", replayplan.CallFilter{}, 10)
+		return err == nil && len(calls.Held) == 1
+	})
+	if n := m.payments.Load(); n != 1 {
+		t.Errorf("got %d payments, want 1", n)
+	}
 }
