@@ -92,6 +92,21 @@ func (r backupRoutes) register(api huma.API) {
 		return nil, err
 	})
 	r.registerRestore(api)
+	r.registerMissing(api)
+}
+
+func (r backupRoutes) registerMissing(api huma.API) {
+	register := func(op huma.Operation, call func(backup.Service, context.Context, string) (backup.Missing, error)) {
+		huma.Register(api, op, func(ctx context.Context, in *struct {
+			Job string `query:"job" required:"true" maxLength:"512" example:"orders@shop" doc:"NAME@NAMESPACE."`
+		}) (*body[backup.Missing], error) {
+			return onBackups(ctx, r, in, func(ctx context.Context, s backup.Service) (backup.Missing, error) { return call(s, ctx, in.Job) })
+		})
+	}
+	register(backupOperation("find-missing-job", http.MethodGet, ":missing", "Find a missing job in the backups of other installations",
+		"During an outage of --backup-storage, the last listing is used."), backup.Service.Missing)
+	register(backupOperation("start-empty", http.MethodPost, ":start-empty", "Let a Kubernetes resource create its missing job without state",
+		"The choice holds for this installation, until the job is deleted."), backup.Service.StartEmpty)
 }
 
 func (r backupRoutes) registerRestore(api huma.API) {
@@ -110,7 +125,7 @@ func (r backupRoutes) registerRestore(api huma.API) {
 			})
 		})
 	confirm := verbOperation("confirm-restore", "Confirm that the original of a restored job is gone")
-	confirm.Description = "The job then starts, if it was meant to run when it was backed up."
+	confirm.Description = "The job then starts, if it was meant to run when it was backed up. If a Kubernetes resource owns the job, that resource decides."
 	confirm.Errors = append(confirm.Errors, http.StatusUnprocessableEntity)
 	huma.Register(api, confirm, func(ctx context.Context, in *struct {
 		JobPath

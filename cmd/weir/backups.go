@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,13 +36,13 @@ func backupsCommand(s *shell) *cobra.Command {
 	return parentCommand("backups", "Back up and restore a server or cluster",
 		`A backup has every job with its modules and state, and the tokens, policies, quotas and audit log.
 Jobs keep running while it is taken. These commands need an admin of all namespaces.`,
-		"  weir backups create --storage s3://acme-backups/weir", append(commands, b.resume())...)
+		"  weir backups create --storage s3://acme-backups/weir", append(commands, b.resume(), b.startEmpty())...)
 }
 
 // run is withAPI without the default time limit.
 func (b *backupCommands) run(do func(context.Context, *apiclient.Client, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		if b.login.namespace != "" && cmd.Name() != "restore" && cmd.Name() != "resume" {
+		if b.login.namespace != "" && !slices.Contains([]string{"restore", "resume", "start-empty"}, cmd.Name()) {
 			return usererr.Usagef("%s covers all namespaces; remove --namespace", cmd.CommandPath())
 		}
 		if !cmd.Flags().Changed("timeout") {

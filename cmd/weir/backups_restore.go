@@ -88,6 +88,9 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 			t.row("  "+label, strings.Join(items, ", ")+consequence)
 		}
 	}
+	if p.StartedBy != "" {
+		t.row("  owned", "after the confirmation, it "+ownerDecides(p))
+	}
 	list("needs", p.Needs, "")
 	list("reads again", p.Rereads, ": the records since then; timers and expiry wait for them, and requests too if the job has a TTL")
 	list("schedules", p.Schedules, ": the runs since then count as missed, and may run again")
@@ -114,6 +117,28 @@ func restoredJobRows(t *table, p *backup.JobPlan) {
 	list("before resuming", p.Services, ": get their records since the backup, and either stop clients from repeating those requests, or reverse the duplicates later")
 }
 
+func ownerDecides(p *backup.JobPlan) string {
+	return "starts if " + p.StartedBy + " exists and wants it running"
+}
+
+func (b *backupCommands) startEmpty() *cobra.Command {
+	return &cobra.Command{
+		Use: "start-empty JOB@NAMESPACE", Short: "Let a Kubernetes resource create its lost job without state",
+		Long: `A WeirJob waits if its job is in a backup of another installation. This command lets it create an empty
+job instead, which reads its input from the startup position, and can repeat all its output and calls.
+The backups are not changed.`,
+		Example: "  weir backups start-empty counter@shop", Args: arguments(1, 1),
+		RunE: b.run(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			var found backup.Missing
+			job := b.qualify(args[0])
+			if err := api.Post(ctx, b.path("", ":start-empty", "job", job), nil, &found); err != nil {
+				return err
+			}
+			return b.show(found, func(t *table) { t.row("recorded", "the resource of "+job+" may create it without state") })
+		}),
+	}
+}
+
 func confirmationFlags(cmd *cobra.Command, c *backup.Confirmation) {
 	cmd.Flags().BoolVar(&c.OriginalGone, "original-gone", false, "confirm that the job from which the backup was taken can never run again")
 	cmd.Flags().BoolVar(&c.NewSnapshot, "new-snapshot", false, "accept that a restored PostgreSQL ingress reads all rows again, and misses those that were deleted")
@@ -128,6 +153,7 @@ func (b *backupCommands) resume() *cobra.Command {
 		Use: "resume [JOB...] --original-gone", Short: "Start the restored jobs",
 		Long: `Returns each restored job, or the named ones, to its desired state in the backup. A job that was paused
 or stopped then stays so, and can be resumed as usual. Without --original-gone, it prints the plan.
+A job that a Kubernetes resource owns starts only if that resource exists and wants it running.
 
 A job with compatibility 0.7.0 or --hold-calls holds each service call that the original may have made.
 --accept-repeats sends those calls instead, but only for the jobs that you name.
@@ -152,7 +178,7 @@ Two copies of a job interrupt each other, and both call its services. Stop the o
 				plans = append(plans, plan)
 			}
 			for i := 0; i < len(plans) && !confirmation.DryRun; i++ {
-				if plans[i].Runs {
+				if plans[i].Starts() {
 					job, err := api.WaitForJob(ctx, settleTimeout, qualified.Join(qualified.Name(plans[i].Name), plans[i].Namespace), false)
 					if err == nil {
 						err = checkOutcome("resume", &job)
@@ -206,6 +232,8 @@ func resumedRows(t *table, plans []backup.JobPlan, dryRun bool) {
 		switch p := &plans[i]; {
 		case dryRun:
 			restoredJobRows(t, p)
+		case p.StartedBy != "":
+			t.row("confirmed", p.Name+", which "+ownerDecides(p))
 		case p.Runs:
 			t.row("resumed", p.Name)
 		default:
@@ -252,6 +280,9 @@ func resumeCommand(s *shell) *cobra.Command {
 		}
 		if err := confirm(cmd, args); err != nil {
 			return err
+		}
+		if plan.StartedBy != "" {
+			return s.show(plan, func(t *table) { resumedRows(t, []backup.JobPlan{plan}, false) })
 		}
 		return s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			job, err := api.WaitForJob(ctx, settleTimeout, args[0], false)

@@ -1013,6 +1013,16 @@
         A [restored job](backups.md#restored-jobs) starts only with `--original-gone`, and with
         the flags that the detail names for lost input, a new snapshot or repeated calls. Other jobs
         take none of these.
+    - code: backups-unlisted
+      status: [503]
+      advice: >-
+        This installation has never been able to list `--backup-storage`, so it cannot tell a new job
+        from a [lost one](../gitops.md#recovering-a-lost-cluster). Repair the storage.
+    - code: job-not-lost
+      status: [409]
+      advice: >-
+        `weir backups start-empty` takes the `NAME@NAMESPACE` of a job that this installation has
+        never had, and that a backup of another one lists.
 
 - text: |
     ## Dead letters

@@ -56,6 +56,11 @@
       advice: >-
         The job was [restored from a backup](../backup.md#restoring-a-lost-cluster), and cannot start
         until you confirm that the original is gone.
+    - code: restore-awaits-owner
+      advice: >-
+        The restored job stays stopped until [its Kubernetes resource](../gitops.md#recovering-a-lost-cluster)
+        starts it. That resource is absent or was refused, or `gitops.enabled` is off. Delete a retired
+        job. `weir resume` starts the version from the backup.
 
 - text: |
     | Warning | Meaning |

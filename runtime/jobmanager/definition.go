@@ -56,6 +56,9 @@ func (m Manager) DeleteIf(ctx context.Context, c *Conditions) error {
 	if err != nil {
 		return err
 	}
+	if err := m.backups.Deleting(ctx, h); err != nil {
+		return err
+	}
 	return h.Delete(ctx, c)
 }
 

@@ -105,8 +105,9 @@ func (s *Store) Missing(ctx context.Context, saved *Saved, policies, rest func(n
 // has reports whether the name of a change's token or policy is taken.
 func (s *snapshot) has(c *change) bool {
 	if c.Namespace != "" {
-		_, set := s.policies[c.Namespace]
-		return set
+		// A Kubernetes resource without a policy stores an empty one, which only carries its revision.
+		policy, set := s.policies[c.Namespace]
+		return set && (len(policy) > 0 || s.revisions[c.Namespace] == "" || len(c.Policy) == 0)
 	}
 	for _, e := range s.tokens {
 		if e.id() == c.Token.id() {

@@ -31,6 +31,19 @@ type Service interface {
 	Expire(ctx context.Context, location string, keep int) ([]Backup, error)
 	Restore(ctx context.Context, location, name string, s Selection) (RestorePlan, error)
 	Confirm(ctx context.Context, job string, c Confirmation) (JobPlan, error)
+	Missing(ctx context.Context, job string) (Missing, error)
+	StartEmpty(ctx context.Context, job string) (Missing, error)
+}
+
+// ResourceOwner starts the name of an owner that is a Kubernetes resource.
+const ResourceOwner = "weirjob:"
+
+// Missing says whether a job that this installation has never had existed in another one.
+type Missing struct {
+	Backup      string `json:"backup,omitempty" doc:"The other installation's newest backup of the job. Absent if the job is new, or this installation has had it."`
+	Failed      bool   `json:"failed,omitempty" doc:"True if that backup could not save the job, and no other has it."`
+	Damaged     bool   `json:"damaged,omitempty" doc:"True if that backup cannot be read, so it may or may not have the job."`
+	StartsEmpty bool   `json:"startsEmpty,omitempty" doc:"True if an operator has chosen to start the job without its earlier state."`
 }
 
 // The states of a backup.
@@ -101,6 +114,7 @@ type JobPlan struct {
 	Time      time.Time `json:"time" doc:"When the job's state was captured. Requests that were answered later are lost."`
 	Runs      bool      `json:"runs" doc:"True if the job was meant to run at that time. A confirmation starts only such a job."`
 	Needs     []string  `json:"needs,omitempty" doc:"Secrets and files that the job needs."`
+	StartedBy string    `json:"startedBy,omitempty" doc:"The Kubernetes resource that owns the job. If present, a confirmation leaves it to that resource to start the job."`
 
 	Rereads      []string `json:"rereads,omitempty" doc:"Ingresses that continue from the backup's positions."`
 	Schedules    []string `json:"schedules,omitempty" doc:"Schedules whose runs since the backup count as missed, and may run again."`
@@ -112,6 +126,9 @@ type JobPlan struct {
 	HoldsCalls   bool     `json:"holdsCalls,omitempty" doc:"True if the calls that new input has not caused wait for a decision."`
 	DerivesKeys  bool     `json:"derivesKeys,omitempty" doc:"True if an identical repeated call has its earlier idempotency key. Otherwise only pending calls and the steps of saved workflow runs do."`
 }
+
+// Starts reports whether a confirmation starts the job.
+func (p *JobPlan) Starts() bool { return p.Runs && p.StartedBy == "" }
 
 // Confirmation lets a restored job touch the outside.
 type Confirmation struct {

@@ -41,11 +41,7 @@ func (j *jobPass) stopForDeletion(ctx context.Context, unknown error) (outcome, 
 	if err := j.read(ctx); err != nil {
 		return outcome{}, err
 	}
-	switch {
-	case !j.owned():
-	case j.view.UnconfirmedBackup != "": // the confirmation would start it
-		return j.obstacle(), nil
-	default:
+	if j.owned() {
 		if err := j.pass.begin(ctx, "stopping the job"); err != nil {
 			return outcome{}, err
 		}

@@ -16,13 +16,14 @@ import (
 	"github.com/weir-run/weir/internal/base/kubeapi"
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/shared/access"
+	"github.com/weir-run/weir/internal/shared/backup"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
 const (
 	finalizer   = "weir.run/stop-job"
-	ownerPrefix = "weirjob:"
+	ownerPrefix = backup.ResourceOwner
 	startTime   = 2 * time.Minute
 
 	// The values of jobmanager.Owner.Stop. A stop is recorded before it is made, so that it is undone
@@ -74,6 +75,9 @@ func (p *pass) job(ctx context.Context) (outcome, error) {
 	} else if err != nil {
 		return outcome{}, err
 	}
+	if wait, err := j.awaitRecovery(ctx); wait.reason != "" || err != nil {
+		return wait, err
+	}
 	if obstacle := j.obstacle(); obstacle.reason != "" {
 		return obstacle, nil
 	}
@@ -123,10 +127,8 @@ func (j *jobPass) read(ctx context.Context) error {
 // obstacle returns why the resource may not change its job, or the zero value.
 func (j *jobPass) obstacle() outcome {
 	switch {
-	case !j.exists() && j.next.JobUID != "":
-		return jobMissing.because("job %s no longer exists; restore it from a backup, or delete this resource and apply it again to start without state", j.ref)
 	case j.view.UnconfirmedBackup != "":
-		return restored.because("job %s was restored from backup %s; after the original is gone, run weir backups resume", j.ref, j.view.UnconfirmedBackup)
+		return restored.because("job %s was restored from backup %s; after the original is gone, run weir backups resume --original-gone", j.ref, j.view.UnconfirmedBackup)
 	case !j.exists() || j.owned():
 		return outcome{}
 	case j.ownerExists():
@@ -154,7 +156,7 @@ func (j *jobPass) converge(ctx context.Context, body []byte) (result outcome, er
 	switch {
 	case !run && !j.exists():
 		return stopped.because("running is false, so the job has not been created"), nil
-	case !run && (!j.owned() || j.owner.Stop != stopDone):
+	case !run && (!j.owned() || j.owner.Stop != stopDone || j.owner.Restored != ""):
 		result, err = j.attempt(ctx, "stopping the job", j.stop)
 	case run && j.owner.Revision != revision:
 		// The count makes a return to earlier content a new release, with its own key and consent.
@@ -172,6 +174,9 @@ func (j *jobPass) converge(ctx context.Context, body []byte) (result outcome, er
 		} else if j.down() {
 			result.message = notRunning + result.message
 		}
+	case run && j.restoredDiffers():
+		return differs.because("the backup has version %d, which an operator chose instead of this resource's version %d, so the job stays stopped; "+
+			"to start it as it is, run weir resume %s; to deploy the resource, change its redeploy", j.view.Version, j.owner.Version, j.ref), nil
 	case run && (!j.owned() || j.owner.Stop != ""):
 		result, err = j.attempt(ctx, "resuming the job", j.resume)
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,6 +37,8 @@ type world struct {
 	backups checkpoint.MemoryStorage
 	admin   client
 	end     func() // of the reconciler
+
+	backupsDown atomic.Bool
 
 	mu        sync.Mutex
 	changes   []string                 // the reconciler's requests, except GET
@@ -63,7 +66,7 @@ func (w *world) must(err error) {
 func (w *world) install() {
 	var err error
 	w.cluster = runtimetest.New(w, runtimetest.NewBroker(1))
-	w.store, err = access.OpenStore(w.Context(), &checkpoint.MemoryStorage{})
+	w.store, err = access.OpenStore(w.Context(), w.cluster.Storage)
 	w.must(err)
 	w.modules, err = deploy.OpenModules(w.TempDir(), func(_ context.Context, code []byte) (*functions.Description, error) {
 		return moduleOf(string(code[4:])).Description(), nil
@@ -78,6 +81,9 @@ func (w *world) install() {
 	w.cluster.ConfigureJobs = func(c *jobmanager.Config) {
 		c.NoBroker, c.Modules = true, moduleStore{w.modules}
 		c.Backups = backup.Config{Storage: "memory", Open: func(context.Context, string, bool) (checkpoint.Storage, func() error, error) {
+			if w.backupsDown.Load() {
+				return nil, nil, errors.New("no route to the backups")
+			}
 			return &w.backups, func() error { return nil }, nil
 		}}
 	}

@@ -85,6 +85,7 @@ type Owner struct {
 	Version  int    `json:"version,omitempty" doc:"Version that the last of them resulted in."`
 	Stop     string `json:"stop,omitempty" enum:"requested,done" doc:"Present if the owner has stopped the job."`
 	Current  int    `json:"current,omitempty" doc:"The job's version, or the one of which that is an autoscaled copy. If it is not version, someone else has changed the job."`
+	Restored string `json:"restored,omitempty" doc:"Backup from which the job was restored. Present from the confirmation until the owner starts the job or keeps it stopped."`
 }
 
 // EarlierCode counts the runs of a workflow that are on a module of an earlier version.

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/stored/report"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -29,6 +30,10 @@ func List(job *api.JobView, warnings checkpoint.Warnings) (items []api.Attention
 	if job.UnconfirmedBackup != "" {
 		items = append(items, api.AttentionItem{Warning: functions.Warning{Code: "restore-unconfirmed", Text: fmt.Sprintf(
 			"restored from backup %s; if the original is gone, run weir backups resume %s --original-gone", job.UnconfirmedBackup, job.Name)}})
+	}
+	if o := job.Owner; o != nil && o.Restored != "" && job.State == lifecycle.Suspended {
+		items = append(items, api.AttentionItem{Warning: functions.Warning{Code: "restore-awaits-owner", Text: fmt.Sprintf(
+			"restored from backup %s, and stopped until %s starts it; see the status of that resource; if it was retired, run weir delete %s", o.Restored, o.Name, job.Name)}})
 	}
 	counts := len(items)
 	for _, w := range warnings {

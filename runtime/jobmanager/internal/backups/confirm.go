@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/internal/shared/backup"
@@ -45,6 +46,9 @@ func (s *sources) plan(ctx context.Context, storage checkpoint.Storage, r *regis
 		Name: r.Name, Namespace: v.Job.Namespace, Time: r.Unconfirmed.Time, Runs: r.Unconfirmed.Desired == lifecycle.WantRunning,
 		Needs: access.Needs(&v.Job), DerivesKeys: m.Secret != nil,
 	}}
+	if p.Runs && strings.HasPrefix(r.Owner.Name, backup.ResourceOwner) {
+		p.StartedBy = r.Owner.Name
+	}
 	for i := range v.Job.Egresses {
 		p.Egresses = append(p.Egresses, v.Job.Egresses[i].ID)
 	}
@@ -94,7 +98,8 @@ func (s *sources) planIngress(ctx context.Context, p *jobPlan, in *functions.Ing
 	}
 }
 
-// Confirm ends the isolation of a restored job, and returns it to the desired state in its backup.
+// Confirm ends the isolation of a restored job, and returns it to the desired state in its backup,
+// unless a Kubernetes resource owns it. That may have been changed or deleted since the backup.
 // Each step can be repeated, and the job stays isolated until the last.
 func (s *Service) Confirm(ctx context.Context, name string, c backup.Confirmation) (backup.JobPlan, error) {
 	start, err := parseStart(c.StartFrom)
@@ -124,7 +129,10 @@ func (s *Service) Confirm(ctx context.Context, name string, c backup.Confirmatio
 	if err := prepare(ctx, h, p, start); err != nil {
 		return p.JobPlan, status.Partial(err, "the job is still paused, and its restore is not confirmed")
 	}
-	if err := h.ChangeRestored(ctx, (*registry.Record).Confirm); err != nil || !p.Runs {
+	if err := s.recordFate(ctx, qualified.Join(qualified.Name(p.Name), p.Namespace), had); err != nil {
+		return p.JobPlan, err
+	}
+	if err := h.ChangeRestored(ctx, func(r *registry.Record) { r.Confirm(p.StartedBy != "") }); err != nil || !p.Starts() {
 		return p.JobPlan, err
 	}
 	return p.JobPlan, status.Partial(h.Resume(ctx), "the restore is confirmed; if the job is not running, start it with weir resume "+name)
@@ -188,7 +196,7 @@ func (s *Service) admit(ctx context.Context, p *jobPlan, c backup.Confirmation) 
 		return status.Error(status.Conflict, "restore-unconfirmed", "the restored job cannot start yet",
 			fmt.Sprintf("job %s stays paused\n%s", p.Name, strings.Join(needed, "\n")))
 	}
-	if !p.Runs {
+	if !p.Starts() {
 		return nil
 	}
 	_, err := s.Check(ctx, &p.job)

@@ -102,7 +102,7 @@ func (s *Service) Measure(meter metric.Meter) {
 
 const historyPrefix = "backup-history/"
 
-// summary is what an installation knows of its own backups. It is not part of a backup, so a restored
+// summary is what an installation knows of backups. It is not part of a backup, so a restored
 // installation never expires the backups of the original, or takes them for its own.
 type summary struct {
 	Sequence     uint64    `json:"sequence"`
@@ -110,6 +110,10 @@ type summary struct {
 	Complete     time.Time `json:"complete,omitzero"`
 	Scheduled    time.Time `json:"scheduled,omitzero"`
 	FailedJobs   int       `json:"failedJobs,omitempty"`
+
+	// Earlier releases drop these fields. Jobs then wait for a listing or a choice again.
+	Others listing         `json:"others,omitzero"`
+	Fates  map[string]fate `json:"fates,omitempty"` // by NAME@NAMESPACE
 }
 
 // history keeps the summary in the checkpoint storage, as numbered files of which the last counts.

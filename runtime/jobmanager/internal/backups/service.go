@@ -50,11 +50,12 @@ type Service struct {
 	Config
 	turn    *semaphore.Weighted // held by each operation that writes or deletes, or restores
 	history history
+	lister  lister
 }
 
 // New returns a Service. Run takes the scheduled backups.
 func New(c Config) *Service {
-	return &Service{Config: c, turn: semaphore.NewWeighted(1), history: history{storage: c.Masters.Storage}}
+	return &Service{Config: c, turn: semaphore.NewWeighted(1), history: history{storage: c.Masters.Storage}, lister: lister{turn: semaphore.NewWeighted(1)}}
 }
 
 // mode is how an operation uses a location.
@@ -206,6 +207,9 @@ func (s *Service) Delete(ctx context.Context, location, name string) error {
 		f, _, err := s.find(ctx, storage, name)
 		if err == nil {
 			err = f.remove(ctx)
+		}
+		if own := s.history.current.Load(); own != nil && own.Others.Storage == cmp.Or(location, s.Storage) {
+			err = cmp.Or(err, s.refreshListing(ctx, name))
 		}
 		return struct{}{}, err
 	})

@@ -52,7 +52,7 @@ func (h *Handle) SetOwner(ctx context.Context, request *conditional.Request, sto
 		if err := request.Check(r.ETag()); err != nil {
 			return err
 		}
-		r.Owner.Name, r.Owner.Stop = request.Owner, stop
+		r.Owner.Name, r.Owner.Stop, r.Owner.Restored = request.Owner, stop, ""
 		return j.save(ctx, &r)
 	})
 }

@@ -56,5 +56,11 @@ func (r *Record) Amend(job *functions.Job) {
 	r.Desired, r.Exhausted = desired, exhausted
 }
 
-// Confirm records that the original of a restored job is gone.
-func (r *Record) Confirm() { r.Unconfirmed = nil }
+// Confirm records that the original of a restored job is gone. If awaitOwner is set, the job counts as
+// stopped by its owner, which starts it if it still wants to.
+func (r *Record) Confirm(awaitOwner bool) {
+	if awaitOwner {
+		r.Owner.Stop, r.Owner.Restored = "done", r.Unconfirmed.Backup
+	}
+	r.Unconfirmed = nil
+}
