@@ -323,8 +323,12 @@ func (r *restorer) restoreState(ctx context.Context, j savedJob) error {
 		}
 	}
 	log := checkpoint.OpenLog(storage, prefix)
-	if _, err := log.Latest(ctx); err != nil {
+	late, err := log.Latest(ctx)
+	if err != nil {
 		return err
+	}
+	if late != nil {
+		return fmt.Errorf("checkpoint %d of an earlier restore has appeared since its files were deleted: %w; restore the backup again", late.Number, checkpoint.ErrExists)
 	}
 	return log.Append(ctx, m)
 }
