@@ -151,7 +151,7 @@ func (w *world) restoreBackup() {
 				return err
 			}
 			if j.name == shopJob {
-				if !plan.HoldsCalls && (!plan.DerivesKeys || w.plan.has("quotes") || w.plan.has("shortMemory")) {
+				if !plan.HoldsCalls && (!plan.DerivesKeys || w.plan.has("quotes") || w.plan.has("shortMemory") || w.plan.has("rewinds")) {
 					w.bank.noteWarning()
 				}
 				w.bank.noteRewind(w.shop.orders)
