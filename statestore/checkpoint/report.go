@@ -37,7 +37,9 @@ type restoreReport struct {
 func (r *restoreReport) Open() bool { return r.Time != 0 && r.Acknowledged == 0 }
 
 // Matters reports whether the report has differences or holds calls.
-func (r *restoreReport) Matters() bool { return len(r.Counts) > 0 || r.Holding() || r.Rereads && r.HoldsCalls }
+func (r *restoreReport) Matters() bool {
+	return len(r.Counts) > 0 || r.Holding() || r.Rereads && r.HoldsCalls
+}
 
 // Holding reports whether the calls of replayed input still need a decision.
 func (r *restoreReport) Holding() bool { return r.HoldsCalls && (r.Open() || r.HoldsFor > 0) }
