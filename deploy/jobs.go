@@ -243,6 +243,9 @@ func (a *API) complete(ctx context.Context, name string, job *functions.Job) err
 		return newProblem(http.StatusUnprocessableEntity, "job-empty", "the job has no module",
 			"add a document of kind weir.v1/module")
 	}
+	if err := checkAuthorization(job); err != nil {
+		return err
+	}
 	if err := a.pullModules(ctx, job); err != nil {
 		return err
 	}

@@ -130,9 +130,9 @@ func (a *API) owns(ctx context.Context, namespace string, artifact *oci.Artifact
 
 // registryClient resolves a module's secrets, and confines the client to the namespace's policy.
 func (a *API) registryClient(namespace string, r *functions.ModuleRegistry) (_ *oci.Client, err error) {
-	client := &oci.Client{Username: r.Username, Password: r.Password, CACert: r.CACert, PlainHTTP: r.PlainHTTP}
+	client := &oci.Client{Username: r.Username, Password: r.Password, DockerConfig: r.DockerConfig, CACert: r.CACert, PlainHTTP: r.PlainHTTP}
 	if x := a.cfg.Access; x != nil {
-		if err := x.Allow(namespace, functions.UsesSecret, r.Username, r.Password, r.CACert); err != nil {
+		if err := x.Allow(namespace, functions.UsesSecret, r.Username, r.Password, r.DockerConfig, r.CACert); err != nil {
 			return nil, err
 		}
 		client.Allow = func(u *url.URL) error { return x.Allow(namespace, functions.UsesURL, u.String()) }
@@ -141,7 +141,7 @@ func (a *API) registryClient(namespace string, r *functions.ModuleRegistry) (_ *
 	if a.cfg.Secrets != nil {
 		lookup = a.cfg.Secrets.Lookup
 	}
-	for _, text := range []*string{&client.Username, &client.Password, &client.CACert} {
+	for _, text := range []*string{&client.Username, &client.Password, &client.DockerConfig, &client.CACert} {
 		if *text, err = functions.ResolveSecret(*text, lookup); err != nil {
 			return nil, err
 		}

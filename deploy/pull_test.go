@@ -90,12 +90,19 @@ type puller struct {
 	api     *deploy.API
 	store   *access.Store
 	modules *deploy.Modules
+
+	dockerConfig *string
 }
 
-func (puller) Lookup(_, _ string) (string, error) { return "s3cret", nil }
+func (p puller) Lookup(_, name string) (string, error) {
+	if path.Base(name) == ".dockerconfigjson" {
+		return *p.dockerConfig, nil
+	}
+	return "s3cret", nil
+}
 
 func newPuller(t *testing.T) (p puller) {
-	p.T = t
+	p.T, p.dockerConfig = t, new(string)
 	var err error
 	p.store, err = access.OpenStore(t.Context(), &checkpoint.MemoryStorage{})
 	p.check(err)
@@ -258,5 +265,31 @@ func TestRegistrySettingsAreCheckedBeforeAPull(t *testing.T) {
 	p.send("PUT", "a", string(inJSON), "password must be a reference")
 	if got := registry.served(); got != "manifests blobs" {
 		t.Errorf("the registry served %s", got)
+	}
+}
+
+func TestEachPullReadsItsDockerConfigAgain(t *testing.T) {
+	p, registry := newPuller(t), newFakeRegistry(t, manifestOf(pulledModule, len(pulledModule)), sends(pulledModule))
+	document := strings.Replace(registry.document("ads", ":v1"), "username: ci, password: '${file:ads/registry}'", "dockerConfig: '${file:ads/.dockerconfigjson}'", 1)
+	for _, c := range [][2]string{
+		{`{"auths": {"HOST": {"username": "ci", "password": "old"}}}`, "422 pull-refused"},
+		{`{"auths": {"elsewhere": {"username": "ci", "password": "s3cret"}}}`, "requires credentials"},
+		{`{"auths": {"HOST": {"auth": "czNjcmV0"}}}`, "not a Docker configuration"},
+		{`{"auths": {"HOST": {"username": "ci", "password": "s3cret"}}}`, "200"},
+		{`{"auths": {"https://HOST/v2/": {"auth": "Y2k6czNjcmV0"}}}`, "200"},
+	} {
+		*p.dockerConfig = strings.Replace(c[0], "HOST", registry.host(), 1)
+		p.send("PUT", "a", document, c[1])
+	}
+	p.send("GET", "a/settings", "", `"exact":true`)
+	p.send("PUT", "a", strings.Replace(document, "${file:ads/", "${file:shop/", 1), "403")
+	p.send("PUT", "a", strings.Replace(document, "${file:ads/.dockerconfigjson}", "{}", 1), "must be a reference")
+}
+
+func TestAnAuthorizationHeaderNeedsACredential(t *testing.T) {
+	p, registry := newPuller(t), newFakeRegistry(t, manifestOf(pulledModule, len(pulledModule)), sends(pulledModule))
+	for value, want := range map[string]string{"Bearer": "without a credential", "basic ": "without a credential", "Bearer ${file:ads/bank}": "200"} {
+		service := fmt.Sprintf("---\nkind: weir.v1/service\nspec: {id: bank, url: 'http://bank.invalid', headers: {authorization: %q}}\n", value)
+		p.send("PUT", "a", registry.document("ads", ":v1")+service, want)
 	}
 }

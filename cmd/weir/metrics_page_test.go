@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 
+	"github.com/weir-run/weir/cmd/weir/internal/gitops"
 	"github.com/weir-run/weir/cmd/weir/internal/server"
 	"github.com/weir-run/weir/cmd/weir/internal/server/exporter"
 	"github.com/weir-run/weir/internal/shared/telemetry"
@@ -27,7 +28,7 @@ const metricsPage = "../../docs/reference/metrics.md"
 func TestTheMetricsPageIsTrue(t *testing.T) {
 	var page strings.Builder
 	page.Write(readFile(t, "testdata/reference/metrics.md.in"))
-	remaining := slices.Concat(taskmanager.Metrics(), jobmanager.Metrics(), server.Metrics(), exporter.ProcessMetrics())
+	remaining := slices.Concat(taskmanager.Metrics(), jobmanager.Metrics(), server.Metrics(), gitops.Metrics(), exporter.ProcessMetrics())
 	// take removes and returns the remaining metrics that have all the attributes.
 	take := func(attributes ...string) (taken []telemetry.Metric) {
 		remaining = slices.DeleteFunc(remaining, func(m telemetry.Metric) bool {
@@ -129,7 +130,7 @@ func scrapedName(t *testing.T, m telemetry.Metric) string {
 }
 
 func TestMetricsAreDeclaredOnceAndInFull(t *testing.T) {
-	all := slices.Concat(taskmanager.Metrics(), jobmanager.Metrics(), httpio.Metrics(), server.Metrics(), exporter.ProcessMetrics())
+	all := slices.Concat(taskmanager.Metrics(), jobmanager.Metrics(), httpio.Metrics(), server.Metrics(), gitops.Metrics(), exporter.ProcessMetrics())
 	seen := map[string]bool{}
 	for _, m := range all {
 		if seen[m.Name] {

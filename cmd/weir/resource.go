@@ -69,6 +69,7 @@ values are printed. See weir help gitops.`,
 	options.register(cmd)
 	cmd.Flags().StringVar(&registry.Username, "pull-username", "", "user with which the server pulls the modules")
 	cmd.Flags().StringVar(&registry.Password, "pull-password", "", "that user's password, as a reference to a secret on the server")
+	cmd.Flags().StringVar(&registry.DockerConfig, "pull-docker-config", "", "instead of those two, a reference to a .dockerconfigjson on the server")
 	return cmd
 }
 

@@ -392,7 +392,7 @@
     - code: pull-refused
       status: [422]
       advice: >-
-        An [`oci://` module](../deploying.md#modules-in-a-registry) cannot be pulled, and a retry will not help. Check
+        An [`oci://` module](../deploying.md#modules-in-a-registry) cannot be pulled. Check
         the reference and the module's `registry` settings.
     - code: registry-unavailable
       status: [503]

@@ -36,6 +36,9 @@ volumeMounts: []
 podSecurityContext: {}
 
 gitops:
+  # The policy of the namespace *, such as {brokers: [], hosts: []}. It is set before any resource is
+  # applied. null leaves it alone.
+  defaultPolicy: null
   # Install the resources WeirJob and WeirNamespace, and reconcile them. Only one release in a
   # Kubernetes cluster can do this. If you restore a backup, turn it on afterwards.
   enabled: false

@@ -12,12 +12,16 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 )
 
 const (
 	requestTimeout   = 10 * time.Second
 	maxResponseBytes = 32 << 20
+	// These limit how often a request is sent again after a Retry-After, and the delay that is honored.
+	maxRetries    = 10
+	maxRetryAfter = 5 * time.Minute
 )
 
 // Client sends requests for one namespace. It is safe for concurrent use.
@@ -32,6 +36,7 @@ type Resource string
 
 // The resources that Weir uses.
 const (
+	Events       Resource = "events"
 	Leases       Resource = "leases"
 	Pods         Resource = "pods"
 	PodTemplates Resource = "podtemplates"
@@ -69,8 +74,9 @@ type Metadata struct {
 
 // statusError is an unsuccessful response.
 type statusError struct {
-	code    int
-	Message string `json:"message"`
+	code       int
+	retryAfter time.Duration // 0 unless the server has asked for a retry
+	Message    string        `json:"message"`
 }
 
 func (e *statusError) Error() string {
@@ -82,6 +88,14 @@ func IsNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }
 
 // IsConflict reports whether err means that the object already exists or has changed.
 func IsConflict(err error) bool { return hasStatus(err, http.StatusConflict) }
+
+// RetryAfter returns how long the server has asked to wait after err, or 0.
+func RetryAfter(err error) time.Duration {
+	if status, ok := errors.AsType[*statusError](err); ok {
+		return status.retryAfter
+	}
+	return 0
+}
 
 func hasStatus(err error, code int) bool {
 	status, ok := errors.AsType[*statusError](err)
@@ -150,8 +164,24 @@ func (c *Client) do(ctx context.Context, method string, r Resource, suffix strin
 	return json.Unmarshal(data, out)
 }
 
-// open sends a request, and returns the body of a successful response.
+// open is send, repeated after each Retry-After that ends before ctx does.
 func (c *Client) open(ctx context.Context, method string, r Resource, suffix string, in any) (io.ReadCloser, error) {
+	for retries := 0; ; retries++ {
+		body, err := c.send(ctx, method, r, suffix, in)
+		wait := RetryAfter(err)
+		if deadline, ok := ctx.Deadline(); wait == 0 || retries == maxRetries || ok && time.Until(deadline) <= wait {
+			return body, err
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+// send sends a request, and returns the body of a successful response.
+func (c *Client) send(ctx context.Context, method string, r Resource, suffix string, in any) (io.ReadCloser, error) {
 	var body bytes.Buffer
 	if in != nil {
 		if err := json.NewEncoder(&body).Encode(in); err != nil {
@@ -182,6 +212,10 @@ func (c *Client) open(ctx context.Context, method string, r Resource, suffix str
 	}
 	defer response.Body.Close()
 	status := &statusError{code: response.StatusCode}
+	if status.code == http.StatusTooManyRequests || status.code >= http.StatusInternalServerError {
+		seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 32) // Kubernetes never sends a date
+		status.retryAfter = min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	}
 	data, _ := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
 	_ = json.Unmarshal(data, status) // a proxy's error page has no message
 	return nil, status

@@ -92,7 +92,7 @@ func (c *Client) watch(ctx context.Context, r Resource, version *string, changed
 		}
 		switch event.Type {
 		case "ERROR": // such as 410, if the version has expired
-			return &statusError{object.Code, object.Message}
+			return &statusError{code: object.Code, Message: object.Message}
 		case "ADDED", "MODIFIED", "DELETED":
 			changed(event.Object, event.Type == "DELETED")
 		}

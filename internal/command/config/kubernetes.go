@@ -1,12 +1,14 @@
 package config
 
 import (
+	"encoding/json"
 	"fmt"
 	"regexp"
 
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/internal/command/usererr"
+	"github.com/weir-run/weir/internal/shared/access"
 )
 
 // The values of --high-availability and --driver that use Kubernetes.
@@ -18,6 +20,7 @@ const (
 const (
 	keyPodTemplate    = "pod-template"
 	keyGitOps         = "gitops"
+	keyDefaultPolicy  = "gitops-default-policy"
 	keyServiceAccount = "service-account-dir"
 
 	// DefaultServiceAccountDir is where the kubelet mounts a pod's credentials.
@@ -32,6 +35,7 @@ var objectName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,57}[a-z0-9])?$`)
 // Kubernetes holds the settings of the Lease election, the kubernetes driver and the reconciler.
 type Kubernetes struct {
 	GitOps            bool
+	DefaultPolicy     access.Policy // nil leaves it alone
 	PodTemplate       string
 	ServiceAccountDir string // empty means DefaultServiceAccountDir
 }
@@ -39,6 +43,24 @@ type Kubernetes struct {
 func addKubernetesFlags(flags *pflag.FlagSet) {
 	flags.String(keyPodTemplate, "", "kubernetes driver: name of the PodTemplate object for TaskManagers")
 	flags.String(keyServiceAccount, "", "directory with the ca.crt, namespace and token for Kubernetes (default: the pod's)")
+}
+
+// setDefaultPolicy parses the value of --gitops-default-policy.
+func (k *Kubernetes) setDefaultPolicy(text string) error {
+	switch {
+	case text == "":
+		return nil
+	case !k.GitOps:
+		return usererr.New("configuration: "+keyDefaultPolicy+" requires "+keyGitOps, "remove it, or set --gitops")
+	}
+	err := json.Unmarshal([]byte(text), &k.DefaultPolicy)
+	if err == nil {
+		err = k.DefaultPolicy.Validate()
+	}
+	if err != nil {
+		return usererr.New(fmt.Sprintf("configuration: %s: %v", keyDefaultPolicy, err), `write JSON such as {"hosts": ["*.example.com:443"], "brokers": []}`)
+	}
+	return nil
 }
 
 func (m *Membership) checkKubernetes() error {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -109,6 +110,7 @@ func memberFlags(role string) *pflag.FlagSet {
 		flags.String(KeyRPC, defaultRPC, "listen address for other cluster processes")
 		flags.String(KeyHA, "", "leader election: kafka, kubernetes, file:PATH or etcd://host:port,host:port (default: none)")
 		flags.Bool(keyGitOps, false, "reconcile the Kubernetes resources WeirJob and WeirNamespace")
+		flags.String(keyDefaultPolicy, "", "with --gitops: the policy of the namespace *, as JSON, which is set before any resource is applied")
 		addEtcdFlags(flags)
 		flags.String(keyLabels, "", "labels of the TaskManagers that the driver starts, such as zone=a,disk=ssd")
 		flags.AddFlagSet(fleetFlags())
@@ -165,6 +167,9 @@ func memberOf(role string, value func(key string) string) (Membership, error) {
 	if role == RoleJobManager {
 		if m.Kubernetes.GitOps, err = strconv.ParseBool(value(keyGitOps)); err != nil {
 			return m, usererr.New(fmt.Sprintf("configuration: %s is %q; want true or false", keyGitOps, value(keyGitOps)))
+		}
+		if err := m.Kubernetes.setDefaultPolicy(value(keyDefaultPolicy)); err != nil {
+			return m, err
 		}
 	}
 	return m, m.check(value(KeyCheckpoints))
@@ -303,6 +308,10 @@ func (m *Membership) addTo(values map[string]any) {
 	m.Fleet.addTo(values)
 	if m.Kubernetes.GitOps {
 		values[keyGitOps] = true
+	}
+	if policy := m.Kubernetes.DefaultPolicy; policy != nil {
+		text, _ := json.Marshal(policy) // it is plain data
+		values[keyDefaultPolicy] = string(text)
 	}
 	if m.Role == RoleTaskManager {
 		values[keyName], values[keyJobManager] = m.Name, strings.Join(m.jobManager, ",")

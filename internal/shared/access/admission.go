@@ -22,7 +22,7 @@ func (s *Store) SetPolicyRevision(ctx context.Context, namespace string, policy 
 	if err := checkNamespace(namespace); err != nil {
 		return err
 	}
-	if err := policy.validate(); err != nil {
+	if err := policy.Validate(); err != nil {
 		return err
 	}
 	return s.update(ctx, func(*snapshot) (change, error) {

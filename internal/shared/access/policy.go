@@ -43,7 +43,8 @@ func (p Policy) Check(kind Kind, name string) error {
 	return fmt.Errorf("%w: the namespace policy does not allow %.256q; ask a cluster admin to add it to %s with weir policy set", ErrForbidden, name, kind)
 }
 
-func (p Policy) validate() error {
+// Validate returns ErrInvalid for an unknown kind or a malformed pattern.
+func (p Policy) Validate() error {
 	for kind, patterns := range p {
 		syntax, want := `^[^*\s]*\*?$`, "a name, or a prefix followed by *"
 		switch kind {

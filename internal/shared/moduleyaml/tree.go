@@ -20,7 +20,7 @@ type mapping map[string]any
 
 var (
 	// secretField matches the fields whose references are stored unresolved.
-	secretField = regexp.MustCompile(`^(sasl|headers|values|username|caCert|secrets?|\w*[pP]assword)$`)
+	secretField = regexp.MustCompile(`^(sasl|headers|values|username|caCert|dockerConfig|secrets?|\w*[pP]assword)$`)
 	sizeFields  = []string{"memory", "memoryBytes", "maxBody", "maxBytes", "maxInput", "maxJournal", "maxResponse"}
 )
 

@@ -44,9 +44,10 @@ var ErrUnavailable = errors.New("the registry is unavailable")
 type Client struct {
 	Username, Password string
 	// Docker uses Docker's configuration and credential helpers instead of Username and Password.
-	Docker    bool
-	CACert    string // PEM, trusted in addition to the system's roots
-	PlainHTTP bool
+	Docker       bool
+	DockerConfig string // the text of a config.json, whose auths replace Username and Password
+	CACert       string // PEM, trusted in addition to the system's roots
+	PlainHTTP    bool
 	// Allow, if set, is asked before each request, including redirects and those for tokens.
 	Allow func(*url.URL) error
 }
@@ -68,6 +69,17 @@ func (c *Client) open(ref ociref.Ref, responseTimeout time.Duration) (*remote.Re
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
 	credential := auth.StaticCredential(ref.Host, auth.Credential{Username: c.Username, Password: c.Password})
+	if c.DockerConfig != "" {
+		store, err := credentials.NewMemoryStoreFromDockerConfig([]byte(strings.TrimPrefix(c.DockerConfig, "\ufeff")))
+		if err != nil { // which can quote the secret
+			return nil, errors.New(`dockerConfig is not a Docker configuration; want JSON such as {"auths": {"HOST": {"auth": "BASE64"}}}`)
+		}
+		credential = func(ctx context.Context, host string) (auth.Credential, error) {
+			// Docker Hub's entry has a URL as its name, of which the store keeps only the host.
+			host, _, _ = strings.Cut(strings.TrimPrefix(credentials.ServerAddressFromHostname(host), "https://"), "/")
+			return store.Get(ctx, host)
+		}
+	}
 	if c.Docker {
 		store, err := credentials.NewStoreFromDocker(credentials.StoreOptions{})
 		if err != nil {

@@ -38,7 +38,7 @@ var libraries = []home{
 	{"google.golang.org/grpc", []string{"runtime/election/etcd"}, false}, // etcd's client takes its options
 	{"go.uber.org/zap", []string{"runtime/election/etcd"}, false},        // and its logger
 	{"github.com/klauspost/compress", []string{"internal/shared/statefun/transport", "router/kafkaio", "statestore/checkpoint"}, false},
-	{"go.opentelemetry.io/otel", []string{"cmd/weir/internal/server/...", "internal/command/config", "deploy", "functions/...", "router/...", "runtime/...", "internal/shared/telemetry/..."}, true}, // the API: each package's metrics.go
+	{"go.opentelemetry.io/otel", []string{"cmd/weir/internal/gitops", "cmd/weir/internal/server/...", "internal/command/config", "deploy", "functions/...", "router/...", "runtime/...", "internal/shared/telemetry/..."}, true}, // the API: each package's metrics.go
 	{"go.opentelemetry.io/otel/sdk", []string{"cmd/weir/internal/server/exporter"}, true},
 	{"go.opentelemetry.io/otel/exporters", []string{"cmd/weir/internal/server/exporter"}, true},
 	{"go.opentelemetry.io/proto/otlp", nil, true},
@@ -52,6 +52,9 @@ var libraries = []home{
 	{"golang.org/x/oauth2", []string{"router/kafkaio/internal/auth"}, true},
 	{"golang.org/x/text", []string{"internal/base/recordtext", "internal/base/yamlfile"}, true},
 	{"github.com/pavlo-v-chernykh/keystore-go/v4", []string{"internal/shared/certs"}, true},
+	{"github.com/fluxcd", []string{"tools/flux"}, false},
+	{"k8s.io/apimachinery", []string{"tools/flux"}, false},
+	{"sigs.k8s.io/yaml", []string{"tools/flux"}, false},
 	{"oras.land/oras-go/v2", []string{"internal/shared/oci"}, true},
 	{"github.com/opencontainers/image-spec", []string{"internal/shared/oci"}, true},
 	{"software.sslmate.com/src/go-pkcs12", []string{"internal/shared/certs"}, true},

@@ -79,6 +79,7 @@ var table = []row{
 	{"runtime/internal/sim", everything},
 	{"internal/testenv", everything},
 	{"tools/internal", everything},
+	{"tools/flux", nil}, // a module of its own
 	{"tools/internal/e2e/statefun", with(everything, "tools/internal/bench/machine")},
 	{"tools/internal/bench/latency", with(everything, "tools/internal/bench/...", "tools/internal/e2e/network")},
 	{"bench/peers/temporal", nil},

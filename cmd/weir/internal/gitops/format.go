@@ -23,7 +23,11 @@ func Format(job *functions.Job) (string, error) {
 	}
 	var out strings.Builder
 	name := strings.Trim(strings.ToLower(strings.NewReplacer("_", "-", ".", "-").Replace(job.Name)), "-")
-	fmt.Fprintf(&out, "apiVersion: weir.run/v1alpha1\nkind: WeirJob\nmetadata:\n  name: %q\nspec:\n  running: true\n  documents:\n", name)
+	fmt.Fprintf(&out, "apiVersion: weir.run/v1alpha1\nkind: WeirJob\nmetadata:\n  name: %q\n", name)
+	if strings.Contains(text, "$") { // Flux's postBuild would replace a secret reference with nothing
+		out.WriteString("  annotations:\n    kustomize.toolkit.fluxcd.io/substitute: disabled\n")
+	}
+	out.WriteString("spec:\n  running: true\n  documents:\n")
 	for document := range strings.SplitSeq(text, "\n---\n") {
 		fmt.Fprintf(&out, "    - %s\n", strings.ReplaceAll(strings.TrimSuffix(document, "\n"), "\n", "\n      "))
 	}

@@ -57,7 +57,7 @@ func (p *pass) job(ctx context.Context) (outcome, error) {
 	case err != nil:
 		return outcome{}, err
 	case denial != "":
-		return notGranted.because("%s", denial), nil
+		return p.await(notGranted.because("%s", denial)), nil
 	}
 	namespace := g.object.Metadata.Name
 	j.address(qualified.Join(o.jobName(), namespace))
@@ -189,7 +189,8 @@ func (j *jobPass) converge(ctx context.Context, body []byte) (result outcome, er
 // attempt makes a change and reads the job again, unless the change was refused and nothing has
 // changed since. It returns an outcome only for a refusal.
 func (j *jobPass) attempt(ctx context.Context, what string, change func(context.Context) error) (outcome, error) {
-	if last := j.object.reported(); last.reason == refused {
+	if last := j.object.reported(); last.reason == refused && !j.retryDue() {
+		j.waiting = !j.next.WaitingSince.IsZero()
 		// Reading a quota asks every job of the namespace, so the grant's copy is tried first.
 		if j.stillRefused() {
 			return last, nil
@@ -197,6 +198,7 @@ func (j *jobPass) attempt(ctx context.Context, what string, change func(context.
 		if err := j.readQuota(ctx); err != nil || j.stillRefused() {
 			return last, err
 		}
+		j.waiting = false
 	}
 	if err := j.begin(ctx, what); err != nil {
 		return outcome{}, err
@@ -205,7 +207,7 @@ func (j *jobPass) attempt(ctx context.Context, what string, change func(context.
 	if refusal := refusalOf(err); refusal != nil {
 		_ = j.readQuota(ctx) // an older copy causes at most one more attempt
 		j.next.Refusal = j.circumstances(refusal.Type == quotaExceeded)
-		return refused.because("%s (%s): %s\nto try the same spec again, change spec.redeploy", refusal.Title, refusal.Type, refusal.Detail), nil
+		return j.refuse(refusal.Title, refusal.Type, refusal.Detail), nil
 	} else if err != nil {
 		return outcome{}, err
 	}

@@ -35,6 +35,7 @@ type fakeKube struct {
 	events   []event           // a resource version is a number of events
 	changed  chan struct{}     // closed and replaced at each event
 	requests int               // except watches
+	warnings []string          // the reasons of the created Event objects
 	removing bool              // the definition is being deleted
 	failing  func(*http.Request) bool
 }
@@ -81,6 +82,12 @@ func (k *fakeKube) locked(f func()) {
 func (k *fakeKube) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := r.Context().Err(); err != nil {
 		return nil, err
+	}
+	if strings.HasSuffix(r.URL.Path, "/events") {
+		var e struct{ Reason string }
+		err := json.NewDecoder(r.Body).Decode(&e)
+		k.locked(func() { k.warnings = append(k.warnings, e.Reason) })
+		return &http.Response{StatusCode: http.StatusCreated, Body: http.NoBody}, err
 	}
 	parts, namespace := strings.Split(r.URL.Path, "/")[4:], ""
 	if parts[0] == "namespaces" {

@@ -36,6 +36,11 @@ func (p *pass) namespace(ctx context.Context) (outcome, error) {
 		p.publish(grant{object: o, refused: true})
 		return last, nil
 	}
+	declared, err := spec.limits()
+	if err != nil {
+		p.publish(grant{object: o, refused: true})
+		return refused.because("%v", err), nil
+	}
 	api := p.client("weirnamespace:"+name, access.Admin, access.AllNamespaces)
 	var policy deploy.PolicyView
 	var quota jobmanager.QuotaView
@@ -43,10 +48,10 @@ func (p *pass) namespace(ctx context.Context) (outcome, error) {
 		return outcome{}, err
 	}
 	// The policy is written last, so its revision covers the quota too.
-	if revision := hashOf(spec.Quota, spec.Policy); policy.Revision != revision {
+	if revision := hashOf(declared, spec.Policy); policy.Revision != revision {
 		err := p.begin(ctx, "applying the quota and the policy")
 		if err == nil && spec.Quota != nil {
-			err = api.call(ctx, http.MethodPut, "/v1/quotas/"+name, nil, spec.Quota, nil)
+			err = api.call(ctx, http.MethodPut, "/v1/quotas/"+name, nil, declared, nil)
 		}
 		next := spec.Policy
 		if next == nil {
@@ -69,7 +74,7 @@ func (p *pass) namespace(ctx context.Context) (outcome, error) {
 	delete(policy.Effective, access.File) // its default has this process's directories
 	p.publish(grant{object: o, policy: hashOf(policy.Policy, policy.Effective), limits: quota.Limits, used: quota.Used})
 	var limits functions.Quota
-	text, _ := json.Marshal(spec.Quota)
+	text, _ := json.Marshal(declared)
 	_ = json.Unmarshal(text, &limits) // the API has accepted it
 	if spec.Quota != nil && limits != quota.Limits || spec.Policy != nil && !maps.EqualFunc(spec.Policy, policy.Policy, slices.Equal) {
 		return differs.because("the quota or the policy was changed in Weir, and stays so until one of them changes here; see weir audit"), nil

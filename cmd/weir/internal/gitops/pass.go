@@ -20,6 +20,8 @@ type pass struct {
 	object  *resource  // as Kubernetes last returned it
 	next    status     // the fields to write with the outcome
 	written *time.Time // of the worker's last status
+	tried   *time.Time // of the worker's last refusal for a missing dependency
+	waiting bool       // the outcome is such a refusal
 	begun   bool       // begin has succeeded, so Weir may have changed
 }
 
@@ -49,7 +51,7 @@ func (p *pass) set(ctx context.Context, field string, value any) error {
 // that lags cannot apply an old spec.
 func (p *pass) begin(ctx context.Context, what string) error {
 	result := progressing.because("%s", what)
-	if last := p.object.reported(); last.reason == retrying {
+	if last := p.object.reported(); last.reason == retrying || last.reason == refused && !p.next.WaitingSince.IsZero() {
 		result = last
 	}
 	next := p.next.with(result, p.object.Metadata.Generation)
@@ -68,9 +70,11 @@ func (p *pass) finish(ctx context.Context, result outcome, failure error, quiet 
 		if kubeapi.IsConflict(failure) || quiet && last.reason != "" && !last.reason.pending() {
 			return failure
 		}
-		result = retrying.because("%v", failure)
+		result, p.waiting = retrying.because("%v", failure), false
+	} else if !p.waiting {
+		p.next.WaitingSince = time.Time{}
 	}
-	if result.reason == last.reason && (last.reason == stalled || last.reason == retrying) && time.Since(*p.written) < messageInterval {
+	if !p.waiting && result.reason == last.reason && (last.reason == stalled || last.reason == retrying) && time.Since(*p.written) < messageInterval {
 		result = last
 	}
 	next := p.next.with(result, o.Metadata.Generation)
@@ -85,6 +89,9 @@ func (p *pass) finish(ctx context.Context, result outcome, failure error, quiet 
 		if err == nil && p.object.Metadata.UID == o.Metadata.UID {
 			err = p.set(ctx, "/status", next)
 		}
+	}
+	if err == nil {
+		p.announce(ctx, last, result)
 	}
 	return cmp.Or(failure, err)
 }

@@ -11,10 +11,13 @@ import (
 	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/base/kubeapi"
+	"github.com/weir-run/weir/internal/shared/access"
+	"github.com/weir-run/weir/internal/shared/telemetry"
 )
 
 const (
@@ -40,6 +43,9 @@ type Config struct {
 	// the API's responses may be incomplete or out of date.
 	Leading func(context.Context) error
 	Log     *slog.Logger
+	Meter   metric.Meter // may be nil
+	// DefaultPolicy, unless nil, becomes the policy of all namespaces before any resource is applied.
+	DefaultPolicy access.Policy
 }
 
 // Reconciler watches both resources, and runs a goroutine for each object, so that none delays another.
@@ -79,10 +85,15 @@ func New(cfg Config) *Reconciler {
 // Run reconciles until ctx is done.
 func (r *Reconciler) Run(ctx context.Context) error {
 	defer r.running.Wait()
-	for r.cfg.Leading(ctx) != nil {
+	for r.cfg.Leading(ctx) != nil || r.applyDefaultPolicy(ctx) != nil {
 		if !sleep(ctx, shortWait, nil) {
 			return nil
 		}
+	}
+	r.running.Go(func() { r.keepDefaultPolicy(ctx) })
+	if meter, unregister := telemetry.Scoped(r.cfg.Meter); meter != nil {
+		defer unregister()
+		r.observe(meter)
 	}
 	// Without the list of namespaces, every job would seem to lack its grant.
 	r.follow(ctx, kubeapi.WeirNamespaces, sync.OnceFunc(func() {
@@ -112,7 +123,7 @@ func (r *Reconciler) follow(ctx context.Context, kind kubeapi.Resource, listed f
 			failures = 1
 		}
 		r.cfg.Log.Warn("cannot follow Kubernetes resources; jobs keep running; retrying", "err", err)
-		sleep(ctx, backoff.Delay(shortWait, maxWatchWait, failures), nil)
+		sleep(ctx, max(backoff.Delay(shortWait, maxWatchWait, failures), kubeapi.RetryAfter(err)), nil)
 	}
 }
 
@@ -169,7 +180,7 @@ func (r *Reconciler) work(ctx context.Context, kind kubeapi.Resource, key string
 		reconcile, poll = (*pass).namespace, namespacePoll
 	}
 	var failures int
-	var written time.Time
+	var written, tried time.Time
 	for wait := poll; sleep(ctx, wait, w.wake); {
 		r.mu.Lock()
 		o := w.object
@@ -180,9 +191,9 @@ func (r *Reconciler) work(ctx context.Context, kind kubeapi.Resource, key string
 		if o == nil {
 			return
 		}
-		p := &pass{Reconciler: r, kind: kind, object: o, next: o.Status, written: &written}
+		p := &pass{Reconciler: r, kind: kind, object: o, next: o.Status, written: &written, tried: &tried}
 		if o.Status.ObservedGeneration != o.Metadata.Generation {
-			p.next.Release, p.next.Replaces = "", ""
+			p.next.Release, p.next.Replaces, p.next.WaitingSince = "", "", time.Time{}
 		}
 		result, err := reconcile(p, ctx)
 		err = p.finish(ctx, result, err, failures < quietFailures)
@@ -191,10 +202,12 @@ func (r *Reconciler) work(ctx context.Context, kind kubeapi.Resource, key string
 			wait = shortWait
 		case err != nil && ctx.Err() == nil:
 			failures++
-			wait = backoff.Delay(shortWait, maxRetryWait, failures)
+			wait = max(backoff.Delay(shortWait, maxRetryWait, failures), kubeapi.RetryAfter(err))
 			if !errors.Is(err, errUnapplied) { // the namespace logs its own failures
 				r.cfg.Log.Warn("cannot reconcile a Kubernetes resource; retrying", "kind", kind, "name", key, "err", err)
 			}
+		case p.waiting && result.reason == retrying:
+			failures, wait = 0, p.next.retryWait(time.Now())
 		case result.reason == progressing:
 			failures, wait = 0, shortWait
 		default:

@@ -47,7 +47,7 @@ type document struct {
 // namespaceSpec has a nil Quota or Policy if the resource leaves that setting alone.
 type namespaceSpec struct {
 	KubernetesNamespaces []string
-	Quota                map[string]int64
+	Quota                map[string]json.RawMessage // see limits
 	Policy               access.Policy
 }
 

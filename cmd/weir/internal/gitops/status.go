@@ -53,9 +53,10 @@ type status struct {
 	Job                string      `json:"job,omitempty"`    // NAME@NAMESPACE
 	JobUID             string      `json:"jobUID,omitempty"` // set once the resource has had a job
 	Version            int         `json:"version,omitempty"`
-	Release            string      `json:"release,omitempty"`  // the deployment that is due
-	Replaces           string      `json:"replaces,omitempty"` // a hash of the job's version and stops when that was first attempted
-	Refusal            string      `json:"refusal,omitempty"`  // a hash of all that could change the answer
+	Release            string      `json:"release,omitempty"`     // the deployment that is due
+	Replaces           string      `json:"replaces,omitempty"`    // a hash of the job's version and stops when that was first attempted
+	Refusal            string      `json:"refusal,omitempty"`     // a hash of all that could change the answer
+	WaitingSince       time.Time   `json:"waitingSince,omitzero"` // for a dependency; see await
 	Conditions         []condition `json:"conditions,omitempty"`
 }
 

@@ -38,7 +38,8 @@ type world struct {
 	admin   client
 	end     func() // of the reconciler
 
-	backupsDown atomic.Bool
+	backupsDown   atomic.Bool
+	defaultPolicy access.Policy // of the next leader
 
 	mu        sync.Mutex
 	changes   []string                 // the reconciler's requests, except GET
@@ -116,7 +117,7 @@ func (w *world) start() {
 	admission := &access.Admission{Store: w.store, Environment: access.Environment{InputDir: w.TempDir()}} // each leader has its own
 	api, err := deploy.New(deploy.Config{Modules: w.modules, Access: &deploy.Access{Authenticator: authenticator, Admission: admission}}, w.cluster.Jobs)
 	w.must(err)
-	r := New(Config{Kube: &kubeapi.Client{Transport: w.kube}, Leading: w.cluster.Jobs.Ready, Log: slog.New(slog.DiscardHandler),
+	r := New(Config{Kube: &kubeapi.Client{Transport: w.kube}, Leading: w.cluster.Jobs.Ready, DefaultPolicy: w.defaultPolicy, Log: slog.New(slog.DiscardHandler),
 		API: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 			w.mu.Lock()
 			intercept := w.intercept

@@ -50,7 +50,8 @@ func (l *leading) reconciler(process context.Context, api *deploy.API, jobs *job
 		ctx, cancel := context.WithCancel(process)
 		defer cancel()
 		defer context.AfterFunc(term, cancel)()
-		return gitops.New(gitops.Config{Kube: l.kube, API: api, Log: l.Log, Leading: func(ctx context.Context) error {
+		policy := l.Config.Member.Kubernetes.DefaultPolicy
+		return gitops.New(gitops.Config{Kube: l.kube, API: api, Log: l.Log, Meter: l.Telemetry.Meter, DefaultPolicy: policy, Leading: func(ctx context.Context) error {
 			if over, err := reign.superseded(ctx); over || err != nil {
 				return cmp.Or(err, error(errNotLeading))
 			}

@@ -126,6 +126,13 @@ groups:
         annotations:
           summary: Job {{ $labels.job_name }} lags its input by more than 5 minutes.
           description: Run `weir events {{ $labels.job_name }}` for details.
+      - alert: WeirResourceNotReady
+        expr: max by (namespace, job, kind, resource) (weir_gitops_resource_ready) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.kind }} {{ $labels.resource }} has not been ready for 10 minutes."
+          description: '`kubectl describe` shows the reason.'
       - alert: WeirDeadLetters
         expr: >-
           sum by (namespace, job, job_name) (increase(weir_task_dead_letters_total[10m])) > 0

@@ -23,6 +23,7 @@ properties:
   version: {type: integer, description: The job's current version.}
   release: {type: string, description: Identifies the pending deployment for spec.allow.}
   replaces: {type: string, description: Identifies the job as the pending deployment found it.}
+  waitingSince: {type: string, format: date-time, description: When the resource began to wait for a dependency.}
   {{- end }}
   refusal: {type: string, description: A hash of the request that was refused and its circumstances.}
   conditions:
@@ -119,7 +120,7 @@ spec:
                   description: The WeirJobs in these Kubernetes namespaces have a deployer's rights here.
                   items: {type: string}
                 # Weir refuses a misspelled limit or kind, which Kubernetes would drop.
-                quota: {type: object, additionalProperties: {type: integer, format: int64}}
+                quota: {type: object, additionalProperties: {x-kubernetes-int-or-string: true}}
                 policy: {type: object, additionalProperties: {type: array, items: {type: string}}}
 ---
 # The fixed name makes Helm refuse a second release, which would reconcile the same resources.
@@ -131,6 +132,7 @@ rules:
   - {apiGroups: [weir.run], resources: [weirjobs], verbs: [get, list, watch, patch]}
   - {apiGroups: [weir.run], resources: [weirnamespaces], verbs: [get, list, watch]}
   - {apiGroups: [weir.run], resources: [weirjobs/status, weirnamespaces/status], verbs: [patch]}
+  - {apiGroups: [""], resources: [events], verbs: [create]}
   - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], resourceNames: [weirjobs.weir.run], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -17,6 +17,9 @@
 {{- end }}
 {{- if (.Values.gitops).enabled }}
 {{- $_ = set $args "gitops" true }}
+{{- if kindIs "map" .Values.gitops.defaultPolicy }}
+{{- $_ = set $args "gitops-default-policy" (toJson .Values.gitops.defaultPolicy) }}
+{{- end }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet

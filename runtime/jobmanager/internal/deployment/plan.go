@@ -146,6 +146,10 @@ func (d *Deployer) fillPlan(ctx context.Context, p *plan, current *registry.Reco
 	if err := d.Jobs.CheckFunctions(ctx, job); err != nil {
 		return err
 	}
+	checked, err := d.Check(ctx, job) // first, so that no job has to sleep for a version that lacks a topic
+	if err != nil {
+		return err
+	}
 	if !options.DryRun && len(p.refusals) == 0 {
 		makeRoom()
 	}
@@ -155,10 +159,6 @@ func (d *Deployer) fillPlan(ctx context.Context, p *plan, current *registry.Reco
 	}
 	if quota != "" {
 		p.view.Checked = append(p.view.Checked, quota)
-	}
-	checked, err := d.Check(ctx, job)
-	if err != nil {
-		return err
 	}
 	p.view.Checked = append(p.view.Checked, checked...)
 	p.next.Offsets, p.restarts = d.planOffsets(ctx, current, p.from, job, false)

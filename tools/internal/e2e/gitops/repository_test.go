@@ -76,7 +76,7 @@ spec:
   policy: {hosts: [%[2]q], readTopics: [%[1]s-*], writeTopics: [%[1]s-*], groups: [%[1]s-*]}
 `
 
-// bystanderYAML names a module that the registry lacks, so Weir refuses it if it should be running.
+// bystanderYAML names a module that was never uploaded, so Weir refuses it if it should be running.
 const bystanderYAML = `---
 apiVersion: weir.run/v1alpha1
 kind: WeirJob
@@ -85,7 +85,7 @@ spec:
   running: %t
   documents:
     - kind: weir.v1/module
-      spec: {file: "oci://%s/missing@sha256:%064d", registry: {plainHTTP: true}}
+      spec: {file: "sha256:%064d"}
 `
 
 // repository is a directory of manifests, as a team would keep in Git.

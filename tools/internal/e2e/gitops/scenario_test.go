@@ -141,7 +141,7 @@ func (s *scenario) addBystanders(t *testing.T) {
 	want := map[job]outcome{}
 	for i := range s.resources - len(s.jobs) {
 		j, refused := job{teams[i%len(teams)], fmt.Sprint(bystanderPrefix, i)}, i/len(teams)%10 == 0
-		fmt.Fprintf(&manifests, bystanderYAML, j.name, j.namespace(), refused, s.registry.address, i)
+		fmt.Fprintf(&manifests, bystanderYAML, j.name, j.namespace(), refused, i)
 		want[j] = outcome{ready: "True", reason: "Stopped"}
 		if refused {
 			want[j] = outcome{ready: "False", reason: "Refused"}

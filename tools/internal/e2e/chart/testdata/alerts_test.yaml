@@ -24,3 +24,13 @@ tests:
       - expr: count by (job_name) (ALERTS{alertstate="firing", job_name!=""})
         eval_time: 20m
         exp_samples: [{labels: '{job_name="bad"}', value: 7}]
+  - interval: 1m
+    input_series:
+      - {series: 'weir_gitops_resource_ready{resource="bad", reason="Retrying"}', values: 0 0 stale}
+      - {series: 'weir_gitops_resource_ready{resource="bad", reason="Refused"}', values: _ _ 0+0x10}
+      - {series: 'weir_gitops_resource_ready{resource="good", reason="Retrying"}', values: 0 0 stale}
+      - {series: 'weir_gitops_resource_ready{resource="good", reason="Running"}', values: _ _ 1+0x10}
+    promql_expr_test:
+      - expr: count by (resource) (ALERTS{alertstate="firing", alertname="WeirResourceNotReady"})
+        eval_time: 11m
+        exp_samples: [{labels: '{resource="bad"}', value: 1}]
