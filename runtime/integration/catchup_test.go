@@ -254,7 +254,9 @@ func TestACatchUpDoesNotShortenTheWaitOfARestore(t *testing.T) {
 		s.ok(s.Jobs.Restore(s.t.Context(), "job", request))
 		s.crashFor(time.Second)
 		time.Sleep(3 * time.Minute)
-		s.expect("open 100", "open 100")
+		if got := s.Call("t/order", "ann", ""); got.Status != 503 {
+			s.t.Fatalf("a request got %d %s while expiry was held", got.Status, got.Body)
+		}
 		s.sourceDown.Store(false)
 		s.crashFor(time.Second)
 		s.expect("paid 0", "expired 0")
