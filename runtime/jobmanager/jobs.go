@@ -235,7 +235,12 @@ func (m *Manager) Pause(ctx context.Context, name string) (JobView, error) {
 
 // Resume starts a job that is not running from its last checkpoint.
 func (m *Manager) Resume(ctx context.Context, name string) (JobView, error) {
-	return m.verb(ctx, name, func(h *master.Handle) error { return h.Resume(ctx) })
+	return m.verb(ctx, name, func(h *master.Handle) error {
+		if err := m.backups.CheckResume(ctx, h); err != nil {
+			return err
+		}
+		return h.Resume(ctx)
+	})
 }
 
 // Restart starts a new attempt. A running job takes a final checkpoint first.

@@ -17,6 +17,10 @@ import (
 
 // Deploy creates a job or a new version of one. It returns when the version is running.
 func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options DeployOptions) (DeployedView, error) {
+	job, err := m.backups.Successor(ctx, job, options.DryRun)
+	if err != nil {
+		return DeployedView{}, err
+	}
 	return m.deployer.Deploy(ctx, job, options)
 }
 

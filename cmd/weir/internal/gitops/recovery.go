@@ -13,7 +13,7 @@ import (
 // the next lost cluster.
 func (j *jobPass) awaitRecovery(ctx context.Context) (outcome, error) {
 	if j.exists() {
-		return outcome{}, nil
+		return outcome{}, j.adoptRestored(ctx)
 	}
 	var m backup.Missing
 	api := j.client(j.api.principal.Name, access.Admin, access.AllNamespaces)
@@ -34,8 +34,20 @@ func (j *jobPass) awaitRecovery(ctx context.Context) (outcome, error) {
 	return jobMissing.because("job %s no longer exists; restore it from a backup, or delete this resource and apply it again to start without state", j.ref), nil
 }
 
+// adoptRestored records the adoption of a restored job before its confirmation, which would otherwise
+// start it as in the backup.
+func (j *jobPass) adoptRestored(ctx context.Context) error {
+	if j.view.UnconfirmedBackup == "" || !j.object.Spec.Adopt || j.owned() || j.ownerExists() {
+		return nil
+	}
+	if err := j.begin(ctx, "adopting the job"); err != nil {
+		return err
+	}
+	return j.record(ctx, j.owner.Stop)
+}
+
 // restoredDiffers reports whether the job waits after a restore, but has an operator's version instead
 // of the resource's. Either could be the one that must not run.
 func (j *jobPass) restoredDiffers() bool {
-	return j.owner.Restored != "" && j.owner.Current != j.owner.Version && j.down()
+	return j.owner.Restored != "" && j.owner.Current != j.owner.Version
 }

@@ -238,3 +238,16 @@ func TestANamespaceWithoutAPolicyGetsThatOfTheBackup(t *testing.T) {
 		}
 	})
 }
+
+func TestAJobIsAdoptedBeforeItsRestoreIsConfirmed(t *testing.T) {
+	test(t, func(w *world) {
+		w.apply("a", specOf("a 1"))
+		w.operate(http.MethodPut, "/v1/jobs/a/owner", map[string]string{"name": ""})
+		w.operate(http.MethodPost, "/v1/backups?name=nightly", nil)
+		w.lose()
+		w.apply("a", specOf("a 1", `"adopt": true`, `"running": false`))
+		w.restoreAndConfirm()
+		w.want("a", stopped)
+		w.wantUnstarted(false)
+	})
+}

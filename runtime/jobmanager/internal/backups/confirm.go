@@ -3,6 +3,7 @@ package backups
 import (
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -126,7 +127,7 @@ func (s *Service) Confirm(ctx context.Context, name string, c backup.Confirmatio
 	if err := s.admit(ctx, p, c); err != nil || c.DryRun {
 		return p.JobPlan, err
 	}
-	if err := prepare(ctx, h, p, start); err != nil {
+	if err := prepare(ctx, h, p, start, c.HoldCalls); err != nil {
 		return p.JobPlan, status.Partial(err, "the job is still paused, and its restore is not confirmed")
 	}
 	if err := s.recordFate(ctx, qualified.Join(qualified.Name(p.Name), p.Namespace), had); err != nil {
@@ -158,7 +159,11 @@ func (s *Service) planConfirmation(ctx context.Context, h *master.Handle, c back
 	if r.Unconfirmed == nil {
 		return nil, master.NotRestored(h.Name)
 	}
-	if err := s.Masters.Policy.Admit(&r.Version(r.Current).Job, r); err != nil { // before anything connects
+	job := r.Version(r.Current).Job
+	if strings.HasPrefix(r.Owner.Name, backup.ResourceOwner) { // the policy may be newer, and meant for the resource's version
+		job.Services, job.Egresses = nil, nil
+	}
+	if err := s.Masters.Policy.Admit(&job, r); err != nil { // before anything connects
 		return nil, err
 	}
 	m, _, release, err := h.PinLatest(ctx)
@@ -205,17 +210,28 @@ func (s *Service) admit(ctx context.Context, p *jobPlan, c backup.Confirmation) 
 
 // prepare stores the ingresses of the plan and its choice for calls, and then removes the lost positions. In the other order,
 // an interruption would lose the operator's choice, and the question too.
-func prepare(ctx context.Context, h *master.Handle, p *jobPlan, start functions.Start) error {
+func prepare(ctx context.Context, h *master.Handle, p *jobPlan, start functions.Start, holdCalls bool) error {
+	starts := map[string]functions.Start{}
 	for i := range p.job.Ingresses {
 		in := &p.job.Ingresses[i]
 		if slices.ContainsFunc(p.lost, func(lost router.Position) bool { return lost.Ingress == in.ID }) {
-			in.Start = start
+			in.Start, starts[in.ID] = start, start
 		}
 	}
-	if !reflect.DeepEqual(p.job.Ingresses, h.Spec().Ingresses) {
-		if err := h.ChangeRestored(ctx, func(r *registry.Record) { r.Amend(&p.job) }); err != nil {
-			return err
+	err := h.ChangeRestored(ctx, func(r *registry.Record) {
+		next := &registry.Resumption{Time: p.Time, Version: r.Current, HoldCalls: holdCalls, Starts: map[string]functions.Start{}}
+		if earlier := r.Resumption; earlier != nil { // an interrupted confirmation, whose lost positions may be gone
+			next.Version = earlier.Version
+			maps.Copy(next.Starts, earlier.Starts)
 		}
+		maps.Copy(next.Starts, starts)
+		r.Resumption = next
+		if !reflect.DeepEqual(p.job.Ingresses, r.Version(r.Current).Job.Ingresses) {
+			r.Amend(&p.job)
+		}
+	})
+	if err != nil {
+		return err
 	}
 	if p.edits {
 		detail := "the replay after the backup sends its service calls"
@@ -233,7 +249,7 @@ func prepare(ctx context.Context, h *master.Handle, p *jobPlan, start functions.
 	if len(p.lost) == 0 {
 		return nil
 	}
-	_, err := h.Rewrite(ctx, master.Rewrite{
+	_, err = h.Rewrite(ctx, master.Rewrite{
 		Detail: fmt.Sprintf("%d partitions had lost their positions, and start from %s", len(p.lost), start.Type),
 		Apply: func(ctx context.Context, e *rewrite.Edit) error {
 			facts.Edit(e.Manifest, facts.Edited{MovedTo: p.moved})

@@ -231,6 +231,8 @@ func (w *writer) copyJob(ctx context.Context, c *master.Capture, entry *backup.S
 	entry.RandomKeys = len(job.Services) > 0 && m.Secret == nil
 	if r.Unconfirmed != nil { // its state is as old as the backup that it came from
 		entry.Time = r.Unconfirmed.Time
+	} else if r.Resumption != nil {
+		entry.Time = r.Resumption.Time
 	}
 	required := append(savepoints.ModulesOf(job), savepoints.RunModules(m)...)
 	wanted := slices.Clone(required)

@@ -35,6 +35,19 @@ func AwaitsReplay(m *checkpoint.Manifest) bool {
 	return pending
 }
 
+// ExtendBackup adds the sources of another version of the job to the replay that FromBackup has
+// started. It reports whether there were any.
+func ExtendBackup(m *checkpoint.Manifest, job *functions.Job, captured time.Time) (added bool) {
+	point := *m
+	point.Time = captured
+	for _, load := range loading.AfterBackup(job, &point) {
+		if m.Loads.Of(load.Ingress).Ingress == "" {
+			m.Loads, added = append(slices.Clip(m.Loads), load), true
+		}
+	}
+	return added
+}
+
 // ResumeBackup prepares the first run of a job from a backup whose state was captured at a time. If
 // holdsCalls is set, it opens a report, and otherwise ends the holding of any earlier restore.
 func ResumeBackup(m *checkpoint.Manifest, job *functions.Job, captured time.Time, holdsCalls bool) {

@@ -31,6 +31,12 @@ func (h *Handle) ChangeRestored(ctx context.Context, change func(*registry.Recor
 // Unconfirmed reports whether the job awaits the confirmation of its restore.
 func (h *Handle) Unconfirmed() bool { return h.record.Load().Unconfirmed != nil }
 
+// AwaitsFirstRun reports whether the job's restore is confirmed, and it has not run since.
+func (h *Handle) AwaitsFirstRun() bool {
+	r := h.record.Load()
+	return r.Resumption != nil && r.Unconfirmed == nil
+}
+
 // Unconfirmed returns the error for an operation that could make a restored job touch the outside.
 func Unconfirmed(name string) error {
 	return status.Error(status.Conflict, "restore-unconfirmed", "the restored job cannot start yet", fmt.Sprintf(

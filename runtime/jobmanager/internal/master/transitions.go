@@ -101,6 +101,7 @@ func (j *master) resume(ctx context.Context) error {
 	r := *j.store.Record()
 	r.Desired, r.Refused, r.Diverting, r.Discard = lifecycle.WantRunning, nil, j.store.Diverting(), false
 	r.Exhausted, r.Sleep, r.Outgrown = false, nil, ""
+	r.Resumption, r.Owner.Restored = nil, ""
 	r.Reinstate()
 	if err := j.save(ctx, &r); err != nil {
 		return err

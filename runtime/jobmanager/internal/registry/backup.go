@@ -16,6 +16,14 @@ type Unconfirmed struct {
 	Desired lifecycle.Desired `json:"desired"` // at that time
 }
 
+// Resumption keeps the choices of a confirmation until the job runs, for a version that is deployed first.
+type Resumption struct {
+	Time      time.Time                  `json:"time"`    // when the state was captured
+	Version   int                        `json:"version"` // before the confirmation amended it
+	HoldCalls bool                       `json:"holdCalls,omitempty"`
+	Starts    map[string]functions.Start `json:"starts,omitempty"` // by ingress
+}
+
 // Savepoint returns the description of a new savepoint of the job.
 func (r *Record) Savepoint(name string) *checkpoint.Savepoint {
 	return &checkpoint.Savepoint{
@@ -48,12 +56,12 @@ func (r Record) FromBackup(backup string, captured time.Time) *Record {
 // Amend replaces the settings of a stopped job. Like the autoscaler's copies, the new version is not
 // a step of a rollback.
 func (r *Record) Amend(job *functions.Job) {
-	next, desired, exhausted := *r.Version(r.Current), r.Desired, r.Exhausted
+	next, before := *r.Version(r.Current), *r
 	next.ScaledFrom, next.Dictionary = next.Deployed(), *r.Dictionary()
 	next.Number, next.CreatedAt, next.Job = r.Latest()+1, time.Now(), *job
 	next.DeployedBy, next.RolledBackBy = "", ""
 	r.Activate(&next)
-	r.Desired, r.Exhausted = desired, exhausted
+	r.Desired, r.Exhausted, r.Resumption, r.Owner = before.Desired, before.Exhausted, before.Resumption, before.Owner
 }
 
 // Confirm records that the original of a restored job is gone. If awaitOwner is set, the job counts as

@@ -63,6 +63,7 @@ type Record struct {
 	Stops int `json:"stops,omitempty"`
 
 	Unconfirmed *Unconfirmed `json:"unconfirmed,omitempty"`
+	Resumption  *Resumption  `json:"resumption,omitempty"`
 	// Redis is set in a tombstone, which outlasts the manifests. Earlier releases omit it.
 	Redis *RedisMarks `json:"redis,omitempty"`
 
@@ -230,6 +231,7 @@ func (r *Record) Activate(next *Version) {
 	r.Trail = slices.DeleteFunc(leadTo(r.trail(), next), func(n int) bool { return r.Deployment(n) == nil })
 	r.Current, r.Desired, r.Refused, r.Discard = next.Number, lifecycle.WantRunning, nil, false
 	r.Exhausted, r.Sleep, r.Outgrown = false, nil, ""
+	r.Resumption, r.Owner.Restored = nil, ""
 }
 
 // Revert undoes the activation of a version that could not run; before is the earlier record. The
@@ -246,7 +248,7 @@ func (r *Record) Revert(before *Record) {
 		r.Versions = append(r.Versions, failed)
 	}
 	r.Versions[len(r.Versions)-1].Dictionary = names
-	r.Trail, r.Outgrown, r.Owner = before.Trail, before.Outgrown, before.Owner
+	r.Trail, r.Outgrown, r.Owner, r.Resumption = before.Trail, before.Outgrown, before.Owner, before.Resumption
 	r.Current, r.Desired, r.Discard, r.Exhausted = before.Current, before.Desired, before.Discard, before.Exhausted
 }
 
