@@ -257,6 +257,8 @@ type Description struct {
 	ChecksState bool `json:"checksState,omitempty"` // the module accepts abi.KindCheck
 	// EchoesChecks is set if the module also checks messages, and replies with what it has decoded.
 	EchoesChecks bool `json:"echoesChecks,omitempty"`
+	// ReportsReads is set if the module's workflows report how they decode values; see abi.FlagReport.
+	ReportsReads bool `json:"reportsReads,omitempty"`
 
 	// ChecksGo is set if the SDK uses the host's JSON conversion only with Go releases that it knows.
 	ChecksGo bool `json:"checksGo,omitempty"`

@@ -39,6 +39,7 @@ const (
 	RecordReclaim  RecordKind = 30 // the signal Name of Step went to the loser of a race; it is not journaled
 	RecordStop     RecordKind = 31 // the body has failed, which cancels the run's other branches
 	RecordAnswer   RecordKind = 32 // the reply to a query, or to the update that arrived at Time
+	RecordRead     RecordKind = 33 // the code has decoded the event of Step that arrived at Time; see [FlagReport]
 )
 
 // Flags of events, and of RecordFail.
@@ -48,6 +49,7 @@ const (
 	FlagCancelled = 4  // the failure is a cancellation; on a step or a drop, the cancellation failed that step
 	FlagOrdered   = 8  // on a start: later events have an arrival time
 	FlagEcho      = 16 // on a start: the run only decodes its input, and returns it
+	FlagReport    = 32 // on a start or a result: each decoding of its value makes a [RecordRead], which is not journaled
 )
 
 // Flags of steps.

@@ -276,6 +276,9 @@ func (r *registry) has(name string) bool {
 func (r *registry) describe() []byte {
 	b := append([]byte(`{"abi":`), strconv.Itoa(abi.Version)...)
 	b = append(b, `,"checksState":true,"echoesChecks":true`...)
+	if workflowBodies != nil {
+		b = append(b, `,"reportsReads":true`...)
+	}
 	b = appendList(appendList(b, "services", r.services), "config", r.config)
 	b = append(b, `,"sdk":"`+sdkName+`","functions":[`...)
 	for i, f := range r.functions {

@@ -38,7 +38,7 @@ func HandleWorkflow[In, Out any](name string, fn func(*Workflow, In) (Out, error
 // highest version, and keeps it until it ends or continues as new.
 func HandleWorkflowVersion[In, Out any](name string, version int, fn func(*Workflow, In) (Out, error)) {
 	registered.workflow(name, version, func(wf *Workflow) (any, error) {
-		input, err := decodeValue[In](wf.run.start.value, wf.run.start.ext, wf.run.edition)
+		input, err := decodeValue[In](&wf.run, &wf.run.start)
 		if err != nil {
 			return nil, Terminal(400, "invalid input: "+err.Error())
 		}

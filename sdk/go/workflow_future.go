@@ -117,7 +117,7 @@ func (f *Future[T]) decode() {
 		r := any(&f.value).(*Result)
 		r.Status, r.Body, r.Err = int(f.status), f.result.value, f.err
 	} else if f.err == nil {
-		if f.value, f.err = decodeValue[T](f.result.value, f.result.ext, f.run.edition); f.err != nil {
+		if f.value, f.err = decodeValue[T](f.run, &f.result); f.err != nil {
 			f.err = errors.New("decode the value of " + quoted(f.name) + ": " + f.err.Error())
 		}
 	}

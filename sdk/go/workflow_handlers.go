@@ -39,7 +39,7 @@ func (s *Sender) RawClaims() []byte { return abi.PseudoHeader(s.ext, abi.HeaderC
 func OnSignal[T any](wf *Workflow, name string, fn func(T) error) {
 	r := &wf.run
 	r.register("OnSignal", name, func(s *Sender) {
-		value, err := decodeValue[T](s.value, s.ext, r.edition)
+		value, err := decodeValue[T](r, &s.payload)
 		if err != nil {
 			r.warn("[weir:unread-signal] the handler of signal " + quoted(name) + " skipped a value that does not decode: " + err.Error())
 		} else if err := fn(value); err != nil && (!r.stopped || !errors.Is(err, ErrCancelled)) {
@@ -80,7 +80,7 @@ func OnQuery[In, Out any](wf *Workflow, name string, fn func(In) (Out, error)) {
 func (wf *Workflow) HandlersFinished() bool { return wf.run.handling == 0 }
 
 func answerWith[In, Out any](r *workflowRun, s *Sender, fn func(In) (Out, error)) abi.Record {
-	input, err := decodeValue[In](s.value, s.ext, r.edition)
+	input, err := decodeValue[In](r, &s.payload)
 	if err != nil {
 		return failedAnswer(400, "invalid input: "+err.Error())
 	}

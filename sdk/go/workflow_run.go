@@ -39,6 +39,7 @@ type workflowRun struct {
 	unusedSignal *pending    // this turn's signal, until the turn makes a step
 	ending       *abi.Record // the last command, after the body has returned
 	shields      int
+	reads        []byte // this turn's records of kind abi.RecordRead
 
 	steps, completions uint32
 	continuing, ended  bool
@@ -313,6 +314,7 @@ func (r *workflowRun) turn(event *abi.Record, wf *Workflow, body workflowBody) e
 	if r.ended && r.fault == nil {
 		r.end()
 	}
+	r.cache.reply, r.reads = append(r.cache.reply, r.reads...), nil
 	r.write(&abi.Record{Kind: abi.RecordYield, Step: r.source.draws})
 	return r.fault
 }

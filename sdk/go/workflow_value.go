@@ -8,12 +8,21 @@ import (
 )
 
 // payload is a run's own copy of an event's value and extensions.
-type payload struct{ value, ext []byte }
+type payload struct {
+	value, ext []byte
+
+	arrival int64
+	step    uint32
+	reports bool // see abi.FlagReport
+}
+
+// maxEchoBytes limits the values whose report has an echo.
+const maxEchoBytes = 1 << 20
 
 func copyPayload(event *abi.Record) payload {
 	n := len(event.Value)
 	b := append(append(make([]byte, 0, n+len(event.Ext)), event.Value...), event.Ext...)
-	return payload{b[:n:n], b[n:]}
+	return payload{b[:n:n], b[n:], event.Arrival(), event.Step, event.Flags&abi.FlagReport != 0}
 }
 
 func (p *payload) header(name string) ([]byte, bool) {
@@ -67,21 +76,46 @@ func encodeValue(c *Call, value any) (encoded []byte, isJSON bool) {
 	return encoded, true
 }
 
-// decodeValue follows the rules of Handle. The result may refer to value.
-func decodeValue[T any](value, ext []byte, edition abi.Edition) (v T, err error) {
+// decodeValue decodes every value that a run receives, by the rules of Handle. The result may refer to
+// the payload.
+func decodeValue[T any](r *workflowRun, in *payload) (v T, err error) {
 	switch p := any(&v).(type) {
 	case *struct{}:
 	case *[]byte:
-		*p = value
+		*p = in.value
 	case *int64:
-		*p, err = parseInt(valueType(ext), value)
+		*p, err = parseInt(valueType(in.ext), in.value)
 	case *string:
-		value, err = parseString(valueType(ext), value)
-		*p = view(value)
+		var text []byte
+		text, err = parseString(valueType(in.ext), in.value)
+		*p = view(text)
 	default:
 		codec, _ := hostjson.For[T]()
-		decoded, err := hostjson.Decode[T](codec, value, edition.ExactJSON())
-		return *decoded, err
+		decoded, failure := hostjson.Decode[T](codec, in.value, r.edition.ExactJSON())
+		var description, echo []byte
+		if in.reports {
+			description = jsonCodec[T]{}.shape()
+		}
+		if in.reports && failure == nil && len(in.value) <= maxEchoBytes {
+			if again, err := hostjson.Marshal(codec, nil, *decoded); err == nil { // the type need not be encodable
+				echo = again
+			}
+		}
+		r.report(in, description, echo, failure)
+		return *decoded, failure
 	}
+	r.report(in, nil, nil, err)
 	return v, err
+}
+
+// report keeps a record apart from the turn's commands, which must not depend on it.
+func (r *workflowRun) report(in *payload, description, echo []byte, failure error) {
+	if !in.reports {
+		return
+	}
+	read := abi.Record{Kind: abi.RecordRead, Step: in.step, Time: in.arrival, Value: echo, Aux: description}
+	if failure != nil {
+		read.Flags = abi.FlagFailed
+	}
+	r.reads = read.Append(r.reads)
 }

@@ -70,7 +70,8 @@ func (c *Command) sentOtherwise(r *abi.Record, services Services) string {
 // keys and headers that the run has sent, whatever its edition, and how many random numbers each turn
 // drew, because a further draw changes all later ones. Without a count, the code must draw none.
 func ReplayExactly(services Services, run *Run, journal []Entry, guest Guest) error {
-	return replay(cursor{exact: true}, services, run, journal, guest)
+	_, err := replay(cursor{exact: true}, services, run, journal, guest)
+	return err
 }
 
 // ForeignInput returns the start event of a generation that has yet to begin, if the run has continued

@@ -49,7 +49,9 @@ type cursor struct {
 	settings []abi.Record // first read since the last committed turn
 	edits    edits
 
-	exact bool // see ReplayExactly
+	exact   bool                         // see ReplayExactly
+	reports func(event *abi.Record) bool // selects the events that get abi.FlagReport; may be nil
+	reads   []abi.Record                 // the reports so far
 
 	next     uint64       // the token after the activation in progress
 	sent     []Entry      // the entries in that activation
@@ -77,7 +79,7 @@ func (c *cursor) activate(b []byte, run *Run, to uint64, n int, entry func(uint3
 			return b, false, fmt.Errorf("journal entry %d: %w", at, err)
 		}
 		e.Event.Flags |= abi.FlagReplayed
-		b, c.sent = e.Event.Append(b), append(c.sent, e)
+		b, c.sent = c.appendEvent(b, e.Event), append(c.sent, e)
 	}
 	return b, false, nil
 }
@@ -98,6 +100,9 @@ func (c *cursor) turn(reply []byte) (rest []byte, err error) {
 			return nil, errMiss
 		case r.Kind == abi.RecordReclaim:
 			c.claims = append(c.claims, r)
+		case r.Kind == abi.RecordRead:
+			r.Parse(r.Append(nil)) // a copy, which outlives the reply
+			c.reads = append(c.reads, r)
 		case r.Kind == abi.RecordSetting:
 			r.Parse(r.Append(nil)) // a copy, which outlives the reply
 			c.settings = append(c.settings, r)
@@ -167,17 +172,18 @@ func Replay(run *Run, journal []Entry, guest Guest) error { return ReplayFor(nil
 
 // ReplayFor is [Replay] with the settings of a job's services.
 func ReplayFor(services Services, run *Run, journal []Entry, guest Guest) error {
-	return replay(cursor{}, services, run, journal, guest)
+	_, err := replay(cursor{}, services, run, journal, guest)
+	return err
 }
 
-func replay(start cursor, services Services, run *Run, journal []Entry, guest Guest) error {
+func replay(start cursor, services Services, run *Run, journal []Entry, guest Guest) (cursor, error) {
 	c := start
 	head := Run{Version: run.Version, Settings: run.Settings, Entries: uint32(len(journal))}
 	entry := func(n uint32) (Entry, error) { return journal[n], nil }
 	for n, misses, token := replayEvents, 0, uint64(1); c.position < head.Entries; token++ {
 		activation, _, err := c.activate(nil, &head, token, n, entry)
 		if err != nil {
-			return err
+			return c, err
 		}
 		reply, err := guest(activation)
 		if err != nil && len(c.sent) > 1 { // the events may only need more fuel
@@ -187,15 +193,15 @@ func replay(start cursor, services Services, run *Run, journal []Entry, guest Gu
 		if err != nil {
 			d := c.divergence(c.sent[0].Commands, nil)
 			d.Got = "error: " + prefix(err.Error(), maxCauseBytes)
-			return d
+			return c, d
 		}
 		if _, err = c.verify(reply, services); errors.Is(err, errMiss) && misses < maxMisses {
 			c, misses = start, misses+1
 		} else if err != nil {
-			return err
+			return c, err
 		}
 	}
-	return nil
+	return c, nil
 }
 
 // Invoke returns the Guest for one key of a function. call runs an encoded batch.

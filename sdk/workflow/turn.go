@@ -64,6 +64,9 @@ func (m *Machine) Ready() bool {
 func (m *Machine) Activate(b []byte, n int) []byte {
 	m.Host.Random(m.random[:8])
 	token := binary.LittleEndian.Uint64(m.random[:])>>11 | 1
+	if host, ok := m.Host.(ReadChecker); ok && m.cursor.reports == nil {
+		m.cursor.reports = host.ChecksReads
+	}
 	b, live, err := m.cursor.activate(b, &m.Run, token, max(n, 1), func(n uint32) (Entry, error) {
 		e, err := ParseEntry(m.Host.Get(ID{Journal, n}))
 		if m.trial.omits(e.Event.Step) {
@@ -80,7 +83,7 @@ func (m *Machine) Activate(b []byte, n int) []byte {
 		if m.trial.begun {
 			event.Flags |= abi.FlagReplayed
 		}
-		b = event.Append(b)
+		b = m.cursor.appendEvent(b, event)
 	}
 	return b
 }
@@ -117,6 +120,7 @@ func (m *Machine) Accept(reply []byte) {
 		return
 	}
 	rest, err := m.cursor.verify(reply, m.Config.Services)
+	m.cursor.reads = nil
 	if err == nil && m.Run.lineage.cut && m.cursor.position == m.Run.Entries {
 		err = m.completeCut(m.cursor.afterCut)
 	} else if err == nil && m.live {
@@ -125,6 +129,9 @@ func (m *Machine) Accept(reply []byte) {
 		}
 		if err == nil {
 			err = m.checkSecrets()
+		}
+		if err == nil {
+			err = m.checkReads()
 		}
 		if err == nil && (m.Run.Edition.KeepsSeenSignals() || m.reclaim()) {
 			err = m.commit(m.cursor.commands)
@@ -171,7 +178,7 @@ func (m *Machine) Suspend(delay int64) {
 
 // Forget makes the next turn replay the journal.
 func (m *Machine) Forget() {
-	m.Run.token, m.Run.edits, m.cursor = 0, nil, cursor{sent: m.cursor.sent[:0], commands: m.cursor.commands}
+	m.Run.token, m.Run.edits, m.cursor = 0, nil, cursor{sent: m.cursor.sent[:0], commands: m.cursor.commands, reports: m.cursor.reports}
 }
 
 func (m *Machine) pause(cause string) {

@@ -37,6 +37,9 @@ func split(path string) (segments []string) {
 	return segments
 }
 
+// IsPath reports whether text is the path of a field.
+func IsPath(text string) bool { return len(text) <= 2*maxPath && split(text) != nil }
+
 // Generalize replaces the keys of maps in a path with ".*".
 func (s *Shape) Generalize(path string) string {
 	general, _ := s.follow(path)

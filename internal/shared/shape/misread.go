@@ -1,0 +1,106 @@
+package shape
+
+import "slices"
+
+// Misread returns the paths in a JSON value that a type does not declare, and those that it declares and
+// the value lacks. A type with its own decoder counts with the fields that it has.
+func (s *Shape) Misread(value []byte) (ignored, defaulted []string) {
+	var m misreading
+	if s != nil {
+		m.compare(s.root, decode(value), "$")
+	}
+	return m.ignored, m.defaulted
+}
+
+// MisreadIn is [Shape.Misread] for a type without a description, of which only an echo is known: the value
+// as the type encodes it after decoding it.
+func MisreadIn(value, echo []byte) (ignored, defaulted []string) {
+	var m misreading
+	m.compareEcho(decode(value), decode(echo), "$")
+	return m.ignored, m.defaulted
+}
+
+type misreading struct{ ignored, defaulted []string }
+
+func (m *misreading) compare(types union, value any, path string) {
+	if len(types) == 0 || len(path) > maxPath {
+		return
+	}
+	types, _ = types.laidOut()
+	switch value := value.(type) {
+	case []any:
+		for i, item := range value {
+			if !isScalar(item) {
+				m.compare(types.known().item(i), item, path+"[]")
+			}
+		}
+	case map[string]any:
+		if f := closest(types.forObject(value).known(), value); f != nil {
+			m.compareObject(f, value, path)
+		}
+	}
+}
+
+func (m *misreading) compareObject(f *form, object map[string]any, path string) {
+	for _, name := range sortedKeys(object) {
+		if member, declared := f.member(name); !declared {
+			add(&m.ignored, path+Segment(name))
+		} else if !isScalar(object[name]) {
+			m.compare(member, object[name], path+union{f}.step(name))
+		}
+	}
+	for _, name := range f.missing(object) {
+		add(&m.defaulted, path+Segment(name))
+	}
+}
+
+// missing returns the fields for which an object has no member, sorted.
+func (f *form) missing(object map[string]any) []string {
+	present := map[string]bool{}
+	for member := range object {
+		if name, ok := f.field(member); ok {
+			present[name] = true
+		}
+	}
+	return slices.DeleteFunc(sortedKeys(f.fields), func(name string) bool { return present[name] })
+}
+
+// closest returns the first form of a union that has all of its required members in an object, as decoders
+// choose it. It returns nil if there is none, because the decoder then rejects the object.
+func closest(forms union, object map[string]any) *form {
+	for _, f := range forms {
+		if f.kind == "object" && !slices.ContainsFunc(f.missing(object), func(name string) bool { return has(f.required, name) }) {
+			return f
+		}
+	}
+	return nil
+}
+
+func (m *misreading) compareEcho(value, echo any, path string) {
+	if len(path) > maxPath {
+		return
+	}
+	items, _ := value.([]any)
+	if echoed, _ := echo.([]any); len(echoed) == len(items) {
+		for i := range items {
+			m.compareEcho(items[i], echoed[i], path+"[]")
+		}
+	}
+	object, _ := value.(map[string]any)
+	echoed, _ := echo.(map[string]any)
+	if object == nil || echoed == nil {
+		return
+	}
+	for _, name := range sortedKeys(object) {
+		if member, kept := echoed[name]; kept {
+			m.compareEcho(object[name], member, path+Segment(name))
+		} else {
+			add(&m.ignored, path+Segment(name))
+		}
+	}
+	for _, name := range sortedKeys(echoed) {
+		if _, given := object[name]; !given {
+			add(&m.defaulted, path+Segment(name))
+		}
+	}
+}
