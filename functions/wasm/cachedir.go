@@ -44,7 +44,8 @@ func (e *Engine) restoreDirs() error {
 // resetDirs removes the named directories, then creates and checks all of them.
 func (e *Engine) resetDirs(remove ...string) error {
 	for _, dir := range remove {
-		if err := os.RemoveAll(e.path(dir)); err != nil {
+		// The compiler of a process that was just killed can still add files. A later start removes them.
+		if err := os.RemoveAll(e.path(dir)); err != nil && !(dir == tempDir && errors.Is(err, os.ErrExist)) {
 			return err
 		}
 	}
