@@ -86,7 +86,7 @@ func (d *deployment) avoided() bool { return d.failedToStart || d.worker.storage
 
 // failure describes an attempt's error for the JobManager, including whether a restart can fix it.
 func failure(attempt wire.Attempt, err error) *wire.Failed {
-	failed := &wire.Failed{Attempt: attempt, Error: err.Error(), Denied: errors.Is(err, router.ErrAuth)}
+	failed := &wire.Failed{Attempt: attempt, Error: err.Error(), Denied: errors.Is(err, router.ErrAuth), NoSecret: lacksSecret(err)}
 	for _, lasting := range []error{plan.ErrFatal, router.ErrTopicGone, router.ErrTruncated, router.ErrUnreadable, router.ErrMarker, router.ErrAuth, router.ErrStart,
 		router.ErrOtherCluster, statestore.ErrFull, checkpoint.ErrDamaged, checkpoint.ErrNewer, checkpoint.ErrNotExist} {
 		failed.Fatal = failed.Fatal || errors.Is(err, lasting)

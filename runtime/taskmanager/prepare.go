@@ -2,6 +2,7 @@ package taskmanager
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -46,7 +47,7 @@ func (w *worker) prepareSwitch(ctx context.Context, c *wire.Prepare) {
 	w.events.Put(func() {
 		answer := &wire.Prepared{Attempt: w.attempt, ID: c.ID}
 		if err = w.versions.finish(c.ID, p, err); err != nil {
-			answer.Error = err.Error()
+			answer.Error, answer.NoSecret = err.Error(), lacksSecret(err)
 		}
 		for i, t := range w.tasks {
 			if err != nil || w.closing {
@@ -90,7 +91,7 @@ func (w *worker) checkVersion(ctx context.Context, c *wire.Prepare) {
 	answer := &wire.Prepared{Attempt: w.attempt, ID: c.ID}
 	p, err := w.manager.config.linkPlan(ctx, w.attempt.Job, &c.Version)
 	if err != nil {
-		answer.Error = err.Error()
+		answer.Error, answer.NoSecret = err.Error(), lacksSecret(err)
 	} else if err := w.reach(ctx, p); err != nil {
 		answer.Away = err.Error()
 	}
@@ -128,8 +129,17 @@ func (w *worker) reach(ctx context.Context, p *plan.Plan) error {
 // linkPlan is plan.Link with the job's secrets resolved.
 func (c *Config) linkPlan(ctx context.Context, uid string, v *wire.Version) (*plan.Plan, error) {
 	p, err := plan.Link(ctx, uid, v, c.Modules)
-	if err == nil {
-		p.Settings, err = v.Job.ResolveConfig(c.Secrets)
+	if err != nil {
+		return p, err
 	}
-	return p, err
+	if p.Settings, err = v.Job.ResolveConfig(c.Secrets); err != nil {
+		return p, secretError{err}
+	}
+	return p, nil
 }
+
+// secretError marks a secret that is missing here, although the JobManager has it. Kubernetes updates
+// a mounted Secret in each pod at another time.
+type secretError struct{ error }
+
+func lacksSecret(err error) bool { return errors.As(err, new(secretError)) }

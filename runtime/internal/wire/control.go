@@ -213,6 +213,8 @@ type (
 		ID    uint64 `json:"id"`
 		Error string `json:"error,omitempty"` // the attempt continues with its current version
 		Away  string `json:"away,omitempty"`  // like Error, for an unreachable broker
+		// NoSecret means that Error is about a secret which the sender cannot resolve.
+		NoSecret bool `json:"noSecret,omitempty"`
 	}
 	Warmed struct {
 		Attempt
@@ -232,7 +234,8 @@ type (
 		// Outgrown is set, along with Fatal, if the job grew beyond the memory budget.
 		Outgrown bool `json:"outgrown,omitempty"`
 		// Local means that the version could not be loaded here, and may load elsewhere.
-		Local bool `json:"local,omitempty"`
+		Local    bool `json:"local,omitempty"`
+		NoSecret bool `json:"noSecret,omitempty"` // as in Prepared
 		// TaskManager is the sender. The receiver fills it in.
 		TaskManager string `json:"-"`
 	}

@@ -55,7 +55,7 @@ func (r *Reconciler) observe(meter metric.Meter) {
 // stall. A failure is only logged, because the status has the same information.
 func (p *pass) announce(ctx context.Context, last, result outcome) {
 	bad := p.waiting || !result.reason.ready() && !result.reason.pending()
-	news := result.reason != last.reason || result.reason == retrying && result.message != last.message
+	news := result.reason != last.reason || p.waiting && result.message != last.message
 	if !bad || !news || p.kube.Acquire(ctx, 1) != nil {
 		return
 	}

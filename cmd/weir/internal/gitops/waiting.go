@@ -10,7 +10,7 @@ import (
 const patience = 2 * time.Minute
 
 // dependencyErrors are the refusals that can end without a change of the resource. A deployment
-// reports each of them before it touches the job, so it can be repeated.
+// reports each of them before it stops the running version, so it can be repeated.
 var dependencyErrors = []string{
 	"bad-cluster", "bad-connector", "bad-upstream", "endpoint-unusable", "forbidden", "kafka-connection", "kafka-credentials",
 	"pull-refused", quotaExceeded, "secret-unavailable", "service-credentials", "unknown-topic",

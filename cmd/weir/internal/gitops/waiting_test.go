@@ -3,8 +3,10 @@ package gitops
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -15,6 +17,7 @@ import (
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/runtime/taskmanager"
 )
 
 // lack makes deployments fail with a code, until the result is called.
@@ -93,6 +96,37 @@ func TestAFinalRefusalEndsTheRetries(t *testing.T) {
 		w.settle()
 		w.wantSent()
 	})
+}
+
+func TestASecretMayReachTheTaskManagersLast(t *testing.T) {
+	for _, exists := range []bool{false, true} {
+		test(t, func(w *world) {
+			var arrived atomic.Bool
+			w.cluster.Configure = func(c *taskmanager.Config) {
+				c.Secrets = func(string) (string, error) {
+					if !arrived.Load() {
+						return "", errors.New("no such file")
+					}
+					return "s3cret", nil
+				}
+			}
+			w.failOver()
+			if exists {
+				w.apply("a", specOf("a 1"))
+			}
+			spec := strings.Replace(specOf("a 2"), `"parallelism": 1`, `"parallelism": 1, "secrets": {"key": "${file:shop/key.readable}"}`, 1)
+			w.applyAndWait("team", "a", spec, time.Minute)
+			w.want("a", retrying)
+			if exists {
+				if job := w.wantJob(jobmanager.Running, 1); job.Restarts > 0 {
+					w.Fatalf("the job has restarted %d times", job.Restarts)
+				}
+			}
+			arrived.Store(true)
+			w.settle()
+			w.want("a", running)
+		})
+	}
 }
 
 func TestAJobThatPrecedesItsGrantIsNotStalled(t *testing.T) {

@@ -82,6 +82,9 @@ func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Eve
 	// A version being deployed has committed nothing, so a refused record is not its fault.
 	if c := j.rollout.change; c != nil && f.Refused == nil && (!c.swap || c.begun(j.store.Record())) {
 		c.failure = status.Error(status.Invalid, "version-does-not-run", "the version failed to start", f.Error)
+		if f.NoSecret {
+			c.failure = noSecret(f.Error)
+		}
 		j.notify(ctx, event)
 		return
 	}
@@ -100,6 +103,10 @@ func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Eve
 		}
 	}
 	j.notify(ctx, event)
+}
+
+func noSecret(detail string) error {
+	return status.Error(status.Invalid, "secret-unavailable", "a TaskManager cannot resolve a secret setting", detail)
 }
 
 // lost fails the attempt if it used a lost TaskManager, and stops waiting for that one's responses.

@@ -226,6 +226,8 @@ func (r *rollout) loadError(p *wire.Prepared) error {
 		return status.Error(status.Unavailable, "broker-away", "a broker or database is unreachable", p.Away+"; "+r.unchanged()+"; deploy again when it is reachable")
 	case p.Error == "":
 		return nil
+	case p.NoSecret:
+		return noSecret(p.Error + "; " + r.unchanged())
 	}
 	return status.Error(status.Invalid, "module-refused", "the version cannot be loaded", p.Error+"; "+r.unchanged())
 }
