@@ -40,6 +40,7 @@ e2e() {
   make ".cache/release-$release/weir"
   git archive $release deploy/helm | tar -x -C "$old"
   go mod download
+  go -C tools/flux mod download
   $operations -run TestServersAreInstalled
   node="bash tools/kubernetes-node.sh"
   for part in ${PARTS:-workload operations confinement gitops}; do

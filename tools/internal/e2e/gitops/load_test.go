@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -23,6 +24,7 @@ const (
 // number of its round, and the job adds the key's count. So the committed output of each key must
 // be (1, 1), (2, 2) and so on.
 type load struct {
+	client      *kgo.Client
 	jobs        []job
 	stopSending func() // returns after the last round is acknowledged
 
@@ -42,7 +44,7 @@ func startLoad(t *testing.T, brokers string, jobs []job) *load {
 	must(t, err)
 	sending, cancel := context.WithCancel(t.Context())
 	var sender, receiver sync.WaitGroup
-	l := &load{jobs: jobs, received: map[outputKey]uint64{}, stopSending: func() { cancel(); sender.Wait() }}
+	l := &load{client: client, jobs: jobs, received: map[outputKey]uint64{}, stopSending: func() { cancel(); sender.Wait() }}
 	t.Cleanup(func() { l.stopSending(); receiver.Wait(); client.Close() })
 	sender.Go(func() {
 		for tick := time.Tick(roundInterval); sending.Err() == nil; <-tick {
@@ -88,6 +90,27 @@ func (l *load) receive(r *kgo.Record) error {
 		return fmt.Errorf("record %d of %v has the round %d and the count %d", n, key, round, count)
 	}
 	return nil
+}
+
+// sendRound sends one more round after stopSending.
+func (l *load) sendRound(t *testing.T) {
+	must(t, l.client.ProduceSync(t.Context(), l.nextRound()...).FirstErr())
+}
+
+// retire stops waiting for a job's output.
+func (l *load) retire(j job) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.jobs = slices.DeleteFunc(slices.Clone(l.jobs), func(other job) bool { return other == j })
+}
+
+func (l *load) published(j job) (records uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key := range keysPerJob {
+		records += l.received[outputKey{j.topic() + "-out", strconv.Itoa(key)}]
+	}
+	return records
 }
 
 func (l *load) sent() uint64 {

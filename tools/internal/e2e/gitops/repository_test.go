@@ -72,7 +72,7 @@ kind: WeirNamespace
 metadata: {name: %[1]s}
 spec:
   kubernetesNamespaces: [team-%[1]s]
-  quota: {slots: 16}
+  quota: {slots: 16, stateBytes: 10Gi}
   policy: {hosts: [%[2]q], readTopics: [%[1]s-*], writeTopics: [%[1]s-*], groups: [%[1]s-*]}
 `
 
@@ -106,9 +106,13 @@ func (r repository) addTeam(t *testing.T, team string) {
 
 // commit pushes a release of the job, and writes the resource that the CLI prints.
 func (r repository) commit(t *testing.T, j job, code release) {
+	r.commitModule(t, j, code, fmt.Sprintf(moduleYAML, j.name, j.topic(), r.interval))
+}
+
+func (r repository) commitModule(t *testing.T, j job, code release, module string) {
 	project := t.TempDir()
 	write(t, project+"/count.wasm", code.module(t, j))
-	write(t, project+"/module.yaml", fmt.Sprintf(moduleYAML, j.name, j.topic(), r.interval))
+	write(t, project+"/module.yaml", module)
 	var stderr strings.Builder
 	cmd := exec.CommandContext(t.Context(), weir(t), "resource", "oci://"+r.registry.address+"/"+j.team, "--plain-http")
 	cmd.Dir, cmd.Env, cmd.Stderr = project, []string{"HOME=" + project}, &stderr // without the user's credentials

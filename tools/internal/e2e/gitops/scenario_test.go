@@ -16,6 +16,7 @@ import (
 
 const (
 	bystanderPrefix = "bystander-"
+	patience        = 2 * time.Minute // after which a missing dependency stalls a resource
 	trapLimit       = 6 * time.Minute
 )
 
@@ -36,6 +37,7 @@ type scenario struct {
 	generation int // of the jobs' resources
 	trap       *trap
 	load       *load
+	fluxPath   string
 }
 
 func (s *scenario) run(t *testing.T) {
@@ -69,7 +71,9 @@ func (s *scenario) run(t *testing.T) {
 	step("BystandersWereLeftAlone", func(t *testing.T) { s.checkBystanders(t, s.requests(t)[requests:], s.auditAfter(t, changes)) })
 	step("Unchanged", s.applyUnchanged)
 	step("DeleteTheDefinitions", s.deleteDefinitions)
+	step("LateDependencies", s.lateDependencies)
 	step("Counts", s.checkCounts)
+	step("LostCluster", s.loseTheCluster)
 }
 
 func running(version int) outcome { return outcome{ready: "True", reason: "Running", version: version} }

@@ -4,19 +4,26 @@ package gitops
 
 import (
 	"crypto/rand"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/weir-run/weir/internal/testenv/binary"
 	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/internal/testenv/kubecluster"
 	"github.com/weir-run/weir/internal/testenv/loopback"
+	"github.com/weir-run/weir/internal/testenv/s3server"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
@@ -35,6 +42,10 @@ type site interface {
 	killLeader(t *testing.T)
 	// awaitStandby returns when the killed JobManager is back.
 	awaitStandby(t *testing.T)
+	// addSecret makes a secret available to the jobs of a namespace.
+	addSecret(t *testing.T, namespace, name, value string)
+	// lose ends the uninstalled release, and keeps only its backups.
+	lose(t *testing.T)
 }
 
 // TestWithProcesses is the short version. No kubelet runs the chart's pods, so processes take
@@ -50,7 +61,7 @@ func TestWithProcesses(t *testing.T) {
 	must(t, err)
 	s := &scenario{
 		cluster: cluster, brokers: broker.Address(), registry: startRegistry(t, registry[0]),
-		site:        &processes{cluster: cluster, brokers: broker.Address(), token: rand.Text()},
+		site:        &processes{cluster: cluster, brokers: broker.Address(), token: rand.Text(), secrets: t.TempDir(), backups: t.TempDir()},
 		jobsPerTeam: 2, resources: 24, interval: 100 * time.Millisecond,
 		quiet: 12 * time.Second, // the reconciler looks at each job every 10 s
 	}
@@ -70,11 +81,26 @@ func TestOnANode(t *testing.T) {
 	t.Cleanup(func() { must(t, broker.Kill()) })
 	s := &scenario{
 		cluster: node.Cluster, brokers: broker.Address(), registry: startRegistry(t, kubecluster.NodeAddress+":5000"),
-		site:        &pods{node: node, brokers: broker.Address()},
+		site:        &pods{node: node, brokers: broker.Address(), s3: startS3(t, node)},
 		jobsPerTeam: 10, resources: 1000, interval: time.Second,
 		quiet: 130 * time.Second, // retries back off to 2 minutes
 	}
 	s.run(t)
+}
+
+// startS3 starts a backup storage that pods can reach, and returns its URL.
+func startS3(t *testing.T, node *kubecluster.Node) string {
+	path, err := s3server.Build(t.Context())
+	must(t, err)
+	server, err := s3server.StartOn(t.Context(), (*exec.Cmd).Start, kubecluster.NodeAddress+":7070", path, t.TempDir())
+	must(t, err)
+	t.Cleanup(func() { must(t, server.Stop()) })
+	create := []string{"create", "secret", "generic", "s3"}
+	for _, variable := range s3server.Env() {
+		create = append(create, "--from-literal="+variable)
+	}
+	must(t, node.Command(t.Context(), "kubectl", create...))
+	return server.URL()
 }
 
 func weir(t *testing.T) string {
@@ -85,10 +111,11 @@ func weir(t *testing.T) string {
 
 // processes are two JobManagers and a TaskManager on loopback.
 type processes struct {
-	cluster        *kubecluster.Cluster
-	brokers, token string
-	weir           *binary.Cluster
-	killed         *binary.Server
+	cluster          *kubecluster.Cluster
+	brokers, token   string
+	secrets, backups string // directories
+	weir             *binary.Cluster
+	killed           *binary.Server
 }
 
 func (p *processes) install(t *testing.T) {
@@ -105,7 +132,9 @@ func (p *processes) install(t *testing.T) {
 		Election: "file:" + dir + "/election", // a Lease would take seconds to expire
 		Env:      []string{"KUBERNETES_SERVICE_HOST=" + host, "KUBERNETES_SERVICE_PORT=" + port},
 		Customize: func(m *binary.Member) error {
+			m.Verb = append(m.Verb, "--secrets-dir="+p.secrets)
 			if m.Role == binary.JobManager {
+				m.Verb = append(m.Verb, "--backup-storage="+p.backups, "--gitops-default-policy="+defaultPolicy, "--conventional-metrics")
 				m.Verb = append(m.Verb, "--gitops", "--service-account-dir="+dir+"/account", "--admin-token-file="+dir+"/token")
 			} else {
 				m.Verb = append(m.Verb, "--authenticate")
@@ -132,15 +161,24 @@ func (p *processes) killLeader(t *testing.T) {
 
 func (p *processes) awaitStandby(t *testing.T) { must(t, p.killed.Restart(t.Context())) }
 
+func (p *processes) addSecret(t *testing.T, namespace, name, value string) {
+	must(t, os.MkdirAll(filepath.Join(p.secrets, namespace), 0o700))
+	write(t, filepath.Join(p.secrets, namespace, name), value)
+}
+
+func (p *processes) lose(t *testing.T) { must(t, p.weir.Close()) }
+
 // pods are the chart's release on a node.
 type pods struct {
 	node             *kubecluster.Node
 	brokers, gateway string
+	s3               string // the backups' endpoint
 	killed           string // the former holder of the Lease
 }
 
 func (p *pods) install(t *testing.T) {
-	must(t, p.node.Install(t.Context(), chart, p.brokers, "--set=image.tag=test,gitops.enabled=true,jobManager.minReadySeconds=5"))
+	must(t, p.node.Install(t.Context(), chart, p.brokers, "--values=testdata/values.yaml", "--set-json=gitops.defaultPolicy="+defaultPolicy,
+		"--set=backup.storage=s3://"+s3server.Bucket+"/backups,settings.s3-endpoint="+p.s3))
 	secret, err := p.node.Secret(t.Context(), "weir-admin")
 	must(t, err)
 	gateway := httptest.NewServer(p.node.Gateway("weir", string(secret["token"])))
@@ -163,4 +201,26 @@ func (p *pods) awaitStandby(t *testing.T) {
 	_, _, err := p.node.AwaitLeader(t.Context(), p.killed)
 	must(t, err)
 	must(t, p.node.Command(t.Context(), "kubectl", "wait", "pods", "--selector="+kubecluster.JobManagers, "--for=condition=Ready", "--timeout=6m"))
+}
+
+func (p *pods) addSecret(t *testing.T, namespace, name, value string) {
+	must(t, p.node.Command(t.Context(), "kubectl", "create", "secret", "generic", "jobs-"+namespace, "--from-literal="+name+"="+value))
+}
+
+func (p *pods) lose(t *testing.T) {
+	eventually(t, func() error {
+		if pods, err := p.node.Pods(t.Context(), ""); err != nil || len(pods) > 0 {
+			return fmt.Errorf("%d pods remain: %v", len(pods), err)
+		}
+		return nil
+	})
+	must(t, p.node.Command(t.Context(), "kubectl", "delete", "lease", "--all"))
+	client, err := kgo.NewClient(kgo.SeedBrokers(p.brokers))
+	must(t, err)
+	defer client.Close()
+	request := kmsg.NewPtrDeleteTopicsRequest()
+	request.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("weir.weir.checkpoints")}}
+	response, err := request.RequestWith(t.Context(), client)
+	must(t, err)
+	must(t, kerr.ErrorForCode(response.Topics[0].ErrorCode))
 }
