@@ -87,6 +87,12 @@ var (
 	RetriesRespectKeyMemory = since("0.7.0",
 		"a service call that may have taken effect is held instead of being sent again after the service's remembersKeys",
 		"such a call is sent again, and can pay twice")
+	RefuseUnreadStarts = since("0.7.0",
+		"a deployment is refused if it would not read the whole input of a pending or delayed start of a workflow",
+		"the plan warns")
+	RefuseLossyRepairs = since("0.7.0",
+		"weir workflows move, restart and reset refuse a run if the current code loses a field that the run's code read of a recorded value",
+		"they warn; move refuses only because of the run's input")
 	KeysRunTogether = since("0.7.0",
 		"in a backlog, the records of one key run together, so those of different keys, and their messages and output, can swap places within 8,192 records of a partition",
 		"the records of different keys swap places only within a batch of 64 messages")

@@ -57,6 +57,12 @@ func (s *sample) shape(ctx context.Context, g *guests) (*shape.Shape, error) {
 		return nil, nil
 	}
 	question := shape.AskInput(s.handler)
+	if s.function.isWorkflow() {
+		// An SDK that ignores the header rejects or echoes the value, which is no description.
+		text, _, err := s.function.echoStart(ctx, g, []byte("shape"), []byte("?"), question.Ext)
+		described, _ := shape.Parse(text)
+		return described, err
+	}
 	if !s.holdsMessages() {
 		question = shape.AskState(s.state.Name)
 	}

@@ -179,6 +179,8 @@ func (l *losses) conclude(s *sample) {
 func (l *losses) addCoverage(s *sample, checked int) {
 	m, note := s.function.module, ""
 	switch {
+	case s.function.isWorkflow() && !s.checkable():
+		note = s.subject() + " were not checked, because that needs edition 3"
 	case !m.Description.EchoesChecks:
 		note = fmt.Sprintf("module %q is too old to be checked for lost fields and messages; rebuild it with this release", m.File)
 	case s.opaque:
@@ -220,7 +222,7 @@ func (l *losses) addFound(s *sample) {
 	if slices.ContainsFunc(order, func(f finding) bool { return !f.tolerated }) {
 		l.report.Notes = append(l.report.Notes, "this version loses data in "+s.subject())
 	}
-	refuses := l.refuses(s.function)
+	refuses := l.refuses(s.function) && l.change.mayRefuse(s)
 	var open, accepted []*deployplan.Loss
 	for _, f := range order {
 		loss := &found[f].Loss

@@ -14,7 +14,7 @@ import (
 )
 
 // pending samples the messages that wait for functions whose code changes: timers, delayed and queued
-// messages, and the results of service calls.
+// messages, the starts of workflows, and the results of service calls.
 type pending struct {
 	current, next map[functions.TypeName]*function
 	// removesReceiver is set if a handler is gone. Its messages may be rare, so all keys are searched.
@@ -96,20 +96,25 @@ func (p *pending) addMessage(target functions.TypeName, m *functions.Message) {
 
 func (p *pending) add(target functions.TypeName, handler string, m *functions.Message, decoded bool) {
 	before, f, request := p.current[target], p.next[target], m.Kind == functions.KindRequest
-	if sameCode(before, f) || before != nil && before.Workflow != nil { // checkRuns covers workflows
+	if sameCode(before, f) || before.isWorkflow() && !startsRun(handler, m) { // checkRuns covers the runs
 		return
 	}
 	r := receiver{target, handler, f.rejects(handler, request)}
 	switch {
 	case r.gone != "" && before.rejects(handler, request) == "":
 		f = before
-	case r.gone != "" || !decoded || f.Workflow != nil || f.module.Remote():
+	case r.gone != "" || !decoded || f.isWorkflow() && handler != "" || f.module.Remote():
 		return
 	}
 	if p.samples[r] == nil {
-		p.samples[r] = &sample{function: f, handler: handler, gone: r.gone, limit: p.limit}
+		p.samples[r] = &sample{function: f, handler: handler, gone: r.gone, limit: p.limit, starts: p.startsRuns(target)}
 	}
 	p.samples[r].add(keyedValue{m.Key, m.Value, functions.Ext(m.Ext, functions.TagType), m.Kind != functions.KindSend})
+}
+
+// startsRuns reports whether a function is a workflow in either version.
+func (p *pending) startsRuns(name functions.TypeName) bool {
+	return p.current[name].isWorkflow() || p.next[name].isWorkflow()
 }
 
 func (p *pending) sorted() []*sample {

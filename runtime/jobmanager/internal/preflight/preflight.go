@@ -45,6 +45,8 @@ type Change struct {
 	Rollback, Promotion bool
 	// CheckAll looks for losses in every key group, however large the job is.
 	CheckAll bool
+
+	hasUnstarted bool // checkRuns has seen a run that awaits its first turn
 }
 
 // Report is the plan to which the checks add their results.
@@ -73,6 +75,9 @@ type function struct {
 	module *functions.Module
 	index  uint16 // in the module's description
 }
+
+// isWorkflow is false if f is nil.
+func (f *function) isWorkflow() bool { return f != nil && f.Workflow != nil }
 
 func functionsOf(job *functions.Job) map[functions.TypeName]*function {
 	all := map[functions.TypeName]*function{}

@@ -55,6 +55,7 @@ func checkRuns(ctx context.Context, c *Change, report *Report) error {
 		return status.Error(status.Unavailable, "workflow-unchecked", "cannot replay the workflow runs",
 			fmt.Sprintf("%v; nothing was changed\ntry again, or switch without the check with %s", err, overrideFlag))
 	}
+	c.hasUnstarted = r.unstarted.Load()
 	if err := r.findings.report(c.Override, report); err != nil || c.Saved == nil {
 		return err
 	}
@@ -100,6 +101,7 @@ type replayer struct {
 	current, next map[functions.TypeName]*function
 	code          runcode.List // after the change
 	findings      findings
+	unstarted     atomic.Bool // see awaitsFirstTurn
 }
 
 // worker holds one goroutine's instances of both versions.
@@ -140,6 +142,9 @@ func (r *replayer) scan(ctx context.Context, c *Change, types []functions.TypeNa
 func (r *replayer) check(ctx context.Context, w worker, run *statequery.Run) error {
 	if run.Status != workflow.Running && run.Status != workflow.Paused {
 		return nil
+	}
+	if awaitsFirstTurn(run) {
+		r.unstarted.Store(true)
 	}
 	current, next := r.current[run.Workflow], r.next[run.Workflow]
 	if own := r.code.Of(run.Workflow, &run.Run); own != nil && !own.Current && next != nil && next.Workflow != nil {

@@ -71,6 +71,8 @@ type sample struct {
 	// gone is the problem if the next version lacks the state or handler. function is then the
 	// current version's.
 	gone string
+	// starts is set if the messages start a workflow in either version.
+	starts bool
 
 	values  []keyedValue
 	bytes   int

@@ -44,7 +44,7 @@ func (l *losses) searchAll(ctx context.Context, state *statequery.Snapshot, stat
 		return err
 	}
 	refuses := l.canRefuse() && slices.ContainsFunc(searches, func(s *search) bool {
-		return l.change.strict() || s.sampledDefaults && l.refuses(s.function)
+		return l.change.mayRefuse(s.sample) && (l.change.strict() || s.sampledDefaults && l.refuses(s.function))
 	})
 	limit := warningTime
 	if refuses {
@@ -111,12 +111,12 @@ func (l *losses) neededSearches(ctx context.Context, states []*sample, p *pendin
 // addHandlers adds an empty sample for each handler with changed code for which no message was seen.
 func addHandlers(p *pending) {
 	for name, f := range p.next {
-		if sameCode(p.current[name], f) || f.Workflow != nil || f.module.Remote() {
+		if sameCode(p.current[name], f) || f.module.Remote() {
 			continue
 		}
 		for _, h := range append([]functions.HandlerSpec{{}}, f.Handlers...) {
 			if r := (receiver{function: name, handler: h.Name}); p.samples[r] == nil && f.rejects(h.Name, true) == "" {
-				p.samples[r] = &sample{function: f, handler: h.Name}
+				p.samples[r] = &sample{function: f, handler: h.Name, starts: p.startsRuns(name)}
 			}
 		}
 	}
@@ -163,6 +163,9 @@ func (l *losses) runSearches(ctx context.Context, state *statequery.Snapshot, se
 		return false, err
 	}
 	if err := p.addQueued(ctx, state); err != nil {
+		return false, err
+	}
+	if err := p.addUnstarted(ctx, l.change, state); err != nil {
 		return false, err
 	}
 	return !p.partial, drain()

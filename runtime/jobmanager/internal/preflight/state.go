@@ -43,6 +43,9 @@ func findLosses(ctx context.Context, c *Change, l *losses) error {
 	if err := p.addQueued(ctx, state); err != nil {
 		return err
 	}
+	if err := p.addUnstarted(ctx, c, state); err != nil {
+		return err
+	}
 	conflicts, err := conflictingValues(ctx, c, samples)
 	if err != nil {
 		return err
@@ -116,6 +119,9 @@ func (f *function) valueStates() (names []string) {
 
 // checkable reports whether the module's SDK can at least decode the sample's values.
 func (s *sample) checkable() bool {
+	if s.function.isWorkflow() {
+		return s.function.module.Edition().KeepsCode() // an earlier edition would run the body
+	}
 	d := s.function.module.Description
 	return d.EchoesChecks || d.ChecksState && !s.holdsMessages()
 }
@@ -124,7 +130,7 @@ func (s *sample) checkable() bool {
 func (s *sample) inVersion(job *functions.Job) *sample {
 	for _, f := range sortedFunctions(job) {
 		other := &sample{function: f, handler: s.handler}
-		found := f.Type == s.function.Type && s.state == nil && f.Workflow == nil && f.rejects(s.handler, true) == ""
+		found := f.Type == s.function.Type && s.state == nil && f.rejects(s.handler, true) == ""
 		if s.state != nil && (f.Type == s.function.Type || s.state.Shared() && f.module.File == s.function.module.File) {
 			for i, state := range f.States {
 				if state.Type == s.state.Type && (state.Name == s.state.Name || functions.FormerName(state.Name, state.Type) == s.state.Name) {
@@ -141,6 +147,13 @@ func (s *sample) inVersion(job *functions.Job) *sample {
 
 // echo returns a value as the module encodes it after decoding it, or nil if the module does not reply.
 func (s *sample) echo(ctx context.Context, g *guests, v keyedValue) (echo []byte, cause string, err error) {
+	if s.function.isWorkflow() {
+		var ext []byte
+		if v.valueType != nil {
+			ext = functions.AppendExt(nil, functions.TagType, v.valueType)
+		}
+		return s.function.echoStart(ctx, g, v.key, v.value, ext)
+	}
 	result, cause, err := s.send(ctx, g, abi.KindCheck, v)
 	var op abi.Op
 	if err == nil && cause == "" && result.NextOp(&op) {
