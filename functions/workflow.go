@@ -37,7 +37,16 @@ type Workflows struct {
 	Retention  time.Duration `json:"retention,omitempty"` // of finished runs
 	MaxSteps   int           `json:"maxSteps,omitempty"`
 	MaxJournal int64         `json:"maxJournal,omitempty"` // bytes
+	// RunsBehind is MoveRunsBehind, KeepRunsBehind or empty. It applies when runs begin to keep their
+	// code, to those that have had no event since the running version was deployed.
+	RunsBehind string `json:"runsBehind,omitempty"`
 }
+
+// The values of Workflows.RunsBehind.
+const (
+	MoveRunsBehind = "move"
+	KeepRunsBehind = "keep"
+)
 
 // WorkflowAccess returns the access level of a workflow's handler, or "" if there is none.
 func WorkflowAccess(handler string) string {
@@ -72,6 +81,8 @@ func parseWorkflows(o *object) Workflows {
 	steps := o.field("maxSteps").doc("A run pauses if it needs more steps. Default: see [limits](limits.md#workflows).")
 	journal := o.field("maxJournal").doc("A run pauses if its journal would be larger. Default: see [limits](limits.md#workflows).")
 	w := Workflows{Retention: retention.duration(0), MaxSteps: steps.integer(0), MaxJournal: journal.size(0)}
+	w.RunsBehind = o.field("runsBehind").doc("When the job adds `compatibility`: whether [runs that are behind](workflow-rules.md#adding-compatibility) "+
+		"move to the version that was running, or keep their code. Default: the deployment is refused if there are such runs.", MoveRunsBehind, KeepRunsBehind).text("")
 	positive := func(v value, name string, n int64) {
 		if v.present() && n == 0 {
 			v.problem("omit it to use the default", "workflows.%s must be above 0", name)
@@ -87,6 +98,9 @@ func parseWorkflows(o *object) Workflows {
 func (w *Workflows) check(f *findings) {
 	if w.Retention != 0 && (w.Retention < time.Second || w.Retention.Milliseconds() > maxExpiryMillis) {
 		f.add("workflows.retention", "", "the retention is %v; it must be 1 second to 10 years", w.Retention)
+	}
+	if w.RunsBehind != "" && w.RunsBehind != MoveRunsBehind && w.RunsBehind != KeepRunsBehind {
+		f.add("workflows.runsBehind", "", "runsBehind is %.64q; it must be move or keep", w.RunsBehind)
 	}
 	if w.MaxSteps != 0 {
 		within(f, "workflows.maxSteps", int64(w.MaxSteps), 1, 100_000)

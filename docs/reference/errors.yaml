@@ -497,6 +497,11 @@
             code](workflow-rules.md#the-check-before-a-deployment). Add the change as a new workflow
             version, or let the runs finish.
         - titles:
+            - workflow runs are behind the running version
+          advice: >-
+            The job adds `compatibility` while runs have yet to move to its running version. [Choose
+            their code](workflow-rules.md#adding-compatibility) with `workflows.runsBehind`.
+        - titles:
             - the code of workflow runs is missing
           advice: >-
             A savepoint's runs need modules that this cluster lacks. Upload each with `POST

@@ -19,7 +19,7 @@ var shownText = strings.Fields(`
 	deadLetter delivery digest distribution eventTime eventTimeUnit file filter format group
 	handler handlers ignoreOffsetsOf ingress inputsAfter into issuer job kafkaPrefix keepOffsetsOf
 	keyFormat keyHeader kind malformed missed module moves name namespace noKey origins overlap
-	oversize pattern priority private requestHeaders schedule signature strategy subject timeZone tombstone
+	oversize pattern priority private requestHeaders runsBehind schedule signature strategy subject timeZone tombstone
 	topic topics type valueType`)
 
 // value is a setting as text.

@@ -23,7 +23,7 @@ func Keeps(c *checkpoint.RunCode, run *workflow.Run) bool {
 // whether it did. Tasks and the JobManager both apply it to each head that they read. So a rollback
 // pauses all of these runs at its own checkpoint, and writes none of them.
 func PauseIfWithdrawn(c *checkpoint.RunCode, run *workflow.Run) bool {
-	return Keeps(c, run) && c.Withdrawn && run.Withdraw("a rollback has withdrawn the run's code; "+Choices)
+	return Keeps(c, run) && c.Withdrawn && !Due(c, run) && run.Withdraw("a rollback has withdrawn the run's code; "+Choices)
 }
 
 // DeployedWith reports whether a module was in the last version of the job that had c.

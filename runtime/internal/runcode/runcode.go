@@ -32,6 +32,7 @@ func ID(name functions.TypeName, digest string) uint64 {
 // Deploy returns the list after next has replaced previous, which may be nil. If that is a rollback,
 // withdrawn has the digests of the modules that it withdraws. The counts are reset.
 func (l List) Deploy(previous, next *functions.Job, withdrawn ...string) List {
+	old := l
 	l = l.Uncounted()
 	for i := range l {
 		l[i].Current, l[i].Keeps = false, false
@@ -58,6 +59,7 @@ func (l List) Deploy(previous, next *functions.Job, withdrawn ...string) List {
 		c := &l[i]
 		c.Withdrawn = !c.Current && (c.Withdrawn || slices.Contains(withdrawn, c.Digest))
 	}
+	l.setDue(old, before, next.Workflows.RunsBehind == functions.MoveRunsBehind)
 	return l
 }
 
@@ -143,7 +145,10 @@ func (l List) Add(changes Counts) List {
 // A finished run needs its code until it expires, because it still answers queries. A run that
 // keeps its code also needs that of the children which it may start.
 func (l List) InUse(now int64) (used List) {
-	hasRuns := func(c *checkpoint.RunCode) bool { return !Counted(*c) || c.Runs != 0 || c.Until > now }
+	hasOwnRuns := func(c *checkpoint.RunCode) bool { return !Counted(*c) || c.Runs != 0 || c.Until > now }
+	hasRuns := func(c *checkpoint.RunCode) bool {
+		return hasOwnRuns(c) || slices.ContainsFunc(l, func(from checkpoint.RunCode) bool { return from.Due == c.ID && hasOwnRuns(&from) })
+	}
 	forChildren := l.modulesForChildren(hasRuns)
 	for i := range l {
 		if c := &l[i]; hasRuns(c) || c.Version != 0 && forChildren[c.Digest] {

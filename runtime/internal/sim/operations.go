@@ -197,7 +197,6 @@ type knownFailure struct {
 // knownFailures are never drawn. Delete a row when the product is fixed. To see one fail, name its
 // operations in Options.With.
 var knownFailures = []knownFailure{
-	{"adding compatibility returns a waiting run to the code of its last event", []string{"lateCompatibility"}},
 	{"deleted state still counts toward the state quota", []string{"stateQuota"}},
 }
 

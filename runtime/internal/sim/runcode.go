@@ -48,6 +48,9 @@ func flows() *sideJob {
 			job.Workflows.Retention = 1000 * time.Hour
 			job.Modules[0].Description.Features = []string{abi.FeatureOrderedWorkflows, abi.Edition3.Feature()}
 			job.Compatibility = w.flowRules(1)
+			if w.plan.has("lateCompatibility") {
+				job.Workflows.RunsBehind = functions.MoveRunsBehind
+			}
 		},
 	}
 }

@@ -112,6 +112,12 @@ var features = []feature{
 		return slices.ContainsFunc(m.Code, func(c checkpoint.RunCode) bool { return c.Version != 0 })
 	}},
 	{name: FeatureWorkflowAllow},
+	{
+		name: "runs-behind", used: func(v *Version) bool { return v.Job.Workflows.RunsBehind == functions.MoveRunsBehind },
+		stored: func(m *checkpoint.Manifest) bool {
+			return slices.ContainsFunc(m.Code, func(c checkpoint.RunCode) bool { return c.Due != 0 })
+		},
+	},
 	{name: "schedule-overlap", used: func(v *Version) bool {
 		return slices.ContainsFunc(v.Job.Schedules, func(s functions.Schedule) bool {
 			return s.Overlap == functions.OverlapAllow || v.Job.SerializesRuns(&s)
@@ -160,6 +166,7 @@ var numberedFeatures = []string{
 	abiFeature(abi.FeatureOrderedMessages).name,
 	FeatureBackupReplay,
 	FeatureMove,
+	"runs-behind",
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

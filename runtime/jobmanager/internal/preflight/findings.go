@@ -32,6 +32,8 @@ type findings struct {
 	moving         int   // those of passed that will meet other code
 	kept           int   // remain on their own code because of the job's rules
 	withdrawn      int   // those of kept that a rollback pauses
+	behind         tally // were about to move to the current version, when the next one keeps runs on their code
+	behindMove     int   // those of behind that still will
 	calleeChanges  bool  // the next version has other code for a function that a run could call
 	stayOn         map[*checkpoint.RunCode]int
 }

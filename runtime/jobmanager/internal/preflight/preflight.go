@@ -43,6 +43,8 @@ type Change struct {
 	Accepted string
 	// Rollback and Promotion are set if Next was uploaded earlier, so the user cannot edit it.
 	Rollback, Promotion bool
+	// Restore is set if the job returns to earlier state, and keeps its version.
+	Restore bool
 	// CheckAll looks for losses in every key group, however large the job is.
 	CheckAll bool
 

@@ -33,7 +33,7 @@ const maxReplayers = 8
 func checkRuns(ctx context.Context, c *Change, report *Report) error {
 	r := &replayer{current: functionsOf(c.Current), next: functionsOf(c.Next)}
 	movesEarlierCode := c.Saved != nil && slices.ContainsFunc(c.Saved.Code, runcode.Counted) ||
-		len(c.Withdraws) > 0 || rules.RunsKeepCode.In(c.Current) && !rules.RunsKeepCode.In(c.Next)
+		len(c.Withdraws) > 0 || rules.RunsKeepCode.In(c.Current) != rules.RunsKeepCode.In(c.Next)
 	changed := slices.DeleteFunc(slices.Concat(jobspec.Workflows(c.Current), jobspec.Workflows(c.Next)), func(t functions.TypeName) bool {
 		return sameCode(r.current[t], r.next[t]) && !comparesMore(c.Current, c.Next) && !movesEarlierCode
 	})
@@ -56,7 +56,7 @@ func checkRuns(ctx context.Context, c *Change, report *Report) error {
 			fmt.Sprintf("%v; nothing was changed\ntry again, or switch without the check with %s", err, overrideFlag))
 	}
 	c.hasUnstarted = r.unstarted.Load()
-	if err := r.findings.report(c.Override, report); err != nil || c.Saved == nil {
+	if err := status.Join(r.findings.report(c.Override, report), r.findings.reportBehind(c, report)); err != nil || c.Saved == nil {
 		return err
 	}
 	return r.checkModules(ctx, c, report)
@@ -149,6 +149,10 @@ func (r *replayer) check(ctx context.Context, w worker, run *statequery.Run) err
 	current, next := r.current[run.Workflow], r.next[run.Workflow]
 	if own := r.code.Of(run.Workflow, &run.Run); own != nil && !own.Current && next != nil && next.Workflow != nil {
 		if runcode.Keeps(own, &run.Run) {
+			if r.isBehind(ctx, w, run) {
+				r.findings.addBehind(run, own, r.code.ByID(own.Due))
+				return nil
+			}
 			r.findings.keeps(own, runcode.PauseIfWithdrawn(own, &run.Run))
 			return nil
 		}

@@ -39,6 +39,8 @@ func (r *run) decide() {
 	case head.Status != workflow.Running:
 	case head.Keeps && runcode.PauseIfWithdrawn(r.listed(), head): // it has started or resumed in this batch
 		r.reportPause()
+	case r.due() != nil:
+		r.catchUp()
 	case r.unlisted():
 		r.machine.Pause("the job no longer has the code of the run; weir workflows move switches it to the current code")
 		r.reportPause()
@@ -81,7 +83,10 @@ func (r *run) checkInput() error {
 
 // try returns why the current module cannot take over a run that is on earlier code, or nil. It changes
 // nothing.
-func (r *run) try() error {
+func (r *run) try() error { return r.tryOn(code{}) }
+
+// tryOn is try for any code.
+func (r *run) tryOn(c code) error {
 	d, head, f := r.driver, &r.machine.Run, r.function
 	if own := r.listed(); own == nil && !r.unlisted() || own != nil && own.Current || f.Workflow == nil {
 		return nil
@@ -92,7 +97,11 @@ func (r *run) try() error {
 	}
 	d.guest.Mute(true) // code that diverges may panic
 	defer d.guest.Mute(false)
-	return runcode.Try(d.Scope.Plan.Job, f.Workflow, f.Edition, head, journal, r.guest(code{}))
+	spec, edition := f.Workflow, f.Edition
+	if c.RunCode != nil {
+		spec, edition = c.instance.Description().Functions[c.Index].Workflow, abi.Edition(c.Edition)
+	}
+	return runcode.Try(d.Scope.Plan.Job, spec, edition, head, journal, r.guest(c))
 }
 
 // refuseReset returns why a run cannot move to the current code with the steps before toStep, or "".
@@ -115,7 +124,7 @@ func (r *run) refuseReset(toStep uint32) string {
 // open returns the code of an entry, which may be nil, or else the milliseconds after which it may be
 // loaded.
 func (r *run) open(entry *checkpoint.RunCode) (_ code, delay int64, _ error) {
-	if entry == nil {
+	if entry == nil || entry.Current && entry.ID == r.function.Mark {
 		return code{}, 0, nil
 	}
 	instance, delay, err := r.driver.guest.Earlier(r.function.Module, entry.Digest)
@@ -127,6 +136,11 @@ func (r *run) open(entry *checkpoint.RunCode) (_ code, delay int64, _ error) {
 
 // loaded reports whether the run's code is ready for d.call. Otherwise the run waits for it or pauses.
 func (r *run) loaded() bool {
+	if due := r.due(); due != nil { // catchUp waits for that code
+		_, delay, _ := r.open(due)
+		r.machine.Suspend(delay)
+		return false
+	}
 	c, delay, err := r.open(r.listed())
 	switch {
 	case err != nil:
@@ -155,16 +169,21 @@ type trial struct {
 	stays        bool
 }
 
-// codeForQuery returns the entry of the earlier code on which the run's next turn would run, or nil.
-func (r *run) codeForQuery(last *trial) *checkpoint.RunCode {
-	if !r.undecided() {
-		return r.listed()
+// codeForQuery opens the code on which the run's next turn would run.
+func (r *run) codeForQuery(last *trial) (_ code, delay int64, _ error) {
+	due := r.due()
+	if due == nil && !r.undecided() {
+		return r.open(r.listed())
+	}
+	next, delay, err := r.open(due)
+	if delay > 0 || err != nil {
+		return next, delay, err
 	}
 	if last.run != r.machine.Run.ID || last.current != r.function.Code {
-		*last = trial{r.machine.Run.ID, r.function.Code, r.try() != nil}
+		*last = trial{r.machine.Run.ID, r.function.Code, r.tryOn(next) != nil}
 	}
 	if last.stays {
-		return r.listed()
+		return r.open(r.listed())
 	}
-	return nil
+	return next, 0, nil
 }

@@ -23,6 +23,7 @@ const childGraceMillis = 3_600_000
 func (r *run) applyRules() {
 	head, own := &r.machine.Run, r.listed()
 	switch {
+	case runcode.Due(own, head): // see catchUp
 	case own != nil && own.Keeps:
 		head.Keeps, head.Code = true, own.ID
 	case own == nil && head.HasCode() && head.Code == r.function.Mark && r.machine.Config.Keeps:
@@ -109,7 +110,7 @@ func (r *run) move(how *workflow.Repair, plan *workflow.Plan) {
 		plan.Refusal = err.Error()
 	} else if !how.DryRun {
 		r.moveToCurrent()
-		_ = r.machine.Resume() // the run is unfinished
+		_ = r.machine.Resume() // fails only for a finished run, which stays so
 	}
 }
 

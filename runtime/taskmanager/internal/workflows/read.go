@@ -53,7 +53,7 @@ func (r *run) read(m *functions.Message) router.Answer {
 	}
 	reader := d.readers[id]
 	defer func() { d.readers[id] = reader }()
-	c, delay, err := r.open(r.codeForQuery(&reader.trial))
+	c, delay, err := r.codeForQuery(&reader.trial)
 	if err != nil {
 		return answerOf(&abi.Record{Kind: abi.RecordAnswer, Flags: abi.FlagFailed, Status: http.StatusInternalServerError, Aux: []byte(err.Error())})
 	}
