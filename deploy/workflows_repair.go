@@ -42,7 +42,8 @@ type allowRunsInput struct {
 
 type moveRunsInput struct {
 	RepairQuery
-	Force bool `query:"force" doc:"Also move a run if the current code would not read its whole input."`
+	Finished bool `query:"finished" doc:"Also move finished runs, whose code still answers queries. A finished status in the filter implies it."`
+	Force    bool `query:"force" doc:"Also move a run if the current code would not read its whole input."`
 }
 
 type purgeRunsInput struct {
@@ -75,7 +76,7 @@ func registerRepairs(api huma.API, c workflowOperator) {
 		})
 	workflowRoute(api, c, "move-workflow-runs", http.MethodPost, "/move", "Move workflow runs to the current code if it can replay them",
 		func(ctx context.Context, w *jobmanager.Workflows, in *moveRunsInput) (jobmanager.RepairedRuns, error) {
-			return in.repair(ctx, w, jobmanager.Repair{Move: true, Force: in.Force})
+			return in.repair(ctx, w, jobmanager.Repair{Move: true, Finished: in.Finished, Force: in.Force})
 		})
 	workflowRoute(api, c, "purge-workflow-runs", http.MethodPost, "/purge", "Delete workflow runs and free their keys",
 		func(ctx context.Context, w *jobmanager.Workflows, in *purgeRunsInput) (jobmanager.RepairedRuns, error) {

@@ -3,10 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/base/recordtext"
 	"github.com/weir-run/weir/internal/command/apiclient"
@@ -187,7 +190,7 @@ func jobRows(t *table, d *jobDescription) {
 	}
 	loadingRows(t, d.Loading)
 	for _, c := range d.EarlierCode {
-		t.row("earlier code", fmt.Sprintf("%s of %s on %s", plural(c.Runs, "run"), c.Workflow, shortDigest(c.Module)))
+		t.row("earlier code", fmt.Sprintf("%s of %s on %s%s", plural(c.Runs, "run"), c.Workflow, shortDigest(c.Module), d.versionsWith(c.Module)))
 	}
 	attentionRows(t, d.Attention.Items())
 	for _, delay := range d.Delays {
@@ -228,6 +231,23 @@ func jobRows(t *table, d *jobDescription) {
 		t.row("schedule", fmt.Sprintf("%s: next run at %s, for %s/%s", next.ID, clock(next.Next), next.Function, recordtext.FormatKey(next.Key)))
 	}
 	jobHistoryRows(t, d)
+}
+
+// versionsWith names the retained versions that have a module, for use after its digest.
+func (d *jobDescription) versionsWith(digest string) string {
+	var numbers []string
+	for i := range d.Versions {
+		if v := &d.Versions[i]; slices.ContainsFunc(v.Spec.Modules, func(m functions.Module) bool { return m.Digest == digest }) {
+			numbers = append(numbers, strconv.Itoa(v.Version))
+		}
+	}
+	switch len(numbers) {
+	case 0:
+		return " (of a version that is no longer retained)"
+	case 1:
+		return " (version " + numbers[0] + ")"
+	}
+	return " (versions " + strings.Join(numbers, ", ") + ")"
 }
 
 func jobHistoryRows(t *table, d *jobDescription) {

@@ -90,8 +90,8 @@ const states = [weir.migrate(weir.value("user2", next()), user, convert), weir.m
 	a.says(t, 0, "deploy --dry-run "+describedVersion(t, renewed, "meters: 0", "km: 0"), "accepted loss")
 
 	a.says(t, 0, "deploy "+describedVersion(t, "", "meters: 0", "km: 0, meters: 0"))
-	a.says(t, usererr.ExitFailed, "rollback app --to 2", "--accept-loss '"+meters+"'")
-	a.weir(t, "rollback", "app", "--to", "2", "--accept-loss", meters)
+	a.says(t, usererr.ExitFailed, "rollback app --to 2", "weir rollback app@default --to 2 \\ --accept-loss '"+meters+"'")
+	a.weir(t, "rollback", "app@default", "--to", "2", "--accept-loss", meters)
 }
 
 func TestADroppedFieldIsSearchedForInALargeJob(t *testing.T) {

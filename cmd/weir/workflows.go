@@ -214,6 +214,8 @@ service calls in flight complete first. Use --force for a run whose code can no 
 	})
 }
 
+const stayAdvice = ", without the fixes deployed since; weir workflows move switches to the current code, or says why it cannot"
+
 func workflowsResumeCommand(s *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume TYPE [KEY]",
@@ -235,13 +237,24 @@ continues on the withdrawn code; to switch it to the current code, use weir work
 			if err := target.api.Post(ctx, target.path("/run/resume"), nil, &run); err != nil {
 				return err
 			}
-			return s.show(run, func(t *table) { runStatusRows(t, "resumed", &run) })
+			return s.show(run, func(t *table) {
+				runStatusRows(t, "resumed", &run)
+				if run.EarlierCode {
+					t.row("note", "the run stays on its earlier code "+shortDigest(run.Module)+stayAdvice)
+				}
+			})
 		}
 		var done jobmanager.ResumedRuns
 		if err := s.withProgress("resuming", func() error { return target.api.Post(ctx, target.path("/resume"), nil, &done) }); err != nil {
 			return err
 		}
-		if err := s.show(done, func(t *table) { t.row("resumed", plural(done.Resumed, "run")) }); err != nil || done.Paused == 0 {
+		err := s.show(done, func(t *table) {
+			t.row("resumed", plural(done.Resumed, "run"))
+			if done.Stayed > 0 {
+				t.row("note", plural(done.Stayed, "run")+" stayed on earlier code"+stayAdvice)
+			}
+		})
+		if err != nil || done.Paused == 0 {
 			return err
 		}
 		return usererr.New(plural(done.Paused, "run")+" paused again", "weir workflows list "+s.qualify(target.job)+" --status paused shows why")

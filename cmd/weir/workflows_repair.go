@@ -26,6 +26,7 @@ is repeated. A replay cannot show that values keep their meaning, as when euros 
   weir workflows move shop/checkout --module sha256:3f9a1c20`,
 	}
 	cmd.Flags().BoolVar(&how.Force, "force", false, "also move a run if the current code would not read its whole input")
+	cmd.Flags().BoolVar(&how.Finished, "finished", false, "also move finished runs, whose code still answers queries")
 	return withRepair(s, cmd, &how, "moved")
 }
 
@@ -110,7 +111,7 @@ func withRepair(s *shell, cmd *cobra.Command, how *jobmanager.Repair, pastTense 
 		}
 		path := target.path("/"+cmd.Name(), "status", strings.Join(f.Statuses, ","), "prefix", f.Prefix, "version", ifSet(f.Version), "all", ifSet(how.All),
 			"dryRun", ifSet(how.DryRun), "toStep", ifSet(int(how.ToStep)), "newKeys", how.NewKeys, "sameKeys", how.SameKeys, "force", ifSet(how.Force),
-			"module", f.Module, "deliver", ifSet(how.Deliver))
+			"module", f.Module, "deliver", ifSet(how.Deliver), "finished", ifSet(how.Finished))
 		var done jobmanager.RepairedRuns
 		if err := s.withProgress("waiting for the runs", func() error { return target.api.Post(ctx, path, nil, &done) }); err != nil {
 			return err

@@ -175,7 +175,9 @@ func TestRunsKeepTheirCodeFromTheLineOnAndAfterOptingOut(t *testing.T) {
 			t.Errorf("got %q, %v", view.Warnings, err)
 		}
 		c.rules = functions.Release060
-		view = c.Deploy(c.version("a.3.parent.line"))
+		line := c.version("a.3.parent.line")
+		line.Workflows.RunsBehind = functions.KeepRunsBehind
+		view = c.Deploy(line)
 		if len(view.Warnings) != 1 || !strings.Contains(view.Warnings[0], "replies are not checked") || view.DeploymentPlan.StayingRuns != 2 {
 			t.Errorf("got %+v", view.DeploymentPlan)
 		}

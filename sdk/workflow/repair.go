@@ -23,8 +23,10 @@ type Repair struct {
 	// Deliver, with Allow, lets the run send a message in spite of [ErrUnread].
 	Deliver bool `json:"deliver,omitempty"`
 	// Move asks the host to put the run on the current code, or with DryRun, to report whether it can.
-	Move   bool `json:"move,omitempty"`
-	DryRun bool `json:"dryRun,omitempty"`
+	Move bool `json:"move,omitempty"`
+	// Finished, with Move, also admits a finished run, whose code still answers queries.
+	Finished bool `json:"finished,omitempty"`
+	DryRun   bool `json:"dryRun,omitempty"`
 
 	// The repair is refused unless the run has this ID, so it takes effect at most once.
 	Run uint64 `json:"run"`
@@ -97,8 +99,10 @@ func (how *Repair) Plan(r *Run, key []byte, get func(ID) []byte, now, retention 
 	case r.ID != how.Run || len(how.Statuses) > 0 && !slices.Contains(how.Statuses, r.Status):
 		p.refuse("the run has changed since the last checkpoint; describe it, and repeat the command if it still applies")
 	case how.Move:
-		if r.Status != Running && r.Status != Paused {
+		if r.Status == NotStarted {
 			p.refuse("the run is %s, so it has no code left to run", r.Status)
+		} else if r.Status.Finished() && !how.Finished {
+			p.refuse("the run is %s, so its code only answers queries; to move it for those, use --finished", r.Status)
 		}
 	case how.Allow && how.Deliver:
 		p.planDelivery(r)

@@ -38,6 +38,8 @@ type acceptance struct {
 	line    string
 	pattern *regexp.Regexp // nil if the line is spent or is not UTF-8
 	used    bool
+	// requested is set if the line is from the request, and not from module.yaml.
+	requested bool
 }
 
 var remark = regexp.MustCompile(` \([^()]*\)$`)
@@ -51,17 +53,19 @@ func NewAcceptances(spent, lines []string) *Acceptances {
 		if slices.Contains(spent, line) {
 			a.lines = append(a.lines, acceptance{line: line})
 		} else {
-			a.Add(line)
+			a.add(line, false)
 		}
 	}
 	return a
 }
 
-// Add adds a line that counts even if the replaced version has it.
-func (a *Acceptances) Add(line string) {
+// Add adds a line of the request, which counts even if the replaced version has it.
+func (a *Acceptances) Add(line string) { a.add(line, true) }
+
+func (a *Acceptances) add(line string, requested bool) {
 	name := regexp.QuoteMeta(remark.ReplaceAllString(strings.TrimSpace(line), ""))
 	pattern, _ := regexp.Compile("^" + strings.ReplaceAll(name, `\.\*`, anyKey) + "$")
-	a.lines = append(a.lines, acceptance{line: line, pattern: pattern})
+	a.lines = append(a.lines, acceptance{line: line, pattern: pattern, requested: requested})
 }
 
 // Accept reports whether a line accepts the named loss, and marks that line as used.
@@ -102,14 +106,18 @@ func (a *Acceptances) Setting(names []string) string {
 
 var plainYAML = regexp.MustCompile(`^[a-z]+ [ -~]*[\w)]$`)
 
-// Flags returns the advice to accept further losses in a command that takes no module.yaml.
-func (a *Acceptances) Flags(names []string) string {
-	text := "to accept the loss, add this to the command (in the API, the parameter acceptLoss):"
-	for i, name := range names {
-		if i > 0 {
-			text += ` \`
+// Command returns the advice to accept further losses in a command that takes no module.yaml. It
+// repeats the command with the lines that it already has.
+func (a *Acceptances) Command(command string, names []string) string {
+	text := "to accept the loss, run this (in the API, use the parameter acceptLoss):\n  " + command
+	var given []string
+	for _, l := range a.lines {
+		if l.requested {
+			given = append(given, l.line)
 		}
-		text += "\n  --accept-loss '" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+	}
+	for _, name := range slices.Concat(given, names) {
+		text += " \\\n    --accept-loss '" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 	}
 	return text
 }

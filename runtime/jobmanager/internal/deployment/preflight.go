@@ -154,7 +154,7 @@ func (i inheritance) check(ctx context.Context, next *registry.Version, override
 		change.Sandbox = nil // no state meets new code
 	}
 	change.CheckAll, change.Accepted, change.Rollback, change.Promotion = i.checkAll, i.accepted, i.rollback, i.promotion
-	change.Withdraws, change.Restore = next.Withdraws, i.restores
+	change.Version, change.Withdraws, change.Restore = next.Number, next.Withdraws, i.restores
 	var opened, stale bool
 	change.Open = func(ctx context.Context) (*statequery.Snapshot, func(), error) {
 		if !opened {

@@ -22,6 +22,8 @@ import (
 // its task pauses it after the switch, or keeps it on its code.
 type Change struct {
 	Current, Next *functions.Job
+	// Version is the number of Next.
+	Version int
 	// Withdraws has the digests of the modules that a rollback withdraws.
 	Withdraws []string
 	// Known are the states that the job has had so far.
@@ -62,7 +64,7 @@ func (c *Change) Check(ctx context.Context) (Report, error) {
 		return report, nil
 	}
 	var refusals []error
-	for _, check := range []func(context.Context, *Change, *Report) error{checkEditions, checkRuns, checkLosses} {
+	for _, check := range []func(context.Context, *Change, *Report) error{checkEditions, checkRuns, checkRemovedCallees, checkLosses} {
 		refusals = append(refusals, check(ctx, c, &report))
 		if err := ctx.Err(); err != nil {
 			return report, err

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/deployplan"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -112,8 +113,16 @@ func (v *verdict) close() error {
 }
 
 func (v *verdict) howToAccept(names ...string) string {
-	if v.change.Rollback || v.change.Promotion {
-		return v.accepted.Flags(names)
+	c := v.change
+	job := qualified.Join(qualified.Name(c.Next.Name), c.Next.Namespace) // whichever namespace the CLI has
+	if c.Override {
+		job += " " + overrideFlag
+	}
+	switch {
+	case c.Rollback:
+		return v.accepted.Command(fmt.Sprintf("weir rollback %s --to %d", job, c.Version), names)
+	case c.Promotion:
+		return v.accepted.Command("weir shadow promote "+job, names)
 	}
 	return v.accepted.Setting(names)
 }

@@ -97,10 +97,10 @@ func (s *Service) ResumeAll(ctx context.Context, job string, workflowType functi
 	}
 	defer state.Release()
 	var resumed, paused atomic.Int64
-	senders, ctx := errgroup.WithContext(ctx)
+	senders, sending := errgroup.WithContext(ctx)
 	senders.SetLimit(concurrentCommands)
 	resume := func(key string) error {
-		switch _, err := s.send(ctx, h, RunID{job, workflowType, key}, router.Call{Handler: functions.WorkflowResume}); {
+		switch _, err := s.send(sending, h, RunID{job, workflowType, key}, router.Call{Handler: functions.WorkflowResume}); {
 		case status.Is(err, "workflow-finished") || status.Is(err, "workflow-not-found"): // since the checkpoint
 			return nil
 		case status.Is(err, "workflow-paused"):
@@ -111,18 +111,46 @@ func (s *Service) ResumeAll(ctx context.Context, job string, workflowType functi
 		resumed.Add(1)
 		return nil
 	}
+	earlier := map[string]bool{} // the keys of the paused runs on earlier code
 	scan := statequery.RunScan{Workflows: []functions.TypeName{workflowType}, Now: time.Now().UnixMilli()}
-	err = state.Runs(ctx, scan, func(runs []statequery.Run) error {
-		for i := 0; i < len(runs) && ctx.Err() == nil; i++ {
+	err = state.Runs(sending, scan, func(runs []statequery.Run) error {
+		for i := 0; i < len(runs) && sending.Err() == nil; i++ {
 			if runs[i].Status == workflow.Paused {
 				key := string(runs[i].Key)
+				if _, is := runs[i].Digest(); is {
+					earlier[key] = true
+				}
 				senders.Go(func() error { return resume(key) })
 			}
 		}
-		return ctx.Err()
+		return sending.Err()
 	})
 	err = cmp.Or(senders.Wait(), err)
-	return ResumedRuns{Resumed: int(resumed.Load()), Paused: int(paused.Load())}, err
+	done := ResumedRuns{Resumed: int(resumed.Load()), Paused: int(paused.Load())}
+	if err == nil && len(earlier) > 0 {
+		if done.Stayed, err = s.countOnEarlierCode(ctx, h, scan, earlier); err != nil {
+			err = fmt.Errorf("the runs are resumed, but their code cannot be read: %v", err) // not wrapped, as in command
+		}
+	}
+	return done, err
+}
+
+// countOnEarlierCode counts the runs of the given keys that are on earlier code in the latest checkpoint.
+func (s *Service) countOnEarlierCode(ctx context.Context, h *master.Handle, scan statequery.RunScan, keys map[string]bool) (n int, _ error) {
+	state, err := s.snapshots.Open(ctx, h, "")
+	if err != nil {
+		return 0, err
+	}
+	defer state.Release()
+	err = state.Runs(ctx, scan, func(runs []statequery.Run) error {
+		for i := range runs {
+			if _, earlier := runs[i].Digest(); earlier && keys[string(runs[i].Key)] {
+				n++
+			}
+		}
+		return nil
+	})
+	return n, err
 }
 
 // command sends a call to a run, and describes the run after the commit.

@@ -48,10 +48,12 @@ type Repair struct {
 
 	// Move puts the runs that the current code can replay on that code.
 	Move bool
+	// Finished makes a move include finished runs, whose code still answers queries.
+	Finished bool
 }
 
 func (r *Repair) parse() (how workflow.Repair, filter Filter, err error) {
-	how = workflow.Repair{ToStep: r.ToStep, Purge: r.Purge, Force: r.Force, Allow: r.Allow, Deliver: r.Deliver, Move: r.Move, DryRun: r.DryRun}
+	how = workflow.Repair{ToStep: r.ToStep, Purge: r.Purge, Force: r.Force, Allow: r.Allow, Deliver: r.Deliver, Move: r.Move, Finished: r.Finished, DryRun: r.DryRun}
 	filter = Filter{Workflow: r.Workflow, Statuses: r.Statuses, Prefix: r.Prefix, Version: r.Version, Module: r.Module}
 	if filtered := r.All || len(r.Statuses) > 0 || r.Prefix != "" || r.Version != 0 || r.Module != ""; filtered == (r.Key != "") {
 		return how, filter, status.Error(status.Malformed, "bad-selection", "invalid selection of runs", "pass either a key, or a filter: status, prefix, version, module or all")
@@ -62,6 +64,7 @@ func (r *Repair) parse() (how workflow.Repair, filter Filter, err error) {
 	for s := range workflow.Cancelled + 1 {
 		if filter.admits(s) {
 			how.Statuses = append(how.Statuses, s)
+			how.Finished = how.Finished || s.Finished() && len(r.Statuses) > 0
 		}
 	}
 	how.NewKeys, err = parseSteps(r.NewKeys)
@@ -174,7 +177,7 @@ func (p *repairer) scan(ctx context.Context, h *master.Handle, state *statequery
 		for i := 0; i < len(runs) && ctx.Err() == nil; i++ {
 			r, how := &runs[i], p.how
 			_, earlier := r.Digest()
-			if !p.filter.matches(r) || how.Move && p.request.Key == "" && (!earlier || r.Status.Finished()) {
+			if !p.filter.matches(r) || how.Move && p.request.Key == "" && (!earlier || r.Status.Finished() && !how.Finished) {
 				continue
 			}
 			how.Run = r.ID

@@ -98,6 +98,7 @@ type WorkflowValue struct {
 type ResumedRuns struct {
 	Resumed int `json:"resumed" doc:"Number of runs resumed, including those that paused again."`
 	Paused  int `json:"paused" doc:"Number of runs that paused again at once."`
+	Stayed  int `json:"stayed,omitempty" doc:"Number of the resumed runs that are still on earlier code."`
 }
 
 // RepairedRuns is the result of a restart, reset, move or purge.
