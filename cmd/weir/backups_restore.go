@@ -18,6 +18,7 @@ import (
 
 func (b *backupCommands) restore() *cobra.Command {
 	var selection backup.Selection
+	var jobs []string
 	cmd := &cobra.Command{
 		Use: "restore NAME", Short: "Restore a backup, with its jobs paused",
 		Long: `Adds the jobs, tokens, policies, quotas and audit entries that this installation lacks, and changes
@@ -29,7 +30,10 @@ original runs. weir backups resume starts them.`,
 		Args:    arguments(1, 1),
 		RunE: b.run(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var plan backup.RestorePlan
-			selection.Namespace = api.Namespace
+			if len(jobs) > 1 {
+				return usererr.Usagef("--job takes one job; run the restore once for each")
+			}
+			selection.Job, selection.Namespace = strings.Join(jobs, ""), api.Namespace
 			if err := b.withProgress("restoring "+args[0], func() error { return api.Post(ctx, b.path(args[0], ":restore"), selection, &plan) }); err != nil {
 				return err
 			}
@@ -45,7 +49,7 @@ original runs. weir backups resume starts them.`,
 			})
 		}),
 	}
-	cmd.Flags().StringVar(&selection.Job, "job", "", "restore only this job, with the policy and quota of its namespace")
+	cmd.Flags().StringArrayVar(&jobs, "job", nil, "restore only this job, with the policy and quota of its namespace")
 	cmd.Flags().BoolVar(&selection.DryRun, "dry-run", false, "print the plan without verifying the files, and change nothing")
 	return cmd
 }

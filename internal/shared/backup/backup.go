@@ -42,6 +42,7 @@ const ResourceOwner = "weirjob:"
 type Missing struct {
 	Backup      string `json:"backup,omitempty" doc:"The other installation's newest backup of the job. Absent if the job is new, or this installation has had it."`
 	Failed      bool   `json:"failed,omitempty" doc:"True if that backup could not save the job, and no other has it."`
+	Outdated    bool   `json:"outdated,omitempty" doc:"True if other jobs in that backup have a newer one, so this job should be restored alone."`
 	Damaged     bool   `json:"damaged,omitempty" doc:"True if that backup cannot be read, so it may or may not have the job."`
 	StartsEmpty bool   `json:"startsEmpty,omitempty" doc:"True if an operator has chosen to start the job without its earlier state."`
 }

@@ -29,6 +29,9 @@ func (j *jobPass) awaitRecovery(ctx context.Context) (outcome, error) {
 	case m.Failed:
 		return jobMissing.because("job %s ran in another installation, whose backup %s could not save it; restore it from a backup elsewhere; %s", j.ref, m.Backup, empty), nil
 	case m.Backup != "":
+		if m.Outdated {
+			m.Backup += " --job " + j.ref
+		}
 		return jobMissing.because("job %s has state in a backup of another installation; to restore it, run weir backups restore %s; %s", j.ref, m.Backup, empty), nil
 	}
 	return jobMissing.because("job %s no longer exists; restore it from a backup, or delete this resource and apply it again to start without state", j.ref), nil

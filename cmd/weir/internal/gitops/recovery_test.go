@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -249,5 +250,52 @@ func TestAJobIsAdoptedBeforeItsRestoreIsConfirmed(t *testing.T) {
 		w.restoreAndConfirm()
 		w.want("a", stopped)
 		w.wantUnstarted(false)
+	})
+}
+
+func TestARestoreLeavesOutAJobThatStartedEmpty(t *testing.T) {
+	test(t, func(w *world) {
+		w.apply("b", specOf("b 1"))
+		w.backUpAndLose()
+		w.operate(http.MethodPost, startEmpty+"b@shop", nil)
+		w.apply("a", specOf("a 1"))
+		w.apply("b", specOf("b 1"))
+		w.restoreAndConfirm()
+		w.want("a", running)
+		w.want("b", running)
+	})
+}
+
+func TestEachJobIsSentToItsNewestBackup(t *testing.T) {
+	test(t, func(w *world) {
+		w.apply("b", specOf("b 1"))
+		w.backUpAndLose()
+		w.apply("a", specOf("a 1"))
+		w.operate(http.MethodPost, "/v1/backups/nightly:restore", backup.Selection{Job: "a"})
+		w.operate(http.MethodPost, "/v1/jobs/a:confirm-restore", backup.Confirmation{OriginalGone: true})
+		w.operate(http.MethodPost, "/v1/backups?name=later", nil)
+		w.lose()
+		w.apply("a", specOf("a 1"))
+		w.apply("b", specOf("b 1"))
+		w.wantMessage("a", jobMissing, "restore later;")
+		w.wantMessage("b", jobMissing, "restore nightly --job b@shop;")
+		var plan backup.RestorePlan
+		w.must(w.admin.call(w.Context(), http.MethodPost, "/v1/backups/nightly:restore", nil, backup.Selection{DryRun: true}, &plan))
+		if len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], "restore later --job a@shop") {
+			t.Errorf("warnings: %q", plan.Warnings)
+		}
+	})
+}
+
+func TestAnAbsentVolumeIsNotAnEmptyListing(t *testing.T) {
+	test(t, func(w *world) {
+		volume, configure := w.TempDir()+"/volume", w.cluster.ConfigureJobs
+		w.cluster.ConfigureJobs = func(c *jobmanager.Config) { configure(c); c.Backups.Storage = volume + "/backups" }
+		w.failOver()
+		w.apply("a", specOf("a 1"))
+		w.wantMessage("a", retrying, volume)
+		w.must(os.Mkdir(volume, 0o700))
+		w.settle()
+		w.want("a", running)
 	})
 }

@@ -33,7 +33,7 @@ func List(job *api.JobView, warnings checkpoint.Warnings) (items []api.Attention
 	}
 	if o := job.Owner; o != nil && o.Restored != "" && job.State == lifecycle.Suspended {
 		items = append(items, api.AttentionItem{Warning: functions.Warning{Code: "restore-awaits-owner", Text: fmt.Sprintf(
-			"restored from backup %s, and stopped until %s starts it; see the status of that resource; if it was retired, run weir delete %s", o.Restored, o.Name, job.Name)}})
+			"restored from backup %s, and stopped until %s starts it; see kubectl get weirjobs; if that resource was renamed, set adopt: true in the new one; if the job was retired, run weir delete %s", o.Restored, o.Name, job.Name)}})
 	}
 	counts := len(items)
 	for _, w := range warnings {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/base/qualified"
 	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/internal/shared/backup"
@@ -130,7 +129,7 @@ func (s *Service) Confirm(ctx context.Context, name string, c backup.Confirmatio
 	if err := prepare(ctx, h, p, start, c.HoldCalls); err != nil {
 		return p.JobPlan, status.Partial(err, "the job is still paused, and its restore is not confirmed")
 	}
-	if err := s.recordFate(ctx, qualified.Join(qualified.Name(p.Name), p.Namespace), had); err != nil {
+	if err := s.recordFate(ctx, refOf(p.Name, p.Namespace), had); err != nil {
 		return p.JobPlan, err
 	}
 	if err := h.ChangeRestored(ctx, func(r *registry.Record) { r.Confirm(p.StartedBy != "") }); err != nil || !p.Starts() {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -46,6 +48,9 @@ type lister struct {
 	at   time.Time
 	err  error
 }
+
+// refOf returns NAME@NAMESPACE, which identifies a job across installations, for a job's ID.
+func refOf(id, namespace string) string { return qualified.Join(qualified.Name(id), namespace) }
 
 // Missing says whether a job that does not exist may be created empty. job is NAME@NAMESPACE.
 func (s *Service) Missing(ctx context.Context, job string) (backup.Missing, error) {
@@ -104,7 +109,7 @@ func (s *Service) Deleting(ctx context.Context, h *master.Handle) error {
 	if s.Storage == "" || h.Unconfirmed() {
 		return nil
 	}
-	job := qualified.Join(qualified.Name(h.Name), h.Spec().Namespace)
+	job := refOf(h.Name, h.Spec().Namespace)
 	own, err := s.history.load(ctx)
 	if err != nil || own.Fates[job] == "" && own.Others.find(job).Backup == "" {
 		return err
@@ -156,6 +161,7 @@ func (s *Service) refreshListing(ctx context.Context, deleted string) error {
 	defer cancel()
 	_, err = at(limited, s, "", reads, func(storage checkpoint.Storage) (bool, error) { return true, s.addBackups(limited, storage, &next) })
 	if old := &own.Others; err == nil && (old.Storage != next.Storage || old.Damaged != next.Damaged || !maps.Equal(old.Jobs, next.Jobs)) {
+		s.Log.Info("listed the backups of other installations; any job that they lack is created empty", "storage", s.Storage, "jobs", len(next.Jobs))
 		_, err = s.history.update(ctx, func(own *summary) { own.Others = next })
 	}
 	if ctx.Err() == nil {
@@ -167,23 +173,35 @@ func (s *Service) refreshListing(ctx context.Context, deleted string) error {
 // addBackups gives each job of another installation its newest backup, or else the newest that failed
 // to save it.
 func (s *Service) addBackups(ctx context.Context, storage checkpoint.Storage, to *listing) error {
+	if filepath.IsAbs(s.Storage) { // the first backup creates the directory, but its volume must be there
+		if _, err := os.Stat(filepath.Dir(s.Storage)); err != nil {
+			return fmt.Errorf("the parent directory of %s: %w", s.Storage, err)
+		}
+	}
 	all, err := s.list(ctx, storage)
 	if err != nil {
 		return err
 	}
 	own, err := s.history.load(ctx)
+	captured := map[string]time.Time{} // a later backup can have the older state, if it was restored
 	for _, b := range all {
 		if b.Name == to.Damaged {
 			to.Damaged = ""
 		}
 		for _, j := range slices.Concat(b.Jobs, b.Failed) {
-			job, failed := qualified.Join(qualified.Name(j.Name), j.Namespace), j.Error != ""
-			if old, listed := to.Jobs[job]; b.Foreign && (!failed || !listed || old.Failed) {
-				to.Jobs[job] = backup.Missing{Backup: b.Name, Failed: failed}
+			job, failed := refOf(j.Name, j.Namespace), j.Error != ""
+			if old, listed := to.Jobs[job]; b.Foreign && (!listed || old.Failed || !failed && !j.Time.Before(captured[job])) {
+				to.Jobs[job], captured[job] = backup.Missing{Backup: b.Name, Failed: failed}, j.Time
 			}
 		}
 	}
 	for _, b := range all {
+		outdated := slices.ContainsFunc(b.Jobs, func(j backup.SavedJob) bool { return to.Jobs[refOf(j.Name, j.Namespace)].Backup != b.Name })
+		for _, j := range b.Jobs {
+			if job := refOf(j.Name, j.Namespace); to.Jobs[job].Backup == b.Name {
+				to.Jobs[job] = backup.Missing{Backup: b.Name, Outdated: outdated}
+			}
+		}
 		if b.State != backup.Damaged {
 			continue
 		}
@@ -197,4 +215,27 @@ func (s *Service) addBackups(ctx context.Context, storage checkpoint.Storage, to
 		}
 	}
 	return err
+}
+
+// newerCopies returns a warning for each job of a restore that another backup has with later state.
+func (r *restorer) newerCopies(ctx context.Context) (warnings []string) {
+	all, err := r.list(ctx, r.from.storage)
+	if err != nil {
+		return []string{fmt.Sprintf("cannot check for newer backups of these jobs: %v", err)}
+	}
+	newest, in := map[string]time.Time{}, map[string]string{} // by UID
+	for _, b := range all {
+		for _, j := range b.Jobs {
+			if j.Time.After(newest[j.UID]) {
+				newest[j.UID], in[j.UID] = j.Time, b.Name
+			}
+		}
+	}
+	for _, j := range r.jobs {
+		if newest[j.UID].After(j.Time) {
+			warnings = append(warnings, fmt.Sprintf("backup %s has newer state of job %s; to use that, delete the restored job before you resume it, and run weir backups restore %[1]s --job %[2]s",
+				in[j.UID], refOf(j.Name, j.Namespace)))
+		}
+	}
+	return warnings
 }

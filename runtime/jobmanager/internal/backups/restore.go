@@ -42,6 +42,7 @@ func (s *Service) Restore(ctx context.Context, location, name string, selection 
 		if err != nil {
 			return r.plan, explainDamage(name, err)
 		}
+		r.plan.Warnings = append(r.plan.Warnings, r.newerCopies(ctx)...)
 		if !selection.DryRun {
 			err = r.apply(ctx)
 		}
@@ -112,6 +113,10 @@ func (r *restorer) planJobs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	own, err := r.history.load(ctx)
+	if err != nil {
+		return err
+	}
 	r.namespaces = map[string]bool{}
 	var conflicts []string
 	sources := &sources{Service: r.Service}
@@ -120,6 +125,9 @@ func (r *restorer) planJobs(ctx context.Context) error {
 		switch {
 		case r.Jobs.ByUID(entry.UID) != nil:
 			r.plan.Exist = append(r.plan.Exist, entry.Name)
+			continue
+		case r.selection.Job == "" && own.Fates[refOf(entry.Name, entry.Namespace)] == startsEmpty:
+			r.plan.Warnings = append(r.plan.Warnings, fmt.Sprintf("job %s is left out, because of weir backups start-empty", entry.Name))
 			continue
 		case entry.Error != "":
 			r.plan.Failed = append(r.plan.Failed, entry)

@@ -148,8 +148,8 @@ func TestRecoveryWithTheCLI(t *testing.T) {
 	}
 	r.run("weir backups start-empty empty --namespace shop", "empty@shop")
 	r.awaitReason(empty, "Running")
+	r.run("weir backups restore nightly", "jobs: 3")
 	for _, j := range all[:3] {
-		r.run("weir backups restore nightly --job "+j.String(), "jobs: 1")
 		for _, suffix := range []string{"-in", "-out", "-letters"} {
 			r.run("weir topics "+j.topic()+suffix+" --create 2 --kafka "+r.broker.Address(), "")
 		}
