@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/weir-run/weir/internal/base/kubeapi"
@@ -74,7 +75,8 @@ func (p *pass) finish(ctx context.Context, result outcome, failure error, quiet 
 	} else if !p.waiting {
 		p.next.WaitingSince = time.Time{}
 	}
-	if !p.waiting && result.reason == last.reason && (last.reason == stalled || last.reason == retrying) && time.Since(*p.written) < messageInterval {
+	otherCause := p.waiting || strings.HasPrefix(last.message, errUnapplied.Error())
+	if !otherCause && result.reason == last.reason && (last.reason == stalled || last.reason == retrying) && time.Since(*p.written) < messageInterval {
 		result = last
 	}
 	next := p.next.with(result, o.Metadata.Generation)

@@ -12,12 +12,15 @@ const patience = 2 * time.Minute
 // dependencyErrors are the refusals that can end without a change of the resource. A deployment
 // reports each of them before it stops the running version, so it can be repeated.
 var dependencyErrors = []string{
-	"bad-cluster", "bad-connector", "bad-upstream", "endpoint-unusable", "forbidden", "kafka-connection", "kafka-credentials",
-	"pull-refused", quotaExceeded, "secret-unavailable", "service-credentials", "unknown-topic",
+	"bad-cluster", "bad-connector", "bad-upstream", "endpoint-unusable", "forbidden", "function-taken", "kafka-connection",
+	"kafka-credentials", "pull-refused", quotaExceeded, "secret-unavailable", "service-credentials", "unknown-topic",
 }
 
 // refuse returns the outcome of a refused change.
 func (p *pass) refuse(title, code, detail string) outcome {
+	if code == "forbidden" {
+		detail += "; if the WeirNamespace or the chart declares that policy, change it there instead"
+	}
 	if slices.Contains(dependencyErrors, code) {
 		*p.tried = time.Now()
 		return p.await(refused.because("%s (%s): %s\nWeir keeps trying", title, code, detail))

@@ -139,6 +139,38 @@ func TestAJobThatPrecedesItsGrantIsNotStalled(t *testing.T) {
 	})
 }
 
+func TestAJobWaitsForTheFunctionOfItsPredecessor(t *testing.T) {
+	test(t, func(w *world) {
+		w.apply("a", specOf("a 1"))
+		w.apply("renamed", strings.Replace(specOf("a 1"), `"name": "a"`, `"name": "renamed"`, 1))
+		w.want("renamed", refused)
+		w.remove("a")
+		w.operate(http.MethodDelete, "/v1/jobs/a", nil)
+		w.want("renamed", running)
+	})
+}
+
+func TestTheCauseOfAnOutageReplacesTheWaitForANamespace(t *testing.T) {
+	test(t, func(w *world) {
+		w.interfere(func(*http.Request) bool { return true })
+		w.kube.edit(kubeapi.WeirNamespaces, "", "shop", func(o *object) { o.Spec = []byte(`{"kubernetesNamespaces": ["team"], "policy": {}}`) })
+		synctest.Wait()
+		w.applyAndWait("team", "a", specOf("a 1"), time.Second)
+		waits := func() bool {
+			s := w.want("a", retrying)
+			return strings.HasPrefix(s.ready().Message, errUnapplied.Error())
+		}
+		if !waits() {
+			w.Fatal("the job does not wait for its namespace")
+		}
+		w.interfere(func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/v1/jobs") })
+		time.Sleep(20 * time.Second)
+		if waits() {
+			w.Fatal("the job still reports that it waits for its namespace")
+		}
+	})
+}
+
 func TestQuantities(t *testing.T) {
 	for text, want := range map[string]int64{
 		`16`: 16, `"16"`: 16, `"10Gi"`: 10 << 30, `"10GiB"`: 10 << 30, `"1.5Ki"`: 1536, `"500M"`: 5e8, `"1k"`: 1000, `"0.0001Ki"`: 1,
