@@ -83,6 +83,11 @@ func (in *signalInput) message() jobmanager.Signal {
 	return jobmanager.Signal{Name: in.Name, Value: bytes.Clone(in.RawBody), Idempotency: in.Idempotency}
 }
 
+type acceptFieldsInput struct {
+	WorkflowQuery
+	Body jobmanager.Acceptance
+}
+
 type cancelRunInput struct {
 	RunQuery
 	Reason    string `query:"reason" maxLength:"1024" doc:"Reason to record in the run."`
@@ -126,6 +131,10 @@ func registerWorkflows(api huma.API, c workflowOperator) {
 	workflowRoute(api, c, "resume-workflow-runs", http.MethodPost, "/resume", "Resume all paused runs of a workflow",
 		func(ctx context.Context, w *jobmanager.Workflows, in *WorkflowQuery) (jobmanager.ResumedRuns, error) {
 			return w.ResumeAll(ctx, in.Job, in.workflow)
+		})
+	workflowRoute(api, c, "accept-workflow-fields", http.MethodPost, "/accept", "Declare that fields which runs ignore and default are unrelated",
+		func(ctx context.Context, w *jobmanager.Workflows, in *acceptFieldsInput) (jobmanager.AcceptedFields, error) {
+			return w.Accept(ctx, in.Job, in.workflow, in.Body)
 		})
 	registerRepairs(api, c)
 }

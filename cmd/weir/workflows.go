@@ -21,7 +21,7 @@ func workflowsCommand(s *shell) *cobra.Command {
 		"  weir workflows list --status paused\n  weir workflows describe shop/checkout order-17",
 		workflowsListCommand(s), workflowsDescribeCommand(s), workflowsSignalCommand(s), workflowsQueryCommand(s), workflowsUpdateCommand(s),
 		workflowsCancelCommand(s), workflowsResumeCommand(s), workflowsMoveCommand(s), workflowsRestartCommand(s), workflowsResetCommand(s),
-		workflowsAllowCommand(s), workflowsPurgeCommand(s))
+		workflowsAllowCommand(s), workflowsAcceptCommand(s), workflowsPurgeCommand(s))
 }
 
 // lossFlag adds the override of the check for lost data to a command that changes a job's version.

@@ -145,6 +145,11 @@
       advice: >-
         The server stopped before the commit. The call may still take effect; retry with the same
         `Idempotency-Key`.
+    - code: bad-field
+      status: [400]
+      advice: >-
+        `weir workflows accept` needs [paths of fields](workflow-rules.md#values-from-other-code), such as `'$.price'`. A job can have
+        1,000 accepted pairs.
     - code: bad-key
       status: [400]
       advice: The request has an invalid key or list of keys.

@@ -221,6 +221,10 @@
       advice: >-
         A service [may have carried out](../services.md#unknown-outcomes) a request that a run
         stopped waiting for, or a failed fetch whose retry would have a new key.
+    - code: misread-value
+      advice: >-
+        A run ignored one field of a [value from other code](workflow-rules.md#values-from-other-code)
+        and defaulted another, as after a rename. Check its result. With `compatibility: 0.7.0` it pauses first.
     - code: unread-signal
       advice: >-
         A run never read a signal, or one went to [the loser of a

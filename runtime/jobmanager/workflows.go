@@ -31,6 +31,10 @@ type (
 	WorkflowValue = workflows.WorkflowValue
 	// ResumedRuns is the result of resuming all paused runs of a workflow.
 	ResumedRuns = workflows.ResumedRuns
+	// Acceptance declares pairs of fields unrelated, so that they pause no run.
+	Acceptance = workflows.Acceptance
+	// AcceptedFields is the result of an Acceptance.
+	AcceptedFields = workflows.AcceptedFields
 	// Repair selects runs, and describes how they are reset or purged.
 	Repair = workflows.Repair
 	// RepairedRuns is the result of a Repair.

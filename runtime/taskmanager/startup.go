@@ -106,7 +106,7 @@ func (s *startup) link(ctx context.Context) (err error) {
 	if err != nil {
 		return loadError{err}
 	}
-	s.plan.Code = s.deploy.Manifest.Code
+	s.plan.Code, s.plan.Accepted = s.deploy.Manifest.Code, s.deploy.Manifest.Accepted
 	if s.deploy.SharedTransactions && s.plan.Shadow == nil {
 		s.plan.ShareTransactions()
 	}

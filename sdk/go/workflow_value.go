@@ -113,7 +113,7 @@ func (r *workflowRun) report(in *payload, description, echo []byte, failure erro
 	if !in.reports {
 		return
 	}
-	read := abi.Record{Kind: abi.RecordRead, Step: in.step, Time: in.arrival, Value: echo, Aux: description}
+	read := abi.Record{Kind: abi.RecordRead, Step: in.step, Time: in.arrival, Key: description, Value: echo}
 	if failure != nil {
 		read.Flags = abi.FlagFailed
 	}

@@ -71,7 +71,7 @@ func (m *Machine) checkReads() error {
 func readsOf(reports []abi.Record, n uint32, entry func(uint32) Entry) []Read {
 	reads, pending := make([]Read, len(reports)), map[uint32][]int{}
 	for i, r := range reports {
-		reads[i] = Read{Type: r.Aux, Echo: r.Value, Rejected: r.Flags&abi.FlagFailed != 0}
+		reads[i] = Read{Type: r.Key, Echo: r.Value, Rejected: r.Flags&abi.FlagFailed != 0}
 		pending[r.Step] = append(pending[r.Step], i)
 	}
 	name := func(step uint32, source string) {

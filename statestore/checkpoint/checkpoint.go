@@ -173,6 +173,8 @@ type Manifest struct {
 	RanAt int64 `json:"ranAt,omitempty"`
 	// Moved has, by Lane.Cluster, the checkpoint that last moved the job to that Kafka cluster.
 	Moved map[string]uint64 `json:"moved,omitempty"`
+	// Accepted has the pairs of fields that do not pause a workflow run.
+	Accepted []FieldPair `json:"accepted,omitempty" savepoint:"accepted-fields"`
 }
 
 // Attempt has the random token with which an attempt marks its writes. The number is not enough,

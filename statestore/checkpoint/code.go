@@ -22,6 +22,14 @@ type RunCode struct {
 	RunCount
 }
 
+// FieldPair is two fields that an operator has declared unrelated, so that the runs of a workflow may
+// ignore one of them in a value that lacks the other.
+type FieldPair struct {
+	Workflow  functions.TypeName `json:"workflow"`
+	Ignored   string             `json:"ignored"`
+	Defaulted string             `json:"defaulted"`
+}
+
 // RunCount counts the runs on a RunCode, or is a change of that count. In a manifest it is valid only
 // if PausedRuns is known.
 type RunCount struct {

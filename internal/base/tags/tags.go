@@ -73,4 +73,5 @@ const (
 	Repeat   = 81 // a child or a request that may be in progress from before a repair; u8 1 if the child's input differs
 	Schedule = 82 // a firing whose run must not overlap another: the key of that run
 	Code     = 83 // the start of a child: the u64 ID of its code, and u8 1 if an operator has accepted that code after a rollback
+	Writer   = 99 // a value for a run: the u64 runcode.Writer of the module that wrote it; the run's event keeps it
 )

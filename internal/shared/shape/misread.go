@@ -34,8 +34,8 @@ func (m *misreading) compare(types union, value any, path string) {
 				m.compare(types.known().item(i), item, path+"[]")
 			}
 		}
-	case map[string]any:
-		if f := closest(types.forObject(value).known(), value); f != nil {
+	case map[string]any: // with $weir, it stands for a value that JSON lacks, such as undefined
+		if f := closest(types.forObject(value).known(), value); f != nil && (value["$weir"] == nil || f.fields["$weir"] != nil) {
 			m.compareObject(f, value, path)
 		}
 	}

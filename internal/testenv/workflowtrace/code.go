@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/internal/shared/readback"
+	"github.com/weir-run/weir/internal/shared/shape"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/workflow"
 )
@@ -22,6 +23,27 @@ func (d *Driver) testDraws(t *testing.T) {
 		t.Fatalf("want draws only in the first of two turns, got %+v", journal)
 	}
 	r.must(workflow.ReplayExactly(nil, &m.Run, journal, workflow.Invoke(r.call, r.function, []byte(r.key), m.Now)))
+}
+
+// testReads checks that trace/program reports how it decodes its input, and only if it is asked to.
+func (d *Driver) testReads(t *testing.T) {
+	if !d.module.Description.ReportsReads {
+		t.Error("the module does not announce that it reports reads")
+	}
+	for _, reports := range []bool{true, false} {
+		r := d.NewRun(t, "trace/program", "reads")
+		r.host.reports = reports
+		r.perform(`start [{"op":"call","name":"a","gone":0}]`)
+		var got []string
+		for _, read := range r.host.reads {
+			declared, _ := shape.Parse(read.Type) // without one, the echo counts
+			ignored, _ := readback.Misread(read.Event.Value, declared, read.Echo)
+			got = append(got, fmt.Sprint(read.Source, ignored, read.Rejected))
+		}
+		if want := map[bool]string{true: "[the input[$[].gone] false]", false: "[]"}[reports]; fmt.Sprint(got) != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
 }
 
 // testEcho checks that the host can learn what trace/program makes of an input.

@@ -21,6 +21,8 @@ type host struct {
 	requests []string        // the paths of those in flight
 	setting  string
 	effects  []string
+	reports  bool // new events ask for reads, which must not change the commands of a later replay
+	reads    []workflow.Read
 }
 
 type step struct {
@@ -62,6 +64,15 @@ func (h *host) Apply(run uint64, c *abi.Record) {
 	case abi.RecordEmit:
 		h.effect("emit %s", c.Value)
 	}
+}
+
+func (h *host) ChecksReads(event *abi.Record) bool {
+	return h.reports && event.Flags&abi.FlagReplayed == 0
+}
+
+func (h *host) CheckRead(read *workflow.Read) error {
+	h.reads = append(h.reads, *read)
+	return nil
 }
 
 func (h *host) Answer(_ int64, result *abi.Record) {

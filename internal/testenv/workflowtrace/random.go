@@ -38,6 +38,7 @@ func (d *Driver) playPrograms(t *testing.T, file string) {
 
 func runPrograms(t *testing.T, module, reference *wasm.Module) {
 	t.Run("echo", NewDriver(t, module).testEcho)
+	t.Run("reads", NewDriver(t, module).testReads)
 	d, oracle := NewDriver(t, module), NewDriver(t, reference)
 	d.playPrograms(t, "programs.json")
 	for seed := range *seeds {

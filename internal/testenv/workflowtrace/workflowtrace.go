@@ -127,7 +127,7 @@ func (d *Driver) NewRun(t testing.TB, name, key string) *ScriptedRun {
 	if i < 0 {
 		t.Fatalf("the module has no workflow %s", name)
 	}
-	h := &host{values: map[workflow.ID][]byte{}, calls: map[string]step{}}
+	h := &host{values: map[workflow.ID][]byte{}, calls: map[string]step{}, reports: d.mode == replayed}
 	config := workflow.Config{Versions: []uint32{1}, Attempts: 1, Ordered: d.mode != unordered}
 	return &ScriptedRun{t: t, driver: d, function: uint16(i), key: key, host: h, machine: workflow.Machine{Host: h, Now: 1_700_000_000_000, Config: config}}
 }

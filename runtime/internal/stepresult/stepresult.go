@@ -85,6 +85,9 @@ func Parse(m *functions.Message, step []byte) (run uint64, result abi.Record) {
 		Step: le.Uint32(step[8:]), Status: le.Uint16(step[stepBytes:]), Flags: step[TagBytes-1],
 		Value: m.Value, Aux: abi.PseudoHeader(m.Ext, abi.HeaderError), Ext: appendHeaders(nil, m.Ext),
 	}
+	if writer := functions.Ext(m.Ext, tags.Writer); writer != nil {
+		result.Ext = functions.AppendExt(result.Ext, tags.Writer, writer)
+	}
 	if text := abi.PseudoHeader(m.Ext, abi.HeaderStatus); text != nil {
 		status, _ := strconv.Atoi(string(text)) // package outbound wrote it
 		result.Status = uint16(status)

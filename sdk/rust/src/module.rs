@@ -118,6 +118,7 @@ impl Module {
             "abi": 1,
             "checksState": true,
             "echoesChecks": true,
+            "reportsReads": true,
             "sdk": concat!("rust/", env!("CARGO_PKG_VERSION")),
             "functions": Value::from_iter(self.functions.iter().map(Function::describe)),
             "features": features,

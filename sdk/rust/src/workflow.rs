@@ -26,6 +26,7 @@ mod ending;
 mod group;
 mod handlers;
 mod race;
+mod reads;
 pub(crate) mod record;
 pub(crate) mod run;
 mod scope;

@@ -31,6 +31,7 @@ engine.description = JSON.stringify({
   features,
   checksState: true,
   echoesChecks: true,
+  reportsReads: all.some(({ workflow }) => workflow) || undefined,
   services: declaredServices,
   config: declaredSettings,
   functions: all.map((definition) => {

@@ -43,7 +43,9 @@ function deliverEvents(suspended: Suspended, reader: boolean): void {
     do engine.drain().forEach(report);
     while (run.proceed());
     run.endTurn();
-    engine.command(Kind.Yield, draws, "", "", "");
+    const drawn = draws;
+    run.reads?.report(engine.command);
+    engine.command(Kind.Yield, drawn, "", "", "");
   }
 }
 

@@ -148,7 +148,8 @@ type Edited struct {
 	Letters   []checkpoint.LetterCount // of the dead-letter ledgers that it wrote
 	Erasures  []checkpoint.FileRef     // the new ledger of erased keys
 	Warning   *checkpoint.Warning
-	MovedTo   []string // the keys of the Kafka clusters to which it has moved the job
+	MovedTo   []string               // the keys of the Kafka clusters to which it has moved the job
+	Accepted  []checkpoint.FieldPair // if not nil, replaces the accepted pairs
 }
 
 // Edit follows a step of a rewrite of m.

@@ -86,6 +86,15 @@ var table = map[string][operations]rule{
 
 	// Moved belongs to the lanes, which outlast a restore.
 	"Moved": {commit: keep, attempt: keep, version: keep, savepoint: drop, backup: keep, point: keep, restore: keep, regroup: keep, purge: keep, edit: noteMove, replay: keep},
+
+	// A replay must not pause the runs that an operator has let continue.
+	"Accepted": {commit: keep, attempt: keep, version: keep, savepoint: keep, backup: keep, point: keep, restore: keep, regroup: keep, purge: keep, edit: editAccepted, replay: keep},
+}
+
+func editAccepted(c *change) {
+	if c.edited.Accepted != nil {
+		c.m.Accepted = append([]checkpoint.FieldPair(nil), c.edited.Accepted...)
+	}
 }
 
 func noteMove(c *change) {

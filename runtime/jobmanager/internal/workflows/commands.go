@@ -86,6 +86,10 @@ func (s *Service) Resume(ctx context.Context, id RunID) (WorkflowRunDetail, erro
 // ResumeAll resumes the runs of a workflow that are paused in the latest checkpoint. If it is
 // interrupted, it can be repeated.
 func (s *Service) ResumeAll(ctx context.Context, job string, workflowType functions.TypeName) (ResumedRuns, error) {
+	return s.resumeAll(ctx, job, workflowType, func(string) bool { return true })
+}
+
+func (s *Service) resumeAll(ctx context.Context, job string, workflowType functions.TypeName, selects func(cause string) bool) (ResumedRuns, error) {
 	h, release, err := s.reach(ctx, RunID{Job: job, Workflow: workflowType}, functions.WorkflowResume)
 	if err != nil {
 		return ResumedRuns{}, err
@@ -115,7 +119,7 @@ func (s *Service) ResumeAll(ctx context.Context, job string, workflowType functi
 	scan := statequery.RunScan{Workflows: []functions.TypeName{workflowType}, Now: time.Now().UnixMilli()}
 	err = state.Runs(sending, scan, func(runs []statequery.Run) error {
 		for i := 0; i < len(runs) && sending.Err() == nil; i++ {
-			if runs[i].Status == workflow.Paused {
+			if runs[i].Status == workflow.Paused && selects(runs[i].Cause) {
 				key := string(runs[i].Key)
 				if _, is := runs[i].Digest(); is {
 					earlier[key] = true

@@ -68,6 +68,7 @@ type Applier struct {
 	Maps    collections.Buffer // a guest's changes to collections, on their way to Writes
 	Unnamed map[string]string  // if set, the state keys of the timers without a token, by tags.Origin
 	Fuel    int64              // mean fuel per message of the current call, for responses
+	Writer  uint64             // if not 0, the runcode.Writer of the sender, which may be on earlier code
 
 	staged  []Effect
 	targets targetCache

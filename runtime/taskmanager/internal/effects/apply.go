@@ -1,6 +1,7 @@
 package effects
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"net/http"
@@ -110,6 +111,10 @@ func (a *Applier) send(m *functions.Message, op *Effect, eventTime int64) {
 		a.ext = user.Append(appendSentExt(a.ext[:0], op))
 		out.Ext = a.ext
 	}
+	if a.Scope.Plan.Functions[op.target].Workflow != nil {
+		a.ext = a.appendWriter(a.ext[:len(out.Ext)], m)
+		out.Ext = a.ext
+	}
 	if a.Scope.Loading && op.Kind == abi.Send {
 		a.inheritLoad(m, &out)
 	}
@@ -132,6 +137,16 @@ func (a *Applier) send(m *functions.Message, op *Effect, eventTime int64) {
 		return
 	}
 	a.Deliver(&out)
+}
+
+// appendWriter tells a run which code has written a value as an effect of m.
+func (a *Applier) appendWriter(ext []byte, m *functions.Message) []byte {
+	writer := cmp.Or(a.Writer, a.Scope.Plan.Functions[m.Target].Writer)
+	if writer == 0 {
+		return ext
+	}
+	var room [8]byte
+	return functions.AppendExt(ext, tags.Writer, binary.LittleEndian.AppendUint64(room[:0], writer))
 }
 
 // inheritLoad passes the mark of initial data from m to out, whose extensions are empty or a.ext.

@@ -151,7 +151,7 @@ func (a *Applier) Resolve(m *functions.Message, caller []byte, result *abi.Recor
 		a.Output.LogFailure("cannot deliver the result of a workflow's call, because its return address is corrupt")
 		return
 	}
-	out.Ext = a.Scope.CatchUp.Inherit(identity.Inherit(out.Ext, m.Ext), m.Ext)
+	out.Ext = a.Scope.CatchUp.Inherit(identity.Inherit(a.appendWriter(out.Ext, m), m.Ext), m.Ext)
 	out.Ext = a.AppendTrail(out.Ext, m, out.Key, false)
 	if a.ext = out.Ext; a.Tracer != nil {
 		out.Ext = a.Tracer.Sent(m, out.Ext)

@@ -37,6 +37,7 @@ type Function struct {
 	Windows     *functions.Windows // nil unless it is a window function
 	WindowState int                // index of the accumulator in States
 	Edition     abi.Edition        // of its module
+	Writer      uint64             // the runcode.Writer of its module; 0 if it is remote, and its code is unknown
 
 	Retry      functions.Retry
 	DeadLetter string
@@ -148,6 +149,9 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 		f := &p.Functions[id]
 		f.Module, f.Index, f.migrates, f.Retry, f.DeadLetter = i, uint16(index), len(spec.Moves) > 0, retryOf(module, spec.Type), module.DeadLetter
 		f.handlers, f.Edition = spec.Handlers, module.Edition()
+		if !module.Remote() {
+			f.Writer = runcode.Writer(module.Digest)
+		}
 		f.EventTime, f.Step, f.Workflow = spec.EventTime, spec.Step, spec.Workflow
 		f.Order = spec.EventTime.Order()
 		f.Forwards, p.HasOrdered = len(spec.States) == 0 && spec.Workflow == nil && f.Order == nil, p.HasOrdered || f.Order != nil

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // Invoker runs batches on one instance of a module. It is used by one goroutine.
@@ -62,8 +63,9 @@ type Plan struct {
 
 	Settings map[string]string // the job's config and its resolved secrets
 
-	Code      runcode.List // that workflow runs may be on
-	withdraws []string     // see wire.Version
+	Code      runcode.List           // that workflow runs may be on
+	Accepted  []checkpoint.FieldPair // see checkpoint.Manifest
+	withdraws []string               // see wire.Version
 
 	EventTime []Stage // the event-time functions, upstream first
 
@@ -153,5 +155,6 @@ func (p *Plan) HandOver(next *Plan) error {
 		}
 	}
 	next.Code = p.Code.Deploy(p.Job, next.Job, next.withdraws...)
+	next.Accepted = p.Accepted
 	return nil
 }

@@ -67,6 +67,7 @@ type Driver struct {
 	readers    map[uint64]reader             // likewise
 	bookmarks  map[uint64]*workflow.Bookmark // likewise
 	types      map[input]*shape.Shape        // see reader
+	readTypes  map[string]*shape.Shape       // by description; see readType
 	backlogged map[uint64]bool               // by run ID: the message of run.readLater is in the queue
 
 	memory      scratch.Arena // lives for one runBatch
@@ -91,7 +92,7 @@ func (d *Driver) runBatch(module int, b *batch.Batch) error {
 	d.effects.Begin()
 	d.memory.Recycle()
 	d.Output.Running = b.Messages[:b.Len]
-	defer func() { d.Output.Running = nil }()
+	defer func() { d.Output.Running, d.effects.Writer = nil, 0 }()
 	if err := d.load(b); err != nil {
 		return err
 	}

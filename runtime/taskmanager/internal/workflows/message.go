@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/tags"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -30,11 +31,11 @@ func problem(status int, kind, title, detail string) router.Answer {
 	return router.Answer{Status: status, Problem: &router.Problem{Type: kind, Title: title, Status: status, Detail: detail}}
 }
 
-// appendVisible appends the extensions of a start or a signal that the workflow can read.
+// appendVisible appends the extensions of a start or a signal that the workflow can read, and its writer.
 func appendVisible(to, ext []byte) []byte {
 	for tag, value := range functions.Exts(ext) {
 		name, _, _ := functions.SplitHeader(value)
-		if tag == functions.TagHeader && string(name) != abi.HeaderHandler || tag == functions.TagType || tag == functions.TagCoordinates || tag == functions.TagTombstone {
+		if tag == functions.TagHeader && string(name) != abi.HeaderHandler || tag == functions.TagType || tag == functions.TagCoordinates || tag == functions.TagTombstone || tag == tags.Writer {
 			to = functions.AppendExt(to, tag, value)
 		}
 	}

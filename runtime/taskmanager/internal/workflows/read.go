@@ -76,6 +76,7 @@ func (r *run) read(m *functions.Message) router.Answer {
 func (r *run) answerQuery(m *functions.Message) error {
 	d, answer := r.driver, r.read(m)
 	if held.Caller(m) == nil || !items.IsLoading(&answer) {
+		d.effects.Writer = r.writer()
 		return d.reply(m, answer)
 	}
 	ext := functions.AppendExt(appendVisible(nil, m.Ext), tags.Caller, held.Caller(m))

@@ -187,6 +187,7 @@ func (r *run) Apply(id uint64, c *abi.Record) {
 	if c.Kind == abi.RecordSend || c.Kind == abi.RecordCall {
 		op.Mark = d.Chains().LeaveWorkflow(m.Target)
 	}
+	d.effects.Writer = r.writer()
 	if err := d.effects.Apply(m, op, m.Time); err != nil {
 		d.err = err
 	}
@@ -260,6 +261,7 @@ func (r *run) StopRetries(run uint64, step uint32) {
 }
 
 func (r *run) Notify(caller []byte, result *abi.Record) {
+	r.driver.effects.Writer = r.writer()
 	r.driver.effects.Resolve(&r.message, caller, result)
 }
 

@@ -45,6 +45,7 @@ func (r *run) Answer(update int64, result *abi.Record) {
 // complete responds to the requests that are held under a token.
 func (r *run) complete(token []byte, result *abi.Record) error {
 	d, answer := r.driver, answerOf(result)
+	d.effects.Writer = r.writer()
 	clients, err := d.State.Complete(&r.message, token, answer)
 	for _, correlation := range clients {
 		d.Output.ReplyAtCommit(output.Reply{Correlation: correlation, Answer: answer})

@@ -124,7 +124,7 @@ fn program<T: Decode + 'static, R: Encode + 'static>(
     body: Rc<impl AsyncFn(Workflow, T) -> Result<R> + 'static>,
 ) -> Program {
     Box::new(move |wf, start| {
-        let (body, input) = (body.clone(), handlers::input(start));
+        let (body, input) = (body.clone(), handlers::input(&wf, start));
         // A JSON input need not implement `Serialize`. Without an echo, the host tests each field.
         let whole = !T::HAS_FIELDS && size_of::<T>() > 0;
         let echo = (start.flags & record::ECHO != 0)

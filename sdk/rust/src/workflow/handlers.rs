@@ -2,7 +2,7 @@
 
 use super::record::{self, Record};
 use super::tasks::{Code, Tasks};
-use super::{Workflow, check_signal, ending, shared::State};
+use super::{Workflow, check_signal, ending, reads, shared::State};
 use crate::{Decode, Encode, Error, Payload, Result, wire};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -63,7 +63,7 @@ impl Workflow {
             let skip = |error| {
                 wf.0.warn("unread-signal", format_args!("signal {signal} was skipped: {error}"))
             };
-            let Ok(value) = T::decode(&event.payload()).map_err(skip) else { return Ok(()) };
+            let Ok(value) = reads::decode(&wf.0, &event).map_err(skip) else { return Ok(()) };
             let result = handler(wf.clone(), value).await;
             result.or_else(|error| ending::handler_failed(&wf.0, error))
         });
@@ -77,7 +77,8 @@ impl Workflow {
         handler: impl AsyncFn(Workflow, T) -> Result<R> + 'static,
     ) {
         self.register(record::UPDATE_PREFIX, name, async move |wf, event| {
-            let result = async { Record::reply(&handler(wf.clone(), input(&event)?).await?) }.await;
+            let reply = async { Record::reply(&handler(wf.clone(), input(&wf, &event)?).await?) };
+            let result = reply.await;
             wf.0.state().steps.emit(answer(event.arrival(), result));
             Ok(())
         });
@@ -91,7 +92,8 @@ impl Workflow {
         handler: impl Fn(Workflow, T) -> Result<R> + 'static,
     ) {
         check(&mut self.0.state(), name);
-        let query: Query = Rc::new(move |wf, event| Record::reply(&handler(wf, input(event)?)?));
+        let query: Query =
+            Rc::new(move |wf, event| Record::reply(&handler(wf.clone(), input(&wf, event)?)?));
         let _replaced = self.0.state().handlers.queries.insert(name.into(), query);
     }
 
@@ -191,8 +193,8 @@ pub fn query(wf: &Workflow, event: &Record) -> Record {
 }
 
 /// Decodes the value of a start, an update or a query.
-pub fn input<T: Decode>(event: &Record) -> Result<T> {
-    T::decode(&event.payload())
+pub fn input<T: Decode>(wf: &Workflow, event: &Record) -> Result<T> {
+    reads::decode(&wf.0, event)
         .map_err(|e| Error::terminal(400, format_args!("invalid input: {e}")))
 }
 

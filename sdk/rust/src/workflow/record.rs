@@ -24,6 +24,7 @@ pub const SHIELD: u8 = 28;
 pub const NOTICE: u8 = 29;
 pub const STOP: u8 = 31;
 pub const ANSWER: u8 = 32;
+pub const READ: u8 = 33;
 
 pub const REPLAYED: u8 = 1;
 pub const FAILED: u8 = 2;
@@ -31,6 +32,8 @@ pub const CANCELLED: u8 = 4;
 pub const ORDERED: u8 = 8;
 /// On a start: the run only decodes its input, and returns it.
 pub const ECHO: u8 = 16;
+/// On a start or a result: each decoding of its value makes a [`READ`].
+pub const REPORT: u8 = 32;
 pub const SHIELDED: u8 = 16;
 pub const ENDLESS: u8 = 32;
 pub const MARKER: u8 = 64;

@@ -129,6 +129,7 @@ impl Run {
             self.shared.warn("unread-signal", text);
         }
         let state = &mut *self.shared.state();
+        out.append(&mut take(&mut state.reads));
         out.append(&mut state.steps.commands);
         state.ending.command.take_if(|_| ended).inspect(|command| command.write(out));
     }

@@ -51,6 +51,8 @@ pub struct State {
     pub vars: Vec<Rc<dyn Any>>,
     pub settings: BTreeMap<String, Option<Vec<u8>>>,
     pub draws: u64,
+    /// This turn's records of decoded values. They are apart from its commands.
+    pub reads: Vec<u8>,
 }
 
 impl State {

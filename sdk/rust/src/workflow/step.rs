@@ -3,7 +3,7 @@
 use super::record::{self, Record};
 use super::shared::{Shared, State};
 use super::table::{Class, Slot};
-use super::{edition1, race};
+use super::{edition1, race, reads};
 use crate::{Decode, Error, Result, wire};
 use std::task::{Context, Poll, ready};
 use std::{marker::PhantomData, mem, pin::Pin, rc::Rc};
@@ -30,8 +30,8 @@ impl<T: Decode> Future for Step<T> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context) -> Poll<Result<T>> {
         let result = ready!(self.raw.poll(cx))?;
-        let RawStep { number, name, .. } = &self.raw;
-        Poll::Ready(T::decode(&result.payload()).map_err(|error| {
+        let RawStep { run, number, name, .. } = &self.raw;
+        Poll::Ready(reads::decode(run, &result).map_err(|error| {
             format!("cannot decode the result of step {number} ({name}): {error}").into()
         }))
     }

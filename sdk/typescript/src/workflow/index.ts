@@ -300,7 +300,7 @@ export function workflow<T>(type: string, given: WorkflowOptions<T> | WithoutInp
     if (echoes && pseudoHeader(host, ":shape") !== undefined) return shapeOf(input.schema);
     let value;
     try {
-      value = input.read(host, host.valueType() !== "");
+      value = run.reader()(input.schema, () => input.read(host, host.valueType() !== ""));
     } catch (error) {
       throw new TerminalError(400, `invalid input: ${error instanceof Error ? error.message : String(error)}`);
     }

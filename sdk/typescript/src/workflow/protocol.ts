@@ -24,6 +24,7 @@ export enum Kind {
   Reclaim,
   Stop,
   Answer,
+  Read,
 }
 
 export enum Flag {
@@ -38,6 +39,9 @@ export enum Flag {
 
 /** The flag of a start whose run only decodes its input, and returns it. */
 export const echoFlag = 16;
+
+/** The flag of an event whose reads the host wants to know. */
+export const reportFlag = 32;
 
 /** Starts the name of the wait for an update. */
 export const updatePrefix = "update:";

@@ -7,10 +7,12 @@ import { validate } from "../exact/schema.ts";
 import { outside, transparent, writeJson } from "../exact/write.ts";
 import { Format, type Header, type Payload } from "../host.ts";
 import { queryValue } from "../http.ts";
+import { type Reader, unreported } from "./reads.ts";
 
 /** The reply of a function, the result of a child workflow, the response of a service, or a signal, update or query. */
 export class StepResult {
   declare private decodeError?: unknown;
+  declare private readonly reader?: Reader;
 
   constructor(
     private readonly noun: string,
@@ -22,7 +24,10 @@ export class StepResult {
     readonly received: Uint8Array,
     /** @internal */
     readonly headers: Header[],
-  ) {}
+    reader = unreported,
+  ) {
+    if (reader !== unreported) Object.defineProperty(this, "reader", { value: reader }); // code must not see a difference
+  }
 
   /** The value as a reader outside the module would get it. */
   get bytes(): Uint8Array {
@@ -73,7 +78,7 @@ export class StepResult {
 
   json<T = unknown>(schema?: Schema<T>): T {
     try {
-      return this.decode(schema);
+      return (this.reader ?? unreported)(schema, () => this.decode(schema));
     } catch (error) {
       this.decodeError = error;
       throw error;

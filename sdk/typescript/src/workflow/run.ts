@@ -12,7 +12,8 @@ import type { PromiseHooks } from "./hooks.ts";
 import type { Lifecycle, Outcome } from "./lifecycle.ts";
 import { Losers } from "./losers.ts";
 import { nativeCombinators } from "./promise.ts";
-import { type Command, echoFlag, type Event, Flag, Kind, packHead, timed } from "./protocol.ts";
+import { type Command, echoFlag, type Event, Flag, Kind, packHead, reportFlag, timed } from "./protocol.ts";
+import { type Reader, Reads, unreported } from "./reads.ts";
 import { CallError, CancelledError, Continuation, StepResult } from "./result.ts";
 import { Step } from "./step.ts";
 
@@ -73,10 +74,13 @@ export class Run {
   private ownParent = false;
   private readonly settings = new Map<string, string | undefined>();
   declare private watched?: Losers;
+  declare reads?: Reads;
 
   // These describe the current turn.
   private host!: Host;
   declare private query?: Query;
+  /** The event, if it has reportFlag. */
+  declare private reported?: Event;
   declare private candidates?: Step[];
   declare private expedited?: (() => void)[];
   declare private comparisons?: (() => void)[];
@@ -129,6 +133,8 @@ export class Run {
   deliver(event: Event, host: Host): void {
     this.host = host;
     this.query &&= undefined;
+    this.reported &&= undefined;
+    if (event.flags & reportFlag) this.reported = event;
     if (event.kind === Kind.Query) return this.ask(event.text);
     this.now = host.eventTime();
     this.stepsBefore = this.steps;
@@ -179,7 +185,13 @@ export class Run {
     // A Kafka producer must not be able to forge claims.
     const all = host.headers();
     const headers = all.length > 0 && host.source() ? all.filter(([name]) => !name.startsWith(":")) : all;
-    return new StepResult(noun, name, status || 200, host.input(Format.Bytes) as Uint8Array, headers);
+    return new StepResult(noun, name, status || 200, host.input(Format.Bytes) as Uint8Array, headers, this.reader());
+  }
+
+  /** Returns the reader of the current event's value. */
+  reader(): Reader {
+    if (!this.reported) return unreported;
+    return (this.reads ??= new Reads()).readerOf(this.reported, (this.host.input(Format.Bytes) as Uint8Array).length);
   }
 
   /** Called when all code is blocked. It returns true if it has let some continue. */
