@@ -128,3 +128,21 @@ func TestRemovingACalleeWarnsAndAResumeCountsTheRunsThatStay(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyANewJobIsWarnedOfOldDefaults(t *testing.T) {
+	for _, want := range []struct {
+		digest, rules      string
+		ofRules, ofEdition bool
+	}{{"a.1", "", true, true}, {"a.3", "", true, false}, {"a.1", functions.Release040, false, true}, {"a.3", functions.Release070, false, false}} {
+		withCode(t, func(t *testing.T, c *codeCluster) {
+			c.rules = want.rules
+			got := fmt.Sprint(c.Deploy(c.version(want.digest)).Warnings)
+			if strings.Contains(got, "compatibility: 0.7.0") != want.ofRules || strings.Contains(got, "weir.Edition(3)") != want.ofEdition {
+				t.Errorf("%+v: got %s", want, got)
+			}
+			if got := c.Deploy(c.version(want.digest + ".next")).Warnings; len(got) > 0 {
+				t.Errorf("%+v: the second version has the warnings %q", want, got)
+			}
+		})
+	}
+}

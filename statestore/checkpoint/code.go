@@ -17,7 +17,7 @@ type RunCode struct {
 	With      string `json:"with,omitempty"`      // space-separated digests of its last version's other modules
 	Keeps     bool   `json:"keeps,omitempty"`     // the job's rules keep all runs on it, whatever they store
 	Withdrawn bool   `json:"withdrawn,omitempty"` // by a rollback
-	Due       uint64 `json:"due,omitempty"`       // the entry that its runs try first, unless they store that they keep their code
+	Due       uint64 `json:"due,omitempty"`       // the entry that runs which are behind try first
 
 	RunCount
 }

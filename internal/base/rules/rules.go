@@ -66,8 +66,8 @@ var (
 		"a handler without a name also receives PUT, PATCH and DELETE, even without http.cors or http.rules",
 		"those methods get status 405, unless the job has http.cors, http.auth or http.rules")
 	BuildSubfolders = since("0.6.0",
-		"the only Go main package of a project is built, even if it is in a subfolder",
-		"the existing .wasm file is deployed, with a warning")
+		"the only Go main package of a project is built, even if it is in a subfolder; without a main.go, the build fails if it would overwrite a .wasm file that Weir did not build",
+		"in both cases, the existing .wasm file is deployed, with a warning")
 )
 
 // The rules of 0.7.0.

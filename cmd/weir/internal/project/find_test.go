@@ -27,7 +27,7 @@ type files = map[string]string
 // loadApp plans a project with a leftover module. Its folder has a stand-in for the Go SDK next to it.
 func loadApp(t *testing.T, more files) (hostenv.Env, *Plan) {
 	t.Helper()
-	all := files{"module.yaml": oneModule, "app.wasm": "old", "../sdk/go.mod": "module " + goSDK + "\ngo 1.24\n", "../sdk/sdk/go/weir.go": "package weir"}
+	all := files{"module.yaml": oneModule, "app.wasm": "old" + builtMark, "../sdk/go.mod": "module " + goSDK + "\ngo 1.24\n", "../sdk/sdk/go/weir.go": "package weir"}
 	maps.Copy(all, more)
 	root, tree := RealPath(t.TempDir()), fstest.MapFS{}
 	for name, text := range all {
@@ -57,6 +57,10 @@ func TestWhichSourceIsBuilt(t *testing.T) {
 		"broken imports":   {files{"go.mod": goMod, "a.go": "package main\nimport ("}, ".", ""},
 		"broken go.mod":    {files{"go.mod": goMod + "oops", "a.go": goFunction}, "", "does not compile"},
 		"a tool in Go":     {files{"go.mod": goMod, "load.go": goTool}, "", "prebuilt"},
+		"a foreign file":   {files{"go.mod": goMod, "a.go": goFunction, "app.wasm": "mine"}, "", "does not overwrite"},
+		"old rules":        {files{"go.mod": goMod, "a.go": goFunction, "app.wasm": "mine", "module.yaml": oldRules}, "", "used as it is"},
+		"built by 0.6.0":   {files{"go.mod": goMod, "a.go": goFunction, "app.wasm": "\x00runtime.weirHost\x00"}, ".", ""},
+		"main.go is built": {files{"go.mod": goMod, "main.go": goFunction, "app.wasm": "mine"}, "main.go", ""},
 		"no Go module":     {files{"load.go": goTool}, "", "prebuilt"},
 		"another project":  {files{"go.mod": goMod, "b/b.go": goFunction, "b/module.yaml": oneModule}, "", "prebuilt"},
 		"two packages":     {files{"go.mod": goMod, "a/a.go": goFunction, "b/b.go": goFunction}, "", `"a", the Go package "b"`},
@@ -94,6 +98,20 @@ func TestWhichSourceIsBuilt(t *testing.T) {
 				t.Errorf("the .wasm file: plan %+v, error %v", named, err)
 			}
 		})
+	}
+}
+
+func TestWeirRecognizesTheGoModulesThatItHasBuilt(t *testing.T) {
+	for _, library := range []string{"", "stock"} {
+		env, p := loadApp(t, files{"go.mod": goMod, "a.go": goFunction})
+		if err := os.Remove(p.Modules[0].File); err != nil { // go build would not overwrite it
+			t.Fatal(err)
+		}
+		for range 2 {
+			if _, err := p.Build(t.Context(), append(env.Vars, "WEIR_GO_STDLIB="+library)); err != nil || p.Modules[0].handBuilt() {
+				t.Fatalf("library %q: the module counts as built by hand, or: %v", library, err)
+			}
+		}
 	}
 }
 

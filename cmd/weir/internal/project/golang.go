@@ -60,6 +60,9 @@ func buildGo(ctx context.Context, environ []string, s source, file string) (warn
 			builder.Untested.Error(),
 			"if the workflows use only Workflow.Now, Rand and UUID for those, you can set "+stdpatch.OptOut+"=stock instead")
 	}
+	if err == nil && s.entry != goMarker && isFile("", file) {
+		err = markBuilt(file)
+	}
 	return strings.Join(builder.Notes, "; "), err
 }
 

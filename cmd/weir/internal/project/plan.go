@@ -126,6 +126,9 @@ func planModule(env hostenv.Env, path string, module fs.FileInfo, document strin
 func LoadForBuild(env hostenv.Env, folder, file string) *Plan {
 	direct := func(warnings ...string) *Plan {
 		module := Module{File: cmp.Or(file, defaultModule(folder)), source: findSource(env.Vars, folder, anyProgram), Source: true}
+		if file == "" && module.handBuilt() {
+			module.refuseOverwrite()
+		}
 		return &Plan{Modules: []Module{module}, Warnings: warnings}
 	}
 	document, warnings, err := findDocument(folder)
@@ -169,7 +172,9 @@ func CheckFolder(env hostenv.Env, path string) error {
 // LoadWithoutDocument plans a .wasm file or a project whose module describes the job.
 func LoadWithoutDocument(env hostenv.Env, path string) (*Plan, error) {
 	if s := findSource(env.Vars, path, anyProgram); s.found() {
-		return &Plan{Modules: []Module{{File: defaultModule(path), source: s, Source: true}}}, nil
+		module := Module{File: defaultModule(path), source: s, Source: true}
+		module.spareHandBuilt(nil)
+		return &Plan{Modules: []Module{module}}, nil
 	}
 	if IsModule(path) {
 		return &Plan{Modules: []Module{{File: path}}}, nil
@@ -230,6 +235,7 @@ func planDocument(env hostenv.Env, document string) (*Plan, error) {
 			m.source = findSource(env.Vars, m.source.folder, within)
 		}
 		m.Source = m.command != "" || m.source.found()
+		m.spareHandBuilt(job)
 	}
 	return p, nil
 }

@@ -31,7 +31,7 @@ func UpdateSDK(project string) (*Update, error) {
 		l = &golang
 	}
 	if l == nil {
-		return nil, cmp.Or(s.err, noSource(project, "weir sdk update"))
+		return nil, cmp.Or(s.err, usererr.WithHint(noSource(project, "weir sdk update"), "in a Python project, run weir sdk update --python"))
 	}
 	return update(l.name, filepath.Join(project, sdkFolder), l.copySDK)
 }

@@ -116,6 +116,7 @@ func (d *Deployer) fillPlan(ctx context.Context, p *plan, current *registry.Reco
 		p.keepRules(p.savepoint.Spec().Compatibility, nil)
 		dictionary = p.savepoint.Dictionary
 	case current == nil:
+		p.view.Warnings = oldDefaults(job)
 		p.keepRules("", nil)
 	default:
 		running := current.Version(current.Current)
