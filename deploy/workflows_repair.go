@@ -26,6 +26,7 @@ type RepairQuery struct {
 type RestartQuery struct {
 	RepairQuery
 	NewKeys string `query:"newKeys" maxLength:"4096" doc:"Discarded requests and children that must take effect again: all, none, or step numbers separated by commas."`
+	Force   bool   `query:"force" doc:"Also if the current code loses a field of the run's input, signals or results."`
 }
 
 type resetRunsInput struct {
@@ -43,7 +44,7 @@ type allowRunsInput struct {
 type moveRunsInput struct {
 	RepairQuery
 	Finished bool `query:"finished" doc:"Also move finished runs, whose code still answers queries. A finished status in the filter implies it."`
-	Force    bool `query:"force" doc:"Also move a run if the current code would not read its whole input."`
+	Force    bool `query:"force" doc:"Also if the current code loses a field of the run's input, signals or results."`
 }
 
 type purgeRunsInput struct {
@@ -64,11 +65,11 @@ func (q *RepairQuery) repair(ctx context.Context, w *jobmanager.Workflows, how j
 func registerRepairs(api huma.API, c workflowOperator) {
 	workflowRoute(api, c, "restart-workflow-runs", http.MethodPost, "/restart", "Start workflow runs again from their input",
 		func(ctx context.Context, w *jobmanager.Workflows, in *RestartQuery) (jobmanager.RepairedRuns, error) {
-			return in.repair(ctx, w, jobmanager.Repair{ToStep: 1, NewKeys: in.NewKeys})
+			return in.repair(ctx, w, jobmanager.Repair{ToStep: 1, NewKeys: in.NewKeys, Force: in.Force})
 		})
 	workflowRoute(api, c, "reset-workflow-runs", http.MethodPost, "/reset", "Continue workflow runs from an earlier step",
 		func(ctx context.Context, w *jobmanager.Workflows, in *resetRunsInput) (jobmanager.RepairedRuns, error) {
-			return in.repair(ctx, w, jobmanager.Repair{ToStep: in.ToStep, NewKeys: in.NewKeys})
+			return in.repair(ctx, w, jobmanager.Repair{ToStep: in.ToStep, NewKeys: in.NewKeys, Force: in.Force})
 		})
 	workflowRoute(api, c, "allow-workflow-steps", http.MethodPost, "/allow", "Let workflow runs make the steps before which they have paused",
 		func(ctx context.Context, w *jobmanager.Workflows, in *allowRunsInput) (jobmanager.RepairedRuns, error) {

@@ -44,7 +44,7 @@ func TestRunsKeepTheirCodeOnAServer(t *testing.T) {
 		a.says(t, 0, "workflows describe t/order "+key, want...)
 	}
 	start(`{"cents":42,"extra":1}`, "child", "send", "fixed", "allowed", "forced", "moved")
-	a.says(t, 0, "deploy "+version("amount", "renames"), "6 workflow runs will stay on earlier code", "whose replies are not checked")
+	a.says(t, 0, "deploy "+version("amount", "renames"), "6 workflow runs will stay on earlier code")
 	signal("child", "child")
 	a.says(t, 0, "invoke t/order#result child", "transferred 42")
 	signal("send", "send", "paused", "t/transfer has changed: it would drop the field $.cents, so")

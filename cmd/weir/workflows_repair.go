@@ -15,6 +15,8 @@ import (
 
 const newKeysUsage = "requests and children that must take effect again: all, none, or `STEPS` such as 2,5"
 
+const forceUsage = "also if the current code loses a field of the run's input, signals or results"
+
 func workflowsMoveCommand(s *shell) *cobra.Command {
 	how := jobmanager.Repair{Move: true}
 	cmd := &cobra.Command{
@@ -25,7 +27,7 @@ is repeated. A replay cannot show that values keep their meaning, as when euros 
 		Example: `  weir workflows move shop/checkout --all --dry-run
   weir workflows move shop/checkout --module sha256:3f9a1c20`,
 	}
-	cmd.Flags().BoolVar(&how.Force, "force", false, "also move a run if the current code would not read its whole input")
+	cmd.Flags().BoolVar(&how.Force, "force", false, forceUsage)
 	cmd.Flags().BoolVar(&how.Finished, "finished", false, "also move finished runs, whose code still answers queries")
 	return withRepair(s, cmd, &how, "moved")
 }
@@ -41,6 +43,7 @@ Identical requests keep their idempotency keys. Use --dry-run first.`,
   weir workflows restart shop/checkout --status failed --dry-run`,
 	}
 	cmd.Flags().StringVar(&how.NewKeys, "new-keys", "", newKeysUsage)
+	cmd.Flags().BoolVar(&how.Force, "force", false, forceUsage)
 	return withRepair(s, cmd, &how, "restarted")
 }
 
@@ -56,6 +59,7 @@ results. Use --dry-run to see what would happen again.`,
 	}
 	cmd.Flags().Uint32Var(&how.ToStep, "to-step", 0, "the first step to discard, as describe numbers them")
 	cmd.Flags().StringVar(&how.NewKeys, "new-keys", "", newKeysUsage)
+	cmd.Flags().BoolVar(&how.Force, "force", false, forceUsage)
 	return withRepair(s, cmd, &how, "reset")
 }
 

@@ -178,7 +178,7 @@ func TestRunsKeepTheirCodeFromTheLineOnAndAfterOptingOut(t *testing.T) {
 		line := c.version("a.3.parent.line")
 		line.Workflows.RunsBehind = functions.KeepRunsBehind
 		view = c.Deploy(line)
-		if len(view.Warnings) != 1 || !strings.Contains(view.Warnings[0], "replies are not checked") || view.DeploymentPlan.StayingRuns != 2 {
+		if len(view.Warnings) != 1 || !strings.Contains(view.Warnings[0], "the SDK of 2 workflow runs on earlier code cannot check") || view.DeploymentPlan.StayingRuns != 2 {
 			t.Errorf("got %+v", view.DeploymentPlan)
 		}
 		c.post("during", "", "202")

@@ -16,7 +16,7 @@ type Repair struct {
 	// NewKeys is nil unless the operator has decided which steps must take effect again.
 	NewKeys *StepSet `json:"newKeys,omitempty"`
 	Purge   bool     `json:"purge,omitempty"`
-	Force   bool     `json:"force,omitempty"` // a purge kills an unfinished run, and a move ignores the input
+	Force   bool     `json:"force,omitempty"` // a purge kills an unfinished run, and a move or reset accepts lost fields
 	// Allow lets the steps of NewKeys take effect, and gives each step of SameKeys the key of a planned one.
 	Allow    bool              `json:"allow,omitempty"`
 	SameKeys map[uint32]uint32 `json:"sameKeys,omitempty"`
@@ -69,6 +69,7 @@ type Plan struct {
 	Effects   []Effect
 	Notes     []string
 	Refusal   string // why the repair cannot be made, or empty
+	Warning   string `json:",omitempty"` // what the current code loses of the run's values, if that is no refusal
 
 	edition    abi.Edition // whose rules the repaired run follows
 	rewind     *rewind

@@ -11,6 +11,7 @@ type RunCode struct {
 	Edition  int                `json:"edition"`
 	Current  bool               `json:"current,omitempty"`  // the manifest's version has the workflow in this module
 	Unmarked bool               `json:"unmarked,omitempty"` // the runs that store no ID are on it
+	Reports  bool               `json:"reports,omitempty"`  // its SDK reports how a run decodes values
 
 	// These fields are set only in a job that has had the rules of 0.6.0.
 	Version   uint32 `json:"version,omitempty"`   // the workflow's highest, on which a child starts

@@ -70,6 +70,7 @@ func (l *List) entry(code checkpoint.RunCode) *checkpoint.RunCode {
 		*l = append(*l, code)
 		return &(*l)[len(*l)-1]
 	}
+	c.Reports = c.Reports || code.Reports // an earlier release does not store it
 	if code.Version != 0 {
 		c.Version, c.With = code.Version, code.With
 	}
@@ -86,6 +87,7 @@ func workflowsOf(job *functions.Job, children bool) (all List) {
 				continue
 			}
 			c := checkpoint.RunCode{ID: ID(f.Type, m.Digest), Workflow: f.Type, Digest: m.Digest, Index: uint16(index), Edition: int(m.Edition())}
+			c.Reports = m.Description.ReportsReads
 			if children && marks(&c) {
 				c.Version, c.With = slices.Max(f.Workflow.Versions), strings.Join(otherModules(job, m.Digest), " ")
 			}

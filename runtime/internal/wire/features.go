@@ -44,6 +44,10 @@ const FeatureBackupReplay = "backup-replay"
 // its differences.
 const FeatureRestoreReport = "restore-report"
 
+// FeatureReread means that a process can try or force the reset of a workflow run. Earlier ones would
+// carry out a dry run, and kill the run for a forced reset.
+const FeatureReread = "workflow-reread"
+
 // FeatureMove means that a process keeps the lanes of a job that has moved to another Kafka cluster.
 const FeatureMove = "cluster-move"
 
@@ -111,6 +115,7 @@ var features = []feature{
 	{name: FeatureKeptRuns, stored: func(m *checkpoint.Manifest) bool { // such runs outlast the rules
 		return slices.ContainsFunc(m.Code, func(c checkpoint.RunCode) bool { return c.Version != 0 })
 	}},
+	{name: FeatureReread},
 	{name: FeatureWorkflowAllow},
 	{
 		name: "runs-behind", used: func(v *Version) bool { return v.Job.Workflows.RunsBehind == functions.MoveRunsBehind },
@@ -167,6 +172,7 @@ var numberedFeatures = []string{
 	FeatureBackupReplay,
 	FeatureMove,
 	"runs-behind",
+	FeatureReread,
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -36,6 +37,9 @@ func (f *findings) addBehind(run *statequery.Run, own, due *checkpoint.RunCode) 
 	}
 	if due != nil && !due.Current {
 		f.needs(due)
+	}
+	if code := cmp.Or(due, own); !code.Current && !code.Reports {
+		f.unchecked++
 	}
 	f.behind.addRun(run, "its last event ran on "+own.Digest)
 }

@@ -34,6 +34,7 @@ type findings struct {
 	withdrawn      int   // those of kept that a rollback pauses
 	behind         tally // were about to move to the current version, when the next one keeps runs on their code
 	behindMove     int   // those of behind that still will
+	unchecked      int   // stay on earlier code with an SDK that cannot check what they read
 	calleeChanges  bool  // the next version has other code for a function that a run could call
 	stayOn         map[*checkpoint.RunCode]int
 }
@@ -93,6 +94,8 @@ func (f *findings) keeps(own *checkpoint.RunCode, withdrawn bool) {
 	f.kept++
 	if withdrawn {
 		f.withdrawn++
+	} else if !own.Reports {
+		f.unchecked++
 	}
 }
 
@@ -152,11 +155,11 @@ func (f *findings) reportCode(report *Report) {
 	if kept := f.kept - f.withdrawn; kept > 0 {
 		report.Notes = append(report.Notes, fmt.Sprintf(
 			"%s will stay on earlier code; to bring a change to them, use weir workflows move", count(kept, "workflow run")))
-		if f.calleeChanges {
-			report.Warnings = append(report.Warnings, fmt.Sprintf(
-				"%s on earlier code can call this version's functions, whose replies are not checked\n"+
-					"keep the fields and units of each reply until those runs have ended or moved, or add a handler for the new form", count(kept, "workflow run")))
-		}
+	}
+	if f.calleeChanges && f.unchecked > 0 {
+		report.Warnings = append(report.Warnings, fmt.Sprintf(
+			"the SDK of %s on earlier code cannot check the replies and signals of this version's functions\n"+
+				"keep the fields and units of each reply until those runs have ended or moved, or add a handler for the new form", count(f.unchecked, "workflow run")))
 	}
 	var risks []string
 	if f.moving > 0 {

@@ -38,7 +38,7 @@ type Repair struct {
 	ToStep  uint32 // the first step to discard; 1 restarts the run
 	NewKeys string // "all", "none", step numbers separated by commas, or empty
 	Purge   bool
-	Force   bool // a purge kills unfinished runs, and a move ignores their input
+	Force   bool // a purge kills unfinished runs, and a move or reset accepts lost fields
 	DryRun  bool
 
 	// Allow resumes runs that have paused before steps that the plan of their reset lacks.
@@ -123,7 +123,7 @@ func (s *Service) Repair(ctx context.Context, request Repair) (RepairedRuns, err
 		}
 		defer release()
 		if !s.allSupport(wire.FeatureWorkflowRepair) || how.Allow && !s.allSupport(wire.FeatureWorkflowAllow) ||
-			(how.Move || how.Deliver) && !s.allSupport(wire.FeatureKeptRuns) {
+			(how.Move || how.Deliver) && !s.allSupport(wire.FeatureKeptRuns) || how.ToStep > 0 && how.Force && !s.allSupport(wire.FeatureReread) {
 			return RepairedRuns{}, status.Error(status.Conflict, "upgrade-in-progress", "the cluster cannot repair runs yet", "a process runs an earlier release; finish the upgrade first")
 		}
 	}
@@ -146,6 +146,7 @@ type repairer struct {
 	request Repair
 	how     workflow.Repair
 	filter  Filter
+	newest  uint32 // version of the workflow, or 0 if it was removed
 
 	mu     sync.Mutex
 	result RepairedRuns
@@ -171,6 +172,9 @@ func (p *repairer) scan(ctx context.Context, h *master.Handle, state *statequery
 			p.how.Edition = m.Edition()
 		}
 	}
+	if f, _ := h.Function(p.request.Workflow); f.Workflow != nil {
+		p.newest = slices.Max(f.Workflow.Versions)
+	}
 	senders, ctx := errgroup.WithContext(ctx)
 	senders.SetLimit(concurrentCommands)
 	err := state.Runs(ctx, scan, func(runs []statequery.Run) error {
@@ -182,15 +186,25 @@ func (p *repairer) scan(ctx context.Context, h *master.Handle, state *statequery
 			}
 			how.Run = r.ID
 			view := repairOf(r, how.Plan(&r.Run, r.Key, r.Stored, scan.Now, h.Spec().Workflows.Retention.Milliseconds()))
-			if p.request.DryRun && !how.Move || view.Refusal != "" {
+			switch {
+			case view.Refusal != "", how.DryRun && !how.Move && !p.changesCode(r):
 				p.report(view)
-			} else {
+			case how.DryRun && !how.Move && (h.StoppedProblem() != nil || !p.service.allSupport(wire.FeatureReread)):
+				view.Notes = append(view.Notes, "The run was not tried on the current code. That needs a running job, and this release in every process.")
+				p.report(view)
+			default:
 				senders.Go(func() error { return p.send(ctx, h, &how, view) })
 			}
 		}
 		return ctx.Err()
 	})
 	return cmp.Or(senders.Wait(), err)
+}
+
+// changesCode reports whether a reset may put a run on other code, which only its task can try.
+func (p *repairer) changesCode(r *statequery.Run) bool {
+	_, earlier := r.Digest()
+	return p.newest != 0 && (p.how.ToStep > 0 && earlier || p.how.ToStep == 1 && r.HasCode() && r.Version != p.newest)
 }
 
 // send asks the run's task, which decides again from the current state.
@@ -206,6 +220,9 @@ func (p *repairer) send(ctx context.Context, h *master.Handle, how *workflow.Rep
 		return fmt.Errorf("decode the outcome for run %.200q: %w", view.Key, err)
 	}
 	view.Discarded, view.Signals, view.Notes, view.Refusal = done.Discarded, done.Signals, done.Notes, done.Refusal
+	if view.warning = done.Warning; view.warning != "" {
+		view.Notes = slices.Insert(view.Notes, 0, "Warning: "+view.warning+".")
+	}
 	p.report(view)
 	return nil
 }
@@ -220,7 +237,7 @@ func (p *repairer) report(view RepairedRun) {
 		r.Refused++
 	}
 	at, _ := slices.BinarySearchFunc(r.Runs, view, func(a, b RepairedRun) int {
-		return cmp.Or(cmp.Compare(b.Refusal, a.Refusal), cmp.Compare(a.Key, b.Key))
+		return cmp.Or(cmp.Compare(b.Refusal, a.Refusal), cmp.Compare(b.warning, a.warning), cmp.Compare(a.Key, b.Key))
 	})
 	r.Runs = slices.Insert(r.Runs, at, view)[:min(len(r.Runs)+1, maxReported)]
 }

@@ -120,6 +120,8 @@ type RepairedRun struct {
 	Signals   int              `json:"signals" doc:"Number of signals and updates that the run receives again, or of unread ones that a purge deletes."`
 	Effects   []RepeatedEffect `json:"effects" doc:"The discarded steps that acted outside the run, without their values."`
 	Notes     []string         `json:"notes,omitempty"`
+
+	warning string // also the first note; such runs are listed before the others
 }
 
 // RepeatedEffect is a discarded step, and what happens if the code makes it again.

@@ -90,7 +90,7 @@ func (r *run) inherit(m *functions.Message) {
 func (r *run) resume() error {
 	head := &r.machine.Run
 	if head.PausedByBug() && runcode.Keeps(r.listed(), head) {
-		if r.unmoved = r.checkMove(false); r.unmoved == nil {
+		if r.unmoved = r.checkMove(&workflow.Repair{Move: true}, &workflow.Plan{}); r.unmoved == nil {
 			r.moveToCurrent()
 		} else {
 			r.log(abi.LogInfo, "run stays on its code", r.unmoved.Error())
@@ -106,7 +106,7 @@ func (r *run) resume() error {
 func (r *run) move(how *workflow.Repair, plan *workflow.Plan) {
 	if own := r.listed(); (own == nil || own.Current) && !r.unlisted() {
 		plan.Notes = append(plan.Notes, "The run is already on the current code.")
-	} else if err := r.checkMove(how.Force); err != nil {
+	} else if err := r.checkMove(how, plan); err != nil {
 		plan.Refusal = err.Error()
 	} else if !how.DryRun {
 		r.moveToCurrent()
@@ -119,10 +119,9 @@ func (r *run) moveToCurrent() {
 	r.machine.MoveToCurrent()
 }
 
-// checkMove returns why the current code cannot take over a run. Unless force is set, that code must
-// also read every field of the run's input that its own code reads, because no step may have shown the
-// field yet.
-func (r *run) checkMove(force bool) error {
+// checkMove returns why the current code cannot take over a run. Unless the move is forced, that code
+// must also read every field of the run's input that its own code reads, under the rules of any release.
+func (r *run) checkMove(how *workflow.Repair, plan *workflow.Plan) error {
 	head, f := &r.machine.Run, r.function
 	if f.Workflow == nil {
 		return errors.New("the current code does not have the workflow")
@@ -130,13 +129,11 @@ func (r *run) checkMove(force bool) error {
 	if err := r.try(); err != nil {
 		return fmt.Errorf("the current code cannot replay the run: %w", err)
 	}
-	start, ok := r.machine.StartEvent()
-	if force || !ok || !f.Edition.KeepsCode() {
-		return nil
+	if start, ok := r.machine.StartEvent(); ok && !how.Force && f.Edition.KeepsCode() {
+		err := r.driver.loses(start.Value, r.currentInput(head.Version, start), func() *decoder { return r.ownInput(r.listed(), start) })
+		if err != nil {
+			return fmt.Errorf("the current code would not read the run's whole input: %w; to move the run anyway, use weir workflows move --force", err)
+		}
 	}
-	err := r.driver.loses(start.Value, r.currentInput(head.Version, start), func() *decoder { return r.ownInput(r.listed(), start) })
-	if err != nil {
-		return fmt.Errorf("the current code would not read the run's whole input: %w; to move the run anyway, use weir workflows move --force", err)
-	}
-	return nil
+	return r.checkValues(how, plan)
 }

@@ -26,17 +26,22 @@ func (r *run) repair(m *functions.Message, request []byte) error {
 	plan := how.Plan(&machine.Run, m.Key, r.Get, machine.Now, machine.Config.Retention)
 	r.dryRun = r.dryRun && how.DryRun
 	if plan.Refusal == "" && !how.Allow && !how.Purge && !how.Move {
-		plan.Refusal = r.refuseReset(how.ToStep)
+		if plan.Refusal = r.refuseReset(how.ToStep); plan.Refusal == "" {
+			if err := r.checkValues(&how, plan); err != nil {
+				plan.Refusal = err.Error()
+			}
+		}
 	}
 	switch {
 	case plan.Refusal != "":
 	case how.Move:
 		r.move(&how, plan)
+	case how.DryRun:
 	case how.Allow:
 		r.log(abi.LogInfo, "steps allowed", machine.Run.Cause)
 		machine.Allow(&how)
 	default:
-		if how.Force {
+		if how.Force && how.Purge {
 			r.AbortRequest(0, 0)              // even a finished run can have some
 			_ = machine.Kill("it was purged") // fails only if there is nothing to end
 		}

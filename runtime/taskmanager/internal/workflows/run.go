@@ -47,7 +47,7 @@ type run struct {
 	caughtUp  uint32                 // the length of the journal after the inputs of this batch
 	activated bool                   // in this batch
 	trapped   bool                   // in this batch; the smaller calls that follow must finish the replay
-	dryRun    bool                   // this batch has no input but dry runs of a move
+	dryRun    bool                   // this batch has no input but dry runs of repairs
 	unmoved   error                  // why a resume in this batch has left the run on its code
 }
 

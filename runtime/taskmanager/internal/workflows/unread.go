@@ -82,6 +82,11 @@ func (d *Driver) loses(value []byte, current *decoder, former func() *decoder) e
 		return err
 	}
 	lost, _ := readback.Lost(value, true, before, next)
+	return describeLosses(lost, rejection)
+}
+
+// describeLosses returns nil if the losses are harmless. rejection is why the code has rejected the value.
+func describeLosses(lost []readback.Loss, rejection error) error {
 	var dropped, changed, problems []string
 	for _, loss := range lost {
 		switch {
