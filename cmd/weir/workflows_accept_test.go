@@ -16,6 +16,8 @@ weir.edition(3);
 const parse = (v: any) => ({ AMOUNT: v.AMOUNT ?? 0, coupon: v.coupon ?? "" });
 const describe = () => ({ type: "object", properties: { AMOUNT: {}, coupon: {} } });
 const Money: any = { parse, "~standard": { version: 1, vendor: "test", validate: (v: any) => ({ value: parse(v) }), jsonSchema: { input: describe } } };
+const demand = (v: any) => { if (!v.AMOUNT) throw new Error("no amount"); return v; };
+const Required: any = { parse: demand, "~standard": { ...Money["~standard"], validate: (v: any) => ({ value: demand(v) }) } };
 const money = { AMOUNT: 42, coupon: "" };
 weir.handle("t/bank", { input: weir.string }, (c, handler) => c.send("t/order#" + handler, c.key, money));
 weir.handle("t/sloppy", { input: weir.string }, (c) => c.send("t/order#signal.paid", c.key, { AMOUNT: 42, note: "x" }));
@@ -24,10 +26,12 @@ weir.workflow("t/quote", { input: weir.string }, async () => money);
 weir.workflow("t/order", { input: weir.string }, async (wf) => {
   let amount: any;
   if (wf.key === "update") wf.onUpdate("paid", (m) => void (amount = m.json(Money)));
+  if (wf.key === "required") wf.onSignal("paid", (m) => void (amount = m.json(Required)));
   await wf.signal("go");
-  if (wf.key === "update") await wf.condition(() => amount);
+  if (wf.key === "update" || wf.key === "required") await wf.condition(() => amount);
   else if (wf.key === "reply") amount = (await wf.call("t/price", "k", "")).json(Money);
   else if (wf.key === "result") amount = (await wf.call("t/quote#result", "k", "")).json(Money);
+  else if (wf.key === "finished") amount = (await wf.call("t/quote#result", "old", "")).json(Money);
   else {
     const paid = await wf.signal("paid");
     if (wf.key === "late") await wf.sleep(1);
@@ -50,13 +54,14 @@ func TestAWaitingRunPausesBeforeARenamedField(t *testing.T) {
 		t.Helper()
 		noError(t, apiclient.New(a.server).Do(t.Context(), http.MethodPost, "/in/t/"+path, http.Header{"Prefer": {"respond-async"}}, strings.NewReader(body), nil))
 	}
-	for _, key := range []string{"signal", "late", "update", "reply", "result", "client", "same", "moved", "accepted", "future", "revoked", "warned"} {
+	for _, key := range []string{"signal", "late", "update", "reply", "result", "client", "same", "moved", "accepted", "future", "revoked", "warned", "required"} {
 		post("order/"+key, "")
 		if key != "reply" && key != "result" {
 			a.says(t, 0, "workflows signal t/order "+key+" go")
 		}
 	}
 	post("sloppy/same", "")
+	a.says(t, 0, "invoke t/quote old")
 	a.says(t, 0, "invoke t/order#result same", "got 42")
 
 	a.says(t, 0, "deploy "+misreadVersion(t, "amount", "0.7.0"))
@@ -75,10 +80,16 @@ func TestAWaitingRunPausesBeforeARenamedField(t *testing.T) {
 		post("order/"+key+"/signal.go", "")
 		paused(key, source, "$.amount", "$.cents")
 	}
+	post("order/finished", "")
+	post("order/finished/signal.go", "")
+	paused("finished", "the result of t/quote#result", "$.cents", "$.amount")
+	a.says(t, 0, "workflows cancel t/order finished --force")
 	post("order/client/signal.paid", `{"amount":42}`)
 	a.says(t, 0, "invoke t/order#result client", "got 0")
 	a.says(t, usererr.ExitFailed, "workflows resume t/order signal", "ignores $.amount and defaults the missing $.cents")
-	for _, key := range []string{"moved", "late"} {
+	post("bank/required", "signal.paid")
+	paused("required", `signal "paid", which the run rejects`, "$.amount", "$.cents")
+	for _, key := range []string{"moved", "late", "required"} {
 		a.says(t, 0, "workflows move t/order "+key)
 		a.says(t, 0, "invoke t/order#result "+key, "got 42")
 	}

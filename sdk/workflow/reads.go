@@ -59,11 +59,19 @@ func (m *Machine) checkReads() error {
 		return e
 	})
 	for i := range reads {
+		if reads[i].Rejected && slices.ContainsFunc(reads, reads[i].retriedBy) {
+			continue
+		}
 		if err := host.CheckRead(&reads[i]); err != nil {
 			return obstacle{err}
 		}
 	}
 	return nil
+}
+
+// retriedBy reports whether other has decoded the same value.
+func (r *Read) retriedBy(other Read) bool {
+	return !other.Rejected && len(other.Type)+len(other.Echo) > 0 && other.Event.Step == r.Event.Step && other.Event.Arrival() == r.Event.Arrival()
 }
 
 // readsOf finds the event and the step of each report among n entries, of which it reads only the latest

@@ -35,7 +35,7 @@ func (m *misreading) compare(types union, value any, path string) {
 			}
 		}
 	case map[string]any: // with $weir, it stands for a value that JSON lacks, such as undefined
-		if f := closest(types.forObject(value).known(), value); f != nil && (value["$weir"] == nil || f.fields["$weir"] != nil) {
+		if f := closest(types, value); f != nil && (value["$weir"] == nil || f.fields["$weir"] != nil) {
 			m.compareObject(f, value, path)
 		}
 	}
@@ -65,15 +65,21 @@ func (f *form) missing(object map[string]any) []string {
 	return slices.DeleteFunc(sortedKeys(f.fields), func(name string) bool { return present[name] })
 }
 
-// closest returns the first form of a union that has all of its required members in an object, as decoders
-// choose it. It returns nil if there is none, because the decoder then rejects the object.
-func closest(forms union, object map[string]any) *form {
-	for _, f := range forms {
-		if f.kind == "object" && !slices.ContainsFunc(f.missing(object), func(name string) bool { return has(f.required, name) }) {
-			return f
-		}
+// closest returns the form with which a decoder reads an object: the first that fits. If none does, so that
+// the decoder rejects the object, it is the first whose discriminators match. It may be nil.
+func closest(types union, object map[string]any) *form {
+	forms := types.forObject(object).known()
+	if len(forms) == 0 && !slices.ContainsFunc(types, func(f *form) bool { return f.kind == "" }) {
+		forms = types.only(func(f *form) bool {
+			lenient := *f
+			lenient.required, lenient.closed = nil, false
+			return f.kind == "object" && lenient.fits(object)
+		})
 	}
-	return nil
+	if len(forms) == 0 {
+		return nil
+	}
+	return forms[0]
 }
 
 func (m *misreading) compareEcho(value, echo any, path string) {

@@ -24,6 +24,11 @@ func TestMisread(t *testing.T) {
 			`{"anyOf":[{"type":"object","properties":{"k":{"const":"a"},"x":{}}},{"type":"object","properties":{"k":{"const":"b"},"y":{}}}]}`,
 			`{"k":"b","x":1}`, "[$.x] [$.y]",
 		},
+		{
+			"a required field of a variant",
+			`{"anyOf":[{"type":"object","properties":{"k":{"const":"a"}}},{"type":"object","properties":{"k":{"const":"b"},"y":{}},"required":["y"]}]}`,
+			`{"k":"b","x":1}`, "[$.x] [$.y]",
+		},
 		{"undefined", money, `{"$weir":"undefined"}`, "[] []"},
 		{"untyped", `{}`, `{"amount":1}`, "[] []"},
 		{"not JSON", money, `{`, "[] []"},

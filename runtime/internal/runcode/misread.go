@@ -23,6 +23,7 @@ func PausedByMisread(cause string) bool { return strings.HasPrefix(cause, misrea
 type Misread struct {
 	Workflow           functions.TypeName
 	Ignored, Defaulted []string
+	Rejected           bool // the workflow's type has no default, or rejects the value for another reason
 }
 
 // Pairs returns every pair of the fields.
@@ -37,7 +38,7 @@ func (m Misread) Pairs() (pairs []checkpoint.FieldPair) {
 
 // Without returns the fields that are in some pair which is not accepted.
 func (m Misread) Without(accepted []checkpoint.FieldPair) Misread {
-	rest := Misread{Workflow: m.Workflow}
+	rest := Misread{Workflow: m.Workflow, Rejected: m.Rejected}
 	for _, pair := range m.Pairs() {
 		if slices.Contains(accepted, pair) {
 			continue
@@ -64,8 +65,11 @@ func (m Misread) Warning(source string) string {
 }
 
 func (m Misread) describe(source string) string {
-	return fmt.Sprintf("other code wrote %s, in which the run ignores %.500s and defaults the missing %.500s",
-		source, strings.Join(m.Ignored, ", "), strings.Join(m.Defaulted, ", "))
+	ignored, defaulted := strings.Join(m.Ignored, ", "), strings.Join(m.Defaulted, ", ")
+	if m.Rejected {
+		return fmt.Sprintf("other code wrote %s, which the run rejects; it has the unknown %.500s and lacks %.500s", source, ignored, defaulted)
+	}
+	return fmt.Sprintf("other code wrote %s, in which the run ignores %.500s and defaults the missing %.500s", source, ignored, defaulted)
 }
 
 // maxCommandBytes keeps a command whole in a cause. If it omits fields, the next pause names them.

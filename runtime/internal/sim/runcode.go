@@ -36,12 +36,13 @@ type codeModel struct {
 
 func flows() *sideJob {
 	return &sideJob{
-		name: flowsJob, namespace: "default", topic: startsTopic, target: waiterType, committed: (*world).checkRunCode,
+		name: flowsJob, namespace: "default", topic: startsTopic, target: waiterType, committed: (*world).checkRunCode, tend: (*world).acceptRenames,
 		module: func(w *world, release int) runtimetest.Module {
 			waiter := &guests.Guest{Body: func(r *guests.Run) abi.Record { return w.waiter(r, release) }, EvictEvery: w.plan.poll - 1}
 			return runtimetest.Module{
 				runtimetest.Workflow(waiterType, waiter.Activate),
 				{Type: witnessType, States: []string{sideState}, Run: func(c *runtimetest.Call) error { c.Set(0, c.Value); return nil }},
+				priceFunction(release),
 			}
 		},
 		configure: func(w *world, job *functions.Job) {
@@ -61,6 +62,9 @@ const optInRelease = 3
 func (w *world) flowRules(release int) string {
 	if w.plan.has("lateCompatibility") && release < optInRelease {
 		return functions.Release040
+	}
+	if w.plan.has("renames") {
+		return functions.Release070
 	}
 	return w.plan.compatibility
 }
@@ -100,6 +104,7 @@ func (w *world) releaseFlows() {
 type runEnd struct {
 	release        int // that ended it
 	current, floor int // of the codeModel at that time
+	writer         int // the release whose price it has read, or 0
 }
 
 func (w *world) waiter(r *guests.Run, release int) abi.Record {
@@ -111,11 +116,14 @@ func (w *world) waiter(r *guests.Run, release int) abi.Record {
 	if r.Start.Flags&abi.FlagReplayed == 0 && !slices.Contains(m.started[r.Key], release) {
 		m.started[r.Key] = append(m.started[r.Key], release)
 	}
-	end := runEnd{release, m.current, m.floor}
+	end := runEnd{release: release, current: m.current, floor: m.floor}
 	m.mu.Unlock()
 	sleep, _ := strconv.ParseInt(string(r.Start.Value), 10, 64)
 	r.Do(guests.Sleep(sleep))
-	r.Step(guests.Command(abi.RecordSend, witnessType, r.Key, fmt.Sprint(end.release, end.current, end.floor)))
+	if w.plan.has("renames") {
+		end.writer = readPrice(r, release)
+	}
+	r.Step(guests.Command(abi.RecordSend, witnessType, r.Key, fmt.Sprint(end.release, end.current, end.floor, end.writer)))
 	return guests.Return("")
 }
 
@@ -127,7 +135,8 @@ func (w *world) checkRunCode(c, last *sideCommit) {
 			continue
 		}
 		var end runEnd
-		_, err := fmt.Sscan(c.values[key], &end.release, &end.current, &end.floor)
+		_, err := fmt.Sscan(c.values[key], &end.release, &end.current, &end.floor, &end.writer)
+		w.checkPrice(c, key, end)
 		w.code.mu.Lock()
 		started := slices.Clone(w.code.started[key])
 		w.code.mu.Unlock()

@@ -29,14 +29,12 @@ func (r *run) ChecksReads(event *abi.Record) bool {
 }
 
 // CheckRead returns an error if the run has ignored one field of a value and defaulted another, as it
-// would after a rename, unless an operator has accepted that.
+// would after a rename, unless an operator has accepted that. A missing field that the type requires counts
+// too, because a handler skips a signal that it rejects.
 func (r *run) CheckRead(read *workflow.Read) error {
-	if read.Rejected { // the code has got an error
-		return nil
-	}
 	p := r.driver.Scope.Plan
 	ignored, defaulted := readback.Misread(read.Event.Value, r.driver.readType(read.Type), read.Echo)
-	m := runcode.Misread{Workflow: r.function.Name, Ignored: ignored, Defaulted: defaulted}.Without(p.Accepted)
+	m := runcode.Misread{Workflow: r.function.Name, Ignored: ignored, Defaulted: defaulted, Rejected: read.Rejected}.Without(p.Accepted)
 	switch {
 	case len(m.Ignored) == 0:
 	case rules.MisreadsPause.In(p.Job):
