@@ -2,6 +2,8 @@ package workflowtrace
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/weir-run/weir/internal/shared/readback"
@@ -43,6 +45,28 @@ func (d *Driver) testReads(t *testing.T) {
 		if want := map[bool]string{true: "[the input[$[].gone] false]", false: "[]"}[reports]; fmt.Sprint(got) != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+// testReadSources checks that each kind of value is reported with its event. The program of TypeScript
+// takes the text of these values, which is no decoding.
+func (d *Driver) testReadSources(t *testing.T) {
+	r := d.NewRun(t, "trace/program", "sources")
+	r.host.reports = true
+	r.perform("start " + Compile("on x; update u; call a; signal s; signal never"))
+	for _, action := range []string{"reply a 200 1", "signal x 2", "signal x 3", "update u 4", "signal s 5"} {
+		r.perform(action)
+	}
+	var got []string
+	for _, read := range r.host.reads[1:] {
+		got = append(got, fmt.Sprintf("%s: %s", read.Source, read.Event.Value))
+	}
+	want := []string{"the result of trace/fn (step 3): 1", `signal "x": 2`, `signal "x": 3`, `update "u": 4`, `signal "s": 5`}
+	if strings.HasPrefix(d.module.Description.SDK, "typescript") {
+		want = nil
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -39,6 +39,7 @@ func (d *Driver) playPrograms(t *testing.T, file string) {
 func runPrograms(t *testing.T, module, reference *wasm.Module) {
 	t.Run("echo", NewDriver(t, module).testEcho)
 	t.Run("reads", NewDriver(t, module).testReads)
+	t.Run("sources of reads", NewDriver(t, module).testReadSources)
 	d, oracle := NewDriver(t, module), NewDriver(t, reference)
 	d.playPrograms(t, "programs.json")
 	for seed := range *seeds {
