@@ -97,7 +97,7 @@ var (
 		"in a backlog, the records of one key run together, so those of different keys, and their messages and output, can swap places within 8,192 records of a partition",
 		"the records of different keys swap places only within a batch of 64 messages")
 	MisreadsPause = since("0.7.0",
-		"a workflow run pauses if it would both ignore a field and default another in a value from other code of its job",
+		"a workflow run pauses if it would both ignore a field and default another in a value from other code of its job, unless the run is on an SDK before 0.7.0",
 		"the run reads the default, with the warning misread-value")
 	ConventionalTraces = since("0.7.0",
 		"the span of a message has messaging.destination.partition.id as a string and weir.message.batch_size, and output and calls keep the random flag of traceparent",
