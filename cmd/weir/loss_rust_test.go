@@ -16,6 +16,12 @@ func TestRustPlansMatchRealLosses(t *testing.T) {
 	testLosses(t, &rustDialect, 12) // more exceed the limit of a module's functions
 }
 
+func TestRustRunsFindRenamedFields(t *testing.T) {
+	t.Setenv("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0")
+	t.Setenv("CARGO_PROFILE_RELEASE_LTO", "false")
+	testRunLosses(t, rustDialect, rustRuns, 12)
+}
+
 var rustDialect = dialect{
 	language: "rust", file: "src/lib.rs", function: `pair::<TYPE>(module, "NAME");`, migration: `moved::<TYPE>(module, "NAME", "FORGET");`,
 	isDefault:     func(s *shape, value any) bool { return isZeroOf(s, value, true) },
@@ -82,4 +88,41 @@ weir::export!(register);`,
 		{before: "Variant<Two<i64>>", after: "Variant<One>", value: `{"A":{"a":1,"b":2}}`, state: "unread $.A.b", message: "unread $.A.b"},
 		{before: "Two<HashSet<i64>>", after: "Two<HashSet<u64>>", value: `{"a":1,"b":[1,2,3,4,5,6,7,8,9]}`},
 	},
+}
+
+var rustRuns = runDialect{
+	workflow: `pair::<TYPE>(module, "NAME");`,
+	module: `#![allow(dead_code, unused_imports)]
+use serde::{Deserialize, de::DeserializeOwned, Serialize};
+use std::{collections::HashMap, time::Duration};
+use weir::{Json, Module};
+TYPES
+fn pair<T: DeserializeOwned + 'static>(module: &mut Module, name: &'static str) {
+    module.workflow(name, async |wf, Json(_): Json<T>| {
+        match wf.key_str()?.split('-').next().unwrap() {
+            "signal" => { wf.signal::<Json<T>>("v").await?; wf.sleep(Duration::ZERO).await?; }
+            "reply" => { let text: Vec<u8> = wf.signal("text").await?; wf.call::<Json<T>>("t/say", "k", text).await?; }
+            "child" => { let text: Vec<u8> = wf.signal("text").await?; wf.child::<Json<T>>("t/tell", text).await?; }
+            "update" => {
+                let got = wf.var(false);
+                wf.on_update("v", async move |_, Json(_): Json<T>| Ok(got.update(|got| *got = true)));
+                wf.condition(|| got.get()).await?;
+            }
+            _ => {}
+        }
+        wf.signal::<()>("go").await
+    });
+}
+fn target(key: &[u8]) -> (String, String) {
+    let (to, key) = std::str::from_utf8(key).unwrap().split_once(' ').unwrap();
+    (to.into(), key.into())
+}
+pub fn register(module: &mut Module) { module.edition(3);
+module.function("t/say", |ctx, b: Vec<u8>| ctx.reply(b));
+module.function("t/say#send", |ctx, b: Vec<u8>| { let (to, key) = target(ctx.key()); ctx.send(&to, key, b) });
+module.function("t/say#later", |ctx, b: Vec<u8>| { let (to, key) = target(ctx.key()); ctx.after(Duration::from_secs(3600)).send(&to, key, b) });
+module.workflow("t/tell", async |_, b: Vec<u8>| Ok(b));
+FUNCTIONS
+}
+weir::export!(register);`,
 }

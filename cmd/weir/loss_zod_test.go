@@ -8,16 +8,9 @@ import (
 	"testing"
 )
 
-func TestZodPlansMatchRealLosses(t *testing.T) {
-	zodDialect.prepare = func(dir string) error {
-		packages, err := filepath.Abs("../../sdk/typescript/node_modules")
-		if err != nil {
-			return err
-		}
-		return os.Symlink(packages, filepath.Join(dir, "node_modules"))
-	}
-	testLosses(t, &zodDialect, *lossPairs)
-}
+func TestZodPlansMatchRealLosses(t *testing.T) { testLosses(t, &zodDialect, *lossPairs) }
+
+func TestZodRunsFindRenamedFields(t *testing.T) { testRunLosses(t, zodDialect, zodRuns, *lossPairs/2) }
 
 var zodDialect = dialect{
 	language: "typescript", file: "main.ts", function: `pair("NAME", TYPE);`, migration: `moved("NAME", TYPE, "FORGET");`,
@@ -50,6 +43,13 @@ function moved(name: string, schema: z.ZodType, forget: string) {
 }
 weir.handle("t/all", { input: weir.bytes, states: [weir.value("ballast", weir.string)] }, () => {});
 FUNCTIONS`,
+	prepare: func(dir string) error {
+		packages, err := filepath.Abs("../../sdk/typescript/node_modules")
+		if err != nil {
+			return err
+		}
+		return os.Symlink(packages, filepath.Join(dir, "node_modules"))
+	},
 	idioms: []idiom{
 		{before: "z.object({ a: z.int() })", after: "undefined", value: `{"a":1}`},
 		{before: "z.object({ a: z.int() })", after: "z.looseObject({})", value: `{"a":1}`, state: "unread $.a", message: "unread $.a"},
@@ -62,4 +62,32 @@ FUNCTIONS`,
 		{before: "z.object({ a: z.coerce.date() })", after: "z.object({ a: z.coerce.date(), b: z.int().default(1) })", value: `{"a":"2026-01-02T00:00:00.000Z"}`},
 		{before: "z.object({ a: z.coerce.date(), b: z.coerce.date() })", after: "z.object({ a: z.coerce.date() })", value: `{"a":0,"b":0}`, state: "unread $.b", message: "unread $.b"},
 	},
+}
+
+var zodRuns = runDialect{
+	workflow: `pair("NAME", TYPE);`,
+	module: `import * as weir from "@weir/sdk";
+import { z } from "zod";
+weir.edition(3);
+function pair(name: string, schema: z.ZodType) {
+  weir.workflow(name, { input: weir.json(schema) }, async (wf, x) => {
+    const path = wf.key.split("-")[0], text = async () => (await wf.signal("text")).bytes;
+    if (path === "signal") { x = (await wf.signal("v")).json(schema); await wf.sleep(0); }
+    if (path === "reply") x = (await wf.call("t/say", "k", await text())).json(schema);
+    if (path === "child") x = (await wf.child("t/tell", await text())).json(schema);
+    if (path === "update") {
+      let got = false;
+      wf.onUpdate("v", (v) => { x = v.json(schema); got = true; });
+      await wf.condition(() => got);
+    }
+    await wf.signal("go");
+    return x as object;
+  });
+}
+const input = weir.bytes;
+weir.handle("t/say", { input }, (c, b) => c.reply(b));
+weir.handle("t/say#send", { input }, (c, b) => { const [to, key] = c.key.split(" "); c.send(to, key, b); });
+weir.handle("t/say#later", { input }, (c, b) => { const [to, key] = c.key.split(" "); c.sendAfter(3_600_000, to, key, b); });
+weir.workflow("t/tell", { input }, async (_, b) => b);
+FUNCTIONS`,
 }
