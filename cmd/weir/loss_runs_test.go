@@ -232,9 +232,9 @@ func pair[T any](name string) {
 	})
 }
 func init() { weir.Edition(3)
-weir.Handle("t/say", func(c *weir.Call, b []byte) error { c.Reply(b); return nil })
-weir.Handle("t/say#send", func(c *weir.Call, b []byte) error { to, key, _ := strings.Cut(c.Key(), " "); c.Send(to, key, b); return nil })
-weir.Handle("t/say#later", func(c *weir.Call, b []byte) error { to, key, _ := strings.Cut(c.Key(), " "); c.After(time.Hour).Send(to, key, b); return nil })
+weir.Handle("t/say", func(c *weir.Call, b []byte) error { c.ReplyBytes(b); return nil })
+weir.Handle("t/say#send", func(c *weir.Call, b []byte) error { to, key, _ := strings.Cut(c.Key(), " "); c.SendBytes(to, key, b); return nil })
+weir.Handle("t/say#later", func(c *weir.Call, b []byte) error { to, key, _ := strings.Cut(c.Key(), " "); c.After(time.Hour).SendBytes(to, key, b); return nil })
 weir.HandleWorkflow("t/tell", func(_ *weir.Workflow, b []byte) ([]byte, error) { return b, nil })
 FUNCTIONS
 }

@@ -138,7 +138,8 @@ func (c *rereading) compare(old, next *workflow.RecordedValue, kept bool) (compa
 			continue
 		}
 		if len(next.Reads) == 0 {
-			if !kept || !old.Past || !hasFields(old.Event.Value) && (c.next.Failure == nil || next.Event.Kind != abi.RecordStart) {
+			failed := next.Delivered && c.next.Failure != nil // a turn that fails reports no reads
+			if !old.Past || !failed && (!kept || !hasFields(old.Event.Value)) {
 				return false, nil
 			}
 			if c.next.Failure != nil {
@@ -159,7 +160,7 @@ func (c *rereading) compare(old, next *workflow.RecordedValue, kept bool) (compa
 			return true, err
 		}
 	}
-	return len(old.Reads) > 0 || old.Delivered && next.Delivered && len(next.Reads) == 0, nil
+	return len(old.Reads) > 0, nil
 }
 
 // loses returns what read m of the current code loses of read n of the run's code.
