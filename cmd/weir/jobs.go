@@ -192,6 +192,9 @@ func jobRows(t *table, d *jobDescription) {
 	for _, c := range d.EarlierCode {
 		t.row("earlier code", fmt.Sprintf("%s of %s on %s%s", plural(c.Runs, "run"), c.Workflow, shortDigest(c.Module), d.versionsWith(c.Module)))
 	}
+	for _, pair := range d.AcceptedFields {
+		t.row("accepted", acceptedPairText(pair))
+	}
 	attentionRows(t, d.Attention.Items())
 	for _, delay := range d.Delays {
 		t.row("delayed by", delay)

@@ -162,6 +162,9 @@ func jobRestoreRows(t *table, job string, v *jobmanager.RestoreView, replay *rep
 	for _, input := range v.Lost {
 		t.row("loses", "the effects of any "+input+" since then")
 	}
+	for _, pair := range v.AcceptedFields {
+		t.row("keeps accepted", acceptedPairText(pair)+"; if that was a mistake, first run weir workflows accept --revoke")
+	}
 	replay.choiceRows(t, v.Replay)
 	if v.Waiting != "" {
 		t.row("waiting", v.Waiting)

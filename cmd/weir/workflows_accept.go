@@ -16,7 +16,8 @@ func workflowsAcceptCommand(s *shell) *cobra.Command {
 		Short: "Declare that an ignored and a missing field are not a rename",
 		Long: `A run pauses if it would ignore one field of a value from other code, and default another. If the
 two are unrelated, accept the pair for all runs of the workflow, also future ones. The paused runs
-resume, and read the default. The job's tasks restart from a checkpoint for this.`,
+resume, and read the default. The job's tasks restart from a checkpoint for this.
+weir jobs JOB lists the accepted pairs.`,
 		Example: `  weir workflows accept shop/order --ignored '$.note' --defaulted '$.coupon'`,
 		Args:    arguments(1, 1),
 	}
@@ -32,13 +33,19 @@ resume, and read the default. The job's tasks restart from a checkpoint for this
 			return err
 		}
 		return s.show(done, func(t *table) {
-			for _, pair := range done.Pairs {
-				t.row("accepted", "ignoring "+pair.Ignored+" while defaulting "+pair.Defaulted)
+			if a.Revoke {
+				t.row("revoked", plural(done.Changed, "pair"))
+				return
 			}
+			t.row("accepted", plural(done.Changed, "new pair"))
 			t.row("resumed", plural(done.Resumed, "run"))
 			if done.Paused > 0 {
 				t.row("paused again", plural(done.Paused, "run")+"; weir workflows list --status paused shows why")
 			}
 		})
 	})
+}
+
+func acceptedPairText(p jobmanager.AcceptedPair) string {
+	return "runs of " + p.Workflow + " ignore " + p.Ignored + " and default " + p.Defaulted
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -97,9 +99,14 @@ func TestAWaitingRunPausesBeforeARenamedField(t *testing.T) {
 	post("sloppy/accepted", "")
 	paused("accepted", `signal "paid"`, "$.amount", "$.cents")
 	a.says(t, usererr.ExitFailed, "workflows accept t/order --ignored amount --defaulted $.cents", "not the path of a field")
-	a.says(t, 0, "workflows accept t/order --ignored $.amount --defaulted $.cents", "resumed 5 runs", "paused again 1 run")
+	var point struct{ Checkpoint int }
+	noError(t, json.Unmarshal([]byte(a.weir(t, "restore-points", "create", "app", "-o", "json")), &point))
+	a.says(t, 0, "workflows accept t/order --ignored $.amount --defaulted $.cents", "accepted 1 new pair", "resumed 5 runs", "paused again 1 run")
 	a.says(t, 0, "invoke t/order#result signal", "got 0")
-	paused("accepted", `signal "paid"`, "$.amount", "$.coupon")
+	a.says(t, 0, fmt.Sprint("restore app --yes --at ", point.Checkpoint), "keeps accepted runs of t/order ignore $.amount and default $.cents")
+	a.says(t, 0, "jobs app", "accepted runs of t/order ignore $.amount and default $.cents")
+	a.says(t, 0, "workflows resume t/order signal")
+	a.says(t, usererr.ExitFailed, "workflows resume t/order accepted", "--defaulted '$.coupon'")
 
 	a.says(t, 0, "deploy "+misreadVersion(t, "amount", "0.6.0"))
 	post("sloppy/warned", "")
@@ -109,7 +116,7 @@ func TestAWaitingRunPausesBeforeARenamedField(t *testing.T) {
 	a.says(t, 0, "deploy "+misreadVersion(t, "amount", "0.7.0"))
 	post("bank/future", "signal.paid")
 	a.says(t, 0, "invoke t/order#result future", "got 0")
-	a.says(t, 0, "workflows accept t/order --ignored $.amount --defaulted $.cents --revoke")
+	a.says(t, 0, "workflows accept t/order --ignored $.amount --defaulted $.cents --revoke", "revoked 1 pair")
 	post("bank/revoked", "signal.paid")
 	paused("revoked", `signal "paid"`, "$.amount", "$.cents")
 }

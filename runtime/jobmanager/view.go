@@ -38,6 +38,9 @@ const (
 	Sleeping    = lifecycle.Sleeping
 )
 
+// AcceptedPair is two fields that pause no run of a workflow.
+type AcceptedPair = api.AcceptedPair
+
 // Owner records which declarative client manages a job.
 type Owner = api.Owner
 

@@ -72,6 +72,8 @@ type JobView struct {
 
 	EarlierCode []EarlierCode `json:"earlierCode,omitempty" doc:"Earlier modules that unfinished workflow runs are on, as of the last checkpoint. Absent while they are being counted after a deployment."`
 
+	AcceptedFields []AcceptedPair `json:"acceptedFields,omitempty" doc:"Pairs of fields that pause no workflow run."`
+
 	Owner *Owner `json:"owner,omitempty" doc:"Present if a declarative client, such as a Kubernetes resource, has managed the job."`
 	Stops int    `json:"stops,omitempty" doc:"Number of requests to pause, stop or cancel the job."`
 }

@@ -26,6 +26,7 @@ func (s *jobStatus) showAttention(view *api.JobView) {
 	warnings := slices.Concat(s.checked.list, s.reservations.report.warnings, s.spares.warnings(), s.redis.warnings)
 	if m := s.paused.latest(); m != nil {
 		showRuns(view, m)
+		view.AcceptedFields = api.AcceptedPairs(m)
 		view.LateRecords = uint64(deadletter.Sum(m.Letters).Late)
 		warnings = append(warnings, attention.OfReport(view.Name, m)...)
 		for _, w := range m.Warnings {

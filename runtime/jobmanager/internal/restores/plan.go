@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/internal/stored"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
@@ -35,6 +36,8 @@ type RestoreView struct {
 	PendingCalls int64             `json:"pendingCalls,omitempty" doc:"Service calls in the point, which are sent again or held. Only a dry run counts them."`
 	Lost         []string          `json:"lost" doc:"Input since the point that was acknowledged and cannot be replayed."`
 	Erasures     int               `json:"erasures,omitempty" doc:"Erasures since the point. Their keys are removed from the restored state."`
+
+	AcceptedFields []api.AcceptedPair `json:"acceptedFields,omitempty" doc:"Pairs of fields that were accepted since the point. They stay accepted."`
 
 	HoldsCalls   bool     `json:"holdsCalls,omitempty" doc:"True if the service calls of replayed input wait for a decision, unless they are safe to repeat."`
 	RememberKeys []string `json:"rememberKeys,omitempty" doc:"With holdsCalls, the services that have remembersKeys. An identical successful call to them is sent again."`

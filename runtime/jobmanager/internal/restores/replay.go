@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/erased"
 	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -27,6 +28,8 @@ func (s *Service) describeReplay(ctx context.Context, h *master.Handle, info *ma
 	if err != nil {
 		return err
 	}
+	earlier := api.AcceptedPairs(point)
+	view.AcceptedFields = slices.DeleteFunc(api.AcceptedPairs(h.LatestManifest()), func(p api.AcceptedPair) bool { return slices.Contains(earlier, p) })
 	view.Erasures = len(ledger.After(point.Number).Erasures)
 	view.RereadsErased = slices.ContainsFunc(ledger.Erasures, func(e *erased.Erasure) bool {
 		// A partition that the point lacks may be discovered again, or return with the next deployment.

@@ -26,15 +26,9 @@ type Acceptance struct {
 	Revoke    bool     `json:"revoke,omitempty" doc:"Check these pairs again."`
 }
 
-// AcceptedPair is two unrelated fields.
-type AcceptedPair struct {
-	Ignored   string `json:"ignored"`
-	Defaulted string `json:"defaulted"`
-}
-
 // AcceptedFields is the result of an Acceptance.
 type AcceptedFields struct {
-	Pairs []AcceptedPair `json:"pairs" doc:"All accepted pairs of the workflow."`
+	Changed int `json:"changed" doc:"Number of pairs that were added or revoked."`
 	ResumedRuns
 }
 
@@ -57,7 +51,7 @@ func (s *Service) Accept(ctx context.Context, job string, workflow functions.Typ
 		verb = "revoked"
 	}
 	detail := fmt.Sprintf("%s for %s: ignoring %.200s while defaulting %.200s", verb, workflow, strings.Join(a.Ignored, ", "), strings.Join(a.Defaulted, ", "))
-	result := make(chan []checkpoint.FieldPair, 1)
+	changed := make(chan int, 1)
 	err = h.RewriteAndWait(ctx, master.Rewrite{Detail: detail, Apply: func(_ context.Context, e *rewrite.Edit) error {
 		all := slices.DeleteFunc(append([]checkpoint.FieldPair{}, e.Manifest.Accepted...), func(p checkpoint.FieldPair) bool { return slices.Contains(pairs, p) })
 		for _, pair := range pairs {
@@ -68,19 +62,14 @@ func (s *Service) Accept(ctx context.Context, job string, workflow functions.Typ
 		if len(all) > maxAcceptedPairs {
 			return tooManyPairs()
 		}
+		changed <- max(len(all)-len(e.Manifest.Accepted), len(e.Manifest.Accepted)-len(all))
 		facts.Edit(e.Manifest, facts.Edited{Accepted: all})
-		result <- all
 		return nil
 	}})
 	if err != nil {
 		return done, err
 	}
-	done.Pairs = []AcceptedPair{}
-	for _, p := range <-result {
-		if p.Workflow == workflow {
-			done.Pairs = append(done.Pairs, AcceptedPair{p.Ignored, p.Defaulted})
-		}
-	}
+	done.Changed = <-changed
 	if a.Revoke {
 		return done, nil
 	}
