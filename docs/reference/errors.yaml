@@ -502,15 +502,15 @@
             code](workflow-rules.md#the-check-before-a-deployment). Add the change as a new workflow
             version, or let the runs finish.
         - titles:
-            - workflow runs are behind the running version
-          advice: >-
-            The job adds `compatibility` while runs have yet to move to its running version. [Choose
-            their code](workflow-rules.md#adding-compatibility) with `workflows.runsBehind`.
-        - titles:
             - the code of workflow runs is missing
           advice: >-
             A savepoint's runs need modules that this cluster lacks. Upload each with `POST
             /v1/modules`.
+    - code: workflow-runs-behind
+      status: [409]
+      advice: >-
+        The job adds `compatibility` while runs have yet to move to its running version. [Choose
+        their code](workflow-rules.md#adding-compatibility) with `workflows.runsBehind`.
     - code: workflow-unchecked
       status: [503]
       advice: >-

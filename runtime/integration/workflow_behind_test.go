@@ -15,7 +15,7 @@ func (c *codeCluster) addRules(digest, choice string) (jobmanager.DeployedView, 
 	c.rules = functions.Release060
 	job := c.version(digest)
 	job.Workflows.RunsBehind = choice
-	return c.Jobs.Deploy(c.t.Context(), job, jobmanager.DeployOptions{})
+	return c.Jobs.Deploy(c.t.Context(), job, jobmanager.DeployOptions{AllowIncompatibleWorkflows: true}) // which is no choice
 }
 
 // answersOn checks which module answers a run's queries.
@@ -69,6 +69,39 @@ func TestARunThatIsDueToMoveWaitsForThatCode(t *testing.T) {
 		close(gate)
 		c.post("late/result", "", "200 a.3.fixed")
 	})
+}
+
+func TestTheChoiceAppliesToEarlierStateAndOutlastsASavepoint(t *testing.T) {
+	withCode(t, func(t *testing.T, c *codeCluster) {
+		c.deploy("a.3", 0, "restored", "saved")
+		c.deploy("a.3.fixed", 0)
+		point, err := c.Jobs.CreateRestorePoint(t.Context(), "job", "")
+		c.ok(nil, err)
+		c.ok(c.addRules("a.3.new", functions.MoveRunsBehind))
+		c.ok(c.Jobs.Restore(t.Context(), "job", jobmanager.RestoreRequest{At: fmt.Sprint(point.Checkpoint), KeepCode: true}))
+		c.endsOn("restored", "a.3.fixed")
+		c.ok(c.Jobs.StopWithSavepoint(t.Context(), "job", "saved"))
+		c.ok(nil, c.Jobs.Delete(t.Context(), "job"))
+		c.ok(c.Jobs.Deploy(t.Context(), c.version("a.3.copy"), jobmanager.DeployOptions{Savepoint: "saved"}))
+		c.endsOn("saved", "a.3.fixed")
+	})
+}
+
+func TestARunThatIsBehindPausesInsteadOfLosingAValue(t *testing.T) {
+	for _, adds := range []string{"a.3.rejects", "a.3.new"} {
+		withCode(t, func(t *testing.T, c *codeCluster) {
+			c.deploy("a.3", 0, "late")
+			c.deploy("a.3.rejects", 0)
+			job := c.version(adds)
+			job.Compatibility, job.Workflows.RunsBehind = functions.Release070, functions.MoveRunsBehind
+			c.Deploy(job)
+			c.answersOn("late", "a.3")
+			c.post("late/signal.go", "", "202")
+			c.is("late", "paused: runsBehind has not moved the run, because module a.3.rejects would not read")
+			c.ok(c.Jobs.Workflows().ResumeAll(t.Context(), "job", flowType))
+			c.post("late/result", "", "200 a.3")
+		})
+	}
 }
 
 func TestARunThatKeepsItsCodeIsNeverBehind(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 )
 
 // ownField is the "savepoint" tag of a fact for which Savepoint has a field of the same name. Any
@@ -27,6 +28,9 @@ func (s *Savepoint) eachFact(m *Manifest, visit func(tag string, field, saved re
 	}
 }
 
+// dueFeature marks a savepoint with RunCode.Due, which 0.6.0 would ignore.
+const dueFeature = "runs-behind"
+
 // encodeFacts returns the facts that need format 3, by feature.
 func (s *Savepoint) encodeFacts() (facts map[string]json.RawMessage, err error) {
 	facts = map[string]json.RawMessage{}
@@ -35,12 +39,15 @@ func (s *Savepoint) encodeFacts() (facts map[string]json.RawMessage, err error) 
 			facts[tag], err = json.Marshal(field.Interface())
 		}
 	})
+	if slices.ContainsFunc(s.facts.Code, func(c RunCode) bool { return c.Due != 0 }) {
+		facts[dueFeature] = json.RawMessage("true")
+	}
 	return facts, err
 }
 
 // decodeFacts refuses a fact of a later release, which a job would otherwise lose.
 func (s *Savepoint) decodeFacts(facts map[string]json.RawMessage) error {
-	places := map[string]any{}
+	places := map[string]any{dueFeature: new(bool)}
 	s.eachFact(&s.facts, func(tag string, field, _ reflect.Value) { places[tag] = field.Addr().Interface() })
 	for feature, value := range facts {
 		if places[feature] == nil {

@@ -154,7 +154,7 @@ func (i inheritance) check(ctx context.Context, next *registry.Version, override
 		change.Sandbox = nil // no state meets new code
 	}
 	change.CheckAll, change.Accepted, change.Rollback, change.Promotion = i.checkAll, i.accepted, i.rollback, i.promotion
-	change.Version, change.Withdraws, change.Restore = next.Number, next.Withdraws, i.restores
+	change.Version, change.Withdraws, change.Restore, change.Shadow = next.Number, next.Withdraws, i.restores, i.shadow
 	var opened, stale bool
 	change.Open = func(ctx context.Context) (*statequery.Snapshot, func(), error) {
 		if !opened {

@@ -46,6 +46,7 @@ func (f *findings) addBehind(run *statequery.Run, own, due *checkpoint.RunCode) 
 
 // reportBehind says what happens to the runs that are behind, or returns the refusal if the user has
 // yet to choose. A rollback or restore has no module.yaml to choose in, and must not wait for one.
+// A shadow changes no run of the job.
 func (f *findings) reportBehind(c *Change, report *Report) error {
 	if f.behindMove > 0 {
 		report.Notes = append(report.Notes, fmt.Sprintf(
@@ -58,11 +59,11 @@ func (f *findings) reportBehind(c *Change, report *Report) error {
 	case staying == 0:
 	case c.Next.Workflows.RunsBehind == functions.KeepRunsBehind:
 		report.Notes = append(report.Notes, runs+" will stay on earlier code because of runsBehind, without the fixes deployed since; see weir workflows move")
-	case c.Override || c.Rollback || c.Restore:
+	case c.Rollback || c.Restore || c.Shadow:
 		report.Warnings = append(report.Warnings, fmt.Sprintf(
 			"%s will stay on earlier code, without the fixes deployed since; to bring those to them, use weir workflows move\n%s", runs, &f.behind))
 	default:
-		return status.Error(status.Conflict, "workflow-incompatible", "workflow runs are behind the running version", fmt.Sprintf(
+		return status.Error(status.Conflict, "workflow-runs-behind", "workflow runs are behind the running version", fmt.Sprintf(
 			"%s would move to the running version at the next event, but with this compatibility a run keeps its code, and any bug that was fixed since; "+
 				"nothing was changed\n%s\n%s", runs, &f.behind, behindChoice))
 	}

@@ -47,6 +47,8 @@ type Change struct {
 	Rollback, Promotion bool
 	// Restore is set if the job returns to earlier state, and keeps its version.
 	Restore bool
+	// Shadow is set if Next only runs as a shadow.
+	Shadow bool
 	// CheckAll looks for losses in every key group, however large the job is.
 	CheckAll bool
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/runtime/internal/runcode"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/sdk/abi"
@@ -180,7 +181,8 @@ func (r *run) codeForQuery(last *trial) (_ code, delay int64, _ error) {
 		return next, delay, err
 	}
 	if last.run != r.machine.Run.ID || last.current != r.function.Code {
-		*last = trial{r.machine.Run.ID, r.function.Code, r.tryOn(next) != nil}
+		stays := r.tryOn(next) != nil || rules.RefuseLossyRepairs.In(r.driver.Scope.Plan.Job) && r.lostOn(next) != ""
+		*last = trial{r.machine.Run.ID, r.function.Code, stays}
 	}
 	if last.stays {
 		return r.open(r.listed())

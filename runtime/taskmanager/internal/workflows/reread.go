@@ -42,7 +42,7 @@ func (r *run) checkValues(how *workflow.Repair, plan *workflow.Plan) error {
 	}
 	r.driver.guest.Mute(true) // the code may panic on a value
 	defer r.driver.guest.Mute(false)
-	problems := r.lostValues(how, plan, version, onCurrent)
+	problems := r.lostValues(code{}, how, plan, version, onCurrent)
 	if len(problems) == 0 {
 		return nil
 	}
@@ -57,10 +57,15 @@ func (r *run) checkValues(how *workflow.Repair, plan *workflow.Plan) error {
 	return nil
 }
 
-// lostValues describes the losses, and notes in the plan what it cannot compare.
-func (r *run) lostValues(how *workflow.Repair, plan *workflow.Plan, version uint32, onCurrent bool) []string {
+// lostValues describes what next would lose, and notes in the plan what it cannot compare.
+func (r *run) lostValues(next code, how *workflow.Repair, plan *workflow.Plan, version uint32, onCurrent bool) []string {
 	head, c := &r.machine.Run, &rereading{types: map[string]*shape.Shape{}}
 	reports := r.driver.Scope.Plan.Job.Modules[r.function.Module].Description.ReportsReads
+	input := r.currentInput
+	if next.RunCode != nil {
+		reports = next.instance.Description().ReportsReads
+		input = func(_ uint32, start abi.Record) *decoder { return r.inputOn(next, start) }
+	}
 	if own := r.listed(); onCurrent && reports {
 		c.old = workflow.Explore(head, r.Get, head.Version, r.guest(code{}))
 	} else if own != nil && reports {
@@ -74,7 +79,7 @@ func (r *run) lostValues(how *workflow.Repair, plan *workflow.Plan, version uint
 		if onCurrent {
 			former = func() *decoder { return r.currentInput(head.Version, start) }
 		}
-		if err := r.driver.loses(start.Value, r.currentInput(version, start), former); err != nil {
+		if err := r.driver.loses(start.Value, input(version, start), former); err != nil {
 			c.problems = append(c.problems, "in the input, "+err.Error())
 		}
 	}
@@ -85,7 +90,7 @@ func (r *run) lostValues(how *workflow.Repair, plan *workflow.Plan, version uint
 	case c.old == nil:
 		plan.Notes = append(plan.Notes, "The run's code cannot report what it reads, so its signals and results were only checked for renamed fields.")
 	}
-	c.next = workflow.Explore(head, r.Get, version, r.guest(code{}))
+	c.next = workflow.Explore(head, r.Get, version, r.guest(next))
 	if unread := c.compareAll(how, plan); unread > 0 {
 		plan.Notes = append(plan.Notes, fmt.Sprintf("%d signal(s) were not compared, because the run's code and the current code do not both get as far as decoding them.", unread))
 	}

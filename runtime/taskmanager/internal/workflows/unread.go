@@ -142,7 +142,12 @@ func (r *run) ownInput(own *checkpoint.RunCode, start abi.Record) *decoder {
 	if instance == nil {
 		return nil
 	}
-	return inputDecoder(r.guest(code{own, instance}), input{digest: own.Digest, function: r.function.Name, version: r.machine.Run.Version}, start)
+	return r.inputOn(code{own, instance}, start)
+}
+
+// inputOn returns the decoder of the run's input in earlier code.
+func (r *run) inputOn(c code, start abi.Record) *decoder {
+	return inputDecoder(r.guest(c), input{digest: c.Digest, function: r.function.Name, version: r.machine.Run.Version}, start)
 }
 
 // checkMessage returns an error if a run that keeps earlier code sends a message which the current
