@@ -78,7 +78,9 @@ func TestTheChoiceAppliesToEarlierStateAndOutlastsASavepoint(t *testing.T) {
 		point, err := c.Jobs.CreateRestorePoint(t.Context(), "job", "")
 		c.ok(nil, err)
 		c.ok(c.addRules("a.3.new", functions.MoveRunsBehind))
-		c.ok(c.Jobs.Restore(t.Context(), "job", jobmanager.RestoreRequest{At: fmt.Sprint(point.Checkpoint), KeepCode: true}))
+		request := jobmanager.RestoreRequest{At: fmt.Sprint(point.Checkpoint)}
+		request.KeepCode = true
+		c.ok(c.Jobs.Restore(t.Context(), "job", request))
 		c.endsOn("restored", "a.3.fixed")
 		c.ok(c.Jobs.StopWithSavepoint(t.Context(), "job", "saved"))
 		c.ok(nil, c.Jobs.Delete(t.Context(), "job"))
