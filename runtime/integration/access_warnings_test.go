@@ -33,7 +33,10 @@ func TestOpeningAJobWarns(t *testing.T) {
 				}
 				return strings.Join(view.Warnings, "\n")
 			}
-			if got := deploy(change.open, false) + deploy(change.closed, false); got != "" && !strings.HasPrefix(got, "this version adds rules for t/count: ") {
+			if got := deploy(change.open, false); strings.Contains(got, want) {
+				t.Errorf("creating an open job warned: %s", got)
+			}
+			if got := deploy(change.closed, false); got != "" && !strings.HasPrefix(got, "this version adds rules for t/count: ") {
 				t.Errorf("closing the job warned: %s", got)
 			}
 			if got := deploy(change.open, true); !strings.Contains(got, want) {

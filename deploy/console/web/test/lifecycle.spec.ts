@@ -12,7 +12,9 @@ test("a job is deployed, upgraded, rolled back, scaled, saved, paused and resume
   await ui.submit();
   await expect(page.getByRole("dialog")).toContainText("module.yaml needs shop.wasm");
   await page.getByLabel("Files").setInputFiles([`${first}/module.yaml`, `${first}/shop.wasm`]);
-  await ui.confirm("Deployed outlet version 1");
+  await ui.submit();
+  await expect(page.getByRole("status")).toContainText(/Deployed outlet version 1.*compatibility: /s);
+  await ui.button("Dismiss").click();
   await ui.link("outlet").press("Enter");
   const state = page.locator("h1 + .badge");
   await expect(state).toHaveText("running");
