@@ -163,6 +163,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	registerHeldCalls(api, extension[callDecider](c))
 	registerCallFiles(api, extension[callFiler](c), stateRoutes{a, c})
 	restoreRoutes{a.cfg.Modules, extension[jobRestorer](c)}.register(api)
+	messageRoutes{extension[messageDropper](c)}.register(api)
 	offsetRoutes{extension[offsetSetter](c)}.register(api)
 	registerRestoreReport(api, extension[restoreReporter](c))
 	registerQuotas(api, c)

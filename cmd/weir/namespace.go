@@ -40,7 +40,7 @@ func (s *shell) qualify(name string) string {
 
 // suggestedCommand matches a command that takes a job or a savepoint, and the next word.
 var suggestedCommand = regexp.MustCompile(`\b(weir (?:jobs|events|logs|scale|rollback|pause|resume|stop|cancel|restart|delete|` +
-	`(?:dlq|outbox|shadow|checkpoints|savepoints) [a-z]+) )([\w.@~-]+)`)
+	`(?:dlq|messages|outbox|shadow|checkpoints|savepoints) [a-z]+) )([\w.@~-]+)`)
 
 // qualifyHints adds --namespace to the names in the commands that err suggests. Without it, they
 // could select a job of another namespace. args is the command line.

@@ -123,7 +123,11 @@ func withRepair(s *shell, cmd *cobra.Command, how *jobmanager.Repair, pastTense 
 		if done.DryRun {
 			pastTense = "would be " + pastTense
 		}
-		if err := s.show(done, func(t *table) { repairRows(t, &done, pastTense, cmd.Name()) }); err != nil || done.Refused == 0 {
+		err := s.show(done, func(t *table) {
+			repairRows(t, &done, pastTense, cmd.Name())
+			pendingStartRows(t, done.PendingStarts, s.qualify(target.job), target, f.Prefix)
+		})
+		if err != nil || done.Refused == 0 {
 			return err
 		}
 		return usererr.New("cannot "+cmd.Name()+" "+plural(done.Refused, "run"), done.Runs[0].Refusal)

@@ -900,6 +900,14 @@
       advice: >-
         A key that the request reached was [erased](../editing-keys.md#erasing-a-key). The request may
         have run before that, and does not run again with the same `Idempotency-Key`.
+    - code: message-dropped
+      status: [410]
+      advice: >-
+        The request, or a message that it caused, was [dropped](pending-messages.md#who-gets-an-error). It does not
+        run again with the same `Idempotency-Key`.
+    - code: bad-message-selection
+      status: [400]
+      advice: A drop needs a [selection](pending-messages.md#selecting-messages) or `all`, and a function must be one of the job.
     - code: purge-incomplete
       status: [409]
       advice: >-

@@ -126,13 +126,13 @@ func (t *task) admit(m *functions.Message) {
 	if !replayed && functions.Ext(m.Ext, functions.TagRedrive) == nil && functions.Ext(m.Ext, router.TagRelease) == nil {
 		t.work.requests++
 	}
-	if t.hasErasures {
+	if t.hasErasures || t.scope.Plan.Functions[m.Target].HasRuns { // a run does not look for the marker of a dropped start
 		answer, err := t.state.ErasedAnswer(m)
 		if err != nil {
 			t.worker.fail(err)
 			return
 		}
-		if answer != nil {
+		if answer != nil && (t.hasErasures || answer.Problem != nil) {
 			t.output.Reply(m, *answer)
 			return
 		}

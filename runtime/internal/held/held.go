@@ -7,6 +7,7 @@
 package held
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -66,6 +67,11 @@ func ResponseKey(function uint16, key, name []byte) []byte {
 	b = binary.LittleEndian.AppendUint16(b, function)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(key)))
 	return append(append(b, key...), name...)
+}
+
+// HandlerName returns the name of a handler's response to an Idempotency-Key that another handler may use too.
+func HandlerName(handler string, key []byte) []byte {
+	return fmt.Appendf(nil, "\x01%x", sha256.Sum256([]byte(handler+"\x00"+string(key))))
 }
 
 // TokenName returns the name of a token's entry. No Idempotency-Key starts with a zero byte.

@@ -19,6 +19,8 @@ var le = binary.LittleEndian
 const (
 	stepBytes    = 8 + 4
 	callerHeader = stepBytes + 2
+	// GateStep is the step in the return address of a schedule's gate. No run has this many steps.
+	GateStep = 1 << 31
 	// TagBytes is the size of a tags.Step.
 	TagBytes = stepBytes + 2 + 1
 )
@@ -27,6 +29,11 @@ const (
 func AppendCaller(ext []byte, tag functions.Tag, m *functions.Message, run uint64, step uint32) []byte {
 	var room [128]byte
 	return functions.AppendExt(ext, tag, append(le.AppendUint16(le.AppendUint32(le.AppendUint64(room[:0], run), step), m.Target), m.Key...))
+}
+
+// FromGate reports whether a return address is that of a schedule's gate.
+func FromGate(caller []byte) bool {
+	return len(caller) > callerHeader && le.Uint32(caller[8:]) == GateStep
 }
 
 // SameAddress reports whether two return addresses have the same workflow and key.

@@ -19,6 +19,10 @@ type Stored struct {
 	Messages int64 `json:"messages,omitempty"`
 }
 
+// WaysOut names the commands that delete each kind of Stored, and work without room. It is for errors.
+const WaysOut = "to delete data, use weir messages drop for pending messages, weir workflows purge for runs, " +
+	"weir state erase for keys and their timers, and weir dlq delete for dead letters"
+
 // Add adds the data of other tasks.
 func (s *Stored) Add(t Stored) {
 	s.State, s.Timers, s.Messages = s.State+t.State, s.Timers+t.Timers, s.Messages+t.Messages

@@ -68,7 +68,7 @@ var table = []row{
 
 	// The control API and the command.
 	{"deploy/console", nil},
-	{"deploy", with(contracts, "internal/shared/access", "internal/shared/backup", "internal/shared/conditional", "internal/shared/deployplan", "internal/shared/modulename", "internal/shared/moduleyaml", "internal/shared/oci", "internal/shared/offsetplan", "internal/shared/replayplan", "internal/shared/share", "deploy/console", "runtime/jobmanager")},
+	{"deploy", with(contracts, "internal/shared/access", "internal/shared/backup", "internal/shared/conditional", "internal/shared/deployplan", "internal/shared/messageplan", "internal/shared/modulename", "internal/shared/moduleyaml", "internal/shared/oci", "internal/shared/offsetplan", "internal/shared/replayplan", "internal/shared/share", "deploy/console", "runtime/jobmanager")},
 	{"docs", nil}, // the pages, for weir help
 	{"internal/command", product},
 	{"cmd/weir", with(product, "internal/command/...", "docs")},

@@ -1,4 +1,5 @@
-// Package erase removes everything that some keys own from a checkpoint. See [Eraser].
+// Package erase removes everything that some keys own from a checkpoint, or only some pending
+// messages. See [Eraser] and [Drop].
 package erase
 
 import (
@@ -10,8 +11,10 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/erased"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stored"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/statestore"
@@ -101,6 +104,8 @@ type pass struct {
 	reader *stored.Reader
 	purge  bool
 	now    int64
+	gone   *router.Answer                // for those who wait
+	drops  func(*functions.Message) bool // if set, it selects queued messages instead of the Match
 
 	counts  Counts
 	writes  map[functions.KeyGroup]map[entryID]statestore.Entry
@@ -115,7 +120,7 @@ type entryID struct {
 func (x *Eraser) begin(e *rewrite.Edit, purge bool) *pass {
 	return &pass{
 		Eraser: x, Edit: e, source: e.Manifest.Over(e.Storage), reader: stored.NewReader(e.Dictionary, stored.Filter{}),
-		purge: purge, now: time.Now().UnixMilli(), counts: Counts{}, writes: map[functions.KeyGroup]map[entryID]statestore.Entry{},
+		purge: purge, gone: &held.Gone, now: time.Now().UnixMilli(), counts: Counts{}, writes: map[functions.KeyGroup]map[entryID]statestore.Entry{},
 	}
 }
 

@@ -12,9 +12,16 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// eraseMessages replaces the snapshots of the tasks. The copies omit deltas and outboxes, which the
+func (p *pass) eraseMessages(ctx context.Context) error {
+	if err := p.filterQueues(ctx); err != nil {
+		return err
+	}
+	return p.eraseReplay(ctx)
+}
+
+// filterQueues replaces the snapshots of the tasks. The copies omit deltas and outboxes, which the
 // manifest lists separately.
-func (p *pass) eraseMessages(ctx context.Context) (err error) {
+func (p *pass) filterQueues(ctx context.Context) (err error) {
 	p.Manifest.Segments = nil
 	for i, ref := range p.Manifest.Snapshots {
 		sections, bodies, err := p.filterSnapshot(ctx, ref)
@@ -38,7 +45,7 @@ func (p *pass) eraseMessages(ctx context.Context) (err error) {
 		copied.Number = ref.Number
 		p.Manifest.Snapshots[i] = copied
 	}
-	return p.eraseReplay(ctx)
+	return nil
 }
 
 func (p *pass) filterSnapshot(ctx context.Context, ref checkpoint.FileRef) (sections []checkpoint.Section, bodies [][]byte, err error) {
@@ -70,18 +77,11 @@ func (p *pass) filterSegments(ctx context.Context, file *checkpoint.Snapshot, ta
 	}
 	kept := []checkpoint.Segment{}
 	for _, s := range segments {
-		affected, err := p.surveySegment(ctx, s.File)
+		messages, affected, err := p.filterSegment(ctx, &s)
 		if err != nil {
 			return nil, err
 		}
 		if affected {
-			messages, err := checkpoint.ReadSegment(ctx, p.Storage, &s)
-			if err == nil {
-				messages, err = p.filterMessages(messages, s.From, s.To)
-			}
-			if err != nil {
-				return nil, err
-			}
 			if len(messages) == 0 {
 				continue
 			}
@@ -96,6 +96,20 @@ func (p *pass) filterSegments(ctx context.Context, file *checkpoint.Snapshot, ta
 		}
 	}
 	return checkpoint.EncodeSegments(kept)
+}
+
+// filterSegment returns the remaining messages of a segment, if its file must be replaced.
+func (p *pass) filterSegment(ctx context.Context, s *checkpoint.Segment) (kept []byte, affected bool, err error) {
+	if p.drops == nil {
+		if affected, err = p.surveySegment(ctx, s.File); err != nil || !affected {
+			return nil, false, err
+		}
+	}
+	messages, err := checkpoint.ReadSegment(ctx, p.Storage, s)
+	if err == nil {
+		kept, err = p.filterMessages(messages, s.From, s.To)
+	}
+	return kept, affected || len(kept) < len(messages), err
 }
 
 // surveySegment reports whether a file has an erased message, even one that was processed.
@@ -128,6 +142,7 @@ func (p *pass) filterMessages(body []byte, from, to functions.KeyGroup) (kept []
 		group := functions.GroupOf(functions.Hash(m.Key), p.Manifest.KeyGroups)
 		switch {
 		case group < from || group >= to:
+		case p.drops != nil && p.drops(m):
 		case !p.erases(m):
 			kept = functions.AppendMessage(kept, m)
 		case m.Kind != functions.KindRead:

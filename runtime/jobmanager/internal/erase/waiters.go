@@ -40,7 +40,7 @@ func (p *pass) abandon(m *functions.Message) {
 
 // failCaller fails the workflow step with a return address, which may be nil.
 func (p *pass) failCaller(caller []byte) {
-	if m, ok := stepresult.Message(&functions.Message{Time: p.now}, caller, new(stepresult.FromAnswer(&held.Gone)), nil); ok {
+	if m, ok := stepresult.Message(&functions.Message{Time: p.now}, caller, new(stepresult.FromAnswer(p.gone)), nil); ok {
 		p.notify(&m)
 	}
 }
@@ -48,7 +48,7 @@ func (p *pass) failCaller(caller []byte) {
 // failRequest reports a failed step to the held request that the extensions link to, if it awaits it.
 func (p *pass) failRequest(ext []byte) {
 	if link, ok := held.LinkOf(ext); ok && link.Credit > 0 {
-		failure, _ := json.Marshal(held.Gone.Problem) // only strings and a number
+		failure, _ := json.Marshal(p.gone.Problem) // only strings and a number
 		p.notify(&functions.Message{
 			Target: link.Function, Key: link.Key, Sender: functions.NoSender, Kind: functions.KindRead, Time: p.now, Value: failure, Ext: link.Append(nil),
 		})

@@ -51,7 +51,7 @@ var table = map[string][operations]rule{
 	"Warnings":   {commit: addWarnings, attempt: keep, version: lastingWarnings, savepoint: drop, backup: keep, point: keep, restore: rewind, regroup: keep, purge: blankWarnings, edit: warn, replay: warn},
 
 	// Without Stored, the sizes of the files count; see manifests.Live.
-	"Stored": {commit: sumStored, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: rewind, regroup: keep, purge: drop, edit: keep, replay: keep},
+	"Stored": {commit: sumStored, attempt: keep, version: keep, savepoint: drop, backup: drop, point: keep, restore: rewind, regroup: keep, purge: drop, edit: freeStored, replay: keep},
 
 	// A catch-up lasts at most as long as the job has not run. See FromSavepoint.
 	"RanAt": {commit: timeEpoch, attempt: keep, version: keep, savepoint: drop, backup: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: keep, replay: keep},
@@ -177,6 +177,11 @@ func sumStored(c *change) {
 	}
 	s := &c.m.Stored
 	s.Checkpoint, s.State, s.Timers, s.Messages = c.m.Number, sum.State, sum.Timers, sum.Messages
+}
+
+func freeStored(c *change) {
+	s, freed := &c.m.Stored, c.edited.Freed
+	s.Timers, s.Messages = max(s.Timers-freed.Timers, 0), max(s.Messages-freed.Messages, 0)
 }
 
 func sumLoads(c *change) {

@@ -137,6 +137,9 @@ func (s *Service) Repair(ctx context.Context, request Repair) (RepairedRuns, err
 	case done.Refused > 0 && !request.DryRun:
 		err = status.Error(status.Conflict, "repair-refused", "the run was not changed", done.Runs[0].Refusal)
 	}
+	if request.Purge {
+		err = s.countStarts(ctx, &request, &p.result, err)
+	}
 	return p.result, err
 }
 

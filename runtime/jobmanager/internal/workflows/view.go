@@ -108,6 +108,8 @@ type RepairedRuns struct {
 	Repaired   int           `json:"repaired" doc:"Number of runs that were changed, or would be."`
 	Refused    int           `json:"refused" doc:"Number of selected runs that cannot be changed."`
 	Runs       []RepairedRun `json:"runs" doc:"Up to 100 of the runs, the refused ones first."`
+
+	PendingStarts int64 `json:"pendingStarts,omitempty" doc:"After a purge, the queued messages that would start runs with the selected key or prefix. A purge leaves them."`
 }
 
 // RepairedRun describes the repair of one run.

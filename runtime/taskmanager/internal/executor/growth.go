@@ -29,7 +29,8 @@ func (x *Executor) needsRoom(m *functions.Message) bool {
 	f := &x.Scope.Plan.Functions[m.Target]
 	unchecked := f.Workflow != nil || f.Remote()
 	if m.Kind != functions.KindRequest {
-		return unchecked && x.Gauge.Overdrawn() // work in progress may end, and free its data
+		// Work in progress may end, and free its data. Nobody can drop a result, so it must not outlast its run.
+		return unchecked && x.Gauge.Overdrawn() && (f.Workflow == nil || !x.workflowDriver().Discards(m))
 	}
 	return (unchecked || f.Windows != nil) && !endsOrReadsRun(f, m)
 }

@@ -3,7 +3,6 @@ package keyed
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 
@@ -42,7 +41,7 @@ func SameRequest(a, b *functions.Message) bool {
 // look for it during a rolling upgrade. Other handlers use a hash of the handler and the key.
 func (st *Store) findAnswer(m *functions.Message, key []byte) (name []byte, _ router.Answer, _ error) {
 	handler := handlerOf(m)
-	names := [][]byte{fmt.Appendf(nil, "\x01%x", sha256.Sum256([]byte(handler+"\x00"+string(key)))), key}
+	names := [][]byte{held.HandlerName(handler, key), key}
 	entries := []statestore.Entry{st.answerEntry(m, names[0]), st.answerEntry(m, names[1])}
 	if err := st.Read(st.scope.Now, entries); err != nil {
 		return nil, router.Answer{}, err

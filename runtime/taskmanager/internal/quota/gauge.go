@@ -263,5 +263,5 @@ func (g *Gauge) Shortage(now int64) Shortage {
 		remedy = "delete data"
 	}
 	return Shortage{false, fmt.Sprintf("job %s cannot grow, because namespace %s has exceeded its quota of %s (see weir quota %[2]s); "+
-		"%[4]s, or raise the quota", j.Name, j.Namespace, limitNames[g.limit], remedy)}
+		"%[4]s, or raise the quota; "+wire.WaysOut, j.Name, j.Namespace, limitNames[g.limit], remedy)}
 }

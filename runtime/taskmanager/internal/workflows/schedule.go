@@ -18,8 +18,7 @@ import (
 const (
 	// maxQueuedFirings has room for the largest maxMissed of a schedule.
 	maxQueuedFirings = 1000
-	// gateStep is the step in a gate's return address. No run has this many steps.
-	gateStep = 1 << 31
+	gateStep         = stepresult.GateStep
 	// The kinds of a gate's values.
 	gateBounds = 'g' // u32 first, u32 next, little-endian
 	gateFiring = 'f' // a workflow.Entry with the schedule's name, and the run's key and input

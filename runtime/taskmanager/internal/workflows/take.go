@@ -9,6 +9,8 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/workflow"
+	"github.com/weir-run/weir/statestore"
 )
 
 // Take removes the messages for workflows from a module's batch, and handles them.
@@ -66,6 +68,25 @@ func (d *Driver) RunOne(m *functions.Message) error {
 		return d.Capture.Run(d.Scope, d.State, m, 0, run)
 	}
 	return run()
+}
+
+// Discards reports whether m is a result or a cancellation for a run that has ended or is purged. Handling
+// it only frees the message. If the run cannot be read, it reports false.
+func (d *Driver) Discards(m *functions.Message) bool {
+	if !held.ForRun(m) {
+		return false
+	}
+	hash := functions.Hash(m.Key)
+	head := []statestore.Entry{{Group: functions.GroupOf(hash, d.Scope.Groups), State: d.Scope.Plan.Functions[m.Target].RunState, Hash: hash, Key: m.Key}}
+	if err := d.State.Read(d.Scope.Now, head); err != nil || !head[0].Present {
+		return err == nil
+	}
+	stored, err := workflow.ParseRun(head[0].Value)
+	if err != nil {
+		return false
+	}
+	step, isResult := held.StepIn(m.Ext)
+	return stored.Status.Finished() || stored.Status == workflow.NotStarted || isResult && step.Run != stored.ID
 }
 
 // ForRemoved reports whether m is for a run of f, which is no longer a workflow. Such a run still
