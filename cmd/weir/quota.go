@@ -28,7 +28,7 @@ func allLimited() []limited {
 		{"functions", "functions", "maximum function types", false, func(q *functions.Quota) *int64 { return &q.Functions }},
 		{"modules", "modules", "maximum modules", false, func(q *functions.Quota) *int64 { return &q.Modules }},
 		{"memory", "memory", "maximum sum of module memory limits over all slots, such as 1GiB", true, func(q *functions.Quota) *int64 { return &q.Memory }},
-		{"state", "state", "maximum memory of keyed state and pending messages, such as 10GiB", true, func(q *functions.Quota) *int64 { return &q.State }},
+		{"state", "state", "maximum live bytes of keyed state and pending messages in memory, such as 10GiB", true, func(q *functions.Quota) *int64 { return &q.State }},
 		{"fuel", "fuel/s", "maximum fuel per second; a busy core uses about 4000000000", false, func(q *functions.Quota) *int64 { return &q.Fuel }},
 		{"ingress", "ingress/s", "maximum input bytes per second, such as 20MB", true, func(q *functions.Quota) *int64 { return &q.In }},
 		{"egress", "egress/s", "maximum output bytes per second, such as 20MB", true, func(q *functions.Quota) *int64 { return &q.Out }},

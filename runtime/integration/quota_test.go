@@ -401,7 +401,7 @@ func TestANamespaceWhoseStateHasExpiredGoesOn(t *testing.T) {
 			c.Broker.Produce("in", "k"+strconv.Itoa(i), make([]byte, 1000))
 		}
 		time.Sleep(quiet)
-		if _, err := c.Jobs.SetQuota(t.Context(), "default", functions.Quota{State: 20 << 20}); err != nil {
+		if _, err := c.Jobs.SetQuota(t.Context(), "default", functions.Quota{State: 19 << 20}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()

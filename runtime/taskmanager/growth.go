@@ -24,6 +24,7 @@ type growth struct {
 	job         *quota.Job
 	shortage    atomic.Pointer[quota.Shortage] // set while the task is denied room
 	waiting     atomic.Int64                   // bytes of the messages that wait for room, and that requests overtake
+	state       int64                          // bytes that count toward the state quota
 	checked     int64                          // by Scope.Steady
 	deniedUntil int64                          // likewise; how long the last denial is reported
 	warned      time.Time
@@ -63,6 +64,16 @@ func (t *task) Entries() (state, timers int64) {
 		}
 	}
 	return state + size(functions.AnswersState), size(functions.DelayedState)
+}
+
+// measureState publishes the size of the state, given the bytes that its backend reports. The state
+// quota counts no more than the live entries, because a backend may keep the memory of deleted ones
+// until a write that the quota would refuse.
+func (t *task) measureState(backend int64) {
+	held := backend + int64(t.timers.Bytes())
+	t.scope.Stats.StateBytes.Store(held)
+	state, timers := t.Entries()
+	t.growth.state = min(held, state+timers)
 }
 
 // checkRoom resumes the task's postponed messages if there is room, and otherwise reports the cause.

@@ -50,7 +50,7 @@ func (t *task) reclaim() error {
 		return err
 	}
 	if !due { // no epoch may come that measures it
-		t.scope.Stats.StateBytes.Store(t.state.Stats().Bytes + int64(t.timers.Bytes()))
+		t.measureState(t.state.Stats().Bytes)
 		return nil
 	}
 	if t.growth.gauge.Measure() < 0 && t.growth.job.Tenant.LimitsStorage() {

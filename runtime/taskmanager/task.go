@@ -226,7 +226,7 @@ func (t *task) turn() error {
 	if err := t.reclaim(); err != nil {
 		return err
 	}
-	t.account.Settle(wallClock, max(t.scope.Stats.StateBytes.Load()-t.output.Letters.LateStateBytes(), 0))
+	t.account.Settle(wallClock, max(t.growth.state-t.output.Letters.LateStateBytes(), 0))
 	t.checkRoom()
 	if err := t.process(); err != nil {
 		return err
@@ -461,7 +461,7 @@ func (t *task) serveCommittedReads() error {
 func (t *task) observe() {
 	s := t.state.Stats()
 	t.scope.Stats.Keys.Store(s.Keys - t.state.State(deadletter.State).Keys - t.state.State(mapindex.State).Keys)
-	t.scope.Stats.StateBytes.Store(s.Bytes + int64(t.timers.Bytes()))
+	t.measureState(s.Bytes)
 	t.meter.MeasureState(t.state)
 	t.planReclaim()
 }

@@ -198,9 +198,7 @@ type knownFailure struct {
 
 // knownFailures are never drawn. Delete a row when the product is fixed. To see one fail, name its
 // operations in Options.With.
-var knownFailures = []knownFailure{
-	{"deleted state still counts toward the state quota", []string{"stateQuota"}},
-}
+var knownFailures = []knownFailure{}
 
 // always adapts an operation that is possible at any time.
 func always(do func(*world)) func(*world) bool {
