@@ -29,14 +29,15 @@ func (m *Maps) resolve(writes []mapWrite) {
 				m.fill(scratch.Extend(&m.unknown), w)
 			}
 		}
-		if len(m.unknown) == 0 || !m.readAll(m.unknown) {
+		if err := m.state.Probe(m.scope.Now, m.unknown, nil); err != nil {
+			m.err = errors.Join(m.err, err)
 			continue
 		}
 		found := m.unknown
 		for i := range some {
 			if w := &some[i]; w.listed && !w.known {
 				w.known, w.existed, w.oldExpires = true, found[0].Present, found[0].Expires
-				found[0].Value, found = nil, found[1:]
+				found = found[1:]
 			}
 		}
 	}

@@ -109,16 +109,16 @@ func (a *Applier) replacedBytes(m *functions.Message, first int) (int64, error) 
 		seen[n] = true
 		return repeated
 	})
-	if err := a.State.Read(a.Scope.Now, old); err != nil {
-		return 0, err
-	}
 	var timer timers.Delayed
-	for i := range old { // a timer is worth what sentBytes charges for it
-		if e := &old[i]; e.Present && e.State == functions.DelayedState && timer.Parse(e.Key, e.Value) == nil {
-			e.Key, e.Value = timer.Message.Key, timer.Message.Value
+	var bytes int64
+	err := a.State.Probe(a.Scope.Now, old, func(e *statestore.Entry) {
+		key, value := e.Key, e.Value
+		if e.State == functions.DelayedState && timer.Parse(key, value) == nil { // worth what sentBytes charges for it
+			key, value = timer.Message.Key, timer.Message.Value
 		}
-	}
-	return SizeOf(old), nil
+		bytes += int64(len(key) + len(value) + quota.EntryBytes)
+	})
+	return bytes, err
 }
 
 // inputGrowth returns the effect of a group's messages themselves. One that the job has stored goes

@@ -159,7 +159,7 @@ func (st *Store) renewIndex(index *statestore.Entry, latest, at int64) error {
 			name := names[from:len(names):len(names)]
 			entries = append(entries, statestore.Entry{Group: index.Group, State: index.State | functions.MapEntries, Hash: functions.Hash(name), Key: name})
 		}
-		if err := st.Read(at, entries); err != nil {
+		if err := st.Probe(at, entries, nil); err != nil {
 			return err
 		}
 		index.Expires = max(index.Expires, latestOf(entries))

@@ -33,7 +33,7 @@ func (st *Store) Write(entries []statestore.Entry) error {
 	}
 	st.Written += int64(bytes)
 	st.releaseCPU(entries)
-	return st.Backend.Write(entries)
+	return st.writeFitting(entries)
 }
 
 // releaseCPU ends the task's turn if the backend must fetch one of the entries from its server.

@@ -1,7 +1,9 @@
 package keyed
 
 import (
+	"bytes"
 	"iter"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
@@ -57,9 +59,16 @@ func (st *Store) Prefetch(addresses iter.Seq2[uint16, []byte]) error {
 	return nil
 }
 
+// fetcher is a backend whose values are not all in memory. It also fetches those that a write replaces.
+type fetcher interface{ FetchBytes([]statestore.Entry) int }
+
+// FetchBytes omits values of up to 64 KiB. So many of those always fit, and at most maxFetchEntries
+// are fetched together.
+const fittingEntries, maxFetchEntries = MaxPrefetchBytes / (64 << 10), 2 * ScanEntries
+
 // FetchBytes estimates the size of the large values that reading entries would bring into memory.
 func (st *Store) FetchBytes(entries []statestore.Entry) int {
-	if b, ok := st.Backend.(interface{ FetchBytes([]statestore.Entry) int }); ok {
+	if b, ok := st.Backend.(fetcher); ok {
 		return b.FetchBytes(entries)
 	}
 	return 0
@@ -67,8 +76,54 @@ func (st *Store) FetchBytes(entries []statestore.Entry) int {
 
 // Fitting returns leading entries that may be fetched together, and at least the first.
 func (st *Store) Fitting(entries []statestore.Entry) []statestore.Entry {
+	if _, ok := st.Backend.(fetcher); !ok {
+		return entries
+	}
+	if len(entries) > fittingEntries {
+		kept := st.State(entries[0].State)
+		byMean := int(MaxPrefetchBytes / (1 + kept.Bytes/max(kept.Keys, 1)))
+		entries = entries[:min(len(entries), max(byMean, fittingEntries), maxFetchEntries)]
+	}
 	for len(entries) > 1 && st.FetchBytes(entries) > MaxPrefetchBytes {
 		entries = entries[:len(entries)/2]
 	}
 	return entries
+}
+
+// writeFitting is Backend.Write in pieces, between which the backend can evict the old values.
+func (st *Store) writeFitting(entries []statestore.Entry) error {
+	if len(st.Fitting(entries)) == len(entries) {
+		return st.Backend.Write(entries)
+	}
+	entries = slices.Clone(entries)
+	for i := range entries { // the first write invalidates views
+		entries[i].Key, entries[i].Value = bytes.Clone(entries[i].Key), bytes.Clone(entries[i].Value)
+	}
+	for len(entries) > 0 {
+		piece := st.Fitting(entries)
+		if err := st.Backend.Write(piece); err != nil {
+			return err
+		}
+		entries = entries[len(piece):]
+	}
+	return nil
+}
+
+// Probe is Read for callers that need no values, so that entries of any total size fit in memory. It
+// passes each present entry to visit, which may be nil, before it drops the value.
+func (st *Store) Probe(now int64, entries []statestore.Entry, visit func(*statestore.Entry)) error {
+	for len(entries) > 0 {
+		piece := st.Fitting(entries)
+		if err := st.Read(now, piece); err != nil {
+			return err
+		}
+		for i := range piece {
+			if visit != nil && piece[i].Present {
+				visit(&piece[i])
+			}
+			piece[i].Value = nil
+		}
+		entries = entries[len(piece):]
+	}
+	return nil
 }

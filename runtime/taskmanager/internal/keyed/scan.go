@@ -78,16 +78,22 @@ var errScanLimit = errors.New("scan limit reached")
 // their keys and values exceed limit bytes.
 func (st *Store) MapEntries(address []byte, m plan.Collection, limit int) (live []statestore.Entry, err error) {
 	_, err = st.scan(address, m, func(entries []statestore.Entry) error {
-		if limit < 0 {
-			return errScanLimit
-		}
-		err := st.Read(st.scope.Now, entries)
-		for _, e := range entries {
-			if e.Present {
-				live, limit = append(live, e), limit-len(e.Key)-len(e.Value)
+		for len(entries) > 0 {
+			if limit < 0 {
+				return errScanLimit
 			}
+			piece := st.Fitting(entries)
+			if err := st.Read(st.scope.Now, piece); err != nil {
+				return err
+			}
+			for _, e := range piece {
+				if e.Present {
+					live, limit = append(live, e), limit-len(e.Key)-len(e.Value)
+				}
+			}
+			entries = entries[len(piece):]
 		}
-		return err
+		return nil
 	})
 	if errors.Is(err, errScanLimit) {
 		err = nil
