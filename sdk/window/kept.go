@@ -49,13 +49,23 @@ func (k KeptFirings) Replaceable(message []byte) bool {
 // Keep stores the message of the address's latest firing under a new ID. It stays until Release, or
 // until its window fires again.
 func (k KeptFirings) Keep(id int64, message []byte) {
-	f, _ := parseFiring(message)
-	head := Pane{Number: keptBase + id, First: f.Start, Last: f.End}
-	for chunk := range slices.Chunk(message, keptChunkBytes) {
-		head.Chunks++
-		k.o.Store.Write(ID{head.Number, head.Chunks}, chunk)
+	k.Complete(id, k.Append(id, 0, message), message)
+}
+
+// Append adds a piece of a message to the chunks that are stored under an ID, and returns their new
+// number. With Complete, it is Keep for a message that is too large to hold in memory.
+func (k KeptFirings) Append(id, chunks int64, piece []byte) int64 {
+	for chunk := range slices.Chunk(piece, keptChunkBytes) {
+		chunks++
+		k.o.Store.Write(ID{keptBase + id, chunks}, chunk)
 	}
-	k.o.write(&Pane{}, &head)
+	return chunks
+}
+
+// Complete makes the appended chunks a kept firing. It needs the message only up to its parts.
+func (k KeptFirings) Complete(id, chunks int64, message []byte) {
+	f, _ := parseFiring(message)
+	k.o.write(&Pane{}, &Pane{Number: keptBase + id, First: f.Start, Last: f.End, Chunks: chunks})
 	if k.Replaceable(message) {
 		list := bytes.Clone(k.o.Store.Read(nil, replaceable, 1)[0])
 		for _, n := range []int64{id, f.Start, f.End} {

@@ -175,6 +175,7 @@ type Firing struct {
 	First      int64 // the earliest time of its messages
 	Timing     Action
 	Parts      [][]byte       // JSON values, or several separated by commas, in pane order
+	Panes      []Pane         // that Parts come from, except those in the Cache
 	Zone       *time.Location // nil unless it is a calendar window
 }
 
@@ -285,7 +286,7 @@ func (o *Operator) firing(t Timer, start, end int64, panes []Pane) Firing {
 		}
 		o.parts = append(o.parts, p.Data)
 	}
-	return Firing{Start: start, End: end, First: first, Timing: t.Action, Parts: o.parts}
+	return Firing{Start: start, End: end, First: first, Timing: t.Action, Parts: o.parts, Panes: panes}
 }
 
 func floorDiv(a, b int64) int64 {

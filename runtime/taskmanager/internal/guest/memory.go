@@ -53,6 +53,12 @@ func (r *Runner) admitEffects(c *Call, out []byte) error {
 	return nil
 }
 
+// AdmitInput makes sure that there is memory to fetch, assemble and encode a message of so many bytes.
+// LacksMemory is true for its errors.
+func (r *Runner) AdmitInput(bytes int) error {
+	return r.explain(r.config.Memory.Admit(r.Scope.Plan.Job.Namespace, fetchFactor*int64(bytes)))
+}
+
 // explain adds the job to a trap that the budget caused, and reports a shortage.
 func (r *Runner) explain(trap error) error {
 	if !IsShortage(trap) && !errors.Is(trap, membudget.ErrTooLarge) {

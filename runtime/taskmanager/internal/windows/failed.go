@@ -18,15 +18,34 @@ import (
 	"github.com/weir-run/weir/sdk/window"
 )
 
-// stateRoom is the room in a call for the key's other states.
-const stateRoom = 2 << 20
+// maxFiringBytes leaves room in a call for the key's other states.
+const maxFiringBytes = guest.MaxCallBytes - 2<<20
+
+var errOversized = fmt.Errorf("the window exceeds the limit of a firing, which is %d bytes; read it with weir state get, and use shorter windows or an aggregation", maxFiringBytes)
+
+// newKeptID returns an ID for a kept firing. It is stored in decimal. With a fixed length, simulated
+// runs replay exactly.
+func (w *Driver) newKeptID() int64 {
+	return window.MaxKeptID - int64(w.guest.Random()%(window.MaxKeptID/2))
+}
+
+// refer makes m refer to a kept firing.
+func refer(m *functions.Message, id int64) {
+	m.Ext = abi.AppendHeader(slices.Clip(m.Ext), deadletter.HeaderKept, strconv.FormatInt(id, 10))
+}
+
+// summary stands for a kept firing in a letter. It is not JSON, so that no fire handler can take it
+// for a window.
+func summary(start []byte, size int) []byte {
+	head, _, _ := bytes.Cut(start, []byte(`,"parts"`))
+	return fmt.Appendf(nil, "window %s}: its %d bytes are kept in the key's state", head, size)
+}
 
 // keep stores a firing in the window state, and makes m refer to it.
 func (w *Driver) keep(o *window.Operator, m *functions.Message) error {
-	// The ID is stored in decimal. With a fixed length, simulated runs replay exactly.
-	id, first := window.MaxKeptID-int64(w.guest.Random()%(window.MaxKeptID/2)), len(w.effects.Writes)
+	id, first := w.newKeptID(), len(w.effects.Writes)
 	o.Kept().Keep(id, m.Value)
-	m.Ext = abi.AppendHeader(slices.Clip(m.Ext), deadletter.HeaderKept, strconv.FormatInt(id, 10))
+	refer(m, id)
 	return w.flush(first)
 }
 
@@ -35,9 +54,17 @@ func (w *Driver) flush(first int) error {
 	return errors.Join(w.effects.Flush(first), w.store.err)
 }
 
-// expand gives m the contents of the kept firing that it refers to, and reports whether they exist.
+// expand gives m the contents of the kept firing that it refers to, and reports whether it did.
 func (w *Driver) expand(o *window.Operator, m *functions.Message, id int64) (bool, error) {
+	s := w.bound(o, measuring)
 	pieces := o.Kept().Read(id)
+	o.Store = &w.store
+	if s.exceeded() {
+		if unfit := w.reserve(s.chunkBytes); unfit != nil {
+			return false, w.handlers.Fail(m, unfit, errors.Is(unfit, errOversized))
+		}
+		pieces = o.Kept().Read(id)
+	}
 	if pieces != nil {
 		m.Value = bytes.Join(pieces, nil)
 		return true, nil
@@ -60,19 +87,19 @@ func (w *Driver) incomplete(m *functions.Message) bool {
 
 // admit reports whether a firing can run, and dead-letters it otherwise.
 func (w *Driver) admit(m *functions.Message) (bool, error) {
-	var cause string
-	switch limit := guest.MaxCallBytes - stateRoom; {
-	case len(m.Value) > limit:
-		cause = fmt.Sprintf("the window has %d bytes, and the limit of a firing is %d; read it with weir state get, and use shorter windows or an aggregation", len(m.Value), limit)
+	var cause error
+	switch {
+	case len(m.Value) > maxFiringBytes: // fire has measured only its stored contents
+		cause = errOversized
 	case w.incomplete(m):
-		cause = window.ShortenedLateness + "; redrive this letter to call Final with these contents"
+		cause = errors.New(window.ShortenedLateness + "; redrive this letter to call Final with these contents")
 	default:
 		return true, nil
 	}
 	if err := w.flush(0); err != nil { // keep reads what the firing has written
 		return false, err
 	}
-	return false, w.handlers.Fail(m, errors.New(cause), true)
+	return false, w.handlers.Fail(m, cause, true)
 }
 
 // Failed prepares a failed message for a retry or a dead letter. It reports whether it has handled
@@ -86,10 +113,10 @@ func (w *Driver) Failed(m *functions.Message, cause error, terminal bool) (handl
 	}
 	failed := !guest.IsShortage(cause)
 	last := failed && w.effects.LastAttempt(m, terminal)
-	if failed && w.chains.Failed(m, last) { // no letter would refer to a kept firing
-		return true, nil
-	}
 	o := w.openAddress(m, functions.Hash(m.Key))
+	if failed && w.chains.Failed(m, last) { // no letter would refer to a kept firing
+		return true, w.release(o, firings.KeptID(m))
+	}
 	if o == nil || !firings.IsFiring(m) {
 		return false, nil
 	}
@@ -101,9 +128,8 @@ func (w *Driver) Failed(m *functions.Message, cause error, terminal bool) (handl
 		}
 		err = w.keep(o, m)
 	}
-	if len(m.Value) > firings.LetterBytes { // not JSON, so that no fire handler can take it for a window
-		head, _, _ := bytes.Cut(m.Value[:256], []byte(`,"parts"`))
-		m.Value = fmt.Appendf(nil, "window %s}: its %d bytes are kept in the key's state", head, len(m.Value))
+	if len(m.Value) > firings.LetterBytes {
+		m.Value = summary(m.Value[:256], len(m.Value))
 	}
 	return false, err
 }

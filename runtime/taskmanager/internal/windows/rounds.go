@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plain"
 	"github.com/weir-run/weir/sdk/abi"
@@ -138,6 +139,9 @@ func (w *Driver) rewrite(o *window.Operator, m *functions.Message) (bool, error)
 		w.divertLate(m)
 		return true, nil
 	}
+	if isTransfer(m) {
+		return false, w.continueTransfer(o, m)
+	}
 	if id := firings.KeptID(m); id != 0 {
 		if found, err := w.expand(o, m, id); !found {
 			return false, err
@@ -162,9 +166,17 @@ func (w *Driver) expire(o *window.Operator, m *functions.Message) (bool, error) 
 	if timer.Action == window.Cleanup {
 		o.Finals = o.Finals || w.chains.ClosedInEdition2(m.Target, timer.At)
 	}
-	f := o.Expire(timer)
+	f, unfit := w.fire(o, timer)
+	if guest.IsShortage(unfit) {
+		w.Queue.Park(m, w.Scope.Steady+w.guest.ShortageDelay().Milliseconds())
+		return false, nil
+	}
 	w.noteExpiry(o, m.Target, timer, &f)
 	if len(f.Parts) == 0 {
+		return false, nil
+	}
+	if unfit != nil {
+		w.beginTransfers(o, m, f, unfit)
 		return false, nil
 	}
 	final := *m
@@ -203,6 +215,9 @@ type expiry struct {
 	end      int64
 }
 
+// firingOverhead covers the bounds and the mark of a firing, so that its buffer grows only once.
+const firingOverhead = 512
+
 // address turns a timer into a message for the fire handler.
 func (w *Driver) address(m *functions.Message, f window.Firing, timing window.Action, mark window.Mark) {
 	s, at := &w.store, len(w.store.memory)
@@ -211,7 +226,11 @@ func (w *Driver) address(m *functions.Message, f window.Firing, timing window.Ac
 		ext = identity.InheritEra(w.identify(m, &f).At(int64(timing)).Replace(ext), m.Ext)
 	}
 	f.Timing = timing
-	s.memory = f.AppendJSON(s.memory)
+	size := 0
+	for _, part := range f.Parts {
+		size += len(part) + 1
+	}
+	s.memory = f.AppendJSON(slices.Grow(s.memory, size+firingOverhead))
 	m.Time, m.Value, m.Ext = f.Time(), s.memory[at:], ext
 	if mark.Stage != window.Unmarked {
 		at = len(s.memory)

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/identity"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
@@ -51,14 +52,24 @@ func (s *paneStore) name(e *statestore.Entry, id window.ID) {
 
 // Read implements window.Store.
 func (s *paneStore) Read(values [][]byte, from window.ID, n int) [][]byte {
+	for end := len(values) + n; len(values) < end; {
+		left := end - len(values)
+		values = s.readSome(values, from.Plus(n-left), left)
+	}
+	return values
+}
+
+// readSome is Read for as many of the n entries as may be fetched together, and at least one.
+func (s *paneStore) readSome(values [][]byte, from window.ID, n int) [][]byte {
 	used := len(s.memory)
 	s.entries = s.entries[:0]
-	for i := range n {
+	for i := range min(n, keyed.ScanEntries) {
 		s.name(scratch.Extend(&s.entries), from.Plus(i))
 	}
 	for i := range s.entries { // hashing a key right after writing it stalls store forwarding
 		s.entries[i].Hash = functions.Hash(s.entries[i].Key)
 	}
+	s.entries = s.effects.State.Fitting(s.entries)
 	s.err = errors.Join(s.err, s.effects.State.Read(s.effects.Scope.Now, s.entries))
 	s.memory = s.memory[:used]
 	for i := range s.entries {

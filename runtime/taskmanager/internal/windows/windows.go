@@ -35,6 +35,7 @@ type Driver struct {
 	guest    *guest.Runner
 	handlers *plain.Driver
 	store    paneStore
+	bounded  boundedStore
 	operator window.Operator
 	cache    window.Cache
 	pending  batch.Batch         // the messages that Run divides into rounds

@@ -1,0 +1,133 @@
+package windows_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/guest"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/window"
+	"github.com/weir-run/weir/statestore"
+)
+
+func (f *fixture) spec() *abi.Windows {
+	return f.Scope.Plan.Functions[f.Scope.Plan.IDs["t/window"]].Windows
+}
+
+// fill adds n messages of 1 MiB at the times 5 to 9, and returns them as a firing has them.
+func (f *fixture) fill(n int) string {
+	var parts []string
+	for i := range n {
+		parts = append(parts, fmt.Sprint(i+1, strings.Repeat("0", 1<<20)))
+		f.run(record(int64(5+i*5/n), parts[i]))
+	}
+	return strings.Join(parts, ",")
+}
+
+// retry runs the parked messages once, and reports whether there were any.
+func (f *fixture) retry() bool {
+	f.Scope.Steady += 10_000
+	if !f.Queue.Release(f.Scope.Steady) {
+		return false
+	}
+	f.run(f.Dequeue()...)
+	return true
+}
+
+// contents returns the key's failed firings by their first bytes, and the number of its other entries.
+func (f *fixture) contents() (kept map[string]string, others int) {
+	chunks := map[window.ID][]byte{}
+	f.Must(f.State.Each(f.Scope.GroupOf([]byte("k")), 0, func(e statestore.Entry) bool {
+		if _, item, _ := functions.SplitMapEntry(e.Key); e.State&functions.MapEntries != 0 && e.State != functions.DelayedState {
+			if id, ok := window.ParseID(item); id.Kept() {
+				chunks[id] = bytes.Clone(e.Value)
+			} else if ok {
+				others++
+			}
+		}
+		return true
+	}))
+	kept = map[string]string{}
+	for id, value := range chunks {
+		var head window.Pane
+		if head.Parse(id.Pane, value); id.Chunk == 0 {
+			var whole []byte
+			for chunk := range head.Chunks {
+				whole = append(whole, chunks[window.ID{Pane: id.Pane, Chunk: chunk + 1}]...)
+			}
+			start, parts, _ := strings.Cut(string(whole), `,"parts":[`)
+			kept[start] = parts
+		}
+	}
+	return kept, others
+}
+
+func TestAnOversizedWindowIsKeptInSteps(t *testing.T) {
+	for name, test := range map[string]struct {
+		spec abi.Windows
+		want []string
+	}{
+		"tumbling": {abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10}, []string{`{"start":0,"end":10,"timing":0`}},
+		"sliding":  {abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 5}, []string{`{"start":0,"end":10,"timing":0`, `{"start":5,"end":15,"timing":0`}},
+		"final":    {abi.Windows{Kind: abi.WindowSession, Size: 2, Final: true}, []string{`{"start":5,"end":11,"timing":0`, `{"start":5,"end":11,"timing":3`}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, 0)
+			*f.spec() = test.spec
+			f.spec().Full = true
+			parts := f.fill(31)
+			written := f.State.Written
+			f.advance(20)
+			for more := true; more; more = f.retry() {
+				if step := f.State.Written - written; step > 8<<20 {
+					t.Fatalf("one step wrote %d bytes", step)
+				}
+				written = f.State.Written
+			}
+			kept, others := f.contents()
+			if letters := f.Scope.Stats.DeadLetters.Load(); int(letters) != len(test.want) || len(kept) != len(test.want) || others > 0 {
+				t.Errorf("%d letters, %d failed firings and %d other entries", letters, len(kept), others)
+			}
+			for _, start := range test.want {
+				if kept[start] != parts+"]}" {
+					t.Errorf("%s has %d bytes that differ from its %d bytes of messages", start, len(kept[start]), len(parts))
+				}
+			}
+		})
+	}
+}
+
+// Release 0.6.0 ends the attempt at a window timer that it cannot parse.
+func TestAnOlderReleaseCannotRunATransfer(t *testing.T) {
+	f := newFixture(t, 0)
+	f.spec().Full = true
+	f.fill(31)
+	f.advance(9)
+	f.Queue.Release(f.Scope.Steady + 1)
+	m := f.Dequeue()[0]
+	if _, ok := window.ParseTimer(m.Value); ok || functions.Ext(m.Ext, functions.TagWindowTimer) == nil {
+		t.Errorf("the transfer has the value %q and the extensions %q", m.Value, m.Ext)
+	}
+}
+
+func TestALargeFiringWaitsForMemory(t *testing.T) {
+	f := newFixture(t, 0)
+	f.spec().Full = true
+	parts := f.fill(3)
+	full := membudget.New(membudget.Config{Limit: 512 << 20, Free: func() int64 { return 0 }})
+	f.driver = windows.New(f.Applier, guest.NewRunner(f.Applier, guest.Config{Memory: full}))
+	f.advance(9)
+	if _, entries := f.contents(); entries != 3 || f.Queue.ParkedBytes() == 0 || f.Queue.ParkedBytes() > 1000 {
+		t.Fatalf("%d entries and %d parked bytes, want the whole window and its timer", entries, f.Queue.ParkedBytes())
+	}
+	f.driver = windows.New(f.Applier, guest.NewRunner(f.Applier, guest.Config{}))
+	f.retry()
+	if got := f.Dequeue(); len(got) != 1 || string(got[0].Value) != firing(0, window.OnTime, parts) {
+		t.Errorf("got %d messages, want the whole firing", len(got))
+	}
+}
