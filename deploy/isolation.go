@@ -150,10 +150,15 @@ func (g *guard) describeOwn(ctx context.Context, digest string) (*functions.Desc
 	return g.modules.Describe(ctx, digest)
 }
 
+// forUploader charges work on a module to the namespaces in which the caller may deploy.
+func forUploader(ctx context.Context) context.Context {
+	return turns.For(ctx, strings.Join(callerOf(ctx).Namespaces(access.Deployer), ","))
+}
+
 // upload stores a module for the namespaces in which the caller may deploy.
 func (g *guard) upload(ctx context.Context, module io.Reader) (Uploaded, error) {
 	c := callerOf(ctx)
-	uploaded, err := g.modules.Put(turns.For(ctx, strings.Join(c.Namespaces(access.Deployer), ",")), module)
+	uploaded, err := g.modules.Put(forUploader(ctx), module)
 	if err != nil || g.access == nil {
 		return uploaded, err
 	}

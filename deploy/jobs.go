@@ -172,6 +172,11 @@ func (a *API) admit(ctx context.Context, name string, job *functions.Job, savepo
 func (a jobRoutes) deploy(request context.Context, job *functions.Job, in *deployInput, conditions *jobmanager.Conditions) (none jobmanager.DeployedView, _ error) {
 	ctx, cancel := context.WithTimeout(request, callTimeout)
 	defer cancel()
+	for i := range job.Modules {
+		if m := &job.Modules[i]; !m.Remote() {
+			a.cfg.Modules.hold(turns.For(ctx, job.Namespace), m.Digest)
+		}
+	}
 	notes, err := a.names.checkNamesakes(ctx, job, in.Savepoint)
 	if err != nil {
 		return none, err

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -63,6 +64,10 @@ type Modules struct {
 	mu          sync.Mutex // guards the maps, and files from being swept while they are renewed
 	described   map[string]*functions.Description
 	unusedSince map[string]time.Time // see ModuleCollector
+	claims      map[string]*claim
+
+	changed chan struct{} // wakes the ModuleCollector
+	short   atomic.Bool   // see DiskShort
 }
 
 // Uploaded is the answer to an upload.
@@ -87,7 +92,10 @@ func OpenModules(dir string, prepare Prepare) (*Modules, error) {
 			return nil, fmt.Errorf("sweep module store: %w", err)
 		}
 	}
-	return &Modules{dir: dir, prepare: prepare, described: map[string]*functions.Description{}, unusedSince: map[string]time.Time{}}, nil
+	return &Modules{
+		dir: dir, prepare: prepare, described: map[string]*functions.Description{}, unusedSince: map[string]time.Time{},
+		claims: map[string]*claim{}, changed: make(chan struct{}, 1),
+	}, nil
 }
 
 // Share keeps every module in storage too, where the processes of a cluster find it; the directory is then what this one has of
@@ -117,6 +125,7 @@ func (m *Modules) Put(ctx context.Context, r io.Reader) (Uploaded, error) {
 	if err != nil {
 		return Uploaded{}, err
 	}
+	m.hold(ctx, digest)
 	if module, err := m.Get(digest); err == nil { // what cannot be read is written anew: these are its bytes
 		if err := m.share(ctx, digest, module); err != nil {
 			return Uploaded{}, err
@@ -268,6 +277,9 @@ func (m *Modules) local(digest string) ([]byte, error) {
 
 // Describe returns what a stored module says of itself. Who asks is about to deploy it: for Sweep it is as if it was stored now.
 func (m *Modules) Describe(ctx context.Context, digest string) (*functions.Description, error) {
+	if m.Has(digest) {
+		m.hold(ctx, digest)
+	}
 	d := m.renew(digest)
 	if d != nil {
 		return d, nil

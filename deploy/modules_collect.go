@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,10 @@ const (
 	// leftoverDelay is the time from the start of a single server until it removes the modules that
 	// earlier runs left unused. weir dev rarely runs for unusedAge.
 	leftoverDelay = time.Minute
+	// After an eviction, a collector pauses for evictPause, or evictFactor times as long as it took.
+	evictPause, evictFactor = 200 * time.Millisecond, 10
+	// shortPause is the time between two evictions on a short disk, unless a module is requested.
+	shortPause = 10 * time.Second
 )
 
 // ModuleCollector deletes unused modules from the data directory and from a cluster's storage. Only
@@ -28,11 +33,20 @@ const (
 //
 // A module is deleted after it has been neither used nor requested for an hour, which protects an
 // upload whose deployment is still to come. A new leader starts that hour again.
+//
+// It is evicted earlier, oldest first, if the unused modules of its namespace exceed Limit, or if the
+// disk is short. An upload is never refused for its size on disk.
 type ModuleCollector struct {
 	Modules *Modules
 	// InUse returns the digests to keep. After an error, the pass deletes nothing.
 	InUse func(context.Context) (map[string]bool, error)
-	Log   *slog.Logger
+	// Users, if set, replaces InUse. It also lists the namespaces that use each digest.
+	Users func(context.Context) (map[string][]string, error)
+	// Limit is the bytes of unused uploads and their compiled code that each namespace keeps. The
+	// default is 256 MiB.
+	Limit    int64
+	Compiled CompiledCode // may be nil
+	Log      *slog.Logger
 }
 
 // Run collects until ctx ends.
@@ -45,18 +59,95 @@ func (c ModuleCollector) Run(ctx context.Context) error {
 	if c.Modules.shared == nil {
 		delay, pass = leftoverDelay, c.removeLeftovers
 	}
-	for backoff.Sleep(ctx, delay) {
-		if err := pass(ctx); err != nil && ctx.Err() == nil {
+	timer, limits := time.NewTimer(delay), &unusedLimit{ModuleCollector: c}
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		var err error
+		select {
+		case <-ctx.Done():
+		case <-timer.C:
+			err = errors.Join(pass(ctx), limits.apply(ctx, true))
+			pass = c.collect
+			timer.Reset(collectInterval)
+		case <-c.Modules.changed:
+			began := time.Now()
+			err = limits.apply(ctx, false)
+			backoff.Sleep(ctx, max(evictPause, evictFactor*time.Since(began)))
+		}
+		if err != nil && ctx.Err() == nil {
 			c.Log.Warn("cannot remove unused modules; retrying later", "err", err)
 		}
-		delay, pass = collectInterval, c.collect
 	}
 	return nil
 }
 
+// unusedLimit decides when to evict. Finding the modules in use reads every job, so it avoids that
+// while the modules that were not in use at the last reading are within the limit.
+type unusedLimit struct {
+	ModuleCollector
+	used  map[string][]string
+	read  time.Time
+	files int  // after the last eviction
+	short bool // that was for a short disk
+}
+
+func (l *unusedLimit) apply(ctx context.Context, always bool) error {
+	ctx, cancel := context.WithTimeout(ctx, collectInterval/2)
+	defer cancel()
+	files, err := l.moduleFiles()
+	if err != nil {
+		return err
+	}
+	var unused int64
+	for digest, f := range files {
+		if _, used := l.used[digest]; !used {
+			unused += f.upload + f.compiled
+		}
+	}
+	limit := cmp.Or(l.Limit, defaultUnusedBytes)
+	due := always || unused > limit
+	short := l.Modules.short.Swap(false)
+	if short {
+		limit, due = 0, always || !l.short || len(files) != l.files || time.Since(l.read) > shortPause
+	}
+	if !due {
+		return nil
+	}
+	l.read, l.files, l.short = time.Now(), len(files), short
+	if l.used, err = l.users(ctx); err != nil {
+		return err
+	}
+	evicted, err := l.evict(ctx, files, l.used, l.read, limit)
+	l.files -= evicted
+	return err
+}
+
+func (c ModuleCollector) users(ctx context.Context) (map[string][]string, error) {
+	if c.Users != nil {
+		return c.Users(ctx)
+	}
+	keep, err := c.InUse(ctx)
+	users := map[string][]string{}
+	for digest, used := range keep {
+		if used {
+			users[digest] = nil
+		}
+	}
+	return users, err
+}
+
+func (c ModuleCollector) inUse(ctx context.Context) (map[string]bool, error) {
+	users, err := c.users(ctx)
+	keep := map[string]bool{}
+	for digest := range users {
+		keep[digest] = true
+	}
+	return keep, err
+}
+
 // removeLeftovers deletes the unused modules that were last requested over an hour ago.
 func (c ModuleCollector) removeLeftovers(ctx context.Context) error {
-	keep, err := c.InUse(ctx)
+	keep, err := c.inUse(ctx)
 	if err != nil {
 		return err
 	}
@@ -70,7 +161,7 @@ func (c ModuleCollector) collect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	keep, err := c.InUse(ctx)
+	keep, err := c.inUse(ctx)
 	if err != nil {
 		return err
 	}
@@ -117,15 +208,21 @@ func (m *Modules) expire(ctx context.Context, digest string, used bool) (removed
 	case time.Since(since) < unusedAge:
 		return false, nil
 	}
+	err = m.remove(ctx, digest)
+	return err == nil, err
+}
+
+// remove deletes a module everywhere. The caller holds mu.
+func (m *Modules) remove(ctx context.Context, digest string) error {
 	delete(m.described, digest)
 	if m.shared != nil {
 		if err := m.shared.Delete(ctx, sharedName(digest)); err != nil {
-			return false, err
+			return err
 		}
 	}
 	delete(m.unusedSince, digest)
 	if err := os.Remove(m.path(digest)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return false, err
+		return err
 	}
-	return true, nil
+	return nil
 }

@@ -95,6 +95,7 @@ func (m *Modules) fetch(digest string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.copies.Store(digest, true)
 	_ = m.keep(digest, module) // a disk that is full costs another fetch
 	return module, nil
 }
@@ -167,4 +168,29 @@ func (m *Modules) Evict(ctx context.Context, inUse map[string]bool, before time.
 		}
 	}
 	return m.Sweep(keep, before)
+}
+
+// DropCollected removes the copies of modules that the cluster's storage no longer has, and returns
+// their digests. It spares those in use.
+func (m *Modules) DropCollected(ctx context.Context, inUse map[string]bool) (dropped map[string]bool, _ error) {
+	began := time.Now()
+	stored, err := m.stored()
+	if err != nil {
+		return nil, fmt.Errorf("sweep module store: %w", err)
+	}
+	shared, err := m.shared.List(ctx, sharedModules)
+	if err != nil {
+		return nil, fmt.Errorf("list shared modules: %w", err)
+	}
+	slices.Sort(shared)
+	dropped = map[string]bool{}
+	for digest := range stored {
+		if _, found := slices.BinarySearch(shared, sharedName(digest)); found {
+			m.copies.Store(digest, true)
+		} else if _, seen := m.copies.Load(digest); seen && !inUse[digest] {
+			dropped[digest], err = true, errors.Join(err, m.removeOld(digest, began))
+			m.copies.Delete(digest)
+		}
+	}
+	return dropped, err
 }

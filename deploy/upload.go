@@ -102,6 +102,6 @@ func (a *API) describe(ctx context.Context, digest string) (Uploaded, error) {
 	if err != nil {
 		return Uploaded{}, err
 	}
-	description, err := a.cfg.Modules.Describe(ctx, digest)
+	description, err := a.cfg.Modules.Describe(forUploader(ctx), digest)
 	return Uploaded{Digest: digest, Bytes: int64(len(module)), Existed: true, Description: description}, err
 }

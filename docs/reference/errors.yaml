@@ -79,8 +79,8 @@
     - code: disk-used-up
       status: [429]
       advice: >-
-        The request would add data, but too little [local disk](server.md#full-disk) is left for the
-        job. It had no effect. Delete data, or add disk space.
+        The request would add data, but the installation is out of [disk space](server.md#full-disk).
+        It had no effect. Retry after an operator has made room.
     - code: rate-limited
       status: [429]
       advice: >-
@@ -392,7 +392,7 @@
     - code: no-such-module
       status: [422, 404]
       advice: >-
-        The module is missing or corrupt; upload it again. Unused modules are removed after an hour.
+        The module is missing or corrupt; upload it again. [Unused modules](server.md#unused-modules) are removed.
         A GET returns 404.
     - code: pull-refused
       status: [422]

@@ -3,7 +3,6 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -91,41 +90,75 @@ func IsShadowJob(name string) bool { return shadow.IsFork(name) }
 // ModulesInUse returns the digests in all retained versions and savepoints, and those that workflow runs
 // are on. It reads the storage, so it includes writes in doubt. It fails if this JobManager has been replaced.
 func (m Manager) ModulesInUse(ctx context.Context) (map[string]bool, error) {
+	users, err := m.ModuleUsers(ctx)
+	digests := map[string]bool{}
+	for digest := range users {
+		digests[digest] = true
+	}
+	return digests, err
+}
+
+// ModuleUsers is ModulesInUse with the namespaces whose jobs use each digest. A module that only
+// savepoints need has none.
+func (m Manager) ModuleUsers(ctx context.Context) (map[string][]string, error) {
 	// Records come first: a job may be saved and then deleted between the two reads.
 	records, err := m.registry.Load(ctx)
 	if err != nil {
 		return nil, err
 	}
-	digests := map[string]bool{}
+	users := map[string][]string{}
 	for _, r := range records {
 		if r.Deleted {
 			continue
 		}
-		for i := range r.Versions {
-			addDigests(digests, &r.Versions[i].Job)
-		}
-		addPointDigests(digests, r.Points)
-		if !slices.ContainsFunc(r.Dictionary().States, func(s functions.StateKey) bool { return s.State == functions.WorkflowState }) {
-			continue
-		}
-		latest, err := checkpoint.OpenLog(m.config.Storage, registry.FilesPrefix(r.UID)).Latest(ctx)
+		digests, err := m.modulesOf(ctx, r)
 		if err != nil {
-			return nil, fmt.Errorf("read the last checkpoint of job %s: %w", r.Name, err)
+			return nil, err
 		}
-		if latest == nil || len(latest.Code) == 0 {
-			continue
+		var namespace string
+		if v := r.Version(r.Current); v != nil {
+			namespace = v.Job.Namespace
 		}
-		if h, err := m.jobs.Find(r.Name); err == nil {
-			latest = h.Counted(ctx, latest)
+		for digest := range digests {
+			if !slices.Contains(users[digest], namespace) {
+				users[digest] = append(users[digest], namespace)
+			}
 		}
-		addRunDigests(digests, latest)
 	}
 	saved, err := m.SavepointModules(ctx)
 	if err != nil {
 		return nil, err
 	}
-	maps.Copy(digests, saved)
-	return digests, m.leader.Check(ctx)
+	for digest := range saved {
+		if _, used := users[digest]; !used {
+			users[digest] = nil
+		}
+	}
+	return users, m.leader.Check(ctx)
+}
+
+// modulesOf returns the digests in a job's versions and restore points, and those that its runs are on.
+func (m Manager) modulesOf(ctx context.Context, r *registry.Record) (map[string]bool, error) {
+	digests := map[string]bool{}
+	for i := range r.Versions {
+		addDigests(digests, &r.Versions[i].Job)
+	}
+	addPointDigests(digests, r.Points)
+	if !slices.ContainsFunc(r.Dictionary().States, func(s functions.StateKey) bool { return s.State == functions.WorkflowState }) {
+		return digests, nil
+	}
+	latest, err := checkpoint.OpenLog(m.config.Storage, registry.FilesPrefix(r.UID)).Latest(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the last checkpoint of job %s: %w", r.Name, err)
+	}
+	if latest == nil || len(latest.Code) == 0 {
+		return digests, nil
+	}
+	if h, err := m.jobs.Find(r.Name); err == nil {
+		latest = h.Counted(ctx, latest)
+	}
+	addRunDigests(digests, latest)
+	return digests, nil
 }
 
 // SavepointModules returns the digests of the versions from which savepoints and restore points

@@ -188,5 +188,6 @@ func egressRequest(p *plan.Plan, cluster int) *EgressRequest {
 type LocalDisk struct {
 	Free        func() (bytes int64, err error) // if it is nil, there is no budget
 	Checkpoints bool                            // Config.Storage is on that disk too
+	Short       func()                          // optional; asks for caches to be evicted, because a job may stop soon; must not block
 	Forget      func(job string)                // optional; frees the local state of a deleted job, by UID
 }

@@ -227,7 +227,11 @@ func (h *health) tick(ctx context.Context, due time.Time) {
 		cause := dep.worker.gateway.shortage()
 		short = short || cause != nil && cause.Disk
 	}
-	h.diskShort.Store(short)
+	if !h.diskShort.Swap(short) && short {
+		namespace, bytes := h.manager.disk.Largest()
+		h.manager.log.Warn("jobs cannot grow, because the local disk is nearly full; see weir quota for what each namespace stores",
+			"largest_namespace", namespace, "bytes", bytes)
+	}
 }
 
 // reportOutages tells the JobManager which destinations a job is waiting for, even if no host reaches

@@ -110,7 +110,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		go hosthealth.Complain(ctx, m.config.Storage, m.health.leaderProblem) // not joined, because a hung mount would block the shutdown
 	}
 	if m.config.Disk.Free != nil {
-		go m.disk.Run(ctx, m.config.Disk.Free) // likewise
+		go m.disk.Run(ctx, m.config.Disk.Free, m.config.Disk.Short) // likewise
 	}
 	m.health.need(ctx)
 	beat := time.NewTicker(heartbeat)
@@ -243,7 +243,7 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 		m.sayLeft()
 	case *wire.Share:
 		m.tenant(c.Namespace).SetQuota(time.Now().UnixMilli(), &c.Quota)
-		m.tenant(c.Namespace).SetStorage(c.Quota.Storage, c.Room)
+		m.tenant(c.Namespace).SetStorage(c)
 	case *wire.Forget:
 		m.forgetJob(c.Job)
 	case *wire.Follow:

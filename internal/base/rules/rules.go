@@ -99,6 +99,9 @@ var (
 	MisreadsPause = since("0.7.0",
 		"a workflow run pauses if it would both ignore a field and default another in a value from other code of its job, unless the run is on an SDK before 0.7.0",
 		"the run reads the default, with the warning misread-value")
+	PointsGiveWay = since("0.7.0",
+		"a job that grows beyond its storage quota loses its oldest automatic restore points, except the one before the running version and the last undo point",
+		"the job stops growing until points expire or are deleted")
 	ConventionalTraces = since("0.7.0",
 		"the span of a message has messaging.destination.partition.id as a string and weir.message.batch_size, and output and calls keep the random flag of traceparent",
 		"the partition is a number, the size is messaging.batch.message_count, and the flag is cleared")

@@ -10,6 +10,11 @@ type Share struct {
 	// Room is how much those tasks may add to their committed data, if Quota.Storage is set. It is
 	// negative if the namespace is over that quota.
 	Room int64 `json:"room,omitempty"`
+	// Spare is further room for single jobs, by their names in the namespace: restore points that the
+	// JobManager deletes if that job grows.
+	Spare map[string]int64 `json:"spare,omitempty"`
+	// Points names the other restore points that take much of the quota, for errors.
+	Points string `json:"points,omitempty"`
 }
 
 // Stored is the size of the live data of tasks in the checkpoint storage, in bytes.

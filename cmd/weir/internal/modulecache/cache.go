@@ -57,6 +57,8 @@ type Cache struct {
 
 	loading singleflight.Group // loads each module once, without blocking other modules
 	wake    chan struct{}      // signals Run that there is work
+	grown   chan struct{}      // signals the Evictor that a module was read, or that the disk is short
+	short   atomic.Bool
 
 	mu       sync.Mutex                  // guards the following fields
 	loaded   map[moduleKey]*loadedModule // a module leaves with its last user; the engine keeps its code
@@ -93,13 +95,16 @@ func Open(config Config) (*Cache, error) {
 	if err := c.store.AlsoSweep(engine.Sweep); err != nil {
 		return nil, errors.Join(err, engine.Close())
 	}
-	c.read = c.store.Get
+	c.read = func(digest string) ([]byte, error) {
+		defer c.wakeEvictor()
+		return c.store.Get(digest)
+	}
 	return c, nil
 }
 
 func newCache(engine *wasm.Engine, tiered bool, log *slog.Logger) *Cache {
 	return &Cache{
-		engine: engine, tiered: tiered, log: log, wake: make(chan struct{}, 1),
+		engine: engine, tiered: tiered, log: log, wake: make(chan struct{}, 1), grown: make(chan struct{}, 1),
 		loaded: map[moduleKey]*loadedModule{}, released: map[string]bool{},
 	}
 }

@@ -3,6 +3,9 @@ package modulecache
 import (
 	"context"
 	"time"
+
+	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/base/backoff"
 )
 
 const (
@@ -10,6 +13,10 @@ const (
 	evictAfter = 24 * time.Hour
 	// evictEvery is how often it looks for such.
 	evictEvery = time.Hour
+	// On a short disk, it keeps such a module for shortAfter.
+	shortAfter = time.Minute
+	// evictPause is the least time between two passes.
+	evictPause = 5 * time.Second
 )
 
 // Evictor keeps the data directory of a TaskManager from growing with each deployment.
@@ -27,20 +34,59 @@ func (e Evictor) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case now := <-ticker.C:
-			e.evict(ctx, now)
+			e.evict(ctx, func() error { return e.Cache.store.Evict(ctx, e.Cache.inUse(), now.Add(-evictAfter)) })
+		case <-e.Cache.grown:
+			e.evict(ctx, func() error { return e.Cache.dropCopies(ctx) })
+			backoff.Sleep(ctx, evictPause)
 		}
 	}
 }
 
 // evict ends with ctx, also when a mount hangs that it looks at: the process is about to end then.
-func (e Evictor) evict(ctx context.Context, now time.Time) {
+func (e Evictor) evict(ctx context.Context, pass func() error) {
 	done := make(chan error, 1)
-	go func() { done <- e.Cache.store.Evict(ctx, e.Cache.inUse(), now.Add(-evictAfter)) }()
+	go func() { done <- pass() }()
 	select {
 	case err := <-done:
 		if err != nil {
 			e.Cache.log.Warn("cannot evict unused modules", "err", err)
 		}
 	case <-ctx.Done():
+	}
+}
+
+// dropCopies follows the leader's evictions. On a short disk, it also drops the other modules that no
+// task here uses, which the cluster's storage can give again.
+func (c *Cache) dropCopies(ctx context.Context) error {
+	loaded := map[string]bool{}
+	c.mu.Lock()
+	for key := range c.loaded {
+		loaded[key.digest] = true
+	}
+	c.mu.Unlock()
+	dropped, err := c.store.DropCollected(ctx, loaded)
+	if len(dropped) > 0 {
+		c.engine.Evict(dropped, nil)
+	}
+	if err == nil && c.short.Swap(false) {
+		err = c.store.Evict(ctx, c.inUse(), time.Now().Add(-shortAfter))
+	}
+	return err
+}
+
+// Compiled returns the compiled code, for the collector of the store.
+func (c *Cache) Compiled() deploy.CompiledCode { return c.engine }
+
+// DiskShort asks the Evictor or the store's collector to make room. It does not block.
+func (c *Cache) DiskShort() {
+	c.short.Store(true)
+	c.wakeEvictor()
+	c.store.DiskShort()
+}
+
+func (c *Cache) wakeEvictor() {
+	select {
+	case c.grown <- struct{}{}:
+	default:
 	}
 }

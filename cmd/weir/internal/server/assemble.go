@@ -13,7 +13,6 @@ import (
 
 	"github.com/weir-run/weir/cmd/weir/internal/modulecache"
 	"github.com/weir-run/weir/cmd/weir/internal/server/datadir"
-	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/internal/command/config"
 	"github.com/weir-run/weir/router/jobcall"
 	roles "github.com/weir-run/weir/runtime"
@@ -54,7 +53,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 	a := w.adapters(space)
 	calls := jobcall.New(a.Services().Call)
 	tasks := taskmanager.New(network.Join("taskmanager-1"), taskmanager.Config{
-		Slots: w.Config.Slots, Storage: storage, CheckDisk: w.checkDisk, Disk: w.localDisk(space), Log: w.Log,
+		Slots: w.Config.Slots, Storage: storage, CheckDisk: w.checkDisk, Disk: w.localDisk(space, cache), Log: w.Log,
 		Secrets: a.JobSecrets,
 		State:   a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: calls.Call, Reach: a.Reach, Watch: a.Watch, Modules: cache.Load, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 		Memory: w.Memory, Rested: freeMemory, QuietFailures: w.Dev,
@@ -84,9 +83,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 		Run: func(ctx context.Context) error {
 			group, ctx := errgroup.WithContext(ctx)
 			group.Go(func() error { return runRoles(ctx, jobs, resources, tasks, space, calls) })
-			group.Go(func() error {
-				return deploy.ModuleCollector{Modules: cache.Store(), InUse: jobs.ModulesInUse, Log: w.Log}.Run(ctx)
-			})
+			group.Go(func() error { return w.moduleCollector(cache, jobs).Run(ctx) })
 			if w.Dev {
 				group.Go(func() error { return cache.Run(ctx) })
 			}

@@ -103,7 +103,7 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 	a := w.adapters(space)
 	calls := jobcall.New(a.Services().Call)
 	tasks := taskmanager.New(m.host.Join(w.Config.Member.Name), taskmanager.Config{
-		Slots: w.Config.Slots, Storage: m.storage, CheckStorage: check.recheck, CheckDisk: w.checkDisk, Disk: w.localDisk(space), CheckRedis: a.CheckRedis, Login: a.Login, Log: w.Log,
+		Slots: w.Config.Slots, Storage: m.storage, CheckStorage: check.recheck, CheckDisk: w.checkDisk, Disk: w.localDisk(space, m.cache), CheckRedis: a.CheckRedis, Login: a.Login, Log: w.Log,
 		Secrets: a.JobSecrets,
 		State:   a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: calls.Call, Reach: a.Reach, Watch: a.Watch, Modules: m.cache.Load,
 		Precompile: m.cache.Precompile, LowMemory: w.Memory.Low, Memory: w.Memory,

@@ -7,21 +7,31 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/weir-run/weir/cmd/weir/internal/modulecache"
+	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore/disk"
 )
 
 // localDisk describes the data directory for the TaskManager's disk budget.
-func (w *Resources) localDisk(space *disk.Space) taskmanager.LocalDisk {
+func (w *Resources) localDisk(space *disk.Space, cache *modulecache.Cache) taskmanager.LocalDisk {
 	c := &w.Config
 	limit, _ := c.DiskLimitBytes() // loading has checked it
-	local := taskmanager.LocalDisk{Checkpoints: c.Checkpoints.Address == "", Forget: space.Forget}
+	local := taskmanager.LocalDisk{Checkpoints: c.Checkpoints.Address == "", Forget: space.Forget, Short: cache.DiskShort}
 	var data, checkpoints unix.Stat_t
 	if limit == 0 && c.Checkpoints.IsDirectory() && unix.Stat(c.Data, &data) == nil && unix.Stat(c.Checkpoints.Address, &checkpoints) == nil {
 		local.Checkpoints = data.Dev == checkpoints.Dev
 	}
 	local.Free = func() (int64, error) { return freeBytes(c.Data, limit) }
 	return local
+}
+
+// moduleCollector returns the collector of a leading JobManager.
+func (w *Resources) moduleCollector(cache *modulecache.Cache, jobs *jobmanager.Manager) deploy.ModuleCollector {
+	const diskPart, most = 16, 256 << 20  // of a namespace's unused modules
+	limit, _ := w.Config.DiskLimitBytes() // loading has checked it
+	return deploy.ModuleCollector{Modules: cache.Store(), Users: jobs.ModuleUsers, Compiled: cache.Compiled(), Limit: min(limit/diskPart, most), Log: w.Log}
 }
 
 // freeStorage returns what measures the checkpoint storage, or nil if that is not a directory.

@@ -188,7 +188,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}, replaces uint6
 		Replaced: func() { reign.end(errReplaced) },
 		Meter:    meter, Tracing: l.Telemetry.Tracing,
 	})
-	others = append(others, deploy.ModuleCollector{Modules: l.member.cache.Store(), InUse: jobs.ModulesInUse, Log: l.Log})
+	others = append(others, l.moduleCollector(l.member.cache, jobs))
 	api, err := l.serve(jobs)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -39,9 +40,9 @@ func (g *inputMerger) settleInput(ctx context.Context, next *checkpoint.Manifest
 	if g.written {
 		g.merge.Apply(next)
 	}
-	oldest := g.oldestRestorable(retained(job))
+	oldest := g.oldestRestorable(retained(job), g.store.Record().Points)
 	if manifests.InputThrough(next, oldest) <= spareInput {
-		oldest = g.oldestRestorable(retained(job) + manifests.Unswept)
+		oldest = g.oldestRestorable(retained(job)+manifests.Unswept, g.store.Record().Points)
 	}
 	g.dropped += manifests.TrimInput(next, oldest, job.PointPolicy().MaxInput)
 	inline := []map[string][]byte{next.Inline}
@@ -61,7 +62,10 @@ func retained(job *functions.Job) uint64 {
 }
 
 // unneededInput returns the size of the input that neither a point nor a raised retention needs.
-func (c *core) unneededInput() int64 {
+func (c *core) unneededInput() int64 { return c.inputUnneededBy(c.store.Record().Points) }
+
+// inputUnneededBy is unneededInput as if the job had only the given points.
+func (c *core) inputUnneededBy(kept []registry.Point) int64 {
 	m := c.store.Manifest()
 	if m == nil || len(m.Input.Files) == 0 {
 		return 0
@@ -70,16 +74,16 @@ func (c *core) unneededInput() int64 {
 	if recent < manifests.FlushEpochs {
 		recent = 0
 	}
-	return manifests.InputThrough(m, c.oldestRestorable(recent))
+	return manifests.InputThrough(m, c.oldestRestorable(recent, kept))
 }
 
 // oldestRestorable returns a checkpoint before which none is a restore point, is about to become one, or
 // is among so many recent ones.
-func (c *core) oldestRestorable(recent uint64) uint64 {
+func (c *core) oldestRestorable(recent uint64, kept []registry.Point) uint64 {
 	r, m := c.store.Record(), c.store.Manifest()
 	oldest := m.Number - min(m.Number, recent)
-	if len(r.Points) > 0 {
-		oldest = min(oldest, r.Points[0].Checkpoint)
+	if len(kept) > 0 {
+		oldest = min(oldest, kept[0].Checkpoint)
 	}
 	if next := r.NextUnkept(m); next != nil {
 		oldest = min(oldest, next.Checkpoint)

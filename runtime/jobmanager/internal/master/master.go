@@ -160,6 +160,9 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	j.tasks.releaseSlots()
 	j.spares.endTurn()
 	j.epochs.stored.count(ctx)
+	if err := j.giveWay(ctx); err != nil && ctx.Err() == nil {
+		j.broken(ctx, err)
+	}
 	j.paused.endTurn(ctx)
 	j.status.oldLetters.endTurn(ctx, j.handle, j.store, j.life.State())
 	j.events.flush(ctx)

@@ -2,13 +2,16 @@ package master
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/rules"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/points"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -22,10 +25,35 @@ type storedBytes struct {
 	sequence uint64 // of the record whose sizes are known or being read
 	history  int64  // see wire.Complete
 
-	pointFiles map[string]int64 // sizes by name
-	pointBytes int64
-	modules    []quotas.Module
-	notBefore  time.Time // after a failure
+	measured       uint64                          // sequence of the record whose sizes are known
+	files          map[string][]checkpoint.FileRef // by Point.File
+	all, essential pointFiles
+	modules        []quotas.Module
+	notBefore      time.Time // after a failure
+
+	number                 uint64 // of the manifest at the last count
+	total, spare, unneeded int64  // likewise; see quotas.Points and core.unneededInput
+	grown                  bool   // since master.giveWay last looked
+}
+
+// pointFiles is the storage that some restore points need.
+type pointFiles struct {
+	points []registry.Point
+	sizes  map[string]int64 // by name
+	bytes  int64
+}
+
+func (s *storedBytes) filesOf(some []registry.Point) pointFiles {
+	own, result := registry.FilesPrefix(s.store.Record().UID), pointFiles{points: some, sizes: map[string]int64{}}
+	for _, p := range some {
+		result.bytes += p.Bytes
+		for _, f := range s.files[p.File] {
+			if strings.HasPrefix(f.Name, own) && result.sizes[f.Name] == 0 { // others belong to a savepoint
+				result.sizes[f.Name], result.bytes = f.Length, result.bytes+f.Length
+			}
+		}
+	}
+	return result
 }
 
 func (s *storedBytes) count(ctx context.Context) {
@@ -40,7 +68,8 @@ func (s *storedBytes) count(ctx context.Context) {
 	if m == s.counted {
 		return
 	}
-	s.counted = m
+	job := &s.store.Version().Job
+	s.counted, s.unneeded = m, s.unneededInput()
 	letters := deadletter.Sum(m.Letters)
 	var sum quotas.Stored
 	live := manifests.Live(m)
@@ -49,18 +78,37 @@ func (s *storedBytes) count(ctx context.Context) {
 	for _, f := range m.Input.Files {
 		sum[quotas.KeptInput] += f.Rest // the file may hold an epoch's state too
 	}
-	sum[quotas.KeptInput] -= min(s.unneededInput(), spareInput)
-	sum[quotas.RestorePoints] = s.onlyInPoints(m)
+	sum[quotas.KeptInput] -= min(s.unneeded, spareInput)
+	s.unneeded -= min(s.unneeded, spareInput)
+	sum[quotas.RestorePoints] = s.all.onlyBeside(m)
 	s.history = sum[quotas.KeptInput] + sum[quotas.RestorePoints]
-	s.env.Quotas.Store(s.handle.Name, s.store.Version().Job.Namespace, sum, s.modules, loading.HeldAt(m.Loads) != 0)
+	total := s.history + live.Total()
+	s.grown = s.grown || s.number != 0 && s.number != m.Number && total > s.total
+	s.number, s.total, s.spare = m.Number, total, 0
+	replaying, staying := loading.HeldAt(m.Loads) != 0, s.all.points
+	if rules.PointsGiveWay.In(job) && !replaying {
+		staying = s.essential.points
+		s.spare = sum[quotas.RestorePoints] - s.essential.onlyBeside(m) + s.inputFor(s.all.points) - s.inputFor(staying) + s.unneeded
+	}
+	kept := quotas.Points{Spare: s.spare}
+	for i := range staying {
+		kept.Staying = append(kept.Staying, staying[i].Checkpoint)
+	}
+	s.env.Quotas.Store(s.handle.Name, job.Namespace, sum, kept, s.modules, replaying)
 }
 
-// onlyInPoints returns the size of the files that restore points need, and m does not.
-func (s *storedBytes) onlyInPoints(m *checkpoint.Manifest) int64 {
-	bytes := s.pointBytes
+// inputFor returns the size of the input that the job keeps if it has only some of its points.
+func (s *storedBytes) inputFor(some []registry.Point) int64 {
+	m := s.store.Manifest()
+	return manifests.InputThrough(m, math.MaxUint64) - s.inputUnneededBy(some)
+}
+
+// onlyBeside returns the size of the files that the points need, and m does not.
+func (p pointFiles) onlyBeside(m *checkpoint.Manifest) int64 {
+	bytes := p.bytes
 	if bytes > 0 {
 		for _, f := range m.Files() {
-			bytes -= s.pointFiles[f.Name]
+			bytes -= p.sizes[f.Name]
 		}
 	}
 	return bytes
@@ -68,18 +116,9 @@ func (s *storedBytes) onlyInPoints(m *checkpoint.Manifest) int64 {
 
 // readSizes finds the sizes of the restore points and modules in the background.
 func (s *storedBytes) readSizes(ctx context.Context, r *registry.Record, m *checkpoint.Manifest) {
-	kept, own, sequence, digests, known := r.Points, registry.FilesPrefix(r.UID), r.Sequence, digestsOf(r, m), s.modules
+	kept, sequence, digests, known := r.Points, r.Sequence, digestsOf(r, m), s.modules
 	s.env.Background.Go(func() error {
 		files, err := s.handle.PointFiles.Files(ctx, s.env.Storage, kept)
-		sizes, total := map[string]int64{}, int64(0)
-		for _, p := range kept {
-			total += p.Bytes
-			for _, f := range files[p.File] {
-				if strings.HasPrefix(f.Name, own) && sizes[f.Name] == 0 { // others belong to a savepoint
-					sizes[f.Name], total = f.Length, total+f.Length
-				}
-			}
-		}
 		modules, unread := s.moduleSizes(ctx, digests, known)
 		s.handle.post(func(context.Context, *master) error {
 			switch {
@@ -87,7 +126,8 @@ func (s *storedBytes) readSizes(ctx context.Context, r *registry.Record, m *chec
 			case err != nil && !unreadable(err) || unread != nil:
 				s.sequence, s.notBefore = 0, time.Now().Add(retryDelay)
 			default:
-				s.pointFiles, s.pointBytes, s.modules, s.counted = sizes, total, modules, nil
+				s.measured, s.files, s.modules, s.counted = sequence, files, modules, nil
+				s.all, s.essential = s.filesOf(kept), s.filesOf(points.Essential(kept))
 			}
 			return nil
 		})

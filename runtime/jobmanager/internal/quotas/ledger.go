@@ -310,9 +310,15 @@ func (q *Ledger) sendShares(namespace string) {
 		}
 	}
 	stored, hosts := q.stored[shadow.LiveName(namespace)].charged(), int64(len(tasks))
-	q.holdingsOf(namespace).sent = stored
+	n := q.holdingsOf(namespace)
+	n.sent, n.sentSpare = stored, n.spare
+	var spare map[string]int64
+	var advice string
+	if limit.Storage > 0 && hosts > 0 {
+		spare, advice = n.spareBytes(hosts), n.pointsAdvice(namespace, limit.Storage)
+	}
 	for taskManager, here := range tasks {
-		share := &wire.Share{Namespace: namespace, Quota: shareOf(&limit, int64(here), int64(all))}
+		share := &wire.Share{Namespace: namespace, Quota: shareOf(&limit, int64(here), int64(all)), Spare: spare, Points: advice}
 		if limit.Storage > 0 { // what one TaskManager leaves is divided again after the next commit
 			share.Quota.Storage, share.Room = max(limit.Storage/hosts, 1), (limit.Storage-stored)/hosts
 		}

@@ -50,7 +50,10 @@ type holdings struct {
 	total      int64
 	sent       int64 // total less credit, at the last sendShares
 	credit     int64 // sum over its jobs
+	spare      int64 // likewise
+	sentSpare  int64
 	jobs       map[string]Stored
+	points     map[string]Points
 	savepoints map[string]int64 // by job
 	modules    map[Module]int   // the number of jobs that keep each
 }
@@ -64,7 +67,7 @@ type Module struct {
 // holdingsOf returns what a namespace stores. The caller holds mu.
 func (q *Ledger) holdingsOf(namespace string) *holdings {
 	if q.stored[namespace] == nil {
-		q.stored[namespace] = &holdings{jobs: map[string]Stored{}, modules: map[Module]int{}}
+		q.stored[namespace] = &holdings{jobs: map[string]Stored{}, points: map[string]Points{}, modules: map[Module]int{}}
 	}
 	return q.stored[namespace]
 }
@@ -89,7 +92,7 @@ func (n *holdings) charged() int64 {
 //
 // A replay writes again what the point that undoes its restore still holds. So while it lasts, the job's
 // history takes no room, and it has the margin beyond the quota that the first run had.
-func (q *Ledger) Store(job, namespace string, s Stored, modules []Module, replaying bool) {
+func (q *Ledger) Store(job, namespace string, s Stored, points Points, modules []Module, replaying bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	h := q.jobs[job]
@@ -110,6 +113,11 @@ func (q *Ledger) Store(job, namespace string, s Stored, modules []Module, replay
 		credit = s[RestorePoints] + s[KeptInput] + q.table.Limits[namespace].Storage/8
 	}
 	n.credit, h.credit = n.credit+credit-h.credit, credit
+	before := n.points[job]
+	n.points[job], n.spare = points, n.spare+points.Spare-before.Spare
+	if !slices.Equal(before.Staying, points.Staying) && q.table.Limits[namespace].Storage > 0 {
+		q.sendShares(namespace)
+	}
 	q.sendRoom(namespace)
 }
 
@@ -119,7 +127,9 @@ func (q *Ledger) unstore(job string, h *account) {
 		old := n.jobs[job]
 		n.total -= old.total()
 		n.credit, h.credit = n.credit-h.credit, 0
+		n.spare -= n.points[job].Spare
 		delete(n.jobs, job)
+		delete(n.points, job)
 		n.countModules(h.modules, -1)
 	}
 }
@@ -159,11 +169,14 @@ func (q *Ledger) StoreSavepoints(all map[string]map[string]int64) {
 // sendRoom sends the shares of a namespace if its room has changed enough. The caller holds mu.
 func (q *Ledger) sendRoom(namespace string) {
 	n, limit := q.stored[namespace], q.table.Limits[namespace].Storage
-	if used := n.charged(); n != nil && limit > 0 && max(used-n.sent, n.sent-used) > max(limit-used, used-limit)/resendPart {
+	if used := n.charged(); n != nil && limit > 0 &&
+		max(used-n.sent, n.sent-used, n.spare-n.sentSpare, n.sentSpare-n.spare) > min(distance(limit, used), distance(limit, used-n.spare))/resendPart {
 		q.sendShares(namespace)
 		q.sendShares(namespace + shadow.Candidate)
 	}
 }
+
+func distance(a, b int64) int64 { return max(a-b, b-a) }
 
 // LimitsStorage reports whether a namespace has a storage quota.
 func (q *Ledger) LimitsStorage(namespace string) bool {
@@ -198,9 +211,12 @@ func (q *Ledger) ReserveCopy(job, namespace string, measure func() (int64, error
 	}
 	reserve := wire.DiskReserve(s.total()+n.savepoints[job]+size) + size // the job must still be able to compact
 	if needed := q.copying.Load() + size + reserve; needed > free {
-		return nil, status.Error(status.Exhausted, "disk-used-up", "the job has used up its part of the disk", fmt.Sprintf(
-			"a savepoint of job %s needs %d free bytes, including a reserve for running jobs, and the disk has %d; nothing was changed\n"+
-				"free space with weir savepoints delete or weir restore-points delete, or add disk space", job, needed, max(free, 0)))
+		remedy := "free space with weir savepoints delete or weir restore-points delete, or add disk space"
+		if q.table.Limits[namespace].Storage > 0 {
+			remedy = "the namespace is within its quota, so ask an operator for more disk space"
+		}
+		return nil, status.Error(status.Exhausted, "disk-used-up", "the installation is out of disk space", fmt.Sprintf(
+			"a savepoint of job %s needs %d free bytes, including a reserve for running jobs, and the disk has %d; nothing was changed\n%s", job, needed, max(free, 0), remedy))
 	}
 	q.copying.Add(size)
 	return func() { q.copying.Add(-size) }, nil
@@ -211,8 +227,11 @@ func (q *Ledger) checkStorage(namespace string, bytes int64) error {
 	if limit == 0 || used+bytes <= limit {
 		return nil
 	}
-	return status.Error(status.Exhausted, "quota-exceeded", "namespace quota exceeded", fmt.Sprintf(
-		"namespace %s may store %d bytes, and would store at least %d; nothing was changed\ndelete data or raise the quota: see weir quota %[1]s", namespace, limit, used+bytes))
+	text := fmt.Sprintf("namespace %s may store %d bytes, and would store at least %d; nothing was changed\ndelete data or raise the quota: see weir quota %[1]s", namespace, limit, used+bytes)
+	if advice := q.stored[namespace].pointsAdvice(namespace, limit); advice != "" {
+		text += "; " + advice
+	}
+	return status.Error(status.Exhausted, "quota-exceeded", "namespace quota exceeded", text)
 }
 
 // parts returns the parts that are not empty, the largest first. n may be nil.

@@ -153,7 +153,8 @@ func (t *Task) Postpone(m *functions.Message) {
 	cause := t.Gauge.Shortage(t.Scope.Now)
 	problem := &router.Problem{Type: "quota-used-up", Title: "the namespace has exceeded its quota", Status: http.StatusTooManyRequests, Detail: cause.Text}
 	if cause.Disk {
-		problem = &router.Problem{Type: "disk-used-up", Title: "the job has used up its part of the disk", Status: http.StatusTooManyRequests, Detail: cause.Text}
+		problem = &router.Problem{Type: "disk-used-up", Title: "the installation is out of disk space", Status: http.StatusTooManyRequests,
+			Detail: "the request had no effect; retry after an operator has made room"}
 	}
 	t.Output.Reply(m, router.Answer{Status: problem.Status, Problem: problem})
 }

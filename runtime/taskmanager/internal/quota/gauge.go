@@ -100,6 +100,7 @@ func (g *Gauge) Open() {
 	defer g.mu.Unlock()
 	g.size, g.committed, g.sealed, g.open = size, size.Total(), size.State+size.Timers, true
 	g.job.size.Add(size.Total())
+	g.job.Disk.gauges.Store(g, nil)
 	g.countUnsealed()
 }
 
@@ -108,6 +109,7 @@ func (g *Gauge) Close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.open = false
+	g.job.Disk.gauges.Delete(g)
 	g.addUncommitted(g.committed - g.size.Total())
 	g.job.Tenant.unsealed.Add(-g.unsealed)
 }
@@ -193,8 +195,8 @@ func (g *Gauge) Stalled() bool { return g != nil && g.stalled }
 func (g *Gauge) findRoom() {
 	n := g.job.Tenant
 	g.room, g.margin, g.drainRoom = unlimited, unlimited, unlimited
-	if limit := n.storageLimit.Load(); limit > 0 {
-		g.narrow(storedSize, n.storageRoom.Load()-n.uncommitted.Load(), limit/marginPart)
+	if share := n.storage.Load(); share != nil && share.Quota.Storage > 0 {
+		g.narrow(storedSize, min(share.Room, unlimited)+share.Spare[g.job.Name]-n.uncommitted.Load(), share.Quota.Storage/marginPart)
 	}
 	if g.job.localCopies() > 0 {
 		g.narrow(diskSize, g.job.Disk.room(g.job), wire.DiskReserve(0)/marginPart)
@@ -254,6 +256,10 @@ func (g *Gauge) Shortage(now int64) Shortage {
 	j := g.job
 	remedy := "delete data and the restore points that hold it (weir restore-points delete); " +
 		"for kept-input, delete the oldest points of its job or lower restorePoints.maxInput, and let that job run"
+	if g.limit == diskSize && j.Tenant.LimitsStorage() {
+		return Shortage{true, fmt.Sprintf("job %s cannot grow, because the installation is out of disk space; "+
+			"namespace %s is within its quota, so ask an operator for more space", j.Name, j.Namespace)}
+	}
 	if g.limit == diskSize {
 		return Shortage{true, fmt.Sprintf("job %s cannot grow, because too little local disk is left for a job of its size; "+
 			"see weir quota %s, and %s, or give the process more disk (see --disk-limit)", j.Name, j.Namespace, remedy)}
@@ -261,6 +267,8 @@ func (g *Gauge) Shortage(now int64) Shortage {
 	j.Tenant.throttle(g.limit, now)
 	if g.limit == stateSize {
 		remedy = "delete data"
+	} else if share := j.Tenant.storage.Load(); share != nil && share.Points != "" {
+		remedy = share.Points + "; or " + remedy
 	}
 	return Shortage{false, fmt.Sprintf("job %s cannot grow, because namespace %s has exceeded its quota of %s (see weir quota %[2]s); "+
 		"%[4]s, or raise the quota; "+wire.WaysOut, j.Name, j.Namespace, limitNames[g.limit], remedy)}

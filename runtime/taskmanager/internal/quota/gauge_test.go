@@ -1,6 +1,11 @@
 package quota
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
 
 type sizes struct{ written, state int64 }
 
@@ -43,8 +48,7 @@ func TestAClosedTaskGivesBackWhatItHasNotCommitted(t *testing.T) {
 	const mib = 1 << 20
 	for name, limit := range map[string]func(*Job){
 		"storage quota": func(j *Job) {
-			j.Tenant.storageLimit.Store(100 * mib)
-			j.Tenant.storageRoom.Store(100 * mib)
+			j.Tenant.SetStorage(&wire.Share{Quota: functions.Quota{Storage: 100 * mib}, Room: 100 * mib})
 		},
 		"state quota": func(j *Job) { j.Tenant.settledLimit.Store(100 * mib) },
 		"disk": func(j *Job) {

@@ -60,9 +60,9 @@ type Tenant struct {
 	// Copies of state and stateLimit as of the last settlement, to read without the lock.
 	settledState, settledLimit atomic.Int64
 
-	storageLimit, storageRoom atomic.Int64 // see wire.Share
-	uncommitted               atomic.Int64 // growth that storageRoom does not reflect
-	unsealed                  atomic.Int64 // memory that counts as state, but is not in state
+	storage     atomic.Pointer[wire.Share] // may be nil
+	uncommitted atomic.Int64               // growth that its Room does not reflect
+	unsealed    atomic.Int64               // memory that counts as state, but is not in state
 
 	subscriptions    atomic.Int64
 	maxSubscriptions atomic.Int64 // 0 means unlimited
@@ -96,13 +96,13 @@ func (n *Tenant) SetQuota(now int64, part *functions.Quota) {
 }
 
 // SetStorage sets this TaskManager's share of the storage quota, and of the room in it.
-func (n *Tenant) SetStorage(limit, room int64) {
-	n.storageRoom.Store(min(room, unlimited))
-	n.storageLimit.Store(limit)
-}
+func (n *Tenant) SetStorage(share *wire.Share) { n.storage.Store(share) }
 
 // LimitsStorage reports whether there is a storage quota.
-func (n *Tenant) LimitsStorage() bool { return n.storageLimit.Load() > 0 }
+func (n *Tenant) LimitsStorage() bool {
+	share := n.storage.Load()
+	return share != nil && share.Quota.Storage > 0
+}
 
 func (n *Tenant) throttle(limit Resource, now int64) {
 	n.mu.Lock()
