@@ -86,3 +86,58 @@ func TestAutomaticPointsGiveWayToAGrowingJob(t *testing.T) {
 		})
 	}
 }
+
+func TestTheLastUndoPointStaysWhateverItsReason(t *testing.T) {
+	undoTest(t, growing, func(u undoer) {
+		job := u.Job("job", "v1", 1)
+		job.Compatibility = "0.7.0"
+		u.Deploy(job)
+		rewriteAll(u.Cluster, 0)
+		source, put := u.keep(), functions.TypeName{Namespace: "t", Name: "put"}
+		u.Call("t/put", "0", "1")
+		u.Call("t/put", "1", "1")
+		u.ok(u.Jobs.Cancel(u.t.Context(), "job")) // so the result of one edit is the undo point of the next
+		first := mustRestoreKeys(u.t, u.Cluster, put, source, "0").Undo
+		time.Sleep(time.Second)
+		last := mustRestoreKeys(u.t, u.Cluster, put, source, "1").Undo
+		u.ok(u.Jobs.Resume(u.t.Context(), "job"))
+		limitDefault(u.t, u.Cluster, functions.Quota{Storage: 30 << 20})
+		for key := range 100 {
+			u.Call("t/put", strconv.Itoa(key), strconv.Itoa(1<<20))
+		}
+		time.Sleep(10 * time.Second)
+		if kept := pointNumbers(u); !slices.Contains(kept, last) {
+			u.t.Fatalf("points %v lack %d, which undoes the edit after %d", kept, last, first)
+		}
+	})
+}
+
+func TestAPointThatIsMostlyOverwrittenValuesIsCompacted(t *testing.T) {
+	const size = 200 << 10
+	module := runtimetest.Module{{Type: "t/swap", States: []string{"blob"}, Run: func(c *runtimetest.Call) error {
+		c.Reply(c.States[0][:min(len(c.States[0]), 2)])
+		c.Set(0, slices.Concat(c.Value, make([]byte, size)))
+		return nil
+	}}}
+	undoTest(t, module, func(u undoer) {
+		limitDefault(u.t, u.Cluster, functions.Quota{Storage: 100 << 20})
+		u.Deploy(u.Job("job", "v1", 2))
+		var kept []string
+		for n := 10; n < 90; n++ {
+			u.Call("t/swap", "ann", strconv.Itoa(n))
+			if n == 30 || n == 31 { // they share their obsolete values
+				kept = append(kept, u.keep())
+			}
+		}
+		if used := defaultUsage(u.t, u.Cluster); used.Used.Storage > 6*size {
+			u.t.Fatalf("a value of %d bytes and two points take %+v", size, used.Stored)
+		}
+		u.Crash()
+		u.Start()
+		u.Ready()
+		for i, point := range kept {
+			u.restore(point)
+			u.responds("t/swap", "00", strconv.Itoa(30+i))
+		}
+	})
+}

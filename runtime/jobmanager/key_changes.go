@@ -124,7 +124,7 @@ func (m *Manager) planKeys(ctx context.Context, h *master.Handle, stage *keyedit
 	defer latest.Release()
 	plan, err := stage.Compare(ctx, latest.Manifest, &latest.Dictionary)
 	if err == nil && plan.Bytes > 0 {
-		err = m.quotas.CheckStorage(h.Spec().Namespace, plan.Bytes)
+		err = m.quotas.CheckGrowth(h.Name, h.Spec().Namespace, plan.Bytes)
 	}
 	quota, _ := m.quotas.View(h.Spec().Namespace)
 	if err != nil || quota.Limits.State == 0 || plan.Bytes <= 0 {

@@ -13,7 +13,7 @@ type Share struct {
 	// Spare is further room for single jobs, by their names in the namespace: restore points that the
 	// JobManager deletes if that job grows.
 	Spare map[string]int64 `json:"spare,omitempty"`
-	// Points names the other restore points that take much of the quota, for errors.
+	// Points names the restore points that take much of the quota, for errors.
 	Points string `json:"points,omitempty"`
 }
 

@@ -29,6 +29,9 @@ func (w *Workspaces) Open(uid string, claim uint64) (prefix string, release func
 	return fmt.Sprintf("%s%d-%d-", workDirectory(uid), id.claim, id.number), func() { delete(w.open, id) }
 }
 
+// Count returns the number of open workspaces.
+func (w *Workspaces) Count() int { return len(w.open) }
+
 // matchers returns functions that match the files of all workspaces so far, and of those open now.
 func (w *Workspaces) matchers(uid string) (existing, open func(name string) bool) {
 	last, ids := w.last, maps.Clone(w.open)

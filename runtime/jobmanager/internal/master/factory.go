@@ -127,6 +127,7 @@ func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 	j.yielder = &yielder{sleeper: j.sleeper, tasks: j.tasks}
 	j.upstream = &upstreamGate{core: c, events: j.events, status: j.status, rollout: j.rollout}
 	j.keeper, j.input = &keeper{core: c, epochs: j.epochs}, &inputMerger{core: c}
+	j.pointFolder = &pointFolder{core: c, keeper: j.keeper, stored: j.epochs.stored, retries: map[string]time.Time{}}
 	j.rewriter = &rewriter{core: c, tasks: j.tasks, events: j.events, paused: j.paused, rollout: j.rollout, status: j.status, sleeper: j.sleeper, keeper: j.keeper}
 	h.master, c.driver, c.gate = j, j, &gate{facts: j.facts, status: j.status, saver: j.saver}
 	h.holds.Store(r.Sleep != nil) // until the log has been read

@@ -24,19 +24,23 @@ func (j *master) giveWay(ctx context.Context) error {
 		s.grown = false
 		return nil
 	}
+	if j.pointFolder.folding { // a fold may make the room
+		return nil
+	}
 	if k.writing || r.NextUnkept(m) != nil || !j.gate.allows(lifecycle.OpUpkeep) || !j.alarm.reached(k.notBefore) {
 		return nil
 	}
-	kept := points.Shed(r.Points, excess, func(some []registry.Point) int64 {
+	before := r.Points // a save changes r
+	kept := points.Shed(r, excess, func(some []registry.Point) int64 {
 		return s.filesOf(some).onlyBeside(m) + s.inputFor(some)
 	})
-	if len(kept) < len(r.Points) {
+	if len(kept) < len(before) {
 		if err := k.savePoints(ctx, func(r *registry.Record) { r.Points = kept }); err != nil {
 			return k.retryPoints(err)
 		}
 	}
 	s.grown = false
-	for _, p := range r.Points {
+	for _, p := range before {
 		if !slices.ContainsFunc(kept, func(other registry.Point) bool { return other.Checkpoint == p.Checkpoint }) {
 			j.events.note(eventlog.PointDeleted, fmt.Sprintf("%d: the job needed its room in the storage quota of namespace %s", p.Checkpoint, namespace))
 		}

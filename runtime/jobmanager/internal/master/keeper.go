@@ -167,10 +167,19 @@ func (k *keeper) keepNow(ctx context.Context, c *points.Content, reason string) 
 
 // OpenPoint reads a restore point, and keeps its files until release is called.
 func (h *Handle) OpenPoint(ctx context.Context, number uint64) (_ *points.Content, release func(), _ error) {
-	p := h.record.Load().Point(number)
-	if p == nil {
-		return nil, nil, unknownPoint(h.Name, number)
+	for p := h.record.Load().Point(number); p != nil; {
+		c, release, err := h.openPoint(ctx, p)
+		now := h.record.Load().Point(number) // a fold or a purge may have replaced it
+		if err == nil || now != nil && now.File == p.File {
+			return c, release, err
+		}
+		p = now
 	}
+	return nil, nil, unknownPoint(h.Name, number)
+}
+
+func (h *Handle) openPoint(ctx context.Context, p *registry.Point) (_ *points.Content, release func(), _ error) {
+	number := p.Checkpoint
 	c, err := points.Read(ctx, h.env.Storage, p)
 	if err != nil {
 		return nil, nil, err

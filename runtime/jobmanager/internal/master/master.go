@@ -82,11 +82,12 @@ type master struct {
 	finish   finishHold
 	takeover *takeover // nil unless one is in progress
 
-	keeper     *keeper
-	input      *inputMerger
-	rewriter   *rewriter
-	regrouper  regrouper
-	evacuation evacuation
+	keeper      *keeper
+	pointFolder *pointFolder
+	input       *inputMerger
+	rewriter    *rewriter
+	regrouper   regrouper
+	evacuation  evacuation
 }
 
 // run serves the job until ctx ends or the job is drained or deleted. Errors fail the job, not the
@@ -160,7 +161,10 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	j.tasks.releaseSlots()
 	j.spares.endTurn()
 	j.epochs.stored.count(ctx)
-	if err := j.giveWay(ctx); err != nil && ctx.Err() == nil {
+	if err = j.pointFolder.advanceFolds(ctx); err == nil {
+		err = j.giveWay(ctx)
+	}
+	if err != nil && ctx.Err() == nil {
 		j.broken(ctx, err)
 	}
 	j.paused.endTurn(ctx)

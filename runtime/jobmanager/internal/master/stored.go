@@ -25,14 +25,15 @@ type storedBytes struct {
 	sequence uint64 // of the record whose sizes are known or being read
 	history  int64  // see wire.Complete
 
-	measured       uint64                          // sequence of the record whose sizes are known
-	files          map[string][]checkpoint.FileRef // by Point.File
+	measured       uint64                   // sequence of the record whose sizes are known
+	layouts        map[string]points.Layout // by Point.File
 	all, essential pointFiles
 	modules        []quotas.Module
 	notBefore      time.Time // after a failure
 
 	number                 uint64 // of the manifest at the last count
 	total, spare, unneeded int64  // likewise; see quotas.Points and core.unneededInput
+	inPoints               int64  // likewise; the files that only points need
 	grown                  bool   // since master.giveWay last looked
 }
 
@@ -47,7 +48,7 @@ func (s *storedBytes) filesOf(some []registry.Point) pointFiles {
 	own, result := registry.FilesPrefix(s.store.Record().UID), pointFiles{points: some, sizes: map[string]int64{}}
 	for _, p := range some {
 		result.bytes += p.Bytes
-		for _, f := range s.files[p.File] {
+		for _, f := range s.layouts[p.File].Files {
 			if strings.HasPrefix(f.Name, own) && result.sizes[f.Name] == 0 { // others belong to a savepoint
 				result.sizes[f.Name], result.bytes = f.Length, result.bytes+f.Length
 			}
@@ -80,19 +81,19 @@ func (s *storedBytes) count(ctx context.Context) {
 	}
 	sum[quotas.KeptInput] -= min(s.unneeded, spareInput)
 	s.unneeded -= min(s.unneeded, spareInput)
-	sum[quotas.RestorePoints] = s.all.onlyBeside(m)
+	s.inPoints = s.all.onlyBeside(m)
+	sum[quotas.RestorePoints] = s.inPoints
 	s.history = sum[quotas.KeptInput] + sum[quotas.RestorePoints]
 	total := s.history + live.Total()
 	s.grown = s.grown || s.number != 0 && s.number != m.Number && total > s.total
 	s.number, s.total, s.spare = m.Number, total, 0
-	replaying, staying := loading.HeldAt(m.Loads) != 0, s.all.points
+	replaying := loading.HeldAt(m.Loads) != 0
 	if rules.PointsGiveWay.In(job) && !replaying {
-		staying = s.essential.points
-		s.spare = sum[quotas.RestorePoints] - s.essential.onlyBeside(m) + s.inputFor(s.all.points) - s.inputFor(staying) + s.unneeded
+		s.spare = s.inPoints - s.essential.onlyBeside(m) + s.inputFor(s.all.points) - s.inputFor(s.essential.points) + s.unneeded
 	}
 	kept := quotas.Points{Spare: s.spare}
-	for i := range staying {
-		kept.Staying = append(kept.Staying, staying[i].Checkpoint)
+	for i := range s.all.points {
+		kept.Numbers = append(kept.Numbers, s.all.points[i].Checkpoint)
 	}
 	s.env.Quotas.Store(s.handle.Name, job.Namespace, sum, kept, s.modules, replaying)
 }
@@ -116,9 +117,9 @@ func (p pointFiles) onlyBeside(m *checkpoint.Manifest) int64 {
 
 // readSizes finds the sizes of the restore points and modules in the background.
 func (s *storedBytes) readSizes(ctx context.Context, r *registry.Record, m *checkpoint.Manifest) {
-	kept, sequence, digests, known := r.Points, r.Sequence, digestsOf(r, m), s.modules
+	kept, essential, sequence, digests, known := r.Points, points.Essential(r), r.Sequence, digestsOf(r, m), s.modules
 	s.env.Background.Go(func() error {
-		files, err := s.handle.PointFiles.Files(ctx, s.env.Storage, kept)
+		layouts, err := s.handle.PointFiles.Layouts(ctx, s.env.Storage, kept)
 		modules, unread := s.moduleSizes(ctx, digests, known)
 		s.handle.post(func(context.Context, *master) error {
 			switch {
@@ -126,8 +127,8 @@ func (s *storedBytes) readSizes(ctx context.Context, r *registry.Record, m *chec
 			case err != nil && !unreadable(err) || unread != nil:
 				s.sequence, s.notBefore = 0, time.Now().Add(retryDelay)
 			default:
-				s.measured, s.files, s.modules, s.counted = sequence, files, modules, nil
-				s.all, s.essential = s.filesOf(kept), s.filesOf(points.Essential(kept))
+				s.measured, s.layouts, s.modules, s.counted = sequence, layouts, modules, nil
+				s.all, s.essential = s.filesOf(kept), s.filesOf(essential)
 			}
 			return nil
 		})

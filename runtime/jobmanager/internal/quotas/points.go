@@ -21,7 +21,7 @@ const (
 // Points describes the restore points of a job.
 type Points struct {
 	Spare   int64    // bytes of points and kept input that give way if the job grows
-	Staying []uint64 // the points that do not, oldest first
+	Numbers []uint64 // of all points, oldest first
 }
 
 // Excess returns the bytes by which a namespace exceeds its storage quota, or 0.
@@ -32,6 +32,13 @@ func (q *Ledger) Excess(namespace string) int64 {
 		return max(q.stored[namespace].charged()-limit, 0)
 	}
 	return 0
+}
+
+// CheckGrowth is CheckStorage for bytes that are added to a job's state, to which its points give way.
+func (q *Ledger) CheckGrowth(job, namespace string, bytes int64) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.checkStorage(namespace, bytes-q.holdingsOf(namespace).points[job].Spare)
 }
 
 // spareBytes returns one of so many parts of each job's spare bytes. n may be nil.
@@ -56,7 +63,7 @@ func (n *holdings) pointsAdvice(namespace string, limit int64) string {
 	}
 	held := map[string]int64{}
 	for job, p := range n.points {
-		if bytes := n.jobs[job][RestorePoints] + n.jobs[job][KeptInput] - p.Spare; len(p.Staying) > 0 && bytes > limit/namedPart {
+		if bytes := n.jobs[job][RestorePoints] + n.jobs[job][KeptInput]; len(p.Numbers) > 0 && bytes > limit/namedPart {
 			held[job] = bytes
 		}
 	}
@@ -64,7 +71,7 @@ func (n *holdings) pointsAdvice(namespace string, limit int64) string {
 	slices.SortStableFunc(jobs, func(a, b string) int { return cmp.Compare(held[b], held[a]) })
 	var texts []string
 	for _, job := range jobs[:min(len(jobs), namedJobs)] {
-		all := n.points[job].Staying
+		all := n.points[job].Numbers
 		var numbers []string
 		for _, number := range all[:min(len(all), namedPoints)] {
 			numbers = append(numbers, strconv.FormatUint(number, 10))

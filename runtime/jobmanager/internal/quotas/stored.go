@@ -115,7 +115,7 @@ func (q *Ledger) Store(job, namespace string, s Stored, points Points, modules [
 	n.credit, h.credit = n.credit+credit-h.credit, credit
 	before := n.points[job]
 	n.points[job], n.spare = points, n.spare+points.Spare-before.Spare
-	if !slices.Equal(before.Staying, points.Staying) && q.table.Limits[namespace].Storage > 0 {
+	if !slices.Equal(before.Numbers, points.Numbers) && q.table.Limits[namespace].Storage > 0 {
 		q.sendShares(namespace)
 	}
 	q.sendRoom(namespace)

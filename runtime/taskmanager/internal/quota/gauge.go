@@ -256,9 +256,8 @@ func (g *Gauge) Shortage(now int64) Shortage {
 	j := g.job
 	remedy := "delete data and the restore points that hold it (weir restore-points delete); " +
 		"for kept-input, delete the oldest points of its job or lower restorePoints.maxInput, and let that job run"
-	if g.limit == diskSize && j.Tenant.LimitsStorage() {
-		return Shortage{true, fmt.Sprintf("job %s cannot grow, because the installation is out of disk space; "+
-			"namespace %s is within its quota, so ask an operator for more space", j.Name, j.Namespace)}
+	if g.limit == diskSize && (j.Tenant.LimitsStorage() || j.Tenant.settledLimit.Load() > 0) {
+		return Shortage{true, fmt.Sprintf("job %s cannot grow, because the installation is out of disk space; ask an operator for more", j.Name)}
 	}
 	if g.limit == diskSize {
 		return Shortage{true, fmt.Sprintf("job %s cannot grow, because too little local disk is left for a job of its size; "+
