@@ -182,7 +182,7 @@ func joinGroups(ctx context.Context, storage Storage, name string, kind SectionK
 		for group := range groups.All {
 			write := func(block []byte) error { return w.Section(kind, 0, group, "", block) }
 			if source.bytes(group) > whole {
-				if err := source.inPieces(ctx, group, &p, keep, write); err != nil {
+				if err := source.inPieces(ctx, group, &p, nil, keep, write); err != nil {
 					return fmt.Errorf("key group %d: %w", group, err)
 				}
 				continue

@@ -37,6 +37,7 @@ func wholeLimit(ctx context.Context) int64 {
 // series of blocks that have no key in common.
 type pieces struct {
 	group functions.KeyGroup
+	only  func(*statestore.Entry) bool // selects by state and key; nil selects all
 	keep  func(*statestore.Entry) bool
 	write func(block []byte) error
 	work  *membudget.Work
@@ -51,9 +52,9 @@ type pieces struct {
 	letters  *statestore.BlockWriter // is written only between two input blocks
 }
 
-// inPieces passes the newest entries of a key group to write, except those that keep rejects.
+// inPieces passes the newest entries of a key group to write, except those that only or keep rejects.
 func (f *blockFiles) inPieces(ctx context.Context, group functions.KeyGroup, pace *pacer,
-	keep func(*statestore.Entry) bool, write func([]byte) error) error {
+	only, keep func(*statestore.Entry) bool, write func([]byte) error) error {
 	f.ahead.close() // its plan has this key group next
 	f.ahead, f.planned, f.memory, f.folder = nil, nil, nil, statestore.Folder{}
 	f.work.Release()
@@ -61,7 +62,7 @@ func (f *blockFiles) inPieces(ctx context.Context, group functions.KeyGroup, pac
 
 	work := membudget.WorkOf(ctx)
 	defer func() { work.Release() }()
-	p := pieces{group: group, keep: keep, write: write, work: &work, pace: pace, newest: map[string]int{}}
+	p := pieces{group: group, only: only, keep: keep, write: write, work: &work, pace: pace, newest: map[string]int{}}
 	p.out, p.letters = statestore.NewBlockWriter(group, nil), statestore.NewBlockWriter(group, nil)
 	places := f.since(group, 0)
 	for i := range places {
@@ -134,7 +135,7 @@ func (p *pieces) add(block []byte, remember bool) error {
 			return err
 		}
 		winner, known := p.newest[string(p.nameOf(&e))]
-		if (!known || remember && winner == number) && p.keep(&e) {
+		if (!known || remember && winner == number) && p.selects(&e) && p.keep(&e) {
 			if err := p.put(&e); err != nil {
 				return err
 			}
@@ -151,6 +152,10 @@ func (p *pieces) index(block []byte) error {
 		if err != nil {
 			return err
 		}
+		if !p.selects(&e) {
+			p.entries++
+			continue
+		}
 		winner, known := p.newest[string(p.nameOf(&e))]
 		if !known {
 			p.held += int64(len(p.name) + indexEntryBytes)
@@ -165,6 +170,8 @@ func (p *pieces) index(block []byte) error {
 	}
 	return nil
 }
+
+func (p *pieces) selects(e *statestore.Entry) bool { return p.only == nil || p.only(e) }
 
 func (p *pieces) nameOf(e *statestore.Entry) []byte {
 	p.name = append(binary.LittleEndian.AppendUint16(p.name[:0], e.State), e.Key...)

@@ -114,6 +114,35 @@ func TestAKeyGroupLargerThanTheFreeMemoryIsCompactedInPieces(t *testing.T) {
 	})
 }
 
+func TestAFewEntriesAreReadFromAKeyGroupLargerThanTheFreeMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		storage := &checkpoint.MemoryStorage{}
+		manifest := &checkpoint.Manifest{Deltas: hotDeltas(t, storage, 24)}
+		read := func(ctx context.Context, wanted func(*statestore.Entry) bool) (map[string]string, error) {
+			state, err := checkpoint.OpenState(ctx, storage, manifest, 100)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer state.Close()
+			state.Only(wanted)
+			block, err := state.Group(ctx, 0)
+			found := map[string]string{}
+			for e := range statestore.Entries(block) {
+				found[fmt.Sprint(e.State, " ", string(e.Key))] += string(e.Value)
+			}
+			return found, err
+		}
+		few := func(e *statestore.Entry) bool { return e.State == 2 && strings.HasSuffix(string(e.Key), "1") }
+		want, _ := read(t.Context(), few)
+		if got, err := read(withFree(t, 24<<20), few); err != nil || len(want) < 20 || !maps.Equal(got, want) {
+			t.Errorf("got %d entries and the error %v, want %d", len(got), err, len(want))
+		}
+		if _, err := read(withFree(t, 24<<20), func(*statestore.Entry) bool { return true }); !errors.Is(err, membudget.ErrNoMemory) {
+			t.Errorf("reading all entries: %v", err)
+		}
+	})
+}
+
 func TestPiecesKeepTheEntriesOfADeadLetterTogether(t *testing.T) {
 	const letters, parts = 3, 3
 	storage := &checkpoint.MemoryStorage{}

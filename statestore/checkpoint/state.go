@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -47,12 +48,44 @@ func (s *State) Group(ctx context.Context, group functions.KeyGroup) ([]byte, er
 		return nil, err
 	}
 	started := time.Now()
-	block, err := s.files.join(ctx, group, foldAt(s.now, s.wanted))
+	var block []byte
+	var err error
+	work, bytes := membudget.WorkOf(ctx), s.Bytes(group)
+	if s.wanted != nil && bytes > minWholeBytes && groupCopies*bytes > work.Room()/2 {
+		block, err = s.pick(ctx, group)
+	} else {
+		block, err = s.files.join(ctx, group, foldAt(s.now, s.wanted))
+	}
 	s.worked = time.Since(started) - s.files.waited
 	if err != nil {
 		return nil, fmt.Errorf("read state of checkpoint %d: %w", s.number, err)
 	}
 	return block, nil
+}
+
+// pick is Group for a key group that is large for the free memory. It holds only the wanted entries.
+func (s *State) pick(ctx context.Context, group functions.KeyGroup) ([]byte, error) {
+	f, picked := s.files, statestore.NewBlockWriter(group, nil)
+	live := func(e *statestore.Entry) bool { return e.Present && (e.Expires == 0 || e.Expires > s.now) }
+	work := membudget.WorkOf(ctx)
+	err := f.inPieces(ctx, group, &pacer{}, s.wanted, live, func(piece []byte) error {
+		if err := work.Need(groupCopies * int64(len(picked.Bytes())+len(piece))); err != nil {
+			return err
+		}
+		for e := range statestore.Entries(piece) { // a BlockWriter has just made it
+			picked.Add(&e)
+		}
+		return nil
+	})
+	work.Allocated()
+	f.work, f.waited = work, 0
+	if err != nil {
+		return nil, fmt.Errorf("key group %d: %w", group, err)
+	}
+	if picked.Count() == 0 {
+		return nil, nil
+	}
+	return picked.Bytes(), nil
 }
 
 // Bytes returns how much a restore reads for a key group.
