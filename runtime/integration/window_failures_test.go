@@ -78,6 +78,20 @@ func TestAnOversizedWindowIsKeptUntilItsLetterIsDeleted(t *testing.T) {
 	})
 }
 
+func TestARedriveCannotRunAPartOfAnOversizedWindow(t *testing.T) {
+	onEveryBackend(t, windowSums(nil), func(t *testing.T, c *backed) {
+		j := deployWindows(t, c.Cluster, abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 5, Full: true})
+		j.fill(310)
+		j.expect()
+		j.redriveAll(jobmanager.RedriveView{Redriven: 2, Failed: 2})
+		if _, err := j.Jobs.DeleteDeadLetters(t.Context(), "job", nil); err != nil {
+			t.Fatal(err)
+		}
+		j.expect()
+		j.finish()
+	})
+}
+
 func TestARedriveCannotReplaceANewerWindowResult(t *testing.T) {
 	for want, w := range map[string]abi.Windows{
 		"k 0-10/2 3": {Kind: abi.WindowSliding, Size: 10, Slide: 10, Lateness: 50},

@@ -81,6 +81,9 @@ func (s *boundedStore) count(id window.ID, value []byte) []byte {
 	return p.AppendHeader(nil)
 }
 
+// dataBytes returns the stored size of the Data of a pane that s has read.
+func (s *boundedStore) dataBytes(p *window.Pane) int { return max(len(p.Data), s.dropped[p.Number]) }
+
 // Write implements window.Store.
 func (s *boundedStore) Write(id window.ID, value []byte) {
 	switch {
@@ -122,7 +125,7 @@ func (w *Driver) fire(o *window.Operator, timer window.Timer) (f window.Firing, 
 	}
 	size := s.chunkBytes
 	for i := range f.Panes {
-		size += max(len(f.Panes[i].Data), s.dropped[f.Panes[i].Number])
+		size += s.dataBytes(&f.Panes[i])
 	}
 	switch unfit = w.reserve(size); {
 	case unfit == nil:

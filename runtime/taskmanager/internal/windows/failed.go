@@ -65,6 +65,9 @@ func (w *Driver) expand(o *window.Operator, m *functions.Message, id int64) (boo
 		}
 		pieces = o.Kept().Read(id)
 	}
+	if len(pieces) > 0 && bytes.HasPrefix(pieces[0], []byte(partialPrefix)) {
+		return false, w.handlers.Fail(m, errOversized, true)
+	}
 	if pieces != nil {
 		m.Value = bytes.Join(pieces, nil)
 		return true, nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
 )
 
@@ -16,6 +17,9 @@ const (
 	stepBytes, stepEntries = 2 << 20, 4096
 	// transferPrefix precedes a transfer's JSON. No window.Timer starts with it.
 	transferPrefix = "keeping window "
+	// partialPrefix starts a kept firing that lacks panes. It opens an array, so that no fire handler
+	// can take the rest for a whole window.
+	partialPrefix = `["partial",`
 )
 
 // transfer turns the panes of a window that cannot be assembled into a kept firing, and then into a
@@ -33,6 +37,8 @@ type transfer struct {
 	Done   int64          `json:"done"`  // chunks of the first of them
 	Chunks int64          `json:"chunks"`
 	Bytes  int            `json:"bytes"`
+
+	Partial bool `json:"partial,omitempty"` // see ownPanes
 }
 
 type transferPane struct {
@@ -69,9 +75,14 @@ func (w *Driver) beginTransfers(o *window.Operator, m *functions.Message, f wind
 	if o.Spec.Final && f.Last(o.Spec) {
 		add(window.Cleanup, w.chains.FinalMark(m.Target, &f))
 	}
+	own := w.ownPanes(o, &f)
+	if len(own) < len(f.Panes) {
+		cause = fmt.Errorf("%w; the messages that it shares with the next window are kept with that one, which is too large as well", cause)
+	}
 	for i := range messages {
 		t := transfer{ID: w.newKeptID(), Head: string(bytes.TrimSuffix(messages[i].Value, []byte("]}"))), Cause: cause.Error()}
-		for _, p := range f.Panes {
+		t.Partial = len(own) < len(f.Panes)
+		for _, p := range own {
 			t.Panes = append(t.Panes, transferPane{p.Number, p.Chunks, i == len(messages)-1 && w.bounded.removed[p.Number]})
 		}
 		messages[i].Ext = functions.AppendExt(slices.Clip(messages[i].Ext), functions.TagWindowTimer, nil)
@@ -85,6 +96,35 @@ func (w *Driver) beginTransfers(o *window.Operator, m *functions.Message, f wind
 			w.store.Write(window.ID{Pane: p.Number, Chunk: chunk}, nil)
 		}
 	}
+}
+
+// ownPanes returns the panes that the letter of an oversized window keeps. If those that it shares
+// with the next window exceed the limit by themselves, that one will keep them. Otherwise an hour
+// that slides by a minute would be stored 60 times.
+func (w *Driver) ownPanes(o *window.Operator, f *window.Firing) []window.Pane {
+	var next int64 // the first pane of the next window; a count window has just removed the earlier ones
+	switch {
+	case !window.Overlaps(o.Spec):
+		return f.Panes
+	case o.Spec.Kind == abi.WindowSliding:
+		next = o.Assign(f.Start + o.Spec.Slide).Pane
+	case o.Spec.Kind == abi.WindowCalendar:
+		next = o.Assign(f.Start).Pane + 1
+	}
+	own, size := f.Panes, 0
+	chunks := boundedStore{paneStore: &w.store, operator: o}
+	for ; len(own) > 0; own = own[:len(own)-1] {
+		p := &own[len(own)-1]
+		if p.Number < next || w.bounded.removed[p.Number] {
+			break
+		}
+		chunks.Read(nil, window.ID{Pane: p.Number, Chunk: 1}, int(p.Chunks))
+		size += w.bounded.dataBytes(p)
+	}
+	if size+chunks.chunkBytes > maxFiringBytes {
+		return own
+	}
+	return f.Panes
 }
 
 func (w *Driver) parkTransfer(m *functions.Message, t *transfer) {
@@ -117,8 +157,12 @@ func (w *Driver) continueTransfer(o *window.Operator, m *functions.Message) erro
 
 // take returns the next piece of the firing's message, and removes the entries that it replaces.
 func (t *transfer) take(s *paneStore) (piece []byte) {
+	opening, closing := t.Head, "]}"
+	if t.Partial {
+		opening, closing = partialPrefix+opening, closing+"]"
+	}
 	if t.Bytes == 0 {
-		piece = append(piece, t.Head...)
+		piece = append(piece, opening...)
 	}
 	var values [][]byte
 	for n := 0; len(t.Panes) > 0 && len(piece) < stepBytes && n < stepEntries; n++ {
@@ -135,7 +179,7 @@ func (t *transfer) take(s *paneStore) (piece []byte) {
 		if id.Chunk == 0 {
 			part.Parse(id.Pane, values[0])
 		}
-		if t.Bytes+len(piece) > len(t.Head) {
+		if t.Bytes+len(piece) > len(opening) {
 			piece = append(piece, ',')
 		}
 		piece, values = append(piece, part.Data...), values[1:]
@@ -144,7 +188,7 @@ func (t *transfer) take(s *paneStore) (piece []byte) {
 		}
 	}
 	if len(t.Panes) == 0 {
-		piece = append(piece, "]}"...)
+		piece = append(piece, closing...)
 	}
 	return piece
 }

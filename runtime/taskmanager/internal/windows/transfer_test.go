@@ -3,6 +3,7 @@ package windows_test
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -73,7 +74,6 @@ func TestAnOversizedWindowIsKeptInSteps(t *testing.T) {
 		want []string
 	}{
 		"tumbling": {abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10}, []string{`{"start":0,"end":10,"timing":0`}},
-		"sliding":  {abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 5}, []string{`{"start":0,"end":10,"timing":0`, `{"start":5,"end":15,"timing":0`}},
 		"final":    {abi.Windows{Kind: abi.WindowSession, Size: 2, Final: true}, []string{`{"start":5,"end":11,"timing":0`, `{"start":5,"end":11,"timing":3`}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -99,6 +99,29 @@ func TestAnOversizedWindowIsKeptInSteps(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestOverlappingOversizedWindowsKeepTheirMessagesOnce(t *testing.T) {
+	for _, lateness := range []int64{0, 5} {
+		f := newFixture(t, 0)
+		*f.spec() = abi.Windows{Kind: abi.WindowSliding, Size: 15, Slide: 5, Lateness: lateness, Full: true}
+		f.run(record(1, "7"))
+		parts := f.fill(31)
+		f.advance(4)
+		f.Expect(`fire {"start":-10,"end":5,"timing":0,"parts":[7]}`)
+		for _, watermark := range []int64{9, 14, 19, 24} {
+			for f.advance(watermark); f.retry(); {
+			}
+		}
+		want := map[string]string{
+			`["partial",{"start":-5,"end":10,"timing":0`: "]}]",
+			`["partial",{"start":0,"end":15,"timing":0`:  "7]}]",
+			`{"start":5,"end":20,"timing":0`:             parts + "]}",
+		}
+		if kept, others := f.contents(); !maps.Equal(kept, want) || others > 0 {
+			t.Errorf("lateness %d: kept %.60q and %d other entries", lateness, kept, others)
+		}
 	}
 }
 
