@@ -103,7 +103,7 @@ func sideOperations() []operation {
 		{name: "releases", percent: 100, needs: []string{"runs"}, times: [2]int{2, 4}, do: whenIdle((*world).releaseFlows), paths: []string{"run kept its code", "run moved"}},
 		{name: "lateCompatibility", percent: 30, needs: []string{"releases"}},
 		// Weir refuses to accept fields during a rolling upgrade.
-		{name: "renames", percent: 35, needs: []string{"releases"}, excludes: []string{"lateCompatibility", "older"}, paths: []string{"rename accepted"}},
+		{name: "renames", percent: 35, needs: []string{"releases"}, excludes: []string{"older"}, paths: []string{"rename accepted"}},
 
 		{name: "invoices", percent: 6, job: invoices(), times: [2]int{4, 10}, do: onceEstablished((*world).issueInvoice), offline: true, weight: 3,
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareSideJob, complete: (*world).invoicesSettled},

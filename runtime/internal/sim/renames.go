@@ -64,6 +64,7 @@ func (w *world) checkPrice(c *sideCommit, key string, end runEnd) {
 	case !w.plan.has("renames") || end.writer == end.release:
 	case slices.Contains(c.Accepted, pair):
 		w.reach("rename accepted")
+	case !w.keepsCode(max(end.writer, end.release, end.current)): // the job may not have had its compatibility yet
 	default:
 		w.violate("run-code", "%s has read %s as %s, but only %v are accepted", key, pair.Ignored, pair.Defaulted, c.Accepted)
 	}
