@@ -91,7 +91,7 @@ func TestTheJoinRecipesHaveTheSameResultsLiveAndInABackfill(t *testing.T) {
 	for _, name := range []string{"main.go", "temporal.go", "interval.go", "dedup.go"} {
 		write(t, a.dir, name, example(name))
 	}
-	recipe := strings.NewReplacer("{name: joins}", "{name: app, parallelism: 2}", "joins.wasm", "app.wasm", "create: true", "create: 2").Replace(example("module.yaml"))
+	recipe := strings.NewReplacer("name: joins", "name: app, parallelism: 2", "joins.wasm", "app.wasm", "create: true", "create: 2").Replace(example("module.yaml"))
 
 	// The live job gets one day at a time. Its times are old, so no partition may be idle meanwhile.
 	write(t, a.dir, "module.yaml", strings.Replace(recipe, "idleTimeout: 10s", "idleTimeout: 1h", 1))

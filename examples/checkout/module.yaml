@@ -1,6 +1,7 @@
 kind: weir.v1/job
 spec:
   name: checkout
+  compatibility: 0.7.0
   restorePoints: {keepInput: true}
   parallelism: 2
   config:

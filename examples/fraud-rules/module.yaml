@@ -1,6 +1,7 @@
 kind: weir.v1/job
 spec:
   name: fraud-rules
+  compatibility: 0.7.0
   restorePoints: {keepInput: true}
   state: {backend: redis}   # or memory, or disk
 ---

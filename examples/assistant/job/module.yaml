@@ -1,6 +1,7 @@
 kind: weir.v1/job
 spec:
   name: assistant
+  compatibility: 0.7.0
   restorePoints: {keepInput: true}
   config: {modelUrl: "${env:MODEL_URL}", model: "${env:MODEL}"}
   http:

@@ -1,6 +1,7 @@
 kind: weir.v1/job
 spec:
   name: auction
+  compatibility: 0.7.0
   restorePoints: {keepInput: true}
   config: {salesTable: false} # see ../postgres.yaml
   http:
