@@ -36,7 +36,7 @@ func TestSDKUpdateKeepsEveryUserFile(t *testing.T) {
 
 func TestSDKUpdateRefusesALinkAndCreatesAMissingCopy(t *testing.T) {
 	a := &app{dir: t.TempDir()}
-	wantParts(t, a.fails(t, "sdk", "update"), "there is no main.go")
+	wantParts(t, a.fails(t, "sdk", "update"), "there is no main.go", "weir sdk update --python")
 	write(t, a.dir, "main.go", "")
 	link := filepath.Join(a.dir, "weir-sdk")
 	if err := os.Symlink(t.TempDir(), link); err != nil {

@@ -45,6 +45,8 @@ func TestRunsKeepTheirCodeOnAServer(t *testing.T) {
 	}
 	start(`{"cents":42,"extra":1}`, "child", "send", "fixed", "allowed", "forced", "moved")
 	a.says(t, 0, "deploy "+version("amount", "renames"), "6 workflow runs will stay on earlier code")
+	a.awaitOutput(t, "(version", "jobs", "app")
+	a.says(t, 0, "jobs app", "earlier code 6 runs of t/order on sha256:", "(version 1)")
 	signal("child", "child")
 	a.says(t, 0, "invoke t/order#result child", "transferred 42")
 	signal("send", "send", "paused", "t/transfer has changed: it would drop the field $.cents, so")
@@ -64,9 +66,10 @@ func TestRunsKeepTheirCodeOnAServer(t *testing.T) {
 	a.query(t, "SELECT count(*) AS n FROM workflow_steps WHERE key = 'cancelled' AND kind = 'call'", "0")
 
 	a.says(t, 0, "deploy "+version("cents", "harmless"))
-	a.says(t, 0, "workflows resume t/order fixed")
+	a.says(t, 0, "workflows resume t/order fixed", "the run stays on its earlier code")
 	a.says(t, 0, "invoke t/order#result fixed", "billed 42")
 	a.says(t, 0, "workflows move t/order moved", "moved 1 run")
+	a.says(t, 0, "workflows move t/order fixed --finished", "moved 1 run")
 }
 
 func TestRunsDoNotLoseAFieldToALooseObject(t *testing.T) {
