@@ -19,13 +19,14 @@ func TestGoRunsFindRenamedFields(t *testing.T) { testRunLosses(t, goDialect, goR
 
 // runDialect replaces the module of a dialect. Each type has a workflow, whose key starts with the path by
 // which it gets a value of that type. It then waits for the signal "go". For a reply or a child's result, it
-// has t/say or t/tell repeat the signal "text". t/say#send and t/say#later pass a value to "TARGET KEY".
+// has t/say or t/tell repeat the signal "text". t/say#send, t/say#later and t/ask pass a value
+// to "TARGET KEY"; t/ask returns the reply or the error.
 type runDialect struct{ module, workflow string }
 
 var (
 	// recordedPaths bring a value before the deployment, and latePaths bring one from the new code.
 	recordedPaths = []string{"input", "signal", "update", "reply", "child"}
-	latePaths     = []string{"signal", "update", "reply"}
+	latePaths     = []string{"signal", "update", "reply", "query"}
 	// To replace is to remove a field and add an unrelated one beside it, which looks like a rename.
 	runEdits = []string{"rename", "add", "nest", "remove", "retype", "replace"}
 )
@@ -166,16 +167,22 @@ func (p *runProof) continueRuns(t *testing.T, i int) {
 			return
 		}
 		key := path + "-late"
-		p.deliver(t, name, key, p.generate(t, i, key, pair.after))
-		run, value := p.settle(t, name, key), p.values[name+" "+key]
-		paused := run.Status == "paused"
+		var outcome string
+		if text := p.generate(t, i, key, pair.after); path == "query" {
+			outcome = p.app.weir(t, "invoke", "t/ask", name+"#query.v "+key, text)
+		} else {
+			p.deliver(t, name, key, text)
+			run := p.settle(t, name, key)
+			outcome = run.Status + " " + run.Error
+		}
+		value, paused := p.values[name+" "+key], strings.HasPrefix(outcome, "paused") || strings.Contains(outcome, "may have been renamed")
 		if pair.edit == "replace" {
 			p.count("pause, replaced fields", paused, false)
 			continue
 		}
 		renamed := (pair.edit == "rename" || pair.edit == "nest") && wouldLose(value, pair.after, pair.before, func(*shape, any) bool { return false })
 		if p.count("pause", paused, renamed); paused != renamed {
-			t.Errorf("%s %s (%s) is %s for %v: %s", name, key, pair.edit, run.Status, value, run.Error)
+			t.Errorf("%s %s (%s) for %v: %s", name, key, pair.edit, value, outcome)
 		}
 	}
 }
@@ -220,6 +227,8 @@ func pair[T any](name string) {
 			got := false
 			weir.OnUpdate(wf, "v", func(v T) (string, error) { x, got = v, true; return "", nil })
 			err = wf.Condition(func() bool { return got })
+		case "query":
+			weir.OnQuery(wf, "v", func(T) (string, error) { return "", nil })
 		case "reply":
 			x, err = weir.Invoke[T](wf, "t/say", "k", text()).Get()
 		case "child":
@@ -235,6 +244,11 @@ func init() { weir.Edition(3)
 weir.Handle("t/say", func(c *weir.Call, b []byte) error { c.ReplyBytes(b); return nil })
 weir.Handle("t/say#send", func(c *weir.Call, b []byte) error { to, key, _ := strings.Cut(c.Key(), " "); c.SendBytes(to, key, b); return nil })
 weir.Handle("t/say#later", func(c *weir.Call, b []byte) error { to, key, _ := strings.Cut(c.Key(), " "); c.After(time.Hour).SendBytes(to, key, b); return nil })
+weir.HandleWorkflow("t/ask", func(wf *weir.Workflow, b []byte) (string, error) {
+	to, key, _ := strings.Cut(wf.Key(), " ")
+	if _, err := weir.Invoke[[]byte](wf, to, key, b).Get(); err != nil { return err.Error(), nil }
+	return "", nil
+})
 weir.HandleWorkflow("t/tell", func(_ *weir.Workflow, b []byte) ([]byte, error) { return b, nil })
 FUNCTIONS
 }

@@ -101,6 +101,7 @@ fn pair<T: DeserializeOwned + 'static>(module: &mut Module, name: &'static str) 
     module.workflow(name, async |wf, Json(_): Json<T>| {
         match wf.key_str()?.split('-').next().unwrap() {
             "signal" => { wf.signal::<Json<T>>("v").await?; wf.sleep(Duration::ZERO).await?; }
+            "query" => wf.on_query("v", |_, Json(_): Json<T>| Ok(())),
             "reply" => { let text: Vec<u8> = wf.signal("text").await?; wf.call::<Json<T>>("t/say", "k", text).await?; }
             "child" => { let text: Vec<u8> = wf.signal("text").await?; wf.child::<Json<T>>("t/tell", text).await?; }
             "update" => {
@@ -121,6 +122,10 @@ pub fn register(module: &mut Module) { module.edition(3);
 module.function("t/say", |ctx, b: Vec<u8>| ctx.reply(b));
 module.function("t/say#send", |ctx, b: Vec<u8>| { let (to, key) = target(ctx.key()); ctx.send(&to, key, b) });
 module.function("t/say#later", |ctx, b: Vec<u8>| { let (to, key) = target(ctx.key()); ctx.after(Duration::from_secs(3600)).send(&to, key, b) });
+module.workflow("t/ask", async |wf, b: Vec<u8>| {
+    let (to, key) = target(wf.key_str()?.as_bytes());
+    Ok(wf.call::<Vec<u8>>(&to, key, b).await.err().map(|e| e.to_string()).unwrap_or_default())
+});
 module.workflow("t/tell", async |_, b: Vec<u8>| Ok(b));
 FUNCTIONS
 }

@@ -73,6 +73,7 @@ function pair(name: string, schema: z.ZodType) {
   weir.workflow(name, { input: weir.json(schema) }, async (wf, x) => {
     const path = wf.key.split("-")[0], text = async () => (await wf.signal("text")).bytes;
     if (path === "signal") { x = (await wf.signal("v")).json(schema); await wf.sleep(0); }
+    if (path === "query") wf.onQuery("v", (v) => (v.json(schema), ""));
     if (path === "reply") x = (await wf.call("t/say", "k", await text())).json(schema);
     if (path === "child") x = (await wf.child("t/tell", await text())).json(schema);
     if (path === "update") {
@@ -88,6 +89,7 @@ const input = weir.bytes;
 weir.handle("t/say", { input }, (c, b) => c.reply(b));
 weir.handle("t/say#send", { input }, (c, b) => { const [to, key] = c.key.split(" "); c.send(to, key, b); });
 weir.handle("t/say#later", { input }, (c, b) => { const [to, key] = c.key.split(" "); c.sendAfter(3_600_000, to, key, b); });
+weir.workflow("t/ask", { input }, async (wf, b) => { const [to, key] = wf.key.split(" "); try { await wf.call(to, key, b); return ""; } catch (e) { return String(e); } });
 weir.workflow("t/tell", { input }, async (_, b) => b);
 FUNCTIONS`,
 }

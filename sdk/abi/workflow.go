@@ -49,7 +49,7 @@ const (
 	FlagCancelled = 4  // the failure is a cancellation; on a step or a drop, the cancellation failed that step
 	FlagOrdered   = 8  // on a start: later events have an arrival time
 	FlagEcho      = 16 // on a start: the run only decodes its input, and returns it
-	FlagReport    = 32 // on a start or a result: each decoding of its value makes a [RecordRead], which is not journaled
+	FlagReport    = 32 // on a start, result or query: each decoding of its value makes a [RecordRead], which is not journaled
 )
 
 // Flags of steps.

@@ -150,6 +150,7 @@ func (r *workflowRun) query(event *abi.Record) error {
 		}
 	}
 	r.write(&answer)
+	r.cache.reply, r.reads = append(r.cache.reply, r.reads...), nil
 	r.write(&abi.Record{Kind: abi.RecordYield})
 	return r.fault
 }

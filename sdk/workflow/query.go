@@ -34,12 +34,18 @@ func (m *Machine) Query(reader *Reader, guest Guest, name string, value, ext []b
 	}
 	*reader = Reader{}
 	query := abi.Record{Kind: abi.RecordQuery, Time: r.Updated, Name: []byte(name), Value: value, Ext: ext}
+	if host, ok := m.Host.(ReadChecker); ok && host.ChecksReads(&query) {
+		query.Flags |= abi.FlagReport
+	}
 	for n, misses := replayEvents, 0; ; c = (cursor{}) {
 		resumed := c.token != 0
 		switch err := m.ask(&c, guest, n, &query); {
 		case err == nil:
 			if r.Entries > 0 {
 				*reader = Reader{r.ID, r.revision, len(r.Settings), c.position, c.token}
+			}
+			if err := m.checkQuery(&query, c.reads); err != nil {
+				return failure(400, prefix(err.Error(), maxCauseBytes)), nil
 			}
 			return resultOf(&c.commands[0]), nil
 		case errors.Is(err, errMiss) && misses < maxMisses:

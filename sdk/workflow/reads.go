@@ -21,7 +21,7 @@ type Read struct {
 type ReadChecker interface {
 	// ChecksReads reports whether the reads of an event's value go to CheckRead.
 	ChecksReads(event *abi.Record) bool
-	// CheckRead returns an error to pause the run before the turn that has made the read.
+	// CheckRead returns an error to pause the run before the turn that has made the read, or to refuse a query.
 	CheckRead(*Read) error
 }
 
@@ -42,11 +42,10 @@ func (c *cursor) appendEvent(b []byte, event abi.Record) []byte {
 
 // checkReads passes the reads of the current turn to the host. Those of replayed turns have passed it.
 func (m *Machine) checkReads() error {
-	host, ok := m.Host.(ReadChecker)
-	if !ok || len(m.cursor.reads) == 0 {
+	if len(m.cursor.reads) == 0 {
 		return nil
 	}
-	reads := readsOf(m.cursor.reads, m.Run.Entries+1, func(n uint32) Entry {
+	return m.showReads(readsOf(m.cursor.reads, m.Run.Entries+1, func(n uint32) Entry {
 		if n < m.Run.Entries {
 			e, _ := ParseEntry(m.Host.Get(ID{Journal, n})) // the guest has been given this entry
 			return e
@@ -57,8 +56,22 @@ func (m *Machine) checkReads() error {
 			e.Commands = []Command{{Record: abi.Record{Kind: p.Kind, Step: p.Step, Name: p.Name}}}
 		}
 		return e
-	})
-	for i := range reads {
+	}))
+}
+
+// checkQuery passes the reads of a query's argument to the host.
+func (m *Machine) checkQuery(query *abi.Record, reports []abi.Record) error {
+	reads := make([]Read, len(reports))
+	for i := range reports {
+		reads[i] = reportedRead(&reports[i])
+		reads[i].Event, reads[i].Source = *query, fmt.Sprintf("query %q", query.Name)
+	}
+	return m.showReads(reads)
+}
+
+func (m *Machine) showReads(reads []Read) error {
+	host, ok := m.Host.(ReadChecker)
+	for i := 0; ok && i < len(reads); i++ {
 		if reads[i].Rejected && slices.ContainsFunc(reads, reads[i].retriedBy) {
 			continue
 		}
@@ -74,12 +87,16 @@ func (r *Read) retriedBy(other Read) bool {
 	return !other.Rejected && len(other.Type)+len(other.Echo) > 0 && other.Event.Step == r.Event.Step && other.Event.Arrival() == r.Event.Arrival()
 }
 
+func reportedRead(report *abi.Record) Read {
+	return Read{Type: report.Key, Echo: report.Value, Rejected: report.Flags&abi.FlagFailed != 0}
+}
+
 // readsOf finds the event and the step of each report among n entries, of which it reads only the latest
 // that it needs.
 func readsOf(reports []abi.Record, n uint32, entry func(uint32) Entry) []Read {
 	reads, pending := make([]Read, len(reports)), map[uint32][]int{}
 	for i, r := range reports {
-		reads[i] = Read{Type: r.Key, Echo: r.Value, Rejected: r.Flags&abi.FlagFailed != 0}
+		reads[i] = reportedRead(&r)
 		pending[r.Step] = append(pending[r.Step], i)
 	}
 	name := func(step uint32, source string) {

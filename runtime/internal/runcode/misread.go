@@ -61,7 +61,7 @@ func (m Misread) Cause(source string) string {
 
 // Warning is Cause for a job whose runs do not pause.
 func (m Misread) Warning(source string) string {
-	return fmt.Sprintf("%s%s. With compatibility: 0.7.0 it would pause first. If the fields are unrelated, run: %s", misreadCause, m.describe(source), m.command())
+	return fmt.Sprintf("%s%s. With compatibility: 0.7.0 it would not act on the value. If the fields are unrelated, run: %s", misreadCause, m.describe(source), m.command())
 }
 
 func (m Misread) describe(source string) string {

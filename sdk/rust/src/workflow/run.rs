@@ -52,6 +52,7 @@ impl Run {
         let (wf, mut ended) = (Workflow(self.shared.clone()), false);
         if event.kind == record::QUERY {
             handlers::query(&wf, &event).write(out);
+            out.append(&mut take(&mut self.shared.state().reads));
         } else {
             self.deliver(&wf, event);
             ended = self.settle(&wf)?;
