@@ -210,7 +210,7 @@ service calls in flight complete first. Use --force for a run whose code can no 
 			return err
 		}
 		return usererr.New("the cancellation is recorded, but the run is paused and cannot compensate",
-			"deploy a fix and resume the run, or end it without compensation with --force")
+			"remove the cause that its error names, or end it without compensation with --force")
 	})
 }
 

@@ -174,6 +174,6 @@ func (f *findings) reportCode(report *Report) {
 	}
 	if len(risks) > 0 {
 		report.Warnings = append(report.Warnings, strings.Join(risks, "\n")+
-			"\nwith edition 3 and compatibility: 0.6.0 in module.yaml, runs and their children keep their code, and their messages are checked")
+			"\nwith edition 3 and compatibility: 0.7.0 in module.yaml, runs and their children keep their code, and their messages are checked")
 	}
 }
