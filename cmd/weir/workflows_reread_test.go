@@ -21,6 +21,10 @@ weir.workflow("t/input", { input: weir.json(Money) }, pay);
 weir.workflow("t/reply", { input }, async (wf, n) => pay(wf, (await wf.call("t/price", "tea", n)).json(Money)));
 weir.workflow("t/child", { input }, async (wf, n) => pay(wf, (await wf.child("t/quote", n)).json(Money)));
 weir.workflow("t/signal", { input }, async (wf) => { PRELUDE; return pay(wf, (await wf.signal("price")).json(Money)); });
+weir.workflow("t/buffered", { input }, async (wf) => { await wf.signal("first"); return pay(wf, (await wf.signal("price")).json(Money)); });
+weir.workflow("t/guarded", { input }, async (wf) => (await wf.signal("first")).text() === "yes" && pay(wf, (await wf.signal("price")).json(Money)));
+weir.workflow("t/late", { input }, async (wf, n) => { const price = await wf.call("t/price", "tea", n); await wf.signal("first"); return pay(wf, price.json(Money)); });
+weir.workflow("t/bug", { input }, async (wf) => { const money = (await wf.signal("price")).json(Money); if ("AMOUNT" === "cents") throw new Error("a bug"); return pay(wf, money); });
 weir.workflow("t/unread", { input }, async (wf) => { await wf.sleep(3_600_000); return pay(wf, (await wf.signal("price")).json(Money)); });`
 
 // startRun starts a workflow without waiting for its result.
@@ -38,13 +42,18 @@ func TestRepairsCompareWhatBothCodesRead(t *testing.T) {
 	a.startQuietDev(t)
 	for _, key := range []string{"a", "b", "c"} {
 		a.startRun(t, "t/input", key, `{"cents":42,"note":1}`)
-		for _, name := range []string{"t/reply", "t/child", "t/signal", "t/unread"} {
+		for _, name := range []string{"t/reply", "t/child", "t/signal", "t/unread", "t/buffered", "t/guarded", "t/late"} {
 			a.startRun(t, name, key, "42")
 		}
 		a.says(t, 0, `workflows signal t/signal `+key+` price {"cents":42,"note":1}`)
-		a.says(t, 0, `workflows signal t/unread `+key+` price {"cents":42}`)
+		for _, name := range []string{"t/unread ", "t/buffered ", "t/guarded "} {
+			a.says(t, 0, `workflows signal `+name+key+` price {"cents":42}`)
+		}
 	}
 	a.startRun(t, "t/reply", "zero", "0")
+	a.startRun(t, "t/bug", "a", "0")
+	a.says(t, 0, `workflows signal t/bug a price {"cents":42}`)
+	a.awaitOutput(t, "paused", "workflows", "describe", "t/bug", "a")
 	refuses := func(command string, want ...string) {
 		t.Helper()
 		a.says(t, usererr.ExitFailed, "workflows "+command, want...)
@@ -58,7 +67,12 @@ func TestRepairsCompareWhatBothCodesRead(t *testing.T) {
 	if plan := a.weir(t, "deploy", version("cents", "await wf.sleep(1)", "0.7.0")); strings.Contains(plan, "cannot check") {
 		t.Errorf("the plan warns of runs whose SDK can check:\n%s", plan)
 	}
-	a.says(t, 0, "workflows move t/reply c", "moved 1 run")
+	for _, name := range []string{"t/reply", "t/buffered", "t/late"} {
+		a.says(t, 0, "workflows move "+name+" c", "moved 1 run")
+	}
+	refuses("move t/guarded c", `in signal "price", it may lose fields`)
+	a.says(t, 0, "workflows signal t/guarded c first yes")
+	a.says(t, 0, "workflows move t/guarded c", "moved 1 run")
 	a.says(t, 0, "workflows restart t/signal c", "restarted 1 run")
 	pays("t/signal c", "42")
 	a.says(t, 0, "deploy "+version("cents", `await wf.call("t/price", "tea", 1)`, "0.7.0"))
@@ -69,6 +83,9 @@ func TestRepairsCompareWhatBothCodesRead(t *testing.T) {
 	refuses("move t/reply --all", "cannot move 3 runs", "moved 1 run", "in the result of t/price (step 1)"+drops)
 	refuses("move t/child a", "in the result of t/quote (step 1)"+drops)
 	refuses("move t/unread a", `in signal "price"`+drops)
+	refuses("move t/bug a", `in signal "price", it would ignore $.cents, and use the default of $.amount`)
+	refuses("move t/buffered a", `in signal "price"`+drops)
+	refuses("move t/late a", "in the result of t/price (step 1)"+drops)
 	refuses("restart t/input a", "in the input"+drops)
 	refuses("restart t/input a --dry-run", "in the input"+drops)
 	refuses("restart t/signal a", `in signal "price"`+drops)

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxSkippedSleeps limits the sleeps that an exploration ends although no result is recorded.
-	maxSkippedSleeps = 16
+	// maxSkippedSteps limits the steps that an exploration ends although no result is recorded.
+	maxSkippedSteps = 16
 	// maxRetold limits the events that an exploration delivers again, mostly to test changed values.
 	maxRetold = 200_000
 )
@@ -60,7 +60,8 @@ func targetOf(c *abi.Record) string {
 }
 
 // Explore gives the values of a run to a version of a workflow, without effects. get reads the run's values.
-func Explore(run *Run, get func(ID) []byte, version uint32, guest Guest) *Exploration {
+// With placeholders, a wait or call without a recorded result gets an empty object before any sleep ends.
+func Explore(run *Run, get func(ID) []byte, version uint32, guest Guest, placeholders bool) *Exploration {
 	x := &Exploration{run: run, version: version, guest: guest, open: map[string][]abi.Record{}}
 	if x.Err = x.load(get); x.Err != nil {
 		return x
@@ -70,11 +71,11 @@ func Explore(run *Run, get func(ID) []byte, version uint32, guest Guest) *Explor
 		for first < len(x.Values) && x.Values[first].Delivered {
 			first++
 		}
-		v, event := x.next(first)
+		v, event := x.next(first, placeholders)
 		if v != nil {
 			v.Delivered, v.turn = true, len(x.told)
 			delivered[[2]int64{int64(event.Step), event.Arrival()}] = v
-		} else if skipped++; event.Kind == 0 || skipped > maxSkippedSleeps {
+		} else if skipped++; event.Kind == 0 || skipped > maxSkippedSteps {
 			break
 		}
 		x.told = append(x.told, event)
@@ -137,8 +138,8 @@ func (x *Exploration) load(get func(ID) []byte) error {
 }
 
 // next returns the oldest value from an index on that the code can take, and its event. Otherwise it
-// returns only the result of the oldest sleep, if there is one.
-func (x *Exploration) next(from int) (_ *RecordedValue, event abi.Record) {
+// returns only a placeholder or the result of the oldest sleep, if there is one.
+func (x *Exploration) next(from int, placeholders bool) (_ *RecordedValue, event abi.Record) {
 	var now int64
 	if len(x.told) > 0 {
 		now = x.told[len(x.told)-1].Time
@@ -156,12 +157,32 @@ func (x *Exploration) next(from int) (_ *RecordedValue, event abi.Record) {
 		event.Time = max(event.Time, now)
 		return v, event
 	}
+	if placeholders {
+		if step := x.takeOldestWait(); step != 0 {
+			return nil, abi.Record{Kind: abi.RecordResult, Step: step, Status: 200, Time: now, Value: []byte("{}")}
+		}
+	}
 	sleep := targetOf(&abi.Record{Kind: abi.RecordSleep})
 	if at := slices.IndexFunc(x.open[sleep], func(c abi.Record) bool { return c.Flags&abi.FlagEndless == 0 }); at >= 0 {
 		event = abi.Record{Kind: abi.RecordResult, Time: now + x.open[sleep][at].Time}
 		event.Step = x.take(sleep, at)
 	}
 	return nil, event
+}
+
+// takeOldestWait closes the oldest open step that is not a sleep, and returns its number or 0. So a
+// handler gets only one placeholder.
+func (x *Exploration) takeOldestWait() (step uint32) {
+	var oldest string
+	for target, open := range x.open {
+		if len(open) > 0 && open[0].Kind != abi.RecordSleep && (step == 0 || open[0].Step < step) {
+			oldest, step = target, open[0].Step
+		}
+	}
+	if step != 0 {
+		x.open[oldest] = x.open[oldest][1:]
+	}
+	return step
 }
 
 // take returns the number of an open step that gets a result.

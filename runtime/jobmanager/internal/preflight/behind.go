@@ -50,7 +50,8 @@ func (f *findings) addBehind(run *statequery.Run, own, due *checkpoint.RunCode) 
 func (f *findings) reportBehind(c *Change, report *Report) error {
 	if f.behindMove > 0 {
 		report.Notes = append(report.Notes, fmt.Sprintf(
-			"%s on earlier code will move to the version that this one replaces, each at its next event, and then keep that code", count(f.behindMove, "workflow run")))
+			"%s on earlier code will move to the version that this one replaces, each at its next event, and then keep that code; "+
+				"a run that cannot replay on it, or would lose a field, may stay or pause instead", count(f.behindMove, "workflow run")))
 	}
 	staying := f.behind.count - f.behindMove
 	report.StayingRuns += staying

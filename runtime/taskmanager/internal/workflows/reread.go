@@ -23,6 +23,7 @@ const maxProblems = 5
 type rereading struct {
 	old, next *workflow.Exploration // old is nil if the run's code cannot report its reads
 	types     map[string]*shape.Shape
+	taken     map[string]bool // by source: the current code has received such a value
 	problems  []string
 }
 
@@ -59,22 +60,23 @@ func (r *run) checkValues(how *workflow.Repair, plan *workflow.Plan) error {
 
 // lostValues describes what next would lose, and notes in the plan what it cannot compare.
 func (r *run) lostValues(next code, how *workflow.Repair, plan *workflow.Plan, version uint32, onCurrent bool) []string {
-	head, c := &r.machine.Run, &rereading{types: map[string]*shape.Shape{}}
+	head, c := &r.machine.Run, &rereading{types: map[string]*shape.Shape{}, taken: map[string]bool{}}
 	reports := r.driver.Scope.Plan.Job.Modules[r.function.Module].Description.ReportsReads
 	input := r.currentInput
 	if next.RunCode != nil {
 		reports = next.instance.Description().ReportsReads
 		input = func(_ uint32, start abi.Record) *decoder { return r.inputOn(next, start) }
 	}
-	if own := r.listed(); onCurrent && reports {
-		c.old = workflow.Explore(head, r.Get, head.Version, r.guest(code{}))
-	} else if own != nil && reports {
-		if instance := r.driver.guest.AwaitEarlier(r.function.Module, own.Digest); instance != nil && instance.Description().ReportsReads {
-			c.old = workflow.Explore(head, r.Get, head.Version, r.guest(code{own, instance}))
+	var own workflow.Guest // nil if the run's code cannot report its reads
+	if listed := r.listed(); onCurrent && reports {
+		own = r.guest(code{})
+	} else if listed != nil && reports {
+		if instance := r.driver.guest.AwaitEarlier(r.function.Module, listed.Digest); instance != nil && instance.Description().ReportsReads {
+			own = r.guest(code{listed, instance})
 		}
 	}
 	// Any SDK of edition 3 echoes an input.
-	if start, ok := r.machine.StartEvent(); ok && c.old == nil {
+	if start, ok := r.machine.StartEvent(); ok && own == nil {
 		former := func() *decoder { return r.ownInput(r.listed(), start) }
 		if onCurrent {
 			former = func() *decoder { return r.currentInput(head.Version, start) }
@@ -87,21 +89,32 @@ func (r *run) lostValues(next code, how *workflow.Repair, plan *workflow.Plan, v
 	case !reports:
 		plan.Notes = append(plan.Notes, "Only the input was compared, because the current code's SDK cannot report what it reads.")
 		return c.problems
-	case c.old == nil:
+	case own == nil:
 		plan.Notes = append(plan.Notes, "The run's code cannot report what it reads, so its signals and results were only checked for renamed fields.")
 	}
-	c.next = workflow.Explore(head, r.Get, version, r.guest(next))
-	if unread := c.compareAll(how, plan); unread > 0 {
-		plan.Notes = append(plan.Notes, fmt.Sprintf("%d signal(s) were not compared, because the run's code and the current code do not both get as far as decoding them.", unread))
+	explore := func(placeholders bool) {
+		if own != nil {
+			c.old = workflow.Explore(head, r.Get, head.Version, own, placeholders)
+		}
+		c.next = workflow.Explore(head, r.Get, version, r.guest(next), placeholders)
 	}
-	if err := cmp.Or(c.next.Err, cmp.Or(c.old, c.next).Err); err != nil {
+	explore(false)
+	undecoded := c.compareAll(how, plan)
+	if len(undecoded) > 0 && len(c.problems) == 0 && c.err() == nil && !(how.Move && head.Status.Finished()) {
+		explore(true)
+		c.compareAhead(undecoded, plan)
+	}
+	if err := c.err(); err != nil {
 		return append(c.problems, "the comparison is incomplete, because "+err.Error())
 	}
 	return c.problems
 }
 
-// compareAll compares the values that outlast a repair. It returns the number of signals that it cannot.
-func (c *rereading) compareAll(how *workflow.Repair, plan *workflow.Plan) (unread int) {
+func (c *rereading) err() error { return cmp.Or(c.next.Err, cmp.Or(c.old, c.next).Err) }
+
+// compareAll compares the values that outlast a repair. It returns the indexes of those with fields that
+// the code may only decode later.
+func (c *rereading) compareAll(how *workflow.Repair, plan *workflow.Plan) (undecoded []int) {
 	reused := map[uint32]bool{} // the service or the child returns the same result again
 	for _, e := range plan.Effects {
 		reused[e.Number] = e.Repeat == workflow.RepeatSameKey || e.Repeat == workflow.RepeatJoin
@@ -109,24 +122,59 @@ func (c *rereading) compareAll(how *workflow.Repair, plan *workflow.Plan) (unrea
 	for i := 0; i < len(c.next.Values) && len(c.problems) < maxProblems; i++ {
 		v := &c.next.Values[i]
 		kept := how.Move || v.Signal || v.Event.Step < how.ToStep
-		var err error
-		switch {
-		case !kept && !reused[v.Event.Step]:
-		case c.old != nil && i < len(c.old.Values):
-			var compared bool
-			if compared, err = c.compare(&c.old.Values[i], v, kept); !compared && v.Signal && hasFields(v.Event.Value) {
-				unread++
-			}
-		case v.Signal && !v.Delivered && hasFields(v.Event.Value):
-			unread++
-		case v.Event.Kind != abi.RecordStart && v.Journaled:
-			err = c.suspect(v)
-		}
-		if problem := fmt.Sprintf("in %s, %v", v.Source, err); err != nil && !slices.Contains(c.problems, problem) {
-			c.problems = append(c.problems, problem)
+		if (kept || reused[v.Event.Step]) && !c.check(i, kept) && kept && hasFields(v.Event.Value) {
+			undecoded = append(undecoded, i)
 		}
 	}
-	return unread
+	return undecoded
+}
+
+// compareAhead compares some values again after an exploration with placeholders. It is strict about the
+// signals that remain, because nothing checks a client's value when the run decodes it.
+func (c *rereading) compareAhead(indexes []int, plan *workflow.Plan) {
+	indexes = slices.DeleteFunc(indexes, func(i int) bool { return i >= len(c.next.Values) || c.check(i, true) })
+	unread := 0
+	for _, i := range indexes {
+		switch v := &c.next.Values[i]; {
+		case !v.Signal:
+		case !c.taken[v.Source]:
+			c.add(v, errors.New("it may lose fields, because Weir cannot lead it to take that one before the run does"))
+		case len(v.Reads) == 0:
+			unread++
+		default: // the run's code has not reported a read, as if it fails in that turn
+			c.add(v, c.suspect(v))
+		}
+	}
+	if unread > 0 {
+		plan.Notes = append(plan.Notes, fmt.Sprintf("%d signal(s) were not compared, because the current code has not decoded them into a type.", unread))
+	}
+}
+
+// check notes a loss in the value with an index, and reports whether it has come to a verdict.
+func (c *rereading) check(i int, kept bool) (compared bool) {
+	v := &c.next.Values[i]
+	c.taken[v.Source] = c.taken[v.Source] || v.Delivered
+	var err error
+	switch {
+	case c.old != nil && i < len(c.old.Values):
+		compared, err = c.compare(&c.old.Values[i], v, kept)
+	case v.Event.Kind == abi.RecordStart: // lostValues has compared it
+		compared = true
+	case v.Journaled || v.Signal:
+		compared, err = len(v.Reads) > 0, c.suspect(v)
+	}
+	c.add(v, err)
+	return compared || err != nil
+}
+
+// add notes the loss in a value, unless it is nil.
+func (c *rereading) add(v *workflow.RecordedValue, loss error) {
+	if loss == nil || len(c.problems) >= maxProblems {
+		return
+	}
+	if problem := fmt.Sprintf("in %s, %v", v.Source, loss); !slices.Contains(c.problems, problem) {
+		c.problems = append(c.problems, problem)
+	}
 }
 
 func hasFields(value []byte) bool { return bytes.ContainsRune(value, '{') }
