@@ -166,7 +166,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	messageRoutes{extension[messageDropper](c)}.register(api)
 	offsetRoutes{extension[offsetSetter](c)}.register(api)
 	registerRestoreReport(api, extension[restoreReporter](c))
-	registerQuotas(api, c)
+	registerQuotas(api, quotasWithModules{c, a.cfg.Modules})
 	registerTaskManagers(api, c.TaskManagers)
 	viewRoutes{a, c}.register(api)
 	registerProfile(api, extension[profiler](c))

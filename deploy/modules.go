@@ -66,8 +66,9 @@ type Modules struct {
 	unusedSince map[string]time.Time // see ModuleCollector
 	claims      map[string]*claim
 
-	changed chan struct{} // wakes the ModuleCollector
-	short   atomic.Bool   // see DiskShort
+	changed chan struct{}                    // wakes the ModuleCollector
+	short   atomic.Bool                      // see DiskShort
+	usage   atomic.Pointer[map[string]int64] // see Usage
 }
 
 // Uploaded is the answer to an upload.

@@ -98,6 +98,7 @@ func (l *unusedLimit) apply(ctx context.Context, always bool) error {
 	if err != nil {
 		return err
 	}
+	defer l.Modules.noteUsage(files)
 	var unused int64
 	for digest, f := range files {
 		if _, used := l.used[digest]; !used {

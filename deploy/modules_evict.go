@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weir-run/weir/internal/base/turns"
@@ -76,6 +77,29 @@ func (m *Modules) wakeCollector() {
 	}
 }
 
+// Usage returns the bytes of uploads and compiled code by namespace, as the ModuleCollector last saw them.
+// A module counts for each namespace that has deployed it. The caller must not change the result.
+func (m *Modules) Usage() map[string]int64 {
+	if usage := m.usage.Load(); usage != nil {
+		return *usage
+	}
+	return nil
+}
+
+func (m *Modules) noteUsage(files map[string]moduleFile) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	usage := map[string]int64{}
+	for digest, c := range m.claims {
+		for owner := range c.owners {
+			if owner != "" && !strings.ContainsAny(owner, ",*"+unknownOwner) { // it is one namespace
+				usage[owner] += files[digest].upload + files[digest].compiled
+			}
+		}
+	}
+	m.usage.Store(&usage)
+}
+
 // moduleFile is a module in the directory.
 type moduleFile struct {
 	upload, compiled int64 // bytes
@@ -97,8 +121,8 @@ func (c ModuleCollector) moduleFiles() (map[string]moduleFile, error) {
 	return files, err
 }
 
-// evict removes each namespace's oldest unused modules beyond limit. users must have been read after
-// began, so a module that was requested since then may be in use without being listed.
+// evict removes each namespace's oldest unused modules beyond limit, and updates the sizes in files.
+// users must have been read after began, so a module that was requested since then may be in use without being listed.
 func (c ModuleCollector) evict(ctx context.Context, files map[string]moduleFile, users map[string][]string, began time.Time, limit int64) (evicted int, err error) {
 	m := c.Modules
 	m.mu.Lock()
@@ -123,11 +147,11 @@ func (c ModuleCollector) evict(ctx context.Context, files map[string]moduleFile,
 		}
 	}
 	unused := map[string]bool{}
-	for digest := range files {
+	for digest, f := range files {
 		if _, used := users[digest]; used || compiled[digest] {
 			continue
 		}
-		unused[digest] = true
+		unused[digest], files[digest] = true, moduleFile{upload: f.upload}
 		if len(m.claims[digest].owners) > 0 || err != nil {
 			continue
 		}

@@ -53,5 +53,8 @@ func TestEachNamespaceEvictsItsOldestUnusedModules(t *testing.T) {
 		upload("ci", "fix")()
 		m.DiskShort()
 		expect("deployed fix")
+		if got := m.Usage(); got["ci"]/(size-100) != 2 || got["quiet"] != 0 {
+			t.Errorf("usage %v, want two modules of ci", got)
+		}
 	})
 }

@@ -18,6 +18,26 @@ type quotaStore interface {
 	SetQuota(ctx context.Context, namespace string, quota functions.Quota) (jobmanager.QuotaView, error)
 }
 
+// quotasWithModules adds what the module store knows to the views of a quotaStore.
+type quotasWithModules struct {
+	quotaStore
+	modules *Modules
+}
+
+func (q quotasWithModules) Quotas(ctx context.Context) ([]jobmanager.QuotaView, error) {
+	all, err := q.quotaStore.Quotas(ctx)
+	for i := range all {
+		all[i].ModuleFiles = q.modules.Usage()[all[i].Namespace]
+	}
+	return all, err
+}
+
+func (q quotasWithModules) Quota(ctx context.Context, namespace string) (jobmanager.QuotaView, error) {
+	view, err := q.quotaStore.Quota(ctx, namespace)
+	view.ModuleFiles = q.modules.Usage()[namespace]
+	return view, err
+}
+
 // NamespacePath names a tenant by its path. It is exported because huma looks past embedded types that are not.
 type NamespacePath struct {
 	Namespace string `path:"namespace" pattern:"^[A-Za-z0-9._-]+$" maxLength:"255" example:"ads" doc:"Job namespace."`

@@ -88,13 +88,13 @@ func quotaTable(t *table, all []jobmanager.QuotaView) {
 	for _, l := range allLimited() {
 		heads = append(heads, strings.ToUpper(l.name))
 	}
-	t.row(append(heads, "THROTTLED BY")...)
+	t.row(append(heads, "MODULE FILES", "THROTTLED BY")...)
 	for i := range all {
 		cells := []any{all[i].Namespace}
 		for _, l := range allLimited() {
 			cells = append(cells, l.share(&all[i], " / "))
 		}
-		t.row(append(cells, strings.Join(all[i].Held, ", "))...)
+		t.row(append(cells, size(all[i].ModuleFiles), strings.Join(all[i].Held, ", "))...)
 	}
 }
 
@@ -115,6 +115,9 @@ func quotaRows(t *table, v *jobmanager.QuotaView) {
 			part.Kind += " of job " + part.Job
 		}
 		t.row("", "  "+size(part.Bytes)+" "+part.Kind)
+	}
+	if v.ModuleFiles > 0 {
+		t.row("module files", size(v.ModuleFiles)+" of uploads and compiled code, including earlier versions")
 	}
 	if len(v.Held) > 0 {
 		t.row("throttled by", strings.Join(v.Held, ", "))

@@ -54,3 +54,26 @@ func TestASweepRemovesWhatAnotherReleaseMade(t *testing.T) {
 		t.Errorf("%q is left", left)
 	}
 }
+
+func TestAnEvictionKeepsTheCodeThatAnotherModuleShares(t *testing.T) {
+	dir := t.TempDir()
+	e := open(t, wasm.Config{CacheDir: dir})
+	gone, kept := withData("gone", 1), withData("kept", 1)
+	for _, b := range [][]byte{gone, kept} {
+		if _, err := e.Prepare(t.Context(), b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	before := e.CacheSizes()
+	e.Evict(map[string]bool{wasm.Digest(gone): true}, nil)
+	if left, sizes := files(t, dir), e.CacheSizes(); len(left) != 1+filesOfCode || len(sizes) != 1 || sizes[wasm.Digest(kept)] <= before[wasm.Digest(kept)] {
+		t.Fatalf("%q is left, with the sizes %v after %v", left, sizes, before)
+	}
+	e.Evict(map[string]bool{wasm.Digest(kept): true}, nil)
+	if left := files(t, dir); len(left) > 0 {
+		t.Fatalf("%q is left", left)
+	}
+	if got := call(t, instance(t, load(t, e, gone, wasm.Limits{}), nil), "mine"); !strings.HasPrefix(got, "gone") {
+		t.Errorf("after another upload, the module answers %q", got)
+	}
+}

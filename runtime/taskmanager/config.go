@@ -189,5 +189,6 @@ type LocalDisk struct {
 	Free        func() (bytes int64, err error) // if it is nil, there is no budget
 	Checkpoints bool                            // Config.Storage is on that disk too
 	Short       func()                          // optional; asks for caches to be evicted, because a job may stop soon; must not block
+	Modules     func() map[string]int64         // optional; the bytes of modules on that disk, by namespace
 	Forget      func(job string)                // optional; frees the local state of a deleted job, by UID
 }

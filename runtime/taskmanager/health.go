@@ -228,7 +228,7 @@ func (h *health) tick(ctx context.Context, due time.Time) {
 		short = short || cause != nil && cause.Disk
 	}
 	if !h.diskShort.Swap(short) && short {
-		namespace, bytes := h.manager.disk.Largest()
+		namespace, bytes := h.manager.disk.Largest(h.manager.config.Disk.Modules)
 		h.manager.log.Warn("jobs cannot grow, because the local disk is nearly full; see weir quota for what each namespace stores",
 			"largest_namespace", namespace, "bytes", bytes)
 	}

@@ -18,7 +18,7 @@ import (
 func (w *Resources) localDisk(space *disk.Space, cache *modulecache.Cache) taskmanager.LocalDisk {
 	c := &w.Config
 	limit, _ := c.DiskLimitBytes() // loading has checked it
-	local := taskmanager.LocalDisk{Checkpoints: c.Checkpoints.Address == "", Forget: space.Forget, Short: cache.DiskShort}
+	local := taskmanager.LocalDisk{Checkpoints: c.Checkpoints.Address == "", Forget: space.Forget, Short: cache.DiskShort, Modules: cache.Store().Usage}
 	var data, checkpoints unix.Stat_t
 	if limit == 0 && c.Checkpoints.IsDirectory() && unix.Stat(c.Data, &data) == nil && unix.Stat(c.Checkpoints.Address, &checkpoints) == nil {
 		local.Checkpoints = data.Dev == checkpoints.Dev

@@ -360,6 +360,8 @@ type QuotaView struct {
 	Held      []string        `json:"held,omitempty" doc:"Limits that throttled the namespace's tasks in the last few seconds."`
 	Stored    []StoredView    `json:"stored,omitempty" doc:"The parts of used.storageBytes at the latest checkpoints, the largest first."`
 
+	ModuleFiles int64 `json:"moduleFileBytes,omitempty" doc:"Disk space of the namespace's uploads and compiled code on the leader, including earlier versions. The storage quota counts only the current modules."`
+
 	Totals *wire.UsageTotals `json:"totals,omitempty" doc:"All work of the namespace's jobs, including deleted ones, up to about 3 seconds ago. Absent if it cannot be read."`
 }
 

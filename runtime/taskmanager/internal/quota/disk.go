@@ -2,6 +2,7 @@ package quota
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -91,16 +92,21 @@ func (d *Disk) leastRoom() int64 {
 	return least
 }
 
-// Largest returns the namespace whose running jobs have the most data on the disk.
-func (d *Disk) Largest() (namespace string, bytes int64) {
+// Largest returns the namespace whose running jobs and modules take most of the disk. modules may be nil.
+func (d *Disk) Largest(modules func() map[string]int64) (namespace string, bytes int64) {
 	sums := map[string]int64{}
+	if modules != nil {
+		maps.Copy(sums, modules())
+	}
 	for j := range d.jobs() {
 		sums[j.Namespace] += j.localCopies() * j.size.Load()
 		if j.LocalCheckpoints {
 			sums[j.Namespace] += j.History.Load()
 		}
-		if sums[j.Namespace] > bytes {
-			namespace, bytes = j.Namespace, sums[j.Namespace]
+	}
+	for name, sum := range sums {
+		if sum > bytes {
+			namespace, bytes = name, sum
 		}
 	}
 	return namespace, bytes
