@@ -116,6 +116,11 @@ func sideOperations() []operation {
 		{name: "cacheRestarts", percent: 70, needs: []string{"blobs"}, times: [2]int{1, 4}, do: disturb(cacheJob)},
 		{name: "stateQuota", percent: 30, needs: []string{"blobs"}},
 
+		{name: "drafts", percent: 5, job: drafts(), times: [2]int{8, 16}, do: (*world).writeDraft, weight: 2, excludes: append(slices.Clip(heavy), "older"), ownModel: true,
+			prepare: (*plan).prepareSideJob, complete: (*world).draftsIdle, judge: (*world).judgeDrafts},
+		{name: "draftPoints", percent: 100, needs: []string{"drafts"}, times: [2]int{3, 7}, do: whenIdle((*world).keepDrafts), paths: []string{"point gave way", "point compacted"}},
+		{name: "draftRestarts", percent: 50, needs: []string{"drafts"}, times: [2]int{1, 3}, do: disturb(draftsJob)},
+
 		{name: "bursts", percent: 6, job: tickets(), times: [2]int{2, 4}, do: onceEstablished((*world).produceBurst), offline: true, weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareBursts, complete: (*world).ticketsComplete, paths: []string{"barrier in a large poll"}},
 		{name: "ticketRestarts", percent: 50, needs: []string{"bursts"}, times: [2]int{1, 3}, do: disturb(ticketsJob)},

@@ -138,6 +138,7 @@ type world struct {
 	relocations relocations
 	meterBursts int // bursts for the job "meter"
 	quota       quotaModel
+	drafts      draftsModel
 	replays     replayModel
 	audited     *Audit // the last one,
 	auditedAt   int    // and of how many records
