@@ -59,7 +59,7 @@ func TestAutomaticPointsGiveWayToAGrowingJob(t *testing.T) {
 				if !slices.Contains(kept, requested) || !slices.Contains(kept, newest) {
 					t.Fatalf("points %v lack the requested %d or the newest %d", kept, requested, newest)
 				}
-				command := fmt.Sprintf("weir restore-points delete job %d --tenant default", requested)
+				command := fmt.Sprintf("weir restore-points delete job %d --namespace default", requested)
 				if release == "0.6.0" {
 					if !strings.Contains(refusal, command) || !strings.Contains(refusal, fmt.Sprintf("(%d, %d, ", kept[0], kept[1])) {
 						t.Fatalf("with points %v, the refusal is %q", kept, refusal)
