@@ -16,7 +16,7 @@ import (
 
 // Protections describes how this host confines a child.
 type Protections struct {
-	Landlock   int  // the kernel's ABI version
+	Landlock   int  // the ABI version whose restrictions are enforced
 	Namespaces bool // whether a child gets user, network and IPC namespaces of its own
 }
 

@@ -16,6 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// landlockABI is the version of the rules in restrictPaths. A newer kernel enforces no more.
+const landlockABI = 6
+
 var probe = sync.OnceValues(func() (Protections, error) {
 	version, err := checkKernel()
 	if err != nil {
@@ -23,7 +26,7 @@ var probe = sync.OnceValues(func() (Protections, error) {
 	}
 	// This path cannot exist, so ENOTDIR means that every step before exec has succeeded.
 	_, err = syscall.ForkExec(os.DevNull+"/probe", nil, &syscall.ProcAttr{Sys: attributes(true)})
-	return Protections{Landlock: version, Namespaces: errors.Is(err, unix.ENOTDIR)}, nil
+	return Protections{Landlock: min(version, landlockABI), Namespaces: errors.Is(err, unix.ENOTDIR)}, nil
 })
 
 // checkKernel returns the Landlock ABI version, or an error if a required protection is missing.
@@ -67,13 +70,77 @@ func restrict(p Policy) error {
 	}
 	// If memory runs out, the kernel should choose this process. The boundary does not depend on it.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
-	if err := limitResources(); err != nil {
-		return fmt.Errorf("set resource limits: %w", err)
-	}
+	other := startWitness()
+	defer other.stop()
+	runtime.LockOSThread() // no_new_privs is set on this thread, and spreads with each filter
+	defer runtime.UnlockOSThread()
+	// Below ABI 8, the library signals each thread and waits for it. The limit of pending signals
+	// counts those of all the user's processes, so a low one could lose that signal.
 	if err := restrictPaths(p); err != nil {
 		return fmt.Errorf("apply Landlock rules: %w", err)
 	}
-	return restrictCalls(p)
+	if err := other.both(checkPaths); err != nil { // before seccomp, which would hide the result
+		return err
+	}
+	if err := limitResources(); err != nil {
+		return fmt.Errorf("set resource limits: %w", err)
+	}
+	if err := restrictCalls(p); err != nil {
+		return fmt.Errorf("install seccomp filters: %w", err)
+	}
+	return other.both(checkCalls)
+}
+
+// witness runs checks on a thread that is older than the confinement, and so cannot have inherited
+// it. The libraries may report success without it: Landlock's best effort may be nothing, and a
+// failed sync of seccomp filters returns a thread ID instead of an error.
+type witness struct {
+	checks  chan func() error
+	results chan error
+}
+
+func startWitness() witness {
+	w := witness{make(chan func() error), make(chan error)}
+	go func() {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		w.results <- nil
+		for check := range w.checks {
+			w.results <- check()
+		}
+	}()
+	<-w.results
+	return w
+}
+
+func (w witness) stop() { close(w.checks) }
+
+// both runs a check on the caller's thread and on that of the witness.
+func (w witness) both(check func() error) error {
+	if err := check(); err != nil {
+		return err
+	}
+	w.checks <- check
+	if err := <-w.results; err != nil {
+		return fmt.Errorf("on another thread, %w", err)
+	}
+	return nil
+}
+
+func checkPaths() error {
+	if _, err := os.ReadDir("/"); !errors.Is(err, os.ErrPermission) {
+		return errors.New("the root directory is still readable")
+	}
+	return nil
+}
+
+// checkCalls makes a harmless call that only the last filter forbids. A sync gives a thread all
+// filters or none.
+func checkCalls() error {
+	if _, _, errno := unix.RawSyscall(unix.SYS_GETPPID, 0, 0, 0); errno != unix.EPERM {
+		return errors.New("a forbidden system call still succeeds")
+	}
+	return nil
 }
 
 // closeInherited closes the descriptors from first on that survived exec. Go marks all that it
@@ -124,12 +191,5 @@ func restrictPaths(p Policy) error {
 		}
 		rules = append(rules, landlock.PathAccess(access, path))
 	}
-	if err := landlock.V6.BestEffort().Restrict(rules...); err != nil {
-		return err
-	}
-	// The library's best effort may be nothing, for example because of a build tag.
-	if _, err := os.ReadDir("/"); !errors.Is(err, os.ErrPermission) {
-		return errors.New("the root directory is still readable")
-	}
-	return nil
+	return landlock.V6.BestEffort().Restrict(rules...)
 }

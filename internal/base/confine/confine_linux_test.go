@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"testing"
 
+	seccomp "github.com/elastic/go-seccomp-bpf"
 	"github.com/elastic/go-seccomp-bpf/arch"
 	"golang.org/x/sys/unix"
 )
@@ -31,6 +32,8 @@ func TestMain(m *testing.M) {
 		parent(os.Args[2], os.Args[3] == "true")
 	case "child":
 		child(os.Args[2], os.Args[3])
+	case "diverged":
+		diverged()
 	default:
 		m.Run()
 	}
@@ -233,5 +236,44 @@ func TestBothArchitecturesHaveEveryAllowedCall(t *testing.T) {
 				t.Errorf("%s lacks %s", name, call)
 			}
 		}
+	}
+}
+
+// diverged prints the result of Self in a process where one thread has a filter of its own, so that
+// the kernel refuses to synchronize the threads.
+func diverged() {
+	loaded := make(chan error)
+	go func() {
+		runtime.LockOSThread()
+		loaded <- seccomp.LoadFilter(seccomp.Filter{NoNewPrivs: true, Policy: seccomp.Policy{
+			DefaultAction: seccomp.ActionAllow, Syscalls: []seccomp.SyscallGroup{{Action: seccomp.ActionErrno, Names: []string{"acct"}}},
+		}})
+		select {}
+	}()
+	must(0, <-loaded)
+	fmt.Print(Self(Policy{}))
+}
+
+func TestSelfFailsIfTheThreadsCannotBeSynchronized(t *testing.T) {
+	out, err := exec.Command(must(os.Executable()), "diverged").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "a forbidden system call still succeeds") {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+func TestAWitnessFindsARestrictionThatOnlyTheCallerHas(t *testing.T) {
+	other := startWitness()
+	defer other.stop()
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	caller := unix.Gettid()
+	err := other.both(func() error {
+		if unix.Gettid() != caller {
+			return os.ErrInvalid
+		}
+		return nil
+	})
+	if !errors.Is(err, os.ErrInvalid) {
+		t.Fatalf("got %v", err)
 	}
 }

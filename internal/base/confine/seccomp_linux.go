@@ -62,15 +62,14 @@ func deniedArguments() map[string][]seccomp.ArgumentConditions {
 	}
 }
 
-// restrictCalls installs the filters, of which the kernel applies the strictest.
+// restrictCalls installs the filters, of which the kernel applies the strictest. The caller locks
+// its thread.
 //
 // Each call with conditions has a filter of its own. After a condition fails, the library's code
 // would compare the argument, instead of the call's number, with the rest of the same filter.
 func restrictCalls(p Policy) error {
 	// A timer starts Go's poller. With further pollers, a child could fill the kernel's memory.
 	time.AfterFunc(time.Hour, func() {}).Stop()
-	runtime.LockOSThread() // no_new_privs is set on this thread, and spreads with the filter
-	defer runtime.UnlockOSThread()
 	for name, lists := range deniedArguments() {
 		denied := seccomp.SyscallGroup{Action: seccomp.ActionErrno}
 		for _, conditions := range lists {
