@@ -67,8 +67,12 @@ func (s *slots) respond(now time.Time, r *request) wire.Message {
 		return nil
 	}
 	if s.managers.roomFor(&r.Placement) >= r.Tasks && !s.awaitsState(now, r) {
-		if places := s.kept(r).preferring(r.Clusters, r.Tasks, &r.Placement).failOver(r.Job, r.Tasks, &r.Placement, r.Before); places != nil {
+		hosts := s.separating(now, s.kept(r).preferring(r.Clusters, r.Tasks, &r.Placement), r)
+		if places := hosts.failOver(r.Job, r.Tasks, &r.Placement, r.Before); places != nil {
 			held := grant{attempt: r.Attempt.Attempt, places: places, placement: r.Placement, clusters: r.Clusters, destinations: r.Destinations, needs: r.Spares, spread: now}
+			if r.Apart > 0 {
+				held.apartUntil = now.Add(r.Apart)
+			}
 			if r.OnDemand {
 				held.woken = now
 			}

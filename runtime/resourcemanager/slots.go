@@ -137,6 +137,7 @@ type grant struct {
 	needs        wire.SpareNeeds
 	kept         keeping   // additional reservation for the next attempt
 	spread       time.Time // when rebalance last checked it
+	apartUntil   time.Time // see wire.Request.Apart
 	woken        time.Time // when it was granted, if the job scales to zero
 }
 
@@ -276,7 +277,7 @@ func (s *slots) rebalance(now time.Time, everyJob bool) []action {
 	var actions []action
 	for _, job := range slices.Sorted(maps.Keys(s.grants)) {
 		held := s.grants[job]
-		if now.Sub(held.spread) < s.settle {
+		if now.Sub(held.spread) < s.settle || now.Before(held.apartUntil) {
 			continue
 		}
 		held.spread = now

@@ -1,6 +1,10 @@
 package wire
 
-import "github.com/weir-run/weir/functions"
+import (
+	"time"
+
+	"github.com/weir-run/weir/functions"
+)
 
 // FeatureYield is the ability to receive Yieldable. A JobManager that sends it can receive Yield.
 const FeatureYield = "yield"
@@ -77,6 +81,9 @@ type (
 		// OnDemand means that the job scales to zero, and no deployment waits for the response. Such a
 		// request keeps its place in the queue instead of being refused.
 		OnDemand bool `json:"onDemand,omitempty"`
+		// Apart is set if the job's processes keep dying. For that long, it should share as few
+		// TaskManagers as possible with other such jobs. Older releases ignore it.
+		Apart time.Duration `json:"apart,omitempty"`
 	}
 	Grant struct {
 		Attempt
