@@ -21,6 +21,7 @@
     | About a version; `weir deploy` prints it too | When you deploy a version without the problem. |
     | Raised while the job runs; it has `lastSeen` | When you deploy other code or settings, or run `weir jobs JOB --dismiss`. It returns if it is raised again. |
     | `source-not-released`, `source-retention`, `spread-label-missing` | Within 10 seconds after its cause, unless it has `lastSeen`. |
+    | `processes-dying` | 10 minutes after the last restart. |
     | `redis-other-writer`, `redis-outdated` | Within a minute after its cause. |
     | `chained-windows`, `erasure-markers`, `rows-outdated` | Only with `--dismiss`, because a deployment does not repair the state. |
 
@@ -158,6 +159,10 @@
         A [replication slot](postgres-ingress.md#the-slot) keeps WAL for a stopped job, keeps more
         than 1 GiB, is lost, cannot be measured, or may [stop slot
         synchronization](postgres-ingress.md#failovers-and-restored-databases) on a former primary.
+    - code: processes-dying
+      advice: >-
+        The job was running at 3 or more [deaths of a process](failover.md#processes-that-keep-dying) in a row. Another
+        job or the host may be the cause.
     - code: redis-other-writer
       advice: >-
         A [copy of the job](server.md#what-readers-see) has written to its keys in Redis. Stop the

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/backups"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/crashloop"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/directory"
@@ -122,6 +123,9 @@ type Config struct {
 	Behind int64
 	// Reconcile is how long a new leader waits for a job's tasks to report. The default is 3 s.
 	Reconcile time.Duration
+	// Stagger is the longest delay of a restart if a job's processes keep dying. If it is 0, deaths are
+	// not counted.
+	Stagger time.Duration
 	// Modules, if set, lets savepoints and backups carry modules.
 	Modules interface {
 		Get(digest string) ([]byte, error)
@@ -206,6 +210,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Endpoint: endpoint, Resources: resources, RemoteResources: remote, ChecksHosts: config.Replaced != nil, Background: m.background,
 		Leader: lead, Policy: config.Admit, Registry: m.registry, Quotas: m.quotas, Reaper: m.reaper, Starts: make(chan struct{}, master.MaxStarts),
 		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.Watched, Memory: config.Memory, Redis: config.Redis,
+		Deaths: crashloop.New(config.Stagger, log), Stagger: config.Stagger, Started: time.Now(),
 		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,
 		Inline: cmp.Or(config.Inline, checkpoint.InlineBytes), Reconcile: cmp.Or(config.Reconcile, defaultReconcile),
 		AwaitInput: config.AwaitInput, Reserver: config.Reserver, RequestBudget: config.RequestBudget, Warnings: config.Warnings, Modules: config.Modules, ModuleSize: config.ModuleSize,
@@ -287,6 +292,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		group.Go(func() error { m.backups.Run(periodic); return nil })
 	}
 	group.Go(func() error { m.watchSavepoints(periodic); return nil })
+	group.Go(func() error { m.masters.Deaths.Run(periodic); return nil })
 	m.reaper.Sweep(ctx)
 	tombstones := time.NewTicker(tombstoneSweep)
 	defer tombstones.Stop()

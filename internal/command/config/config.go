@@ -68,6 +68,7 @@ type Config struct {
 
 	HTTPReadTimeout    time.Duration `koanf:"-"`
 	HTTPIdleTimeout    time.Duration `koanf:"-"`
+	RestartStagger     time.Duration `koanf:"-"`
 	IgnoreLeaderEpochs bool          `koanf:"kafka-ignore-leader-epochs"`
 
 	UntrustedTenants flagfile.Switch `koanf:"untrusted-tenants"`
@@ -239,7 +240,7 @@ func resolveEarly(env hostenv.Env, merged *koanf.Koanf) error {
 	for _, key := range []string{
 		"log-level", "log-format", "kafka-records", "kafka-prefix", "checkpoint-topic-allow", keyProtocol, keyMechanism,
 		keyStateMemory, keyMemoryLimit, keyDiskLimit, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
-		keySQLTimeout, keySQLMemory, keySQLDisk, keyRequestHold, keyReadTimeout, keyIdleTimeout,
+		keySQLTimeout, keySQLMemory, keySQLDisk, keyRequestHold, keyReadTimeout, keyIdleTimeout, keyStagger,
 		keyDriver, keyTaskManagers, keyIdle, keyPodTemplate, keyServiceAccount, "allowed-hosts", "audit-retention", keyBackupStorage, keyBackupInterval,
 	} {
 		if text := merged.String(key); strings.Contains(text, "${") {

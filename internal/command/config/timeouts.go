@@ -15,9 +15,10 @@ const (
 	keyRequestHold = "request-hold"
 	keyReadTimeout = "http-read-timeout"
 	keyIdleTimeout = "http-idle-timeout"
+	keyStagger     = "restart-stagger"
 )
 
-// timeout is a duration setting of the HTTP ports.
+// timeout is a duration setting with a range.
 type timeout struct {
 	key                   string
 	value                 *time.Duration
@@ -34,6 +35,8 @@ func (c *Config) timeouts() []timeout {
 		// A shorter one would close the connections that standby JobManagers keep for forwarding.
 		{keyIdleTimeout, &c.HTTPIdleTimeout, httptime.DefaultIdle, httptime.DefaultIdle, 24 * time.Hour,
 			"time after which an idle HTTP connection is closed; raise it above that of your load balancer"},
+		{keyStagger, &c.RestartStagger, 2 * time.Minute, 0, 10 * time.Minute,
+			"longest delay of a job's restart if its processes keep dying; 0 turns the delays and their alert off, as for chaos tests"},
 	}
 }
 

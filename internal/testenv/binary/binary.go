@@ -120,7 +120,8 @@ func (s *Server) Restart(ctx context.Context) error {
 		args = append(args, "--insecure-listen")
 	}
 	s.cmd = exec.Command(s.cfg.Path, args...)
-	s.cmd.Env = slices.Concat(os.Environ(), s.cfg.clusterEnv, s.cfg.Env)
+	// Tests kill servers far more often than a crash loop needs. Config.Env can override this.
+	s.cmd.Env = slices.Concat(os.Environ(), []string{"WEIR_RESTART_STAGGER=0s"}, s.cfg.clusterEnv, s.cfg.Env)
 	s.cmd.Stdout, s.cmd.Stderr = s.cfg.Log, s.cfg.Log
 	begin := s.cfg.Begin
 	if begin == nil {

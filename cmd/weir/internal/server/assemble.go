@@ -76,6 +76,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 		FreeStorage: w.freeStorage(),
 		Backups:     w.backups(),
 		Sample:      true,
+		Stagger:     w.Config.RestartStagger,
 		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})
 	calls.Dispatch = jobs.Dispatch(tasks.Dispatch)

@@ -184,6 +184,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}, replaces uint6
 		FreeStorage: l.freeStorage(),
 		Backups:     l.backups(),
 		Sample:      true,
+		Stagger:     l.Config.RestartStagger,
 		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
 		Replaced: func() { reign.end(errReplaced) },
 		Meter:    meter, Tracing: l.Telemetry.Tracing,

@@ -32,7 +32,7 @@ func Metrics() []telemetry.Metric {
 
 // alertMetrics are the metrics of a job that the chart's alert rules use.
 var alertMetrics = []string{
-	"weir.job.state", "weir.job.stalled", "weir.job.numRestarts", "weir.job.numTaskManagerLosses", "weir.ingress.lag", "weir.task.numDeadLetters",
+	"weir.job.state", "weir.job.stalled", "weir.job.numRestarts", "weir.job.numTaskManagerLosses", "weir.job.processDeaths", "weir.ingress.lag", "weir.task.numDeadLetters",
 	"weir.checkpoint.numberOfCompletedCheckpoints", "weir.checkpoint.numberOfFailedCheckpoints", "weir.checkpoint.storageUnavailable",
 }
 

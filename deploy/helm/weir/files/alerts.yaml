@@ -108,6 +108,13 @@ groups:
         annotations:
           summary: Job {{ $labels.job_name }} restarted more than 3 times in 15 minutes.
           description: Run `weir events {{ $labels.job_name }}` for details.
+      - alert: WeirProcessesKeepDying
+        expr: >-
+          max by (namespace, job, job_name) (weir_job_process_deaths) >= 3
+        labels: {severity: critical}
+        annotations:
+          summary: Job {{ $labels.job_name }} was running at {{ $value }} deaths of a process in a row.
+          description: The leader's log lists the jobs at each death. If one is the cause, run `weir pause` for it.
       - alert: WeirCheckpointsFailing
         expr: >-
           sum by (namespace, job, job_name) (increase(weir_checkpoint_failed_checkpoints_total[5m])) > 0

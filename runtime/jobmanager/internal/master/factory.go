@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/crashloop"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobstore"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
@@ -37,6 +38,8 @@ type Factory struct {
 	Registry        *registry.Registry
 	Quotas          *quotas.Ledger
 	Reaper          *reaper.Reaper
+	Deaths          *crashloop.Ledger
+	Started         time.Time            // of this JobManager
 	Starts          chan struct{}        // capacity MaxStarts
 	Instruments     *metrics.Instruments // nil if metrics are off
 
@@ -57,6 +60,7 @@ type Factory struct {
 	RequestBudget int
 	Behind        int64
 	Reconcile     time.Duration
+	Stagger       time.Duration
 	Warnings      []func(*functions.Job) []functions.Warning
 	Reserver      router.Reserver
 	Redis         Redis
@@ -110,6 +114,9 @@ func (e *Factory) Create(r *registry.Record) *Handle {
 func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 	h := newHandle(env, r)
 	loadError := r.Repair()
+	if env.Stagger > 0 {
+		env.Deaths.Set(h.Name, r.Deaths)
+	}
 	store := jobstore.New(jobstore.Config{
 		Storage: env.Storage, Registry: env.Registry, Leader: env.Leader,
 		RecordChanged: func() { h.master.publishRecord() },

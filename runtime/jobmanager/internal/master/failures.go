@@ -119,7 +119,7 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 		}
 		return nil
 	}
-	j.tasks.lostHost = j.store.Attempt()
+	j.tasks.lostHost, j.tasks.lostName, j.tasks.lostAt = j.store.Attempt(), taskManager, time.Now()
 	if j.tasks.uses(taskManager) {
 		j.failed(ctx, &wire.Failed{Attempt: j.store.Attempt(), TaskManager: taskManager, Error: "taskmanager " + taskManager + " is lost"}, lifecycle.TaskFailed)
 	}
@@ -161,6 +161,7 @@ func (j *master) restartLater(ctx context.Context) {
 	if j.spares.skipsDelay() {
 		delay = 0
 	}
+	delay = max(delay, j.staggerRestart())
 	j.status.restarts++
 	j.notify(ctx, lifecycle.RestartScheduled)
 	j.events.restarted(string(lifecycle.Restarting), fmt.Sprintf("the next attempt starts in %v", delay.Round(time.Millisecond)))

@@ -173,6 +173,9 @@ func (j *master) recordAttempt(ctx context.Context) error {
 		j.status.lastError, j.status.fatal = err.Error(), err.Error()
 		return j.fire(ctx, lifecycle.FatalError)
 	}
+	if waits, err := j.staggerStart(ctx); waits || err != nil {
+		return err
+	}
 	if j.life.Phase() == lifecycle.Idle { // else tasks that have just ended would go from running to scheduled
 		j.events.updateTasks("the next attempt is starting")
 	}
@@ -241,6 +244,7 @@ func (j *master) recordStop(ctx context.Context) error {
 		return err
 	}
 	j.notify(ctx, lifecycle.StopRecorded)
+	j.events.stopWaiting()
 	j.events.stopped()
 	return nil
 }

@@ -134,6 +134,7 @@ func (j *master) run(ctx context.Context) error {
 		}
 		j.saver.advance(ctx)
 	}
+	j.recordShutdown(ctx)
 	return nil
 }
 
@@ -250,6 +251,7 @@ func (j *master) publishRecord() {
 // save makes r the job's record.
 func (j *master) save(ctx context.Context, r *registry.Record) error {
 	j.handle.summary.Store(new(j.status.summary()))
+	r.Deaths = j.deaths()
 	err := j.store.Save(ctx, r)
 	if j.store.RecordInDoubt() { // the caller sees a failure, so tick must overwrite the record
 		j.alarm.wakeBy(time.Now().Add(retryDelay))

@@ -231,6 +231,7 @@ func (s *jobStatus) standing() metrics.Gauges {
 	e := s.epochs
 	now := metrics.Gauges{State: s.life.State(), Attempt: s.store.Attempt().Attempt, CommittedAt: e.committed, Restarts: s.restarts}
 	now.Standby = s.spares.view(s.tasks.since)
+	now.Deaths = s.deaths()
 	now.Retained = s.reservations.report.retained
 	if s.life.Phase() == lifecycle.Active {
 		now.RunningSince = s.tasks.since

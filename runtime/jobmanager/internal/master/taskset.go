@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/crashloop"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -28,6 +29,8 @@ type taskSet struct {
 	widest   int              // highest parallelism started since the last epoch
 	since    time.Time        // when the tasks started
 	lostHost wire.Attempt     // the last attempt that lost a TaskManager
+	lostName string           // that TaskManager
+	lostAt   time.Time
 	restored *api.RestoredView
 	result   *eventlog.Result // totals of the TaskManagers that finished
 
@@ -41,6 +44,9 @@ func (t *taskSet) requestSlots(deploying bool) bool {
 	request := &wire.Request{Attempt: t.store.Attempt(), Namespace: job.Namespace, Tasks: job.Parallelism, Placement: job.Placement, Clusters: dependencyKeys(job), Destinations: wire.Clusters(job)}
 	request.Spares = spareNeeds(&t.store.Version().Version)
 	request.OnDemand = job.ScalesToZero() && !deploying
+	if t.deaths().Looping(time.Now()) {
+		request.Apart = crashloop.Memory
+	}
 	before := t.placeOf
 	if before == nil {
 		before = t.survivors

@@ -193,6 +193,7 @@ func (j *master) removeDeleted(ctx context.Context) {
 	j.notify(ctx, lifecycle.Deleted)
 	j.regrouper.close()
 	j.handle.History.Close(ctx)
+	j.env.Deaths.Set(j.name, nil)
 	j.env.Jobs.Remove(j.handle)
 	j.env.Quotas.Forget(j.name)
 	for place := range j.tasks.everUsed {

@@ -23,7 +23,7 @@ func (s *jobStatus) showAttention(view *api.JobView) {
 	if v := s.store.Version(); s.checked.version != v.Number {
 		s.checked = versionWarnings{v.Number, attention.OfVersion(&v.Job, s.handle.env.Warnings)}
 	}
-	warnings := slices.Concat(s.checked.list, s.reservations.report.warnings, s.spares.warnings(), s.redis.warnings)
+	warnings := slices.Concat(s.checked.list, s.reservations.report.warnings, s.spares.warnings(), s.redis.warnings, s.deathWarnings())
 	if m := s.paused.latest(); m != nil {
 		showRuns(view, m)
 		view.AcceptedFields = api.AcceptedPairs(m)

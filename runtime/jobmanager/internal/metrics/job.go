@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/alignment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/crashloop"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -216,6 +217,7 @@ type Gauges struct {
 	InProgress, Restarts      int
 	Standby                   *api.StandbyView
 	Retained                  []api.RetentionView
+	Deaths                    crashloop.History
 	LastDuration              time.Duration
 	EventTime                 *checkpoint.EventTime
 	Totals                    *checkpoint.Totals

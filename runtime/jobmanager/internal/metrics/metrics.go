@@ -29,6 +29,7 @@ func Declared() []telemetry.Metric {
 		{Name: "weir.job.stalled", Kind: telemetry.Gauge, Attributes: append(job[:1:1], string(stallReason)),
 			Help: "1 while `weir jobs` shows the job as stalled, and absent otherwise. The reason is the code of its problem. Updated every 5 seconds."},
 		{Name: "weir.job.numTaskManagerLosses", Kind: telemetry.Counter, Attributes: job, Help: "Attempts that failed because a TaskManager was lost. A graceful shutdown does not count."},
+		{Name: "weir.job.processDeaths", Kind: telemetry.Gauge, Attributes: job, Help: "Deaths in a row of processes in which the job was running, up to 12. It is absent 10 minutes after the last restart."},
 		{Name: "weir.job.attempt", Kind: telemetry.Gauge, Attributes: job, Help: "Number of the current attempt.", Known: "Flink's task_attempt_num"},
 		{Name: "weir.job.numRestarts", Kind: telemetry.Counter, Attributes: job, Help: "Restarts after a failure.", Known: "Flink's numRestarts"},
 		{Name: "weir.job.uptime", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since the current attempt started running, or 0 if it is not running.", Known: "Flink's uptime, in seconds"},
@@ -126,6 +127,9 @@ func (i *Instruments) observe(o metric.Observer, c *Job) {
 	gauge("weir.job.state", 1, telemetry.State.String(string(l.State)))
 	if stall != "" {
 		gauge("weir.job.stalled", 1, stallReason.String(stall))
+	}
+	if n := len(l.Deaths.Recent(now)); n > 0 {
+		gauge("weir.job.processDeaths", float64(n))
 	}
 	gauge("weir.checkpoint.lastCompletedCheckpointId", float64(l.Checkpoint))
 	gauge("weir.checkpoint.lastCheckpointFullSize", float64(fullSize))

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/crashloop"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
@@ -40,6 +41,9 @@ type Record struct {
 	Releases  []Release         `json:"releases,omitempty"`
 	// Outgrown is the error of a job that failed for memory. Only a user starts it again.
 	Outgrown string `json:"outgrown,omitempty"`
+	// Deaths and ShutDown only affect the delay of restarts, so older releases may drop them.
+	Deaths   crashloop.History `json:"deaths,omitempty"`
+	ShutDown uint64            `json:"shutDown,omitempty"` // attempt without a final checkpoint at a graceful shutdown
 	// Trail lists the deployments that led to the current one, which is last. A rollback removes the
 	// entries after its target. It lacks the changes made by releases that did not record it.
 	Trail    []int    `json:"trail,omitempty"`

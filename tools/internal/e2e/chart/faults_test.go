@@ -141,7 +141,7 @@ func fullStorage(t *testing.T) {
 }
 
 func lostTaskManagers(t *testing.T) {
-	c := startCluster(t, binary.ClusterConfig{TaskManagers: 1})
+	c := startCluster(t, binary.ClusterConfig{TaskManagers: 1, Env: []string{"WEIR_RESTART_STAGGER=1s"}})
 	c.deploy("default", false)
 	p := startPrometheus(t, c.JobManagers...)
 	replace := func(end func() error, losses int) {
@@ -154,9 +154,10 @@ func lostTaskManagers(t *testing.T) {
 	replace(c.TaskManagers[0].Stop, 0)
 	replace(c.TaskManagers[0].Kill, 1)
 	replace(c.TaskManagers[0].Kill, 2)
-	p.wantNone(`ALERTS{alertname="WeirTaskManagersLost"}`)
+	p.wantNone(`ALERTS{alertname=~"WeirTaskManagersLost|WeirProcessesKeepDying"}`)
 	replace(c.TaskManagers[0].Kill, 3)
 	p.awaitAlert("WeirTaskManagersLost")
+	p.awaitAlert("WeirProcessesKeepDying")
 }
 
 func expiringCertificate(t *testing.T) {

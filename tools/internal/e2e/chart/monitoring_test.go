@@ -63,7 +63,7 @@ func read(t *testing.T, path string) []byte {
 
 // conditional matches the metrics that a healthy server without TLS, backups or GitOps does not have.
 // TestAlertsUnderFaults, TestBackupAlerts and the tests in ../gitops check their queries.
-var conditional = regexp.MustCompile(`weir_(job_stalled|certificate_|backup_|gitops_)`)
+var conditional = regexp.MustCompile(`weir_(job_stalled|job_process_deaths|certificate_|backup_|gitops_)`)
 
 // panels returns the dashboard's queries for all jobs.
 func panels(t *testing.T) (all []string) {

@@ -177,7 +177,7 @@ func (c *cluster) launch(host string) error {
 	if slices.Contains(jobManagers, host) {
 		line = c.setup.jobManager
 	}
-	cmd := c.command(context.Background(), c.substitute(line, host), append(s3server.Env(), "WEIR_CLUSTER="+c.name,
+	cmd := c.command(context.Background(), c.substitute(line, host), append(s3server.Env(), "WEIR_CLUSTER="+c.name, "WEIR_RESTART_STAGGER=0s",
 		"WEIR_S3_ENDPOINT=http://"+serviceAddress(storage), "WEIR_S3_PATH_STYLE=true", "WEIR_REDIS="+serviceAddress(redis))...)
 	cmd.Stdout, cmd.Stderr = output, output
 	gone, err := child.StartBy(c.hosts[host].Begin, cmd)

@@ -12,6 +12,8 @@ tests:
       - {series: 'weir_job_state{job_name="good", state="restarting"}', values: 0+0x18 1 1}
       - {series: 'weir_job_restarts_total{job_name="bad"}', values: 0+1x20}
       - {series: 'weir_job_restarts_total{job_name="good"}', values: 0+0x7 1+0x12}
+      - {series: 'weir_job_process_deaths{job_name="bad"}', values: 3+0x20}
+      - {series: 'weir_job_process_deaths{job_name="good"}', values: 2+0x20}
       - {series: 'weir_checkpoint_failed_checkpoints_total{job_name="bad"}', values: 0+1x20}
       - {series: 'weir_checkpoint_completed_checkpoints_total{job_name="bad"}', values: 5+0x20}
       - {series: 'weir_checkpoint_failed_checkpoints_total{job_name="good"}', values: 0+0x7 1+0x12}
@@ -23,7 +25,7 @@ tests:
     promql_expr_test:
       - expr: count by (job_name) (ALERTS{alertstate="firing", job_name!=""})
         eval_time: 20m
-        exp_samples: [{labels: '{job_name="bad"}', value: 7}]
+        exp_samples: [{labels: '{job_name="bad"}', value: 8}]
   - interval: 1m
     input_series:
       - {series: 'weir_gitops_resource_ready{resource="bad", reason="Retrying"}', values: 0 0 stale}
