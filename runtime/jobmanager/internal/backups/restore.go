@@ -260,9 +260,18 @@ func (r *restorer) restoreJob(ctx context.Context, entry *backup.SavedJob) error
 	if err := r.restoreModules(ctx, entry); err != nil {
 		return err
 	}
-	if err := r.restoreState(ctx, j); err != nil {
-		_ = deleteAll(ctx, r.Masters.Storage, registry.FilesPrefix(record.UID)) // or else the next try does
+	switch earlier, err := registered.Newest(ctx, record.Name); {
+	case err != nil:
 		return err
+	case earlier == nil || earlier.Deleted || earlier.UID != record.UID:
+		if err := r.restoreState(ctx, j); err != nil {
+			_ = deleteAll(ctx, r.Masters.Storage, registry.FilesPrefix(record.UID)) // or else the next try does
+			return err
+		}
+	// An earlier restore failed to confirm its record. The next JobManager would load the job from
+	// that record, so its files must stay.
+	case earlier.Unconfirmed != nil && !earlier.Unconfirmed.Time.Equal(record.Unconfirmed.Time):
+		return fmt.Errorf("an earlier restore has created it from backup %s; restore that backup again, and then delete the job", earlier.Unconfirmed.Backup)
 	}
 	failpoint.Hit("backup-job-copied")
 	record.Sequence = max(record.Sequence, above)
