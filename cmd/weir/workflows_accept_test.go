@@ -65,7 +65,6 @@ func TestAWaitingRunPausesBeforeARenamedField(t *testing.T) {
 	post("sloppy/same", "")
 	a.says(t, 0, "invoke t/quote old")
 	a.says(t, 0, "invoke t/order#result same", "got 42")
-
 	a.says(t, 0, "deploy "+misreadVersion(t, "amount", "0.7.0"))
 	a.says(t, 0, "invoke t/quote k")
 	paused := func(key, source, ignored, defaulted string) {

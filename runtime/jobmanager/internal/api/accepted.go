@@ -12,7 +12,7 @@ type AcceptedPair struct {
 // AcceptedPairs returns the pairs of a manifest, which may be nil.
 func AcceptedPairs(m *checkpoint.Manifest) (pairs []AcceptedPair) {
 	for i := 0; m != nil && i < len(m.Accepted); i++ {
-		p := &m.Accepted[i]
+		p := m.Accepted[i]
 		pairs = append(pairs, AcceptedPair{p.Workflow.String(), p.Ignored, p.Defaulted})
 	}
 	return pairs
