@@ -15,9 +15,10 @@ import (
 const (
 	// defaultUnusedBytes is the default of ModuleCollector.Limit.
 	defaultUnusedBytes = 256 << 20
-	// An upload awaits its deployment for awaitedAge after a request for it. A namespace keeps at least
-	// awaitedBytes of such uploads, and its newest one, so that it can deploy a fix on a short disk.
-	awaitedAge, awaitedBytes = 10 * time.Minute, 16 << 20
+	// An upload awaits its deployment for awaitedAge after a request for it. A namespace keeps its newest
+	// one, and recentBytes of those of the last recentAge, so that it can deploy a fix on a short disk.
+	awaitedAge             = 10 * time.Minute
+	recentAge, recentBytes = time.Minute, 16 << 20
 	// unknownOwner has the modules that no namespace has requested since this process started.
 	unknownOwner = "?"
 )
@@ -137,11 +138,11 @@ func (c ModuleCollector) evict(ctx context.Context, files map[string]moduleFile,
 		for i, digest := range digests {
 			f, owners := files[digest], m.claims[digest].owners
 			total, uploads = total+f.upload+f.compiled, uploads+f.upload
-			awaited := time.Since(owners[owner]) < awaitedAge
+			age := time.Since(owners[owner])
 			switch {
-			case total <= limit || busy(digest) || awaited && i == 0:
+			case total <= limit || busy(digest) || age < awaitedAge && i == 0:
 				compiled[digest] = true
-			case !awaited || uploads > max(limit, awaitedBytes):
+			case age >= recentAge || uploads > max(limit, recentBytes):
 				delete(owners, owner)
 			}
 		}

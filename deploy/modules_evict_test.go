@@ -50,6 +50,8 @@ func TestEachNamespaceEvictsItsOldestUnusedModules(t *testing.T) {
 		expect("deployed shared deploying b4 b5")
 
 		time.Sleep(11 * time.Minute)
+		upload("ci", "tried")()
+		time.Sleep(2 * time.Minute)
 		upload("ci", "fix")()
 		m.DiskShort()
 		expect("deployed fix")
