@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/messageplan"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )
 
@@ -121,6 +122,31 @@ func TestADropFreesTheQuotaOfAStoppedJob(t *testing.T) {
 		}
 		if after := defaultUsage(t, c); before < 7*storageQuota || after.Used.Storage > storageQuota {
 			t.Errorf("%d bytes before the drop, and then %+v", before, after.Stored)
+		}
+		c.Stop()
+	})
+}
+
+func TestAnErasureFreesTheQuotaOfAStoppedJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 100_000
+		c := start(t, runtimetest.Module{{Type: "t/keep", States: []string{"value"}, Run: func(c *runtimetest.Call) error {
+			c.Set(0, make([]byte, size))
+			c.SendLater("t/keep", c.Key, make([]byte, size), 3600_000, "timer")
+			return nil
+		}}})
+		c.Deploy(c.Job("job", "v1", 2))
+		for _, key := range []string{"a", "b", "c"} {
+			c.Call("t/keep", key, "")
+		}
+		if _, err := c.Jobs.Stop(t.Context(), "job"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Jobs.Erase(t.Context(), "job", jobmanager.Erasure{Keys: []string{"a", "b"}}); err != nil {
+			t.Fatal(err)
+		}
+		if after := defaultUsage(t, c); after.Used.Storage < 2*size || after.Used.Storage > 2*size+1000 {
+			t.Errorf("one value and one timer of %d bytes are counted as %+v", size, after.Stored)
 		}
 		c.Stop()
 	})

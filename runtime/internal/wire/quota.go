@@ -24,6 +24,9 @@ type Stored struct {
 	Messages int64 `json:"messages,omitempty"`
 }
 
+// EntryBytes is the overhead that Stored counts for each entry. It covers the header in a state block.
+const EntryBytes = 16
+
 // WaysOut names the commands that delete each kind of Stored, and work without room. It is for errors.
 const WaysOut = "to delete data, use weir messages drop for pending messages, weir workflows purge for runs, " +
 	"weir state erase for keys and their timers, and weir dlq delete for dead letters"

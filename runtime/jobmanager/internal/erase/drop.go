@@ -7,8 +7,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/stored"
-	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/facts"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -23,9 +21,6 @@ type dropper struct {
 	*pass
 	selects  Selects
 	requests []droppedRequest
-
-	queued, dropped int64 // bytes of all queued messages, and of those that it has dropped
-	timers          int64 // bytes of the entries that it has deleted
 }
 
 // droppedRequest is a request that its client may send again.
@@ -50,9 +45,7 @@ func Drop(ctx context.Context, e *rewrite.Edit, selects Selects, inState bool) e
 	if err := d.markRequests(ctx); err != nil {
 		return err
 	}
-	// The next commit measures again, but a stopped job has none.
-	part := float64(d.dropped-int64(len(d.notices))) / float64(max(d.queued, 1))
-	facts.Edit(e.Manifest, facts.Edited{Freed: wire.Stored{Timers: d.timers, Messages: int64(part * float64(e.Manifest.Stored.Messages))}})
+	d.reportFreed()
 	return d.addDelta(ctx)
 }
 
@@ -65,7 +58,7 @@ func (d *dropper) dropStored(ctx context.Context) error {
 			if d.selects(&m, e) {
 				d.drop(&m)
 				d.write(group, entryID{e.State, string(e.Key)}, nil, 0)
-				d.timers += int64(len(e.Key) + len(e.Value))
+				d.free(e, nil)
 			}
 		}
 		return nil
@@ -73,11 +66,9 @@ func (d *dropper) dropStored(ctx context.Context) error {
 }
 
 func (d *dropper) dropQueued(m *functions.Message) bool {
-	d.queued += int64(m.Size())
 	if !d.selects(m, nil) {
 		return false
 	}
-	d.dropped += int64(m.Size())
 	d.drop(m)
 	return true
 }

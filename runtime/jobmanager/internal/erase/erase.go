@@ -110,6 +110,7 @@ type pass struct {
 	counts  Counts
 	writes  map[functions.KeyGroup]map[entryID]statestore.Entry
 	notices []byte // messages to those who wait
+	freed   freed
 }
 
 type entryID struct {
@@ -131,6 +132,7 @@ func (x *Eraser) Apply(ctx context.Context, e *rewrite.Edit, purge bool) (Counts
 	if err == nil {
 		err = p.eraseMessages(ctx)
 	}
+	p.reportFreed()
 	if err == nil && purge {
 		err = p.purgeFiles(ctx)
 	}

@@ -67,6 +67,7 @@ func (p *pass) eraseLetters(group functions.KeyGroup, entries map[string][]byte)
 			if l := &owned[i]; l.Ref.Group == count.Group {
 				ledger.Remove(l.Ref.Place, &l.Letter, l.size)
 				p.counts[Item{l.owner, letterKinds[l.Ref.Place]}]++
+				p.freed.State += int64(l.size)
 				for _, part := range l.parts {
 					write(part, nil)
 				}

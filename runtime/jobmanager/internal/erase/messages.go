@@ -102,6 +102,7 @@ func (p *pass) filterSegments(ctx context.Context, file *checkpoint.Snapshot, ta
 func (p *pass) filterSegment(ctx context.Context, s *checkpoint.Segment) (kept []byte, affected bool, err error) {
 	if p.drops == nil {
 		if affected, err = p.surveySegment(ctx, s.File); err != nil || !affected {
+			p.freed.queued, p.freed.kept = p.freed.queued+s.File.Length, p.freed.kept+s.File.Length
 			return nil, false, err
 		}
 	}
@@ -140,11 +141,15 @@ func (p *pass) erases(m *functions.Message) bool {
 func (p *pass) filterMessages(body []byte, from, to functions.KeyGroup) (kept []byte, err error) {
 	err = eachMessage(body, func(m *functions.Message) error {
 		group := functions.GroupOf(functions.Hash(m.Key), p.Manifest.KeyGroups)
+		if group < from || group >= to {
+			return nil
+		}
+		p.freed.queued += int64(m.Size())
 		switch {
-		case group < from || group >= to:
 		case p.drops != nil && p.drops(m):
 		case !p.erases(m):
 			kept = functions.AppendMessage(kept, m)
+			p.freed.kept += int64(m.Size())
 		case m.Kind != functions.KindRead:
 			p.counts.Add(p.Dictionary.Functions[m.Target], m.Key, "queued messages")
 			p.abandon(m)

@@ -77,6 +77,7 @@ func (p *pass) eraseGroup(group functions.KeyGroup, block []byte) error {
 		case p.receives(e):
 			p.counts.Add(e.Delayed.Target, e.Delayed.Message.Key, "delayed messages from other keys")
 			p.abandon(&e.Delayed.Message)
+			p.free(e, nil)
 			p.write(group, entryID{e.State, string(e.Key)}, nil, 0)
 		}
 		return nil
@@ -99,6 +100,7 @@ func (p *pass) eraseEntry(e *stored.Entry) (err error) {
 		if marker == nil || !bytes.Equal(marker, e.Value) {
 			p.counts.Add(e.Function, e.Owner, e.Kind.Name)
 		}
+		p.free(e, marker)
 	}
 	if marker != nil || !p.purge { // a purge leaves nothing to delete, and a deletion would name the key
 		p.write(e.Group, entryID{e.State, string(e.Key)}, marker, expires)

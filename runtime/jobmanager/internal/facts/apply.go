@@ -147,7 +147,7 @@ type Edited struct {
 	EndedRuns bool                     // it ended workflow runs
 	Letters   []checkpoint.LetterCount // of the dead-letter ledgers that it wrote
 	Erasures  []checkpoint.FileRef     // the new ledger of erased keys
-	Freed     wire.Stored              // an estimate of the messages that it dropped
+	Freed     wire.Stored              // an estimate of the data that it removed
 	Warning   *checkpoint.Warning
 	MovedTo   []string               // the keys of the Kafka clusters to which it has moved the job
 	Accepted  []checkpoint.FieldPair // if not nil, replaces the accepted pairs

@@ -181,7 +181,7 @@ func sumStored(c *change) {
 
 func freeStored(c *change) {
 	s, freed := &c.m.Stored, c.edited.Freed
-	s.Timers, s.Messages = max(s.Timers-freed.Timers, 0), max(s.Messages-freed.Messages, 0)
+	s.State, s.Timers, s.Messages = max(s.State-freed.State, 0), max(s.Timers-freed.Timers, 0), max(s.Messages-freed.Messages, 0)
 }
 
 func sumLoads(c *change) {
