@@ -120,6 +120,13 @@ func sideOperations() []operation {
 			prepare: (*plan).prepareSideJob, complete: (*world).draftsIdle, judge: (*world).judgeDrafts},
 		{name: "draftPoints", percent: 100, needs: []string{"drafts"}, times: [2]int{3, 7}, do: whenIdle((*world).keepDrafts), paths: []string{"point gave way", "point compacted"}},
 		{name: "draftRestarts", percent: 50, needs: []string{"drafts"}, times: [2]int{1, 3}, do: disturb(draftsJob)},
+		{name: "hoards", percent: 5, job: hoard(), times: [2]int{4, 10}, do: (*world).hoardItem, weight: 2, excludes: heavy, ownModel: true,
+			prepare: (*plan).prepareSideJob, complete: (*world).hoardIdle, judge: (*world).judgeWayOut,
+			paths: []string{"over quota with state", "over quota with timers", "over quota with messages", "over quota with dead-letters", "purge left starts"}},
+		{name: "hoardCopies", percent: 50, needs: []string{"hoards"}, times: [2]int{1, 4}, do: whenIdle((*world).copyHoard),
+			paths: []string{"over quota with savepoints", "over quota with restore-points"}},
+		{name: "hoardStateQuota", percent: 25, needs: []string{"hoards"}},
+		{name: "hoardRestarts", percent: 50, needs: []string{"hoards"}, times: [2]int{1, 3}, do: disturb(hoardJob)},
 
 		{name: "bursts", percent: 6, job: tickets(), times: [2]int{2, 4}, do: onceEstablished((*world).produceBurst), offline: true, weight: 2,
 			excludes: heavy, ownModel: true, prepare: (*plan).prepareBursts, complete: (*world).ticketsComplete, paths: []string{"barrier in a large poll"}},

@@ -41,6 +41,7 @@ func newWorld(options Options, drawn plan, random *rand.Rand) *world {
 	w.drawn, w.custody = random, newCustody(w)
 	w.ledger, w.service, w.sleep.checked = newLedger(w), newService(w), map[wire.Attempt]bool{}
 	w.sides, w.bank, w.shop.wasPaid, w.sentBookings, w.code.started = newSideJobs(w.operations), newBank(), map[string]bool{}, map[string]int{}, map[string][]int{}
+	w.hoard.keys = map[string]bool{}
 	w.undo.erasedAt, w.undo.undone = map[string]uint64{}, map[string]int{}
 	if options.Workload != 0 {
 		w.drawn = rand.New(rand.NewPCG(options.Workload, 0x494e))

@@ -22,6 +22,9 @@ func (w *world) completed(name string) {
 	if err == nil {
 		err = s.Verify(context.Background(), w.disk)
 	}
+	if err == nil && s.Job == hoardJob { // the other checks describe the job "sim"
+		return
+	}
 	var values map[stateKey][]byte
 	if err == nil {
 		values, err = w.state(s.Manifest())

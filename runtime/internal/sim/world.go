@@ -139,6 +139,7 @@ type world struct {
 	meterBursts int // bursts for the job "meter"
 	quota       quotaModel
 	drafts      draftsModel
+	hoard       hoardModel
 	replays     replayModel
 	audited     *Audit // the last one,
 	auditedAt   int    // and of how many records

@@ -10,8 +10,8 @@ import (
 
 const (
 	unlimited = 1 << 60
-	// EntryBytes is the overhead that is counted for each entry. It covers the header in a state block.
-	EntryBytes = 16
+	// EntryBytes is the overhead that is counted for each entry.
+	EntryBytes = wire.EntryBytes
 	// Messages that have not spilled are in every checkpoint: the 3 retained ones, and the next.
 	messageCopies, unspilledBytes = 4, 64 << 20
 	// workingBytes of a task's pending messages are ordinary buffering, which the state quota ignores.
