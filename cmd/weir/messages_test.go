@@ -25,7 +25,7 @@ func TestThePurgeOfAFanOutPrintsTheCommandThatDropsItsStarts(t *testing.T) {
 	a.startQuietDev(t)
 	a.says(t, 0, "quota set default --storage 3MB")
 	a.says(t, 0, "invoke team/begin a "+strings.Repeat("x", 5000))
-	a.awaitOutput(t, "storage-full", "jobs", "app")
+	a.awaitOutput(t, "stalled", "jobs", "app")
 	a.says(t, 0, "quota set default --storage 1") // so that the purge makes no room for the starts
 	a.says(t, 0, "messages count app", "team/crawl start queued")
 	a.says(t, 0, "messages list app -n 1 --starts", "start queued team/crawl", "xxxx", "1 of")

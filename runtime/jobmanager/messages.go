@@ -64,7 +64,7 @@ func (m *Manager) DropMessages(ctx context.Context, job string, drop messageplan
 		survey.Dropping = true
 		return erase.Drop(ctx, e, survey.Add, inState || pending.HasOrdered(e.Job))
 	}
-	detail := fmt.Sprintf("pending messages dropped (%s), requested by %s", drop.Selection, drop.By)
+	detail := fmt.Sprintf("pending messages dropped (%s), %d in the plan, requested by %s", drop.Selection, view.Droppable, drop.By)
 	committed, err := h.Rewrite(ctx, master.Rewrite{Detail: detail, Apply: apply})
 	if err != nil {
 		return none, err

@@ -120,7 +120,9 @@ func sideOperations() []operation {
 			prepare: (*plan).prepareSideJob, complete: (*world).draftsIdle, judge: (*world).judgeDrafts},
 		{name: "draftPoints", percent: 100, needs: []string{"drafts"}, times: [2]int{3, 7}, do: whenIdle((*world).keepDrafts), paths: []string{"point gave way", "point compacted"}},
 		{name: "draftRestarts", percent: 50, needs: []string{"drafts"}, times: [2]int{1, 3}, do: disturb(draftsJob)},
-		{name: "hoards", percent: 5, job: hoard(), times: [2]int{4, 10}, do: (*world).hoardItem, weight: 2, excludes: heavy, ownModel: true,
+
+		// Weir refuses to drop, erase or purge while a process lacks those features.
+		{name: "hoards", percent: 5, job: hoard(), times: [2]int{4, 10}, do: (*world).hoardItem, weight: 2, excludes: append(slices.Clip(heavy), "older"), ownModel: true,
 			prepare: (*plan).prepareSideJob, complete: (*world).hoardIdle, judge: (*world).judgeWayOut,
 			paths: []string{"over quota with state", "over quota with timers", "over quota with messages", "over quota with dead-letters", "purge left starts"}},
 		{name: "hoardCopies", percent: 50, needs: []string{"hoards"}, times: [2]int{1, 4}, do: whenIdle((*world).copyHoard),

@@ -254,7 +254,7 @@ type Shortage struct {
 // Shortage explains why the gauge is Full, and records that a quota has throttled the namespace.
 func (g *Gauge) Shortage(now int64) Shortage {
 	j := g.job
-	remedy := "delete data and the restore points that hold it (weir restore-points delete); " +
+	remedy := "delete data, savepoints (weir savepoints delete) and the restore points that hold the data (weir restore-points delete); " +
 		"for kept-input, delete the oldest points of its job or lower restorePoints.maxInput, and let that job run"
 	if g.limit == diskSize && (j.Tenant.LimitsStorage() || j.Tenant.settledLimit.Load() > 0) {
 		return Shortage{true, fmt.Sprintf("job %s cannot grow, because the installation is out of disk space; ask an operator for more", j.Name)}
