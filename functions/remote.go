@@ -42,6 +42,8 @@ type Endpoint struct {
 	Retry *Retry `json:"retry,omitempty"`
 	// Command starts the service in weir dev. It never reaches a server.
 	Command string `json:"-"`
+	// Types is nil unless the endpoint has a describe command.
+	Types *EndpointTypes `json:"types,omitempty"`
 }
 
 // Playground holds the ports of StateFun's playground ingress and egress, or 0.
