@@ -58,6 +58,42 @@ func (r *Request) Extend(values Values, config []byte, now int64) {
 	}
 }
 
+// Capabilities of a server. Release 0.6.0 skips the fields of a result that it does not know, so a
+// service may rely on one only if the request announces it.
+const (
+	CanSplit = 1 << iota // a result may cover only the first messages
+	CanLog               // a result may have log records
+)
+
+// IDBytes is the size of a message's ID.
+const IDBytes = 16
+
+// Terms is what a request announces. A service on the SDK of 0.6.0 ignores all of it.
+type Terms struct {
+	Capabilities uint64
+	Timeout      int64  // milliseconds
+	Deadline     int64  // Unix milliseconds on the service's clock
+	IDs          []byte // IDBytes for each message, or none
+	Types        []byte // the hash of the deployed types, or none
+}
+
+// Announce adds the terms to an extended request.
+func (r *Request) Announce(t Terms) {
+	r.body = appendVarint(appendVarint(appendVarint(r.body, 6, t.Capabilities), 7, uint64(t.Timeout)), 8, uint64(t.Deadline))
+	if len(t.IDs) > 0 {
+		r.body = appendBytes(r.body, 9, t.IDs)
+	}
+	if len(t.Types) > 0 {
+		r.body = appendBytes(r.body, 10, t.Types)
+	}
+}
+
+// Log is a log record of a handler.
+type Log struct {
+	Message, Level int64 // the service has chosen both, so they may be out of range
+	Text           []byte
+}
+
 // RoutedInvocation is Invocation with the fields of the extended protocol.
 func (r *Request) RoutedInvocation(caller Address, argument TypedValue, route Route) {
 	r.field = r.field[:0]
@@ -101,6 +137,14 @@ func (r *Response) decodeAddition(d *decoder, f field) {
 		}
 	case 7:
 		r.ReadOnly = d.expect(f, protowire.VarintType).varint != 0
+	case 11:
+		r.Types = d.expect(f, protowire.BytesType).bytes
+	case 13:
+		var record Log
+		d.message(d.expect(f, protowire.BytesType).bytes, &record.Message, &record.Level, &record.Text)
+		if len(r.Logs) < maxEffects {
+			r.Logs = append(r.Logs, record)
+		}
 	}
 }
 

@@ -28,7 +28,9 @@ type Response struct {
 	// These are only in an extended result. After a Terminal or a Failure, no effect may be applied.
 	Terminal *Terminal
 	Failure  error
-	ReadOnly bool // the handler is
+	ReadOnly bool   // the handler is
+	Types    []byte // the echo of Terms.Types
+	Logs     []Log
 
 	extended bool
 	targets  []byte // backs the Target of Ops
@@ -48,7 +50,7 @@ func (r *Response) Decode(b []byte) error { return r.decode(b, requestField) }
 func (r *Response) DecodeExtended(b []byte) error { return r.decode(b, extendedResultField) }
 
 func (r *Response) decode(b []byte, result protowire.Number) error {
-	*r = Response{Mutations: r.Mutations[:0], Ops: r.Ops[:0], targets: r.targets[:0], extended: result == extendedResultField}
+	*r = Response{Mutations: r.Mutations[:0], Ops: r.Ops[:0], Logs: r.Logs[:0], targets: r.targets[:0], extended: result == extendedResultField}
 	var d decoder
 	empty, results := len(b) == 0, 0
 	for f := (field{}); d.next(&b, &f); {

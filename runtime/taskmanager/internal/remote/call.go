@@ -208,11 +208,21 @@ func (d *Dispatcher) encode(c *call) error {
 		}
 		d.request.Invocation(caller, argument)
 	}
+	if extended {
+		d.request.Announce(d.terms(c))
+	}
 	if size, limit := d.request.Len(), f.endpoint.spec.MaxBytes; size > limit {
 		return fmt.Errorf("the request of %d bytes is larger than payload_max_bytes (%d)", size, limit)
 	}
 	c.request = d.request.Bytes()
 	return nil
+}
+
+// terms returns what the request for d.messages announces.
+func (d *Dispatcher) terms(c *call) statefun.Terms {
+	e := c.address.function.endpoint
+	t := statefun.Terms{Timeout: e.spec.CallTimeout.Milliseconds()}
+	return t
 }
 
 func (d *Dispatcher) protocolAddress(function uint16, key []byte) statefun.Address {

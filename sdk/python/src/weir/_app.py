@@ -153,6 +153,7 @@ class App:
                     at,
                 )
                 continue
+            batch.at = at
             ctx = Context(batch, invocation, batch.read_only)
             try:
                 result = await handler.call(ctx, *handler.arguments(invocation))
@@ -189,6 +190,7 @@ def _run_sync(batch: Batch, work: list[tuple[Handler, dict[int, Any]]], at: int)
     """Runs messages up to the next async handler, with one switch of threads."""
     while at < len(work) and not work[at][0].is_async:
         handler, invocation = work[at]
+        batch.at = at
         ctx = Context(batch, invocation, batch.read_only)
         try:
             result = handler.call(ctx, *handler.arguments(invocation))

@@ -10,12 +10,16 @@ if TYPE_CHECKING:
 
 REQUEST, RESULT = 101, 102
 
+# The capabilities of a server. It skips the fields of a result that it has not announced.
+CAN_SPLIT, CAN_LOG = 1, 2
+
 # Fields of an invocation, and the bits of its flags.
 CALLER, ARGUMENT, FLAGS, HANDLER, METHOD, QUERY = range(1, 7)
 AWAITS_REPLY, PUBLIC, READ_ONLY = 1, 2, 4
 
 # Fields of a result.
 MUTATION, SEND, DELAYED, EGRESS, REPLY, FAILURE, IS_READ_ONLY = range(1, 8)
+TYPES, LOG = 11, 13
 
 
 class Batch:
@@ -32,6 +36,9 @@ class Batch:
         self.expiring: list[bytes] = []
         self.written: dict[bytes, _state.State] = {}
         self.effects: list[bytes] = []
+        self.notes: list[bytes] = []  # fields that the result has even after a failure
+        self.capabilities, self.types = 0, b""
+        self.at = 0  # the index of the running message
         self.read_only = False
         self.receivers: dict[str, Handler] = {}  # of the application, by target
         for number, data in fields(request):
@@ -49,11 +56,16 @@ class Batch:
                 self.config = data
             elif number == 5:
                 self.now = data
+            elif number == 6:
+                self.capabilities = data
+            elif number == 10:
+                self.types = data
 
     def result(self) -> bytes:
         """Returns the response after all messages have succeeded."""
         if not self.invocations:
             return self._declarations()
+        self.effects += self.notes
         if self.read_only:
             return field(RESULT, b"".join(self.effects) + integer(IS_READ_ONLY, 1))
         self._renew()
@@ -81,7 +93,7 @@ class Batch:
             failure += integer(1, terminal.status)
             failure += integer(3, isinstance(terminal, _errors.BadInput))
         read_only = integer(IS_READ_ONLY, self.read_only)
-        return field(RESULT, field(FAILURE, failure) + read_only)
+        return field(RESULT, field(FAILURE, failure) + read_only + b"".join(self.notes))
 
     def _declarations(self) -> bytes:
         """Lists the function's states for an operator's edit."""
