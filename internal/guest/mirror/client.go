@@ -41,6 +41,7 @@ func (c *Client) Begin() {
 			c.groups[group][index].forget()
 		}
 	}
+	c.readCopies(&f)
 	for f.More() {
 		c.find(f.Int(), f.Int()).put(entry{f.Bytes(), f.Bytes(), f.Bool()})
 	}
@@ -112,10 +113,15 @@ func (c *Client) read(op, group, index int, key []byte, behind bool, out []byte)
 	f := c.Ask(c.request)
 	n, work = f.Int(), int64(f.Int())
 	copy(out, f.Bytes())
-	for f.More() {
+	c.readCopies(&f)
+	return n, work
+}
+
+// readCopies reads the output of Server.copyGroups, and the flag that ends it.
+func (c *Client) readCopies(f *worker.Fields) {
+	for f.Bool() {
 		c.find(f.Int(), f.Int()).fill(f.Int(), f.Bool(), c.keep(f.Bytes()))
 	}
-	return n, work
 }
 
 // MapSet implements abi.Maps.

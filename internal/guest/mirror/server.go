@@ -4,6 +4,7 @@
 // result, and otherwise asks the [Server]. It learns in three ways:
 //
 //   - The response to a read has that collection for the batch's following keys too, if it is small.
+//     After a batch whose maps were small, the next ones arrive with those maps.
 //   - A batch arrives with the entries of large maps that its prefetch run has tried to read.
 //   - It remembers the guest's writes. It assumes that they succeed, and sends them with its next
 //     message. If one fails, the call must run again without that assumption.
@@ -47,6 +48,8 @@ const (
 	smallScan, smallGet = 256, 16
 	// firstCopies is the number of groups that get copies until most groups turn out to read.
 	firstCopies = 4
+	// eagerCalls is the number of calls that get copies unasked, before one checks that they are read.
+	eagerCalls = 32
 	// flushBytes of deferred writes cause a round trip. It also limits the wanted keys.
 	flushBytes = 64 << 10
 	// maxPrefetched limits the prefetched entries of a batch, in bytes.
@@ -80,7 +83,7 @@ type Source interface {
 // Prefetch connects a prefetch run with the real call of the same batch.
 type Prefetch struct {
 	Running bool // this is the prefetch run, to which unknown entries appear absent
-	Lookups int  // of the real call, in maps: those that took a round trip, and those prefetched
+	Lookups int  // of the real call, in maps: those that took a round trip and got no copy, and those prefetched
 	wanted  []byte
 }
 
@@ -104,6 +107,7 @@ type Server struct {
 	maps   Maps
 	source Source         // may be nil
 	copied map[[2]int]int // by index and size limit: the first group that has not been tried
+	eager  map[int]int    // by index of a map: the calls that will still start with its copies
 	out    []byte
 }
 
@@ -116,7 +120,7 @@ func (s *Server) Begin(m worker.Message, maps Maps, direct bool) worker.Message 
 	}
 	mirrored, ok := maps.(interface{ Mirror() Source })
 	if !ok || direct {
-		return m.Bool(false).Int(0)
+		return m.Bool(false).Int(0).Bool(false)
 	}
 	s.source = mirrored.Mirror()
 	prefetch, out := s.source.Prefetch(), s.buffer(smallBytes)
@@ -128,6 +132,15 @@ func (s *Server) Begin(m worker.Message, maps Maps, direct bool) worker.Message 
 		}
 		m = m.Bytes(kinds)
 	}
+	for index, left := range s.eager {
+		var copies int
+		m, copies = s.copyGroups(m, Map, index, smallGet, 0, s.source.Groups())
+		s.eager[index] = left - 1
+		if left == 1 || 2*copies < s.source.Groups() {
+			delete(s.eager, index)
+		}
+	}
+	m = m.Bool(false)
 	prefetch.Lookups = 0
 	read := 0
 	prefetch.Each(s.source, func(group, index int, key []byte) {
@@ -213,9 +226,9 @@ func (s *Server) Respond(m worker.Message, f *worker.Fields, memory int) worker.
 	}
 	m = m.Int(n, int(work)).Bytes(out[:min(max(n, 0), len(out))])
 	if s.source == nil {
-		return m
+		return m.Bool(false)
 	}
-	return s.appendCopies(m, op, group, index&^abi.MapWhole)
+	return s.appendCopies(m, op, group, index&^abi.MapWhole).Bool(false)
 }
 
 // appendCopies appends a collection that the client has missed, and those of the following groups.
@@ -234,16 +247,36 @@ func (s *Server) appendCopies(m worker.Message, op, group, index int) worker.Mes
 		end = s.source.Groups()
 	}
 	if s.copied == nil {
-		s.copied = map[[2]int]int{}
+		s.copied, s.eager = map[[2]int]int{}, map[int]int{}
 	}
 	s.copied[[2]int{index, most}] = end
-	for out := s.buffer(smallBytes); group < end; group++ {
+	m, own := s.copyGroups(m, kind, index, most, group, group+1)
+	m, others := s.copyGroups(m, kind, index, most, group+1, end)
+	if most != smallGet || own == 0 {
+		return m
+	}
+	s.source.Prefetch().Lookups-- // a prefetch run would cost more than the copies
+	if kind == Map && end >= s.source.Groups() && 2*(own+others) > s.source.Groups() {
+		s.eager[index] = eagerCalls
+	}
+	return m
+}
+
+// copyGroups appends what is known of a collection for the groups in [from, to), and returns the
+// number of complete copies.
+func (s *Server) copyGroups(m worker.Message, kind byte, index, most, from, to int) (_ worker.Message, copies int) {
+	out := s.buffer(smallBytes)
+	for group := from; group < to; group++ {
 		if other, _ := s.source.Kind(group, index); other != kind {
 			continue
 		}
-		if n, length := s.source.Copy(group, index, most, out); n >= 0 || length >= 0 {
-			m = m.Int(group, index, length).Bool(n >= 0).Bytes(out[:max(n, 0)])
+		n, length := s.source.Copy(group, index, most, out)
+		if n >= 0 {
+			copies++
+		}
+		if n >= 0 || length >= 0 {
+			m = m.Bool(true).Int(group, index, length).Bool(n >= 0).Bytes(out[:max(n, 0)])
 		}
 	}
-	return m
+	return m, copies
 }

@@ -1,9 +1,11 @@
 package collections
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -155,6 +157,29 @@ func TestMirrorNeedsFewRoundTrips(t *testing.T) {
 	x.Scout(func() { x.run(lookups) })
 	if trips := x.trips + x.run(lookups); trips != 0 || x.RemoteReads(0) != 64 {
 		t.Errorf("prefetched lookups took %d trips, and saved %d", trips, x.RemoteReads(0))
+	}
+}
+
+func TestSmallMapsArriveWithTheBatch(t *testing.T) {
+	x, out, done := newMirrored(t, "memory"), make([]byte, 8), slices.Repeat([]int{1}, 64)
+	trips := 0
+	for call := range 60 {
+		x.begin(1, addresses(64)...)
+		trips += x.run(func(m mirror.Maps) {
+			for group := range done {
+				if n := m.MapGet(group, 0, numberKey(call%10), out); call >= 10 && (n != 8 || !bytes.Equal(out, numberKey(group+call-10))) {
+					t.Fatalf("call %d, group %d: got %x", call, group, out)
+				}
+				m.MapSet(group, 0, 0, numberKey(call%10), numberKey(group+call))
+			}
+		})
+		if n := x.RemoteReads(0); n != 0 {
+			t.Fatalf("call %d suggests a prefetch run for %d reads", call, n)
+		}
+		x.commit(done...)
+	}
+	if trips != 4 {
+		t.Errorf("60 calls took %d round trips, want 2 for each of 2 checks", trips)
 	}
 }
 
