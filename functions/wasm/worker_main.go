@@ -35,6 +35,9 @@ const samplesEvery = 50 * time.Millisecond
 // suspendedAfter is far more than a slice of fuel takes. A longer gap is not counted as the guest's.
 const suspendedAfter = 100 * time.Millisecond
 
+// trimAfter is when a worker frees the garbage of a load. One that only serves a short wake has exited.
+const trimAfter = 3 * workerLinger
+
 // workerState is what a worker process holds. It trusts the server, and exits on any error that is
 // not a guest's.
 type workerState struct {
@@ -73,7 +76,7 @@ func (w *workerState) serve(lane *worker.Lane) {
 		case orderLoad:
 			w.modules.Store(id, w.load(lane, f.Rest))
 			exitOn(lane.Send())
-			time.AfterFunc(time.Second, debug.FreeOSMemory)
+			time.AfterFunc(trimAfter, debug.FreeOSMemory)
 		case orderUnload:
 			m, _ := w.modules.LoadAndDelete(id)
 			exitOn(m.(*Module).Close())

@@ -33,7 +33,7 @@ type tenant struct {
 	linger time.Duration
 	alone  sync.Mutex // limits the namespace to one private worker
 
-	mu     sync.Mutex // guards shared, and the users and idle of all workers
+	mu     sync.Mutex // guards shared, and the users, idle and closed of all workers
 	shared *tenantWorker
 }
 
@@ -66,6 +66,7 @@ type tenantWorker struct {
 	*worker.Process
 	users  int
 	idle   *time.Timer
+	closed []*Module // still loaded, because the worker was idle; see unload
 	lastID atomic.Int64
 
 	loading sync.Mutex // guards modules
@@ -82,6 +83,12 @@ func (n *tenant) start() (*tenantWorker, error) {
 
 // acquire returns the namespace's worker, or a private one. The caller must release it.
 func (n *tenant) acquire(private bool) (w *tenantWorker, err error) {
+	var closed []*Module
+	defer func() { // without the lock
+		for _, m := range closed {
+			w.unload(m)
+		}
+	}()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	w = n.shared
@@ -94,6 +101,7 @@ func (n *tenant) acquire(private bool) (w *tenantWorker, err error) {
 		n.shared = w
 	}
 	w.users++
+	closed, w.closed = w.closed, nil
 	return w, nil
 }
 
@@ -170,13 +178,21 @@ func (w *tenantWorker) load(m *Module) (int, error) {
 }
 
 // unload frees a closed module in the namespace's worker. It ends with that worker at the latest.
+// An idle worker keeps the module until its next use, because it will probably exit first.
 func (n *tenant) unload(m *Module) {
 	n.mu.Lock()
 	w := n.shared
-	n.mu.Unlock()
-	if w == nil {
-		return
+	busy := w != nil && w.users > 0
+	if w != nil && !busy {
+		w.closed = append(w.closed, m)
 	}
+	n.mu.Unlock()
+	if busy {
+		w.unload(m)
+	}
+}
+
+func (w *tenantWorker) unload(m *Module) {
 	w.loading.Lock()
 	id, ok := w.modules[m]
 	delete(w.modules, m)

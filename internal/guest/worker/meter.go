@@ -31,6 +31,9 @@ const (
 	tripTime = 100 * time.Microsecond
 )
 
+// sampleEpoch aligns the samples of all workers, so that the server wakes once for them.
+var sampleEpoch = time.Now()
+
 // These are not the fault of a guest.
 var (
 	errCrowded = errors.New("the server is short of memory or file descriptors")
@@ -90,15 +93,16 @@ func (m *meter) endWait(began time.Time) {
 
 // watch samples the worker until it ends, and kills it if it exceeds a limit.
 func (p *Process) watch() {
-	ticker := time.NewTicker(sampleEvery)
-	defer ticker.Stop()
+	timer := time.NewTimer(sampleEvery)
+	defer timer.Stop()
 	last, before, stalled := time.Now(), time.Duration(0), 0
 	for {
 		select {
 		case <-p.life.Done():
 			return
-		case <-ticker.C:
+		case <-timer.C:
 		}
+		timer.Reset(sampleEvery - time.Since(sampleEpoch)%sampleEvery)
 		cpu, err := cpuTime(p.PID())
 		if err == nil && cpu == before { // it cannot have grown either
 			if p.meter.waiting.Load() > 0 {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,10 @@ import (
 // Command is the argument that makes an executable call Serve.
 const Command = "__worker"
 
+// firstGC lets a worker's heap reach 16 MiB before its first collection, so that a short life needs
+// none. Collections were half of the CPU time of a wake (bench/density, untrusted-wake).
+const firstGC = "GOGC=400"
+
 // Serve is the main function of a worker. It confines the process, and runs serve on a goroutine for
 // each lane, until the server is gone.
 func Serve(serve func(*Lane)) error {
@@ -35,6 +40,7 @@ func Serve(serve func(*Lane)) error {
 	if err := confine.Self(confine.Policy{ExtraFiles: 1}); err != nil {
 		return err
 	}
+	runtime.AddCleanup(new(*byte), func(percent int) { debug.SetGCPercent(percent) }, 100) // ends firstGC
 	for {
 		descriptors, err := receiveDescriptors(control)
 		if err != nil {
@@ -97,6 +103,7 @@ func Start(c Config) (*Process, error) {
 	cmd := confine.Command(p.life, "/proc/self/exe", Command, c.Namespace)
 	cmd.Args[0], cmd.ExtraFiles = os.Args[0], []*os.File{theirs}
 	cmd.Env = append(cmd.Env, fmt.Sprint("GOMAXPROCS=", 2*runtime.GOMAXPROCS(0))) // see eager
+	cmd.Env = append(cmd.Env, firstGC)
 	stderr, err := cmd.StderrPipe()
 	if err == nil {
 		err = cmd.Start()
