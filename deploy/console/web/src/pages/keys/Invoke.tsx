@@ -31,7 +31,7 @@ export function Invoke({ job, address }: KeyProps) {
     <Panel title={declared?.workflow ? "Start the run" : "Invoke"}>
       {spec &&
         (handlers.length ? (
-          <Form job={job} address={address} handlers={handlers} starts={!!declared?.workflow} />
+          <Form job={job} address={address} handlers={declared && handlers} starts={!!declared?.workflow} />
         ) : (
           <Empty title="Closed to HTTP">
             The function is private, has only internal handlers, or has no rule in http.rules.
@@ -51,12 +51,14 @@ function useCallers(http?: Schemas["HTTPSettings"]): [Caller["kind"], string][] 
   return callers;
 }
 
-function Form({ job, address, handlers, starts }: KeyProps & { handlers: Handler[]; starts: boolean }) {
+/** Without a list of handlers, which only a remote function's service has, the user enters one. */
+function Form({ job, address, handlers, starts }: KeyProps & { handlers?: Handler[]; starts: boolean }) {
   const http = useSpec(job)?.http;
   const callers = useCallers(http);
   const [chosen, choose] = useState({ handler: "", method: "", caller: "operator" });
-  const handler = handlers.find((h) => h.name === chosen.handler) ?? handlers[0]!;
-  const methods = handler.access === "read" ? ["GET", "POST"] : ["POST", "PUT", "PATCH", "DELETE"];
+  const handler = handlers?.find((h) => h.name === chosen.handler) ?? handlers?.[0];
+  const methods =
+    handler?.access === "read" ? ["GET", "POST"] : ["POST", "PUT", "PATCH", "DELETE", ...(handler ? [] : ["GET"])];
   const method = methods.find((m) => m === chosen.method) ?? methods[0]!;
   const kind = chosen.caller as Caller["kind"];
   const allowed = useRole("invoker", job.namespace) || kind !== "operator";
@@ -66,7 +68,7 @@ function Form({ job, address, handlers, starts }: KeyProps & { handlers: Handler
     call.mutate({
       namespace: job.namespace,
       address,
-      handler: handler.name,
+      handler: handler?.name ?? field(form, "handler").trim(),
       method,
       query: field(form, "query"),
       headers: field(form, "headers") + (starts ? "\nPrefer: respond-async" : ""),
@@ -95,11 +97,17 @@ function Form({ job, address, handlers, starts }: KeyProps & { handlers: Handler
             method,
             methods.map((m) => [m, m]),
           )}
-          {handlers.some((h) => h.name) &&
+          {!handlers && (
+            <label class="grow">
+              Handler
+              <input name="handler" spellcheck={false} placeholder="(default)" />
+            </label>
+          )}
+          {handlers?.some((h) => h.name) &&
             select(
               "Handler",
               "handler",
-              handler.name,
+              handler?.name ?? "",
               handlers.map((h) => [h.name, h.name || "(default)"]),
             )}
         </div>

@@ -83,7 +83,7 @@ function States({ job, address }: KeyProps) {
           <Table<Row>
             rows={rows.length ? rows : declared}
             rowKey={(row) => row.name}
-            empty="The function declares no state"
+            empty="The key has no state"
             columns={[
               { title: "Name", cell: (row) => <strong>{row.name}</strong> },
               { title: "Type", cell: (row) => <span class="muted">{row.type}</span> },

@@ -1,25 +1,58 @@
 import { useInfiniteQuery } from "@tanstack/preact-query";
-import { useEffect } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { useLocation } from "wouter-preact";
 import { api, unwrap, type JobProps } from "../../api/client";
-import { useFunctions } from "../../api/queries";
+import { useSpec } from "../../api/queries";
 import { field } from "../../components/Action";
 import { Loaded, Panel } from "../../components/Panel";
 import { KeyLink } from "../../components/Value";
 import { percent, plural } from "../../format";
 import { jobPath, keyPath, useParam } from "../../routes";
 
+const isWildcard = (type: string): boolean => type.endsWith("/*");
+
+/** Chooses a function. An endpoint for "namespace/*" serves any name, so the user enters one. */
+function FunctionFields({ job, selected }: JobProps & { selected: string }) {
+  const types = (useSpec(job)?.modules ?? []).flatMap(
+    (m) =>
+      m.endpoints?.map((e) => e.functions) ??
+      (m.description?.functions ?? []).filter((f) => !f.step && !f.workflow).map((f) => f.type),
+  );
+  const [namespace, name] = selected.split("/");
+  const [chosen, choose] = useState(selected);
+  const type = [chosen, `${namespace}/*`].find((t) => types.includes(t)) ?? types[0] ?? "";
+  return (
+    <>
+      <select name="function" aria-label="Function" required onChange={(e) => choose(e.currentTarget.value)}>
+        {types.map((t) => (
+          <option key={t} selected={t === type}>
+            {t}
+          </option>
+        ))}
+      </select>
+      {isWildcard(type) && (
+        <input
+          name="name"
+          aria-label="Name in place of *"
+          placeholder="Name in place of *"
+          defaultValue={name === "*" || types.includes(selected) ? "" : name}
+          pattern="[^*\/]+"
+          title={`For ${type.slice(0, -1)}order, enter order`}
+          required
+        />
+      )}
+    </>
+  );
+}
+
 export function Search({ job }: JobProps) {
   const [, navigate] = useLocation();
-  const types = useFunctions(job)
-    .filter((f) => !f.workflow)
-    .map((f) => f.type);
   const [selected] = useParam("function");
   const [contains] = useParam("contains");
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement, event.submitter);
-    const type = field(form, "function"),
+    const type = field(form, "function").replace(/\*$/, () => field(form, "name").trim()),
       key = field(form, "key");
     navigate(
       form.has("open") && key
@@ -30,13 +63,7 @@ export function Search({ job }: JobProps) {
   return (
     <Panel title="Find a key">
       <form class="row padded" onSubmit={submit}>
-        <select name="function" aria-label="Function" required>
-          {types.map((type) => (
-            <option key={type} selected={type === selected}>
-              {type}
-            </option>
-          ))}
-        </select>
+        <FunctionFields key={selected} job={job} selected={selected} />
         <input
           class="grow"
           type="search"
@@ -50,7 +77,7 @@ export function Search({ job }: JobProps) {
           Open key
         </button>
       </form>
-      {selected && <Matches job={job.name} type={selected} contains={contains} />}
+      {selected && !isWildcard(selected) && <Matches job={job.name} type={selected} contains={contains} />}
     </Panel>
   );
 }
