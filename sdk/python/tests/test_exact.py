@@ -10,6 +10,7 @@ from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Annotated, Any, Generic, Literal, NamedTuple, TypeVar
 from uuid import UUID, uuid4
+from zoneinfo import ZoneInfo
 
 import pytest
 from pydantic import BaseModel, Field, HttpUrl, PrivateAttr, RootModel, SecretStr
@@ -20,6 +21,7 @@ from weir import _state
 from weir.testing import Harness
 
 T = TypeVar("T")
+BERLIN = ZoneInfo("Europe/Berlin")
 
 
 @pytest.fixture(autouse=True)
@@ -141,7 +143,8 @@ both_ways = pytest.mark.parametrize("through", [stored, sent])
         (dict[str, int], {Color.RED: 1}, "Color"),
         (set[str], {Color.RED}, "Color"),
         (list[Any], [(1,)], "tuple"),
-        (datetime, datetime(2030, 7, 1, tzinfo=Summer()), "Summer"),
+        (datetime, datetime(2030, 7, 1, tzinfo=Summer()), r"time zone.*astimezone"),
+        (Box[datetime], Box(item=datetime.now(BERLIN)), "item would lose its time"),
         (float, 2**53 + 1, "changed"),
         (Deposit, {"amount": 1}, "dict"),
     ],
@@ -169,6 +172,10 @@ def test_a_change_is_refused(
         (Hidden, Hidden()),
         (Box[int], Box(item=1)),
         (datetime, datetime(2030, 1, 1, tzinfo=UTC)),
+        (  # as the error about a time zone advises
+            tuple[datetime, ZoneInfo],
+            (datetime(2030, 7, 1, tzinfo=BERLIN).astimezone(UTC), BERLIN),
+        ),
         (tuple[date, timedelta], (date(2030, 1, 1), timedelta(1, 2, 3))),
         (dict[UUID, Decimal], {uuid4(): Decimal("1.10")}),
         (tuple[Path, IPv4Address], (Path("a/b"), IPv4Address("127.0.0.1"))),

@@ -5,6 +5,7 @@ StateFun's primitive types, which states use, are Protobuf wrappers.
 """
 
 import contextlib
+import functools
 import math
 import re
 import struct
@@ -13,9 +14,10 @@ from collections.abc import Callable
 from typing import Annotated, Any, NewType, Union, get_args, get_origin
 
 from pydantic import PydanticUserError, TypeAdapter, ValidationError
-from pydantic_core import ErrorDetails, from_json, to_json
+from pydantic_core import from_json, to_json
 
 from weir import _exact, _wire
+from weir._reader import Reader
 
 BYTES = b"weir/bytes"
 JSON = b"weir/json"
@@ -102,19 +104,6 @@ def _is_finite(value: Any) -> bool:
     return not isinstance(value, float) or math.isfinite(value)
 
 
-def _lacks_json_form(error: ErrorDetails) -> bool:
-    """Reports whether strict mode has refused the only form that JSON has for a type.
-
-    It does so for a datetime or a tuple after a validator has seen the raw input.
-    """
-    kind = error["type"]
-    return (
-        isinstance(error["input"], str | list | dict)
-        and kind.endswith(("_type", "is_instance_of"))
-        and kind not in ("int_type", "float_type", "bool_type")
-    )
-
-
 class Codec:
     """Validates and encodes the values of one annotation."""
 
@@ -138,13 +127,11 @@ class Codec:
 
     def from_json(self, data: bytes, by_name: bool | None = None) -> Any:
         """With `by_name`, it accepts the names of fields as well as their aliases."""
-        validator = self.adapter.validator  # without the adapter's wrapper, for speed
-        try:
-            return validator.validate_json(data, strict=True, by_name=by_name)
-        except ValidationError as error:
-            if not all(map(_lacks_json_form, error.errors())):
-                raise
-        return validator.validate_json(data, by_name=by_name)
+        return self._reader.read(data, by_name)
+
+    @functools.cached_property
+    def _reader(self) -> Reader:
+        return Reader(self.adapter)  # late, because a class may refer to a later one
 
     def dump(self, value: Any, by_alias: bool = True, unset: Any = None) -> bytes:
         """Returns unchecked JSON that is meant to be read back."""

@@ -33,10 +33,16 @@ class Changed(ValueError):
     def __str__(self) -> str:
         where = ".".join(map(str, self.path)) or "it"
         was, becomes = self.types
+        if issubclass(was, tzinfo):
+            return (
+                f"{where} would lose its time zone, because JSON keeps only the offset;"
+                " convert it with .astimezone(UTC) (from datetime import UTC). If you"
+                " need the zone, keep it in a separate field of the type ZoneInfo"
+            )
         if was is becomes or object in self.types:
             return (
                 f"{where} would read back changed; declare a plain field, because JSON"
-                " keeps no secret, private or excluded field, maxlen or zone name, and"
+                " keeps no secret, private or excluded field, or maxlen, and"
                 " reading runs validators and __post_init__ again"
             )
         return (
