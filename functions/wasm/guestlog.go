@@ -3,82 +3,45 @@ package wasm
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/loglimit"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
 var le = binary.LittleEndian
 
 const (
-	// maxLogLine is the length at which lines are truncated, short enough for any log collector.
-	maxLogLine = 8 << 10
-	// logLineCost is the fixed charge per line, so that empty lines are not free.
-	logLineCost = 64
 	// maxStderr is how much of a guest's standard error is attached to a failure.
 	maxStderr = 4 << 10
 	// maxWrite limits one fd_write, which cannot be interrupted. More is a short write.
 	maxWrite = 64 << 10
 )
 
-// logBook rate-limits a guest's log with a token bucket of bytes. Excess lines are dropped, and
-// their number is logged before the next line that fits.
+// logBook turns a guest's output into lines, and limits their rate.
 type logBook struct {
-	write   func(level int, text []byte)
-	limit   int64 // bytes per second, and the size of the bucket
-	left    int64
-	filled  time.Time
-	dropped int64 // total lines
-	untold  int64 // lines dropped since the last line written
-	out     []byte
-	err     []byte
-	first   []byte // the start of standard error in the current call
+	loglimit.Bucket
+	out   []byte
+	err   []byte
+	first []byte // the start of standard error in the current call
 }
 
 // begin refills the bucket at the start of a call.
 func (l *logBook) begin(now time.Time) {
-	if l.left < l.limit {
-		refill := int64(now.Sub(l.filled).Seconds() * float64(l.limit))
-		l.left = min(l.limit, l.left+refill)
-	}
-	l.filled = now
+	l.Refill(now)
 	l.first = l.first[:0]
 }
 
 // end flushes unterminated lines at the end of a call.
 func (l *logBook) end() {
 	if len(l.out) > 0 {
-		l.line(abi.LogInfo, l.out)
+		l.Line(abi.LogInfo, l.out)
 		l.out = l.out[:0]
 	}
 	if len(l.err) > 0 {
-		l.line(abi.LogWarn, l.err)
+		l.Line(abi.LogWarn, l.err)
 		l.err = l.err[:0]
 	}
-}
-
-func (l *logBook) line(level int, text []byte) {
-	if l.write == nil {
-		return
-	}
-	text = text[:min(len(text), maxLogLine)]
-	cost := int64(len(text)) + logLineCost
-	available := l.left
-	if level == abi.LogWarn { // may overdraw, so that routine output cannot hide an SDK's warning
-		available += l.limit / 8
-	}
-	if cost > available {
-		l.dropped++
-		l.untold++
-		return
-	}
-	l.left -= cost
-	if l.untold > 0 {
-		l.write(abi.LogWarn, fmt.Appendf(nil, "%d log lines dropped: the limit is %d bytes per second", l.untold, l.limit))
-		l.untold = 0
-	}
-	l.write(level, text)
 }
 
 // stream buffers standard output or error, and logs each completed line.
@@ -91,9 +54,9 @@ func (l *logBook) stream(stderr bool, b []byte) {
 	for len(b) > 0 {
 		line, rest, ended := bytes.Cut(b, []byte{'\n'})
 		b = rest
-		*pending = append(*pending, line[:min(len(line), maxLogLine-min(len(*pending), maxLogLine))]...)
+		*pending = append(*pending, line[:min(len(line), loglimit.MaxLine-min(len(*pending), loglimit.MaxLine))]...)
 		if ended {
-			l.line(level, *pending)
+			l.Line(level, *pending)
 			*pending = (*pending)[:0]
 		}
 	}
@@ -109,7 +72,7 @@ func (i *Instance) guestLog(stack []uint64) {
 	n := uint32(stack[2])
 	i.charge(int64(n >> bulkShift))
 	if b, ok := i.memory.Read(uint32(stack[1]), n); ok {
-		i.log.line(int(int32(stack[0])), b)
+		i.log.Line(int(int32(stack[0])), b)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/experimental"
 
+	"github.com/weir-run/weir/internal/base/loglimit"
 	"github.com/weir-run/weir/internal/guest/stdhost"
 	"github.com/weir-run/weir/internal/guest/values"
 	"github.com/weir-run/weir/sdk/abi"
@@ -139,7 +140,7 @@ type buffer struct {
 // launch instantiates compiled code in the given memory. It runs no guest code.
 func launch(ctx context.Context, rt wazero.Runtime, code wazero.CompiledModule, linear *linearMemory, limits Limits,
 	log func(int, []byte)) (*Instance, error) {
-	i := &Instance{linear: linear, limits: limits, log: logBook{write: log, limit: limits.LogBytes, left: limits.LogBytes}}
+	i := &Instance{linear: linear, limits: limits, log: logBook{Bucket: loglimit.New(log, limits.LogBytes)}}
 	i.ctx = &guestContext{instance: i}
 	config := wazero.NewModuleConfig().WithName("").WithStartFunctions()
 	guest, err := rt.InstantiateModule(experimental.WithMemoryAllocator(ctx, linear), code, config)
@@ -346,9 +347,9 @@ func (i *Instance) Grown() int64 {
 // DroppedLines returns the total number of log lines that the rate limit has dropped.
 func (i *Instance) DroppedLines() int64 {
 	if i.remote != nil {
-		return i.log.dropped + i.remote.dropped
+		return i.log.Dropped() + i.remote.dropped
 	}
-	return i.log.dropped
+	return i.log.Dropped()
 }
 
 // Close frees the memory, which invalidates the results of Call.

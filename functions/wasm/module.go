@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/loglimit"
 	"github.com/weir-run/weir/internal/base/uncached"
 )
 
@@ -35,8 +36,7 @@ const (
 	defaultFuel     = unitsPerSecond
 	// defaultDepth limits wazero's stack to 42 MB even with the largest frames, instead of wazero's
 	// own 84 MB. That stack is on the Go heap, and no memory limit counts it.
-	defaultDepth    = 16 << 10
-	defaultLogBytes = 64 << 10
+	defaultDepth = 16 << 10
 	// maxMemory is 4 GiB less one page. wazero 1.12.0 keeps lengths and range ends in 32 bits, so
 	// with a full 4 GiB every guest access fails, and a host read of the end panics.
 	maxMemory = 4<<30 - wasmPage
@@ -57,7 +57,7 @@ func (l Limits) withDefaults() Limits {
 		l.Depth = defaultDepth
 	}
 	if l.LogBytes == 0 {
-		l.LogBytes = defaultLogBytes
+		l.LogBytes = loglimit.DefaultRate
 	}
 	if l.belt == 0 {
 		l.belt = beltFor(l.Fuel)

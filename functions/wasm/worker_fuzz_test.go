@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/loglimit"
 	"github.com/weir-run/weir/internal/guest/worker"
 )
 
@@ -31,7 +32,7 @@ func FuzzWorkerMessages(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, first, second, third []byte) {
 		m := &Module{limits: Limits{}.withDefaults()}
-		i := &Instance{log: logBook{left: 1 << 10, write: func(int, []byte) {}}}
+		i := &Instance{log: logBook{Bucket: loglimit.New(func(int, []byte) {}, 1<<10)}}
 		r := &remoteInstance{front: i, module: m, within: m.limits.Allowance(), worker: &tenantWorker{Process: &worker.Process{}}}
 		r.maxFuel, r.profile, r.deadline = 1000, new(Profile), time.Now().Add(time.Hour)
 		for _, message := range [][]byte{first, second, third} {

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/weir-run/weir/internal/base/loglimit"
 	"github.com/weir-run/weir/internal/base/membudget"
 	"github.com/weir-run/weir/internal/guest/mirror"
 	"github.com/weir-run/weir/internal/guest/worker"
@@ -48,7 +49,7 @@ type conversation struct {
 
 func (m *Module) newRemoteInstance(within *Allowance, log func(int, []byte)) (*Instance, error) {
 	// The worker applies the real limit, and adds lines about what it has dropped.
-	i := &Instance{log: logBook{write: log, limit: 4 * m.limits.LogBytes, left: 4 * m.limits.LogBytes}}
+	i := &Instance{log: logBook{Bucket: loglimit.New(log, 4*m.limits.LogBytes)}}
 	i.random.seed = rand.Uint64() // until SetTime
 	r := &remoteInstance{front: i, module: m, within: within, charge: within.owner, fuel: m.callLimits().Fuel}
 	if m.workflowLimit() != nil {
@@ -158,7 +159,7 @@ func (r *remoteInstance) converse(fuel int64, p *Profile, order, batch []byte) e
 	err = r.worker.Converse(silence, func(l *worker.Lane) error {
 		for err := l.Send(order, batch); ; err = l.Send(r.body) {
 			if err == nil { // a key and a value may overlap in the guest's memory
-				r.received, err = l.Receive(r.received, int(min(2*r.memory(), MaxOutputBytes)+r.front.log.limit+maxEnvelope))
+				r.received, err = l.Receive(r.received, int(min(2*r.memory(), MaxOutputBytes)+r.front.log.Rate()+maxEnvelope))
 			}
 			if err == nil {
 				err = r.handle(r.received)
@@ -194,11 +195,11 @@ func (r *remoteInstance) handle(message []byte) error {
 	f := worker.Fields{Rest: message}
 	lines := worker.Fields{Rest: f.Bytes()}
 	for lines.More() {
-		level, text := lines.Int32(), lines.AtMost(maxLogLine)
+		level, text := lines.Int32(), lines.AtMost(loglimit.MaxLine)
 		if lines.Err != nil {
 			return lines.Err
 		}
-		r.front.log.line(level, text)
+		r.front.log.Line(level, text)
 	}
 	if err := r.profile.merge(f.AtMost(2 * maxSampleBytes)); err != nil {
 		return err

@@ -92,6 +92,7 @@ func (r *Request) Announce(t Terms) {
 type Log struct {
 	Message, Level int64 // the service has chosen both, so they may be out of range
 	Text           []byte
+	Source         []byte // file:line
 }
 
 // RoutedInvocation is Invocation with the fields of the extended protocol.
@@ -141,7 +142,7 @@ func (r *Response) decodeAddition(d *decoder, f field) {
 		r.Types = d.expect(f, protowire.BytesType).bytes
 	case 13:
 		var record Log
-		d.message(d.expect(f, protowire.BytesType).bytes, &record.Message, &record.Level, &record.Text)
+		d.message(d.expect(f, protowire.BytesType).bytes, &record.Message, &record.Level, &record.Text, &record.Source)
 		if len(r.Logs) < maxEffects {
 			r.Logs = append(r.Logs, record)
 		}

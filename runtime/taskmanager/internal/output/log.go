@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/base/loglimit"
 	"github.com/weir-run/weir/internal/base/stacktrace"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -62,10 +64,20 @@ type jobLog struct {
 	write    func(level int, text []byte)
 	second   int64 // of Scope.Steady
 	failures int   // in that second
+	remote   loglimit.Bucket
 }
 
-// SetJobLog sets the destination of LogToJob.
-func (o *Buffer) SetJobLog(write func(level int, text []byte)) { o.jobLog.write = write }
+// SetJobLog sets the destination of LogToJob and LogRemote.
+func (o *Buffer) SetJobLog(write func(level int, text []byte)) {
+	o.jobLog.write, o.jobLog.remote = write, loglimit.New(write, loglimit.DefaultRate)
+}
+
+// LogRemote writes a line of a remote function to the job's log. A task's remote functions share the
+// limit of one WASM instance.
+func (o *Buffer) LogRemote(level int, line []byte) {
+	o.jobLog.remote.Refill(time.UnixMilli(o.scope.Steady))
+	o.jobLog.remote.Line(level, line)
+}
 
 // LogToJob writes a failure to the job's log, with the source line that its cause names.
 func (o *Buffer) LogToJob(level int, function, key, outcome, cause string) {

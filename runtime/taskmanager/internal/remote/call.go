@@ -222,6 +222,7 @@ func (d *Dispatcher) encode(c *call) error {
 func (d *Dispatcher) terms(c *call) statefun.Terms {
 	e := c.address.function.endpoint
 	t := statefun.Terms{Timeout: e.spec.CallTimeout.Milliseconds()}
+	t.Capabilities |= e.logCapability()
 	return t
 }
 
@@ -365,6 +366,9 @@ func (d *Dispatcher) decode(c *call) (err error) {
 		err = d.response.DecodeExtended(c.response)
 	} else {
 		err = d.response.Decode(c.response)
+	}
+	if err == nil {
+		d.log(c)
 	}
 	if err == nil || errors.Is(err, statefun.ErrProtocol) {
 		return err

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Mapping, MutableMapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, TypeVar
 
-from weir import _batch, _wire
+from weir import _batch, _logs, _wire
 from weir._batch import Batch
 from weir._context import Context
 from weir._errors import TerminalError, terminal_of
@@ -125,6 +125,7 @@ class App:
             batch = Batch(request)
         except (ValueError, LookupError, TypeError, AttributeError):
             return 400, b"the body is not a request from Weir"
+        _logs.collect(batch)
         try:
             await self._run(batch)
             return 200, batch.result()
