@@ -34,17 +34,18 @@ func (j *master) giveWay(ctx context.Context) error {
 	kept := points.Shed(r, excess, func(some []registry.Point) int64 {
 		return s.filesOf(some).onlyBeside(m) + s.inputFor(some)
 	})
-	if len(kept) < len(before) {
-		if err := k.savePoints(ctx, func(r *registry.Record) { r.Points = kept }); err != nil {
-			return k.retryPoints(err)
-		}
+	// One point goes at a time, because a fold of the others may then make enough room.
+	oldest := slices.IndexFunc(before, func(p registry.Point) bool {
+		return !slices.ContainsFunc(kept, func(other registry.Point) bool { return other.Checkpoint == p.Checkpoint })
+	})
+	if oldest < 0 {
+		s.grown = false
+		return nil
 	}
-	s.grown = false
-	for _, p := range before {
-		if !slices.ContainsFunc(kept, func(other registry.Point) bool { return other.Checkpoint == p.Checkpoint }) {
-			j.events.note(eventlog.PointDeleted, fmt.Sprintf("%d: the job needed its room in the storage quota of namespace %s", p.Checkpoint, namespace))
-		}
+	if err := k.savePoints(ctx, func(r *registry.Record) { r.Points = slices.Delete(slices.Clone(before), oldest, oldest+1) }); err != nil {
+		return k.retryPoints(err)
 	}
+	j.events.note(eventlog.PointDeleted, fmt.Sprintf("%d: the job needed its room in the storage quota of namespace %s", before[oldest].Checkpoint, namespace))
 	s.count(ctx)
 	return nil
 }

@@ -62,7 +62,7 @@ func (f *pointFolder) advanceFolds(ctx context.Context) error {
 	if job := &f.store.Version().Job; !rules.PointsGiveWay.In(job) && !f.env.Quotas.LimitsStorage(job.Namespace) {
 		return nil
 	}
-	for _, p := range points.Wasteful(r.Points, s.layouts, m) {
+	for _, p := range points.Wasteful(r.Points, s.layouts, m, f.env.Quotas.Excess(f.store.Version().Job.Namespace) > 0) {
 		f.looked = pointsSize{}
 		if f.alarm.reached(f.retries[p.File]) {
 			return f.keeper.retryPoints(f.fold(ctx, p))

@@ -42,7 +42,8 @@ func layoutOf(m *checkpoint.Manifest) Layout {
 
 // Wasteful returns the points that are worth a fold, oldest first. A file is freed only if the latest
 // checkpoint does not need it, and all points that do are folded. Each of them counts an equal part.
-func Wasteful(all []registry.Point, layouts map[string]Layout, latest *checkpoint.Manifest) []registry.Point {
+// If room is short, they are also worth it if their folds together free anything.
+func Wasteful(all []registry.Point, layouts map[string]Layout, latest *checkpoint.Manifest, short bool) []registry.Point {
 	needed, holders := map[string]bool{}, map[string]int64{}
 	for _, f := range latest.Files() {
 		needed[f.Name] = true
@@ -53,14 +54,16 @@ func Wasteful(all []registry.Point, layouts map[string]Layout, latest *checkpoin
 			needed[f.Name] = needed[f.Name] || !l.replaced[f.Name]
 		}
 	}
-	stays := func(p registry.Point) bool {
-		l, freed := layouts[p.File], int64(0)
-		for _, f := range l.Files {
-			if !needed[f.Name] {
-				freed += f.Length / holders[f.Name]
-			}
+	var sharing []registry.Point
+	var saved int64
+	for _, p := range all {
+		if l := layouts[p.File]; l.freed(needed, holders) > 0 {
+			sharing, saved = append(sharing, p), saved+l.freed(needed, holders)-l.live
 		}
-		if freed > l.live+l.live/2+minFreedBytes {
+	}
+	stays := func(p registry.Point) bool {
+		l := layouts[p.File]
+		if l.freed(needed, holders) > l.live+l.live/2+minFreedBytes {
 			return false
 		}
 		for _, f := range l.Files {
@@ -73,7 +76,20 @@ func Wasteful(all []registry.Point, layouts map[string]Layout, latest *checkpoin
 		before = len(wasteful)
 		wasteful = slices.DeleteFunc(wasteful, stays)
 	}
+	if len(wasteful) == 0 && short && saved > minFreedBytes {
+		return sharing
+	}
 	return wasteful
+}
+
+// freed returns a point's part of the files that are not needed.
+func (l Layout) freed(needed map[string]bool, holders map[string]int64) (bytes int64) {
+	for _, f := range l.Files {
+		if !needed[f.Name] {
+			bytes += f.Length / holders[f.Name]
+		}
+	}
+	return bytes
 }
 
 // Fold writes a replacement for the point old, with its state in one file that has no overwritten
