@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 
@@ -138,6 +139,12 @@ func (r *Response) decodeAddition(d *decoder, f field) {
 		}
 	case 7:
 		r.ReadOnly = d.expect(f, protowire.VarintType).varint != 0
+	case 8:
+		r.attribute(d.index(f))
+	case 9:
+		r.Split, r.Done = true, d.index(f)
+	case 10:
+		r.Clock = int64(d.expect(f, protowire.VarintType).varint)
 	case 11:
 		r.Types = d.expect(f, protowire.BytesType).bytes
 	case 13:
@@ -147,6 +154,45 @@ func (r *Response) decodeAddition(d *decoder, f field) {
 			r.Logs = append(r.Logs, record)
 		}
 	}
+}
+
+func (d *decoder) index(f field) int {
+	return int(min(d.expect(f, protowire.VarintType).varint, math.MaxInt32))
+}
+
+// attribute names the message of the ops that have none yet.
+func (r *Response) attribute(message int) {
+	for ; r.caused < len(r.Ops); r.caused++ {
+		r.Ops[r.caused].Message = message
+	}
+}
+
+// Resolve checks a result against the number of messages in its request. It then sets Done and the
+// message of each op, also without Split: such a result has all effects as those of the last message.
+func (r *Response) Resolve(messages int) error {
+	failed := r.Failure != nil || r.Terminal != nil
+	if !r.Split {
+		r.Done, r.caused = messages, 0
+		if failed {
+			r.Done, r.Ops, r.Mutations = 0, r.Ops[:0], r.Mutations[:0]
+		}
+	}
+	if r.Done > messages || r.Done == messages && failed {
+		return fmt.Errorf("malformed response: it has results for more than the request's %d messages", messages)
+	}
+	if r.Done == 0 && len(r.Ops)+len(r.Mutations) > 0 {
+		return errors.New("malformed response: it has effects, but no message is done")
+	}
+	r.attribute(r.Done - 1)
+	previous := 0
+	for i := range r.Ops {
+		at := r.Ops[i].Message
+		if at < previous || at >= r.Done {
+			return fmt.Errorf("malformed response: an effect of message %d is out of order, or that message is not done", at)
+		}
+		previous = at
+	}
+	return nil
 }
 
 func (d *decoder) reply(b []byte) abi.Op {

@@ -16,6 +16,14 @@ import (
 // ErrUnavailable marks a failure of the endpoint, as opposed to a failure of one request.
 var ErrUnavailable = errors.New("unavailable")
 
+var (
+	// ErrTimeout marks a call that Weir has abandoned. Its handler may still be running.
+	ErrTimeout = fmt.Errorf("%w: timeout", ErrUnavailable)
+	// ErrBusy marks a call that the service has refused, because it is still running an earlier one
+	// for the key.
+	ErrBusy = fmt.Errorf("%w: a handler is still running for the key", ErrUnavailable)
+)
+
 // Address identifies an instance of a function.
 type Address struct{ Namespace, Name, ID []byte }
 

@@ -25,7 +25,13 @@ type Response struct {
 	Mutations  []Mutation
 	Ops        []abi.Op // messages, delayed messages, cancellations and egress records
 
-	// These are only in an extended result. After a Terminal or a Failure, no effect may be applied.
+	// A Split result has the effects of only the first Done messages, and each op names its message.
+	// Its Terminal or Failure is that of the next message. Without Split, either one voids all effects.
+	Split bool
+	Done  int
+	Clock int64 // the service's time in Unix milliseconds, if it has run out of time
+
+	// These are only in an extended result.
 	Terminal *Terminal
 	Failure  error
 	ReadOnly bool   // the handler is
@@ -33,6 +39,7 @@ type Response struct {
 	Logs     []Log
 
 	extended bool
+	caused   int    // the number of Ops that name their message
 	targets  []byte // backs the Target of Ops
 }
 

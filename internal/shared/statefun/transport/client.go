@@ -30,6 +30,8 @@ const (
 	headerBytes = 8 << 10
 	// excerptBytes is how much of an error response is reported.
 	excerptBytes = 500
+	// busyBody is part of the protocol.
+	busyBody = "a handler is still running for this key"
 )
 
 // Config configures a Client.
@@ -144,6 +146,8 @@ func (c *Client) Post(name string, body []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: the response is truncated", statefun.ErrUnavailable)
 	case errors.Is(err, fasthttp.ErrConnectionClosed):
 		return nil, fmt.Errorf("%w: the connection was closed without a response", statefun.ErrUnavailable)
+	case errors.Is(err, fasthttp.ErrTimeout):
+		return nil, statefun.ErrTimeout
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", statefun.ErrUnavailable, err)
 	}
@@ -155,6 +159,9 @@ func (c *Client) tooLarge() error {
 }
 
 func (c *Client) read(response *fasthttp.Response) ([]byte, error) {
+	if response.StatusCode() == http.StatusServiceUnavailable && string(response.Body()) == busyBody {
+		return nil, statefun.ErrBusy
+	}
 	if status := response.StatusCode(); status/100 != 2 {
 		return nil, c.blame(status, statusError(status, response.Body()))
 	}

@@ -51,6 +51,37 @@ func (a *Applier) ApplyGroup(b *batch.Batch, g *batch.Group, done int) error {
 	return nil
 }
 
+// ApplyAll is ApplyGroup for any number of messages, whose staged ops neither stamp nor hold.
+func (a *Applier) ApplyAll(messages []functions.Message) error {
+	a.links = a.links[:0]
+	rest := a.staged
+	for n := range messages {
+		end := 0
+		for end < len(rest) && rest[end].Message == n {
+			end++
+		}
+		m, ops := &messages[n], rest[:end]
+		rest = rest[end:]
+		if MayLink(m) {
+			a.link(m, ops)
+		}
+		a.invocation++
+		answered := false
+		for i := range ops {
+			answered = answered || ops[i].Kind == abi.Reply || ops[i].Kind == abi.Respond
+			if err := a.Apply(m, &ops[i], m.Time); err != nil {
+				return err
+			}
+		}
+		if !answered && held.AwaitsReply(m) {
+			if err := a.Answer(m, router.Answer{Status: http.StatusNoContent}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // Apply carries out a staged op as an effect of m. eventTime is that of a message that it sends.
 func (a *Applier) Apply(m *functions.Message, op *Effect, eventTime int64) error {
 	if record := a.Capture.Current; record != nil {

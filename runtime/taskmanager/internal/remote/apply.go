@@ -1,11 +1,7 @@
 package remote
 
 import (
-	"net/http"
-
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
@@ -24,7 +20,7 @@ func (d *Dispatcher) stage(function uint16, ops []abi.Op) error {
 }
 
 // record calls handle for the outcome of a call of n messages that end with m, and records it if m is
-// watched. The protocol merges the effects of a batch, so they all count as those of m.
+// watched. The record has all effects of the call, because its messages share one write.
 func (d *Dispatcher) record(m *functions.Message, n int, handle func() error) error {
 	d.effects.Fuel = 0
 	d.last.Reset()
@@ -46,7 +42,11 @@ func (d *Dispatcher) apply(writes []statestore.Entry) error {
 		return a.KeepRefused(last, status)
 	}
 	if mark := d.Chains().Inherited(last); mark.Stage != window.Unmarked {
-		discards, err := a.Screen(last, 0, mark, len(writes) > 0)
+		n, staged := len(d.messages)-1, a.Staged()
+		for i := range staged { // one verdict covers the batch, because it has one write
+			staged[i].Message = n
+		}
+		discards, err := a.Screen(last, n, mark, len(writes) > 0)
 		if err != nil {
 			return err
 		}
@@ -54,15 +54,8 @@ func (d *Dispatcher) apply(writes []statestore.Entry) error {
 			writes = nil
 		}
 	}
-	for i := range len(d.messages) - 1 {
-		if m := &d.messages[i]; held.AwaitsReply(m) {
-			if err := a.Answer(m, router.Answer{Status: http.StatusNoContent}); err != nil {
-				return err
-			}
-		}
-	}
 	a.Writes = append(a.Writes, writes...)
-	if err := a.ApplyGroup(&d.last, &d.last.Groups[0], 1); err != nil {
+	if err := a.ApplyAll(d.messages); err != nil {
 		return err
 	}
 	return a.Commit()

@@ -19,6 +19,8 @@ import (
 // batchBytes closes a batch. Many HTTP servers accept at most 1 MiB by default.
 const batchBytes = 512 << 10
 
+var errNotStarted = fmt.Errorf("%w: the service could not start a handler in half of the call timeout", statefun.ErrUnavailable)
+
 // call is one request. Its worker sets response and err, and reads only request and the function's
 // name.
 type call struct {
@@ -221,7 +223,10 @@ func (d *Dispatcher) encode(c *call) error {
 // terms returns what the request for d.messages announces.
 func (d *Dispatcher) terms(c *call) statefun.Terms {
 	e := c.address.function.endpoint
-	t := statefun.Terms{Timeout: e.spec.CallTimeout.Milliseconds()}
+	t := statefun.Terms{Capabilities: statefun.CanSplit, Timeout: e.timeout().Milliseconds()}
+	if t.Timeout > 0 {
+		t.Deadline = d.Scope.Now + e.skew + t.Timeout
+	}
 	t.Capabilities |= e.logCapability()
 	return t
 }
@@ -277,14 +282,15 @@ func (d *Dispatcher) completeCalls() error {
 	return nil
 }
 
-// complete applies a response, entirely or not at all. write locates the address's state.
+// complete applies the results of the messages that a call has finished, entirely or not at all, and
+// then handles the failure of the next one. write locates the address's state.
 func (d *Dispatcher) complete(c *call, write []statestore.Entry) error {
-	a, f := c.address, c.address.function
+	a, f, r := c.address, c.address.function, &d.response
 	if err := d.validate(c); err != nil {
 		return d.fail(c, err)
 	}
 	f.health.responded()
-	if d.response.Incomplete || c.stale {
+	if r.Incomplete || c.stale {
 		d.schedule(a)
 		return nil
 	}
@@ -294,27 +300,47 @@ func (d *Dispatcher) complete(c *call, write []statestore.Entry) error {
 		d.finishRead(c, nil)
 		return nil
 	}
-	if c.terminal != nil {
+	if c.terminal != nil && !r.Split {
 		return d.reject(c)
 	}
+	if r.Done > 0 {
+		if err := d.finish(c, write); err != nil {
+			return err
+		}
+	}
+	if r.Done < c.count { // sending many more messages than the service runs would take quadratic time
+		a.retry.limit = 2*r.Done + 1
+	}
+	switch {
+	case c.terminal != nil:
+		return d.rejectFirst(c)
+	case r.Failure != nil:
+		return d.failFirst(c, r.Failure)
+	}
+	d.schedule(a)
+	return nil
+}
+
+// finish applies and removes the messages that d.response has done.
+func (d *Dispatcher) finish(c *call, write []statestore.Entry) error {
+	a, done := c.address, d.response.Done
 	write[0].Value, write[0].Present, write[0].Expires = d.stored, len(d.stored) > 0, d.values.Expires()
 	if bytes.Equal(d.stored, c.state) {
 		write = nil
 	}
 	d.messages = d.messages[:0]
-	for rest := a.pending; len(d.messages) < c.count; {
+	for rest := a.pending; len(d.messages) < done; {
 		d.messages = append(d.messages, nextMessage(&rest))
 	}
-	if err := d.record(&d.messages[c.count-1], c.count, func() error { return d.apply(write) }); err != nil {
+	if err := d.record(&d.messages[done-1], done, func() error { return d.apply(write) }); err != nil {
 		return err
 	}
 	d.consume(a, d.messages)
-	d.schedule(a)
 	return nil
 }
 
-// validate decodes a response into d.response. It registers missing states, sets c.terminal, or else
-// computes the new state in d.values and d.stored.
+// validate decodes a response into d.response. It registers missing states, or else sets c.terminal,
+// and computes the state after the finished messages in d.values and d.stored.
 func (d *Dispatcher) validate(c *call) (err error) {
 	if c.err != nil {
 		return c.err
@@ -332,7 +358,10 @@ func (d *Dispatcher) validate(c *call) (err error) {
 	case e.replies():
 		c.terminal, err = d.response.ResolveReplies(c.caller)
 	}
-	if c.terminal != nil || err != nil {
+	if err == nil && !e.extended() {
+		err = d.response.Resolve(c.count)
+	}
+	if err != nil || c.terminal != nil && !d.response.Split {
 		return err
 	}
 	if err := d.values.Decode(c.state, c.sent); err != nil {
@@ -376,15 +405,28 @@ func (d *Dispatcher) decode(c *call) (err error) {
 	return fmt.Errorf("malformed response: %w", err)
 }
 
-// validateExtended returns the failure in an extended result, or sets c.terminal.
+// validateExtended sets c.terminal. It returns the failure in an extended result, unless other
+// messages are done.
 func (d *Dispatcher) validateExtended(c *call) error {
-	r := &d.response
+	r, e := &d.response, c.address.function.endpoint
 	c.terminal, c.readOnly = r.Terminal, r.ReadOnly
-	switch {
-	case r.Incomplete:
+	if r.Incomplete {
 		return statefun.ErrProtocol
-	case r.Failure != nil || r.Terminal != nil:
+	}
+	if err := r.Resolve(c.count); err != nil {
+		return err
+	}
+	if r.Clock != 0 {
+		e.skew = max(e.skew, r.Clock-d.Scope.Now)
+	}
+	switch {
+	case r.Done == 0 && r.Failure != nil:
+		if r.Split {
+			c.count = 1 // the others have not run
+		}
 		return r.Failure
+	case r.Done == 0 && r.Terminal == nil:
+		return errNotStarted
 	case (c.readOnly || d.isRead(c)) && d.hasEffects():
 		return errWrites
 	}

@@ -54,6 +54,7 @@ type Dispatcher struct {
 	addresses map[name]*address
 	waiting   []*function // those with ready addresses
 	retries   retryHeap
+	stuck     stuckKeys
 	pool      *dispatch.Pool[call]
 	chunk     []byte // what allocate has not handed out yet
 
@@ -197,6 +198,7 @@ func (d *Dispatcher) release(a *address, messages []functions.Message) {
 		d.Queue.AddHeld(-size - messageCost)
 	}
 	a.retry.progress(len(messages))
+	d.stuck.remove(a)
 }
 
 // schedule makes an address ready for its next call, or drops it if it has no messages left.
@@ -255,10 +257,14 @@ func (d *Dispatcher) Wait(wait time.Duration) time.Duration {
 	return wait
 }
 
-// Delay returns the error of an endpoint whose last call failed, or "". Any goroutine may call it.
+// Delay names the keys that are stuck, or else returns the error of an endpoint whose last call failed,
+// or "". Any goroutine may call it.
 func (d *Dispatcher) Delay() (cause string) {
 	if d == nil {
 		return ""
+	}
+	if stuck := d.stuck.String(); stuck != "" {
+		return stuck
 	}
 	for _, e := range d.endpoints {
 		if failure := e.failure.Load(); failure != nil {

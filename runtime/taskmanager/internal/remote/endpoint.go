@@ -1,8 +1,10 @@
 package remote
 
 import (
+	"cmp"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/endpointurl"
@@ -26,6 +28,14 @@ type endpoint struct {
 	failure atomic.Pointer[string] // of the last call
 
 	calls, bytes int // in flight
+	// skew is how far the clock of a replica has been ahead, in milliseconds. A response that arrives in
+	// time proves that, so a wrong clock cannot make every request look expired.
+	skew int64
+}
+
+// timeout returns how long a call waits for its response.
+func (e *endpoint) timeout() time.Duration {
+	return min(e.spec.CallTimeout, cmp.Or(e.spec.ReadTimeout, e.spec.CallTimeout))
 }
 
 func (e *endpoint) hasRoom() bool { return e.calls < e.spec.Connections && e.bytes < flightBytes }

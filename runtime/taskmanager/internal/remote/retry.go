@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -52,7 +53,8 @@ func (h *health) responded() { h.unavailable, h.nextProbe = 0, 0 }
 type retryState struct {
 	due      int64
 	outages  int   // calls that found the endpoint unavailable
-	attempts int   // failed calls with only the first message
+	timeouts int   // the latest of those that timed out, without another outage between them
+	attempts int   // failures of the first message
 	since    int64 // time of the first of those
 	limit    int   // batch size after a failure; 0 is no limit
 }
@@ -71,18 +73,11 @@ func (r *retryState) progress(messages int) {
 
 // fail handles a call that applied nothing.
 func (d *Dispatcher) fail(c *call, err error) error {
-	a, f, r := c.address, c.address.function, &c.address.retry
-	first := []functions.Message{nextMessage(new(a.pending))}
-	cause := f.endpoint.describe(f.text, err)
+	a, f := c.address, c.address.function
 	// Halving isolates a bad message, and ends timeouts that are due to the size of the batch.
-	r.limit = max(c.count/2, 1)
+	a.retry.limit = max(c.count/2, 1)
 	if errors.Is(err, statefun.ErrUnavailable) {
-		if f.health.unavailable++; f.health.unavailable == 1 {
-			d.reportRetry(&first[0], cause)
-		}
-		f.endpoint.failure.Store(&cause)
-		r.outages++
-		d.retryLater(a, &outageRetry, r.outages)
+		d.await(a, err)
 		return nil
 	}
 	f.health.responded()
@@ -95,6 +90,41 @@ func (d *Dispatcher) fail(c *call, err error) error {
 		d.schedule(a)
 		return nil
 	}
+	return d.failFirst(c, err)
+}
+
+// await retries an address whose call has found the service unavailable. That uses no attempt.
+func (d *Dispatcher) await(a *address, err error) {
+	f, r := a.function, &a.retry
+	cause := f.endpoint.describe(f.text, err)
+	busy := errors.Is(err, statefun.ErrBusy)
+	if busy { // other keys are not affected
+		f.health.responded()
+	} else if f.health.unavailable++; f.health.unavailable == 1 {
+		d.reportRetry(new(nextMessage(new(a.pending))), cause)
+	}
+	f.endpoint.failure.Store(&cause)
+	if errors.Is(err, statefun.ErrTimeout) {
+		r.timeouts++
+	} else if !busy {
+		r.timeouts = 0
+	}
+	if r.timeouts > 1 || r.timeouts == 1 && busy {
+		d.stuck.add(a, fmt.Sprintf("its calls keep timing out after %v", f.endpoint.timeout()))
+	} else {
+		d.stuck.remove(a)
+	}
+	r.outages++
+	d.retryLater(a, &outageRetry, r.outages)
+}
+
+// failFirst handles the failure of an address's first message.
+func (d *Dispatcher) failFirst(c *call, err error) error {
+	a, f, r := c.address, c.address.function, &c.address.retry
+	first := []functions.Message{nextMessage(new(a.pending))}
+	cause := f.endpoint.describe(f.text, err)
+	d.stuck.remove(a)
+	r.timeouts = 0
 	if r.attempts++; r.attempts == 1 {
 		r.since = d.Scope.Steady
 	}
@@ -111,14 +141,20 @@ func (d *Dispatcher) fail(c *call, err error) error {
 	return d.deadLetter(&first[0], cause)
 }
 
-// reject handles a call with a terminal error. Like fail, it halves a batch to find the message.
+// reject handles a terminal error that does not name its message. Like fail, it halves a batch.
 func (d *Dispatcher) reject(c *call) error {
-	a := c.address
-	defer d.schedule(a)
-	a.retry.limit = max(c.count/2, 1)
+	c.address.retry.limit = max(c.count/2, 1)
 	if c.count > 1 {
+		d.schedule(c.address)
 		return nil
 	}
+	return d.rejectFirst(c)
+}
+
+// rejectFirst handles the terminal error of an address's first message.
+func (d *Dispatcher) rejectFirst(c *call) error {
+	a := c.address
+	defer d.schedule(a)
 	m := nextMessage(new(a.pending))
 	d.consume(a, []functions.Message{m})
 	return d.record(&m, 1, func() error {

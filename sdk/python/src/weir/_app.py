@@ -8,6 +8,7 @@ import re
 import sys
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping
 from concurrent.futures import ThreadPoolExecutor
+from time import monotonic
 from typing import Any, TypeVar
 
 from weir import _batch, _logs, _wire
@@ -26,6 +27,7 @@ _WRONG_PROTOCOL = (
     b"this service uses Weir's SDK; set protocol: weir on its endpoint in module.yaml,"
     b" which needs Weir 0.6.0 or later"
 )
+_BUSY = b"a handler is still running for this key"  # Weir recognizes this text
 _log = logging.getLogger("weir")
 
 
@@ -38,6 +40,7 @@ class App:
     def __init__(self, *, threads: int = 256) -> None:
         self._functions: dict[str, dict[bytes, Handler]] = {}
         self._targets: dict[str, Handler] = {}
+        self._running: dict[tuple[str, str], Batch] = {}  # by function and key
         self._pool = ThreadPoolExecutor(threads, thread_name_prefix="weir")
 
     def handle(self, target: str) -> Callable[[F], F]:
@@ -126,6 +129,14 @@ class App:
         except (ValueError, LookupError, TypeError, AttributeError):
             return 400, b"the body is not a request from Weir"
         _logs.collect(batch)
+        if not batch.invocations:
+            return 200, batch.result()
+        address = batch.function, batch.key
+        earlier = self._running.setdefault(address, batch)
+        if earlier is not batch:
+            if earlier.splits:  # Weir has abandoned that call, so end it early
+                earlier.stop_at = 0
+            return 503, _BUSY
         try:
             await self._run(batch)
             return 200, batch.result()
@@ -136,34 +147,53 @@ class App:
             if not terminal_of(error):
                 _log.exception("%s failed for key %r", batch.function, batch.key)
             return 200, batch.failure(error)
+        finally:
+            if batch.thread and not batch.thread.done():  # a thread outlives its task
+                batch.stop_at = 0
+                batch.thread.add_done_callback(lambda _: self._running.pop(address))
+            else:
+                del self._running[address]
 
     async def _run(self, batch: Batch) -> None:
-        """Runs the messages in order, and raises the first failure."""
+        """Runs the messages in order while there is time, and raises the first failure."""
         batch.receivers = self._targets
-        work = [(self._select(batch, i), i) for i in batch.invocations]
-        at = 0
-        while at < len(work):
-            handler, invocation = work[at]
+        handler = self._next(batch)
+        while handler:
             if not handler.is_async:
-                at = await asyncio.get_running_loop().run_in_executor(
-                    self._pool,
-                    contextvars.copy_context().run,
-                    _run_sync,
-                    batch,
-                    work,
-                    at,
-                )
+                run = contextvars.copy_context().run
+                batch.thread = self._pool.submit(run, self._run_sync, batch)
+                handler = await asyncio.wrap_future(batch.thread)
                 continue
-            batch.at = at
+            invocation = batch.invocations[batch.at]
             ctx = Context(batch, invocation, batch.read_only)
             try:
                 result = await handler.call(ctx, *handler.arguments(invocation))
             finally:
                 ctx._ended = True
             handler.finish(ctx, result)
-            at += 1
+            batch.advance()
+            handler = self._next(batch)
 
-    def _select(self, batch: Batch, invocation: dict[int, Any]) -> Handler:
+    def _run_sync(self, batch: Batch) -> Handler | None:
+        """Runs messages with one switch of threads, and returns the next async handler."""
+        while (handler := self._next(batch)) and not handler.is_async:
+            invocation = batch.invocations[batch.at]
+            ctx = Context(batch, invocation, batch.read_only)
+            try:
+                result = handler.call(ctx, *handler.arguments(invocation))
+            except StopIteration as error:  # a future cannot hold it, and would hang
+                raise RuntimeError("the handler raised StopIteration") from error
+            finally:
+                ctx._ended = True
+            handler.finish(ctx, result)
+            batch.advance()
+        return handler
+
+    def _next(self, batch: Batch) -> Handler | None:
+        """Returns the handler of the next message, or None if the batch has ended."""
+        if batch.at == len(batch.invocations) or monotonic() >= batch.stop_at:
+            return None
+        invocation = batch.invocations[batch.at]
         name, flags = (
             invocation.get(_batch.HANDLER, b""),
             invocation.get(_batch.FLAGS, 0),
@@ -174,6 +204,8 @@ class App:
             target = f"{batch.function}#{name.decode(errors='replace')}".rstrip("#")
             text = f"the service has no handler {target}"
             if not flags & _batch.AWAITS_REPLY:
+                if batch.types:  # every replica that accepts it has the same handlers
+                    raise TerminalError(404, text)
                 raise LookupError(text)  # a retry may reach a newer replica
             public = [h.name for h in handlers.values() if h.access != "internal"]
             raise TerminalError(404, f"{text} for requests; it has {public}")
@@ -185,20 +217,3 @@ class App:
             raise TerminalError(405, f"{handler.name} is read-only; use GET or POST")
         batch.read_only = True  # a request is a batch of its own
         return handler
-
-
-def _run_sync(batch: Batch, work: list[tuple[Handler, dict[int, Any]]], at: int) -> int:
-    """Runs messages up to the next async handler, with one switch of threads."""
-    while at < len(work) and not work[at][0].is_async:
-        handler, invocation = work[at]
-        batch.at = at
-        ctx = Context(batch, invocation, batch.read_only)
-        try:
-            result = handler.call(ctx, *handler.arguments(invocation))
-        except StopIteration as error:  # a future cannot hold it, and would never end
-            raise RuntimeError("the handler raised StopIteration") from error
-        finally:
-            ctx._ended = True
-        handler.finish(ctx, result)
-        at += 1
-    return at

@@ -1,5 +1,8 @@
 """One request from Weir and its result. See docs/internals/remote-protocol.md."""
 
+import math
+import time
+from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any
 
 from weir import _errors, _state
@@ -19,13 +22,15 @@ AWAITS_REPLY, PUBLIC, READ_ONLY = 1, 2, 4
 
 # Fields of a result.
 MUTATION, SEND, DELAYED, EGRESS, REPLY, FAILURE, IS_READ_ONLY = range(1, 8)
+CAUSE, DONE, CLOCK = 8, 9, 10
 TYPES, LOG = 11, 13
 
 
 class Batch:
     """The messages for one key, with its state and the effects so far.
 
-    If one message fails, the whole batch has no effects, and Weir splits it.
+    The result covers the messages before `at`. If the server cannot split a batch, a
+    failure voids all of them instead, and the server halves the batch.
     """
 
     def __init__(self, request: bytes) -> None:
@@ -39,6 +44,11 @@ class Batch:
         self.notes: list[bytes] = []  # fields that the result has even after a failure
         self.capabilities, self.types = 0, b""
         self.at = 0  # the index of the running message
+        self.stop_at = math.inf  # on the monotonic clock; no message starts after it
+        self.thread: Future[Any] | None = None  # the latest run of sync handlers
+        self.ids = b""
+        self._before: tuple[dict[bytes, tuple[bytes, bytes]], int, int] | None = None
+        timeout = deadline = 0
         self.read_only = False
         self.receivers: dict[str, Handler] = {}  # of the application, by target
         for number, data in fields(request):
@@ -58,17 +68,57 @@ class Batch:
                 self.now = data
             elif number == 6:
                 self.capabilities = data
+            elif number == 7:
+                timeout = data
+            elif number == 8:
+                deadline = data
+            elif number == 9:
+                self.ids = data
             elif number == 10:
                 self.types = data
+        self.splits = bool(self.capabilities & CAN_SPLIT)
+        if self.splits and timeout:
+            left = min(timeout / 1000, deadline / 1000 - time.time())
+            self.stop_at = time.monotonic() + left / 2
+
+    def advance(self) -> None:
+        """Keeps the effects of the running message, and moves on to the next."""
+        self.at += 1
+        if self.splits and self.at < len(self.invocations):
+            effects = self.effects
+            if len(effects) > (self._before[2] if self._before else 0):
+                effects.append(integer(CAUSE, self.at - 1))
+            self._before = self.stored.copy(), len(self.written), len(effects)
 
     def result(self) -> bytes:
-        """Returns the response after all messages have succeeded."""
+        """Returns the response if no message has failed."""
         if not self.invocations:
             return self._declarations()
-        self.effects += self.notes
+        if self.splits and self.at < len(self.invocations):
+            return self._result(integer(CLOCK, int(time.time() * 1000)))
+        return self._result(b"")
+
+    def failure(self, error: BaseException) -> bytes:
+        """Undoes the running message, and returns the response."""
+        if self._before:
+            self.stored, written, effects = self._before
+            self.written = dict(list(self.written.items())[:written])
+            del self.effects[effects:]
+        else:
+            self.at, self.stored, self.written, self.effects = 0, {}, {}, []
+        terminal = _errors.terminal_of(error)
+        text = terminal.text if terminal else _errors.describe(error)
+        failure = field(2, text.encode(errors="replace"))
+        if terminal:
+            failure += integer(1, terminal.status)
+            failure += integer(3, isinstance(terminal, _errors.BadInput))
+        return self._result(field(FAILURE, failure))
+
+    def _result(self, ending: bytes) -> bytes:
         if self.read_only:
-            return field(RESULT, b"".join(self.effects) + integer(IS_READ_ONLY, 1))
-        self._renew()
+            ending += integer(IS_READ_ONLY, 1)
+        elif self.at or not self.splits:
+            self._renew()
         for name, state in self.written.items():
             mutation = field(2, name)
             if name in self.stored:
@@ -76,7 +126,9 @@ class Batch:
                 if state.ttl:
                     mutation += integer(4, state.ttl)
             self.effects.append(field(MUTATION, mutation))
-        return field(RESULT, b"".join(self.effects))
+        if self.splits:
+            ending += integer(DONE, self.at)
+        return field(RESULT, b"".join(self.effects + self.notes) + ending)
 
     def _renew(self) -> None:
         """Rewrites the values that have an idle TTL, or no longer have a TTL."""
@@ -84,16 +136,6 @@ class Batch:
             state = _state.declared(self.function, name)
             if state and (state.idle or (not state.ttl and name in self.expiring)):
                 self.written[name] = state
-
-    def failure(self, error: BaseException) -> bytes:
-        terminal = _errors.terminal_of(error)
-        text = terminal.text if terminal else _errors.describe(error)
-        failure = field(2, text.encode(errors="replace"))
-        if terminal:
-            failure += integer(1, terminal.status)
-            failure += integer(3, isinstance(terminal, _errors.BadInput))
-        read_only = integer(IS_READ_ONLY, self.read_only)
-        return field(RESULT, field(FAILURE, failure) + read_only + b"".join(self.notes))
 
     def _declarations(self) -> bytes:
         """Lists the function's states for an operator's edit."""
