@@ -277,6 +277,7 @@ func (s *startup) newTask(ctx context.Context, state *restore.State, log *slog.L
 	})
 	t.inspector.Decide = t.calls.Holds.Decide
 	t.scope.FlatMaps.Store(!s.deploy.PagedMaps)
+	t.scope.NoTransfers.Store(!s.deploy.WindowTransfers)
 	t.executor = executor.New(effects.Task{
 		Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,
 		Timers: t.timers, Output: t.output, Calls: t.calls, Account: t.account, Meter: t.meter, Tracer: t.tracer,

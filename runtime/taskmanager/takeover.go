@@ -38,6 +38,9 @@ func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
 		if !t.scope.FlatMaps.Swap(!c.PagedMaps) && !c.PagedMaps { // it would commit a tree without recording that
 			return errors.New("part of the cluster runs an older release, without paged maps; restarting from the last checkpoint")
 		}
+		if !t.scope.NoTransfers.Swap(!c.WindowTransfers) && !c.WindowTransfers && w.versions.current.HasWindows {
+			return errors.New("part of the cluster runs an older release, without window transfers; restarting from the last checkpoint")
+		}
 	}
 	if !c.SharedTransactions && w.versions.current.SharesTransactions() {
 		return errors.New("part of the cluster runs an older release, without shared transactions; restarting from the last checkpoint")

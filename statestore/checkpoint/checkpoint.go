@@ -131,6 +131,8 @@ type Manifest struct {
 	// PagedMaps is true if the index of a map has ever been stored in pages, or if session windows
 	// may have wide panes.
 	PagedMaps bool `json:"pagedMaps,omitempty" savepoint:"field"`
+	// WindowTransfers is true if an oversized window has ever been moved to a kept firing in steps.
+	WindowTransfers bool `json:"windowTransfers,omitempty" savepoint:"window-transfers"`
 	// Warnings are those that tasks have raised since the job's code or settings last changed.
 	Warnings Warnings `json:"warnings,omitempty"`
 	// PausedRuns counts the paused workflow runs. It is nil if the number is unknown, as in a savepoint

@@ -15,6 +15,7 @@ const (
 	// files, segmentsManifest for segments, whose messages they would lose, and otherwise
 	// plainManifest.
 	ManifestVersion  = holdsManifest
+	transferManifest = 7 // like pagedManifest, for WindowTransfers
 	codeManifest     = 6 // like pagedManifest, for Code
 	sharedManifest   = 5 // like pagedManifest, for SharesOutput
 	pagedManifest    = 4 // holdsManifest with PagedMaps, and possibly without files
@@ -47,7 +48,7 @@ func EncodeManifest(m *Manifest) ([]byte, error) {
 
 // DecodeManifest reverses EncodeManifest. It returns ErrDamaged, or ErrNewer for a later format.
 func DecodeManifest(b []byte) (*Manifest, error) {
-	text, format, err := OpenText(manifestWord, codeManifest, b)
+	text, format, err := OpenText(manifestWord, transferManifest, b)
 	if err != nil {
 		return nil, err
 	}
@@ -115,6 +116,8 @@ func (m *Manifest) SharesOutput() bool {
 // format returns the lowest format that can hold m.
 func (m *Manifest) format() int {
 	switch {
+	case m.WindowTransfers:
+		return transferManifest
 	case len(m.Code) > 0:
 		return codeManifest
 	case m.SharesOutput():

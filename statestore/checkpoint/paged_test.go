@@ -63,3 +63,22 @@ func TestAManifestWithTheCodeOfRunsHasFormat6(t *testing.T) {
 		t.Errorf("decoded %+v, error %v", got, err)
 	}
 }
+
+// Release 0.6.0 refuses a manifest after format 6, and a savepoint with a fact that it does not know.
+func TestWindowTransfersNeedFormat7AndAFactInASavepoint(t *testing.T) {
+	log, _ := begin(t, &checkpoint.MemoryStorage{})
+	m := full(1)
+	m.WindowTransfers = true
+	if err := log.Append(t.Context(), m); err != nil || m.Format != 7 {
+		t.Fatalf("format %d, error %v", m.Format, err)
+	}
+	b, err := checkpoint.EncodeManifest(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "manifest-v7", b)
+	if got, err := checkpoint.DecodeManifest(b); err != nil || !reflect.DeepEqual(got, m) {
+		t.Errorf("decoded %+v, error %v", got, err)
+	}
+	golden(t, "savepoint-v3-transfers", describe(t, &checkpoint.MemoryStorage{}, &checkpoint.Manifest{Number: 7, KeyGroups: 16, WindowTransfers: true}))
+}

@@ -23,6 +23,9 @@ func (w *world) checkRelease(to string, d *wire.Deploy) {
 	if d.Trunks && w.lacks(to, wire.FeatureTrunks) {
 		w.violate("attempt", "attempt %d uses trunks, which %s does not support", d.Attempt.Attempt, to)
 	}
+	if d.WindowTransfers && !d.Manifest.WindowTransfers && w.lacks(to, wire.FeatureWindowTransfers) {
+		w.violate("attempt", "attempt %d may start to transfer windows, which %s does not support", d.Attempt.Attempt, to)
+	}
 	if d.PagedMaps && !d.Manifest.PagedMaps && w.lacks(to, wire.FeaturePagedMaps) {
 		w.violate("attempt", "attempt %d may start to use paged maps, which %s does not support", d.Attempt.Attempt, to)
 	}

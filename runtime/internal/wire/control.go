@@ -61,6 +61,8 @@ type (
 		SharedTransactions bool `json:"sharedTransactions,omitempty"`
 		// PagedMaps allows FeaturePagedMaps. The JobManager records Acknowledge.PagedMaps in the manifest.
 		PagedMaps bool `json:"pagedMaps,omitempty"`
+		// WindowTransfers allows FeatureWindowTransfers, in the same way.
+		WindowTransfers bool `json:"windowTransfers,omitempty"`
 		// Lazy lets the tasks load their modules when they first have work.
 		Lazy bool `json:"lazy,omitempty"`
 	}
@@ -146,6 +148,7 @@ type (
 		PagedMaps   bool `json:"pagedMaps,omitempty"` // as in Deploy
 
 		SharedTransactions bool `json:"sharedTransactions,omitempty"` // as in Deploy
+		WindowTransfers    bool `json:"windowTransfers,omitempty"`    // as in Deploy
 	}
 	// Free is the response to Leave, once no job has or is about to have tasks there.
 	Free struct{}
@@ -326,6 +329,8 @@ type (
 		Overdue loading.Overdue `json:"overdue,omitzero"`
 		// PagedMaps says that a task has used FeaturePagedMaps, which older releases would misread.
 		PagedMaps bool `json:"pagedMaps,omitempty"`
+		// WindowTransfers says the same of FeatureWindowTransfers.
+		WindowTransfers bool `json:"windowTransfers,omitempty"`
 	}
 	Published struct {
 		Attempt

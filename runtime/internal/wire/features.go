@@ -51,6 +51,10 @@ const FeatureReread = "workflow-reread"
 // FeatureMove means that a process keeps the lanes of a job that has moved to another Kafka cluster.
 const FeatureMove = "cluster-move"
 
+// FeatureWindowTransfers means that a process can continue to move an oversized window to a kept firing,
+// and knows that such a firing may be partial.
+const FeatureWindowTransfers = "window-transfers"
+
 // feature is something that an older release would ignore or misread, and so give wrong results.
 // Its name is sent in the handshake and stored in job records, so it never changes.
 type feature struct {
@@ -160,6 +164,7 @@ var features = []feature{
 	}},
 	{name: "late-records", stored: func(m *checkpoint.Manifest) bool { return deadletter.Sum(m.Letters).Late > 0 }},
 	{name: FeatureMove, stored: func(m *checkpoint.Manifest) bool { return len(m.Moved) > 0 }},
+	{name: FeatureWindowTransfers, stored: func(m *checkpoint.Manifest) bool { return m.WindowTransfers }},
 }
 
 // numberedFeatures are announced as bits, because released peers refuse a hello with more names. Add
@@ -173,6 +178,7 @@ var numberedFeatures = []string{
 	FeatureMove,
 	"runs-behind",
 	FeatureReread,
+	FeatureWindowTransfers,
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

@@ -52,3 +52,11 @@ func TestInheritedErasuresAreKeptOffOlderTaskManagers(t *testing.T) {
 		t.Errorf("got %+v, want a refusal", failed)
 	}
 }
+
+func TestWindowTransfersAreKeptOffOlderTaskManagers(t *testing.T) {
+	older, current := &Peer{Level: 1}, &Peer{Level: 1, Features: SupportedFeatures()}
+	d := &Deploy{Manifest: &checkpoint.Manifest{WindowTransfers: true}}
+	if failed, ok := older.refuse(d).(*Failed); !ok || !strings.Contains(failed.Error, "window-transfers") || current.refuse(d) != nil {
+		t.Errorf("got %+v, want a refusal of only the older one", failed)
+	}
+}

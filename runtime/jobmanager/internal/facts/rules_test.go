@@ -84,11 +84,12 @@ func TestTotalsAreIncompleteAfterAnEarlierRelease(t *testing.T) {
 func TestACommitMergesLettersAndReplacesLoads(t *testing.T) {
 	m := committed(
 		checkpoint.Manifest{Letters: []checkpoint.LetterCount{{Group: 1, Stored: 1}, {Group: 2, Stored: 2}}, Loads: checkpoint.Loads{{Ingress: "in", Remaining: 100}}},
-		wire.Acknowledge{Letters: []checkpoint.LetterCount{{Group: 2, Stored: 5}}, Loads: checkpoint.Loads{{Ingress: "in", Stage: checkpoint.LoadDone}}, PagedMaps: true},
+		wire.Acknowledge{Letters: []checkpoint.LetterCount{{Group: 2, Stored: 5}}, Loads: checkpoint.Loads{{Ingress: "in", Stage: checkpoint.LoadDone}}, PagedMaps: true, WindowTransfers: true},
 		wire.Acknowledge{Loads: checkpoint.Loads{{Ingress: "in", Remaining: 3}}})
 	expect(t, "letters", m.Letters, []checkpoint.LetterCount{{Group: 1, Stored: 1}, {Group: 2, Stored: 5}})
 	expect(t, "loads", m.Loads, checkpoint.Loads{{Ingress: "in", Remaining: 3}})
 	expect(t, "paged maps", m.PagedMaps, true)
+	expect(t, "window transfers", m.WindowTransfers, true)
 }
 
 func TestAnAttemptRestartsEventTimeOnlyForUnboundedInput(t *testing.T) {

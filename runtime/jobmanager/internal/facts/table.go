@@ -44,6 +44,8 @@ var table = map[string][operations]rule{
 	"Loads":     {commit: sumLoads, attempt: resumeLoads, version: keep, savepoint: keep, backup: keep, point: keep, restore: replayLoads, regroup: keep, purge: keep, edit: keep, replay: holdForReplay},
 	"PagedMaps": {commit: notePaged, attempt: keep, version: keep, savepoint: keep, backup: keep, point: keep, restore: either, regroup: keep, purge: keep, edit: editPaged, replay: keep},
 
+	"WindowTransfers": {commit: noteTransfers, attempt: keep, version: keep, savepoint: keep, backup: keep, point: keep, restore: either, regroup: keep, purge: keep, edit: keep, replay: keep},
+
 	// If PausedRuns is missing, the master counts the paused runs and those on each Code again. It
 	// applies NewCode wherever state passes to other modules.
 	"PausedRuns": {commit: countPaused, attempt: keep, version: keep, savepoint: drop, backup: keep, point: keep, restore: rewind, regroup: keep, purge: keep, edit: uncountRuns, replay: keep},
@@ -236,6 +238,12 @@ func advanceReplay(c *change) {
 func notePaged(c *change) {
 	for _, ack := range c.acks {
 		c.m.PagedMaps = c.m.PagedMaps || ack.PagedMaps
+	}
+}
+
+func noteTransfers(c *change) {
+	for _, ack := range c.acks {
+		c.m.WindowTransfers = c.m.WindowTransfers || ack.WindowTransfers
 	}
 }
 

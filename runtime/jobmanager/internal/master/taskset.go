@@ -106,7 +106,7 @@ func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64, lazy bool) {
 			Attempt: s.Attempt(), Version: s.Version().Version, Prefix: registry.FilesPrefix(s.Record().UID),
 			Term: s.Term(), Manifest: s.Manifest(), Orphans: orphans, Divert: s.Diverting(), Trunks: trunks,
 			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, PagedMaps: t.allowsPagedMaps(),
-			SharedTransactions: t.allowsSharedTransactions(), Lazy: lazy,
+			SharedTransactions: t.allowsSharedTransactions(), WindowTransfers: t.allowsWindowTransfers(), Lazy: lazy,
 		})
 		orphans = nil
 	}
@@ -123,6 +123,11 @@ func (t *taskSet) allowsSharedTransactions() bool {
 	return t.store.Manifest().SharesOutput() || t.env.Endpoint.AllSupport(wire.FeatureSharedTransactions)
 }
 
+// allowsWindowTransfers is like allowsPagedMaps, for oversized windows.
+func (t *taskSet) allowsWindowTransfers() bool {
+	return t.store.Manifest().WindowTransfers || t.env.Endpoint.AllSupport(wire.FeatureWindowTransfers)
+}
+
 // adopt takes over tasks that are already running.
 func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	s := t.store
@@ -131,7 +136,7 @@ func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	t.holdSlots()
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
 		t.env.Endpoint.Send(worker, &wire.Adopt{PagedMaps: t.allowsPagedMaps(), Attempt: s.Attempt(), Term: s.Term(), Number: s.Manifest().LastEpoch(), Trigger: trigger, EventTime: s.Manifest().EventTime,
-			LettersFull: lettersFull(s) != "", Loads: s.Manifest().Loads, SharedTransactions: t.allowsSharedTransactions()})
+			LettersFull: lettersFull(s) != "", Loads: s.Manifest().Loads, SharedTransactions: t.allowsSharedTransactions(), WindowTransfers: t.allowsWindowTransfers()})
 	}
 }
 

@@ -45,6 +45,9 @@ type Scope struct {
 	FlatMaps  atomic.Bool // the job may move to an older release, so wire.FeaturePagedMaps is off
 	PagedMaps bool        // the task has used that feature
 
+	NoTransfers     atomic.Bool // like FlatMaps, for wire.FeatureWindowTransfers
+	WindowTransfers bool        // the task has used that feature
+
 	// The task loop sets these fields, and components read them.
 	Plan    *plan.Plan
 	Now     int64  // start of the turn, in Unix milliseconds

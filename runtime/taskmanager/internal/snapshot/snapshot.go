@@ -53,6 +53,7 @@ type Snapshot struct {
 	PausedRuns   int64               // change since the previous seal
 	Code         runcode.Counts      // likewise
 	PagedMaps    bool                // see wire.Acknowledge
+	Transfers    bool                // see wire.Acknowledge.WindowTransfers
 	Reported     map[string]int64    // wire.Acknowledge.Differences
 }
 

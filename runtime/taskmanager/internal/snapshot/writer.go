@@ -72,6 +72,7 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 			ack.Warnings = ack.Warnings.With(raised)
 		}
 		ack.PagedMaps = ack.PagedMaps || s.PagedMaps
+		ack.WindowTransfers = ack.WindowTransfers || s.Transfers
 	}
 	ack.Write = time.Since(started)
 	endSpan()

@@ -132,6 +132,8 @@ func (w *Driver) fire(o *window.Operator, timer window.Timer) (f window.Firing, 
 		o.Store = &w.store
 	case guest.IsShortage(unfit):
 		return window.Firing{}, unfit
+	case w.Scope.NoTransfers.Load(): // assemble it whole, as older releases do; admit checks its size
+		o.Store, unfit = &w.store, nil
 	default:
 		w.bound(o, transferring).removed = map[int64]bool{}
 	}

@@ -27,8 +27,7 @@ const (
 // the task, which waits while its changes are too large.
 //
 // Between steps, it is the value of the firing's message. That is parked, so checkpoints include it,
-// and the address runs nothing that could change the panes. The message has the tag of a window timer,
-// so a 0.6.0 process that restores it ends the attempt, instead of giving up the half-moved window.
+// and the address runs nothing that could change the panes. It needs wire.FeatureWindowTransfers.
 type transfer struct {
 	ID     int64          `json:"id"`    // of the kept firing
 	Head   string         `json:"head"`  // the firing's message up to its parts
@@ -63,7 +62,7 @@ func untagged(ext []byte) (rest []byte) {
 
 // beginTransfers replaces the timer m by a transfer for each callback that the firing f is for.
 func (w *Driver) beginTransfers(o *window.Operator, m *functions.Message, f window.Firing, cause error) {
-	f.Parts = nil
+	f.Parts, w.Scope.WindowTransfers = nil, true
 	var messages []functions.Message
 	add := func(timing window.Action, mark window.Mark) {
 		messages = append(messages, *m)

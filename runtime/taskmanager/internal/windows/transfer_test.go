@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -93,6 +95,9 @@ func TestAnOversizedWindowIsKeptInSteps(t *testing.T) {
 			if letters := f.Scope.Stats.DeadLetters.Load(); int(letters) != len(test.want) || len(kept) != len(test.want) || others > 0 {
 				t.Errorf("%d letters, %d failed firings and %d other entries", letters, len(kept), others)
 			}
+			if !f.Scope.WindowTransfers {
+				t.Error("the checkpoint would not record the transfer")
+			}
 			for _, start := range test.want {
 				if kept[start] != parts+"]}" {
 					t.Errorf("%s has %d bytes that differ from its %d bytes of messages", start, len(kept[start]), len(parts))
@@ -125,16 +130,37 @@ func TestOverlappingOversizedWindowsKeepTheirMessagesOnce(t *testing.T) {
 	}
 }
 
-// Release 0.6.0 ends the attempt at a window timer that it cannot parse.
-func TestAnOlderReleaseCannotRunATransfer(t *testing.T) {
+func TestAWindowIsKeptAtOnceWhileAnOlderReleaseMayReadIt(t *testing.T) {
 	f := newFixture(t, 0)
-	f.spec().Full = true
-	f.fill(31)
+	*f.spec() = abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 5, Full: true}
+	f.Scope.NoTransfers.Store(true)
+	parts := f.fill(31)
 	f.advance(9)
-	f.Queue.Release(f.Scope.Steady + 1)
-	m := f.Dequeue()[0]
-	if _, ok := window.ParseTimer(m.Value); ok || functions.Ext(m.Ext, functions.TagWindowTimer) == nil {
-		t.Errorf("the transfer has the value %q and the extensions %q", m.Value, m.Ext)
+	kept, _ := f.contents()
+	if !maps.Equal(kept, map[string]string{`{"start":0,"end":10,"timing":0`: parts + "]}"}) || f.Scope.Stats.DeadLetters.Load() != 1 {
+		t.Errorf("kept %.60q, want the whole window and a letter", kept)
+	}
+	if f.Scope.WindowTransfers || f.Queue.ParkedBytes() > 0 {
+		t.Error("it has begun a transfer")
+	}
+}
+
+// Each line of the golden file is a queued transfer, or the kept firing that the one before it ends in.
+func TestStoredFormatOfATransfer(t *testing.T) {
+	golden, err := os.ReadFile("testdata/transfer-v1.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for lines := range slices.Chunk(strings.Split(strings.TrimSpace(string(golden)), "\n"), 2) {
+		f := newFixture(t, 0)
+		f.spec().Full = true
+		f.run(record(1, "7"), record(11, "8"))
+		ext := functions.AppendExt(abi.AppendHeader(nil, abi.HeaderHandler, abi.HandlerFire), functions.TagWindowTimer, nil)
+		f.run(functions.Message{Kind: functions.KindSend, Key: []byte("k"), Value: []byte(lines[0]), Ext: ext})
+		start, parts, _ := strings.Cut(lines[1], `,"parts":[`)
+		if kept, others := f.contents(); !maps.Equal(kept, map[string]string{start: parts}) || others != 1 || f.Scope.Stats.DeadLetters.Load() != 1 {
+			t.Errorf("%s: kept %q and %d other entries", lines[0], kept, others)
+		}
 	}
 }
 
