@@ -212,7 +212,7 @@ func (a *upgradeApp) repair(t *testing.T) {
 	a.says(t, usererr.ExitFailed, "workflows describe t/order ok", "no such run")
 }
 
-func TestWorkflowRoutesNeedRolesAndAreAudited(t *testing.T) {
+func TestWorkflowAndMessageRoutesNeedRolesAndAreAudited(t *testing.T) {
 	s := newSecured(t)
 	s.startServer("")
 	s.weir(firstToken, "deploy", "billing")
@@ -227,4 +227,10 @@ func TestWorkflowRoutesNeedRolesAndAreAudited(t *testing.T) {
 	}
 	s.weir(firstToken, "audit", "cancel-workflow-run.*force=true&key=k")
 	s.weir(firstToken, "audit", "purge-workflow-runs.*key=k")
+
+	s.weir(viewer, "messages count billing", "^0 pending messages")
+	for token, want := range map[string]string{viewer: "error: forbidden", outsider: "error: no such job", deployer: "nothing was changed"} {
+		s.weir(token, "messages drop billing --starts --yes", want)
+	}
+	s.weir(firstToken, "audit", `token:ads/deployer +ads +drop-messages +200 [^\n]* starts, messages: 0, awaited: 0`)
 }
