@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -71,7 +72,10 @@ func messagesCountCommand(s *shell) *cobra.Command {
 		}
 		return s.show(view, func(t *table) {
 			targetRows(t, &view, "DROPPABLE")
-			t.row(fmt.Sprintf("%s (%s) in checkpoint %d", plural(view.Messages, "pending message"), size(view.Bytes), view.Checkpoint))
+			t.row(fmt.Sprintf("%s (%s) in %s", plural(view.Messages, "pending message"), size(view.Bytes), checkpointText(&view)))
+			if slices.ContainsFunc(view.Targets, func(c messageplan.PendingTarget) bool { return c.Status == messageplan.Queued }) {
+				t.row("a storage quota counts a queued message at up to 4 times its size")
+			}
 		})
 	})
 }
@@ -100,7 +104,7 @@ func messagesListCommand(s *shell) *cobra.Command {
 				}
 				t.row(targetText(&m.PendingClass), recordtext.FormatKey(cmp.Or(string(m.KeyBytes), m.Key)), m.Kind, status, cmp.Or(m.Sender, "-"), size(int64(m.Size)), value)
 			}
-			t.row(fmt.Sprintf("%s of %s in checkpoint %d", count(len(view.Items)), plural(view.Messages, "pending message"), view.Checkpoint))
+			t.row(fmt.Sprintf("%s of %s in %s", count(len(view.Items)), plural(view.Messages, "pending message"), checkpointText(&view)))
 		})
 	})
 }
@@ -139,14 +143,18 @@ func dropRows(t *table, view *messageplan.PendingMessages, delayed bool) {
 	case view.Dropped:
 		t.row(fmt.Sprintf("dropped %s, in checkpoint %d", messages, view.Checkpoint))
 	case view.Droppable == 0:
-		t.row("no selected message can be dropped; nothing was changed")
+		t.row("no selected message can be dropped in " + checkpointText(view) + "; nothing was changed")
 	default:
-		t.row("would drop " + messages)
+		t.row("would drop " + messages + ", as of " + checkpointText(view))
 		t.row("nothing was changed; add --yes to drop them, which cannot be undone")
 	}
 	if !delayed && slices.ContainsFunc(view.Targets, func(c messageplan.PendingTarget) bool { return c.Status == messageplan.Delayed && c.Kind != "timer" }) {
 		t.row("delayed messages are dropped only with --delayed")
 	}
+}
+
+func checkpointText(view *messageplan.PendingMessages) string {
+	return fmt.Sprintf("checkpoint %d (%s old)", view.Checkpoint, span(max(time.Duration(view.Age*float64(time.Millisecond)), time.Millisecond)))
 }
 
 func targetRows(t *table, view *messageplan.PendingMessages, verdict string) {

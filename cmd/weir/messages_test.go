@@ -27,8 +27,8 @@ func TestThePurgeOfAFanOutPrintsTheCommandThatDropsItsStarts(t *testing.T) {
 	a.says(t, 0, "invoke team/begin a "+strings.Repeat("x", 5000))
 	a.awaitOutput(t, "stalled", "jobs", "app")
 	a.says(t, 0, "quota set default --storage 1") // so that the purge makes no room for the starts
-	a.says(t, 0, "messages count app", "team/crawl start queued")
-	a.says(t, 0, "messages list app -n 1 --starts", "start queued team/crawl", "xxxx", "1 of")
+	a.says(t, 0, "messages count app", "team/crawl start queued", " old)", "up to 4 times")
+	a.says(t, 0, "messages list app -n 1 --starts", "start queued team/crawl", "xxxx", "1 of", " old)")
 	a.says(t, usererr.ExitUsage, "messages drop app --yes", "or pass --all")
 	a.says(t, usererr.ExitUsage, "messages drop app --prefix= --all --yes", "--prefix is empty")
 	a.says(t, usererr.ExitFailed, "messages drop app --function team/typo --yes", "has no function team/typo")
@@ -38,7 +38,10 @@ func TestThePurgeOfAFanOutPrintsTheCommandThatDropsItsStarts(t *testing.T) {
 	if command == nil {
 		t.Fatalf("the purge names no command:\n%s", purged)
 	}
-	a.says(t, 0, command[1], "would drop", "add --yes")
+	if strings.Count(purged, "unread signal") != listedPurges || !strings.Contains(purged, "not listed") {
+		t.Errorf("the purge should list %d runs:\n%s", listedPurges, purged)
+	}
+	a.says(t, 0, command[1], "would drop", " old)", "add --yes")
 	a.says(t, 0, command[1]+" --yes", "dropped")
 	a.says(t, 0, "messages count app --starts", "0 pending messages")
 	a.says(t, 0, "events app", `pending messages dropped (function "team/crawl", starts)`)

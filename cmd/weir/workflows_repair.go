@@ -141,9 +141,17 @@ var repeatTexts = map[string]string{
 	"join":     "joins the existing child",
 }
 
+// listedPurges limits the rows for runs that were purged without anything further to report.
+const listedPurges = 10
+
 func repairRows(t *table, done *jobmanager.RepairedRuns, outcome, command string) {
+	listed := 0
 	for i := range done.Runs {
 		r := &done.Runs[i]
+		if command == "purge" && !done.DryRun && listed >= listedPurges && r.Refusal == "" && len(r.Notes)+len(r.Effects) == 0 {
+			continue
+		}
+		listed++
 		t.row("run", fmt.Sprintf("%s (%s)", recordtext.FormatKey(cmp.Or(string(r.KeyBytes), r.Key)), r.Status))
 		if r.Refusal != "" {
 			t.row("refused", r.Refusal)
@@ -165,7 +173,7 @@ func repairRows(t *table, done *jobmanager.RepairedRuns, outcome, command string
 		}
 		t.row()
 	}
-	if omitted := done.Repaired + done.Refused - len(done.Runs); omitted > 0 {
+	if omitted := done.Repaired + done.Refused - listed; omitted > 0 {
 		t.row("not listed", plural(omitted, "run"))
 	}
 	t.row(outcome, plural(done.Repaired, "run"))

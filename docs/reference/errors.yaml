@@ -917,7 +917,8 @@
       status: [504]
       advice: >-
         A state read waits for the next checkpoint, and none was committed within 10 s. Use
-        `--committed`, shorten `checkpoints.interval`, or check `weir jobs JOB`.
+        `--committed`, shorten `checkpoints.interval`, or check `weir jobs JOB`. `weir messages drop`
+        waits for a minute, and has dropped nothing.
     - code: sql-invalid
       status: [400]
       advice: >-

@@ -1,6 +1,7 @@
 package integration_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -102,6 +103,41 @@ func TestADropLeavesTimersAndWhatIsNotSelected(t *testing.T) {
 		if got := wait(t, c, "out", 2); len(got) != 2 {
 			t.Errorf("got %v; want the records of a and b", got)
 		}
+		c.Stop()
+	})
+}
+
+func TestADropDoesNotTrustAnOldCheckpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, runtimetest.Module{{Type: "t/later", Run: func(c *runtimetest.Call) error {
+			busy, err := time.ParseDuration(string(c.Value))
+			time.Sleep(busy)
+			c.SendLater("t/later", "b", []byte("0s"), 24*3600_000, "")
+			return err
+		}}})
+		job := c.Job("job", "v1", 1)
+		job.Checkpoints.Interval = time.Hour
+		c.Deploy(job)
+		send := func(busy string) {
+			go func() {
+				_, _ = c.Tasks.Dispatch(t.Context(), &router.Call{Namespace: "default", Type: "t/later", Key: []byte("a"), Body: []byte(busy)})
+			}()
+			time.Sleep(2 * time.Second)
+		}
+		drop := messageplan.Drop{Selection: messageplan.Selection{Delayed: true}}
+		send("20s")
+		if plan := dropMessages(t, c, messageplan.Drop{Selection: drop.Selection, DryRun: true}, 0); plan.Age < 2000 {
+			t.Errorf("the plan's checkpoint is %v ms old", plan.Age)
+		}
+		dropMessages(t, c, drop, 1)
+
+		send("90s")
+		var p *router.Problem
+		if view, err := c.Jobs.DropMessages(t.Context(), "job", drop); !errors.As(err, &p) {
+			t.Fatalf("without a checkpoint: %+v, %v", view, err)
+		}
+		explained(t, p, "no-commit", "nothing was dropped")
+		time.Sleep(time.Minute)
 		c.Stop()
 	})
 }

@@ -2,15 +2,22 @@ package jobmanager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/weir-run/weir/internal/shared/messageplan"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/erase"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/pending"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/rewrite"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
+
+// dropCommitWait limits the wait for a checkpoint that confirms that there is nothing to drop.
+const dropCommitWait = time.Minute
 
 // Messages counts the selected pending messages in a job's last checkpoint, and lists up to limit of
 // them. The job need not be running.
@@ -37,7 +44,24 @@ func (m *Manager) surveyMessages(ctx context.Context, h *master.Handle, selectio
 		return none, err
 	}
 	err = survey.ReadState(ctx, &state.Snapshot)
-	return survey.View(state.Manifest.Number), err
+	view := survey.View(state.Manifest.Number)
+	view.Age = statequery.AgeMillis(state.Manifest.Time)
+	return view, err
+}
+
+// surveyAnew returns the plan of a drop from a checkpoint that is taken now.
+func (m *Manager) surveyAnew(ctx context.Context, h *master.Handle, selection messageplan.Selection) (none messageplan.PendingMessages, _ error) {
+	waiting, cancel := context.WithTimeout(ctx, dropCommitWait)
+	defer cancel()
+	err := h.CommitNow(waiting)
+	if err != nil && errors.Is(waiting.Err(), context.DeadlineExceeded) {
+		err = status.Error(status.TimedOut, "no-commit", "timed out waiting for a commit", fmt.Sprintf(
+			"job %s has taken no checkpoint since the request, so its pending messages are unknown, and nothing was dropped; see weir jobs %[1]s, and try again", h.Name))
+	}
+	if err != nil {
+		return none, err
+	}
+	return m.surveyMessages(ctx, h, selection, 0, true)
 }
 
 // DropMessages removes the selected invocations that have not started. It needs no room in a quota,
@@ -51,6 +75,9 @@ func (m *Manager) DropMessages(ctx context.Context, job string, drop messageplan
 		return none, err
 	}
 	view, err := m.surveyMessages(ctx, h, drop.Selection, 0, true)
+	if err == nil && !drop.DryRun && view.Droppable == 0 { // otherwise Rewrite takes a checkpoint
+		view, err = m.surveyAnew(ctx, h, drop.Selection)
+	}
 	if err != nil || drop.DryRun || view.Droppable == 0 {
 		return view, err
 	}

@@ -54,6 +54,7 @@ type Drop struct {
 // PendingMessages describes the selected messages of one checkpoint.
 type PendingMessages struct {
 	Checkpoint uint64           `json:"checkpoint" doc:"Checkpoint that was read, or that has committed the drop."`
+	Age        float64          `json:"ageMillis" doc:"Milliseconds since the checkpoint was committed. It is 0 in the result of a drop."`
 	Messages   int64            `json:"messages" doc:"Number of selected messages."`
 	Bytes      int64            `json:"bytes" doc:"Their size. The storage quota counts a queued message up to 4 times."`
 	Droppable  int64            `json:"droppable" doc:"How many of them can be dropped. In the result of a drop, how many were."`

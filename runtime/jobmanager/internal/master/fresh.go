@@ -24,14 +24,32 @@ func (h *Handle) CommitVersion(ctx context.Context) error {
 	})
 }
 
+// CommitNow returns after the last checkpoint includes all that the job did before the call. Unlike
+// CommitChanges, it does not rely on the reports of tasks, and waits for those that start or halt.
+func (h *Handle) CommitNow(ctx context.Context) error {
+	return h.commitUnless(ctx, func(j *master) bool {
+		return j.life.Phase() == lifecycle.Idle || j.life.Phase() == lifecycle.Requesting
+	})
+}
+
 func (h *Handle) commitIf(ctx context.Context, needed func(*master) bool) error {
+	return h.commitUnless(ctx, func(j *master) bool { return !j.canCommit() || !needed(j) })
+}
+
+func (j *master) canCommit() bool {
+	return j.epochs.coordinator != nil && j.life.Phase() == lifecycle.Active
+}
+
+func (h *Handle) commitUnless(ctx context.Context, needless func(*master) bool) error {
 	var asked *coordinator.Coordinator
 	var before uint64 // the last trigger before the request
 	return h.changeWhen(ctx, func(ctx context.Context, j *master) (bool, error) {
 		c := j.epochs.coordinator
 		switch {
-		case c == nil || j.life.Phase() != lifecycle.Active || !needed(j):
+		case needless(j):
 			return true, nil
+		case !j.canCommit():
+			return false, nil
 		case c == asked:
 			return c.CommittedAfter(before), nil
 		}
