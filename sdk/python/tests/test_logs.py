@@ -30,12 +30,12 @@ def test_records_reach_the_log_of_the_job(
         return found
 
     for n in range(4):
-        for kind, level in ("thread", "DEBUG"), ("task", "INFO"):
+        for kind, level in ("thread", "debug"), ("task", "info"):
             found = line(f"in a {kind} for k{n}")
             assert found.count(f"k{n}") == 2, "the line names its key"
             assert level in found and "shop/item" in found and "logger.py:" in found
-    assert "WARN" in line("about to fail")
-    assert "ERROR" in line("declined")
+    assert " warn" in line("about to fail")
+    assert " error " in line("declined")
     assert "below the level" not in text
     assert 32 << 10 < text.count("x") < 64 << 10
     assert "about to fail" in capfd.readouterr().err  # as without Weir
