@@ -13,7 +13,15 @@ from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pytest
-from pydantic import BaseModel, Field, HttpUrl, PrivateAttr, RootModel, SecretStr
+from pydantic import (
+    BaseModel,
+    Field,
+    HttpUrl,
+    PlainSerializer,
+    PrivateAttr,
+    RootModel,
+    SecretStr,
+)
 from test_sdk import Gift, Line, harness
 
 import weir
@@ -178,6 +186,10 @@ def test_a_change_is_refused(
         ),
         (tuple[date, timedelta], (date(2030, 1, 1), timedelta(1, 2, 3))),
         (dict[UUID, Decimal], {uuid4(): Decimal("1.10")}),
+        (
+            list[Annotated[Decimal, PlainSerializer(float)]],
+            [Decimal(5), Decimal("1.10")],
+        ),
         (tuple[Path, IPv4Address], (Path("a/b"), IPv4Address("127.0.0.1"))),
         (HttpUrl, HttpUrl("https://example.com/a")),
         (set[Point], {Point(n) for n in range(99, 0, -7)}),

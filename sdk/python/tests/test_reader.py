@@ -13,11 +13,19 @@ from types import GenericAlias
 from typing import Annotated, Any, NamedTuple
 
 import pytest
-from pydantic import BaseModel, ConfigDict, Field, Json, TypeAdapter, model_validator
+from pydantic import (
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    Json,
+    TypeAdapter,
+    model_validator,
+)
 from test_sdk import harness
 
 import weir
-from weir._codec import Codec
+from weir._codec import Codec, explain
 
 LONG = "12345678901234567.89"
 
@@ -116,7 +124,7 @@ def test_numbers_that_are_one_float_stay_apart() -> None:
 @pytest.mark.parametrize("members", [*permutations([Decimal, float, str, int], 3)])
 def test_a_union_chooses_as_pydantic_does(members: Any) -> None:
     kind, text = GenericAlias(list, reduce(or_, members)), '[1.5, "1.5", 2]'
-    want = TypeAdapter(kind).validate_json(text, strict=True)
+    want: Any = TypeAdapter(kind).validate_json(text, strict=True)
     assert repr(read(kind, text)) == repr(want)
 
 
@@ -124,6 +132,19 @@ def test_a_model_with_its_own_init_refuses_to_round() -> None:
     assert read(OwnInit, '{"fee":{"amount":1.5}}').fee.amount == Decimal("1.5")
     with pytest.raises(ValueError, match="__init__ would round"):
         read(OwnInit, f'{{"fee":{{"amount":{LONG}}}}}')
+
+
+def test_a_validator_that_rounds_is_refused() -> None:
+    kind = list[Annotated[Decimal, BeforeValidator(lambda v: Decimal(str(v)))]]
+    assert read(kind, f'[1.5, "{LONG}"]') == [Decimal("1.5"), Decimal(LONG)]
+    with pytest.raises(ValueError, match="rounded float"):
+        read(kind, f"[{LONG}]")
+
+
+def test_an_error_names_a_decimal_in_a_union() -> None:
+    with pytest.raises(ValueError) as caught:
+        read(Decimal | int, "null")
+    assert explain(caught.value).startswith("decimal: ")
 
 
 class Strict(BaseModel):

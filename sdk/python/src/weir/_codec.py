@@ -16,7 +16,7 @@ from typing import Annotated, Any, NewType, Union, get_args, get_origin
 from pydantic import PydanticUserError, TypeAdapter, ValidationError
 from pydantic_core import from_json, to_json
 
-from weir import _exact, _wire
+from weir import _digits, _exact, _wire
 from weir._reader import Reader
 
 BYTES = b"weir/bytes"
@@ -93,7 +93,7 @@ def explain(error: ValueError) -> str:
     return "; ".join(
         f"{'.'.join(map(str, e['loc']))}: {e['msg']}".removeprefix(": ")
         for e in error.errors()[:_MAX_ERRORS]
-    )
+    ).replace(_digits.LABEL, "decimal")
 
 
 def _is_finite(value: Any) -> bool:

@@ -1,11 +1,12 @@
 """Gives a Decimal the digits of a JSON number that pydantic has parsed as a float."""
 
 import contextlib
+import functools
 import math
 import re
 from collections.abc import Callable
 from contextvars import ContextVar
-from decimal import Decimal
+from decimal import Context, Decimal, localcontext
 from typing import Any
 
 from pydantic_core import to_json
@@ -18,7 +19,21 @@ _TOKEN = re.compile(
 _Validate = Callable[[bytes], Any]
 # Returns the text of a float, or None if it is not from the document.
 _Lookup = Callable[[float], bytes | None]
-_lookup: ContextVar[_Lookup] = ContextVar("lookup")
+_document: ContextVar["_Document"] = ContextVar("document")
+
+# What pydantic calls such a Decimal in an error about a union.
+LABEL = "function-before[decimal(), json[decimal]]"
+
+
+class _Document:
+    """The JSON that is being validated."""
+
+    def __init__(self, data: bytes, lookup: _Lookup) -> None:
+        self.data, self.lookup = data, lookup
+
+    @functools.cached_property
+    def rounded(self) -> set[Decimal]:
+        return rounded(self.data)
 
 
 def keep(data: bytes, validate: _Validate) -> Any:
@@ -47,13 +62,23 @@ def nested(value: Any, validate: Callable[[Any], Any]) -> Any:
 
 def decimal(value: Any) -> bytes:
     """Returns the JSON for a Decimal, in which a fraction is a string of its digits."""
-    text = _lookup.get()(value) if type(value) is float else None
+    document = _document.get()
+    if isinstance(value, Decimal) and value.is_finite() and value in document.rounded:
+        raise ValueError(
+            "a validator has made this Decimal from a rounded float; return the number"
+            " unchanged, or send it as a string"
+        )
+    text = document.lookup(value) if type(value) is float else None
     return b'"%s"' % text if text else to_json(value)
 
 
-def float_rounds(data: bytes) -> bool:
-    """Reports whether a float changes the value of any number in a document."""
-    return any(Decimal(t.decode()) != Decimal(repr(float(t))) for t in _fractions(data))
+def rounded(data: bytes) -> set[Decimal]:
+    """Returns what floats make of those numbers in a document whose value they change."""
+    with localcontext(Context(traps=[])):  # an exponent may be out of range
+        pairs = [
+            (Decimal(t.decode()), Decimal(repr(float(t)))) for t in _fractions(data)
+        ]
+    return {short for exact, short in pairs if short != exact}
 
 
 def _fractions(data: bytes) -> set[bytes]:
@@ -83,8 +108,8 @@ def _order(validate: _Validate, data: bytes, texts: set[bytes]) -> list[bytes | 
 
 
 def _run(validate: _Validate, data: bytes, lookup: _Lookup) -> Any:
-    token = _lookup.set(lookup)
+    token = _document.set(_Document(data, lookup))
     try:
         return validate(data)
     finally:
-        _lookup.reset(token)
+        _document.reset(token)

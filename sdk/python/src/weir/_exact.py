@@ -10,6 +10,7 @@ import marshal
 from collections import deque
 from collections.abc import Iterable
 from datetime import tzinfo
+from decimal import Decimal
 from enum import Enum
 from typing import Any, Literal, get_origin
 from uuid import UUID
@@ -66,6 +67,8 @@ def compare(value: Any, copy: Any, *, keep_defaults: bool = False) -> Unset:
         if value != copy:
             raise Changed
         return {}
+    if kind is Decimal and value.is_finite() and value == copy:
+        return {}  # only the user's own serializer can have changed the trailing zeros
     if _same_plain_data(value, copy):
         return {}
     unset = {}

@@ -83,7 +83,7 @@ class Reader:
     def read(self, data: bytes, by_name: bool | None) -> Any:
         if not self._decimals:
             return self._validate(data, by_name)
-        if self._has_init and _digits.float_rounds(data):
+        if self._has_init and _digits.rounded(data):
             raise ValueError(
                 "a model with its own __init__ would round a number for its Decimal;"
                 " send the number as a string, or use model_post_init"
