@@ -30,14 +30,23 @@ func invocationText(in *jobmanager.Invocation) string {
 	}
 	fmt.Fprintf(&text, "%s  %s  from %s  checkpoint %d\n", clock(in.Time), escaped(addressText(&in.KeyAddress)), escaped(from), in.Checkpoint)
 	line("handler", in.Handler)
-	line("input", payloadText(&in.Input))
+	if in.Redacted {
+		line("input", "(hidden by omitRequests, like its values and logs)")
+	} else {
+		line("input", payloadText(&in.Input))
+	}
 	for _, s := range in.States {
 		if s.Entry != nil {
 			s.Name += "[" + payloadText(s.Entry) + "]"
 		}
-		if before := cmp.Or(payloadText(s.Before), "(none)"); s.Changed {
+		switch before := cmp.Or(payloadText(s.Before), "(none)"); {
+		case in.Redacted && s.Changed:
+			line("state", s.Name+":", "(changed)")
+		case in.Redacted:
+			line("state", s.Name+":", "(unchanged)")
+		case s.Changed:
 			line("state", s.Name+":", before, "->", cmp.Or(payloadText(s.After), "(none)"))
-		} else {
+		default:
 			line("state", s.Name+":", before, "(unchanged)")
 		}
 	}

@@ -3,6 +3,7 @@ package integration_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -132,6 +133,22 @@ func TestTimelineShowsEachInvocationOfABatch(t *testing.T) {
 		if out, dead := c.Broker.Count("out"), c.Broker.Count("dead"); out != 11 || dead != 1 {
 			t.Errorf("%d records and %d dead letters", out, dead)
 		}
+	})
+}
+
+func TestTimelineHidesOmittedRequests(t *testing.T) {
+	withObserved(t, func(j *functions.Job) { j.OmitRequests = []string{"t/a"} }, func(t *testing.T, c *runtimetest.Cluster) {
+		next := tailKey(t, c, "ann")
+		for _, request := range []string{"put secret", "map secret", "later secret", "fail secret"} {
+			c.Call("t/a", "ann", request)
+		}
+		page := next(2 * time.Second)
+		expectTimeline(t, page, "t/a/ann() > egress:: reply::", "t/a/ann() > >", "t/a/ann() > timer::", "t/a/ann() > the function failed")
+		if text, err := json.Marshal(page); err != nil || bytes.Contains(text, []byte("secret")) || !page.Invocations[0].Redacted {
+			t.Errorf("%s, %v", text, err)
+		}
+		produceTogether(c, "ann", "a record")
+		expectTimeline(t, next(2*time.Second), "t/a/ann(a record) 3>4")
 	})
 }
 

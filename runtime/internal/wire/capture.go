@@ -61,6 +61,7 @@ type Invocation struct {
 	Logs       []InvocationLog `json:"logs"`
 	Error      string          `json:"error,omitempty" doc:"Why the invocation failed. It then has no effects."`
 	Omitted    int             `json:"omitted,omitempty" doc:"States, effects and log lines beyond the size limit."`
+	Redacted   bool            `json:"redacted,omitempty" doc:"True for a request that omitRequests lists. It has no input, values, logs or error text."`
 }
 
 // Payload is the start of a value.

@@ -24,6 +24,8 @@ const (
 	// overhead per item.
 	sectionBytes = 32 << 10
 	itemBytes    = 256
+
+	failedText = "the function failed"
 )
 
 // Record collects one invocation while it runs. It copies everything that it keeps.
@@ -51,7 +53,36 @@ func Begin(s *scope.Scope, state statestore.Backend, m *functions.Message, batch
 	if m.Sender != functions.NoSender {
 		r.invocation.Sender = r.address(m.Sender, m.SenderKey)
 	}
+	r.Covers(m)
 	return r
+}
+
+// Covers notes that the record includes the outcome of m. If the job omits that request, the record
+// is redacted.
+func (r *Record) Covers(m *functions.Message) {
+	if r.scope.Plan.Omits(m) != "" {
+		r.invocation.Redacted = true
+	}
+}
+
+// Invocation returns the finished record. If that is redacted, it has only the names of states and
+// the kinds and receivers of effects, because any other text may be a copy of the request.
+func (r *Record) Invocation() wire.Invocation {
+	in := r.invocation
+	if !in.Redacted {
+		return in
+	}
+	in.Input, in.States, in.Effects, in.Logs = wire.Payload{}, []wire.StateChange{}, []wire.Effect{}, []wire.InvocationLog{}
+	for _, s := range r.invocation.States {
+		in.States = append(in.States, wire.StateChange{Name: s.Name, Type: s.Type, Changed: s.Changed})
+	}
+	for _, e := range r.invocation.Effects {
+		in.Effects = append(in.Effects, wire.Effect{Kind: e.Kind, To: e.To, Target: e.Target, Due: e.Due})
+	}
+	if in.Error != "" {
+		in.Error = failedText
+	}
+	return in
 }
 
 var sources = map[functions.Kind]string{
@@ -112,7 +143,7 @@ func (r *Record) Log(level int, line []byte) {
 // Failed records why the invocation failed. r may be nil.
 func (r *Record) Failed(cause string) {
 	if r != nil {
-		r.invocation.Error = cmp.Or(r.text([]byte(cause)), "the function failed")
+		r.invocation.Error = cmp.Or(r.text([]byte(cause)), failedText)
 	}
 }
 

@@ -165,7 +165,7 @@ func (r *Recorder) Add(m *functions.Message, record *Record) {
 			w.skipped.Add(1)
 		default:
 			l.take(s.Steady)
-			invocation := record.invocation
+			invocation := record.Invocation()
 			invocation.Downstream = l == &w.downstream
 			r.pending = append(r.pending, uncommitted{wire.Captured{Watch: w.id, Invocation: &invocation, Bytes: record.bytes}, s.Trigger})
 			r.bytes.Add(int64(record.bytes))

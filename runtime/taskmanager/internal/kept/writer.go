@@ -158,21 +158,11 @@ func (w *Writer) identifyUnkept(m *functions.Message) {
 
 // omits reports whether the job leaves out the request, and then keeps only the name of its handler.
 func (w *Writer) omits(m *functions.Message) bool {
-	omitted := w.Scope.Plan.Job.OmitRequests
-	if len(omitted) == 0 {
-		return false
+	item := w.Scope.Plan.Omits(m)
+	if item != "" {
+		w.keep(&inputlog.Entry{Kind: inputlog.Request, Flags: inputlog.Removed, Source: []byte(item)})
 	}
-	function, _ := functions.UserAddress(w.Scope.Plan.Functions[m.Target].Name, m.Key)
-	handler := abi.PseudoHeader(m.Ext, abi.HeaderHandler)
-	names := []string{function.String(), inputlog.HandlerName(function, handler)}
-	if shared := functions.SharedRule(string(handler)); shared != "" {
-		names = append(names, inputlog.HandlerName(function, []byte(shared)))
-	}
-	at := slices.IndexFunc(omitted, func(name string) bool { return slices.Contains(names, name) })
-	if at >= 0 {
-		w.keep(&inputlog.Entry{Kind: inputlog.Request, Flags: inputlog.Removed, Source: []byte(omitted[at])})
-	}
-	return at >= 0
+	return item != ""
 }
 
 // KeepFetch keeps the records of a schedule or of a source that is read once, under its identity. For

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/sdk/abi"
@@ -58,6 +59,22 @@ func (f *Function) RejectsWaiting(m *functions.Message) string { return f.reject
 func (f *Function) rejectsHandler(ext []byte) string {
 	if handler := abi.PseudoHeader(ext, abi.HeaderHandler); handler != nil && f.Access(string(handler)) == "" && !f.Remote() {
 		return fmt.Sprintf("the job's current version has no handler %.255q for this function", handler)
+	}
+	return ""
+}
+
+// Omits returns the item of the job's omitRequests that covers m, or "" if there is none.
+func (p *Plan) Omits(m *functions.Message) string {
+	if len(p.Job.OmitRequests) == 0 || m.Kind != functions.KindRequest {
+		return ""
+	}
+	address, _ := functions.UserAddress(p.Functions[m.Target].Name, m.Key)
+	function, handler := address.String(), string(abi.PseudoHeader(m.Ext, abi.HeaderHandler))
+	names := []string{function, function + "#" + handler, function + "#" + functions.SharedRule(handler)}
+	for _, item := range p.Job.OmitRequests {
+		if slices.Contains(names, item) {
+			return item
+		}
 	}
 	return ""
 }

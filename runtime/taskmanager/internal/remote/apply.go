@@ -38,6 +38,11 @@ func (d *Dispatcher) apply(writes []statestore.Entry) error {
 	d.Scope.Stats.Invocations.Add(uint64(len(d.messages)))
 	d.Scope.Load.Called(&d.last, 0)
 	d.Meter.CalledRemote(last.Target, len(d.messages))
+	if record := a.Capture.Current; record != nil {
+		for i := range d.messages {
+			record.Covers(&d.messages[i])
+		}
+	}
 	if status := a.Overturned(&d.last, &d.last.Groups[0], 1); status != 0 { // it has run alone
 		return a.KeepRefused(last, status)
 	}
