@@ -257,6 +257,10 @@ func (a *API) complete(ctx context.Context, name string, job *functions.Job) err
 	for i := range job.Modules {
 		m := &job.Modules[i]
 		if m.Remote() {
+			if slices.ContainsFunc(m.Endpoints, func(e functions.Endpoint) bool { return e.Describe != "" }) {
+				return newProblem(http.StatusUnprocessableEntity, "job-invalid", "refused",
+					"an endpoint of "+m.File+" has describe, which a server does not run; use weir deploy or weir resource, or replace it with types, set to the command's output")
+			}
 			m.DescribeRemote()
 			continue
 		}

@@ -20,6 +20,8 @@ type Dictionary struct {
 	// Types are those of States, which outlast the versions that a job keeps. One is empty, or missing at the end, where no version has declared the state
 	// since types are kept here.
 	Types []string `json:"types,omitempty"`
+	// DroppedFields outlast the lines of acceptLoss, because a stored value keeps a field until its next write.
+	DroppedFields []DroppedField `json:"droppedFields,omitempty"`
 }
 
 // States that the platform keeps for itself, in the key groups of the addresses that they belong to: no dictionary gives these
@@ -35,7 +37,7 @@ const maxNumbers = min(NoSender, DelayedState) &^ MapEntries
 // Extend is the dictionary with what the job's modules add to it, at the end. Their descriptions are bound. It panics
 // when the numbers run out: Room says so before.
 func (d *Dictionary) Extend(job *Job) Dictionary {
-	next := Dictionary{Functions: slices.Clone(d.Functions), States: slices.Clone(d.States), Types: slices.Clone(d.Types)}
+	next := Dictionary{Functions: slices.Clone(d.Functions), States: slices.Clone(d.States), Types: slices.Clone(d.Types), DroppedFields: d.DroppedFields}
 	functions, states := make(map[TypeName]bool), make(map[StateKey]int)
 	for _, t := range d.Functions {
 		functions[t] = true

@@ -228,7 +228,7 @@ func (j *Job) checkPolicyTargets(f *findings, specs map[TypeName]*FunctionSpec, 
 		function, handler, named := strings.Cut(name, "#")
 		t, err := ParseTypeName(function)
 		spec := specs[t]
-		if err != nil || spec == nil && j.EndpointFor(t) == nil {
+		if err != nil || spec == nil && !j.mayHaveFunction(t) {
 			f.add(path, didYouMean(function, names), "no module has function %.512q", function)
 			return
 		}

@@ -34,6 +34,7 @@ func (p *parsing) endpoint(kind string, o *object) {
 	e.readProtocol(o)
 	e.MaxBatch = max(o.field("maxNumBatchRequests").integer(e.MaxBatch), 0)
 	e.Command = o.field("command").text("")
+	e.readTypes(o)
 	if retry := o.field("retry"); retry.present() {
 		e.Retry = new(p.retry(retry.object(), defaultRetry))
 	}
@@ -164,6 +165,7 @@ func (e *Endpoint) check(f *findings, path string, earlier []Endpoint) {
 	if problem := e.urlProblem(); problem != "" {
 		f.add(path+".urlPathTemplate", "write a URL such as http://functions:8000/"+NamePlaceholder, "urlPathTemplate %s", problem)
 	}
+	e.checkTypes(f, path)
 	within(f, path+".maxNumBatchRequests", int64(e.MaxBatch), 0, 1<<31-1)
 	within(f, path+".transport.pool_size", int64(e.Connections), 1, maxEndpointConnections)
 	within(f, path+".transport.payload_max_bytes", int64(e.MaxBytes), 1, maxEndpointBytes)

@@ -42,6 +42,8 @@ type Endpoint struct {
 	Retry *Retry `json:"retry,omitempty"`
 	// Command starts the service in weir dev. It never reaches a server.
 	Command string `json:"-"`
+	// Describe prints Types. A client replaces it with them, and a server refuses it.
+	Describe string `json:"describe,omitempty"`
 	// Types is nil unless the endpoint has a describe command.
 	Types *EndpointTypes `json:"types,omitempty"`
 }
@@ -130,7 +132,7 @@ func (j *Job) EndpointFor(t TypeName) *Endpoint {
 // mayHaveHandler reports whether only a remote function's service can say if it has a handler.
 func (j *Job) mayHaveHandler(t TypeName, handler string) bool {
 	e := j.EndpointFor(t)
-	return e != nil && endpointurl.Extended(e.URL) && checkName(handler) == nil
+	return e != nil && !e.Described() && endpointurl.Extended(e.URL) && checkName(handler) == nil
 }
 
 // accepts reports whether a name is safe to put in the URL. Senders choose it, so it must not lead

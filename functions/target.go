@@ -71,7 +71,7 @@ func (j *Job) checkNamedTargets(f *findings, specs map[TypeName]*FunctionSpec) {
 	for path, r := range j.namedTargets {
 		spec := specs[r.function]
 		switch receivers := spec.handlersExcept("read"); {
-		case spec == nil && j.EndpointFor(r.function) == nil: // checkTargets reports it
+		case spec == nil && !j.mayHaveFunction(r.function): // checkTargets reports it
 		case j.mayHaveHandler(r.function, r.handler):
 		case spec != nil && spec.Workflow != nil && WorkflowAccess(r.handler) == "write" && r.handler != WorkflowResult:
 		case spec != nil && slices.ContainsFunc(spec.States, func(s StateSpec) bool { return s.Windows != nil }):
@@ -82,7 +82,8 @@ func (j *Job) checkNamedTargets(f *findings, specs map[TypeName]*FunctionSpec) {
 	}
 }
 
-// handlersExcept lists the handlers with any other access level. s is nil for a remote function.
+// handlersExcept lists the handlers with any other access level. s is nil for a remote function that is
+// not described.
 func (s *FunctionSpec) handlersExcept(access string) (names []string) {
 	if s == nil {
 		return nil

@@ -2,6 +2,7 @@ package functions
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -42,9 +43,13 @@ func (j *Job) checkDescriptions(f *findings) {
 		names = append(names, t.String())
 	}
 	specs := j.functionSpecs()
-	j.checkTargets(f, specs, names)
-	j.checkNamedTargets(f, specs)
-	j.checkPolicyTargets(f, specs, names)
+	targets, targetNames := maps.Clone(specs), slices.Clone(names)
+	for e, function := range j.DescribedFunctions {
+		targets[function.Type], targetNames = e.Types.Spec(function), append(targetNames, function.Type.String())
+	}
+	j.checkTargets(f, targets, targetNames)
+	j.checkNamedTargets(f, targets)
+	j.checkPolicyTargets(f, targets, targetNames)
 	j.checkSteps(f, specs)
 	j.checkScheduledRuns(f, specs)
 	j.checkEventTimeOrder(f, specs)
@@ -162,7 +167,7 @@ func (j *Job) checkTargets(f *findings, specs map[TypeName]*FunctionSpec, names 
 	check := func(path string, target TypeName) {
 		if spec := specs[target]; spec != nil && spec.Step {
 			f.add(path, "list it under the steps of an ingress in module.yaml", "%s is a step, not a function", target)
-		} else if spec == nil && j.EndpointFor(target) == nil {
+		} else if spec == nil && !j.mayHaveFunction(target) {
 			f.add(path, didYouMean(target.String(), names), "no module has function %s", target)
 		}
 	}

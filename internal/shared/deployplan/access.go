@@ -105,6 +105,13 @@ func (w *widenings) addTargets(current, next *functions.Job, before, after *rout
 // handlerAccess returns the access level of each named handler, and "" for each function.
 func handlerAccess(job *functions.Job) map[string]string {
 	access := map[string]string{}
+	for _, f := range job.DescribedFunctions {
+		for _, h := range f.Handlers {
+			if h.Name != "" {
+				access[f.Type.String()+"#"+h.Name] = h.Access
+			}
+		}
+	}
 	for i := range job.Modules {
 		if description := job.Modules[i].Description; description != nil {
 			for _, f := range description.Functions {

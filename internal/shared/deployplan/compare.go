@@ -29,7 +29,9 @@ func compare(current, next *functions.Job) []Change {
 		delete(after, ownSettings)
 	} else {
 		before = partsOf(current, next)
+		addDescribed(before, current, next)
 	}
+	addDescribed(after, next, current)
 	changes := []Change{}
 	for _, p := range union(before, after, func(a, b part) int {
 		return cmp.Or(slices.Index(kinds, a.kind)-slices.Index(kinds, b.kind), cmp.Compare(a.name, b.name))
@@ -138,15 +140,23 @@ func addModule(parts map[part]settings, name string, m functions.Module) {
 	if m.File == m.Digest {
 		m.File = ""
 	}
+	endpoints := m.Endpoints
+	m.Endpoints = slices.Clone(endpoints)
+	for i := range m.Endpoints {
+		m.Endpoints[i].Types = nil // see addDescribed
+	}
 	module := settingsOf(m)
 	module["edition"] = value{text: strconv.Itoa(int(edition))}
-	for i, e := range m.Endpoints {
+	for i, e := range endpoints {
 		at, replies := "endpoints["+strconv.Itoa(i)+"].", endpointurl.Replies(e.URL)
 		module[at+"url"] = value{text: endpointurl.Template(e.URL), hidden: true}
 		module[at+"replies"] = value{text: strconv.FormatBool(replies), zero: !replies}
 		module[at+"protocol"] = value{text: "statefun", zero: true}
 		if endpointurl.Extended(e.URL) {
 			module[at+"protocol"] = value{text: "weir"}
+		}
+		if e.Described() {
+			module[at+"types"] = value{text: e.Types.Hash}
 		}
 	}
 	parts[part{"module", name}] = module

@@ -74,7 +74,7 @@ func New(current, next *functions.Job) Plan {
 		}
 	}
 	if current != nil {
-		p.Warnings, p.Widens, p.Notes = changedKeys(current, next), widened(current, next), changedRules(current, next)
+		p.Warnings, p.Widens, p.Notes = changedKeys(current, next), widened(current, next), append(changedRules(current, next), changedTypes(current, next)...)
 	}
 	return p
 }

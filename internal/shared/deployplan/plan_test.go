@@ -112,6 +112,9 @@ func eachSetting(path string, v reflect.Value, visit func(path string, set func(
 		for i := range v.NumField() {
 			// Of a description, only the functions are compared. The rest changes with the digest.
 			f := v.Type().Field(i)
+			if v.Type() == reflect.TypeFor[functions.EndpointTypes]() && f.Name != "Hash" { // likewise
+				continue
+			}
 			if f.IsExported() && f.Tag.Get("json") != "-" && (v.Type() != reflect.TypeFor[functions.Description]() || f.Name == "Functions") {
 				eachSetting(path+"."+f.Name, v.Field(i), visit)
 			}

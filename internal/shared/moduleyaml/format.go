@@ -6,6 +6,7 @@
 package moduleyaml
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
@@ -117,7 +118,13 @@ func moduleSpec(module functions.Module) mapping {
 }
 
 func endpointSpec(e *functions.Endpoint) mapping {
-	m := fieldsOf(e)
+	plain := *e
+	plain.Types = nil
+	m := fieldsOf(&plain)
+	if e.Described() {
+		types, _ := json.Marshal(e.Types) // a valid job has been encoded before
+		m.set("types", convert(reflect.ValueOf(string(types)), false))
+	}
 	m.remove("url")
 	m.set("urlPathTemplate", endpointurl.Template(e.URL))
 	if endpointurl.Extended(e.URL) {

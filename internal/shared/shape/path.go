@@ -130,3 +130,20 @@ func visit(value any, path []string, found func(object map[string]any, name stri
 		}
 	}
 }
+
+// LastName returns the name of the member at which a path ends, or "".
+func LastName(path string) string {
+	segments := split(path)
+	if len(segments) == 0 {
+		return ""
+	}
+	switch last := segments[len(segments)-1]; {
+	case last == anyKey || last == "[]":
+		return ""
+	case last[0] == '[':
+		name, _ := strconv.Unquote(last[1 : len(last)-1])
+		return name
+	default:
+		return last[1:]
+	}
+}

@@ -20,6 +20,9 @@ const (
 	requestField         = 100
 	extendedRequestField = 101
 	extendedResultField  = 102
+	// typedRequestField holds a request with Terms.Types. The SDK of 0.6.0 would ignore those and run
+	// its handlers, with their side effects, on every retry.
+	typedRequestField = 103
 )
 
 // ErrProtocol reports a response that did not come from a service on Weir's SDK. No message is at
@@ -76,6 +79,12 @@ type Terms struct {
 	Deadline     int64  // Unix milliseconds on the service's clock
 	IDs          []byte // IDBytes for each message, or none
 	Types        []byte // the hash of the deployed types, or none
+	Drops        []byte // see AppendDrop
+}
+
+// AppendDrop appends a stored field that the service may erase, for Terms.Drops.
+func AppendDrop(b []byte, state, field string) []byte {
+	return appendBytes(b, 11, appendBytes(appendBytes(nil, 1, []byte(state)), 2, []byte(field)))
 }
 
 // Announce adds the terms to an extended request.
@@ -85,7 +94,7 @@ func (r *Request) Announce(t Terms) {
 		r.body = appendBytes(r.body, 9, t.IDs)
 	}
 	if len(t.Types) > 0 {
-		r.body = appendBytes(r.body, 10, t.Types)
+		r.body, r.typed = append(appendBytes(r.body, 10, t.Types), t.Drops...), true
 	}
 }
 

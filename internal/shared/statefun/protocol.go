@@ -37,12 +37,12 @@ type TypedValue struct {
 // Request builds a ToFunction message. It can be reused.
 type Request struct {
 	body, field, nested []byte
-	extended            bool
+	extended, typed     bool
 }
 
 // Reset starts a request for an address.
 func (r *Request) Reset(target Address) {
-	r.body, r.extended = r.appendAddress(r.body[:0], 1, target), false
+	r.body, r.extended, r.typed = r.appendAddress(r.body[:0], 1, target), false, false
 }
 
 // State adds a registered state, which may be absent.
@@ -64,7 +64,9 @@ func (r *Request) Len() int {
 // Bytes returns the encoded request in new memory.
 func (r *Request) Bytes() []byte {
 	number := protowire.Number(requestField)
-	if r.extended {
+	if r.typed {
+		number = typedRequestField
+	} else if r.extended {
 		number = extendedRequestField
 	}
 	return appendBytes(make([]byte, 0, r.Len()), number, r.body)

@@ -149,6 +149,7 @@ var features = []feature{
 	{name: "remote-handlers", used: func(v *Version) bool {
 		return slices.ContainsFunc(v.Job.Endpoints(), func(e *functions.Endpoint) bool { return endpointurl.Extended(e.URL) })
 	}},
+	{name: "remote-types", used: func(v *Version) bool { return slices.ContainsFunc(v.Job.Endpoints(), (*functions.Endpoint).Described) }},
 	{name: FeatureTrunks},
 	{name: FeatureHealth},
 	{name: FeatureYield},
@@ -179,6 +180,7 @@ var numberedFeatures = []string{
 	"runs-behind",
 	FeatureReread,
 	FeatureWindowTransfers,
+	"remote-types",
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

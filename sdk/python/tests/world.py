@@ -74,6 +74,7 @@ class World(contextlib.ExitStack):
         if dev:
             module = shutil.copytree(dev, folder / "project") / "module.yaml"
             text = module.read_text().replace(":8000", f":{self.port}")
+            text = text.replace("sh run.sh -m", f"{sys.executable} -B -m")
             module.write_text(text.replace("sh run.sh", f"{sys.executable} main.py"))
             verb = ["dev", "project", "--kafka", f"127.0.0.1:{next(self.ports)}"]
         self.server = self.run(

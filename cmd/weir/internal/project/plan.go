@@ -29,6 +29,8 @@ type Plan struct {
 	Job      *functions.Job // nil for a lone module, until it is described
 	Modules  []Module
 	Warnings []string
+
+	folder string // of module.yaml
 }
 
 // Module is one module of a plan.
@@ -201,7 +203,7 @@ func planDocument(env hostenv.Env, document string) (*Plan, error) {
 	if err := prepareSources(job, folder); err != nil {
 		return nil, err
 	}
-	p := &Plan{Job: job}
+	p := &Plan{Job: job, folder: folder}
 	for i := range job.Warnings {
 		p.Warnings = append(p.Warnings, job.Warnings[i].Error())
 	}
@@ -307,6 +309,7 @@ func LoadModule(env hostenv.Env, path, name string) (*Plan, error) {
 }
 
 // Build compiles the modules that have source, one at a time, because the compiler uses all cores.
+// It then runs the describe commands of the endpoints.
 func (p *Plan) Build(ctx context.Context, environ []string) ([]Built, error) {
 	var all []Built
 	for i := range p.Modules {
@@ -320,7 +323,7 @@ func (p *Plan) Build(ctx context.Context, environ []string) ([]Built, error) {
 		}
 		all = append(all, b)
 	}
-	return all, nil
+	return all, p.describeEndpoints(ctx, environ)
 }
 
 // Read returns the bytes of a module.

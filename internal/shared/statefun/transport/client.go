@@ -162,6 +162,10 @@ func (c *Client) read(response *fasthttp.Response) ([]byte, error) {
 	if response.StatusCode() == http.StatusServiceUnavailable && string(response.Body()) == busyBody {
 		return nil, statefun.ErrBusy
 	}
+	if response.StatusCode() == http.StatusNotImplemented && c.config.Endpoint.Described() {
+		c.http.CloseIdleConnections() // the next request may reach another replica
+		return nil, fmt.Errorf("%w: status 501: the endpoint describes its types, so its service needs the SDK of Weir 0.7.0 or later", statefun.ErrUnavailable)
+	}
 	if status := response.StatusCode(); status/100 != 2 {
 		return nil, c.blame(status, statusError(status, response.Body()))
 	}

@@ -168,6 +168,9 @@ func (i inheritance) check(ctx context.Context, next *registry.Version, override
 		return &state.Snapshot, state.Release, nil
 	}
 	report, err := change.Check(ctx)
+	if change.Sandbox != nil && !i.unchanged {
+		next.Dictionary.AddDropped(change.DroppedFields(&report))
+	}
 	if stale {
 		report.Warnings = append(report.Warnings, fmt.Sprintf("the job did not commit a checkpoint within %v, so its latest changes were not checked", commitWait))
 	}

@@ -69,6 +69,7 @@ func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int, 
 		if err != nil {
 			return nil, err
 		}
+		target.Dictionary.AddDropped(older.Dictionary.DroppedFields)
 		target.Offsets, target.Plan = carry, plan.Stored()
 		return target, nil
 	})

@@ -53,6 +53,9 @@ func (l *losses) prepare(ctx context.Context, s *sample) (err error) {
 
 // shape returns the type that a sample's module declares, or nil if it does not describe it.
 func (s *sample) shape(ctx context.Context, g *guests) (*shape.Shape, error) {
+	if s.function.described() {
+		return s.decoder().shape, nil
+	}
 	if !s.function.module.Description.EchoesChecks {
 		return nil, nil
 	}

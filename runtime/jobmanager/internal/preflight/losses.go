@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	keepValues   = "to keep stored values, keep their fields and types or add a migration; see weir help state-migration"
-	keepFields   = "to keep a field in a migration, copy it in the conversion"
-	keepMessages = "to keep pending messages, keep their handler and its input type until they are delivered"
+	keepValues       = "to keep stored values, keep their fields and types or add a migration; see weir help state-migration"
+	keepFields       = "to keep a field in a migration, copy it in the conversion"
+	keepRemoteValues = "to keep stored values, keep their states and types, and give a renamed field its former name as an alias; see weir help python"
+	keepMessages     = "to keep pending messages, keep their handler and its input type until they are delivered"
 )
 
 // losses collects what the next version would lose, and what could not be checked.
@@ -32,13 +33,14 @@ type losses struct {
 	sampled          []string // subjects of which only a part was checked
 	uncompared       []string // subjects whose type is not described by both versions
 	unchecked        bool     // a loss could hide in a migration, or in a value whose type is not described
+	bySchemas        bool     // the types of a described endpoint change
 	checkpoint       uint64
 }
 
 // checkLosses adds the losses to the report, and refuses the next version if its rules say so.
 func checkLosses(ctx context.Context, c *Change, report *Report) error {
 	v := newVerdict(c, report)
-	if c.Recheck || !maps.EqualFunc(functionsOf(c.Current), functionsOf(c.Next), sameCode) {
+	if c.Recheck || !maps.EqualFunc(checkedFunctions(c.Current), checkedFunctions(c.Next), sameCode) {
 		l := &losses{verdict: v}
 		if err := findLosses(ctx, c, l); err != nil {
 			v.fail(err, l.refuses(nil) && ctx.Err() == nil)
@@ -61,11 +63,16 @@ func (l *losses) summarize() {
 		l.report.Notes = append(l.report.Notes, "the declared fields were not compared for "+strings.Join(l.uncompared, "; ")+
 			", because the SDK or the schema of a version does not describe them; the check can miss a renamed field in a loose object")
 	}
+	if l.bySchemas {
+		l.report.Notes = append(l.report.Notes, "the values and messages of remote functions were compared with their schemas; the service's validators were not run")
+	}
 	if len(l.lines) > 0 || l.values+l.messages == 0 {
 		return
 	}
 	claim := "no loss in %s and %s of checkpoint %d"
-	if l.unchecked || len(l.sampled) > 0 {
+	if l.bySchemas {
+		claim = "this version's types fit %s and %s of checkpoint %d"
+	} else if l.unchecked || len(l.sampled) > 0 {
 		claim = "this version reads %s and %s of checkpoint %d"
 	}
 	l.report.Checked = append(l.report.Checked, fmt.Sprintf(claim, count(l.values, "stored value"), count(l.messages, "pending message"), l.checkpoint))
@@ -76,7 +83,7 @@ func (l *losses) summarize() {
 func (l *losses) refuses(f *function) bool {
 	c := l.change
 	return c.strict() || slices.ContainsFunc(slices.Concat(sortedFunctions(c.Current), sortedFunctions(c.Next)), func(other *function) bool {
-		return other.module.Edition().RefusesLoss() && (f == nil || other.Type == f.Type || other.module.File == f.module.File)
+		return (other.described() || other.module.Edition().RefusesLoss()) && (f == nil || other.Type == f.Type || other.module.File == f.module.File)
 	})
 }
 
@@ -183,7 +190,7 @@ func (l *losses) addCoverage(s *sample, checked int) {
 		note = s.subject() + " were not checked, because that needs edition 3"
 	case !m.Description.EchoesChecks:
 		note = fmt.Sprintf("module %q is too old to be checked for lost fields and messages; rebuild it with this release", m.File)
-	case s.opaque:
+	case s.opaque && !s.function.described():
 		note = s.subject() + " was not checked for lost fields, because it is not JSON with a schema"
 	case s.holdsMessages():
 		l.messages += checked
@@ -227,7 +234,7 @@ func (l *losses) addFound(s *sample) {
 	for _, f := range order {
 		loss := &found[f].Loss
 		loss.Checked = cmp.Or(loss.Checked, s.progress.checked)
-		l.judge(loss, refuses && !f.tolerated && (found[f].inSample || l.change.strict()))
+		l.judge(loss, refuses && !f.tolerated && (found[f].inSample || l.change.strict() || s.function.described()))
 		if loss.Accepted {
 			accepted = append(accepted, loss)
 		} else {
@@ -250,6 +257,8 @@ func (l *losses) addFound(s *sample) {
 			l.advise(keepMessages)
 		case loss.Kind == deployplan.LossDropped:
 			l.advise(keepFields)
+		case s.function.described():
+			l.advise(keepRemoteValues)
 		default:
 			l.advise(keepValues)
 		}

@@ -17,6 +17,7 @@ import (
 // messages, the starts of workflows, and the results of service calls.
 type pending struct {
 	current, next map[functions.TypeName]*function
+	nextJob       *functions.Job
 	// removesReceiver is set if a handler is gone. Its messages may be rare, so all keys are searched.
 	removesReceiver bool
 
@@ -32,7 +33,7 @@ type receiver struct {
 }
 
 func newPending(c *Change, m *statequery.Snapshot) *pending {
-	p := &pending{current: functionsOf(c.Current), next: functionsOf(c.Next), samples: map[receiver]*sample{}}
+	p := &pending{current: checkedFunctions(c.Current), next: checkedFunctions(c.Next), nextJob: c.Next, samples: map[receiver]*sample{}}
 	_, p.limit = effort(c, m.Manifest)
 	for name, f := range p.current {
 		for _, h := range append([]functions.HandlerSpec{{}}, f.Handlers...) {
@@ -95,7 +96,14 @@ func (p *pending) addMessage(target functions.TypeName, m *functions.Message) {
 }
 
 func (p *pending) add(target functions.TypeName, handler string, m *functions.Message, decoded bool) {
+	key := m.Key
+	if t, id := functions.UserAddress(target, key); (p.current[t].described() || p.next[t].described()) && !undescribed(p.nextJob, t) {
+		target, key = t, id
+	}
 	before, f, request := p.current[target], p.next[target], m.Kind == functions.KindRequest
+	if len(key) < len(m.Key) && !f.described() { // a module does not get the messages for a remote function
+		f = nil
+	}
 	if sameCode(before, f) || before.isWorkflow() && !startsRun(handler, m) { // checkRuns covers the runs
 		return
 	}
@@ -109,7 +117,7 @@ func (p *pending) add(target functions.TypeName, handler string, m *functions.Me
 	if p.samples[r] == nil {
 		p.samples[r] = &sample{function: f, handler: handler, gone: r.gone, limit: p.limit, starts: p.startsRuns(target)}
 	}
-	p.samples[r].add(keyedValue{m.Key, m.Value, functions.Ext(m.Ext, functions.TagType), m.Kind != functions.KindSend})
+	p.samples[r].add(keyedValue{key, m.Value, functions.Ext(m.Ext, functions.TagType), m.Kind != functions.KindSend})
 }
 
 // startsRuns reports whether a function is a workflow in either version.

@@ -78,8 +78,9 @@ func (c *Change) Check(ctx context.Context) (Report, error) {
 // function is a function type in the module that implements it.
 type function struct {
 	*functions.FunctionSpec
-	module *functions.Module
-	index  uint16 // in the module's description
+	module  *functions.Module
+	index   uint16   // in the module's description
+	service *service // nil unless it is a function of a described endpoint
 }
 
 // isWorkflow is false if f is nil.
@@ -91,7 +92,7 @@ func functionsOf(job *functions.Job) map[functions.TypeName]*function {
 		module := &job.Modules[m]
 		for i := range module.Description.Functions {
 			spec := &module.Description.Functions[i]
-			all[spec.Type] = &function{spec, module, uint16(i)}
+			all[spec.Type] = &function{FunctionSpec: spec, module: module, index: uint16(i)}
 		}
 	}
 	return all

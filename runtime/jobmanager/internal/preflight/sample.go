@@ -84,12 +84,13 @@ type sample struct {
 	opaque  bool    // some values could only be decoded, because they are not JSON with a schema
 
 	progress progress
+	decodes  *decoder // see sample.decoder
 }
 
 // keyedValue is a value, an entry of a collection, an accumulator or a message, with its key.
 type keyedValue struct {
 	key, value []byte
-	valueType  []byte // of a message
+	valueType  []byte // of a message, or of a remote function's value
 	external   bool   // it is a record or request, not a message from a function
 }
 
@@ -140,6 +141,10 @@ func limitTotal(samples []*sample) {
 
 // addEntry offers the values in an entry of the sample's state.
 func (s *sample) addEntry(e *stored.Entry) {
+	if s.function.described() {
+		s.addPacked(e)
+		return
+	}
 	value := e.Value
 	if s.state.Windows != nil {
 		value = paneData(e, s.state.Windows)
@@ -192,7 +197,7 @@ func fill(ctx context.Context, c *Change, state *statequery.Snapshot, samples []
 	groups, limit := effort(c, state.Manifest)
 	wanted := map[uint16][]*sample{stored.Timer.ID: nil} // several modules may declare a shared state
 	for _, s := range samples {
-		if id, known := stored.ValuesID(&state.Dictionary, s.function.Type, s.state); known {
+		if id, known := s.valuesID(&state.Dictionary); known {
 			wanted[id], s.limit = append(wanted[id], s), limit
 		}
 	}
@@ -223,7 +228,7 @@ func fill(ctx context.Context, c *Change, state *statequery.Snapshot, samples []
 					s.scale = float64(state.Manifest.KeyGroups) / float64(read)
 				}
 			}
-			return whole || read >= groups && samples[0].seen >= minSample
+			return whole || read >= groups && !slices.ContainsFunc(samples, func(s *sample) bool { return s.seen < minSample })
 		})
 		if len(wanted) == 0 || read >= groups && time.Now().After(deadline) {
 			return errEnough

@@ -44,7 +44,7 @@ func (l *losses) searchAll(ctx context.Context, state *statequery.Snapshot, stat
 		return err
 	}
 	refuses := l.canRefuse() && slices.ContainsFunc(searches, func(s *search) bool {
-		return l.change.mayRefuse(s.sample) && (l.change.strict() || s.sampledDefaults && l.refuses(s.function))
+		return l.change.mayRefuse(s.sample) && (l.change.strict() || s.function.described() || s.sampledDefaults && l.refuses(s.function))
 	})
 	limit := warningTime
 	if refuses {

@@ -21,7 +21,7 @@ func findLosses(ctx context.Context, c *Change, l *losses) error {
 		return err
 	}
 	defer release()
-	samples, p := append(statesToSample(c), removedStates(c)...), newPending(c, state)
+	samples, p := slices.Concat(statesToSample(c), removedStates(c), removedValues(c)), newPending(c, state)
 	l.guests = worker{newGuests(c.Sandbox, c.Current), newGuests(c.Sandbox, c.Next)}
 	defer l.guests.current.close()
 	defer l.guests.next.close()
@@ -65,6 +65,9 @@ func findLosses(ctx context.Context, c *Change, l *losses) error {
 	for _, s := range slices.Concat(samples, p.sorted()) {
 		l.conclude(s)
 	}
+	for name, f := range p.next {
+		l.bySchemas = l.bySchemas || f.described() && (c.Recheck || !sameCode(p.current[name], f))
+	}
 	l.checkpoint = state.Manifest.Number
 	l.unchecked = l.unchecked || p.partial
 	if p.partial && !c.Recheck {
@@ -75,12 +78,12 @@ func findLosses(ctx context.Context, c *Change, l *losses) error {
 
 func sortedFunctions(job *functions.Job) []*function {
 	byName := func(a, b *function) int { return strings.Compare(a.Type.String(), b.Type.String()) }
-	return slices.SortedFunc(maps.Values(functionsOf(job)), byName)
+	return slices.SortedFunc(maps.Values(checkedFunctions(job)), byName)
 }
 
 // statesToSample returns an empty sample for each state whose decoding may have changed.
 func statesToSample(c *Change) (samples []*sample) {
-	current := functionsOf(c.Current)
+	current := checkedFunctions(c.Current)
 	for _, f := range sortedFunctions(c.Next) {
 		if !c.Recheck && sameCode(f, current[f.Type]) || f.Workflow != nil || f.module.Remote() {
 			continue
@@ -147,6 +150,10 @@ func (s *sample) inVersion(job *functions.Job) *sample {
 
 // echo returns a value as the module encodes it after decoding it, or nil if the module does not reply.
 func (s *sample) echo(ctx context.Context, g *guests, v keyedValue) (echo []byte, cause string, err error) {
+	if s.function.described() {
+		echo, cause = s.decoder().echo(v)
+		return echo, cause, nil
+	}
 	if s.function.isWorkflow() {
 		var ext []byte
 		if v.valueType != nil {

@@ -60,6 +60,7 @@ type Plan struct {
 	HasOrdered        bool // some function has an Order
 	Batches           bool // see rules.BatchesSteadyInput
 	HasRemote         bool // the job has endpoints
+	DroppedFields     []functions.DroppedField
 
 	Settings map[string]string // the job's config and its resolved secrets
 
@@ -116,7 +117,7 @@ func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan,
 		}
 	}
 	p.linkRuns(&v.Dictionary)
-	p.States = len(v.Dictionary.States)
+	p.States, p.DroppedFields = len(v.Dictionary.States), v.Dictionary.DroppedFields
 	p.linkEventTime()
 	return p, nil
 }

@@ -228,6 +228,7 @@ func (d *Dispatcher) terms(c *call) statefun.Terms {
 		t.Deadline = d.Scope.Now + e.skew + t.Timeout
 	}
 	t.Capabilities |= e.logCapability()
+	t.Types, t.Drops = c.address.function.types, c.address.function.drops
 	return t
 }
 
@@ -395,6 +396,9 @@ func (d *Dispatcher) decode(c *call) (err error) {
 		err = d.response.DecodeExtended(c.response)
 	} else {
 		err = d.response.Decode(c.response)
+	}
+	if err == nil && c.described == nil && !bytes.Equal(d.response.Types, c.address.function.types) {
+		return errNoEcho
 	}
 	if err == nil {
 		d.log(c)

@@ -17,6 +17,7 @@ func (d *Dispatcher) Describe(m *functions.Message, done func(statefun.Schema, e
 	d.request.Reset(d.protocolAddress(m.Target, m.Key))
 	if f.endpoint.extended() {
 		d.request.Extend(nil, nil, 0)
+		d.request.Announce(statefun.Terms{Types: f.types})
 	}
 	d.start(&call{address: &address{function: f, key: m.Key}, request: d.request.Bytes(), described: done})
 	return nil

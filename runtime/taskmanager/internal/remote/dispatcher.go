@@ -79,11 +79,12 @@ type name struct {
 // function is a remote function type.
 type function struct {
 	name
-	endpoint  *endpoint
-	schema    statefun.Schema
-	ready     []*address
-	addresses int
-	health    health
+	endpoint     *endpoint
+	schema       statefun.Schema
+	types, drops []byte // see typesOf
+	ready        []*address
+	addresses    int
+	health       health
 }
 
 // address holds the unprocessed messages of one key.
@@ -180,6 +181,7 @@ func (d *Dispatcher) functionOf(m *functions.Message) *function {
 		return nil
 	}
 	f := &function{name: name{m.Target, t.Name}, endpoint: d.endpoints[spec.Functions]}
+	f.types, f.drops = d.typesOf(t, spec)
 	d.functions[f.name] = f
 	return f
 }

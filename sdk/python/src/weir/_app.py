@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import functools
 import logging
 import os
 import re
@@ -16,6 +17,7 @@ from weir._batch import Batch
 from weir._context import Context
 from weir._errors import TerminalError, terminal_of
 from weir._handler import Access, Handler
+from weir._types import Types
 
 F = TypeVar("F", bound=Callable[..., Any])
 _Receive = Callable[[], Awaitable[Mapping[str, Any]]]
@@ -28,6 +30,10 @@ _WRONG_PROTOCOL = (
     b" which needs Weir 0.6.0 or later"
 )
 _BUSY = b"a handler is still running for this key"  # Weir recognizes this text
+_OTHER_TYPES = (
+    b"the service has the types %b, but the job has %b; messages wait until you run"
+    b" weir deploy for this code, or start the code that was deployed"
+)
 _log = logging.getLogger("weir")
 
 
@@ -78,6 +84,10 @@ class App:
 
         return register
 
+    @functools.cached_property
+    def _types(self) -> Types:
+        return Types(self._functions)
+
     def serve(self) -> None:
         """Runs uvicorn on LISTEN_HOST (127.0.0.1) and PORT (8000) until it is stopped."""
         import uvicorn
@@ -115,6 +125,8 @@ class App:
             status, body = (200 if scope["method"] in ("GET", "HEAD") else 405), b""
         kind = b"application/octet-stream" if status == 200 else b"text/plain"
         headers = [(b"content-type", kind), (b"content-length", b"%d" % len(body))]
+        if status == 503 and body != _BUSY:  # so that a retry can reach another replica
+            headers.append((b"connection", b"close"))
         await send(
             {"type": "http.response.start", "status": status, "headers": headers}
         )
@@ -122,12 +134,18 @@ class App:
 
     async def _respond(self, body: bytes) -> tuple[int, bytes]:
         try:
-            request = dict(_wire.fields(body)).get(_batch.REQUEST)
+            message = dict(_wire.fields(body))
+            request = message.get(_batch.TYPED_REQUEST, message.get(_batch.REQUEST))
             if request is None:
                 return 501, _WRONG_PROTOCOL  # Weir keeps the messages, and retries
             batch = Batch(request)
         except (ValueError, LookupError, TypeError, AttributeError):
             return 400, b"the body is not a request from Weir"
+        if batch.types:
+            if batch.types != self._types.hash:
+                return 503, _OTHER_TYPES % (self._types.hash, batch.types)
+            batch.described = self._types
+            batch.notes.append(_wire.field(_batch.TYPES, batch.types))
         _logs.collect(batch)
         if not batch.invocations:
             return 200, batch.result()

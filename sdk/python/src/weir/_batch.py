@@ -2,6 +2,7 @@
 
 import math
 import time
+from collections.abc import Collection
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any
 
@@ -10,8 +11,9 @@ from weir._wire import field, fields, integer, read_address, typed
 
 if TYPE_CHECKING:
     from weir._handler import Handler
+    from weir._types import Types
 
-REQUEST, RESULT = 101, 102
+REQUEST, RESULT, TYPED_REQUEST = 101, 102, 103
 
 # The capabilities of a server. It skips the fields of a result that it has not announced.
 CAN_SPLIT, CAN_LOG = 1, 2
@@ -43,6 +45,8 @@ class Batch:
         self.effects: list[bytes] = []
         self.notes: list[bytes] = []  # fields that the result has even after a failure
         self.capabilities, self.types = 0, b""
+        self.drops: list[bytes] = []  # the encoded losses that deployments accepted
+        self.described: Types | None = None  # if Weir has deployed these types
         self.at = 0  # the index of the running message
         self.stop_at = math.inf  # on the monotonic clock; no message starts after it
         self.thread: Future[Any] | None = None  # the latest run of sync handlers
@@ -76,6 +80,8 @@ class Batch:
                 self.ids = data
             elif number == 10:
                 self.types = data
+            elif number == 11:
+                self.drops.append(data)
         self.splits = bool(self.capabilities & CAN_SPLIT)
         if self.splits and timeout:
             left = min(timeout / 1000, deadline / 1000 - time.time())
@@ -89,6 +95,16 @@ class Batch:
             if len(effects) > (self._before[2] if self._before else 0):
                 effects.append(integer(CAUSE, self.at - 1))
             self._before = self.stored.copy(), len(self.written), len(effects)
+
+    def drop(self, state: _state.State) -> Collection[str]:
+        """Returns the stored fields that the deployment lets a write remove."""
+        if self.described is None:
+            return ()
+        aliases = self.described.aliases(state)
+        if not self.drops:
+            return aliases
+        drops = (dict(fields(data)) for data in self.drops)
+        return aliases | {d[2].decode() for d in drops if d[1] == state.name}
 
     def result(self) -> bytes:
         """Returns the response if no message has failed."""

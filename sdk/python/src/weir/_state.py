@@ -134,10 +134,13 @@ class State:
             return False
         return True
 
-    def check_fields(self, stored: bytes, kept: bytes | None) -> None:
+    def check_fields(
+        self, stored: bytes, kept: bytes | None, accepted: Collection[str]
+    ) -> None:
         """Refuses to overwrite fields that the declared type does not read.
 
-        `kept` is the dump of the stored value, if the handler has read it.
+        `kept` is the dump of the stored value, if the handler has read it. `accepted`
+        adds to `drop`.
         """
         if stored == kept:
             return
@@ -146,11 +149,12 @@ class State:
         except ValueError:
             return  # replacing an unreadable value is the way to repair it
         lost: list[list[str]] = []
+        drop = {*self.drop, *accepted}
         for by_alias in True, False:
             kept = self.codec.dump(value, by_alias)
             if stored == kept:
                 return
-            lost.append([*_lost_fields(from_json(stored), from_json(kept), self.drop)])
+            lost.append([*_lost_fields(from_json(stored), from_json(kept), drop)])
             if not lost[-1]:
                 return
         for name in min(lost, key=len):
@@ -167,6 +171,11 @@ def declared(function: str, name: bytes) -> State | None:
 
 def all_declared(function: str) -> list[State]:
     return [s for name in _declared if (s := declared(function, name))]
+
+
+def declared_for(function: str | None) -> list[State]:
+    """Returns the states that name a function, or those that name none, by name."""
+    return [s[function] for _, s in sorted(_declared.items()) if function in s]
 
 
 class Value(Generic[T]):

@@ -1,0 +1,160 @@
+"""Describes applications, and releases their types to the weir binary in WEIR_BIN."""
+
+import shutil
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from datetime import datetime
+from enum import Enum
+from pathlib import Path
+from typing import Annotated, Any, Literal
+
+import pytest
+from pydantic import BaseModel, ConfigDict, Field, model_validator
+from world import HERE, Process, World, until
+
+from weir import _codec, _schema
+
+DESCRIBED = f"protocol: weir\n  describe: {sys.executable} -B -m weir describe main:app"
+TIER = "unread $.tier in state account of shop/account"
+
+
+def schema(annotation: Any) -> Any:
+    return _schema.describe(_codec.Codec(annotation))[0]
+
+
+def test_a_schema_has_only_names_and_structure() -> None:
+    @dataclass
+    class First:
+        a: int
+        b: list[str] | None = None
+
+    class Second(BaseModel):
+        """Has another name, order and default, and a validator."""
+
+        b: list[str] | None = Field(["x"], description="text")
+        a: int
+
+        @model_validator(mode="before")
+        @classmethod
+        def check(cls, data: Any) -> Any:
+            return data
+
+    texts = {"type": "array", "items": {"type": "string"}}
+    properties = {"a": {"type": "integer"}, "b": {"anyOf": [texts, {"type": "null"}]}}
+    want = {"type": "object", "properties": properties, "required": ["a"]}
+    assert schema(First) == {"$ref": "#/$defs/0", "$defs": {"0": want}}
+    assert schema(Second) == schema(First)
+
+
+class Color(Enum):
+    RED = "red"
+
+
+class Node(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+    next_node: "Node | None" = Field(None, alias="next")
+
+
+def test_schemas() -> None:
+    assert schema(datetime) == {"type": "string", "format": "date-time"}
+    assert schema(Annotated[int, Field(ge=1)]) == {"type": "integer", "minimum": 1}
+    assert schema(Literal["b", "a"]) == {"type": "string", "enum": ["a", "b"]}
+    assert schema(Color)["$defs"]["0"] == {"type": "string", "enum": ["red"]}
+    assert schema(dict[str, Any]) == {"type": "object", "additionalProperties": {}}
+    assert schema(tuple[int, ...])["items"] == {"type": "integer"}
+    assert schema(Node)["$defs"]["0"] == {
+        "type": "object",
+        "properties": {"next": {"anyOf": [{"$ref": "#/$defs/0"}, {"type": "null"}]}},
+        "required": [],
+        "x-aliases": {"next_node": "next"},
+        "additionalProperties": False,
+    }
+
+
+class Releases:
+    def __init__(self, w: World, patch: pytest.MonkeyPatch) -> None:
+        self.w, self.patch = w, patch
+        self.service: Process | None = None
+        shutil.copy(HERE / "releases.py", w.folder / "main.py")
+
+    def serve(self, release: str) -> None:
+        self.patch.setenv("RELEASE", release)
+        if self.service:
+            self.service.kill()
+        self.service = self.w.serve("releases.py")
+
+    def deploy(self, release: str) -> str:
+        self.patch.setenv("RELEASE", release)
+        if not (self.w.folder / "module.yaml").exists():
+            self.w.deploy(DESCRIBED)
+        return self.w.weir("deploy")
+
+    def add(self, cents: int) -> int:
+        return int(self.w.weir("invoke", "shop/account", "ann", str(cents)))
+
+
+@pytest.fixture
+def r(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Releases]:
+    with World(tmp_path) as world:
+        releases = Releases(world, monkeypatch)
+        releases.serve("first")
+        releases.deploy("first")
+        assert releases.add(100) == 100
+        yield releases
+
+
+def test_messages_wait_for_the_deployed_types(r: Releases) -> None:
+    plan = r.deploy("tier")
+    assert "$.tier" in plan and "validators were not run" in plan
+    assert "no loss" not in plan
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(r.add, 20)
+        until(lambda: "the service has the types" in r.w.weir("jobs", "shop"))
+        r.serve("tier")
+        assert waiting.result() == 120
+    r.w.weir("rollback", "shop", "--with-state", "--yes")
+    r.serve("first")
+    assert r.add(0) == 100
+
+
+def test_an_accepted_rollback_drops_the_field(r: Releases) -> None:
+    r.deploy("tier")
+    r.serve("tier")
+    assert r.add(1) == 101
+    with pytest.raises(AssertionError, match=r"does not read \$\.tier"):
+        r.w.weir("rollback", "shop")
+    assert "wait until" in r.w.weir("rollback", "shop", "--accept-loss", TIER)
+    r.deploy("unpaid")  # the acceptance outlasts its version
+    r.serve("unpaid")
+    assert r.add(20) == 121
+    assert "tier" not in r.w.weir("state", "get", "shop/account", "ann")
+
+
+def test_losses_are_refused(r: Releases) -> None:
+    r.w.weir("invoke", "shop/account#promise", "ann")
+    for release, losses in {
+        "renamed": [
+            "unread $.cents in state account of shop/account",
+            "unread $.cents in messages for shop/account#credit",
+        ],
+        "moved": ["removed state account of shop/account"],
+        "narrowed": ["undecodable state account of shop/account", "maximum: 50"],
+        "unpaid": ["removed messages for shop/account#credit"],
+    }.items():
+        with pytest.raises(AssertionError) as refusal:
+            r.deploy(release)
+        for loss in losses:
+            assert loss in str(refusal.value)
+    assert "unchanged" in r.deploy("first")
+    assert "1 stored value and 1 pending message" in r.deploy("aliased")
+    r.serve("aliased")
+    assert r.add(5) == 105
+    assert '{"balance":105}' in r.w.weir("state", "get", "shop/account", "ann")
+
+
+def test_a_resource_has_the_types(r: Releases) -> None:
+    resource = r.w.weir("resource", "oci://127.0.0.1:1/none")
+    assert '"name":"account"' in resource.replace("\\", "")
+    assert "describe" not in resource
