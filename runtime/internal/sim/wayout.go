@@ -230,7 +230,7 @@ func (w *world) followError(text string, view *jobmanager.QuotaView) {
 	for _, command := range named {
 		if do := waysOut[command]; do != nil {
 			w.mustWish(command, func(ctx context.Context, jobs *jobmanager.Manager) error { return do(ctx, p, jobs) })
-		} else if command != "weir quota "+hoardNamespace {
+		} else if command != "weir quota "+hoardNamespace && command != "weir restore-points list" {
 			w.violate("way-out", "the error names the unknown command %q: %s", command, text)
 		}
 	}

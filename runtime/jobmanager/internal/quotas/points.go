@@ -79,7 +79,9 @@ func (n *holdings) pointsAdvice(namespace string, limit int64) string {
 		if len(all) > namedPoints {
 			numbers = append(numbers, fmt.Sprintf("and %d more", len(all)-namedPoints))
 		}
-		texts = append(texts, fmt.Sprintf("the restore points of job %s (%s) hold %.1f MB; delete the oldest with weir restore-points delete %[1]s %[4]d --namespace %[5]s",
+		texts = append(texts, fmt.Sprintf("the restore points of job %s (%s) hold %.1f MB; "+
+			"see what each one frees under OWN in weir restore-points list %[1]s --namespace %[5]s, "+
+			"and delete those that you no longer need, as in weir restore-points delete %[1]s %[4]d --namespace %[5]s",
 			qualified.Name(job), strings.Join(numbers, ", "), float64(held[job])/1e6, all[0], namespace))
 	}
 	return strings.Join(texts, "; ")
