@@ -143,9 +143,11 @@ func (s *shop) order(n int) {
 	}
 }
 
-// awaitCalls waits until the shop has nothing left to do but held calls.
+// awaitCalls waits until the shop has nothing left to do but held calls, and the overdue timers of the
+// orders that wait for them.
 func (s *shop) awaitCalls() {
-	const query = "SELECT (SELECT count(*) FROM timers) + (SELECT count(*) FROM service_calls WHERE path NOT LIKE '%#held') AS n"
+	const query = `SELECT (SELECT count(*) FROM service_calls WHERE path NOT LIKE '%#held') + (SELECT count(*) FROM timers t
+		WHERE NOT (t.due < datetime('now', '-1 second') AND EXISTS (SELECT 1 FROM service_calls c WHERE c.key LIKE t.key || '.%'))) AS n`
 	idle := 0
 	done := poll(s.Context(), func() bool {
 		out, err := s.server.Command(s.Context(), "", "sql", "shop", query)
@@ -155,7 +157,12 @@ func (s *shop) awaitCalls() {
 		return idle == 2 // a message may have been in flight
 	})
 	if !done {
-		s.Fatal("the shop's calls do not end")
+		var left []byte
+		for _, args := range [][]string{{"jobs", "shop"}, {"sql", "shop", "SELECT * FROM timers"}, {"sql", "shop", "SELECT * FROM service_calls"}} {
+			out, err := s.server.Command(s.Context(), "", args...)
+			left = fmt.Appendf(left, "\n%s%v", out, err)
+		}
+		s.Fatalf("the shop's calls do not end:%s", left)
 	}
 }
 
