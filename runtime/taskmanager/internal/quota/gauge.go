@@ -23,6 +23,8 @@ const (
 	// A job that is Draining may exceed a quota by drainMargins margins, and by drainBytes for the
 	// messages that were in flight at the limit.
 	drainMargins, drainBytes = 4, 32 << 20
+	// The last 1/reservedPart of a quota is not for the history of keys.
+	reservedPart = 5
 	// foldBytes may always be written during a compaction.
 	foldBytes = 1 << 20
 	// ampleRoom is more than a batch adds in practice.
@@ -79,6 +81,7 @@ type Gauge struct {
 	unsealed         int64 // its part of Tenant.unsealed
 	room, margin     int64 // until Full and until Overdrawn
 	drainRoom        int64 // until Draining ends
+	historyRoom      int64 // until RecordsHistory ends
 	limit            Resource
 	fileRoom         int64 // room without the state quota
 	beforeFold       int64 // bytes written when no fold was last seen
@@ -194,20 +197,23 @@ func (g *Gauge) Stalled() bool { return g != nil && g.stalled }
 
 func (g *Gauge) findRoom() {
 	n := g.job.Tenant
-	g.room, g.margin, g.drainRoom = unlimited, unlimited, unlimited
+	g.room, g.margin, g.drainRoom, g.historyRoom = unlimited, unlimited, unlimited, unlimited
 	if share := n.storage.Load(); share != nil && share.Quota.Storage > 0 {
-		g.narrow(storedSize, min(share.Room, unlimited)+share.Spare[g.job.Name]-n.uncommitted.Load(), share.Quota.Storage/marginPart)
+		g.narrow(storedSize, min(share.Room, unlimited)+share.Spare[g.job.Name]-n.uncommitted.Load(), share.Quota.Storage)
 	}
 	if g.job.localCopies() > 0 {
-		g.narrow(diskSize, g.job.Disk.room(g.job), wire.DiskReserve(0)/marginPart)
+		g.narrow(diskSize, g.job.Disk.room(g.job), wire.DiskReserve(0))
 	}
 	g.fileRoom = g.room
 	if limit := n.settledLimit.Load(); limit > 0 {
-		g.narrow(stateSize, limit-n.settledState.Load()-n.unsealed.Load(), limit/marginPart)
+		g.narrow(stateSize, limit-n.settledState.Load()-n.unsealed.Load(), limit)
 	}
 }
 
-func (g *Gauge) narrow(limit Resource, room, margin int64) {
+// narrow applies a limit of the given size. For the disk, that is the size of its reserve.
+func (g *Gauge) narrow(limit Resource, room, size int64) {
+	margin := size / marginPart
+	g.historyRoom = min(g.historyRoom, room-size/reservedPart)
 	if room < g.room {
 		g.room, g.limit = room, limit
 	}
@@ -217,6 +223,9 @@ func (g *Gauge) narrow(limit Resource, room, margin int64) {
 	}
 	g.drainRoom = min(g.drainRoom, min(room, unlimited)+margin)
 }
+
+// RecordsHistory reports whether the history of keys may grow. It stops at 80% of a quota.
+func (g *Gauge) RecordsHistory() bool { return g == nil || g.historyRoom >= 0 }
 
 // Near reports whether a batch could use up the room.
 func (g *Gauge) Near() bool { return g != nil && g.room < ampleRoom }
@@ -243,7 +252,7 @@ func (g *Gauge) Draining() bool {
 func (g *Gauge) Fits(bytes int64) bool { return bytes <= g.room }
 
 // Spend reduces the room until the next Update.
-func (g *Gauge) Spend(bytes int64) { g.room -= bytes }
+func (g *Gauge) Spend(bytes int64) { g.room, g.historyRoom = g.room-bytes, g.historyRoom-bytes }
 
 // Shortage is the reason why a job cannot grow.
 type Shortage struct {
