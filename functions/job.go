@@ -62,6 +62,7 @@ type Job struct {
 
 	Workflows     Workflows     `json:"workflows,omitzero"`
 	RestorePoints RestorePoints `json:"restorePoints,omitzero"`
+	History       History       `json:"history,omitzero"`
 
 	Playground Playground `json:"-"` // for weir dev
 

@@ -63,6 +63,7 @@ func (p *parsing) parseJobSpec(o *object) {
 		doc("The default [delivery mode](exactly-once.md) of egresses.", string(ExactlyOnce), string(AtLeastOnce), string(AtMostOnce)).text(string(ExactlyOnce)))
 	j.Checkpoints = p.checkpoints(o.field("checkpoints").object())
 	j.RestorePoints = p.restorePoints(o.field("restorePoints").object())
+	j.History = p.history(o.field("history").object())
 	state := o.field("state").object()
 	j.State.Backend = state.field("backend").
 		doc("[Where state is kept](../storage.md#state-backends). A change restarts the job and keeps its state. "+

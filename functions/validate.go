@@ -115,6 +115,7 @@ func (j *Job) checkSettings(f *findings) {
 		f.add("checkpoints.retainFor", "omit it to retain checkpoints by count only", "checkpoints.retainFor %v is below 0", d)
 	}
 	j.RestorePoints.check(f)
+	j.History.check(f)
 	j.checkStandby(f)
 	if kind := j.State.Kind(); !slices.Contains(stateBackends, kind) {
 		f.add("state.backend", "use one of "+strings.Join(stateBackends, ", "), "state.backend %q is not known", kind)

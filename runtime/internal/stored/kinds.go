@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/mapindex"
+	"github.com/weir-run/weir/runtime/internal/stored/history"
 	"github.com/weir-run/weir/runtime/internal/stored/report"
 	"github.com/weir-run/weir/runtime/internal/stored/sentcall"
 )
@@ -112,6 +113,8 @@ var (
 
 	DecidedCall = Register(Kind{Name: "decided calls", ID: sentcall.DecidedState, Owner: SplitKey, Hidden: true, Table: decidedCalls, Decode: decodeDecidedCall})
 	DivergedRun = Register(Kind{Name: "diverged runs", ID: sentcall.RunState, Owner: SplitKey, Hidden: true, Table: divergedRuns, Decode: decodeDivergedRun})
+
+	History = Register(Kind{Name: "history", ID: history.State, Owner: SplitKey, Hidden: true, Table: invocations, Decode: decodeHistory})
 
 	// Add new kinds here, with Register.
 )

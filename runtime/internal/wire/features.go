@@ -55,6 +55,9 @@ const FeatureMove = "cluster-move"
 // and knows that such a firing may be partial.
 const FeatureWindowTransfers = "window-transfers"
 
+// FeatureHistory means that a process can record, read and erase the history of keys.
+const FeatureHistory = "history"
+
 // feature is something that an older release would ignore or misread, and so give wrong results.
 // Its name is sent in the handshake and stored in job records, so it never changes.
 type feature struct {
@@ -166,6 +169,7 @@ var features = []feature{
 	{name: "late-records", stored: func(m *checkpoint.Manifest) bool { return deadletter.Sum(m.Letters).Late > 0 }},
 	{name: FeatureMove, stored: func(m *checkpoint.Manifest) bool { return len(m.Moved) > 0 }},
 	{name: FeatureWindowTransfers, stored: func(m *checkpoint.Manifest) bool { return m.WindowTransfers }},
+	{name: FeatureHistory, used: func(v *Version) bool { return len(v.Job.History.Functions) > 0 }},
 }
 
 // numberedFeatures are announced as bits, because released peers refuse a hello with more names. Add
@@ -181,6 +185,7 @@ var numberedFeatures = []string{
 	FeatureReread,
 	FeatureWindowTransfers,
 	"remote-types",
+	FeatureHistory,
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.
