@@ -63,7 +63,7 @@ func (t *task) beginRound() error {
 func (t *task) drained() bool {
 	held, _ := t.queue.HeldProgress()
 	return t.queue.ReachedMark() && t.exchange.QueuedBytes() == 0 &&
-		(held >= t.alignment.heldEnd || t.executor.Remote.Delay() != "")
+		(held >= t.alignment.heldEnd || t.executor.Remote.Delay() != "" || t.executor.Remote.AwaitsCommit())
 }
 
 // finishRound ends the task's part in the round if it is drained, and the whole alignment if

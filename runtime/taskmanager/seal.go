@@ -53,7 +53,7 @@ func (f *wantFilter) first(trigger uint64, want wire.Want) bool {
 // requestCheckpoint tells the JobManager whenever the open epoch's urgency rises.
 func (t *task) requestCheckpoint() {
 	level, canWait := unchanged, t.outputCanWait()
-	awaited := t.calls.AwaitsCommit() || t.views.AwaitsCommit()
+	awaited := t.calls.AwaitsCommit() || t.views.AwaitsCommit() || t.executor.Remote.AwaitsCommit()
 	switch {
 	case (t.output.HasReplies() || awaited) && t.worker.lanes.PacesEpochs(t.scope.Plan.Job):
 		level = callerWaits

@@ -40,6 +40,13 @@ func Of(m *functions.Message) (id ID) {
 	return id
 }
 
+// Known reports whether Of returns the same ID each time, instead of a random one.
+func Known(m *functions.Message) bool {
+	origin := functions.Ext(m.Ext, tags.Origin)
+	return len(origin) == len(ID{}) || len(origin) == 2*len(ID{}) ||
+		len(origin) > 0 && (m.Kind == functions.KindRequest || abi.Coordinates(m.Ext) != nil)
+}
+
 // inputBytes is the size of an input's own origin.
 const inputBytes = 16
 

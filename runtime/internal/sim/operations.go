@@ -59,6 +59,7 @@ func workloads() []operation {
 		{name: "lulls", percent: 50, needs: parcelsOnly, times: [2]int{1, 3}, do: always((*world).beginLull), paths: []string{"sleep"}},
 		{name: "services", percent: 65, needs: parcelsOnly, paths: []string{"services"}},
 		{name: "remotes", percent: 65, needs: parcelsOnly, paths: []string{"remote"}},
+		{name: "partialResults", percent: 50, needs: []string{"remotes"}, paths: []string{"unfinished batch", "failure in a batch", "message ID"}},
 		{name: "steps", percent: 65, needs: parcelsOnly, paths: []string{"steps"}},
 		{name: "windows", percent: 65, needs: parcelsOnly, paths: []string{"windows"}},
 		{name: "redrives", percent: 50, needs: []string{"windows"}, paths: []string{"letters"}},

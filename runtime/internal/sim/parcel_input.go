@@ -137,6 +137,8 @@ func (w *world) inputParcel(eventTime int64) parcel {
 	switch {
 	case plan.remotes > 0 && w.random.IntN(8) == 0:
 		p.Route += string(stopBrokenRemote)
+	case w.plan.has("partialResults") && w.random.IntN(2) == 0: // fills batches
+		p.Route += string([]byte{stopRemote, stopRemote, pick[byte](w.random, stopRemote, stopBrokenRemote)})
 	case plan.windows > 0 && (!p.mayBeLate() || modelsLateness(&plan.window)):
 		p.Route += string(stopWindow)
 	}

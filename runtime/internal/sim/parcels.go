@@ -215,7 +215,7 @@ func (w *world) addParcels(job *functions.Job) {
 	}
 	job.Modules = append(job.Modules, module)
 	if plan.remotes > 0 {
-		job.Modules = append(job.Modules, plan.remoteModule())
+		job.Modules = append(job.Modules, plan.remoteModule(w.plan.has("partialResults")))
 	}
 	if w.plan.has("lulls") {
 		job.Autoscale = &functions.Autoscale{Max: 4, IdleAfter: idleAfter, CoolDown: plan.coolDown}

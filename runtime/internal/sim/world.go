@@ -164,6 +164,8 @@ type world struct {
 	readings     []reading      // that are not judged yet
 	reached      map[string]int // by path
 	sentBookings map[string]int // by order, the held calls to the books that an operator has sent
+	remoteIDs    map[visit]string
+	remoteVisits map[string]visit // by ID
 	check        string
 	found        string
 	last         []string

@@ -29,6 +29,7 @@ func WithRules(job *functions.Job, release string) *functions.Job {
 // get no secret, because passing on that identity costs CPU.
 func NeedsSecret(job *functions.Job) bool {
 	return job.RestorePoints.KeepInput || rules.DerivedCallKeys.In(job) && len(job.Services) > 0 ||
+		slices.ContainsFunc(job.Endpoints(), (*functions.Endpoint).Described) ||
 		slices.ContainsFunc(job.Modules, func(m functions.Module) bool {
 			return m.Description != nil && slices.Contains(m.Description.Features, abi.FeatureIDs)
 		})

@@ -153,6 +153,8 @@ func (w *Writer) keepRequest(m *functions.Message) {
 func (w *Writer) identifyUnkept(m *functions.Message) {
 	if id := w.State.SharedID(m); id != nil {
 		m.Ext = functions.AppendExt(m.Ext, tags.Origin, id)
+	} else if w.Scope.Plan.HasRemoteIDs { // a checkpoint may store it before it runs, and it then runs again
+		m.Ext = identity.Of(m).Replace(m.Ext)
 	}
 }
 

@@ -231,6 +231,9 @@ func (d *Dispatcher) Committed(trigger uint64) {
 	}
 }
 
+// LastCommitted returns the trigger of the last commit in this attempt, or 0.
+func (d *Dispatcher) LastCommitted() uint64 { return d.committed.Load() }
+
 // Turn handles finished attempts and starts new ones, unless the queue has no room for results.
 func (d *Dispatcher) Turn() error {
 	if len(d.tickets)+len(d.uncommitted)+len(d.releases)+d.pool.Busy() == 0 {

@@ -59,6 +59,7 @@ type Plan struct {
 	HasWorkflows      bool // in this version or an earlier one
 	HasOrdered        bool // some function has an Order
 	Batches           bool // see rules.BatchesSteadyInput
+	HasRemoteIDs      bool // an endpoint gets the IDs of its messages
 	HasRemote         bool // the job has endpoints
 	DroppedFields     []functions.DroppedField
 

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/base/endpointurl"
 )
@@ -26,6 +28,7 @@ func (p *Plan) MayHaveHandler(f *Function, key []byte, handler string) bool {
 func (p *Plan) linkRemote(i int, dictionary *functions.Dictionary) error {
 	module := &p.Job.Modules[i]
 	p.Modules, p.HasRemote, p.HasTTL = append(p.Modules, remoteModule{}), true, true
+	p.HasRemoteIDs = p.HasRemoteIDs || slices.ContainsFunc(module.Endpoints, func(e functions.Endpoint) bool { return e.Described() })
 	if err := p.linkModule(i, module, dictionary); err != nil {
 		return err
 	}

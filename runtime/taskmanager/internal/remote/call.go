@@ -31,7 +31,7 @@ type call struct {
 	expires int64           // of that state
 	sent    int64           // Unix milliseconds
 	stale   bool            // an operator has changed the state since
-	// lastSuccess is the function's health.lastSuccess at the start of the call.
+	// lastSuccess is function.lastSuccess of the first message at the start of the call.
 	lastSuccess int64
 
 	caller    []byte                             // the ID of the statefun.Caller of its only message, or nil
@@ -81,6 +81,9 @@ func (d *Dispatcher) startCalls() error {
 	for i, a := range d.starting {
 		f := a.function
 		f.endpoint.calls-- // the reservation
+		if d.postpone(a) {
+			continue
+		}
 		if err := d.selectBatch(a); err != nil {
 			return err
 		}
@@ -89,7 +92,7 @@ func (d *Dispatcher) startCalls() error {
 			continue
 		}
 		c := &call{
-			address: a, count: len(d.messages), schema: f.schema, lastSuccess: f.health.lastSuccess,
+			address: a, count: len(d.messages), schema: f.schema, lastSuccess: f.lastSuccess(&d.messages[0]),
 			state: bytes.Clone(d.entries[i].Value), expires: d.entries[i].Expires, sent: d.Scope.Cutoff(),
 		}
 		if c.err = d.encode(c); c.err != nil {
@@ -116,12 +119,13 @@ func (d *Dispatcher) start(c *call) {
 // original may have been in flight when they arrived. A request with an Idempotency-Key therefore
 // always starts a batch. If the job uses event time, so does a new time, because a response does not
 // say which message caused which effect. For the same reason, a step of a held request runs alone,
-// and so does a message whose identity may reach a service call or a run. A request that takes a reply
-// runs alone because its terminal error must discard only its own effects.
+// and so does a message whose identity matters, unless the endpoint is described: its SDK is known to
+// name the message of each effect, which apply honors except for a window's results. A request that
+// takes a reply runs alone because its terminal error must discard only its own effects.
 func (d *Dispatcher) selectBatch(a *address) error {
 	spec := a.function.endpoint.spec
 	limit, room := a.retry.batchLimit(spec.MaxBatch), min(batchBytes, spec.MaxBytes/2)
-	alone, replied := d.Scope.Secret != nil && d.usesIdentity(), false
+	identified, replied := d.Scope.Secret != nil && d.usesIdentity(), false
 	d.messages = d.messages[:0]
 	for rest := a.pending; len(rest) > 0 && len(d.messages) < limit; {
 		n := len(d.messages)
@@ -131,6 +135,7 @@ func (d *Dispatcher) selectBatch(a *address) error {
 		linked := functions.Ext(m.Ext, tags.Link) != nil || functions.Ext(d.messages[0].Ext, tags.Link) != nil
 		otherFiring := string(functions.Ext(m.Ext, functions.TagFiring)) != string(functions.Ext(d.messages[0].Ext, functions.TagFiring))
 		otherLoad := d.Scope.Loading && (!loading.SameMark(m.Ext, d.messages[0].Ext) || !d.Scope.SharesWriteTime(&d.messages[0], m))
+		alone := identified && (!spec.Described() || functions.Ext(m.Ext, functions.TagFiring) != nil)
 		otherCause := d.Scope.Secret != nil && (alone || identity.IsQuiet(m.Ext) != identity.IsQuiet(d.messages[0].Ext))
 		replied = replied || a.function.endpoint.repliesTo(m) || d.effects.WasRefused(m)
 		if room -= m.Size(); n > 0 && (keyed || replied || otherCause || linked || otherFiring || otherLoad || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
@@ -158,7 +163,7 @@ func (d *Dispatcher) usesIdentity() bool {
 			return true
 		}
 	}
-	return len(p.Job.Services) > 0
+	return len(p.Job.Services) > 0 || p.HasRemoteIDs
 }
 
 // nextMessage removes the first of the messages that add has encoded.
@@ -224,6 +229,9 @@ func (d *Dispatcher) encode(c *call) error {
 func (d *Dispatcher) terms(c *call) statefun.Terms {
 	e := c.address.function.endpoint
 	t := statefun.Terms{Capabilities: statefun.CanSplit, Timeout: e.timeout().Milliseconds()}
+	if e.spec.Described() {
+		t.IDs = d.encodeIDs()
+	}
 	if t.Timeout > 0 {
 		t.Deadline = d.Scope.Now + e.skew + t.Timeout
 	}
@@ -336,6 +344,7 @@ func (d *Dispatcher) finish(c *call, write []statestore.Entry) error {
 	if err := d.record(&d.messages[done-1], done, func() error { return d.apply(write) }); err != nil {
 		return err
 	}
+	a.function.noteSuccess(d.messages, d.Scope.Steady)
 	d.consume(a, d.messages)
 	return nil
 }

@@ -55,6 +55,7 @@ type Dispatcher struct {
 	waiting   []*function // those with ready addresses
 	retries   retryHeap
 	stuck     stuckKeys
+	ids       messageIDs
 	pool      *dispatch.Pool[call]
 	chunk     []byte // what allocate has not handed out yet
 
@@ -85,6 +86,8 @@ type function struct {
 	ready        []*address
 	addresses    int
 	health       health
+	// succeeded has the time of the last success of each handler that has failed.
+	succeeded map[string]int64
 }
 
 // address holds the unprocessed messages of one key.
@@ -93,6 +96,7 @@ type address struct {
 	key      []byte
 	pending  []byte // encoded messages; append-only, because snapshots share them
 	inChunk  bool   // the spare capacity of pending belongs to other addresses
+	named    uint64 // the trigger whose checkpoint stores the last origin that name has added, or 0
 	retry    retryState
 }
 
@@ -155,12 +159,16 @@ func (d *Dispatcher) add(m *functions.Message) error {
 			t, _ := functions.UserAddress(d.Scope.Plan.Functions[m.Target].Name, m.Key)
 			return d.deadLetter(m, "no endpoint in the job's current version has the function "+t.String())
 		}
-		a = &address{function: f, key: slices.Clone(m.Key), pending: d.allocate(m.Size()), inChunk: true}
+		a = &address{function: f, key: slices.Clone(m.Key), inChunk: true}
 		d.addresses[name{m.Target, string(m.Key)}] = a
 		f.addresses++
 		d.Queue.AddHeld(addressCost)
 	} else if a.inChunk {
 		a.pending, a.inChunk = slices.Clip(a.pending), false
+	}
+	m = d.name(a, m)
+	if idle {
+		a.pending = d.allocate(m.Size())
 	}
 	a.pending = functions.AppendMessage(a.pending, m)
 	d.Queue.AddHeld(m.Size() + messageCost)

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // Times in this file are milliseconds of Scope.Steady.
@@ -48,6 +49,38 @@ func (h *health) admit(now int64) bool {
 }
 
 func (h *health) responded() { h.unavailable, h.nextProbe = 0, 0 }
+
+// lastSuccess returns the time of the last success that shows that the service could have handled m.
+// For a described endpoint, only the handler of m counts, because others may need no database.
+func (f *function) lastSuccess(m *functions.Message) int64 {
+	if !f.endpoint.spec.Described() {
+		return f.health.lastSuccess
+	}
+	return f.succeeded[string(abi.PseudoHeader(m.Ext, abi.HeaderHandler))]
+}
+
+// watch makes noteSuccess track the handler of a message that has failed.
+func (f *function) watch(m *functions.Message) {
+	if !f.endpoint.spec.Described() {
+		return
+	}
+	if f.succeeded == nil {
+		f.succeeded = map[string]int64{}
+	}
+	f.succeeded[string(abi.PseudoHeader(m.Ext, abi.HeaderHandler))] = f.lastSuccess(m)
+}
+
+func (f *function) noteSuccess(messages []functions.Message, now int64) {
+	if f.succeeded == nil {
+		return
+	}
+	for i := range messages {
+		handler := abi.PseudoHeader(messages[i].Ext, abi.HeaderHandler)
+		if last, watched := f.succeeded[string(handler)]; watched && last != now {
+			f.succeeded[string(handler)] = now
+		}
+	}
+}
 
 // retryState tracks the failures of an address's first messages.
 type retryState struct {
@@ -127,10 +160,14 @@ func (d *Dispatcher) failFirst(c *call, err error) error {
 	r.timeouts = 0
 	if r.attempts++; r.attempts == 1 {
 		r.since = d.Scope.Steady
+		f.watch(&first[0])
 	}
 	if !d.exhausted(c, &first[0]) {
 		f.endpoint.failure.Store(&cause)
 		d.reportRetry(&first[0], cause)
+		if r.attempts >= defaultRetry.Attempts && f.endpoint.spec.Described() { // other handlers cannot end it
+			d.stuck.add(a, "its next message keeps failing: "+cause)
+		}
 		d.retryLater(a, cmp.Or(f.endpoint.spec.Retry, &defaultRetry), r.attempts)
 		return nil
 	}

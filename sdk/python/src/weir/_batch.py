@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from weir._types import Types
 
 REQUEST, RESULT, TYPED_REQUEST = 101, 102, 103
+ID_BYTES = 16
 
 # The capabilities of a server. It skips the fields of a result that it has not announced.
 CAN_SPLIT, CAN_LOG = 1, 2

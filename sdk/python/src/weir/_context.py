@@ -72,14 +72,14 @@ class _Live:
 class Context:
     """One invocation. Its effects apply together if the handler returns."""
 
-    __slots__ = ("_batch", "_ended", "_invocation", "_live", "_read_only")
+    __slots__ = ("_batch", "_ended", "_index", "_invocation", "_live", "_read_only")
 
     def __init__(
         self, batch: _batch.Batch, invocation: dict[int, Any], read_only: bool
     ) -> None:
         self._batch, self._invocation, self._read_only = batch, invocation, read_only
         self._live: dict[State, _Live] = {}
-        self._ended = False
+        self._index, self._ended = batch.at, False
 
     @property
     def function(self) -> str:
@@ -89,6 +89,17 @@ class Context:
     @property
     def key(self) -> str:
         return self._batch.key
+
+    @property
+    def id(self) -> str:
+        """32 hex digits that are the same whenever this message is delivered again."""
+        start = self._index * _batch.ID_BYTES
+        if len(self._batch.ids) <= start:
+            raise RuntimeError(
+                "ctx.id needs Weir 0.7.0 or later, and the field describe on the"
+                " endpoint in module.yaml"
+            )
+        return self._batch.ids[start : start + _batch.ID_BYTES].hex()
 
     @property
     def now(self) -> datetime:

@@ -7,6 +7,7 @@ import json
 import os
 import re
 import subprocess
+import uuid
 import warnings
 from collections import deque
 from collections.abc import Callable, Collection, Mapping
@@ -237,6 +238,7 @@ class Harness:
             route += field(_batch.CALLER, _wire.address(*m.sender))
         address = Address(function, m.key)
         batch = self._batch(address, field(3, route))
+        batch.ids = uuid.uuid4().bytes
         _run(self._app, batch)
         return self._apply(address, batch.result())
 

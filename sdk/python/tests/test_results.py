@@ -1,0 +1,135 @@
+"""One result for each message of a batch, without a server."""
+
+import asyncio
+import threading
+import time
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+import weir
+from weir import _batch, _state
+from weir._wire import address, field, fields, integer, typed
+
+MINUTE = 60_000
+
+
+@pytest.fixture(autouse=True)
+def no_declarations(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_state, "_declared", {})
+
+
+def request(*values: int, key: str = "k", left: int | None = MINUTE) -> bytes:
+    """`left` is the time until the deadline, or None for a request from 0.6.0."""
+    batch = field(1, address("t/f", key))
+    for n in values:
+        batch += field(3, field(2, typed(b"weir/bytes", b"%d" % n)))
+    if left is not None:
+        batch += integer(6, _batch.CAN_SPLIT) + integer(7, MINUTE)
+        batch += integer(8, int(time.time() * 1000) + left)
+    return field(_batch.REQUEST, batch)
+
+
+def result(response: tuple[Any, ...]) -> list[tuple[int, Any]]:
+    assert response[0] == 200, response
+    return fields(dict(fields(response[1]))[_batch.RESULT])
+
+
+def call(app: weir.App, body: bytes) -> list[tuple[int, Any]]:
+    return result(asyncio.run(app._respond(body)))
+
+
+def payments(is_async: bool) -> tuple[weir.App, list[int]]:
+    """Returns an app that fails for 0 after it has changed everything, and its calls."""
+    app, calls = weir.App(), list[int]()
+    seen = weir.value("seen", list[int], default=[])
+    last = weir.value("last", int)
+    other = weir.value("other", int, ttl=timedelta(hours=1))
+
+    def pay(ctx: weir.Context, n: int) -> None:
+        calls.append(n)
+        seen.get(ctx).append(n)
+        last.set(ctx, n)
+        ctx.send("t/g", "k", n)
+        if n == 0:
+            other.set(ctx, 1)
+            seen.clear(ctx)
+            raise weir.TerminalError(402, "declined")
+
+    async def pay_async(ctx: weir.Context, n: int) -> None:
+        pay(ctx, n)
+
+    app.handle("t/f")(pay_async if is_async else pay)
+    return app, calls
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_failure_undoes_only_its_own_message(is_async: bool) -> None:
+    app, calls = payments(is_async)
+    got = call(app, request(1, 2, 0, 3))
+    assert calls == [1, 2, 0]
+    assert dict(got)[_batch.DONE] == 2 and b"declined" in dict(got)[_batch.FAILURE]
+    assert [data for n, data in got if n == _batch.CAUSE] == [0, 1]
+    effects = [f for f in got if f[0] < _batch.REPLY]
+    assert effects == [f for f in call(app, request(1, 2)) if f[0] < _batch.REPLY]
+    assert [n for n, _ in call(app, request(0, 1))] == [_batch.FAILURE, _batch.DONE]
+
+
+def test_a_server_that_cannot_split_gets_one_result() -> None:
+    app, _ = payments(True)
+    assert [n for n, _ in call(app, request(1, 0, left=None))] == [_batch.FAILURE]
+    numbers = {n for n, _ in call(app, request(1, 2, left=None))}
+    assert numbers == {_batch.MUTATION, _batch.SEND}
+
+
+def test_an_expired_request_starts_nothing() -> None:
+    app, calls = payments(False)
+    got = dict(call(app, request(1, left=-1)))
+    assert got.keys() == {_batch.DONE, _batch.CLOCK}
+    assert got[_batch.DONE] == 0 and not calls
+
+
+def test_no_message_starts_after_half_the_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    app, spent = weir.App(), list[float]()
+    monkeypatch.setattr("weir._app.monotonic", lambda: time.monotonic() + sum(spent))
+    app.handle("t/f")(lambda ctx: spent.append(20))
+    assert dict(call(app, request(1, 2, 3)))[_batch.DONE] == 2
+
+
+@pytest.mark.parametrize("cancelled", [False, True])
+def test_a_key_runs_one_handler_at_a_time(cancelled: bool) -> None:
+    app, calls = weir.App(threads=2), list[int]()
+    entered, release = threading.Event(), threading.Event()
+
+    @app.handle("t/f")
+    def slow(ctx: weir.Context, n: int) -> None:
+        calls.append(n)
+        if n == 1:
+            entered.set()
+            assert release.wait(60)
+
+    async def run() -> None:
+        first = asyncio.create_task(app._respond(request(1, 2)))
+        await asyncio.to_thread(entered.wait, 60)
+        if cancelled:  # as some servers do if the client disconnects
+            first.cancel()
+            await asyncio.wait([first])
+        assert (await app._respond(request(3)))[0] == 503
+        assert (await app._respond(request(4, key="other")))[0] == 200
+        release.set()
+        while (await app._respond(request(5)))[0] == 503:
+            await asyncio.sleep(0.001)
+        await asyncio.wait([first])
+
+    asyncio.run(run())
+    assert calls == [1, 4, 5]
+
+
+def test_each_message_has_its_id_only_after_opting_in() -> None:
+    app, ids = weir.App(), list[str]()
+    app.handle("t/f")(lambda ctx: ids.append(ctx.id))
+    assert b"describe" in dict(call(app, request(1)))[_batch.FAILURE]
+    batch = dict(fields(request(1, 2)))[_batch.REQUEST]
+    call(app, field(_batch.REQUEST, batch + field(9, b"a" * 16 + b"b" * 16)))
+    assert ids == ["61" * 16, "62" * 16]
