@@ -126,6 +126,33 @@ def test_a_key_runs_one_handler_at_a_time(cancelled: bool) -> None:
     assert calls == [1, 4, 5]
 
 
+def test_an_async_handler_that_hangs_is_cancelled_after_its_timeout() -> None:
+    app, events = weir.App(), list[str]()
+
+    @app.handle("t/f")
+    async def hang(ctx: weir.Context, n: int) -> None:
+        events.append(f"start {n}")
+        try:
+            if n == 1:
+                await asyncio.Event().wait()
+        finally:
+            events.append(f"end {n}")
+
+    async def run() -> None:
+        first = asyncio.create_task(app._respond(request(1)))
+        await asyncio.sleep(0)
+        assert (await app._respond(request(2)))[0] == 503
+        await asyncio.sleep(0)
+        assert not first.done()
+        app._running["t/f", "k"]._expires -= MINUTE / 1000
+        assert (await app._respond(request(2)))[0] == 503
+        assert (await first)[0] == 503
+        assert (await app._respond(request(2)))[0] == 200
+
+    asyncio.run(run())
+    assert events == ["start 1", "end 1", "start 2", "end 2"]
+
+
 def test_each_message_has_its_id_only_after_opting_in() -> None:
     app, ids = weir.App(), list[str]()
     app.handle("t/f")(lambda ctx: ids.append(ctx.id))

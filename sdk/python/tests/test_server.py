@@ -95,6 +95,7 @@ def test_counts_are_exact_if_either_process_is_killed(w: World) -> None:
     w.deploy(
         f"""{WEIR_SDK}
   maxNumBatchRequests: 10
+  transport: {{call: 3s}}
 ---
 kind: weir.v1/file
 spec: {{id: in, path: data/input/in.jsonl, key: string(value.key), targets: ["shop/item#record"]}}

@@ -152,14 +152,16 @@ class App:
         address = batch.function, batch.key
         earlier = self._running.setdefault(address, batch)
         if earlier is not batch:
-            if earlier.splits:  # Weir has abandoned that call, so end it early
-                earlier.stop_at = 0
+            earlier.abandon()
             return 503, _BUSY
+        batch.task = task = asyncio.current_task()
         try:
             await self._run(batch)
             return 200, batch.result()
         except (Exception, SystemExit, asyncio.CancelledError) as error:
-            task = asyncio.current_task()
+            if task and not batch.task:  # `abandon` has cancelled it
+                task.uncancel()
+                return 503, _BUSY
             if isinstance(error, asyncio.CancelledError) and task and task.cancelling():
                 raise  # the server is stopping, which is not the message's fault
             if not terminal_of(error):

@@ -1,5 +1,6 @@
 """One request from Weir and its result. See docs/internals/remote-protocol.md."""
 
+import asyncio
 import math
 import time
 from collections.abc import Collection
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
 
 REQUEST, RESULT, TYPED_REQUEST = 101, 102, 103
 ID_BYTES = 16
+_DEFAULT_TIMEOUT = 120_000  # milliseconds; release 0.6.0 does not announce its own
 
 # The capabilities of a server. It skips the fields of a result that it has not announced.
 CAN_SPLIT, CAN_LOG = 1, 2
@@ -51,6 +53,9 @@ class Batch:
         self.at = 0  # the index of the running message
         self.stop_at = math.inf  # on the monotonic clock; no message starts after it
         self.thread: Future[Any] | None = None  # the latest run of sync handlers
+        self.task: asyncio.Task[Any] | None = (
+            None  # that runs it, until it is cancelled
+        )
         self.ids = b""
         self._before: tuple[dict[bytes, tuple[bytes, bytes]], int, int] | None = None
         timeout = deadline = 0
@@ -84,9 +89,22 @@ class Batch:
             elif number == 11:
                 self.drops.append(data)
         self.splits = bool(self.capabilities & CAN_SPLIT)
+        received = time.monotonic()
+        self._expires = received + (timeout or _DEFAULT_TIMEOUT) / 1000
         if self.splits and timeout:
             left = min(timeout / 1000, deadline / 1000 - time.time())
-            self.stop_at = time.monotonic() + left / 2
+            self.stop_at = received + left / 2
+
+    def abandon(self) -> None:
+        """Ends the batch early, because Weir has made another call for its key.
+
+        The running handler gets its full timeout, and is then cancelled if it is async.
+        """
+        if self.splits:
+            self.stop_at = 0
+        if self.task and time.monotonic() >= self._expires:
+            self.task.cancel()
+            self.task = None
 
     def advance(self) -> None:
         """Keeps the effects of the running message, and moves on to the next."""
