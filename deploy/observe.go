@@ -21,6 +21,7 @@ type observer interface {
 	Heat(ctx context.Context, job string) (jobmanager.KeyHeat, error)
 	SearchKeys(ctx context.Context, job string, function functions.TypeName, search jobmanager.KeySearch) (jobmanager.KeyMatches, error)
 	Timeline(ctx context.Context, job string, function functions.TypeName, key, cursor string, wait bool) (jobmanager.Timeline, error)
+	KeyHistory(ctx context.Context, job string, function functions.TypeName, key, at string) (jobmanager.KeyHistory, error)
 	Timers(ctx context.Context, job string, function functions.TypeName, key string) (jobmanager.PendingView, error)
 	EditTimer(ctx context.Context, job string, function functions.TypeName, key string, edit jobmanager.TimerEdit) error
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/shared/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -59,6 +60,11 @@ type timelineInput struct {
 	Wait   bool   `query:"wait" doc:"With a cursor, wait up to 10 seconds for an invocation."`
 }
 
+type keyHistoryInput struct {
+	KeyQuery
+	Cut
+}
+
 type rescheduleInput struct {
 	TimerQuery
 	Body struct {
@@ -81,6 +87,17 @@ func (a dashboardRoutes) registerKeyViews(api huma.API) {
 		ctx, cancel := a.streaming(ctx)
 		defer cancel()
 		return o.Timeline(ctx, in.Job, in.function, in.Key, in.Cursor, in.Wait)
+	})
+	observe(a, api, huma.Operation{
+		OperationID: "get-key-history", Path: "/v1/jobs/{job}/key-history", Summary: "Get the last invocations of a key",
+		Description: "It reads a checkpoint, so the job need not run. Values, logs and error texts need the role deployer.",
+		Errors:      []int{http.StatusBadRequest},
+	}, func(ctx context.Context, o observer, in *keyHistoryInput) (jobmanager.KeyHistory, error) {
+		past, err := o.KeyHistory(ctx, in.Job, in.function, in.Key, in.At)
+		if !callerOf(ctx).Can(access.Deployer, past.Namespace) {
+			past.HideValues()
+		}
+		return past, err
 	})
 	observe(a, api, huma.Operation{
 		OperationID: "list-timers", Path: "/v1/jobs/{job}/timers", Summary: "List the timers and service calls of a key", Errors: []int{http.StatusBadRequest},

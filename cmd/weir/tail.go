@@ -15,12 +15,14 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-// tail prints the timeline of a key.
+// tail prints the timeline or the history of a key.
 type tail struct {
 	shell      *shell
 	job        string
 	limit      uint
 	downstream bool
+	past       bool
+	at         string
 }
 
 func tailCommand(s *shell) *cobra.Command {
@@ -30,7 +32,9 @@ func tailCommand(s *shell) *cobra.Command {
 		Short: "Print each committed invocation of a key, with its state and effects",
 		Example: `  weir tail example/counter ann
   weir tail example/counter ann --downstream
-  weir tail example/counter ann --limit 10 -o json`,
+  weir tail example/counter ann --limit 10 -o json
+  weir tail example/counter ann --past
+  weir tail example/counter ann --past --at "1h ago"`,
 		Args:              arguments(2, 2),
 		ValidArgsFunction: s.completeFunctions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -43,6 +47,14 @@ func tailCommand(s *shell) *cobra.Command {
 			}
 			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
+			switch {
+			case t.past && t.downstream:
+				return usererr.Usagef("--downstream does not work with --past; run weir tail --past for each receiver")
+			case t.past:
+				return t.printPast(ctx, function, args[1])
+			case t.at != "":
+				return usererr.Usagef("--at needs --past")
+			}
 			if !cmd.Flags().Changed("timeout") {
 				ctx = cmd.Context()
 			}
@@ -53,8 +65,10 @@ func tailCommand(s *shell) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&t.job, "job", "", "job to watch (default: the job that runs the function)")
-	cmd.Flags().UintVar(&t.limit, "limit", 0, "exit after this many invocations (default: run until interrupted)")
+	cmd.Flags().UintVar(&t.limit, "limit", 0, "exit after this many invocations, or with --past, print only the last ones (default: no limit)")
 	cmd.Flags().BoolVar(&t.downstream, "downstream", false, "also print the invocations that the key's messages cause")
+	cmd.Flags().BoolVar(&t.past, "past", false, "print the key's history and exit; the function needs history in module.yaml")
+	cutFlag(cmd, &t.at)
 	acceptKeys(cmd)
 	return cmd
 }

@@ -13,8 +13,12 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-// invocationText formats an invocation as a heading and one indented line per item.
 func invocationText(in *jobmanager.Invocation) string {
+	return annotatedText(in, fmt.Sprintf("checkpoint %d", in.Checkpoint))
+}
+
+// annotatedText formats an invocation as a heading that ends with notes, and one indented line per item.
+func annotatedText(in *jobmanager.Invocation, notes string) string {
 	var text strings.Builder
 	line := func(label string, parts ...string) {
 		if parts = slices.DeleteFunc(parts, func(p string) bool { return p == "" }); len(parts) > 0 {
@@ -28,7 +32,7 @@ func invocationText(in *jobmanager.Invocation) string {
 	if in.Batch > 1 {
 		from += fmt.Sprintf(", last of %d messages", in.Batch)
 	}
-	fmt.Fprintf(&text, "%s  %s  from %s  checkpoint %d\n", clock(in.Time), escaped(addressText(&in.KeyAddress)), escaped(from), in.Checkpoint)
+	fmt.Fprintf(&text, "%s  %s  from %s  %s\n", clock(in.Time), escaped(addressText(&in.KeyAddress)), escaped(from), notes)
 	line("handler", in.Handler)
 	if in.Redacted {
 		line("input", "(hidden by omitRequests, like its values and logs)")
@@ -86,6 +90,9 @@ func addressText(a *jobmanager.KeyAddress) string {
 func payloadText(p *jobmanager.Payload) string {
 	if p == nil {
 		return ""
+	}
+	if p.Size > 0 && p.Text == "" && len(p.Bytes) == 0 { // hidden, or cut entirely
+		return "(" + size(int64(p.Size)) + ")"
 	}
 	text := cmp.Or(p.Text, strconv.Quote(string(p.Bytes)))
 	if p.Truncated {

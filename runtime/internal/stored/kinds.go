@@ -114,7 +114,8 @@ var (
 	DecidedCall = Register(Kind{Name: "decided calls", ID: sentcall.DecidedState, Owner: SplitKey, Hidden: true, Table: decidedCalls, Decode: decodeDecidedCall})
 	DivergedRun = Register(Kind{Name: "diverged runs", ID: sentcall.RunState, Owner: SplitKey, Hidden: true, Table: divergedRuns, Decode: decodeDivergedRun})
 
-	History = Register(Kind{Name: "history", ID: history.State, Owner: SplitKey, Hidden: true, Table: invocations, Decode: decodeHistory})
+	// History has no Decode, because a row needs all entries of its key. Diffs omit it entirely.
+	History = add(Kind{Name: "history", ID: history.State, Owner: SplitKey, Hidden: true})
 
 	// Add new kinds here, with Register.
 )

@@ -54,6 +54,9 @@ func compare(ctx context.Context, from, to *Snapshot, types map[functions.StateK
 		if err != nil {
 			return CheckpointDiff{}, err
 		}
+		if kind == stored.History { // it describes changes of state, and is not one
+			continue
+		}
 		s := StateDiff{State: kind.Name, Added: c.Added, Changed: c.Changed, Removed: c.Removed, Same: c.Same, Bytes: c.Bytes}
 		if state != nil {
 			s.Function, s.State = state.Function.String(), state.State

@@ -52,7 +52,7 @@ func tables(s *source, remote remoteSchema) []sqlquery.Table {
 			}
 		}
 	}
-	system := append(workflowTables(s), lettersTable(s), windowsTable(s))
+	system := append(workflowTables(s), lettersTable(s), windowsTable(s), historyTable(s))
 	for _, kind := range stored.Kinds {
 		if kind.Decode != nil {
 			system = append(system, kindTable(s, kind))
@@ -70,8 +70,7 @@ func tables(s *source, remote remoteSchema) []sqlquery.Table {
 func kindTable(s *source, kind *stored.Kind) sqlquery.Table {
 	t := kind.Table
 	t.Kind, t.Columns = "system", append([]sqlquery.Column{text("function", ""), text(sqlquery.KeyColumn, "")}, t.Columns...)
-	// The key group of a remote function's key also depends on the function's name.
-	t.Keyed = !slices.ContainsFunc(s.Dictionary.Functions, func(f functions.TypeName) bool { return f.Name == functions.Wildcard })
+	t.Keyed = s.keyed()
 	t.Scan = func(ctx context.Context, key []byte, rows *sqlquery.Rows) error {
 		return s.scan(ctx, stored.Filter{Kinds: []*stored.Kind{kind}, Owner: key}, stored.Each(func(e *stored.Entry) error {
 			fields, err := e.Fields(s.now)
@@ -88,6 +87,12 @@ func kindTable(s *source, kind *stored.Kind) sqlquery.Table {
 		}))
 	}
 	return t
+}
+
+// keyed reports whether a key selects one key group in a table of all functions. The key group of a
+// remote function's key also depends on the function's name.
+func (s *source) keyed() bool {
+	return !slices.ContainsFunc(s.Dictionary.Functions, func(f functions.TypeName) bool { return f.Name == functions.Wildcard })
 }
 
 func (s *source) warn(format string, args ...any) {
