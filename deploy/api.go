@@ -164,6 +164,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	registerCallFiles(api, extension[callFiler](c), stateRoutes{a, c})
 	restoreRoutes{a.cfg.Modules, extension[jobRestorer](c)}.register(api)
 	messageRoutes{extension[messageDropper](c)}.register(api)
+	registerHistoryDeletion(api, extension[historyDeleter](c))
 	offsetRoutes{extension[offsetSetter](c)}.register(api)
 	registerRestoreReport(api, extension[restoreReporter](c))
 	registerQuotas(api, quotasWithModules{c, a.cfg.Modules})

@@ -39,7 +39,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 	addGroup(root, "Develop", newCommand(s), devCommand(s), runCommand(s), buildCommand(s), pushCommand(s), resourceCommand(s), deployCommand(s), invokeCommand(s), sdkCommand(s))
 	addGroup(root, "Manage jobs", jobsCommand(s), workflowsCommand(s), scaleCommand(s), shadowCommand(s), rollbackCommand(s), pauseCommand(s), resumeCommand(s),
 		stopCommand(s), cancelCommand(s), restartCommand(s), deleteCommand(s))
-	addGroup(root, "Troubleshoot", logsCommand(s), tailCommand(s), profileCommand(s), eventsCommand(s), dlqCommand(s), messagesCommand(s), callsCommand(s), outboxCommand(s))
+	addGroup(root, "Troubleshoot", logsCommand(s), tailCommand(s), historyCommand(s), profileCommand(s), eventsCommand(s), dlqCommand(s), messagesCommand(s), callsCommand(s), outboxCommand(s))
 	addGroup(root, "State and backups", stateCommand(s), sqlCommand(s), checkpointsCommand(s), savepointsCommand(s), restoreCommand(s), restorePointsCommand(s), restoreReportCommand(s),
 		backupsCommand(s), modulesCommand(s))
 	addGroup(root, "Kafka", topicsCommand(s), offsetsCommand(s), produceCommand(s), consumeCommand(s))

@@ -38,8 +38,8 @@ func stateEraseCommand(s *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "erase NAMESPACE/FUNCTION KEY",
 		Short: "Erase everything that a key owns",
-		Long: `Removes a key's values, timers, windows, run, pending calls and messages, stored responses and dead
-letters at one checkpoint. No restore point brings them back. Without --yes, it only shows the plan.
+		Long: `Removes a key's values, timers, windows, run, pending calls and messages, stored responses, history and
+dead letters at one checkpoint. No restore point brings them back. Without --yes, it only shows the plan.
 Raise --timeout for large state.`,
 		Example: `  weir state erase shop/user ann --yes
   weir state erase --job shop --all-functions ann --purge --yes

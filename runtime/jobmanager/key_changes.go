@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/keyedit"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/preflight"
@@ -107,6 +108,9 @@ func (m *Manager) replaceKeys(ctx context.Context, edit KeyEdit, verb string, fi
 	if err != nil || edit.DryRun || plan.Keys == 0 {
 		return plan, err
 	}
+	if _, on := info.Version.Job.HistoryOf(edit.Function); on {
+		stage.MarkersFit = m.historyFits(ctx, h, max(plan.Bytes, 0)+stage.MarkerBytes())
+	}
 	if err := stage.Prepare(ctx); err != nil {
 		return none, err
 	}
@@ -132,6 +136,13 @@ func (m *Manager) planKeys(ctx context.Context, h *master.Handle, stage *keyedit
 	}
 	quota, err = m.Quota(ctx, quota.Namespace)
 	return plan, cmp.Or(err, checkStateQuota(&quota, quota.Used.State+plan.Bytes))
+}
+
+// historyFits reports whether a job may add to its history if it grows by so many bytes in total.
+func (m *Manager) historyFits(ctx context.Context, h *master.Handle, bytes int64) bool {
+	quota, err := m.Quota(ctx, h.Spec().Namespace)
+	return err == nil && m.quotas.CheckGrowth(h.Name, quota.Namespace, bytes+wire.HistoryReserve(quota.Limits.Storage)) == nil &&
+		checkStateQuota(&quota, quota.Used.State+bytes+wire.HistoryReserve(quota.Limits.State)) == nil
 }
 
 func checkStateQuota(q *QuotaView, bytes int64) error {

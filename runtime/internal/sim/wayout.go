@@ -260,6 +260,13 @@ var waysOut = map[string]func(context.Context, *process, *jobmanager.Manager) er
 		_, err := jobs.Erase(ctx, hoardJob, jobmanager.Erasure{Function: typeName(hoarderType), Keys: keys})
 		return err
 	},
+	"weir history delete": func(ctx context.Context, p *process, jobs *jobmanager.Manager) error {
+		deleted, err := jobs.DeleteHistory(ctx, hoardJob, jobmanager.HistoryDeletion{})
+		if len(deleted.Functions) > 0 {
+			p.world.reach("over quota with history")
+		}
+		return err
+	},
 	"weir dlq delete": func(ctx context.Context, _ *process, jobs *jobmanager.Manager) error {
 		_, err := jobs.DeleteDeadLetters(ctx, hoardJob, nil)
 		return err

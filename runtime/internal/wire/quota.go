@@ -19,7 +19,7 @@ type Share struct {
 
 // Stored is the size of the live data of tasks in the checkpoint storage, in bytes.
 type Stored struct {
-	State    int64 `json:"state,omitempty"` // with stored responses and dead letters
+	State    int64 `json:"state,omitempty"` // with stored responses, dead letters and the history of keys
 	Timers   int64 `json:"timers,omitempty"`
 	Messages int64 `json:"messages,omitempty"`
 }
@@ -27,9 +27,12 @@ type Stored struct {
 // EntryBytes is the overhead that Stored counts for each entry. It covers the header in a state block.
 const EntryBytes = 16
 
+// HistoryReserve returns the part of a quota that the history of keys must leave free.
+func HistoryReserve(quota int64) int64 { return quota / 5 }
+
 // WaysOut names the commands that delete each kind of Stored, and work without room. It is for errors.
 const WaysOut = "to delete data, use weir messages drop for pending messages, weir workflows purge for runs, " +
-	"weir state erase for keys and their timers, and weir dlq delete for dead letters"
+	"weir state erase for keys and their timers, weir history delete for the history of keys, and weir dlq delete for dead letters"
 
 // Add adds the data of other tasks.
 func (s *Stored) Add(t Stored) {

@@ -72,6 +72,10 @@ type TopicLetter struct {
 // covers only newer files and the affected key groups, and restore points still share their files.
 // It is not safe for concurrent use.
 type Eraser struct {
+	// HistoryUntil is when the last history entry of another address in the searched files expires,
+	// in Unix ms.
+	HistoryUntil int64
+
 	match   Match
 	letters []TopicLetter
 
@@ -82,7 +86,7 @@ type Eraser struct {
 
 // New returns an Eraser that also marks the given dead letters in Kafka as deleted.
 func New(match Match, letters []TopicLetter) *Eraser {
-	return &Eraser{match, letters, map[string]survey{}, map[string]bool{}, map[string]checkpoint.FileRef{}}
+	return &Eraser{match: match, letters: letters, surveys: map[string]survey{}, segments: map[string]bool{}, purged: map[string]checkpoint.FileRef{}}
 }
 
 // repeating returns an Eraser for all erasures of a ledger.

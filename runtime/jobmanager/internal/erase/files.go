@@ -68,6 +68,9 @@ func (p *pass) filterBlock(block []byte, keep func(*statestore.Entry)) (found bo
 		case p.receives(&e):
 			found = true
 			keep(&statestore.Entry{State: e.State, Key: e.Key})
+		case e.Kind == stored.History:
+			p.HistoryUntil = max(p.HistoryUntil, e.Expires)
+			keep(&e.Entry)
 		default:
 			keep(&e.Entry)
 		}

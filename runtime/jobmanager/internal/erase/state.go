@@ -97,7 +97,7 @@ func (p *pass) eraseEntry(e *stored.Entry) (err error) {
 		if err != nil {
 			return fmt.Errorf("erase %s of %s: %w", e.Kind.Name, e.Function, err)
 		}
-		if marker == nil || !bytes.Equal(marker, e.Value) {
+		if (marker == nil || !bytes.Equal(marker, e.Value)) && !isHistoryHead(e) {
 			p.counts.Add(e.Function, e.Owner, e.Kind.Name)
 		}
 		p.free(e, marker)

@@ -11,7 +11,7 @@ import (
 
 // RemainingCopy is a place that an erasure does not reach.
 type RemainingCopy struct {
-	Kind   string `json:"kind" enum:"checkpoints,output,savepoint,shadow,topic,ingress,egress,service,backend,storage,markers,logs,other-keys,kept-input"`
+	Kind   string `json:"kind" enum:"checkpoints,output,savepoint,shadow,topic,ingress,egress,service,backend,storage,markers,logs,other-keys,kept-input,history"`
 	Name   string `json:"name,omitempty"`
 	Advice string `json:"advice" doc:"When the data leaves, or how to remove it."`
 }
@@ -58,6 +58,10 @@ func (x *erasure) listCopies() {
 	}
 	if m := x.info.Manifest; m != nil && len(m.Input.Files)+len(m.Replay.Files) > 0 {
 		r.Add("kept-input", "", "requests and records that were sent to other keys may quote the data, and are not searched; "+x.inputExpiry())
+	}
+	if until := time.UnixMilli(x.eraser.HistoryUntil); until.After(time.Now()) {
+		r.Add("history", "", "the histories of other keys may name the key or quote its data, and are not searched; their entries so far expire by "+
+			until.Add(time.Second-time.Millisecond).UTC().Format(time.DateTime)+" UTC, or run weir history delete")
 	}
 	r.Add("markers", "", "markers of responses and runs name the key until they expire; then purge again")
 	r.Add("logs", "", "logs, traces, events and audit entries may name the key or quote its data")

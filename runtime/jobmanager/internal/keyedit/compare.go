@@ -56,11 +56,11 @@ type KeptData struct {
 	Then int64  `json:"then" doc:"Number in the checkpoint that the keys are restored from."`
 }
 
-// kept returns the counts that an entry belongs to, or nil if it only describes other entries.
+// kept returns the counts that an entry belongs to, or nil if it only describes other entries or past work.
 func (p *KeyChanges) kept(e *stored.Entry) *KeptData {
 	kind := e.Kind.Name
 	switch e.Kind {
-	case stored.Root, stored.IndexPage:
+	case stored.Root, stored.IndexPage, stored.History:
 		return nil
 	case stored.Value, stored.Item:
 		kind = "values of state " + strings.TrimSuffix(e.Declared.State, ":")

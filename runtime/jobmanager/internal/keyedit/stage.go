@@ -37,6 +37,8 @@ type Stage struct {
 	layout
 	// Room, if set, refuses an amount of new state, in bytes.
 	Room func(bytes int64) error
+	// MarkersFit says whether the quotas have room for MarkerBytes of history.
+	MarkersFit bool
 	// Values gets each value and each entry of a map or list.
 	Values   *preflight.Values
 	reserved membudget.Work // see need
@@ -205,7 +207,7 @@ func (s *Stage) Apply(ctx context.Context, e *rewrite.Edit) error {
 		e.AddDelta(s.delta)
 	}
 	facts.Edit(e.Manifest, facts.Edited{PagedMaps: s.paged})
-	return nil
+	return s.markHistories(ctx, e)
 }
 
 func (s *Stage) outdated() error {

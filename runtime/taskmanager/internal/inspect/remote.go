@@ -58,7 +58,10 @@ func (s *Server) editRemote(m *functions.Message, edit *wire.RemoteEdit, declare
 	s.scope.Changed()
 	s.scope.Expose()
 	s.output.Reply(m, router.Answer{Status: http.StatusOK, Body: Encode(valuesOf(function, places, s.scope.Cutoff()))})
-	return s.state.Write(places)
+	if err := s.state.Write(places); err != nil {
+		return err
+	}
+	return s.markEdit(m)
 }
 
 // editUndeclared repeats an edit after the service has declared its state.

@@ -35,6 +35,8 @@ type Server struct {
 	Describe func(*functions.Message, func(statefun.Schema, error) error) error
 	// Decide is outbound.Holds.Decide.
 	Decide func(name []byte, decision *replayplan.CallDecision) (found bool, _ error)
+	// RecordsHistory is quota.Gauge.RecordsHistory. It must be set if the job has history.
+	RecordsHistory func() bool
 
 	scope   *scope.Scope
 	state   *keyed.Store
@@ -87,6 +89,9 @@ func (s *Server) serveState(m *functions.Message) error {
 		if refused != nil {
 			s.output.Reply(m, router.Answer{Status: refused.Status, Problem: refused})
 			return nil
+		}
+		if err := s.markEdit(m); err != nil {
+			return err
 		}
 	}
 	places := s.places(function, m.Key)

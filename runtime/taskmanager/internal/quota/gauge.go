@@ -23,8 +23,6 @@ const (
 	// A job that is Draining may exceed a quota by drainMargins margins, and by drainBytes for the
 	// messages that were in flight at the limit.
 	drainMargins, drainBytes = 4, 32 << 20
-	// The last 1/reservedPart of a quota is not for the history of keys.
-	reservedPart = 5
 	// foldBytes may always be written during a compaction.
 	foldBytes = 1 << 20
 	// ampleRoom is more than a batch adds in practice.
@@ -213,7 +211,7 @@ func (g *Gauge) findRoom() {
 // narrow applies a limit of the given size. For the disk, that is the size of its reserve.
 func (g *Gauge) narrow(limit Resource, room, size int64) {
 	margin := size / marginPart
-	g.historyRoom = min(g.historyRoom, room-size/reservedPart)
+	g.historyRoom = min(g.historyRoom, room-wire.HistoryReserve(size))
 	if room < g.room {
 		g.room, g.limit = room, limit
 	}
