@@ -39,6 +39,16 @@ def promise(ctx: weir.Context) -> None:
     ctx.send_after(timedelta(days=1), "shop/account#credit", ctx.key, amount)
 
 
+@app.handle("shop/account#raw")
+def raw(ctx: weir.Context, body: bytes) -> None:
+    ctx.send_after(timedelta(days=1), "shop/account#credit", ctx.key, body)
+
+
+@app.handle("shop/account#late")
+def late(ctx: weir.Context) -> None:
+    weir.value("late", int).set(ctx, 1)
+
+
 if release != "unpaid":
 
     @app.handle_internal("shop/account#credit")

@@ -158,3 +158,24 @@ def test_a_resource_has_the_types(r: Releases) -> None:
     resource = r.w.weir("resource", "oci://127.0.0.1:1/none")
     assert '"name":"account"' in resource.replace("\\", "")
     assert "describe" not in resource
+
+
+def test_a_state_that_was_not_described_is_refused(r: Releases) -> None:
+    with pytest.raises(AssertionError, match="missing from the deployed types"):
+        r.w.weir("invoke", "shop/account#late", "ann")
+
+
+def test_a_server_refuses_a_describe_command(r: Releases) -> None:
+    body = (r.w.folder / "module.yaml").read_bytes()
+    status, text, _ = r.w.request(
+        "PUT", "/v1/jobs/shop", body, Content_Type="application/yaml"
+    )
+    assert status == 422 and b"a server does not run" in text
+
+
+def test_a_message_that_fits_no_schema_still_has_its_fields_checked(
+    r: Releases,
+) -> None:
+    r.w.weir("invoke", "shop/account#raw", "ann", '{"cents":"5"}')
+    with pytest.raises(AssertionError, match=r"unread \$.cents in messages"):
+        r.deploy("renamed")

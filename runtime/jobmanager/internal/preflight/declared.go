@@ -106,6 +106,14 @@ func (l *losses) lostParts(ctx context.Context, s *sample, v keyedValue) (parts 
 		return l.lostParts(ctx, s, v)
 	}
 	s.opaque, s.partial = s.opaque || result.Opaque, s.partial || result.Partial
+	if s.function.described() && len(lost) == 1 && lost[0].Shared && lost[0].Kind == deployplan.LossUndecodable {
+		// Neither schema fits, but a validator may convert the value, and so its fields still matter.
+		parts = append(parts, lostPart{finding: finding{lost[0].Difference, true}, cause: next.cause})
+		for _, path := range p.types.dropped(v.value) {
+			parts = append(parts, lostPart{finding: finding{Difference: readback.Difference{Kind: deployplan.LossUnread, Field: path}}})
+		}
+		return parts, nil
+	}
 	for _, loss := range lost {
 		// Outside input often has fields that no version has read.
 		outside := p.former == nil && v.external && loss.Kind == deployplan.LossUnread && !loss.Kept

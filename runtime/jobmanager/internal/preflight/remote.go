@@ -126,6 +126,9 @@ func (d *decoder) echo(v keyedValue) (echo []byte, cause string) {
 		return v.value, ""
 	case statefun.Primitive(string(v.valueType)):
 		converted = (&statefun.Value{Type: v.valueType, Bytes: v.value}).Readable()
+		if _, ok := converted.(string); ok && !bytes.HasSuffix(v.valueType, []byte("/string")) {
+			return v.value, "" // NaN or infinity
+		}
 	case d.empty && len(v.value) == 0, d.optional && bytes.Equal(v.value, []byte("null")):
 		return v.value, ""
 	case d.text:

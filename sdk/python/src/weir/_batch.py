@@ -119,7 +119,7 @@ class Batch:
         """Returns the stored fields that the deployment lets a write remove."""
         if self.described is None:
             return ()
-        aliases = self.described.aliases(state)
+        aliases = self.described.aliases[state]
         if not self.drops:
             return aliases
         drops = (dict(fields(data)) for data in self.drops)

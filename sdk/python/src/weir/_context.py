@@ -202,6 +202,11 @@ class Context:
             raise RuntimeError("a read-only handler cannot change state or send")
         if state and state is not declared(self.function, state.name):
             raise RuntimeError(f"this {state.label} is not the one of {self.function}")
+        if state and (types := self._batch.described) and state not in types.aliases:
+            raise RuntimeError(
+                f"{state.label} is missing from the deployed types; declare it when the"
+                " application is imported"
+            )
 
     def _has(self, state: State) -> bool:
         self._check(state, write=False)

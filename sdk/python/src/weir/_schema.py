@@ -7,6 +7,7 @@ and omits aliases. This has only names and structure.
 import math
 from collections.abc import Mapping
 from decimal import Decimal
+from enum import Flag
 from typing import Any
 
 from pydantic_core import to_jsonable_python
@@ -112,6 +113,8 @@ class _Builder:
                 self._shared |= {d["ref"]: d for d in core["definitions"]}
             case "literal":
                 return _listed(core["expected"])
+            case "enum" if issubclass(core["cls"], Flag):  # members can be combined
+                return {"type": "integer"}
             case "enum":
                 return _listed([member.value for member in core["members"]])
             case "nullable":
@@ -126,7 +129,7 @@ class _Builder:
                 return {"type": "array", "items": items} | _limits(core, _SIZES)
             case "tuple":
                 return self._tuple(core)
-            case "dict":
+            case "dict" | "counter" | "ordered-dict" | "frozendict":
                 values = self.schema(core.get("values_schema"))
                 return {"type": "object", "additionalProperties": values}
             case "model" | "dataclass" if not core.get("root_model"):

@@ -13,7 +13,8 @@ class Types:
     """The description of an application, and the hash that identifies it."""
 
     def __init__(self, functions: Mapping[str, Mapping[bytes, Handler]]) -> None:
-        self._aliases: dict[_state.State, set[str]] = {}
+        # For each state, the stored fields that a write replaces with other names.
+        self.aliases: dict[_state.State, set[str]] = {}
         described: dict[str, Any] = {
             "functions": [
                 {
@@ -35,16 +36,13 @@ class Types:
                 "name": state.name.decode(),
                 "type": state.type.decode(),
             }
+            self.aliases[state] = set()
             if state.codec.base is not bytes:
-                entry["schema"], self._aliases[state] = _schema.describe(state.codec)
+                entry["schema"], self.aliases[state] = _schema.describe(state.codec)
                 if state.optional and state.is_json:
                     entry["optional"] = True
             states.append(entry)
         return states
-
-    def aliases(self, state: _state.State) -> set[str]:
-        """Returns the names of stored fields that a write replaces with other names."""
-        return self._aliases.get(state, set())
 
 
 def _handler(name: bytes, handler: Handler) -> dict[str, Any]:
