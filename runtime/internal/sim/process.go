@@ -184,6 +184,7 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 	}
 	w.configureBackups(&config)
 	w.configureRelocations(&config)
+	w.configureWallets(&config)
 	p.jobs = jobmanager.New(p.ends[1], config)
 	in.leader.Store(p)
 	return func() {

@@ -43,9 +43,13 @@ type endpoint struct {
 	handled map[visit]bool // under world.mu
 }
 
-func (p *process) endpoint(string, *functions.Endpoint) (taskmanager.EndpointClient, error) {
+func (p *process) endpoint(_ string, spec *functions.Endpoint) (taskmanager.EndpointClient, error) {
 	ctx, cancel := context.WithCancel(p.ctx)
-	return &endpoint{p, ctx, cancel, map[visit]bool{}}, nil
+	e := &endpoint{p, ctx, cancel, map[visit]bool{}}
+	if spec.URL == walletURL {
+		return &walletService{endpoint: e}, nil
+	}
+	return e, nil
 }
 
 func (e *endpoint) Close() { e.cancel() }

@@ -171,7 +171,7 @@ func (w *world) sideWritten(m *checkpoint.Manifest) {
 	}
 	c, states := &sideCommit{m, map[string]string{}}, new(functions.Dictionary).Extend(w.sideSpec(j, 1)).States
 	for k, value := range values {
-		if int(k.state) < len(states) && states[k.state].State == sideState {
+		if int(k.state) < len(states) && (states[k.state].State == sideState || states[k.state].State == functions.RemoteState) {
 			c.values[k.key] = string(value)
 		}
 	}

@@ -129,6 +129,7 @@ type world struct {
 	undo        restoreModel
 	sides       *sideJobs
 	shop        shopModel
+	wallets     walletModel
 	invoices    invoiceModel
 	registry    registryModel
 	bank        *bank
