@@ -19,6 +19,11 @@ func addDescribed(parts map[part]settings, job, other *functions.Job) {
 			parts[part{"state", owner.String() + " " + v.Name}] = s
 		}
 	}
+	for _, e := range job.Endpoints() {
+		if other == nil && e.Described() { // the state that packs them all
+			delete(parts, part{"state", e.Functions.AnyName().String() + " " + functions.RemoteState})
+		}
+	}
 	for e, f := range job.DescribedFunctions {
 		if other != nil && other.EndpointFor(f.Type) != nil && !other.EndpointFor(f.Type).Described() {
 			continue // opting in or out adds or removes none of them

@@ -199,8 +199,21 @@ func (u union) kinds() string {
 	return strings.Join(names, " or ")
 }
 
-// Paths returns the JSON types at each path of a type. A type that occurs at several paths is listed
-// at the first.
+// limits lists the allowed values and the constraints of a union.
+func (u union) limits() (text string) {
+	for _, f := range u {
+		if f.values != nil {
+			text += " (" + strings.Join(f.values, ", ") + ")"
+		}
+		for _, keyword := range sortedKeys(f.constraints) {
+			text += ", " + keyword + " " + f.constraints[keyword]
+		}
+	}
+	return text
+}
+
+// Paths describes the values at each path of a type. A type that occurs at several paths is listed at
+// the first.
 func (s *Shape) Paths() map[string]string {
 	paths, seen := map[string]string{}, map[*form]bool{}
 	var list func(types union, path string)
@@ -208,7 +221,7 @@ func (s *Shape) Paths() map[string]string {
 		if len(types) == 0 || len(paths) == maxPaths {
 			return
 		}
-		paths[path] = types.kinds()
+		paths[path] = types.kinds() + types.limits()
 		for _, f := range types {
 			if seen[f] {
 				continue

@@ -47,11 +47,11 @@ func TestRead(t *testing.T) {
 }
 
 func TestPathsOfARecursiveType(t *testing.T) {
-	tree, err := Parse([]byte(`{"type":"object","properties":{"name":{"type":["string","null"]},"children":{"type":"array","items":{"$ref":"#"}}}}`))
+	tree, err := Parse([]byte(`{"type":"object","properties":{"name":{"anyOf":[{"type":"string","maxLength":9},{"type":"null"}]},"children":{"type":"array","items":{"$ref":"#"}}}}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := fmt.Sprint(tree.Paths()), "map[$:object $.children:array $.children[]:object $.name:string or null]"; got != want {
+	if got, want := fmt.Sprint(tree.Paths()), "map[$:object $.children:array $.children[]:object $.name:string or null, maxLength 9]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

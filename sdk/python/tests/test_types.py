@@ -1,6 +1,7 @@
 """Describes applications, and releases their types to the weir binary in WEIR_BIN."""
 
 import shutil
+import subprocess
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -62,6 +63,7 @@ def test_schemas() -> None:
     assert schema(Annotated[int, Field(ge=1)]) == {"type": "integer", "minimum": 1}
     assert schema(Literal["b", "a"]) == {"type": "string", "enum": ["a", "b"]}
     assert schema(Color)["$defs"]["0"] == {"type": "string", "enum": ["red"]}
+    assert schema(int | str) == schema(str | int)
     assert schema(dict[str, Any]) == {"type": "object", "additionalProperties": {}}
     assert schema(tuple[int, ...])["items"] == {"type": "integer"}
     assert schema(Node)["$defs"]["0"] == {
@@ -140,7 +142,10 @@ def test_losses_are_refused(r: Releases) -> None:
             "unread $.cents in messages for shop/account#credit",
         ],
         "moved": ["removed state account of shop/account"],
-        "narrowed": ["undecodable state account of shop/account", "maximum: 50"],
+        "narrowed": [
+            "undecodable state account of shop/account",
+            "until it is replaced",
+        ],
         "unpaid": ["removed messages for shop/account#credit"],
     }.items():
         with pytest.raises(AssertionError) as refusal:
@@ -179,3 +184,10 @@ def test_a_message_that_fits_no_schema_still_has_its_fields_checked(
     r.w.weir("invoke", "shop/account#raw", "ann", '{"cents":"5"}')
     with pytest.raises(AssertionError, match=r"unread \$.cents in messages"):
         r.deploy("renamed")
+
+
+def test_describing_starts_no_server(tmp_path: Path) -> None:
+    (tmp_path / "main.py").write_text("import weir\napp = weir.App()\napp.serve()\n")
+    command = sys.executable, "-m", "weir", "describe", "main:app"
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, timeout=60)
+    assert done.returncode == 1 and b"__main__" in done.stderr

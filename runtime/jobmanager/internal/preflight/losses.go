@@ -18,6 +18,7 @@ const (
 	keepValues       = "to keep stored values, keep their fields and types or add a migration; see weir help state-migration"
 	keepFields       = "to keep a field in a migration, copy it in the conversion"
 	keepRemoteValues = "to keep stored values, keep their states and types, and give a renamed field its former name as an alias; see weir help python"
+	convertValues    = "accepting this does not remove those values: a handler that reads one fails until it is replaced, unless a validator with mode=\"before\" converts it; to start over, give the state a new name"
 	keepMessages     = "to keep pending messages, keep their handler and its input type until they are delivered"
 )
 
@@ -257,6 +258,8 @@ func (l *losses) addFound(s *sample) {
 			l.advise(keepMessages)
 		case loss.Kind == deployplan.LossDropped:
 			l.advise(keepFields)
+		case s.function.described() && loss.Kind == deployplan.LossUndecodable:
+			l.advise(convertValues)
 		case s.function.described():
 			l.advise(keepRemoteValues)
 		default:

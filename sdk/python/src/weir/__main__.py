@@ -10,6 +10,7 @@ def main(arguments: list[str]) -> None:
     if len(arguments) != 2 or arguments[0] != "describe" or ":" not in arguments[1]:
         sys.exit("usage: python -m weir describe MODULE:APP, such as main:app")
     module, _, name = arguments[1].partition(":")
+    App._describing = True
     app = getattr(importlib.import_module(module), name, None)
     if not isinstance(app, App):
         sys.exit(f"{arguments[1]} is not a weir.App")

@@ -43,6 +43,8 @@ class App:
     Handlers that are not async run in a pool of at most `threads` threads.
     """
 
+    _describing = False  # the process must print the types and exit
+
     def __init__(self, *, threads: int = 256) -> None:
         self._functions: dict[str, dict[bytes, Handler]] = {}
         self._targets: dict[str, Handler] = {}
@@ -90,6 +92,8 @@ class App:
 
     def serve(self) -> None:
         """Runs uvicorn on LISTEN_HOST (127.0.0.1) and PORT (8000) until it is stopped."""
+        if App._describing:
+            sys.exit('call app.serve() only under `if __name__ == "__main__":`')
         import uvicorn
 
         uvicorn.run(

@@ -4,6 +4,7 @@ Pydantic's own JSON Schema has docstrings and class names, varies between its re
 and omits aliases. This has only names and structure.
 """
 
+import json
 import math
 from collections.abc import Mapping
 from decimal import Decimal
@@ -73,6 +74,7 @@ def _limits(core: _Core, keywords: dict[str, str]) -> Schema:
 
 
 def _union(options: list[Schema]) -> Schema:
+    options.sort(key=lambda option: json.dumps(option, sort_keys=True))
     return options[0] if len(options) == 1 else {"anyOf": options}
 
 
