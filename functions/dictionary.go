@@ -22,6 +22,9 @@ type Dictionary struct {
 	Types []string `json:"types,omitempty"`
 	// DroppedFields outlast the lines of acceptLoss, because a stored value keeps a field until its next write.
 	DroppedFields []DroppedField `json:"droppedFields,omitempty"`
+	// History numbers, for each function, the periods in which it has had history. The number is
+	// negative after its period has ended. Invocations may be missing between two periods.
+	History map[string]int `json:"history,omitempty"`
 }
 
 // States that the platform keeps for itself, in the key groups of the addresses that they belong to: no dictionary gives these
@@ -38,6 +41,7 @@ const maxNumbers = min(NoSender, DelayedState) &^ MapEntries
 // when the numbers run out: Room says so before.
 func (d *Dictionary) Extend(job *Job) Dictionary {
 	next := Dictionary{Functions: slices.Clone(d.Functions), States: slices.Clone(d.States), Types: slices.Clone(d.Types), DroppedFields: d.DroppedFields}
+	next.History = job.History.periodsAfter(d.History)
 	functions, states := make(map[TypeName]bool), make(map[StateKey]int)
 	for _, t := range d.Functions {
 		functions[t] = true

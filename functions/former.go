@@ -63,7 +63,7 @@ func (d *Dictionary) makeFormer(f *FunctionSpec, states map[StateKey]int) {
 
 // Rename gives the states of an older dictionary the names that they have in this one; ok is false when it is that of another job.
 func (d *Dictionary) Rename(older *Dictionary) (renamed Dictionary, ok bool) {
-	renamed = Dictionary{Functions: older.Functions, States: slices.Clone(older.States), Types: older.Types, DroppedFields: older.DroppedFields}
+	renamed = Dictionary{Functions: older.Functions, States: slices.Clone(older.States), Types: older.Types, DroppedFields: older.DroppedFields, History: older.History}
 	for i := range min(len(d.States), len(older.States)) {
 		now, _, _ := strings.Cut(d.States[i].State, ":")
 		was, _, _ := strings.Cut(older.States[i].State, ":")
@@ -77,7 +77,7 @@ func (d *Dictionary) Rename(older *Dictionary) (renamed Dictionary, ok bool) {
 
 // Without is the dictionary of a version that never ran, for those after it: what it has added or changed has no values, and its names are free. Its numbers are not.
 func (d *Dictionary) Without(before *Dictionary) Dictionary {
-	next := Dictionary{Functions: d.Functions, States: slices.Clone(d.States), Types: slices.Clone(d.Types), DroppedFields: d.DroppedFields}
+	next := Dictionary{Functions: d.Functions, States: slices.Clone(d.States), Types: slices.Clone(d.Types), DroppedFields: d.DroppedFields, History: d.History}
 	for i := copy(next.States, before.States); i < len(next.States); i++ {
 		next.States[i].State = FormerName(next.States[i].State, "")
 	}
@@ -87,7 +87,7 @@ func (d *Dictionary) Without(before *Dictionary) Dictionary {
 
 // Drop frees the name of a state. Its number is among those of Dropped from then on.
 func (d *Dictionary) Drop(state StateKey) Dictionary {
-	next := Dictionary{Functions: d.Functions, States: slices.Clone(d.States), Types: d.Types, DroppedFields: d.DroppedFields}
+	next := Dictionary{Functions: d.Functions, States: slices.Clone(d.States), Types: d.Types, DroppedFields: d.DroppedFields, History: d.History}
 	if at := slices.Index(next.States, state); at >= 0 {
 		next.States[at].State = FormerName(state.State, "")
 	}

@@ -49,6 +49,23 @@ func (j *Job) HistoryOf(function TypeName) (limit HistoryLimit, on bool) {
 	return limit, true
 }
 
+// periodsAfter returns Dictionary.History for a version with these settings.
+func (h *History) periodsAfter(before map[string]int) map[string]int {
+	if len(before)+len(h.Functions) == 0 {
+		return nil
+	}
+	periods := map[string]int{}
+	for name, n := range before {
+		periods[name] = min(n, -n)
+	}
+	for _, name := range h.Functions {
+		if periods[name] = before[name]; before[name] <= 0 {
+			periods[name] = 1 - before[name]
+		}
+	}
+	return periods
+}
+
 func (p *parsing) history(o *object) (h History) {
 	listed := o.field("functions").doc("The functions, such as `shop/order`, whose keys keep their last invocations. " +
 		"Workflows, windows and steps cannot have history.")

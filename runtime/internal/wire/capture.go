@@ -92,6 +92,7 @@ type Effect struct {
 	Key    *Payload    `json:"key,omitempty" doc:"Key of an egress record, or method and path of a call."`
 	Value  *Payload    `json:"value,omitempty"`
 	Due    time.Time   `json:"due,omitzero"`
+	Status int         `json:"status,omitempty" doc:"HTTP status of a reply."`
 }
 
 // InvocationLog is a line that a function wrote during an invocation.

@@ -56,7 +56,7 @@ func (c *codec) entry(e *Entry) {
 	c.time(&e.Time)
 	number(c, &e.Version)
 	number(c, &e.Skipped)
-	c.flags(&e.Interrupted, &e.Redacted, &e.Replayed)
+	c.flags(&e.Interrupted, &e.Redacted, &e.Replayed, &e.Shortened)
 	number(c, &e.Failures)
 	c.time(&e.FirstFailure)
 	number(c, &e.Attempt)
@@ -77,6 +77,7 @@ func (c *codec) entry(e *Entry) {
 		c.address(&effect.To)
 		c.payloads(&effect.Key, &effect.Value)
 		c.time(&effect.Due)
+		number(c, &effect.Status)
 	}
 	for i := range list(c, &e.Logs) {
 		line := &e.Logs[i]

@@ -27,7 +27,7 @@ func (o Outcome) Marker() bool { return o == Edited || o == Imported || o == Res
 // Entry is an invocation or a marker.
 //
 // The Invocation's address, Sequence, Checkpoint, Downstream and Batch are not stored. Its States
-// are those that changed. If Omitted is not 0, or a payload is truncated, the entry was cut.
+// are those that changed.
 type Entry struct {
 	wire.Invocation
 	Outcome Outcome
@@ -43,7 +43,8 @@ type Entry struct {
 	Skipped     uint64
 	Interrupted bool
 
-	Replayed bool // it ran during the replay after a restore
+	Replayed  bool // it ran during the replay after a restore
+	Shortened bool // the size limit has cut its error or a log line
 }
 
 // AfterGap reports whether invocations may be missing between the previous entry and e.
@@ -51,7 +52,7 @@ func (e *Entry) AfterGap() bool { return e.Skipped > 0 || e.Interrupted }
 
 // Cut reports whether the size limit has removed a part of e.
 func (e *Entry) Cut() bool {
-	cut := e.Omitted > 0
+	cut := e.Omitted > 0 || e.Shortened
 	e.EachPayload(func(p *wire.Payload) { cut = cut || p.Truncated })
 	return cut
 }

@@ -18,7 +18,7 @@ type Marker struct {
 
 // Writes returns the writes that add the marker to a ring. head is the ring's stored head, or nil.
 func (m *Marker) Writes(r *Ring, head []byte) (_ []statestore.Entry, err error) {
-	r.Head = Head{Version: m.Version}
+	r.Head = Head{}
 	if head != nil {
 		if r.Head, err = ParseHead(head); err != nil {
 			return nil, err

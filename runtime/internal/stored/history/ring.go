@@ -26,12 +26,12 @@ type Head struct {
 	Oldest, Newest uint64 // sequence numbers, from 1; entries between them may have expired
 	Skipped        uint64 // invocations after Newest that were not recorded
 	Expires        uint64 // Unix ms
-	Version        uint64 // of the job, at the last recorded or skipped invocation
+	Period         uint64 // see functions.Dictionary.History; that of the last recorded invocation, or 0
 	Failing        uint64 // identifies the message of Newest, if it failed and will run again
 }
 
 func (h *Head) fields() [6]*uint64 {
-	return [...]*uint64{&h.Oldest, &h.Newest, &h.Skipped, &h.Expires, &h.Version, &h.Failing}
+	return [...]*uint64{&h.Oldest, &h.Newest, &h.Skipped, &h.Expires, &h.Period, &h.Failing}
 }
 
 // ParseHead decodes a head.
@@ -93,7 +93,7 @@ func (r *Ring) Add(writes []statestore.Entry, e *Entry, limit functions.HistoryL
 // Replace appends the writes that store e in place of the newest entry.
 func (r *Ring) Replace(writes []statestore.Entry, e *Entry, limit functions.HistoryLimit) []statestore.Entry {
 	w := r.Key(r.Head.Newest)
-	w.Value, w.Present, w.Expires = e.Append(make([]byte, 0, 256)), true, e.Time.Add(limit.KeepFor).UnixMilli()
+	w.Value, w.Present, w.Expires = e.fit(), true, e.Time.Add(limit.KeepFor).UnixMilli()
 	r.Head.Expires = max(r.Head.Expires, uint64(w.Expires))
 	return append(writes, w, r.head())
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"log/slog"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -39,6 +40,8 @@ type Record struct {
 	bytes                             int
 	stateBytes, effectBytes, logBytes int
 	hasStates                         bool
+
+	history *forHistory // nil unless the key's history gets the record
 }
 
 // Begin starts the record of m. batch is the number of messages in a remote call, and otherwise 0.
@@ -77,7 +80,7 @@ func (r *Record) Invocation() wire.Invocation {
 		in.States = append(in.States, wire.StateChange{Name: s.Name, Type: s.Type, Changed: s.Changed})
 	}
 	for _, e := range r.invocation.Effects {
-		in.Effects = append(in.Effects, wire.Effect{Kind: e.Kind, To: e.To, Target: e.Target, Due: e.Due})
+		in.Effects = append(in.Effects, wire.Effect{Kind: e.Kind, To: e.To, Target: e.Target, Due: e.Due, Status: e.Status})
 	}
 	if in.Error != "" {
 		in.Error = failedText
@@ -122,6 +125,8 @@ func (r *Record) Effect(op *abi.Op, receiver uint16, handler []byte, egress *pla
 			e.Due = timeOf(r.scope.Now + op.Delay)
 		case abi.At:
 			e.Due = timeOf(op.Delay)
+		case abi.Reply, abi.Respond, abi.Complete:
+			e.Status, _ = strconv.Atoi(cmp.Or(string(abi.PseudoHeader(op.Ext, abi.HeaderStatus)), "200"))
 		}
 		if !op.NoValue && op.Kind != abi.Cancel && op.Kind != abi.Hold {
 			e.Value = r.payload(op.Value)
@@ -166,9 +171,12 @@ func (r *Record) address(function uint16, key []byte) *wire.KeyAddress {
 }
 
 func (r *Record) text(b []byte) string {
-	b = head(b)
-	r.bytes += len(b)
-	return string(b)
+	kept := head(b)
+	r.bytes += len(kept)
+	if r.history != nil && len(kept) < len(b) {
+		r.history.shortened = true
+	}
+	return string(kept)
 }
 
 func (r *Record) payload(value []byte) *wire.Payload {

@@ -1,5 +1,6 @@
 // Package capture records the invocations of watched addresses for the key timeline, and holds them
-// until their epoch commits. Without a watch, it costs one atomic load per batch.
+// until their epoch commits. Without a watch, it costs one atomic load per batch. A Record also
+// becomes an entry of a key's history.
 package capture
 
 import (
@@ -141,16 +142,22 @@ func (r *Recorder) admits(l *limiter, steady int64) bool {
 // Run calls run, and records everything that it does as the invocation of m. n is the size of a
 // remote function's batch, or 0.
 func (r *Recorder) Run(s *scope.Scope, state *keyed.Store, m *functions.Message, n int, run func() error) error {
-	r.Current = Begin(s, state, m, n)
+	record := Begin(s, state, m, n)
+	if err := r.Fill(record, run); err != nil {
+		return err
+	}
+	r.Add(m, record)
+	return nil
+}
+
+// Fill calls run, and adds everything that it does to record.
+func (r *Recorder) Fill(record *Record, run func() error) error {
+	r.Current = record
 	defer func() { r.Current = nil }()
 	if err := run(); err != nil {
 		return err
 	}
-	if err := r.Current.States(nil); err != nil { // if the guest trapped, nothing was written
-		return err
-	}
-	r.Add(m, r.Current)
-	return nil
+	return record.States(nil) // if the guest trapped, nothing was written
 }
 
 // Add keeps a finished record of m for each watch that covers m and has room.

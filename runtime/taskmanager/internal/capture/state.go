@@ -102,6 +102,14 @@ func pane(e *statestore.Entry) []byte {
 }
 
 func (r *Record) change(spec *functions.StateSpec, before, after *statestore.Entry) {
+	if h := r.history; h != nil {
+		if spec.Type == functions.RemoteStateType {
+			r.remoteChanges(before.Value, after.Value)
+		}
+		if !h.watched && (spec.Type == functions.RemoteStateType || !differ(before, after)) {
+			return
+		}
+	}
 	r.item(&r.stateBytes, func() {
 		c, kind := wire.StateChange{Name: spec.Name, Type: spec.Type}, spec.Type
 		if keyKind, valueKind, ok := functions.MapType(kind); ok {
@@ -115,9 +123,13 @@ func (r *Record) change(spec *functions.StateSpec, before, after *statestore.Ent
 			c.Entry = r.payload(pane(after))
 		}
 		c.Before, c.After = r.value(kind, before), r.value(kind, after)
-		c.Changed = before.Present != after.Present || after.Present && !bytes.Equal(before.Value, after.Value)
+		c.Changed = differ(before, after)
 		r.invocation.States = append(r.invocation.States, c)
 	})
+}
+
+func differ(before, after *statestore.Entry) bool {
+	return before.Present != after.Present || after.Present && !bytes.Equal(before.Value, after.Value)
 }
 
 func (r *Record) value(kind string, e *statestore.Entry) *wire.Payload {

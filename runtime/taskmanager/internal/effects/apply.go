@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/inputlog"
 	"github.com/weir-run/weir/runtime/internal/loading"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -25,6 +26,7 @@ import (
 // without a response among them gets 204.
 func (a *Applier) ApplyGroup(b *batch.Batch, g *batch.Group, done int) error {
 	a.linkGroup(b, g, done)
+	a.Capture.Current.End(capture.Applied)
 	ops, at := a.staged, g.First
 	for n := range done {
 		m := &b.Messages[at]
@@ -53,6 +55,7 @@ func (a *Applier) ApplyGroup(b *batch.Batch, g *batch.Group, done int) error {
 
 // ApplyAll is ApplyGroup for any number of messages, whose staged ops neither stamp nor hold.
 func (a *Applier) ApplyAll(messages []functions.Message) error {
+	a.Capture.Current.End(capture.Applied)
 	a.links = a.links[:0]
 	rest := a.staged
 	for n := range messages {

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/inputlog"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/firings"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -41,6 +42,7 @@ func (a *Applier) Fail(m *functions.Message, cause string, terminal bool) error 
 		r := &function.Retry
 		wait := backoff.Delay(r.Backoff, r.MaxBackoff, int(m.Attempts))
 		a.LogFailure(abi.LogWarn, m, "failed, will retry", cause)
+		a.Capture.Current.End(capture.Retried)
 		a.Queue.Park(m, a.Scope.Steady+max(wait.Milliseconds(), 1))
 		return nil
 	}
@@ -92,6 +94,7 @@ func (a *Applier) Reject(m *functions.Message, code uint16, cause string) (answe
 	}
 	a.Tracer.Failed(m, cause)
 	a.Capture.Current.Failed(cause)
+	a.Capture.Current.End(capture.Rejected)
 	a.LogFailure(abi.LogInfo, m, "request rejected", cause)
 	answer := rejection(code, cause)
 	answer.Fuel = a.Fuel

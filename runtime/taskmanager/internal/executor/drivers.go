@@ -68,7 +68,7 @@ func (x *Executor) reject(m *functions.Message, cause string) error {
 	if workflows.ForRemoved(&x.Scope.Plan.Functions[m.Target], m) {
 		return x.workflowDriver().RunOne(m)
 	}
-	return x.effects.Fail(m, cause, false)
+	return x.effects.Record(m, 0, false, x.effects.HistoryFor(m), func() error { return x.effects.Fail(m, cause, false) })
 }
 
 // Crowded reports whether more input would evict active workflow runs from the guest's cache.

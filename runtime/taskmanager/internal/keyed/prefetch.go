@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/stored/history"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/statestore"
 )
@@ -42,6 +43,11 @@ func (st *Store) Prefetch(addresses iter.Seq2[uint16, []byte]) error {
 		messages++
 		for _, id := range reads {
 			entries = append(entries, statestore.Entry{Group: group, State: id, Hash: hash, Key: key})
+			missing = missing || !remote.Cached(&entries[len(entries)-1])
+		}
+		if st.scope.Plan.Functions[target].HistoryOf(key) != nil && len(key) <= MaxKeyBytes {
+			ring := history.Ring{Group: group, Function: target, Owner: key}
+			entries = append(entries, ring.HeadKey())
 			missing = missing || !remote.Cached(&entries[len(entries)-1])
 		}
 	}

@@ -2,6 +2,8 @@
 package plain
 
 import (
+	"slices"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/effects"
@@ -54,8 +56,12 @@ func (d *Driver) Run(module int, b *Invocation) error {
 	if d.Scope.Watermarks != nil {
 		countLate(d.Scope, &b.Batch)
 	}
+	if d.Scope.Plan.HasHistory && b.Len > 1 {
+		d.leaveRecorded(b)
+	}
 	var err error
 	switch {
+	case b.Len == 0:
 	case b.Isolated, d.Tracer.WantsSplit(&b.Batch):
 		d.leaveAll(b)
 	case d.Meter.WantsSplit(&b.Batch):
@@ -78,12 +84,14 @@ func (d *Driver) RunOne(module int, b *Invocation, m *functions.Message) error {
 
 // call makes one guest call and applies it. Messages that must run again go to leftovers.
 func (d *Driver) call(module int, b *Invocation) error {
-	if d.Capture.Wants(&b.Batch, d.Scope.Steady) {
-		if b.Len > 1 { // a guest returns only the final state of each group
-			d.leaveAll(b)
-			return nil
+	watched := d.Capture.Wants(&b.Batch, d.Scope.Steady)
+	if b.Len == 1 {
+		if history := d.effects.HistoryFor(&b.Messages[0]); watched || history != nil {
+			return d.effects.Record(&b.Messages[0], 0, watched, history, func() error { return d.call(module, b) })
 		}
-		return d.Capture.Run(d.Scope, d.State, &b.Messages[0], 0, func() error { return d.call(module, b) })
+	} else if watched { // a guest returns only the final state of each group
+		d.leaveAll(b)
+		return nil
 	}
 	if err := d.readStates(b); err != nil {
 		return d.handleUnread(module, b, err)
@@ -113,6 +121,32 @@ func (d *Driver) call(module int, b *Invocation) error {
 func (d *Driver) leaveAll(b *Invocation) {
 	for i := range b.NumGroups {
 		d.leave(b, b.Groups[i].First)
+	}
+}
+
+// leaveRecorded moves the messages of functions with history from a batch to the leftovers. The
+// others still share a call.
+func (d *Driver) leaveRecorded(b *Invocation) {
+	recorded := func(g batch.Group) bool { return d.Scope.Plan.Functions[g.Target].History != nil }
+	if !slices.ContainsFunc(b.Groups[:b.NumGroups], recorded) {
+		return
+	}
+	var hashes [batch.MaxMessages]uint64
+	for _, g := range b.Groups[:b.NumGroups] {
+		for at := g.First; at >= 0; at = b.Next[at] {
+			hashes[at] = g.Hash
+			if recorded(g) {
+				d.leftovers = append(d.leftovers, b.Messages[at])
+			}
+		}
+	}
+	n, isolated := b.Len, b.Isolated
+	b.Reset()
+	b.Isolated = isolated
+	for i := range n {
+		if m := &b.Messages[i]; d.Scope.Plan.Functions[m.Target].History == nil {
+			b.Add(m, hashes[i])
+		}
 	}
 }
 

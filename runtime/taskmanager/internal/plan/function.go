@@ -39,6 +39,9 @@ type Function struct {
 	Edition     abi.Edition        // of its module
 	Writer      uint64             // the runcode.Writer of its module; 0 if it is remote, and its code is unknown
 
+	History       *History            // nil unless it has history
+	RemoteHistory map[string]*History // instead of History, by the name of a remote function
+
 	Retry      functions.Retry
 	DeadLetter string
 	handlers   []functions.HandlerSpec

@@ -60,6 +60,7 @@ type Plan struct {
 	HasOrdered        bool // some function has an Order
 	Batches           bool // see rules.BatchesSteadyInput
 	HasRemoteIDs      bool // an endpoint gets the IDs of its messages
+	HasHistory        bool // some function has a History
 	HasRemote         bool // the job has endpoints
 	DroppedFields     []functions.DroppedField
 
@@ -120,6 +121,7 @@ func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan,
 	p.linkRuns(&v.Dictionary)
 	p.States, p.DroppedFields = len(v.Dictionary.States), v.Dictionary.DroppedFields
 	p.linkEventTime()
+	p.linkHistory(&v.Dictionary)
 	return p, nil
 }
 

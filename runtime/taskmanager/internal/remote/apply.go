@@ -20,15 +20,24 @@ func (d *Dispatcher) stage(function uint16, ops []abi.Op) error {
 }
 
 // record calls handle for the outcome of a call of n messages that end with m, and records it if m is
-// watched. The record has all effects of the call, because its messages share one write.
+// watched or has history. The record has all effects of the call, because its messages share one write.
 func (d *Dispatcher) record(m *functions.Message, n int, handle func() error) error {
 	d.effects.Fuel = 0
 	d.last.Reset()
 	d.last.Add(m, functions.Hash(m.Key))
-	if d.effects.Capture.Wants(&d.last, d.Scope.Steady) {
-		return d.effects.Capture.Run(d.Scope, d.State, m, n, handle)
+	watched, history := d.effects.Capture.Wants(&d.last, d.Scope.Steady), d.effects.HistoryFor(m)
+	c := d.completing
+	if c != nil && c.readOnly {
+		history = nil
 	}
-	return handle()
+	return d.effects.Record(m, n, watched, history, func() error {
+		if record := d.effects.Capture.Current; record != nil && c != nil {
+			for _, line := range c.logs {
+				record.Log(line.level, line.text)
+			}
+		}
+		return handle()
+	})
 }
 
 // apply carries out the staged ops and the state writes of the call for d.messages.

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -38,6 +39,7 @@ type call struct {
 	replies   bool                               // its only message takes a reply
 	readOnly  bool                               // the response says that the handler is
 	terminal  *statefun.Terminal                 // in the response
+	logs      []logLine                          // in the response, if it has only one message
 	described func(statefun.Schema, error) error // set only by Describe
 
 	request, response []byte
@@ -126,6 +128,9 @@ func (d *Dispatcher) selectBatch(a *address) error {
 	spec := a.function.endpoint.spec
 	limit, room := a.retry.batchLimit(spec.MaxBatch), min(batchBytes, spec.MaxBytes/2)
 	identified, replied := d.Scope.Secret != nil && d.usesIdentity(), false
+	if d.Scope.Plan.Functions[a.function.target].HistoryOf(a.key) != nil { // a response has only the final state
+		limit = 1
+	}
 	d.messages = d.messages[:0]
 	for rest := a.pending; len(rest) > 0 && len(d.messages) < limit; {
 		n := len(d.messages)
@@ -295,6 +300,8 @@ func (d *Dispatcher) completeCalls() error {
 // then handles the failure of the next one. write locates the address's state.
 func (d *Dispatcher) complete(c *call, write []statestore.Entry) error {
 	a, f, r := c.address, c.address.function, &d.response
+	d.completing = c
+	defer func() { d.completing = nil }()
 	if err := d.validate(c); err != nil {
 		return d.fail(c, err)
 	}
@@ -340,6 +347,9 @@ func (d *Dispatcher) finish(c *call, write []statestore.Entry) error {
 	d.messages = d.messages[:0]
 	for rest := a.pending; len(d.messages) < done; {
 		d.messages = append(d.messages, nextMessage(&rest))
+	}
+	if done == 1 {
+		d.messages[0].Attempts = uint8(min(a.retry.attempts, math.MaxUint8))
 	}
 	if err := d.record(&d.messages[done-1], done, func() error { return d.apply(write) }); err != nil {
 		return err

@@ -47,17 +47,18 @@ type Dispatcher struct {
 	// RespondToRead is inspect.Server.RespondToRead. It must be set before the first Turn.
 	RespondToRead func(*functions.Message, router.Answer)
 
-	effects   *effects.Applier
-	config    []byte                           // for extended requests
-	endpoints map[functions.TypeName]*endpoint // never changes
-	functions map[name]*function
-	addresses map[name]*address
-	waiting   []*function // those with ready addresses
-	retries   retryHeap
-	stuck     stuckKeys
-	ids       messageIDs
-	pool      *dispatch.Pool[call]
-	chunk     []byte // what allocate has not handed out yet
+	effects    *effects.Applier
+	config     []byte                           // for extended requests
+	endpoints  map[functions.TypeName]*endpoint // never changes
+	functions  map[name]*function
+	addresses  map[name]*address
+	waiting    []*function // those with ready addresses
+	retries    retryHeap
+	stuck      stuckKeys
+	ids        messageIDs
+	pool       *dispatch.Pool[call]
+	completing *call  // nil outside complete
+	chunk      []byte // what allocate has not handed out yet
 
 	// Scratch buffers.
 	done     []*call

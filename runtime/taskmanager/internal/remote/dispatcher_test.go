@@ -31,12 +31,12 @@ func (f *fixture) Post(string, []byte) ([]byte, error) {
 }
 
 // start returns a fixture with a call in flight, for n requests to one address.
-func start(t *testing.T, n int) *fixture {
+func start(t *testing.T, n int, changes ...func(*functions.Job)) *fixture {
 	module := functions.Module{File: "t/*", Endpoints: []functions.Endpoint{{
 		Functions: functions.TypeName{Namespace: "t", Name: "f"}, Connections: 1, MaxBytes: 1 << 20, Retry: &functions.Retry{Attempts: 1},
 	}}}
 	module.DescribeRemote()
-	f := &fixture{Task: effectstest.New(t, tasktest.ScopeFor(t, nil, module)), wake: make(chan struct{}, 1), responses: make(chan string)}
+	f := &fixture{Task: effectstest.New(t, tasktest.ScopeFor(t, nil, module, changes...)), wake: make(chan struct{}, 1), responses: make(chan string)}
 	var err error
 	f.dispatcher, err = remote.New(f.Applier, func(string, *functions.Endpoint) (remote.Client, error) { return f, nil }, f.wake)
 	f.Must(err)

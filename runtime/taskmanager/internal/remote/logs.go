@@ -1,6 +1,8 @@
 package remote
 
 import (
+	"bytes"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/sdk/abi"
@@ -22,6 +24,12 @@ func (e *endpoint) logCapability() uint64 {
 	return statefun.CanLog
 }
 
+// logLine is a record for the timeline and the history of a key.
+type logLine struct {
+	level int
+	text  []byte
+}
+
 // log writes the records in d.response to the job's log, whether or not the result is applied.
 func (d *Dispatcher) log(c *call) {
 	if len(d.response.Logs) == 0 {
@@ -33,6 +41,10 @@ func (d *Dispatcher) log(c *call) {
 	for _, r := range d.response.Logs {
 		origin.Source = string(r.Source[:min(len(r.Source), maxLogSource)])
 		line = append(origin.Append(line[:0]), r.Text...)
-		d.Output.LogRemote(int(min(max(r.Level, abi.LogDebug), abi.LogError)), line)
+		level := int(min(max(r.Level, abi.LogDebug), abi.LogError))
+		d.Output.LogRemote(level, line)
+		if c.count == 1 {
+			c.logs = append(c.logs, logLine{level, bytes.Clone(line)})
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/internal/base/backoff"
 	"github.com/weir-run/weir/internal/shared/statefun"
 	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -162,17 +163,20 @@ func (d *Dispatcher) failFirst(c *call, err error) error {
 		r.since = d.Scope.Steady
 		f.watch(&first[0])
 	}
+	first[0].Attempts = uint8(min(r.attempts, math.MaxUint8) - 1) // the earlier ones
 	if !d.exhausted(c, &first[0]) {
 		f.endpoint.failure.Store(&cause)
-		d.reportRetry(&first[0], cause)
 		if r.attempts >= defaultRetry.Attempts && f.endpoint.spec.Described() { // other handlers cannot end it
 			d.stuck.add(a, "its next message keeps failing: "+cause)
 		}
 		d.retryLater(a, cmp.Or(f.endpoint.spec.Retry, &defaultRetry), r.attempts)
-		return nil
+		return d.record(&first[0], 1, func() error {
+			d.reportRetry(&first[0], cause)
+			d.effects.Capture.Current.End(capture.Retried)
+			return nil
+		})
 	}
 	f.endpoint.failure.Store(nil)
-	first[0].Attempts = uint8(min(r.attempts, math.MaxUint8) - 1) // DeadLetter counts the last one
 	d.consume(a, first)
 	d.schedule(a)
 	return d.deadLetter(&first[0], cause)

@@ -25,14 +25,17 @@ func NewScope(t testing.TB, module plan.Module, states ...functions.StateSpec) *
 	return ScopeFor(t, module, functions.Module{Description: description})
 }
 
-// ScopeFor is NewScope for any module.
-func ScopeFor(t testing.TB, module plan.Module, spec functions.Module) *scope.Scope {
+// ScopeFor is NewScope for any module. The changes apply to the job.
+func ScopeFor(t testing.TB, module plan.Module, spec functions.Module, changes ...func(*functions.Job)) *scope.Scope {
 	t.Helper()
 	spec.DeadLetter = "letters"
 	job := functions.Job{
 		Name: "test", KeyGroups: functions.DefaultKeyGroups, Parallelism: 1,
 		Modules:  []functions.Module{spec},
 		Egresses: []functions.Egress{{ID: "out", Delivery: functions.ExactlyOnce, Topic: "out"}},
+	}
+	for _, change := range changes {
+		change(&job)
 	}
 	version := &wire.Version{Job: job, Dictionary: new(functions.Dictionary).Extend(&job)}
 	p, err := plan.Link(t.Context(), "uid", version, func(context.Context, *functions.Module) (plan.Module, error) { return module, nil })
